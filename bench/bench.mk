@@ -55,6 +55,11 @@ bench-house: $(BUILD)/hearsay $(BUILD)/bench/round_trip
 	bench/house --build $(BUILD) $(BENCH)
 .PHONY: bench-house
 
+#   make bench-bridge          the rate of a bridge, the memory of its backlog, and a hub with 1,000
+bench-bridge: $(BUILD)/hearsay $(BUILD)/bench/generator
+	bench/bridge --build $(BUILD)
+.PHONY: bench-bridge
+
 #   make bench-delete          deleting one of 200 topics from 10 million messages
 bench-delete: $(BUILD)/hearsay
 	bench/delete --build $(BUILD)
@@ -99,6 +104,7 @@ bench-check bench-check-record: $(BUILD)/bench/paths
 #: make bench-access        what TLS, logins and rules cost
 #: make bench-sessions      MQTT clients that return at once
 #: make bench-house         what the devices of a house cost a small disk
+#: make bench-bridge        how fast a bridge is, and what its backlog and a hub take
 #: make bench-delete        how fast a topic is deleted, and what that costs publishers
 #: make bench-history       how fast ranges and series are read, and what that costs publishers
 #: make bench-hooks         how fast a hook posts, and what its backlog costs

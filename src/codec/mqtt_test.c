@@ -557,6 +557,52 @@ a_login_of_mqtt_3_1_may_end_early(void **state)
     }
 }
 
+static void
+packets_of_brokers_are_read(void **state)
+{
+    static const struct {
+        const char *text;
+        enum err    err;
+        uint8_t     version, reason;
+    } cases[] = {
+        {"20 ?? 01 00 02 2401", ERR_OK, MQTT_5, 0},
+        {"20 ?? 00 87 00", ERR_OK, MQTT_5, MQTT_NOT_AUTHORIZED},
+        {"20 ?? 00 01", ERR_OK, MQTT_5, MQTT_UNSUPPORTED_VERSION},
+        {"20 ?? 00 04", ERR_OK, MQTT_3_1_1, MQTT_BAD_LOGIN},
+        {"40 ?? 0001 97", ERR_OK, MQTT_5, MQTT_QUOTA_EXCEEDED},
+        {"90 ?? 0001 80", ERR_OK, MQTT_3_1_1, MQTT_UNSPECIFIED},
+        {"90 ?? 0001 00 02 01", ERR_OK, MQTT_5, 2},
+        {"b0 ?? 0001", ERR_OK, MQTT_3_1_1, 0},
+        {"b0 ?? 0001 00 11", ERR_OK, MQTT_5, MQTT_NO_SUBSCRIPTION},
+        {"d0 00", ERR_OK, MQTT_5, 0},
+        {"e0 00", ERR_OK, MQTT_5, 0},
+        {"e0 ?? 8b 04 1c 0001 'b'", ERR_OK, MQTT_5, MQTT_SERVER_SHUTTING_DOWN},
+        {"20 ?? 02 00", ERR_PROTO, MQTT_3_1_1, MQTT_MALFORMED},
+        {"20 ?? 00 00 03 21 0000", ERR_PROTO, MQTT_5, MQTT_PROTOCOL_ERROR},
+        {"90 ?? 0001 00", ERR_PROTO, MQTT_5, MQTT_MALFORMED},
+        {"d0 01 00", ERR_PROTO, MQTT_5, MQTT_MALFORMED},
+        {"d1", ERR_PROTO, MQTT_5, MQTT_PROTOCOL_ERROR},
+        {"10", ERR_PROTO, MQTT_5, MQTT_PROTOCOL_ERROR},
+        {"20 7f", ERR_LIMIT, MQTT_5, MQTT_PACKET_TOO_LARGE},
+    };
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        uint8_t            room[32];
+        struct mqtt_packet p;
+        size_t             used;
+        struct str         in = bytes_of(cases[i].text, room);
+        for (size_t n = 0; n < in.n; n++)
+            assert_int_equal(
+                mqtt_get_from_broker(str_cut(in, 0, n), cases[i].version, sizeof room, &p, &used),
+                ERR_MORE);
+        assert_int_equal(mqtt_get_from_broker(in, cases[i].version, sizeof room, &p, &used),
+                         cases[i].err);
+        assert_int_equal(p.reason, cases[i].reason);
+        assert_int_equal(p.has_session, i == 0);
+        assert_true(cases[i].err != ERR_OK || used == in.n);
+    }
+}
+
 int
 main(void)
 {
@@ -569,6 +615,7 @@ main(void)
         cmocka_unit_test(what_is_right_is_taken),
         cmocka_unit_test(what_is_wrong_gets_its_reason),
         cmocka_unit_test(a_part_is_no_packet),
+        cmocka_unit_test(packets_of_brokers_are_read),
         cmocka_unit_test(a_long_packet_is_known_by_its_header),
         cmocka_unit_test(packets_are_written_as_each_version_has_them),
         cmocka_unit_test(lengths_take_the_fewest_bytes),

@@ -10,6 +10,7 @@
 #include "io/lockdir.h"
 #include "io/notify.h"
 #include "server/access/gate.h"
+#include "server/bridge/bridges.h"
 #include "server/embedded/embedded.h"
 #include "server/hooks/hooks.h"
 #include "server/keys.h"
@@ -221,7 +222,9 @@ deliver(struct server *s)
     uint64_t session, ref;
     while (has_time(s, PULL_US) && s->engine->next_ready(s, &session, &ref)) {
         struct sub *sub = pool_find(&s->conns.subs, ref);
-        if (!sub)
+        if (ref == BRIDGE_SESSION_REF)
+            bridges_on_session_ready(s, session);
+        else if (!sub)
             dispatch_on_session_ready(s, ref);
         if (sub && sub->session == session && !conn_is_closing(sub->conn) &&
             list_is_empty(&sub->parked))
@@ -388,6 +391,8 @@ check_options(struct server *s, struct buf *problem)
         e = issuers_check(&s->config->sections, problem);
     if (e == ERR_OK)
         e = hooks_check(s, problem);
+    if (e == ERR_OK)
+        e = bridges_check(s, problem);
     return e;
 }
 
@@ -405,6 +410,7 @@ take_options(struct server *s)
     server_reload_policies(s);
     access_on_options(s);
     hooks_configure(s);
+    bridges_apply(s);
 }
 
 /* What can change while we run does; with any fault in it nothing does. */
@@ -728,6 +734,7 @@ server_open(struct server **out, struct config *config, const struct endpoint *s
     access_load_issuers(s);
     threads_open(s->loop, threads, config->threads_always);
     life_enter(&s->life, LIFE_SERVING);
+    bridges_apply(s);
     loop_set_turn(s->loop, on_turn, s);
     loop_on_signals(s->loop, on_signal, s);
     *out = s;
@@ -755,6 +762,7 @@ server_free(struct server *s)
     uint32_t at = 0;
     hooks_close(s);
     s->engine->stop_threads(s);
+    bridges_free(s);
     access_stop(s->access);
     loop_set_turn(s->loop, NULL, NULL);
     server_close_listeners(s);

@@ -297,8 +297,9 @@ class Reader:
             self.end(process)
 
 
-WITH_COMMANDS = [d for d in documents()
-                 if any(what in ("run", "session", "tree") for _, what, _ in commands(d))]
+# test_bridges.py runs docs/BRIDGES.md, beside a Mosquitto and in a network namespace.
+WITH_COMMANDS = [d for d in documents() if d != "docs/BRIDGES.md"
+                 and any(what in ("run", "session", "tree") for _, what, _ in commands(d))]
 
 
 @pytest.mark.parametrize("name", WITH_COMMANDS)

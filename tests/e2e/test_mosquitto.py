@@ -19,8 +19,8 @@ class Mosquitto:
     """As a broker is for mqtt.Client."""
     ip = "127.0.0.1"
 
-    def __init__(self, folder, *lines):
-        [self.port] = harness.free_ports(1)
+    def __init__(self, folder, *lines, port=None):
+        self.port = port or harness.free_ports(1)[0]
         path = folder / "mosquitto.conf"
         path.write_text("\n".join(["user root", f"listener {self.port} {self.ip}", *lines]) + "\n")
         env = {"LD_LIBRARY_PATH": ":".join(glob.glob(f"{HOME}/lib/*"))}

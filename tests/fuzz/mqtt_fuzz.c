@@ -1,7 +1,8 @@
 /* mqtt_fuzz.c - any bytes as packets of an MQTT client: nothing is read behind their end, a part of
  * a packet is never taken for one, and what is accepted can be gone through.
  *
- * The first byte says which version the client speaks; 0: its CONNECT is still to come. */
+ * The first byte says which version the client speaks; 0: its CONNECT is still to come.  The
+ * same bytes are also read as packets that a broker sends to a bridge. */
 #include "base/check.h"
 #include "base/utf8.h"
 #include "codec/mqtt.h"
@@ -55,6 +56,20 @@ get_part(struct str in, uint8_t version)
     return e;
 }
 
+static void
+read_as_bridge(struct str in, uint8_t version)
+{
+    struct mqtt_packet p;
+    size_t             used, ignored;
+    for (; mqtt_get_from_broker(in, version, PACKET_MAX, &p, &used) == ERR_OK;
+         in = str_cut(in, used, in.n)) {
+        CHECK(used >= 2 && used <= in.n);
+        check_packet(&p, version);
+        CHECK(mqtt_get_from_broker(str_cut(in, 0, used - 1), version, PACKET_MAX, &p, &ignored) ==
+              ERR_MORE);
+    }
+}
+
 int
 LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
 {
@@ -63,6 +78,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
     const uint8_t version[] = {0, MQTT_3_1_1, MQTT_5, MQTT_3_1};
     uint8_t       is        = version[data[0] & 3];
     struct str    in        = {data + 1, n - 1};
+    read_as_bridge(in, is == MQTT_5 ? MQTT_5 : MQTT_3_1_1);
     for (;;) {
         struct mqtt_packet p;
         size_t             used;

@@ -130,6 +130,9 @@ mqtt_explain_publish(struct conn *c, uint8_t reason, struct str topic, size_t pa
         why = "the topics below $SYS/ and $hearsay/ belong to the broker; choose another topic";
     } else if (reason == MQTT_NOT_AUTHORIZED) {
         why = "the user may not publish to this topic; " SEE_RULE("publish");
+    } else if (reason == MQTT_UNSPECIFIED) {
+        why = "the client is a bridge from this same cluster, or from a copy of its data folder; "
+              "change the bridge's url, or start the copy with an empty folder";
     } else if (reason == MQTT_QUOTA_EXCEEDED) {
         r.code = "too_large";
         why    = payload_bytes > facts->message_bytes ? facts->message_long

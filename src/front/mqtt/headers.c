@@ -7,6 +7,7 @@
 #include "codec/mqtt.h"
 #include "core/topics/filter.h"
 #include "core/types/types_retained.h"
+#include "front/mqtt/trail.h"
 #include "front/publish.h"
 #include "front/render.h"
 
@@ -146,6 +147,24 @@ write_hidden(struct buf *out, const struct mqtt_meta *meta, struct str propertie
     render(out, STR("\n"));
 }
 
+/* If the properties are a trail and nothing else, writes them as meta-* headers and returns true.
+ */
+static bool
+write_lone_trail(struct buf *out, struct str properties)
+{
+    const struct str     name[] = {STR(TRAIL_ID), STR(TRAIL_TIME), STR(TRAIL_VIA)};
+    struct mqtt_property p[sizeof name / sizeof *name];
+    for (size_t i = 0; i < sizeof name / sizeof *name; i++)
+        if (!mqtt_property_next(&properties, &p[i]) || !str_eq(p[i].name, name[i]) ||
+            !is_header_safe(p[i].text))
+            return false;
+    for (size_t i = 0; properties.n == 0 && i < sizeof name / sizeof *name; i++) {
+        render(out, STR("meta-"));
+        write_line(out, name[i], p[i].text);
+    }
+    return properties.n == 0;
+}
+
 enum err
 headers_write(struct buf *out, const struct mqtt_meta *meta)
 {
@@ -164,13 +183,15 @@ headers_write(struct buf *out, const struct mqtt_meta *meta)
             render(&hidden, str_cut(before, 0, before.n - rest.n));
         before = rest;
     }
-    write_hidden(out, meta, buf_str(&hidden));
+    bool is_trail = hidden.n > 0 && write_lone_trail(out, buf_str(&hidden));
+    write_hidden(out, meta, is_trail ? STR("") : buf_str(&hidden));
     buf_fini(&hidden);
     if (out->n - begin > HEADERS_BYTES_MAX) {
         out->n = begin;
         return ERR_LIMIT;
     }
-    write_user_properties(out, begin, meta->properties);
+    if (!is_trail)
+        write_user_properties(out, begin, meta->properties);
     return ERR_OK;
 }
 
@@ -272,15 +293,18 @@ read_visible(enum mqtt_property_id id, struct str value, struct buf *room, struc
     }
 }
 
-/* Returns true if the hidden header is the place of the message's user properties. */
-static bool
-hides_user_properties(struct str headers)
+/* Returns how the names of those headers begin that stand for user properties.  The result is empty
+ * if the hidden header is the place of all of them. */
+static struct str
+find_user_prefix(struct str headers)
 {
     struct str name, value;
     while (render_next_header(&headers, &name, &value))
         if (str_eq(name, STR(HIDDEN)))
-            return !str_eq(value, STR("0"));
-    return false;
+            return str_eq(value, STR("0"))            ? STR("meta-")
+                   : str_index(value, ' ') == value.n ? STR("meta-" TRAIL_PREFIX)
+                                                      : STR("");
+    return STR("meta-");
 }
 
 void
@@ -292,7 +316,7 @@ headers_read(struct str headers, struct buf *room, struct mqtt_meta *meta)
     }
     struct mqtt_writer w           = {.out = room, .version = MQTT_5};
     const struct str   meta_prefix = STR("meta-");
-    bool               is_hidden   = hides_user_properties(headers);
+    const struct str   user_prefix = find_user_prefix(headers);
     struct str         name, value;
     *meta = (struct mqtt_meta){.qos = QOS_DEFAULT, .retain = headers_have_retain(headers)};
     buf_reset(room);
@@ -302,7 +326,7 @@ headers_read(struct str headers, struct buf *room, struct mqtt_meta *meta)
             read_visible(visible[i].id, value, room, meta);
         else if (str_eq(name, STR(HIDDEN)))
             read_hidden(value, room, meta);
-        else if (!is_hidden && str_starts(name, meta_prefix) && utf8_is_valid(name) &&
+        else if (user_prefix.n > 0 && str_starts(name, user_prefix) && utf8_is_valid(name) &&
                  utf8_is_valid(value))
             mqtt_put_user(&w, str_cut(name, meta_prefix.n, name.n), value);
     }

@@ -22,7 +22,10 @@
  * The hidden header is omitted where it would only say "1", so a publish with QoS 1 and no other
  * attribute has no headers at all.  A message that came over HTTP has no hidden header, or with
  * acks=0 one that only says "0".  In both cases, each meta-* header that stands for no other
- * property is read as a user property. */
+ * property is read as a user property.
+ *
+ * A bridged message often has no properties to hide other than its trail (trail.h).  The trail is
+ * then stored only as meta-* headers, which halves the size of the headers. */
 #ifndef FRONT_MQTT_HEADERS_H
 #define FRONT_MQTT_HEADERS_H
 
@@ -65,10 +68,10 @@ struct mqtt_meta {
  * meta->will is ignored; see headers_write_will().  The properties Topic Alias and Will Delay
  * Interval are left out, because they are not part of the message.
  *
- * The hidden header holds every user property, but the meta-* copy is left out if it does not fit,
- * if the property's name contains ':', or if its name or value is not plain text.  The copy is also
- * left out if an earlier user property has a copy with the same name, or if the name is
- * "response-topic", "correlation-data" or "message-expiry". */
+ * The hidden header holds every user property, except for a lone trail, but the meta-* copy is left
+ * out if it does not fit, if the property's name contains ':', or if its name or value is not plain
+ * text.  The copy is also left out if an earlier user property has a copy with the same name, or if
+ * the name is "response-topic", "correlation-data" or "message-expiry". */
 MUST_USE enum err headers_write(struct buf *out, const struct mqtt_meta *meta);
 
 /* Appends a copy of `headers` to `out`, with `client` and `will` added to the hidden header, which

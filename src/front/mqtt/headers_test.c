@@ -176,10 +176,42 @@ a_will_with_long_headers_has_no_mark(void **state)
     buf_fini(&out);
 }
 
+static void
+a_lone_trail_is_stored_once_and_read_back(void **state)
+{
+    (void)state;
+    for (unsigned i = 0; i < 12; i++) {
+        bool       is_lone = i < 6;
+        struct buf properties, headers, scratch;
+        buf_init(&properties, 0);
+        buf_init(&headers, 0);
+        buf_init(&scratch, 0);
+        struct mqtt_writer w = {.out = &properties, .version = MQTT_5};
+        mqtt_put_user(&w, STR("bridge-id"), STR("1"));
+        mqtt_put_user(&w, STR("bridge-time"), STR("2"));
+        mqtt_put_user(&w, STR("bridge-via"), STR("3"));
+        if (!is_lone)
+            mqtt_put_user(&w, STR("k"), STR("v"));
+        struct mqtt_meta sent = {.qos        = (uint8_t)(i % 3),
+                                 .publisher  = i % 2,
+                                 .properties = buf_str(&properties)},
+                         got;
+        assert_int_equal(headers_write(&headers, &sent), ERR_OK);
+        assert_int_equal(headers.n < 100, is_lone);
+        headers_read(buf_str(&headers), &scratch, &got);
+        assert_true(str_eq(got.properties, sent.properties));
+        assert_true(got.qos == sent.qos && got.publisher == sent.publisher);
+        buf_fini(&properties);
+        buf_fini(&headers);
+        buf_fini(&scratch);
+    }
+}
+
 int
 main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_lone_trail_is_stored_once_and_read_back),
         cmocka_unit_test(properties_come_back),
         cmocka_unit_test(headers_of_http_become_properties),
         cmocka_unit_test(nonsense_is_left_out),

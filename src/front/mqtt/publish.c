@@ -164,7 +164,9 @@ mqtt_on_wait_over(struct conn *c, uint64_t ack_end, bool has_copies)
         return;
     const struct queued_ack *first = &m->acks[m->ack_first % m->ack_cap];
     if (first->wait == ACK_WAITS_TO_CLOSE || !has_copies) {
-        m->fail_reason       = first->has_failed ? first->reason : MQTT_NOT_ACCEPTED;
+        m->fail_reason       = first->has_failed ? first->reason
+                               : m->has_trails   ? MQTT_SERVER_BUSY
+                                                 : MQTT_NOT_ACCEPTED;
         m->ignores_publishes = true;
         conn_again(c);
     }
@@ -280,7 +282,7 @@ store_publish(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p, 
         trail = trail_judge(conn_server(c), p->properties, topic, p->publish.payload);
     /* A bridge into its own cluster, or into a copy of it, would lose every message unnoticed. */
     if (reason == 0 && trail.is_from_here && m->has_trails)
-        reason = MQTT_NOT_ACCEPTED;
+        reason = MQTT_UNSPECIFIED;
     if (reason == 0 && trail.is_loop)
         return ERR_STALE;
     buf_reset(text);

@@ -5,10 +5,6 @@
 #include "core/types/types_text.h"
 #include "front/cluster_id.h"
 
-#define ID_NAME "bridge-id"
-#define TIME_NAME "bridge-time"
-#define VIA_NAME "bridge-via"
-
 enum {
     HASH_DIGITS   = 8,
     HOP_BYTES     = 1 + DIGITS_HEX64,
@@ -27,11 +23,11 @@ split_properties(struct str properties, struct buf *others)
     struct trail         trail = {0};
     struct mqtt_property p;
     for (struct str rest = properties; mqtt_property_next(&rest, &p); properties = rest) {
-        if (str_eq(p.name, STR(ID_NAME)))
+        if (str_eq(p.name, STR(TRAIL_ID)))
             trail.id = p.text;
-        else if (str_eq(p.name, STR(TIME_NAME)))
+        else if (str_eq(p.name, STR(TRAIL_TIME)))
             trail.time = p.text;
-        else if (str_eq(p.name, STR(VIA_NAME)))
+        else if (str_eq(p.name, STR(TRAIL_VIA)))
             trail.via = p.text;
         else if (others)
             CHECK(buf_add(others, str_cut(properties, 0, properties.n - rest.n)) == ERR_OK);
@@ -69,10 +65,10 @@ trail_extend(struct buf *out, struct server *s, const struct entry *e, struct st
         via_bytes += HOP_BYTES;
     }
     if (trail.id.n > 0)
-        mqtt_put_user(&w, STR(ID_NAME), trail.id);
+        mqtt_put_user(&w, STR(TRAIL_ID), trail.id);
     if (trail.time.n > 0)
-        mqtt_put_user(&w, STR(TIME_NAME), trail.time);
-    mqtt_put_user(&w, STR(VIA_NAME), (struct str){(const uint8_t *)via, via_bytes});
+        mqtt_put_user(&w, STR(TRAIL_TIME), trail.time);
+    mqtt_put_user(&w, STR(TRAIL_VIA), (struct str){(const uint8_t *)via, via_bytes});
 }
 
 struct trail_verdict

@@ -18,6 +18,11 @@
 
 struct server;
 
+#define TRAIL_PREFIX "bridge-"
+#define TRAIL_ID TRAIL_PREFIX "id"
+#define TRAIL_TIME TRAIL_PREFIX "time"
+#define TRAIL_VIA TRAIL_PREFIX "via"
+
 enum { TRAIL_BRIDGES_MAX = 8 };
 
 /* Appends the encoded `properties` of a message that leaves this cluster, with its trail begun or

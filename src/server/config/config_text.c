@@ -88,6 +88,11 @@ config_example(struct buf *out)
                           "#topic = door/#\n"
                           "#url = https://example.org/hooks/door\n"
                           "\n"
+                          "# A bridge exchanges topics with another MQTT broker: docs/BRIDGES.md.\n"
+                          "#[bridge \"cloud\"]\n"
+                          "#url = mqtts://hub.example.org\n"
+                          "#out = sensors/# -> site7/sensors/#\n"
+                          "\n"
                           "# With engine = jetstream, users come from this file: docs/ENGINES.md.\n"
                           "#[user \"lamp\"]\n"
                           "#publish = lamps/#\n")));

@@ -161,11 +161,11 @@ runners_elect(struct server *s)
     {
         struct runner *r = RUNNER_OF(node);
         fill_ballot(s, &ballot); /* a callback may have invalidated the last one */
-        const struct cluster_member *m       = choose_member(&ballot, str_of(r->label));
-        bool                         may_run = r->is_here
-                                                   ? phase < STOP_HAND_OVER
-                                                   : phase == STOP_NONE && mono_reached(server_now(s), r->may_run_at);
-        r->origin[0]                         = '\0';
+        const struct cluster_member *m = choose_member(&ballot, str_of(r->label));
+
+        bool may_begin = phase == STOP_NONE && mono_reached(server_now(s), r->may_run_at);
+        bool may_run   = r->is_here ? phase < STOP_HAND_OVER : may_begin;
+        r->origin[0]   = '\0';
         if (m)
             snprintf(r->origin, sizeof r->origin, "%.*s:%u", STR_ARG(m->host), m->addr.port);
         if (r->is_here != (m && m->self && may_run)) {

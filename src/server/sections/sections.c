@@ -198,9 +198,13 @@ hand_over(void *ctx)
 }
 
 static void
-on_record_loaded(void *ctx, const struct record *r)
+on_record_loaded(void *ctx, const struct record *r, bool is_damaged)
 {
-    sections_on_record(ctx, r);
+    if (!is_damaged)
+        sections_on_record(ctx, r);
+    else if (str_starts(r->key, str_of(prefix_of[SECTION_BRIDGE])))
+        tracef(TRACE_WARN, "the positions of bridges could not be read from the disk: one is "
+                           "damaged. Unless a peer has it, that bridge starts as a new one");
 }
 
 void
@@ -216,7 +220,7 @@ sections_open(struct server *s)
     all->hook =
         (struct lifecycle_hook){.ctx = s, .on_caught_up = on_election, .hand_over = hand_over};
     server_add_hook(s, &all->hook);
-    if (store_promises_each(server_store(s), STR(SECTION_RECORDS), on_record_loaded, s) != ERR_OK)
+    if (store_promises_audit(server_store(s), STR(SECTION_RECORDS), on_record_loaded, s) != ERR_OK)
         tracef(TRACE_WARN, "the positions of bridges could not be read from the disk: check it");
 }
 

@@ -1,0 +1,499 @@
+/* backlog.c - reads a bridge's next messages from the log, and moves its position.
+ *
+ * The position rises with each finished item.  That leaves out the messages of other topics, so the
+ * reader's cursor is also copied now and then, as a checkpoint, and replaces the position when all
+ * items before it are finished.
+ *
+ * A new rule begins with the retained messages that the log will not supply.  Sending the others,
+ * too, would put a topic's newest state before its older ones. */
+#include "server/bridge/bridge.h"
+
+#include "base/mem.h"
+#include "core/types/types_expiry.h"
+#include "core/types/vector.h"
+#include "front/deletions.h"
+#include "front/mqtt/headers.h"
+#include "front/take.h"
+#include "server/bridge/bridges.h"
+#include "server/core_access.h"
+#include "server/dispatch/dispatch.h"
+
+enum {
+    ITEMS_MIN           = 64,      /* with a smaller window, QoS 0 would need a PINGREQ too often */
+    ITEM_BYTES_MAX      = 4 << 20, /* of all items; the last one may go beyond it */
+    RETAINED_PAGE_BYTES = 64 << 10,
+    PULLS_MAX           = 4096, /* in one call, so that clients do not wait */
+    COUNT_AFTER_MS      = 1000,
+    DEAD_POLL_MS        = 5,
+    LOG_REMOVED_MS      = 10000,
+    LIVE_GRACE_MS       = 1000,
+};
+
+/* ---- items ---- */
+
+void
+item_enter(struct bridge *b, struct item *item, enum item_state next)
+{
+    static const uint8_t allowed[] = {
+        [ITEM_WAITING]  = 1 << ITEM_SENT | 1 << ITEM_DEAD | 1 << ITEM_DONE,
+        [ITEM_SENT]     = 1 << ITEM_WAITING | 1 << ITEM_RELEASED | 1 << ITEM_DONE,
+        [ITEM_RELEASED] = 1 << ITEM_WAITING | 1 << ITEM_DONE,
+        [ITEM_DEAD]     = 1 << ITEM_DONE,
+        [ITEM_DONE]     = 0,
+    };
+    CHECK(allowed[item->state] >> next & 1);
+    if (item->state < ITEM_DEAD && next >= ITEM_DEAD && item != b->refusals.scouted)
+        b->backlog.open_count--;
+    if (item->state == ITEM_WAITING && next != ITEM_SENT) /* no answer will wake the bridge */
+        bridge_wake(b, 1);
+    item->state = next;
+}
+
+static void
+publish_dead_letter(struct bridge *b, struct item *item)
+{
+    enum err e = dispatch_publish_dead_letter(b->server, str_of(bridge_name(b)), &item->entry,
+                                              item->dead_reason, item->refusal_count);
+    item->dead_number = e == ERR_OK ? server_own_publishes(b->server).taken : 0;
+}
+
+/* A scouted item will be read again.  A dead letter that is refused stays where it is, or else a
+ * rule for $dead/ would make new ones without end. */
+void
+item_give_up(struct bridge *b, struct item *item, const char *reason)
+{
+    if (item == b->refusals.scouted || str_starts(item->entry.topic, STR("$dead/"))) {
+        item_enter(b, item, ITEM_DONE);
+        return;
+    }
+    item_enter(b, item, ITEM_DEAD);
+    item->dead_reason = reason;
+    b->totals.dead++;
+    bridge_complain(b, "a message cannot be delivered (%s); find it below $dead/%s/", reason,
+                    bridge_name(b));
+    publish_dead_letter(b, item);
+}
+
+/* Live messages are not stored, so they do not wait for a connection either. */
+bool
+item_is_gone(const struct bridge *b, const struct item *item)
+{
+    const struct entry *e   = &item->entry;
+    struct wall         now = b->server->wall;
+    if (e->live == 0)
+        return entry_is_expired(e, now) || server_is_deleted(b->server, e);
+    int64_t up_ms = (int64_t)mono_since(server_now(b->server), b->dialer.entered_at);
+    return b->dialer.state != DIALER_UP || e->wall.ms < now.ms - up_ms - LIVE_GRACE_MS ||
+           entry_is_expired(e, now);
+}
+
+static size_t
+text_bytes(const struct entry *e)
+{
+    return e->topic.n + e->headers.n + e->body.n;
+}
+
+/* A reference instead of a copy could hold a batch of 1 MiB for each small message. */
+static struct item *
+new_item(const struct entry *e)
+{
+    struct item *item = mem_resize(NULL, sizeof *item + text_bytes(e));
+    uint8_t     *text = (uint8_t *)(item + 1);
+    *item =
+        (struct item){.entry = {.lsn = e->lsn, .mark = e->mark, .wall = e->wall, .live = e->live}};
+    item->entry.topic   = str_copy(&text, e->topic);
+    item->entry.headers = str_copy(&text, e->headers);
+    item->entry.body    = str_copy(&text, e->body);
+    return item;
+}
+
+/* A bridge does not send back what it has brought in. */
+static bool
+is_for_far_side(struct bridge *b, const struct entry *e)
+{
+    struct mqtt_meta meta = {0};
+    if (e->gap_to != 0 || entry_is_expired(e, b->server->wall))
+        return false;
+    if (b->settings->in.count > 0)
+        headers_read(e->headers, &b->headers, &meta);
+    return meta.publisher != b->publisher;
+}
+
+static void
+add_item(struct bridge *b, const struct entry *e, bool is_retained_copy)
+{
+    struct backlog *q      = &b->backlog;
+    struct item    *item   = new_item(e);
+    item->number           = ++q->last_number;
+    item->is_retained_copy = is_retained_copy;
+    list_push_back(&q->items, &item->link);
+    q->count++;
+    q->open_count++;
+    q->bytes += text_bytes(e);
+    refusals_on_read(b, item);
+    if (item->state == ITEM_WAITING && e->live != 0 && item_is_gone(b, item))
+        item_enter(b, item, ITEM_DONE);
+}
+
+static void
+free_item(struct bridge *b, struct item *item)
+{
+    if (b->sender.passed == &item->link)
+        b->sender.passed = &b->backlog.items;
+    b->backlog.count--;
+    b->backlog.bytes -= text_bytes(&item->entry);
+    list_remove(&item->link);
+    mem_free(item);
+}
+
+struct item *
+backlog_oldest(const struct bridge *b)
+{
+    LIST_EACH(node, &b->backlog.items)
+    {
+        if (ITEM_OF(node)->state < ITEM_DEAD)
+            return ITEM_OF(node);
+    }
+    return NULL;
+}
+
+/* The second window is read from the disk while the first is in flight. */
+bool
+backlog_is_full(const struct bridge *b)
+{
+    const struct backlog *q = &b->backlog;
+    return (q->count >= 2 * b->settings->in_flight && q->count >= ITEMS_MIN) ||
+           q->bytes >= ITEM_BYTES_MAX;
+}
+
+/* ---- sessions ---- */
+
+/* `fact` says where the session begins.  Returns 0 if core has no room for another one. */
+static uint64_t
+open_session(struct bridge *b, struct fact fact)
+{
+    struct str filter[BRIDGE_RULES_MAX];
+    for (uint32_t i = 0; i < b->settings->out.count; i++)
+        filter[i] = b->settings->out.at[i].from;
+    fact.kind                   = FACT_SUBSCRIBE;
+    fact.subscribe.filter       = filter;
+    fact.subscribe.filter_count = b->settings->out.count;
+    fact.subscribe.ref          = BRIDGE_SESSION_REF;
+    fact.subscribe.is_early     = true;
+    struct fact_answer answer   = server_step(b->server, &fact);
+    return answer.err == ERR_OK ? answer.id : 0;
+}
+
+static void
+open_reader(struct bridge *b)
+{
+    struct fact fact = {.subscribe = {.from         = FROM_CURSOR,
+                                      .cursor       = b->position.cursor,
+                                      .cursor_stamp = b->position.stamp}};
+    if (!b->position.has_cursor) {
+        bool is_time        = bridge_start_time(str_of(b->settings->start), server_wall(b->server),
+                                                &fact.subscribe.since);
+        fact.subscribe.from = is_time ? FROM_SINCE : FROM_EARLIEST;
+    }
+    b->backlog.reader = open_session(b, fact);
+}
+
+/* Opens another session at the reader's place. */
+static uint64_t
+fork_reader(struct bridge *b, bool only_counts)
+{
+    struct fact fact    = {.subscribe = {.from = FROM_CURSOR, .counts = only_counts}};
+    uint64_t    session = 0;
+    if (broker_cursor(server_broker(b->server), b->backlog.reader, &fact.subscribe.cursor,
+                      &fact.subscribe.cursor_stamp))
+        session = open_session(b, fact);
+    vector_fini(&fact.subscribe.cursor);
+    return session;
+}
+
+void
+backlog_end_session(struct bridge *b, uint64_t *session)
+{
+    if (*session != 0)
+        server_step(b->server, &(struct fact){.kind = FACT_UNSUBSCRIBE, .unsubscribe = {*session}});
+    *session = 0;
+}
+
+/* Like broker_pull(), but BUSY also after PULLS_MAX calls with the same *pulls. */
+static enum err
+pull_entry(struct bridge *b, uint64_t session, struct entry *e, uint32_t *pulls)
+{
+    if (++*pulls > PULLS_MAX) {
+        bridge_wake(b, 1);
+        return ERR_BUSY;
+    }
+    enum err err = broker_pull(server_broker(b->server), session, e);
+    if (err == ERR_BUSY) { /* core starts the read in its next turn */
+        b->server->dirty = true;
+        loop_touch(b->server->loop);
+    }
+    return err;
+}
+
+struct item *
+backlog_scout(struct bridge *b, uint64_t *session)
+{
+    struct entry e;
+    if (*session == 0)
+        *session = fork_reader(b, false);
+    for (uint32_t pulls = 0; *session != 0 && pull_entry(b, *session, &e, &pulls) == ERR_OK;)
+        if (e.live == 0 && is_for_far_side(b, &e))
+            return new_item(&e);
+    return NULL;
+}
+
+/* ---- retained messages ---- */
+
+static bool
+has_retained_left(const struct bridge *b)
+{
+    return b->backlog.retained_rule < b->settings->out.count;
+}
+
+static void
+skip_known_rules(struct bridge *b)
+{
+    while (has_retained_left(b) &&
+           position_has_rule(&b->position.out, b->settings->out.at[b->backlog.retained_rule].name))
+        b->backlog.retained_rule++;
+}
+
+static void
+request_retained(struct bridge *b)
+{
+    struct backlog *q = &b->backlog;
+    struct conn    *c = b->dialer.conn;
+    if (b->dialer.state != DIALER_UP || q->retained_conn == c->number || backlog_is_full(b))
+        return;
+    if (server_standing(c, b->settings->out.at[q->retained_rule].from, buf_str(&q->retained_from),
+                        RETAINED_PAGE_BYTES, true, 0) == ERR_OK)
+        q->retained_conn = c->number;
+}
+
+void
+backlog_on_retained(struct bridge *b, const struct page *page, struct str next)
+{
+    struct backlog            *q     = &b->backlog;
+    const struct bridge_rules *rules = &b->settings->out;
+    q->retained_conn                 = 0;
+    if (!page) /* the next tick asks again */
+        return;
+    for (uint32_t i = 0; i < page->count; i++) {
+        const struct entry *e = &page->entry[i];
+        if (is_for_far_side(b, e) &&
+            bridge_rules_match(rules, e->topic) == &rules->at[q->retained_rule] &&
+            (vector_has(&b->position.cursor, e->mark) || server_has_removed(b->server, e->mark)))
+            add_item(b, e, true);
+    }
+    buf_reset(&q->retained_from);
+    CHECK(buf_add(&q->retained_from, next) == ERR_OK);
+    q->retained_rule += next.n == 0;
+    skip_known_rules(b);
+    bridge_wake(b, 0);
+}
+
+/* ---- reading ---- */
+
+/* A bridge that starts at a time learns its cursor with the first page from the disk. */
+static bool
+find_beginning(struct bridge *b)
+{
+    struct position *p = &b->position;
+    struct entry     none;
+    p->has_cursor =
+        broker_cursor(server_broker(b->server), b->backlog.reader, &p->cursor, &p->stamp);
+    if (p->has_cursor)
+        position_save(p, b->server, true);
+    else
+        pull_entry(b, b->backlog.reader, &none, &(uint32_t){0});
+    return p->has_cursor;
+}
+
+static void
+end_counter(struct bridge *b)
+{
+    backlog_end_session(b, &b->backlog.counter);
+    b->backlog.unread_count  = 0;
+    b->backlog.first_counted = (struct wall){0};
+}
+
+static void
+count_unread(struct bridge *b)
+{
+    struct backlog *q = &b->backlog;
+    struct entry    e;
+    for (uint32_t pulls = 0; q->counter != 0 && pull_entry(b, q->counter, &e, &pulls) == ERR_OK;) {
+        if (e.gap_to != 0 || e.live != 0)
+            continue;
+        q->unread_count += e.topic.n > 0 ? 1 : (int64_t)e.lost; /* a run of messages has no topic */
+        if (q->first_counted.ms == 0)
+            q->first_counted = e.wall;
+    }
+}
+
+static void
+note_gap(struct bridge *b, struct entry *gap)
+{
+    if (!entry_trim_gap(gap))
+        return;
+    b->totals.removed += gap->gap_to - gap->mark.seq + 1;
+    b->backlog.unlogged_removed += gap->gap_to - gap->mark.seq + 1;
+    b->position.unsaved_count++;
+    end_counter(b); /* it may have counted these messages */
+}
+
+void
+backlog_fill(struct bridge *b)
+{
+    struct backlog *q   = &b->backlog;
+    enum err        err = ERR_OK;
+    struct entry    e;
+    if (q->reader == 0 || (!b->position.has_cursor && !find_beginning(b)))
+        return;
+    count_unread(b);
+    if (has_retained_left(b)) {
+        request_retained(b);
+        return;
+    }
+    for (uint32_t pulls = 0;
+         !backlog_is_full(b) && (err = pull_entry(b, q->reader, &e, &pulls)) == ERR_OK;) {
+        q->unread_count -= q->counter != 0 && e.gap_to == 0 && e.live == 0;
+        if (e.gap_to != 0)
+            note_gap(b, &e);
+        else if (is_for_far_side(b, &e))
+            add_item(b, &e, false);
+    }
+    if (err == ERR_OK)
+        broker_stall(server_broker(b->server), q->reader);
+    if (err == ERR_MORE) {
+        q->caught_up_at = server_now(b->server);
+        end_counter(b);
+    }
+}
+
+/* ---- the position ---- */
+
+static void
+take_checkpoint(struct bridge *b)
+{
+    struct backlog *q = &b->backlog;
+    if (q->has_checkpoint || q->reader == 0 || !b->position.has_cursor || has_retained_left(b))
+        return;
+    q->has_checkpoint =
+        broker_cursor(server_broker(b->server), q->reader, &q->checkpoint, &q->checkpoint_stamp);
+    q->checkpoint_number = q->last_number;
+}
+
+static void
+apply_checkpoint_if_reached(struct bridge *b)
+{
+    struct backlog  *q = &b->backlog;
+    struct position *p = &b->position;
+    if (!q->has_checkpoint || q->last_number - q->count < q->checkpoint_number)
+        return;
+    q->has_checkpoint = false;
+    p->stamp          = q->checkpoint_stamp;
+    CHECK(vector_copy(&p->cursor, &q->checkpoint) == ERR_OK);
+    if (position_set_rules(&p->out, &b->settings->out, 0))
+        position_save(p, b->server, true);
+}
+
+static void
+await_dead_letter(struct bridge *b, struct item *item)
+{
+    struct own_publishes own = server_own_publishes(b->server);
+    if (own.lost >= item->dead_number)
+        publish_dead_letter(b, item);
+    else if (own.answered >= item->dead_number)
+        item_enter(b, item, ITEM_DONE);
+    if (item->dead_number != 0)
+        bridge_wake(b, DEAD_POLL_MS);
+}
+
+void
+backlog_advance(struct bridge *b)
+{
+    apply_checkpoint_if_reached(b);
+    LIST_EACH(node, &b->backlog.items)
+    {
+        struct item *item = ITEM_OF(node);
+        if (item->state == ITEM_DEAD)
+            await_dead_letter(b, item);
+        if (item->state != ITEM_DONE)
+            return;
+        /* If the vector is full, the next checkpoint moves the position. */
+        if (!item->is_retained_copy && item->entry.live == 0 &&
+            vector_raise(&b->position.cursor, item->entry.mark) == ERR_OK)
+            b->position.unsaved_count++;
+        free_item(b, item);
+        apply_checkpoint_if_reached(b);
+    }
+}
+
+void
+backlog_tick(struct bridge *b)
+{
+    struct backlog *q   = &b->backlog;
+    struct mono     now = server_now(b->server);
+    if (q->reader == 0 && b->settings->out.count > 0)
+        open_reader(b);
+    take_checkpoint(b);
+    LIST_EACH(node, &q->items)
+    {
+        if (ITEM_OF(node)->state == ITEM_WAITING && item_is_gone(b, ITEM_OF(node)))
+            item_enter(b, ITEM_OF(node), ITEM_DONE);
+    }
+    if (q->reader != 0 && q->counter == 0 && mono_since(now, q->caught_up_at) >= COUNT_AFTER_MS)
+        q->counter = fork_reader(b, true);
+    if (q->unlogged_removed > 0 && mono_reached(now, q->log_removed_at)) {
+        tracef(TRACE_WARN,
+               "bridge \"%s\": %llu messages, of any topic, were removed from the log before the "
+               "bridge had read them; raise the retention to outlast such a backlog",
+               bridge_name(b), (unsigned long long)q->unlogged_removed);
+        q->unlogged_removed = 0;
+        q->log_removed_at   = mono_after(now, LOG_REMOVED_MS);
+    }
+}
+
+void
+backlog_report(const struct bridge *b, struct connector_report *report)
+{
+    const struct backlog *q      = &b->backlog;
+    const struct item    *oldest = backlog_oldest(b);
+    struct wall time = oldest && !oldest->is_retained_copy ? oldest->entry.wall : q->first_counted;
+    int64_t     age_ms = server_wall(b->server).ms - time.ms;
+    report->backlog    = q->open_count + (q->unread_count > 0 ? (uint64_t)q->unread_count : 0);
+    report->oldest_ms  = time.ms != 0 && age_ms > 0 ? (uint64_t)age_ms : 0;
+}
+
+void
+backlog_open(struct bridge *b)
+{
+    b->backlog = (struct backlog){0};
+    list_init(&b->backlog.items);
+    buf_init(&b->backlog.retained_from, 0);
+    skip_known_rules(b);
+    if (b->settings->out.count > 0)
+        open_reader(b);
+}
+
+void
+backlog_close(struct bridge *b)
+{
+    struct backlog *q = &b->backlog;
+    take_checkpoint(b);
+    backlog_advance(b);
+    LIST_EACH(node, &q->items)
+    {
+        free_item(b, ITEM_OF(node));
+    }
+    backlog_end_session(b, &q->reader);
+    end_counter(b);
+    vector_fini(&q->checkpoint);
+    buf_fini(&q->retained_from);
+}

@@ -1,0 +1,25 @@
+/* bridges.h - the bridges of a broker, as the rest of the server sees them.
+ *
+ * A bridge is an MQTT client inside the broker.  It publishes some topics of the log to another
+ * broker, the far side, and stores the messages of some topics from there.  docs/BRIDGES.md has the
+ * promises, and bridge.h the parts. */
+#ifndef SERVER_BRIDGE_BRIDGES_H
+#define SERVER_BRIDGE_BRIDGES_H
+
+#include "base/buf.h"
+
+struct server;
+
+/* The `ref` of the sessions with which bridges read the log.  It is no handle of any pool. */
+#define BRIDGE_SESSION_REF UINT64_MAX
+
+/* Reads the bridges' sections and files, and keeps the result for bridges_apply().  Returns INVALID
+ * and appends to `problem` if something is wrong.  Running bridges are not affected. */
+MUST_USE enum err bridges_check(struct server *s, struct buf *problem);
+/* Adds, changes and removes bridges after a successful check.  The engine must be open. */
+void bridges_apply(struct server *s);
+/* Call it after the engine's threads have ended, and before the connections are closed. */
+void bridges_free(struct server *s);
+void bridges_on_session_ready(struct server *s, uint64_t session);
+
+#endif

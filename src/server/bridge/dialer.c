@@ -1,0 +1,457 @@
+/* dialer.c - keeps a bridge connected, and hands the far side's packets to the other parts.
+ *
+ *     WAITING -> RESOLVING -> DIALLING -> GREETING -> SUBSCRIBING -> UP
+ *
+ * Every failure leads back to WAITING and to the next URL.  The connection is an ordinary conn
+ * without a user, so it has all rights.  A conn that the dialer has given up has no state, and its
+ * remaining events are ignored.
+ *
+ * Output moves to the socket piece by piece.  The server stops reading from a conn that has much
+ * output, so two brokers that sent large messages to each other would otherwise wait for ever. */
+#include "server/bridge/bridge.h"
+
+#include "base/mem.h"
+
+#include <stdio.h>
+
+#define PINGREQ_PACKET "\xc0\0"
+#define DISCONNECT_PACKET "\xe0\0"
+
+enum {
+    SMALL_PACKET_BYTES = 64 << 10,
+    OUTPUT_BYTES_MAX   = 64 << 20, /* reached only if the far side sends and never reads */
+    BUFFER_BYTES_KEPT  = 1 << 20,
+    STABLE_MS          = 10000, /* a connection that lasts so long resets the backoff */
+};
+
+/* A lookup cannot be cancelled, and may outlive its bridge. */
+struct lookup {
+    struct bridge *bridge; /* NULL: nobody waits for it */
+};
+
+static void
+enter(struct bridge *b, enum dialer_state next)
+{
+    CHECK(next == DIALER_WAITING || next == b->dialer.state + 1);
+    b->dialer.state      = next;
+    b->dialer.entered_at = server_now(b->server);
+}
+
+/* ---- the end of a connection ---- */
+
+/* Returns the conn, if there is one, for the caller to close. */
+static struct conn *
+detach_conn(struct bridge *b)
+{
+    struct dialer *d = &b->dialer;
+    struct conn   *c = d->conn;
+    if (d->lookup)
+        d->lookup->bridge = NULL;
+    if (c)
+        conn_set_state(c, NULL);
+    d->lookup     = NULL;
+    d->conn       = NULL;
+    d->is_held    = false;
+    d->pong_count = d->ping_count;
+    transport_close(&d->transport);
+    sender_on_disconnected(b);
+    receiver_on_disconnected(b);
+    enter(b, DIALER_WAITING);
+    bridge_wake(b, 0);
+    return c;
+}
+
+__attribute__((format(printf, 2, 3))) static void
+fail(struct bridge *b, const char *format, ...)
+{
+    struct dialer *d      = &b->dialer;
+    bool           was_up = d->state == DIALER_UP;
+    char           why[BRIDGE_TEXT_BYTES / 2];
+    va_list        args;
+    va_start(args, format);
+    vsnprintf(why, sizeof why, format, args);
+    va_end(args);
+    struct conn *c = detach_conn(b);
+    if (c)
+        conn_close(c);
+    bridge_complain(b, "%s %s: %s", was_up ? "lost the connection to" : "cannot connect to",
+                    b->settings->url[d->url_index].shown, why);
+    b->totals.failures++;
+    d->dialect = b->settings->first_dialect;
+    /* A probe proves something only if it follows the refusal at once, at the same broker. */
+    b->refusals.wants_probe &= was_up;
+    if (!b->refusals.wants_probe)
+        d->url_index = (d->url_index + 1) % b->settings->url_count;
+    d->retry_at = mono_after(server_now(b->server),
+                             bridge_backoff_ms(d->failure_count++ / b->settings->url_count));
+}
+
+/* The next attempt follows at once, so that a far side that is only starting is unlikely to get
+ * ready between the two. */
+static bool
+try_older_dialect(struct bridge *b)
+{
+    if (b->dialer.dialect == b->settings->last_dialect)
+        return false;
+    conn_close(detach_conn(b));
+    b->dialer.dialect++;
+    return true;
+}
+
+static void
+blame_messages(struct bridge *b)
+{
+    if (!list_is_empty(&b->sender.sent)) /* the pauses of refusals.c replace the backoff */
+        b->dialer.failure_count = 0;
+    refusals_on_hang_up(b);
+}
+
+static void
+on_hang_up(struct bridge *b)
+{
+    struct dialer *d = &b->dialer;
+    if (d->state == DIALER_DIALLING) {
+        fail(b, "the connection was refused, or the host is unreachable; check the url, and that "
+                "the broker there runs");
+    } else if (d->state != DIALER_GREETING) {
+        blame_messages(b);
+        fail(b, "it closed the connection; its log may say why");
+    } else if (d->has_spoken_5[d->url_index] || !try_older_dialect(b)) {
+        fail(b, "it closed the connection without an answer; check the scheme and port of the url");
+    }
+}
+
+void
+dialer_disconnect(struct bridge *b)
+{
+    struct dialer *d            = &b->dialer;
+    bool           says_goodbye = d->state >= DIALER_SUBSCRIBING && !conn_is_closing(d->conn);
+    if (says_goodbye) {
+        CHECK(buf_add(bridge_out(b), STR(DISCONNECT_PACKET)) == ERR_OK);
+        transport_send(&d->transport, conn_out(d->conn));
+    }
+    struct conn *c = detach_conn(b);
+    if (says_goodbye)
+        conn_finish(c);
+    else if (c)
+        conn_close(c);
+}
+
+/* ---- packets ---- */
+
+static void
+on_connack(struct bridge *b, const struct mqtt_packet *p)
+{
+    struct dialer *d = &b->dialer;
+    if (p->reason == MQTT_UNSUPPORTED_VERSION && try_older_dialect(b))
+        return;
+    if (p->reason != MQTT_SUCCESS) {
+        fail(b, "it refused the bridge: %s (0x%02x)%s", mqtt_reason_text(p->reason), p->reason,
+             connect_advice(p->reason));
+        return;
+    }
+    d->has_spoken_5[d->url_index] = d->version == MQTT_5;
+    d->far                        = connect_read_limits(b, p);
+    enter(b, DIALER_SUBSCRIBING);
+    receiver_on_connected(b, p->has_session);
+    sender_on_connected(b, p->has_session);
+    refusals_on_connected(b);
+}
+
+static void
+on_disconnect(struct bridge *b, uint8_t reason)
+{
+    static const uint8_t blameless[] = {MQTT_SERVER_UNAVAILABLE,   MQTT_SERVER_BUSY,
+                                        MQTT_SERVER_SHUTTING_DOWN, MQTT_KEEP_ALIVE_TIMEOUT,
+                                        MQTT_SESSION_TAKEN_OVER,   MQTT_ADMINISTRATIVE_ACTION};
+    if (!memchr(blameless, reason, sizeof blameless))
+        blame_messages(b);
+    fail(b, "it disconnected the bridge: %s (0x%02x)%s", mqtt_reason_text(reason), reason,
+         connect_advice(reason));
+}
+
+/* Returns false if the packet has to wait. */
+static bool
+handle_packet(struct bridge *b, const struct mqtt_packet *p)
+{
+    struct dialer *d = &b->dialer;
+    switch (p->type) {
+    case MQTT_CONNACK:
+        on_connack(b, p);
+        break;
+    case MQTT_PUBLISH:
+        if (!list_is_empty(&b->sender.sent) && !sender_is_ignored(b))
+            d->excused_at = d->input_at;
+        return receiver_on_publish(b, p);
+    case MQTT_PUBREL:
+        mqtt_put_ack(bridge_out(b), d->version, MQTT_PUBCOMP, p->id, MQTT_SUCCESS);
+        break;
+    case MQTT_PUBACK:
+    case MQTT_PUBREC:
+    case MQTT_PUBCOMP:
+        sender_on_ack(b, p);
+        break;
+    case MQTT_SUBACK:
+        receiver_on_suback(b, p);
+        break;
+    case MQTT_PINGRESP:
+        d->pong_count = d->ping_count;
+        sender_on_pong(b);
+        break;
+    case MQTT_DISCONNECT:
+        on_disconnect(b, p->reason);
+        break;
+    case MQTT_UNSUBACK:
+    case MQTT_WILL:
+    case MQTT_CONNECT:
+    case MQTT_SUBSCRIBE:
+    case MQTT_UNSUBSCRIBE:
+    case MQTT_PINGREQ:
+    case MQTT_AUTH:
+        break;
+    }
+    if (d->state == DIALER_SUBSCRIBING && b->receiver.awaited_bits == 0)
+        enter(b, DIALER_UP);
+    return true;
+}
+
+static void
+handle_packets(struct bridge *b)
+{
+    struct dialer *d = &b->dialer;
+    while (d->conn && !d->is_held) {
+        struct mqtt_packet p;
+        size_t             used;
+        bool               is_first = d->state == DIALER_GREETING;
+        enum err           e        = mqtt_get_from_broker(buf_str(&d->transport.in), d->version,
+                                          is_first ? SMALL_PACKET_BYTES : BRIDGE_PACKET_BYTES_MAX,
+                                                           &p, &used);
+        if (e == ERR_MORE)
+            return;
+        if (is_first && (e != ERR_OK || p.type != MQTT_CONNACK)) {
+            fail(b, "its answer is not MQTT; check the scheme and port of the url");
+        } else if (e != ERR_OK || (!is_first && p.type == MQTT_CONNACK)) {
+            fail(b, "it sent a bad packet of type %d: %s", (int)p.type,
+                 mqtt_reason_text(e != ERR_OK ? p.reason : MQTT_PROTOCOL_ERROR));
+        } else if (!handle_packet(b, &p)) {
+            d->is_held = true;
+            conn_pause(d->conn);
+        } else if (d->conn) {
+            buf_consume(&d->transport.in, used);
+        }
+    }
+}
+
+/* ---- events of the conn ---- */
+
+static void
+on_open(struct conn *c)
+{
+    struct bridge *b = conn_state(c);
+    if (!b)
+        return;
+    struct dialer *d = &b->dialer;
+    enter(b, DIALER_GREETING);
+    d->version = d->dialect == DIALECT_5 ? MQTT_5 : MQTT_3_1_1;
+    transport_open(&d->transport, b->settings, &b->settings->url[d->url_index], conn_out(c));
+    connect_write(b);
+    dialer_work(b);
+}
+
+static enum err
+on_bytes(struct conn *c, struct str bytes)
+{
+    struct bridge *b = conn_state(c);
+    if (!b)
+        return ERR_OK;
+    struct dialer        *d      = &b->dialer;
+    enum transport_result result = transport_receive(&d->transport, bytes, conn_out(c));
+    d->input_at                  = server_now(b->server);
+    if (d->transport.in.n > bytes.n + SMALL_PACKET_BYTES && !sender_is_ignored(b))
+        d->excused_at = d->input_at;
+    handle_packets(b);
+    if (d->conn && result == TRANSPORT_ENDED)
+        on_hang_up(b);
+    else if (d->conn && result == TRANSPORT_FAILED)
+        fail(b, "%s", d->transport.problem);
+    else if (d->conn && bridge_out(b)->n > OUTPUT_BYTES_MAX)
+        fail(b, "it sends packets, but does not read the answers");
+    bridge_work(b);
+    return ERR_OK;
+}
+
+static enum err
+on_resume(struct conn *c)
+{
+    struct bridge *b = conn_state(c);
+    if (!b)
+        return ERR_OK;
+    b->dialer.is_held = false;
+    conn_unpause(c);
+    handle_packets(b);
+    bridge_work(b);
+    return ERR_OK;
+}
+
+static void
+on_end(struct conn *c)
+{
+    if (conn_state(c))
+        on_hang_up(conn_state(c));
+}
+
+static void
+on_answer(struct conn *c, uint64_t ref, const struct outcome *o)
+{
+    if (conn_state(c))
+        receiver_on_stored(conn_state(c), ref, o->err);
+    conn_again(c);
+}
+
+static void
+on_retained(struct conn *c, uint64_t ref, enum err err, const struct page *page, struct str next)
+{
+    (void)ref;
+    if (conn_state(c))
+        backlog_on_retained(conn_state(c), err == ERR_OK ? page : NULL, next);
+}
+
+static const struct front front_bridge = {
+    .name     = "bridge",
+    .open     = on_open,
+    .bytes    = on_bytes,
+    .resume   = on_resume,
+    .answer   = on_answer,
+    .standing = on_retained,
+    .drained  = conn_again,
+    .end      = on_end,
+    .close    = on_end,
+};
+
+/* ---- connecting, and time ---- */
+
+static void
+on_resolved(void *ctx, const struct endpoint *address)
+{
+    struct bridge *b = ((struct lookup *)ctx)->bridge;
+    mem_free(ctx);
+    if (!b)
+        return;
+    struct dialer *d = &b->dialer;
+    d->lookup        = NULL;
+    if (address->family == 0) {
+        fail(b, "the name does not resolve; check the url and DNS");
+        return;
+    }
+    enter(b, DIALER_DIALLING);
+    /* The time limit of dialer_tick() comes first, and gives a better message. */
+    d->conn = conn_dial(b->server, address, &front_bridge, 2 * (uint32_t)b->settings->timeout_ms);
+    if (d->conn)
+        conn_set_state(d->conn, b);
+    else
+        fail(b, "this broker has too many connections");
+}
+
+static void
+connect_if_due(struct bridge *b)
+{
+    struct dialer           *d       = &b->dialer;
+    const struct bridge_url *url     = &b->settings->url[d->url_index];
+    uint64_t                 wait_ms = mono_since(d->retry_at, server_now(b->server));
+    if (wait_ms > 0) {
+        bridge_wake(b, wait_ms);
+        return;
+    }
+    enter(b, DIALER_RESOLVING);
+    d->lookup         = mem_new(sizeof *d->lookup);
+    d->lookup->bridge = b;
+    resolve_start(b->server->loop, str_of(url->host), url->port, on_resolved, d->lookup);
+}
+
+void
+dialer_work(struct bridge *b)
+{
+    struct dialer *d = &b->dialer;
+    if (d->state == DIALER_WAITING && server_stop_phase(b->server) == STOP_NONE)
+        connect_if_due(b);
+    if (d->state < DIALER_GREETING || bridge_out(b)->n == 0 || conn_is_closing(d->conn))
+        return;
+    while (conn_has_room(d->conn) && transport_send(&d->transport, conn_out(d->conn)))
+        d->output_at = server_now(b->server);
+    if (bridge_out(b)->n > 0 && !conn_has_room(d->conn))
+        sock_tell_drained(d->conn->sock);
+}
+
+void
+dialer_ping(struct bridge *b)
+{
+    struct dialer *d = &b->dialer;
+    if (d->pong_count < d->ping_count)
+        return;
+    CHECK(buf_add(bridge_out(b), STR(PINGREQ_PACKET)) == ERR_OK);
+    d->ping_count++;
+    d->ping_at = server_now(b->server);
+}
+
+/* Returns the time from which the far side owes an answer, or MONO_NEVER.  A lookup ends by itself,
+ * and giving up on it would only queue more of them. */
+static struct mono
+waits_since(const struct bridge *b)
+{
+    const struct dialer *d = &b->dialer;
+    switch (d->state) {
+    case DIALER_WAITING:
+    case DIALER_RESOLVING:
+        return MONO_NEVER;
+    case DIALER_DIALLING:
+    case DIALER_GREETING:
+    case DIALER_SUBSCRIBING:
+        return d->entered_at;
+    case DIALER_UP:
+        break;
+    }
+    struct mono since = sender_waits_since(b);
+    if (since.ms != MONO_NEVER.ms || d->pong_count == d->ping_count)
+        return since;
+    return d->input_at.ms > d->ping_at.ms ? d->input_at : d->ping_at;
+}
+
+static void
+on_timeout(struct bridge *b)
+{
+    bool awaits_ack = !list_is_empty(&b->sender.sent);
+    if (sender_is_ignored(b))
+        blame_messages(b);
+    fail(b, "%s within %llu s; check the network and the broker there, or raise the option timeout",
+         awaits_ack ? "no acknowledgement" : "no answer",
+         (unsigned long long)b->settings->timeout_ms / 1000);
+}
+
+static void
+trim_buffer(struct buf *buffer)
+{
+    if (buffer->n == 0 && buffer->cap > BUFFER_BYTES_KEPT)
+        buf_clear_free(buffer);
+}
+
+void
+dialer_tick(struct bridge *b)
+{
+    struct dialer *d   = &b->dialer;
+    struct mono    now = server_now(b->server);
+    if (d->is_held && !sender_is_ignored(b))
+        d->excused_at = now;
+    uint64_t waited_ms = mono_since(now, waits_since(b)), limit_ms = b->settings->timeout_ms;
+    if (waited_ms >= limit_ms && mono_since(now, d->excused_at) >= limit_ms)
+        on_timeout(b);
+    if (d->state != DIALER_UP)
+        return;
+    uint64_t quiet_ms = mono_since(now, mono_min(d->input_at, d->output_at));
+    if (b->sender.qos0_count > 0 || waited_ms >= limit_ms / 2 ||
+        quiet_ms + BRIDGE_TICK_MS >= d->far.keep_alive_ms)
+        dialer_ping(b);
+    if (mono_since(now, d->entered_at) >= STABLE_MS)
+        d->failure_count = 0;
+    trim_buffer(&d->transport.in);
+    trim_buffer(&d->transport.out);
+}

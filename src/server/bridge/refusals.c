@@ -1,0 +1,188 @@
+/* refusals.c - tells a bad message from a far side that accepts no messages at all.
+ *
+ * Both look the same at first: a PUBACK with an error, or a closed connection.  Skipping every such
+ * message would empty the backlog into $dead/ while a hub is full, and retrying for ever would let
+ * one message block all others.  So a message is given up only after this sequence:
+ *
+ *     1 refused,  2 accepted,  1 refused again
+ *
+ * After a refusal, the bridge sends one message at a time.  It alternates between the oldest
+ * message and a later one, the probe, and pauses while both fail.  Each message serves as a probe
+ * only once. If all items have failed, a scout reads further probes from the log, so any number of
+ * bad messages may follow each other. */
+#include "server/bridge/bridge.h"
+
+#include "base/mem.h"
+
+/* An accepted probe has overtaken the oldest message, so a passing fault must not lead to one. */
+enum { REFUSALS_BEFORE_PROBE = 3 };
+
+/* Without this limit between two pauses, probes would push a whole backlog over a metered link. */
+enum { REFUSED_BYTES_MAX = 256 << 10, PACKET_OVERHEAD_BYTES = 200 };
+
+enum { HANG_UP = 0, PAYLOAD_FORMAT_INVALID = 0x99 };
+
+bool
+refusals_need_care(const struct bridge *b)
+{
+    if (b->refusals.careful_until <= b->backlog.last_number - b->backlog.count)
+        return false; /* the usual case, without a search for each acknowledgement */
+    const struct item *oldest = backlog_oldest(b);
+    return oldest && oldest->number <= b->refusals.careful_until;
+}
+
+void
+refusals_end_scout(struct bridge *b)
+{
+    struct refusals *r = &b->refusals;
+    if (r->scouted && !list_is_empty(&b->sender.sent)) /* it may be in flight */
+        return;
+    backlog_end_session(b, &r->scout);
+    mem_free(r->scouted);
+    r->scouted = NULL;
+}
+
+static struct item *
+find_probe(struct bridge *b)
+{
+    struct refusals *r = &b->refusals;
+    LIST_EACH(node, &b->backlog.items)
+    {
+        if (ITEM_OF(node)->state == ITEM_WAITING && ITEM_OF(node)->refusal_count == 0)
+            return ITEM_OF(node);
+    }
+    if (r->scout_number != b->backlog.last_number) /* the reader may have passed the scout */
+        refusals_end_scout(b);
+    r->scout_number = b->backlog.last_number;
+    if (r->scouted && r->scouted->state == ITEM_WAITING && r->scouted->refusal_count == 0)
+        return r->scouted;
+    mem_free(r->scouted);
+    r->scouted = NULL;
+    if (backlog_is_full(b) && ITEM_OF(b->backlog.items.next)->state == ITEM_WAITING)
+        r->scouted = backlog_scout(b, &r->scout);
+    return r->scouted;
+}
+
+static void
+begin_pause(struct bridge *b)
+{
+    struct refusals *r = &b->refusals;
+    r->wants_probe     = false;
+    r->refused_bytes   = 0;
+    r->paused_until    = mono_after(server_now(b->server), bridge_backoff_ms(r->pause_count++));
+}
+
+struct item *
+refusals_next(struct bridge *b)
+{
+    struct refusals *r      = &b->refusals;
+    struct item     *oldest = backlog_oldest(b);
+    if (r->wants_probe) {
+        struct item *probe = find_probe(b);
+        if (probe)
+            return probe;
+        begin_pause(b);
+        r->lacks_probe = true;
+    }
+    uint64_t wait_ms = mono_since(r->paused_until, server_now(b->server));
+    if (wait_ms > 0 && !(r->lacks_probe && find_probe(b))) {
+        bridge_wake(b, wait_ms);
+        return NULL;
+    }
+    r->lacks_probe  = false;
+    r->paused_until = (struct mono){0};
+    return oldest;
+}
+
+/* The scout has offered all messages before the witness, and they were refused. */
+void
+refusals_on_read(struct bridge *b, struct item *item)
+{
+    struct refusals    *r = &b->refusals;
+    const struct entry *e = &item->entry;
+    if (r->witness_lsn == 0 || e->live != 0 || item->is_retained_copy)
+        return;
+    if (e->lsn < r->witness_lsn) {
+        item->refusal_count = 1;
+        item->is_overtaken  = true;
+    } else if (e->lsn == r->witness_lsn) {
+        item_enter(b, item, ITEM_DONE);
+    }
+}
+
+void
+refusals_on_accepted(struct bridge *b, const struct item *item)
+{
+    struct refusals *r = &b->refusals;
+    /* A broker drops QoS 0 silently, so that proves something only if nothing else can be sent. */
+    bool is_proof = item->qos > 0 || r->wants_probe;
+    if (!is_proof || (item->refusal_count == 0 && !refusals_need_care(b)))
+        return;
+    /* If the far side takes a message that it has refused, its refusals meant nothing. */
+    bool has_recovered = item->refusal_count > 0;
+    LIST_EACH(node, &b->backlog.items)
+    {
+        struct item *other = ITEM_OF(node);
+        if (other == item && !has_recovered)
+            break;
+        other->is_overtaken = !has_recovered && other->refusal_count > 0;
+    }
+    if (has_recovered || item == r->scouted)
+        r->witness_lsn = has_recovered ? 0 : item->entry.lsn;
+    r->wants_probe   = false;
+    r->pause_count   = 0;
+    r->refused_bytes = 0;
+}
+
+void
+refusals_on_refused(struct bridge *b, struct item *item, uint8_t reason)
+{
+    struct refusals *r = &b->refusals;
+    /* These reasons name the message itself, so waiting would not help. */
+    bool is_specific = reason == MQTT_NOT_AUTHORIZED || reason == MQTT_TOPIC_INVALID ||
+                       reason == PAYLOAD_FORMAT_INVALID;
+    item->refusal_count++;
+    if (item->is_overtaken) {
+        item_give_up(b, item,
+                     reason == HANG_UP ? "the far side hangs up or does not answer"
+                                       : mqtt_reason_text(reason));
+        return;
+    }
+    if (reason != HANG_UP)
+        bridge_complain(
+            b, "%s refuses messages: %s (0x%02x); check its log, its rights and its limits",
+            b->settings->url[b->dialer.url_index].shown, mqtt_reason_text(reason), reason);
+    if (item->number > r->careful_until)
+        r->careful_until = item->number;
+    if (!list_is_empty(&b->sender.sent)) /* the answers to the later messages come first */
+        return;
+    r->wants_probe =
+        item == backlog_oldest(b) && (is_specific || item->refusal_count >= REFUSALS_BEFORE_PROBE);
+    r->refused_bytes += item->entry.body.n + PACKET_OVERHEAD_BYTES;
+    if (!r->wants_probe && (!is_specific || r->refused_bytes >= REFUSED_BYTES_MAX))
+        begin_pause(b);
+}
+
+void
+refusals_on_connected(struct bridge *b)
+{
+    const struct item *oldest = backlog_oldest(b);
+    b->refusals.first_number  = oldest ? oldest->number : 0;
+}
+
+/* With several messages in flight, nobody knows which one is to blame.  The bridge takes the time
+ * to find out only if a whole connection has brought no progress. */
+void
+refusals_on_hang_up(struct bridge *b)
+{
+    const struct list *sent = &b->sender.sent;
+    if (list_is_empty(sent))
+        return;
+    struct item *first = LIST_OF(sent->next, struct item, sent_link);
+    struct item *last  = LIST_OF(sent->prev, struct item, sent_link);
+    sender_on_disconnected(b);
+    if (first == last)
+        refusals_on_refused(b, first, HANG_UP);
+    else if (first->number == b->refusals.first_number)
+        b->refusals.careful_until = last->number;
+}

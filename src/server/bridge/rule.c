@@ -1,0 +1,99 @@
+#include "server/bridge/rule.h"
+
+#include "core/topics/filter.h"
+#include "core/topics/filter_cover.h"
+
+static size_t
+count_bytes(struct str s, uint8_t byte)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < s.n; i++)
+        count += s.p[i] == byte;
+    return count;
+}
+
+const char *
+bridge_rule_parse(struct str text, struct bridge_rule *rule)
+{
+    size_t arrow = 0;
+    while (arrow < text.n && !str_starts(str_cut(text, arrow, text.n), STR("->")))
+        arrow++;
+    rule->from = str_trim(str_cut(text, 0, arrow));
+    rule->to   = arrow < text.n ? str_trim(str_cut(text, arrow + 2, text.n)) : rule->from;
+    if (rule->from.n == 0 || rule->to.n == 0 || str_holds(rule->to, STR("->")) ||
+        str_holds(text, STR(", ")))
+        return "write FILTER or FILTER -> FILTER, with one rule on each line";
+    const char *problem = client_filter_problem(rule->from);
+    if (problem || (problem = client_filter_problem(rule->to)))
+        return problem;
+    if (str_starts(rule->from, STR("$share/")))
+        return "a bridge cannot join a shared subscription: leave out $share/ and the group";
+    if (count_bytes(rule->from, '+') != count_bytes(rule->to, '+') ||
+        count_bytes(rule->from, '#') != count_bytes(rule->to, '#'))
+        return "both sides of -> need the same wildcards, as in sensors/# -> site7/sensors/#";
+    return NULL;
+}
+
+/* The caller removes the '/' after the last level. */
+static void
+add_level(struct buf *out, struct str level)
+{
+    CHECK(buf_add(out, level) == ERR_OK && buf_add(out, STR("/")) == ERR_OK);
+}
+
+static bool
+is_wildcard(struct str level)
+{
+    return filter_level_is(level, '+') || filter_level_is(level, '#');
+}
+
+bool
+bridge_rule_map(const struct bridge_rule *rule, struct str topic, struct buf *out)
+{
+    struct str from = rule->from, to = rule->to;
+    bool       topic_has_more = true, from_has_more;
+    buf_reset(out);
+    for (bool to_has_more = true; to_has_more;) {
+        struct str level = filter_level(&to, &to_has_more);
+        if (!is_wildcard(level)) {
+            add_level(out, level);
+            continue;
+        }
+        while (!is_wildcard(filter_level(&from, &from_has_more)))
+            filter_level(&topic, &topic_has_more);
+        if (filter_level_is(level, '+'))
+            add_level(out, filter_level(&topic, &topic_has_more));
+        else if (topic_has_more) /* '#' also matches its parent, and then stands for no level */
+            add_level(out, topic);
+    }
+    out->n -= out->n > 0;
+    return out->n > 0 && (buf_str(out).p[0] != '$' || rule->to.p[0] == '$');
+}
+
+/* Writes the filter for the topics that two overlapping filters have in common. */
+static void
+intersect_filters(struct str a, struct str b, struct buf *out)
+{
+    for (bool a_has_more = true, b_has_more = true; a_has_more && b_has_more;) {
+        if (filter_level_is(a, '#') || filter_level_is(b, '#')) {
+            add_level(out, filter_level_is(a, '#') ? b : a);
+            break;
+        }
+        struct str of_a = filter_level(&a, &a_has_more), of_b = filter_level(&b, &b_has_more);
+        add_level(out, filter_level_is(of_a, '+') ? of_b : of_a);
+    }
+    out->n--;
+}
+
+bool
+bridge_rule_map_filter(const struct bridge_rule *rule, struct str filter, struct buf *out)
+{
+    struct buf common;
+    if (!filter_overlaps(filter, rule->from))
+        return false;
+    buf_init(&common, 0);
+    intersect_filters(filter, rule->from, &common);
+    bool is_mapped = bridge_rule_map(rule, buf_str(&common), out);
+    buf_fini(&common);
+    return is_mapped && !filter_problem(buf_str(out));
+}

@@ -1,0 +1,26 @@
+/* rule.h - a line `out` or `in` of a bridge: which topics cross it, and their names afterwards.
+ *
+ * In "sensors/+/# -> site7/+/raw/#", each wildcard on the right stands for the levels that the
+ * corresponding wildcard on the left has matched.  So "sensors/a/b/c" becomes "site7/a/raw/b/c". */
+#ifndef SERVER_BRIDGE_RULE_H
+#define SERVER_BRIDGE_RULE_H
+
+#include "base/buf.h"
+
+struct bridge_rule {
+    struct str from, to; /* valid filters */
+    struct str name; /* stands for the rule in the position: all of `out`, or the filter of `in` */
+};
+
+/* Parses "FILTER" or "FILTER -> FILTER" into slices of `text`.  Returns NULL, or what is wrong. */
+const char *bridge_rule_parse(struct str text, struct bridge_rule *rule);
+
+/* Sets `out` to the new name of a topic that matches rule->from.  Returns false if rule->to would
+ * not match that name, because it is empty, or because a wildcard has put a '$' at its start. */
+bool bridge_rule_map(const struct bridge_rule *rule, struct str topic, struct buf *out);
+
+/* Sets `out` to a filter for the new names of all topics that match both `filter` and the rule.
+ * Returns false if there is no such topic. */
+bool bridge_rule_map_filter(const struct bridge_rule *rule, struct str filter, struct buf *out);
+
+#endif

@@ -1,0 +1,65 @@
+/* settings.h - the options of a section [bridge "NAME"], with the files that it names. */
+#ifndef SERVER_BRIDGE_SETTINGS_H
+#define SERVER_BRIDGE_SETTINGS_H
+
+#include "base/instant.h"
+#include "base/limits.h"
+#include "server/bridge/rule.h"
+#include "server/config/config_sections.h"
+
+struct config;
+
+enum { BRIDGES_MAX = 256, BRIDGE_URLS_MAX = 8, BRIDGE_RULES_MAX = SECTION_VALUES_MAX };
+
+/* As the option `qos`: each message keeps its own. */
+enum { BRIDGE_QOS_KEEP = 3 };
+
+struct bridge_url {
+    char       host[HOST_BYTES_MAX + 1]; /* without brackets */
+    uint16_t   port;
+    bool       has_tls, has_websocket;
+    struct str authority, path;
+    /* The URL without its path, which may hold a token. */
+    char shown[HOST_BYTES_MAX + sizeof "mqtts://[]:65535"];
+};
+
+struct bridge_rules {
+    struct bridge_rule at[BRIDGE_RULES_MAX];
+    uint32_t           count;
+};
+
+/* What a bridge can speak, in the order in which it tries them. */
+enum bridge_dialect { DIALECT_5, DIALECT_3_1_1_BRIDGE, DIALECT_3_1_1 };
+
+struct bridge_settings {
+    struct config_section *section; /* holds the texts */
+    struct bridge_url      url[BRIDGE_URLS_MAX];
+    uint32_t               url_count;
+    struct bridge_rules    out, in;
+    enum bridge_dialect    first_dialect, last_dialect;
+    uint8_t                qos;
+    const char            *client_id, *start, *server_name, *alpn;
+    uint64_t               keep_alive_ms, timeout_ms, in_flight, rate, byte_rate;
+    struct buf             credentials;
+    struct str             user, password; /* in `credentials`; may be empty */
+    struct tls_keys       *tls;            /* NULL if no URL needs it */
+};
+
+/* Returns NULL, and appends to `problem`, if the section or one of its files is wrong. */
+struct bridge_settings *bridge_settings_read(struct config_section *section, struct buf *problem);
+void                    bridge_settings_free(struct bridge_settings *settings);
+/* Can a connection that was made with `a` stay open under `b`? */
+bool bridge_settings_are_same(const struct bridge_settings *a, const struct bridge_settings *b);
+
+/* Parses a `start` that is a time, or an age such as 24h. */
+bool bridge_start_time(struct str start, struct wall now, struct wall *time);
+/* Returns the first rule that matches the topic, or NULL. */
+const struct bridge_rule *bridge_rules_match(const struct bridge_rules *rules, struct str topic);
+
+/* ---- loops.c ---- */
+
+/* Returns INVALID, and describes the loop in `problem`, if the rules send a message in a circle. */
+MUST_USE enum err bridge_check_loops(struct bridge_settings *const *all, uint32_t count,
+                                     const struct config *config, struct buf *problem);
+
+#endif
