@@ -175,7 +175,7 @@ $(eval $(call tests_of,src/client,client io codec llhttp base))
 # The commands without main(), for their tests; the broker's needs the whole house.
 $(BUILD)/libcli.a: $(filter-out %/main.o %/broker.o,$(call obj_of,cli))
 	rm -f $@ && ar rcs $@ $^
-$(eval $(call tests_of,src/cli,cli client load io codec llhttp base))
+$(eval $(call tests_of,src/cli,cli client load io codec llhttp core base))
 $(eval $(call tests_of,sim,sim store codec llhttp core base))
 $(eval $(call tests_of,tests/scenario,sim store codec llhttp core base))
 

@@ -1,7 +1,7 @@
 /* foreign_file.h - recognises the files of Mosquitto, which people give to the wrong command.
  *
- * The result is a guess from the file's first lines.  Use it only to explain why a file was
- * refused, never to decide whether to accept one. */
+ * The result is a guess from the file's first lines.  A reader of one of Hearsay's own formats uses
+ * it only to explain why it has refused a file. */
 #ifndef BASE_FOREIGN_FILE_H
 #define BASE_FOREIGN_FILE_H
 

@@ -126,6 +126,8 @@ def test_a_table_that_a_spreadsheet_has_saved(broker, tmp_path):
     found = [[m.get(key) for key in ("topic", "type", "body", "body_base64")] for m in broker.read_all()]
     assert found == found[:8] * (2 + len(forms))
     assert broker.cli("import", "--skip", "10", str(table)).stderr == "1 published, 0 failed\n"
+    assert broker.cli("import", stdin="id, topic, body\n1, padded, 21.5\n").returncode == 0
+    assert [m["body"] for m in broker.read_all("padded")] == ["21.5"]
     for row, cause in ((b"t;21 \xb0C", "CSV UTF-8"), (b't;"open', "quote"), (b"t;a;b", "more cells"), (b";x", "no topic")):
         table.write_bytes(b"topic;body\nt;fine\n" + row)
         done = broker.cli("import", str(table))

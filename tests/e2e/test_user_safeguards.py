@@ -39,7 +39,7 @@ def test_import_admits_strangers_only_when_asked(broker, tmp_path):
     assert said.count(CLIENT_ID_WARNING) == 1
 
     said = works("user", "import", passwords, "--allow-anonymous", *admin(broker)).stderr
-    assert "may publish and read everything" in said and rights() == [["#"], ["#"]]
+    assert "may publish and read everything" in said and rights() == [["#", "$*/#"], ["#", "$*/#", "$SYS/#"]]
     works("user", "import", passwords, acls, "--allow-anonymous", *admin(broker))
     granted = [["devices/%c/#"], ["public/#", "devices/%c/#"]]
     assert rights() == granted

@@ -11,6 +11,7 @@ import termios
 
 import pytest
 
+import mosquitto_setups
 from cluster import BIN, ROOT, clean_env, wait_for
 
 # Where `tools/setup --tests` unpacks it, or the system's.
@@ -228,12 +229,12 @@ def test_users_of_mosquitto(broker, tmp_path):
     for name, kind in (("lamp", "sha512-pbkdf2"), ("door", "sha512")):
         subprocess.run([PASSWD, "-H", kind, "-b", passwords, name, f"of {name}"], check=True,
                        capture_output=True)
-    acls.write_bytes(b"# ours\r\ntopic read news/#\r\nuser lamp\r\ntopic deny x\r\npattern write homes/%u\r\n")
+    acls.write_bytes(b"# ours\r\ntopic read news/#\r\nuser lamp\r\ntopic send x\r\npattern write homes/%u\r\n")
     done = run("user", "import", passwords, acls, *at(broker))
-    assert done.returncode == 2 and f"{acls}:4: 'deny'" in done.stderr and users(broker) == {}
+    assert done.returncode == 2 and f"{acls}:4: 'send'" in done.stderr and users(broker) == {}
     done = run("user", "import", passwords, passwords, *at(broker))
-    assert done.returncode == 2 and "'lamp' is none of user" in done.stderr and "$" not in done.stderr
-    acls.write_text(acls.read_text().replace("topic deny x", "topic readwrite x"))
+    assert done.returncode == 2 and "it is a password_file" in done.stderr and "$" not in done.stderr
+    acls.write_text(acls.read_text().replace("topic send x", "topic readwrite x"))
     for says in ("3 users added, 0 changed", "0 users added, 3 changed"):
         done = works("user", "import", passwords, acls, "--allow-anonymous", *admin(broker))
         assert says in done.stderr
@@ -246,3 +247,26 @@ def test_users_of_mosquitto(broker, tmp_path):
               env={"HEARSAY_PASSWORD": f"of {name}"})
         refused("publish", *at(broker), "--topic", "homes/gate", "--user", name, "x",
                 env={"HEARSAY_PASSWORD": f"of {name}"}, says="forbidden")
+
+
+def test_further_users_of_mosquitto(broker, tmp_path):
+    # Broken if deny rules, users with only a certificate, those of the plugin, or the $ topics of a user without rules
+    # are lost, or if such a user may write the broker's own topics.
+    passwords, acls, plugin = tmp_path / "passwords", tmp_path / "acls", tmp_path / "plugin"
+    passwords.write_text(mosquitto_setups.passwords("hub"))
+    acls.write_text("user sensor\ntopic #\ntopic deny keys/#\n")
+    plugin.write_text(mosquitto_setups.SETUPS["dynamic_roles"].files["dynamic-security.json"])
+    works("user", "import", passwords, *admin(broker))
+    works("user", "set", "hub", "--deny-subscribe", "$aws/key", *admin(broker))
+    login = {"Authorization": "Basic " + mosquitto_setups.encode(b"hub:hub-pw"), "Hearsay-Retain": "1"}
+    assert [broker.http("POST", f"/topics/{topic}", "x", login).status
+            for topic in ("$aws/state", "$aws/key", "$SYS/x")] == [201, 201, 403]
+    for path in ("/retained/$aws/%23", "/topics/$aws/%23?last=5"):
+        assert [m["topic"] for m in broker.http("GET", path, None, login).json()["messages"]] == ["$aws/state"]
+    assert "'sensor' was left out" in works("user", "import", passwords, acls, *admin(broker)).stderr
+    works("user", "import", passwords, acls, "--certificate-users", *admin(broker))
+    works("user", "add", "alice", "--role", "admin", *admin(broker))
+    assert "'alice' was left out" in works("user", "import", plugin, *admin(broker)).stderr
+    found = users(broker)
+    assert found["alice"]["secret"] == "generated"
+    assert found["sensor"]["deny_publish"] == ["keys/#"] and found["bob"]["deny_subscribe"] == ["+/secret"]

@@ -1,12 +1,12 @@
 /* `hearsay key`: prints a new cluster key, 32 random bytes in hex, to standard output. */
+#include "cli/access/key.h"
+
 #include "cli/cli.h"
 
 #include <openssl/rand.h>
 #include <stdio.h>
 
 #define NAME "key"
-
-enum { KEY_BYTES = 32 };
 
 static const struct command_line usage = {
     .name     = NAME,
@@ -19,20 +19,29 @@ static const struct command_line usage = {
     .examples = "  (umask 077; hearsay key > cluster.key)\n",
 };
 
+bool
+key_make(char line[KEY_LINE_BYTES])
+{
+    unsigned char bytes[KEY_BYTES];
+    if (RAND_bytes(bytes, sizeof bytes) != 1) {
+        fprintf(stderr, "hearsay " NAME ": the system gives no random numbers\n");
+        return false;
+    }
+    for (size_t i = 0; i < sizeof bytes; i++)
+        snprintf(line + 2 * i, KEY_LINE_BYTES - 2 * i, "%02x\n", bytes[i]);
+    return true;
+}
+
 int
 cli_key(int argc, char **argv)
 {
     struct options o;
-    unsigned char  bytes[KEY_BYTES];
+    char           line[KEY_LINE_BYTES];
     int            code = options_parse(&o, &usage, argc, argv);
     if (code >= 0)
         return code;
-    if (RAND_bytes(bytes, sizeof bytes) != 1) {
-        fprintf(stderr, "hearsay " NAME ": the system gives no random numbers\n");
+    if (!key_make(line))
         return EXIT_ERROR;
-    }
-    for (size_t i = 0; i < sizeof bytes; i++)
-        printf("%02x", bytes[i]);
-    printf("\n");
+    fputs(line, stdout);
     return cli_finish(NAME);
 }

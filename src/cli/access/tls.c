@@ -3,9 +3,10 @@
  *
  * The CA's files stay in the folder, and later runs use the same CA.  So clients keep working with
  * their one ca.crt when a broker is added or a certificate is renewed. */
-#include "cli/cli.h"
+#include "cli/access/tls.h"
 
 #include "base/host.h"
+#include "cli/cli.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
@@ -244,6 +245,12 @@ is_name(const char *host)
            host[strspn(host, allowed)] == '\0' && !host_problem(str_of(host));
 }
 
+bool
+tls_is_host(const char *host)
+{
+    return is_address(host) || is_name(host);
+}
+
 /* Writes the --host values in subjectAltName syntax: "DNS:broker.lan,IP:192.0.2.7".  Prints an
  * error and returns false if there is no value, or an invalid one. */
 static bool
@@ -254,7 +261,7 @@ list_names(const struct option_value *host, char names[NAMES_BYTES])
         fprintf(stderr, "hearsay " NAME ": name the broker as clients do: --host broker.lan\n");
     for (unsigned i = 0; i < host->count; i++) {
         const char *text = host->text[i];
-        if (!is_address(text) && !is_name(text)) {
+        if (!tls_is_host(text)) {
             fprintf(stderr,
                     "hearsay " NAME ": --host '%.80s' is neither a name nor an address; write it "
                     "without scheme and port, such as broker.lan\n",
@@ -288,10 +295,12 @@ print_next_steps(const char *dir, const char *host, const char *cert, const char
            cert, key, host, cert, key, dir, dir, open, host, shut, dir, host, dir, host, dir);
 }
 
+/* Returns an exit code, and sets `cert` and `key` to the paths of the broker's files. */
 static int
-run_init(const char *dir, const struct option_value *host, enum key_type type)
+make_files(const char *dir, const struct option_value *host, enum key_type type,
+           char cert[PATH_BYTES], char key[PATH_BYTES])
 {
-    char            names[NAMES_BYTES], cert[PATH_BYTES], key[PATH_BYTES];
+    char            names[NAMES_BYTES];
     struct identity authority = {0}, broker = {0};
     if (!list_names(host, names))
         return EXIT_USAGE;
@@ -299,8 +308,8 @@ run_init(const char *dir, const struct option_value *host, enum key_type type)
         fprintf(stderr, "hearsay " NAME ": --dir is too long; choose a shorter path\n");
         return EXIT_USAGE;
     }
-    snprintf(cert, sizeof cert, "%s/%.*s.crt", dir, STEM_BYTES_MAX, host->text[0]);
-    snprintf(key, sizeof key, "%s/%.*s.key", dir, STEM_BYTES_MAX, host->text[0]);
+    snprintf(cert, PATH_BYTES, "%s/%.*s.crt", dir, STEM_BYTES_MAX, host->text[0]);
+    snprintf(key, PATH_BYTES, "%s/%.*s.key", dir, STEM_BYTES_MAX, host->text[0]);
     /* A common name has at most 64 characters (RFC 5280, appendix A.1).  Clients look for the host
      * among the alternative names, which have no such limit. */
     const char *common_name =
@@ -313,8 +322,23 @@ run_init(const char *dir, const struct option_value *host, enum key_type type)
         write_key(key, broker.key) && write_cert(cert, broker.cert);
     free_identity(&authority);
     free_identity(&broker);
-    if (!ok)
-        return EXIT_ERROR;
+    return ok ? EXIT_OK : EXIT_ERROR;
+}
+
+bool
+tls_make(const char *dir, const struct option_value *hosts)
+{
+    char cert[PATH_BYTES], key[PATH_BYTES];
+    return make_files(dir, hosts, KEY_EC, cert, key) == EXIT_OK;
+}
+
+static int
+run_init(const char *dir, const struct option_value *host, enum key_type type)
+{
+    char cert[PATH_BYTES], key[PATH_BYTES];
+    int  code = make_files(dir, host, type, cert, key);
+    if (code != EXIT_OK)
+        return code;
     print_next_steps(dir, host->text[0], cert, key);
     return cli_finish(NAME);
 }

@@ -33,6 +33,8 @@ static const struct option_row rows[] = {
     {"yes", OPTION_FLAG, NULL, "", "remove anonymous: do not ask first; only as a flag"},
     {"allow-anonymous", OPTION_FLAG, NULL, "",
      "import: as Mosquitto's allow_anonymous true; only as a flag"},
+    {"certificate-users", OPTION_FLAG, NULL, "",
+     "import: also add users without a password, for their certificates; only as a flag"},
     {"client-id", OPTION_TEXT, NULL, "ID", "check: the MQTT client id, for filters with %c"},
     {"json", OPTION_FLAG, NULL, "", "list, check: print the broker's JSON answer unchanged"},
 };
@@ -47,7 +49,8 @@ static const struct command_line usage = {
         "  remove NAME    end the user's access\n"
         "  list           show all users\n"
         "  check          say which rule lets NAME publish or subscribe to TOPIC, or forbids it\n"
-        "  import         take over Mosquitto's password_file and acl_file\n\n"
+        "  import         take over Mosquitto's password_file and acl_file, or its\n"
+        "                 dynamic-security.json\n\n"
         "The user 'anonymous' stands for callers without a login. Until it exists, they may do\n"
         "everything. In filters, + matches one level and # the rest; %u stands for the user's\n"
         "name, and %c for the MQTT client id. A client chooses its own id, so a user with a %c\n"
@@ -402,6 +405,7 @@ cli_user(int argc, char **argv)
         return user_check(&o);
     if (what[0] == 'i' && name && o.operand_count <= 3)
         return user_import(&o, name, o.operand_count > 2 ? o.operand[2] : NULL,
-                           is_given_as_flag(&o, "allow-anonymous"));
+                           is_given_as_flag(&o, "allow-anonymous"),
+                           is_given_as_flag(&o, "certificate-users"));
     return print_usage_error(NULL);
 }

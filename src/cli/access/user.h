@@ -7,7 +7,7 @@
  *
  *   user.c          parses the subcommands and their options
  *   user_broker.c   connects to the broker, sends requests, and prints errors and warnings
- *   user_import.c   imports the users of Mosquitto */
+ *   user_import.c   imports the users of Mosquitto; it is in cli/mosquitto/ */
 #ifndef CLI_ACCESS_USER_H
 #define CLI_ACCESS_USER_H
 
@@ -87,14 +87,15 @@ bool user_warn_of_client_ids(const struct user_change *change);
 
 /* Runs `hearsay user import`, and returns the exit code.  `passwords` and `acls` are the paths
  * of Mosquitto's password_file and acl_file; `acls` may be NULL.  `allows_anonymous` corresponds
- * to Mosquitto's option allow_anonymous.
+ * to Mosquitto's option allow_anonymous.  `passwords` may also be a dynamic-security.json.  Users
+ * without a password are added only if `adds_certificate_users` is true.
  *
  * If a file is unreadable or has a refused line, or if there are no users, nothing is sent and
  * the result is EXIT_USAGE.  Users that already exist are updated.  A failed request ends the
  * import and leaves the earlier users in place, so the command can be run again.  Without
- * `acls`, new users may publish and subscribe to "#".  Without `allows_anonymous`, the user
+ * `acls`, new users may publish and read everything.  Without `allows_anonymous`, the user
  * "anonymous" is added without rights, unless it exists. */
 int user_import(const struct options *o, const char *passwords, const char *acls,
-                bool allows_anonymous);
+                bool allows_anonymous, bool adds_certificate_users);
 
 #endif

@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "base/mem.h"
 #include "cli/local_admin.h"
+#include "cli/print/shell.h"
 #include "codec/json_write.h"
 
 #include <errno.h>
@@ -216,33 +217,17 @@ user_fail(const struct hearsay *h, enum hearsay_status status)
     return cli_exit_code(status);
 }
 
-/* Prints `text` to standard error, quoted for a shell if necessary. */
-static void
-print_shell_word(const char *text)
-{
-    static const char plain[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789"
-                                "_-./:,@";
-    if (text[0] != '\0' && text[strspn(text, plain)] == '\0') {
-        fputs(text, stderr);
-        return;
-    }
-    fputc('\'', stderr);
-    for (; *text != '\0'; text++)
-        fputs(*text == '\'' ? "'\\''" : (char[]){*text, '\0'}, stderr);
-    fputc('\'', stderr);
-}
-
 void
 user_suggest_command(const struct options *o, const char *what, const char *name, const char *rest)
 {
     static const char *const forwarded[] = {"data",   "host", "port",       "broker",
                                             "cafile", "user", "credentials"};
     fprintf(stderr, "hearsay " USER_COMMAND " %s ", what);
-    print_shell_word(name);
+    shell_print_word(stderr, name);
     for (size_t i = 0; i < sizeof forwarded / sizeof *forwarded; i++)
         if (options_value(o, forwarded[i])->flags > 0) {
             fprintf(stderr, " --%s ", forwarded[i]);
-            print_shell_word(options_text(o, forwarded[i]));
+            shell_print_word(stderr, options_text(o, forwarded[i]));
         }
     fprintf(stderr, "%s\n", rest);
 }

@@ -46,7 +46,8 @@ static bool
 read_header(struct import_table *t, struct str line)
 {
     for (struct cell c = {0}; !c.ends_row;) {
-        c = next_cell(&line, t->separator);
+        c            = next_cell(&line, t->separator);
+        t->is_padded = str_starts(c.text, STR(" "));
         t->width++;
         for (int i = 0; i < IMPORT_COLUMNS; i++)
             if (t->position[i] == 0 &&
@@ -76,7 +77,8 @@ import_table_open(struct import_table *t, struct str text)
 static bool
 is_formula_guard(struct str text, size_t index)
 {
-    if (text.p[index] != '\'' || (index > 0 && !memchr(";\t\r\n", text.p[index - 1], 4)))
+    if (text.p[index] != '\'' ||
+        (index > 0 && formula_part_bytes(str_cut(text, index - 1, index)) > 0))
         return false;
     struct str rest = str_cut(text, index + 1, text.n);
     return formula_begins(str_cut(rest, 0, formula_part_bytes(rest)));
@@ -123,7 +125,9 @@ read_row(struct import_table *t, struct cell cell[IMPORT_COLUMNS], bool *is_empt
     *is_empty     = true;
     t->row++;
     for (size_t position = 1; !c.ends_row; position++) {
-        c             = next_cell(&t->rest, t->separator);
+        c = next_cell(&t->rest, t->separator);
+        if (t->is_padded && !c.ends_row && str_starts(t->rest, STR(" ")))
+            t->rest = str_cut(t->rest, 1, t->rest.n);
         bool is_blank = str_trim(c.text).n == 0;
         if (c.is_damaged)
             return "a cell begins with a quote but does not end with one; is the file complete?";

@@ -16,6 +16,7 @@ struct import_table {
     struct str rest;
     uint64_t   row; /* the number of the row that was read last, as a spreadsheet shows it */
     uint8_t    separator;
+    bool       is_padded;                /* the header has a blank after its separators */
     size_t     width;                    /* cells in the header */
     size_t     position[IMPORT_COLUMNS]; /* from 1; 0 if the table lacks the column */
 };

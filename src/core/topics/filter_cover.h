@@ -13,6 +13,10 @@
 
 #include "base/str.h"
 
+/* Among a user's allow rules, this filter stands for the topics that begin with '$', which "#"
+ * leaves out (server/access/rights.c).  Everywhere else, it is an ordinary filter. */
+#define FILTER_DOLLAR_TOPICS "$*/#"
+
 /* Returns true if `wide` matches every topic that `filter` matches.  It compares level by level,
  * so only "#" covers "#", although "+/#" matches the same topics. */
 bool filter_covers(struct str wide, struct str filter);

@@ -323,6 +323,34 @@ conn_decide(struct conn *c)
     return e;
 }
 
+/* Serves a listener with tls-client-identity, at which the client's user name and password play no
+ * part. */
+static enum err
+log_in_by_common_name(struct conn *c, struct str client)
+{
+    struct buf text;
+    buf_init(&text, 0);
+    bool has_name = server_trusts_client(c) && sock_client_name(c->sock, 0, &text) && text.n > 0;
+    struct str   name = has_name ? buf_str(&text) : STR("");
+    struct user *u =
+        str_eq(name, STR(USER_ANONYMOUS)) ? NULL : users_find(&c->server->access->users, name);
+    bool is_admitted = has_name && (u || c->policy->allows_anonymous);
+    if (is_admitted)
+        set_user(c, u ? u : find_anonymous(c), client);
+    else
+        conn_report_refusal(
+            c,
+            &(struct refusal){.kind       = REFUSAL_LOGIN,
+                              .code       = "login_refused",
+                              .is_warning = true,
+                              .client     = client,
+                              .user       = name},
+            "no user has the common name of the client's certificate; add one with 'hearsay user "
+            "add'");
+    buf_fini(&text);
+    return is_admitted ? ERR_OK : ERR_REFUSED;
+}
+
 static enum err
 log_in_with_token(struct conn *c, const struct login *l)
 {
@@ -345,6 +373,8 @@ check_login(struct conn *c, const struct login *l)
     struct user    *u         = NULL;
     struct endpoint from;
     enum gate_state gate = gate_state(c->server);
+    if (c->policy->has_certificate_identity)
+        return log_in_by_common_name(c, l->client);
     if (a->accepts_tokens && jwt_is_token(l->secret))
         return log_in_with_token(c, l);
     if (l->secret.n == 0 && (u = find_by_certificate(c, l->user))) {
@@ -356,7 +386,9 @@ check_login(struct conn *c, const struct login *l)
     else if (l->user.n == 0 && l->secret.n > 0)
         u = find_by_secret(a, l->secret);
     bool is_unknown = !u && (is_named || (l->user.n == 0 && l->secret.n > 0));
-    if (u || (is_unknown && (gate != GATE_OPEN || !c->policy->allows_anonymous))) {
+    bool may_be_anonymous =
+        c->policy->allows_anonymous && (gate == GATE_OPEN || c->policy->ignores_unknown_logins);
+    if (u || (is_unknown && !may_be_anonymous)) {
         sock_remote(c->sock, &from);
         enum err e    = log_in(c, l, u, failures_key(from.ip, from.family == 6, l->user));
         c->login_hash = e == ERR_OK ? hash_credentials(l->text) : 0;

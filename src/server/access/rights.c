@@ -1,6 +1,7 @@
 #include "server/access/rights.h"
 
 #include "base/blob.h"
+#include "base/mem.h"
 #include "core/topics/deny.h"
 #include "core/topics/filter.h"
 #include "core/topics/filter_cover.h"
@@ -59,19 +60,35 @@ is_allowed_by_role(struct rules r, struct str filter)
     return r.allows_all || (r.allows_sys && str_starts(filter, STR("$SYS/")));
 }
 
+/* Returns the rule FILTER_DOLLAR_TOPICS if the user has it and it covers `filter`, or else NULL. It
+ * leaves out the broker's own topics, and the names that Mosquitto reserves. */
+static const struct str *
+find_dollar_rule(struct rules r, struct str filter)
+{
+    if (!str_starts(filter, STR("$")) || str_starts(filter, STR("$SYS")) ||
+        str_starts(filter, STR("$hearsay")) || str_starts(filter, STR("$share")) ||
+        str_starts(filter, STR("$CONTROL")))
+        return NULL;
+    for (uint32_t i = 0; r.allowed && i < r.allowed->count; i++)
+        if (str_eq(r.allowed->at[i], STR(FILTER_DOLLAR_TOPICS)))
+            return &r.allowed->at[i];
+    return NULL;
+}
+
 static const struct str *
 find_allowing(struct rules r, struct str filter, bool (*fits)(struct str rule, struct str filter))
 {
     for (uint32_t i = 0; r.allowed && i < r.allowed->count; i++)
         if (fits(r.allowed->at[i], filter))
             return &r.allowed->at[i];
-    return NULL;
+    return find_dollar_rule(r, filter);
 }
 
 static bool
 allows_topic(struct rules r, struct str topic)
 {
-    return (is_allowed_by_role(r, topic) || (r.allowed && filters_match(r.allowed, topic))) &&
+    return (is_allowed_by_role(r, topic) || (r.allowed && filters_match(r.allowed, topic)) ||
+            find_dollar_rule(r, topic)) &&
            !(r.denied && deny_matches(r.denied, topic));
 }
 
@@ -135,16 +152,29 @@ conn_may_read_all(const struct conn *c, struct str filter)
 }
 
 void
-rights_share_reading(const struct conn *c, struct filters **allowed, struct filters **denied)
+rights_share_reading(const struct conn *c, const struct str *asked, uint32_t asked_count,
+                     struct filters **allowed, struct filters **denied)
 {
-    const struct rules r   = rules_of_conn(c, MAY_SUBSCRIBE);
-    const struct str   sys = STR("$SYS/+/#");
+    const struct rules r     = rules_of_conn(c, MAY_SUBSCRIBE);
+    struct str        *more  = mem_new((asked_count + 1) * sizeof *more);
+    uint32_t           count = 0;
+    if (r.allows_sys)
+        more[count++] = STR("$SYS/+/#");
+    for (uint32_t i = 0; i < asked_count; i++) {
+        uint32_t same = 0;
+        while (same < count && !str_eq(more[same], asked[i]))
+            same++;
+        if (same == count && find_dollar_rule(r, asked[i]))
+            more[count++] = asked[i];
+    }
     if (!r.allowed)
-        *allowed = filters_new(&sys, r.allows_sys ? 1 : 0);
-    else if (r.allows_sys)
-        *allowed = filters_changed(r.allowed, &(struct filter_change){.add = &sys, .add_count = 1});
+        *allowed = filters_new(more, count);
+    else if (count > 0)
+        *allowed =
+            filters_changed(r.allowed, &(struct filter_change){.add = more, .add_count = count});
     else
         blob_keep(*allowed = r.allowed);
+    mem_free(more);
     *denied = r.denied;
     if (r.denied)
         blob_keep(r.denied);

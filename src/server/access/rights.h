@@ -17,7 +17,9 @@ bool rights_allow_publish(const struct user *u, struct str client, struct str to
 
 /* Hands the rules for reading to a job on another thread.  The connection may read a topic that
  * *allowed matches and *denied does not deny.  The caller owns a reference to each; *denied may be
- * NULL.  Call it only if conn_may_read_all() has failed. */
-void rights_share_reading(const struct conn *c, struct filters **allowed, struct filters **denied);
+ * NULL.  Call it only if conn_may_read_all() has failed.
+ * The result is complete for the topics that the filters in `asked` match. */
+void rights_share_reading(const struct conn *c, const struct str *asked, uint32_t asked_count,
+                          struct filters **allowed, struct filters **denied);
 
 #endif

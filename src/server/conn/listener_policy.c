@@ -55,6 +55,10 @@ read_section(struct config_section *section, struct listener_policy *p, struct b
          .fallback = flag_text(p->has_certificate_login)},
         {"allow-anonymous", SECTION_FLAG, FIELD(policy.allows_anonymous),
          .fallback = flag_text(p->allows_anonymous)},
+        {"tls-client-identity", SECTION_FLAG, FIELD(policy.has_certificate_identity),
+         .fallback = "no"},
+        {"ignore-unknown-logins", SECTION_FLAG, FIELD(policy.ignores_unknown_logins),
+         .fallback = "no"},
         {"proxy-protocol", SECTION_FLAG, FIELD(policy.expects_proxy_header), .fallback = "no"},
         {"trusted-proxies", SECTION_REPEATED, .offset = FIELD(trusted)},
         {"socket-mode", SECTION_TEXT, .offset = FIELD(socket_mode)},
@@ -65,6 +69,7 @@ read_section(struct config_section *section, struct listener_policy *p, struct b
     if (config_section_read(section, options, &fields, problem) != ERR_OK)
         return ERR_INVALID;
     *p = fields.policy;
+    p->requires_certificate |= p->has_certificate_identity;
     if (fields.trusted.count > 0)
         p->trusted.count = 0;
     for (uint32_t i = 0; i < fields.trusted.count; i++) {

@@ -24,7 +24,9 @@ struct listener_policy {
     unsigned               socket_mode;
 
     bool requires_tls, requires_certificate;
-    bool has_certificate_login; /* a client's certificate can replace its password */
+    bool has_certificate_login;    /* a client's certificate can replace its password */
+    bool has_certificate_identity; /* only the certificate's common name decides the user */
+    bool ignores_unknown_logins;
     bool allows_anonymous, expects_proxy_header;
 
     struct proxy_networks trusted;

@@ -295,7 +295,7 @@ choose_topics(struct range_job *job, const struct conn *c)
             may_read_all = false;
     }
     if (!may_read_all)
-        rights_share_reading(c, &t->readable, &t->denied);
+        rights_share_reading(c, t->asked->at, t->asked->count, &t->readable, &t->denied);
     read->want        = is_wanted;
     read->want_ctx    = t;
     read->literal     = t->asked->wild_count == 0 ? t->literal : NULL;

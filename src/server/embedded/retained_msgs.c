@@ -150,7 +150,7 @@ embedded_standing(struct conn *c, struct str filter, struct str from, size_t byt
     struct retained_msg_job job = {
         .conn = pool_handle(c), .ref = ref, .bytes_max = bytes, .is_early = is_early};
     if (!c->is_clearing && !conn_may_read_all(c, filter))
-        rights_share_reading(c, &job.readable, &job.denied);
+        rights_share_reading(c, &filter, 1, &job.readable, &job.denied);
     buf_init(&job.filter, 0);
     buf_init(&job.from, 0);
     buf_init(&job.next, 0);

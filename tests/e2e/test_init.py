@@ -1,0 +1,120 @@
+"""`hearsay init` sets up a closed broker. The tests use the real ports, in a network of their own."""
+import json
+import os
+import subprocess
+import types
+
+import pytest
+
+import npm
+from cluster import BIN, Broker, clean_env, hearsay
+from mqtt import V311, Client
+from terminal import Terminal
+
+pytestmark = pytest.mark.loopback_only
+MQTT = types.SimpleNamespace(ip="127.0.0.1", port=1883)
+
+
+def start_broker(cluster, folder):
+    broker = Broker(folder, 3000)
+    broker.command = lambda: [BIN, "broker", "--config", "hearsay.conf"]
+    cluster.brokers.append(broker)
+    return broker.start()
+
+
+def test_the_printed_commands_work(cluster, tmp_path):
+    # Broken if the new broker is open, a secret is readable by others, or a suggested command fails.
+    folder = tmp_path / "my broker"
+    done = hearsay("init", "--dir", folder, "--host", "127.0.0.2", "--tls", env={"HEARSAY_ENGINE": "jetstream"})
+    assert done.returncode == 0 and not done.stderr, done.stderr
+    assert {"listen = 1883", "require-login = yes", "mqtt-queue-qos0 = no",
+            "retention-bytes = 25%"} <= set((folder / "hearsay.conf").read_text().split("\n"))
+    assert not [name for name in ("cluster.key", "admin.secret", "tls/ca.key") if (folder / name).stat().st_mode & 0o077]
+    enter, start, *others = [line.strip() for line in done.stdout.split("\n") if line.startswith("  ")]
+    assert start == "hearsay broker --config hearsay.conf &"
+    broker = start_broker(cluster, folder)
+    pasted = subprocess.run(["bash", "-ec", "\n".join([f'hearsay() {{ "{BIN}" "$@"; }}', enter, *others])],
+                            env=clean_env(), capture_output=True, text=True, timeout=60)
+    assert pasted.returncode == 0, pasted.stderr
+    will = {"topic": "$SYS/broker/connection/old/state", "payload": "0"}  # as a Mosquitto bridge has
+    with Client(MQTT, version=V311, login=("lamp", pasted.stdout.split()[-1]), will=will) as lamp:
+        assert lamp.code == 0
+    assert broker.http("POST", "/topics/t", "x").status == 401
+    status = hearsay("status", "--host", "127.0.0.2", "--port", "8883", "--cafile", "tls/ca.crt", "--credentials",
+                     "admin.secret", "--json", cwd=folder)
+    assert len(json.loads(status.stdout)["members"]) == 1 and "warning" not in broker.stderr()
+
+
+def test_nothing_is_overwritten(tmp_path):
+    # Broken if an existing name is replaced or followed, or a failure leaves half a broker behind.
+    for name in ("hearsay.conf", "cluster.key", "admin.secret", "data", "tls"):
+        (tmp_path / name).symlink_to("elsewhere")
+        done = hearsay("init", "--tls", cwd=tmp_path)
+        assert done.returncode == 1 and f"{name}' exists" in done.stderr and os.listdir(tmp_path) == [name]
+        (tmp_path / name).unlink()
+    for options in (("--host", "a\nrequire-login = no"), ("--host", "0.0.0.0"), ("--admin", "../a"), ("--port", "0"),
+                    ("--admin", "anonymous"), ("--from-mosquitto", "old.conf", "--tls")):
+        assert hearsay("init", *options, cwd=tmp_path).returncode == 2 and not os.listdir(tmp_path)
+
+
+def test_questions_at_a_terminal(tmp_path):
+    # Broken if an answer is ignored, a wrong one is accepted, or Ctrl-D sets up a broker.
+    terminal = Terminal("init", "--dir", tmp_path, "--host", "localhost")
+    assert "address" not in terminal.wait("TLS? [no] ")
+    terminal.type("\4")
+    assert terminal.end() == 2 and not os.listdir(tmp_path)
+    terminal = Terminal("init", "--dir", tmp_path)
+    for question, answer in (("[localhost] ", "mqtt://pi"), ("[localhost] ", "pi.test"), ("[no] ", "Y"), ("[admin] ", "")):
+        terminal.wait(question)
+        terminal.type(answer + "\n")
+    terminal.wait("Devices connect to pi.test")
+    assert terminal.end() == 0 and (tmp_path / "tls/pi.test.crt").exists() and (tmp_path / "admin.secret").exists()
+
+
+@pytest.fixture(scope="module", autouse=True)
+def node_red(request):
+    """Without root, only an automatic fixture runs outside the test's network, where npm can reach its registry."""
+    is_needed = any(item.name == "test_node_red" for item in request.session.items)
+    return is_needed and os.path.join(npm.install("node_red"), "node_modules", "node-red", "red.js")
+
+
+def echo_flow(version):
+    """A flow that answers on red/VERSION/out, and keeps its state on red/VERSION/state."""
+    root, broker = f"red/{version}", f"broker{version}"
+    return [{"id": broker, "type": "mqtt-broker", "broker": "127.0.0.1", "port": 1883, "protocolVersion": version,
+             "autoConnect": True, "cleansession": True, "keepalive": 60,
+             "birthTopic": f"{root}/state", "birthPayload": "online", "birthQos": "1", "birthRetain": "true",
+             "willTopic": f"{root}/state", "willPayload": "offline", "willQos": "1", "willRetain": "true"},
+            {"id": f"in{version}", "type": "mqtt in", "z": "tab", "x": 1, "y": 1, "broker": broker, "topic": "red/in/+",
+             "qos": "2", "datatype": "utf8", "wires": [[f"out{version}"]]},
+            {"id": f"out{version}", "type": "mqtt out", "z": "tab", "x": 2, "y": 1, "broker": broker,
+             "topic": f"{root}/out", "qos": "2", "retain": "false", "wires": []}]
+
+
+def test_node_red(node_red, cluster, tmp_path):
+    # Broken if Node-RED, with MQTT 3.1.1 or 5.0, cannot log in, receive, publish or leave its will.
+    assert hearsay("init", cwd=tmp_path).returncode == 0
+    start_broker(cluster, tmp_path)
+    added = hearsay("user", "add", "red", "--publish", "red/#", "--subscribe", "red/#", "--data", "data", cwd=tmp_path)
+    login = {"user": "red", "password": added.stdout.strip()}
+    (tmp_path / "flows.json").write_text(json.dumps([{"id": "tab", "type": "tab"}, *echo_flow(4), *echo_flow(5)]))
+    (tmp_path / "flows_cred.json").write_text(json.dumps({"broker4": login, "broker5": login}))
+    (tmp_path / "settings.js").write_text("module.exports = " + json.dumps({
+        "flowFile": "flows.json", "credentialSecret": False, "httpAdminRoot": False, "httpNodeRoot": False,
+        "telemetry": {"enabled": False}, "externalModules": {"palette": {"allowInstall": False}}}))
+    with Client(MQTT, version=V311, login=("admin", (tmp_path / "admin.secret").read_text().strip())) as admin:
+        def expect(**bodies):
+            wanted = sorted((f"red/{version}/{end}", body) for version in (4, 5) for end, body in bodies.items())
+            assert sorted((m.topic, m.payload.decode()) for m in [admin.next(90) for _ in wanted]) == wanted
+
+        admin.subscribe([("red/4/#", 2), ("red/5/#", 2)])
+        admin.publish("red/in/a", "retained", retain=True)
+        process = subprocess.Popen(["node", node_red, "--userDir", tmp_path], stdin=subprocess.DEVNULL)
+        try:
+            expect(state="online", out="retained")
+            admin.publish("red/in/b", "21 °C", 2)
+            expect(out="21 °C")
+        finally:
+            process.kill()
+            process.wait()
+        expect(state="offline")

@@ -1,0 +1,183 @@
+"""`hearsay init --from-mosquitto`: the translated broker beside Debian's Mosquitto, and files with mistakes."""
+import contextlib
+import glob
+import os
+import re
+import subprocess
+
+import pytest
+
+from cluster import BIN, hearsay, wait_for
+from mosquitto_setups import ACL, CERTIFICATE, DYNAMIC, HUB, LOGIN, PASSWORDS, SETUPS
+from mqtt import Client
+from survey import CERTIFICATES, Caller, Door, survey
+from test_documents import blocks
+from test_init import MQTT, start_broker
+from test_mosquitto import HOME, PROGRAM
+
+pytestmark = pytest.mark.loopback_only
+LIBRARIES = {"LD_LIBRARY_PATH": ":".join(glob.glob(f"{HOME}/lib/*"))}
+PLUGINS = [path for usr in (HOME, "/usr") for path in glob.glob(f"{usr}/lib/*/mosquitto_dynamic_security.so")]
+
+
+@pytest.fixture(scope="module")
+def certificates(tmp_path_factory):
+    folder = tmp_path_factory.mktemp("certs")
+
+    def openssl(words):
+        subprocess.run(["openssl", *words.split()], cwd=folder, check=True, capture_output=True)
+
+    for authority in (".", "other"):
+        assert hearsay("tls", "init", "--host", "localhost", "--dir", authority, cwd=folder).returncode == 0
+    for name in CERTIFICATES:
+        authority, subject = ("other", "alice") if name == "forged" else (".", name)
+        openssl(f"req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN={subject} -keyout {name}.key "
+                f"-out {name}.crt -CA {authority}/ca.crt -CAkey {authority}/ca.key -addext basicConstraints=CA:FALSE"
+                + " -addext subjectAltName=DNS:alice" * (name == "sensor"))
+    write_files(folder, {"index": "", "hashed/ca.crt": (folder / "ca.crt").read_text(), "ca.cnf": (
+        "[ca]\ndefault_ca=own\n[own]\ncertificate=ca.crt\nprivate_key=ca.key\ndatabase=index\ndefault_md=sha256\n")})
+    openssl("ca -config ca.cnf -revoke revoked.crt")
+    openssl("ca -config ca.cnf -gencrl -crldays 30 -out crl.pem")
+    openssl("rehash hashed")
+    write_files(folder, {"hashed/unhashed.crt": (folder / "other/ca.crt").read_text()})
+    return folder
+
+
+def write_files(folder, files):
+    plugin = (PLUGINS or ["mosquitto_dynamic_security.so"])[0].encode()
+    for name, text in files.items():
+        data = text if isinstance(text, bytes) else text.encode()
+        (folder / name).parent.mkdir(exist_ok=True)
+        (folder / name).write_bytes(data.replace(b"@", bytes(folder)).replace(b"PLUGIN", plugin))
+
+
+def translate(folder, conf, files, *options):
+    write_files(folder, {"mosquitto.conf": conf, "passwd": PASSWORDS, **files})
+    return hearsay("init", "--from-mosquitto", folder / "mosquitto.conf", "--dir", folder / "new", *options)
+
+
+@contextlib.contextmanager
+def run_mosquitto(conf):
+    copy, log = conf.with_suffix(".run"), conf.with_suffix(".err")
+    copy.write_bytes(b"user root\nlog_dest stderr\n" + conf.read_bytes())
+    with open(log, "w") as out:
+        process = subprocess.Popen([PROGRAM, "-c", copy], stdin=subprocess.DEVNULL, stdout=out, stderr=out,
+                                   env=LIBRARIES)
+    try:
+        wait_for(lambda: b" running" in log.read_bytes() or process.poll() is not None, what="Mosquitto")
+        assert process.poll() is None, log.read_text()
+        yield
+    finally:
+        process.terminate()
+        process.wait(10)
+
+
+def check_differences(old, new, intended):
+    assert not list(new - old), "Hearsay allows more than Mosquitto"
+    assert not [lost for lost in old - new if not any(explains(lost) for explains in intended.values())]
+    assert not [reason for reason, explains in intended.items() if not any(map(explains, old - new))]
+
+
+@pytest.mark.skipif(not PROGRAM, reason="there is no mosquitto")
+@pytest.mark.parametrize("name", SETUPS)
+def test_both_brokers_serve_the_same(name, cluster, tmp_path, certificates, monkeypatch):
+    # Broken if Hearsay admits a caller or delivers a message that Mosquitto does not, or does less without a reason.
+    setup = SETUPS[name]
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "certs").symlink_to(certificates)
+    done = translate(tmp_path, setup.conf, {"hub.conf": HUB, **setup.files})
+    assert done.returncode == 0, done.stdout + done.stderr
+    print(done.stdout)
+    far_side = Caller(Door(1999), "alice", "alice-pw", None) if name.startswith("bridge") else None
+
+    def run_hub():
+        return run_mosquitto(tmp_path / "hub.conf") if far_side else contextlib.nullcontext()
+
+    with run_hub(), run_mosquitto(tmp_path / "mosquitto.conf"):
+        old_callers, old_deliveries = survey(setup.doors, certificates, far_side)
+    with run_hub():
+        start_broker(cluster, tmp_path / "new")
+        callers, deliveries = survey(setup.doors, certificates, far_side)
+    assert hearsay("user", "list", "--data", "new/data").returncode == 0
+    assert any(d.sender for d in deliveries)
+    old_deliveries = {d._replace(topic=setup.renamed.get(d.topic, d.topic)) for d in old_deliveries}
+    check_differences(old_callers, callers, setup.refused)
+    check_differences({d for d in old_deliveries if {d.sender, d.receiver} <= callers | {None}}, deliveries, setup.withheld)
+
+
+@pytest.mark.skipif(not PROGRAM, reason="there is no mosquitto")
+def test_the_documented_switch(cluster, tmp_path):
+    # Broken if the commands of docs/MOSQUITTO.md do not bring the retained messages along.
+    assert translate(tmp_path, SETUPS["debian_untouched"].conf, SETUPS["debian_untouched"].files).returncode == 0
+    with run_mosquitto(tmp_path / "mosquitto.conf"), Client(MQTT) as device:
+        device.publish("lamp", "on", retain=True)
+    [(start, *commands)] = [lines for _, told, _, lines in blocks("docs/MOSQUITTO.md") if told == "elsewhere"]
+    assert start == "hearsay broker --config hearsay.conf &"
+    start_broker(cluster, tmp_path / "new")
+    script = "\n".join(commands).replace("/var/lib/mosquitto", str(tmp_path))
+    script = script.replace("&\n", "&\nuntil nc -z 127.0.0.1 1884; do kill -0 $!; done\n")  # a person types more slowly
+    path = ":".join([os.path.dirname(BIN), os.path.dirname(PROGRAM), os.environ["PATH"]])
+    subprocess.run(["timeout", "60", "bash", "-c", script], cwd=tmp_path / "new", env={**LIBRARIES, "PATH": path}, check=True)
+    with Client(MQTT) as reader:
+        reader.subscribe("lamp")
+        assert reader.next().payload == b"on"
+
+
+def test_each_directive_has_a_line(tmp_path):
+    # Broken if a directive is passed over, a limit is misread, or a secret is shown or left open to other users.
+    lines = {"listener 1883": "taken over", "password_file /mosquitto/config/passwd": "taken over",
+             "persistence true": "not needed", "max_qos 1": "lacking", "message_size_limit 100": "lacking",
+             "persistent_client_expiration 2m": "taken over", "connection ../up\x1b": "taken over",
+             "address ::1:1999 localhost": "taken over", "username a:b": "taken over", "password sesame #1": "taken over",
+             "topic # both": "taken over", "topic $SYS/# in": "lacking"}
+    done = translate(tmp_path, "\n".join(lines), {})
+    assert done.returncode == 0, done.stderr
+    assert re.findall(r"^(.*?) +mosquitto.conf:\d+: ", done.stdout, re.M) == list(lines.values())
+    conf = (tmp_path / "new/hearsay.conf").read_text()
+    assert {"mqtt-session-time = 1440h", "max-message = 1024", "url = mqtt://[::1]:1999", "out = #"} <= set(conf.split("\n"))
+    assert not re.search("sesame|\x1b", done.stdout + conf)
+    [secret] = (tmp_path / "new").glob("bridge-*.secret")
+    assert secret.read_text() == "a:b\nsesame #1\n" and secret.stat().st_mode & 0o077 == 0
+
+
+def test_files_as_editors_save_them(tmp_path):
+    # Broken if a byte order mark, line endings or blanks change the translation.
+    for setup in (SETUPS["guests_may_read"], SETUPS["dynamic_groups"]):
+        plain = translate(tmp_path, setup.conf, setup.files, "--dry-run")
+        assert "# user bob\n#     publish " in plain.stdout and not (tmp_path / "new").exists()
+        files = {"mosquitto.conf": setup.conf, "passwd": PASSWORDS, **setup.files}
+        for ending in ("\r\n", "\r", " \t\n  "):
+            saved = {name: "\ufeff" + (text + "\n").replace("\n", ending) for name, text in files.items()}
+            assert translate(tmp_path, "", saved, "--dry-run").stdout == plain.stdout
+
+
+def test_doubtful_files_make_no_broker(tmp_path):
+    # Broken if a restriction that was not understood is dropped, or a failure leaves files behind.
+    rules = LOGIN + "acl_file @/acl\n"
+    no_certificates = dict.fromkeys(("certs/ca.crt", "certs/localhost.crt", "certs/localhost.key"), "BEGIN CERTIFICATE")
+    for conf, files, cause in (
+            (LOGIN + "acl_flie acl\n", {}, "mosquitto.conf:3: 'acl_flie' is not a known directive"),
+            (LOGIN + "acl_file /nowhere/rules\n", {}, "does not exist"),
+            (LOGIN + "include_dir /nowhere/conf.d\n", {}, "does not exist"),
+            (LOGIN + "allow_anonymous no\n", {}, "true or false"),
+            (LOGIN + "password_file @/passwd\n", {}, "twice"),
+            (LOGIN + "per_listener_settings true\n", {}, "has to come before"),
+            (LOGIN + "auth_plugin go-auth.so\nauth_opt_pg_password sesame\n", {}, "no listener can be taken over"),
+            (LOGIN + "clientid_prefixes sesame\n", {}, "without clientid_prefixes"),
+            (LOGIN + "bind_interface eth7\n", {}, "without bind_interface"),
+            ("listener 1883\n", {}, "admits no anonymous client"),
+            ("listener 70000\n", {}, "1 to 65535"),
+            (LOGIN.encode("utf-16"), {}, "UTF-16"),
+            (LOGIN + "listener 3000\n", {}, "with --port"),
+            ("", {}, "it is empty"),
+            (ACL, {}, "it is an acl_file"),
+            (rules, {"acl": b"user bob\ntopic #\ntopic deny k\xfcche\n"}, "acl:3: "),
+            (rules, {"acl": "user hearsay-admin\n"}, "--admin"),
+            (DYNAMIC, {"dynamic-security.json": '{"clients": ['}, "not the JSON"),
+            (DYNAMIC + "acl_file @/acl\n", {}, "both an acl_file and"),
+            (LOGIN + CERTIFICATE, no_certificates, "a broker would not start"),
+            (LOGIN + CERTIFICATE + "require_certificate true\ncrlfile @/acl\n", {}, "a list for each authority")):
+        done = translate(tmp_path, conf, files)
+        said = done.stdout + done.stderr
+        assert done.returncode == 1 and cause in said and "sesame" not in said, (conf, said)
+        assert not os.path.exists(tmp_path / "new")
