@@ -17,6 +17,7 @@
 #include "core/types/types_local_state.h"
 #include "core/types/types_record.h"
 #include "core/types/vector.h"
+#include "front/cluster_id.h"
 #include "front/access.h"
 #include "front/deletions.h"
 #include "front/front.h"
@@ -24,6 +25,7 @@
 #include "front/take.h"
 #include "front/users.h"
 #include "front/range.h"
+#include "front/refusal.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -447,6 +449,20 @@ server_broker_counts(const struct server *s)
     return n;
 }
 
+uint64_t
+server_cluster_id(struct server *s)
+{
+    (void)s;
+    return 1;
+}
+
+bool
+server_is_own_cluster(const struct server *s, uint64_t id)
+{
+    (void)s;
+    return id == 1;
+}
+
 bool
 server_stores(const struct server *s, struct str topic)
 {
@@ -791,6 +807,12 @@ conn_user(const struct conn *c)
 }
 
 struct str
+conn_sender(const struct conn *c)
+{
+    return conn_user(c);
+}
+
+struct str
 conn_caller_name(const struct conn *c)
 {
     return str_of(c->user ? c->user : CALLER_ANONYMOUS);
@@ -942,6 +964,42 @@ server_group_leave(struct conn *c, uint64_t group)
     (void)c;
     (void)group;
     return true;
+}
+
+void
+conn_report_refusal(struct conn *c, const struct refusal *r, const char *format, ...)
+{
+    (void)c;
+    (void)r;
+    (void)format;
+}
+
+void
+conn_set_end_code(struct conn *c, const char *code)
+{
+    (void)c;
+    (void)code;
+}
+
+const char *
+conn_end_code(const struct conn *c)
+{
+    (void)c;
+    return "closed";
+}
+
+void
+conn_address(struct conn *c, char text[ADDRESS_TEXT_BYTES])
+{
+    (void)c;
+    text[0] = '\0';
+}
+
+struct trace_about
+conn_about(const struct conn *c, uint64_t request)
+{
+    (void)c;
+    return trace_about((struct trace_about){0, request});
 }
 
 #endif

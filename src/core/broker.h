@@ -300,11 +300,14 @@ const struct journal *broker_journal(const struct broker *b);
 const struct gossip  *broker_gossip(const struct broker *b);
 /* Its HELLO says that it knows records, or it was never linked with this broker. */
 bool broker_knows_records(const struct broker *b, uint8_t slot);
-bool broker_knows_shares(const struct broker *b, uint8_t slot); /* the same of CAN_SHARE */
-bool broker_takes_long(const struct broker *b, uint8_t slot);   /* the same of long messages */
+bool broker_knows_shares(const struct broker *b, uint8_t slot);    /* the same of CAN_SHARE */
+bool broker_knows_inquiries(const struct broker *b, uint8_t slot); /* ... of CAN_INQUIRY */
+bool broker_takes_long(const struct broker *b, uint8_t slot);      /* the same of long messages */
 /* May records be written?  Not while a member is reachable that would show them to its clients. */
 bool broker_may_record(const struct broker *b, struct mono now);
-bool broker_may_restrict(const struct broker *b, struct mono now);  /* the same of users */
+bool broker_may_restrict(const struct broker *b, struct mono now); /* the same of users */
+/* Returns false if a member is known to lack CAN_DENY, whether it is reachable or not. */
+bool broker_may_deny(const struct broker *b);
 bool broker_may_group(const struct broker *b, struct mono now);     /* ... of work groups */
 bool broker_all_know_runs(const struct broker *b, struct mono now); /* ... of CAN_RUNS */
 bool broker_can_publish(const struct broker *b);                    /* else BUSY, FULL or REFUSED */

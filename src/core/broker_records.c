@@ -115,6 +115,12 @@ broker_knows_shares(const struct broker *b, uint8_t slot)
 }
 
 bool
+broker_knows_inquiries(const struct broker *b, uint8_t slot)
+{
+    return member_can(b, slot, CAN_INQUIRY);
+}
+
+bool
 broker_knows_deletions(const struct broker *b, uint8_t slot)
 {
     return member_can(b, slot, CAN_ERASE);
@@ -170,4 +176,13 @@ bool
 broker_may_restrict(const struct broker *b, struct mono now)
 {
     return all_reachable_can(b, now, CAN_RECORDS | CAN_USERS);
+}
+
+bool
+broker_may_deny(const struct broker *b)
+{
+    for (uint32_t slot = 0; slot < MEMBERS_MAX; slot++)
+        if (!member_can(b, (uint8_t)slot, CAN_DENY))
+            return false;
+    return true;
 }

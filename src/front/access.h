@@ -16,10 +16,12 @@
 #include "base/str.h"
 
 struct conn;
+struct http_headers;
 struct server;
 
 /* The credentials of a client.  If `user` and `secret` are both empty, the client has sent none.  A
- * secret without a user is a generated token, which identifies its user. */
+ * secret without a user is a generated token, which identifies its user.  A JSON Web Token does so,
+ * too, whatever `user` says. */
 struct login {
     struct str user, secret;
     struct str client; /* the MQTT client id; empty for other protocols */
@@ -28,6 +30,8 @@ struct login {
     struct str text;
     /* The request only reads the state of the broker, and must not wait for unreachable peers. */
     bool is_for_monitoring;
+    /* If not NULL, a refusal may set *why to a static text that the client is allowed to see. */
+    const char **why;
 };
 
 /* Checks the credentials, and gives the connection the rights of their user.  A login without
@@ -63,7 +67,13 @@ bool conn_has_login_text(const struct conn *c, struct str text);
  * in. */
 struct str conn_user(const struct conn *c);
 
-/* Returns true if the client connects from a loopback address. */
+/* Sets the client's address from the X-Forwarded-For of one request, if a trusted proxy sent it. */
+void conn_follow_forwarded(struct conn *c, const struct http_headers *headers);
+
+/* Returns false if the connection came through a [listener] section, which serves only clients. */
+bool conn_is_at_main_port(const struct conn *c);
+
+/* Returns true if the client connects to the main port from a loopback address. */
 bool conn_is_local(const struct conn *c);
 
 /* Returns true if the client has not logged in as a named user. */
@@ -73,9 +83,9 @@ bool conn_is_anonymous(const struct conn *c);
  * still have to log in (stranger.h). */
 bool conn_is_stranger(const struct conn *c);
 
-/* Returns true if the user who->user, with the client id who->client, may publish to `topic` now.
- * This is for messages whose sender may be disconnected: wills and delayed messages.  An empty user
- * means "anonymous", and the secret is not checked. */
+/* Returns true if the sender who->user (users.h), with the client id who->client, may publish to
+ * `topic` now. This is for messages whose sender may be disconnected: wills and delayed messages.
+ * An empty user means "anonymous", and the secret is not checked. */
 bool server_may_publish_as(const struct server *s, const struct login *who, struct str topic);
 
 /* The size limit for a request from a stranger. */
@@ -110,6 +120,18 @@ bool conn_may_subscribe(const struct conn *c, struct str filter);
 bool conn_may_read_all(const struct conn *c, struct str filter);
 
 /* ---- administration of users ---- */
+
+/* Asks whether a user may publish to a topic, or read the topics of a filter. */
+struct right_question {
+    struct str user, client; /* `client` is the MQTT client id, and may be empty */
+    struct str topic;        /* a valid topic or filter */
+    bool       is_publish;
+};
+enum right_extent { EXTENT_NONE, EXTENT_SOME, EXTENT_ALL };
+
+/* Returns how many of the topics are allowed, and appends to `reason` which rule decides that. */
+enum right_extent server_explain_right(const struct server *s, const struct right_question *q,
+                                       struct buf *reason);
 
 /* Appends one JSON object for each user to `out`, sorted by name and separated by commas.  The
  * caller writes the brackets. */
@@ -152,7 +174,8 @@ struct user_change {
  *   NOTFOUND  The user to change or remove does not exist.
  *   STALE     The user to add exists already.
  *   REFUSED   A reachable broker runs an older release that does not support users.  That broker
- *             would ignore the change, and go on serving every client without a login.
+ *             would ignore the change, and go on serving every client without a login.  If *why
+ *             is set, a member does not know the kind of rules that the user would have.
  *   LIMIT     The cluster has too many users.
  *
  * Other errors are those of server_publish(). */

@@ -10,12 +10,16 @@
 #include "io/lockdir.h"
 #include "io/notify.h"
 #include "server/access/gate.h"
+#include "server/bridge/bridges.h"
 #include "server/embedded/embedded.h"
+#include "server/hooks/hooks.h"
 #include "server/keys.h"
 #include "server/access/access.h"
 #include "server/dispatch/delays.h"
 #include "server/dispatch/dispatch.h"
+#include "server/jwt/issuer.h"
 #include "server/peers/peers.h"
+#include "server/sections/sections.h"
 #include "server/server_notify.h"
 #include "server/peers/server_take.h"
 
@@ -218,7 +222,9 @@ deliver(struct server *s)
     uint64_t session, ref;
     while (has_time(s, PULL_US) && s->engine->next_ready(s, &session, &ref)) {
         struct sub *sub = pool_find(&s->conns.subs, ref);
-        if (!sub)
+        if (ref == BRIDGE_SESSION_REF)
+            bridges_on_session_ready(s, session);
+        else if (!sub)
             dispatch_on_session_ready(s, ref);
         if (sub && sub->session == session && !conn_is_closing(sub->conn) &&
             list_is_empty(&sub->parked))
@@ -277,6 +283,8 @@ on_turn(void *ctx)
             s->engine->turn(s);
             lifecycle_check_caught_up(s);
         }
+        if (s->hooks)
+            hooks_turn(s);
         mqtt_server_turn(s->mqtt);
         server_answer_asked(s);
         deliver(s);
@@ -300,6 +308,20 @@ trace_as(const struct config *c)
 {
     trace_set_levels(&c->trace);
     trace_set_format(c->trace_format, wall_now);
+    trace_show_time(c->log_time);
+}
+
+#define LOG_FILE_REMEDY "create its folder, and let the broker's user write there"
+
+static void
+reopen_log_file(const struct config *c)
+{
+    int error = trace_open_file(c->log_file);
+    if (error != 0)
+        tracef(
+            TRACE_ERROR,
+            "log-file '%s' cannot be opened (%s), so the log stays where it was; " LOG_FILE_REMEDY,
+            c->log_file, strerror(error));
 }
 
 static struct broker_options
@@ -345,6 +367,9 @@ take_facts(struct server *s)
     if (c->mqtt_acks != 1 && s->engine == &engine_embedded) /* NATS has copies before it answers */
         s->facts.mqtt.copies = c->mqtt_acks;
     s->facts.mqtt.skips_missed_qos0 = !c->mqtt_queue_qos0;
+    s->facts.mqtt.keep_alive_s_max  = (uint16_t)((c->mqtt_max_keep_alive + 999) / 1000);
+    s->facts.mqtt.logs_connections  = c->log_connections;
+    s->facts.mqtt.publishes_events  = c->client_events;
 }
 
 void
@@ -353,6 +378,22 @@ embedded_options(struct server *s)
     struct broker_options core = core_options(s->config);
     server_step(s, &(struct fact){.kind = FACT_OPTIONS, .options = &core});
     server_watch(s); /* --accept-empty may end what it waits for */
+}
+
+/* Checks what the configuration reader cannot, before a start and before a reload. */
+static enum err
+check_options(struct server *s, struct buf *problem)
+{
+    enum err e = s->engine->check(s, problem);
+    if (e == ERR_OK)
+        e = server_check_policies(s->config, problem);
+    if (e == ERR_OK)
+        e = issuers_check(&s->config->sections, problem);
+    if (e == ERR_OK)
+        e = hooks_check(s, problem);
+    if (e == ERR_OK)
+        e = bridges_check(s, problem);
+    return e;
 }
 
 static void
@@ -366,7 +407,10 @@ take_options(struct server *s)
         if (c->front && c->front->options)
             c->front->options(c);
     s->engine->options(s);
-    gate_review(s);
+    server_reload_policies(s);
+    access_on_options(s);
+    hooks_configure(s);
+    bridges_apply(s);
 }
 
 /* What can change while we run does; with any fault in it nothing does. */
@@ -379,10 +423,11 @@ read_options(struct server *s)
     buf_init(&problem, 0);
     enum err e = config_reload(s->config, &was, &later, &problem);
     if (e == ERR_OK &&
-        (s->engine->check(s, &problem) != ERR_OK || server_load_tls(s, &problem) != ERR_OK)) {
+        (check_options(s, &problem) != ERR_OK || server_load_tls(s, &problem) != ERR_OK)) {
         config_restore(s->config, &was);
         e = ERR_INVALID;
     }
+    reopen_log_file(s->config); /* a mistake in the options must not stop the log's rotation */
     if (e != ERR_OK) {
         tracef(TRACE_ERROR, "%.*s; the options stay as they are", STR_ARG(buf_str(&problem)));
     } else {
@@ -421,6 +466,7 @@ server_run(struct server *s)
     s->engine->turn(s); /* in which a broker without peers finds that it has caught up */
     lifecycle_check_caught_up(s);
     gate_review(s);
+    hooks_configure(s);
     server_notify_ready(s);
     loop_run(s->loop);
 }
@@ -575,6 +621,7 @@ recover(struct server *s, struct buf *problem)
     s->peers->has_displaced_peer = has_displaced_peer(s, recovered);
     dispatch_open(s, bc.nonce);
     delays_open(s);
+    sections_open(s);
     access_open(s);
     recall_sessions(s);
     return deleting_open(s, problem);
@@ -622,6 +669,7 @@ make(struct config *config)
     s->facts.started = server_now(s);
     s->deadline      = (struct loop_timer){.fire = on_broker_deadline, .ctx = s};
     lifecycle_init(s);
+    list_init(&s->connectors);
     s->embedded = embedded_new(s);
     s->peers    = peers_new(s);
     s->mqtt     = mqtt_server_new(s);
@@ -653,6 +701,12 @@ server_open(struct server **out, struct config *config, const struct endpoint *s
         config->threads == CONFIG_AUTO ? threads_default_count() : (uint32_t)config->threads;
     tune_allocator(threads);
     trace_as(config);
+    int log_error = trace_open_file(config->log_file);
+    if (log_error != 0) {
+        buf_sayf(problem, "log-file '%s' cannot be opened (%s); " LOG_FILE_REMEDY, config->log_file,
+                 strerror(log_error));
+        return ERR_IO;
+    }
     uint64_t files = loop_raise_file_limit();
     if (files < FILES_MIN) {
         buf_sayf(problem,
@@ -663,7 +717,7 @@ server_open(struct server **out, struct config *config, const struct endpoint *s
     }
     notify_supervisor(NOTICE_OPENING);
     struct server *s = make(config);
-    enum err       e = s->engine->check(s, problem);
+    enum err       e = check_options(s, problem);
     if (e == ERR_OK)
         e = server_load_tls(s, problem);
     if (e == ERR_OK)
@@ -677,8 +731,10 @@ server_open(struct server **out, struct config *config, const struct endpoint *s
         server_free(s);
         return e;
     }
+    access_load_issuers(s);
     threads_open(s->loop, threads, config->threads_always);
     life_enter(&s->life, LIFE_SERVING);
+    bridges_apply(s);
     loop_set_turn(s->loop, on_turn, s);
     loop_on_signals(s->loop, on_signal, s);
     *out = s;
@@ -689,7 +745,7 @@ enum err
 server_check(struct config *config, struct buf *problem)
 {
     struct server *s = make(config);
-    enum err       e = s->engine->check(s, problem);
+    enum err       e = check_options(s, problem);
     if (e == ERR_OK)
         e = find_self(s, NULL, problem);
     if (e == ERR_OK)
@@ -704,7 +760,9 @@ void
 server_free(struct server *s)
 {
     uint32_t at = 0;
+    hooks_close(s);
     s->engine->stop_threads(s);
+    bridges_free(s);
     access_stop(s->access);
     loop_set_turn(s->loop, NULL, NULL);
     server_close_listeners(s);
@@ -717,6 +775,7 @@ server_free(struct server *s)
     s->engine->free(s);
     embedded_free(s->embedded);
     mqtt_server_free(s->mqtt);
+    sections_close(s);
     access_free(s->access);
     peers_free(s->peers);
     connections_fini(&s->conns);

@@ -40,8 +40,9 @@ HEARD = ("stocks", "stocks/nyse", "news/today")
 CLEAR = (
     "a revocation list in ... outdated", "... removes the user 'anonymous'", "the file '...' in ... cannot be",
     "the user 'anonymous' is missing or damaged", "...; 'hearsay user --data' has to use",
-    "the record ... of a user is damaged", "accept-empty is set", "refused MQTT client",
+    "the record ... of a user is damaged", "accept-empty is set", "log-file ... cannot be opened",
     "the work groups could not be read from the disk: ...",
+    "the positions of bridges could not be read from the disk: ...",
     "messages that are to be published later could not be read from the disk: ...",
     "MQTT publishes with QoS 1 and 2 are refused: mqtt-acks", "MQTT clients are disconnected: after",
     "the records could not be compared with the linked brokers",
@@ -54,17 +55,17 @@ CLEAR = (
     "a stored member is not valid", "...; the options stay as they are", "...; the peers known so far stay",
     "restart the broker to change", "... is not an option", "store: the disk of ... has ... free",
     "broker.db in ... is broken", "broker.db is broken, and another broker has all",
-    "refused the certificate of the client", "refused the key of the broker",
+    "client events are lost", "refused the key of the broker",
     "the certificate in ... expires in ... days", "the certificate in ... has expired",
     "every user of this machine can read the private key", "link: this broker made a ... frame",
     "no reachable broker has", "... messages of ... are lost", "not ready any more: this broker started empty",
     "link with ... refused", "... refuses a link with us", "... connections are open, which is the limit",
     "the broker accepts no connections for now",
-    "this process did not run for over a second", "data folder ... is on", "refused the login of", "not all users could be read",
+    "this process did not run for over a second", "data folder ... is on", "not all users could be read",
     "... cannot be written: 'hearsay user --data'", "the will of MQTT client ... is lost", "MQTT sessions are kept in memory alone",
     "not all MQTT sessions could be read", "store: ... notes on MQTT sessions are damaged", "no link with the broker at",
     "a connection could not be accepted", "a peer sent no HELLO in time", "no address for the peer", "stopping with answers",
-    "a peer sends requests but does not read", "a client that ... is closed, since others wait", "ready without",
+    "a peer sends requests but does not read", "ready without",
     "publishes refused: the Lamport clock", "batch dropped: this broker knows", "store: meta.ages is damaged",
     "store: meta.left_out is damaged", "stream frozen at", "systemd was not told",
     "store: ... transactions at the end of ... cannot be read",
@@ -296,8 +297,9 @@ class Reader:
             self.end(process)
 
 
-WITH_COMMANDS = [d for d in documents()
-                 if any(what in ("run", "session", "tree") for _, what, _ in commands(d))]
+# test_bridges.py runs docs/BRIDGES.md, beside a Mosquitto and in a network namespace.
+WITH_COMMANDS = [d for d in documents() if d != "docs/BRIDGES.md"
+                 and any(what in ("run", "session", "tree") for _, what, _ in commands(d))]
 
 
 @pytest.mark.parametrize("name", WITH_COMMANDS)
@@ -357,6 +359,8 @@ def test_the_documents_know_what_there_is():
         assert f"hearsay {name}" in words, f"no document has hearsay {name}"
     known = set(rows("src/server/metrics.def", r"^[A-Z]+\((\w+)")) | set(rows("include/hearsay.h", r"\bhearsay_(\w+)"))
     known |= set(rows("src/server/jetstream/metrics.def", r"^[A-Z]+\((\w+)"))
+    known |= set(rows("src/server/connector_metrics.def", r"^[A-Z]+\((\w+)"))
+    known |= set(rows("src/server/server_metrics.c", r"^ +HEAD\((connector_\w+)"))
     told = set(re.findall(r"`hearsay_(\w+)", words))
     assert len(told) > 15 and not told - known, told - known
 

@@ -349,10 +349,12 @@ def remove_group(scene):
 
 @row("HTTP GET /cluster", MONITOR, path="/cluster", sign='"members"')
 @row("HTTP GET /sessions", MONITOR, path="/sessions", sign='"sessions"')
+@row("HTTP GET /refusals", ADMIN, path="/refusals", sign='"refusals"')
 @row("HTTP GET /metrics", MONITOR, path="/metrics", sign="hearsay_")
 @row("HTTP GET /rates", MONITOR, path="/rates", sign='"intervals"')
 @row("HTTP GET /sizes", ADMIN, path="/sizes", sign='"sizes"')
 @row("HTTP GET /users", ADMIN, path="/users", sign='"users"')
+@row("HTTP GET /users/{name}", ADMIN, path="/users/anonymous?publish=a", sign='"allowed"')
 @row("HTTP GET /healthz", NOTHING, path="/healthz", sign="ok")
 @row("HTTP GET /openapi.json", NOTHING, path="/openapi.json", sign='"openapi"')
 @row("HTTP GET /readyz", NOTHING, path="/readyz", sign="ready")
@@ -371,6 +373,13 @@ def forget_member(scene):
     client = scene.http()
     yield
     return b"no such member" in client.call("DELETE", "/cluster/127.0.0.1:1")[1]
+
+
+@row("HTTP DELETE /sessions/{id}", ADMIN)
+def kick_client(scene):
+    client = scene.http()
+    yield
+    return b"no broker has a session" in client.call("DELETE", "/sessions/nobody")[1]
 
 
 @row("HTTP POST /users/{name}", ADMIN)

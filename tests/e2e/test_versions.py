@@ -119,6 +119,13 @@ def test_both_in_one_cluster(cluster, earlier, old_first):
     assert b.poll("x", cursor=cursor)[0] == []
 
 
+def test_the_clients_of_an_earlier_broker(cluster):
+    # Broken if a list that lacks the clients of a broker looks complete.
+    new, old = group(cluster, BIN, build("6bad1acc"))
+    wait_for(lambda: f":{old.port} are left out: that broker runs an older release" in new.cli("clients").stderr)
+    assert "upgrade that broker" in old.cli("clients").stderr
+
+
 def test_qos_0_beside_a_broker_that_does_not_defer(cluster):
     # Broken if the earlier broker gets a flag that it does not know, or a message that our disk lacks.
     new, old = group(cluster, BIN, build("6bad1acc"))
@@ -406,6 +413,26 @@ def test_users_beside_an_earlier_broker(cluster, commit):
     new.publish("x", "not for everybody")
     wait_for(old.is_ready, 20, "the older broker, alone")
     assert bodies(old) == []
+
+
+def test_deny_rules_beside_an_earlier_broker(cluster):
+    # Broken if a broker that ignores deny rules gets a user who has them, from a peer or from the command.
+    def add(broker, *rules):
+        return hearsay("user", "add", "guest", "--subscribe", "#", *rules, "--data", broker.data)
+
+    old, new = group(cluster, build(next(commit for commit in PROGRAMS if commit not in WITHOUT_USERS)), BIN)
+    assert "has neither deny rules" in add(old, "--deny-subscribe", "a").stderr
+    assert "knows neither deny rules" in add(new, "--deny-subscribe", "a").stderr
+    assert "knows neither deny rules" in add(new, *(f"--publish={i}" for i in range(33))).stderr
+    assert old.stop() == 0
+    assert "knows neither deny rules" in add(new, "--deny-subscribe", "a").stderr
+    new.restart()  # it now knows nothing about the other's release
+    assert add(new, "--deny-subscribe", "a").returncode == 0
+    old.start(ready=False)
+    wait_for(lambda: "this cluster has deny rules" in old.stderr(), 20, "the refusal")
+    assert hearsay("user", "set", "guest", "--deny-subscribe", "", "--data", new.data).returncode == 0
+    old.restart()
+    wait_for(lambda: [user["subscribe"] for user in old.http("GET", "/users").json()["users"]] == [["#"]], 20, "the user")
 
 
 def test_commands_say_that_an_earlier_broker_has_no_ranges(cluster, earlier):

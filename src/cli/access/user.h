@@ -7,7 +7,7 @@
  *
  *   user.c          parses the subcommands and their options
  *   user_broker.c   connects to the broker, sends requests, and prints errors and warnings
- *   user_import.c   imports the users of Mosquitto */
+ *   user_import.c   imports the users of Mosquitto; it is in cli/mosquitto/ */
 #ifndef CLI_ACCESS_USER_H
 #define CLI_ACCESS_USER_H
 
@@ -17,15 +17,16 @@
 #define USER_COMMAND "user"
 #define USER_ANONYMOUS "anonymous" /* the user whose rights apply to clients without a login */
 
-enum { USER_NAME_BYTES_MAX = 64, USER_FILTERS_MAX = 32 };
+enum { USER_NAME_BYTES_MAX = 64, USER_FILTERS_MAX = 1000 };
 
-/* Each user has two lists of topic filters: one for publishing, and one for subscribing. */
-enum user_list { USER_PUBLISH, USER_SUBSCRIBE, USER_LISTS };
+/* Each user has lists of topic filters that allow publishing and subscribing, and that deny them.
+ */
+enum user_list { USER_PUBLISH, USER_SUBSCRIBE, USER_DENY_PUBLISH, USER_DENY_SUBSCRIBE, USER_LISTS };
 
 struct user_filters {
-    const char *at[USER_FILTERS_MAX];
-    unsigned    count;
-    bool        is_given; /* if false, the broker keeps the user's current list */
+    const char **at;
+    unsigned     count;
+    bool         is_given; /* if false, the broker keeps the user's current list */
 };
 /* A new user, or the changes to an existing one.  All strings are borrowed. */
 struct user_change {
@@ -35,6 +36,13 @@ struct user_change {
     const char         *name, *hash, *role;
     struct user_filters may[USER_LISTS]; /* indexed by enum user_list */
 };
+
+/* Appends a filter, which is borrowed, to the list.  user_change_fini() frees the lists. */
+void user_filters_add(struct user_filters *f, const char *filter);
+void user_change_fini(struct user_change *change);
+
+/* Runs `hearsay user check NAME publish|subscribe TOPIC`, and returns the exit code. */
+int user_check(const struct options *o);
 
 /* Returns a handle for the broker that the options name; the caller closes it with
  * hearsay_close().  It may prompt for a password.  On failure, it prints the reason and returns
@@ -79,14 +87,15 @@ bool user_warn_of_client_ids(const struct user_change *change);
 
 /* Runs `hearsay user import`, and returns the exit code.  `passwords` and `acls` are the paths
  * of Mosquitto's password_file and acl_file; `acls` may be NULL.  `allows_anonymous` corresponds
- * to Mosquitto's option allow_anonymous.
+ * to Mosquitto's option allow_anonymous.  `passwords` may also be a dynamic-security.json.  Users
+ * without a password are added only if `adds_certificate_users` is true.
  *
  * If a file is unreadable or has a refused line, or if there are no users, nothing is sent and
  * the result is EXIT_USAGE.  Users that already exist are updated.  A failed request ends the
  * import and leaves the earlier users in place, so the command can be run again.  Without
- * `acls`, new users may publish and subscribe to "#".  Without `allows_anonymous`, the user
+ * `acls`, new users may publish and read everything.  Without `allows_anonymous`, the user
  * "anonymous" is added without rights, unless it exists. */
 int user_import(const struct options *o, const char *passwords, const char *acls,
-                bool allows_anonymous);
+                bool allows_anonymous, bool adds_certificate_users);
 
 #endif

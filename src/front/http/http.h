@@ -113,6 +113,11 @@ struct http_conn {
     struct http_clearing *clearing; /* a DELETE of retained messages, or NULL (http_removal.h) */
 
     bool is_reading_range; /* the server reads a range or a series (http_range.h) */
+
+    /* The start of "METHOD PATH" of the request with the number `summary_of`, for the log.  The
+     * query is left out, because it may hold a secret. */
+    uint32_t summary_of;
+    uint8_t  summary_bytes, summary[123];
 };
 
 /* OK: answered, or an answer will come by http_reply().  BUSY: again later. */
@@ -134,6 +139,8 @@ struct http_route {
 /* The call that a request names, and what stands for {x}; a HEAD is a GET whose body is not sent.
  * NULL: none. */
 const struct http_route *http_route_find(const struct http_request *r, struct str *param);
+/* Returns true if the request asks for a WebSocket with a subprotocol of MQTT. */
+bool http_asks_for_mqtt(const struct http_request *r);
 /* Answer what names no call: OPTIONS, a preflight, 405 or 404. */
 void http_route_none(struct conn *c, struct http_conn *h, const struct http_ask *ask);
 
@@ -171,6 +178,8 @@ void http_reply_stream_head(struct conn *c, struct http_conn *h, struct str type
 void http_stream_end(struct conn *c, struct http_conn *h);
 /* Write one answer.  Does not end a solo call. */
 void http_write(struct conn *c, const struct http_reply_as *as, const struct http_said *said);
+/* Sets h->summary for the newest request to the two texts, with a space between them. */
+void http_set_summary(struct http_conn *h, struct str first, struct str second);
 /* Append the text of a problem, of which a line is traced; mark.stream 0: no id. */
 void http_problem_text(struct conn *c, const struct http_reply_as *as, struct buf *out,
                        const struct http_problem *p, struct mark m);

@@ -13,6 +13,7 @@
 #include "base/mem.h"
 #include "core/topics/filter.h"
 #include "front/mqtt/cluster/takeover.h"
+#include "front/mqtt/explain.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -29,7 +30,6 @@ refuse_connect(struct conn *c, uint8_t version, uint8_t reason, const char *why)
     mqtt_server_of(c)->counts.refused++;
     if (version == 0)
         return;
-    tracef(TRACE_DEBUG, "mqtt: CONNECT is refused: %s (0x%02x)", mqtt_reason_text(reason), reason);
     mqtt_begin(&w, conn_out(c), version, MQTT_CONNACK, 0);
     mqtt_put_u8(&w, 0);
     mqtt_put_u8(&w, version == MQTT_5 ? reason : mqtt_return_code(reason));
@@ -46,10 +46,20 @@ mqtt_refuse_connect(struct conn *c, uint8_t version, uint8_t reason)
     refuse_connect(c, version, reason, NULL);
 }
 
+/* Returns the Keep Alive that applies.  Clients before MQTT 5.0 cannot be told of another value
+ * than their own, and would be disconnected again and again. */
+static uint16_t
+choose_keep_alive_s(const struct conn *c, const struct mqtt_connect *k)
+{
+    uint16_t most = k->version == MQTT_5 ? mqtt_limits_of(c)->keep_alive_s_max : 0;
+    return most > 0 && (k->keep_alive_s == 0 || k->keep_alive_s > most) ? most : k->keep_alive_s;
+}
+
 /* Writes a successful CONNACK.  Returns false, and writes nothing, if the packet would exceed the
  * client's Maximum Packet Size (MQTT-3.1.2-24). */
 static bool
-accept_connect(struct conn *c, const struct mqtt_conn *m, bool is_present, bool has_assigned_id)
+accept_connect(struct conn *c, const struct mqtt_conn *m, const struct mqtt_connect *k,
+               bool is_present)
 {
     struct mqtt_writer w;
     size_t             before = conn_out(c)->n;
@@ -62,7 +72,9 @@ accept_connect(struct conn *c, const struct mqtt_conn *m, bool is_present, bool 
     mqtt_put_number(&w, MQTT_TOPIC_ALIAS_MAXIMUM, MQTT_ALIASES_MAX);
     if (server_facts(conn_server(c))->engine.lacks[FEATURE_SHARES])
         mqtt_put_number(&w, MQTT_SHARED_AVAILABLE, 0);
-    if (has_assigned_id)
+    if (choose_keep_alive_s(c, k) != k->keep_alive_s)
+        mqtt_put_number(&w, MQTT_SERVER_KEEP_ALIVE, choose_keep_alive_s(c, k));
+    if (k->client.n == 0)
         mqtt_put_string(&w, MQTT_ASSIGNED_CLIENT_ID, m->session->client);
     mqtt_properties_end(&w);
     mqtt_end(&w);
@@ -81,15 +93,28 @@ property_number(struct str properties, enum mqtt_property_id id, uint32_t otherw
     return mqtt_property_find(properties, id, &p) ? p.number : otherwise;
 }
 
-/* Refuses the CONNECT.  The text is left out if it would make CONNACK exceed the client's Maximum
- * Packet Size. */
+/* Refuses the CONNECT, and reports it.  `why` may be NULL (explain.h).  The client does not get the
+ * text if it would make CONNACK exceed its Maximum Packet Size. */
 static void
 refuse_with_text(struct conn *c, const struct mqtt_connect *k, uint8_t reason, const char *why)
 {
     enum { CONNACK_BYTES = 16 }; /* length without the text */
-    bool fits = strlen(why) + CONNACK_BYTES <=
-                property_number(k->properties, MQTT_MAXIMUM_PACKET_SIZE, UINT32_MAX);
+    bool fits = why && strlen(why) + CONNACK_BYTES <=
+                           property_number(k->properties, MQTT_MAXIMUM_PACKET_SIZE, UINT32_MAX);
+    mqtt_explain_connect(c, k, reason, why);
+    conn_set_end_code(c, "refused");
     refuse_connect(c, k->version, reason, fits ? why : NULL);
+}
+
+/* Section 1.5.4 allows the broker to refuse these.  The decoder has checked that the id is UTF-8.
+ */
+static bool
+has_control_character(struct str id)
+{
+    for (size_t i = 0; i < id.n; i++)
+        if (id.p[i] < 0x20 || id.p[i] == 0x7f || (id.p[i] == 0xc2 && id.p[i + 1] < 0xa0))
+            return true;
+    return false;
 }
 
 static uint8_t
@@ -104,7 +129,15 @@ connect_refusal(const struct conn *c, const struct mqtt_connect *k)
         return MQTT_BAD_AUTH_METHOD;
     if (k->client.n == 0 && (k->version == MQTT_3_1 || (k->version == MQTT_3_1_1 && !k->clean)))
         return MQTT_CLIENT_ID_INVALID;
-    return 0;
+    return has_control_character(k->client) ? MQTT_CLIENT_ID_INVALID : 0;
+}
+
+/* A Mosquitto bridge has its will below $SYS/, where no client may publish.  The broker ignores
+ * such a will, because the bridge could otherwise not connect with its default settings. */
+static bool
+is_will_ignored(const struct mqtt_connect *k)
+{
+    return str_starts(k->will.topic, STR("$SYS/"));
 }
 
 /* Checks the login and the right to publish the will, unless *reason already holds a refusal.  Sets
@@ -120,7 +153,7 @@ log_in(struct conn *c, struct mqtt_conn *m, const struct mqtt_connect *k, uint8_
         *reason = MQTT_SERVER_UNAVAILABLE;
     else if (*reason == 0 && e == ERR_OK &&
              ((conn_is_stranger(c) && conn_is_anonymous(c)) ||
-              (k->has_will && !conn_may_publish(c, k->will.topic))))
+              (k->has_will && !is_will_ignored(k) && !conn_may_publish(c, k->will.topic))))
         *reason = MQTT_NOT_AUTHORIZED;
     if (e == ERR_BUSY && k->client.n > 0)
         mqtt_takeover_on_login_wait(c, m);
@@ -154,11 +187,9 @@ refuse_for_engine(struct conn *c, const struct mqtt_connect *k)
     const struct engine_facts *f   = &server_facts(conn_server(c))->engine;
     const char                *why = session_expiry(c, k) > 0 ? f->lacks[FEATURE_SESSIONS] : NULL;
     uint8_t                    reason = why ? MQTT_NOT_ACCEPTED : MQTT_SERVER_UNAVAILABLE;
-    if (why)
-        tracef(TRACE_INFO, "mqtt: client '%.*s' is refused: %s", STR_ARG(k->client), why);
-    else if (f->unavailable && server_readiness(conn_server(c)).kind == READINESS_ENGINE)
+    if (!why && f->unavailable && server_readiness(conn_server(c)).kind == READINESS_ENGINE)
         why = f->unavailable;
-    else
+    if (!why)
         return false;
     refuse_with_text(c, k, reason, why);
     return true;
@@ -172,7 +203,6 @@ refuse_for_disk(struct conn *c, const struct mqtt_connect *k)
                       "wait for it; use another broker, or try again later";
     if (!mqtt_save_is_full(mqtt_server_of(c)) || (!k->has_will && session_expiry(c, k) == 0))
         return false;
-    tracef(TRACE_INFO, "mqtt: client '%.*s' is refused: %s", STR_ARG(k->client), why);
     refuse_with_text(c, k, MQTT_SERVER_UNAVAILABLE, why);
     return true;
 }
@@ -185,14 +215,6 @@ write_will_headers(struct mqtt_server *mqtt, const struct mqtt_will *w)
     const struct mqtt_meta meta = {.qos = w->qos, .retain = w->retain, .properties = w->properties};
     buf_reset(&mqtt->text);
     return headers_write(&mqtt->text, &meta);
-}
-
-/* A Mosquitto bridge has its will below $SYS/, where no client may publish.  The broker ignores
- * such a will, because the bridge could otherwise not connect with its default settings. */
-static bool
-is_will_ignored(const struct mqtt_connect *k)
-{
-    return str_starts(k->will.topic, STR("$SYS/"));
 }
 
 /* Refuses the CONNECT and returns true if the broker could never publish its will. */
@@ -221,7 +243,6 @@ refuse_for_will(struct conn *c, const struct mqtt_connect *k)
     } else {
         return false;
     }
-    tracef(TRACE_INFO, "mqtt: client '%.*s' is refused: %s", STR_ARG(k->client), why);
     refuse_with_text(c, k, reason, why);
     return true;
 }
@@ -236,10 +257,13 @@ copy_will(struct conn *c, const struct mqtt_connect *k)
     if (!k->has_will)
         return NULL;
     if (is_will_ignored(k)) {
-        tracef(TRACE_INFO,
-               "mqtt: the will of client '%.*s' is ignored, because clients cannot publish below "
-               "$SYS/",
-               STR_ARG(k->client));
+        const struct refusal r = {.kind   = REFUSAL_PUBLISH,
+                                  .code   = "will_ignored",
+                                  .client = k->client,
+                                  .topic  = w->topic};
+        conn_report_refusal(c, &r,
+                            "its will is ignored, because clients cannot publish below $SYS/; "
+                            "choose another topic if the will matters");
         return NULL;
     }
     CHECK(write_will_headers(mqtt, w) == ERR_OK);
@@ -247,7 +271,7 @@ copy_will(struct conn *c, const struct mqtt_connect *k)
         &(struct stored_will){.topic   = w->topic,
                               .headers = buf_str(&mqtt->text),
                               .body    = w->payload,
-                              .user    = conn_user(c),
+                              .user    = conn_sender(c),
                               .delay_s = property_number(w->properties, MQTT_WILL_DELAY, 0)});
 }
 
@@ -261,7 +285,6 @@ close_old_connection(struct mqtt_session *s, bool is_clean)
     struct conn      *old   = s->conn;
     struct mqtt_conn *m     = conn_state(old);
     bool              sends = s->will && (is_clean || s->will->delay_s == 0);
-    tracef(TRACE_DEBUG, "mqtt: client '%.*s' connected again", STR_ARG(s->client));
     if (!sends)
         mqtt_last_state_keep_birth(s);
     mqtt_session_detach(old, m, sends);
@@ -275,7 +298,7 @@ close_old_connection(struct mqtt_session *s, bool is_clean)
 static enum err
 send_will_first(struct conn *c, struct mqtt_conn *m, struct mqtt_session *s)
 {
-    if (!str_eq(s->will->user, conn_user(c)) || !mqtt_session_may_send_will(s)) {
+    if (!str_eq(s->will->user, conn_sender(c)) || !mqtt_session_may_send_will(s)) {
         if (mqtt_session_send_will(s))
             return ERR_OK;
         conn_again(c);
@@ -303,6 +326,7 @@ resume_or_end_session(struct conn *c, struct mqtt_conn *m, struct str client, bo
     *has_ended               = false;
     *s                       = mqtt_session_find(mqtt, client);
     if (*s && (*s)->conn) {
+        mqtt_visit_report_takeover(*s, c);
         close_old_connection(*s, is_clean);
         *s = mqtt_session_find(mqtt, client);
     }
@@ -354,8 +378,10 @@ close_outdated_connection(struct conn *c, const struct mqtt_connect *k)
     if (!s || !s->conn || conn_is_hung_up(c))
         return;
     mqtt_rival_settle(s);
-    if (s->rival == RIVAL_NEWER)
+    if (s->rival == RIVAL_NEWER) {
+        mqtt_visit_report_takeover(s, c);
         close_old_connection(s, k->clean);
+    }
 }
 
 /* Brings the client's session to this broker, if the caller may have it.  The results are those of
@@ -374,12 +400,12 @@ find_session(struct conn *c, struct mqtt_conn *m, const struct mqtt_connect *k, 
         refuse_with_text(c, k, MQTT_NOT_AUTHORIZED,
                          "this client id belongs to a session of another user; choose another id");
     else /* the client has connected elsewhere meanwhile; it may retry here */
-        mqtt_refuse_connect(c, k->version, MQTT_SERVER_BUSY);
+        refuse_with_text(c, k, MQTT_SERVER_BUSY, NULL);
     return ERR_REFUSED;
 }
 
 static void
-apply_connect_options(struct mqtt_conn *m, const struct mqtt_connect *k)
+apply_connect_options(struct mqtt_conn *m, const struct mqtt_connect *k, uint16_t keep_alive_s)
 {
     const uint32_t ms_per_s = 1000, grace_ms = 1000;
     uint32_t       aliases = property_number(k->properties, MQTT_TOPIC_ALIAS_MAXIMUM, 0);
@@ -390,7 +416,7 @@ apply_connect_options(struct mqtt_conn *m, const struct mqtt_connect *k)
     mqtt_read_wanted_properties(m, k->properties);
     /* The limit is one and a half times the Keep Alive (MQTT-3.1.2-22), plus a grace period,
      * because some clients ping at the last moment. */
-    m->keep_alive_ms = k->keep_alive_s > 0 ? k->keep_alive_s * ms_per_s * 3 / 2 + grace_ms : 0;
+    m->keep_alive_ms = keep_alive_s > 0 ? keep_alive_s * ms_per_s * 3 / 2 + grace_ms : 0;
     m->version       = k->version;
     m->is_bridge     = k->is_bridge;
 }
@@ -410,6 +436,8 @@ refuse_for_sessions(struct conn *c, const struct mqtt_connect *k)
     enum { WARN_EVERY_MS = 60000 };
     struct mqtt_server *mqtt = mqtt_server_of(c);
     struct mono         now  = server_now(mqtt->server);
+    mqtt_explain_connect(c, k, MQTT_QUOTA_EXCEEDED,
+                         "this broker has reached its limit of sessions; raise mqtt-clients");
     refuse_with_text(c, k, MQTT_QUOTA_EXCEEDED,
                      "this broker has reached its limit of sessions, mqtt-clients");
     if (!mono_reached(now, mqtt->full_warning_at))
@@ -435,7 +463,7 @@ mqtt_connect(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
     if (log_in(c, m, k, &reason) == ERR_BUSY)
         return ERR_BUSY;
     if (reason != 0)
-        mqtt_refuse_connect(c, k->version, reason);
+        refuse_with_text(c, k, reason, NULL);
     if (reason != 0 || refuse_for_engine(c, k) || refuse_for_disk(c, k) || refuse_for_will(c, k))
         return ERR_REFUSED;
     if (client.n == 0)
@@ -450,7 +478,7 @@ mqtt_connect(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
     /* Until this broker has caught up, the session may exist without its knowledge.  A new session
      * in its place would miss messages. */
     if (!s && !k->clean && !server_readiness(mqtt->server).has_caught_up) {
-        mqtt_refuse_connect(c, k->version, MQTT_SERVER_UNAVAILABLE);
+        refuse_with_text(c, k, MQTT_SERVER_UNAVAILABLE, NULL);
         return ERR_REFUSED;
     }
     bool is_present = s;
@@ -462,7 +490,7 @@ mqtt_connect(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
     mqtt_last_state_keep_birth(s);
     mqtt_session_drop_will(s);
     mqtt_owner_claim(s, c);
-    apply_connect_options(m, k);
+    apply_connect_options(m, k, choose_keep_alive_s(c, k));
     s->will         = mqtt_takeover_is_abandoned(c, m) ? NULL : copy_will(c, k);
     s->expiry_s     = session_expiry(c, k);
     s->has_older_id = is_present;
@@ -477,7 +505,10 @@ mqtt_connect(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
     m->last_input_at      = server_now(mqtt->server);
     conn_deadline(c, m->keep_alive_ms > 0 ? mono_after(m->last_input_at, m->keep_alive_ms)
                                           : MONO_NEVER);
-    if (!accept_connect(c, m, is_present, k->client.n == 0)) {
+    mqtt_visit_begin(s, k->client.n == 0);
+    if (!accept_connect(c, m, k, is_present)) {
+        mqtt_explain_connect(c, k, MQTT_PACKET_TOO_LARGE,
+                             "its Maximum Packet Size is too small even for CONNACK; raise it");
         mqtt_session_detach(c, m, false);
         return ERR_REFUSED;
     }

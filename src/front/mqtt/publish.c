@@ -14,6 +14,8 @@
 #include "base/mem.h"
 #include "core/topics/filter.h"
 #include "core/types/types_record.h"
+#include "front/mqtt/explain.h"
+#include "front/mqtt/trail.h"
 
 #include <string.h>
 
@@ -79,11 +81,16 @@ mqtt_queue_ack(struct mqtt_conn *m, struct queued_ack ack)
 
 /* Notes that the broker has failed to store the message.  Before MQTT 5.0, an acknowledgement
  * cannot report that, so the conn is closed instead, and the client resends the message.  The same
- * is done for a barrier (see queue_barrier()), which has no packet. */
+ * is done for a barrier (see queue_barrier()), which has no packet, and for a Hearsay bridge,
+ * whose later messages must not overtake this one. */
 static void
 fail_ack(struct mqtt_conn *m, struct queued_ack *a, uint8_t reason)
 {
     bool closes = a->type == MQTT_WILL ? a->wait != ACK_WAITS_NOT : m->version < MQTT_5;
+    if (m->has_trails && a->type != MQTT_WILL) {
+        closes = true;
+        reason = MQTT_SERVER_BUSY;
+    }
     m->queued_failure_count += !a->has_failed;
     a->has_failed = true;
     a->reason     = reason;
@@ -157,7 +164,9 @@ mqtt_on_wait_over(struct conn *c, uint64_t ack_end, bool has_copies)
         return;
     const struct queued_ack *first = &m->acks[m->ack_first % m->ack_cap];
     if (first->wait == ACK_WAITS_TO_CLOSE || !has_copies) {
-        m->fail_reason       = first->has_failed ? first->reason : MQTT_NOT_ACCEPTED;
+        m->fail_reason       = first->has_failed ? first->reason
+                               : m->has_trails   ? MQTT_SERVER_BUSY
+                                                 : MQTT_NOT_ACCEPTED;
         m->ignores_publishes = true;
         conn_again(c);
     }
@@ -171,6 +180,8 @@ mqtt_on_publish_outcome(struct conn *c, uint64_t ref, const struct outcome *o)
 {
     struct mqtt_conn *m = conn_state(c);
     CHECK(ref >= m->ack_first && ref < m->ack_next);
+    if (o->err != ERR_OK)
+        mqtt_explain_unstored(c, STR(""), o->err);
     if (!m->session)
         mqtt_server_on_late_answer(mqtt_server_of(c), ref, o->err);
     struct queued_ack *a = &m->acks[ref % m->ack_cap];
@@ -247,21 +258,9 @@ find_topic(struct mqtt_conn *m, const struct mqtt_packet *p, struct str *topic)
     return 0;
 }
 
-/* Only a conn's first refusal is logged at the normal level, because some clients repeat a
- * forbidden publish all day. */
-static void
-log_refusal(struct mqtt_conn *m, struct str topic, uint8_t reason)
-{
-    tracef(m->has_refused ? TRACE_DEBUG : TRACE_INFO,
-           "mqtt: a message of client '%.*s' to '%.*s' is dropped: %s (0x%02x)%s",
-           STR_ARG(m->session->client), STR_ARG(str_cut(topic, 0, TOPIC_BYTES_MAX)),
-           mqtt_reason_text(reason), reason,
-           m->has_refused ? "" : "; --trace debug shows the next ones of this connection");
-    m->has_refused = true;
-}
-
 /* Checks the message and passes it to the server.  Returns OK, BUSY or an error.  After an error,
- * *ack has the reason code, and says whether the fault is the broker's. */
+ * *ack has the reason code, and says whether the fault is the broker's.  STALE means that a
+ * bridge has brought a message that this cluster has had before. */
 static enum err
 store_publish(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p, struct str topic,
               struct queued_ack *ack)
@@ -278,13 +277,21 @@ store_publish(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p, 
     uint8_t reason = mqtt_topic_refusal(topic);
     if (reason == 0 && !conn_may_publish(c, topic))
         reason = MQTT_NOT_AUTHORIZED;
+    struct trail_verdict trail = {0};
+    if (p->properties.n > 0)
+        trail = trail_judge(conn_server(c), p->properties, topic, p->publish.payload);
+    /* A bridge into its own cluster, or into a copy of it, would lose every message unnoticed. */
+    if (reason == 0 && trail.is_from_here && m->has_trails)
+        reason = MQTT_UNSPECIFIED;
+    if (reason == 0 && trail.is_loop)
+        return ERR_STALE;
     buf_reset(text);
     if (reason == 0 && (p->publish.payload.n > server_facts(conn_server(c))->message_bytes ||
                         headers_write(text, &meta) != ERR_OK))
         reason = MQTT_QUOTA_EXCEEDED;
     if (reason != 0) {
         mqtt_server_of(c)->counts.refused_messages++;
-        log_refusal(m, topic, reason);
+        mqtt_explain_publish(c, reason, topic, p->publish.payload.n);
         ack->reason = m->version == MQTT_5 ? reason : MQTT_SUCCESS;
         return ERR_REFUSED;
     }
@@ -292,6 +299,7 @@ store_publish(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p, 
      * then resends the refused message, so no later one may be stored before it. */
     if (ack->wait == ACK_WAITS_FOR_COPIES &&
         (!mqtt_copies_are_possible(c) || (m->copies_wait && m->queued_failure_count > 0))) {
+        mqtt_explain_publish(c, MQTT_NOT_ACCEPTED, topic, p->publish.payload.n);
         fail_ack(m, ack, MQTT_NOT_ACCEPTED);
         return ERR_UNAVAILABLE;
     }
@@ -301,14 +309,19 @@ store_publish(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p, 
                                 .memory      = m->large_in,
                                 .is_deferred = p->publish.qos == 0};
     args.may_be_repeat       = records_id && p->publish.dup && server_has_others(conn_server(c));
-    bool is_birth            = m->session->will && str_eq(topic, m->session->will->topic);
+    bool           is_birth  = m->session->will && str_eq(topic, m->session->will->topic);
+    struct outcome first;
+    args.key        = m->has_trails ? str_of(trail.key) : STR("");
+    args.is_bridged = m->has_trails;
+    args.first      = &first;
     /* Brokers compare the births and wills on their disks (cluster/last_state.h). */
     args.keep = is_birth && server_has_others(conn_server(c)) &&
                 (p->publish.retain || server_stores(conn_server(c), topic));
     enum err e = is_birth ? mqtt_birth_publish(c, &args, &meta, m->ack_next)
                           : server_publish(c, &args, m->ack_next);
-    if (e == ERR_OK || e == ERR_BUSY)
+    if (e == ERR_OK || e == ERR_BUSY || e == ERR_STALE)
         return e;
+    mqtt_explain_unstored(c, topic, e);
     if (e == ERR_LIMIT)
         ack->reason = m->version == MQTT_5 ? MQTT_QUOTA_EXCEEDED : MQTT_SUCCESS;
     else
@@ -346,10 +359,12 @@ mqtt_publish(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
     struct str                  topic;
     uint8_t                     wrong = find_topic(m, p, &topic);
     if (wrong != 0)
-        return mqtt_fail_with_text(c, m, wrong,
-                                   wrong == MQTT_PROTOCOL_ERROR
-                                       ? "its topic alias is unknown on this connection"
-                                       : "its topic alias is 0 or above the maximum");
+        return mqtt_fail_with_text(
+            c, m, wrong,
+            wrong == MQTT_PROTOCOL_ERROR
+                ? "its topic alias is unknown on this connection; the client has to send the topic "
+                  "again after it reconnects"
+                : "its topic alias is 0 or above the maximum; use aliases from 1 to 32");
     /* A refusal would send the client to another broker before its earlier messages are there.  So
      * a stopping broker ignores the packet, and the client resends it after the conn has closed. */
     if (server_stop_phase(conn_server(c)) != STOP_NONE || m->ignores_publishes)
@@ -378,6 +393,8 @@ mqtt_publish(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
         mqtt_dedup_keep_digest(m->session, p->id, topic, p->publish.payload);
     ack.wait   = wants_copies ? ACK_WAITS_FOR_COPIES : ACK_WAITS_NOT;
     enum err e = store_publish(c, m, p, topic, &ack);
+    if (e == ERR_STALE && wants_copies && queue_barrier(c, m) == ERR_BUSY)
+        return ERR_BUSY;
     if (e == ERR_BUSY)
         return e;
     m->incoming_in_flight += p->publish.qos > 0;

@@ -1,4 +1,4 @@
-/* access.c - logs connections in, and answers the questions of front/access.h about their rights.
+/* access.c - logs connections in; rights.c decides what they may then do.
  *
  * A connection holds a reference to its user, and that user's topic filters with %u and %c already
  * replaced. A connection whose `user` is NULL is an anonymous caller of an open broker, and may do
@@ -12,13 +12,13 @@
 #include "server/access/access.h"
 
 #include "base/blob.h"
-#include "base/digits.h"
 #include "base/hash.h"
 #include "base/mem.h"
 #include "base/trace.h"
-#include "core/topics/filter_cover.h"
+#include "front/refusal.h"
 #include "io/file.h"
 #include "server/access/access_private.h"
+#include "server/jwt/jwt.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -27,23 +27,32 @@
 
 /* Returns the user for a caller without a login, or NULL if such a caller may do everything. */
 static struct user *
-find_anonymous(const struct access *a)
+find_anonymous(const struct conn *c)
 {
+    const struct access *a = c->server->access;
     switch (gate_state(a->server)) {
     case GATE_OPEN:
-        return NULL;
+        return c->policy->allows_anonymous ? NULL : a->nobody;
     case GATE_WAITING:
         return a->undecided;
     case GATE_CLOSED:
         break;
     }
-    return a->users.has_anonymous ? users_find(&a->users, STR(USER_ANONYMOUS)) : a->nobody;
+    return a->users.has_anonymous && c->policy->allows_anonymous
+               ? users_find(&a->users, STR(USER_ANONYMOUS))
+               : a->nobody;
 }
 
 bool
 access_has_users(const struct server *s)
 {
     return s->access->users.by_id.count > 0;
+}
+
+bool
+access_has_extended_rules(const struct server *s)
+{
+    return s->access->users.extended_count > 0;
 }
 
 bool
@@ -62,11 +71,41 @@ access_recheck_conns(struct access *a)
                        mono_after(server_now(a->server), USERS_SWEEP_MS));
 }
 
+static void
+on_keys_changed(void *access)
+{
+    access_recheck_conns(access);
+}
+
+static bool
+has_jwt_section(const struct config *config)
+{
+    uint32_t at = 0;
+    return config_sections_next(&config->sections, "jwt", &at) != NULL;
+}
+
+void
+access_load_issuers(struct server *s)
+{
+    s->access->accepts_tokens = has_jwt_section(s->config);
+    issuers_load(&s->access->issuers, &s->config->sections);
+}
+
+void
+access_on_options(struct server *s)
+{
+    access_load_issuers(s);
+    access_recheck_conns(s->access);
+    gate_review(s);
+}
+
 static bool
 is_outdated(const struct access *a, const struct conn *c)
 {
-    if (!c->user || c->user == a->nobody || c->user == a->undecided)
-        return c->user != find_anonymous(a);
+    if (c->token)
+        return token_is_outdated(a->server, c->token);
+    if (conn_is_anonymous(c))
+        return c->user != find_anonymous(c);
     return c->user != a->local && users_find(&a->users, str_of(c->user->name)) != c->user;
 }
 
@@ -102,7 +141,7 @@ set_user(struct conn *c, struct user *u, struct str client)
 {
     if (c->user == u && client.n == 0)
         return;
-    struct filters *may[USER_LISTS] = {NULL, NULL};
+    struct filters *may[USER_LISTS] = {0};
     if (u) {
         user_keep(u);
         for (int i = 0; i < USER_LISTS; i++)
@@ -122,60 +161,32 @@ void
 access_drop_user(struct conn *c)
 {
     user_drop(c->user);
-    c->user = NULL;
+    token_free(c->server, c->token);
+    c->user  = NULL;
+    c->token = NULL;
     for (int i = 0; i < USER_LISTS; i++) {
         blob_drop(c->may[i]);
         c->may[i] = NULL;
     }
 }
 
-/* Returns whether the name has the form of a secret from secret_make(). Some devices send their
- * secret as the user name, and it must not appear in the log. */
-static bool
-is_like_secret(struct str name)
-{
-    size_t n = 0;
-    while (n < name.n && digits_hex_value(name.p[n]) >= 0)
-        n++;
-    return n == name.n && n == SECRET_TEXT_BYTES - 1;
-}
-
-/* Limits the rate of log lines, so that a caller without a login cannot fill the disk. */
-static bool
-may_log_refusal(struct access *a, struct mono now)
-{
-    struct mono from = mono_reached(now, a->refusals_logged_until) ? now : a->refusals_logged_until;
-    if (mono_since(from, now) >= REFUSAL_LOG_BURST * REFUSAL_LOG_MS) {
-        a->refusals_unlogged++;
-        return false;
-    }
-    a->refusals_logged_until = mono_after(from, REFUSAL_LOG_MS);
-    return true;
-}
-
+/* Only the log says whether the user exists; the client must not learn that. */
 static enum err
 refuse_login(struct conn *c, const struct login *l, uint64_t who)
 {
-    struct access  *a     = c->server->access;
-    struct mono     now   = server_now(a->server);
-    uint32_t        count = failures_add(&a->failures, who, now);
-    struct endpoint from;
-    char            text[ENDPOINT_TEXT_BYTES], more[48] = "";
-    if (!may_log_refusal(a, now))
-        return ERR_REFUSED;
-    if (a->refusals_unlogged > 0)
-        snprintf(more, sizeof more, "; %u more since the last line", a->refusals_unlogged);
-    a->refusals_unlogged = 0;
-    sock_remote(c->sock, &from);
-    endpoint_text(&from, text);
-    bool        is_secret = is_like_secret(l->user);
-    const char *quote     = l->user.n > 0 && !is_secret ? "'" : "";
-    struct str  name      = is_secret       ? STR("a secret in the place of a user name")
-                            : l->user.n > 0 ? l->user
-                                            : STR("a token");
-    tracef(TRACE_WARN,
-           "refused the login of %s%.*s%s from %s: no such user, or a wrong secret (%u in a row%s)",
-           quote, STR_ARG(name), quote, text, count, more);
+    struct access       *a = c->server->access;
+    const struct refusal r = {.kind       = REFUSAL_LOGIN,
+                              .code       = "login_refused",
+                              .client     = l->client,
+                              .user       = l->user,
+                              .is_warning = true};
+    const char *why = "there is no such user; correct the login in the client, or add the user "
+                      "with 'hearsay user add'";
+    if (users_find(&a->users, l->user))
+        why = "the password is wrong or missing; correct it in the client, or set a new one with "
+              "'hearsay user set'";
+    conn_report_refusal(c, &r, "%s (%u in a row)", why,
+                        failures_add(&a->failures, who, server_now(a->server)));
     return ERR_REFUSED;
 }
 
@@ -225,7 +236,7 @@ find_by_certificate(const struct conn *c, struct str claimed)
 {
     struct user *u = NULL;
     struct buf   name;
-    if (!server_trusts_client(c))
+    if (!server_trusts_client(c) || !c->policy->has_certificate_login)
         return NULL;
     buf_init(&name, 0);
     for (uint32_t i = 0; !u && sock_client_name(c->sock, i, &name); i++) {
@@ -234,7 +245,7 @@ find_by_certificate(const struct conn *c, struct str claimed)
         buf_reset(&name);
     }
     buf_fini(&name);
-    return u;
+    return u && strcmp(u->name, USER_ANONYMOUS) != 0 ? u : NULL;
 }
 
 /* A fast hash is enough here. A different text with the same hash would only keep the user that
@@ -312,6 +323,47 @@ conn_decide(struct conn *c)
     return e;
 }
 
+/* Serves a listener with tls-client-identity, at which the client's user name and password play no
+ * part. */
+static enum err
+log_in_by_common_name(struct conn *c, struct str client)
+{
+    struct buf text;
+    buf_init(&text, 0);
+    bool has_name = server_trusts_client(c) && sock_client_name(c->sock, 0, &text) && text.n > 0;
+    struct str   name = has_name ? buf_str(&text) : STR("");
+    struct user *u =
+        str_eq(name, STR(USER_ANONYMOUS)) ? NULL : users_find(&c->server->access->users, name);
+    bool is_admitted = has_name && (u || c->policy->allows_anonymous);
+    if (is_admitted)
+        set_user(c, u ? u : find_anonymous(c), client);
+    else
+        conn_report_refusal(
+            c,
+            &(struct refusal){.kind       = REFUSAL_LOGIN,
+                              .code       = "login_refused",
+                              .is_warning = true,
+                              .client     = client,
+                              .user       = name},
+            "no user has the common name of the client's certificate; add one with 'hearsay user "
+            "add'");
+    buf_fini(&text);
+    return is_admitted ? ERR_OK : ERR_REFUSED;
+}
+
+static enum err
+log_in_with_token(struct conn *c, const struct login *l)
+{
+    struct token_login *token;
+    enum err            e = token_check(c, l, &token);
+    if (e != ERR_OK)
+        return e;
+    set_user(c, token->user, l->client);
+    c->token      = token;
+    c->login_hash = hash_credentials(l->text);
+    return ERR_OK;
+}
+
 static enum err
 check_login(struct conn *c, const struct login *l)
 {
@@ -321,6 +373,10 @@ check_login(struct conn *c, const struct login *l)
     struct user    *u         = NULL;
     struct endpoint from;
     enum gate_state gate = gate_state(c->server);
+    if (c->policy->has_certificate_identity)
+        return log_in_by_common_name(c, l->client);
+    if (a->accepts_tokens && jwt_is_token(l->secret))
+        return log_in_with_token(c, l);
     if (l->secret.n == 0 && (u = find_by_certificate(c, l->user))) {
         set_user(c, u, l->client);
         return ERR_OK;
@@ -330,13 +386,15 @@ check_login(struct conn *c, const struct login *l)
     else if (l->user.n == 0 && l->secret.n > 0)
         u = find_by_secret(a, l->secret);
     bool is_unknown = !u && (is_named || (l->user.n == 0 && l->secret.n > 0));
-    if (u || (is_unknown && gate != GATE_OPEN)) {
+    bool may_be_anonymous =
+        c->policy->allows_anonymous && (gate == GATE_OPEN || c->policy->ignores_unknown_logins);
+    if (u || (is_unknown && !may_be_anonymous)) {
         sock_remote(c->sock, &from);
         enum err e    = log_in(c, l, u, failures_key(from.ip, from.family == 6, l->user));
         c->login_hash = e == ERR_OK ? hash_credentials(l->text) : 0;
         return e;
     }
-    set_user(c, find_anonymous(a), l->client);
+    set_user(c, find_anonymous(c), l->client);
     return ERR_OK;
 }
 
@@ -362,14 +420,6 @@ conn_user(const struct conn *c)
 }
 
 bool
-conn_is_local(const struct conn *c)
-{
-    struct endpoint from;
-    sock_remote(c->sock, &from);
-    return endpoint_is_loopback(&from);
-}
-
-bool
 conn_is_anonymous(const struct conn *c)
 {
     return !c->user || c->user == c->server->access->nobody ||
@@ -391,102 +441,7 @@ conn_is_stranger(const struct conn *c)
 void
 access_set_anonymous(struct conn *c)
 {
-    set_user(c, find_anonymous(c->server->access), STR(""));
-}
-
-/* ---- rights ---- */
-
-static bool
-has_all_rights(const struct conn *c)
-{
-    return !c->user || c->user->role == ROLE_ADMIN;
-}
-
-bool
-conn_has_right(const struct conn *c, enum right right)
-{
-    return has_all_rights(c) || (right == RIGHT_MONITOR && c->user->role == ROLE_MONITOR);
-}
-
-/* A user with the role "monitor" may also read the broker's own topics under $SYS/. */
-static bool
-is_for_monitors(const struct conn *c, struct str topic)
-{
-    return c->user->role == ROLE_MONITOR && str_starts(topic, STR("$SYS/"));
-}
-
-static bool
-is_topic_allowed(const struct conn *c, enum user_list list, struct str topic)
-{
-    return has_all_rights(c) || (c->may[list] && filters_match(c->may[list], topic)) ||
-           (list == MAY_SUBSCRIBE && is_for_monitors(c, topic));
-}
-
-bool
-conn_may_publish(const struct conn *c, struct str topic)
-{
-    return is_topic_allowed(c, MAY_PUBLISH, topic);
-}
-
-bool
-conn_may_publish_some(const struct conn *c, struct str filter)
-{
-    const struct filters *f = c->may[MAY_PUBLISH];
-    for (uint32_t i = 0; f && i < f->count; i++)
-        if (filter_overlaps(f->at[i], filter))
-            return true;
-    return has_all_rights(c);
-}
-
-void
-conn_set_clearing(struct conn *c, bool is_clearing)
-{
-    c->is_clearing = is_clearing;
-}
-
-bool
-conn_may_read(const struct conn *c, struct str topic)
-{
-    return is_topic_allowed(c, MAY_SUBSCRIBE, topic);
-}
-
-bool
-conn_may_subscribe(const struct conn *c, struct str filter)
-{
-    const struct filters *f = c->may[MAY_SUBSCRIBE];
-    if (has_all_rights(c) || is_for_monitors(c, filter))
-        return true;
-    for (uint32_t i = 0; f && i < f->count; i++)
-        if (filter_overlaps(f->at[i], filter))
-            return true;
-    return false;
-}
-
-bool
-conn_may_read_all(const struct conn *c, struct str filter)
-{
-    const struct filters *f = c->may[MAY_SUBSCRIBE];
-    if (has_all_rights(c) || is_for_monitors(c, filter))
-        return true;
-    for (uint32_t i = 0; f && i < f->count; i++)
-        if (filter_covers(f->at[i], filter))
-            return true;
-    return false;
-}
-
-bool
-server_may_publish_as(const struct server *s, const struct login *who, struct str topic)
-{
-    struct str   name = who->user.n > 0 ? who->user : STR(USER_ANONYMOUS);
-    struct user *u    = users_find(&s->access->users, name);
-    if (gate_state(s) == GATE_WAITING)
-        return false;
-    if (!u || u->role == ROLE_ADMIN)
-        return u || server_is_open(s);
-    struct filters *f          = user_filters(u, MAY_PUBLISH, who->client);
-    bool            is_allowed = f && filters_match(f, topic);
-    blob_drop(f);
-    return is_allowed;
+    set_user(c, find_anonymous(c), STR(""));
 }
 
 /* ---- start and stop ---- */
@@ -526,6 +481,14 @@ access_new(struct server *s)
     a->nobody        = user_new(0);
     a->undecided     = user_new(0);
     a->sweep         = (struct loop_timer){.fire = on_sweep, .ctx = a};
+
+    a->issuers = (struct issuers){
+        .loop            = s->loop,
+        .data_dir        = s->data_dir,
+        .on_keys_changed = on_keys_changed,
+        .ctx             = a,
+    };
+    a->accepts_tokens = has_jwt_section(s->config);
     buf_init(&a->gate.open_warning, 0);
     users_init(&a->users);
     logins_init(a);
@@ -536,6 +499,7 @@ void
 access_stop(struct access *a)
 {
     logins_fini(a);
+    issuers_close(&a->issuers);
 }
 
 void

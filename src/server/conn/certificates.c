@@ -1,6 +1,7 @@
 #include "server/conn/certificates.h"
 
 #include "base/trace.h"
+#include "front/refusal.h"
 #include "io/clock.h"
 #include "server/server_private.h"
 
@@ -45,14 +46,9 @@ static void
 end_connection(struct conn *c)
 {
     struct trace_about before = conn_about(c, 0);
-    struct endpoint    from;
-    char               text[ENDPOINT_TEXT_BYTES];
-    sock_remote(c->sock, &from);
-    endpoint_text(&from, text);
-    tracef(TRACE_INFO,
-           "ended the connection of the client at %s: its certificate has expired, was revoked, "
-           "or can no longer be verified",
-           text);
+    conn_report_closing(
+        c, "bad_certificate",
+        "its certificate has expired, was revoked, or can no longer be verified; sign a new one");
     if (c->front && c->front->ousted)
         c->front->ousted(c);
     conn_finish(c);
@@ -114,12 +110,6 @@ server_load_tls(struct server *s, struct buf *problem)
     if (c->tls_client_ca[0] == '\0' && c->tls_crl[0] != '\0') {
         buf_sayf(problem,
                  "tls-crl needs the authority that signed the list: name it with tls-client-ca");
-        return ERR_INVALID;
-    }
-    if (c->tls_cert[0] == '\0' && c->tls_required) {
-        buf_sayf(problem,
-                 "tls-required needs a certificate: name it with tls-cert, or make one with "
-                 "'hearsay tls init'");
         return ERR_INVALID;
     }
     if (c->cluster_key[0] == '\0' && c->cluster_key_optional) {

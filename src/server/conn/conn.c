@@ -5,6 +5,7 @@
 #include "base/trace.h"
 #include "core/types/vector.h"
 #include "front/access.h"
+#include "front/refusal.h"
 #include "server/access/access.h"
 #include "server/dispatch/dispatch.h"
 #include "server/peers/peers.h"
@@ -25,19 +26,21 @@ static void          on_drained(void *ctx);
 static void          on_bulk_sent(void *ctx, size_t bytes_waiting);
 static void          on_doubted(void *ctx);
 static void          on_present(void *ctx);
+static bool          on_tls_failed(void *ctx, const char *problem, const char *certificate_remedy);
 static void          on_closed(void *ctx, enum err why);
 
 static const struct sock_events conn_events = {
-    .opened    = on_opened,
-    .bytes     = on_bytes,
-    .parser    = choose_parser,
-    .ended     = on_ended,
-    .leaving   = on_leaving,
-    .drained   = on_drained,
-    .bulk_sent = on_bulk_sent,
-    .doubted   = on_doubted,
-    .present   = on_present,
-    .closed    = on_closed,
+    .opened     = on_opened,
+    .bytes      = on_bytes,
+    .parser     = choose_parser,
+    .ended      = on_ended,
+    .leaving    = on_leaving,
+    .drained    = on_drained,
+    .bulk_sent  = on_bulk_sent,
+    .doubted    = on_doubted,
+    .present    = on_present,
+    .tls_failed = on_tls_failed,
+    .closed     = on_closed,
 };
 
 static struct conn *
@@ -47,6 +50,7 @@ make(struct server *s)
     if (!c)
         return NULL;
     c->server   = s;
+    c->policy   = &s->conns.policy[0];
     c->number   = ++s->conns.made;
     c->deadline = (struct loop_timer){.fire = on_deadline, .ctx = c};
     list_init(&c->again);
@@ -76,15 +80,23 @@ unmake(struct conn *c)
     s->conns.handshakes -= c->shakes;
     list_remove(&c->login_wait);
     access_drop_user(c);
+    conn_free_proxy_header(c);
     s->counters.conns_open--;
     vector_fini(&c->after);
     pool_give(&s->conns.pool, c);
 }
 
-void
-conn_on_accepted(void *server, struct sock *sock)
+static void
+await_first_byte(struct conn *c)
 {
-    struct server *s = server;
+    conn_deadline(
+        c, mono_after(server_now(c->server), conn_is_stranger(c) ? CLIENT_HEAD_MS : CONN_IDLE_MS));
+}
+
+void
+conn_on_accepted(void *policy, struct sock *sock)
+{
+    struct server *s = ((const struct listener_policy *)policy)->server;
     struct conn   *c = life_is_ending(s->life) ? NULL : make(s);
     if (!c) {
         sock_close(sock);
@@ -93,9 +105,12 @@ conn_on_accepted(void *server, struct sock *sock)
     c->sock = sock;
     sock_set_ctx(sock, &conn_events, c);
     c->is_early = !server_has_caught_up(s);
+    c->policy   = policy;
     access_set_anonymous(c);
-    conn_deadline(c,
-                  mono_after(server_now(s), conn_is_stranger(c) ? CLIENT_HEAD_MS : CONN_IDLE_MS));
+    if (c->policy->expects_proxy_header)
+        conn_expect_proxy_header(c);
+    else
+        await_first_byte(c);
 }
 
 struct conn *
@@ -105,6 +120,8 @@ conn_dial(struct server *s, const struct endpoint *to, const struct front *front
     struct conn *c = make(s);
     if (!c)
         return NULL;
+    if (front == &front_peer)
+        localhost_on_dial(s, to);
     c->front = front;
     c->sock  = sock_dial(s->loop, to, timeout_ms, &conn_events, c);
     if (!c->sock) {
@@ -121,6 +138,33 @@ front_name(const struct conn *c)
 }
 
 static void
+report_refused(struct conn *c, const char *code, const char *text)
+{
+    conn_report_refusal(c, &(struct refusal){.kind = REFUSAL_CONNECTION, .code = code}, "%s", text);
+}
+
+#define TLS_REMEDY                                                                                 \
+    "check that the client trusts the broker's certificate, uses a name that is in it, and has "   \
+    "the right time"
+
+static bool
+on_tls_failed(void *ctx, const char *problem, const char *certificate_remedy)
+{
+    struct conn   *c = ctx;
+    struct refusal r = {.kind       = c->front ? REFUSAL_CLOSED : REFUSAL_CONNECTION,
+                        .code       = certificate_remedy ? "bad_certificate" : "tls_failed",
+                        .is_warning = certificate_remedy != NULL};
+    if (!c->touched || c->front == &front_peer) /* the other side is no client */
+        return false;
+    if (certificate_remedy)
+        conn_report_refusal(c, &r, "its certificate is not accepted: %s; %s", problem,
+                            certificate_remedy);
+    else
+        conn_report_refusal(c, &r, "TLS failed: %s; " TLS_REMEDY, problem);
+    return true;
+}
+
+static void
 on_closed(void *ctx, enum err why)
 {
     struct conn       *c      = ctx;
@@ -128,6 +172,9 @@ on_closed(void *ctx, enum err why)
     struct trace_about before = conn_about(c, 0);
     tracef(TRACE_DEBUG, "%s: closed%s%s", front_name(c), why == ERR_OK ? "" : ": ",
            why == ERR_OK ? "" : err_text(why));
+    if (c->shakes && !life_is_ending(s->life) && !sock_is_tls_settled(c->sock))
+        conn_report_refusal(c, &(struct refusal){.kind = REFUSAL_LOST, .code = "tls_failed"},
+                            "it did not finish the TLS handshake; " TLS_REMEDY);
     if (c->front && c->front->gone)
         c->front->gone(c);
     LIST_EACH(at, &c->subs)
@@ -265,6 +312,9 @@ begin_front(struct conn *c, const struct front *front)
     tell_opened(c);
     if (!front) {
         c->server->counters.conns_unknown_protocol++;
+        report_refused(c, "unknown_protocol",
+                       "its first bytes are not an MQTT CONNECT, HTTP, JSON or TLS; check the "
+                       "protocol and the port in the client");
         conn_close(c);
     } else if (front->open) {
         front->open(c);
@@ -332,9 +382,13 @@ begin_tls(struct conn *c, struct str s)
     touch(c);
     if (c->server->conns.handshakes >= c->server->conns.handshakes_max) {
         c->server->counters.conns_over_limit++;
+        report_refused(
+            c, "too_many_connections",
+            "too many TLS handshakes are under way; try again later, or use another broker");
         conn_close(c); /* each takes 40 KiB, and nothing can be said before its end */
         return true;
     }
+    sock_remote(c->sock, &c->last_remote); /* a client that distrusts us often resets */
     c->shakes = true;
     c->server->conns.handshakes++;
     c->server->counters.conns_tls++;
@@ -347,12 +401,14 @@ on_bytes(void *ctx, struct str s)
 {
     struct conn       *c      = ctx;
     struct trace_about before = conn_about(c, 0);
-    if (begin_tls(c, s)) {
+    if (c->proxy_header && conn_take_proxy_header(c, &s))
+        await_first_byte(c);
+    if (c->proxy_header || s.n == 0 || begin_tls(c, s)) {
         trace_about(before);
         return;
     }
     end_handshake(c); /* what comes is text */
-    if (c->front || recognize(c, &s)) {
+    if (c->front || (conn_admit_first_bytes(c, s) && recognize(c, &s))) {
         feed_first(c);
         if (!conn_is_closing(c))
             feed(c, s);
@@ -636,7 +692,7 @@ conn_unpause(struct conn *c)
 bool
 conn_lacks_tls(const struct conn *c)
 {
-    return c->server->config->tls_required && !sock_has_tls(c->sock);
+    return c->policy->requires_tls && !sock_has_tls(c->sock);
 }
 
 void

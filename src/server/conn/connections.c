@@ -1,5 +1,6 @@
 #include "server/conn/connections.h"
 
+#include "server/conn/refusal_log.h"
 #include "server/server_private.h"
 
 void
@@ -15,6 +16,7 @@ connections_init(struct server *s)
     list_init(&all->parked);
     list_init(&all->longs);
     input_init(s);
+    all->refusals = refusal_log_new();
     delivery_init(&all->out, s->facts.cluster);
     buf_init(&all->refusal, 0);
 }
@@ -22,8 +24,11 @@ connections_init(struct server *s)
 void
 connections_fini(struct connections *all)
 {
+    for (uint32_t i = 0; i < all->policy_count; i++)
+        config_section_drop(all->policy[i].section);
     delivery_clear(&all->out);
     tls_keys_free(all->tls);
+    refusal_log_free(all->refusals);
     pool_fini(&all->pool);
     pool_fini(&all->subs);
     pool_fini(&all->waits);

@@ -43,6 +43,13 @@ static const struct api_field topics_query[] = {
     {0},
 };
 
+static const struct api_field right_query[] = {
+    {"publish?", "string", "a topic; give either this or subscribe"},
+    {"subscribe?", "string", "a topic or a filter"},
+    {"client_id?", "string", "the MQTT client id, for rules that use it"},
+    {0},
+};
+
 static const struct api_field series_query[] = {
     {"field?", "string", "a path into a JSON body, such as ENERGY.Power or values[0]"},
     {"since?", "string", "a duration ago, a date or a time; 24h before the end by default"},
@@ -148,6 +155,16 @@ static const struct api_field sessions_query[] = {
     {"limit?", "1..1000", "the most sessions; 100 by default"},
     {"from?", "integer", "the member next of the previous answer"},
     {"client?", "string", "show only the session with this client id"},
+    {"search?", "string", "any part of a client id, user, address or reason for leaving"},
+    {"all?", "0..1", "1 asks all brokers"},
+    {"ended?", "0..1", "1 also lists recent clients whose sessions have ended"},
+    {0},
+};
+
+static const struct api_field refusals_query[] = {
+    {"limit?", "1..1000", "the most refusals; 1000 by default"},
+    {"search?", "string", "any part of a client id, user, address, subject or code"},
+    {"all?", "0..1", "1 asks all brokers"},
     {0},
 };
 
@@ -431,6 +448,19 @@ const struct api_operation api_operations[] = {
         .answers = JSON_ANSWER("a part of the sessions", "SessionList"),
     },
     {
+        .route     = "DELETE /sessions/{id}",
+        .id        = "kickClient",
+        .path_help = "the client id",
+        .query     = API_FIELDS({"end?", "0..1", "1 also ends the session"}),
+        .answers   = JSON_ANSWER("the client is no longer connected", "Kicked"),
+    },
+    {
+        .route   = "GET /refusals",
+        .id      = "listRefusals",
+        .query   = refusals_query,
+        .answers = JSON_ANSWER("the refusals, the newest first", "RefusalList"),
+    },
+    {
         .route   = "GET /rates",
         .id      = "listRates",
         .answers = JSON_ANSWER("the recent load", "Rates"),
@@ -445,6 +475,13 @@ const struct api_operation api_operations[] = {
         .route   = "GET /users",
         .id      = "listUsers",
         .answers = JSON_ANSWER("the users", "UserList"),
+    },
+    {
+        .route     = "GET /users/{name}",
+        .id        = "checkRight",
+        .path_help = "the user's name",
+        .query     = right_query,
+        .answers   = JSON_ANSWER("the decision", "Right"),
     },
     {
         .route     = "POST /users/{name}",

@@ -234,6 +234,7 @@ static const struct api_field group[] = {
     {"in_flight", "integer", "the most messages that all workers together have"},
     {"per_worker", "integer", "the same for one connection; 0 means no limit"},
     {"ordered_by", "integer", "how many levels of a topic form the ordering key"},
+    {"hook?", "boolean", "present if the group belongs to a hook, so that clients cannot use it"},
     {"backlog?", "integer", "unfinished messages; the counts are absent while unknown"},
     {"leased?", "integer", "messages that workers have"},
     {"wanted?", "integer", "messages for which workers are waiting"},
@@ -311,6 +312,24 @@ static const struct api_field mqtt_counts[] = {
     {0},
 };
 
+static const struct api_field connector[] = {
+    {"kind", "'bridge'|'hook'", ""},
+    {"name", "string", "the name of its section"},
+    {"target", "string", "the scheme, host and port of the far side"},
+    {"state", "'starting'|'standby'|'up'|'down'|'paused'", "standby: another broker runs it"},
+    {"broker", "string|null", "the broker that runs it"},
+    {"backlog", "integer", "messages that the far side has not acknowledged yet"},
+    {"oldest_ms", "integer|null", "the age of the oldest of them"},
+    {"sent", "integer", "messages that the far side has acknowledged"},
+    {"received", "integer", "messages that a bridge has brought in"},
+    {"dead", "integer", "messages that became dead letters"},
+    {"removed", "integer", "messages that were removed before they could be sent"},
+    {"failures", "integer", "requests or connections that failed"},
+    {"last_error", "string|null", "it stays after a recovery"},
+    {"last_error_time", "time|null", ""},
+    {0},
+};
+
 static const struct api_field engine_stream[] = {
     {"name", "string", ""},
     {"leader?", "string", "present while the stream is up"},
@@ -348,6 +367,7 @@ static const struct api_field cluster[] = {
     {"lack", "integer", "messages that peers have and this broker lacks"},
     {"retained", "integer", "how many topics have a retained message"},
     {"mqtt", "MqttCounts", ""},
+    {"connectors?", "Connector[]", "the bridges and hooks of this broker, if it has any"},
     {"warning?", "string", "present if the broker is open and listens beyond loopback"},
     {"engine?", "Engine", "present with JetStream"},
     {0},
@@ -377,10 +397,18 @@ static const struct api_field rates[] = {
 static const struct api_field session[] = {
     {"client", "string", "the client id"},
     {"connected", "boolean", ""},
-    {"user?", "string", "while connected"},
-    {"websocket?", "boolean", "while connected"},
-    {"version?", "integer", "while connected: the protocol version"},
-    {"keep_alive?", "integer", "while connected: the interval in seconds"},
+    {"broker", "string", "the broker that has the session, as host:port"},
+    {"user", "string", ""},
+    {"address?", "string", "of the current or last connection"},
+    {"websocket?", "boolean", ""},
+    {"version?", "integer", "3 for MQTT 3.1, 4 for 3.1.1, and 5 for 5.0"},
+    {"keep_alive?", "integer", "the interval in seconds"},
+    {"connected_at?", "time", ""},
+    {"left_at?", "time", "when the client last left this broker"},
+    {"left_reason?", "string", "why it left, such as keep_alive_timeout"},
+    {"ended?", "boolean", "the session is over"},
+    {"backlog", "integer|null", "matching messages that were not sent yet; null if unknown"},
+    {"backlog_at_most?", "boolean", "backlog is only an upper bound"},
     {"moved?", "boolean", "another broker now serves the client"},
     {"away?", "integer", "the seconds since the client left"},
     {"expiry", "integer|null", "the session expiry interval in seconds; null means never"},
@@ -393,7 +421,43 @@ static const struct api_field session[] = {
 static const struct api_field session_list[] = {
     {"sessions", "Session[]", ""},
     {"next", "integer|null", "if there may be more sessions: pass it as from"},
-    {"total", "integer", ""},
+    {"total", "integer", "all sessions of the brokers that have answered, even moved ones"},
+    {"missing?", "MissingBroker[]", "with all=1"},
+    {0},
+};
+
+static const struct api_field missing_broker[] = {
+    {"broker", "string", "host:port"},
+    {"detail", "string", "why its answer is missing"},
+    {0},
+};
+
+static const struct api_field kicked[] = {
+    {"broker", "string", "the broker that had the session"},
+    {"disconnected", "boolean", "false if the client was not connected"},
+    {"missing", "MissingBroker[]", ""},
+    {0},
+};
+
+static const struct api_field refusal[] = {
+    {"time", "time", "of the last repeat"},
+    {"first_time", "time", ""},
+    {"count", "integer", "how often it has happened"},
+    {"kind", "'connection'|'login'|'publish'|'subscription'|'request'|'delivery'|'closed'|'lost'",
+     ""},
+    {"code", "string", "the cause, for programs"},
+    {"client?", "string", "the client id"},
+    {"user?", "string", ""},
+    {"address", "string", ""},
+    {"subject?", "string", "the topic, filter, request or web page"},
+    {"detail", "string", "the cause and the remedy"},
+    {"broker", "string", "host:port"},
+    {0},
+};
+
+static const struct api_field refusal_list[] = {
+    {"refusals", "Refusal[]", ""},
+    {"missing?", "MissingBroker[]", "with all=1"},
     {0},
 };
 
@@ -402,7 +466,15 @@ static const struct api_field user[] = {
     {"role", "'admin'|'monitor'|''", ""},
     {"publish", "string[]", "the filters to which the user may publish"},
     {"subscribe", "string[]", "the filters to which the user may subscribe"},
+    {"deny_publish?", "string[]", "filters to which the user may never publish"},
+    {"deny_subscribe?", "string[]", "filters whose topics the user may never read"},
     {"secret", "'none'|'generated'|'password'", "the kind of the user's secret"},
+    {0},
+};
+
+static const struct api_field right[] = {
+    {"allowed", "'all'|'some'|'none'", "how many of the topics are allowed"},
+    {"reason", "string", "the rule that decides"},
     {0},
 };
 
@@ -419,6 +491,8 @@ static const struct api_field user_change[] = {
     {"role?", "'admin'|'monitor'|''", ""},
     {"publish?", "string[]", "the filters to which the user may publish"},
     {"subscribe?", "string[]", "the filters to which the user may subscribe"},
+    {"deny_publish?", "string[]", "filters to which the user may never publish"},
+    {"deny_subscribe?", "string[]", "filters whose topics the user may never read"},
     {0},
 };
 
@@ -466,6 +540,7 @@ const struct api_schema api_schemas[] = {
     {"Member", member},
     {"Head", head},
     {"MqttCounts", mqtt_counts},
+    {"Connector", connector},
     {"EngineStream", engine_stream},
     {"Engine", engine},
     {"Cluster", cluster},
@@ -474,7 +549,12 @@ const struct api_schema api_schemas[] = {
     {"Rates", rates},
     {"Session", session},
     {"SessionList", session_list},
+    {"MissingBroker", missing_broker},
+    {"Kicked", kicked},
+    {"Refusal", refusal},
+    {"RefusalList", refusal_list},
     {"User", user},
+    {"Right", right},
     {"UserList", user_list},
     {"UserChange", user_change},
     {"Changed", changed},
