@@ -641,16 +641,18 @@ is_harmless(const struct sim *s, const struct entry *e)
 
 /* The client's cursor has dropped a retired stream, and an old copy of a disk brings it back: here,
  * or at a peer from which this broker refills its own disk.  The broker cannot know that the stream
- * had ended until it has talked with a broker that retired it. */
+ * had ended until it has talked with a broker that retired it.  One that retired it before this
+ * message, from an even older copy, only seems to have been cut off. */
 static bool
-is_back_with_a_copy(const struct sim *s, const struct sim_sub *sub, uint64_t stream)
+is_back_with_a_copy(const struct sim *s, const struct sim_sub *sub, struct mark m)
 {
     const struct sim_node   *n  = &s->node[sub->node];
-    const struct sim_stream *st = find(s, stream);
+    const struct sim_stream *st = find(s, m.stream);
     if (!st || !st->retired || !n->is_replaced)
         return false;
     for (uint32_t k = 0; k < s->config.brokers; k++)
-        if (k != sub->node && st->at[k].retired && reach_since(s, sub->node, k, n->lost_ms))
+        if (k != sub->node && st->at[k].retired && st->at[k].head >= m.seq &&
+            reach_since(s, sub->node, k, n->lost_ms))
             return false;
     return true;
 }
@@ -677,7 +679,7 @@ past_deliver(struct sim *s, struct sim_sub *sub, const struct entry *e)
     struct mark m       = e->mark;
     uint64_t    last    = e->gap_to > 0 ? e->gap_to : m.seq;
     uint64_t    told    = vector_seq(&sub->told, m.stream);
-    bool        excused = is_harmless(s, e) || is_back_with_a_copy(s, sub, m.stream);
+    bool        excused = is_harmless(s, e) || is_back_with_a_copy(s, sub, m);
     sim_must(s, m.seq > told || excused, "S11: given again", sub->node);
     check_silent(s, sub, m.stream, told + 1, m.seq - 1);
     if (!e->late && !excused)
