@@ -25,7 +25,7 @@ static atomic_int highest[TRACE_MODULES] = {TRACE_INFO, TRACE_INFO, TRACE_INFO, 
 static atomic_int format_is              = TRACE_TEXT;
 static struct wall (*wall_clock)(void);
 static atomic_bool shows_time, has_file;
-/* The number never changes once it is set, because another thread may be about to write to it. */
+/* A reopened log file keeps this descriptor, because another thread may be about to use it. */
 static int file_fd = -1;
 
 static _Thread_local struct trace_about about;

@@ -13,7 +13,7 @@
 struct server;
 
 enum connector_state {
-    CONNECTOR_STARTING, /* it is not known yet who runs it, or whether the far side answers */
+    CONNECTOR_STARTING, /* no broker is chosen yet, or the far side has not answered yet */
     CONNECTOR_STANDBY,  /* another broker runs it */
     CONNECTOR_UP,
     CONNECTOR_DOWN,   /* the far side cannot be reached or fails; the broker keeps trying */

@@ -34,7 +34,7 @@ struct inquiry {
      * of addresses, and the lower ones are a position at that member. */
     uint64_t   from;
     struct str text;
-    struct str admin; /* who kicks the client, for the log */
+    struct str admin; /* the administrator who kicks the client, for the log */
 };
 
 struct inquiry_row {

@@ -1,4 +1,4 @@
-/* What operators see of the clients of all brokers, and how they disconnect one. */
+/* An operator can list the clients of all brokers, and can disconnect any of them. */
 #include "sim/whole/scenarios/kit.h"
 
 #include <string.h>

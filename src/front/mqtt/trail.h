@@ -29,7 +29,7 @@ enum { TRAIL_BRIDGES_MAX = 8 };
  * extended.  `out` must have no limit. */
 void trail_extend(struct buf *out, struct server *s, const struct entry *e, struct str properties);
 
-/* What the trail says about a message that arrives. */
+/* The result of checking an incoming message's trail for loops and repeats. */
 struct trail_verdict {
     bool is_loop;      /* it has been here, or has crossed TRAIL_BRIDGES_MAX bridges */
     bool is_from_here; /* the last cluster that it left is this one */

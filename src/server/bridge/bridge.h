@@ -192,7 +192,7 @@ enum dialer_state {
     DIALER_UP,
 };
 
-/* What the far side has said in CONNACK. */
+/* The limits that the far side has announced in CONNACK. */
 struct far_limits {
     uint32_t in_flight, qos2_in_flight, packet_bytes;
     uint64_t keep_alive_ms;

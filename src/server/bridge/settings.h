@@ -28,7 +28,7 @@ struct bridge_rules {
     uint32_t           count;
 };
 
-/* What a bridge can speak, in the order in which it tries them. */
+/* The versions of the protocol, in the order in which a bridge tries them. */
 enum bridge_dialect { DIALECT_5, DIALECT_3_1_1_BRIDGE, DIALECT_3_1_1 };
 
 struct bridge_settings {

@@ -75,7 +75,7 @@ struct conn {
 
     struct token_login           *token; /* NULL unless `user` comes from a token */
     const struct listener_policy *policy;
-    struct buf     *proxy_header; /* what has arrived of it; NULL if none is expected any more */
+    struct buf     *proxy_header; /* the bytes received so far; NULL if no header is expected */
     struct endpoint sender;       /* the address before X-Forwarded-For; family 0 until needed */
 
     struct endpoint last_remote; /* see conn_address() */

@@ -232,9 +232,9 @@ open_listener(struct server *s, const struct listener_config *l, struct buf *pro
     return e;
 }
 
-/* Ports are borrowed last, since another listener of this broker may name localhost.  A broker
- * whose
- * --host is a name keeps its main port there for good: its peers file may call it localhost. */
+/* Ports are borrowed last, since another listener of this broker may name localhost.  If --host is
+ * a name, the broker never returns its main port, because the peers file may list it as localhost.
+ */
 static enum err
 open_listeners(struct server *s, const struct listener_config *main, struct buf *problem)
 {

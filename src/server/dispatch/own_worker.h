@@ -1,7 +1,7 @@
 /* own_worker.h - a worker of a group that is part of the broker, and has no connection.
  *
  * A client gets a message together with its lease.  An own worker gets only the lease, and fetches
- * the message whenever it needs it, as often as it likes.  So it can wait out a long outage without
+ * the message separately for each attempt to deliver it.  So it can wait out a long outage without
  * keeping bodies in memory, and never uses a message that has expired or was deleted meanwhile. */
 #ifndef SERVER_DISPATCH_OWN_WORKER_H
 #define SERVER_DISPATCH_OWN_WORKER_H

@@ -1,4 +1,4 @@
-/* hook_queue.h - decides which messages a hook sends next, and what a failure means.
+/* hook_queue.h - chooses a hook's next messages, and blames failures on a message or the endpoint.
  *
  * An endpoint that answers 500 may be broken, or may only choke on this one message.  In the first
  * case no message may use up its attempts, and in the second case the message must not block the

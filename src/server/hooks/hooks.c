@@ -232,7 +232,7 @@ on_runner_changed(void *ctx, bool runs_here)
     struct hook *h = ctx;
     tracef(TRACE_INFO, "hook %s: this broker %s it", h->options->section->name,
            runs_here ? "runs" : "no longer runs");
-    if (runs_here) /* what the sender knows of the endpoint is out of date */
+    if (runs_here) /* the endpoint may have recovered while another broker ran the hook */
         hook_sender_configure(h->sender, h->options);
     loop_again(h->server->loop);
 }

@@ -6,8 +6,8 @@
 #include "io/http_client.h"
 #include "server/access/users.h"
 
-/* Whoever can alter the keys on their way can log in as anybody, so only this machine is asked
- * without TLS. */
+/* An attacker who alters the keys in transit can log in as anybody.  So the URL needs TLS, unless
+ * it names this machine. */
 static const char *
 check_url(struct str url)
 {

@@ -40,8 +40,8 @@ struct sections {
     struct list           runners;
     struct loop_timer     retry, election;
     struct lifecycle_hook hook;
-    /* Counts the SECTION_BROKER records from other brokers.  Whatever another broker has said about
-     * a section that runs here, such a record follows it. */
+    /* Counts the SECTION_BROKER records from other brokers.  Another broker writes such a record
+     * after anything that it publishes about a section that runs here. */
     uint64_t foreign_count;
     /* Called at the coordinator for a section whose broker has failed, if no other can run it.
      * `label` is "KIND NAME".  May be NULL. */
