@@ -25,6 +25,8 @@ BIN = os.path.abspath(os.environ.get("BROKER_BIN", os.path.join(ROOT, "build", "
 SLOW = "asan" in BIN or "tsan" in BIN
 # With E2E_THREADS=1, connection threads do all that they can, as they would under load.
 THREADS = {"HEARSAY_THREADS": "2", "HEARSAY_THREADS_ALWAYS": "yes"} if os.environ.get("E2E_THREADS") == "1" else {}
+# With E2E_ENGINE=jetstream, the brokers of the fixture `cluster` use that engine; see both_engines.txt.
+JETSTREAM = os.environ.get("E2E_ENGINE") == "jetstream"
 SANITIZER = re.compile(
     r"(ERROR|WARNING|SUMMARY): \w+Sanitizer|runtime error:|CHECK failed|Assertion", re.I
 )
@@ -176,7 +178,7 @@ class Broker:
         self.ip = bind or "127.0.0.1"
         self.data = os.path.join(self.folder, "hearsay-data", f"{host}-{port}")
         self.db = os.path.join(self.data, "broker.db")
-        self.process = None
+        self.process, self.engine_env = None, {}
         self.log = os.path.join(self.folder, f"broker-{port}.err")
 
     def command(self):
@@ -196,7 +198,7 @@ class Broker:
             self.process = subprocess.Popen(
                 self.command(),
                 cwd=self.folder,
-                env=clean_env({**(THREADS if BIN in self.command() else {}), **(self.env or {})}),
+                env=clean_env({**(THREADS if BIN in self.command() else {}), **self.engine_env, **(self.env or {})}),
                 stdin=subprocess.DEVNULL,
                 stdout=err,
                 stderr=err,
@@ -386,6 +388,14 @@ class Cluster:
     def __init__(self, folder):
         self.folder = str(folder)
         self.brokers, self.relays, self.closers = [], [], []
+        self.servers, self.engine_env = None, {}
+
+    def use_servers(self, servers):
+        """Gives engine = jetstream to the brokers that are added from now on."""
+        options = servers.options()
+        self.servers = servers
+        self.engine_env = {"HEARSAY_" + name[2:].upper().replace("-", "_"): value
+                           for name, value in zip(options[::2], options[1::2])}
 
     def write_peers(self, ports, host="127.0.0.1"):
         with open(os.path.join(self.folder, "globalState.csv"), "w") as f:
@@ -393,6 +403,7 @@ class Cluster:
 
     def add(self, port, **options):
         b = Broker(self.folder, port, **options)
+        b.engine_env = self.engine_env
         self.brokers.append(b)
         return b
 

@@ -1,3 +1,4 @@
+import contextlib
 import os
 import signal
 import sys
@@ -9,6 +10,7 @@ sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 import cluster as harness  # noqa: E402
 import described  # noqa: E402
 import isolation  # noqa: E402
+import nats  # noqa: E402
 
 # Whoever starts the tests in the background leaves Ctrl-C ignored, and a program that finds it
 # so goes on ignoring it; what is caught here is not ignored in what we start.
@@ -23,19 +25,30 @@ def pytest_report_header(config):
     return f"hearsay: {harness.BIN}"
 
 
+def read_list(name):
+    with open(os.path.join(os.path.dirname(os.path.abspath(__file__)), name)) as f:
+        return {line.split("#")[0].strip() for line in f}
+
+
+def select(config, items, is_wanted):
+    """Keeps the items whose name, in the form `file.py::test`, is wanted."""
+    left = {i for i in items if not is_wanted(i.nodeid.split("[")[0].split("/")[-1])}
+    config.hook.pytest_deselected(items=list(left))
+    items[:] = [i for i in items if i not in left]
+
+
 def pytest_collection_modifyitems(config, items):
     """`./test` leaves the tests that take long to `./test all`: long.txt names them. E2E_SHORT is 1
-    for all others, 0 for them alone."""
+    for all others, 0 for them alone. With E2E_ENGINE=jetstream, only the tests of both_engines.txt run,
+    unless E2E_UNLISTED is set."""
     if os.geteuid() != 0:
         items[:] = [isolation.in_user_namespace(i) if i.get_closest_marker("loopback_only") else i for i in items]
-    short = os.environ.get("E2E_SHORT")
-    if not short:
-        return
-    with open(os.path.join(os.path.dirname(os.path.abspath(__file__)), "long.txt")) as f:
-        long = {line.strip() for line in f if line.strip() and not line.startswith("#")}
-    left = [i for i in items if (i.nodeid.split("[")[0].split("/")[-1] in long) == (short == "1")]
-    config.hook.pytest_deselected(items=left)
-    items[:] = [i for i in items if i not in set(left)]
+    if harness.JETSTREAM and not os.environ.get("E2E_UNLISTED"):
+        both = read_list("both_engines.txt")
+        select(config, items, lambda name: (name in both or name.split("::")[0] in both) and "-" + name not in both)
+    if short := os.environ.get("E2E_SHORT"):
+        long = read_list("long.txt")
+        select(config, items, lambda name: (name in long) != (short == "1"))
 
 
 @pytest.fixture(scope="session")
@@ -73,12 +86,17 @@ def sampled_answers(description):
 
 
 @pytest.fixture
-def cluster(tmp_path):
+def cluster(tmp_path, own_network):
     """A folder for brokers; whatever was started in it is ended, and its complaints fail
     the test."""
     c = harness.Cluster(tmp_path)
-    yield c
-    problems = c.close()
+    with contextlib.ExitStack() as at_the_end:
+        if harness.JETSTREAM:
+            if not nats.IS_INSTALLED:
+                pytest.skip(nats.MISSING)
+            c.use_servers(at_the_end.enter_context(contextlib.closing(nats.Servers(tmp_path, 1))).start())
+        yield c
+        problems = c.close()
     if problems:
         pytest.fail("\n".join(problems))
 
