@@ -5,28 +5,24 @@
 # WERROR=1 warnings are errors, as in the project's own CI
 # NATS=0   without the engine jetstream, which is built where libnats-dev is installed
 # LIBCURL=0 without outgoing HTTP (hooks, key sets), which is built where libcurl 7.87 or later is
-# CC, CPPFLAGS, CFLAGS and LDFLAGS are honoured.
+# TARGET=amd64, arm64, armhf or musl   for that system, in build/TARGET (docs/PLATFORMS.md)
+# CC, AR, PKG_CONFIG, CPPFLAGS, CFLAGS and LDFLAGS are honoured.
 CC      ?= gcc
 SAN     ?=
 TSAN    ?=
 COVER   ?=
-BUILD   ?= build$(if $(SAN),/asan)$(if $(TSAN),/tsan)$(if $(COVER),/cover)
-LLHTTP  ?= /usr/share/llhttp
-ifndef NATS
-NATS    := $(shell $(CC) $(CPPFLAGS) -E -include nats/nats.h -x c /dev/null >/dev/null 2>&1 && echo 1 || echo 0)
-endif
-ifndef LIBCURL
-LIBCURL := $(shell $(CC) $(CPPFLAGS) -E -include curl/curl.h -x c /dev/null 2>/dev/null | grep -q CURLOPT_QUICK_EXIT && echo 1 || echo 0)
-endif
+TARGET   =
+BUILD   ?= build$(if $(TARGET),/$(TARGET))$(if $(SAN),/asan)$(if $(TSAN),/tsan)$(if $(COVER),/cover)
+include $(if $(TARGET),tools/target.mk) tools/libraries.mk
 WARN     = -Wall -Wextra -Wshadow -Wconversion -Wswitch-enum -Wmissing-prototypes -Wcast-qual \
            -Wvla $(if $(WERROR),-Werror)
 CFLAGS  ?= -O2 -g
 # Sizes of files and times have 64 bits on 32-bit machines, too.  Their libraries may still have a
 # 32-bit time_t, so none may be passed to a library; make check-32 verifies that.
 LANGUAGE = -std=c11 -D_GNU_SOURCE -D_FILE_OFFSET_BITS=64 -D_TIME_BITS=64
-INCLUDES = -Isrc -I. -Iinclude -I$(BUILD)/gen
+INCLUDES = -Isrc -I. -Iinclude -I$(BUILD)/gen $(LIBS_CFLAGS)
 ALLFLAGS = $(LANGUAGE) $(INCLUDES) $(WARN) $(CPPFLAGS) $(CFLAGS) \
-           -MMD -MP -fstack-protector-strong -D_FORTIFY_SOURCE=2
+           -MMD -MP -fstack-protector-strong $(if $(findstring _FORTIFY_SOURCE,$(CPPFLAGS) $(CFLAGS)),,-D_FORTIFY_SOURCE=2)
 ifneq ($(SAN),)
 ALLFLAGS := $(filter-out -D_FORTIFY_SOURCE=2,$(ALLFLAGS)) -fsanitize=address,undefined \
             -fno-sanitize-recover=all -fno-omit-frame-pointer
@@ -60,7 +56,6 @@ src_of    = $(filter-out %_test.c,$(foreach f,$(call parts_of,$(1)),$(call files
 obj_of    = $(patsubst %.c,$(BUILD)/%.o,$(call src_of,$(1)))
 FOLDERS   = base core codec store io server client load cli
 ARCHIVES  = $(patsubst %,$(BUILD)/lib%.a,base core codec store io server client load llhttp)
-LIBS      = -luv -lsqlite3 -lz -linih -lwslay -lssl -lcrypto -lm -lpthread
 TESTS     = $(patsubst %.c,$(BUILD)/%,$(foreach d,src sim tests/scenario tests/crash,$(call files_in,$(d),*_test.c)))
 
 .DELETE_ON_ERROR:
@@ -96,24 +91,19 @@ $(BUILD)/hearsay: $(call obj_of,cli) $(LINK)
 
 define archive
 $(BUILD)/lib$(1).a: $(call obj_of,$(1))
-	rm -f $$@ && ar rcs $$@ $$^
+	rm -f $$@ && $(AR) rcs $$@ $$^
 endef
 $(foreach f,base core codec store io server client load,$(eval $(call archive,$(f))))
 
-# llhttp: Debian 12 has its sources, compiled where they lie; later ones have a library, and
-# then this archive is empty.
-ifneq ($(wildcard $(LLHTTP)/llhttp.c),)
-LLHTTP_OBJ = $(patsubst %,$(BUILD)/llhttp/%.o,api http llhttp)
-$(call obj_of,codec): ALLFLAGS += -I/usr/share/include/llhttp
-else
-LIBS += -lllhttp
-endif
+# This archive is empty where llhttp is a library of the system.
+LLHTTP_OBJ = $(LLHTTP_PARTS:%=$(BUILD)/llhttp/%.o)
+$(call obj_of,codec): ALLFLAGS += $(LLHTTP_CFLAGS)
 $(BUILD)/llhttp/%.o: $(LLHTTP)/%.c
 	@mkdir -p $(@D)
-	$(CC) -O2 -g -std=gnu11 -I/usr/share/include/llhttp -c -o $@ $<
+	$(CC) $(CFLAGS) -O2 -std=gnu11 $(LLHTTP_CFLAGS) -c -o $@ $<
 $(BUILD)/libllhttp.a: $(LLHTTP_OBJ)
 	@mkdir -p $(@D)
-	rm -f $@ && ar rcs $@ $^
+	rm -f $@ && $(AR) rcs $@ $^
 
 # The schema is kept as SQL and embedded as strings.
 $(BUILD)/gen/%.inc: src/store/%.sql
@@ -136,33 +126,33 @@ $(BUILD)/gen/rights.stamp: tools/check-rights tests/e2e/test_rights.py src/front
 	tools/check-rights && touch $@
 
 # libnats is optional, and loaded at run time.  The stamp has the link compiled again when it comes.
-$(BUILD)/src/server/jetstream/nats_link.o: ALLFLAGS += -DHAS_LIBNATS=$(NATS)
+$(BUILD)/src/server/jetstream/nats_link.o: ALLFLAGS += -DHAS_LIBNATS=$(NATS) $(NATS_CFLAGS)
 $(BUILD)/src/server/jetstream/nats_link.o: $(BUILD)/gen/nats-$(NATS).stamp
 $(BUILD)/gen/nats-%.stamp:
 	@mkdir -p $(@D)
 	rm -f $(@D)/nats-*.stamp && touch $@
 
 # The same goes for libcurl.
-$(BUILD)/src/io/http_client.o: ALLFLAGS += -DHAS_LIBCURL=$(LIBCURL)
+$(BUILD)/src/io/http_client.o: ALLFLAGS += -DHAS_LIBCURL=$(LIBCURL) $(LIBCURL_CFLAGS)
 $(BUILD)/src/io/http_client.o: $(BUILD)/gen/curl-$(LIBCURL).stamp
 $(BUILD)/gen/curl-%.stamp:
 	@mkdir -p $(@D)
 	rm -f $(@D)/curl-*.stamp && touch $@
 
 # Objects from an earlier Makefile may have had other flags, and so another off_t or time_t.
-$(BUILD)/%.o: %.c Makefile
+$(BUILD)/%.o: %.c Makefile $(if $(TARGET),$(SYSROOT)/changed)
 	@mkdir -p $(@D)
 	$(CC) $(ALLFLAGS) -c -o $@ $<
 
 $(BUILD)/libsim.a: $(patsubst %.c,$(BUILD)/%.o,$(filter-out %_test.c sim/main.c,$(wildcard sim/*.c)) \
                      tests/scenario/story.c)
-	rm -f $@ && ar rcs $@ $^
+	rm -f $@ && $(AR) rcs $@ $^
 
 # A test links what its folder may know, and nothing else.
 lib_of = $(patsubst %,$(BUILD)/lib%.a,$(1))
 define tests_of
 $(patsubst %.c,$(BUILD)/%,$(filter-out sim/whole/%,$(call files_in,$(1),*_test.c))): %: %.o $(call lib_of,$(2))
-	$$(CC) $$(LDFLAGS) -o $$@ $$^ $$(LIBS) -lcmocka -ljansson
+	$$(CC) $$(LDFLAGS) -o $$@ $$^ $$(LIBS) $$(TEST_LIBS)
 endef
 $(eval $(call tests_of,src/base,base))
 $(eval $(call tests_of,src/core,core base))
@@ -174,7 +164,7 @@ $(eval $(call tests_of,src/front,server store io codec llhttp core base))
 $(eval $(call tests_of,src/client,client io codec llhttp base))
 # The commands without main(), for their tests; the broker's needs the whole house.
 $(BUILD)/libcli.a: $(filter-out %/main.o %/broker.o,$(call obj_of,cli))
-	rm -f $@ && ar rcs $@ $^
+	rm -f $@ && $(AR) rcs $@ $^
 $(eval $(call tests_of,src/cli,cli client load io codec llhttp core base))
 $(eval $(call tests_of,sim,sim store codec llhttp core base))
 $(eval $(call tests_of,tests/scenario,sim store codec llhttp core base))
@@ -237,7 +227,7 @@ format:
 	clang-format -i $$(git ls-files '*.c' '*.h')
 
 -include $(wildcard tools/cover.mk tools/install.mk packaging/packaging.mk bench/bench.mk tests/fuzz/fuzz.mk tests/crash/crash.mk \
-                    tests/chaos/chaos.mk tools/check-32.mk sim/whole/whole.mk)
+                    tests/chaos/chaos.mk tools/check-32.mk tools/arm.mk tests/platforms/platforms.mk sim/whole/whole.mk)
 
 clean:
 	rm -rf build

@@ -8,7 +8,7 @@ ARM          = $(BUILD)/arm32
 # OpenSSL keeps two of its headers in the folder of this machine's architecture.
 HOST_ARCH   := $(shell $(CC) -print-multiarch 2>/dev/null)
 ARM_FLAGS    = $(LANGUAGE) $(INCLUDES) $(WARN) -Werror -fsyntax-only -DHAS_LIBNATS=$(NATS) \
-               -I/usr/share/include/llhttp -idirafter /usr/include -idirafter /usr/include/$(HOST_ARCH)
+               $(LLHTTP_CFLAGS) -idirafter /usr/include -idirafter /usr/include/$(HOST_ARCH)
 ARM_SOURCES  = $(call files_in,src,*.c) $(call files_in,sim,*.c) \
                $(wildcard bench/*.c examples/*.c tests/scenario/*.c tests/crash/*.c tests/fuzz/*.c)
 ARM_STAMPS   = $(ARM_SOURCES:%.c=$(ARM)/%.ok)

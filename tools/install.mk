@@ -24,49 +24,45 @@ SYMBOLS  = include/hearsay.symbols
 
 # Code for a shared library goes into a folder of its own: the broker is faster without.
 PIC_OBJ = $(patsubst %.c,$(BUILD)/pic/%.o,$(foreach f,client io codec base,$(call src_of,$(f))))
-ifneq ($(wildcard $(LLHTTP)/llhttp.c),)
-PIC_LLHTTP = $(patsubst %,$(BUILD)/pic/llhttp/%.o,api http llhttp)
-$(filter $(BUILD)/pic/src/codec/%,$(PIC_OBJ)): ALLFLAGS += -I/usr/share/include/llhttp
-else
-SHARED_LIBS = -lllhttp
-endif
+PIC_LLHTTP = $(LLHTTP_PARTS:%=$(BUILD)/pic/llhttp/%.o)
+$(filter $(BUILD)/pic/src/codec/%,$(PIC_OBJ)): ALLFLAGS += $(LLHTTP_CFLAGS)
 $(BUILD)/pic/%.o: %.c Makefile
 	@mkdir -p $(@D)
 	$(CC) $(ALLFLAGS) -fPIC -c -o $@ $<
 $(BUILD)/pic/llhttp/%.o: $(LLHTTP)/%.c
 	@mkdir -p $(@D)
-	$(CC) -O2 -g -std=gnu11 -fPIC -I/usr/share/include/llhttp -c -o $@ $<
+	$(CC) $(CFLAGS) -O2 -std=gnu11 -fPIC $(LLHTTP_CFLAGS) -c -o $@ $<
 
 # One object of what the calls need and no more, in which nothing else has a name for others.
 $(BUILD)/lib/hearsay.o: $(PIC_OBJ) $(PIC_LLHTTP) $(SYMBOLS)
 	@mkdir -p $(@D)
-	rm -f $(BUILD)/lib/all.a && ar rcs $(BUILD)/lib/all.a $(filter %.o,$^)
+	rm -f $(BUILD)/lib/all.a && $(AR) rcs $(BUILD)/lib/all.a $(filter %.o,$^)
 	$(LD) -r -o $@ $(addprefix -u ,$(shell cat $(SYMBOLS))) $(BUILD)/lib/all.a
 	$(OBJCOPY) --keep-global-symbols=$(SYMBOLS) $@
 $(BUILD)/lib/libhearsay.a: $(BUILD)/lib/hearsay.o
-	rm -f $@ && ar rcs $@ $^
+	rm -f $@ && $(AR) rcs $@ $^
 $(SO): $(BUILD)/lib/hearsay.o
-	$(CC) -shared $(LDFLAGS) -Wl,-soname,$(SONAME) -Wl,-z,defs -Wl,-z,relro -o $@ $^ $(SHARED_LIBS)
+	$(CC) -shared $(LDFLAGS) -Wl,-soname,$(SONAME) -Wl,-z,defs -Wl,-z,relro -o $@ $^ $(LLHTTP_LIBS)
 $(BUILD)/lib/hearsay.pc: # each time: `prefix` may be another one now
 	@mkdir -p $(@D)
 	printf '%s\n' 'prefix=$(prefix)' 'exec_prefix=$(exec_prefix)' 'libdir=$(libdir)' \
 	    'includedir=$(includedir)' '' 'Name: hearsay' \
 	    'Description: publish to and subscribe at Hearsay brokers' 'Version: $(VERSION)' \
 	    'Cflags: -I$${includedir}' 'Libs: -L$${libdir} -lhearsay' \
-	    'Libs.private: $(SHARED_LIBS)' >$@
+	    'Libs.private: $(LLHTTP_LIBS)' >$@
 
 # The manual: each page is what the program says of its own tables.
 COMMANDS = $(shell sed -n 's/^COMMAND.\([a-z]*\),.*/\1/p' src/cli/commands.def)
 PAGES    = $(addprefix $(BUILD)/man/,hearsay.1 $(COMMANDS:%=hearsay-%.1) hearsay.conf.5 libhearsay.3)
 $(BUILD)/man/hearsay.1: $(BUILD)/hearsay
 	@mkdir -p $(@D)
-	$< --help=man >$@
+	$(EMULATOR) $< --help=man >$@
 $(BUILD)/man/hearsay-%.1: $(BUILD)/hearsay
 	@mkdir -p $(@D)
-	$< $* --help=man >$@
+	$(EMULATOR) $< $* --help=man >$@
 $(BUILD)/man/hearsay.conf.5: $(BUILD)/hearsay
 	@mkdir -p $(@D)
-	$< broker --help=conf >$@
+	$(EMULATOR) $< broker --help=conf >$@
 $(BUILD)/man/libhearsay.3: tools/libhearsay.awk include/hearsay.h
 	@mkdir -p $(@D)
 	awk -f $^ >$@

@@ -14,9 +14,9 @@ WHOLE_LINK     = $(BUILD)/libwhole.a $(WHOLE_RENAMED) $(call lib_of,codec llhttp
 WHOLE_LIBS     = -Wl,--start-group $(WHOLE_LINK) -Wl,--end-group $(filter-out -luv,$(LIBS)) -ljansson
 
 $(BUILD)/libwhole.a: $(WHOLE_OBJECTS)
-	rm -f $@ && ar rcs $@ $^
+	rm -f $@ && $(AR) rcs $@ $^
 $(BUILD)/libcalls.a: $(WHOLE_CALLS)
-	rm -f $@ && ar rcs $@ $^
+	rm -f $@ && $(AR) rcs $@ $^
 
 $(WHOLE)/renamed/symbols: $(BUILD)/libcalls.a
 	@mkdir -p $(@D)
@@ -24,7 +24,7 @@ $(WHOLE)/renamed/symbols: $(BUILD)/libcalls.a
 # os/calls/http_client.c replaces a whole file of the product.
 $(WHOLE_RENAMED): $(WHOLE)/renamed/%: $(BUILD)/% $(WHOLE)/renamed/symbols
 	$(OBJCOPY) --redefine-syms=$(WHOLE)/renamed/symbols $< $@
-	$(if $(filter libio.a,$*),ar ds $@ http_client.o)
+	$(if $(filter libio.a,$*),$(AR) ds $@ http_client.o)
 
 $(BUILD)/whole-simulator: $(WHOLE)/main.o $(WHOLE_LINK)
 	$(CC) $(LDFLAGS) -o $@.new $< $(WHOLE_LIBS) && mv -f $@.new $@

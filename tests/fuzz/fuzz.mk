@@ -20,18 +20,14 @@ FUZZ_FILES    = $(patsubst %,src/%.c,io/entropy io/file io/resolve io/secret fro
                   front/http/origin server/access/users server/jetstream/message server/jetstream/nats_url \
                   server/jetstream/subject server/conn/proxy_header server/jwt/jwt server/jwt/jwt_keys)
 FUZZ          = $(BUILD)/fuzz
-FUZZ_FLAGS    = $(LANGUAGE) $(INCLUDES) -I/usr/share/include/llhttp -Werror=implicit-function-declaration -O1 -gline-tables-only -MMD -MP \
+FUZZ_FLAGS    = $(LANGUAGE) $(INCLUDES) $(LLHTTP_CFLAGS) -Werror=implicit-function-declaration -O1 -gline-tables-only -MMD -MP \
                 -fno-omit-frame-pointer $(FUZZ_WATCH) -DSTORE_SEGMENT_LSNS=64
 FUZZ_WATCH    = -fno-sanitize-recover=all -fsanitize=address,undefined -fno-sanitize=pointer-overflow
 FUZZ_TARGETS  = $(patsubst tests/fuzz/%.c,%,$(wildcard tests/fuzz/*_fuzz.c))
 FUZZ_OBJECTS  = $(patsubst %.c,$(FUZZ)/%.o,$(foreach f,$(FUZZ_FOLDERS),$(call src_of,$(f))) $(FUZZ_FILES)) \
                 $(FUZZ_LLHTTP)
 # Without its sources llhttp is the system's, and not looked into.
-ifneq ($(wildcard $(LLHTTP)/llhttp.c),)
-FUZZ_LLHTTP   = $(patsubst %,$(FUZZ)/llhttp/%.o,api http llhttp)
-else
-FUZZ_LIBS     = -lllhttp
-endif
+FUZZ_LLHTTP   = $(LLHTTP_PARTS:%=$(FUZZ)/llhttp/%.o)
 
 fuzz: $(FUZZ_TARGETS)
 	@echo "$(words $(FUZZ_TARGETS)) passed, 0 failed"
