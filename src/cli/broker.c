@@ -1,6 +1,7 @@
 /* broker.c - hearsay broker: options in, a running server, an exit code. */
 #include "cli/broker_manual.h"
 #include "cli/cli.h"
+#include "io/loop_exit.h"
 #include "server/server.h"
 
 #include <stdio.h>
@@ -117,5 +118,6 @@ cli_broker(int argc, char **argv)
     int code            = act(what, &config, &problem);
     config_free(&config);
     buf_fini(&problem);
+    loop_exit_if_resolving(code);
     return code;
 }

@@ -53,29 +53,10 @@ enum {
     OLDEST_VERSION       = 0x075700, /* 7.87, the first with CURLOPT_QUICK_EXIT */
 };
 
-#define LIBCURL_FUNCTIONS(X)                                                                       \
-    X(global_init)                                                                                 \
-    X(version_info)                                                                                \
-    X(easy_init)                                                                                   \
-    X(easy_setopt)                                                                                 \
-    X(easy_getinfo)                                                                                \
-    X(easy_strerror)                                                                               \
-    X(easy_cleanup)                                                                                \
-    X(slist_append)                                                                                \
-    X(slist_free_all)                                                                              \
-    X(multi_init)                                                                                  \
-    X(multi_setopt)                                                                                \
-    X(multi_assign)                                                                                \
-    X(multi_add_handle)                                                                            \
-    X(multi_remove_handle)                                                                         \
-    X(multi_socket_action)                                                                         \
-    X(multi_info_read)                                                                             \
-    X(multi_cleanup)
-
 static struct {
-#define X(name) __typeof__(&curl_##name) name; /* NOLINT(bugprone-macro-parentheses): a field */
-    LIBCURL_FUNCTIONS(X)
-#undef X
+#define FUNCTION(name) __typeof__(&curl_##name) name; /* NOLINT(bugprone-macro-parentheses) */
+#include "io/libcurl.def"
+#undef FUNCTION
     bool is_loaded;
     bool has_ca_folder;
 } curl;
@@ -119,11 +100,11 @@ http_client_load(void)
     if (!library)
         return missing;
     bool has_all = true;
-#define X(name)                                                                                    \
+#define FUNCTION(name)                                                                             \
     curl.name = (__typeof__(curl.name))dlsym(library, "curl_" #name);                              \
     has_all &= curl.name != NULL;
-    LIBCURL_FUNCTIONS(X)
-#undef X
+#include "io/libcurl.def"
+#undef FUNCTION
     if (!has_all || curl.global_init(CURL_GLOBAL_DEFAULT) != CURLE_OK)
         return missing;
     const curl_version_info_data *version = curl.version_info(CURLVERSION_NOW);

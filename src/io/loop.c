@@ -2,9 +2,10 @@
 
 #include "base/check.h"
 #include "base/mem.h"
+#include "io/loop_exit.h"
 #include "io/loop_private.h"
+#include "io/portable.h"
 
-#include <malloc.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -216,7 +217,7 @@ loop_trim(struct loop *l)
 void
 loop_trim_heap(void)
 {
-    malloc_trim(0);
+    portable_trim_heap();
 }
 
 void
@@ -357,11 +358,13 @@ close_handle(uv_handle_t *handle, void *ctx)
         uv_close(handle, NULL);
 }
 
-/* At its end libuv waits for its threads, and a lookup may take half a minute. */
-static void
-leave_at_once(int status, void *ctx)
+static bool has_abandoned_lookup;
+
+void
+loop_exit_if_resolving(int status)
 {
-    (void)ctx;
+    if (!has_abandoned_lookup)
+        return;
     fflush(NULL);
     _exit(status);
 }
@@ -381,7 +384,7 @@ loop_free(struct loop *l)
     /* A name that is still being resolved cannot be recalled: its thread would write
      * into freed memory, so the loop is left to the end of the process. */
     if (uv_loop_close(&l->uv) == UV_EBUSY) {
-        on_exit(leave_at_once, NULL);
+        has_abandoned_lookup = true;
         return;
     }
     poller_close(&l->poller);

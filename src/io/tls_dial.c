@@ -10,7 +10,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#define LIBRARY "libssl.so.3"
+/* The library that belongs to the headers, such as libssl.so.3. */
+#define LIBRARY "libssl.so." OPENSSL_MSTR(OPENSSL_SHLIB_VERSION)
 
 enum { TEXT_BYTES_MAX = 16 << 10 /* plaintext in one TLS record */ };
 
@@ -80,7 +81,8 @@ tls_trust_load(struct tls_trust **out, const char *authority, struct buf *proble
     struct tls_trust *t = mem_new(sizeof *t);
     enum err          e = load_openssl(t) ? load_authorities(t, authority, problem) : ERR_INVALID;
     if (!t->ctx)
-        buf_sayf(problem, "TLS needs " LIBRARY ": install OpenSSL 3 (the package libssl3)");
+        buf_sayf(problem, "TLS needs " LIBRARY ": install OpenSSL %d (the package libssl%d)",
+                 OPENSSL_VERSION_MAJOR, OPENSSL_SHLIB_VERSION);
     if (e == ERR_OK)
         *out = t;
     else

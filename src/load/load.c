@@ -39,8 +39,9 @@ spread(int fd, const struct addrinfo *to)
         ((struct sockaddr_in *)to->ai_addr)->sin_addr.s_addr != htonl(INADDR_LOOPBACK))
         return;
     from.sin_addr.s_addr = htonl(INADDR_LOOPBACK + count++ / 8000);
-    if (setsockopt(fd, IPPROTO_IP, IP_BIND_ADDRESS_NO_PORT, &one, sizeof one) < 0 ||
-        bind(fd, (struct sockaddr *)&from, sizeof from) < 0)
+    /* Linux before 4.2 lacks this option, which only saves ports. */
+    setsockopt(fd, IPPROTO_IP, IP_BIND_ADDRESS_NO_PORT, &one, sizeof one);
+    if (bind(fd, (struct sockaddr *)&from, sizeof from) < 0)
         load_die("bind");
 }
 

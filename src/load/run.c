@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <poll.h>
 #include <sys/epoll.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
@@ -179,17 +180,29 @@ fill(struct conn *c)
 
 /* ---- the phases ---- */
 
+/* May return before `until`.  epoll_wait() counts in milliseconds, so ppoll() does the shorter
+ * waits between the messages of a paced run. */
+static int
+wait_for_events(struct epoll_event got[EVENTS], uint64_t until)
+{
+    uint64_t now     = load_ns();
+    uint64_t wait_ns = until > now ? until - now : 0;
+    int      wait_ms = wait_ns < SECOND ? (int)(wait_ns / 1000000) : 1000;
+    if (wait_ns > 0 && wait_ms == 0) {
+        struct pollfd         events = {.fd = ep, .events = POLLIN};
+        const struct timespec wait   = {.tv_nsec = (long)wait_ns};
+        if (ppoll(&events, 1, &wait, NULL) <= 0)
+            return 0;
+    }
+    return epoll_wait(ep, got, EVENTS, wait_ms);
+}
+
 static void
 turn(struct load *l, uint64_t until, bool filling)
 {
     struct epoll_event got[EVENTS];
-    struct timespec    t    = {0};
-    uint64_t           now  = load_ns();
-    uint64_t           wait = until > now ? until - now : 0;
-    t.tv_sec                = (time_t)(wait / SECOND);
-    t.tv_nsec               = (long)(wait % SECOND);
-    int n                   = epoll_pwait2(ep, got, EVENTS, &t, NULL);
-    l->now                  = load_ns();
+    int                n = wait_for_events(got, until);
+    l->now               = load_ns();
     for (int i = 0; i < n; i++) {
         struct conn *c = got[i].data.ptr;
         if (got[i].events & (EPOLLIN | EPOLLHUP | EPOLLERR))

@@ -9,6 +9,7 @@
 #include "io/entropy.h"
 #include "io/lockdir.h"
 #include "io/notify.h"
+#include "io/portable.h"
 #include "server/access/gate.h"
 #include "server/bridge/bridges.h"
 #include "server/embedded/embedded.h"
@@ -24,19 +25,16 @@
 #include "server/peers/server_take.h"
 
 #include <errno.h>
-#include <malloc.h>
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
 enum {
-    ROUNDS_MAX   = 8,   /* of a turn; then sockets get their chance first */
-    SHARE_US     = 700, /* of a turn, for all that its end does; see io/turns.h */
-    HASTENED_MAX = 16,  /* deliveries that leave before receipts: each takes the time of a send */
-    BURST_MIN    = 64,  /* subscribers that were served in a turn which had no time for all */
-    LARGE_BLOCK_BYTES = 320 << 10,
-    FREE_HEAP_BYTES   = 8 << 20,
+    ROUNDS_MAX     = 8,   /* of a turn; then sockets get their chance first */
+    SHARE_US       = 700, /* of a turn, for all that its end does; see io/turns.h */
+    HASTENED_MAX   = 16,  /* deliveries that leave before receipts: each takes the time of a send */
+    BURST_MIN      = 64,  /* subscribers that were served in a turn which had no time for all */
     LATE_TURNS_MAX = 500, /* without a break, that publishers of live topics wait for deliveries */
 };
 
@@ -682,24 +680,13 @@ make(struct config *config)
     return s;
 }
 
-/* More arenas would only hold memory back.  So would large blocks that are freed, once glibc raises
- * its threshold to their size.  But fresh pages cost more than to fill them, so batches and buffers
- * come from a heap that shrinks only when the broker is idle, or by much. */
-static void
-tune_allocator(uint32_t threads)
-{
-    mallopt(M_ARENA_MAX, 2 + (int)threads / 2);
-    mallopt(M_MMAP_THRESHOLD, LARGE_BLOCK_BYTES);
-    mallopt(M_TRIM_THRESHOLD, FREE_HEAP_BYTES);
-}
-
 enum err
 server_open(struct server **out, struct config *config, const struct endpoint *self,
             struct buf *problem)
 {
     uint32_t threads =
         config->threads == CONFIG_AUTO ? threads_default_count() : (uint32_t)config->threads;
-    tune_allocator(threads);
+    portable_tune_process(threads);
     trace_as(config);
     int log_error = trace_open_file(config->log_file);
     if (log_error != 0) {

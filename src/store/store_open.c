@@ -9,6 +9,7 @@
 #include "store/store_pack.h"
 #include "store/store_erase_hooks.h"
 #include "store/store_tombstones.h"
+#include "store/store_turns.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -197,16 +198,12 @@ attempt(struct store *s, const struct store_config *config, struct buf *problem)
     return e;
 }
 
-/* Whoever writes goes first: readers take turns without end. */
-static pthread_rwlock_t *
+static struct store_turns *
 turns_new(void)
 {
-    pthread_rwlock_t    *turns = mem_new(sizeof *turns);
-    pthread_rwlockattr_t how;
-    pthread_rwlockattr_init(&how);
-    pthread_rwlockattr_setkind_np(&how, PTHREAD_RWLOCK_PREFER_WRITER_NONRECURSIVE_NP);
-    CHECK(pthread_rwlock_init(turns, &how) == 0);
-    pthread_rwlockattr_destroy(&how);
+    struct store_turns *turns = mem_new(sizeof *turns);
+    CHECK(pthread_mutex_init(&turns->turnstile, NULL) == 0);
+    CHECK(pthread_rwlock_init(&turns->lock, NULL) == 0);
     return turns;
 }
 
@@ -214,7 +211,8 @@ static void
 free_store(struct store *s)
 {
     close_db(s);
-    pthread_rwlock_destroy(s->turns);
+    pthread_mutex_destroy(&s->turns->turnstile);
+    pthread_rwlock_destroy(&s->turns->lock);
     mem_free(s->turns);
     load_forget(s);
     load_recovered_fini(s);

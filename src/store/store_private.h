@@ -201,19 +201,19 @@ struct store {
     uint64_t       standing, standing_from, standing_upto; /* store_retained.c */
     struct buf     scratch;
 
-    uint32_t          wal_pages, wal_copied;  /* frames in the WAL, and of them in the file */
-    uint32_t          wal_last;               /* frames of the last commit */
-    int64_t           wal_bytes;              /* to which the WAL was grown ahead of use */
-    uint64_t          wal_warned;             /* it was said that a reader holds so much of it */
-    uint32_t          wal_next, wal_patience; /* frames when it is to begin anew; after a failure */
-    bool              wal_is_short;           /* it is cut after it was copied */
-    bool              wal_is_untended;        /* store_after_commit() has something to do */
-    struct gather     gather;
-    struct copier    *copier; /* store_copier.c; NULL: none */
-    pthread_rwlock_t *turns;  /* a reader's while it reads; ours while the WAL begins anew */
-    uint32_t          commits, tends_waited; /* since the last store_tend(), since the snapshot */
-    uint64_t          lsn_tended;            /* `lsn` at the last store_tend() */
-    struct record_table *promises;           /* store_record_table.c */
+    uint32_t       wal_pages, wal_copied;  /* frames in the WAL, and of them in the file */
+    uint32_t       wal_last;               /* frames of the last commit */
+    int64_t        wal_bytes;              /* to which the WAL was grown ahead of use */
+    uint64_t       wal_warned;             /* it was said that a reader holds so much of it */
+    uint32_t       wal_next, wal_patience; /* frames when it is to begin anew; after a failure */
+    bool           wal_is_short;           /* it is cut after it was copied */
+    bool           wal_is_untended;        /* store_after_commit() has something to do */
+    struct gather  gather;
+    struct copier *copier;     /* store_copier.c; NULL: none */
+    struct store_turns *turns; /* a reader's while it reads; ours while the WAL begins anew */
+    uint32_t            commits, tends_waited; /* since the last store_tend(), since the snapshot */
+    uint64_t            lsn_tended;            /* `lsn` at the last store_tend() */
+    struct record_table *promises;             /* store_record_table.c */
 
     uint32_t wal_peak;       /* the most frames in the WAL since it was last truncated */
     uint32_t join_tends;     /* calls of store_tend() for which housekeeping waits for a commit */

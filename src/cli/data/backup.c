@@ -5,13 +5,13 @@
 #include "cli/cli.h"
 #include "cli/data/data_file.h"
 #include "cli/local_admin.h"
+#include "io/portable.h"
 
 #include <errno.h>
 #include <libgen.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/random.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -73,7 +73,7 @@ choose_temp(char path[PATH_MAX])
         fprintf(stderr, "hearsay " NAME ": standard output is a terminal: name a file instead\n");
         return false;
     }
-    if (getrandom(&number, sizeof number, 0) != sizeof number) {
+    if (!portable_fill_random(&number, sizeof number)) {
         fprintf(stderr, "hearsay " NAME ": no random numbers: %s\n", strerror(errno));
         return false;
     }

@@ -1,5 +1,7 @@
 #include "cli/data/new_file.h"
 
+#include "io/portable.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
@@ -138,14 +140,11 @@ sync_folder(const struct new_file *f)
 }
 
 /* Without `force`, the rename fails if the file has appeared meanwhile, so that only one of two
- * competing commands succeeds.  A file system without RENAME_NOREPLACE gets a plain rename. */
+ * competing commands succeeds. */
 static int
 rename_temp(const struct new_file *f)
 {
-    if (f->force)
-        return rename(f->temp, f->path);
-    int result = renameat2(AT_FDCWD, f->temp, AT_FDCWD, f->path, RENAME_NOREPLACE);
-    return result != 0 && errno == EINVAL ? rename(f->temp, f->path) : result;
+    return f->force ? rename(f->temp, f->path) : portable_rename_new(f->temp, f->path);
 }
 
 bool

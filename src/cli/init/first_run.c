@@ -2,6 +2,7 @@
 
 #include "cli/local_admin.h"
 #include "cli/stop.h"
+#include "io/portable.h"
 
 #include <errno.h>
 #include <netinet/in.h>
@@ -9,7 +10,6 @@
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -26,7 +26,7 @@ static bool
 start_child(struct child *c, char *command)
 {
     fflush(NULL);
-    c->log_fd = memfd_create("log", 0);
+    c->log_fd = portable_open_unnamed("log");
     c->pid    = c->log_fd < 0 ? -1 : fork();
     if (c->pid < 0)
         fprintf(stderr, "hearsay init: cannot start a broker: %s\n", strerror(errno));

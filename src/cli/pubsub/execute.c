@@ -1,6 +1,7 @@
 #include "cli/pubsub/execute.h"
 
 #include "base/mem.h"
+#include "io/portable.h"
 
 #include <errno.h>
 #include <signal.h>
@@ -8,7 +9,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/mman.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -68,7 +68,7 @@ free_environment(char **all)
 static int
 open_body(const struct hearsay_message *m)
 {
-    int         fd   = memfd_create("message", MFD_CLOEXEC);
+    int         fd   = portable_open_unnamed("message");
     const char *rest = m->body;
     for (size_t left = m->body_bytes; fd >= 0 && left > 0;) {
         ssize_t n = write(fd, rest, left);

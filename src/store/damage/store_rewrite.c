@@ -19,6 +19,7 @@
 
 #include "base/mem.h"
 #include "base/trace.h"
+#include "io/portable.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -38,7 +39,7 @@ static enum err
 lock_index(const struct store *s, int fd)
 {
     struct flock lock = {.l_type = F_WRLCK, .l_start = LOCK_FIRST, .l_len = LOCK_COUNT};
-    if (fcntl(fd, F_OFD_SETLK, &lock) == 0)
+    if (portable_lock_range(fd, &lock, false) == 0)
         return ERR_OK;
     if (errno != EAGAIN && errno != EACCES)
         return ERR_IO;
@@ -46,7 +47,7 @@ lock_index(const struct store *s, int fd)
            "store: another program is writing to %s: the broker starts when it is done. Close it "
            "(a sqlite3 shell?)",
            s->path);
-    return fcntl(fd, F_OFD_SETLKW, &lock) == 0 ? ERR_OK : ERR_IO;
+    return portable_lock_range(fd, &lock, true) == 0 ? ERR_OK : ERR_IO;
 }
 
 bool

@@ -8,6 +8,7 @@
 #include "store/store_marks.h"
 #include "store/store_pack.h"
 #include "store/store_tombstones.h"
+#include "store/store_turns.h"
 
 #include <string.h>
 
@@ -569,7 +570,7 @@ read_begin(struct store_reader *r)
 {
     r->work       = 0;
     r->now.stream = 0;
-    pthread_rwlock_rdlock(r->turns);
+    store_turns_begin_read(r->turns);
     return atomic_load(&r->has_ended) ? ERR_BUSY : sql_run(r->db, r->sql[READ_BEGIN]);
 }
 
@@ -577,7 +578,7 @@ enum err
 read_end(struct store_reader *r, enum err e)
 {
     enum err ended = sqlite3_get_autocommit(r->db) ? ERR_OK : sql_run(r->db, r->sql[READ_END]);
-    pthread_rwlock_unlock(r->turns);
+    store_turns_end(r->turns);
     return e == ERR_OK ? ended : e;
 }
 

@@ -122,9 +122,9 @@ struct batch_row {
 };
 
 struct store_reader {
-    sqlite3          *db;
-    pthread_rwlock_t *turns;     /* the store's */
-    atomic_bool       has_ended; /* store_reader_end() */
+    sqlite3            *db;
+    struct store_turns *turns;     /* the store's */
+    atomic_bool         has_ended; /* store_reader_end() */
 
     sqlite3_stmt *sql[READING_COUNT];
     sqlite3_stmt *below;       /* RECORD_TABLE_BY_PREFIX, once it was needed */

@@ -12,6 +12,7 @@
 #include "store/wal/store_room.h"
 
 #include "base/trace.h"
+#include "io/portable.h"
 
 #include <fcntl.h>
 #include <stdio.h>
@@ -28,16 +29,12 @@ enum {
     ZERO_BYTES    = 64 << 10,
 };
 
-/* Its times are not asked for: a kernel that was asked gives the next write a time of its own,
- * and then each sync has the inode to write beside the data. */
 static uint64_t
 size_of(const struct store *s, const char *suffix)
 {
-    struct statx st;
-    char         path[4096 + 16];
-    int          n = snprintf(path, sizeof path, "%s%s", s->path, suffix);
-    bool known = n > 0 && (size_t)n < sizeof path && statx(AT_FDCWD, path, 0, STATX_SIZE, &st) == 0;
-    return known ? st.stx_size : 0;
+    char path[4096 + 16];
+    int  n = snprintf(path, sizeof path, "%s%s", s->path, suffix);
+    return n > 0 && (size_t)n < sizeof path ? portable_file_bytes(path) : 0;
 }
 
 static uint64_t

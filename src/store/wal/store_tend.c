@@ -10,6 +10,7 @@
 #include "store/topics/store_retained.h"
 
 #include "base/trace.h"
+#include "store/store_turns.h"
 
 #include <stdio.h>
 #include <sys/stat.h>
@@ -139,9 +140,9 @@ begin_anew(struct store *s, int mode, int *pages, int *copied)
     int rc = copy_wal(s, SQLITE_CHECKPOINT_PASSIVE, pages, copied);
     if (rc != SQLITE_OK && rc != SQLITE_BUSY)
         return rc;
-    pthread_rwlock_wrlock(s->turns);
+    store_turns_begin_write(s->turns);
     rc = copy_wal(s, mode, pages, copied);
-    pthread_rwlock_unlock(s->turns);
+    store_turns_end(s->turns);
     return rc;
 }
 
