@@ -18,6 +18,8 @@ deb: $(BUILD)/hearsay library
 	lintian --fail-on error $(DEB)/*.changes
 	@ls $(DEB)/*.deb
 
+include packaging/static/static.mk
+
 DIST ?= $(BUILD)
 dist:
 	@mkdir -p $(DIST)
