@@ -9,22 +9,22 @@
 
 enum { LONGEST_MS = 30000, CALL_MS_MAX = 1000 };
 
-static long
+static int64_t
 now_ms(void)
 {
     struct timespec t;
     clock_gettime(CLOCK_MONOTONIC, &t);
-    return (long)t.tv_sec * 1000 + t.tv_nsec / 1000000;
+    return (int64_t)t.tv_sec * 1000 + t.tv_nsec / 1000000;
 }
 
 /* Until there is one of `bits`.  false: not within that time. */
 static bool
 work_until(struct hearsay *h, int bits, int timeout_ms)
 {
-    long end = now_ms() + timeout_ms;
+    int64_t end = now_ms() + timeout_ms;
     for (;;) {
         struct pollfd p     = {.fd = hearsay_fd(h), .events = POLLIN};
-        long          since = now_ms();
+        int64_t       since = now_ms();
         int           has   = hearsay_work(h);
         if (now_ms() - since > CALL_MS_MAX)
             abort(); /* it waited */

@@ -48,6 +48,14 @@ row_at(const struct keys *k, uint64_t number)
     return &k->row[number & (k->cap - 1)];
 }
 
+/* The low bits of a row's number are enough to find the row.  With all bits, the value of every
+ * 2^32nd row would be NULL on a 32-bit machine. */
+static void *
+map_value_of(uint64_t number)
+{
+    return (void *)(uintptr_t)((number & INT32_MAX) + 1);
+}
+
 static bool
 matches_known(const void *value, const void *wanted)
 {
@@ -142,7 +150,7 @@ forget_first(struct keys *k)
 {
     uint64_t             number = k->first++;
     const struct key_row old    = *row_at(k, number);
-    map_remove(&k->known, hash_of(&old.key), (void *)(uintptr_t)(number + 1));
+    map_remove(&k->known, hash_of(&old.key), map_value_of(number));
 }
 
 static void
@@ -190,8 +198,8 @@ remember_key(struct keys *k, const struct key_row *row, struct wall now)
             *row_at(k, i) = *row_at(&old, i);
         mem_free(old.row);
     }
-    *row_at(k, k->next++) = *row;
-    map_add(&k->known, hash_of(&row->key), (void *)(uintptr_t)k->next);
+    *row_at(k, k->next) = *row;
+    map_add(&k->known, hash_of(&row->key), map_value_of(k->next++));
 }
 
 enum err

@@ -57,7 +57,7 @@ struct keys {
     struct key_row *row;         /* a ring of the remembered keys, oldest first */
     uint64_t        first, next; /* the ring holds the rows with the numbers [first, next) */
     size_t          cap;
-    struct map      known;     /* maps a key's name to its row number plus 1 */
+    struct map      known;     /* maps a key's name to the low 31 bits of its row number, plus 1 */
     struct map      in_flight; /* maps a key's name to its struct key_in_flight */
     /* the entries on disk have the numbers [entry_first, entry_next) */
     uint64_t   entry_first, entry_next;

@@ -249,6 +249,25 @@ a_message_from_a_peer_counts_while_it_is_written(void **state)
     keys_free(k);
 }
 
+/* Broken if a 32-bit broker fails at its 2^32nd key. */
+static void
+row_numbers_may_exceed_32_bits(void **state)
+{
+    static const char *const names[] = {"a", "b", "c"};
+    struct keys             *k       = keys_new();
+    struct key_row           row;
+    (void)state;
+    k->first = k->next = UINT32_MAX - 1;
+    for (uint32_t i = 0; i < 3; i++)
+        store(k, names[i], 10 + i, now);
+    for (uint32_t i = 0; i < 3; i++) {
+        const struct key one = key(names[i], "body");
+        assert_int_equal(keys_find(k, &one, now, &row), ERR_OK);
+        assert_int_equal(row.mark.seq, 10 + i);
+    }
+    keys_free(k);
+}
+
 int
 main(void)
 {
@@ -259,6 +278,7 @@ main(void)
         cmocka_unit_test(what_is_no_key_is_left_alone),
         cmocka_unit_test(notes_bring_them_back),
         cmocka_unit_test(the_oldest_make_room),
+        cmocka_unit_test(row_numbers_may_exceed_32_bits),
         cmocka_unit_test(a_message_from_a_peer_counts_while_it_is_written),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

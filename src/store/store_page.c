@@ -3,6 +3,7 @@
 #include "base/blob.h"
 #include "base/check.h"
 #include "base/mem.h"
+#include "core/types/types_budget.h"
 #include "core/types/types_marks.h"
 
 #include <string.h>
@@ -62,7 +63,7 @@ page_entry(struct page_maker *m, const struct entry *e)
     }
     m->entry[m->count++] = *e;
     m->may_grow          = false;
-    m->taken += sizeof *e + e->topic.n + e->headers.n + e->body.n;
+    m->taken += BUDGET_ENTRY_BYTES + e->topic.n + e->headers.n + e->body.n;
 }
 
 void
@@ -90,7 +91,7 @@ page_batch(struct page_maker *m, struct batch *b, uint64_t lsn)
     }
     m->batch_lsn[m->count] = lsn;
     m->batch[m->count++]   = b;
-    m->taken += blob_bytes(b);
+    m->taken += budget_batch_bytes(b);
 }
 
 uint64_t
@@ -172,21 +173,22 @@ page_make(struct page_maker *m)
 
     struct page *p =
         blob_new(sizeof *p + entries + batches + lsns + before + scanned + damage + m->bytes.n);
-    uint8_t      *at     = (uint8_t *)(p + 1);
-    struct entry *entry  = lay(&at, m->entry, entries);
-    *p                   = (struct page){.lsn_first     = m->lsn_first,
-                                         .lsn_next      = m->lsn_next,
-                                         .stamp         = m->stamp,
-                                         .entry         = entry,
-                                         .batch         = lay(&at, m->batch, batches),
-                                         .batch_lsn     = lay(&at, m->batch_lsn, lsns),
-                                         .count         = m->count,
-                                         .before        = lay(&at, m->before.at, before),
-                                         .before_count  = m->before.count,
-                                         .scanned       = lay(&at, m->scanned.at, scanned),
-                                         .scanned_count = m->scanned.count,
-                                         .damage        = lay(&at, m->damage, damage),
-                                         .damage_count  = m->damage_count};
+    uint8_t      *at    = (uint8_t *)(p + 1);
+    struct entry *entry = lay(&at, m->entry, entries);
+    *p                  = (struct page){.lsn_first     = m->lsn_first,
+                                        .lsn_next      = m->lsn_next,
+                                        .stamp         = m->stamp,
+                                        .entry         = entry,
+                                        .count         = m->count,
+                                        .before_count  = m->before.count,
+                                        .scanned_count = m->scanned.count,
+                                        .damage_count  = m->damage_count};
+    p->batch_lsn        = lay(&at, m->batch_lsn, lsns);
+    p->before           = lay(&at, m->before.at, before);
+    p->scanned          = lay(&at, m->scanned.at, scanned);
+    p->damage           = lay(&at, m->damage, damage);
+    /* Pointers of 32 bits would misalign any 64-bit number that followed them. */
+    p->batch             = lay(&at, m->batch, batches);
     const uint8_t *bytes = lay(&at, buf_str(&m->bytes).p, m->bytes.n);
     for (uint32_t i = 0; entry && i < m->count; i++) {
         entry[i].origin  = settle(entry[i].origin, bytes);

@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "base/utf8.h"
 #include "core/topics/filter.h"
+#include "core/types/types_budget.h"
 #include "core/types/types_erased.h"
 #include "core/types/types_large.h"
 
@@ -225,7 +226,7 @@ batch_gap(const struct frame_gap *gap, uint64_t first, struct wall wall)
 size_t
 batch_bytes(const struct batch *b)
 {
-    return blob_bytes(b);
+    return budget_batch_bytes(b);
 }
 
 enum { COST_OF_ONE = 128, COST_OF_MESSAGE = 16 };

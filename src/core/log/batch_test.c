@@ -223,7 +223,7 @@ a_batch_owns_what_it_points_to(void **state)
                                 .count         = 1};
     size_t             used  = blob_bytes_used();
     struct batch      *b     = batch_make(&parts);
-    assert_int_equal(batch_bytes(b), blob_bytes_used() - used);
+    assert_int_equal(blob_bytes(b), blob_bytes_used() - used);
     /* 128 for the batch, 16 a dep, 16 a message, and all the text. */
     assert_int_equal(batch_cost(b), 128 + 3 + 16 + 16 + 5 + 10 + 4);
     memset(topic, 'x', 5);

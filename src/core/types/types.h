@@ -45,7 +45,7 @@ struct vector {
 enum { MSG_DIGEST_ONLY = 1 }; /* the message was removed here: only its digest is left */
 
 struct msg {
-    struct str topic;
+    _Alignas(uint64_t) struct str topic; /* in a batch, marks follow the array of messages */
     struct str headers; /* "name: value\n"...: "content-type", "content-encoding", "meta-*"; may be
                            empty */
     struct str     body;
