@@ -123,8 +123,8 @@ publish_acks(struct swarm *w)
         copies = copies == (int)w->o->brokers + 1 ? COPIES_MAJORITY : COPIES_ALL;
     while (swarm_has_older(w->o) && (w->published + 1) % LONG_EACH != 0)
         w->published++; /* a long one */
-    sim_publish_acks(w->s, i, swarm_topic[any(w, TOPICS)], swarm_body(w, body), copies,
-                     1 + any(w, 5000));
+    uint32_t wait_ms = 1 + any(w, 5000);
+    sim_publish_acks(w->s, i, swarm_topic[any(w, TOPICS)], swarm_body(w, body), copies, wait_ms);
     if (swarm_has_older(w->o) && one_in(w, 2))
         upgrade_one(w);
 }
@@ -137,8 +137,8 @@ publish_after(struct swarm *w)
     uint32_t i = one_that_runs(w);
     if (i == NOBODY)
         return;
-    sim_publish_after(w->s, i, swarm_topic[any(w, TOPICS)], swarm_body(w, body),
-                      w->sub[any(w, ALL_SUBS)]);
+    uint32_t sub = any(w, ALL_SUBS);
+    sim_publish_after(w->s, i, swarm_topic[any(w, TOPICS)], swarm_body(w, body), w->sub[sub]);
 }
 
 /* To a topic that most brokers do not store. */

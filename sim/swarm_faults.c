@@ -137,7 +137,8 @@ fault_echo(struct swarm *w)
 static bool
 fault_bad_frame(struct swarm *w)
 {
-    return sim_bad_frame(w->s, any(w, w->o->brokers), prng_next(&w->prng));
+    uint64_t seed = prng_next(&w->prng);
+    return sim_bad_frame(w->s, any(w, w->o->brokers), seed);
 }
 
 /* ---- processes ---- */
@@ -228,7 +229,8 @@ fault_clock(struct swarm *w)
     int64_t              by  = 1 + any(w, w->o->clock_ms);
     if (!options_has(w->o, FAULT_retire) && one_in(w, 2)) /* no battery; a bad NTP server */
         by = one_in(w, 2) ? 70 * day : 365 * day;
-    sim_step_clock(w->s, any(w, w->o->brokers), one_in(w, 2) ? by : -by);
+    bool is_forward = one_in(w, 2);
+    sim_step_clock(w->s, any(w, w->o->brokers), is_forward ? by : -by);
     return true;
 }
 
@@ -286,21 +288,24 @@ fault_old_disk(struct swarm *w)
 static bool
 fault_slow_disk(struct swarm *w)
 {
-    sim_slow_disk(w->s, any(w, w->o->brokers), 1 + any(w, w->o->commit_ms));
+    uint32_t commit_ms = 1 + any(w, w->o->commit_ms);
+    sim_slow_disk(w->s, any(w, w->o->brokers), commit_ms);
     return true;
 }
 
 static bool
 fault_slow_word(struct swarm *w)
 {
-    sim_slow_word(w->s, any(w, w->o->brokers), any(w, w->o->told_ms + 1));
+    uint32_t delay_ms = any(w, w->o->told_ms + 1);
+    sim_slow_word(w->s, any(w, w->o->brokers), delay_ms);
     return true;
 }
 
 static bool
 fault_bad_commit(struct swarm *w)
 {
-    store_mem_fail(sim_disk(w->s, any(w, w->o->brokers)), 1 + any(w, 3), 1 + any(w, 3), ERR_FULL);
+    uint32_t count = 1 + any(w, 3), first = 1 + any(w, 3);
+    store_mem_fail(sim_disk(w->s, any(w, w->o->brokers)), first, count, ERR_FULL);
     return true;
 }
 
@@ -325,8 +330,10 @@ static bool
 fault_flip(struct swarm *w)
 {
     bool did = false;
-    for (uint32_t n = 1 + any(w, 2); n > 0; n--)
-        did |= sim_flip(w->s, any(w, w->o->brokers), any(w, one_in(w, 2) ? 40 : 1000));
+    for (uint32_t n = 1 + any(w, 2); n > 0; n--) {
+        uint32_t position = any(w, one_in(w, 2) ? 40 : 1000);
+        did |= sim_flip(w->s, any(w, w->o->brokers), position);
+    }
     return did;
 }
 
@@ -376,7 +383,8 @@ fault_stamp(struct swarm *w)
     if (i == NOBODY)
         return false;
     swarm_body(w, body);
-    sim_publish_stamp(w->s, i, swarm_topic[any(w, TOPICS)], body, UINT64_MAX >> any(w, 40));
+    uint64_t stamp = UINT64_MAX >> any(w, 40);
+    sim_publish_stamp(w->s, i, swarm_topic[any(w, TOPICS)], body, stamp);
     return true;
 }
 
