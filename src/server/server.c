@@ -3,11 +3,11 @@
 #include "base/blob.h"
 #include "base/check.h"
 #include "base/mem.h"
-#include "base/size.h"
 #include "base/trace.h"
 #include "io/clock.h"
 #include "io/entropy.h"
 #include "io/lockdir.h"
+#include "io/memory_limit.h"
 #include "io/notify.h"
 #include "io/portable.h"
 #include "server/access/gate.h"
@@ -323,10 +323,11 @@ reopen_log_file(const struct config *c)
 }
 
 static struct broker_options
-core_options(const struct config *c)
+core_options(const struct server *s)
 {
+    const struct config *c = s->config;
     return (struct broker_options){
-        .tail_bytes       = size_of_cache(c->tail_bytes),
+        .tail_bytes       = s->memory.tail_bytes,
         .causal_wait_ms   = c->causal_wait,
         .rule             = c->topics.rule,
         .rule_count       = c->topics.count,
@@ -339,6 +340,7 @@ static void
 take_facts(struct server *s)
 {
     const struct config *c = s->config;
+    s->memory              = memory_budget_divide(memory_limit_bytes(""), c->tail_bytes);
     snprintf(s->disk_full, sizeof s->disk_full,
              "nothing was stored: the disk has no room for it beside the %.1f MiB that the option "
              "disk-reserve keeps free. Free some, or publish at another broker",
@@ -373,7 +375,7 @@ take_facts(struct server *s)
 void
 embedded_options(struct server *s)
 {
-    struct broker_options core = core_options(s->config);
+    struct broker_options core = core_options(s);
     server_step(s, &(struct fact){.kind = FACT_OPTIONS, .options = &core});
     server_watch(s); /* --accept-empty may end what it waits for */
 }
@@ -612,7 +614,7 @@ recover(struct server *s, struct buf *problem)
         .is_newcomer = gate_load(s, recovered),
         .places      = s->peers->seed_count,
         .names_lost  = true,
-        .options     = core_options(s->config),
+        .options     = core_options(s),
     };
     s->embedded->broker = broker_new(&bc, server_now(s));
 

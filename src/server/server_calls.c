@@ -199,7 +199,7 @@ enum err
 server_subscribe(struct conn *c, const struct subscribe_args *args, uint64_t ref, struct sub **out)
 {
     struct server *s = c->server;
-    if (c->sub_count >= SUBSCRIPTIONS_PER_CONN || s->conns.unsent > UNSENT_BYTES_MAX)
+    if (c->sub_count >= SUBSCRIPTIONS_PER_CONN || server_is_output_full(s))
         return ERR_LIMIT;
     struct sub *parked = pool_find(&s->conns.subs, args->parked);
     struct sub *sub    = take_sub(s, parked);

@@ -8,6 +8,7 @@
 #include "io/resolve.h"
 #include "io/threads.h"
 #include "io/worker.h"
+#include "server/config/memory_budget.h"
 #include "server/conn/connections.h"
 #include "server/dispatch/dispatch_state.h"
 #include "server/engine.h"
@@ -57,6 +58,7 @@ struct server {
     struct server_counters counters;
     struct rates           rates;
     struct list            connectors; /* of struct connector */
+    struct memory_budget   memory;
     struct server_facts    facts;
     char                   disk_full[200], message_long[160]; /* texts of the facts */
     char                   data_dir[4096];
@@ -75,6 +77,13 @@ struct server {
     uint32_t late_turns;   /* ... in so many turns, one after another */
     uint32_t hastened;     /* deliveries of this turn */
 };
+
+/* Returns true while so many answers wait for their clients that new requests are refused. */
+static inline bool
+server_is_output_full(const struct server *s)
+{
+    return s->conns.unsent > s->memory.unsent_bytes;
+}
 
 /* ---- server_calls.c ---- */
 /* Implements server_await() for the embedded engine.  With `is_for_key`, the end of the wait is

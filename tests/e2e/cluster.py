@@ -21,8 +21,10 @@ import urllib.parse
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 BIN = os.path.abspath(os.environ.get("BROKER_BIN", os.path.join(ROOT, "build", "hearsay")))
-# The sanitized binary is several times slower: limits on time are for the plain one.
-SLOW = "asan" in BIN or "tsan" in BIN
+# In this folder, tests/arm/run puts a script that starts a program for ARM under qemu, and the compiler `cc` for it.
+EMULATED = os.path.basename(os.path.dirname(BIN)) == "emulated"
+# A sanitized or emulated binary is several times slower: limits on time are for the plain one.
+SLOW = "asan" in BIN or "tsan" in BIN or EMULATED
 # With E2E_THREADS=1, connection threads do all that they can, as they would under load.
 THREADS = {"HEARSAY_THREADS": "2", "HEARSAY_THREADS_ALWAYS": "yes"} if os.environ.get("E2E_THREADS") == "1" else {}
 # With E2E_ENGINE=jetstream, the brokers of the fixture `cluster` use that engine; see both_engines.txt.
@@ -172,7 +174,8 @@ def curl(*args, timeout=60):
 class Broker:
     """One broker process; the folder and the address outlive its restarts."""
 
-    def __init__(self, folder, port, host="127.0.0.1", args=(), env=None, bind=None, rlimit=None):
+    def __init__(self, folder, port, host="127.0.0.1", args=(), env=None, bind=None, rlimit=None, launcher=(), program=BIN):
+        self.launcher, self.program = launcher, program  # the launcher is a command that executes its arguments
         self.folder, self.port, self.host = str(folder), port, host
         self.args, self.env, self.bind, self.rlimit = list(args), env, bind, rlimit
         self.ip = bind or "127.0.0.1"
@@ -182,7 +185,7 @@ class Broker:
         self.log = os.path.join(self.folder, f"broker-{port}.err")
 
     def command(self):
-        cmd = [BIN, "broker", "--host", self.host, "--port", str(self.port)]
+        cmd = [*self.launcher, self.program, "broker", "--host", self.host, "--port", str(self.port)]
         if self.bind:
             cmd += ["--bind", self.bind]
         return cmd + self.args
@@ -275,6 +278,10 @@ class Broker:
     def resident_kib(self):
         with open(f"/proc/{self.pid}/status") as f:
             return int(re.search(r"VmRSS:\s+(\d+)", f.read())[1])
+
+    def peak_resident_kib(self):
+        with open(f"/proc/{self.pid}/status") as f:
+            return int(re.search(r"VmHWM:\s+(\d+)", f.read())[1])
 
     def cpu_seconds(self):
         with open(f"/proc/{self.pid}/stat") as f:

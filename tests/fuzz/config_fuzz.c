@@ -66,7 +66,7 @@ check_values(const struct config *c)
     check_text(c->join, 0, VALUE_BYTES_MAX);
     check_text(c->cors, 0, VALUE_BYTES_MAX);
     CHECK(c->port > 0 && c->causal_wait >= 100);
-    CHECK(c->tail_bytes <= UINT64_MAX >> 20 &&
+    CHECK((c->tail_bytes == CONFIG_AUTO || c->tail_bytes <= UINT64_MAX >> 20) &&
           config_quota_bytes(c->retention_bytes, 1 << 30) <= UINT64_MAX >> 20);
     CHECK(c->given.host || strcmp(c->host, "localhost") == 0);
     CHECK(c->given.port || c->port == 3000);

@@ -24,7 +24,7 @@ typedef bool                config_FLAG;
 typedef uint64_t            config_COUNT;
 typedef int                 config_COPIES; /* a number, COPIES_MAJORITY or COPIES_ALL */
 
-/* Of a COUNT whose default is "auto". */
+/* The value "auto" of a COUNT or SIZE that has this default. */
 #define CONFIG_AUTO UINT64_MAX
 
 /* Marks a QUOTA that is a share of the file system. */

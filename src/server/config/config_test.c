@@ -85,7 +85,7 @@ test_defaults(void **state)
     assert_string_equal(config.peers, "globalState.csv");
     assert_false(config.given.peers);
     assert_string_equal(config.cluster, "hearsay");
-    assert_int_equal(config.tail_bytes, 64 << 20);
+    assert_int_equal(config.tail_bytes, CONFIG_AUTO);
     assert_int_equal(config.trace.of[TRACE_OF_STORE], TRACE_INFO);
 }
 

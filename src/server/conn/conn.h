@@ -96,7 +96,7 @@ void server_wait_busy(struct conn *c);
 void conn_resume_front(struct conn *c);
 /* Starts or stops the time limit for a login (front/stranger.h), after a front has taken input. */
 void conn_watch_login(struct conn *c);
-/* Long answers that wait to be read are held against UNSENT_BYTES_MAX; parcels are not. */
+/* Long answers that wait to be read are held against memory.unsent_bytes; parcels are not. */
 void conn_count_unsent(struct conn *c);
 /* Output left or may have left: is there room for what stalled? */
 void conn_recheck(struct conn *c);

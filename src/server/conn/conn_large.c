@@ -5,7 +5,7 @@
  * Clients that receive the same message share one blob, even if each of them read the message from
  * disk.
  *
- * When all blobs together exceed the cache of newest messages by more than LARGE_BYTES_MAX, the
+ * When all blobs together exceed the cache of newest messages by more than memory.large_bytes, the
  * server closes the client that has gone longest without reading, if that client has read nothing
  * for STALLED_MS. At twice the excess, it closes that client in any case. The client can reconnect
  * and continue from its position. */
@@ -13,15 +13,11 @@
 
 #include "base/blob.h"
 #include "base/mem.h"
-#include "base/size.h"
 #include "front/pieces.h"
 #include "front/refusal.h"
 #include "server/server_private.h"
 
-enum {
-    LARGE_BYTES_MAX = 256 << 20,
-    STALLED_MS      = 10000,
-};
+enum { STALLED_MS = 10000 };
 
 struct large_source {
     struct sock_source source;
@@ -83,11 +79,12 @@ find_shared_body(const struct server *s, const struct large_body *body)
 static void
 close_stalled_reader(struct server *s)
 {
-    size_t used = blob_bytes_used(), most = size_of_cache(s->config->tail_bytes) + LARGE_BYTES_MAX;
+    size_t used = blob_bytes_used(), most = s->memory.tail_bytes + s->memory.large_bytes;
     if (used <= most || list_is_empty(&s->conns.longs))
         return;
     struct large_source *l = SOURCE(s->conns.longs.next);
-    if (used <= most + LARGE_BYTES_MAX && mono_since(server_now(s), l->progress_at) < STALLED_MS)
+    if (used <= most + s->memory.large_bytes &&
+        mono_since(server_now(s), l->progress_at) < STALLED_MS)
         return;
     conn_report_refusal(
         l->conn, &(struct refusal){.kind = REFUSAL_CLOSED, .code = "too_slow", .is_warning = true},

@@ -159,12 +159,12 @@ struct listener_counts server_listened(const struct server *s);
 /* Prepares the budget.  connections_init() calls it. */
 void input_init(struct server *s);
 /* Records that the front now keeps `bytes` of this client's input in total.  While all clients
- * together keep more than 128 MiB, the server reads from only one at a time of the connections that
+ * together exceed the budget, the server reads from only one at a time of the connections that
  * keep more than 1 MiB each.  The call may therefore pause `c`, or resume a paused connection.  It
  * does nothing if `bytes` is unchanged.
  *
  * The chosen connection has 30 s to get down to 1 MiB.  Otherwise it is closed, if the total is
- * still above 128 MiB.  If the server has paused it for another reason at that moment, it gets
+ * still too high.  If the server has paused it for another reason at that moment, it gets
  * another 30 s instead. */
 void input_count(struct conn *c, size_t bytes);
 /* Removes a closed connection and its bytes from the budget, which may resume another connection.

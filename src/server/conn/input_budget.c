@@ -3,7 +3,7 @@
  * Many clients that each send half of a large message could exhaust the memory. Pausing all of them
  * would be a deadlock, because a request frees its memory only when it is complete.
  *
- * While the buffered input of all clients is within INPUT_BYTES_MAX, no client is paused. Above
+ * While the buffered input of all clients is within its budget, no client is paused. Above
  * that limit, the connections with more than INPUT_SMALL_BYTES of input take turns: the server
  * reads from one of them, and the others wait in the order in which they were paused. So every
  * request is completed eventually. A client that does not finish within INPUT_TURN_S, or sends
@@ -14,7 +14,6 @@
 #include "front/refusal.h"
 
 enum {
-    INPUT_BYTES_MAX   = 128 << 20,
     INPUT_SMALL_BYTES = 1 << 20,
     INPUT_TURN_S      = 30,
     INPUT_SILENCE_S   = 5,
@@ -26,6 +25,12 @@ static bool
 is_large(const struct conn *c)
 {
     return c->input > INPUT_SMALL_BYTES;
+}
+
+static bool
+is_over_budget(const struct server *s)
+{
+    return s->conns.input > s->memory.input_bytes;
 }
 
 static void
@@ -54,12 +59,11 @@ end_turn(struct server *s)
 static void
 resume_next_conn(struct server *s)
 {
-    if (list_is_empty(&s->conns.input_waits) ||
-        (s->conns.input > INPUT_BYTES_MAX && s->conns.input_turn))
+    if (list_is_empty(&s->conns.input_waits) || (is_over_budget(s) && s->conns.input_turn))
         return;
     struct conn *c = WAITING(s->conns.input_waits.next);
     list_remove(&c->input_wait);
-    if (s->conns.input > INPUT_BYTES_MAX)
+    if (is_over_budget(s))
         begin_turn(s, c);
     conn_brake(c, BRAKE_INPUT, false);
 }
@@ -80,7 +84,7 @@ on_second_of_turn(void *ctx)
         return;
     }
     end_turn(s);
-    if (s->conns.input > INPUT_BYTES_MAX) {
+    if (is_over_budget(s)) {
         conn_report_refusal(
             c, &(struct refusal){.kind = REFUSAL_CLOSED, .code = "too_slow", .is_warning = true},
             "it sends a large request too slowly, and others wait for the memory that it takes; "
@@ -107,7 +111,7 @@ input_count(struct conn *c, size_t bytes)
     c->input = bytes;
     if (s->conns.input_turn == c)
         s->conns.input_silence_s = 0;
-    if (is_large(c) && s->conns.input > INPUT_BYTES_MAX && s->conns.input_turn != c) {
+    if (is_large(c) && is_over_budget(s) && s->conns.input_turn != c) {
         if (!s->conns.input_turn) {
             begin_turn(s, c);
         } else if (list_is_empty(&c->input_wait)) {

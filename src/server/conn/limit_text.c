@@ -5,19 +5,18 @@
 #include "base/limits.h"
 
 _Static_assert(SUBSCRIPTIONS_PER_CONN == 64 && SESSIONS_MAX == 131072 &&
-                   SUBSCRIBED_FILTERS_MAX == 1048576 && AWAITS_MAX == 4096 && LINKS_MAX == 64 &&
-                   UNSENT_BYTES_MAX == 128 << 20,
+                   SUBSCRIBED_FILTERS_MAX == 1048576 && AWAITS_MAX == 4096 && LINKS_MAX == 64,
                "the texts name these numbers");
 
 const char *
 server_limit_text(const struct conn *c, enum server_limit limit)
 {
-    bool unsent = c->server->conns.unsent > UNSENT_BYTES_MAX;
+    bool unsent = server_is_output_full(c->server);
     if (limit == LIMIT_SUBSCRIPTIONS && c->sub_count >= SUBSCRIPTIONS_PER_CONN)
         return "a connection may have 64 subscriptions: close some, or use one filter for many "
                "topics";
     if (limit == LIMIT_TOPICS || (unsent && limit != LIMIT_AWAITS && limit != LIMIT_LINKS))
-        return "128 MiB of answers wait for clients that do not read them: try again later, or use "
+        return "too many answers wait for clients that do not read them: try again later, or use "
                "another broker";
     switch (limit) {
     case LIMIT_SUBSCRIPTIONS:

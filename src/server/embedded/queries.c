@@ -78,7 +78,7 @@ enum err
 server_topics(struct conn *c, uint64_t ref)
 {
     struct server *s = c->server;
-    if (s->embedded->topics_waiting >= TOPICS_JOBS_MAX || s->conns.unsent > UNSENT_BYTES_MAX)
+    if (s->embedded->topics_waiting >= TOPICS_JOBS_MAX || server_is_output_full(s))
         return ERR_BUSY;
     struct store_job *j = store_job_new(JOB_TOPICS);
     j->topics.conn      = pool_handle(c);
@@ -159,7 +159,7 @@ on_latest_done(struct server *s, struct store_job *of)
     if (j->err == ERR_OK &&
         (entry_is_expired(&newest, server_wall(s)) || server_is_deleted(s, &newest)))
         j->err = ERR_NOTFOUND;
-    if (j->err == ERR_OK && s->conns.unsent > UNSENT_BYTES_MAX)
+    if (j->err == ERR_OK && server_is_output_full(s))
         j->err = ERR_BUSY;
     s->embedded->latest_waiting--;
     if (wants) {
@@ -175,7 +175,7 @@ enum err
 embedded_latest(struct conn *c, struct str topic, bool is_early, uint64_t ref)
 {
     struct server *s = c->server;
-    if (s->embedded->latest_waiting >= LATEST_JOBS_MAX || s->conns.unsent > UNSENT_BYTES_MAX)
+    if (s->embedded->latest_waiting >= LATEST_JOBS_MAX || server_is_output_full(s))
         return ERR_BUSY;
     if (!is_early)
         server_commit_deferred(s, topic);

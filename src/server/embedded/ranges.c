@@ -269,7 +269,7 @@ on_step_done(struct background_work *w)
     job->damage = NULL;
     if (job->result.err == ERR_CORRUPT)
         server_on_broken_file(s);
-    if (job->visitor->visit && s->conns.unsent > UNSENT_BYTES_MAX)
+    if (job->visitor->visit && server_is_output_full(s))
         job->result.err = ERR_BUSY;
     struct conn *c = find_client(job);
     if (c && job->result.err == ERR_OK && job->phase != PHASE_DONE) {

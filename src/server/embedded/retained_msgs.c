@@ -144,8 +144,7 @@ embedded_standing(struct conn *c, struct str filter, struct str from, size_t byt
                   uint64_t ref)
 {
     struct server *s = c->server;
-    if (s->embedded->standing_waiting >= RETAINED_MSG_JOBS_MAX ||
-        s->conns.unsent > UNSENT_BYTES_MAX)
+    if (s->embedded->standing_waiting >= RETAINED_MSG_JOBS_MAX || server_is_output_full(s))
         return ERR_BUSY;
     struct retained_msg_job job = {
         .conn = pool_handle(c), .ref = ref, .bytes_max = bytes, .is_early = is_early};

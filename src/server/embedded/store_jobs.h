@@ -248,7 +248,7 @@ void on_topics_done(struct server *s, struct topics_job *j);
 void run_latest(struct server *s, void *const *job, uint32_t count);
 /* Passes the result to the front's latest(), releases the page and the topic, and returns true. If
  * the message has expired, the front gets NOTFOUND instead. In place of any other message, the
- * front gets BUSY while more than UNSENT_BYTES_MAX bytes wait to be sent to all clients together.
+ * front gets BUSY while more than memory.unsent_bytes wait to be sent to all clients together.
  *
  * BUSY in `err` means something else: run_latest() has not done the lookup yet. If both the
  * connection and the server are still open, the function then only queues the job again and returns

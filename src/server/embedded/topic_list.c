@@ -18,7 +18,7 @@ embedded_topics_part(struct conn *c, const struct topics_ask *ask, uint64_t *num
                                .limit        = ask->limit};
     if (ask->prefix.n > TOPIC_BYTES_MAX || ask->after.n > TOPIC_BYTES_MAX)
         return ERR_INVALID;
-    if (ask->at == 0 && c->server->conns.unsent > UNSENT_BYTES_MAX)
+    if (ask->at == 0 && server_is_output_full(c->server))
         return ERR_LIMIT;
     if (ask->prefix.n > 0)
         memcpy(part.text, ask->prefix.p, ask->prefix.n);

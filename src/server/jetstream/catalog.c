@@ -435,7 +435,7 @@ js_topics_part(struct conn *c, const struct topics_ask *ask, uint64_t *number)
     *number             = 0;
     if (ask->prefix.n > TOPIC_BYTES_MAX || ask->after.n > TOPIC_BYTES_MAX)
         return ERR_INVALID;
-    if (ask->at == 0 && c->server->conns.unsent > UNSENT_BYTES_MAX)
+    if (ask->at == 0 && server_is_output_full(c->server))
         return ERR_LIMIT;
     if (ask->at == 0 && !js->was_ready)
         return js_unavailable(js, js->log[0].why);

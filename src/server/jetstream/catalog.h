@@ -87,7 +87,7 @@ void catalogs_fini(struct jetstream *js);
  *                unless the connection is closing or closed by then
  *   INVALID      ask->prefix or ask->after is longer than TOPIC_BYTES_MAX
  *   BUSY         as for catalog_get(); try again later
- *   LIMIT        ask->at is 0, and all clients together have more than UNSENT_BYTES_MAX (128 MiB)
+ *   LIMIT        ask->at is 0, and all clients together have more than memory.unsent_bytes
  *                of unread output, as conn_count_unsent() in server/conn/conn.h counts it
  *   UNAVAILABLE  ask->at is 0, and the engine has never been ready
  *

@@ -17,7 +17,6 @@
 
 #include "base/blob.h"
 #include "base/mem.h"
-#include "base/size.h"
 #include "io/wall_us.h"
 
 enum {
@@ -87,7 +86,7 @@ static void
 append_to_tail(struct log *l, struct message *m)
 {
     struct feed *f     = &l->feed;
-    size_t       share = size_of_cache(l->js->server->config->tail_bytes) / l->js->streams;
+    size_t       share = l->js->server->memory.tail_bytes / l->js->streams;
     ring_push(&f->tail, m);
     js_sessions_on_message(l, m);
     f->tail_end++;

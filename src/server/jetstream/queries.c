@@ -327,7 +327,7 @@ new_query(struct conn *c, uint64_t ref, struct query **out)
     for (uint32_t i = 0; i < js->streams; i++)
         if (js->log[i].state == LOG_UNKNOWN)
             return js_unavailable(js, js->log[i].why);
-    if (js->query_count >= QUERIES_MAX || c->server->conns.unsent > UNSENT_BYTES_MAX)
+    if (js->query_count >= QUERIES_MAX || server_is_output_full(c->server))
         return ERR_BUSY;
     struct query *q = *out = mem_new(sizeof *q);
     q->js                  = js;

@@ -12,11 +12,12 @@
 #include <stdlib.h>
 #include <sys/random.h>
 #include <sys/resource.h>
+#include <sys/sysinfo.h>
 #include <sys/timex.h>
 #include <time.h>
 #include <unistd.h>
 
-enum { CLOCK_READ_US = 30, ITERATIONS_PER_US = 2 };
+enum { CLOCK_READ_US = 30, ITERATIONS_PER_US = 2, MEMORY_MIB = 4096 };
 
 /* ---- time ---- */
 
@@ -164,6 +165,13 @@ mallopt(int parameter, int value)
 int
 malloc_trim(size_t pad)
 {
+    return 0;
+}
+
+int
+sysinfo(struct sysinfo *info)
+{
+    *info = (struct sysinfo){.totalram = MEMORY_MIB, .mem_unit = 1 << 20};
     return 0;
 }
 
