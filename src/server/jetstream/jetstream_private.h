@@ -399,6 +399,13 @@ void js_sessions_wake(struct jetstream *js, uint64_t streams);
  * 0. */
 uint64_t js_retained_lsn(const struct conn *c, const struct log *l, const struct message *m);
 
+/* These two are js_subscribe() and js_cursor() without a struct sub.  `c` may be NULL, and
+ * js_next_ready() reports the session with `ref`. */
+enum err js_open_session(struct jetstream *js, struct conn *c, uint64_t ref,
+                         const struct subscribe_args *args, uint64_t *session);
+bool     js_session_cursor(const struct server *s, uint64_t session, struct vector *cursor,
+                           uint64_t *stamp);
+
 /* The rest of this section implements the members of struct engine with the same names.  `session`
  * is the handle that js_subscribe() has stored in sub->session.
  *

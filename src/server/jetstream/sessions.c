@@ -43,7 +43,7 @@ struct pin {
 
 struct js_session {
     struct jetstream *js;
-    struct conn      *conn;
+    struct conn      *conn;       /* NULL for a session of the broker's own */
     uint64_t          ref, stamp; /* handle of the struct sub; highest Lamport time seen */
     struct filters   *filters;
     /* Sets of logs, with one bit for each: */
@@ -179,7 +179,7 @@ static uint64_t
 find_lsn(const struct js_session *s, const struct log *l, const struct message *m)
 {
     const struct js_session *of =
-        s->has_lsns || s->conn->sub_count < 2 ? NULL : find_pinned(s->conn);
+        s->has_lsns || !s->conn || s->conn->sub_count < 2 ? NULL : find_pinned(s->conn);
     of         = of ? of : s;
     size_t low = 0, high = of->pins.n / pin_bytes(of);
     while (low < high) { /* binary search: the pins below `low` have been passed */
@@ -517,7 +517,14 @@ js_caught_up(struct conn *c, struct sub *sub, struct vector *scratch)
 bool
 js_cursor(struct conn *c, struct sub *sub, struct vector *cursor, uint64_t *stamp)
 {
-    const struct js_session *s = session_of(c->server, sub->session);
+    return js_session_cursor(c->server, sub->session, cursor, stamp);
+}
+
+bool
+js_session_cursor(const struct server *server, uint64_t session, struct vector *cursor,
+                  uint64_t *stamp)
+{
+    const struct js_session *s = session_of(server, session);
     if (s->searching != 0)
         return false;
     vector_reset(cursor);
@@ -617,11 +624,9 @@ set_start_positions(struct js_session *s, const struct subscribe_args *args)
 }
 
 enum err
-js_subscribe(struct conn *c, struct sub *sub, const struct subscribe_args *args,
-             const struct sub *parked)
+js_open_session(struct jetstream *js, struct conn *c, uint64_t ref,
+                const struct subscribe_args *args, uint64_t *session)
 {
-    struct jetstream *js = c->server->jetstream;
-    (void)parked; /* parking concerns only unstored messages, and this engine has none */
     for (uint32_t i = 0; i < js->streams; i++)
         if (js->log[i].state == LOG_UNKNOWN)
             return js_unavailable(js, js->log[i].why);
@@ -630,7 +635,7 @@ js_subscribe(struct conn *c, struct sub *sub, const struct subscribe_args *args,
         return ERR_LIMIT;
     s->js   = js;
     s->conn = c;
-    s->ref  = pool_handle(sub);
+    s->ref  = ref;
     list_init(&s->ready);
     list_init(&s->waiting);
     s->filters = filters_new(args->filter, args->filter_count);
@@ -644,9 +649,19 @@ js_subscribe(struct conn *c, struct sub *sub, const struct subscribe_args *args,
     add_pin(s);
     buf_fit(&s->pins);
     set_start_positions(s, args);
-    sub->session = pool_handle(s);
-    sub->since   = pin_at(s, 0)->lsn - 1;
+    *session = pool_handle(s);
     return ERR_OK;
+}
+
+enum err
+js_subscribe(struct conn *c, struct sub *sub, const struct subscribe_args *args,
+             const struct sub *parked)
+{
+    (void)parked; /* parking concerns only unstored messages, and this engine has none */
+    enum err e = js_open_session(c->server->jetstream, c, pool_handle(sub), args, &sub->session);
+    if (e == ERR_OK)
+        sub->since = pin_at(session_of(c->server, sub->session), 0)->lsn - 1;
+    return e;
 }
 
 void
