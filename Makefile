@@ -5,7 +5,7 @@
 # WERROR=1 warnings are errors, as in the project's own CI
 # NATS=0   without the engine jetstream, which is built where libnats-dev is installed
 # LIBCURL=0 without outgoing HTTP (hooks, key sets), which is built where libcurl 7.87 or later is
-# TARGET=amd64, arm64, armhf or musl   for that system, in build/TARGET (docs/PLATFORMS.md)
+# TARGET=amd64, arm64, armhf or musl   for that system, in build/TARGET (docs/operation/PLATFORMS.md)
 # CC, AR, PKG_CONFIG, CPPFLAGS, CFLAGS and LDFLAGS are honoured.
 CC      ?= gcc
 SAN     ?=

@@ -98,7 +98,7 @@ $(BUILD)/bench/paths: $(BUILD)/bench/paths.o $(call lib_of,server store io codec
 bench-check bench-check-record: $(BUILD)/bench/paths
 	CC="$(CC)" bench/check --build $(BUILD) $(if $(filter %-record,$@),--record)
 .PHONY: bench-check bench-check-record
-#: make bench               measures this broker (docs/BENCH.md)
+#: make bench               measures this broker (docs/reference/BENCH.md)
 #: make bench-peers         measures it beside other brokers
 #: make bench-tail          what the slowest deliveries wait for
 #: make bench-access        what TLS, logins and rules cost

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Receives the batches of a hook, and stores each message as a row in SQLite.  See docs/HOOKS.md.
+"""Receives the batches of a hook, and stores each message as a row in SQLite.  See docs/reference/HOOKS.md.
 
 usage: hook_to_sqlite.py PORT SECRET_FILE DATABASE
 """

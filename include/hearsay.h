@@ -50,7 +50,7 @@ extern "C" {
 
 /* Of this header; hearsay_version() is of the library that runs.  Before 1.0.0 another second
  * number may mean another ABI, and then the library has another soname. */
-#define HEARSAY_VERSION "0.1.0"
+#define HEARSAY_VERSION "0.2.0"
 const char *hearsay_version(void);
 
 struct hearsay; /* opaque */
@@ -253,7 +253,7 @@ uint64_t hearsay_unreadable(const struct hearsay *h);
 /* ---- work groups ---- */
 
 /* Workers share the messages of a topic.  This makes a group, or changes it, with the parameters
- * that docs/WORK.md has: "topic" (a filter; a new group needs it), "attempts"... */
+ * that docs/reference/WORK.md has: "topic" (a filter; a new group needs it), "attempts"... */
 enum hearsay_status hearsay_group(struct hearsay *h, const char *group,
                                   const struct hearsay_pair *param, size_t param_count);
 /* Wait up to wait_s seconds (0 to 60) for a message; TIMEOUT: none came.  No other worker has it

@@ -1,4 +1,4 @@
-# A broker in a container: docker build -t hearsay -f packaging/Dockerfile .     See docs/OPERATIONS.md.
+# A broker in a container: docker build -t hearsay -f packaging/Dockerfile .     See docs/operation/INSTALL.md.
 FROM debian:12 AS build
 WORKDIR /src
 COPY . .

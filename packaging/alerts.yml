@@ -1,4 +1,4 @@
-# Alarms for Prometheus (rule_files).  What to do about each: docs/OPERATIONS.md, "Monitoring and alarms".
+# Alarms for Prometheus (rule_files).  What to do about each: docs/operation/MONITORING.md, "Monitoring and alarms".
 # The job that scrapes the brokers is called hearsay.
 groups:
 - name: hearsay

@@ -1,4 +1,4 @@
-# Three brokers in Kubernetes: docs/OPERATIONS.md.
+# Three brokers in Kubernetes: docs/operation/INSTALL.md.
 apiVersion: v1
 kind: Service
 metadata: {name: hearsay}

@@ -16,8 +16,8 @@ INSTALL      ?= install
 OBJCOPY      ?= objcopy
 
 VERSION := $(shell sed -n 's/^\#define HEARSAY_VERSION "\(.*\)"/\1/p' include/hearsay.h)
-# Before 1.0.0 the second number stands for the ABI, from then on the first.
-ABI     := $(shell echo $(VERSION) | sed 's/^0\.\([0-9]*\)\..*/0.\1/; t; s/\..*//')
+# The soname changes only when a program that was linked earlier would break, not with each version.
+ABI      = 0.1
 SONAME   = libhearsay.so.$(ABI)
 SO       = $(BUILD)/lib/libhearsay.so.$(VERSION)
 SYMBOLS  = include/hearsay.symbols

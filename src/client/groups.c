@@ -1,8 +1,8 @@
 /* groups.c - the calls of libhearsay for work groups: hearsay_group(), hearsay_take() and
  * hearsay_settle().
  *
- * Each call is one HTTP request below /groups/NAME (docs/WORK.md), sent on the handle's connection
- * for publishing.  include/hearsay.h has their contracts. */
+ * Each call is one HTTP request below /groups/NAME (docs/reference/WORK.md), sent on the handle's
+ * connection for publishing.  include/hearsay.h has their contracts. */
 #include "client/handle.h"
 
 #include "client/request.h"

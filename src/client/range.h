@@ -1,4 +1,5 @@
-/* range.h - the state of a subscription that reads a range of stored messages (docs/HISTORY.md).
+/* range.h - the state of a subscription that reads a range of stored messages
+ * (docs/reference/HISTORY.md).
  *
  * Such a subscription repeats one query, each time with the token of the next page.  After the last
  * page it either ends, or becomes an ordinary subscription at the range's cursor.

@@ -1,4 +1,4 @@
-/* request.h - what libhearsay asks a broker, as HTTP (docs/HTTP.md). */
+/* request.h - what libhearsay asks a broker, as HTTP (docs/reference/HTTP.md). */
 #ifndef CLIENT_REQUEST_H
 #define CLIENT_REQUEST_H
 
@@ -25,7 +25,8 @@ enum { REQUEST_LATER_BYTES = 40 }; /* with its zero */
 MUST_USE enum err request_check(struct buf *scratch, const struct hearsay_publish *p,
                                 struct request_more more, const char **why);
 /* Append a publish that was checked; p->after is sent, unless it is NULL or "".  *as_line: it
- * was too long for a header, and so the answer is as to a line (docs/HTTP.md, long cursors). */
+ * was too long for a header, and so the answer is as to a line (docs/reference/HTTP.md, long
+ * cursors). */
 void request_publish(struct buf *out, struct request_to to, const struct hearsay_publish *p,
                      struct request_more more, bool *as_line);
 

@@ -1,4 +1,4 @@
-/* wire.h - frames on a peer link <-> struct frame.  The bytes: docs/PEER.md.
+/* wire.h - frames on a peer link <-> struct frame.  The bytes: docs/internals/PEER.md.
  *
  *   u32 length (of all that follows)   u32 CRC-32 (of all that follows)
  *   u8 kind (wire.def)                 payload

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Whole frames, put together by hand from docs/PEER.md and checked by another
+/* Whole frames, put together by hand from docs/internals/PEER.md and checked by another
  * program: these bytes are what a peer of another make sends. */
 static const char *const golden[FRAME_KIND_END] = {
     [FRAME_HELLO] =

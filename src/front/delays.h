@@ -1,4 +1,4 @@
-/* delays.h - messages that are published at a later time (docs/HTTP.md).
+/* delays.h - messages that are published at a later time (docs/reference/HTTP.md).
  *
  * A client can ask for a delay, as with "Hearsay-Delay: 10m", and the message must survive restarts
  * and the loss of this broker until then.  The server therefore stores the message at once as a

@@ -1,4 +1,4 @@
-/* deletions.h - lets an administrator delete messages at all brokers (docs/DELETE.md).
+/* deletions.h - lets an administrator delete messages at all brokers (docs/operation/DELETE.md).
  *
  * Except for server_is_deleted(), call the functions only if the engine has FEATURE_DELETE. */
 #ifndef FRONT_DELETIONS_H

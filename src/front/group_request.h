@@ -1,4 +1,4 @@
-/* group_request.h - the requests that clients send to work groups (docs/WORK.md).
+/* group_request.h - the requests that clients send to work groups (docs/reference/WORK.md).
  *
  * HTTP and JSON sockets offer the same operations on a work group: define it, show it, take
  * messages, and settle them, which means to report their result.  This module holds the part that

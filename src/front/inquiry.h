@@ -3,7 +3,8 @@
  * Sessions and refusals are known only to the broker that has them, but an operator should not have
  * to know which one that is.  So the broker that gets the HTTP request sends the same inquiry to
  * every member, itself included, and joins the answers.  It waits at most INQUIRY_MS, and names the
- * members that have not answered.  Nothing is stored or retried.  docs/PEER.md has the bytes. */
+ * members that have not answered.  Nothing is stored or retried.  docs/internals/PEER.md has the
+ * bytes. */
 #ifndef FRONT_INQUIRY_H
 #define FRONT_INQUIRY_H
 

@@ -20,7 +20,7 @@
 
 /* The _CHUNKED formats wrap each message in a chunk of HTTP/1.1. */
 enum output_format {
-    OUTPUT_JSON, /* a line on a JSON socket (docs/JSON.md) */
+    OUTPUT_JSON, /* a line on a JSON socket (docs/reference/JSON.md) */
     OUTPUT_SSE,
     OUTPUT_SSE_CHUNKED,
     OUTPUT_NDJSON,

@@ -1,4 +1,4 @@
-/* range.h - reads a range of the stored messages for a client (docs/HISTORY.md).
+/* range.h - reads a range of the stored messages for a client (docs/reference/HISTORY.md).
  *
  * The server walks through the log on the reader's thread, in short steps, and shows each message
  * of the range to a visitor of the front.  It leaves out the messages that are deleted or expired,

@@ -4,7 +4,7 @@
 
 #include "front/front.h"
 
-/* Appends the JSON object that answers GET /rates (docs/PAGE.md). */
+/* Appends the JSON object that answers GET /rates (docs/operation/PAGE.md). */
 void server_render_rates(const struct server *s, struct buf *out);
 
 #endif

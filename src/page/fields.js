@@ -1,7 +1,7 @@
 // Splits a JSON body into lines, and finds the numbers that a chart can show.
 //
 // The lines are made from the tokens of the body, not from parsed values, so that 21.50 and a 64-bit id appear as they
-// were sent. Paths and numbers follow the rules of GET /series (docs/HISTORY.md), because a chart begins with the
+// were sent. Paths and numbers follow the rules of GET /series (docs/reference/HISTORY.md), because a chart begins with the
 // broker's numbers and continues with these.
 
 const DEPTH_MAX = 32, PATH_MAX = 256, CHARACTERS_MAX = 1 << 20;

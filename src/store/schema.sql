@@ -1,5 +1,5 @@
--- schema.sql - the tables of broker.db, version 5; views.sql has the views.  docs/STORE.md
--- gives an overview.  store_schema.c upgrades older files to this version.
+-- schema.sql - the tables of broker.db, version 5; views.sql has the views.
+-- docs/internals/STORE.md gives an overview.  store_schema.c upgrades older files to this version.
 --
 -- All 64-bit numbers are SQLite integers.  A stream is below 2^63; a nonce or a version
 -- above that shows as a negative number.  Times are milliseconds since 1970 UTC.

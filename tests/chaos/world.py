@@ -168,7 +168,7 @@ class Member(harness.Broker):
         shutil.rmtree(self.data)
 
     def backup(self, folder):
-        """A copy of a running broker's file, as docs/STORE.md has it."""
+        """A copy of a running broker's file, as docs/internals/STORE.md has it."""
         os.makedirs(folder, exist_ok=True)
         goal = os.path.join(folder, "broker.db")
         if os.path.exists(goal):  # of an attempt that failed

@@ -1,4 +1,4 @@
-"""A peer that is no broker: hearsay-peer/1, written from docs/PEER.md alone.
+"""A peer that is no broker: hearsay-peer/1, written from docs/internals/PEER.md alone.
 
 What the page says is here as tables of fields; encode() and decode() are strict, so that
 decode() tells which frames the page calls malformed.  Nothing is taken from the C code.
@@ -31,7 +31,7 @@ ZERO = bytes(16)
 
 
 class Malformed(Exception):
-    """Not a frame by docs/PEER.md."""
+    """Not a frame by docs/internals/PEER.md."""
 
 
 def demand(condition, why):

@@ -1,4 +1,4 @@
-"""Options with two readings, and HEARSAY_ variables that are meant for other programs: docs/CONFIG.md."""
+"""Options with two readings, and HEARSAY_ variables that are meant for other programs: docs/reference/CONFIG.md."""
 
 import contextlib
 import json

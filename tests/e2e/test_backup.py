@@ -1,4 +1,4 @@
-"""Backups of a broker that runs, and what it means to go back to one: docs/OPERATIONS.md, Backup and Restore."""
+"""Backups of a broker that runs, and what it means to go back to one: docs/operation/BACKUP.md, Backup and Restore."""
 
 import os
 import pty

@@ -181,7 +181,7 @@ JSON = [
 ]
 
 
-# What the store writes at its own time: the counts of topics (docs/STORE.md).
+# What the store writes at its own time: the counts of topics (docs/internals/STORE.md).
 LAZY = {"topics": "select id, name from topics",
         "meta": "select * from meta where name not in ('topics_lsn', 'standing_lsn', 'promises_lsn')",
         "removals": "select 1 where 0"}
@@ -272,7 +272,7 @@ def test_answers_before_an_error_are_not_lost(broker):
         assert [(line["type"], line["ref"]) for line in lines] == [("ack", 1), ("error", 2), ("ack", 3)]
 
 
-# Frames: u32 length, then as docs/PEER.md says.
+# Frames: u32 length, then as docs/internals/PEER.md says.
 PEER = [
     ("zero length", struct.pack(">I", 0) + b"\0" * 16),
     ("oversized frame", struct.pack(">I", 0xFFFFFFFF) + b"\0" * 64),

@@ -1,4 +1,4 @@
-"""Cursors of thousands of streams, which fit no HTTP head: docs/HTTP.md, long cursors."""
+"""Cursors of thousands of streams, which fit no HTTP head: docs/reference/HTTP.md, long cursors."""
 import json
 import time
 

@@ -184,8 +184,8 @@ def test_a_message_that_mosquitto_never_takes_becomes_a_dead_letter(cluster, tmp
 
 @needs_mosquitto
 def test_the_recipes_work(tmp_path):
-    # Broken if a command or file of docs/BRIDGES.md did not do what the page shows.
+    # Broken if a command or file of docs/reference/BRIDGES.md did not do what the page shows.
     with Mosquitto(tmp_path, "allow_anonymous true", port=1883) as device:
         with Client(device) as c:
             c.publish("battery/charge", "87", retain=True)
-        test_documents.test_what_a_document_says_works("docs/BRIDGES.md", tmp_path)
+        test_documents.test_what_a_document_says_works("docs/reference/BRIDGES.md", tmp_path)

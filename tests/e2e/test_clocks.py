@@ -1,4 +1,4 @@
-"""Clocks that are wrong, and are set: docs/OPERATIONS.md, Clocks.
+"""Clocks that are wrong, and are set: docs/operation/CLUSTER.md, Clocks.
 
 The machine sleeps for days in no time, and the brokers keep messages for 30 days.
 """

@@ -1,4 +1,4 @@
-"""The options, as a file, and read again while clients are connected: docs/CONFIG.md."""
+"""The options, as a file, and read again while clients are connected: docs/reference/CONFIG.md."""
 
 import http.client
 import os

@@ -74,7 +74,7 @@ GIVEN = {"access.log": "GET /index.html\nGET /favicon.ico\n", "lines.txt": "one\
 
 
 def documents():
-    found = glob.glob(os.path.join(ROOT, "*.md")) + glob.glob(os.path.join(ROOT, "docs", "*.md"))
+    found = glob.glob(os.path.join(ROOT, "*.md")) + glob.glob(os.path.join(ROOT, "docs", "**", "*.md"), recursive=True)
     return sorted(os.path.relpath(f, ROOT) for f in found)
 
 
@@ -297,8 +297,8 @@ class Reader:
             self.end(process)
 
 
-# test_bridges.py runs docs/BRIDGES.md, beside a Mosquitto and in a network namespace.
-WITH_COMMANDS = [d for d in documents() if d != "docs/BRIDGES.md"
+# test_bridges.py runs docs/reference/BRIDGES.md, beside a Mosquitto and in a network namespace.
+WITH_COMMANDS = [d for d in documents() if d != "docs/reference/BRIDGES.md"
                  and any(what in ("run", "session", "tree") for _, what, _ in commands(d))]
 
 
@@ -319,7 +319,7 @@ def test_what_a_document_says_works(name, tmp_path):
 
 def test_the_commands_are_found():
     # Broken if the above looks at nothing, or a block of commands escapes it.
-    assert {"README.md", "docs/HTTP.md", "docs/STORE.md"} <= set(WITH_COMMANDS)
+    assert {"README.md", "docs/reference/HTTP.md", "docs/internals/STORE.md"} <= set(WITH_COMMANDS)
     assert sum(what in ("run", "session") for d in WITH_COMMANDS for _, what, _ in commands(d)) >= 40
     for name in documents():
         for line, told, _, text in blocks(name):
@@ -343,7 +343,7 @@ def rows(name, pattern):
 def test_the_documents_know_what_there_is():
     # Broken if something is added that a reader finds in no document: a call, a refusal, a frame, a
     # command, a metric of which an operator is told to watch that is none.
-    http = source("docs/HTTP.md")
+    http = source("docs/reference/HTTP.md")
     for method, path in rows("src/front/http/routes.def", r'^ROUTE\((\w+), "([^"{]+)'):
         assert re.search(rf"`{method} {re.escape(path)}", http), f"HTTP.md lacks {method} {path}"
     codes = {code for f in glob.glob(os.path.join(ROOT, "src/front/http/*.c")) +
@@ -351,7 +351,7 @@ def test_the_documents_know_what_there_is():
              for code in re.findall(r'\b[45]\d\d,\s*"([a-z_]+)"', source(f))}
     assert len(codes) > 15
     assert not [code for code in codes if f"`{code}`" not in http], "HTTP.md lacks refusals"
-    peer = source("docs/PEER.md")
+    peer = source("docs/internals/PEER.md")
     for number, name in rows("src/codec/wire.def", r'^X\(\w+, (\d+), "(\w+)"'):
         assert f"\n{number}. {name}: " in peer, name
     words = "".join(source(name) for name in documents())
@@ -381,7 +381,7 @@ def traced():
 
 def test_an_operator_is_told_of_each_alarm():
     # Broken if a line that asks for something neither says what to do nor is in the table that does.
-    alarms = source("docs/OPERATIONS.md").split("## Log lines")[1].split("\n## ")[0]
+    alarms = source("docs/operation/MONITORING.md").split("## Log lines")[1].split("\n## ")[0]
     known = [re.escape(text).replace(re.escape("..."), ".+")
              for row in re.findall(r"^\| (`.*?) \|", alarms, re.M)
              for text in re.findall(r"`([^`]+)`", row)]

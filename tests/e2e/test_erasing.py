@@ -1,4 +1,4 @@
-"""Rules for topics and expiry free space, and the file shrinks: docs/ERASING.md."""
+"""Rules for topics and expiry free space, and the file shrinks: docs/operation/ERASING.md."""
 
 import os
 import signal

@@ -1,4 +1,4 @@
-"""What retention took before it was read is named, exactly once: docs/HTTP.md, Gaps."""
+"""What retention took before it was read is named, exactly once: docs/reference/HTTP.md, Gaps."""
 import json
 import sqlite3
 import socket

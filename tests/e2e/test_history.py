@@ -142,7 +142,7 @@ def numbers_of(page):
 
 def poll_disk(broker, query, limit, left):
     """One answer with as much as was asked for; with less only when the tenth of a second in
-    which a poll gathers was not enough for the disk (docs/HTTP.md), which a busy machine, or a
+    which a poll gathers was not enough for the disk (docs/reference/HTTP.md), which a busy machine, or a
     sanitizer, takes care of."""
     began = time.monotonic()
     a = broker.http("GET", f"/topics{query}&limit={limit}&wait=0")

@@ -1,4 +1,4 @@
-"""Hooks (docs/HOOKS.md) with real libcurl and real HTTP servers. sim/whole/scenarios/hooks_test.c has the long waits."""
+"""Hooks (docs/reference/HOOKS.md) with real libcurl and real HTTP servers. sim/whole/scenarios/hooks_test.c has the long waits."""
 
 import base64
 import contextlib
@@ -62,7 +62,7 @@ def signature(key, request):
 
 def recipe(name):
     """Returns the section as the page shows it."""
-    return re.search(rf'^    \[hook "{name}"\]\n(    .*\n)+', pathlib.Path(ROOT, "docs/HOOKS.md").read_text("utf-8"), re.M)[0]
+    return re.search(rf'^    \[hook "{name}"\]\n(    .*\n)+', pathlib.Path(ROOT, "docs/reference/HOOKS.md").read_text("utf-8"), re.M)[0]
 
 
 def test_a_request_has_the_message_and_its_signatures(cluster):

@@ -1,4 +1,4 @@
-"""The HTTP face: receipts, cursors, waiting, pipelining.  docs/HTTP.md is the promise."""
+"""The HTTP face: receipts, cursors, waiting, pipelining.  docs/reference/HTTP.md is the promise."""
 import base64
 import http.client
 import json

@@ -107,11 +107,11 @@ def test_both_brokers_serve_the_same(name, cluster, tmp_path, certificates, monk
 
 @pytest.mark.skipif(not PROGRAM, reason="there is no mosquitto")
 def test_the_documented_switch(cluster, tmp_path):
-    # Broken if the commands of docs/MOSQUITTO.md do not bring the retained messages along.
+    # Broken if the commands of docs/guides/MOSQUITTO.md do not bring the retained messages along.
     assert translate(tmp_path, SETUPS["debian_untouched"].conf, SETUPS["debian_untouched"].files).returncode == 0
     with run_mosquitto(tmp_path / "mosquitto.conf"), Client(MQTT) as device:
         device.publish("lamp", "on", retain=True)
-    [(start, *commands)] = [lines for _, told, _, lines in blocks("docs/MOSQUITTO.md") if told == "elsewhere"]
+    [(start, *commands)] = [lines for _, told, _, lines in blocks("docs/guides/MOSQUITTO.md") if told == "elsewhere"]
     assert start == "hearsay broker --config hearsay.conf &"
     start_broker(cluster, tmp_path / "new")
     script = "\n".join(commands).replace("/var/lib/mosquitto", str(tmp_path))

@@ -1,4 +1,4 @@
-"""Broken if clients can tell engine = jetstream from the embedded one, except as docs/ENGINES.md says.
+"""Broken if clients can tell engine = jetstream from the embedded one, except as docs/operation/ENGINES.md says.
 
 All tests share three real servers and two brokers; each has topics of its own."""
 import base64
@@ -421,7 +421,7 @@ def test_copy_moves_a_cluster_while_both_run(world, a, b, cluster):
     assert "1502 copied now; 1502 messages" in hearsay("copy", "--from", b.url(), "--to", back.url(), "--topic", "move/#", timeout=60).stderr
 
 
-# ---- the differences of docs/ENGINES.md
+# ---- the differences of docs/operation/ENGINES.md
 
 
 def test_acks(a):

@@ -1,4 +1,4 @@
-"""JSON over TCP.  docs/JSON.md is the promise."""
+"""JSON over TCP.  docs/reference/JSON.md is the promise."""
 import base64
 import json
 import subprocess

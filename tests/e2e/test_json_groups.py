@@ -1,4 +1,4 @@
-"""Work groups over JSON sockets: docs/WORK.md."""
+"""Work groups over JSON sockets: docs/reference/WORK.md."""
 import json
 import select
 import socket

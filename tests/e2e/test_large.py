@@ -1,4 +1,4 @@
-"""Messages of up to 16 MiB: docs/HTTP.md."""
+"""Messages of up to 16 MiB: docs/reference/HTTP.md."""
 
 import base64
 import hashlib

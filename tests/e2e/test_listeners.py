@@ -1,4 +1,4 @@
-"""Sections [listener], proxies, Unix sockets and localhost (docs/LISTENERS.md)."""
+"""Sections [listener], proxies, Unix sockets and localhost (docs/operation/LISTENERS.md)."""
 import os
 import signal
 import socket

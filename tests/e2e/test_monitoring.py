@@ -95,7 +95,7 @@ def test_what_is_watched_exists(cluster, tmp_path):
     exprs = [rule["expr"] for rule in rules()] + [t["expr"] for p in panels() for t in p["targets"]]
     asked = {re.sub("_bucket$", "", name) for expr in exprs for name in re.findall(r"\bhearsay_\w+", expr)}
     assert len(asked) > 25 and not asked - there, asked - there
-    with open(f"{ROOT}/docs/OPERATIONS.md") as f:
+    with open(f"{ROOT}/docs/operation/MONITORING.md") as f:
         alarms = f.read().split("\nAlarms, ")[1].split("\n\n")[1]
     told = set(re.findall(r"`(hearsay_\w+)`", "\n".join(a.split(": ")[0] for a in alarms.split("\n- "))))
     asked = {re.sub("_bucket$", "", x) for rule in rules() for x in re.findall(r"\bhearsay_\w+", rule["expr"])}

@@ -1,4 +1,4 @@
-"""MQTT with real clients.  docs/MQTT.md is the promise."""
+"""MQTT with real clients.  docs/reference/MQTT.md is the promise."""
 import os
 import re
 import shlex
@@ -25,7 +25,7 @@ def heard(sub):
     return [line for line in sub.communicate(timeout=10)[0].splitlines() if not line.startswith(("Client ", "Subscribed "))]
 
 
-@pytest.mark.parametrize("document", ["README.md", "docs/MQTT.md"])
+@pytest.mark.parametrize("document", ["README.md", "docs/reference/MQTT.md"])
 def test_what_the_documents_say_works(document, cluster):
     # Broken if the first thing that somebody with an MQTT client tries shows no message.
     with open(os.path.join(harness.ROOT, document)) as f:

@@ -1,4 +1,4 @@
-"""The option mqtt-acks (docs/CONFIG.md): PUBACK and PUBREC wait for copies.
+"""The option mqtt-acks (docs/reference/CONFIG.md): PUBACK and PUBREC wait for copies.
 
 The other broker is played by the test, which so decides when a copy exists."""
 import os

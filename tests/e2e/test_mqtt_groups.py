@@ -1,4 +1,4 @@
-"""MQTT clients as the workers of a group: docs/WORK.md."""
+"""MQTT clients as the workers of a group: docs/reference/WORK.md."""
 import cluster as harness
 from mqtt import V311, Client, Wire, packet, text
 from test_access import SECRET, add, change, digest

@@ -1,4 +1,4 @@
-"""Each limit of MQTT has an option and an answer: docs/MQTT.md, Limits."""
+"""Each limit of MQTT has an option and an answer: docs/reference/MQTT.md, Limits."""
 import struct
 
 import pytest

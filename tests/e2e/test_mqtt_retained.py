@@ -1,4 +1,4 @@
-"""Retained messages for MQTT clients.  docs/MQTT.md is the promise."""
+"""Retained messages for MQTT clients.  docs/reference/MQTT.md is the promise."""
 import queue
 import threading
 

@@ -1,4 +1,4 @@
-"""$share/NAME/FILTER: clients that divide messages among them.  docs/MQTT.md is the promise."""
+"""$share/NAME/FILTER: clients that divide messages among them.  docs/reference/MQTT.md is the promise."""
 from mqtt import Client, Wire, packet, properties, subscribe, text
 
 

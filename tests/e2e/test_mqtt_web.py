@@ -1,4 +1,4 @@
-"""MQTT over WebSocket, as browsers speak it.  docs/MQTT.md is the promise."""
+"""MQTT over WebSocket, as browsers speak it.  docs/reference/MQTT.md is the promise."""
 import struct
 
 import pytest

@@ -1,4 +1,4 @@
-"""The page's views of topics, work groups and users (docs/PAGE.md), in a browser."""
+"""The page's views of topics, work groups and users (docs/operation/PAGE.md), in a browser."""
 import base64
 import json
 import urllib.parse

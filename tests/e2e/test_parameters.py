@@ -1,4 +1,4 @@
-"""Parameters that the broker does not know: docs/HTTP.md, bad_parameter."""
+"""Parameters that the broker does not know: docs/reference/HTTP.md, bad_parameter."""
 
 
 def status(broker, method, target):

@@ -1,4 +1,4 @@
-"""GAP and LATEST as docs/PEER.md has them, with a peer that is not ours; and many at once."""
+"""GAP and LATEST as docs/internals/PEER.md has them, with a peer that is not ours; and many at once."""
 import struct
 import time
 

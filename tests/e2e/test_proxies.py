@@ -48,7 +48,7 @@ def program(name):
 
 
 PLAIN = "location / { proxy_pass http://hearsay_brokers; }"
-with open(os.path.join(ROOT, "docs/OPERATIONS.md")) as _f:
+with open(os.path.join(ROOT, "docs/operation/PROXIES.md")) as _f:
     OURS = re.search(r"^location / {.*?^}", _f.read(), re.M | re.S).group()
 
 
@@ -78,7 +78,7 @@ def start_nginx(folder, broker, location=PLAIN):
 
 
 def start_our_nginx(folder, broker):
-    """As docs/OPERATIONS.md shows it."""
+    """As docs/operation/PROXIES.md shows it."""
     return start_nginx(folder, broker, OURS)
 
 

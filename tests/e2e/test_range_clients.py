@@ -1,4 +1,4 @@
-"""Ranges and series in `subscribe`, `export`, `history` and libhearsay: docs/HISTORY.md."""
+"""Ranges and series in `subscribe`, `export`, `history` and libhearsay: docs/reference/HISTORY.md."""
 import contextlib
 import datetime
 import http.server

@@ -1,4 +1,4 @@
-"""Ranges and series (docs/HISTORY.md).  The answers are compared with SQL over the same file."""
+"""Ranges and series (docs/reference/HISTORY.md).  The answers are compared with SQL over the same file."""
 
 import contextlib
 import csv

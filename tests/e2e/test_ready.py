@@ -1,4 +1,4 @@
-"""When a broker says that it is ready, and what its operator is told: docs/HTTP.md, docs/OPERATIONS.md."""
+"""When a broker says that it is ready, and what its operator is told: docs/reference/HTTP.md, docs/operation/MONITORING.md."""
 import shutil
 import signal
 import time

@@ -92,7 +92,7 @@ def test_a_new_broker_gets_what_retention_left(cluster):
 
 
 def test_a_peer_that_asks_is_answered(broker):
-    # Broken if other programs that keep to docs/PEER.md cannot compare records.
+    # Broken if other programs that keep to docs/internals/PEER.md cannot compare records.
     stream = Stream()
     take(broker, stream, record("a", "1"), record("b", "2"))
     with Peer(broker, capabilities=CAN_RECORDS).up() as link:

@@ -1,4 +1,4 @@
-"""The questions of docs/STORE.md, asked of a broker under load."""
+"""The questions of docs/internals/STORE.md, asked of a broker under load."""
 
 import os
 import re
@@ -9,7 +9,7 @@ import time
 from cluster import wait_for
 from load import Load
 
-DOC = os.path.join(os.path.dirname(__file__), "..", "..", "docs", "STORE.md")
+DOC = os.path.join(os.path.dirname(__file__), "..", "..", "docs", "internals", "STORE.md")
 RATE, WINDOW_S = 10_000, 0.7
 
 

@@ -1,4 +1,4 @@
-"""Logins with tokens that the npm package jose has signed (docs/TOKENS.md)."""
+"""Logins with tokens that the npm package jose has signed (docs/operation/TOKENS.md)."""
 import base64
 import http.server
 import json

@@ -1,4 +1,4 @@
-"""What a broker says on standard error: docs/OPERATIONS.md, Traces."""
+"""What a broker says on standard error: docs/operation/MONITORING.md, Traces."""
 
 import json
 import signal

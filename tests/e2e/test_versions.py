@@ -1,4 +1,4 @@
-"""Earlier brokers, their files and their commands beside those of now: docs/OPERATIONS.md, Upgrade."""
+"""Earlier brokers, their files and their commands beside those of now: docs/operation/CLUSTER.md, Upgrade."""
 
 import contextlib
 import fcntl

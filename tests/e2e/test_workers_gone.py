@@ -1,4 +1,4 @@
-"""Workers that ask for messages and disconnect: docs/WORK.md."""
+"""Workers that ask for messages and disconnect: docs/reference/WORK.md."""
 import itertools
 import json
 import socket

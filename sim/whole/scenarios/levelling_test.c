@@ -2,8 +2,8 @@
  *
  * Each scenario repeats one such cycle in several epochs, and lets retention and timeouts pass
  * after each epoch.  When the first epochs have filled the caches, the brokers' files, their memory
- * and the processor time of a cycle must stay level, except for the tombstones that docs/STORE.md
- * lists.  TRACE=1 shows the figures in lines with the word "epoch". */
+ * and the processor time of a cycle must stay level, except for the tombstones that
+ * docs/internals/STORE.md lists.  TRACE=1 shows the figures in lines with the word "epoch". */
 #include "sim/whole/scenarios/kit.h"
 
 #include "base/hash.h"

@@ -1,9 +1,9 @@
 /* user.h - declarations that the source files of `hearsay user` share.
  *
  * The command adds, changes, removes and lists the users of a cluster through the /users routes of
- * one broker (docs/HTTP.md).  A user logs in either with a password that a person chose, or with a
- * random secret that the command generates.  The command hashes both, so the broker receives only
- * hashes.
+ * one broker (docs/reference/HTTP.md).  A user logs in either with a password that a person chose,
+ * or with a random secret that the command generates.  The command hashes both, so the broker
+ * receives only hashes.
  *
  *   user.c          parses the subcommands and their options
  *   user_broker.c   connects to the broker, sends requests, and prints errors and warnings

@@ -1,5 +1,5 @@
 /* range_options.h - the options with which `subscribe`, `sub` and `export` select a range of stored
- * messages (docs/HISTORY.md). */
+ * messages (docs/reference/HISTORY.md). */
 #ifndef CLI_ARGS_RANGE_OPTIONS_H
 #define CLI_ARGS_RANGE_OPTIONS_H
 

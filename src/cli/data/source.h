@@ -1,7 +1,8 @@
 /* source.h - reads all messages of a broker over HTTP, for `hearsay export` and `hearsay copy`.
  *
- * A source is an iterator over messages in their JSON form (docs/HTTP.md).  It first returns the
- * retained messages that retention has removed from the log, and then the log in its order.
+ * A source is an iterator over messages in their JSON form (docs/reference/HTTP.md).  It first
+ * returns the retained messages that retention has removed from the log, and then the log in its
+ * order.
  *
  * The log of a busy broker keeps growing, so the source needs a point at which to stop.  When it is
  * opened, it notes the head (the highest sequence number) of each stream, and it ends at the first

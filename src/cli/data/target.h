@@ -1,8 +1,8 @@
 /* target.h - publishes messages in batches, for `hearsay import` and `hearsay copy`.
  *
  * One request for each message would be slow.  A target collects messages, each a JSON object, and
- * sends up to 1000 of them, or about 1 MiB, as the lines of one POST /topics (docs/HTTP.md).  The
- * broker stores them in that order.
+ * sends up to 1000 of them, or about 1 MiB, as the lines of one POST /topics
+ * (docs/reference/HTTP.md).  The broker stores them in that order.
  *
  * The caller numbers the messages, for example by their line in a file, so that errors can name
  * them and an interrupted import can be continued. */

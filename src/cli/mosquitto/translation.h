@@ -2,7 +2,7 @@
  *
  * The result never admits a caller or a topic that Mosquitto refused.  Where Hearsay cannot express
  * a restriction, the listener, bridge, user or rule is left out, and the report says so.
- * docs/MOSQUITTO.md lists the differences that remain.  Nothing here writes to the disk. */
+ * docs/guides/MOSQUITTO.md lists the differences that remain.  Nothing here writes to the disk. */
 #ifndef CLI_MOSQUITTO_TRANSLATION_H
 #define CLI_MOSQUITTO_TRANSLATION_H
 

@@ -1,4 +1,5 @@
-/* `hearsay work`: runs a command for each message that a work group hands out (docs/WORK.md).
+/* `hearsay work`: runs a command for each message that a work group hands out
+ * (docs/reference/WORK.md).
  *
  * Each of the --jobs workers is a process with its own connection.  A worker takes one message,
  * runs the command, and reports the result: "done" for exit code 0, "later" for 75, and "fail"

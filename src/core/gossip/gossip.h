@@ -13,7 +13,7 @@
  *   PULLING -> PULLING(next holder) after 500 ms without progress
  *
  * What is below a peer's floor comes as a GAP: an offer at first, which is taken when nobody
- * in reach still has some of it (docs/REPLICATION.md).  The newest messages of topics
+ * in reach still has some of it (docs/internals/REPLICATION.md).  The newest messages of topics
  * among it come as LATEST. */
 #ifndef CORE_GOSSIP_GOSSIP_H
 #define CORE_GOSSIP_GOSSIP_H

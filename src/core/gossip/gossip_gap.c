@@ -1,6 +1,6 @@
 /* Of core/gossip/gossip.h: gaps that peers offer.
  *
- * Why a gap is taken when, and what is owed above it: docs/REPLICATION.md. */
+ * Why a gap is taken when, and what is owed above it: docs/internals/REPLICATION.md. */
 #include "core/gossip/gossip.h"
 
 #include "base/blob.h"

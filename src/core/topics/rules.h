@@ -1,5 +1,5 @@
-/* rules.h - what the operator says of topics: whether they are stored (docs/LIVE.md), and when
- * their messages expire (types_expiry.h).
+/* rules.h - what the operator says of topics: whether they are stored (docs/reference/LIVE.md), and
+ * when their messages expire (types_expiry.h).
  *
  * A rule is a filter and what holds for the topics that it matches.  Of several that match the
  * last counts.  A topic that none matches is stored, and its messages never expire; so are those of

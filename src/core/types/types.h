@@ -1,6 +1,6 @@
 /* types.h - the nouns that core shares with the codecs and the store.
  *
- * Plain data only.  Words are those of docs/ARCHITECTURE.md: a batch is a sealed
+ * Plain data only.  Words are those of docs/internals/ARCHITECTURE.md: a batch is a sealed
  * run of one stream; a mark is (stream, seq); a vector maps streams to the highest
  * contiguous seq; lsn is a position in one broker's own log. */
 #ifndef CORE_TYPES_TYPES_H

@@ -1,4 +1,4 @@
-/* http.h - what the parts of the HTTP face share.  docs/HTTP.md.
+/* http.h - what the parts of the HTTP face share.  docs/reference/HTTP.md.
  *
  * A request stays in the input until it is carried out: a handler that says BUSY is
  * called again with it.  Publishes may overlap; they stand in `due` until answered.

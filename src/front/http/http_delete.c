@@ -1,5 +1,5 @@
 /* http_delete.c - DELETE /topics/{filter}, DELETE /topics?id= and GET /deletions
- * (docs/DELETE.md). */
+ * (docs/operation/DELETE.md). */
 #include "front/http/http_removal.h"
 
 #include "base/when.h"

@@ -1,4 +1,4 @@
-/* http_groups.h - the HTTP requests under /groups, for work groups (docs/WORK.md).
+/* http_groups.h - the HTTP requests under /groups, for work groups (docs/reference/WORK.md).
  *
  * The handlers are listed in routes.def, and most of them cannot answer at once.  A take, which is
  * a worker's request for messages, waits until the group has some.  A request that defines or

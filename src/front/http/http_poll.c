@@ -250,7 +250,8 @@ read_numbers(struct params *p, struct wish *w)
     return !wrong || refuse(w, "bad_parameter", wrong);
 }
 
-/* Returns true if the request asks for a range (docs/HISTORY.md), and then sets the texts of *r. */
+/* Returns true if the request asks for a range (docs/reference/HISTORY.md), and then sets the texts
+ * of *r. */
 static bool
 find_range(struct params *p, const struct start *s, struct http_range_request *r)
 {

@@ -1,5 +1,5 @@
 /* http_range.h - GET /topics/{filter} with `last`, `until` or `order`, and the code that it shares
- * with GET /series/{filter}.  docs/HISTORY.md describes both. */
+ * with GET /series/{filter}.  docs/reference/HISTORY.md describes both. */
 #ifndef FRONT_HTTP_HTTP_RANGE_H
 #define FRONT_HTTP_HTTP_RANGE_H
 

@@ -1,5 +1,6 @@
 /* series.h - sums up the values of messages for each topic and step of time, and writes the result
- * as JSON or CSV (docs/HISTORY.md).  Messages may be added in any order of their times. */
+ * as JSON or CSV (docs/reference/HISTORY.md).  Messages may be added in any order of their
+ * times. */
 #ifndef FRONT_HTTP_SERIES_H
 #define FRONT_HTTP_SERIES_H
 

@@ -1,4 +1,4 @@
-/* JSON objects over TCP: docs/JSON.md.
+/* JSON objects over TCP: docs/reference/JSON.md.
  *
  * Requests are taken where they lie in the input.  One that cannot be carried out now
  * (the server is busy, `after` is awaited, too much is unanswered or unread) stays

@@ -1,4 +1,5 @@
-/* json_conn.h - the state of a JSON socket (docs/JSON.md), private to the files of this folder.
+/* json_conn.h - the state of a JSON socket (docs/reference/JSON.md), private to the files of this
+ * folder.
  *
  * A client sends JSON objects over TCP, and need not wait for one answer before it sends the next
  * request.  The answers must leave in the order of the requests, although a publish waits for the
@@ -222,8 +223,8 @@ const char *json_engine_failure(const struct conn *c, enum err e);
 /* ---- json_groups.c ---- */
 
 /* Handles a request of the type "group", "take", "done", "fail", "later" or "extend"
- * (docs/WORK.md).  The engine must have FEATURE_GROUPS, and j->take must be NULL.  The function
- * overwrites j->room and j->cursor.
+ * (docs/reference/WORK.md).  The engine must have FEATURE_GROUPS, and j->take must be NULL.  The
+ * function overwrites j->room and j->cursor.
  *
  * Returns OK if the request is consumed: its answer, which may be an error, has been written or is
  * pending.  Returns BUSY, with j->take still NULL, if the request has to wait; pass it again after

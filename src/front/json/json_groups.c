@@ -1,4 +1,4 @@
-/* json_groups.c - work groups on a JSON socket (docs/WORK.md).
+/* json_groups.c - work groups on a JSON socket (docs/reference/WORK.md).
  *
  * front/group_request.h validates and applies the requests; this file reads them from JSON and
  * writes the answers.  A definition or a settlement is answered once it is on disk, in the order of

@@ -1,4 +1,4 @@
-/* json_request.h - what a client asks for in one JSON object.  docs/JSON.md. */
+/* json_request.h - what a client asks for in one JSON object.  docs/reference/JSON.md. */
 #ifndef FRONT_JSON_JSON_REQUEST_H
 #define FRONT_JSON_JSON_REQUEST_H
 

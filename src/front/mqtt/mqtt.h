@@ -1,4 +1,4 @@
-/* mqtt.h - the state of the MQTT server, shared by the files of this folder.  docs/MQTT.md
+/* mqtt.h - the state of the MQTT server, shared by the files of this folder. docs/reference/MQTT.md
  * describes the behaviour that clients see.
  *
  * An MQTT client may disconnect and later continue where it stopped, so the state is divided by how

@@ -1,4 +1,4 @@
-/* tokens.h - logins with a JSON Web Token (docs/TOKENS.md).
+/* tokens.h - logins with a JSON Web Token (docs/operation/TOKENS.md).
  *
  * A valid token makes a user that exists only for its connection.  Its name is "SECTION:SUBJECT".
  * The name of a stored user has no colon, so a token can never take over the sessions, work groups

@@ -1,8 +1,8 @@
 /* bridges.h - the bridges of a broker, as the rest of the server sees them.
  *
  * A bridge is an MQTT client inside the broker.  It publishes some topics of the log to another
- * broker, the far side, and stores the messages of some topics from there.  docs/BRIDGES.md has the
- * promises, and bridge.h the parts. */
+ * broker, the far side, and stores the messages of some topics from there.
+ * docs/reference/BRIDGES.md has the promises, and bridge.h the parts. */
 #ifndef SERVER_BRIDGE_BRIDGES_H
 #define SERVER_BRIDGE_BRIDGES_H
 

@@ -3,7 +3,7 @@
 #include "server/config/config.h"
 #include "tests/unit.h"
 
-/* Broken if the table in docs/OPERATIONS.md is wrong. */
+/* Broken if the table in docs/operation/CAPACITY.md is wrong. */
 static void
 limits_follow_the_memory(void **state)
 {

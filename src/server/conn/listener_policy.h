@@ -1,4 +1,4 @@
-/* listener_policy.h - what a listener demands of its clients (docs/LISTENERS.md).
+/* listener_policy.h - what a listener demands of its clients (docs/operation/LISTENERS.md).
  *
  * The main port, the ports of --listen and the local administrator's socket share one policy, which
  * comes from the broker's options.  Each section [listener "NAME"] has a policy of its own, for

@@ -1,6 +1,6 @@
 /* hook_options.h - reads a section [hook "NAME"], and the files that it names.
  *
- * docs/HOOKS.md describes the options. */
+ * docs/reference/HOOKS.md describes the options. */
 #ifndef SERVER_HOOKS_HOOK_OPTIONS_H
 #define SERVER_HOOKS_HOOK_OPTIONS_H
 

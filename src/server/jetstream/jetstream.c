@@ -271,7 +271,7 @@ on_refused(void *ctx, struct str why)
     bool              is_first = js->refusal[0] == '\0';
     snprintf(js->refusal, sizeof js->refusal,
              "%s refuses something (%.*s): give the broker's user the permissions that "
-             "docs/ENGINES.md lists",
+             "docs/operation/ENGINES.md lists",
              js->connected_server, STR_ARG(str_cut(why, 0, 200)));
     if (is_first)
         tracef(TRACE_ERROR, "jetstream: %s", js->refusal);

@@ -1,4 +1,5 @@
-/* jetstream.h - the engine that stores messages in a NATS JetStream cluster (docs/ENGINES.md).
+/* jetstream.h - the engine that stores messages in a NATS JetStream cluster
+ * (docs/operation/ENGINES.md).
  *
  * The embedded engine keeps all messages at every broker, so one disk limits the whole cluster.
  * With this engine a broker stores nothing on its disk.  It divides the topics among several NATS

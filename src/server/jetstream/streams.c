@@ -295,8 +295,8 @@ report_bad_setting(struct log *l, const struct json_members *c, const char *sett
         report_problem(
             l, LOG_UNKNOWN,
             "stream %s%s has a foreign setting, which the broker does not change: %s is %.*s. "
-            "Correct it as docs/ENGINES.md says, or give the brokers another name in the option "
-            "cluster",
+            "Correct it as docs/operation/ENGINES.md says, or give the brokers another name in the "
+            "option cluster",
             l->name, is_kept ? KEPT_SUFFIX : "", setting, STR_ARG(seen));
 }
 

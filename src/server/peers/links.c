@@ -1,4 +1,4 @@
-/* links.c - a link between brokers: an HTTP upgrade, then frames (docs/PEER.md).
+/* links.c - a link between brokers: an HTTP upgrade, then frames (docs/internals/PEER.md).
  *
  *   dialled:   CONNECTING -> ASKED (the request is sent) -> LINKED
  *   accepted:  LINKED at once, by server_become_peer()

@@ -39,7 +39,7 @@
  * messages.  No fault loses a message, because a progress never calls an unfinished message
  * finished.  An idle share sends and writes nothing.
  *
- * docs/PEER.md has the format of the frames. */
+ * docs/internals/PEER.md has the format of the frames. */
 #ifndef FRONT_MQTT_SHARE_CLAIMS_H
 #define FRONT_MQTT_SHARE_CLAIMS_H
 
