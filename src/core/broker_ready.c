@@ -127,15 +127,15 @@ find_readiness(const struct broker *b, struct mono now)
      * disk. */
     uint64_t missing = b->ready.is_ready ? 0 : ready_missing(&b->ready, &b->journal);
     if (!b->disk_works && !b->is_full)
-        return (struct readiness){READINESS_DISK, missing, false, NULL};
+        return (struct readiness){.kind = READINESS_DISK, .missing = missing};
     if (!broker_disk_works(b) && (!b->ready.is_ready || is_another_able(b, now)))
-        return (struct readiness){READINESS_FULL, missing, false, NULL};
+        return (struct readiness){.kind = READINESS_FULL, .missing = missing};
     if (b->newcomer.is_waiting)
-        return (struct readiness){READINESS_NEWCOMER, missing, false, NULL};
+        return (struct readiness){.kind = READINESS_NEWCOMER, .missing = missing};
     if (!b->ready.is_ready)
-        return (struct readiness){roster_linked(&b->roster) ? READINESS_CATCHING_UP
-                                                            : READINESS_SEEKING,
-                                  missing, false, NULL};
+        return (struct readiness){.kind    = roster_linked(&b->roster) ? READINESS_CATCHING_UP
+                                                                       : READINESS_SEEKING,
+                                  .missing = missing};
     return (struct readiness){.kind = b->stream_problem ? READINESS_STREAMS : READINESS_READY};
 }
 
@@ -145,6 +145,7 @@ broker_readiness(const struct broker *b, struct mono now)
     struct readiness r = find_readiness(b, now);
     r.has_caught_up    = b->ready.is_ready;
     r.stream_problem   = b->stream_problem;
+    r.holds_publishes  = log_is_recovering(b);
     return r;
 }
 

@@ -545,7 +545,7 @@ embedded_readiness(const struct server *s)
 {
     struct readiness r = broker_readiness(s->embedded->broker, server_now(s));
     if (life_is_ending(s->life)) /* core learns of a stop only in its last phase */
-        return (struct readiness){READINESS_STOPPING, 0, r.has_caught_up, r.stream_problem};
+        return (struct readiness){READINESS_STOPPING, 0, r.has_caught_up, r.stream_problem, false};
     if (r.kind == READINESS_READY && !server_has_caught_up(s))
         r.kind = READINESS_CATCHING_UP;
     return r;

@@ -954,7 +954,7 @@ static const struct damage damages[] = {
     NOT_EXCUSED(share_repeats_old_message, share_delivers_once, stop),
     EXCUSED(will_is_lost, will_is_sent, crash, will_not_saved),
     EXCUSED(will_is_skipped, will_is_sent, crash, will_dropped_on_return),
-    EXCUSED(will_is_skipped, will_is_sent, restart_both_earlier, will_dropped_on_return),
+    NOT_EXCUSED(will_is_skipped, will_is_sent, restart_both_earlier),
     NOT_EXCUSED(will_is_skipped, will_is_sent, restart_earlier),
     EXCUSED(will_is_late, will_is_prompt, crash, will_waits_for_cluster),
     EXCUSED(will_is_false, will_is_not_early, cut, false_will),

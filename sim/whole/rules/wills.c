@@ -57,17 +57,6 @@ check_is_sent(struct judge *j, const struct connection *c)
     bool                     is_dropped =
         c->next && (judge_was_disturbed(j, c, c->heard_at, earlier_of(back, due + PROMPT_MS)) ||
                     timeline_were_apart(t, c->heard_at, earlier_of(back, due + PROMPT_MS)));
-    /* A broker that has started while another one is down answers no takeover of a restored
-     * session at first, and the client's next broker stops waiting for it.  After a crash, it
-     * also stores nothing at first, so another crash loses a will that has been replaced. */
-    int64_t since = c->heard_at - BOUND_will_dropped_on_return;
-    is_dropped |=
-        next &&
-        (next->broker != c->broker ||
-         timeline_began(t, CRASHES, 1u << c->broker, back, back + BOUND_will_dropped_on_return)) &&
-        back <= due + PROMPT_MS &&
-        timeline_lasted(t, CRASHES | STOPS, 1u << c->broker, since, c->heard_at) &&
-        timeline_were_two_down(t, since, c->heard_at);
     if (!judge_excuses(j, EXCEPTION_removed_by_retention, j->history->has_retention) &&
         !judge_excuses(j, EXCEPTION_will_not_saved, was_never_saved(j, c)) &&
         !judge_excuses(j, EXCEPTION_will_dropped_on_return, is_dropped) &&

@@ -824,4 +824,49 @@ SCENARIO(a_takeover_waits_until_restored_wills_are_checked)
     expect_text(stored(B, "state"), "online offline online");
 }
 
+/* ---- a broker that starts while another one is down ---- */
+
+/* Starts A after a crash of all three brokers.  A has the session of a meter, and may lack deferred
+ * messages, so it waits for its peers.  They do not answer. */
+static void
+start_one_after_a_power_cut(void)
+{
+    start_cluster(3);
+    publishes(connects(A, "client=meter expiry=3600"), "topic=watts payload=1 qos=0");
+    world_run_for(3000);
+    for (uint32_t broker = A; broker <= C; broker++)
+        machine_cut_power(broker);
+    start_broker(A);
+}
+
+/* The will of the second connection would replace the first one on the disk, while the message of
+ * the first still waited in memory. */
+SCENARIO(a_will_that_waits_for_the_log_survives_a_second_crash)
+{
+    start_one_after_a_power_cut();
+    connects(A, LAMP " clean");
+    connects(A, "client=lamp clean will_topic=other will_payload=offline");
+    world_run_for(1100);
+    machine_kill(A);
+    for (uint32_t broker = A; broker <= C; broker++)
+        start_broker(broker);
+    heal_and_settle();
+    expect_text(stored(A, "state"), "offline");
+}
+
+/* A cannot hand over the meter's session yet.  B would conclude that A hangs, and would tell it to
+ * close the lamp's connection without the will. */
+SCENARIO(a_starting_broker_sends_the_will_of_a_client_that_moves)
+{
+    start_one_after_a_power_cut();
+    start_broker(B);
+    world_run_for(200);
+    connects(A, LAMP " clean");
+    connects(B, "client=meter clean");
+    connects(B, LAMP " clean");
+    start_broker(C);
+    heal_and_settle();
+    expect_text(stored(A, "state"), "offline");
+}
+
 SCENARIOS_MAIN

@@ -702,7 +702,9 @@ end_asking(struct broker *b)
         for (uint32_t slot = 1; slot < MEMBERS_MAX; slot++)
             if (t->awaited >> slot & 1)
                 send_take(b, t, (uint8_t)slot, TAKE_LATE);
-        all->silent |= t->awaited;
+        struct roster_view view;
+        roster_view(&b->roster, b->now, &view);
+        all->silent |= t->awaited & (view.able | ~view.reachable);
         t->is_alone = true;
         begin_storing(b, t);
     }

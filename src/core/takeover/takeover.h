@@ -71,7 +71,9 @@
  * A broker that does not answer in time gets a second TAKE with the flag TAKE_LATE.  It then closes
  * the old connection without sending the will, because the client is connected again.  That broker
  * now counts as "silent", until it sends a GIVE or a new link with it opens.  Later takes send it
- * TAKE_LATE at once and do not wait for it, so a broker that hangs delays only a few clients.
+ * TAKE_LATE at once and do not wait for it, so a broker that hangs delays only a few clients.  A
+ * reachable broker that has just started, or whose disk is full, does not become silent: it holds
+ * back the answers for single clients on purpose, and the wills of its other clients are still due.
  *
  * While a broker of an older release without TAKE is reachable, a client that connects starts no
  * take, and its session stays where it is. */

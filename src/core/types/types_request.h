@@ -76,6 +76,8 @@ struct readiness {
     /* Why the broker may not begin a stream, as a static sentence, whatever `kind` says; or NULL.
      */
     const char *stream_problem;
+    /* Publishes wait in memory, as they do for up to 3 s after a crash (core/broker_log.c). */
+    bool holds_publishes;
 };
 
 /* Counters of live messages, which are delivered but not stored. */

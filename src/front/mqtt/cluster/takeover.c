@@ -212,6 +212,13 @@ begin_takeover(struct conn *c, struct mqtt_conn *m, const struct mqtt_connect *k
         list_push_back(&mqtt->restart.waiting, &a->in);
         return ERR_BUSY;
     }
+    /* The disk has one row for a client's will, which this connection would replace or delete.  The
+     * previous will needs that row until the log takes its message. */
+    if (server_readiness(mqtt->server).holds_publishes &&
+        mqtt_last_state_is_known(mqtt, hash64(k->client))) {
+        retry_soon(mqtt, a);
+        return ERR_BUSY;
+    }
     struct mqtt_session *own = mqtt_session_find(mqtt, k->client);
     if (own)
         mqtt_rival_settle(own);
