@@ -3,10 +3,15 @@
  *
  * The first byte chooses: odd, the rest is a stream of frames as it stands; even, it
  * is a kind and a payload that get a frame with a CRC that fits, which the fuzzer
- * would not find; the frame comes twice.  What is left of that byte says where the reads end. */
+ * would not find; the frame comes twice.  What is left of that byte says where the reads end.
+ *
+ * The same bytes are also read as an inquiry about clients, and as the rows of its answer.  Both
+ * travel in the text of a GROUP frame, which the decoder of frames does not look into. */
 #include "base/blob.h"
 #include "base/check.h"
+#include "codec/json.h"
 #include "codec/wire.h"
+#include "front/inquiry.h"
 #include "tests/fuzz/cuts.h"
 
 #include <stdlib.h>
@@ -85,6 +90,44 @@ decode_framed(struct str kind_and_payload, uint32_t how)
     free(p);
 }
 
+static void
+decode_question(struct str in)
+{
+    struct inquiry q, again;
+    struct buf     encoded;
+    if (!inquiry_get(&in, &q))
+        return;
+    CHECK(q.limit <= INQUIRY_ROWS_MAX);
+    CHECK(!inquiry_matches(&q, in) || q.text.n <= in.n);
+    buf_init(&encoded, 0);
+    inquiry_put(&encoded, &q);
+    struct str rest = buf_str(&encoded);
+    CHECK(inquiry_get(&rest, &again) && rest.n == 0);
+    CHECK(again.kind == q.kind && again.flags == q.flags && again.limit == q.limit &&
+          again.from == q.from && str_eq(again.text, q.text) && str_eq(again.admin, q.admin));
+    buf_fini(&encoded);
+}
+
+/* The broker copies each accepted object into an HTTP answer, and reopens it at its last byte. */
+static void
+decode_answer(struct str rows)
+{
+    struct buf encoded;
+    if (!inquiry_rows_are_valid(rows))
+        return;
+    buf_init(&encoded, 0);
+    while (rows.n > 0) {
+        struct inquiry_row  row;
+        struct json_members members;
+        const char         *why;
+        CHECK(inquiry_get_row(&rows, &row) && inquiry_put_row(&encoded, &row, SIZE_MAX));
+        CHECK(json_parse(row.object, &members, &why) == ERR_OK && members.count > 0);
+        CHECK(row.object.p[row.object.n - 1] == '}');
+    }
+    CHECK(inquiry_rows_are_valid(buf_str(&encoded)));
+    buf_fini(&encoded);
+}
+
 int
 LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
 {
@@ -96,6 +139,8 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
         decode_framed(in, data[0] / 2);
     else
         decode(in, data[0] / 2);
+    decode_question(in);
+    decode_answer(in);
     CHECK(blob_bytes_used() == before);
     return 0;
 }
