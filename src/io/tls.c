@@ -510,6 +510,8 @@ tls_refuses_broker(const struct tls *t)
 const char *
 tls_client_remedy(const struct tls *t)
 {
+    if (SSL_get_verify_result(t->ssl) == X509_V_ERR_UNABLE_TO_GET_CRL)
+        return "add its issuer's revocation list to tls-crl, or set tls-crl-required = no";
     return SSL_get_verify_result(t->ssl) == X509_V_ERR_CRL_HAS_EXPIRED
                ? "replace the outdated revocation list, then send the broker SIGHUP"
                : "sign a new one with the authority that tls-client-ca names";

@@ -21,10 +21,11 @@ struct tls_keys;
 
 /* Paths of files.  An empty string means that there is no such file. */
 struct tls_files {
-    const char *cert, *key; /* PEM; if `key` is empty, the key is in the file `cert` */
-    const char *cluster;    /* the cluster's keys; see tls_psk.h */
-    const char *client_ca;  /* PEM: the authorities that sign client certificates */
-    const char *crl;        /* PEM or DER: revocation lists of those authorities */
+    const char *cert, *key;   /* PEM; if `key` is empty, the key is in the file `cert` */
+    const char *cluster;      /* the cluster's keys; see tls_psk.h */
+    const char *client_ca;    /* PEM: the authorities that sign client certificates */
+    const char *crl;          /* PEM or DER: revocation lists of those authorities */
+    bool        requires_crl; /* the issuer of a client's certificate needs a list */
 };
 
 /* Loads the files into a new *out.  If a file cannot be used, returns INVALID and appends to

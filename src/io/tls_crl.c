@@ -16,6 +16,7 @@ struct list_entry {
 };
 
 struct tls_crls {
+    bool              is_required;
     uint32_t          count;
     struct list_entry at[LISTS_MAX];
 };
@@ -168,6 +169,7 @@ tls_crls_load(struct tls_crls **out, const struct tls_files *files, struct buf *
     struct list_source in_ca_file = {files->client_ca, true, authorities, problem};
     struct list_source in_own     = {files->crl, false, authorities, problem};
     enum err           e          = add_lists(lists, authorities, &in_ca_file);
+    lists->is_required            = files->requires_crl;
     if (e == ERR_OK && files->crl[0] != '\0')
         e = add_crl_file(lists, &in_own);
     sk_X509_INFO_pop_free(authorities, X509_INFO_free);
@@ -216,6 +218,15 @@ tls_crls_check(const struct tls_crls *lists, X509 *cert, const X509 *issuer, int
             *until_s = list->period.end_s;
     }
     return verdict;
+}
+
+bool
+tls_crls_is_missing(const struct tls_crls *lists, const X509 *issuer)
+{
+    for (uint32_t i = 0; lists->is_required && i < lists->count; i++)
+        if (is_same_authority(lists->at[i].authority, issuer))
+            return false;
+    return lists->is_required;
 }
 
 struct tls_crl_period

@@ -6,7 +6,7 @@
  *
  * This module matches each list to its authority by signature, once, when it loads the list.  It
  * refuses a certificate if any list of the issuer names the certificate or is outdated.  An
- * authority needs no list.
+ * authority needs no list, unless tls_files.requires_crl is set.
  *
  * A list is outdated from the second of its nextUpdate time on, and never if it has no such time.
  * The start of its validity is not checked, so a list from the future applies at once.  A delta
@@ -47,6 +47,8 @@ void tls_crls_free(struct tls_crls *lists);
  * Times are in seconds since 1970. */
 int tls_crls_check(const struct tls_crls *lists, X509 *cert, const X509 *issuer, int64_t now_s,
                    int64_t *until_s);
+/* Returns true if the lists were loaded with requires_crl, and `issuer` has none. */
+bool tls_crls_is_missing(const struct tls_crls *lists, const X509 *issuer);
 /* Returns the period of validity of the list that becomes outdated first, which may already have
  * ended.  The result's end_s is INT64_MAX if `lists` is NULL or empty, or if no list has an end. */
 struct tls_crl_period tls_crls_first_period(const struct tls_crls *lists);

@@ -78,7 +78,7 @@ SETUPS = {
     "debian_untouched": Setup(DEBIAN, [LOCAL, REMOTE, Door(1883, "::1")], {"conf.d/README": "listener 1883\n"}),
     "open_container": Setup("listener 1883 0.0.0.0\nallow_anonymous true\nlog_dest stdout\nlistener 1884 ::\n",
                             [REMOTE, Door(1883, "::1"), Door(1884), Door(1884, "::1"), Door(3000)]),
-    "debian_with_passwords": Setup(DEBIAN, [REMOTE, Door(3000, "127.0.0.2")], {
+    "debian_with_passwords": Setup(DEBIAN, [REMOTE, Door(3000), Door(3000, "127.0.0.2")], {
         "conf.d/a.conf": "allow_anonymous true\n", "conf.d/B.conf": "allow_anonymous false\n" + LOGIN,
         "conf.d/z.conf.bak": "allow_anonymous true\n"}),
     "guests_may_read": Setup(LOGIN + "allow_anonymous true\nacl_file @/acl\n", [REMOTE], {"acl": ACL}),
@@ -97,18 +97,19 @@ SETUPS = {
             + f"alice:$6${encode(SALT)}${encode(hashlib.sha512(b'alice-pw' + SALT).digest())}\r\n\r\n".encode(),
             "acl": b"# K\xfcche\r\n" + "user jörg\r\ntopic write küche/licht an\r\nuser alice\r\ntopic #\r\n".encode()}),
     "lets_encrypt": Setup("password_file @/passwd\nlistener 1883 localhost\nlistener 8883\ntls_version tlsv1.2\n"
-                          + CERTIFICATE, [LOCAL, REMOTE, TLS, Door(8883)]),
+                          "cafile @/certs/middle.crt\ncertfile @/certs/site.crt\nkeyfile @/certs/site.key\n",
+                          [LOCAL, REMOTE, TLS, Door(8883), Door(3000), Door(3000, tls=True)]),
     "dashboard": Setup(LOGIN + "acl_file @/acl\nlistener 9001\nsocket_domain ipv4\nprotocol websockets\n",
                        [LOCAL, Door(9001, websocket=True)], {"acl": ACL}),
     "certificates_as_users": Setup(
         "listener 8883\n" + CERTIFICATE + "require_certificate true\nuse_identity_as_username true\nacl_file @/acl\n"
         "password_file @/passwd\ncrlfile @/certs/crl.pem\n", [TLS, Door(8883), Door(3000)], {"acl": ACL},
-        refused={"with rules, a certificate needs a user": lambda c: c.certificate == "unlisted"}),
+        refused={"with rules, a certificate needs a user": lambda c: c.certificate in ("unlisted", "hearsay-admin")}),
     "any_certificate": Setup(
         "listener 8883\n" + CERTIFICATE.replace("cafile @/certs/ca.crt", "capath @/certs/hashed")
         + "require_certificate true\nuse_identity_as_username true\n", [TLS, Door(3000)]),
     "certificate_and_password": Setup("listener 8883\n" + CERTIFICATE + "require_certificate true\npassword_file @/passwd\n",
-                                      [TLS, Door(3000), Door(3000, "127.0.0.2", tls=True)]),
+                                      [TLS, Door(3000), Door(3000, tls=True), Door(3000, "127.0.0.2", tls=True)]),
     "trusted_inside": Setup(
         "per_listener_settings true\nlistener 0 mqtt.sock\nallow_anonymous true\nlistener 1884 127.0.0.1\n"
         "allow_anonymous true\n" + LOGIN, [Door(0, "mqtt.sock"), Door(1884), Door(1884, "127.0.0.2"), REMOTE],

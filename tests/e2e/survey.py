@@ -14,9 +14,10 @@ Caller = collections.namedtuple("Caller", "door user password certificate")
 Delivery = collections.namedtuple("Delivery", "sender receiver topic")  # the broker's own messages have no sender
 
 LOGINS = [(None, None), ("alice", "alice-pw"), ("bob", "bob-pw"), ("jörg", "jörg-pw"), ("carol", "carol-pw"),
-          ("alice", "wrong"), ("bob", None), ("stranger", "guess")]
+          ("alice", "wrong"), ("bob", None), ("stranger", "guess"), ("anonymous", "guess")]
 # "sensor" also has alice as an alternative name, and "forged" is alice's from another authority.
-CERTIFICATES = ["alice", "sensor", "unlisted", "revoked", "forged"]
+# "chained" is alice's from an intermediate authority that has no revocation list.
+CERTIFICATES = ["alice", "sensor", "unlisted", "revoked", "forged", "chained", "hearsay-admin"]
 TOPICS = [f"{root}{rest}" for root in ("home", "public", "site")
           for rest in ("", "/alice", "/bob/state", "/sensor/state", "/secret", "/secret/key")] + [
     "clients/alice", "dev-bob/x", "küche/licht an", "/", "many/39", "$aws/shadow", "$SYS/broker/forged"]

@@ -8,9 +8,9 @@ import subprocess
 import pytest
 
 from cluster import BIN, hearsay, wait_for
-from mosquitto_setups import ACL, CERTIFICATE, DYNAMIC, HUB, LOGIN, PASSWORDS, SETUPS
+from mosquitto_setups import ACL, CERTIFICATE, DYNAMIC, HUB, LOGIN, PASSWORDS, SETUPS, client, dynamic, role
 from mqtt import Client
-from survey import CERTIFICATES, Caller, Door, survey
+from survey import CERTIFICATES, Caller, Door, Visitor, survey
 from test_documents import blocks
 from test_init import MQTT, start_broker
 from test_mosquitto import HOME, PROGRAM
@@ -29,11 +29,18 @@ def certificates(tmp_path_factory):
 
     for authority in (".", "other"):
         assert hearsay("tls", "init", "--host", "localhost", "--dir", authority, cwd=folder).returncode == 0
-    for name in CERTIFICATES:
-        authority, subject = ("other", "alice") if name == "forged" else (".", name)
+    # The authority of `hearsay tls init` allows no intermediate one, so it gets other extensions.
+    (folder / "extensions").write_text("basicConstraints=critical,CA:TRUE\n")
+    openssl("x509 -in ca.crt -key ca.key -extfile extensions -out ca.crt")
+    signed_by = {"forged": ("other/ca", "alice"), "chained": ("middle", "alice"), "site": ("middle", "localhost")}
+    for name in ("middle", "site", *CERTIFICATES):
+        authority, subject = signed_by.get(name, ("ca", name))
         openssl(f"req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN={subject} -keyout {name}.key "
-                f"-out {name}.crt -CA {authority}/ca.crt -CAkey {authority}/ca.key -addext basicConstraints=CA:FALSE"
+                f"-out {name}.crt -CA {authority}.crt -CAkey {authority}.key "
+                f"-addext basicConstraints=CA:{'TRUE' if name == 'middle' else 'FALSE'}"
                 + " -addext subjectAltName=DNS:alice" * (name == "sensor"))
+    with open(folder / "chained.crt", "a") as chained:
+        chained.write((folder / "middle.crt").read_text())
     write_files(folder, {"index": "", "hashed/ca.crt": (folder / "ca.crt").read_text(), "ca.cnf": (
         "[ca]\ndefault_ca=own\n[own]\ncertificate=ca.crt\nprivate_key=ca.key\ndatabase=index\ndefault_md=sha256\n")})
     openssl("ca -config ca.cnf -revoke revoked.crt")
@@ -123,6 +130,44 @@ def test_the_documented_switch(cluster, tmp_path):
         assert reader.next().payload == b"on"
 
 
+@pytest.mark.parametrize("certificate, remedy", [("hearsay-admin", "no user with a role"), ("chained", "tls-crl-required")])
+def test_certificates_that_gain_nothing(certificate, remedy, cluster, tmp_path, certificates):
+    # Broken if a device's certificate makes an administrator, or an intermediate authority gets around the crlfile.
+    setup = SETUPS["certificates_as_users"]
+    (tmp_path / "certs").symlink_to(certificates)
+    assert translate(tmp_path, setup.conf, setup.files).returncode == 0
+    broker = start_broker(cluster, tmp_path / "new")
+    Visitor(Caller(setup.doors[0], None, None, "alice"), 0, certificates).close()
+    with pytest.raises(OSError):
+        Visitor(Caller(setup.doors[0], None, None, certificate), 1, certificates)
+    wait_for(lambda: remedy in broker.stderr(), what="the refusal")
+
+
+def test_the_chain_of_the_certificate_stays_whole(tmp_path, certificates):
+    # Broken if devices miss the intermediate certificate that Mosquitto took from cafile, at once or after a renewal.
+    site, middle, other = ((certificates / f"{name}.crt").read_text() for name in ("site", "middle", "chained"))
+    for certfile, fullchain, used in ((site, site + middle, "certs/fullchain.pem"), (site, other, "new/chain.crt"),
+                                      (site + middle, "", "certs/site.crt")):
+        files = {"certs/site.crt": certfile, "certs/site.key": "", "certs/middle.crt": middle, "certs/fullchain.pem": fullchain}
+        said = translate(tmp_path, SETUPS["lets_encrypt"].conf, files, "--dry-run").stdout
+        assert f"tls-cert = {tmp_path / used}\n" in said and ("for renewals" in said) == (used == "new/chain.crt")
+
+
+def test_localhost_with_only_ipv6(tmp_path):
+    # Broken if a listener moves to an address at which Mosquitto did not listen.
+    said = translate(tmp_path, "listener 1883 localhost\nsocket_domain ipv6\nallow_anonymous true\n", {}, "--dry-run").stdout
+    assert re.findall("^address = (.*)", said, re.M) == ["[::1]:1883"]
+
+
+def test_a_role_without_wildcards_also_limits_later_roles(tmp_path):
+    # Broken if a user may read the topics of a filter to which Mosquitto 2.1 refused every subscription.
+    roles = [role("narrow") | {"allowwildcardsubs": False}, role("wide", "subscribeLiteral allow home/#")]
+    for order, may_read in ((["narrow", "wide"], False), (["wide", "narrow"], True)):
+        users = dynamic(["publishClientReceive"], clients=[client("alice", order)], roles=roles)
+        done = translate(tmp_path, DYNAMIC, {"dynamic-security.json": users}, "--dry-run")
+        assert done.returncode == 0 and ("subscribe home/#" in done.stdout) == may_read
+
+
 def test_each_directive_has_a_line(tmp_path):
     # Broken if a directive is passed over, a limit is misread, or a secret is shown or left open to other users.
     lines = {"listener 1883": "taken over", "password_file /mosquitto/config/passwd": "taken over",
@@ -176,7 +221,7 @@ def test_doubtful_files_make_no_broker(tmp_path):
             (DYNAMIC, {"dynamic-security.json": '{"clients": ['}, "not the JSON"),
             (DYNAMIC + "acl_file @/acl\n", {}, "both an acl_file and"),
             (LOGIN + CERTIFICATE, no_certificates, "a broker would not start"),
-            (LOGIN + CERTIFICATE + "require_certificate true\ncrlfile @/acl\n", {}, "a list for each authority")):
+            (LOGIN + "protocol http_api\n", {}, "neither mqtt nor websockets")):
         done = translate(tmp_path, conf, files)
         said = done.stdout + done.stderr
         assert done.returncode == 1 and cause in said and "sesame" not in said, (conf, said)

@@ -71,6 +71,25 @@ def test_a_listener_demands_a_login_that_the_main_port_does_not(cluster):
             assert broker.http("POST", "/users/anonymous", '{"add":true,"publish":["#"]}').status == 200
 
 
+def test_a_port_for_operators(cluster):
+    # Broken if a device can use the main port, keeps its connection there, or loses its own listener.
+    section = '[listener "devices"]\naddress = 1883\n'
+    broker = start(cluster, section)
+    lamp, watch = add_user(broker, "lamp", publish=["#"]), add_user(broker, "watch", role="monitor")
+    assert broker.http("POST", "/users/anonymous", '{"add":true,"publish":["#"]}').status == 200
+    assert may_connect(broker, ("anonymous", "x")) and not may_connect(at(1883), ("anonymous", "x"))
+    with MqttClient(broker, lamp, "").connect() as client, HttpClient(broker, lamp) as http:
+        assert http.call("POST", "/topics/t", "x")[0] == 201
+        Path(cluster.folder, "hearsay.conf").write_text("operators-only = yes\n" + section)
+        broker.signal(signal.SIGHUP)
+        assert client.rest().startswith(b"\xe0")
+    with HttpClient(broker, lamp) as http:
+        assert http.call("POST", "/topics/t", "x")[0] == 401
+    wait_for_line(broker, "'lamp'", "operators-only = no")
+    assert [may_connect(broker, login) for login in (None, lamp, watch)] == [False, False, True]
+    assert all(may_connect(at(1883), login) for login in (None, lamp, watch))
+
+
 def test_sighup_closes_a_listener_and_a_mistake_does_not_open_it(cluster):
     section = '[listener "a"]\naddress = %d\nallow-anonymous = %s\n'
     broker = start(cluster, section % (1883, "yes"))

@@ -125,8 +125,7 @@ print_next_steps(const struct setup *s)
         printf("\n");
     }
     printf("  hearsay broker --config " INIT_CONFIG " &\nLook at it:\n");
-    if (!s->translation || !s->translation->main_port_needs_certificate)
-        printf("  hearsay status%s --credentials %s.secret\n", port, c->admin);
+    printf("  hearsay status%s --credentials %s.secret\n", port, c->admin);
     if (s->translation) {
         printf("  hearsay user list --data " INIT_DATA "\n"
                "Retained messages are not in Mosquitto's configuration: 'hearsay import --from' "

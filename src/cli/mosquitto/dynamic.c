@@ -43,6 +43,7 @@ struct role {
         bool        allows;
     } * rule;
     size_t count;
+    bool   denies_wildcards; /* in subscriptions, whatever later roles allow */
 };
 
 /* A list of these has the roles of a user, in the order in which they are tried. */
@@ -204,7 +205,7 @@ read_role(struct reader *r, const struct entry *entry)
     struct role     *role = arena_take(&f->arena, sizeof *role);
     bool denies_wildcards = get_member(entry->json, "allowwildcardsubs").kind == JSON_KIND_FALSE;
     *role = (struct role){entry->name, arena_take(&f->arena, (acls.count + 1) * sizeof *role->rule),
-                          acls.count};
+                          acls.count, denies_wildcards};
     map_add(&r->role_by_name, hash64(str_of(role->name)), role);
     for (size_t i = 0; i < acls.count; i++) {
         struct role_rule *rule = &role->rule[i];
@@ -223,7 +224,7 @@ read_role(struct reader *r, const struct entry *entry)
         else if (why)
             findings_add_error(f, r->at, "'%.200s' of the role '%s': %s", rule->filter, role->name,
                                why);
-        if (why || (denies_wildcards && is_literal && strpbrk(rule->filter, "+#")))
+        if (why)
             rule->type = "";
     }
 }
@@ -295,7 +296,8 @@ struct check {
      * subscribe to each by its name.  It only voids a later literal rule that allows that filter.
      */
     struct user_change denied_literals;
-    bool               denies_dollars; /* see append_rule() */
+    bool               denies_dollars;   /* see append_rule() */
+    bool               denies_wildcards; /* one of the roles so far does */
 };
 
 static bool
@@ -317,7 +319,7 @@ append_rule(const struct reader *r, struct check *c, const struct role_rule *rul
     if (has_type(rule, SUBSCRIBE "Literal") && strpbrk(rule->filter, "+#")) {
         if (!rule->allows)
             user_filters_add(literals, rule->filter);
-        if (is_listed(literals, rule->filter))
+        if (c->denies_wildcards || is_listed(literals, rule->filter))
             return;
     }
     rules_append(&c->rules, (struct ordered_rule){rule->filter, rule->allows, r->at});
@@ -333,6 +335,7 @@ static void
 append_role(const struct reader *r, struct check *c, const char *name, const char *type)
 {
     const struct role *role = map_find(&r->role_by_name, hash64(str_of(name)), has_role_name, name);
+    c->denies_wildcards |= role && role->denies_wildcards;
     for (size_t i = 0; role && i < role->count; i++)
         if (has_type(&role->rule[i], type))
             append_rule(r, c, &role->rule[i]);

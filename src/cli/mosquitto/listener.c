@@ -47,6 +47,8 @@ read_address(struct mosquitto_listener *l, const struct mosquitto_conf *c)
         host = "0.0.0.0";
     if (*host == '\0' && domain)
         host = "::";
+    if (strcmp(host, "localhost") == 0 && directive_says(domain, "ipv6"))
+        host = "::1";
     l->port = (unsigned)number;
     if (number == 0)
         l->address = findings_format(f, "unix:%s", files_absolute(f, host));
@@ -123,6 +125,9 @@ listener_read(struct mosquitto_listener *l, const struct mosquitto_conf *c,
     if (blocking || (blocking = conf_find_blocking(c, NULL)))
         return findings_format(c->findings, "without %s it could admit more than Mosquitto did",
                                blocking->name);
+    const struct directive *protocol = conf_find(c, section, "protocol");
+    if (protocol && !directive_says(protocol, "mqtt") && !directive_says(protocol, "websockets"))
+        return "its protocol is neither mqtt nor websockets";
     const char *why = read_tls(l, c);
     if (why)
         return why;

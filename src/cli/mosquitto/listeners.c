@@ -3,6 +3,7 @@
  * Each of Mosquitto's listeners may have its own users, rules and authorities, but a Hearsay broker
  * has one set of each.  The first listener that has such a file supplies it.  A later listener with
  * a different one is left out, because it would admit the callers of the first. */
+#include "cli/mosquitto/chain.h"
 #include "cli/mosquitto/files.h"
 #include "cli/mosquitto/listener.h"
 #include "cli/mosquitto/rules.h"
@@ -30,27 +31,6 @@ is_same_file(struct named_file a, struct named_file b)
     return a.path && b.path ? strcmp(a.path, b.path) == 0 : a.path == b.path;
 }
 
-static unsigned
-count_occurrences(const char *text, const char *part)
-{
-    unsigned count = 0;
-    for (; (text = strstr(text, part)); text++)
-        count++;
-    return count;
-}
-
-/* With a crlfile, Mosquitto refuses the clients of an authority that has no list.  Hearsay admits
- * them. */
-static bool
-has_authority_without_list(struct translation *t, const struct mosquitto_listener *l)
-{
-    struct str lists;
-    return l->crl.path && files_read(&t->findings, l->crl.path, &lists) &&
-           count_occurrences(findings_copy(&t->findings, lists), "BEGIN X509 CRL") <
-               count_occurrences(translation_read_authorities(t, l->cafile.path, l->capath.path),
-                                 "BEGIN CERTIFICATE");
-}
-
 static const char *
 find_conflict(const struct listeners *all, const struct mosquitto_listener *l)
 {
@@ -75,9 +55,6 @@ add_listener(struct translation *t, struct listeners *all, struct directive *sec
     const char                *why = "a broker has at most 16 listeners";
     if (all->count < LISTENERS_MAX && !(why = listener_read(l, &t->conf, section)))
         why = find_conflict(all, l);
-    if (!why && has_authority_without_list(t, l))
-        why = "its crlfile needs a list for each authority; Hearsay admits the clients of one that "
-              "has none";
     if (why) {
         conf_leave_out(&t->conf, section, why);
         return;
@@ -164,10 +141,8 @@ write_shared_options(struct translation *t, const struct listeners *all)
     const struct mosquitto_listener *ca             = all->with_ca;
     struct buf                      *out            = &t->options;
     bool                             has_websockets = false;
-    t->main_port_needs_certificate                  = all->checks_passwords;
     for (const struct mosquitto_listener *l = all->at; l < all->at + all->count; l++) {
         struct directive *protocol = conf_find(&t->conf, l->section, "protocol");
-        t->main_port_needs_certificate &= l->needs_certificate;
         if (!directive_says(protocol, "websockets"))
             continue;
         has_websockets = true;
@@ -178,8 +153,10 @@ write_shared_options(struct translation *t, const struct listeners *all)
     translation_set(t, out, NULL, "allowed-hosts",
                     all->allows_anonymous && !has_websockets ? "localhost" : NULL);
     translation_set(t, out, NULL, "allow-anonymous", "no");
+    /* The main port would let users get around the addresses and the TLS of their listeners. */
+    translation_set(t, out, NULL, "operators-only", "yes");
     if (all->with_cert) {
-        translation_set(t, out, NULL, "tls-cert", all->with_cert->cert.path);
+        translation_set(t, out, NULL, "tls-cert", chain_complete(t, all->with_cert));
         translation_set(t, out, NULL, "tls-key", all->with_cert->key.path);
     }
     if (!ca)
@@ -190,9 +167,8 @@ write_shared_options(struct translation *t, const struct listeners *all)
                                     translation_read_authorities(t, path, ca->capath.path));
     translation_set(t, out, NULL, "tls-client-ca", path);
     translation_set(t, out, NULL, "tls-crl", ca->crl.path);
+    translation_set(t, out, NULL, "tls-crl-required", ca->crl.path ? "yes" : NULL);
     translation_set(t, out, NULL, "tls-client-login", "no");
-    translation_set(t, out, NULL, "tls-client-required",
-                    t->main_port_needs_certificate ? "yes" : NULL);
 }
 
 static void

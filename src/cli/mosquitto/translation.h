@@ -23,7 +23,6 @@ struct translation {
     struct translated_file *files;
     struct mosquitto_users  users; /* with "anonymous" */
     unsigned                main_port, listener_count;
-    bool                    main_port_needs_certificate;
 };
 
 /* Translates the configuration at `path`, and prints the report to standard output.  Returns false,

@@ -99,9 +99,18 @@ access_on_options(struct server *s)
     gate_review(s);
 }
 
+/* Returns true if the connection has logged in as a user whom operators-only keeps out. */
+static bool
+lacks_required_role(const struct conn *c)
+{
+    return !conn_is_anonymous(c) && c->policy->is_for_operators && c->user->role == ROLE_NONE;
+}
+
 static bool
 is_outdated(const struct access *a, const struct conn *c)
 {
+    if (lacks_required_role(c))
+        return true;
     if (c->token)
         return token_is_outdated(a->server, c->token);
     if (conn_is_anonymous(c))
@@ -182,7 +191,10 @@ refuse_login(struct conn *c, const struct login *l, uint64_t who)
                               .is_warning = true};
     const char *why = "there is no such user; correct the login in the client, or add the user "
                       "with 'hearsay user add'";
-    if (users_find(&a->users, l->user))
+    if (str_eq(l->user, STR(USER_ANONYMOUS)))
+        why = "this name stands for callers without a login; remove the login from the client, or "
+              "give it a user";
+    else if (users_find(&a->users, l->user))
         why = "the password is wrong or missing; correct it in the client, or set a new one with "
               "'hearsay user set'";
     conn_report_refusal(c, &r, "%s (%u in a row)", why,
@@ -324,7 +336,8 @@ conn_decide(struct conn *c)
 }
 
 /* Serves a listener with tls-client-identity, at which the client's user name and password play no
- * part. */
+ * part.  Such a listener is for devices, and whoever may name a device must not be able to make an
+ * administrator.  So a user with a role counts as unknown here. */
 static enum err
 log_in_by_common_name(struct conn *c, struct str client)
 {
@@ -334,19 +347,24 @@ log_in_by_common_name(struct conn *c, struct str client)
     struct str   name = has_name ? buf_str(&text) : STR("");
     struct user *u =
         str_eq(name, STR(USER_ANONYMOUS)) ? NULL : users_find(&c->server->access->users, name);
+    const char *why =
+        "no user has the common name of the client's certificate; add one with 'hearsay user add'";
+    if (u && u->role != ROLE_NONE) {
+        u   = NULL;
+        why = "tls-client-identity logs in no user with a role; use another port, or a certificate "
+              "with another name";
+    }
     bool is_admitted = has_name && (u || c->policy->allows_anonymous);
     if (is_admitted)
         set_user(c, u ? u : find_anonymous(c), client);
     else
-        conn_report_refusal(
-            c,
-            &(struct refusal){.kind       = REFUSAL_LOGIN,
-                              .code       = "login_refused",
-                              .is_warning = true,
-                              .client     = client,
-                              .user       = name},
-            "no user has the common name of the client's certificate; add one with 'hearsay user "
-            "add'");
+        conn_report_refusal(c,
+                            &(struct refusal){.kind       = REFUSAL_LOGIN,
+                                              .code       = "login_refused",
+                                              .is_warning = true,
+                                              .client     = client,
+                                              .user       = name},
+                            "%s", why);
     buf_fini(&text);
     return is_admitted ? ERR_OK : ERR_REFUSED;
 }
@@ -385,7 +403,9 @@ check_login(struct conn *c, const struct login *l)
         u = users_find(&a->users, l->user);
     else if (l->user.n == 0 && l->secret.n > 0)
         u = find_by_secret(a, l->secret);
-    bool is_unknown = !u && (is_named || (l->user.n == 0 && l->secret.n > 0));
+    /* Only the main port takes the name "anonymous" for no login. */
+    bool has_login  = l->user.n > 0 ? is_named || c->policy->section : l->secret.n > 0;
+    bool is_unknown = !u && has_login;
     bool may_be_anonymous =
         c->policy->allows_anonymous && (gate == GATE_OPEN || c->policy->ignores_unknown_logins);
     if (u || (is_unknown && !may_be_anonymous)) {
@@ -398,6 +418,22 @@ check_login(struct conn *c, const struct login *l)
     return ERR_OK;
 }
 
+static enum err
+refuse_user_without_role(struct conn *c, struct str client)
+{
+    conn_report_refusal(c,
+                        &(struct refusal){.kind       = REFUSAL_LOGIN,
+                                          .code       = "login_refused",
+                                          .is_warning = true,
+                                          .client     = client,
+                                          .user       = conn_user(c)},
+                        "this port is only for administrators and monitors; connect to another "
+                        "listener, or set operators-only = no");
+    access_set_anonymous(c);
+    c->login_hash = 0;
+    return ERR_REFUSED;
+}
+
 enum err
 conn_login(struct conn *c, const struct login *l)
 {
@@ -406,6 +442,8 @@ conn_login(struct conn *c, const struct login *l)
     enum err e      = is_current ? ERR_OK : hold_early_login(c, l);
     if (e == ERR_OK)
         e = check_login(c, l);
+    if (e == ERR_OK && lacks_required_role(c))
+        e = refuse_user_without_role(c, l->client);
     if (e == ERR_OK)
         c->is_early = false;
     if (!is_current) /* the next request with these credentials may have to wait */

@@ -36,8 +36,9 @@ gate_state(const struct server *s)
     if (server_broker(s) && broker_is_newcomer(server_broker(s)))
         return GATE_WAITING;
     bool is_closed = a->users.has_anonymous || s->config->require_login ||
-                     !s->config->allow_anonymous || a->accepts_tokens || a->gate.closed.is_set ||
-                     a->is_incomplete || a->users.nameless_count > 0;
+                     !s->config->allow_anonymous || s->config->operators_only ||
+                     a->accepts_tokens || a->gate.closed.is_set || a->is_incomplete ||
+                     a->users.nameless_count > 0;
     return is_closed ? GATE_CLOSED : GATE_OPEN;
 }
 

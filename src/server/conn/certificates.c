@@ -118,8 +118,8 @@ server_load_tls(struct server *s, struct buf *problem)
             "cluster-key-optional is of no use without cluster-key; name the key's file with it");
         return ERR_INVALID;
     }
-    struct tls_files files   = {c->tls_cert, c->tls_key, c->cluster_key, c->tls_client_ca,
-                                c->tls_crl};
+    struct tls_files files   = {c->tls_cert,      c->tls_key, c->cluster_key,
+                                c->tls_client_ca, c->tls_crl, c->tls_crl_required};
     bool             is_used = c->tls_cert[0] != '\0' || c->cluster_key[0] != '\0';
     enum err         e       = is_used ? tls_keys_load(&keys, &files, problem) : ERR_OK;
     if (e != ERR_OK)

@@ -59,6 +59,7 @@ read_section(struct config_section *section, struct listener_policy *p, struct b
          .fallback = "no"},
         {"ignore-unknown-logins", SECTION_FLAG, FIELD(policy.ignores_unknown_logins),
          .fallback = "no"},
+        {"operators-only", SECTION_FLAG, FIELD(policy.is_for_operators), .fallback = "no"},
         {"proxy-protocol", SECTION_FLAG, FIELD(policy.expects_proxy_header), .fallback = "no"},
         {"trusted-proxies", SECTION_REPEATED, .offset = FIELD(trusted)},
         {"socket-mode", SECTION_TEXT, .offset = FIELD(socket_mode)},
@@ -104,6 +105,7 @@ listener_policy_read(const struct config *c, struct config_section *section,
         .requires_certificate  = c->tls_client_required,
         .has_certificate_login = c->tls_client_login,
         .allows_anonymous      = c->allow_anonymous,
+        .is_for_operators      = c->operators_only,
     };
     const char *why = proxy_networks_add(&out->trusted, str_of(c->trusted_proxies));
     if (why) {
@@ -119,6 +121,7 @@ listener_policy_read(const struct config *c, struct config_section *section,
         why = "tls-required needs a certificate: name it with tls-cert, or make one with 'hearsay "
               "tls init'";
     out->requires_tls |= out->requires_certificate;
+    out->allows_anonymous &= !out->is_for_operators;
     if (!why)
         return ERR_OK;
     if (section)

@@ -27,6 +27,7 @@ struct listener_policy {
     bool has_certificate_login;    /* a client's certificate can replace its password */
     bool has_certificate_identity; /* only the certificate's common name decides the user */
     bool ignores_unknown_logins;
+    bool is_for_operators; /* only users with a role; sections do not inherit this */
     bool allows_anonymous, expects_proxy_header;
 
     struct proxy_networks trusted;
