@@ -168,6 +168,22 @@ def test_operators_see_an_outage_and_repair_it_with_sighup(cluster):
     wait_for(lambda: "accepts messages again" in broker.stderr())
 
 
+@pytest.mark.parametrize("damage", ["body = zeroblob(9)", "key = key || 'x'"], ids=["body", "key"])
+def test_a_damaged_group_skips_no_message(cluster, damage):
+    endpoint = Endpoint(cluster)
+    broker = start(cluster, hook("h", NOBODY))
+    broker.publish("t/x", "1")
+    wait_for(lambda: reports(broker)["h"]["state"] == "down")
+    broker.stop()
+    with contextlib.closing(sqlite3.connect(broker.db)) as db, db:
+        assert db.execute(f"UPDATE promises SET {damage} WHERE key LIKE 'group/{'_' * 16}'").rowcount == 1
+    write(cluster, "hearsay.conf", hook("h", endpoint.url))
+    broker.start()
+    broker.publish("t/x", "2")
+    wait_for(lambda: "2" in endpoint.accepted())
+    assert endpoint.accepted() == ["1", "2"] and "hook h: its work group is damaged" in broker.stderr()
+
+
 def test_only_an_administrator_removes_the_group_of_a_former_hook(cluster):
     broker = start(cluster, hook("h", NOBODY))
     wait_for(lambda: broker.http("GET", "/groups/hook.h").json().get("hook"))

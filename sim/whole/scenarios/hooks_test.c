@@ -350,6 +350,30 @@ SCENARIO(the_age_of_the_backlog_survives_a_restart)
     expect_that(strtol(reported(A, "oldest_ms"), NULL, 10) > MINUTE_MS);
 }
 
+SCENARIO(a_hook_is_not_up_before_its_backlog_is_counted)
+{
+    start_with_hook(1, "");
+    answer.status        = WEB_SILENT;
+    struct actor *sensor = connects(A, "client=sensor");
+    for (int i = 0; i < 2000; i++)
+        sends(sensor, "PUBLISH topic=t/x payload=x");
+    expect_within(PATIENCE_MS, is_text(reported(A, "backlog"), "2000"));
+    machine_kill(A);
+    start_broker(A);
+    expect_within(PATIENCE_MS, is_text(reported(A, "state"), "up"));
+    expect_text(reported(A, "backlog"), "2000");
+}
+
+SCENARIO(a_message_in_flight_counts_as_backlog_at_once)
+{
+    start_with_hook(1, "");
+    answer.status = WEB_SILENT;
+    expect_within(PATIENCE_MS, is_text(reported(A, "state"), "up"));
+    publish(A, "1");
+    expect_within(PATIENCE_MS, requests == 1);
+    expect_text(reported(A, "backlog"), "1");
+}
+
 SCENARIO(a_rolling_restart_repeats_nothing)
 {
     start_with_hook(3, "ordered-by = 1");

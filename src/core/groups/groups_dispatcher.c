@@ -168,6 +168,7 @@ begin_term(struct groups *gs)
             free_member(gs, i);
     for (struct group *g; (g = groups_next(gs, &at));) {
         g->unread_backlog = 0;
+        g->is_counted     = false;
         group_wake(g);
         LIST_EACH(in, &g->item)
         {
@@ -523,7 +524,12 @@ oldest_open_ms(const struct group *g)
     return oldest;
 }
 
-/* The status has the form "s (ID BACKLOG LEASED WAITING DEAD REMOVED OLDEST)... ". */
+/* Only the group of a hook has a longer lease (front/hook_group.h). */
+enum { CLIENT_LEASE_MS_MAX = 24 * 3600 * 1000 };
+
+/* The status has the form "s (ID BACKLOG LEASED WAITING DEAD REMOVED OLDEST)... ".  It leaves
+ * out a hook whose backlog is not counted yet, because 0 would say that all is delivered.  The
+ * groups of clients are always listed, because clients expect the figures at once. */
 static void
 render_status(struct groups *gs, struct buf *text)
 {
@@ -531,6 +537,8 @@ render_status(struct groups *gs, struct buf *text)
     buf_sayf(text, "s ");
     for (struct group *g; (g = groups_next(gs, &at));) {
         struct group_member_counts sum = {0};
+        if (g->options.lease_ms > CLIENT_LEASE_MS_MAX && !g->is_counted)
+            continue;
         for (uint32_t i = 0; i < GROUP_MEMBERS_MAX; i++) {
             sum.capacity += g->counts[i].capacity;
             sum.dead += g->counts[i].dead;
@@ -643,6 +651,7 @@ void
 group_add_backlog(struct group *g, uint64_t messages)
 {
     g->unread_backlog += (int64_t)messages;
+    g->is_counted = true;
 }
 
 void
@@ -653,4 +662,5 @@ group_on_read_to_end(struct group *g)
         g->all->has_news = true;
     }
     g->unread_backlog = 0;
+    g->is_counted     = true;
 }

@@ -211,6 +211,7 @@ struct group {
     /* Messages that group_add_backlog() has counted, minus those passed to group_on_message().  It
      * is negative while the reader that counts is behind the other reader. */
     int64_t unread_backlog;
+    bool    is_counted; /* the counting reader has found messages, or the end of the log */
 
     struct group_status status;
     /* `dead` counts dead letters, and `removed` counts messages that were lost to retention or

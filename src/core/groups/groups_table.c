@@ -223,6 +223,7 @@ group_clear(struct group *g)
     vector_reset(&g->seen);
     g->ref            = 0;
     g->unread_backlog = 0;
+    g->is_counted     = false;
 }
 
 static void
@@ -408,6 +409,7 @@ apply_definition(struct group *g, const struct record *r, struct str body)
     if (o.ordered_by != g->options.ordered_by || !str_eq(buf_str(&g->filter), filter)) {
         g->ref            = 0;
         g->unread_backlog = 0;
+        g->is_counted     = false;
     }
     g->lamport = r->lamport;
     g->mark    = r->mark;

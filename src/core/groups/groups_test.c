@@ -214,6 +214,28 @@ each_worker_gets_what_it_wants(void **state)
     assert_int_equal(group_ref(group(0))[0], 0);
 }
 
+/* Broken if a hook showed a backlog of 0 after a start, or under a new coordinator. */
+static void
+a_hook_has_no_status_until_it_is_counted(void **state)
+{
+    (void)state;
+    struct group_definition hook = plain;
+    hook.options.lease_ms        = UINT32_MAX;
+    define(&hook);
+    run(1000);
+    assert_false(group_status(group(2))->known);
+    group_add_backlog(group(0), 7);
+    run(1000);
+    assert_int_equal(group_status(group(2))->backlog, 7);
+    d->epoch++;
+    run(1000);
+    run(1000);
+    assert_int_equal(group_status(group(2))->backlog, 7);
+    group_on_read_to_end(group(0));
+    run(1000);
+    assert_int_equal(group_status(group(2))->backlog, 0);
+}
+
 static uint64_t
 next_for(uint32_t broker, uint64_t worker)
 {
@@ -780,6 +802,7 @@ main(void)
 #define TEST(f) cmocka_unit_test_setup_teardown(f, begin, end)
     const struct CMUnitTest tests[] = {
         TEST(each_worker_gets_what_it_wants),
+        TEST(a_hook_has_no_status_until_it_is_counted),
         TEST(what_is_not_finished_comes_again),
         TEST(what_the_disk_lost_is_written_again),
         TEST(no_wait_is_longer_than_the_longest),

@@ -8,6 +8,7 @@
 #include "server/dispatch/dispatch.h"
 
 #include "base/check.h"
+#include "base/hash.h"
 #include "base/mem.h"
 #include "core/log/batch.h"
 #include "core/members/bully.h"
@@ -125,6 +126,27 @@ on_caught_up(void *ctx)
     dispatch_wake(ctx);
 }
 
+static void
+on_record_audited(void *damaged, const struct record *r, bool is_damaged)
+{
+    if (!is_damaged)
+        return;
+    buf_sayf(damaged, "%.*s\n", STR_ARG(r->key));
+    CHECK(buf_add(damaged, r->body) == ERR_OK);
+}
+
+/* Either the key or the name in the body may have survived. */
+bool
+dispatch_is_group_damaged(const struct server *s, const char *name)
+{
+    const struct buf *damaged = &s->dispatch.groups->damaged;
+    char              key[GROUP_KEY_BYTES], word[GROUP_NAME_BYTES_MAX + sizeof "  "];
+    snprintf(key, sizeof key, GROUP_RECORDS "%016llx\n", (unsigned long long)hash64(str_of(name)));
+    snprintf(word, sizeof word, " %s ", name);
+    return damaged->n > 0 &&
+           (str_holds(buf_str(damaged), str_of(key)) || str_holds(buf_str(damaged), str_of(word)));
+}
+
 void
 dispatch_open(struct server *s, uint64_t nonce)
 {
@@ -145,7 +167,11 @@ dispatch_open(struct server *s, uint64_t nonce)
     list_init(&h->own_workers);
     workers_open(s);
     leftovers_init(&h->leftovers, s);
-    if (store_promises_each(server_store(s), STR(GROUP_RECORDS), on_record_loaded, &own) != ERR_OK)
+    buf_init(&h->damaged, 0);
+    if (store_promises_each(server_store(s), STR(GROUP_RECORDS), on_record_loaded, &own) !=
+            ERR_OK ||
+        store_promises_audit(server_store(s), STR(GROUP_RECORDS), on_record_audited, &h->damaged) !=
+            ERR_OK)
         tracef(TRACE_WARN, "the work groups could not be read from the disk: check it. Messages "
                            "that were finished may be handed out again");
     groups_resume_writer(h->groups, own.writer);
@@ -173,6 +199,7 @@ dispatch_close(struct server *s)
     if (!s->dispatch.groups)
         return;
     workers_close(s);
+    buf_fini(&s->dispatch.groups->damaged);
     leftovers_fini(&s->dispatch.groups->leftovers);
     groups_free(s->dispatch.groups->groups);
     LIST_EACH(at, &s->dispatch.groups->all)

@@ -45,6 +45,8 @@ void dispatch_write_records(struct server *s, struct group *g);
 /* Like server_define_group(), for a group of the broker's own. Returns the result of
  * server_publish_own(). */
 enum err dispatch_define_group(struct server *s, const struct group_definition *definition);
+/* Returns whether the start found a damaged definition of the group with this name. */
+bool dispatch_is_group_damaged(const struct server *s, const char *name);
 /* Returns whether dispatch_turn() has work to do. */
 bool dispatch_has_work(const struct server *s);
 /* Marks that the reader of a work group has new entries, which dispatch_turn() then pulls. Call it

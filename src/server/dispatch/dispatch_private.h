@@ -68,6 +68,7 @@ struct dispatch {
     struct worker_queries worker_queries;
     struct leftovers      leftovers;
     size_t                recent_bytes; /* bytes in the `recent` caches of all readers */
+    struct buf damaged; /* the keys and bodies of the records that the start found damaged */
 };
 
 /* ---- dispatch.c ---- */

@@ -141,6 +141,7 @@ hook_sender_report(const struct hook_sender *h, struct connector_report *report)
         report->state = CONNECTOR_PAUSED;
     else
         report->state = h->queue.state == ENDPOINT_UP ? CONNECTOR_UP : CONNECTOR_DOWN;
+    report->backlog         = h->queue.count;
     report->sent            = h->accepted;
     report->dead            = h->dead;
     report->failures        = h->failures;

@@ -84,6 +84,14 @@ static void
 fix_start(struct hook *h)
 {
     vector_reset(&h->start);
+    if (dispatch_is_group_damaged(h->server, h->group_name)) {
+        tracef(TRACE_WARN,
+               "hook %s: its work group is damaged, so it may post all messages that the log still "
+               "has; check the disk",
+               h->options->section->name);
+        h->since = (struct wall){0};
+        return;
+    }
     if (hook_options_starts_at_latest(h->options, server_wall(h->server), &h->since))
         CHECK(vector_copy(&h->start, server_visible_vector(h->server)) == ERR_OK);
 }
@@ -202,7 +210,10 @@ report_hook(void *ctx, struct connector_report *report)
     report->removed       = h->removed;
     hook_sender_report(h->sender, report);
     if (g && group_belongs_to_hook(g)) {
-        report->backlog = group_status(g)->backlog;
+        if (group_status(g)->backlog > report->backlog) /* the status may be a second old */
+            report->backlog = group_status(g)->backlog;
+        if (!group_status(g)->known && report->state == CONNECTOR_UP)
+            report->state = CONNECTOR_STARTING;
         hook_report_waiting_message(report, (struct wall){group_status(g)->oldest_ms});
     }
     if (!runner_is_here(h->runner)) {
