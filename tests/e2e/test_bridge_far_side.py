@@ -1,12 +1,14 @@
 """What a bridge does with the limits, refusals and faults of a scripted far side, and with wrong options."""
 
+import contextlib
 import socket
+import sqlite3
 import ssl
 
 import pytest
 
-from bridges import (CONNACK, PINGREQ, PINGRESP, UNSUBSCRIBE, FarSide, bodies, configure, reports, section, start,
-                     wait_bodies, wait_until)
+from bridges import (CONNACK, PINGREQ, PINGRESP, PUBACK, PUBLISH, UNSUBSCRIBE, FarSide, bodies, configure, reports,
+                     section, start, wait_bodies, wait_until)
 from cluster import hearsay, wait_for
 from mqtt import Client, packet, text
 from test_access import add, digest
@@ -58,6 +60,89 @@ def test_a_passing_refusal_changes_no_order(cluster):
     call.send(call.take(b"1"))
     call.send(call.take(b"2"))
     wait_until(site, sent=2, dead=0, state="up")
+
+
+def start_with_backlog(cluster, *texts):
+    """Returns a site that sends these messages one at a time, and its connection."""
+    far = FarSide(cluster)
+    site = start(cluster, section(far, "out = t", "in-flight = 1"))
+    for body in texts:
+        site.publish("t", body)
+    return site, far.accept().welcome()
+
+
+def answer(call, reason, texts):
+    """Expects a message for each word of `texts`, and answers it with this reason code."""
+    for body in texts.split():
+        call.send(packet(PUBACK, call.take(body.encode())[2:] + bytes([reason])))
+
+
+def test_no_probe_overtakes_while_a_quota_is_briefly_exceeded(cluster):
+    # Broken if a hub that was busy for a few seconds got a later message first.
+    site, call = start_with_backlog(cluster, "1", "2")
+    answer(call, 0x97, "1 1 1 1")
+    answer(call, 0, "1 2")
+    wait_until(site, sent=2, dead=0, backlog=0)
+
+
+def test_a_refused_probe_is_offered_again_before_a_later_one(cluster):
+    # Broken if 3 overtook 2, which had only met a passing fault.
+    site, call = start_with_backlog(cluster, "bad", "2", "3")
+    answer(call, 0x80, "bad bad bad 2 bad")
+    answer(call, 0, "2")
+    answer(call, 0x80, "bad")
+    answer(call, 0, "3")
+    wait_until(site, sent=2, dead=1, backlog=0)
+
+
+def test_a_probe_that_has_overtaken_is_repeated_in_its_place(cluster):
+    # Broken if the far side were left with "open" as the topic's last value.
+    site, call = start_with_backlog(cluster, "open", "closed")
+    answer(call, 0x87, "open")
+    answer(call, 0, "closed open closed")
+    wait_until(site, sent=2, dead=0, backlog=0)
+
+
+@pytest.mark.parametrize("protocol, size", [("3.1.1", (17 << 20) - 9), ("3.1.1", 40 << 20), ("5", 18 << 20)])
+def test_a_huge_incoming_message_blocks_no_other(cluster, protocol, size):
+    # Broken if the bridge hung up, because the far side would send the same message after each reconnect.
+    far, properties = FarSide(cluster), b"\0" * (protocol == "5")
+    site = start(cluster, section(far, "in = c", f"protocol = {protocol}"))
+    call = far.accept().welcome()
+    call.grant()
+    messages = {b"\0\1": b"before", b"\0\2": bytes(size), b"\0\3": b"after"}
+    call.send(*[packet(PUBLISH | 2, text(b"c") + number + properties + body) for number, body in messages.items()])
+    assert [call.expect(PUBACK) for _ in messages] == list(messages)
+    assert bodies(site, "c") == ["before", "after"] and reports(site)["up"]["failures"] == 0
+    assert site.stderr().count("larger than max-message") == 1
+
+
+@pytest.mark.parametrize("damage, keeps_session", [
+    ("body = CAST(replace(CAST(body AS TEXT), 'cursor', 'bursor') AS BLOB)", True),
+    ("key = replace(key, 'bridge', 'bridgd')", True),
+    ("body = zeroblob(9)", False),
+    ("key = key || 'x', body = zeroblob(9)", False)], ids=["cursor", "key", "body", "both"])
+def test_a_damaged_position_skips_no_message(cluster, damage, keeps_session):
+    # Broken if the bridge began at the end of the log, or needlessly left its session at the hub.
+    hub = start(cluster)
+    lines = section(hub, "out = t", "in = c")
+    site = start(cluster, lines)
+    site.publish("t", "1")
+    wait_until(site, sent=1)
+    configure(site)
+    site.publish("t", "2")
+    hub.publish("c", "waited")
+    site.stop()
+    with contextlib.closing(sqlite3.connect(site.db)) as db, db:
+        assert db.execute(f"UPDATE promises SET {damage} WHERE key LIKE 'section/bridge/%'").rowcount == 1
+    configure(site, lines, section(hub, "out = t -> new", name="new"))
+    site.start()
+    site.publish("t", "3")
+    wait_bodies(hub, "t", ["1", "2", "3"])
+    assert site.stderr().count('bridge "up": its saved position is damaged') == 1
+    if keeps_session:
+        wait_bodies(site, "c", ["waited"])
+        wait_bodies(hub, "new", ["3"])
 
 
 def test_older_brokers_get_older_dialects(cluster):
@@ -151,10 +236,10 @@ def test_each_fault_gives_one_line_and_holds_up_nothing(cluster, tmp_path):
     site = start(cluster, section(hub, "out = t", "credentials = right"),
                  *[section(url, "out = t", line, name=name) for name, (url, line, _) in faults.items()])
     site.publish("t", "1")
-    for name, answer in list(scripts.items()) * 2:
+    for name, script in list(scripts.items()) * 2:
         call = far[name].accept()
         call.socket.recv(1, socket.MSG_PEEK)
-        call.send(answer)
+        call.send(script)
     wait_bodies(hub, "t", ["1"])
     wait_for(lambda: all(reports(site)[name]["failures"] >= 2 for name in faults), what="two failures of each")
     for name, (_, _, reason) in faults.items():

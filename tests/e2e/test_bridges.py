@@ -1,14 +1,16 @@
 """Bridges to real brokers: Hearsay clusters and Mosquitto. sim/whole/scenarios/bridges_test.c has more faults."""
 
 import os
+import re
 import signal
+import socket
 
 import pytest
 
 import test_documents
-from bridges import bodies, configure, reports, section, start, wait_bodies, wait_until
+from bridges import Call, FarSide, bodies, configure, reports, section, start, wait_bodies, wait_until
 from cluster import free_ports, wait_for
-from mqtt import Client, properties
+from mqtt import Client, packet, properties
 from test_client_certificates import Authority
 from test_mosquitto import PROGRAM, Mosquitto
 
@@ -50,13 +52,14 @@ def test_messages_keep_their_attributes_in_both_directions(cluster):
         wait_bodies(source, topic, ["0", "1", "2", "reply"])
 
 
-@pytest.mark.parametrize("scheme", ["mqtts", "ws", "wss"])
-def test_large_messages_cross_each_transport_in_both_directions(cluster, tmp_path, scheme):
+@pytest.mark.parametrize("scheme, protocol", [("mqtts", "5"), ("ws", "5"), ("wss", "5"), ("wss", "3.1.1")])
+def test_large_messages_cross_each_transport_in_both_directions(cluster, tmp_path, scheme, protocol):
     # Broken if TLS or WebSocket damaged the stream, or both brokers stopped reading while they write.
     ca = Authority(tmp_path / "ca")
     cert = ca.issue("localhost")
     hub = start(cluster, f"tls-cert = {cert}", f"tls-key = {cert.with_suffix('.key')}")
-    lines = section(f"{scheme}://localhost:{hub.port}", "out = a", "in = b", "" if scheme == "ws" else f"ca-file = {ca.cert}")
+    lines = section(f"{scheme}://localhost:{hub.port}", "out = a", "in = b", f"protocol = {protocol}",
+                    "" if scheme == "ws" else f"ca-file = {ca.cert}")
     site = start(cluster, lines)
     wait_until(site, state="up")
     configure(site)
@@ -87,6 +90,49 @@ def test_subscribers_see_the_state_below_sys(cluster):
         first = dashboard.next()
         hub.kill()
         assert (first.payload, first.retain, dashboard.next().payload) == (b"1", True, b"0")
+
+
+def test_operators_see_an_outage(cluster):
+    # Broken if the status or the metrics hid a bridge's state, backlog, age or last error.
+    site = start(cluster, section("mqtt://127.0.0.1:1", "out = t"))
+    publish_all(site, "t", numbers(0, 2000))
+    wait_until(site, state="down", backlog=2000)
+    status, metrics = site.cli("status").stdout, site.http("GET", "/metrics").body.decode()
+    assert re.search(r"bridge +up +mqtt://127.0.0.1:1 +down +\S+ +2,?000 .*\nlast error +bridge up at .*refused", status), status
+    for line in "down{%s} 1", "backlog{%s} 2000", "oldest_seconds{%s} ", 'last_error_timestamp_seconds{%s,error="cannot connect':
+        assert "\nhearsay_connector_" + line % 'kind="bridge",name="up"' in metrics
+    assert reports(site)["up"]["oldest_ms"] > 0
+
+
+def test_the_log_and_a_metric_count_what_retention_removed(cluster):
+    # Broken if messages that the bridge never sent disappeared silently.
+    lines = section(start(cluster), "out = t")
+    site = start(cluster, lines)
+    wait_until(site, state="up")
+    configure(site, "retention = 1s")
+    publish_all(site, "t", numbers(0, 300))
+    wait_for(lambda: len(bodies(site, "t")) <= 1, 30, "retention")
+    site.stop()
+    configure(site, lines)
+    site.start()
+    count = wait_for(lambda: re.search(r'bridge "up": (\d+) messages, of any topic, were removed', site.stderr()))[1]
+    assert 299 <= int(count) < 320
+    assert f'hearsay_connector_removed_total{{kind="bridge",name="up"}} {count}\n' in site.http("GET", "/metrics").body.decode()
+
+
+def test_a_cut_link_loses_and_repeats_nothing(cluster):
+    # Broken if the hub stored the five messages twice whose PUBACK the cut swallowed, or never got the other five.
+    hub, link = start(cluster), FarSide(cluster)
+    site = start(cluster, section(link, f"url = mqtt://{hub.ip}:{hub.port}", "out = t", "timeout = 2s", "client-id = site7"))
+    publish_all(site, "t", numbers(0, 10))
+    with link.accept() as near, Call(socket.create_connection((hub.ip, hub.port))) as far:
+        connect = packet(*near.read())
+        assert connect.endswith(b"\0\5site7")
+        far.send(connect)
+        near.send(packet(*far.read()))
+        far.send(*[packet(*near.read()) for _ in range(5)])
+        wait_until(site, sent=10)
+    assert bodies(hub, "t") == numbers(0, 10)
 
 
 def start_three(cluster, *lines):

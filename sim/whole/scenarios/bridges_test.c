@@ -86,6 +86,41 @@ SCENARIO(a_backlog_outlives_a_power_cut_and_an_outage)
     expect_soon(report_of(A, "backlog"), "0");
 }
 
+SCENARIO(reconnects_back_off_with_jitter)
+{
+    start_site_and_hub(1, "out = t");
+    world_run_for(10000); /* a stable connection resets the backoff */
+    machine_kill(HUB);
+    world_run_for(100);
+    uint64_t shortest_ms = UINT64_MAX, longest_ms = 0;
+    for (int attempt = 0; attempt < 16; attempt++) {
+        const char *failures = report_of(A, "failures");
+        uint64_t    begin_ms = world_now_ms();
+        expect_soon(is_text(report_of(A, "failures"), failures) ? "waits" : "failed", "failed");
+        uint64_t delay_ms = world_now_ms() - begin_ms;
+        expect_that(attempt > 0 || delay_ms < 1500);
+        if (attempt < 6)
+            continue;
+        shortest_ms = delay_ms < shortest_ms ? delay_ms : shortest_ms;
+        longest_ms  = delay_ms > longest_ms ? delay_ms : longest_ms;
+    }
+    expect_that(shortest_ms > 7000 && longest_ms < 17000 && longest_ms - shortest_ms > 1500);
+}
+
+/* Ten windows need ten round trips, and no new message has to push them. */
+SCENARIO(a_backlog_drains_at_the_speed_of_the_link)
+{
+    start_site_and_hub(1, "out = t\nin-flight = 20");
+    machine_kill(HUB);
+    for (int i = 0; i < 200; i++)
+        post(A, "t", "x");
+    net_delay(HUB, A, 100);
+    start_broker(HUB);
+    expect_within(PATIENCE_MS, is_text(report_of(A, "state"), "up"));
+    world_run_for(1300);
+    expect_text(report_of(A, "sent"), "200");
+}
+
 /* A position that moved when a message was sent would lose this one. */
 SCENARIO(a_message_without_an_acknowledgement_is_sent_again)
 {
@@ -473,6 +508,34 @@ SCENARIO(a_hub_that_refuses_everything_gets_everything_later)
     allow_at_hub("t", false);
     expect_soon(stored(HUB, "t"), stored(A, "t"));
     expect_text(stored(A, "$dead/up/t"), "");
+}
+
+static void
+refuse_all_and_then_allow_good(void)
+{
+    start_site_and_hub(1, "out = #");
+    allow_at_hub("other", true);
+    for (int i = 1; i <= 3; i++) {
+        post(A, "bad", "x");
+        post(A, "worse", "x");
+        post(A, "good", text_of("%d", i));
+    }
+    world_run_for(60000);
+    allow_at_hub("good", false);
+}
+
+SCENARIO(a_new_probe_does_not_overtake_messages_that_are_allowed_by_now)
+{
+    refuse_all_and_then_allow_good();
+    post(A, "good", "4");
+    expect_soon(stored(HUB, "good"), "1 2 3 4");
+}
+
+SCENARIO(a_forbidden_message_does_not_block_earlier_probes)
+{
+    refuse_all_and_then_allow_good();
+    expect_soon(stored(HUB, "good"), "1 2 3");
+    expect_soon(stored(A, "$dead/up/bad"), "x x x");
 }
 
 SCENARIO(probes_do_not_send_a_whole_backlog_at_once)

@@ -39,11 +39,13 @@ item_enter(struct bridge *b, struct item *item, enum item_state next)
         [ITEM_SENT]     = 1 << ITEM_WAITING | 1 << ITEM_RELEASED | 1 << ITEM_DONE,
         [ITEM_RELEASED] = 1 << ITEM_WAITING | 1 << ITEM_DONE,
         [ITEM_DEAD]     = 1 << ITEM_DONE,
-        [ITEM_DONE]     = 0,
+        [ITEM_DONE]     = 1 << ITEM_WAITING,
     };
     CHECK(allowed[item->state] >> next & 1);
     if (item->state < ITEM_DEAD && next >= ITEM_DEAD && item != b->refusals.scouted)
         b->backlog.open_count--;
+    if (item->state == ITEM_DONE)
+        b->backlog.open_count++;
     if (item->state == ITEM_WAITING && next != ITEM_SENT) /* no answer will wake the bridge */
         bridge_wake(b, 1);
     item->state = next;

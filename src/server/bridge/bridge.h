@@ -53,6 +53,7 @@ struct item {
 
     uint32_t    refusal_count;
     bool        is_overtaken; /* the far side has accepted a later message since it refused this */
+    bool        was_accepted; /* it may still be sent again, behind a message that it overtook */
     const char *dead_reason;
     uint64_t    dead_number; /* of the dead letter among the server's own publishes, or 0 */
 };
@@ -149,6 +150,11 @@ struct refusals {
     uint64_t     scout_number;  /* of the last item when that session began */
     struct item *scouted;
     uint64_t     witness_lsn; /* of a scouted probe that was accepted, or 0 */
+
+    /* The present round, which began with the last pause or success. */
+    uint64_t offered_number; /* of the last item that was refused as a probe */
+    uint32_t reoffered_count;
+    bool     blames_topic; /* the reason for refusing the oldest item is about its topic */
 };
 
 bool refusals_need_care(const struct bridge *b);

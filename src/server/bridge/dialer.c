@@ -215,6 +215,30 @@ handle_packet(struct bridge *b, const struct mqtt_packet *p)
     return true;
 }
 
+/* MQTT 3.1.1 cannot announce a limit, and after a hang-up the far side would only send the same
+ * message again.  So this function discards the bytes of a PUBLISH beyond the limit as they arrive,
+ * and lowers its Remaining Length to match.  What is left still exceeds every max-message, so the
+ * receiver acknowledges and drops it.  Returns false if it has to wait for more bytes. */
+static bool
+shorten_publish(struct buf *in)
+{
+    enum { LENGTH_BYTES = 4, DIGIT_BITS = 7, HAS_MORE = 1 << DIGIT_BITS }; /* from 2 MiB on */
+    const size_t kept   = BRIDGE_PACKET_BYTES_MAX;
+    uint8_t     *packet = in->p + in->start;
+    size_t       length = 0;
+    if (in->n <= kept)
+        return false;
+    for (int i = LENGTH_BYTES; i > 0; i--)
+        length = length << DIGIT_BITS | packet[i] % HAS_MORE;
+    size_t whole = 1 + LENGTH_BYTES + length, end = whole < in->n ? whole : in->n;
+    memmove(packet + kept, packet + end, in->n - end);
+    in->n -= end - kept;
+    length -= end - kept;
+    for (int i = 1; i <= LENGTH_BYTES; i++, length >>= DIGIT_BITS)
+        packet[i] = (uint8_t)(length % HAS_MORE | (i < LENGTH_BYTES ? HAS_MORE : 0));
+    return true;
+}
+
 static void
 handle_packets(struct bridge *b)
 {
@@ -230,6 +254,9 @@ handle_packets(struct bridge *b)
             return;
         if (is_first && (e != ERR_OK || p.type != MQTT_CONNACK)) {
             fail(b, "its answer is not MQTT; check the scheme and port of the url");
+        } else if (e == ERR_LIMIT && p.type == MQTT_PUBLISH) {
+            if (!shorten_publish(&d->transport.in))
+                return;
         } else if (e != ERR_OK || (!is_first && p.type == MQTT_CONNACK)) {
             fail(b, "it sent a bad packet of type %d: %s", (int)p.type,
                  mqtt_reason_text(e != ERR_OK ? p.reason : MQTT_PROTOCOL_ERROR));

@@ -7,7 +7,9 @@
 #include "front/take.h"
 #include "io/entropy.h"
 #include "server/sections/sections.h"
+#include "server/server_private.h"
 
+#include <ctype.h>
 #include <stdio.h>
 
 enum {
@@ -16,6 +18,7 @@ enum {
      * below the number of keys that a Hearsay hub remembers. */
     SAVE_MESSAGES = 10000,
     CURSOR_TAG    = 0, /* the cursor never leaves its cluster */
+    CLIENT_DIGITS = 12,
 };
 
 static void
@@ -34,6 +37,38 @@ read_line(struct position *p, struct str line)
         buf_sayf(&p->in, "%.*s\n", STR_ARG(value));
 }
 
+/* Returns true if `line` has a well-formed client id of the bridge `name`. */
+static bool
+is_client_line(struct str line, const char *name)
+{
+    char start[SECTION_NAME_BYTES_MAX + sizeof "client hearsay--"];
+    snprintf(start, sizeof start, "client hearsay-%s-", name);
+    for (size_t i = strlen(start); i < line.n; i++)
+        if (!isxdigit(line.p[i]))
+            return false;
+    return str_starts(line, str_of(start)) && line.n == strlen(start) + CLIENT_DIGITS;
+}
+
+/* Takes the client id and the cursor, which has a checksum of its own, from a damaged record of
+ * this bridge.  Returns true if there is such a record, or one whose bridge is unknown. */
+static bool
+salvage_record(struct position *p, const struct server *s, const char *name)
+{
+    bool is_damaged = false;
+    LIST_EACH(node, &s->sections->damaged)
+    {
+        const struct section_record *r    = LIST_OF(node, struct section_record, link);
+        struct str                   rest = r->body.n > 0 ? buf_str(&r->body) : STR(""), line;
+        bool                         is_own =
+            r->id == p->id || is_client_line(str_cut(rest, 0, str_index(rest, '\n')), name);
+        is_damaged |= is_own || (r->id == 0 && !str_starts(rest, STR("client ")));
+        while (is_own && text_next_line(&rest, &line))
+            if (is_client_line(line, name) || str_starts(line, STR("cursor ")))
+                read_line(p, line);
+    }
+    return is_damaged;
+}
+
 void
 position_load(struct position *p, struct server *s, const struct bridge_settings *settings)
 {
@@ -44,8 +79,22 @@ position_load(struct position *p, struct server *s, const struct bridge_settings
     for (struct str rest = sections_get(s, SECTION_BRIDGE, p->id), line;
          text_next_line(&rest, &line);)
         read_line(p, line);
+    if (p->client[0] == '\0' && salvage_record(p, s, name)) {
+        bool starts_over = !p->has_cursor && settings->out.count > 0;
+        tracef(TRACE_WARN,
+               "bridge \"%s\": its saved position is damaged, so it %s%s; check the disk", name,
+               starts_over ? "sends all messages that the log still has" : "may repeat messages",
+               p->client[0] == '\0' && *settings->client_id == '\0'
+                   ? ", and begins a new session at the far side"
+                   : "");
+        if (starts_over) {
+            vector_reset(&p->cursor);
+            p->stamp      = 0;
+            p->has_cursor = true;
+        }
+    }
     if (p->client[0] == '\0')
-        snprintf(p->client, sizeof p->client, "hearsay-%s-%012llx", name,
+        snprintf(p->client, sizeof p->client, "hearsay-%s-%0*llx", name, CLIENT_DIGITS,
                  (unsigned long long)(entropy_u64() >> 16));
     if (!p->has_cursor && settings->out.count > 0 && strcmp(settings->start, "latest") == 0) {
         CHECK(vector_copy(&p->cursor, server_visible_vector(s)) == ERR_OK);

@@ -31,7 +31,8 @@ struct position {
 };
 
 /* Reads the record, and writes one for a new bridge.  With `start = latest`, that fixes the
- * bridge's beginning at the present end of the log.  The broker must have caught up. */
+ * bridge's beginning at the present end of the log.  A bridge whose cursor is damaged begins at
+ * the start of the log instead.  The broker must have caught up. */
 void position_load(struct position *p, struct server *s, const struct bridge_settings *settings);
 void position_fini(struct position *p);
 void position_save(struct position *p, struct server *s, bool is_urgent);

@@ -16,6 +16,8 @@ enum {
     ACKS_MAX       = 16384, /* a broker with MQTT 3.1.1 may send any number of messages */
     STALL_MS       = 5000,
     RESUBSCRIBE_MS = 30000,
+    /* With more, the payload of a packet that dialer.c has shortened might fit into max-message. */
+    PROPERTIES_BYTES_MAX = 512 << 10,
 };
 
 /* Subscription options (MQTT 5.0, section 3.8.3.1). */
@@ -199,6 +201,8 @@ store_message(struct bridge *b, const struct mqtt_packet *p, uint64_t ref)
         return drop_message(b, m->topic, "its topic is not valid here");
     if (m->payload.n > server_facts(b->server)->message_bytes)
         return drop_message(b, m->topic, "it is larger than max-message");
+    if (p->properties.n > PROPERTIES_BYTES_MAX)
+        return drop_message(b, m->topic, "its properties are too large");
     struct trail_verdict trail =
         trail_judge(b->server, p->properties, buf_str(&b->topic), m->payload);
     if (trail.is_loop)

@@ -7,20 +7,28 @@
  *     1 refused,  2 accepted,  1 refused again
  *
  * After a refusal, the bridge sends one message at a time.  It alternates between the oldest
- * message and a later one, the probe, and pauses while both fail.  Each message serves as a probe
- * only once. If all items have failed, a scout reads further probes from the log, so any number of
- * bad messages may follow each other. */
+ * message and a later one, the probe, and pauses while both fail.  If all items have failed, a
+ * scout reads further probes from the log, so any number of bad messages may follow each other.
+ *
+ * A probe must not overtake a message that the far side would accept by now.  So each round between
+ * two pauses first offers the earlier probes again, in their order, and only then new ones.  The
+ * far side may still recover just before a probe.  The bridge then repeats the probe in its place:
+ *
+ *     1 refused,  2 accepted,  1 accepted,  2 repeated */
 #include "server/bridge/bridge.h"
 
 #include "base/mem.h"
 
-/* An accepted probe has overtaken the oldest message, so a passing fault must not lead to one. */
-enum { REFUSALS_BEFORE_PROBE = 3 };
+/* An accepted probe has overtaken the oldest message, so a passing fault must not lead to one.  The
+ * pauses between ten refusals add up to at least half a minute. */
+enum { REFUSALS_BEFORE_PROBE = 3, REFUSALS_BEFORE_PROBE_IF_BUSY = 10 };
+
+enum { REOFFERED_TOPICS = 16 }; /* in an ordinary round */
 
 /* Without this limit between two pauses, probes would push a whole backlog over a metered link. */
 enum { REFUSED_BYTES_MAX = 256 << 10, PACKET_OVERHEAD_BYTES = 200 };
 
-enum { HANG_UP = 0, PAYLOAD_FORMAT_INVALID = 0x99 };
+enum { HANG_UP = 0, MESSAGE_RATE_TOO_HIGH = 0x96, PAYLOAD_FORMAT_INVALID = 0x99 };
 
 bool
 refusals_need_care(const struct bridge *b)
@@ -63,13 +71,54 @@ find_probe(struct bridge *b)
     return r->scouted;
 }
 
+static bool
+is_first_of_topic(const struct bridge *b, const struct item *item)
+{
+    for (struct list *node = item->link.prev; node != &b->backlog.items; node = node->prev)
+        if (ITEM_OF(node)->state == ITEM_WAITING &&
+            str_eq(ITEM_OF(node)->entry.topic, item->entry.topic))
+            return false;
+    return true;
+}
+
+/* Returns the next refused item that this round should offer again, or NULL.  The limits of the
+ * rounds grow as 1, 2, 1, 4, 1, 2, 1, 8, so most rounds are short, and yet each item gets its turn.
+ */
+static struct item *
+find_earlier_probe(const struct bridge *b, const struct item *oldest)
+{
+    const struct refusals *r     = &b->refusals;
+    uint64_t               scale = r->pause_count > 0 ? r->pause_count & -r->pause_count : 1;
+    if (r->reoffered_count >= scale * (r->blames_topic ? REOFFERED_TOPICS : 1) ||
+        (r->reoffered_count > 0 && r->refused_bytes >= scale * REFUSED_BYTES_MAX))
+        return NULL;
+    for (struct list *node = oldest->link.next; node != &b->backlog.items; node = node->next) {
+        struct item *item = ITEM_OF(node);
+        if (item->state != ITEM_WAITING || item->number <= r->offered_number)
+            continue;
+        if (item->refusal_count == 0)
+            break;
+        if (!r->blames_topic || is_first_of_topic(b, item))
+            return item;
+    }
+    return NULL;
+}
+
+static void
+end_round(struct refusals *r)
+{
+    r->wants_probe     = false;
+    r->refused_bytes   = 0;
+    r->offered_number  = 0;
+    r->reoffered_count = 0;
+}
+
 static void
 begin_pause(struct bridge *b)
 {
     struct refusals *r = &b->refusals;
-    r->wants_probe     = false;
-    r->refused_bytes   = 0;
-    r->paused_until    = mono_after(server_now(b->server), bridge_backoff_ms(r->pause_count++));
+    end_round(r);
+    r->paused_until = mono_after(server_now(b->server), bridge_backoff_ms(r->pause_count++));
 }
 
 struct item *
@@ -78,7 +127,9 @@ refusals_next(struct bridge *b)
     struct refusals *r      = &b->refusals;
     struct item     *oldest = backlog_oldest(b);
     if (r->wants_probe) {
-        struct item *probe = find_probe(b);
+        struct item *probe = find_earlier_probe(b, oldest);
+        if (!probe)
+            probe = find_probe(b);
         if (probe)
             return probe;
         begin_pause(b);
@@ -110,28 +161,49 @@ refusals_on_read(struct bridge *b, struct item *item)
     }
 }
 
+/* Without the repeats, `item` would stay the last value of its topic at the far side.  The earlier
+ * refusals of the later items prove nothing either, because the far side has changed its mind. */
+static void
+restore_order_behind(struct bridge *b, const struct item *item)
+{
+    for (struct list *node = item->link.next; node != &b->backlog.items; node = node->next) {
+        struct item *later  = ITEM_OF(node);
+        later->is_overtaken = false;
+        if (later->state == ITEM_DONE && later->was_accepted &&
+            str_eq(later->entry.topic, item->entry.topic))
+            item_enter(b, later, ITEM_WAITING);
+    }
+    b->sender.passed        = &b->backlog.items;
+    b->refusals.witness_lsn = 0;
+}
+
 void
 refusals_on_accepted(struct bridge *b, const struct item *item)
 {
     struct refusals *r = &b->refusals;
     /* A broker drops QoS 0 silently, so that proves something only if nothing else can be sent. */
     bool is_proof = item->qos > 0 || r->wants_probe;
+    if (item->refusal_count > 0 && item != r->scouted)
+        restore_order_behind(b, item);
     if (!is_proof || (item->refusal_count == 0 && !refusals_need_care(b)))
         return;
-    /* If the far side takes a message that it has refused, its refusals meant nothing. */
-    bool has_recovered = item->refusal_count > 0;
     LIST_EACH(node, &b->backlog.items)
     {
-        struct item *other = ITEM_OF(node);
-        if (other == item && !has_recovered)
+        if (ITEM_OF(node) == item)
             break;
-        other->is_overtaken = !has_recovered && other->refusal_count > 0;
+        ITEM_OF(node)->is_overtaken = ITEM_OF(node)->refusal_count > 0;
     }
-    if (has_recovered || item == r->scouted)
-        r->witness_lsn = has_recovered ? 0 : item->entry.lsn;
-    r->wants_probe   = false;
-    r->pause_count   = 0;
-    r->refused_bytes = 0;
+    if (item == r->scouted)
+        r->witness_lsn = item->entry.lsn;
+    r->pause_count = 0;
+    end_round(r);
+}
+
+static uint32_t
+count_refusals_before_probe(uint8_t reason)
+{
+    bool is_busy = reason == MQTT_QUOTA_EXCEEDED || reason == MESSAGE_RATE_TOO_HIGH;
+    return is_busy ? REFUSALS_BEFORE_PROBE_IF_BUSY : REFUSALS_BEFORE_PROBE;
 }
 
 void
@@ -156,9 +228,16 @@ refusals_on_refused(struct bridge *b, struct item *item, uint8_t reason)
         r->careful_until = item->number;
     if (!list_is_empty(&b->sender.sent)) /* the answers to the later messages come first */
         return;
-    r->wants_probe =
-        item == backlog_oldest(b) && (is_specific || item->refusal_count >= REFUSALS_BEFORE_PROBE);
     r->refused_bytes += item->entry.body.n + PACKET_OVERHEAD_BYTES;
+    if (item == backlog_oldest(b)) {
+        r->wants_probe  = is_specific || item->refusal_count >= count_refusals_before_probe(reason);
+        r->blames_topic = is_specific && reason != PAYLOAD_FORMAT_INVALID;
+    } else if (r->wants_probe) {
+        bool is_reoffered = item->refusal_count > 1;
+        r->offered_number = item == r->scouted ? b->backlog.last_number : item->number;
+        r->reoffered_count += is_reoffered;
+        r->wants_probe = is_reoffered; /* each round gets as far as a new probe */
+    }
     if (!r->wants_probe && (!is_specific || r->refused_bytes >= REFUSED_BYTES_MAX))
         begin_pause(b);
 }

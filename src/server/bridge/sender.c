@@ -194,7 +194,8 @@ end_attempt(struct bridge *b, struct item *item, enum item_state next)
     if (next == ITEM_WAITING) {
         s->passed = &b->backlog.items;
     } else {
-        b->totals.sent++;
+        b->totals.sent += !item->was_accepted;
+        item->was_accepted = true;
         refusals_on_accepted(b, item);
     }
 }

@@ -63,14 +63,20 @@ sections_get(const struct server *s, enum section_record_kind kind, uint64_t id)
     return r && r->body.n > 0 ? buf_str(&r->body) : STR("");
 }
 
+static bool
+parse_key(struct str key, enum section_record_kind kind, uint64_t *id)
+{
+    struct str prefix = str_of(prefix_of[kind]);
+    return str_starts(key, prefix) && key.n == prefix.n + DIGITS_HEX64 &&
+           digits_read_hex64(key.p + prefix.n, id);
+}
+
 void
 sections_on_record(struct server *s, const struct record *stored)
 {
     for (enum section_record_kind kind = 0; kind < SECTION_RECORD_KINDS; kind++) {
-        struct str prefix = str_of(prefix_of[kind]);
-        uint64_t   id;
-        if (!str_starts(stored->key, prefix) || stored->key.n != prefix.n + DIGITS_HEX64 ||
-            !digits_read_hex64(stored->key.p + prefix.n, &id))
+        uint64_t id;
+        if (!parse_key(stored->key, kind, &id))
             continue;
         struct section_record *r = find_or_add_record(s, kind, id);
         s->sections->foreign_count +=
@@ -198,13 +204,27 @@ hand_over(void *ctx)
 }
 
 static void
+add_damaged_position(struct server *s, struct str key, struct str body)
+{
+    struct section_record *r = mem_new(sizeof *r);
+    if (!parse_key(key, SECTION_BRIDGE, &r->id))
+        r->id = 0;
+    buf_init(&r->body, 0);
+    set_body(r, body);
+    if (list_is_empty(&s->sections->damaged))
+        tracef(TRACE_WARN, "the positions of bridges could not be read from the disk: check it");
+    list_push_back(&s->sections->damaged, &r->link);
+}
+
+/* The damage may be in the key, so a position is also recognised by its first word. */
+static void
 on_record_loaded(void *ctx, const struct record *r, bool is_damaged)
 {
     if (!is_damaged)
         sections_on_record(ctx, r);
-    else if (str_starts(r->key, str_of(prefix_of[SECTION_BRIDGE])))
-        tracef(TRACE_WARN, "the positions of bridges could not be read from the disk: one is "
-                           "damaged. Unless a peer has it, that bridge starts as a new one");
+    else if (str_starts(r->key, str_of(prefix_of[SECTION_BRIDGE])) ||
+             str_starts(r->body, STR("client ")))
+        add_damaged_position(ctx, r->key, r->body);
 }
 
 void
@@ -215,25 +235,34 @@ sections_open(struct server *s)
         list_init(&all->records[kind]);
     list_init(&all->unpublished);
     list_init(&all->runners);
+    list_init(&all->damaged);
     all->retry    = (struct loop_timer){.fire = on_retry, .ctx = s};
     all->election = (struct loop_timer){.fire = on_election, .ctx = s};
     all->hook =
         (struct lifecycle_hook){.ctx = s, .on_caught_up = on_election, .hand_over = hand_over};
     server_add_hook(s, &all->hook);
     if (store_promises_audit(server_store(s), STR(SECTION_RECORDS), on_record_loaded, s) != ERR_OK)
-        tracef(TRACE_WARN, "the positions of bridges could not be read from the disk: check it");
+        add_damaged_position(s, STR(""), STR(""));
+}
+
+static void
+free_records(struct list *records)
+{
+    LIST_EACH(node, records)
+    {
+        buf_fini(&RECORD_OF(node)->body);
+        mem_free(RECORD_OF(node));
+    }
 }
 
 void
 sections_close(struct server *s)
 {
-    for (int kind = 0; s->sections && kind < SECTION_RECORD_KINDS; kind++) {
-        LIST_EACH(node, &s->sections->records[kind])
-        {
-            buf_fini(&RECORD_OF(node)->body);
-            mem_free(RECORD_OF(node));
-        }
-    }
+    if (!s->sections)
+        return;
+    for (int kind = 0; kind < SECTION_RECORD_KINDS; kind++)
+        free_records(&s->sections->records[kind]);
+    free_records(&s->sections->damaged);
     mem_free(s->sections);
     s->sections = NULL;
 }

@@ -36,8 +36,11 @@ struct section_record {
 };
 
 struct sections {
-    struct list           records[SECTION_RECORD_KINDS], unpublished;
-    struct list           runners;
+    struct list records[SECTION_RECORD_KINDS], unpublished;
+    struct list runners;
+    /* The positions of bridges that the start found damaged.  The id is 0 if the key is unreadable.
+     */
+    struct list           damaged;
     struct loop_timer     retry, election;
     struct lifecycle_hook hook;
     /* Counts the SECTION_BROKER records from other brokers.  Another broker writes such a record
