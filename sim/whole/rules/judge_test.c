@@ -259,6 +259,13 @@ crash_with_failing_disk(void)
 }
 
 static void
+fail_disk_during_stop(void)
+{
+    add_fault(INCIDENT_STOP, A, T - 1500, T + 1000);
+    add_fault(INCIDENT_FAILING_DISK, A, T - 100, T + 400);
+}
+
+static void
 crash_after_failing_disk(void)
 {
     add_fault(INCIDENT_FAILING_DISK, A, T - 100, T + 400);
@@ -934,6 +941,7 @@ static const struct damage damages[] = {
     NOT_EXCUSED(old_qos2_comes_again, delivered_once, restore_peer),
     NOT_EXCUSED(old_qos2_comes_again, delivered_once, restore_peer_before_full_disk),
     EXCUSED(qos2_comes_again_here, delivered_once, crash_with_failing_disk, session_not_saved),
+    EXCUSED(qos2_comes_again_here, delivered_once, fail_disk_during_stop, session_not_saved),
     NOT_EXCUSED(qos2_comes_again_here, delivered_once, crash_after_failing_disk),
     NOT_EXCUSED(qos2_comes_again_here, delivered_once, cut),
     EXCUSED(qos2_comes_again_after_move, delivered_once, cut, qos2_repeated_without_replica),

@@ -11,6 +11,8 @@ judge_was_not_saved(const struct judge *j, uint32_t broker, int64_t at)
     uint32_t               refuses = 1 << INCIDENT_FULL_DISK | 1 << INCIDENT_FAILING_DISK;
     int64_t                bound   = BOUND_session_not_saved;
     int64_t                down_at = timeline_next(t, CRASHES | STOPS, 1u << broker, at - bound);
+    if (timeline_lasted(t, STOPS, 1u << broker, at, at)) /* a stop takes a second or more */
+        down_at = at;
     if (down_at == NEVER)
         return false;
     do {
