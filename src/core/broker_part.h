@@ -298,6 +298,8 @@ void     takeover_frame(struct broker *b, uint32_t link, const struct frame *f);
 void     takeover_link_up(struct broker *b, uint32_t link);
 /* The link is down: who waits for an answer asks by another way. */
 void takeover_link_down(struct broker *b, uint32_t link);
+/* Repeats the TAKEs that have waited for a new link with the member in `slot`. */
+void takeover_ask_again(struct broker *b, uint8_t slot);
 /* The peer has sent MEMBERS: it takes this link for the one between us. */
 void takeover_introduced(struct broker *b, uint32_t link);
 /* To members that have not heard of a client here. */

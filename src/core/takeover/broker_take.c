@@ -157,6 +157,16 @@ connect_without_take(struct broker *b, const struct client_connected *c, bool te
         owned_tell(b, &client, roster_linked(&b->roster));
 }
 
+/* Is some link waiting for its HELLO?  It may be about to replace a link that has just closed. */
+static bool
+is_link_opening(const struct broker *b)
+{
+    for (uint32_t i = 0; i < LINKS_MAX; i++)
+        if (b->link[i].state == LINK_HELLO)
+            return true;
+    return false;
+}
+
 enum err
 broker_take(struct broker *b, const struct fact *f)
 {
@@ -197,8 +207,10 @@ broker_take(struct broker *b, const struct fact *f)
         if (near >> slot & 1 && send_take(b, t, (uint8_t)slot, flags))
             t->awaited |= 1u << slot;
     }
-    t->sent_to  = t->awaited;
-    t->is_alone = near & (~t->sent_to | all->silent);
+    t->sent_to = t->awaited;
+    if (is_link_opening(b))
+        t->awaited |= all->relinking;
+    t->is_alone = near & (~t->awaited | all->silent);
     t->awaited &= ~all->silent;
     map_add(&all->by_key, t->key, t);
     list_init(&t->in);
@@ -223,18 +235,33 @@ broker_take_drop(struct broker *b, const struct fact *f)
 void
 takeover_link_down(struct broker *b, uint32_t link)
 {
-    uint8_t slot = b->link[link].member;
+    uint8_t slot       = b->link[link].member;
+    bool    may_relink = is_link_opening(b);
     route_answer_passed(b, &b->link[link].addr);
+    b->takeover.relinking |= (uint32_t)may_relink << slot;
     LIST_EACH(at, &b->takeover.asking)
     {
         struct take *t = LIST_OF(at, struct take, in);
-        /* Ask again through a neighbour. */
-        if (!(t->awaited >> slot & 1) || send_take(b, t, slot, 0))
+        /* Ask again through a neighbour, or else over the next link. */
+        if (!(t->awaited >> slot & 1) || send_take(b, t, slot, 0) || may_relink)
             continue;
         t->is_alone = true;
         t->awaited &= ~(1u << slot);
         if (t->awaited == 0)
             begin_storing(b, t);
+    }
+}
+
+void
+takeover_ask_again(struct broker *b, uint8_t slot)
+{
+    uint32_t bit = b->takeover.relinking & 1u << slot;
+    b->takeover.relinking &= ~bit;
+    LIST_EACH(at, &b->takeover.asking)
+    {
+        const struct take *t = LIST_OF(at, struct take, in);
+        if (t->awaited & bit)
+            send_take(b, t, slot, 0);
     }
 }
 

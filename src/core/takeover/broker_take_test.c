@@ -281,6 +281,42 @@ who_does_not_answer_is_waited_for_once(void **state)
     close_desk(&d);
 }
 
+/* Broken if a client resumed an old copy of its session because two brokers had dialled each other
+ * at the same time, and one link replaced the other. */
+static void
+a_take_goes_on_over_the_link_that_replaces_its_own(void **state)
+{
+    (void)state;
+    for (int connects_between = 0; connects_between < 2; connects_between++) {
+        struct desk  d;
+        struct heard h           = {0};
+        struct fact  take        = take_of(false);
+        struct frame hello       = hello_of(OTHER, 7);
+        hello.hello.capabilities = CAN_RECORDS | CAN_TAKE;
+        open_linked(&d);
+        if (!connects_between)
+            tell(&d, &h, &take);
+        open_link(&d, 1, 0);
+        close_link(&d, 0);
+        if (connects_between)
+            tell(&d, &h, &take);
+        tell(&d, &h, &(struct fact){.kind = FACT_TURN});
+        assert_int_equal(h.takens, 0);
+
+        link_that_takes(&d, 2, THIRD, CAN_RECORDS | CAN_TAKE);
+        assert_null(sent(&d, 2, FRAME_TAKE));
+        h.takes = 0;
+        tell(&d, &h, &(struct fact){.kind = FACT_FRAME, .frame = {.link = 1, .frame = &hello}});
+        assert_int_equal(h.takes, 1);
+        struct frame give = give_of(&h, OTHER, &(struct handover){.kind = HANDOVER_SESSION});
+        get(&d, 1, &give);
+        tell(&d, &h, &(struct fact){.kind = FACT_TURN});
+        assert_int_equal(h.takens, 1);
+        assert_int_equal(h.taken.kind, HANDOVER_SESSION);
+        close_desk(&d);
+    }
+}
+
 /* Broken when both of two connections of a client stay, or none. */
 static void
 of_two_connections_one_stays(void **state)
@@ -769,6 +805,7 @@ main(void)
         cmocka_unit_test(a_client_waits_for_what_came_before),
         cmocka_unit_test(what_is_in_flight_is_looked_up),
         cmocka_unit_test(who_does_not_answer_is_waited_for_once),
+        cmocka_unit_test(a_take_goes_on_over_the_link_that_replaces_its_own),
         cmocka_unit_test(of_two_connections_one_stays),
         cmocka_unit_test(who_refuses_is_asked_with_a_higher_stamp),
         cmocka_unit_test(a_session_is_given_when_all_is_on_disk),

@@ -245,6 +245,9 @@ struct takeover {
     /* One more than the value of journal.changes at the last check of `storing`, which is thus
      * checked again only when the journal has changed.  0 forces a check. */
     uint64_t changes;
+    /* A bit for each member whose link has closed while another link was opening, as happens when
+     * two brokers dial each other.  While a link is opening, new takes wait for them too. */
+    uint32_t relinking;
     /* A bit for each silent member: it missed a TAKE, and has neither answered nor linked since. */
     uint32_t                  silent;
     struct pool               owned;
