@@ -194,4 +194,26 @@ SCENARIO(an_answer_to_the_previous_process_is_ignored)
     reconnects(lamp, B, "present=1");
 }
 
+/* The broker would not wait for the session if its TAKE was on a link that another one replaced.
+ * B starts at varying times, so that now and then both brokers dial at once. */
+SCENARIO(a_session_moves_while_two_dials_cross)
+{
+    start_cluster(2);
+    struct actor *lamp = connects(A, "client=lamp expiry=3600");
+    subscribes(lamp, "filter=t qos=1");
+    net_delay(A, B, 20);
+    net_delay(B, A, 20);
+    for (uint32_t down_ms = 1000; down_ms < 2500; down_ms += 25) {
+        stop_broker(B);
+        world_run_for(down_ms);
+        expect_http(201, A, "POST /topics/t", "on");
+        receives(lamp, "PUBLISH payload=on dup=0");
+        start_broker(B);
+        reconnects(lamp, B, "present=1");
+        accepts(lamp, "payload=on dup=1");
+        world_run_for(100);
+        reconnects(lamp, A, "present=1");
+    }
+}
+
 SCENARIOS_MAIN
