@@ -308,6 +308,12 @@ machine_resume(uint32_t broker)
 /* ---- clocks and addresses ---- */
 
 void
+machine_delay_sends(uint32_t broker, uint32_t ms)
+{
+    os_machine(broker)->send_delay_us = ms * UINT64_C(1000);
+}
+
+void
 machine_step_clock(uint32_t broker, int64_t by_ms)
 {
     os_machine(broker)->wall_offset_ms += by_ms;

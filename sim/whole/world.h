@@ -155,6 +155,8 @@ void machine_pause(uint32_t broker);  /* SIGSTOP: the machine still accepts and 
 void machine_resume(uint32_t broker);
 /* Unsynced writes may be lost.  The machine answers nothing until the next machine_start(). */
 void machine_cut_power(uint32_t broker);
+/* Before each send, the sending thread loses its core for so long, while the others go on. */
+void machine_delay_sends(uint32_t broker, uint32_t ms);
 
 enum kill_point {
     KILL_AFTER_SEND,  /* inside a turn, after a send to a client or a peer */

@@ -446,6 +446,15 @@ sock_pump(struct sock *s)
 }
 
 void
+sock_send_now(struct sock *s)
+{
+    if (list_is_empty(&s->dirty))
+        return;
+    list_remove(&s->dirty);
+    sock_pump(s);
+}
+
+void
 sock_send_ahead(struct sock *s, struct str next)
 {
     size_t taken;

@@ -82,6 +82,8 @@ struct parsed *sock_parsed(const struct sock *s);
 void sock_hasten(struct sock *s);
 /* It leaves behind that, and before all others, of whom there may be thousands: for answers. */
 void sock_overtake(struct sock *s);
+/* Sends what the socket takes now, instead of at the end of the turn.  This may call its events. */
+void sock_send_now(struct sock *s);
 
 /* What is made only when the socket has room for it, piece by piece. */
 struct sock_source {

@@ -25,6 +25,7 @@ struct machine {
     uint32_t        address; /* IPv4, in the byte order of this host */
     bool            has_power;
     bool            has_slow_cpu;
+    uint64_t        send_delay_us;
     uint64_t        uptime_offset_us; /* its monotonic clock minus the world's, modulo 2^64 */
     int64_t         wall_offset_ms;
     struct fs      *fs;

@@ -424,4 +424,27 @@ SCENARIO(a_higher_stamp_does_not_undo_a_late_takeover)
     expect_that(mqtt_dedup_stamp_limit(&session) == 5);
 }
 
+/* The store's thread would be quicker than the loop, so that the message was on the disk of the
+ * killed broker, and unknown to the broker that gets the repeat. */
+SCENARIO(a_publish_leaves_for_the_peers_before_its_commit)
+{
+    start_cluster(2);
+    struct actor *meter = connects(A, "client=meter expiry=3600");
+    publishes(meter, "topic=t payload=first qos=2");
+    world_run_for(15000);
+    machine_delay_sends(A, 50);
+    machine_kill_at(A, KILL_AFTER_SYNC, 1, false);
+    sends(meter, "PUBLISH topic=t payload=second qos=2 id=9");
+    expect_within(1000, machine_state(A) == MACHINE_DOWN);
+    expect_text(stored(A, "t"), "first second");
+    machine_delay_sends(A, 0);
+    world_run_for(1000);
+    reconnects(meter, B, "present=1");
+    publishes(meter, "topic=t payload=second qos=2 id=9 dup");
+    start_broker(A);
+    await_cluster();
+    world_run_for(6000);
+    expect_text(stored(B, "t"), "first second");
+}
+
 SCENARIOS_MAIN

@@ -91,7 +91,11 @@ server_persist(struct server *s, const struct commit *commit)
     buf_init(&j->commit.records, 0);
     s->counters.commits++;
     s->embedded->is_tidy = false;
-    if (commit->is_followed || s->embedded->is_saving_state)
+    /* If the broker were killed between the commit and the PUSH, the client would repeat its QoS 2
+     * publish at a peer that cannot recognise it. */
+    if (s->embedded->held_job || (!j->commit.is_alone && server_is_own_qos2_commit(s, commit)))
+        store_job_hold(s, j);
+    else if (commit->is_followed || s->embedded->is_saving_state)
         worker_stage(s->embedded->store_worker, j);
     else
         store_job_submit(s, j);

@@ -87,6 +87,10 @@ struct embedded {
 
     struct deleting deleting;
 
+    /* The last of the jobs that wait for the timer `release`, or NULL: see store_job_hold(). */
+    struct store_job *held_job;
+    struct loop_timer release;
+
     struct loop_timer tend; /* fires each TEND_MS */
     /* the server's counts of commits and of reads when `tend` fired last */
     uint64_t commits_tended, reads_tended;

@@ -5,6 +5,7 @@
 #include "core/takeover/takeover.h"
 #include "io/clock.h"
 #include "server/access/gate.h"
+#include "server/peers/peers.h"
 
 enum {
     STORE_JOBS_MAX = 1 << 16, /* core bounds what it hands out far below */
@@ -27,7 +28,36 @@ store_job_new(enum job_kind kind)
 void
 store_job_submit(struct server *s, struct store_job *j)
 {
-    CHECK(worker_give(s->embedded->store_worker, j) == ERR_OK);
+    if (s->embedded->held_job)
+        store_job_hold(s, j);
+    else
+        CHECK(worker_give(s->embedded->store_worker, j) == ERR_OK);
+}
+
+void
+store_job_hold(struct server *s, struct store_job *j)
+{
+    if (s->embedded->held_job)
+        worker_stage(s->embedded->store_worker, s->embedded->held_job);
+    else
+        loop_timer_set(s->loop, &s->embedded->release, server_now(s));
+    s->embedded->held_job = j;
+}
+
+static void
+submit_held_jobs(struct server *s)
+{
+    struct store_job *last = s->embedded->held_job;
+    s->embedded->held_job  = NULL;
+    if (last)
+        store_job_submit(s, last);
+}
+
+static void
+on_release(void *ctx)
+{
+    peer_flush_links(ctx);
+    submit_held_jobs(ctx);
 }
 
 /* ---- on the store's thread ---- */
@@ -316,6 +346,7 @@ server_start_workers(struct server *s)
         .ctx       = s,
     };
     s->embedded->store_worker = worker_start(&config);
+    s->embedded->release = (struct loop_timer){.fire = on_release, .ctx = s};
     loop_timer_set(s->loop, &s->embedded->tend, mono_after(server_now(s), TEND_MS));
     server_on_retain(s);
     server_on_erase(s);
@@ -330,6 +361,8 @@ server_stop_workers(struct server *s)
     if (s->embedded->store_worker) {
         mqtt_server_save_all(s->mqtt);
         server_commit_deferred(s, STR("")); /* a second signal skips the phase that does this */
+        submit_held_jobs(s);
+        loop_timer_stop(s->loop, &s->embedded->release);
     }
     life_enter(&s->life, LIFE_CLOSED);
     if (s->embedded->reader)

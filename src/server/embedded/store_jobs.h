@@ -169,6 +169,9 @@ struct store_job *store_job_new(enum job_kind kind);
  * the loop's thread. The loop later handles the result, never inside this call, and then frees the
  * job. Callers must limit their jobs, because more than 65536 queued jobs fail a CHECK. */
 void store_job_submit(struct server *s, struct store_job *j);
+/* Like store_job_submit(), but this job and all later ones wait until the links have sent their
+ * frames, at the beginning of the next turn. */
+void store_job_hold(struct server *s, struct store_job *j);
 /* Returns the wall-clock time from store_time(). The call also lets the store notice that the clock
  * was set, so that retention does not misjudge the age of messages. Call it on the store's
  * thread. */

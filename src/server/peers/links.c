@@ -751,6 +751,14 @@ peer_bulk_sent(struct conn *c, size_t bytes_waiting)
     tell_sent(c);
 }
 
+void
+peer_flush_links(struct server *s)
+{
+    for (uint32_t i = 0; i < LINKS_MAX; i++)
+        if (s->peers->link[i])
+            sock_send_now(s->peers->link[i]->sock);
+}
+
 size_t
 peer_longest_queue_bytes(const struct server *s)
 {

@@ -130,6 +130,8 @@ void peer_dials_failed(struct server *s);
  * Call it when the socket has sent data frames.  `bytes_waiting` is unused, and a connection that
  * is not an established link is ignored. */
 void peer_bulk_sent(struct conn *c, size_t bytes_waiting);
+/* Sends the waiting frames of all links.  Do not call it while effects are carried out. */
+void peer_flush_links(struct server *s);
 /* Returns the bytes of data frames that wait for the link that has the most of them. */
 size_t peer_longest_queue_bytes(const struct server *s);
 /* Sends a REFUSE frame to each linked broker that cannot enforce the users' rules, and closes the

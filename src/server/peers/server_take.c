@@ -245,6 +245,18 @@ is_qos2_publish(const struct msg *m)
     return m->headers.n > of.n && memmem(m->headers.p, m->headers.n, of.p, of.n);
 }
 
+bool
+server_is_own_qos2_commit(const struct server *s, const struct commit *c)
+{
+    if (c->kind != COMMIT_BATCH)
+        return false;
+    const struct stream *st = journal_find(broker_journal(server_broker(s)), c->batch->stream);
+    for (uint32_t i = 0; st && st->live && i < c->batch->count; i++)
+        if (is_qos2_publish(&c->batch->msg[i]))
+            return true;
+    return false;
+}
+
 static bool
 is_state_message(const struct msg *m)
 {

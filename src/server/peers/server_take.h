@@ -37,6 +37,8 @@ void server_answer_asked(struct server *s);
  * cluster has no other broker; only records are then watched.  The function uses only its
  * arguments, and runs on the store's thread, after the commit. */
 void records_find_watched(const struct commit *c, bool is_alone, struct buf *indexes);
+/* Is this the commit of a batch that this process has sealed, and that has a QoS 2 publish? */
+bool server_is_own_qos2_commit(const struct server *s, const struct commit *c);
 /* Passes the watched messages of the commit `c` to their modules, in order, once the commit is on
  * disk.  `indexes` holds the bytes that records_find_watched() appended for the same commit.  A
  * commit of kind COMMIT_RECORDS holds records copied from a peer and has no indexes; each of its

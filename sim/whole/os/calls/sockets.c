@@ -270,6 +270,8 @@ sendmsg(int fd, const struct msghdr *message, int flags)
     struct tcp *t     = socket_of(fd)->tcp;
     size_t      taken = 0;
     thread_enter_kernel();
+    if (process_running()->machine->send_delay_us > 0)
+        thread_wait(NULL, process_running()->machine->send_delay_us);
     if (t->state != TCP_IS_CONNECTED || t->is_shut_down)
         return call_result(EPIPE);
     if (flags & MSG_OOB) {
