@@ -71,7 +71,9 @@
  * A broker that does not answer in time gets a second TAKE with the flag TAKE_LATE.  It then closes
  * the old connection without sending the will, because the client is connected again.  That broker
  * now counts as "silent", until it sends a GIVE or a new link with it opens.  Later takes send it
- * TAKE_LATE at once and do not wait for it, so a broker that hangs delays only a few clients.
+ * TAKE_LATE at once and do not wait for it, so a broker that hangs delays only a few clients.  A
+ * reachable broker that has just started, or whose disk is full, does not become silent: it holds
+ * back the answers for single clients on purpose, and the wills of its other clients are still due.
  *
  * While a broker of an older release without TAKE is reachable, a client that connects starts no
  * take, and its session stays where it is. */
@@ -243,6 +245,9 @@ struct takeover {
     /* One more than the value of journal.changes at the last check of `storing`, which is thus
      * checked again only when the journal has changed.  0 forces a check. */
     uint64_t changes;
+    /* A bit for each member whose link has closed while another link was opening, as happens when
+     * two brokers dial each other.  While a link is opening, new takes wait for them too. */
+    uint32_t relinking;
     /* A bit for each silent member: it missed a TAKE, and has neither answered nor linked since. */
     uint32_t                  silent;
     struct pool               owned;
