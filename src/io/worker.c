@@ -34,6 +34,13 @@ struct worker {
     struct jobs          returning; /* the loop's, like `finished` emptied */
     uint32_t             returned;  /* of them */
     bool                 is_late;   /* they were left to the next turn */
+
+    /* The second stage.  The last three members are under the lock. */
+    pthread_t      finisher;
+    pthread_cond_t passed;
+    struct jobs    unfinished;
+    uint32_t       finishing_count; /* the unfinished jobs, and those that the finisher has taken */
+    bool           stops_finisher;
 };
 
 static void
@@ -96,16 +103,63 @@ count_together(const struct worker *w, const struct jobs *taken, uint32_t from)
     return end - from;
 }
 
+/* Hands jobs that have run to the second stage, or else to the loop. */
+static void
+pass_on(struct worker *w, void *const *job, uint32_t count)
+{
+    bool is_finished = !w->config.finish || w->config.is_finished(w->config.ctx);
+    pthread_mutex_lock(&w->lock);
+    is_finished &= w->finishing_count == 0;
+    add(is_finished ? &w->finished : &w->unfinished, job, count);
+    w->finishing_count += is_finished ? 0 : count;
+    pthread_mutex_unlock(&w->lock); /* first, because the thread that wakes needs the lock */
+    if (is_finished)
+        loop_wake(w->waker);
+    else
+        pthread_cond_signal(&w->passed);
+}
+
+static void *
+run_finisher(void *arg)
+{
+    struct worker *w     = arg;
+    struct jobs    taken = {0};
+    for (;; taken.count = 0) {
+        pthread_mutex_lock(&w->lock);
+        while (w->unfinished.count == 0 && !w->stops_finisher)
+            pthread_cond_wait(&w->passed, &w->lock);
+        swap(&taken, &w->unfinished);
+        pthread_mutex_unlock(&w->lock);
+        if (taken.count == 0)
+            break;
+        w->config.finish(w->config.ctx, taken.at, taken.count);
+        pthread_mutex_lock(&w->lock);
+        add(&w->finished, taken.at, taken.count);
+        w->finishing_count -= taken.count;
+        pthread_mutex_unlock(&w->lock);
+        loop_wake(w->waker);
+    }
+    mem_free(taken.at);
+    return NULL;
+}
+
+static void
+stop_finisher(struct worker *w)
+{
+    pthread_mutex_lock(&w->lock);
+    w->stops_finisher = true;
+    pthread_cond_signal(&w->passed);
+    pthread_mutex_unlock(&w->lock);
+    pthread_join(w->finisher, NULL);
+}
+
 static void
 run_jobs(struct worker *w, const struct jobs *taken)
 {
     for (uint32_t at = 0, count; at < taken->count; at += count) {
         count = count_together(w, taken, at);
         w->config.run(w->config.ctx, taken->at + at, count);
-        pthread_mutex_lock(&w->lock);
-        add(&w->finished, taken->at + at, count);
-        pthread_mutex_unlock(&w->lock);
-        loop_wake(w->waker); /* unlocked: who wakes needs the lock */
+        pass_on(w, taken->at + at, count);
         if (w->config.after)
             w->config.after(w->config.ctx);
     }
@@ -172,6 +226,8 @@ free_worker(struct worker *w)
     loop_waker_free(w->waker);
     pthread_mutex_destroy(&w->lock);
     pthread_cond_destroy(&w->given);
+    pthread_cond_destroy(&w->passed);
+    mem_free(w->unfinished.at);
     mem_free(w->staged.at);
     mem_free(w->waiting.at);
     mem_free(w->finished.at);
@@ -188,12 +244,17 @@ worker_try_start(const struct worker_config *config)
     w->waker         = loop_waker_new(config->loop, hand_back, w);
     pthread_mutex_init(&w->lock, NULL);
     pthread_cond_init(&w->given, NULL);
+    pthread_cond_init(&w->passed, NULL);
 
     /* Signals are the loop's alone. */
     sigset_t all, before;
     sigfillset(&all);
     pthread_sigmask(SIG_SETMASK, &all, &before);
     bool runs = pthread_create(&w->thread, NULL, work, w) == 0;
+    if (runs && config->finish) {
+        CHECK(pthread_create(&w->finisher, NULL, run_finisher, w) == 0);
+        pthread_setname_np(w->finisher, config->finisher_name);
+    }
     pthread_sigmask(SIG_SETMASK, &before, NULL);
     if (!runs) {
         free_worker(w);
@@ -252,6 +313,8 @@ worker_stop(struct worker *w)
     pthread_cond_signal(&w->given);
     pthread_mutex_unlock(&w->lock);
     pthread_join(w->thread, NULL);
+    if (w->config.finish)
+        stop_finisher(w);
     /* No turn follows that could have more time. */
     for (take_finished(w); w->returned < w->returning.count; take_finished(w))
         w->config.done(w->config.ctx, w->returning.at[w->returned++]);

@@ -3,7 +3,10 @@
  * It takes all jobs that wait at once and runs one function over them (for the
  * store: one transaction, one fsync); the next ones gather meanwhile.  Finished
  * jobs come back on the loop's thread in the order in which they were given, and
- * before the next slow one begins. */
+ * before the next slow one begins.
+ *
+ * A worker may have a second stage on a thread of its own, which finishes jobs while
+ * the first stage runs the next ones (for the store: it waits for the fsync). */
 #ifndef IO_WORKER_H
 #define IO_WORKER_H
 
@@ -26,11 +29,16 @@ struct worker_config {
     bool (*is_slow)(const void *job);                         /* NULL: none is */
     /* On the worker's thread after each run, whose jobs do not wait for it; may be NULL. */
     void (*after)(void *ctx);
+    /* The second stage; all three may be NULL.  is_finished() is called after each run.  If it
+     * returns false, or if the second stage has earlier jobs, the jobs go through finish(). */
+    const char *finisher_name;
+    bool (*is_finished)(void *ctx);
+    void (*finish)(void *ctx, void *const *job, uint32_t count);
     void *ctx;
 };
 
 struct worker *worker_start(const struct worker_config *config);
-/* NULL: the process may have no more threads. */
+/* NULL: the process may have no more threads.  Only for a worker without a second stage. */
 struct worker *worker_try_start(const struct worker_config *config);
 /* BUSY: the queue is full, the job stays the caller's. */
 MUST_USE enum err worker_give(struct worker *w, void *job);

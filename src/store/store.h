@@ -6,7 +6,8 @@
  * A commit either is on disk (fsynced) when the call returns OK, or nothing of it
  * is stored.  After a failed commit every further one is refused with FULL until
  * a COMMIT_PROBE succeeds, since later batches build on the refused ones.  A
- * failed fsync ends the process: what the kernel then holds is unknown. */
+ * failed fsync ends the process: what the kernel then holds is unknown.
+ * After store_postpone_syncs(), the fsync may be left to store_sync(). */
 #ifndef STORE_STORE_H
 #define STORE_STORE_H
 
@@ -65,6 +66,14 @@ void store_commit(struct store *s, const struct commit *commit, uint32_t count,
 bool store_commit_retain(struct store *s, const struct commit *commit, uint32_t count,
                          struct wall now, struct commit_result *result,
                          const struct retention *policy, struct retained **out);
+
+/* From now on, the two functions above return before the fsync if the transaction is large.  The
+ * caller has to hold back their results, and whatever it reads, until store_sync() has returned. */
+void store_postpone_syncs(struct store *s);
+/* Are all commits on disk?  Call it on the store's thread. */
+bool store_is_synced(const struct store *s);
+/* Returns when all commits so far are on disk.  Any thread may call it, also during a commit. */
+void store_sync(struct store *s);
 
 /* Extends the WAL or makes a checkpoint, if the last commit made that due.  Call it after handing
  * the results back, so that they do not wait for it; otherwise the next commit does it first. */

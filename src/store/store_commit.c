@@ -484,6 +484,8 @@ transact(struct store *s, const struct commit *commit, uint32_t count, struct wa
     }
     uint64_t before = s->lsn;
     enum err e      = commit_begin(s);
+
+    s->gather.may_postpone_sync = s->postpones_syncs;
     for (uint32_t i = 0; i < count && e == ERR_OK; i++) {
         result[i].lsn_first = s->lsn + 1;
         e                   = write_one(s, &commit[i], received);

@@ -211,6 +211,7 @@ static void
 free_store(struct store *s)
 {
     close_db(s);
+    wal_sync_fini(&s->sync);
     pthread_mutex_destroy(&s->turns->turnstile);
     pthread_rwlock_destroy(&s->turns->lock);
     mem_free(s->turns);
@@ -245,6 +246,7 @@ store_open(struct store **store, const struct store_config *config,
     s->disk.has_room = true;
     s->turns         = turns_new();
     s->eraser        = eraser_new();
+    wal_sync_init(&s->sync);
     buf_init(&s->scratch, 0);
     buf_init(&s->texts, 0);
 
@@ -263,6 +265,7 @@ store_open(struct store **store, const struct store_config *config,
         return e;
     }
     meter_attach(&s->meter, s->db, &s->files);
+    wal_sync_attach(&s->sync, s->db, &s->files.wal);
     store_look(s);
     *store     = s;
     *recovered = &s->recovered;

@@ -222,6 +222,8 @@ struct store {
 
     struct meter         meter; /* shared with the copier */
     struct metered_files files;
+    struct wal_sync      sync;
+    bool                 postpones_syncs;
 
     uint32_t         retired_count;
     struct recovered recovered;
@@ -238,6 +240,10 @@ struct store {
 
 /* The error for a result code.  A failed fsync does not return. */
 enum err sql_err(sqlite3 *db, int rc);
+/* Ends the process, because the kernel may have dropped the dirty pages and report success next
+ * time.  `system` is the errno, or 0. */
+_Noreturn void sql_exit_after_failed_sync(int system);
+
 /* Traces what went wrong while `doing` it. */
 enum err sql_failed(sqlite3 *db, int rc, const char *doing);
 enum err sql_exec(sqlite3 *db, const char *text);

@@ -148,18 +148,22 @@ system_error(sqlite3 *db)
     return error != 0 || !db ? error : sqlite3_system_errno(db);
 }
 
+void
+sql_exit_after_failed_sync(int system)
+{
+    tracef(TRACE_ERROR,
+           "the disk failed to sync broker.db (%s); what it holds is unknown, so the broker "
+           "stops here. Check the disk, then start again: nothing acknowledged is lost",
+           system != 0 ? strerror(system) : "no reason given");
+    _exit(EXIT_FAILURE); /* nothing more is written, not even by atexit() */
+}
+
 enum err
 sql_err(sqlite3 *db, int rc)
 {
     int system = system_error(db);
-    if (rc == SQLITE_IOERR_FSYNC || rc == SQLITE_IOERR_DIR_FSYNC) {
-        /* The kernel may have dropped the dirty pages and report success next time. */
-        tracef(TRACE_ERROR,
-               "the disk failed to sync broker.db (%s); what it holds is unknown, so the broker "
-               "stops here. Check the disk, then start again: nothing acknowledged is lost",
-               system != 0 ? strerror(system) : "no reason given");
-        _exit(EXIT_FAILURE); /* nothing more is written, not even by atexit() */
-    }
+    if (rc == SQLITE_IOERR_FSYNC || rc == SQLITE_IOERR_DIR_FSYNC)
+        sql_exit_after_failed_sync(system);
     switch (rc & 0xff) {
     case SQLITE_OK:
     case SQLITE_DONE:

@@ -273,14 +273,25 @@ on_truncate(sqlite3_file *f, sqlite3_int64 n)
     return REAL(f)->xTruncate(real_of(f), n);
 }
 
+static void (*during_sync)(void);
+
+void
+vfs_during_next_sync(void (*meanwhile)(void))
+{
+    during_sync = meanwhile;
+}
+
 static int
 on_sync(sqlite3_file *f, int flags)
 {
-    if (fails(CALL_SYNC)) {
-        did(VFS_SYNC_FAILED, file_of(f)->node, 0);
+    void (*meanwhile)(void) = during_sync;
+    bool has_failed         = fails(CALL_SYNC);
+    did(has_failed ? VFS_SYNC_FAILED : VFS_SYNC, file_of(f)->node, 0);
+    during_sync = NULL;
+    if (meanwhile)
+        meanwhile();
+    if (has_failed)
         return SQLITE_IOERR_FSYNC;
-    }
-    did(VFS_SYNC, file_of(f)->node, 0);
     return REAL(f)->xSync(real_of(f), flags); /* also the folder's, of a new file */
 }
 

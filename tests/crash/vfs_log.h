@@ -52,6 +52,10 @@ void                  vfs_log_end(void);
 const struct vfs_log *vfs_log(void);
 void                  vfs_log_forget(void);
 
+/* Calls `meanwhile` within SQLite's next sync, as if another thread ran during it.  That sync does
+ * not cover what the function writes. */
+void vfs_during_next_sync(void (*meanwhile)(void));
+
 /* ---- failing ---- */
 
 enum vfs_call {

@@ -53,12 +53,12 @@ commit_group_flush(struct server *s, struct commit_group *g)
     struct commit_result *result = mem_new(g->count * sizeof *result);
     for (uint32_t i = 0; i < g->count; i++)
         commit[i] = g->job[i]->commit;
-    uint64_t began = mono_us_now();
+    g->job[0]->began_us = mono_us_now();
     if (s->embedded->retains)
         commit_retain(s, commit, g->count, result, g->job[g->count - 1]);
     else
         store_commit(s->embedded->store, commit, g->count, store_job_now(s), result);
-    g->job[0]->took_us = mono_us_now() - began;
+    g->job[0]->ended_us = mono_us_now();
     for (uint32_t i = 0; i < g->count; i++) {
         g->job[i]->result = result[i];
         if (result[i].err != ERR_OK)
@@ -147,7 +147,7 @@ on_commit_done(struct server *s, struct commit_job *j)
         s->counters.commits_failed++;
     if (j->is_first) {
         s->counters.commit_groups++;
-        durations_add(&s->counters.commit, j->took_us, 1);
+        durations_add(&s->counters.commit, j->ended_us - j->began_us, 1);
     }
     access_apply_updates(s, j->users);
     if (j->commit.kind == COMMIT_BATCH && j->commit.notes) {

@@ -129,14 +129,46 @@ is_slow_job(const void *job)
     return kind == JOB_TICK || kind == JOB_RETAIN || kind == JOB_ERASE;
 }
 
+static bool
+is_store_synced(void *ctx)
+{
+    return store_is_synced(((struct server *)ctx)->embedded->store);
+}
+
+/* ---- on the syncer's thread ---- */
+
+static void
+sync_store(void *ctx, void *const *job, uint32_t count)
+{
+    store_sync(((struct server *)ctx)->embedded->store);
+    uint64_t now_us = mono_us_now();
+    for (uint32_t i = 0; i < count; i++) {
+        struct store_job *j = job[i];
+        if (j->kind == JOB_COMMIT)
+            j->commit.ended_us = now_us;
+    }
+}
+
 /* ---- on the reader's thread ---- */
+
+/* A read along the log ends at a position that is on disk.  Other reads take the tables as they
+ * are, including the rows of a commit whose sync has not ended. */
+static bool
+may_see_unsynced_rows(const struct read_job *j)
+{
+    if (j->kind == READS_LOG)
+        return j->read.start != READ_AT_LSN && j->read.start != READ_AT_VECTOR;
+    return j->kind == READS_RETAINED_MSGS || j->kind == READS_WORK;
+}
 
 static void
 run_reads(void *ctx, void *const *job, uint32_t count)
 {
-    struct server *s = ctx;
+    struct server *s          = ctx;
+    bool           needs_sync = false;
     for (uint32_t i = 0; i < count; i++) {
         struct read_job *j = job[i];
+        needs_sync |= may_see_unsynced_rows(j);
         switch (j->kind) {
         case READS_LOG:
             run_read(s, j);
@@ -155,6 +187,8 @@ run_reads(void *ctx, void *const *job, uint32_t count)
             break;
         }
     }
+    if (needs_sync && s->embedded->store)
+        store_sync(s->embedded->store);
 }
 
 /* ---- on the loop's thread ---- */
@@ -335,16 +369,20 @@ void
 server_start_workers(struct server *s)
 {
     struct worker_config config = {
-        .loop      = s->loop,
-        .name      = "store",
-        .jobs_max  = STORE_JOBS_MAX,
-        .linger_us = STORE_LINGER_US,
-        .run       = run_store,
-        .done      = on_store_job_done,
-        .is_slow   = is_slow_job,
-        .after     = after_store,
-        .ctx       = s,
+        .loop          = s->loop,
+        .name          = "store",
+        .jobs_max      = STORE_JOBS_MAX,
+        .linger_us     = STORE_LINGER_US,
+        .run           = run_store,
+        .done          = on_store_job_done,
+        .is_slow       = is_slow_job,
+        .after         = after_store,
+        .finisher_name = "syncer",
+        .is_finished   = is_store_synced,
+        .finish        = sync_store,
+        .ctx           = s,
     };
+    store_postpone_syncs(s->embedded->store);
     s->embedded->store_worker = worker_start(&config);
     s->embedded->release = (struct loop_timer){.fire = on_release, .ctx = s};
     loop_timer_set(s->loop, &s->embedded->tend, mono_after(server_now(s), TEND_MS));

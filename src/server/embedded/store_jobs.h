@@ -5,7 +5,8 @@
  * few small queries. The reader's thread runs a `struct read_job`, so that long reads do not delay
  * commits. Below, run_*() and commit_group_*() do the work on the job's thread, and on_*() handles
  * the result on the loop's thread. The engine `jetstream` starts only the reader's thread, for
- * background work.
+ * background work. After a large transaction, the store's jobs wait for its sync on a third thread,
+ * the syncer (store/wal/store_sync.h).
  *
  *     server_store.c     starts the two threads, and passes each job to its functions
  *     commits.c          writes commits, many in one transaction
@@ -50,7 +51,8 @@ struct commit_job {
     struct buf        records;
     bool              is_alone;      /* the cluster had no other broker when the job was made */
     bool              is_first;      /* this is the first commit of its group */
-    uint64_t          took_us;       /* if `is_first`: duration of the transaction */
+    uint64_t          began_us;      /* if `is_first`: when the transaction began */
+    uint64_t          ended_us;      /* if `is_first`: when its sync ended */
     struct store_disk disk;          /* if `is_first`: state of the disk after the transaction */
     bool              wants_erasing; /* if `is_first`: store_wants_erasing() */
     bool has_retention_step; /* this is the last commit of a group that included a retention step */

@@ -4,6 +4,10 @@
 
 enum { GATHER_BYTES_MAX = 124 << 10 }; /* SQLite's Unix VFS writes less than 128 KiB in one call */
 
+/* For a smaller transaction, waking another thread would cost more than it saves.  The limit also
+ * keeps the sync of a new WAL header in its place, before the first frame. */
+enum { POSTPONED_BYTES_MIN = 64 << 10 };
+
 static struct gather *
 gather_of(const sqlite3_file *wal)
 {
@@ -33,6 +37,7 @@ on_write(sqlite3_file *wal, const void *bytes, int count, sqlite3_int64 offset)
     int rc = joins ? SQLITE_OK : write_gathered(g);
     if (rc != SQLITE_OK)
         return rc;
+    g->written_bytes += (uint64_t)count;
     if (g->bytes.n == 0)
         g->offset = offset;
     CHECK(buf_add(&g->bytes, (struct str){bytes, (size_t)count}) == ERR_OK);
@@ -52,7 +57,12 @@ on_sync(sqlite3_file *wal, int flags)
 {
     struct gather *g  = gather_of(wal);
     int            rc = write_gathered(g);
-    return rc == SQLITE_OK ? g->real->xSync(wal, flags) : rc;
+    if (rc != SQLITE_OK)
+        return rc;
+    if (!g->may_postpone_sync || g->written_bytes < POSTPONED_BYTES_MIN)
+        return g->real->xSync(wal, flags);
+    wal_sync_postpone(g->methods.sync);
+    return SQLITE_OK;
 }
 
 static int
@@ -108,8 +118,10 @@ gather_end(struct gather *g)
 {
     if (g->wal)
         g->wal->pMethods = g->real;
-    g->wal     = NULL;
-    g->failure = SQLITE_OK;
+    g->wal               = NULL;
+    g->failure           = SQLITE_OK;
+    g->written_bytes     = 0;
+    g->may_postpone_sync = false;
     buf_reset(&g->bytes);
 }
 

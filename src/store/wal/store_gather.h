@@ -4,8 +4,8 @@
  * one for the page.  Between gather_begin() and gather_end(), this module replaces the I/O methods
  * of the WAL file, and gathers consecutive writes in a buffer.  It writes the buffer when the next
  * write does not fit or goes to another offset, and before the file is read, truncated, measured or
- * synced, and thus before the sync of the COMMIT.  Other connections see the frames only after that
- * sync.
+ * synced, and thus before the sync of the COMMIT.  Other connections see the frames only after
+ * that.
  *
  * If writing the buffer fails, SQLite already believes that those writes succeeded.  So until
  * gather_end(), the module writes nothing more to the file, and every read or sync fails as well.
@@ -29,6 +29,11 @@ struct gather {
     /* SQLite's result and the errno of a failed write.  The module repeats them to SQLite, so
      * callers see an ordinary SQLite error and need not read these fields. */
     int failure, reason;
+
+    uint64_t written_bytes; /* of this transaction */
+    /* The caller may set this after gather_begin().  If the transaction is large, COMMIT then only
+     * requests its sync (store_sync.h). */
+    bool may_postpone_sync;
 };
 
 /* Starts gathering, in a buffer of up to 124 KiB.  Call it after BEGIN IMMEDIATE, on a connection

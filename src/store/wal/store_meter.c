@@ -45,8 +45,12 @@ meter_note_size(struct meter *meter, uint64_t bytes)
 static int
 on_sync(sqlite3_file *file, int flags)
 {
-    const struct metered_methods *m  = methods_of(file);
-    int                           rc = m->uncounted->xSync(file, flags);
+    const struct metered_methods *m = methods_of(file);
+    if (m->sync) {
+        wal_sync_now(m->sync);
+        return SQLITE_OK;
+    }
+    int rc = m->uncounted->xSync(file, flags);
     if (rc == SQLITE_OK)
         m->meter->syncs++;
     return rc;
@@ -59,7 +63,7 @@ attach_file(struct meter *meter, sqlite3 *db, int control, struct metered_method
     sqlite3_file *file = NULL;
     if (sqlite3_file_control(db, "main", control, &file) != SQLITE_OK || !file || !file->pMethods)
         return;
-    *m             = (struct metered_methods){*file->pMethods, file->pMethods, meter};
+    *m             = (struct metered_methods){*file->pMethods, file->pMethods, meter, NULL};
     m->io.xWrite   = control == SQLITE_FCNTL_FILE_POINTER ? on_write_page : on_write;
     m->io.xSync    = on_sync;
     file->pMethods = &m->io;

@@ -9,6 +9,8 @@
 #ifndef STORE_WAL_STORE_METER_H
 #define STORE_WAL_STORE_METER_H
 
+#include "store/wal/store_sync.h"
+
 #include <sqlite3.h>
 #include <stdint.h>
 
@@ -23,6 +25,7 @@ struct metered_methods {
     sqlite3_io_methods        io;
     const sqlite3_io_methods *uncounted;
     struct meter             *meter;
+    struct wal_sync          *sync; /* makes the syncs of the writer's WAL; NULL for other files */
 };
 
 struct metered_files {

@@ -1,0 +1,86 @@
+#include "store/wal/store_sync.h"
+
+#include "store/store_private.h"
+
+#include <errno.h>
+
+void
+wal_sync_init(struct wal_sync *w)
+{
+    pthread_mutex_init(&w->lock, NULL);
+    pthread_cond_init(&w->has_ended, NULL);
+}
+
+void
+wal_sync_attach(struct wal_sync *w, sqlite3 *db, struct metered_methods *methods)
+{
+    CHECK(sqlite3_file_control(db, "main", SQLITE_FCNTL_JOURNAL_POINTER, &w->wal) == SQLITE_OK);
+    w->methods    = methods;
+    methods->sync = w;
+}
+
+void
+wal_sync_fini(struct wal_sync *w)
+{
+    pthread_mutex_destroy(&w->lock);
+    pthread_cond_destroy(&w->has_ended);
+}
+
+/* The store's thread keeps replacing wal->pMethods, so this function must not read them. */
+static void
+sync_or_exit(struct wal_sync *w)
+{
+    errno = 0;
+    if (w->methods->uncounted->xSync(w->wal, SQLITE_SYNC_NORMAL) != SQLITE_OK)
+        sql_exit_after_failed_sync(errno);
+    w->methods->meter->syncs++;
+}
+
+static void
+await_request(struct wal_sync *w, uint64_t wanted)
+{
+    pthread_mutex_lock(&w->lock);
+    while (w->is_running && w->covered < wanted)
+        pthread_cond_wait(&w->has_ended, &w->lock);
+    if (w->covered < wanted) {
+        uint64_t before_sync = w->requested;
+        w->is_running        = true;
+        pthread_mutex_unlock(&w->lock);
+        sync_or_exit(w);
+        pthread_mutex_lock(&w->lock);
+        w->covered    = before_sync;
+        w->is_running = false;
+        pthread_cond_broadcast(&w->has_ended);
+    }
+    pthread_mutex_unlock(&w->lock);
+}
+
+void
+wal_sync_postpone(struct wal_sync *w)
+{
+    w->postponed = ++w->requested;
+}
+
+void
+wal_sync_now(struct wal_sync *w)
+{
+    await_request(w, ++w->requested);
+}
+
+void
+store_postpone_syncs(struct store *s)
+{
+    s->postpones_syncs = true;
+}
+
+bool
+store_is_synced(const struct store *s)
+{
+    return s->sync.covered >= s->sync.postponed;
+}
+
+void
+store_sync(struct store *s)
+{
+    await_request(&s->sync, s->sync.postponed);
+}
