@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "base/printable.h"
+#include "cli/access/user.h"
 #include "cli/print/table.h"
 
 #include <stdio.h>
@@ -15,6 +16,8 @@ enum { NEXT_BYTES = 24, CELL_BYTES = 100 };
 
 static const struct option_row rows[] = {
     CLI_BROKER_ROWS,
+    {"data", OPTION_TEXT, NULL, "DIR",
+     "log in as administrator of the broker on this machine, whose --data is DIR"},
     {"ended", OPTION_FLAG, NULL, "",
      "also list clients whose sessions have ended, as a search does"},
     {"json", OPTION_FLAG, NULL, "", "print one JSON object per line"},
@@ -320,7 +323,7 @@ cli_clients(int argc, char **argv)
             first);
         return EXIT_USAGE;
     }
-    struct hearsay *h = cli_open(&o, NAME);
+    struct hearsay *h = user_open(&o);
     if (!h)
         return EXIT_USAGE;
     if (kicks)

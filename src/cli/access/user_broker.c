@@ -17,16 +17,15 @@ enum { PATH_BYTES = 4096 };
 /* ---- finding the broker ---- */
 
 static bool
-read_local_admin(const char *dir, uint16_t *port, char secret[LOCAL_SECRET_BYTES])
+read_local_admin(const struct options *o, uint16_t *port, char secret[LOCAL_SECRET_BYTES])
 {
-    int error = local_admin_read(dir, port, secret);
+    const char *dir   = options_text(o, "data");
+    int         error = local_admin_read(dir, port, secret);
     if (error == EBADMSG)
-        fprintf(stderr,
-                "hearsay " USER_COMMAND
-                ": --data: '%s/local-admin' is damaged: restart the broker\n",
-                dir);
+        fprintf(stderr, "hearsay %s: --data: '%s/local-admin' is damaged: restart the broker\n",
+                o->command, dir);
     else if (error != 0)
-        fprintf(stderr, "hearsay " USER_COMMAND ": --data: cannot read '%s/local-admin': %s; %s\n",
+        fprintf(stderr, "hearsay %s: --data: cannot read '%s/local-admin': %s; %s\n", o->command,
                 dir, strerror(error),
                 error == EACCES ? "run the command as the user of the broker, or with sudo"
                                 : "name the folder that has the broker's broker.db");
@@ -40,8 +39,7 @@ check_no_login_options(const struct options *o)
     static const char *const other[] = {"port", "broker", "user", "credentials"};
     for (size_t i = 0; i < sizeof other / sizeof *other; i++)
         if (options_value(o, other[i])->flags > 0) {
-            fprintf(stderr,
-                    "hearsay " USER_COMMAND ": --data says port and login: leave out --%s\n",
+            fprintf(stderr, "hearsay %s: --data says port and login: leave out --%s\n", o->command,
                     other[i]);
             return false;
         }
@@ -86,12 +84,12 @@ open_local(const struct options *o, const struct broker_address *named)
     bool is_named  = options_value(o, "host")->flags > 0;
     /* Beyond loopback a broker may require TLS, and its certificate is for its name. */
     if (is_named && (!is_found || (wants_tls && !broker.is_loopback)))
-        return cli_open_at(o, USER_COMMAND, named);
+        return cli_open_at(o, o->command, named);
     if (!is_found)
         return local_open(socket_path); /* the first request fails, and reports why */
     struct broker_address address = {.tls = wants_tls && !broker.is_loopback, .port = named->port};
     snprintf(address.host, sizeof address.host, "%s", broker.ip);
-    return address.tls ? cli_open_at(o, USER_COMMAND, &address)
+    return address.tls ? cli_open_at(o, o->command, &address)
                        : hearsay_open(broker_address_text(&address, text));
 }
 
@@ -101,13 +99,13 @@ user_open(const struct options *o)
     struct broker_address address;
     char                  secret[LOCAL_SECRET_BYTES];
     if (!uses_data_folder(o))
-        return cli_open(o, USER_COMMAND);
-    if (!check_no_login_options(o) || !cli_place(o, USER_COMMAND, &address) ||
-        !read_local_admin(options_text(o, "data"), &address.port, secret))
+        return cli_open(o, o->command);
+    if (!check_no_login_options(o) || !cli_place(o, o->command, &address) ||
+        !read_local_admin(o, &address.port, secret))
         return NULL;
     struct hearsay *h = open_local(o, &address);
     if (h && hearsay_set_login(h, NULL, secret) != HEARSAY_OK) {
-        fprintf(stderr, "hearsay " USER_COMMAND ": --data: %s\n", hearsay_text(h));
+        fprintf(stderr, "hearsay %s: --data: %s\n", o->command, hearsay_text(h));
         hearsay_close(h);
         h = NULL;
     }
