@@ -7,10 +7,10 @@ import socket
 
 import pytest
 
-import test_documents
 from bridges import Call, FarSide, bodies, configure, reports, section, start, wait_bodies, wait_until
 from cluster import free_ports, wait_for
 from mqtt import Client, packet, properties
+from reader import Reader
 from test_client_certificates import Authority
 from test_mosquitto import PROGRAM, Mosquitto
 
@@ -230,8 +230,9 @@ def test_a_message_that_mosquitto_never_takes_becomes_a_dead_letter(cluster, tmp
 
 @needs_mosquitto
 def test_the_recipes_work(tmp_path):
-    # Broken if a command or file of docs/reference/BRIDGES.md did not do what the page shows.
+    # Broken if a command or file of the guide did not do what the page shows.
     with Mosquitto(tmp_path, "allow_anonymous true", port=1883) as device:
         with Client(device) as c:
             c.publish("battery/charge", "87", retain=True)
-        test_documents.test_what_a_document_says_works("docs/reference/BRIDGES.md", tmp_path)
+        with Reader(tmp_path) as reader:
+            reader.follow("docs/guides/SITE-AND-HUB.md")

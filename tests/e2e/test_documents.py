@@ -1,41 +1,21 @@
-"""Each command that a document shows is run as it stands there.
+"""The pages are true: their commands work as shown, their links lead somewhere, and they leave nothing out."""
 
-A block of code whose first line begins with a command is run, line by line, by bash, in a
-folder of the document's own, with ports of the test's in place of 3000 to 3002.  Three
-brokers run there already, unless the first command of a document starts one.  What a
-reader does besides is said in comments that a rendered page does not show, before a block.
-`make` and `tools/...` are run in the source tree, and `build/hearsay` is what is tested.
-In a block that begins with `$ ` each such line is a command, and what follows is what it says:
-numbers, ids and times may be others, and dots stand for anything.
-
-    <!-- test: file NAME -->          the block is what the file holds
-    <!-- test: stop 3000 -->          that broker is ended with SIGTERM; `kill`: with SIGKILL
-    <!-- test: in the tree -->        it is run in the source tree, as what is tested stands there
-    <!-- test: elsewhere PATH -->     the test at PATH runs the block
-    <!-- test: not run: REASON -->    nothing runs it
-"""
-
+import contextlib
 import glob
 import os
 import re
-import signal
+import shutil
 import subprocess
-import tempfile
-import textwrap
 
 import pytest
 
 import nats
-from cluster import BIN, ROOT, Http, clean_env, free_ports, wait_for
+import npm
+from browser import Browser
+from cluster import BIN, ROOT, clean_env, install, wait_for
+from documents import COMMAND, blocks, documents, headings, links, source, steps
+from reader import Reader
 
-COMMAND = re.compile(
-    r"\(?(curl|hearsay|nc|sqlite3|echo|printf|for|kill|cp|mv|rm|mkdir|python3|cd|make|git|ls|grep|tail|cc|sudo"
-    r"|\./run|\./test|tools/\S+|build/hearsay|[A-Z_]+=\S+ (hearsay|make|\./\S+))(\s|$)")
-DIRECTIVE = re.compile(r"<!-- test: (file|stop|kill|in|elsewhere|not run:) (.*?) -->$")
-# These go on until somebody ends them: a message has to come out of each.
-STAYS = re.compile(r"hearsay subscribe (?!.*--count)|curl -N|wait=60|cat\) \| nc|follow\.py")
-IN_TREE = re.compile(r"(make|tools/\S+)(\s|$)")
-HEARD = ("stocks", "stocks/nyse", "news/today")
 # Lines that say themselves what to do, by how they begin.
 CLEAR = (
     "a revocation list in ... outdated", "... removes the user 'anonymous'", "the file '...' in ... cannot be",
@@ -70,268 +50,90 @@ CLEAR = (
     "store: meta.left_out is damaged", "stream frozen at", "systemd was not told",
     "store: ... transactions at the end of ... cannot be read",
 )
-GIVEN = {"access.log": "GET /index.html\nGET /favicon.ico\n", "lines.txt": "one\ntwo\n"}
+GUIDE = "docs/guides/{}.md".format
+# Each of these pages has a test below, or in test_bridges.py.
+WITH_OWN_TEST = ["docs/TUTORIAL.md", *map(GUIDE, ["JAVASCRIPT", "GO", "C", "WEB-PAGE", "SITE-AND-HUB"])]
+WITH_COMMANDS = [name for name in documents() if any(kind in ("run", "tree") for _, kind, _ in steps(name))]
+GO_PACKAGES = "/usr/share/gocode"
 
 
-def documents():
-    found = glob.glob(os.path.join(ROOT, "*.md")) + glob.glob(os.path.join(ROOT, "docs", "**", "*.md"), recursive=True)
-    return sorted(os.path.relpath(f, ROOT) for f in found)
-
-
-def blocks(name):
-    """(line, directive or None, its argument, lines) of each block of code, and of each
-    directive that stands by itself."""
-    with open(os.path.join(ROOT, name)) as f:
-        lines = f.read().split("\n")
-    found, told, i = [], None, 0
-    while i < len(lines):
-        directive = DIRECTIVE.match(lines[i])
-        if directive:
-            told = (i + 1, directive.group(1).rstrip(":"), directive.group(2))
-            if told[1] in ("stop", "kill"):
-                found.append((*told, []))
-                told = None
-            i += 1
-            continue
-        fenced, indented = lines[i].startswith("```"), is_indented(lines, i)
-        if not (fenced or indented):
-            assert not told or not lines[i].strip(), f"{name}:{told[0]}: no block follows"
-            i += 1
-            continue
-        start, i = i, i + 1
-        while i < len(lines) and (not lines[i].startswith("```") if fenced else
-                                  lines[i].startswith("    ") or inner_blank(lines, i)):
-            i += 1
-        inside = lines[start + 1:i] if fenced else lines[start:i]
-        text = textwrap.dedent("\n".join(inside)).split("\n")
-        i += fenced
-        where, what, argument = told or (start + 1, None, None)
-        found.append((start + 1 if not told else where, what, argument, text))
-        told = None
-    return found
-
-
-def is_indented(lines, i):
-    before = lines[i - 1].strip() if i > 0 else ""
-    return lines[i].startswith("    ") and (not before or bool(DIRECTIVE.match(before)))
-
-
-def inner_blank(lines, i):
-    return not lines[i].strip() and i + 1 < len(lines) and lines[i + 1].startswith("    ")
-
-
-def commands(name):
-    """What is to be run of a document, in order: (line, what, argument or text)."""
-    todo = []
-    for line, told, argument, text in blocks(name):
-        if told == "file":
-            todo.append((line, "file", (argument, "\n".join(text) + "\n")))
-        elif told in ("stop", "kill"):
-            todo.append((line, told, argument))
-        elif told == "elsewhere":
-            assert os.path.exists(os.path.join(ROOT, argument)), f"{name}:{line}: no {argument}"
-        elif told == "in":
-            todo += [(line, "tree", command) for command in text if command.strip()]
-        elif told is None and text and text[0].startswith("$ "):
-            for part in re.split(r"^\$ ", "\n".join(text), flags=re.M)[1:]:
-                command, _, says = part.partition("\n")
-                assert COMMAND.match(command), f"{name}:{line}: no command: {command}"
-                todo.append((line, "session", (command, says.strip())))
-        elif told is None and text and COMMAND.match(text[0]):
-            joined = "\n".join(text).replace("\\\n", " ").split("\n")
-            todo += [(line, "tree" if IN_TREE.match(command) else "run",
-                      re.sub(r"^build/hearsay\b", "hearsay", command)) for command in joined if command.strip()]
-    return todo
-
-
-def pattern(says):
-    """What a session shows, as what may stand there."""
-    kinds = [(r"\bA[XYZ](?:…|\.\.\.)", r"[\w-]+"), (r"…|\.\.\.", ".*?"), (r"\b[0-9a-f]{16}\b", "[0-9a-f]{16}"),
-             (r"\d{4}-\d\d-\d\dT[\d:.]+Z", r"[-0-9T:.]+Z"), (r"\d+", r"\d+")]
-    any_kind = "|".join(f"({of})" for of, _ in kinds)
-    out, at = "", 0
-    for m in re.finditer(any_kind, says):
-        out += re.escape(says[at:m.start()]) + kinds[m.lastindex - 1][1]
-        at = m.end()
-    return out + re.escape(says[at:])
-
-
-def is_ready(port):
-    try:
-        with Http(port, "localhost", 2) as h:
-            return h("GET", "/readyz").status == 200
-    except OSError:
-        return False
-
-
-def is_broker(command):
-    return command.startswith("hearsay broker") and "--check-config" not in command
-
-
-class Reader:
-    """Somebody who pastes what the document says."""
-
-    def __init__(self, name, folder):
-        self.name, self.folder = name, str(folder)
-        self.ports = free_ports(3)
-        self.running = {}  # port -> broker
-        home = os.path.join(self.folder, ".home")
-        os.makedirs(os.path.join(home, "bin"))
-        os.symlink(BIN, os.path.join(home, "bin", "hearsay"))
-        self.write(".home/.curlrc", "fail\nsilent\nshow-error\n")  # 404 is a failure here
-        self.env = clean_env({
-            "PATH": os.path.join(home, "bin") + ":" + os.environ["PATH"],
-            "CURL_HOME": home, "HOME": home, "HEARSAY_PORT": str(self.ports[0]),
-        })
-        for given, text in GIVEN.items():
-            self.write(given, text)
-
-    def write(self, name, text):
-        with open(os.path.join(self.folder, name), "w") as f:
-            f.write(text)
-
-    def ported(self, text):
-        return re.sub(r"\b300([0-2])\b", lambda m: str(self.ports[int(m[1])]), text)
-
-    def begin(self, command):
-        output = tempfile.TemporaryFile("w+", dir=self.folder)
-        process = subprocess.Popen(
-            ["bash", "-c", command], cwd=self.folder, env=self.env, text=True, stdout=output,
-            stderr=subprocess.STDOUT, stdin=subprocess.PIPE, start_new_session=True)
-        process.output = output
-        return process
-
-    @staticmethod
-    def said(process):
-        process.output.seek(0)
-        return process.output.read()
-
-    @staticmethod
-    def end(process, how=signal.SIGTERM):
-        if process.poll() is None:
-            os.killpg(process.pid, how)  # its session: bash and what it started
-        process.wait(20)
-        process.stdin.close()
-
-    def broker(self, command, where):
-        named = re.search(r"--port (\d+)", command)
-        port = int(named[1]) if named else self.ports[0]
-        assert port not in self.running, f"{where}: that broker runs already"
-        process = self.running[port] = self.begin("exec " + command.removesuffix("&"))
-
-        def ready():
-            assert process.poll() is None, f"{where}: {command}\n{self.said(process)}"
-            return is_ready(port)
-
-        wait_for(ready, 15, f"{where}: {command}")
-
-    def session(self, command, says, where):
-        """Runs it, and looks at what came out."""
-        if STAYS.search(command):
-            self.stays(command, where, pattern(says))
-            return
-        said = self.run(command, where)
-        fits = not says or re.fullmatch(pattern(says), said.strip(), re.S)
-        assert fits, f"{where}: {command}\nsays\n{said}\nwhere the document has\n{says}"
-
-    def stays(self, command, where, wanted="Stock update"):
-        process = self.begin(command)
-        try:
-            def speaks():
-                for topic in HEARD:
-                    self.run(f"hearsay publish --topic {topic} 'Stock update' >/dev/null", where)
-                assert process.poll() in (None, 0), f"{where}: {command}\n{self.said(process)}"
-                return re.search(wanted, self.said(process), re.S)
-
-            wait_for(speaks, 15, f"{where}: {wanted} out of: {command}")
-        finally:
-            self.end(process)
-
-    def run(self, command, where, env=None):
-        """A reading curl that finds nothing yet is tried again, as a person would."""
-        patient = command.startswith("curl") and " -d " not in command and " -X" not in command
-        shows = patient and "cursor=earliest" in command  # there are messages, so it prints some
-        outcome = []
-
-        def works():
-            done = subprocess.run(["bash", "-c", command], cwd=self.folder, env=env or self.env,
-                                  stdin=subprocess.DEVNULL, capture_output=True, text=True,
-                                  timeout=120)
-            outcome[:] = [done.returncode, done.stdout + done.stderr]
-            return done.returncode == 0 and (done.stdout != "" or not shows)
-
-        if patient:
-            wait_for(works, 10, f"{where}: {command}")
-        else:
-            assert works(), f"{where}: {command}\nended with {outcome[0]}:\n{outcome[1]}"
-        return outcome[1]
-
-    def do(self, line, what, argument):
-        where = f"{self.name}:{line}"
-        if what == "file":
-            self.write(argument[0], self.ported(argument[1]))
-        elif what in ("stop", "kill"):
-            process = self.running.pop(int(self.ported(argument)))
-            self.end(process, signal.SIGTERM if what == "stop" else signal.SIGKILL)
-            if what == "stop":
-                assert process.returncode == 0, f"{where}:\n{self.said(process)}"
-        elif what == "tree":
-            self.run(f"cd {ROOT} && {argument}", where,
-                     env=clean_env({"PATH": "/usr/bin:" + os.environ["PATH"], "HEARSAY_SETUP": "skip"}))
-        elif what == "session":
-            self.session(*map(self.ported, argument), where)
-        elif is_broker(argument):
-            self.broker(self.ported(argument), where)
-        elif STAYS.search(argument):
-            self.stays(self.ported(argument), where)
-        else:
-            self.run(self.ported(argument), where)
-
-    def start_three(self):
-        self.write("globalState.csv", "".join(f"localhost,{port}\n" for port in self.ports))
-        for port in self.ports:
-            self.broker(f"hearsay broker --host localhost --port {port}", "the three brokers")
-
-    def close(self):
-        for process in self.running.values():
-            self.end(process)
-
-
-# test_bridges.py runs docs/reference/BRIDGES.md, beside a Mosquitto and in a network namespace.
-WITH_COMMANDS = [d for d in documents() if d != "docs/reference/BRIDGES.md"
-                 and any(what in ("run", "session", "tree") for _, what, _ in commands(d))]
-
-
-@pytest.mark.parametrize("name", WITH_COMMANDS)
+@pytest.mark.loopback_only
+@pytest.mark.parametrize("name", [name for name in WITH_COMMANDS if name not in WITH_OWN_TEST])
 def test_what_a_document_says_works(name, tmp_path):
-    # Broken if a command of a document fails, or one that shows messages shows none.
-    todo = commands(name)
-    reader = Reader(name, tmp_path)
-    try:
-        first = [text for _, what, text in todo if what == "run" and "--check" not in text]
-        if not first or not is_broker(first[0]):
-            reader.start_three()
-        for step in todo:
-            reader.do(*step)
-    finally:
-        reader.close()
+    # Broken if a command of a page fails, or prints something else than the page shows.
+    with Reader(tmp_path) as reader:
+        reader.follow(name)
+
+
+@pytest.mark.loopback_only
+def test_the_tutorial(tmp_path):
+    # Broken if the first commands that anybody tries do not work.
+    with Reader(tmp_path) as reader:
+        reader.follow("docs/TUTORIAL.md")
+
+
+@pytest.fixture(scope="module")
+def node_modules():
+    return os.path.join(npm.install("mqtt_clients"), "node_modules")
+
+
+@pytest.mark.loopback_only
+def test_the_guide_for_javascript(node_modules, tmp_path):
+    # Broken if a program of the guide does not work with MQTT.js or with fetch.
+    (tmp_path / "node_modules").symlink_to(node_modules)
+    with Reader(tmp_path) as reader:
+        reader.follow(GUIDE("JAVASCRIPT"))
+
+
+@pytest.mark.loopback_only
+@pytest.mark.skipif(not shutil.which("go") or not os.path.isdir(f"{GO_PACKAGES}/src/github.com/eclipse"),
+                    reason="Go or its Paho is missing: tools/setup --packages")
+def test_the_guide_for_go(tmp_path):
+    # Broken if a program of the guide does not compile or work.
+    env = {"GO111MODULE": "off", "GOPATH": GO_PACKAGES, "GOCACHE": f"{ROOT}/build/go", "GOTMPDIR": str(tmp_path)}
+    with Reader(tmp_path, env) as reader:
+        reader.follow(GUIDE("GO"))
+
+
+@pytest.mark.loopback_only
+def test_the_guide_for_c(tmp_path):
+    # Broken if a program of the guide does not compile or work with the installed library.
+    install(f"prefix={tmp_path}/usr")
+    env = {"PKG_CONFIG_PATH": f"{tmp_path}/usr/lib/pkgconfig", "LD_LIBRARY_PATH": f"{tmp_path}/usr/lib"}
+    with Reader(tmp_path, env) as reader:
+        reader.follow(GUIDE("C"))
+
+
+@pytest.mark.loopback_only
+def test_the_guide_for_a_web_page(node_modules, tmp_path):
+    # Broken if a page of the guide does not show the stored message, or its button publishes nothing.
+    visitor = """<script>setInterval(() => {
+      console.log(location.pathname + ": " + document.querySelector("ul").textContent);
+      document.querySelector("button").click();
+    }, 200)</script>"""
+    (tmp_path / "node_modules").symlink_to(node_modules)
+    only_localhost = "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE localhost"
+    with Reader(tmp_path) as reader, contextlib.closing(Browser(tmp_path, only_localhost)) as browser:
+        reader.follow(GUIDE("WEB-PAGE"))
+        browser.origin = "http://localhost:8000"
+        for page, published in ("index.html", "home/lamp: ON"), ("mqtt.html", "home/lamp: OFF"):
+            reader.write(f"site/{page}", (tmp_path / "site" / page).read_text() + visitor)
+            tab = browser.open(page)
+            wait_for(lambda: any("home/hall: 21.5" in text and published in text for text in browser.lines[f"/{page}"]),
+                     60, f"the messages in {page}")
+            browser.close_tab(tab)
 
 
 def test_the_commands_are_found():
     # Broken if the above looks at nothing, or a block of commands escapes it.
-    assert {"README.md", "docs/reference/HTTP.md", "docs/internals/STORE.md"} <= set(WITH_COMMANDS)
-    assert sum(what in ("run", "session") for d in WITH_COMMANDS for _, what, _ in commands(d)) >= 40
+    assert {"README.md", "docs/TUTORIAL.md", "docs/reference/HTTP.md", "docs/reference/SQL.md"} <= set(WITH_COMMANDS)
+    assert {name for name in documents() if name.startswith("docs/guides/")} <= set(WITH_COMMANDS)
     for name in documents():
         for line, told, _, text in blocks(name):
             if told is None and text and not re.match(r"\$ ", text[0]) and \
                     not COMMAND.match(text[0]):
                 hidden = [x for x in text if COMMAND.match(x) and not x.startswith("for")]
                 assert not hidden, f"{name}:{line}: begins with no command, but holds: {hidden}"
-
-
-def source(name):
-    with open(os.path.join(ROOT, name)) as f:
-        return f.read()
 
 
 def rows(name, pattern):
@@ -394,20 +196,29 @@ def test_an_operator_is_told_of_each_alarm():
 
 def test_links_lead_somewhere():
     # Broken if a document points at a file or a heading that is not there.
-    for name in documents():
-        text = re.sub(r"^(    |```).*", "", source(name), flags=re.M)
-        for target in re.findall(r"\]\(([^)\s]+)\)", text):
-            if re.match(r"https?:|mailto:", target):
-                continue
-            path, _, heading = target.partition("#")
-            to = os.path.normpath(os.path.join(os.path.dirname(name), path)) if path else name
-            assert os.path.exists(os.path.join(ROOT, to)), f"{name}: no {target}"
-            assert not heading or heading in headings(to), f"{name}: no heading {target}"
+    known = {name: headings(name) for name in documents()}
+    broken = [f"{name}: {path}#{heading}" for name in known for path, heading in links(name)
+              if not os.path.exists(os.path.join(ROOT, path)) or heading and heading not in known[path]]
+    assert not broken, "\n".join(broken)
 
 
-def headings(name):
-    return [re.sub(r"[^\w -]", "", h).strip().lower().replace(" ", "-")
-            for h in re.findall(r"^#+ (.*)", source(name), re.M)]
+def test_the_index_links_every_page():
+    # Broken if a reader of the index cannot find a page.
+    assert not set(documents()) - {path for path, _ in links("docs/README.md")} - {"docs/README.md"}
+
+
+def test_pages_that_the_source_names_are_found():
+    # Broken if an error message, a manual page, a package or a comment names a page that has moved.
+    places = "src include packaging examples tools bench sim tests/e2e run test hearsay.conf.example".split()
+    found = subprocess.run(["grep", "-rIoE", r"docs/[A-Za-z/-]+\.md", *places], cwd=ROOT, capture_output=True, text=True,
+                           check=True).stdout.split()
+    assert not [line for line in found if not os.path.exists(os.path.join(ROOT, line.split(":")[1]))]
+
+
+def test_the_reference_knows_every_option():
+    # Broken if an option of the broker or of a command has no row, or another default than its row says.
+    done = subprocess.run([f"{ROOT}/tools/reference", "--check", BIN], env=clean_env(), capture_output=True, text=True)
+    assert done.returncode == 0, done.stderr
 
 
 @pytest.mark.skipif(not nats.IS_INSTALLED, reason=nats.MISSING)

@@ -8,10 +8,10 @@ import subprocess
 import pytest
 
 from cluster import BIN, hearsay, wait_for
+from documents import blocks
 from mosquitto_setups import ACL, CERTIFICATE, DYNAMIC, HUB, LOGIN, PASSWORDS, SETUPS, client, dynamic, role
 from mqtt import Client
 from survey import CERTIFICATES, Caller, Door, Visitor, survey
-from test_documents import blocks
 from test_init import MQTT, start_broker
 from test_mosquitto import HOME, PROGRAM
 

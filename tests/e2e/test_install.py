@@ -104,6 +104,20 @@ def test_what_is_installed(place, tmp_path):
     assert not [f for _, _, files in os.walk(f"{tmp_path}/root") for f in files]
 
 
+def test_a_program_of_version_0_1_runs(place, broker, tmp_path):
+    # Broken if the library has another soname, lacks a function of 0.1.0, or no longer fits that version's header.
+    for path in "include/hearsay.h", "include/hearsay.symbols", "examples/publish.c":
+        old = subprocess.run(["git", "show", f"6bad1acc:{path}"], cwd=ROOT, capture_output=True)
+        if old.returncode != 0:
+            pytest.skip("this clone lacks version 0.1.0: git fetch --unshallow")
+        (tmp_path / os.path.basename(path)).write_bytes(old.stdout)
+    library = os.path.join(place.lib, "libhearsay.so.0.1")
+    assert "soname: [libhearsay.so.0.1]" in run("readelf", "-d", library)
+    assert set((tmp_path / "hearsay.symbols").read_text().split()) <= symbols("nm", "-D", "--defined-only", library)
+    run("cc", "-I.", "publish.c", "-o", "publish", library, cwd=tmp_path)
+    assert "on 1 disk" in run(tmp_path / "publish", f"127.0.0.1:{broker.port}", "t", "old", env=place.env)
+
+
 def symbols(*command):
     return {line.split()[-1] for line in run(*command).splitlines() if line.strip()}
 

@@ -1,7 +1,4 @@
 """MQTT with real clients.  docs/reference/MQTT.md is the promise."""
-import os
-import re
-import shlex
 import subprocess
 import time
 
@@ -23,20 +20,6 @@ def listen(port, *args):
 
 def heard(sub):
     return [line for line in sub.communicate(timeout=10)[0].splitlines() if not line.startswith(("Client ", "Subscribed "))]
-
-
-@pytest.mark.parametrize("document", ["README.md", "docs/reference/MQTT.md"])
-def test_what_the_documents_say_works(document, cluster):
-    # Broken if the first thing that somebody with an MQTT client tries shows no message.
-    with open(os.path.join(harness.ROOT, document)) as f:
-        lines = re.search(r"    (.*)\n    (mosquitto_sub .*) &.*\n    (mosquitto_pub .*)\n", f.read())
-    start, subscribe_with, publish_with = [shlex.split(line) for line in lines.groups()]
-    assert start[0].endswith("hearsay") and start[-3:] == ["--listen", "1883", "&"]
-    port = harness.free_ports(1)[0]
-    cluster.make(1, args=["--listen", str(port)])
-    sub = listen(port, *subscribe_with[1:], "-p", str(port), "-C", "1")
-    subprocess.run([*publish_with, "-p", str(port)], check=True, timeout=10)
-    assert heard(sub) == ["home/door open"]
 
 
 def test_mosquitto_clients(broker):

@@ -1,4 +1,4 @@
-"""The questions of docs/internals/STORE.md, asked of a broker under load."""
+"""The questions of docs/reference/SQL.md, asked of a broker under load."""
 
 import os
 import re
@@ -9,7 +9,7 @@ import time
 from cluster import wait_for
 from load import Load
 
-DOC = os.path.join(os.path.dirname(__file__), "..", "..", "docs", "internals", "STORE.md")
+DOC = os.path.join(os.path.dirname(__file__), "..", "..", "docs", "reference", "SQL.md")
 RATE, WINDOW_S = 10_000, 0.7
 
 
@@ -35,7 +35,7 @@ def rate_of(load, while_it):
 
 
 def test_ten_questions_are_answered_under_load(broker):
-    # Broken if a question of STORE.md answers nothing, or holds up who publishes.
+    # Broken if a question of SQL.md answers nothing, or holds up who publishes.
     assert len(questions()) >= 10
     broker.publish("stocks", "up")
     broker.publish("stocks/a", '{"price": 3}')

@@ -15,7 +15,7 @@ import pytest
 
 from cluster import BIN, Http, clean_env, wait_for
 from disk import cannot
-from test_documents import blocks, source
+from documents import blocks, source
 
 PAGE, HERE = "SECURITY.md", "10.9.0.1"
 HOSTS = f"127.0.0.1 localhost\n{HERE} broker.lan mq.example.org\n"
