@@ -447,4 +447,41 @@ SCENARIO(a_publish_leaves_for_the_peers_before_its_commit)
     expect_text(stored(B, "t"), "first second");
 }
 
+/* A reads a publish from a connection that the meter has long left, and then the meter's CONNECT.
+ * Meanwhile the meter has finished that publish at B, so it uses the packet id again. */
+static void
+reuse_id_after_a_pause(uint32_t wait_ms)
+{
+    start_cluster(2);
+    struct actor *old = connects(A, "client=meter expiry=3600");
+    publishes(old, "topic=other payload=first qos=2");
+    world_run_for(2000);
+    machine_pause(A);
+    sends(old, "PUBLISH topic=other payload=old qos=2 id=9");
+    net_isolate(1u << A);
+    struct actor *away = connects(B, "client=meter expiry=3600");
+    publishes(away, "topic=other payload=old qos=2 id=9 dup");
+    resets(away);
+    struct actor *back = dials(A, "client=meter expiry=3600");
+    disk_set_slow(A, 100, 0);
+    world_run_for(100);
+    machine_resume(A);
+    receives(back, "CONNACK present=1");
+    world_run_for(wait_ms);
+    publishes(back, "topic=t payload=new qos=2 id=9");
+    expect_text(stored(A, "t"), "new");
+}
+
+/* The new message would be acknowledged as a repeat of the one that is on its way to the disk. */
+SCENARIO(a_reused_id_is_new_while_the_old_publish_is_pending)
+{
+    reuse_id_after_a_pause(0);
+}
+
+/* The old publish would count as one of the connection that was open when its commit ended. */
+SCENARIO(a_reused_id_is_new_after_the_old_publish_was_stored)
+{
+    reuse_id_after_a_pause(500);
+}
+
 SCENARIOS_MAIN

@@ -134,8 +134,8 @@ struct stored_publish {
     uint64_t    conn_stamp;
     struct list in;
     uint16_t    id;
-    /* The entry only supplies the digest for the session's row; the message may not be stored. */
-    bool is_for_row;
+    /* This broker has accepted the message, but does not know it to be stored. */
+    bool is_only_accepted;
     bool is_fetched; /* `in` is a link in mqtt_dedup.fetched */
 };
 
@@ -174,7 +174,7 @@ static const struct stored_publish *
 find_on_disk(const struct mqtt_session *s, uint16_t id)
 {
     const struct stored_publish *p = find_stored(server_mqtt(s->server), s->hash, id);
-    return p && !p->is_for_row ? p : NULL;
+    return p && !p->is_only_accepted ? p : NULL;
 }
 
 static void
@@ -233,17 +233,19 @@ mqtt_server_on_qos2_stored(struct mqtt_server *mqtt, const struct msg *m, uint64
     headers_read(m->headers, &mqtt->text, &meta);
     if (meta.qos != 2 || meta.id == 0)
         return;
-    const struct stored_publish *old          = find_stored(mqtt, meta.publisher, meta.id);
-    const struct mqtt_session   *s            = find_awaiting(mqtt, meta.publisher, meta.id);
-    bool                         is_connected = s && s->conn;
-    /* After a network cut, an earlier publish may arrive late, and with a higher stamp. */
-    if (old && (old->lamport > lamport || (is_connected && old->conn_stamp == s->stamp)))
+    const struct stored_publish *old    = find_stored(mqtt, meta.publisher, meta.id);
+    const struct mqtt_session   *s      = find_awaiting(mqtt, meta.publisher, meta.id);
+    struct stored_publish        stored = {.client  = meta.publisher,
+                                           .lamport = lamport,
+                                           .digest  = digest_of(m->topic, m->body),
+                                           .id      = meta.id};
+    /* After a network cut, an earlier publish may arrive late, and with a higher stamp.  It must
+     * not replace the publish of the client's current connection. */
+    if (old && old->is_only_accepted && old->digest == stored.digest)
+        stored.conn_stamp = old->conn_stamp;
+    else if (old && (old->lamport > lamport || (s && s->conn && old->conn_stamp == s->stamp)))
         return;
-    remember_stored(mqtt, (struct stored_publish){.client     = meta.publisher,
-                                                  .lamport    = lamport,
-                                                  .digest     = digest_of(m->topic, m->body),
-                                                  .conn_stamp = is_connected && !old ? s->stamp : 0,
-                                                  .id         = meta.id});
+    remember_stored(mqtt, stored);
 }
 
 static void
@@ -286,12 +288,13 @@ mqtt_server_on_qos2_fetched(struct mqtt_server *mqtt, const struct msg *m, uint6
 void
 mqtt_dedup_keep_digest(struct mqtt_session *s, uint16_t id, struct str topic, struct str payload)
 {
-    if (s->expiry_s > 0 && !server_has_others(s->server))
+    if (s->expiry_s > 0)
         remember_stored(server_mqtt(s->server),
-                        (struct stored_publish){.client     = s->hash,
-                                                .digest     = digest_of(topic, payload),
-                                                .id         = id,
-                                                .is_for_row = true});
+                        (struct stored_publish){.client           = s->hash,
+                                                .digest           = digest_of(topic, payload),
+                                                .conn_stamp       = s->stamp,
+                                                .id               = id,
+                                                .is_only_accepted = true});
 }
 
 /* The identifier of `p` waits for PUBREL.  Has the client released it at another broker, and now
@@ -300,7 +303,7 @@ static bool
 is_reused_id(const struct mqtt_conn *m, const struct mqtt_packet *p, struct str topic,
              const struct stored_publish *first)
 {
-    if (!first || first->is_for_row ||
+    if (!first || (first->is_only_accepted && !server_has_others(m->session->server)) ||
         (first->conn_stamp != 0 && first->conn_stamp == m->session->stamp))
         return false;
     /* A repeat must have the DUP flag (MQTT-3.3.1-1), but some clients leave it out. */

@@ -112,8 +112,9 @@ void mqtt_answer_repeated(struct conn *c, uint16_t id, enum err err);
  * identifiers already accounts for the client's publishes up to the Lamport time s->dedup_stamp.
  * So the stored message counts only if its stamp is above that time. */
 bool mqtt_dedup_is_repeat(struct mqtt_conn *m, const struct mqtt_packet *p, struct str topic);
-/* Call this before a new QoS 2 publish is passed to the server.  A broker without peers does not
- * learn of stored publishes, so it keeps their digests for the session's row in this way. */
+/* Call this before a new QoS 2 publish is passed to the server.  The digest tells a repeat from
+ * a new message on a later connection, even before the commit has ended.  A broker without peers
+ * needs it only for the session's row. */
 void mqtt_dedup_keep_digest(struct mqtt_session *s, uint16_t id, struct str topic,
                             struct str payload);
 /* Handles PUBREL: forgets the client's pending and stored publishes with this identifier, which the
