@@ -610,4 +610,18 @@ SCENARIO(a_set_clock_gives_no_job_to_a_second_worker)
     expect_text(job_of(second), "one");
 }
 
+/* A broker without power would keep its jobs for as long as its links look open, and 5 s more. */
+SCENARIO(a_silent_broker_loses_its_jobs_before_its_links_close)
+{
+    start_cluster(3);
+    make_group("");
+    asks(A);
+    world_run_for(1000);
+    machine_cut_power(A);
+    add_job(B, "one");
+    struct request *take = asks(B);
+    expect_within(9500, is_answered(take));
+    expect_text(job_of(take), "one");
+}
+
 SCENARIOS_MAIN

@@ -31,8 +31,8 @@ void dispatch_turn(struct server *s);
 void dispatch_wake(struct server *s);
 /* Drops the messages that the groups have cached, since some of them may have been deleted. */
 void dispatch_clear_caches(struct server *s);
-/* Fills `at` with the addresses of the brokers that are reachable or linked, including this one,
- * and returns their number. */
+/* Fills `at` with the addresses of the brokers that are reachable, or linked and not silent,
+ * including this one, and returns their number. */
 uint32_t dispatch_reachable_brokers(const struct server *s, struct addr at[MEMBERS_MAX]);
 /* Overwrites *seen, which the caller has initialised with vector_init(), with the position up to
  * which this broker has read the log for the group. Returns false if this broker does not hand out

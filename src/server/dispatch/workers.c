@@ -180,7 +180,8 @@ dispatch_reachable_brokers(const struct server *s, struct addr at[MEMBERS_MAX])
 {
     const struct roster *r     = broker_roster(server_broker(s));
     uint32_t             count = 0;
-    uint32_t near = roster_reachable(r, server_now(s)) | roster_linked(r) | 1u << ROSTER_SELF;
+    uint32_t             heard = roster_linked(r) & roster_heard_members(r, server_now(s));
+    uint32_t             near  = roster_reachable(r, server_now(s)) | heard | 1u << ROSTER_SELF;
     for (uint32_t i = 0; i < MEMBERS_MAX; i++)
         if (near >> i & 1 && roster_member(r, (uint8_t)i))
             at[count++] = roster_member(r, (uint8_t)i)->addr;
