@@ -168,6 +168,10 @@ repairs_state(const struct judge *j, const struct copy *first, const struct copy
         if (!other->message || other->message == first->message ||
             other->message->publisher != first->message->publisher)
             continue;
+        /* A message with a wrong time may be from any moment at which the brokers were apart. */
+        if (!judge_has_true_time(j, other) &&
+            timeline_were_apart(t, second->stored_at - BOUND_will_repairs_state, second->stored_at))
+            return true;
         int64_t from = earlier_of(other->stored_at, first->stored_at);
         /* A peer returns a message that its origin has lost in a crash. */
         bool is_returned = other->origin == second->origin &&
