@@ -869,4 +869,24 @@ SCENARIO(a_starting_broker_sends_the_will_of_a_client_that_moves)
     expect_text(stored(A, "state"), "offline");
 }
 
+/* A clone of the disk has the will, but not its record, so the original broker would not learn that
+ * the will has been sent. */
+SCENARIO(a_restored_will_is_dropped_when_a_clone_has_sent_it)
+{
+    start_cluster(2);
+    lamp_connects(A, "clean");
+    world_run_for(2000);
+    machine_kill(A);
+    machine_kill(B);
+    disk_back_up(A);
+    disk_restore(B, A);
+    start_broker(A);
+    start_broker(B);
+    world_run_for(4000);
+    stop_broker(B);
+    start_broker(B);
+    heal_and_settle();
+    expect_text(stored(A, "state"), "online offline");
+}
+
 SCENARIOS_MAIN

@@ -517,6 +517,8 @@ compare_with_session(struct mqtt_session *s, uint64_t rank)
             will->rank = rank + 1;
         if (s->conn) /* otherwise the will follows soon, or the client returns */
             mqtt_birth_repair(s, is_own_will);
+        else if (is_own_will && will->is_restored) /* a clone of this disk deletes no record */
+            mqtt_session_drop_will(s);
     } else if (!s->conn) {
         /* A will without an id dates from a time without peers, when births had no rank.  Only the
          * will can make the other broker publish the true state after such a birth. */
