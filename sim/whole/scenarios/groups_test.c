@@ -624,4 +624,42 @@ SCENARIO(a_silent_broker_loses_its_jobs_before_its_links_close)
     expect_text(job_of(take), "one");
 }
 
+/* After a lost snapshot, the next result would overwrite the only record of an earlier one. */
+SCENARIO(a_lost_snapshot_is_written_again_before_the_next_result)
+{
+    start_cluster(1);
+    make_group("");
+    add_job(A, "one");
+    finishes(A, "one");
+    stop_broker(A);
+    disk_set_failing(A, 100);
+    start_broker(A);
+    world_run_for(300);
+    disk_set_failing(A, 0);
+    world_run_for(2000);
+    add_job(A, "two");
+    finishes(A, "two");
+    machine_kill(A);
+    start_broker(A);
+    expect_http(204, A, "POST /groups/g/take?wait=2", "");
+}
+
+/* The group would wait for ever to learn the ordering key of a job that retention has removed. */
+SCENARIO(an_ordered_group_gives_up_a_failed_job_that_is_gone)
+{
+    open_cluster(1, false);
+    machine_set_option(A, "retention", "2s");
+    start_cluster(1);
+    make_group("&ordered_by=1");
+    add_job(A, "zero");
+    finishes(A, "zero");
+    add_job(A, "one");
+    expect_http(200, A, result("fail", takes(A, "one")), "");
+    expect_within(8000, is_text(stored(A, "job/x"), ""));
+    machine_kill(A);
+    start_broker(A);
+    expect_http(204, A, "POST /groups/g/take?wait=30", "");
+    expect_text(member_of(expect_http(200, A, "GET /groups/g", ""), "backlog"), "0");
+}
+
 SCENARIOS_MAIN

@@ -367,6 +367,10 @@ bool group_write(struct group *g, const struct vector *seen, struct mono now, st
                  struct buf *body);
 /* Tells the group that the record from group_write() was published.  It need not be on disk yet. */
 void group_on_written(struct group *g, struct mono now);
+/* Call this before group_write().  `lost` is a number that changes whenever the disk has lost a
+ * publish after it was accepted.  If that was a snapshot, the next deltas would overwrite results
+ * that no other record holds, so the group writes a snapshot first. */
+void group_note_losses(struct group *g, uint64_t lost);
 /* Tells the group that the record from group_write() was refused because the disk is full.  The
  * leases of the settled messages end without a result, so that the dispatcher can hand the messages
  * to brokers that are able to record one. */

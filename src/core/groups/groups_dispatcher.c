@@ -663,4 +663,8 @@ group_on_read_to_end(struct group *g)
     }
     g->unread_backlog = 0;
     g->is_counted     = true;
+    /* If all open messages are blocked, retention has removed them before their keys were known.  A
+     * snapshot gives them keys: see ordering_assign_missing(). */
+    if (g->open == g->state[ITEM_BLOCKED].count)
+        g->changes += g->open;
 }

@@ -190,7 +190,8 @@ struct group {
      * counts the deltas since the last snapshot.  `region` switches between 0 and 1 with each
      * snapshot, so new deltas overwrite only those from before the previous snapshot. */
     uint32_t slot, region;
-    bool     is_new;            /* this process has written no record of the group yet */
+    uint64_t lost;              /* the last value that group_note_losses() got */
+    bool     is_new;            /* no record was written since the start or the last loss */
     bool     is_snapshot;       /* the record being written is a snapshot */
     bool     has_runs;          /* a delta since the last snapshot contained a run */
     bool     snapshot_has_runs; /* a delta before the last snapshot contained a run */

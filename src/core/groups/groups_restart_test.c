@@ -441,6 +441,38 @@ a_repeated_record_ends_no_lease(void **state)
     assert_true(group_needs_dead_letter(office_group(&o, 1), first));
 }
 
+/* Broken if a delta followed a snapshot that the disk may have lost. */
+static void
+a_loss_asks_for_one_snapshot(void **state)
+{
+    (void)state;
+    o.published = 3;
+    for (uint64_t job = 0; job < o.published; job++) {
+        office_work(&o, 0, 1, 1);
+        group_note_losses(office_group(&o, 0), job > 0);
+        uint32_t records = 0;
+        while (office_write(&o, 0))
+            records++;
+        if (job > 0)
+            assert_int_equal(records, job == 1 ? 2 : 1);
+    }
+}
+
+/* Broken if a group with nothing blocked wrote a snapshot whenever it reached the end of the log.
+ */
+static void
+the_end_of_the_log_asks_for_no_snapshot(void **state)
+{
+    (void)state;
+    for (int is_done = 0; is_done < 2; is_done++) {
+        office_work(&o, 0, 1, (uint32_t)is_done);
+        run(60000);
+        run(60000);
+        group_on_read_to_end(office_group(&o, 0));
+        assert_false(group_is_write_due(office_group(&o, 0), mono_after(o.now, 60000)));
+    }
+}
+
 int
 main(void)
 {
@@ -465,6 +497,8 @@ main(void)
         TEST(a_repeated_record_prolongs_no_delay),
         TEST(an_older_record_ends_no_handed_over_lease),
         TEST(a_repeated_record_ends_no_lease),
+        TEST(the_end_of_the_log_asks_for_no_snapshot),
+        TEST(a_loss_asks_for_one_snapshot),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

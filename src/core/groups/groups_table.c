@@ -690,6 +690,16 @@ group_write(struct group *g, const struct vector *seen, struct mono now, struct 
 }
 
 void
+group_note_losses(struct group *g, uint64_t lost)
+{
+    if (g->lost == lost)
+        return;
+    g->lost    = lost;
+    g->is_new  = true;
+    g->written = g->barrier = g->stored; /* all records that were under way have failed too */
+}
+
+void
 group_on_written(struct group *g, struct mono now)
 {
     g->written++;

@@ -50,6 +50,7 @@ write_record(struct server *s, struct conn *c, struct group *g, uint64_t ref, bo
     buf_init(&headers, 0);
     buf_init(&body, 0);
     vector_init(&seen);
+    group_note_losses(g, server_own_publishes(s).lost);
     bool has_position = dispatch_position(s, g, &seen);
     *is_settlement    = group_write(g, has_position ? &seen : NULL, server_now(s), &headers, &body);
     const struct publish_args args = {.topic   = STR(RECORD_TOPIC),
