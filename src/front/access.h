@@ -44,11 +44,13 @@ struct login {
  *   BUSY         The check has to wait, for a slow hash or until the broker has caught up after its
  *                start (cluster.h).  The front keeps the request and stops parsing; when the server
  *                calls resume(), the front calls this again with the same credentials.
- *   UNAVAILABLE  The broker does not know its users yet.  ACCESS_NEWCOMER_TEXT tells the client. */
+ *   UNAVAILABLE  The broker does not know its users yet; see server_login_obstacle(). */
 MUST_USE enum err conn_login(struct conn *c, const struct login *l);
 #define ACCESS_NEWCOMER_TEXT                                                                       \
     "this broker started empty, and serves no clients until it has the users of its cluster: "     \
     "start the other brokers. For a first start without them, set accept-empty = yes"
+/* Returns the text for a client whose login has ended with UNAVAILABLE. */
+const char *server_login_obstacle(const struct server *s);
 
 /* Returns true if the connection was opened before the broker had caught up, and neither
  * conn_login() nor conn_decide() has succeeded since. */

@@ -11,7 +11,6 @@
 enum feature {
     FEATURE_GROUPS,   /* work groups */
     FEATURE_DELAYS,   /* delayed messages */
-    FEATURE_USERS,    /* requests that add, change or remove users */
     FEATURE_PEERS,    /* links with other brokers, and forgetting a member */
     FEATURE_SESSIONS, /* MQTT sessions that outlive their connections */
     FEATURE_SHARES,   /* MQTT shared subscriptions */

@@ -38,7 +38,8 @@ void
 lifecycle_check_caught_up(struct server *s)
 {
     if (s->lifecycle.has_caught_up || life_is_ending(s->life) ||
-        (server_broker(s) && !broker_has_records(server_broker(s))))
+        (server_broker(s) ? !broker_has_records(server_broker(s))
+                          : !server_readiness(s).has_caught_up))
         return;
     s->lifecycle.has_caught_up = true;
     LIST_EACH(node, &s->lifecycle.hooks)

@@ -20,8 +20,6 @@ http_call_feature_problem(const struct server *s, const struct http_request *r)
         return http_feature_problem(s, FEATURE_GROUPS);
     if (str_starts(r->path, STR("/delayed/")))
         return http_feature_problem(s, FEATURE_DELAYS);
-    if (str_starts(r->path, STR("/users/")) && r->method != METHOD_GET && r->method != METHOD_HEAD)
-        return http_feature_problem(s, FEATURE_USERS);
     if (str_starts(r->path, STR("/cluster/")) || str_eq(r->path, STR("/peer")))
         return http_feature_problem(s, FEATURE_PEERS);
     return FINE;

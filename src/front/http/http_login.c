@@ -136,7 +136,7 @@ http_admit(struct conn *c, const struct http_request *r, enum http_need need,
     if (e == ERR_REFUSED)
         *problem = (struct http_problem){401, "login_refused", why};
     if (e == ERR_UNAVAILABLE)
-        *problem = (struct http_problem){503, "not_ready", ACCESS_NEWCOMER_TEXT};
+        *problem = (struct http_problem){503, "not_ready", server_login_obstacle(conn_server(c))};
     if (e != ERR_OK)
         return e;
     if (conn_needs_login(c) || (need == HTTP_NEEDS_MONITOR && !conn_has_right(c, RIGHT_MONITOR)) ||

@@ -308,7 +308,7 @@ log_in(struct conn *c, struct json_conn *j, const struct json_request *r)
         return e;
     if (e != ERR_OK) {
         if (e == ERR_UNAVAILABLE)
-            json_reply_error(c, j, ACCESS_NEWCOMER_TEXT, r->ref);
+            json_reply_error(c, j, server_login_obstacle(conn_server(c)), r->ref);
         else /* conn_login() has reported it */
             json_refuse(c, j, NULL, why, r->ref);
         return ERR_OK;
@@ -333,7 +333,7 @@ carry_out(struct conn *c, struct json_conn *j, struct str object)
     }
     enum err e = read_object(j, object, &r, &why);
     if (e == ERR_OK && r.verb != JSON_VERB_LOGIN && (e = conn_decide(c)) != ERR_OK)
-        why = ACCESS_NEWCOMER_TEXT;
+        why = server_login_obstacle(conn_server(c));
     if (e == ERR_BUSY)
         return e;
     if (e != ERR_OK) {

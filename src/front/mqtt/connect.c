@@ -462,6 +462,8 @@ mqtt_connect(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
     struct mqtt_session       *s;
     if (log_in(c, m, k, &reason) == ERR_BUSY)
         return ERR_BUSY;
+    if (reason == MQTT_SERVER_UNAVAILABLE && refuse_for_engine(c, k))
+        return ERR_REFUSED;
     if (reason != 0)
         refuse_with_text(c, k, reason, NULL);
     if (reason != 0 || refuse_for_engine(c, k) || refuse_for_disk(c, k) || refuse_for_will(c, k))

@@ -18,6 +18,7 @@
 #include "front/refusal.h"
 #include "io/file.h"
 #include "server/access/access_private.h"
+#include "server/core_access.h"
 #include "server/jwt/jwt.h"
 
 #include <stdio.h>
@@ -59,7 +60,8 @@ bool
 server_knows_users(const struct server *s)
 {
     const struct access *a = s->access;
-    return server_has_caught_up(s) && !a->is_incomplete && a->users.nameless_count == 0;
+    return server_has_caught_up(s) && !a->outage && !a->is_incomplete &&
+           a->users.nameless_count == 0;
 }
 
 void
@@ -109,7 +111,7 @@ lacks_required_role(const struct conn *c)
 static bool
 is_outdated(const struct access *a, const struct conn *c)
 {
-    if (lacks_required_role(c))
+    if (a->outage || lacks_required_role(c))
         return true;
     if (c->token)
         return token_is_outdated(a->server, c->token);
@@ -296,7 +298,7 @@ static bool
 must_wait_for_users(const struct server *s, const struct login *l)
 {
     bool names_user = (l->user.n > 0 || l->secret.n > 0) && access_has_users(s);
-    if (l->is_for_monitoring || (server_is_open(s) && !names_user))
+    if (!server_broker(s) || l->is_for_monitoring || (server_is_open(s) && !names_user))
         return lifecycle_expects_records_soon(s);
     return true;
 }
@@ -316,6 +318,12 @@ hold_early_login(struct conn *c, const struct login *l)
     return ERR_BUSY;
 }
 
+const char *
+server_login_obstacle(const struct server *s)
+{
+    return s->access->outage ? s->access->outage : ACCESS_NEWCOMER_TEXT;
+}
+
 bool
 conn_is_undecided(const struct conn *c)
 {
@@ -325,6 +333,8 @@ conn_is_undecided(const struct conn *c)
 enum err
 conn_decide(struct conn *c)
 {
+    if (c->server->access->outage)
+        return ERR_UNAVAILABLE;
     if (!conn_is_undecided(c))
         return ERR_OK;
     enum err e = server_has_caught_up(c->server) ? ERR_OK : hold_early_login(c, &(struct login){0});
@@ -439,7 +449,9 @@ conn_login(struct conn *c, const struct login *l)
 {
     bool is_current = server_has_caught_up(c->server);
     c->login_hash   = 0;
-    enum err e      = is_current ? ERR_OK : hold_early_login(c, l);
+    if (c->server->access->outage && !l->is_for_monitoring)
+        return ERR_UNAVAILABLE;
+    enum err e = is_current ? ERR_OK : hold_early_login(c, l);
     if (e == ERR_OK)
         e = check_login(c, l);
     if (e == ERR_OK && lacks_required_role(c))

@@ -57,6 +57,9 @@ struct access {
     struct user *undecided;
     struct gate  gate;
     bool         is_incomplete; /* not all users could be read at the start */
+    /* why the engine jetstream cannot rely on the users, so that only monitoring is served; or NULL
+     */
+    const char *outage;
     /* users whose read failed and must be repeated; only the store's thread uses this list */
     struct user_update *unread;
     struct failures     failures;

@@ -26,7 +26,7 @@ enum { MARKER_BYTES_MAX = 4096 };
 static bool
 has_folder(const struct server *s)
 {
-    return s->data_dir[0] != '\0';
+    return server_broker(s) != NULL;
 }
 
 enum gate_state
@@ -234,6 +234,8 @@ void
 gate_review(struct server *s)
 {
     struct gate *g = &s->access->gate;
+    if (s->access->outage)
+        return;
     if (has_folder(s))
         review_markers(s);
     enum gate_state state = gate_state(s);

@@ -259,7 +259,7 @@ change_user(struct conn *c, const struct user_change *change, struct user *old, 
     if (!*why)
         *why = user_role_problem(new);
     if (!*why && user_has_extended_rules(new) && !access_has_extended_rules(c->server) &&
-        !broker_may_deny(server_broker(c->server))) {
+        server_broker(c->server) && !broker_may_deny(server_broker(c->server))) {
         *why =
             "a member of the cluster runs an older release, which knows neither deny rules nor "
             "lists of more than 32 filters: upgrade it first, or remove it with 'hearsay forget'";
@@ -281,6 +281,9 @@ server_change_user(struct conn *c, const struct user_change *change, uint64_t re
     const struct users *all = &c->server->access->users;
     struct user        *old = users_find(all, change->name);
     *why                    = user_name_problem(change->name);
+    if (old && old->lamport == USER_OF_FILE)
+        *why = "this user comes from the configuration file: change it in the file of each broker, "
+               "and send the brokers SIGHUP";
     if (*why)
         return ERR_INVALID;
     /* A newcomer admits only its local administrator, who may be setting up a new cluster. */
@@ -288,7 +291,8 @@ server_change_user(struct conn *c, const struct user_change *change, uint64_t re
         login_wait(c, server_now(c->server));
         return ERR_BUSY;
     }
-    if (!broker_may_restrict(server_broker(c->server), server_now(c->server)))
+    if (server_broker(c->server) &&
+        !broker_may_restrict(server_broker(c->server), server_now(c->server)))
         return ERR_REFUSED;
     if (change->remove && str_eq(change->name, STR(USER_ANONYMOUS)))
         return remove_anonymous(c, ref, answers);

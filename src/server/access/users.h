@@ -22,6 +22,8 @@
 
 #define USER_RECORDS "user/"
 #define USER_ANONYMOUS "anonymous"
+/* The `lamport` of a user of the configuration file, who outranks stored users of that name. */
+#define USER_OF_FILE UINT64_MAX
 
 enum {
     USERS_MAX            = 100000,

@@ -11,7 +11,10 @@
 #include "front/background_work.h"
 #include "io/entropy.h"
 #include "io/wall_us.h"
+#include "server/jetstream/bucket.h"
 #include "server/jetstream/catalog.h"
+#include "server/jetstream/js_users.h"
+#include "server/jetstream/leases.h"
 #include "server/jetstream/reader.h"
 #include "server/jetstream/subject.h"
 
@@ -40,8 +43,6 @@ static const struct engine_facts facts = {
                                "remove them from the streams with the tools of NATS",
             [FEATURE_RANGES] = "there are no ranges, last messages or series" BUT
                                "read forward from a time or a cursor",
-            [FEATURE_USERS] = "clients cannot change users" BUT "write them into the "
-                              "configuration file of each broker, and send it SIGHUP",
             [FEATURE_PEERS] = "brokers have no links and need not be forgotten" BUT
                               "start and stop them as you like",
             [FEATURE_SESSIONS] = "MQTT sessions cannot outlive their connections" BUT
@@ -242,6 +243,12 @@ on_up(void *ctx, struct str server, size_t payload_bytes_max)
     nats_link_listen(js->link, SLOT_INBOX, str_of(inbox));
     nats_link_listen(js->link, SLOT_BROKERS, str_of(js->brokers_subject));
     js_brokers_send_heartbeat(js, false);
+    js_records_listen(js);
+    js->is_removal_refused = false;
+    for (int i = 0; i < BUCKET_COUNT; i++) {
+        js->bucket[i].missing_since.ms = 0;
+        log_poll_soon(&js->bucket[i]);
+    }
     for (uint32_t i = 0; i < js->streams; i++) {
         js->log[i].missing_since.ms = 0;
         feed_update_subscription(&js->log[i]);
@@ -261,6 +268,8 @@ on_down(void *ctx, struct str why)
     js->is_connected = false;
     for (uint32_t i = 0; i < js->streams; i++)
         log_suspect(&js->log[i], "the broker has lost its connection; try again soon");
+    for (int i = 0; i < BUCKET_COUNT; i++)
+        log_suspect(&js->bucket[i], "the broker has lost its connection; try again soon");
     js_expire_requests(js, true);
 }
 
@@ -269,6 +278,8 @@ on_refused(void *ctx, struct str why)
 {
     struct jetstream *js       = ctx;
     bool              is_first = js->refusal[0] == '\0';
+    if (bucket_on_refusal(js, why))
+        return;
     snprintf(js->refusal, sizeof js->refusal,
              "%s refuses something (%.*s): give the broker's user the permissions that "
              "docs/operation/ENGINES.md lists",
@@ -283,6 +294,8 @@ on_message(void *ctx, uint32_t slot, const struct nats_message *m)
     struct jetstream *js = ctx;
     if (slot == SLOT_INBOX)
         js_on_reply(js, m);
+    else if (slot == SLOT_RECORDS)
+        js_records_on_message(js, m);
     else if (slot == SLOT_BROKERS)
         js_brokers_on_message(js, m->data);
     else
@@ -309,6 +322,9 @@ find_blocking_log(const struct jetstream *js)
             refusing = l;
         any = any || !log_refuses_clients(l);
     }
+    for (int i = 0; i < BUCKET_COUNT && !refusing && !js->was_ready; i++)
+        if (js->bucket[i].state != LOG_UP && !js->bucket[i].is_creation_refused)
+            refusing = &js->bucket[i];
     return any && js->was_ready ? NULL : refusing;
 }
 
@@ -316,11 +332,12 @@ static struct readiness
 compute_readiness(const struct server *s)
 {
     struct jetstream *js       = s->jetstream;
-    const struct log *obstacle = find_blocking_log(js);
+    const struct log *blocking = find_blocking_log(js);
+    const char       *obstacle = blocking ? blocking->why : js_users_problem(js);
     js->is_ready               = !obstacle;
     js->was_ready |= js->is_ready;
     if (obstacle)
-        js_unavailable(js, obstacle->why);
+        js_unavailable(js, obstacle);
     return (struct readiness){.kind          = life_is_ending(s->life) ? READINESS_STOPPING
                                                : obstacle              ? READINESS_ENGINE
                                                                        : READINESS_READY,
@@ -371,6 +388,13 @@ on_tick(void *ctx)
         feed_tick(&js->log[i]);
         s->counters.file_bytes += js->log[i].bytes;
     }
+    for (int i = 0; i < BUCKET_COUNT; i++) {
+        publishing_tick(&js->bucket[i]);
+        log_tick(&js->bucket[i]);
+    }
+    js_records_tick(js);
+    js_leases_tick(js);
+    js_users_review(js);
     compute_readiness(s);
     readers_tick(js);
     catalogs_tick(js);
@@ -462,7 +486,12 @@ open_engine(struct server *s, struct buf *problem)
     set_engine_facts(js);
     for (uint32_t i = 0; i < js->streams; i++)
         log_init(js, i);
+    for (uint32_t i = 0; i < BUCKET_COUNT; i++)
+        log_init_bucket(js, i);
     js_requests_init(js);
+    js_records_init(js);
+    js_leases_init(js);
+    js_users_init(js);
     publishing_init(js);
     readers_init(js);
     js_sessions_init(js);
@@ -493,6 +522,7 @@ static void
 announce_stop(struct server *s)
 {
     js_brokers_send_heartbeat(s->jetstream, true);
+    js_leases_release(s->jetstream);
 }
 
 static bool
@@ -533,6 +563,9 @@ free_engine(struct server *s)
     js_sessions_fini(js);
     publishing_fini(js);
     js_brokers_fini(js);
+    js_users_fini(js);
+    js_leases_fini(js);
+    js_records_fini(js);
     pool_fini(&js->requests);
     rules_fini(&js->rules);
     vector_fini(&js->heads);
@@ -572,7 +605,15 @@ get_nonce(const struct server *s)
 static bool
 has_message(const struct server *s, struct mark m)
 {
+    if (m.stream == s->jetstream->bucket[BUCKET_RECORDS].id)
+        return m.seq <= js_records_applied(s->jetstream);
     return vector_has(&s->jetstream->heads, m);
+}
+
+static bool
+has_records(const struct server *s)
+{
+    return js_records_are_loaded(s->jetstream);
 }
 
 static bool
@@ -661,13 +702,6 @@ count_link_ups(const struct server *s)
 }
 
 static bool
-is_lost(const struct server *s, struct str of, uint64_t ms)
-{
-    (void)s, (void)of, (void)ms;
-    return false;
-}
-
-static bool
 has_live(const struct server *s, uint64_t session)
 {
     (void)s, (void)session;
@@ -743,9 +777,10 @@ const struct engine engine_jetstream = {
     .take           = js_announce_takeover,
     .save_state     = discard_local_state,
     .vector_at      = vector_at,
-    .may_promise    = answer_false,
+    .read_records   = js_read_records,
+    .may_promise    = has_records,
     .has_others     = answer_false,
-    .leads          = answer_false,
-    .is_lost        = is_lost,
+    .leads          = js_leads,
+    .is_lost        = js_is_lost,
     .link_ups       = count_link_ups,
 };

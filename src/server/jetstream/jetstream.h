@@ -27,7 +27,10 @@
  *   catalog.c      lists the names of topics
  *   brokers.c      exchanges heartbeats and MQTT takeovers; answers /cluster and /metrics
  *   monitor.c      checks whether the servers sync to disk, and whether they have free space
- *   js_users.c     loads the users from the configuration file
+ *   bucket.c       reads and writes the key-value buckets
+ *   records.c      keeps a copy of all records in memory
+ *   leases.c       finds out which brokers are alive, and elects a leader
+ *   js_users.c     loads the users from the configuration file and from the records
  *   subject.c      converts between topics and NATS subjects
  *   message.c      decodes the messages and replies that the servers send
  *

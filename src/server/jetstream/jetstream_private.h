@@ -44,9 +44,9 @@ enum {
     JS_NAME_BYTES          = 240, /* size of a buffer for a stream name or subject prefix */
     JS_WHY_BYTES           = 640, /* size of a buffer for an error text */
 };
-/* The subscription slots of the NATS link: replies, messages of other brokers, and from SLOT_FEEDS
- * on one slot for the feed of each log. */
-enum { SLOT_INBOX, SLOT_BROKERS, SLOT_FEEDS };
+/* The subscription slots of the NATS link: replies, messages of other brokers, changed records,
+ * requests for MQTT clients, and from SLOT_FEEDS on one slot for the feed of each log. */
+enum { SLOT_INBOX, SLOT_BROKERS, SLOT_RECORDS, SLOT_CLIENTS, SLOT_FEEDS };
 
 /* A growing first-in, first-out queue that holds one reference to each of its messages.  A ring of
  * all zeros is empty. */
@@ -76,10 +76,13 @@ enum log_state {
     LOG_UP,      /* accepts publishes */
     LOG_DOWN,    /* accepts no publishes for now, but may still be readable */
 };
-/* What this broker knows about one log.  streams.c keeps it up to date. */
+enum { BUCKET_RECORDS, BUCKET_CLIENTS, BUCKET_COUNT };
+/* What this broker knows about one log or bucket.  streams.c keeps it up to date. */
 struct log {
     struct jetstream       *js;
     struct stream_partition partition;
+    const char             *bucket; /* the short name of a bucket (bucket.h); NULL for a log */
+    bool is_creation_refused;       /* the stream is missing, and the servers do not create it */
     /* The name of the stream, and the beginning of all its subjects. */
     char           name[JS_NAME_BYTES], prefix[JS_NAME_BYTES];
     enum log_state state;
@@ -164,6 +167,8 @@ struct jetstream {
 
     /* publishing.c */
     struct pool publishes;
+    uint64_t    last_own;  /* the handle of the broker's own latest publish */
+    struct list unapplied; /* stored records that this broker's copy does not have yet */
     /* `serial` counts publishes, for their Nats-Msg-Id.  `answer_ms` is how long the last
      * acknowledgement took. */
     uint64_t serial, answer_ms;
@@ -198,6 +203,15 @@ struct jetstream {
     const struct vector *reply_heads;
     struct topic_list    listed; /* the page of topics, during a front's topics() callback */
 
+    /* bucket.c */
+    struct log bucket[BUCKET_COUNT];
+    uint32_t   removal_count;
+    bool       is_removal_refused;
+
+    struct js_records *records;
+    struct js_leases  *leases;
+    struct js_users   *users;
+    struct js_claims  *claims;
     struct js_brokers *brokers;
     struct js_monitor *monitor;
     struct {
@@ -240,9 +254,6 @@ uint64_t js_next_stamp(struct jetstream *js, uint64_t now_us);
 /* Raises the Lamport clock to `stamp`, a time seen in a message, but by no more than
  * STAMP_AHEAD_MAX. */
 void js_observe_stamp(struct jetstream *js, uint64_t stamp);
-/* Replaces the broker's users with those of the configuration file, and checks the open connections
- * again if any user has changed.  This function is in js_users.c. */
-void js_load_users(struct server *s);
 
 /* ---- requests.c ---- */
 
@@ -261,6 +272,7 @@ struct js_request {
     js_reply_fn *on_reply; /* called once, with `ctx` and `tag` */
     void        *ctx;
     uint32_t     tag;
+    const struct nats_message *message; /* if not NULL, this is sent instead of a call */
 };
 #define KEPT_SUFFIX "-kept" /* appended to a log's name, this names its kept stream */
 /* Initialises the pool and the lists of requests. */
@@ -291,6 +303,8 @@ void js_run_deferred(struct jetstream *js);
 
 /* Initialises js->log[index], in the state UNKNOWN. */
 void log_init(struct jetstream *js, uint32_t index);
+/* The same for js->bucket[index]. */
+void log_init_bucket(struct jetstream *js, uint32_t index);
 /* Polls the log if a poll is due, and logs a warning once if the log is down and refuses
  * clients. */
 void log_tick(struct log *l);
@@ -339,6 +353,8 @@ void publishing_resume(struct log *l);
 /* Suspects a log whose acknowledgements are overdue.  While the log is not UP, fails the publishes
  * that have waited too long. */
 void publishing_tick(struct log *l);
+/* Answers the publishes of the records that have been applied, or have waited too long for it. */
+void publishing_on_records(struct jetstream *js);
 /* Returns the interval for nats_link_flush(): up to 6 ms under heavy load, and otherwise 0. */
 uint32_t publishing_batch_ms(const struct jetstream *js);
 

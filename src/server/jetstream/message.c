@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "base/utf8.h"
 #include "codec/base64.h"
+#include "core/types/types_record.h"
 #include "core/types/types_retained.h"
 #include "server/jetstream/subject.h"
 
@@ -53,11 +54,24 @@ read_time_us(struct str text)
     return s > 0 && (uint64_t)s < TIME_US_MAX / 1000000 ? (uint64_t)s * 1000000 + us : 0;
 }
 
+static bool
+decode_key(struct str tokens, uint8_t room[TOPIC_BYTES_MAX], struct str *key)
+{
+    if (tokens.n > RECORD_KEY_BYTES_MAX || str_index(tokens, '/') < tokens.n)
+        return false;
+    for (size_t i = 0; i < tokens.n; i++)
+        room[i] = tokens.p[i] == '.' ? '/' : tokens.p[i];
+    *key = (struct str){room, tokens.n};
+    return record_key_is_valid(*key);
+}
+
 bool
 message_topic(const struct stream_partition *partition, struct str subject,
               uint8_t room[TOPIC_BYTES_MAX], struct str *topic)
 {
     struct str rest = str_cut(subject, partition->prefix.n, subject.n);
+    if (partition->is_bucket)
+        return str_starts(subject, partition->prefix) && decode_key(rest, room, topic);
     return str_starts(subject, partition->prefix) &&
            (str_starts(rest, STR(KIND_PLAIN)) || str_starts(rest, STR(KIND_RETAINED))) &&
            subject_get(str_cut(rest, sizeof KIND_PLAIN - 1, rest.n), room, topic) &&

@@ -60,6 +60,7 @@ struct stream_partition {
      * the last message of each subject.  The decoders then set `seq` to the sequence number of the
      * original, not of the copy. */
     bool is_kept_stream;
+    bool is_bucket; /* the "topic" of a message is its key (bucket.h) */
 };
 
 /* Decodes a message that a stream republished, or that a replica sent in reply to a direct get.

@@ -17,10 +17,11 @@
 #include "io/loop.h"
 
 /* A slot is a number, chosen by the caller, that holds one NATS subscription. */
-enum { NATS_SERVERS_MAX = 32, NATS_SLOTS_MAX = 66 };
+enum { NATS_SERVERS_MAX = 32, NATS_SLOTS_MAX = 72 };
 
 /* The NATS headers that the broker writes or reads: X(name of the constant, name on the wire). */
 #define NATS_HEADERS(X)                                                                            \
+    X(EXPECTED, "Nats-Expected-Last-Subject-Sequence")                                             \
     X(ID, "Nats-Msg-Id")                                                                           \
     X(ORIGIN, "Hearsay")                                                                           \
     X(STORED, "Hearsay-Headers")                                                                   \

@@ -11,7 +11,11 @@
  *
  * A publish is not sent again if a later publish of the same connection and topic is already
  * stored, because the two would change places.  It fails instead: with UNKNOWN if an earlier
- * attempt may have been stored, and otherwise with UNAVAILABLE. */
+ * attempt may have been stored, and otherwise with UNAVAILABLE.
+ *
+ * A record goes to its bucket instead of a log.  It often says that a message has been published,
+ * so it is sent only when the earlier messages of its chain are stored, and fails if one of them
+ * fails.  The broker's own publishes form one chain. */
 #include "server/jetstream/jetstream_private.h"
 
 #include "base/blob.h"
@@ -21,6 +25,8 @@
 #include "front/access.h"
 #include "io/clock.h"
 #include "io/wall_us.h"
+#include "server/jetstream/bucket.h"
+#include "server/jetstream/records.h"
 #include "server/jetstream/subject.h"
 #include "server/keys.h"
 
@@ -54,6 +60,9 @@ struct publish {
     /* is_done: the outcome is known.  is_behind: an earlier publish of the same connection has not
      * been answered yet. */
     bool is_done, is_behind;
+    /* An earlier message of the chain has no outcome yet, or has failed. */
+    bool        follows_open, follows_failure;
+    struct list in_unapplied; /* node in jetstream.unapplied */
 };
 
 #define PUBLISH_OF(node) LIST_OF(node, struct publish, in_stream)
@@ -63,6 +72,7 @@ publishing_init(struct jetstream *js)
 {
     pool_init(&js->publishes, sizeof(struct publish), WINDOW);
     buf_init(&js->repeated_origin, 0);
+    list_init(&js->unapplied);
 }
 
 void
@@ -93,6 +103,40 @@ publishing_batch_ms(const struct jetstream *js)
 
 /* ---- answers ---- */
 
+static void send_publish(struct publish *p);
+
+static void
+queue_publish(struct publish *p)
+{
+    list_push_back(&p->log->unanswered, &p->in_stream);
+    if (p->log->state == LOG_UP)
+        send_publish(p);
+}
+
+static bool
+holds_back_records(const struct publish *p)
+{
+    return p->follows_open || (!p->log->bucket && !p->is_done);
+}
+
+/* Sends or fails the records that have waited for the outcome of `p`. */
+static void
+release_records(struct publish *p)
+{
+    for (; p->next && p->next->follows_open && !holds_back_records(p); p = p->next) {
+        struct publish *next  = p->next;
+        next->follows_open    = false;
+        next->follows_failure = p->follows_failure || (p->is_done && p->outcome.err != ERR_OK);
+        if (next->log->bucket && next->follows_failure) {
+            next->is_done     = true;
+            next->outcome.err = ERR_UNKNOWN;
+        } else if (next->log->bucket) {
+            next->arrived = js_now(p->log->js);
+            queue_publish(next);
+        }
+    }
+}
+
 /* Records the outcome of `p`.  If no earlier publish of its connection is unanswered, answers and
  * frees `p` and the finished publishes that follow it. */
 static void
@@ -105,6 +149,7 @@ finish_publish(struct publish *p, enum err err)
     p->outcome.err = err;
     if (err != ERR_OK)
         p->outcome.mark = (struct mark){0};
+    release_records(p);
     while (p && p->is_done && !p->is_behind) {
         struct publish *next = p->next;
         if (p->outcome.err == ERR_OK)
@@ -116,7 +161,7 @@ finish_publish(struct publish *p, enum err err)
             buf_reset(&js->repeated_origin);
             js_append(&js->repeated_origin, p->message.header[NATS_HEADER_ORIGIN]);
         }
-        if (p->outcome.err != ERR_OK && p->who.conn == 0)
+        if (p->outcome.err != ERR_OK && p->who.conn == 0 && !p->log->bucket)
             tracef(TRACE_WARN, "jetstream: the will of an MQTT client may be lost: %s",
                    p->log->why);
         s->counters.publishes_full += p->outcome.err == ERR_FULL;
@@ -136,6 +181,19 @@ static void
 give_up(struct publish *p, enum err if_not_stored)
 {
     finish_publish(p, p->open_attempts > 0 ? ERR_UNKNOWN : if_not_stored);
+}
+
+void
+publishing_on_records(struct jetstream *js)
+{
+    while (!list_is_empty(&js->unapplied)) {
+        struct publish *p          = LIST_OF(js->unapplied.next, struct publish, in_unapplied);
+        bool            is_applied = p->outcome.mark.seq <= js_records_applied(js);
+        if (!is_applied && !js_has_elapsed(js, p->sent, JS_GIVE_UP_MS))
+            return;
+        list_remove(&p->in_unapplied);
+        finish_publish(p, is_applied ? ERR_OK : ERR_UNKNOWN);
+    }
 }
 
 /* ---- an idempotency key that the stream has seen before ---- */
@@ -229,7 +287,9 @@ on_stored(struct publish *p, uint64_t seq, bool is_duplicate)
     if (skips && !is_duplicate) /* servers may acknowledge a duplicate out of order */
         log_suspect(l, "it left publishes out; try again soon");
     list_remove(&p->in_stream);
-    if (is_duplicate && p->has_key)
+    if (l->bucket && seq > js_records_applied(l->js))
+        list_push_back(&l->js->unapplied, &p->in_unapplied);
+    else if (is_duplicate && p->has_key)
         fetch_original(p);
     else
         finish_publish(p, ERR_OK);
@@ -369,7 +429,7 @@ put_id(struct buf *to, struct jetstream *js, const struct conn *c, struct str ke
     uint64_t half[2] = {js->nonce, ++js->serial};
     char     text[2 * DIGITS_HEX64];
     if (key.n > 0) {
-        struct str user = conn_is_anonymous(c) ? STR("") : conn_user(c);
+        struct str user = !c ? STR("\n") : conn_is_anonymous(c) ? STR("") : conn_user(c);
         struct key k    = key_of(user, key, STR(""), STR(""));
         for (size_t i = 0; i < sizeof k.name.b; i++)
             half[i / 8] = half[i / 8] << 8 | k.name.b[i];
@@ -410,11 +470,17 @@ write_message(struct publish *p, const struct conn *c, const struct publish_args
     struct buf       *t  = &js->text;
     struct msg        m  = {.topic = args->topic, .headers = args->headers};
     size_t            end[4];
-    rules_apply(&js->rules, &m);
+    struct str        key;
     buf_reset(t);
-    js_append(t, p->log->partition.prefix);
-    js_append(t, headers_have_retain(m.headers) ? STR(KIND_RETAINED) : STR(KIND_PLAIN));
-    subject_put(t, args->topic);
+    if (p->log->bucket) {
+        CHECK(record_of(m.headers, &key) != RECORD_NONE);
+        bucket_put_subject(t, p->log, key);
+    } else {
+        rules_apply(&js->rules, &m);
+        js_append(t, p->log->partition.prefix);
+        js_append(t, headers_have_retain(m.headers) ? STR(KIND_RETAINED) : STR(KIND_PLAIN));
+        subject_put(t, args->topic);
+    }
     end[0] = t->n;
     put_id(t, js, c, args->key);
     end[1] = t->n;
@@ -443,7 +509,9 @@ publishing_start(struct server *s, struct conn *c, const struct publish_args *ar
                  const struct asker *who)
 {
     struct jetstream *js = s->jetstream;
-    struct log       *l  = &js->log[subject_stream(args->topic, js->streams)];
+    struct log       *l  = topic_is_internal(args->topic)
+                               ? &js->bucket[BUCKET_RECORDS]
+                               : &js->log[subject_stream(args->topic, js->streams)];
     if (server_stop_phase(s) == STOP_GOODBYE || s->life == LIFE_CLOSED)
         return ERR_REFUSED;
     if (log_refuses_clients(l)) /* after BUSY, a will stays in its session for a retry */
@@ -456,7 +524,7 @@ publishing_start(struct server *s, struct conn *c, const struct publish_args *ar
     p->log            = l;
     p->who            = *who;
     p->arrived        = js_now(js);
-    p->has_key        = args->key.n > 0;
+    p->has_key        = args->key.n > 0 && c && !l->bucket;
     p->topic_hash     = hash64(args->topic);
     stamp_publish(js, p, args->stamp);
     if (!write_message(p, c, args)) {
@@ -465,15 +533,17 @@ publishing_start(struct server *s, struct conn *c, const struct publish_args *ar
     }
     js->publish_bytes += p->bytes;
     list_init(&p->requests);
-    list_push_back(&l->unanswered, &p->in_stream);
+    list_init(&p->in_stream);
 
-    struct publish *before = c ? pool_find(&js->publishes, c->serial) : NULL;
+    uint64_t       *last   = c ? &c->serial : &js->last_own;
+    struct publish *before = pool_find(&js->publishes, *last);
+    p->follows_open        = before && holds_back_records(before);
     p->is_behind           = before;
     if (before)
         before->next = p;
-    if (c)
-        c->serial = pool_handle(p);
-    if (l->state == LOG_UP)
-        send_publish(p);
+    *last = pool_handle(p);
+    s->counters.own_taken += !c;
+    if (!l->bucket || !p->follows_open)
+        queue_publish(p);
     return ERR_OK;
 }

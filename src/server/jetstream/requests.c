@@ -49,11 +49,16 @@ js_send_request(struct jetstream *js, const struct js_request *params)
     r->on_reply = params->on_reply;
     r->ctx      = params->ctx;
     r->tag      = params->tag;
-    r->was_sent = params->call;
-    r->deadline = mono_after(js_now(js), params->call && !js->is_connected ? 0 : params->wait_ms);
+    r->was_sent = params->call || params->message;
+    r->deadline = mono_after(js_now(js), r->was_sent && !js->is_connected ? 0 : params->wait_ms);
     list_push_back(params->call || params->wait_ms > 0 ? &js->pending : &js->deferred, &r->in_all);
     list_push_back(params->owner, &r->in_owner);
     js_schedule_turn(js);
+    if (params->message) {
+        struct nats_message m = *params->message;
+        m.reply               = js_reply_subject(js, 'r', pool_handle(r), 0, reply);
+        nats_link_send(js->link, &m);
+    }
     if (!params->call)
         return;
     buf_reset(&js->subject);

@@ -20,6 +20,7 @@
 #include "base/digits.h"
 #include "core/types/vector.h"
 #include "io/entropy.h"
+#include "server/jetstream/records.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -57,7 +58,7 @@ enter(struct log *l, enum log_state next)
     l->state = next;
     if (was == LOG_UP && next != LOG_UP)
         l->down_at = js_now(l->js);
-    if (was != next)
+    if (was != next && !l->bucket)
         js_sessions_wake(l->js, UINT64_C(1) << l->partition.index);
     if (was == LOG_UP || next != LOG_UP)
         return;
@@ -117,7 +118,8 @@ log_raise_head(struct log *l, uint64_t seq)
     if (seq <= l->head)
         return;
     l->head = seq;
-    CHECK(vector_raise(&l->js->heads, (struct mark){l->id, seq}) == ERR_OK);
+    if (!l->bucket)
+        CHECK(vector_raise(&l->js->heads, (struct mark){l->id, seq}) == ERR_OK);
 }
 
 /* ---- the settings ---- */
@@ -125,19 +127,28 @@ log_raise_head(struct log *l, uint64_t seq)
 static void
 put_description(struct buf *to, const struct log *l)
 {
-    buf_sayf(to, "Hearsay, stream %u of %u, id ", l->partition.index + 1, l->partition.streams);
+    if (l->bucket)
+        buf_sayf(to, "Hearsay, bucket of %s, id ", l->bucket);
+    else
+        buf_sayf(to, "Hearsay, stream %u of %u, id ", l->partition.index + 1, l->partition.streams);
 }
 
 static void
 put_live_prefix(struct buf *to, const struct log *l)
 {
-    buf_sayf(to, "hearsay.%.*s.live.%u.", STR_ARG(buf_str(&l->js->cluster)), l->partition.index);
+    if (l->bucket)
+        buf_sayf(to, "hearsay.%.*s.live.%s.", STR_ARG(buf_str(&l->js->cluster)), l->bucket);
+    else
+        buf_sayf(to, "hearsay.%.*s.live.%u.", STR_ARG(buf_str(&l->js->cluster)),
+                 l->partition.index);
 }
 
 /* Returns this log's share of retention-bytes, rounded up; 0 means no limit. */
 static uint64_t
 bytes_max_of(const struct log *l)
 {
+    if (l->bucket)
+        return 0;
     return (l->js->server->config->retention_bytes + l->partition.streams - 1) /
            l->partition.streams;
 }
@@ -147,7 +158,7 @@ bytes_max_of(const struct log *l)
 static uint64_t
 age_ms_of(const struct log *l)
 {
-    uint64_t ms = l->js->server->config->retention;
+    uint64_t ms = l->bucket ? 0 : l->js->server->config->retention;
     return ms > 0 && ms < KEPT_DEDUP_WINDOW_MS ? KEPT_DEDUP_WINDOW_MS : ms;
 }
 
@@ -171,6 +182,8 @@ put_settings(struct buf *to, const struct log *l, bool is_kept)
                  (unsigned long long)l->id, l->name);
         return;
     }
+    if (l->bucket)
+        buf_sayf(to, "\"max_msgs_per_subject\":1,");
     buf_sayf(to, "\"max_age\":%llu,\"max_bytes\":%lld,\"subjects\":[\"%s>\"],", age_ms * NS_PER_MS,
              bytes > 0 ? (long long)bytes : -1, l->prefix);
     buf_sayf(to, "\"republish\":{\"src\":\"%s>\",\"dest\":\"", l->prefix);
@@ -202,8 +215,8 @@ get_only_item(const struct json_members *m, const char *name, struct json_value 
     return json_items_next(&rest, item) && !json_items_next(&rest, &more);
 }
 
-/* This function and the next two check a stream's configuration `c`.  Each returns the name of the
- * first setting that the broker cannot work with, or NULL if all are right. */
+/* This function and the next three check a stream's configuration `c`.  Each returns the name of
+ * the first setting that the broker cannot work with, or NULL if all are right. */
 static const char *
 check_common_settings(const struct log *l, const struct json_members *c)
 {
@@ -225,11 +238,21 @@ check_common_settings(const struct log *l, const struct json_members *c)
 }
 
 static const char *
-check_kept_settings(const struct log *l, const struct json_members *c)
+check_last_value_settings(const struct log *l, const struct json_members *c)
 {
     static const char *const unlimited[] = {"max_age", "max_bytes", "max_msgs"};
-    struct json_value        item;
-    struct json_members      source;
+    for (size_t i = 0; i < sizeof unlimited / sizeof *unlimited; i++)
+        if (api_number(c, unlimited[i]) > 0)
+            return unlimited[i];
+    return api_number(c, "max_msgs_per_subject") != 1 ? "max_msgs_per_subject"
+                                                      : check_common_settings(l, c);
+}
+
+static const char *
+check_kept_settings(const struct log *l, const struct json_members *c)
+{
+    struct json_value   item;
+    struct json_members source;
     if (!get_only_item(c, "sources", &item) || !api_parse_object(&item, &source) ||
         !str_eq(api_text(&source, "name"), str_of(l->name)) ||
         api_text(&source, "filter_subject").n > 0)
@@ -238,11 +261,7 @@ check_kept_settings(const struct log *l, const struct json_members *c)
     buf_sayf(&l->js->text, KEPT_DESCRIPTION, (unsigned long long)l->id);
     if (!str_eq(api_text(c, "description"), buf_str(&l->js->text)))
         return "description";
-    for (size_t i = 0; i < sizeof unlimited / sizeof *unlimited; i++)
-        if (api_number(c, unlimited[i]) > 0)
-            return unlimited[i];
-    return api_number(c, "max_msgs_per_subject") != 1 ? "max_msgs_per_subject"
-                                                      : check_common_settings(l, c);
+    return check_last_value_settings(l, c);
 }
 
 /* Also reads the log's id from the description into *id, which must be 0 before the call. */
@@ -270,6 +289,8 @@ check_log_settings(const struct log *l, const struct json_members *c, uint64_t *
         !is_pattern(json_member(&republish, STR("src")), l->partition.prefix) ||
         !is_pattern(json_member(&republish, STR("dest")), buf_str(want)))
         return "republish";
+    if (l->bucket)
+        return check_last_value_settings(l, c);
     return api_number(c, "max_msgs_per_subject") > 0 ? "max_msgs_per_subject"
            : json_given(c, STR("sources"))           ? "sources"
                                                      : check_common_settings(l, c);
@@ -325,12 +346,15 @@ compare_limits(struct log *l, const struct json_members *c, const struct json_me
 static void
 rewind_to(struct log *l, uint64_t id, uint64_t head)
 {
-    if (l->id != 0)
+    if (l->id != 0 && !l->bucket)
         CHECK(vector_set(&l->js->heads, (struct mark){l->id, 0}) == ERR_OK);
     l->id   = id;
     l->head = l->head_at_poll = l->first = 0;
     log_raise_head(l, head);
-    feed_reset(l);
+    if (!l->bucket)
+        feed_reset(l);
+    else if (l == &l->js->bucket[BUCKET_RECORDS])
+        js_records_reload(l->js);
 }
 
 /* Applies the "state" of a poll's reply.  Returns false if the leader reports fewer messages than
@@ -350,7 +374,8 @@ apply_stream_state(struct log *l, const struct json_members *state, bool has_lea
                "the rest. Check their sync_interval and their disks",
                l->name, (unsigned long long)last, (unsigned long long)l->head);
         l->behind_since.ms = 0;
-        js_sessions_rewind(l, last);
+        if (!l->bucket)
+            js_sessions_rewind(l, last);
         rewind_to(l, l->id, last);
     }
     if (l->behind_since.ms != 0)
@@ -361,6 +386,8 @@ apply_stream_state(struct log *l, const struct json_members *state, bool has_lea
     l->bytes    = api_number(state, "bytes");
     l->answered_poll = l->poll_number;
     l->answered_head = l->head;
+    if (l->bucket)
+        return true;
     feed_on_state(l);
     js_sessions_wake(l->js, UINT64_C(1) << l->partition.index);
     return true;
@@ -430,7 +457,7 @@ apply_stream_info(struct log *l, const struct json_members *all, bool is_kept)
         return;
     const char *bad_setting =
         is_kept ? check_kept_settings(l, &config) : check_log_settings(l, &config, &id);
-    l->missing_since.ms = is_kept || l->is_kept_checked ? 0 : l->missing_since.ms;
+    l->missing_since.ms = is_kept || l->is_kept_checked || l->bucket ? 0 : l->missing_since.ms;
     if (bad_setting) {
         report_bad_setting(l, &config, bad_setting, is_kept);
         l->poll_at = mono_after(js_now(l->js), POLL_MS);
@@ -445,15 +472,19 @@ apply_stream_info(struct log *l, const struct json_members *all, bool is_kept)
         tracef(TRACE_WARN, "jetstream: stream %s is a new one: its earlier messages are gone",
                l->name);
         l->is_kept_checked = false;
-        js_sessions_rewind(l, 0);
+        if (!l->bucket)
+            js_sessions_rewind(l, 0);
     }
     if (l->id != id) {
         l->missing_since.ms = 0;
         rewind_to(l, id, api_number(&state, "last_seq"));
     }
-    compare_limits(l, &config, &state);
+    if (!l->bucket)
+        compare_limits(l, &config, &state);
     apply_cluster_info(l, all, &config);
     update_log_state(l, apply_stream_state(l, &state, l->leader[0] != '\0'));
+    if (l == &l->js->bucket[BUCKET_RECORDS])
+        js_records_on_poll(l->js);
 }
 
 /* Flags of a poll: it concerns the kept stream; it creates the stream. */
@@ -472,9 +503,9 @@ on_missing(struct log *l, uint32_t flags)
     if (!(flags & POLL_KEPT))
         report_problem(l, LOG_DOWN, "stream %s does not exist yet: try again soon", l->name);
     if (!js_has_elapsed(l->js, l->missing_since,
-                        !is_new || !js_is_first_broker(l->js)   ? VANISHED_MS
-                        : l->partition.index == 0 && flags == 0 ? MISSING_MS
-                                                                : 0))
+                        !is_new || !js_is_first_broker(l->js) ? VANISHED_MS
+                        : l == l->js->log && flags == 0       ? MISSING_MS
+                                                              : 0))
         return;
     send_poll(l, flags | POLL_CREATE);
 }
@@ -489,6 +520,7 @@ on_answer(void *ctx, uint32_t flags, const struct nats_message *reply)
     api_parse_reply(reply, &a);
     l->is_polling = false;
     if (a.code == API_OK) {
+        l->is_creation_refused = false;
         apply_stream_info(l, &a.all, is_kept);
         if (!is_kept && l->id != 0 && l->has_kept && !l->is_kept_checked)
             send_poll(l, POLL_KEPT);
@@ -497,6 +529,7 @@ on_answer(void *ctx, uint32_t flags, const struct nats_message *reply)
     } else if (a.code == API_NO_STREAM && !(flags & POLL_CREATE)) {
         on_missing(l, flags);
     } else if (flags & POLL_CREATE && a.code > API_NO_RESPONDERS && a.code != API_NAME_IN_USE) {
+        l->is_creation_refused = true;
         report_problem(
             l, LOG_UNKNOWN,
             "stream %s%s cannot be created: %.*s. It needs %u servers (nats-replicas) with "
@@ -544,7 +577,7 @@ static void
 poll_if_due(struct log *l)
 {
     struct jetstream *js = l->js;
-    if (l->partition.index > 0 && js->log[0].id == 0) {
+    if (l != js->log && js->log[0].id == 0) {
         memcpy(l->why, js->log[0].why, sizeof l->why);
         return;
     }
@@ -581,7 +614,22 @@ log_init(struct jetstream *js, uint32_t index)
     snprintf(l->prefix, sizeof l->prefix, "hearsay.%.*s.log.%u.", STR_ARG(buf_str(&js->cluster)),
              index);
     snprintf(l->why, sizeof l->why, "the broker is checking its streams: try again soon");
-    l->partition = (struct stream_partition){str_of(l->prefix), index, js->streams, false};
+    l->partition = (struct stream_partition){str_of(l->prefix), index, js->streams, false, false};
+    list_init(&l->requests);
+    list_init(&l->unanswered);
+}
+
+void
+log_init_bucket(struct jetstream *js, uint32_t index)
+{
+    struct log *l = &js->bucket[index];
+    l->js         = js;
+    l->bucket     = index == BUCKET_RECORDS ? "records" : "clients";
+    snprintf(l->name, sizeof l->name, "hearsay-%.*s-%s", STR_ARG(buf_str(&js->cluster)), l->bucket);
+    snprintf(l->prefix, sizeof l->prefix, "hearsay.%.*s.%s.", STR_ARG(buf_str(&js->cluster)),
+             l->bucket);
+    memcpy(l->why, js->log[0].why, sizeof l->why);
+    l->partition = (struct stream_partition){.prefix = str_of(l->prefix), .is_bucket = true};
     list_init(&l->requests);
     list_init(&l->unanswered);
 }

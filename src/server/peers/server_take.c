@@ -367,7 +367,7 @@ on_records(struct background_work *w)
 }
 
 void
-server_read_records(struct server *s, struct str prefixes, records_found *found, void *ctx)
+embedded_read_records(struct server *s, struct str prefixes, records_found *found, void *ctx)
 {
     struct records_job *j = mem_new(sizeof *j);
     j->work               = (struct background_work){run_records, on_records};
