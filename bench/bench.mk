@@ -83,6 +83,7 @@ $(BUILD)/bench/jetstream_load: $(BUILD)/bench/jetstream_load.o $(call lib_of,ser
 	$(CC) $(LDFLAGS) -o $@ $^ $(LIBS)
 bench-jetstream: $(BUILD)/hearsay $(BUILD)/bench/jetstream_load
 	bench/jetstream --build $(BUILD) $(BENCH)
+	bench/jetstream-sessions --build $(BUILD)
 .PHONY: bench-jetstream
 
 soak-load: $(BUILD)/hearsay

@@ -4,21 +4,20 @@
  * the two engines cannot do the same things.  A front never asks which engine it runs on.  Before
  * it uses a feature, it looks at server_facts()->engine.lacks[feature].  If that is not NULL, the
  * front refuses the request, and passes the text on to its client.  MQTT is an exception: a client
- * gets only a reason code for a shared subscription, and before MQTT 5.0 also for a session. */
+ * gets only a reason code for a shared subscription. */
 #ifndef FRONT_FEATURE_H
 #define FRONT_FEATURE_H
 
 enum feature {
-    FEATURE_GROUPS,   /* work groups */
-    FEATURE_DELAYS,   /* delayed messages */
-    FEATURE_PEERS,    /* links with other brokers, and forgetting a member */
-    FEATURE_SESSIONS, /* MQTT sessions that outlive their connections */
-    FEATURE_SHARES,   /* MQTT shared subscriptions */
-    FEATURE_AFTER,    /* publishing after the messages that a cursor covers (AWAIT_AFTER) */
-    FEATURE_COVERED,  /* reading only once the broker covers a cursor (AWAIT_COVERED) */
-    FEATURE_COPIES,   /* waiting for all copies, or for more than `copies_max` (AWAIT_COPIES) */
-    FEATURE_DELETE,   /* deleting messages */
-    FEATURE_RANGES,   /* the last messages, ranges of time, and series (range.h) */
+    FEATURE_GROUPS,  /* work groups */
+    FEATURE_DELAYS,  /* delayed messages */
+    FEATURE_PEERS,   /* links with other brokers, and forgetting a member */
+    FEATURE_SHARES,  /* MQTT shared subscriptions */
+    FEATURE_AFTER,   /* publishing after the messages that a cursor covers (AWAIT_AFTER) */
+    FEATURE_COVERED, /* reading only once the broker covers a cursor (AWAIT_COVERED) */
+    FEATURE_COPIES,  /* waiting for all copies, or for more than `copies_max` (AWAIT_COPIES) */
+    FEATURE_DELETE,  /* deleting messages */
+    FEATURE_RANGES,  /* the last messages, ranges of time, and series (range.h) */
     FEATURE_COUNT
 };
 
@@ -30,6 +29,8 @@ struct engine_facts {
     const char *unavailable; /* the engine's latest reason for UNAVAILABLE; the text changes */
     const char *unknown;     /* why a publish ends with UNKNOWN; NULL: because a commit failed */
     const char *full; /* why a publish ends with FULL; NULL: the front blames the local disk */
+    /* NULL if each broker keeps MQTT sessions on its own disk; see session_store.h. */
+    const struct session_store *sessions;
 };
 
 #endif

@@ -13,6 +13,7 @@
 
 struct conn;
 struct server;
+struct store_reply;
 
 enum {
     INQUIRY_MS        = 3000,
@@ -53,7 +54,8 @@ struct inquiry_answer {
 /* ---- asking ---- */
 
 struct inquired_broker {
-    char                  name[HOST_BYTES_MAX + sizeof "[]:65535"];
+    char name[HOST_BYTES_MAX + sizeof "[]:65535"];
+    bool is_store; /* the session store, which comes last, and whose positions may exceed 32 bits */
     const char           *problem; /* why there is no answer; NULL if there is one */
     struct inquiry_answer answer;  /* zero and without rows if there is none */
 };
@@ -73,8 +75,13 @@ MUST_USE enum err server_inquire(struct conn *c, const struct inquiry *q, inquir
 void mqtt_answer_sessions(struct server *server, const struct conn *reader, const struct inquiry *q,
                           uint64_t own_rank, struct inquiry_answer *a);
 void mqtt_answer_kick(struct server *server, const struct inquiry *q, struct inquiry_answer *a);
-void refusals_answer(const struct server *s, const struct conn *reader, const struct inquiry *q,
-                     struct inquiry_answer *a);
+/* Applies the inquiry to a value of the session store (session_store.h): adds its row to the
+ * answer, or begins to end its session.  Returns OK; NOTFOUND if the value does not match; BUSY if
+ * a broker holds the client; or LIMIT if the answer is full. */
+enum err mqtt_answer_stored(struct server *server, const struct inquiry *q,
+                            const struct store_reply *stored, struct inquiry_answer *a);
+void     refusals_answer(const struct server *s, const struct conn *reader, const struct inquiry *q,
+                         struct inquiry_answer *a);
 
 /* Returns true if `text` contains q->text, whatever the case of its ASCII letters.  Only the first
  * 256 bytes of `text` are searched. */

@@ -8,11 +8,10 @@
  * The server implements the functions named server_*, and MQTT implements those named mqtt_*.
  *
  * All functions run on the loop's thread.  The comments describe the engine `embedded`.  With the
- * engine `jetstream`, server_has_others() is always false and sessions do not move: server_take()
- * only tells the other brokers to close the client's old connection, and returns NOTFOUND.
- * server_leads(), server_is_lost() and server_vector_at() then return false.  Do not call
- * server_read_records() or server_read_retained() there, nor the functions that send or find
- * checkpoints and replicas. */
+ * engine `jetstream`, server_has_others() is always false and sessions move through
+ * session_store.h: server_take() only tells the other brokers to close the client's old connection,
+ * and returns NOTFOUND. Do not call server_read_retained() there, nor the functions that send or
+ * find checkpoints and replicas. */
 #ifndef FRONT_TAKE_H
 #define FRONT_TAKE_H
 
@@ -37,6 +36,7 @@ struct take_args {
     struct client_user user;
     /* Reads the records even if the cluster has no other broker any more. */
     bool has_foreign_sessions;
+    bool is_claimed; /* the session store decides who has the client (session_store.h) */
 };
 /* Asks the other brokers for the session of the client on `c`.  A second call for a
  * connection must have `is_here`, and announces the client again with a new stamp.

@@ -26,7 +26,10 @@ def digest(secret):
 
 
 def token(broker):
-    """Of who can read the broker's folder."""
+    """Of who can read the broker's folder.  Without a folder, the first call adds an administrator to the open broker."""
+    if harness.JETSTREAM:
+        broker.http("POST", "/users/local", json.dumps({"add": True, "role": "admin", "hash": digest("local-secret")}))
+        return "local-secret"
     with open(os.path.join(broker.data, "local-admin")) as f:
         return f.read().split()[1]
 

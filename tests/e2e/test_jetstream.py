@@ -333,18 +333,9 @@ def test_mqtt_properties_and_history(a, b):
         assert (p.ContentType, p.UserProperty, p.CorrelationData) == ("text/x", [("a", "1"), ("a", "2")], b"\0\xff")
 
 
-def test_an_mqtt_client_has_one_connection(world, a, b):
-    doomed = world.add(free_ports(1)[0], args=a.args).start(ready=False)
-    try:
-        doomed.wait_ready(60)
-        with mqtt.Wire(doomed) as orphan:
-            assert orphan.connect(b"orphan", will=b"wills/orphan") == (0, 0)
-            doomed.kill()
-    finally:
-        if doomed.process:
-            doomed.kill()
+def test_an_mqtt_client_has_one_connection(a, b):
     with mqtt.Wire(a) as old, mqtt.Wire(b) as new:
-        assert old.connect(b"twin", version=5, will=b"wills/twin") == (0, 0)
+        assert old.connect(b"twin", version=5) == (0, 0)
         connected = a.cluster()["lamport"]
         wait_for(lambda: b.cluster()["lamport"] > connected)
         assert new.connect(b"twin", version=5) == (0, 0)
@@ -479,13 +470,6 @@ def test_clients_of_other_brokers(a, b):
 
 
 def test_lasting_mqtt_sessions_and_shares(a):
-    with mqtt.Wire(a) as w:
-        assert w.connect(b"keeper", clean=False) == (0, 3)
-    assert "client 'keeper': MQTT sessions cannot outlive" in a.stderr()
-    with mqtt.Wire(a) as w:
-        w.send(mqtt.packet(0x10, mqtt.text(b"MQTT") + b"\5\2\0\0" + b"\5\x11\0\0\0\x3c" + mqtt.text(b"keeper")))
-        _, connack = w.read()
-        assert connack[1] == 0x83 and b"connect with a clean session" in connack
     with mqtt.Client(a) as c:
         assert c.more[0].SharedSubscriptionAvailable == 0
         assert c.subscribe("$share/g/x") == [0x9E]

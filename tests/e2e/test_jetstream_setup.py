@@ -380,7 +380,8 @@ def test_users_come_from_the_file(cluster, tmp_path):
     assert b.http("GET", "/latest/lamps/a", headers=login("lamp", "s1")).headers["Hearsay-Meta-Message-Expiry"] == "3600"
     assert [u["name"] for u in b.http("GET", "/users", headers=login("boss", "s2")).json()["users"]] == ["anonymous", "boss", "lamp"]
     assert b.http("GET", "/users/boss?publish=a", headers=login("boss", "s2")).json()["allowed"] == "all"
-    assert b.http("POST", "/users/new", b'{"add":true}', login("boss", "s2")).status == 501
+    assert b.http("POST", "/users/new", b'{"add":true}', login("boss", "s2")).status == 200
+    assert "from the configuration file" in b.http("DELETE", "/users/lamp", headers=login("boss", "s2")).json()["detail"]
 
     sockets = {name: JsonSocket(b.port) for name in ("lamp", "boss")}
     for (name, s), secret in zip(sockets.items(), ("s1", "s2")):

@@ -7,6 +7,8 @@
 
 #include "codec/http_url.h"
 #include "front/access.h"
+#include "front/cluster.h"
+#include "front/http/http_feature.h"
 #include "front/http/http_param.h"
 #include "front/inquiry.h"
 #include "front/render.h"
@@ -105,6 +107,9 @@ start_inquiry(struct conn *c, const char *wrong, const struct inquiry *q, inquir
 {
     if (wrong)
         http_reply_problem(c, conn_state(c), 400, "bad_parameter", wrong);
+    /* Such a broker cannot tell yet whether the cluster is closed to this caller. */
+    else if (server_facts(conn_server(c))->engine.sessions && !server_has_caught_up(conn_server(c)))
+        http_reply_unavailable(c, conn_state(c));
     else if (server_inquire(c, q, done) != ERR_OK)
         http_reply_problem(c, conn_state(c), 503, "too_many",
                            "too many requests about clients wait for other brokers: try again");
@@ -196,8 +201,9 @@ on_sessions(struct conn *c, const struct inquiry *q, const struct inquired_broke
             begin_item(out, &row, &broker[rank]);
             end_session_item(c, out, row.filters);
         }
+        uint64_t position = rows.n > 0 ? row.order : a->next;
         if (rows.n > 0 || a->next > 0)
-            next = (uint64_t)rank << 32 | (uint32_t)(rows.n > 0 ? row.order : a->next);
+            next = ((uint64_t)rank << 32) + (broker[rank].is_store ? position : (uint32_t)position);
     }
     render(out, STR("],\"next\":"));
     if (next > 0)

@@ -178,20 +178,15 @@ session_expiry(const struct conn *c, const struct mqtt_connect *k)
     return k->clean ? 0 : mqtt_limits_of(c)->session_s;
 }
 
-/* Refuses the CONNECT and returns true if the storage engine lacks persistent sessions and the
- * client wants one, or if the engine is unavailable.  Before MQTT 5.0, CONNACK cannot carry the
- * explanation, so only the log has it. */
+/* Refuses the CONNECT and returns true if the storage engine is unavailable.  Before MQTT 5.0,
+ * CONNACK cannot carry the explanation, so only the log has it. */
 static bool
 refuse_for_engine(struct conn *c, const struct mqtt_connect *k)
 {
-    const struct engine_facts *f   = &server_facts(conn_server(c))->engine;
-    const char                *why = session_expiry(c, k) > 0 ? f->lacks[FEATURE_SESSIONS] : NULL;
-    uint8_t                    reason = why ? MQTT_NOT_ACCEPTED : MQTT_SERVER_UNAVAILABLE;
-    if (!why && f->unavailable && server_readiness(conn_server(c)).kind == READINESS_ENGINE)
-        why = f->unavailable;
-    if (!why)
+    const char *why = server_facts(conn_server(c))->engine.unavailable;
+    if (!why || server_readiness(conn_server(c)).kind != READINESS_ENGINE)
         return false;
-    refuse_with_text(c, k, reason, why);
+    refuse_with_text(c, k, MQTT_SERVER_UNAVAILABLE, why);
     return true;
 }
 
@@ -298,10 +293,13 @@ close_old_connection(struct mqtt_session *s, bool is_clean)
 static enum err
 send_will_first(struct conn *c, struct mqtt_conn *m, struct mqtt_session *s)
 {
-    if (!str_eq(s->will->user, conn_sender(c)) || !mqtt_session_may_send_will(s)) {
+    if (s->claim || !str_eq(s->will->user, conn_sender(c)) || !mqtt_session_may_send_will(s)) {
         if (mqtt_session_send_will(s))
             return ERR_OK;
-        conn_again(c);
+        if (s->claim)
+            mqtt_claim_schedule(s->claim, CLAIM_RETRY_MS);
+        else
+            conn_again(c);
         return ERR_BUSY;
     }
     const struct publish_args args = mqtt_last_state_will_args(mqtt_server_of(c), s->hash, s->will);
@@ -384,12 +382,37 @@ close_outdated_connection(struct conn *c, const struct mqtt_connect *k)
     }
 }
 
+static void
+refuse_for_sessions(struct conn *c, const struct mqtt_connect *k)
+{
+    enum { WARN_EVERY_MS = 60000 };
+    struct mqtt_server *mqtt = mqtt_server_of(c);
+    struct mono         now  = server_now(mqtt->server);
+    mqtt_explain_connect(c, k, MQTT_QUOTA_EXCEEDED,
+                         "this broker has reached its limit of sessions; raise mqtt-clients");
+    refuse_with_text(c, k, MQTT_QUOTA_EXCEEDED,
+                     "this broker has reached its limit of sessions, mqtt-clients");
+    if (!mono_reached(now, mqtt->full_warning_at))
+        return;
+    mqtt->full_warning_at = mono_after(now, WARN_EVERY_MS);
+    tracef(TRACE_WARN,
+           "mqtt: new clients are refused: the broker has %u sessions, which is the limit "
+           "mqtt-clients, and %llu of them are connected. Raise mqtt-clients, or let the sessions "
+           "of absent clients expire sooner",
+           mqtt_limits_of(c)->clients, (unsigned long long)mqtt->counts.clients);
+}
+
 /* Brings the client's session to this broker, if the caller may have it.  The results are those of
  * mqtt_connect(). */
 static enum err
 find_session(struct conn *c, struct mqtt_conn *m, const struct mqtt_connect *k, bool *is_clean)
 {
-    enum err e = check_owner_here(c, m, k->client);
+    const struct mqtt_claims *claims = mqtt_server_of(c)->claims;
+    enum err                  e = claims ? mqtt_claim_acquire(c, k, session_expiry(c, k)) : ERR_OK;
+    if (e == ERR_OK && k->client.n == 0)
+        return e;
+    if (e == ERR_OK)
+        e = check_owner_here(c, m, k->client);
     if (e == ERR_OK) {
         close_outdated_connection(c, k);
         e = mqtt_takeover_run(c, m, k, is_clean);
@@ -399,6 +422,10 @@ find_session(struct conn *c, struct mqtt_conn *m, const struct mqtt_connect *k, 
     if (e == ERR_DENIED)
         refuse_with_text(c, k, MQTT_NOT_AUTHORIZED,
                          "this client id belongs to a session of another user; choose another id");
+    else if (e == ERR_LIMIT)
+        refuse_for_sessions(c, k);
+    else if (claims && e == ERR_UNAVAILABLE)
+        refuse_with_text(c, k, MQTT_SERVER_UNAVAILABLE, claims->store->problem(conn_server(c)));
     else /* the client has connected elsewhere meanwhile; it may retry here */
         refuse_with_text(c, k, MQTT_SERVER_BUSY, NULL);
     return ERR_REFUSED;
@@ -430,26 +457,6 @@ count_client(struct mqtt_server *mqtt)
         mqtt->sys.traffic.clients_maximum = mqtt->counts.clients;
 }
 
-static void
-refuse_for_sessions(struct conn *c, const struct mqtt_connect *k)
-{
-    enum { WARN_EVERY_MS = 60000 };
-    struct mqtt_server *mqtt = mqtt_server_of(c);
-    struct mono         now  = server_now(mqtt->server);
-    mqtt_explain_connect(c, k, MQTT_QUOTA_EXCEEDED,
-                         "this broker has reached its limit of sessions; raise mqtt-clients");
-    refuse_with_text(c, k, MQTT_QUOTA_EXCEEDED,
-                     "this broker has reached its limit of sessions, mqtt-clients");
-    if (!mono_reached(now, mqtt->full_warning_at))
-        return;
-    mqtt->full_warning_at = mono_after(now, WARN_EVERY_MS);
-    tracef(TRACE_WARN,
-           "mqtt: new clients are refused: the broker has %u sessions, which is the limit "
-           "mqtt-clients, and %llu of them are connected. Raise mqtt-clients, or let the sessions "
-           "of absent clients expire sooner",
-           mqtt_limits_of(c)->clients, (unsigned long long)mqtt->counts.clients);
-}
-
 /* long: the function lists the steps of a CONNECT in the order in which they must happen. */
 enum err
 mqtt_connect(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
@@ -471,7 +478,7 @@ mqtt_connect(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
     if (client.n == 0)
         client = make_client_id(mqtt, room);
     bool     is_clean = k->clean;
-    enum err e        = k->client.n > 0 ? find_session(c, m, k, &is_clean) : ERR_OK;
+    enum err e        = find_session(c, m, k, &is_clean);
     if (e != ERR_OK)
         return e;
     bool has_ended;
@@ -514,6 +521,8 @@ mqtt_connect(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
         mqtt_session_detach(c, m, false);
         return ERR_REFUSED;
     }
+    if (mqtt->claims)
+        mqtt_claim_on_connect(s, is_present);
     mqtt_last_state_on_connect(s);
     if (s->will) {
         mqtt_will_replicate(s);

@@ -12,7 +12,9 @@
  * A flight that the client acknowledges in the meantime is skipped.  For a flight that has its
  * PUBREC, the broker sends PUBREL in its turn instead of the message.  A flight whose message is no
  * longer in the log is given up (flight_give_up()).  A flight whose message is not in the log yet
- * is resent later, among the new messages (cluster/awaited.h). */
+ * is resent later, among the new messages (cluster/awaited.h).
+ *
+ * A session from a session store has no lsns, so its resend fetches each message by its mark. */
 #include "front/mqtt/deliver.h"
 
 #include "base/check.h"
@@ -229,7 +231,7 @@ mqtt_begin_resend(struct mqtt_conn *m)
         struct flight *f = flight_find(&s->flights, m->resend.at[i].id);
         f->is_inherited  = true;
         f->takes_quota   = false;
-        if (f->has_pubrec || f->lsn == 0)
+        if (f->has_pubrec || f->lsn == 0 || s->claim)
             continue;
         first          = f->lsn < first ? f->lsn : first;
         m->resend.last = f->lsn;
@@ -326,6 +328,36 @@ resend_message(struct conn *c, struct mqtt_conn *m, const struct sending *s)
             !mqtt_awaited_defer(m->session, flight, s->entry->mark))
             resend_flight(c, m, *s, flight);
     }
+}
+
+/* Returns false if the resend has to wait for a message, or for the client's window. */
+static bool
+resend_by_marks(struct conn *c, struct mqtt_conn *m)
+{
+    struct mqtt_server *mqtt = mqtt_server_of(c);
+    for (struct resend *a = &m->resend; a->next < a->count; a->next++) {
+        struct flight   *flight = flight_find(&m->session->flights, a->at[a->next].id);
+        struct mqtt_meta meta;
+        struct sending   s = {.meta = &meta, .match = &mqtt->match};
+        if (!flight || flight->has_pubrec != a->at[a->next].has_pubrec)
+            continue;
+        enum err e =
+            flight->has_pubrec ? ERR_NOTFOUND : mqtt_held_fetch(m->session, flight->mark, &s.entry);
+        if (e == ERR_BUSY || (e == ERR_OK && m->quota == 0))
+            return false;
+        if (e != ERR_OK) {
+            if (flight_give_up(&m->session->flights, flight))
+                resend_pubrel(c, m, flight->id);
+            continue;
+        }
+        headers_read(s.entry->headers, &mqtt->text, &meta);
+        subscriptions_match(&m->session->subscriptions, s.entry->topic, 0, false, &mqtt->match);
+        is_unexpired(mqtt->server, s.entry, &meta, &s.expiry_s);
+        resend_flight(c, m, s, flight);
+    }
+    mqtt_held_end_resend(m->session);
+    advance_resend(c, m, UINT64_MAX);
+    return true;
 }
 
 /* Resends the entry once for each of its awaited flights of one kind, shared or ordinary.  Returns
@@ -614,6 +646,8 @@ mqtt_deliver(struct conn *c, struct mqtt_conn *m)
 {
     struct entry e;
     if (!m->session || (m->is_in_doubt && mqtt_packet_ids_must_wait(m->session)))
+        return;
+    if (m->resend.at && m->session->claim && !resend_by_marks(c, m))
         return;
     while (m->sub && !m->resubscribe && ((m->resend.at && m->quota > 0) || mqtt_may_send(c, m))) {
         if (m->resend.at && (m->resend.last == 0 || sub_lsn(m->sub) > m->resend.last))

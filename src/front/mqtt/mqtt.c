@@ -274,6 +274,7 @@ front_open(struct conn *c)
     const struct mqtt_limits *limits = mqtt_limits_of(c);
     buf_init(&m->in, limits->packet_bytes + limits->connect_bytes + READ_SLACK_BYTES);
     buf_init(&m->held, 0);
+    list_init(&m->claim_link);
     buf_init(&m->pubcomps.queue, 0);
     m->ack_first = m->ack_next = mqtt_dedup_first_ref(mqtt_server_of(c));
     conn_deadline(c, mono_after(server_now(conn_server(c)), limits->connect_ms));
@@ -492,6 +493,7 @@ front_close(struct conn *c)
     mqtt_filter_request_free(m);
     mem_free(m->resubscribe);
     mqtt_takeover_finish(m, NULL);
+    list_remove(&m->claim_link);
     mqtt_copies_cancel(m);
     mem_free(m->acks);
     mem_free(m->resend.at);

@@ -20,7 +20,8 @@
  *
  * A session that outlives its connection is also kept in two other forms.  The "saved session" on
  * this broker's disk survives a restart (persist/save.h).  Its "records" are replicated to all
- * brokers, so that another broker can take the session over (cluster/records.h).
+ * brokers, so that another broker can take the session over (cluster/records.h).  Brokers without
+ * a disk keep it in a common store instead (remote/claim.h).
  *
  * In this folder, `c` is the server's protocol-independent conn, and `m` is its struct mqtt_conn.
  * A `reason` is a reason code of MQTT 5.0 (enum mqtt_reason). */
@@ -45,6 +46,7 @@
 #include "front/mqtt/cluster/records.h"
 #include "front/mqtt/cluster/restart.h"
 #include "front/mqtt/cluster/rival.h"
+#include "front/mqtt/remote/claim.h"
 #include "front/mqtt/retained.h"
 #include "front/mqtt/share/share.h"
 #include "front/mqtt/cluster/qos2_replica.h"
@@ -92,6 +94,9 @@ struct mqtt_session {
     /* Random id, which tells this session from other sessions with the same client id. */
     uint64_t     id;
     struct conn *conn; /* NULL while the client is offline */
+
+    /* NULL unless the session is kept in a session store (remote/claim.h). */
+    struct client_claim *claim;
 
     /* The subscriptions that are not shared. */
     struct subscriptions subscriptions;
@@ -361,6 +366,10 @@ struct mqtt_conn {
     /* State of a CONNECT that asks other brokers for its session (cluster/takeover.c). */
     struct mqtt_takeover *takeover;
 
+    /* While CONNECT waits for the session store: the link in claim.waiters, and the conn. */
+    struct list  claim_link;
+    struct conn *claim_conn;
+
     /* A SUBSCRIBE or UNSUBSCRIBE that takes several turns of the loop, and the length of its
      * packet. */
     struct filter_request *filter_request;
@@ -420,6 +429,9 @@ struct mqtt_conn {
 
     /* The resend is not complete, and `sub` also has the session's resend_filters. */
     bool is_resending;
+
+    /* The CONNECT has taken a value in the session store, or will write one. */
+    bool is_claimed;
 
     /* The waiting CONNECT is the last packet that the client has sent. */
     bool is_connect_last;
@@ -488,6 +500,7 @@ struct mqtt_server {
     struct mqtt_events      events;
     struct ended_visits    *ended_visits;
     struct mqtt_copies      copies;
+    struct mqtt_claims     *claims;
 };
 
 /* Returns the MQTT server of the conn's broker. */
@@ -617,6 +630,9 @@ void mqtt_session_on_will_sent(struct mqtt_session *s, enum err err);
 /* Returns a copy of a will and its strings in one allocation, which the caller frees with
  * mem_free(). */
 struct stored_will *mqtt_will_new(const struct stored_will *of);
+
+/* Frees the memory that the members of a session own, for a copy that is in no table or list. */
+void mqtt_session_fini(struct mqtt_session *s);
 
 /* Frees a session that has no conn, and schedules the deletion of its saved state.  The will and
  * the will's record are discarded, as by mqtt_session_drop_will().  The records of the session and

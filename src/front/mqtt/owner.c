@@ -32,9 +32,9 @@ mqtt_caller_of(const struct conn *c)
     return (struct client_user){key_of_name(conn_caller_name(c)), conn_has_right(c, RIGHT_ADMIN)};
 }
 
-static enum owner_verdict
-judge_caller(const struct server *server, const struct mqtt_owner *owner, bool is_connected,
-             struct client_user caller)
+enum owner_verdict
+mqtt_owner_judge(const struct server *server, const struct mqtt_owner *owner, bool is_connected,
+                 struct client_user caller)
 {
     struct str name = mqtt_owner_name(owner);
     if (name.n == 0 || caller.key == 0 || caller.key == key_of_name(name))
@@ -50,7 +50,7 @@ judge_caller(const struct server *server, const struct mqtt_owner *owner, bool i
 enum owner_verdict
 mqtt_owner_verdict(const struct mqtt_session *s, struct client_user caller)
 {
-    return judge_caller(s->server, &s->owner, s->conn != NULL, caller);
+    return mqtt_owner_judge(s->server, &s->owner, s->conn != NULL, caller);
 }
 
 void
@@ -97,7 +97,7 @@ struct findings {
 static bool
 weigh_owner(struct findings *f, const struct mqtt_owner *owner, bool is_binding)
 {
-    enum owner_verdict verdict = judge_caller(f->server, owner, false, f->caller);
+    enum owner_verdict verdict = mqtt_owner_judge(f->server, owner, false, f->caller);
     f->has_own |= verdict == OWNER_RESUME && owner->bytes > 0 && is_binding;
     f->has_replaceable |= verdict == OWNER_REPLACE && is_binding;
     if (verdict == OWNER_DENY && is_binding)

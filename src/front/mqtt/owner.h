@@ -56,6 +56,9 @@ struct client_user mqtt_caller_of(const struct conn *c);
 
 /* Applies the table above to a session of this broker. */
 enum owner_verdict mqtt_owner_verdict(const struct mqtt_session *s, struct client_user caller);
+/* The same for a session that is not in memory. */
+enum owner_verdict mqtt_owner_judge(const struct server *server, const struct mqtt_owner *owner,
+                                    bool is_connected, struct client_user caller);
 
 /* Makes the conn's user the owner of the session that the conn has just created or resumed.  It
  * checks no rights, so get the verdict first.  Call it before s->conn is set to the conn.

@@ -113,7 +113,7 @@ write_ack(struct conn *c, struct mqtt_conn *m, const struct queued_ack *a)
     m->incoming_in_flight -= is_over && m->incoming_in_flight > 0;
     if (is_over && a->type == MQTT_PUBREC)
         mqtt_set_awaiting_pubrel(m->session, a->id, false);
-    if (a->type == MQTT_PUBREC && server_has_others(conn_server(c))) {
+    if (a->type == MQTT_PUBREC && (m->session->claim || server_has_others(conn_server(c)))) {
         /* After PUBREC the client never resends the message, so another broker must know the id
          * first. */
         mqtt_replica_mark_outdated(m->session);
@@ -314,6 +314,9 @@ store_publish(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p, 
     args.key        = m->has_trails ? str_of(trail.key) : STR("");
     args.is_bridged = m->has_trails;
     args.first      = &first;
+    char key[CLAIM_KEY_BYTES];
+    if (records_id && m->session->claim && args.key.n == 0)
+        args.key = mqtt_held_qos2_key(m->session, p, topic, key);
     /* Brokers compare the births and wills on their disks (cluster/last_state.h). */
     args.keep = is_birth && server_has_others(conn_server(c)) &&
                 (p->publish.retain || server_stores(conn_server(c), topic));
@@ -387,7 +390,8 @@ mqtt_publish(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
     if (p->publish.qos > 0 && m->incoming_in_flight >= mqtt_limits_of(c)->in_flight &&
         m->version == MQTT_5)
         return mqtt_fail(c, m, MQTT_RECEIVE_MAXIMUM_EXCEEDED);
-    if (p->publish.qos == 2 && !mqtt_save_prepare_qos2_publish(m->session))
+    if (p->publish.qos == 2 && !(m->session->claim ? mqtt_held_prepare_qos2(m->session, p)
+                                                   : mqtt_save_prepare_qos2_publish(m->session)))
         return ERR_BUSY;
     if (p->publish.qos == 2)
         mqtt_dedup_keep_digest(m->session, p->id, topic, p->publish.payload);
@@ -398,6 +402,8 @@ mqtt_publish(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
     if (e == ERR_BUSY)
         return e;
     m->incoming_in_flight += p->publish.qos > 0;
+    if (p->publish.qos == 2 && m->session->claim)
+        m->session->claim->accepted_id = p->id;
     if (p->publish.qos == 2 && m->session->awaiting_pubrel_count == 0)
         m->pubcomps.diskless_batch = mqtt_server_of(c)->saver.batch_count;
     if (p->publish.qos == 2 && !ack.has_failed)

@@ -48,16 +48,9 @@ mqtt_server_new(struct server *s)
     return mqtt;
 }
 
-static void
-free_session(struct mqtt_session *s)
+void
+mqtt_session_fini(struct mqtt_session *s)
 {
-    list_remove(&s->save_link);
-    list_remove(&s->commit_link);
-    list_remove(&s->sys_link);
-    mqtt_dedup_forget_pending(s);
-    list_remove(&s->record_link);
-    mqtt_position_fini(s);
-    list_remove(&s->will_link);
     mqtt_retained_free(s->retained);
     subscriptions_free(&s->subscriptions);
     subscriptions_free(&s->shared);
@@ -69,6 +62,19 @@ free_session(struct mqtt_session *s)
     mem_free(s->awaiting_pubrel);
     mem_free(s->will);
     mem_free(s->birth);
+}
+
+static void
+free_session(struct mqtt_session *s)
+{
+    list_remove(&s->save_link);
+    list_remove(&s->commit_link);
+    list_remove(&s->sys_link);
+    mqtt_dedup_forget_pending(s);
+    list_remove(&s->record_link);
+    mqtt_position_fini(s);
+    list_remove(&s->will_link);
+    mqtt_session_fini(s);
     mem_free(s);
 }
 
@@ -79,6 +85,7 @@ mqtt_server_free(struct mqtt_server *mqtt)
     for (struct mqtt_session *s; (s = map_next(&mqtt->sessions, &at));)
         free_session(s);
     map_fini(&mqtt->sessions);
+    mqtt_claims_fini(mqtt);
     mqtt_shares_free(mqtt);
     mqtt_saver_fini(mqtt);
     mqtt_records_fini(mqtt);
@@ -214,6 +221,8 @@ void
 mqtt_session_on_will_sent(struct mqtt_session *s, enum err err)
 {
     mqtt_last_state_on_will(server_mqtt(s->server), s->client, s->will, err);
+    if (s->claim)
+        s->claim->will_number = server_own_publishes(s->server).taken;
     mqtt_will_delete_record(s, err == ERR_OK);
     mqtt_last_state_adopt_will_row(s);
     mqtt_save_drop_will(s, err == ERR_OK);
@@ -231,8 +240,10 @@ mqtt_session_send_will(struct mqtt_session *s)
         mqtt_session_drop_will(s);
         return true;
     }
-    const struct publish_args args =
-        mqtt_last_state_will_args(server_mqtt(s->server), s->hash, s->will);
+    struct publish_args args = mqtt_last_state_will_args(server_mqtt(s->server), s->hash, s->will);
+    char                key[CLAIM_KEY_BYTES];
+    if (s->claim)
+        args.key = mqtt_held_will_key(s, key);
     enum err e = mqtt_session_may_send_will(s) ? server_publish_own(s->server, &args) : ERR_DENIED;
     if (e != ERR_BUSY)
         mqtt_session_on_will_sent(s, e);
@@ -252,6 +263,8 @@ end_session(struct mqtt_session *s)
     mqtt_save_drop_session(s);
     mqtt_replica_end(s);
     mqtt_visit_keep(s);
+    if (s->claim)
+        mqtt_claim_on_departure(s);
     free_session(s);
 }
 
@@ -273,6 +286,7 @@ mqtt_session_run_timers(struct mqtt_session *s)
         bool is_current = mqtt_wills_are_current(mqtt) ||
                           (!s->will->is_restored && mqtt_session_may_send_will(s));
         is_current &= mono_reached(now, mqtt_wills_earliest_send(mqtt));
+        is_current &= !s->claim || s->claim->is_confirmed;
         if (!is_current || !mqtt_session_send_will(s)) {
             server_timer(s->server, &s->timer,
                          mono_after(now, is_current ? RETRY_MS : CATCH_UP_MS));
@@ -320,7 +334,9 @@ void
 mqtt_session_update_seen(struct mqtt_session *s)
 {
     const struct mqtt_conn *m = s->conn ? conn_state(s->conn) : NULL;
-    if (!s->resumes_by_vector || !m || m->resend.at || m->resubscribe)
+    if (s->claim)
+        mqtt_held_update_position(s);
+    if (s->claim || !s->resumes_by_vector || !m || m->resend.at || m->resubscribe)
         return;
     bool is_at_end = !m->sub || sub_lsn(m->sub) >= server_lsn(s->server);
     if (is_at_end && vector_covers(server_visible_vector(s->server), &s->seen)) {
@@ -372,6 +388,8 @@ mqtt_session_detach(struct conn *c, struct mqtt_conn *m, bool sends_will)
         s->awaiting_pubrel = NULL;
     }
     mqtt_save_later(s);
+    if (s->claim)
+        mqtt_claim_on_departure(s);
     if (!sends_will || (s->will && s->will->is_outranked))
         mqtt_session_drop_will(s);
     s->will_at = s->will ? mono_after(now, s->will->delay_s * UINT64_C(1000)) : MONO_NEVER;

@@ -7,6 +7,7 @@
 
 #include "base/hash.h"
 #include "front/inquiry.h"
+#include "front/mqtt/remote/value.h"
 #include "front/render.h"
 
 enum {
@@ -96,12 +97,12 @@ add_absence(struct listing *l, struct wall left_at)
 }
 
 /* Returns the first lsn that was not sent to the client, or 0 if that is unknown.  An engine
- * without sessions does not number its messages. */
+ * with a session store does not number its messages. */
 static uint64_t
 find_position(const struct mqtt_session *s)
 {
     const struct mqtt_conn *m = s->conn ? conn_state(s->conn) : NULL;
-    if (server_facts(s->server)->engine.lacks[FEATURE_SESSIONS])
+    if (server_mqtt(s->server)->claims)
         return 0;
     if (s->subscriptions.count == 0)
         return server_lsn(s->server);
@@ -240,4 +241,34 @@ mqtt_answer_sessions(struct server *server, const struct conn *reader, const str
         a->next = list_from(&l, own_rank == first_rank ? (uint32_t)q->from : 0);
     buf_fini(&l.object);
     buf_fini(&l.filters);
+}
+
+/* ---- absent clients in a session store ---- */
+
+enum err
+mqtt_answer_stored(struct server *server, const struct inquiry *q, const struct store_reply *stored,
+                   struct inquiry_answer *a)
+{
+    struct listing      l = {.mqtt = server_mqtt(server), .q = q, .answer = a};
+    struct value_head   head;
+    struct claim_extras extras;
+    bool                is_exact = q->flags & INQUIRY_EXACT || q->kind != INQUIRY_SESSIONS;
+    if (!mqtt_value_get_head(stored->value, &head) || mqtt_value_has_expired(server, &head) ||
+        (is_exact && !str_eq(head.client, q->text)))
+        return ERR_NOTFOUND;
+    if (head.claim.holder != 0 && !l.mqtt->claims->store->is_dead(server, head.claim.holder))
+        return ERR_BUSY;
+    if (q->kind == INQUIRY_END)
+        mqtt_claim_end_absent(l.mqtt, head.claim.key);
+    if (q->kind != INQUIRY_SESSIONS)
+        return ERR_OK;
+    struct mqtt_session s = {.server = server, .client = head.client};
+    mqtt_value_get_session(&head, &s, &extras);
+    buf_init(&l.object, 0);
+    buf_init(&l.filters, 0);
+    bool fits = add_session(&l, &s, stored->revision);
+    buf_fini(&l.object);
+    buf_fini(&l.filters);
+    mqtt_session_fini(&s);
+    return !fits ? ERR_LIMIT : l.count > 0 ? ERR_OK : ERR_NOTFOUND;
 }

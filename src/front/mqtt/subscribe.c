@@ -146,6 +146,8 @@ add_filter(struct conn *c, struct mqtt_conn *m, struct filter_request *a, struct
     struct mqtt_session *s = m->session;
     if (s->subscriptions.count + s->shared.count >= mqtt_limits_of(c)->filters ||
         (s->expiry_s > 0 && mqtt_save_is_full(mqtt_server_of(c))) ||
+        (s->expiry_s > 0 && s->claim &&
+         !mqtt_held_reserve(s, text.n + mqtt_server_of(c)->text.n)) ||
         (is_shared && mqtt_share_join(c, s, text) != ERR_OK))
         return MQTT_QUOTA_EXCEEDED;
     mqtt_server_of(c)->counts.filters++;
@@ -439,12 +441,14 @@ mqtt_resubscribe_lsn(const struct mqtt_conn *m)
 void
 mqtt_resubscribe_step(struct conn *c, struct mqtt_conn *m)
 {
-    struct resubscribe         *j    = m->resubscribe;
-    const uint32_t              left = j->count - j->next;
-    const uint32_t              n    = left < RESUBSCRIBE_PER_TURN ? left : RESUBSCRIBE_PER_TURN;
-    const struct str           *add  = j->text + j->next;
-    enum err                    e    = ERR_OK;
-    const struct mqtt_session  *s    = m->session;
+    struct resubscribe *j    = m->resubscribe;
+    const uint32_t      left = j->count - j->next;
+    /* In a session store's engine, a filter that is added later starts at the end of its log. */
+    const uint32_t n =
+        left < RESUBSCRIBE_PER_TURN || m->session->claim ? left : RESUBSCRIBE_PER_TURN;
+    const struct str           *add       = j->text + j->next;
+    enum err                    e         = ERR_OK;
+    const struct mqtt_session  *s         = m->session;
     bool                        by_vector = s->resumes_by_vector && j->lsn == m->resend.until;
     const struct subscribe_args first     = {.filter        = add,
                                              .filter_count  = n,

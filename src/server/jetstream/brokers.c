@@ -22,6 +22,7 @@
 #include "codec/json_write.h"
 #include "core/log/batch.h"
 #include "core/types/types_text.h"
+#include "front/session_store.h"
 #include "io/wall_us.h"
 
 #include <stdio.h>
@@ -103,14 +104,15 @@ js_brokers_send_heartbeat(struct jetstream *js, bool is_leaving)
     send_message(js);
 }
 
-/* No broker has a session to hand over, so the client need not wait for replies. */
+/* Sessions move through the session store, so the client need not wait for replies. */
 enum err
 js_announce_takeover(struct conn *c, const struct take_args *args, uint64_t *stamp)
 {
     struct jetstream *js = c->server->jetstream;
-    buf_sayf(begin_message(js), "\"client\":\"%016llx\",\"user\":\"%016llx\",\"admin\":%s}",
+    buf_sayf(begin_message(js),
+             "\"client\":\"%016llx\",\"user\":\"%016llx\",\"admin\":%s,\"claimed\":%s}",
              (unsigned long long)args->key, (unsigned long long)args->user.key,
-             args->user.is_admin ? "true" : "false");
+             args->user.is_admin ? "true" : "false", args->is_claimed ? "true" : "false");
     *stamp = js->clock;
     send_message(js);
     return ERR_NOTFOUND;
@@ -184,6 +186,8 @@ js_brokers_on_message(struct jetstream *js, struct str text)
         on_heartbeat(js, nonce, &m);
         return;
     }
+    if (api_flag(&m, "claimed") && mqtt_claims_doubt(js->server->mqtt, client))
+        return;
     /* The client is already connected to the other broker, and may have published that it is
      * online.  The will of its old connection would arrive after that message, so `is_late`
      * suppresses the will. */

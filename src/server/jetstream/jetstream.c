@@ -13,6 +13,7 @@
 #include "io/wall_us.h"
 #include "server/jetstream/bucket.h"
 #include "server/jetstream/catalog.h"
+#include "server/jetstream/clients.h"
 #include "server/jetstream/js_users.h"
 #include "server/jetstream/leases.h"
 #include "server/jetstream/reader.h"
@@ -45,16 +46,15 @@ static const struct engine_facts facts = {
                                "read forward from a time or a cursor",
             [FEATURE_PEERS] = "brokers have no links and need not be forgotten" BUT
                               "start and stop them as you like",
-            [FEATURE_SESSIONS] = "MQTT sessions cannot outlive their connections" BUT
-                                 "connect with a clean session, without an expiry interval",
             [FEATURE_SHARES] = "there are no shared subscriptions" BUT "leave out $share",
             [FEATURE_AFTER]  = "messages are in order only within a topic" BUT
                               "leave out Hearsay-After, or the cursor of the publish",
             [FEATURE_COVERED] = "all brokers read the same streams" BUT "leave out covered=1",
         },
-    .unknown = "outcome unknown: the NATS servers did not answer in time; the message may be "
-               "stored or not. Publish "
-               "it again, best with the same Idempotency-Key",
+    .sessions = &js_session_store,
+    .unknown  = "outcome unknown: the NATS servers did not answer in time; the message may be "
+                "stored or not. Publish "
+                "it again, best with the same Idempotency-Key",
     .full = "nothing was stored: the NATS servers are full, or have less room than disk-reserve. "
             "Give JetStream more "
             "storage, or lower the limits of the streams",
@@ -244,6 +244,7 @@ on_up(void *ctx, struct str server, size_t payload_bytes_max)
     nats_link_listen(js->link, SLOT_BROKERS, str_of(js->brokers_subject));
     js_brokers_send_heartbeat(js, false);
     js_records_listen(js);
+    js_clients_listen(js);
     js->is_removal_refused = false;
     for (int i = 0; i < BUCKET_COUNT; i++) {
         js->bucket[i].missing_since.ms = 0;
@@ -294,6 +295,8 @@ on_message(void *ctx, uint32_t slot, const struct nats_message *m)
     struct jetstream *js = ctx;
     if (slot == SLOT_INBOX)
         js_on_reply(js, m);
+    else if (slot == SLOT_CLIENTS)
+        js_clients_on_message(js, m->data);
     else if (slot == SLOT_RECORDS)
         js_records_on_message(js, m);
     else if (slot == SLOT_BROKERS)
@@ -395,6 +398,7 @@ on_tick(void *ctx)
     js_records_tick(js);
     js_leases_tick(js);
     js_users_review(js);
+    js_orphans_tick(js);
     compute_readiness(s);
     readers_tick(js);
     catalogs_tick(js);
@@ -417,6 +421,7 @@ static void
 run_turn(struct server *s)
 {
     js_run_deferred(s->jetstream);
+    js_orphans_flush(s->jetstream);
     nats_link_flush(s->jetstream->link, publishing_batch_ms(s->jetstream));
 }
 
@@ -492,6 +497,8 @@ open_engine(struct server *s, struct buf *problem)
     js_records_init(js);
     js_leases_init(js);
     js_users_init(js);
+    js_clients_init(js);
+    js_orphans_init(js);
     publishing_init(js);
     readers_init(js);
     js_sessions_init(js);
@@ -522,7 +529,7 @@ static void
 announce_stop(struct server *s)
 {
     js_brokers_send_heartbeat(s->jetstream, true);
-    js_leases_release(s->jetstream);
+    js_leases_release(s->jetstream, js_holds_clients(s->jetstream));
 }
 
 static bool
@@ -563,6 +570,8 @@ free_engine(struct server *s)
     js_sessions_fini(js);
     publishing_fini(js);
     js_brokers_fini(js);
+    js_orphans_fini(js);
+    js_clients_fini(js);
     js_users_fini(js);
     js_leases_fini(js);
     js_records_fini(js);

@@ -30,6 +30,8 @@
  *   bucket.c       reads and writes the key-value buckets
  *   records.c      keeps a copy of all records in memory
  *   leases.c       finds out which brokers are alive, and elects a leader
+ *   clients.c      stores MQTT sessions and wills
+ *   orphans.c      finds the sessions of dead brokers, and expired ones
  *   js_users.c     loads the users from the configuration file and from the records
  *   subject.c      converts between topics and NATS subjects
  *   message.c      decodes the messages and replies that the servers send

@@ -211,7 +211,8 @@ struct jetstream {
     struct js_records *records;
     struct js_leases  *leases;
     struct js_users   *users;
-    struct js_claims  *claims;
+    struct js_orphans *orphans;
+    struct list        store_calls; /* of clients.c */
     struct js_brokers *brokers;
     struct js_monitor *monitor;
     struct {

@@ -186,7 +186,8 @@ js_users_review(struct jetstream *js)
     }
     if (!problem && a->outage)
         js_schedule_turn(js);
-    a->outage = problem;
+    a->outage        = problem;
+    a->is_incomplete = expects_users && !(u->has_records && js_records_are_loaded(js));
     gate_review(js->server);
 }
 

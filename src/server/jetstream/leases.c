@@ -153,6 +153,13 @@ js_broker_is_alive(const struct jetstream *js, uint64_t nonce)
            (js_record(js, key) && js_record_unchanged_ms(js, key) < EXPIRY_MS);
 }
 
+uint64_t
+js_broker_silent_ms(const struct jetstream *js, uint64_t nonce)
+{
+    char room[KEY_BYTES];
+    return nonce == js->nonce ? 0 : js_record_unchanged_ms(js, make_broker_key(nonce, room));
+}
+
 struct census {
     const struct jetstream *js;
     struct str              origin; /* empty for all brokers */
@@ -226,7 +233,7 @@ js_leases_tick(struct jetstream *js)
 }
 
 void
-js_leases_release(struct jetstream *js)
+js_leases_release(struct jetstream *js, bool leaves_work)
 {
     struct js_leases      *own    = js->leases;
     const struct js_leader holder = read_holder(js);
@@ -236,7 +243,7 @@ js_leases_release(struct jetstream *js)
     snprintf(value, sizeof value, "{\"epoch\":%llu}", (unsigned long long)holder.epoch);
     if (holder.nonce == js->nonce)
         set_lease(js, STR(LEADER_KEY), str_of(value), own->bid_revision, ignore_reply);
-    if (own->renewed_at.ms != 0)
+    if (own->renewed_at.ms != 0 && !leaves_work)
         js_forget_broker(js, js->nonce);
 }
 

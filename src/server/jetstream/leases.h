@@ -26,8 +26,9 @@ void js_leases_fini(struct jetstream *js);
 /* Renews this broker's leases, and takes the leader's if it is free. */
 void js_leases_tick(struct jetstream *js);
 void js_leases_on_record(struct jetstream *js, const struct record *r);
-/* Gives up this broker's leases for good, without waiting for an answer. */
-void js_leases_release(struct jetstream *js);
+/* Gives up this broker's leases for good, without waiting for an answer.  With `leaves_work`,
+ * its own lease stays and expires, so that the leader cleans up as after a crash. */
+void js_leases_release(struct jetstream *js, bool leaves_work);
 
 /* Sets *leader, or returns false if no broker leads as far as this one knows. */
 bool js_leader(const struct jetstream *js, struct js_leader *leader);
@@ -36,6 +37,8 @@ bool js_leads(const struct server *s);
 bool js_is_lost(const struct server *s, struct str origin, uint64_t ms);
 /* Returns whether the process has a lease that has not expired. */
 bool js_broker_is_alive(const struct jetstream *js, uint64_t nonce);
+/* Returns for how long the process is certain not to have renewed its lease. */
+uint64_t js_broker_silent_ms(const struct jetstream *js, uint64_t nonce);
 /* Returns the nonce of a process whose lease has not changed for `ms`, or 0. */
 uint64_t js_find_dead_broker(const struct jetstream *js, uint64_t ms);
 /* Deletes the lease of a dead process. */

@@ -59,7 +59,7 @@ struct js_session {
      * polled. */
     uint64_t poll_number;
     /* is_new_only: deliver no message from before the first pin (FROM_LATEST).  has_lsns: the
-     * session was started with FROM_LSN, as MQTT does. */
+     * session is the main one of an MQTT client. */
     bool            is_new_only, has_lsns;
     struct buf      pins; /* an array of struct pin, oldest first */
     struct list     ready, waiting;
@@ -605,7 +605,7 @@ set_start_positions(struct js_session *s, const struct subscribe_args *args)
 {
     struct jetstream *js = s->js;
     s->stamp             = args->from == FROM_CURSOR ? args->cursor_stamp : 0;
-    s->has_lsns          = args->from == FROM_LSN;
+    s->has_lsns          = args->from == FROM_LSN || args->takes_relayed;
     s->is_new_only       = args->from == FROM_LATEST;
     if (args->from == FROM_EARLIEST || args->from == FROM_SINCE)
         s->hides_gaps = s->wanted;

@@ -1,17 +1,20 @@
 #include "server/peers/inquiries.h"
 
+#include "base/hash.h"
 #include "base/mem.h"
 #include "core/log/batch.h"
 #include "core/members/roster.h"
 #include "front/inquiry.h"
 #include "front/render.h"
+#include "front/session_store.h"
 #include "front/take.h"
 #include "server/peers/peers.h"
 
 #include <stdio.h>
 
 enum {
-    OPEN_MAX            = 16, /* inquiries of this broker that wait for answers */
+    OPEN_MAX            = 16,  /* inquiries of this broker that wait for answers */
+    STORE_SEARCH_MS     = 500, /* for one part of a list */
     QUESTIONS_BYTES_MAX = 256 << 10,
     /* Questions are dropped while a link has this much to send, so that answers cannot pile up. */
     LINK_BACKLOG_BYTES_MAX = 32 << 20,
@@ -28,7 +31,8 @@ struct open_inquiry {
     struct mono            until;
     uint32_t               count, awaited_count; /* awaited brokers have the problem `no_answer` */
     struct addr            addr[MEMBERS_MAX];
-    struct inquired_broker broker[MEMBERS_MAX];
+    struct inquired_broker broker[MEMBERS_MAX + 1]; /* the session store follows the members */
+    bool                   has_asked_store;
 };
 
 /* In inquiries.questions, each of these is followed by the rest of its frame. */
@@ -99,6 +103,106 @@ answer_next_question(struct inquiries *all)
     buf_consume(&all->questions, sizeof head + head.bytes);
 }
 
+/* ---- absent clients, if the engine has a session store ---- */
+
+static struct inquiry
+question_of(const struct open_inquiry *o)
+{
+    struct str     text = buf_str(&o->question);
+    struct inquiry q;
+    CHECK(inquiry_get(&text, &q));
+    return q;
+}
+
+static bool
+is_list(const struct inquiry *q)
+{
+    return q->kind == INQUIRY_SESSIONS && !(q->flags & INQUIRY_EXACT);
+}
+
+static store_replied on_stored_value;
+
+static void
+read_store(struct server *s, const struct open_inquiry *o)
+{
+    const struct session_store *store = s->facts.engine.sessions;
+    const struct inquiry        q     = question_of(o);
+    if (is_list(&q))
+        store->get_next(s, o->broker[o->count - 1].answer.next, on_stored_value, o->serial);
+    else
+        store->get(s, hash64(q.text), on_stored_value, o->serial);
+}
+
+/* Returns true if the store's answer is complete with this value. */
+static bool
+use_stored_value(struct server *s, struct open_inquiry *o, const struct store_reply *reply)
+{
+    struct inquiry_answer *a = &o->broker[o->count - 1].answer;
+    const struct inquiry   q = question_of(o);
+    enum err               e = mqtt_answer_stored(s, &q, reply, a);
+    if (q.kind != INQUIRY_SESSIONS) { /* the end of a session is awaited */
+        if (e == ERR_OK)
+            a->result = KICK_WAS_AWAY;
+        return q.kind == INQUIRY_KICK || e == ERR_NOTFOUND;
+    }
+    a->result += e == ERR_OK;
+    if (!is_list(&q) || e == ERR_LIMIT)
+        return true;
+    a->next = reply->revision;
+    return a->next == 0 || a->result == q.limit ||
+           mono_reached(mono_after(server_now(s), INQUIRY_MS - STORE_SEARCH_MS), o->until);
+}
+
+static void
+on_stored_value(struct server *s, uint64_t serial, const struct store_reply *reply)
+{
+    struct inquiries *all        = s->peers->inquiries;
+    bool              has_failed = reply->err != ERR_OK && reply->err != ERR_NOTFOUND;
+    for (uint32_t i = 0; i < OPEN_MAX; i++) {
+        struct open_inquiry *o = all->open[i];
+        if (!o || o->serial != serial)
+            continue;
+        if (!has_failed && !use_stored_value(s, o, reply)) {
+            read_store(s, o);
+            return;
+        }
+        if (has_failed)
+            o->broker[o->count - 1].answer.next = 0;
+        else
+            o->broker[o->count - 1].problem = NULL;
+        o->until = server_now(s);
+        server_timer(s, &all->timer, o->until);
+    }
+}
+
+/* Call this when the brokers have answered.  It adds the session store as if it were one more
+ * broker, unless their answers are enough. */
+static void
+ask_store(struct server *s, struct open_inquiry *o)
+{
+    const struct inquiry q     = question_of(o);
+    uint64_t             first = (uint64_t)o->count << 32;
+    if (!s->facts.engine.sessions || o->has_asked_store || !(q.flags & INQUIRY_ALL) ||
+        q.kind == INQUIRY_REFUSALS)
+        return;
+    for (uint32_t i = 0; i < o->count; i++) {
+        const struct inquiry_answer *a = &o->broker[i].answer;
+        if (q.kind == INQUIRY_SESSIONS ? a->next != 0 : a->result != KICK_NO_SESSION)
+            return;
+    }
+    struct inquired_broker *b = &o->broker[o->count++];
+    *b =
+        (struct inquired_broker){.name     = "JetStream",
+                                 .is_store = true,
+                                 .problem  = "the stored sessions are not available now; try again",
+                                 .answer.next = is_list(&q) && q.from > first ? q.from - first : 0};
+    buf_init(&b->answer.rows, 0);
+    o->has_asked_store = true;
+    o->awaited_count++;
+    o->until = mono_after(server_now(s), INQUIRY_MS);
+    read_store(s, o);
+}
+
 /* ---- asking ---- */
 
 static void
@@ -113,10 +217,8 @@ free_inquiry(struct open_inquiry *o)
 static void
 finish_inquiry(struct server *s, struct open_inquiry *o)
 {
-    struct conn   *c    = pool_find(&s->conns.pool, o->conn);
-    struct str     text = buf_str(&o->question);
-    struct inquiry q;
-    CHECK(inquiry_get(&text, &q));
+    struct conn         *c = pool_find(&s->conns.pool, o->conn);
+    const struct inquiry q = question_of(o);
     if (c && !conn_is_closing(c))
         o->done(c, &q, o->broker, o->count);
     free_inquiry(o);
@@ -132,6 +234,8 @@ on_timer(void *ctx)
         answer_next_question(all);
     for (uint32_t i = 0; i < OPEN_MAX; i++) {
         struct open_inquiry *o = all->open[i];
+        if (o && (o->awaited_count == 0 || mono_reached(now, o->until)))
+            ask_store(all->server, o);
         if (o && (o->awaited_count == 0 || mono_reached(now, o->until))) {
             all->open[i] = NULL;
             finish_inquiry(all->server, o);
@@ -216,6 +320,8 @@ server_inquire(struct conn *c, const struct inquiry *q, inquiry_done *done)
         o->count++;
         o->awaited_count += b->problem == no_answer;
     }
+    if (o->awaited_count == 0)
+        ask_store(s, o);
     if (o->awaited_count == 0) {
         finish_inquiry(s, o);
         return ERR_OK;

@@ -30,7 +30,7 @@ enum {
 static bool
 has_record(const struct mqtt_session *s)
 {
-    return s->expiry_s > 0 && !s->is_lent &&
+    return s->expiry_s > 0 && !s->is_lent && !s->claim &&
            (s->subscriptions.count + s->shared.count > 0 || server_has_others(s->server));
 }
 

@@ -367,8 +367,7 @@ mqtt_birth_publish(struct conn *c, const struct publish_args *args, const struct
     ranked.headers              = add_rank(mqtt, args->headers, s->hash, rank);
     /* A crash between the first birth and the will's record or row would leave "online" for ever.
      */
-    if (s->will->birth_stamp == 0 && !mqtt_will_flush_record(s) &&
-        !server_facts(s->server)->engine.lacks[FEATURE_SESSIONS])
+    if (s->will->birth_stamp == 0 && !mqtt_will_flush_record(s) && !mqtt->claims)
         mqtt_save_await_commit(s);
     enum err e = server_publish(c, &ranked, ref);
     if (e == ERR_OK)

@@ -107,6 +107,8 @@ mqtt_dedup_on_outcome(struct mqtt_session *s, uint16_t id, enum err err)
 {
     if (err != ERR_OK)
         mqtt_set_awaiting_pubrel(s, id, false);
+    if (s->claim)
+        mqtt_held_on_qos2_outcome(s, id, err);
     mqtt_save_later(s);
 }
 
@@ -288,7 +290,7 @@ mqtt_server_on_qos2_fetched(struct mqtt_server *mqtt, const struct msg *m, uint6
 void
 mqtt_dedup_keep_digest(struct mqtt_session *s, uint16_t id, struct str topic, struct str payload)
 {
-    if (s->expiry_s > 0)
+    if (s->expiry_s > 0 && !s->claim)
         remember_stored(server_mqtt(s->server),
                         (struct stored_publish){.client           = s->hash,
                                                 .digest           = digest_of(topic, payload),

@@ -356,7 +356,7 @@ void
 mqtt_records_update(struct mqtt_session *s)
 {
     struct mqtt_server *mqtt = server_mqtt(s->server);
-    if (s->expiry_s == 0)
+    if (s->expiry_s == 0 || mqtt->claims)
         return;
     if (list_is_empty(&s->record_link))
         list_push_back(&mqtt->records.due, &s->record_link);

@@ -51,7 +51,7 @@ is_idle(void *ctx)
 {
     struct mqtt_server *mqtt = ctx;
     size_t              at   = 0;
-    if (!server_has_others(mqtt->server))
+    if (!server_has_others(mqtt->server) && !mqtt->claims)
         return true;
     if (!mqtt->restart.has_paused_delivery)
         pause_delivery(mqtt);

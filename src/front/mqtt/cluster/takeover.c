@@ -46,6 +46,7 @@ ask_other_brokers(struct conn *c, struct mqtt_conn *m, struct str client, bool i
         mqtt_render_id(&mqtt->text, args.key);
         render(&mqtt->text, STR("/\n"));
     }
+    args.is_claimed          = m->is_claimed;
     args.records             = buf_str(&mqtt->text);
     m->takeover->key         = args.key;
     m->takeover->is_asked    = true;

@@ -316,6 +316,7 @@ mqtt_server_finish_restore(struct mqtt_server *mqtt)
     size_t at = 0;
     for (struct mqtt_session *s; (s = map_next(&mqtt->sessions, &at));)
         start_session_timers(s);
+    mqtt_claims_init(mqtt);
     mqtt_shares_finish_restore(mqtt);
     mqtt_records_reconcile(mqtt);
     mqtt->wills.start_stamp = server_stamp(mqtt->server);

@@ -123,6 +123,8 @@ static void
 add_row(struct mqtt_server *mqtt, enum local_state_kind kind, struct str key, struct str body)
 {
     struct mqtt_saver *n = &mqtt->saver;
+    if (mqtt->claims)
+        return;
     local_state_add(&n->next, &(struct local_state){kind, key, body});
     /* Compacting only when the list has doubled keeps the cost for each row constant. */
     if (n->sent && n->next.n > NEXT_BYTES_MAX + 2 * n->compacted_bytes) {
@@ -142,7 +144,9 @@ void
 mqtt_save_later(struct mqtt_session *s)
 {
     struct mqtt_server *mqtt = server_mqtt(s->server);
-    if (s->expiry_s == 0 || (!list_is_empty(&s->save_link) && !s->is_save_lazy))
+    if (s->claim && s->expiry_s > 0)
+        mqtt_claim_save(s->claim, CLAIM_SOON_MS);
+    if (s->claim || s->expiry_s == 0 || (!list_is_empty(&s->save_link) && !s->is_save_lazy))
         return;
     s->is_save_lazy = false;
     list_remove(&s->save_link);
@@ -154,7 +158,9 @@ void
 mqtt_save_lazily(struct mqtt_session *s)
 {
     struct mqtt_server *mqtt = server_mqtt(s->server);
-    if (s->expiry_s == 0 || !list_is_empty(&s->save_link))
+    if (s->claim && s->expiry_s > 0)
+        mqtt_claim_save(s->claim, CLAIM_LAZY_MS);
+    if (s->claim || s->expiry_s == 0 || !list_is_empty(&s->save_link))
         return;
     s->is_save_lazy = true;
     list_push_back(&mqtt->saver.lazy, &s->save_link);
@@ -170,6 +176,10 @@ mqtt_save_await_commit(struct mqtt_session *s)
     s->is_save_urgent = true;
     s->is_save_lazy   = false;
     list_remove(&s->save_link);
+    if (s->claim) {
+        mqtt_claim_save(s->claim, 0);
+        return;
+    }
     list_push_back(&mqtt->saver.now, &s->save_link);
     set_timer(mqtt, server_now(mqtt->server));
 }
@@ -415,6 +425,8 @@ mqtt_save_drop_will(struct mqtt_session *s, bool is_sent)
     if (!s->has_saved_will)
         return;
     s->has_saved_will = false;
+    if (s->claim)
+        mqtt_claim_save(s->claim, 0);
     mqtt_save_drop_will_of(mqtt, s->client);
     if (!is_sent)
         set_timer(mqtt, server_now(mqtt->server));
@@ -806,6 +818,23 @@ mqtt_release(struct mqtt_session *s)
 {
     if (!is_waiting(s))
         release_output(s);
+}
+
+void
+mqtt_save_begin_write(struct mqtt_session *s, struct list *writing)
+{
+    if (!is_waiting(s))
+        return;
+    hold_until_commit(s);
+    list_remove(&s->commit_link);
+    list_push_back(writing, &s->commit_link);
+    s->is_save_urgent = false;
+}
+
+void
+mqtt_save_end_write(struct mqtt_session *s)
+{
+    release_output(s);
 }
 
 static void

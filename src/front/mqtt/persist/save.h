@@ -263,6 +263,11 @@ void mqtt_release(struct mqtt_session *s);
  * and sets that serial to 0.  If the session's row is on disk too, it releases the output that
  * waited for both. */
 void mqtt_save_on_replica_done(struct mqtt_session *s);
+/* A session with a claim is written by itself instead of in a batch (remote/claim.h).  The first
+ * function puts the session into `writing` if its client waits.  The second one then releases the
+ * output that the write has covered. */
+void mqtt_save_begin_write(struct mqtt_session *s, struct list *writing);
+void mqtt_save_end_write(struct mqtt_session *s);
 /* Appends a large body to the output of `c`, whose state is `m`.  If the output is held, the body
  * is held too.  The connection keeps its own reference to the body's blob instead of copying the
  * bytes, unless another large body is held already. */

@@ -1,0 +1,208 @@
+/* held.c - what differs for a session that comes from the session store.
+ *
+ * Positions.  An lsn means nothing at the next broker, nor on the next connection.  So the session
+ * always resumes by its vector, and the resend fetches each message in flight by its mark.
+ *
+ * QoS 2 publishes.  PUBREC waits until the value has the packet id.  But the broker may die between
+ * storing the message and writing the value, and the client then repeats the publish.  So the
+ * message gets an idempotency key, which has to be the same for a repeat, and different when the
+ * client reuses the packet id.  The key therefore contains the number of a round, within which
+ * packet ids only rise.  With the ids 7, 8, 1, 2, the broker begins a new round before 1: it waits
+ * until 7 and 8 are stored, and until the value has the new number.  The first new publish of a
+ * connection also begins a round. */
+#include "base/blob.h"
+#include "base/hash.h"
+#include "core/types/vector.h"
+#include "front/deletions.h"
+#include "front/mqtt/remote/value.h"
+
+#include <stdio.h>
+
+enum { ROOM_POLL_MS = 10, SUBSCRIPTION_BYTES = 16 };
+
+/* ---- arriving ---- */
+
+static struct mono
+after_disconnect(const struct mqtt_session *s, uint32_t seconds)
+{
+    int64_t away_ms = server_wall(s->server).ms - s->left_at.ms;
+    int64_t left_ms = seconds * INT64_C(1000) - (away_ms > 0 ? away_ms : 0);
+    return mono_after(server_now(s->server), left_ms > 0 ? (uint64_t)left_ms : 0);
+}
+
+struct mqtt_session *
+mqtt_held_load(struct client_claim *claim, const struct value_head *head)
+{
+    struct mqtt_session *s = mqtt_session_new(claim->mqtt, head->client);
+    if (!s)
+        return NULL;
+    mqtt_value_get_session(head, s, &claim->extras);
+    claim->saved_round = claim->extras.round;
+    s->claim           = claim;
+    s->has_saved_will  = s->will != NULL;
+    s->stamp           = server_stamp(s->server);
+    s->will_at         = s->will ? after_disconnect(s, s->will->delay_s) : MONO_NEVER;
+    s->ends_at = s->expiry_s == MQTT_NEVER_ENDS ? MONO_NEVER : after_disconnect(s, s->expiry_s);
+    if (claim->ends_session)
+        s->ends_at = server_now(s->server);
+    claim->mqtt->counts.filters += s->subscriptions.count + s->shared.count;
+    for (uint32_t i = 0; i < s->subscriptions.count; i++)
+        mqtt_sys_subscribe(s, s->subscriptions.at[i]->filter, false);
+    for (uint32_t i = 0; i < s->shared.count; i++)
+        mqtt_share_rejoin(s, s->shared.at[i]->filter);
+    if (head->left_at.ms == 0) /* the value has to say since when the client is away */
+        mqtt_claim_save(claim, CLAIM_SOON_MS);
+    return s;
+}
+
+void
+mqtt_held_on_connect(struct mqtt_session *s, bool is_present)
+{
+    struct client_claim *claim = s->claim;
+    uint64_t             lsn   = server_lsn(s->server);
+    if (!is_present)
+        claim->extras = (struct claim_extras){.round = claim->extras.round + 1};
+    s->qos0_from_lsn          = claim->extras.skips_qos0 ? lsn : 0;
+    claim->extras.skips_qos0  = false;
+    claim->extras.connection  = mqtt_random(claim->mqtt);
+    claim->accepted_id        = claim->extras.stored_id;
+    claim->is_resumed         = is_present;
+    claim->has_failed_publish = false;
+    /* Unfinished history now ends here, and newer messages are delivered normally. */
+    for (uint32_t i = 0; i < s->subscriptions.count; i++)
+        s->subscriptions.at[i]->lsn = s->subscriptions.at[i]->history ? lsn : 0;
+}
+
+/* The other half of a value is for the handshakes and the will. */
+bool
+mqtt_held_reserve(struct mqtt_session *s, size_t bytes)
+{
+    struct client_claim *claim = s->claim;
+    bytes += claim->value_bytes + SUBSCRIPTION_BYTES;
+    if (bytes > claim->mqtt->claims->store->value_bytes_max(s->server) / 2)
+        return false;
+    claim->value_bytes = bytes;
+    return true;
+}
+
+/* ---- positions ---- */
+
+void
+mqtt_held_update_position(struct mqtt_session *s)
+{
+    const struct mqtt_conn *m = s->conn ? conn_state(s->conn) : NULL;
+    if (m && m->sub)
+        CHECK(server_cursor(s->conn, m->sub, &s->seen, &s->seen_stamp));
+    else if (m && s->subscriptions.count == 0)
+        CHECK(vector_copy(&s->seen, server_vector(s->server)) == ERR_OK);
+    s->resumes_by_vector = true;
+    for (uint32_t i = 0; i < s->flights.cap; i++) {
+        struct flight *f = &s->flights.at[i];
+        f->lsn           = f->mark.stream != 0 && f->group == 0 ? FLIGHT_BY_MARK : 0;
+    }
+}
+
+static void
+on_fetched(struct server *server, uint64_t handle, const struct store_reply *reply)
+{
+    struct client_claim *claim = pool_find(&server_mqtt(server)->claims->pool, handle);
+    if (!claim)
+        return;
+    if (reply->err != ERR_OK && reply->err != ERR_NOTFOUND) {
+        claim->fetch = FETCH_NONE;
+        mqtt_claim_schedule(claim, CLAIM_RETRY_MS);
+        return;
+    }
+    claim->fetch = FETCH_DONE;
+    if (reply->message) {
+        claim->fetched     = *reply->message;
+        claim->fetched.lsn = FLIGHT_BY_MARK;
+        blob_keep(claim->fetched.blob);
+    }
+    const struct mqtt_session *s = mqtt_session_find_by_hash(claim->mqtt, claim->key);
+    if (s && s->conn)
+        conn_again(s->conn);
+}
+
+enum err
+mqtt_held_fetch(struct mqtt_session *s, struct mark mark, const struct entry **message)
+{
+    struct client_claim *claim = s->claim;
+    const struct entry  *e = *message = &claim->fetched;
+    if (claim->fetch == FETCH_RUNNING)
+        return ERR_BUSY;
+    if (!conn_has_room(s->conn)) {
+        mqtt_claim_schedule(claim, ROOM_POLL_MS);
+        return ERR_BUSY;
+    }
+    if (claim->fetch == FETCH_DONE && e->mark.stream == mark.stream && e->mark.seq == mark.seq)
+        return e->blob && conn_may_read(s->conn, e->topic) && !server_is_deleted(s->server, e)
+                   ? ERR_OK
+                   : ERR_NOTFOUND;
+    blob_drop(e->blob);
+    claim->fetched = (struct entry){.mark = mark};
+    claim->fetch   = mark.stream != 0 ? FETCH_RUNNING : FETCH_NONE;
+    if (mark.stream == 0)
+        return ERR_NOTFOUND;
+    claim->mqtt->claims->store->fetch(s->server, mark, on_fetched, pool_handle(claim));
+    return ERR_BUSY;
+}
+
+void
+mqtt_held_end_resend(struct mqtt_session *s)
+{
+    if (s->claim->fetch != FETCH_DONE)
+        return;
+    blob_drop(s->claim->fetched.blob);
+    s->claim->fetched.blob = NULL;
+    s->claim->fetch        = FETCH_NONE;
+}
+
+/* ---- idempotency keys ---- */
+
+struct str
+mqtt_held_will_key(const struct mqtt_session *s, char room[CLAIM_KEY_BYTES])
+{
+    snprintf(room, CLAIM_KEY_BYTES, "will %llx", (unsigned long long)s->claim->extras.connection);
+    return str_of(room);
+}
+
+bool
+mqtt_held_prepare_qos2(struct mqtt_session *s, const struct mqtt_packet *p)
+{
+    struct client_claim *claim = s->claim;
+    if (s->expiry_s == 0)
+        return true;
+    if (p->id <= claim->accepted_id || (claim->is_resumed && !p->publish.dup)) {
+        if (mqtt_queued_ack_count(conn_state(s->conn)) > 0 || !list_is_empty(&s->unanswered))
+            return false;
+        claim->extras.round++;
+        claim->extras.stored_id = claim->accepted_id = 0;
+        claim->is_resumed = claim->has_failed_publish = false;
+        mqtt_save_now(s);
+    }
+    return claim->saved_round == claim->extras.round;
+}
+
+struct str
+mqtt_held_qos2_key(const struct mqtt_session *s, const struct mqtt_packet *p, struct str topic,
+                   char room[CLAIM_KEY_BYTES])
+{
+    snprintf(room, CLAIM_KEY_BYTES, "%llx %llx %x %llx %llx", (unsigned long long)s->id,
+             (unsigned long long)s->claim->extras.round, p->id, (unsigned long long)hash64(topic),
+             (unsigned long long)hash64(p->publish.payload));
+    return str_of(room);
+}
+
+/* A client that is not told of a failure repeats the publish, which has to stay in its round. */
+void
+mqtt_held_on_qos2_outcome(struct mqtt_session *s, uint16_t id, enum err err)
+{
+    struct client_claim *claim = s->claim;
+    bool is_told               = s->conn && !conn_is_closing(s->conn) && s->visit.version == MQTT_5;
+    claim->has_failed_publish |= err != ERR_OK && !is_told;
+    if (claim->has_failed_publish)
+        return;
+    claim->extras.stored_id = id > claim->extras.stored_id ? id : claim->extras.stored_id;
+    claim->accepted_id      = id > claim->accepted_id ? id : claim->accepted_id;
+}

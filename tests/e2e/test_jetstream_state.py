@@ -1,0 +1,284 @@
+"""Broken if, with engine = jetstream, a fault of brokers or servers loses a session, a will or the users.
+
+What sessions and users do without faults is tested with both engines: see both_engines.txt."""
+import base64
+import json
+import random
+import struct
+import time
+
+import pytest
+
+import nats
+from cluster import pause, wait_for
+from mqtt import Wire, packet, subscribe, text
+from test_access import basic, digest
+from test_jetstream_faults import RECOVERY_S, Worker
+from test_jetstream_setup import broker_of, needs_nats, serve, wait_not_ready
+from test_mqtt_owners import NEW, PING, RESUMED, Device, visit
+
+pytestmark = needs_nats
+CLIENTS, RECORDS = "hearsay-hearsay-clients", "hearsay-hearsay-records"
+PUBACK, PUBREC, PUBREL, PUBCOMP = 0x40, 0x50, 0x62, 0x70
+BOSS = basic("boss", "secret")
+
+
+def start(cluster, count, servers=1, **settings):
+    servers = serve(cluster, servers, **settings)
+    brokers = [broker_of(cluster, *servers.options(), ready=False) for _ in range(count)]
+    for b in brokers:
+        b.wait_ready(60)
+    return servers, *brokers
+
+
+def wills(broker):
+    return sorted(m["topic"] for m in broker.read_all("will/%23"))
+
+
+def session_subjects(direct):
+    info = direct.api(f"STREAM.INFO.{CLIENTS}", {"subjects_filter": "hearsay.hearsay.clients.session.*"})
+    return list(info["state"].get("subjects", ()))
+
+
+def stored_value(direct):
+    """Returns the subject and the bytes of the only session."""
+    subject, = session_subjects(direct)
+    return subject, base64.b64decode(direct.api(f"STREAM.MSG.GET.{CLIENTS}", {"last_by_subj": subject})["message"]["data"])
+
+
+# ---- sessions and wills
+
+
+def test_an_absent_session_is_in_no_broker(cluster):
+    servers, a, b = start(cluster, 2)
+    for name in "pqrst":
+        d = Device(a, name, None)
+        d.subscribe("for/" + name)
+        d.leave()
+    wait_for(lambda: a.metric("mqtt_sessions") == 0)
+
+    def list_in_parts():
+        found, position = [], 0
+        while position is not None:
+            part = b.http("GET", f"/sessions?all=1&limit=2&from={position}").json()
+            found += [(s["client"], s["connected"], s["first_filters"], s["left_reason"]) for s in part["sessions"]]
+            position = part["next"]
+        return sorted(found)
+    wait_for(lambda: list_in_parts() == [(name, False, ["for/" + name], "disconnected") for name in "pqrst"])
+    assert b.cli("clients", "end", "p").returncode == 0
+    assert [visit(a, name, None) for name in "pq"] == [NEW, RESUMED]
+    for name in "pqrst":
+        visit(b, name, None, clean=True)
+    with nats.Direct(servers[0]) as direct:
+        wait_for(lambda: not session_subjects(direct), what="the ended sessions to leave the bucket")
+
+
+def test_wills_of_dead_and_frozen_brokers_are_sent_once(cluster):
+    _, killed, frozen, other = start(cluster, 3)
+    with Device(killed, "lost", None, clean=True, will=True), Device(killed, "back", None, will=True), \
+            Device(frozen, "stays", None, will=True) as stays, Device(frozen, "moves", None, will=True) as moves:
+        Device(killed, "polite", None, will=True).leave()
+        wait_for(lambda: killed.metric("mqtt_sessions") == 2)
+        killed.publish("after/the/release", "x")
+        killed.kill()
+        frozen.pause()
+        moves.close()
+        with Device(other, "back", None, will=True) as back, Device(other, "moves", None, will=True) as moved:
+            assert back.answer == moved.answer == RESUMED
+            assert {"will/back", "will/moves"} <= set(wills(other))  # before CONNACK, and so before any birth message
+            wait_for(lambda: len(wills(other)) >= 4, 40)
+            frozen.resume()
+            assert stays.read() is None  # its will is out, so it has to announce itself again
+            wait_for(lambda: frozen.metric("mqtt_sessions") == 0)
+            assert back.is_served() and moved.is_served()
+            assert wills(other) == ["will/back", "will/lost", "will/moves", "will/stays"]
+
+
+def test_a_qos2_publish_that_only_the_log_has_is_not_stored_twice(cluster):
+    servers, a, b = start(cluster, 2)
+    message = text(b"once") + b"\0\7same"
+    with Device(a, "meter", None) as d, nats.Direct(servers[0]) as direct:
+        subject, before = stored_value(direct)
+        d.send(packet(0x34, message))
+        assert d.read() == (PUBREC, b"\0\7")
+        a.kill()
+        direct.request(subject, before)  # as if the broker had died between the two writes
+    with Device(b, "meter", None) as d:
+        for count, first in enumerate((0x3C, 0x34, 0x34), 1):  # the repeat, and two new messages with its packet id
+            d.send(packet(first, message), packet(PUBREL, b"\0\7"))
+            assert [d.read(), d.read()] == [(PUBREC, b"\0\7"), (PUBCOMP, b"\0\7")]
+            assert len(b.read_all("once")) == count
+
+
+def test_simultaneous_connections_leave_one_owner(cluster):
+    _, *brokers = start(cluster, 3)
+
+    def is_served(wire):
+        try:
+            wire.send(PING)
+            return wire.read() is not None
+        except ConnectionError:
+            return False
+    for attempt in range(20):  # the first attempt of each client id finds no session
+        wires = [Wire(b) for b in brokers * 2]
+        for w in wires:
+            w.send(packet(0x10, text(b"MQTT") + b"\4\0\0\0" + text(b"twin%d" % (attempt // 4))))
+        for w in wires:
+            w.read()
+        wait_for(lambda: sum(map(is_served, wires)) == 1, what="one connection to remain")
+        for w in wires:
+            w.close()
+
+
+def test_damaged_and_oversized_sessions(cluster):
+    servers, b = start(cluster, 1, settings="max_payload: 8192")
+    with Device(b, "d", None, will=True) as d, nats.Direct(servers[0]) as direct:
+        d.subscribe("a/#")
+        b.publish("a/b", "in flight")
+        d.message()
+        d.subscribe("b/+")
+        subject, value = stored_value(direct)
+        d.send(*(subscribe(b"%0200d" % i) for i in range(30)))
+        assert {d.read()[1][2] for _ in range(30)} == {1, 0x80}
+        d.leave()
+        for at in range(len(value)):
+            for damaged in value[:at], value[:at] + b"\xff" + value[at + 1:]:
+                direct.request(subject, damaged)
+                assert b.http("GET", "/sessions?all=1").json()["missing"] == []
+                with Wire(b) as w:
+                    w.send(packet(0x10, text(b"MQTT") + b"\4\0\0\0" + text(b"d")))
+                    w.read()
+    wait_for(lambda: b.metric("mqtt_sessions") == 0)
+
+
+class Roamer(Worker):
+    """A device that keeps its side of the session.  It publishes numbers to itself, and often changes its broker."""
+
+    def __init__(self, name, brokers, qos):
+        super().__init__(name, brokers)
+        self.qos, self.topic, self.is_subscribed, self.publishes = qos, f"to/{name}".encode(), False, True
+        self.count, self.unfinished, self.held, self.got = 0, {}, set(), []
+
+    def work(self, broker):
+        with Wire(broker) as w:
+            w.socket.settimeout(3)
+            w.send(packet(0x10, text(b"MQTT") + b"\4\0\0\0" + text(self.name.encode())))
+            is_present, code = self.read(w)[1]
+            if code:
+                raise ConnectionRefusedError
+            assert is_present or not self.is_subscribed, "the session is lost"
+            if not self.is_subscribed:
+                w.send(subscribe(self.topic, self.qos))
+                self.is_subscribed = self.read(w)[0] == 0x90
+            w.send(*self.unfinished.values())
+            for _ in range(random.randrange(200)):
+                packet_id = struct.pack("!H", self.count % 20 + 1)
+                if self.publishes and packet_id not in self.unfinished and self.count < len(set(self.got)) + 5:
+                    body = text(self.topic) + packet_id + b"%d" % self.count
+                    self.unfinished[packet_id] = packet(0x38 | self.qos << 1, body)
+                    self.count += 1
+                    w.send(packet(0x30 | self.qos << 1, body))
+                    pause(0.005)
+                else:
+                    self.answer(w, *self.read(w))
+
+    @staticmethod
+    def read(wire):
+        if got := wire.read():
+            return got
+        raise ConnectionResetError
+
+    def answer(self, w, first, body):
+        if first >> 4 == 3:
+            packet_id, number = body[2 + len(self.topic):][:2], int(body[4 + len(self.topic):])
+            if packet_id not in self.held:
+                self.got.append(number)
+            if self.qos == 2:
+                self.held.add(packet_id)
+            w.send(packet(PUBREC if self.qos == 2 else PUBACK, packet_id))
+        elif first == PUBREL:
+            self.held.discard(body)
+            w.send(packet(PUBCOMP, body))
+        elif first == PUBREC:
+            self.unfinished[body] = packet(PUBREL, body)
+            w.send(self.unfinished[body])
+        else:
+            del self.unfinished[body]
+
+
+def test_sessions_outlive_brokers_and_servers(cluster):
+    servers, *brokers = start(cluster, 3, servers=3)
+    devices = [Roamer(f"d{i}", random.sample(brokers, 3), 1 + (i > 1)) for i in range(6)]
+    began = time.monotonic()
+    for d in devices:
+        cluster.closers.append(lambda d=d: setattr(d, "stops", True))
+        d.start()
+
+    def wait_for_progress(after):
+        before = [d.count for d in devices]
+        wait_for(lambda: all(d.failure or d.count > n + 30 for d, n in zip(devices, before)), RECOVERY_S, f"messages after {after}")
+        assert not [d.failure for d in devices if d.failure]
+        print(f"{time.monotonic() - began:5.1f} s: messages go on after {after}")
+    wait_for_progress("the start")
+    for b, end in (brokers[0], "kill"), (brokers[1], "stop"), (brokers[2], "kill"):
+        getattr(b, end)()
+        b.start(ready=False)
+        wait_for_progress(f"a broker's {end}")
+    brokers[0].pause()
+    wait_for_progress("a broker froze")
+    brokers[0].resume()
+    with nats.Direct(servers[0]) as direct:
+        servers.named(direct.api(f"STREAM.INFO.{CLIENTS}")["cluster"]["leader"]).kill()
+    wait_for_progress("the death of the bucket's leader")
+    for d in devices:
+        d.publishes = False
+    wait_for(lambda: all(len(set(d.got)) == d.count and not d.unfinished for d in devices), RECOVERY_S, "all messages")
+    for d in devices:
+        assert not d.failure and sorted(d.got if d.qos == 2 else set(d.got)) == list(range(d.count))
+    print([(d.qos, d.count, len(d.got)) for d in devices])
+
+
+# ---- users
+
+
+def close_cluster(broker):
+    for name, members in ("boss", {"hash": digest("secret"), "role": "admin"}), ("anonymous", {}):
+        assert broker.http("POST", f"/users/{name}", json.dumps({"add": True, **members})).status == 200
+
+
+def statuses(broker):
+    return [broker.http("POST", "/topics/t", b"x", who).status for who in ({}, BOSS)]
+
+
+@pytest.mark.parametrize("accident", ["PURGE", "DELETE"])
+def test_lost_users_never_open_a_broker(cluster, accident):
+    servers, a = start(cluster, 1)
+    close_cluster(a)
+    a.kill()
+    a.start()
+    assert statuses(a) == [401, 201]
+    with nats.Direct(servers[0]) as direct:
+        wait_for(lambda: "hearsay-hearsay-has-users" in direct.api("STREAM.NAMES")["streams"])
+        direct.api(f"STREAM.{accident}.{RECORDS}")
+        newcomer = broker_of(cluster, *servers.options(), ready=False)
+        for b in a, newcomer:
+            wait_not_ready(b, "has lost users")
+            assert statuses(b) == [503, 503] and visit(b, "x", None, clean=True) == (0, 3)
+        assert newcomer.http("GET", "/sessions?all=1").status == 401
+        direct.api("STREAM.DELETE.hearsay-hearsay-has-users")
+    a.restart()
+    assert statuses(a) == [201, 201]
+
+
+def test_a_broker_that_cannot_read_its_users_serves_nobody(cluster):
+    servers, a = start(cluster, 1)
+    close_cluster(a)
+    with Wire(a) as w:
+        w.send(packet(0x10, text(b"MQTT") + b"\4\xc2\0\0" + text(b"x") + text(b"boss") + text(b"secret")))
+        assert w.read() == (0x20, b"\0\0")
+        servers[0].pause()
+        w.socket.settimeout(40)
+        assert w.read() is None
+    assert "cannot read its users" in a.http("GET", "/users", headers=BOSS).json()["detail"]
+    servers[0].resume()
+    wait_for(lambda: statuses(a) == [401, 201], 30)
