@@ -521,6 +521,26 @@ server_cluster(const struct server *s, struct cluster_view *view)
                                                   .shares    = !lab.has_older};
 }
 
+const struct partners *
+server_partners(const struct server *s)
+{
+    (void)s;
+    return NULL;
+}
+
+bool
+server_knows_log_end(struct conn *c)
+{
+    (void)c;
+    return true;
+}
+
+void
+conn_wait_for_engine(struct conn *c)
+{
+    conn_again(c);
+}
+
 /* The frame arrives at once.  Its receiver acts on it in its next turn. */
 void
 server_send_share_frame(struct server *s, const struct addr *to, struct str text)

@@ -10,7 +10,8 @@
 
 struct server;
 
-/* Returns an id of this cluster.  The engine `jetstream` has none, and returns 0. */
+/* Returns an id of this cluster.  With the engine `jetstream`, it is 0 until the records are
+ * loaded. */
 uint64_t server_cluster_id(struct server *s);
 bool     server_is_own_cluster(const struct server *s, uint64_t id);
 

@@ -619,7 +619,7 @@ recover(struct server *s, struct buf *problem)
     s->embedded->broker = broker_new(&bc, server_now(s));
 
     s->peers->has_displaced_peer = has_displaced_peer(s, recovered);
-    dispatch_open(s, bc.nonce);
+    dispatch_open(s, &s->facts.self, bc.nonce);
     delays_open(s);
     sections_open(s);
     access_open(s);

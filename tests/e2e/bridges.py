@@ -3,8 +3,9 @@
 import os
 import signal
 import socket
+import urllib.parse
 
-from cluster import free_ports, wait_for
+from cluster import JETSTREAM, free_ports, wait_for
 from mqtt import WAIT, Wire, packet, text
 
 CONNECT, CONNACK, PUBLISH, PUBACK, SUBSCRIBE, SUBACK, UNSUBSCRIBE = 0x10, 0x20, 0x30, 0x40, 0x82, 0x90, 0xA2
@@ -31,6 +32,9 @@ def start(cluster, *lines, port=None):
     """Starts a broker with these lines in its file. It is a cluster of its own unless they say `join`."""
     port = port or free_ports(1)[0]
     broker = cluster.add(port, args=["--config", f"{port}.conf"])
+    if JETSTREAM:
+        first = next((line.split(":")[-1] for line in lines if line.startswith("join = ")), port)
+        broker.engine_env = {**broker.engine_env, "HEARSAY_CLUSTER": f"c{first}"}
     configure(broker, *lines)
     return broker.start()
 
@@ -45,6 +49,8 @@ def wait_until(broker, name="up", **wanted):
 
 
 def bodies(broker, topic):
+    if JETSTREAM:
+        return [m["body"] for m in broker.read_all(urllib.parse.quote(topic))]
     return broker.sqlite(f"SELECT body FROM log WHERE topic = '{topic}' ORDER BY lsn")
 
 

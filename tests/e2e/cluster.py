@@ -454,6 +454,13 @@ class Cluster:
 
     def wait_coordinator(self, who, brokers=None, timeout=20):
         want = f"127.0.0.1:{who.port}"
+        if self.servers and who.coordinator() != want:  # there, a leader stays until it stops
+            others = [b for b in brokers or self.brokers if b is not who and b.is_running()]
+            for b in others:
+                b.stop()
+            wait_for(lambda: who.coordinator() == want, timeout, f"{want} to lead")
+            for b in others:
+                b.start()
         wait_for(
             lambda: all(b.coordinator() == want for b in brokers or self.brokers),
             timeout,

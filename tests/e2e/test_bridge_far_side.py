@@ -274,11 +274,6 @@ def test_wrong_options_are_explained(tmp_path):
     assert "no rule" in check(tmp_path, section("mqtt://hub"))
 
 
-def test_the_engine_jetstream_refuses_bridges(tmp_path):
-    # Broken if the section were silently ignored.
-    assert "engine = jetstream" in check(tmp_path, "engine = jetstream", section("mqtt://hub", "out = t"))
-
-
 def test_check_config_finds_loops(tmp_path):
     # Broken if rules that send messages in a circle were accepted, or harmless ones refused.
     up = section("mqtt://hub", "out = a/# -> site/a/#")

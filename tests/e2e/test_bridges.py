@@ -46,7 +46,7 @@ def test_messages_keep_their_attributes_in_both_directions(cluster):
                 assert 590 < p.MessageExpiryInterval <= 600 and p.UserProperty[:2] == sent.UserProperty
             first = source.poll(topic)[0][-1]
             assert p.UserProperty[2:4] == [("bridge-id", first["id"]), ("bridge-time", first["time"])]
-            assert target.sqlite(f"SELECT body FROM retained WHERE topic = '{renamed}'") == ["1"]
+            assert b'"body":"1"' in target.http("GET", f"/retained/{renamed}").body
             reader.publish(renamed, "2", properties=p)  # this is a loop,
             reader.publish(renamed, "reply", properties=p)  # and this is a new message with copied properties
         wait_bodies(source, topic, ["0", "1", "2", "reply"])

@@ -104,6 +104,8 @@ def test_messages_of_a_removed_user_are_dropped(broker):
     add(broker, "writer", hash=digest(SECRET["writer"]), publish=["t/#"])
     harness.wait_for(lambda: "nobody" in bodies(broker, "t/a"), what="the last message")
     wait_end([broker], ["all", "nobody"])
+    if harness.JETSTREAM:  # the rest needs SQL
+        return
     assert broker.sqlite("SELECT count(*) FROM messages WHERE headers LIKE '%delayed-by%'") == ["0"]
     harness.wait_for(lambda: broker.sqlite("SELECT key FROM promises WHERE key LIKE 'delay/%' AND length(body) > 0") == [],
                      what="the end of the records")

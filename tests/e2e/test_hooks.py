@@ -215,8 +215,7 @@ def test_mistakes_in_a_section_are_named(cluster):
             (hook("h", NOBODY, "reject-status = 200"), "from 300 to 599"),
             (hook("h", NOBODY + "/{1}", "batch = 2"), "cannot have placeholders"),
             (hook("h", NOBODY, "batch = 1000", "parallel = 3"), "more than 2000"),
-            ("".join(hook(f"h{i}", NOBODY) for i in range(65)), "can have 64 hooks"),
-            ("engine = jetstream\n" + hook("h", NOBODY), "engine = jetstream")):
+            ("".join(hook(f"h{i}", NOBODY) for i in range(65)), "can have 64 hooks")):
         write(cluster, "hearsay.conf", text)
         done = hearsay("broker", "--config", "hearsay.conf", "--check-config", cwd=cluster.folder)
         assert done.returncode == 1 and words in done.stderr and "hidden" not in done.stderr, done.stderr

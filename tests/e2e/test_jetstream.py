@@ -458,33 +458,13 @@ def test_order_within_a_topic(a, b):
 
 
 def test_clients_of_other_brokers(a, b):
-    # Broken if the clients of another broker seem not to exist, or a broker cannot disconnect its own.
+    # Broken if the clients of another broker seem not to exist, or cannot be disconnected.
     wait_for(lambda: len(b.cluster()["members"]) == 2, what="a heartbeat")
     with mqtt.Wire(a) as w:
         w.connect(b"unwanted")
-        assert "unwanted" in a.cli("clients").stdout
-        for words in [], ["kick", "unwanted"]:
-            assert "ask that broker itself" in b.cli("clients", *words).stderr
-        assert a.cli("clients", "end", "unwanted").returncode == 0
+        assert "unwanted" in b.cli("clients").stdout
+        assert b.cli("clients", "end", "unwanted").returncode == 0
         assert w.read() is None
-
-
-def test_lasting_mqtt_sessions_and_shares(a):
-    with mqtt.Client(a) as c:
-        assert c.more[0].SharedSubscriptionAvailable == 0
-        assert c.subscribe("$share/g/x") == [0x9E]
-
-
-def test_work_groups_and_delays(a):
-    for method, path in (("GET", "/groups"), ("POST", "/groups/g?topic=x"), ("POST", "/groups/g/take"), ("DELETE", "/groups/g")):
-        assert_refused(a.http(method, path, b""), "no work groups")
-    s = JsonSocket(a.port)
-    s.send({"type": "group", "group": "g", "topic": "x"})
-    assert "no work groups" in s.read()["error"]
-    s.close()
-    done = a.cli("work", "--group", "g", "--topic", "x", "--", "true")
-    assert done.returncode != 0 and "no work groups" in done.stderr, done
-    assert_refused(a.http("POST", "/topics/later", b"x", {"Hearsay-Delay": "1s"}), "leave out the delay")
 
 
 def test_ranges_are_refused(a):
@@ -508,7 +488,6 @@ def test_only_retained_messages_can_be_removed(a):
 
 
 def test_no_members_to_manage(a, b):
-    assert a.cluster()["coordinator"] is None
     assert_refused(a.http("DELETE", f"/cluster/127.0.0.1:{b.port}"), "need not be forgotten")
     assert_refused(a.http("GET", "/peer", headers={"Upgrade": "hearsay-peer/1", "Connection": "Upgrade"}), "no links")
     done = a.cli("user", "add", "lamp")

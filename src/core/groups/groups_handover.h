@@ -33,5 +33,8 @@ bool groups_can_hand_over(const struct groups *gs, groups_lease_limit_ms *limit_
  * workers can still settle them.  A further call queues only those that have changed since. */
 void groups_hand_over(struct groups *gs, groups_lease_limit_ms *limit_ms, const void *ctx,
                       struct mono now);
+/* Returns the longest lease or retry delay in a delta, and 0 for any other record of a group.  For
+ * that long, a snapshot does not replace the delta. */
+uint64_t groups_longest_delay_ms(const struct record *r);
 
 #endif

@@ -473,6 +473,21 @@ the_end_of_the_log_asks_for_no_snapshot(void **state)
     }
 }
 
+static void
+only_open_messages_of_a_delta_have_delays(void **state)
+{
+    struct record r = {.key  = STR("group/a/b/0"),
+                       .body = STR("0 7 1 0 1 300 7 2 1 0 900 7 950 3 0 500 7 951 0 1 400 ")};
+    (void)state;
+    assert_int_equal(groups_longest_delay_ms(&r), 500);
+    r.body = STR("0 7 1 0 1 300 7 2 0 0 ");
+    assert_int_equal(groups_longest_delay_ms(&r), 300);
+    r.key = STR("group/a/b");
+    assert_int_equal(groups_longest_delay_ms(&r), 0);
+    r.key = STR("group/a/owner");
+    assert_int_equal(groups_longest_delay_ms(&r), 0);
+}
+
 int
 main(void)
 {
@@ -499,6 +514,7 @@ main(void)
         TEST(a_repeated_record_ends_no_lease),
         TEST(the_end_of_the_log_asks_for_no_snapshot),
         TEST(a_loss_asks_for_one_snapshot),
+        TEST(only_open_messages_of_a_delta_have_delays),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

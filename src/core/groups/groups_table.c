@@ -11,6 +11,7 @@
  *
  * A writer reuses the keys of its deltas, so that the number of its records stays bounded.  It has
  * two regions of keys, and switches to the other region with each snapshot. */
+#include "core/groups/groups_handover.h"
 #include "core/groups/groups_part.h"
 
 enum { OPEN = 0, DONE = 1, HANDED_OVER = 3 };
@@ -486,6 +487,22 @@ groups_writer_of_key(struct str key)
     uint64_t part[3];
     int      parts;
     return read_key(key, part, &parts) && parts > 1 ? part[1] : 0;
+}
+
+uint64_t
+groups_longest_delay_ms(const struct record *r)
+{
+    struct item_entry s;
+    struct str        body = r->body;
+    uint64_t          part[3], number, longest = 0;
+    int               parts;
+    if (!read_key(r->key, part, &parts) || parts != 3)
+        return 0;
+    group_parse_number(&body, &number); /* the generation */
+    while (parse_entry(&body, &s) && group_parse_number(&body, &number))
+        if (s.state != DONE && number > longest)
+            longest = number;
+    return longest;
 }
 
 uint64_t

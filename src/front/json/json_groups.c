@@ -144,7 +144,7 @@ wait_for_disk(struct conn *c, struct json_conn *j, enum err e, const struct buf 
     } else if (e == ERR_NOTFOUND) {
         json_reply(c, j, buf_str(line));
     } else if (e != ERR_BUSY) {
-        json_reply_error(c, j, json_failure(e), ref);
+        json_reply_error(c, j, json_engine_failure(c, e), ref);
     }
     return e == ERR_BUSY ? e : ERR_OK;
 }
@@ -158,8 +158,8 @@ json_group_answer(struct conn *c, struct json_conn *j, const struct outcome *o)
         conn_write(c, str_cut(text, d->ref_n, text.n));
         return;
     }
-    json_trace_refusal(c, d->request, json_failure(o->err));
-    render_error(conn_out(c), str_of(json_failure(o->err)), (struct mark){0},
+    json_trace_refusal(c, d->request, json_engine_failure(c, o->err));
+    render_error(conn_out(c), str_of(json_engine_failure(c, o->err)), (struct mark){0},
                  str_cut(text, 0, d->ref_n));
 }
 

@@ -24,6 +24,7 @@ struct filter_request {
     uint32_t          *code_at; /* for each added filter, its index in `code` */
     uint8_t           *code;
     uint32_t           count, code_count;
+    bool               is_waiting; /* the next filter waits until the server resumes the conn */
 };
 
 /* Returns the conn's filter request, and creates it in the packet's first turn.  It lasts until
@@ -90,7 +91,8 @@ is_unfinished(struct conn *c, const struct mqtt_packet *p, const struct filter_r
 {
     if (a->taken == p->filters.n)
         return false;
-    conn_again(c);
+    if (!a->is_waiting)
+        conn_again(c);
     return true;
 }
 
@@ -138,14 +140,20 @@ apply_options(struct mqtt_conn *m, struct subscription *subscription, const stru
     m->session->has_no_local |= subscription->no_local;
 }
 
+static bool
+has_room_for_filter(const struct conn *c, const struct mqtt_session *s)
+{
+    return s->subscriptions.count + s->shared.count < mqtt_limits_of(c)->filters &&
+           (s->expiry_s == 0 || !mqtt_save_is_full(mqtt_server_of(c)));
+}
+
 /* Adds a new subscription to the session.  Returns 0, or the reason code for refusing it. */
 static uint8_t
 add_filter(struct conn *c, struct mqtt_conn *m, struct filter_request *a, struct str text,
            bool is_shared)
 {
     struct mqtt_session *s = m->session;
-    if (s->subscriptions.count + s->shared.count >= mqtt_limits_of(c)->filters ||
-        (s->expiry_s > 0 && mqtt_save_is_full(mqtt_server_of(c))) ||
+    if (!has_room_for_filter(c, s) ||
         (s->expiry_s > 0 && s->claim &&
          !mqtt_held_reserve(s, text.n + mqtt_server_of(c)->text.n)) ||
         (is_shared && mqtt_share_join(c, s, text) != ERR_OK))
@@ -228,6 +236,7 @@ apply_filters(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p,
     struct mqtt_property id       = {0};
     uint32_t             count    = 0;
     struct str           all_from = find_from(p->properties), from = all_from;
+    size_t               applied = a->taken;
     struct mqtt_filter   f;
     mqtt_property_find(p->properties, MQTT_SUBSCRIPTION_ID, &id);
     mqtt_read_wanted_properties(m, p->properties);
@@ -238,6 +247,13 @@ apply_filters(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p,
         bool                  is_new = !subscriptions_find(all, f.text);
         if (refusal == 0)
             refusal = parse_history(m->session, f.text, from, is_shared);
+        a->is_waiting = refusal == 0 && is_new && is_shared && has_room_for_filter(c, m->session) &&
+                        !mqtt_share_prepare(m->session, f.text);
+        if (a->is_waiting) {
+            a->taken = applied;
+            return;
+        }
+        applied = a->taken;
         if (refusal == 0 && is_new)
             refusal = add_filter(c, m, a, f.text, is_shared);
         if (refusal != 0 && refusal != MQTT_NOT_ACCEPTED) /* parse_history() reports its own */

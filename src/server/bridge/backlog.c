@@ -15,7 +15,6 @@
 #include "front/mqtt/headers.h"
 #include "front/take.h"
 #include "server/bridge/bridges.h"
-#include "server/core_access.h"
 #include "server/dispatch/dispatch.h"
 
 enum {
@@ -101,9 +100,8 @@ new_item(const struct entry *e)
 {
     struct item *item = mem_resize(NULL, sizeof *item + text_bytes(e));
     uint8_t     *text = (uint8_t *)(item + 1);
-    *item =
-        (struct item){.entry = {.lsn = e->lsn, .mark = e->mark, .wall = e->wall, .live = e->live}};
-    item->entry.topic   = str_copy(&text, e->topic);
+    *item             = (struct item){.entry = {.mark = e->mark, .wall = e->wall, .live = e->live}};
+    item->entry.topic = str_copy(&text, e->topic);
     item->entry.headers = str_copy(&text, e->headers);
     item->entry.body    = str_copy(&text, e->body);
     return item;
@@ -170,46 +168,48 @@ backlog_is_full(const struct bridge *b)
 
 /* ---- sessions ---- */
 
-/* `fact` says where the session begins.  Returns 0 if core has no room for another one. */
+/* `wanted` says where the session begins.  Returns 0 if the engine cannot open one now. */
 static uint64_t
-open_session(struct bridge *b, struct fact fact)
+open_session(struct bridge *b, struct own_session wanted)
 {
     struct str filter[BRIDGE_RULES_MAX];
     for (uint32_t i = 0; i < b->settings->out.count; i++)
         filter[i] = b->settings->out.at[i].from;
-    fact.kind                   = FACT_SUBSCRIBE;
-    fact.subscribe.filter       = filter;
-    fact.subscribe.filter_count = b->settings->out.count;
-    fact.subscribe.ref          = BRIDGE_SESSION_REF;
-    fact.subscribe.is_early     = true;
-    struct fact_answer answer   = server_step(b->server, &fact);
-    return answer.err == ERR_OK ? answer.id : 0;
+    wanted.args.filter       = filter;
+    wanted.args.filter_count = b->settings->out.count;
+    wanted.args.is_early     = true;
+    wanted.ref               = BRIDGE_SESSION_REF;
+    return server_services(b->server)->open_session(b->server, &wanted);
 }
 
 static void
 open_reader(struct bridge *b)
 {
-    struct fact fact = {.subscribe = {.from         = FROM_CURSOR,
-                                      .cursor       = b->position.cursor,
-                                      .cursor_stamp = b->position.stamp}};
+    struct subscribe_args args = {
+        .from = FROM_CURSOR, .cursor = b->position.cursor, .cursor_stamp = b->position.stamp};
     if (!b->position.has_cursor) {
-        bool is_time        = bridge_start_time(str_of(b->settings->start), server_wall(b->server),
-                                                &fact.subscribe.since);
-        fact.subscribe.from = is_time ? FROM_SINCE : FROM_EARLIEST;
+        bool is_time =
+            bridge_start_time(str_of(b->settings->start), server_wall(b->server), &args.since);
+        args.from = is_time ? FROM_SINCE : FROM_EARLIEST;
     }
-    b->backlog.reader = open_session(b, fact);
+    b->backlog.reader = open_session(b, (struct own_session){.args = args});
+}
+
+static bool
+read_cursor(const struct bridge *b, struct vector *cursor, uint64_t *stamp)
+{
+    return server_services(b->server)->cursor(b->server, b->backlog.reader, cursor, stamp);
 }
 
 /* Opens another session at the reader's place. */
 static uint64_t
 fork_reader(struct bridge *b, bool only_counts)
 {
-    struct fact fact    = {.subscribe = {.from = FROM_CURSOR, .counts = only_counts}};
-    uint64_t    session = 0;
-    if (broker_cursor(server_broker(b->server), b->backlog.reader, &fact.subscribe.cursor,
-                      &fact.subscribe.cursor_stamp))
-        session = open_session(b, fact);
-    vector_fini(&fact.subscribe.cursor);
+    struct own_session wanted  = {.args.from = FROM_CURSOR, .only_counts = only_counts};
+    uint64_t           session = 0;
+    if (read_cursor(b, &wanted.args.cursor, &wanted.args.cursor_stamp))
+        session = open_session(b, wanted);
+    vector_fini(&wanted.args.cursor);
     return session;
 }
 
@@ -217,11 +217,11 @@ void
 backlog_end_session(struct bridge *b, uint64_t *session)
 {
     if (*session != 0)
-        server_step(b->server, &(struct fact){.kind = FACT_UNSUBSCRIBE, .unsubscribe = {*session}});
+        b->server->engine->unsubscribe(b->server, *session);
     *session = 0;
 }
 
-/* Like broker_pull(), but BUSY also after PULLS_MAX calls with the same *pulls. */
+/* Like the engine's pull(), but BUSY also after PULLS_MAX calls with the same *pulls. */
 static enum err
 pull_entry(struct bridge *b, uint64_t session, struct entry *e, uint32_t *pulls)
 {
@@ -229,8 +229,8 @@ pull_entry(struct bridge *b, uint64_t session, struct entry *e, uint32_t *pulls)
         bridge_wake(b, 1);
         return ERR_BUSY;
     }
-    enum err err = broker_pull(server_broker(b->server), session, e);
-    if (err == ERR_BUSY) { /* core starts the read in its next turn */
+    enum err err = b->server->engine->pull(b->server, session, e);
+    if (err == ERR_BUSY) { /* the engine starts the read in its next turn */
         b->server->dirty = true;
         loop_touch(b->server->loop);
     }
@@ -301,19 +301,25 @@ backlog_on_retained(struct bridge *b, const struct page *page, struct str next)
 
 /* ---- reading ---- */
 
-/* A bridge that starts at a time learns its cursor with the first page from the disk. */
+/* A bridge that starts at a time learns its cursor by pulling.  If the pull that ends the search
+ * returns a message already, the reader starts again before that message. */
 static bool
 find_beginning(struct bridge *b)
 {
     struct position *p = &b->position;
-    struct entry     none;
-    p->has_cursor =
-        broker_cursor(server_broker(b->server), b->backlog.reader, &p->cursor, &p->stamp);
+    struct entry     first;
+    p->has_cursor = read_cursor(b, &p->cursor, &p->stamp);
+    if (!p->has_cursor && pull_entry(b, b->backlog.reader, &first, &(uint32_t){0}) == ERR_OK &&
+        first.live == 0) {
+        first.mark.seq--;
+        p->has_cursor =
+            read_cursor(b, &p->cursor, &p->stamp) && vector_set(&p->cursor, first.mark) == ERR_OK;
+        backlog_end_session(b, &b->backlog.reader);
+        open_reader(b);
+    }
     if (p->has_cursor)
         position_save(p, b->server, true);
-    else
-        pull_entry(b, b->backlog.reader, &none, &(uint32_t){0});
-    return p->has_cursor;
+    return p->has_cursor && b->backlog.reader != 0;
 }
 
 static void
@@ -371,7 +377,7 @@ backlog_fill(struct bridge *b)
             add_item(b, &e, false);
     }
     if (err == ERR_OK)
-        broker_stall(server_broker(b->server), q->reader);
+        b->server->engine->stall(b->server, q->reader);
     if (err == ERR_MORE) {
         q->caught_up_at = server_now(b->server);
         end_counter(b);
@@ -386,8 +392,7 @@ take_checkpoint(struct bridge *b)
     struct backlog *q = &b->backlog;
     if (q->has_checkpoint || q->reader == 0 || !b->position.has_cursor || has_retained_left(b))
         return;
-    q->has_checkpoint =
-        broker_cursor(server_broker(b->server), q->reader, &q->checkpoint, &q->checkpoint_stamp);
+    q->has_checkpoint    = read_cursor(b, &q->checkpoint, &q->checkpoint_stamp);
     q->checkpoint_number = q->last_number;
 }
 

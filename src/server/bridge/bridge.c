@@ -2,6 +2,7 @@
 
 #include "base/mem.h"
 #include "core/types/types_retained.h"
+#include "core/types/vector.h"
 #include "front/take.h"
 #include "io/entropy.h"
 #include "server/sections/runner.h"
@@ -167,6 +168,7 @@ stop_running(struct bridge *b)
 {
     dialer_disconnect(b);
     refusals_end_scout(b);
+    vector_fini(&b->refusals.witnessed);
     backlog_close(b);
     position_save(&b->position, b->server, true);
     position_fini(&b->position);

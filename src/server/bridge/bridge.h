@@ -66,7 +66,7 @@ struct backlog {
     uint32_t    count;
     size_t      bytes;
     uint64_t    last_number;
-    uint64_t    reader; /* core's session, or 0 */
+    uint64_t    reader; /* the engine's session, or 0 */
 
     /* The reader's cursor, which becomes the position once the item `checkpoint_number` is done. */
     struct vector checkpoint;
@@ -149,7 +149,9 @@ struct refusals {
     uint64_t     scout;         /* the session that finds probes beyond the items, or 0 */
     uint64_t     scout_number;  /* of the last item when that session began */
     struct item *scouted;
-    uint64_t     witness_lsn; /* of a scouted probe that was accepted, or 0 */
+
+    struct mark   witness;   /* a scouted probe that was accepted */
+    struct vector witnessed; /* the scout's cursor at that time; empty: there is no witness */
 
     /* The present round, which began with the last pause or success. */
     uint64_t offered_number; /* of the last item that was refused as a probe */

@@ -26,6 +26,12 @@ fix_beginnings(void *ctx)
     LIST_EACH(node, &s->bridges->all)
     {
         struct position position;
+        if (!sections_are_loaded(s)) {
+            bridge_complain(BRIDGE_OF(node),
+                            "it waits until its position can be stored; give the broker's NATS "
+                            "user the permissions that docs/operation/ENGINES.md lists");
+            continue;
+        }
         position_load(&position, s, BRIDGE_OF(node)->settings);
         position_fini(&position);
     }
@@ -73,11 +79,6 @@ bridges_check(struct server *s, struct buf *problem)
     struct config_section *section;
     drop_checked(all);
     for (uint32_t at = 0; (section = config_sections_next(&s->config->sections, "bridge", &at));) {
-        if (s->engine != &engine_embedded)
-            return config_section_refuse(
-                section, NULL, problem,
-                "a bridge keeps its position in the embedded engine's log, so it cannot run with "
-                "engine = jetstream; put it into the broker at the other end");
         if (all->checked_count == BRIDGES_MAX)
             return config_section_refuse(
                 section, NULL, problem,
@@ -105,9 +106,7 @@ find_bridge(const struct bridges *all, const char *name)
 void
 bridges_apply(struct server *s)
 {
-    struct bridges *all = s->bridges;
-    if (!s->sections)
-        return;
+    struct bridges *all    = s->bridges;
     s->sections->on_orphan = on_orphan;
     LIST_EACH(node, &all->all)
     {

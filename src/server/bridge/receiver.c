@@ -10,7 +10,7 @@
 #include "core/topics/filter.h"
 #include "front/mqtt/headers.h"
 #include "front/mqtt/trail.h"
-#include "server/core_access.h"
+#include "server/services.h"
 
 enum {
     ACKS_MAX       = 16384, /* a broker with MQTT 3.1.1 may send any number of messages */
@@ -137,7 +137,7 @@ receiver_tick(struct bridge *b)
     for (uint32_t i = 0; i < b->settings->in.count; i++)
         if ((r->refused_bits & ~r->awaited_bits) >> i & 1)
             subscribe_rule(b, i);
-    if (r->is_stalled && broker_disk_works(server_broker(b->server)))
+    if (r->is_stalled && server_services(b->server)->can_store(b->server))
         dialer_disconnect(b);
 }
 
@@ -166,9 +166,8 @@ begin_stall(struct bridge *b)
 {
     b->receiver.is_stalled = true;
     b->receiver.retry_at   = mono_after(server_now(b->server), STALL_MS);
-    bridge_complain(
-        b,
-        "incoming messages cannot be stored, and wait at the far side; check this broker's disk");
+    bridge_complain(b, "incoming messages cannot be stored, and wait at the far side; check %s",
+                    b->server->jetstream ? "the NATS servers" : "this broker's disk");
 }
 
 static enum err

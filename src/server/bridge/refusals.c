@@ -18,6 +18,8 @@
 #include "server/bridge/bridge.h"
 
 #include "base/mem.h"
+#include "core/types/vector.h"
+#include "server/services.h"
 
 /* An accepted probe has overtaken the oldest message, so a passing fault must not lead to one.  The
  * pauses between ten refusals add up to at least half a minute. */
@@ -151,12 +153,12 @@ refusals_on_read(struct bridge *b, struct item *item)
 {
     struct refusals    *r = &b->refusals;
     const struct entry *e = &item->entry;
-    if (r->witness_lsn == 0 || e->live != 0 || item->is_retained_copy)
+    if (e->live != 0 || item->is_retained_copy || !vector_has(&r->witnessed, e->mark))
         return;
-    if (e->lsn < r->witness_lsn) {
+    if (e->mark.stream != r->witness.stream || e->mark.seq != r->witness.seq) {
         item->refusal_count = 1;
         item->is_overtaken  = true;
-    } else if (e->lsn == r->witness_lsn) {
+    } else {
         item_enter(b, item, ITEM_DONE);
     }
 }
@@ -173,8 +175,8 @@ restore_order_behind(struct bridge *b, const struct item *item)
             str_eq(later->entry.topic, item->entry.topic))
             item_enter(b, later, ITEM_WAITING);
     }
-    b->sender.passed        = &b->backlog.items;
-    b->refusals.witness_lsn = 0;
+    b->sender.passed = &b->backlog.items;
+    vector_reset(&b->refusals.witnessed);
 }
 
 void
@@ -193,8 +195,10 @@ refusals_on_accepted(struct bridge *b, const struct item *item)
             break;
         ITEM_OF(node)->is_overtaken = ITEM_OF(node)->refusal_count > 0;
     }
-    if (item == r->scouted)
-        r->witness_lsn = item->entry.lsn;
+    if (item == r->scouted) {
+        r->witness = item->entry.mark;
+        server_services(b->server)->cursor(b->server, r->scout, &r->witnessed, &(uint64_t){0});
+    }
     r->pause_count = 0;
     end_round(r);
 }

@@ -45,10 +45,11 @@ enum err
 dispatch_publish_dead_letter(struct server *s, struct str name, const struct entry *e,
                              const char *reason, uint32_t attempt)
 {
-    struct buf topic, headers;
+    struct buf topic, headers, key;
     char       id[MARK_TEXT_BYTES];
     buf_init(&topic, 0);
     buf_init(&headers, 0);
+    buf_init(&key, 0);
     mark_text(e->mark, id);
     buf_sayf(&topic, "$dead/%.*s/%.*s", STR_ARG(name), STR_ARG(e->topic));
     if (topic_problem(buf_str(&topic))) { /* too long or too deep */
@@ -65,7 +66,12 @@ dispatch_publish_dead_letter(struct server *s, struct str name, const struct ent
         .topic = buf_str(&topic), .headers = buf_str(&headers), .body = e->body, .keep = true};
     if (headers.n > HEADERS_BYTES_MAX) /* the original headers do not fit as well */
         args.headers = str_cut(args.headers, own, headers.n);
+    /* Without batches, a retry or another broker may publish the same dead letter again. */
+    buf_sayf(&key, "dead %.*s %s", STR_ARG(name), id);
+    if (!server_services(s)->has_batches)
+        args.key = buf_str(&key);
     enum err err = server_publish_own(s, &args);
+    buf_fini(&key);
     buf_fini(&topic);
     buf_fini(&headers);
     return err;

@@ -7,7 +7,15 @@
     "meta-dead-topic: t\nmeta-dead-id: 0000000000000007-1\nmeta-dead-reason: why\n"                \
     "meta-dead-attempts: 3\n"
 
-static const char *expected;
+static const char           *expected;
+static const struct services services = {.has_batches = true};
+
+const struct services *
+server_services(const struct server *s)
+{
+    (void)s;
+    return &services;
+}
 
 enum err
 server_publish_own(struct server *s, const struct publish_args *args)

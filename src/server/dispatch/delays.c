@@ -3,7 +3,8 @@
  * Until it is due, a message is a record "delay/ID". So every broker has it, no client sees it, and
  * retention leaves it alone. Memory holds neither its headers nor its body. When that time comes,
  * the coordinator reads the record, publishes the message and deletes the record. It does the last
- * two in one turn, so they go into one batch if the batch has room.
+ * two in one turn, so they go into one batch if the batch has room. With an engine that has no
+ * batches, the deletion waits until the message is stored.
  *
  *     WAITING --> DUE --> READING --> PUBLISHED --> DELETING --> freed
  *
@@ -72,7 +73,9 @@ struct delay {
     size_t           heap_index; /* WAITING */
     struct list      in;
     struct mono      sent_at; /* DELETING: when the deletion was published */
-    uint64_t         number; /* DELETING: number of the deletion among the server's own publishes */
+    /* Among the server's own publishes: the number of the deletion in DELETING, and in PUBLISHED
+     * that of the message if the deletion has to wait for it, or else 0. */
+    uint64_t               number;
     struct delayed_message message; /* its topic lies behind this struct */
 };
 
@@ -154,12 +157,12 @@ enter(struct delays *all, struct delay *d, enum delay_state next)
         [DELAY_WAITING]   = 1 << DELAY_DUE,
         [DELAY_DUE]       = 1 << DELAY_READING,
         [DELAY_READING]   = 1 << DELAY_WAITING | 1 << DELAY_DUE | 1 << DELAY_PUBLISHED,
-        [DELAY_PUBLISHED] = 1 << DELAY_DELETING,
+        [DELAY_PUBLISHED] = 1 << DELAY_DELETING | 1 << DELAY_DUE,
         [DELAY_DELETING]  = 1 << DELAY_DUE,
     };
     CHECK(allowed[d->state] >> next & 1);
     all->publishing_count += next == DELAY_PUBLISHED;
-    all->publishing_count -= d->state == DELAY_DELETING;
+    all->publishing_count -= d->state >= DELAY_PUBLISHED && next == DELAY_DUE;
     all->reading_count += next == DELAY_READING;
     all->reading_count -= d->state == DELAY_READING;
     d->state = next;
@@ -264,7 +267,8 @@ delays_open(struct server *s)
     s->dispatch.delays->server = s;
     map_init(&s->dispatch.delays->by_id);
     list_init(&s->dispatch.delays->due);
-    if (store_promises_each(server_store(s), STR(DELAY_RECORDS), on_record_loaded, s) != ERR_OK)
+    if (server_store(s) &&
+        store_promises_each(server_store(s), STR(DELAY_RECORDS), on_record_loaded, s) != ERR_OK)
         tracef(TRACE_WARN, "messages that are to be published later could not be read from the "
                            "disk: check it");
 }
@@ -434,6 +438,13 @@ delete_record(struct delays *all, struct delay *d)
 {
     char       key[KEY_BYTES];
     struct buf line;
+    if (server_own_publishes(all->server).answered < d->number)
+        return;
+    if (d->number != 0 && server_own_publishes(all->server).lost >= d->number) {
+        enter(all, d, DELAY_DUE);
+        return;
+    }
+    d->number = 0;
     buf_init(&line, 0);
     format_key(d->id, key);
     buf_sayf(&line, RECORD_LINE "%s\n", key);
@@ -484,14 +495,16 @@ postpone_delay(struct delays *all, struct delay *d)
 static bool
 publish_delayed(struct delays *all, struct delay *d, const struct record *r)
 {
-    char           id[MARK_TEXT_BYTES];
+    char           id[MARK_TEXT_BYTES], engine_key[sizeof "delay " + MARK_TEXT_BYTES];
     struct msg     m;
     struct buf     headers;
     struct key_row row;
     int64_t        due_ms;
     if (!delayed_parse(r->body, &due_ms, &m))
         return true;
-    struct publish_args args = {.topic = m.topic, .headers = m.headers, .body = m.body};
+    struct publish_args args        = {.topic = m.topic, .headers = m.headers, .body = m.body};
+    bool                has_batches = server_services(all->server)->has_batches;
+    d->number                       = 0;
     mark_text(r->mark, id);
     const struct key key     = key_of(STR(""), str_of(id), args.topic, args.body);
     const char      *problem = sender_problem(all->server, strip_sender(&args.headers), args.topic);
@@ -508,7 +521,11 @@ publish_delayed(struct delays *all, struct delay *d, const struct record *r)
         return true;
     }
     buf_init(&headers, 0);
-    key_write(&headers, &key);
+    snprintf(engine_key, sizeof engine_key, "delay %s", id);
+    if (has_batches)
+        key_write(&headers, &key);
+    else
+        args.key = str_of(engine_key);
     buf_sayf(&headers,
              "%.*s"
              "meta-delayed-id: %s\n",
@@ -518,8 +535,10 @@ publish_delayed(struct delays *all, struct delay *d, const struct record *r)
     buf_fini(&headers);
     if (e != ERR_OK) {
         enter(all, d, DELAY_DUE); /* a later turn tries again */
-        return e == ERR_BUSY;
+        return e == ERR_BUSY && has_batches;
     }
+    if (!has_batches && server_stores(all->server, args.topic))
+        d->number = server_own_publishes(all->server).taken;
     enter(all, d, DELAY_PUBLISHED);
     delete_record(all, d);
     return true;

@@ -21,6 +21,7 @@ enum { TICK_MS = 200, TEXT_BYTES = 256, ROUNDS = 50 };
 
 static struct {
     struct server        server;
+    struct services      services;
     struct mono          now;
     enum err             publishes; /* the result of the server's own publishes */
     bool                 is_slow;   /* no commit ends */
@@ -41,6 +42,19 @@ struct broker *
 server_broker(UNUSED const struct server *s)
 {
     return NULL;
+}
+
+const struct services *
+server_services(const struct server *s)
+{
+    (void)s;
+    return &lab.services;
+}
+
+bool
+server_stores(UNUSED const struct server *s, UNUSED struct str topic)
+{
+    return true;
 }
 
 struct store *
@@ -233,8 +247,9 @@ begin(void **state)
 {
     (void)state;
     memset(&lab, 0, sizeof lab);
-    lab.now         = (struct mono){100000};
-    lab.server.keys = keys_new();
+    lab.now                  = (struct mono){100000};
+    lab.server.keys          = keys_new();
+    lab.services.has_batches = true;
     delays_open(&lab.server);
     const struct publish_args args = {.topic = STR("t"), .body = STR("x")};
     return server_publish_later(&(struct conn){.server = &lab.server}, &args, (struct wall){101000},
@@ -276,6 +291,26 @@ a_slow_disk_doubles_nothing(void **state)
     lab.is_slow = false;
     run(1000);
     assert_int_equal(lab.messages, 1);
+    assert_false(delays_are_pending(&lab.server));
+}
+
+/* Broken if an engine without batches could store the deletion of a message that it has lost. */
+static void
+a_record_stays_until_its_message_is_stored(void **state)
+{
+    (void)state;
+    lab.services.has_batches = false;
+    lab.is_slow              = true;
+    run(3000);
+    lab.own.lost = lab.own.answered = lab.own.taken;
+    run(TICK_MS);
+    assert_int_equal(lab.messages, 1);
+    run(2000);
+    assert_int_equal(lab.messages, 2);
+    assert_int_equal(lab.ends, 0);
+    lab.is_slow = false;
+    run(1000);
+    assert_int_equal(lab.messages, 2);
     assert_false(delays_are_pending(&lab.server));
 }
 
@@ -368,6 +403,7 @@ main(void)
         cmocka_unit_test_setup_teardown(who_stood_still_publishes_nothing, begin, end),
         cmocka_unit_test_setup_teardown(a_slow_disk_doubles_nothing, begin, end),
         cmocka_unit_test_setup_teardown(a_message_waits_for_an_unreadable_sender, begin, end),
+        cmocka_unit_test_setup_teardown(a_record_stays_until_its_message_is_stored, begin, end),
         cmocka_unit_test_setup_teardown(a_sender_cannot_be_forged, begin, end),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

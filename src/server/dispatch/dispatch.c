@@ -11,12 +11,9 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "core/log/batch.h"
-#include "core/members/bully.h"
-#include "core/members/roster.h"
 #include "core/topics/filter.h"
 #include "core/groups/groups_awake.h"
 #include "core/groups/groups_owner.h"
-#include "core/log/journal.h"
 #include "core/types/types_expiry.h"
 #include "core/types/types_text.h"
 #include "core/types/vector.h"
@@ -97,7 +94,17 @@ dispatch_clear_caches(struct server *s)
 static bool
 has_mark(const void *ctx, struct mark m)
 {
-    return server_has(ctx, m);
+    return server_services(ctx)->has_record(ctx, m);
+}
+
+void
+dispatch_restore_record(struct server *s, const struct record *r)
+{
+    int64_t age_ms = server_wall(s).ms - r->wall.ms;
+    groups_restore_record(server_groups(s), r, age_ms > 0 ? (uint64_t)age_ms : 0, server_now(s));
+    groups_read_owner(server_groups(s), r);
+    if (groups_writer_of_key(r->key) != 0)
+        leftovers_on_record(&s->dispatch.groups->leftovers, r);
 }
 
 struct own_writer {
@@ -112,12 +119,7 @@ on_record_loaded(void *ctx, const struct record *r)
     if (str_eq(r->origin, broker_origin(server_broker(own->server))) &&
         groups_writer_of_key(r->key) != 0)
         own->writer = groups_writer_of_key(r->key);
-    int64_t age_ms = server_wall(own->server).ms - r->wall.ms;
-    groups_restore_record(server_groups(own->server), r, age_ms > 0 ? (uint64_t)age_ms : 0,
-                          server_now(own->server));
-    groups_read_owner(server_groups(own->server), r);
-    if (groups_writer_of_key(r->key) != 0)
-        leftovers_on_record(&own->server->dispatch.groups->leftovers, r);
+    dispatch_restore_record(own->server, r);
 }
 
 static void
@@ -148,12 +150,13 @@ dispatch_is_group_damaged(const struct server *s, const char *name)
 }
 
 void
-dispatch_open(struct server *s, uint64_t nonce)
+dispatch_open(struct server *s, const struct addr *self, uint64_t nonce)
 {
     struct dispatch  *h   = mem_new(sizeof *h);
     struct own_writer own = {.server = s};
     s->dispatch.groups    = h;
-    h->groups             = groups_new(&s->facts.self, nonce, entropy_u64() | 1, has_mark, s);
+    h->groups             = groups_new(self, nonce, entropy_u64() | 1, has_mark, s);
+    h->self               = *self;
     h->tick               = (struct loop_timer){.fire = on_tick, .ctx = s};
     h->hook               = (struct lifecycle_hook){.ctx          = s,
                                                     .on_caught_up = on_caught_up,
@@ -168,10 +171,12 @@ dispatch_open(struct server *s, uint64_t nonce)
     workers_open(s);
     leftovers_init(&h->leftovers, s);
     buf_init(&h->damaged, 0);
-    if (store_promises_each(server_store(s), STR(GROUP_RECORDS), on_record_loaded, &own) !=
-            ERR_OK ||
-        store_promises_audit(server_store(s), STR(GROUP_RECORDS), on_record_audited, &h->damaged) !=
-            ERR_OK)
+    if (!server_store(s))
+        own.writer = nonce;
+    else if (store_promises_each(server_store(s), STR(GROUP_RECORDS), on_record_loaded, &own) !=
+                 ERR_OK ||
+             store_promises_audit(server_store(s), STR(GROUP_RECORDS), on_record_audited,
+                                  &h->damaged) != ERR_OK)
         tracef(TRACE_WARN, "the work groups could not be read from the disk: check it. Messages "
                            "that were finished may be handed out again");
     groups_resume_writer(h->groups, own.writer);
@@ -183,14 +188,25 @@ dispatch_open(struct server *s, uint64_t nonce)
 void
 reader_end(struct server *s, struct reader *r)
 {
-    struct fact fact = {.kind = FACT_UNSUBSCRIBE, .unsubscribe = {r->session}};
+    uint64_t session = r->session;
+    if (r->fetch)
+        server_services(s)->fetch_close(r->fetch);
     list_remove(&r->in);
     list_remove(&r->awake);
     mem_free(r->wanted);
     recent_clear(&r->recent);
     pool_give(&s->dispatch.groups->readers, r);
-    if (fact.unsubscribe.session != 0)
-        server_step(s, &fact);
+    if (session != 0)
+        s->engine->unsubscribe(s, session);
+}
+
+void
+dispatch_end_readers(struct server *s)
+{
+    LIST_EACH(at, &s->dispatch.groups->all)
+    {
+        reader_end(s, LIST_OF(at, struct reader, in));
+    }
 }
 
 void
@@ -257,27 +273,31 @@ reader_subscribe(struct server *s, struct reader *r, const struct vector *from, 
     char                text[AGAIN_BYTES];
     const struct group *g        = groups_by_id(server_groups(s), r->group);
     const struct str    filter[] = {group_filter(g), again_topic(g, text)};
-    struct fact         fact     = {.kind = FACT_SUBSCRIBE};
-    fact.subscribe.filter        = filter;
-    fact.subscribe.filter_count  = 2;
-    fact.subscribe.ref           = READER_REF | pool_handle(r);
-    fact.subscribe.from          = FROM_CURSOR;
-    fact.subscribe.counts        = r->kind == READER_BACKLOG;
-    fact.subscribe.cursor        = *from;
-    fact.subscribe.cursor_stamp  = server_stamp(s);
-    fact.subscribe.ignores_gaps  = true;
+    struct own_session  wanted   = {.args        = {.filter       = filter,
+                                                    .filter_count = 2,
+                                                    .from         = FROM_CURSOR,
+                                                    .cursor       = *from,
+                                                    .cursor_stamp = server_stamp(s),
+                                                    .ignores_gaps = true},
+                                    .ref         = READER_REF | pool_handle(r),
+                                    .lsn_hint    = lsn,
+                                    .only_counts = r->kind == READER_BACKLOG};
     if (from->count == 0) {
-        fact.subscribe.from  = since.ms != 0 ? FROM_SINCE : FROM_EARLIEST;
-        fact.subscribe.since = since;
+        wanted.args.from  = since.ms != 0 ? FROM_SINCE : FROM_EARLIEST;
+        wanted.args.since = since;
     }
-    if (lsn > 0 &&
-        tail_at(&broker_journal(server_broker(s))->tail, lsn)) { /* no search is needed */
-        fact.subscribe.from = FROM_LSN;
-        fact.subscribe.lsn  = lsn;
-    }
-    struct fact_answer a = server_step(s, &fact);
-    r->session           = a.err == ERR_OK ? a.id : 0;
-    return a.err == ERR_OK;
+    r->session = server_services(s)->open_session(s, &wanted);
+    return r->session != 0;
+}
+
+void
+reader_fetch(struct server *s, struct reader *r)
+{
+    struct mark *marks = mem_new(r->count * sizeof *marks);
+    for (uint32_t i = 0; i < r->count; i++)
+        marks[i] = r->wanted[i].mark;
+    r->fetch = server_services(s)->fetch_open(s, marks, r->count, READER_REF | pool_handle(r));
+    mem_free(marks);
 }
 
 void
@@ -304,12 +324,14 @@ request_turn(struct server *s)
 bool
 reader_pull(struct server *s, struct reader *r, struct entry *e)
 {
-    enum err err =
-        budget_is_spent(&s->share, 1) ? ERR_LIMIT : broker_pull(server_broker(s), r->session, e);
+    enum err err = budget_is_spent(&s->share, 1) ? ERR_LIMIT
+                   : r->fetch                    ? server_services(s)->fetch_next(r->fetch, e)
+                                                 : s->engine->pull(s, r->session, e);
     if (err == ERR_OK)
         return true;
     if (err == ERR_LIMIT) {
-        broker_stall(server_broker(s), r->session);
+        if (r->session != 0)
+            s->engine->stall(s, r->session);
         request_turn(s);
         return false;
     }
@@ -362,7 +384,8 @@ read_group(struct server *s, struct reader *r, struct group *g)
         }
         if (!entry_is_expired(&e, s->wall)) { /* an expired one counts as removed */
             group_on_message(g, e.mark, e.wall, e.topic, e.lsn);
-            recent_add(&r->recent, &e);
+            if (!server_services(s)->fetch_open)
+                recent_add(&r->recent, &e);
             s->dispatch.groups->has_work = true; /* a worker may be waiting for it */
         }
         if (wanted == 0) /* some of those read may be blocked by earlier ones */
@@ -371,13 +394,12 @@ read_group(struct server *s, struct reader *r, struct group *g)
     if (wanted == 0 && r->kind == READER_BACKLOG)
         request_turn(s);
     if (wanted == 0)
-        broker_stall(server_broker(s), r->session);
+        s->engine->stall(s, r->session);
     const struct reader *reader = reader_of_group(s, g);
     const struct reader *counter =
         reader ? pool_find(&s->dispatch.groups->readers, reader->worker) : NULL;
     if (reader && counter && reader->is_at_end && counter->is_at_end &&
-        broker_lsn(server_broker(s), reader->session) ==
-            broker_lsn(server_broker(s), counter->session))
+        server_services(s)->are_level(s, reader->session, counter->session))
         group_on_read_to_end(g);
 }
 
@@ -414,13 +436,10 @@ open_dispatcher(struct server *s, struct group *g)
 static void
 send_frame(struct server *s, struct group_action *act)
 {
-    struct fact fact = {.kind = FACT_GROUP};
-    fact.group.text  = buf_str(&act->text);
-    fact.group.route = (struct frame_route){act->to, s->facts.self, 0};
-    if (addr_cmp(&act->to, &s->facts.self) == 0)
+    if (addr_cmp(&act->to, &s->dispatch.groups->self) == 0)
         groups_on_frame(server_groups(s), &act->to, buf_str(&act->text), server_now(s));
-    else
-        server_step(s, &fact); /* without a route the frame is lost, and core repeats it */
+    else /* without a route the frame is lost, and core repeats it */
+        server_services(s)->send_frame(s, &act->to, buf_str(&act->text));
 }
 
 /* Carries out all actions that core has queued. Returns false if there were none. */
@@ -451,7 +470,7 @@ dispatch_position(const struct server *s, struct group *g, struct vector *seen)
     const struct reader *r = reader_of_group(s, g);
     uint64_t             stamp;
     return r && group_is_dispatched_here(g) &&
-           broker_cursor(server_broker(s), r->session, seen, &stamp);
+           server_services(s)->cursor(s, r->session, seen, &stamp);
 }
 
 /* ---- turns ---- */
@@ -534,27 +553,25 @@ end_stale_readers(struct server *s)
  * may have been elected while this process stood still.  A broker without peers has no successor,
  * and so need not wait for the election that follows its start. */
 static bool
-is_token_doubtful(const struct server *s)
+is_token_doubtful(const struct server *s, const struct coordination *cluster)
 {
-    const struct broker *b = server_broker(s);
     if (!server_has_caught_up(s))
         return true;
-    return roster_members(broker_roster(b)) != 1u << ROSTER_SELF &&
-           (!bully_is_leading(broker_bully(b)) ||
-            stall_is_recent(&s->dispatch.groups->stall, server_now(s)));
+    return !cluster->is_alone &&
+           (!cluster->is_confirmed || stall_is_recent(&s->dispatch.groups->stall, server_now(s)));
 }
 
 static bool
 can_store(const struct server *s)
 {
-    return broker_disk_works(server_broker(s)) && !server_readiness(s).stream_problem;
+    return server_services(s)->can_store(s) && !server_readiness(s).stream_problem;
 }
 
 void
 dispatch_turn(struct server *s)
 {
-    struct dispatch *h = s->dispatch.groups;
-    struct addr      members[MEMBERS_MAX];
+    struct dispatch    *h = s->dispatch.groups;
+    struct coordination cluster;
     if (!h->has_work)
         return;
     /* Yield once, so that the settlements of workers start on their way to the disk first. The
@@ -575,18 +592,18 @@ dispatch_turn(struct server *s)
     }
     if (h->tick.slot == 0)
         loop_timer_set(s->loop, &h->tick, mono_after(server_now(s), TICK_MS));
+    server_services(s)->coordination(s, &cluster);
     bool is_passive            = !server_has_caught_up(s) || server_stop_phase(s) != STOP_NONE;
     const struct groups_view v = {.is_asked          = is_asked,
                                   .is_passive        = is_passive,
-                                  .is_token_doubtful = is_token_doubtful(s),
+                                  .is_token_doubtful = is_token_doubtful(s, &cluster),
                                   .holds_back        = delays_are_publishing(s),
                                   .now               = server_now(s),
-                                  .token             = bully_token(broker_bully(server_broker(s))),
-                                  .count             = dispatch_reachable_brokers(s, members),
-                                  .at                = members,
-                                  .has_older =
-                                      !broker_all_know_runs(server_broker(s), server_now(s)),
-                                  .is_full = !can_store(s)};
+                                  .token             = cluster.token,
+                                  .count             = cluster.count,
+                                  .at                = cluster.reachable,
+                                  .has_older         = !server_may_limit_workers(s),
+                                  .is_full           = !can_store(s)};
     if (!server_may_group(s))
         return;
     end_stale_readers(s);
@@ -607,5 +624,5 @@ dispatch_turn(struct server *s)
     groups_let_sleep(h->groups);
     h->has_work = h->has_work || round == ROUNDS_MAX;
     delays_turn(s, groups_is_informed_leader(h->groups) && !is_passive &&
-                       broker_has_caught_up(server_broker(s)));
+                       server_readiness(s).has_caught_up);
 }

@@ -7,18 +7,22 @@
  *
  * Events only mark that there is work, and dispatch_turn() then does it. The fronts use
  * front/groups.h; this header is for the rest of the server. All functions run on the loop's
- * thread, and only with the embedded engine, except where noted. */
+ * thread. server/services.h hides the differences between the engines. */
 #ifndef SERVER_DISPATCH_DISPATCH_H
 #define SERVER_DISPATCH_DISPATCH_H
 
 #include "front/groups.h"
 #include "server/core_access.h"
 #include "server/server_private.h"
+#include "server/services.h"
 
-/* Creates the dispatch state, and restores the groups from their records in the store. `nonce` is
- * this broker's nonce, by which other brokers recognise it. Call it when core exists and the
- * store's thread has not started yet. If the records cannot be read, it only logs a warning. */
-void dispatch_open(struct server *s, uint64_t nonce);
+/* Creates the dispatch state. Other brokers recognise this one by `self`, its address for frames,
+ * and by `nonce`. With the embedded engine, the function restores the groups from their records in
+ * the store, so call it when core exists and the store's thread has not started yet. If the records
+ * cannot be read, it only logs a warning. Without a store, `nonce` is also the writer id. */
+void dispatch_open(struct server *s, const struct addr *self, uint64_t nonce);
+/* Ends all readers, for an engine that does not free their sessions itself when it closes. */
+void dispatch_end_readers(struct server *s);
 /* Frees the dispatch state, without writing records or calling fronts. Call it after the
  * connections and the loop are gone. Does nothing if dispatch_open() was not called. */
 void dispatch_close(struct server *s);
@@ -31,9 +35,6 @@ void dispatch_turn(struct server *s);
 void dispatch_wake(struct server *s);
 /* Drops the messages that the groups have cached, since some of them may have been deleted. */
 void dispatch_clear_caches(struct server *s);
-/* Fills `at` with the addresses of the brokers that are reachable, or linked and not silent,
- * including this one, and returns their number. */
-uint32_t dispatch_reachable_brokers(const struct server *s, struct addr at[MEMBERS_MAX]);
 /* Overwrites *seen, which the caller has initialised with vector_init(), with the position up to
  * which this broker has read the log for the group. Returns false if this broker does not hand out
  * the group's messages, or the position is not known yet; *seen is then meaningless. The caller
@@ -51,17 +52,18 @@ bool dispatch_is_group_damaged(const struct server *s, const char *name);
 bool dispatch_has_work(const struct server *s);
 /* Marks that the reader of a work group has new entries, which dispatch_turn() then pulls. Call it
  * when the engine's next_ready() reports a session with entries to pull, and that session belongs
- * to no subscription. `ref` is the ref from next_ready(). A ref that names no reader is ignored,
- * with any engine.
+ * to no subscription. `ref` is the ref from next_ready(). A ref that names no reader is ignored.
  *
  * Unlike dispatch_wake(), this does not wake the loop. It is meant for the end of a turn, where the
  * server checks dispatch_has_work() afterwards. */
 void dispatch_on_session_ready(struct server *s, uint64_t ref);
 /* Applies a record whose key begins with GROUP_RECORDS. Call it when the record is on disk. */
 void dispatch_on_record(struct server *s, const struct record *r);
-/* Handles a frame about work groups that another broker has sent. `e` is an EFFECT_GROUP. The call
+/* Does the same for a record that was stored before this broker started. */
+void dispatch_restore_record(struct server *s, const struct record *r);
+/* Handles a frame about work groups that another broker has sent. The call
  * passes no fact to core, so it is safe within an effect; dispatch_turn() sends any reply. */
-void dispatch_on_frame(struct server *s, const struct effect *e);
+void dispatch_on_frame(struct server *s, const struct addr *from, struct str text);
 /* Publishes the message `e` as a dead letter to $dead/NAME/TOPIC, or to $dead/NAME if that topic
  * would be too long or too deep. `e` must be a message with its topic and body, not a gap.
  *
@@ -80,16 +82,16 @@ enum err dispatch_publish_dead_letter(struct server *s, struct str name, const s
 /* Stops granting messages to a worker whose client has closed its sending side and may be gone.
  * Messages that are granted already are still delivered. If the connection's front has a `doubted`
  * callback, this function also calls sock_probe() to find out whether the client is still there.
- * Does nothing if the connection has no pending take, and so works with any engine. */
+ * Does nothing if the connection has no pending take. */
 void dispatch_suspend_worker(struct conn *c);
 /* Lets a suspended worker get messages again. Call it when the probe shows that the client is still
- * there. Works with any engine. */
+ * there. */
 void dispatch_resume_worker(struct conn *c);
 /* Ends the pending takes of a connection that has closed. Messages that the client never saw go
  * back to their groups without counting as an attempt. Messages that the client has received and
  * not settled normally stay leased, because it may settle them on another connection. But if the
  * connection has ever called server_group_wait() with `is_bound`, which ties the leases to the
- * connection, each of those messages counts as a failed attempt at once. Works with any engine. */
+ * connection, each of those messages counts as a failed attempt at once. */
 void dispatch_on_conn_closed(struct conn *c);
 /* Declares that the front passes each message of the connection's newest pending take to the client
  * at once, instead of collecting them for one reply. If the connection closes, those messages count

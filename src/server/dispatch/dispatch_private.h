@@ -1,6 +1,6 @@
 /* dispatch_private.h - the server's state for work groups, including their readers of the log.
  *
- * A reader reads the log for a work group. It uses a session of core, like a subscription, but has
+ * A reader reads the log for a work group. It uses a session, like a subscription, but has
  * no connection. There are four kinds:
  *
  *     DISPATCH      at the coordinator: reads the messages that are to be granted next
@@ -35,6 +35,7 @@ struct reader {
     struct list      in, awake; /* nodes in the lists `all` and `awake` of struct dispatch */
     enum reader_kind kind;
     uint64_t         session; /* 0: the reader has not needed a session yet */
+    struct fetch    *fetch; /* GRANT, DEAD_LETTER: replaces the session if the engine has fetches */
     uint64_t         group;
     /* A handle for pool_find() (base/pool.h). In a GRANT reader it names the worker's connection,
      * and in a DISPATCH reader it names the group's BACKLOG reader. */
@@ -48,10 +49,14 @@ struct reader {
     uint32_t            next;   /* all messages before this index of `wanted` have been found */
     struct mono         until;  /* GRANT, DEAD_LETTER: when the reader gives up */
     struct recent       recent; /* DISPATCH: the messages that it has just read */
+    /* DEAD_LETTER: the number of the dead letter among the server's own publishes, while the reader
+     * waits for its outcome; otherwise 0. */
+    uint64_t dead_number;
 };
 
 struct dispatch {
     struct groups        *groups;
+    struct addr           self; /* this broker's address for frames */
     struct pool           readers;
     struct list           all, awake; /* all readers; the readers that may have entries to pull */
     struct loop_timer     tick;
@@ -86,6 +91,8 @@ struct reader *reader_new(struct server *s, uint64_t group, enum reader_kind kin
  * Returns false if there are too many sessions. The reader then still exists, without a session. */
 bool reader_subscribe(struct server *s, struct reader *r, const struct vector *from,
                       struct wall since, uint64_t lsn);
+/* Starts to fetch the messages in r->wanted. The engine must have fetches (server/services.h). */
+void reader_fetch(struct server *s, struct reader *r);
 /* Closes the reader's session, if any, and frees the reader. */
 void reader_end(struct server *s, struct reader *r);
 /* Returns the group's DISPATCH reader, or NULL if this broker has none. */
@@ -111,7 +118,8 @@ bool dispatch_hand_over(void *server);
  * collected. After the last action, the caller must pass it to grant_start().
  *
  * Up to 256 GROUP_GIVE messages share a reader if they have the same group, worker and stream, and
- * their seqs are close together. Each dead letter gets a reader of its own. If the message cannot
+ * their seqs are close together. If the engine has fetches, the limit is 1000, and streams and seqs
+ * do not matter. Each dead letter gets a reader of its own. If the message cannot
  * join those collected so far, this function first calls grant_start() for them.
  *
  * The worker's connection may have closed already; the reader then gives the messages back to the

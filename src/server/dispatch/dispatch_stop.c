@@ -51,5 +51,5 @@ dispatch_hand_over(void *server)
         dispatch_write_records(s, g);
         is_done = is_done && !group_is_write_due(g, server_now(s));
     }
-    return (is_done && !delays_are_publishing(s)) || !broker_disk_works(server_broker(s));
+    return (is_done && !delays_are_publishing(s)) || !server_services(s)->can_store(s);
 }

@@ -6,19 +6,20 @@
 #include "core/groups/groups_owner.h"
 #include "core/types/vector.h"
 #include "front/access.h"
+#include "front/partners.h"
 #include "server/core_access.h"
 #include "server/dispatch/dispatch_private.h"
 
 bool
 server_may_group(const struct server *s)
 {
-    return broker_may_group(server_broker(s), server_now(s));
+    return !server_broker(s) || broker_may_group(server_broker(s), server_now(s));
 }
 
 bool
 server_may_limit_workers(const struct server *s)
 {
-    return broker_all_know_runs(server_broker(s), server_now(s));
+    return !server_broker(s) || broker_all_know_runs(server_broker(s), server_now(s));
 }
 
 bool
@@ -74,8 +75,8 @@ bool
 server_group_has_room(struct conn *c)
 {
     const struct server *s = c->server;
-    bool has = broker_can_publish(server_broker(s)) || !broker_disk_works(server_broker(s)) ||
-               s->life != LIFE_SERVING;
+    bool                 has =
+        s->engine->can_publish(s) || !server_services(s)->can_store(s) || s->life != LIFE_SERVING;
     if (!has)
         server_wait_busy(c);
     return has;
@@ -163,7 +164,9 @@ server_define_group(struct conn *c, const struct group_definition *made, uint64_
     struct server *s      = c->server;
     bool           is_new = !groups_find(server_groups(s), made->name);
     uint64_t       user   = is_new ? server_group_owner(c) : 0;
-    enum err       e      = user != 0 ? write_owner(s, made->name, user) : ERR_OK;
+    if (is_new && !server_knows_log_end(c))
+        return ERR_BUSY;
+    enum err e = user != 0 ? write_owner(s, made->name, user) : ERR_OK;
     if (e == ERR_BUSY)
         server_wait_busy(c);
     if (e == ERR_OK)

@@ -13,6 +13,7 @@
 #include "base/check.h"
 #include "base/mem.h"
 #include "core/log/journal.h"
+#include "core/topics/filter.h"
 #include "core/types/types_expiry.h"
 #include "core/types/vector.h"
 #include "front/hook_group.h"
@@ -21,6 +22,7 @@
 enum {
     GRANT_MSGS_MAX  = 256,  /* messages that one reader fetches */
     GRANT_SPAN_MAX  = 1000, /* their sequence numbers differ by less than this */
+    FETCH_MSGS_MAX  = 1000, /* replaces both with fetches, so that a take keeps its order */
     PROBE_WAIT_MS   = 2000, /* a suspended take waits at least this long for its probe */
     RESUMED_WAIT_MS = 200,  /* a resumed take waits at least this long for messages */
 };
@@ -169,9 +171,10 @@ deliver_message(struct server *s, struct reader *r, struct granted_msg *w, const
 }
 
 /* The dead letter and the record that marks the message as done are published in the same turn.
- * They go into one batch, or else the batch with the dead letter comes first. */
+ * They go into one batch, or else the batch with the dead letter comes first. An engine without
+ * batches might store only the record, so the reader first waits for the dead letter there. */
 static void
-move_to_dead_letters(struct server *s, const struct reader *r, const struct granted_msg *w,
+move_to_dead_letters(struct server *s, struct reader *r, const struct granted_msg *w,
                      const struct entry *e)
 {
     const struct group *g = groups_by_id(server_groups(s), r->group);
@@ -182,8 +185,22 @@ move_to_dead_letters(struct server *s, const struct reader *r, const struct gran
         return;
     }
     enum err err = dispatch_publish_dead_letter(s, group_name(g), e, r->reason, w->attempt);
-    if (err == ERR_OK || err == ERR_FULL) /* FULL: a broker with disk space can do it */
+    if (err == ERR_OK && !server_services(s)->has_batches)
+        r->dead_number = server_own_publishes(s).taken;
+    else if (err == ERR_OK || err == ERR_FULL) /* FULL: a broker with disk space can do it */
         settle_message(s, r, w->mark, err == ERR_OK ? GROUP_DONE : GROUP_BACK);
+}
+
+static void
+await_dead_letter(struct server *s, struct reader *r)
+{
+    struct own_publishes own = server_own_publishes(s);
+    if (own.answered < r->dead_number)
+        return;
+    if (own.lost < r->dead_number &&
+        has_lease(groups_by_id(server_groups(s), r->group), r, r->wanted))
+        settle_message(s, r, r->wanted->mark, GROUP_DONE);
+    r->dead_number = 0;
 }
 
 /* Returns the first message that has not been found yet, or NULL if all have been found. */
@@ -253,11 +270,23 @@ drop_passed_messages(struct server *s, struct reader *r)
     struct vector passed;
     uint64_t      stamp;
     vector_init(&passed);
-    if (broker_cursor(server_broker(s), r->session, &passed, &stamp))
+    if (server_services(s)->cursor(s, r->session, &passed, &stamp))
         for (struct granted_msg *w = r->wanted; w < r->wanted + r->count; w++)
             if (!w->is_found && vector_has(&passed, w->mark))
                 deliver_message(s, r, w, &(struct entry){.mark = w->mark, .gap_to = w->mark.seq});
     vector_fini(&passed);
+}
+
+static void
+begin_reading(struct server *s, struct reader *r)
+{
+    if (server_services(s)->fetch_open) {
+        reader_fetch(s, r);
+        return;
+    }
+    deliver_recent(s, r);
+    if (r->left > 0 && !is_take_full(s, r) && !subscribe_to_grant(s, r))
+        grant_give_back(s, r); /* another broker may have a free session */
 }
 
 /* If a dead letter cannot be published, it is tried again when the message's lease next expires. */
@@ -266,12 +295,14 @@ grant_read(struct server *s, struct reader *r)
 {
     struct entry        e;
     struct granted_msg *w;
-    if (r->session == 0)
-        deliver_recent(s, r);
-    if (r->session == 0 && r->left > 0 && !is_take_full(s, r) && !subscribe_to_grant(s, r))
-        grant_give_back(s, r); /* another broker may have a free session */
+    if (r->session == 0 && !r->fetch)
+        begin_reading(s, r);
     while (r->left > 0 && !is_take_full(s, r) && reader_pull(s, r, &e)) {
-        reader_restore_topic(groups_by_id(server_groups(s), r->group), &e);
+        const struct group *g = groups_by_id(server_groups(s), r->group);
+        reader_restore_topic(g, &e);
+        /* A fetch has no filter, and the group may have got another one. */
+        if (r->fetch && e.gap_to == 0 && !filter_match(group_filter(g), e.topic))
+            e.gap_to = e.mark.seq;
         while ((w = find_wanted(r, &e))) {
             if (r->kind == READER_GRANT) {
                 deliver_message(s, r, w, &e);
@@ -282,11 +313,13 @@ grant_read(struct server *s, struct reader *r)
             move_to_dead_letters(s, r, w, &e);
         }
     }
-    if (r->left > 0 && group_belongs_to_hook(groups_by_id(server_groups(s), r->group)))
+    if (r->left > 0 && !r->fetch && group_belongs_to_hook(groups_by_id(server_groups(s), r->group)))
         drop_passed_messages(s, r);
     if (is_take_full(s, r))
         grant_give_back(s, r);
-    if (r->left == 0)
+    if (r->dead_number != 0)
+        await_dead_letter(s, r);
+    if (r->left == 0 && r->dead_number == 0)
         reader_end(s, r);
 }
 
@@ -311,20 +344,28 @@ grant_start(struct server *s, struct reader *collected)
     *collected = (struct reader){0};
 }
 
-static bool
-fits_grant(const struct reader *r, const struct group_action *act)
+static uint32_t
+grant_capacity(const struct server *s)
 {
-    const struct mark *first = r->count > 0 ? &r->wanted[0].mark : NULL;
-    return first && r->count < GRANT_MSGS_MAX && r->kind == READER_GRANT &&
-           act->kind == GROUP_GIVE && r->worker == act->worker && r->group == act->group &&
-           first->stream == act->mark.stream && act->mark.seq >= first->seq &&
-           act->mark.seq - first->seq < GRANT_SPAN_MAX;
+    return server_services(s)->fetch_open ? FETCH_MSGS_MAX : GRANT_MSGS_MAX;
+}
+
+static bool
+fits_grant(const struct server *s, const struct reader *r, const struct group_action *act)
+{
+    if (r->count == 0 || r->count == grant_capacity(s) || r->kind != READER_GRANT ||
+        act->kind != GROUP_GIVE || r->worker != act->worker || r->group != act->group)
+        return false;
+    const struct mark *first = &r->wanted[0].mark;
+    return server_services(s)->fetch_open ||
+           (first->stream == act->mark.stream && act->mark.seq >= first->seq &&
+            act->mark.seq - first->seq < GRANT_SPAN_MAX);
 }
 
 void
 grant_add(struct server *s, struct reader *next, const struct group_action *act)
 {
-    if (!fits_grant(next, act))
+    if (!fits_grant(s, next, act))
         grant_start(s, next);
     if (next->count == 0) {
         const struct pending_take *take =
@@ -334,7 +375,7 @@ grant_add(struct server *s, struct reader *next, const struct group_action *act)
         next->group       = act->group;
         next->worker      = act->worker;
         next->reason      = act->reason;
-        next->wanted      = mem_resize(NULL, GRANT_MSGS_MAX * sizeof *next->wanted);
+        next->wanted      = mem_resize(NULL, grant_capacity(s) * sizeof *next->wanted);
     }
     struct pending_take *waits = take_of_reader(s, next);
     if (waits) {

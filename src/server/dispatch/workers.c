@@ -13,13 +13,11 @@
 #include "base/check.h"
 #include "base/mem.h"
 #include "core/log/batch.h"
-#include "core/members/roster.h"
 #include "front/access.h"
 #include "front/hook_group.h"
 #include "front/take.h"
 #include "io/resolve.h"
-#include "server/core_access.h"
-#include "server/dispatch/dispatch.h"
+#include "server/dispatch/dispatch_private.h"
 #include "server/access/users.h"
 
 #include <stdio.h>
@@ -121,15 +119,6 @@ write_local_workers(const struct server *s, uint64_t group, struct mark of, stru
         write_worker(s, &hand[i], text);
 }
 
-static void
-send_frame(struct server *s, const struct addr *to, const struct buf *text)
-{
-    struct fact fact = {.kind = FACT_GROUP};
-    fact.group.text  = buf_str(text);
-    fact.group.route = (struct frame_route){*to, s->facts.self, 0};
-    server_step(s, &fact);
-}
-
 bool
 server_has_group(const struct server *s, struct str name, struct str filter)
 {
@@ -174,19 +163,6 @@ server_group_settle(struct conn *c, uint64_t group, struct mark m, uint32_t atte
 }
 
 /* ---- questions ---- */
-
-uint32_t
-dispatch_reachable_brokers(const struct server *s, struct addr at[MEMBERS_MAX])
-{
-    const struct roster *r     = broker_roster(server_broker(s));
-    uint32_t             count = 0;
-    uint32_t             heard = roster_linked(r) & roster_heard_members(r, server_now(s));
-    uint32_t             near  = roster_reachable(r, server_now(s)) | heard | 1u << ROSTER_SELF;
-    for (uint32_t i = 0; i < MEMBERS_MAX; i++)
-        if (near >> i & 1 && roster_member(r, (uint8_t)i))
-            at[count++] = roster_member(r, (uint8_t)i)->addr;
-    return count;
-}
 
 static void
 on_timer(void *ctx)
@@ -251,9 +227,8 @@ add_workers(const struct server *s, struct group_workers *list, struct str text)
 static void
 send_question(struct server *s, struct question *q)
 {
-    struct addr member[MEMBERS_MAX];
-    uint32_t    near;
-    struct buf  text;
+    struct coordination cluster;
+    struct buf          text;
     buf_init(&text, 0);
     write_local_workers(s, q->group, q->of, &text);
     add_workers(s, q->list, buf_str(&text));
@@ -265,12 +240,12 @@ send_question(struct server *s, struct question *q)
     write_number(&text, q->of.seq);
     q->is_sent = true;
     q->until   = mono_after(server_now(s), ASK_MS);
-    near       = dispatch_reachable_brokers(s, member);
-    for (uint32_t i = 0; i < near; i++) {
-        if (addr_cmp(&member[i], &s->facts.self) == 0)
+    server_services(s)->coordination(s, &cluster);
+    for (uint32_t i = 0; i < cluster.count; i++) {
+        if (addr_cmp(&cluster.reachable[i], &s->dispatch.groups->self) == 0)
             continue;
-        q->asked[q->count++] = member[i];
-        send_frame(s, &member[i], &text);
+        q->asked[q->count++] = cluster.reachable[i];
+        server_services(s)->send_frame(s, &cluster.reachable[i], buf_str(&text));
     }
     buf_fini(&text);
 }
@@ -293,7 +268,7 @@ send_reply(struct server *s, struct reply *r)
     buf_sayf(&text, "w ");
     write_number(&text, r->number);
     write_local_workers(s, r->group, r->of, &text);
-    send_frame(s, &r->to, &text);
+    server_services(s)->send_frame(s, &r->to, buf_str(&text));
     buf_fini(&text);
     list_remove(&r->in);
     mem_free(r);
@@ -364,10 +339,9 @@ on_answer(struct server *s, const struct addr *from, struct str text)
 }
 
 void
-dispatch_on_frame(struct server *s, const struct effect *e)
+dispatch_on_frame(struct server *s, const struct addr *from, struct str text)
 {
-    const struct addr *from = &e->group.route.from;
-    struct str         text = e->group.text, rest = str_cut(text, 2, text.n);
+    struct str rest = str_cut(text, 2, text.n);
     if (str_starts(text, STR("q ")))
         on_question(s, from, rest);
     else if (str_starts(text, STR("w ")))

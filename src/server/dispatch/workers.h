@@ -16,8 +16,8 @@ struct worker_queries {
     uint64_t          numbers; /* the number given to the newest of this broker's questions */
     struct loop_timer timer;   /* for the earliest timeout; an answer does not stop it */
 };
-/* Returns the server's state of this module, which is part of the dispatch state. It exists only
- * with the embedded engine, from dispatch_open() until dispatch_close(). All functions here need
+/* Returns the server's state of this module, which is part of the dispatch state. It exists
+ * from dispatch_open() until dispatch_close(). All functions here need
  * it, and run on the loop's thread. */
 struct worker_queries *dispatch_worker_queries(const struct server *s);
 

@@ -194,7 +194,7 @@ carry_out(struct server *s, const struct effect *e)
         else if (str_starts(e->group.text, STR(INQUIRY_FRAME)))
             inquiries_on_frame(s->peers->inquiries, &e->group.route.from, e->group.text);
         else
-            dispatch_on_frame(s, e);
+            dispatch_on_frame(s, &e->group.route.from, e->group.text);
         return;
     }
     CHECK(!"server: an effect of no kind");

@@ -119,8 +119,12 @@ find_obstacle(const struct server *s, const struct group *g)
         return "it needs a work group, and there are 1000 already: remove some";
     if (!server_may_group(s))
         return GROUP_OLDER_BROKER;
-    if (!broker_disk_works(server_broker(s)))
-        return "the disk is full or fails, so its progress cannot be stored: free some space";
+    if (s->facts.engine.lacks[FEATURE_GROUPS])
+        return s->facts.engine.lacks[FEATURE_GROUPS];
+    if (!server_services(s)->can_store(s))
+        return s->jetstream
+                   ? "the NATS servers cannot store its progress: see 'hearsay status'"
+                   : "the disk is full or fails, so its progress cannot be stored: free some space";
     return NULL;
 }
 
@@ -152,7 +156,7 @@ prepare_group(struct hook *h)
     bool                runs_here = runner_is_here(h->runner);
     /* A broker that still fetches old messages does not know which one is the latest. */
     if (server_stop_phase(s) != STOP_NONE || !server_has_caught_up(s) ||
-        (!g && !broker_has_caught_up(server_broker(s))))
+        (!g && !server_readiness(s).has_caught_up))
         return DUTY_GIVE_UP;
 
     bool is_missing = !g || !group_belongs_to_hook(g);
@@ -341,10 +345,7 @@ hooks_check(const struct server *s, struct buf *problem)
             return ERR_INVALID;
         window_sum += o->parallel * hook_options_batch_size(o);
         hook_options_free(o);
-        if (s->engine != &engine_embedded)
-            wrong = "a hook needs a work group, and engine = jetstream has none: remove the "
-                    "section, or use the embedded engine";
-        else if (++count > HOOKS_MAX)
+        if (++count > HOOKS_MAX)
             wrong = "a broker can have 64 hooks: remove some, or move them to another broker";
         else if (window_sum > WINDOW_SUM_MAX)
             wrong = "parallel times batch, added up over all hooks, is more than 2000: lower them";

@@ -24,6 +24,8 @@
 #include "core/types/types_text.h"
 #include "front/session_store.h"
 #include "io/wall_us.h"
+#include "server/jetstream/leases.h"
+#include "server/jetstream/partners.h"
 
 #include <stdio.h>
 
@@ -98,6 +100,7 @@ js_brokers_send_heartbeat(struct jetstream *js, bool is_leaving)
     char                       address[ADDR_TEXT_BYTES];
     addr_text(&f->self, address);
     *strrchr(address, ':') = '\0';
+    buf_sayf(t, "\"rank\":%llu,", (unsigned long long)js->partners->self.rank);
     put_text(t, "\"host\":", f->host);
     buf_sayf(t, ",\"ip\":\"%s\",\"port\":%u,\"ready\":%s,\"leaves\":%s}", address, f->self.port,
              js->is_ready ? "true" : "false", is_leaving ? "true" : "false");
@@ -151,7 +154,12 @@ on_heartbeat(struct jetstream *js, uint64_t nonce, const struct json_members *m)
     if (port == 0 || port > UINT16_MAX || host.n > HOST_BYTES_MAX ||
         endpoint_parse(api_text(m, "ip"), (uint16_t)port, &at) != ERR_OK)
         return;
-    const struct addr addr = addr_of(&at);
+    const struct addr addr   = addr_of(&at);
+    struct process    sender = {.nonce = nonce, .rank = api_number(m, "rank"), .addr = addr};
+    snprintf(sender.host, sizeof sender.host, "%.*s", STR_ARG(host));
+    if (js_partners_on_heartbeat(js, &sender, api_flag(m, "leaves")) &&
+        !life_is_ending(js->server->life))
+        js_brokers_send_heartbeat(js, false);
     for (int i = 0; i < OTHERS_MAX; i++) {
         struct other_broker *one = &b->other[i];
         if (one->nonce != 0 && addr_cmp(&one->addr, &addr) == 0) {
@@ -162,12 +170,9 @@ on_heartbeat(struct jetstream *js, uint64_t nonce, const struct json_members *m)
     }
     if (!o)
         return;
-    bool is_new = o->nonce != nonce;
-    *o          = (struct other_broker){api_flag(m, "leaves") ? 0 : nonce, addr, "", js_now(js),
+    *o = (struct other_broker){api_flag(m, "leaves") ? 0 : nonce, addr, "", js_now(js),
                                api_flag(m, "ready")};
     snprintf(o->host, sizeof o->host, "%.*s", STR_ARG(host));
-    if (is_new && o->nonce != 0 && !life_is_ending(js->server->life))
-        js_brokers_send_heartbeat(js, false);
 }
 
 void
@@ -234,6 +239,21 @@ write_engine_json(struct jetstream *js, struct buf *t)
     js_append(t, STR("]}"));
 }
 
+static void
+name_coordinator(const struct jetstream *js, struct cluster_view *v)
+{
+    struct js_leader      leader;
+    const struct process *p = js_leader(js, &leader) ? js_find_process(js, leader.nonce) : NULL;
+    if (!p)
+        return;
+    v->has_coordinator = true;
+    v->epoch           = leader.epoch;
+    v->coordinator =
+        (struct cluster_member){.addr = p->addr, .host = str_of(p->host), .nonce = p->nonce};
+    for (uint32_t i = 0; i < v->member_count; i++)
+        v->member[i].coordinator = v->member[i].nonce == p->nonce;
+}
+
 void
 js_cluster(const struct server *s, struct cluster_view *v)
 {
@@ -261,6 +281,7 @@ js_cluster(const struct server *s, struct cluster_view *v)
         if (!is_known(js, o))
             continue;
         v->member[0].links |= (uint32_t)is_heard << v->member_count;
+        const struct process *process = js_find_process(js, o->nonce);
         v->member[v->member_count++] =
             (struct cluster_member){.addr      = o->addr,
                                     .host      = str_of(o->host),
@@ -270,10 +291,12 @@ js_cluster(const struct server *s, struct cluster_view *v)
                                     .able      = is_heard && o->is_ready,
                                     .records   = true,
                                     .large     = true,
+                                    .shares    = process && process->rank != 0,
                                     .links     = is_heard,
                                     .lag       = is_heard ? 0 : CLUSTER_UNKNOWN,
                                     .heard_ms  = mono_since(js_now(js), o->heard)};
     }
+    name_coordinator(js, v);
     /* Heartbeats go to all brokers, so assume that the brokers that this one hears also hear each
      * other. */
     for (uint32_t i = 1; i < v->member_count; i++)

@@ -16,8 +16,10 @@
 #include "server/jetstream/clients.h"
 #include "server/jetstream/js_users.h"
 #include "server/jetstream/leases.h"
+#include "server/jetstream/partners.h"
 #include "server/jetstream/reader.h"
 #include "server/jetstream/subject.h"
+#include "server/jetstream/work.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -38,16 +40,13 @@ _Static_assert(SLOT_FEEDS + JS_STREAMS_MAX <= NATS_SLOTS_MAX, "each feed has a s
 static const struct engine_facts facts = {
     .lacks =
         {
-            [FEATURE_GROUPS] = "there are no work groups" BUT "use the embedded engine for them",
-            [FEATURE_DELAYS] = "messages cannot be published later" BUT "leave out the delay",
             [FEATURE_DELETE] = "messages cannot be deleted" BUT
                                "remove them from the streams with the tools of NATS",
             [FEATURE_RANGES] = "there are no ranges, last messages or series" BUT
                                "read forward from a time or a cursor",
             [FEATURE_PEERS] = "brokers have no links and need not be forgotten" BUT
                               "start and stop them as you like",
-            [FEATURE_SHARES] = "there are no shared subscriptions" BUT "leave out $share",
-            [FEATURE_AFTER]  = "messages are in order only within a topic" BUT
+            [FEATURE_AFTER] = "messages are in order only within a topic" BUT
                               "leave out Hearsay-After, or the cursor of the publish",
             [FEATURE_COVERED] = "all brokers read the same streams" BUT "leave out covered=1",
         },
@@ -242,6 +241,7 @@ on_up(void *ctx, struct str server, size_t payload_bytes_max)
     apply_payload_limit(js);
     nats_link_listen(js->link, SLOT_INBOX, str_of(inbox));
     nats_link_listen(js->link, SLOT_BROKERS, str_of(js->brokers_subject));
+    js_partners_on_up(js);
     js_brokers_send_heartbeat(js, false);
     js_records_listen(js);
     js_clients_listen(js);
@@ -299,6 +299,8 @@ on_message(void *ctx, uint32_t slot, const struct nats_message *m)
         js_clients_on_message(js, m->data);
     else if (slot == SLOT_RECORDS)
         js_records_on_message(js, m);
+    else if (slot == SLOT_FRAMES)
+        js_on_frame(js, m);
     else if (slot == SLOT_BROKERS)
         js_brokers_on_message(js, m->data);
     else
@@ -403,6 +405,7 @@ on_tick(void *ctx)
     readers_tick(js);
     catalogs_tick(js);
     js_monitor_tick(js);
+    js_work_tick(js);
     /* A log that is down begins to refuse clients merely because time passes, so waiting
      * sessions must check again. */
     if (++js->ticks % TICKS_PER_WAKE == 0)
@@ -422,6 +425,7 @@ run_turn(struct server *s)
 {
     js_run_deferred(s->jetstream);
     js_orphans_flush(s->jetstream);
+    js_work_turn(s->jetstream);
     nats_link_flush(s->jetstream->link, publishing_batch_ms(s->jetstream));
 }
 
@@ -504,6 +508,7 @@ open_engine(struct server *s, struct buf *problem)
     js_sessions_init(js);
     js_brokers_init(js);
     js_monitor_init(js);
+    js_work_init(js);
     apply_options(s);
     server_start_reader(s);
     js->link = nats_link_new(s->loop, &(struct nats_link_config){.servers     = c->nats,
@@ -551,6 +556,7 @@ stop_threads(struct server *s)
     server_stop_workers(s);
     if (!js)
         return;
+    js_work_stop(js);
     js_monitor_fini(js);
     nats_link_free(js->link);
     js->link = NULL;
@@ -563,6 +569,7 @@ free_engine(struct server *s)
     struct jetstream *js = s->jetstream;
     if (!js)
         return;
+    js_work_fini(js);
     catalogs_fini(js);
     js_queries_fini(js);
     for (uint32_t i = 0; i < js->streams; i++)

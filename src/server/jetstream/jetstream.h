@@ -26,6 +26,10 @@
  *   queries.c      finds the newest message of a topic, and retained messages
  *   catalog.c      lists the names of topics
  *   brokers.c      exchanges heartbeats and MQTT takeovers; answers /cluster and /metrics
+ *   work.c         runs work groups, delayed messages, shared subscriptions, bridges and hooks
+ *   partners.c     follows the brokers that take part in those, and sends frames to them
+ *   fetch.c        reads the messages that a group has granted to workers
+ *   group_upkeep.c deletes the group records of former brokers
  *   monitor.c      checks whether the servers sync to disk, and whether they have free space
  *   bucket.c       reads and writes the key-value buckets
  *   records.c      keeps a copy of all records in memory

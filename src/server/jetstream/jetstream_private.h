@@ -46,7 +46,7 @@ enum {
 };
 /* The subscription slots of the NATS link: replies, messages of other brokers, changed records,
  * requests for MQTT clients, and from SLOT_FEEDS on one slot for the feed of each log. */
-enum { SLOT_INBOX, SLOT_BROKERS, SLOT_RECORDS, SLOT_CLIENTS, SLOT_FEEDS };
+enum { SLOT_INBOX, SLOT_BROKERS, SLOT_RECORDS, SLOT_CLIENTS, SLOT_FRAMES, SLOT_FEEDS };
 
 /* A growing first-in, first-out queue that holds one reference to each of its messages.  A ring of
  * all zeros is empty. */
@@ -208,6 +208,9 @@ struct jetstream {
     uint32_t   removal_count;
     bool       is_removal_refused;
 
+    struct js_partners *partners;
+    struct js_work     *work;
+
     struct js_records *records;
     struct js_leases  *leases;
     struct js_users   *users;
@@ -232,6 +235,16 @@ static inline bool
 js_has_elapsed(const struct jetstream *js, struct mono since, uint64_t ms)
 {
     return mono_since(js_now(js), since) >= ms;
+}
+
+/* Returns the log whose id is `stream`, or NULL. */
+static inline struct log *
+js_find_log(const struct jetstream *js, uint64_t stream)
+{
+    for (uint32_t i = 0; i < js->streams; i++)
+        if (js->log[i].id == stream)
+            return &js->log[i];
+    return NULL;
 }
 
 /* Appends `text` to a buffer that has no size limit, so that the call cannot fail. */

@@ -3,6 +3,7 @@
 #include "base/digits.h"
 #include "base/mem.h"
 #include "core/types/types_text.h"
+#include "server/dispatch/dispatch.h"
 #include "server/jetstream/bucket.h"
 
 #include <stdio.h>
@@ -87,7 +88,7 @@ js_leads(const struct server *s)
 static void
 on_leader_changed(struct jetstream *js)
 {
-    js_schedule_turn(js);
+    dispatch_wake(js->server);
 }
 
 static void

@@ -17,7 +17,7 @@
 #include "io/loop.h"
 
 /* A slot is a number, chosen by the caller, that holds one NATS subscription. */
-enum { NATS_SERVERS_MAX = 32, NATS_SLOTS_MAX = 72 };
+enum { NATS_SERVERS_MAX = 32, NATS_SLOTS_MAX = 73 };
 
 /* The NATS headers that the broker writes or reads: X(name of the constant, name on the wire). */
 #define NATS_HEADERS(X)                                                                            \

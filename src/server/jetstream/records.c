@@ -18,6 +18,7 @@
 #include "server/jetstream/bucket.h"
 #include "server/jetstream/js_users.h"
 #include "server/jetstream/leases.h"
+#include "server/jetstream/work.h"
 
 #include <stdlib.h>
 
@@ -79,6 +80,8 @@ notify_modules(struct jetstream *js, const struct record *r)
         js_users_on_record(js, r);
     else if (str_starts(r->key, STR(LEASE_RECORDS)))
         js_leases_on_record(js, r);
+    else
+        js_work_on_record(js, r);
 }
 
 /* ---- looking up ---- */

@@ -9,6 +9,7 @@
 #include "front/session_store.h"
 #include "front/take.h"
 #include "server/peers/peers.h"
+#include "server/services.h"
 
 #include <stdio.h>
 
@@ -61,11 +62,9 @@ send_frame(struct server *s, const struct addr *to, const uint64_t *number, size
     for (size_t i = 0; i < count; i++)
         inquiry_put_number(&text, number[i]);
     render(&text, rest);
-    const struct fact fact = {.kind  = FACT_GROUP,
-                              .group = {.route = {.to = *to}, .text = buf_str(&text)}};
-    enum err          e    = server_step(s, &fact).err;
+    bool is_sent = server_services(s)->send_frame(s, to, buf_str(&text));
     buf_fini(&text);
-    return e == ERR_OK;
+    return is_sent;
 }
 
 /* ---- answering ---- */
@@ -252,14 +251,14 @@ ask_member(struct server *s, const struct open_inquiry *o, const struct cluster_
            uint32_t rank)
 {
     const struct broker *core = server_broker(s);
-    if (!core)
-        return "brokers with the engine jetstream cannot ask each other; ask that broker itself";
     if (!m->reachable && !m->linked)
         return unreachable;
-    if (!broker_knows_inquiries(core, (uint8_t)roster_find(broker_roster(core), &m->addr)))
+    if (core ? !broker_knows_inquiries(core, (uint8_t)roster_find(broker_roster(core), &m->addr))
+             : !m->shares)
         return "that broker runs an older release; upgrade it";
     const uint64_t number[] = {TYPE_QUESTION, o->serial, rank};
-    return send_frame(s, &m->addr, number, sizeof number / sizeof *number, buf_str(&o->question))
+    return send_frame(s, &o->addr[rank], number, sizeof number / sizeof *number,
+                      buf_str(&o->question))
                ? no_answer
                : unreachable;
 }
@@ -310,7 +309,7 @@ server_inquire(struct conn *c, const struct inquiry *q, inquiry_done *done)
             continue;
         uint32_t                rank = asks_all ? rank_of(&view, i) : 0;
         struct inquired_broker *b    = &o->broker[rank];
-        o->addr[rank]                = m->addr;
+        o->addr[rank]                = server_services(s)->frame_address(m);
         name_broker(b, m);
         buf_init(&b->answer.rows, 0);
         if (m->self)

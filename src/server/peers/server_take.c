@@ -155,14 +155,6 @@ server_last_urgent(const struct server *s, uint64_t stream)
     return found ? found->urgent : 0;
 }
 
-bool
-server_has_removed(const struct server *s, struct mark m)
-{
-    const struct journal *j      = broker_journal(server_broker(s));
-    const struct stream  *stream = journal_find(j, m.stream);
-    return stream ? stream->floor >= m.seq : journal_retired(j, m.stream) != NULL;
-}
-
 /* Reads the vector before `lsn` from the disk, blocking.  That is possible only during the start,
  * before the read worker uses the store's reader. */
 static bool

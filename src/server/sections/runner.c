@@ -4,9 +4,11 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "core/log/batch.h"
+#include "front/partners.h"
 #include "front/take.h"
 #include "server/sections/sections.h"
 #include "server/server_private.h"
+#include "server/services.h"
 
 #include <stdio.h>
 
@@ -28,10 +30,12 @@ struct runner {
     char            label[LABEL_BYTES], origin[HOST_BYTES_MAX + sizeof ":65535"];
 };
 
-/* The cluster, with the lines of each reachable member's record. */
+/* The brokers among which a runner is chosen. */
 struct ballot {
-    struct cluster_view view;
-    struct str          lines[MEMBERS_MAX];
+    struct server        *server;
+    struct cluster_view   view;
+    bool                  excludes_self;
+    struct cluster_member chosen;
 };
 
 enum candidacy { LACKS_SECTION, HAS_SECTION, RUNS_SECTION };
@@ -48,31 +52,18 @@ read_record(const struct section_record *r, uint64_t *nonce)
     return str_cut(buf_str(&r->body), DIGITS_HEX64 + 1, r->body.n);
 }
 
-/* Returns the index of the reachable member with this nonce, or -1. */
-static int
-find_process(const struct cluster_view *view, uint64_t nonce)
+static bool
+find_process(const struct ballot *ballot, uint64_t nonce, struct cluster_member *m)
 {
-    for (uint32_t i = 0; i < view->member_count; i++) {
-        const struct cluster_member *m = &view->member[i];
-        if (m->nonce == nonce && (m->self || ((m->reachable || m->linked) && !m->away)))
-            return (int)i;
-    }
-    return -1;
+    return server_services(ballot->server)->find_process(ballot->server, &ballot->view, nonce, m);
 }
 
 static void
 fill_ballot(struct server *s, struct ballot *ballot)
 {
-    memset(ballot->lines, 0, sizeof ballot->lines);
+    ballot->server        = s;
+    ballot->excludes_self = false;
     server_cluster(s, &ballot->view);
-    LIST_EACH(node, &s->sections->records[SECTION_BROKER])
-    {
-        uint64_t   nonce;
-        struct str lines = read_record(LIST_OF(node, struct section_record, link), &nonce);
-        int        index = find_process(&ballot->view, nonce);
-        if (index >= 0)
-            ballot->lines[index] = lines;
-    }
 }
 
 static enum candidacy
@@ -84,22 +75,33 @@ find_candidacy(struct str lines, struct str label)
     return LACKS_SECTION;
 }
 
-/* Returns the member that should run the section, or NULL. */
+static bool
+sorts_before(const struct cluster_member *a, const struct cluster_member *b)
+{
+    int order = addr_cmp(&a->addr, &b->addr);
+    return order < 0 || (order == 0 && a->nonce < b->nonce);
+}
+
+/* Returns the member that should run the section, or NULL.  The result lies in the ballot. */
 static const struct cluster_member *
-choose_member(const struct ballot *ballot, struct str label)
+choose_member(struct ballot *ballot, struct str label)
 {
     const struct cluster_member *best      = NULL;
     unsigned                     best_rank = 0;
-    for (uint32_t i = 0; i < ballot->view.member_count; i++) {
-        const struct cluster_member *m         = &ballot->view.member[i];
-        enum candidacy               candidacy = find_candidacy(ballot->lines[i], label);
-        unsigned                     rank      = 2u * m->able + (candidacy == RUNS_SECTION);
-        if (candidacy == LACKS_SECTION)
+    LIST_EACH(node, &ballot->server->sections->records[SECTION_BROKER])
+    {
+        struct cluster_member m;
+        uint64_t              nonce;
+        struct str     lines     = read_record(LIST_OF(node, struct section_record, link), &nonce);
+        enum candidacy candidacy = find_candidacy(lines, label);
+        if (candidacy == LACKS_SECTION || !find_process(ballot, nonce, &m) ||
+            (m.self && ballot->excludes_self))
             continue;
-        if (!best || rank > best_rank ||
-            (rank == best_rank && addr_cmp(&m->addr, &best->addr) < 0)) {
-            best      = m;
-            best_rank = rank;
+        unsigned rank = 2u * m.able + (candidacy == RUNS_SECTION);
+        if (!best || rank > best_rank || (rank == best_rank && sorts_before(&m, best))) {
+            ballot->chosen = m;
+            best           = &ballot->chosen;
+            best_rank      = rank;
         }
     }
     return best;
@@ -108,6 +110,7 @@ choose_member(const struct ballot *ballot, struct str label)
 static void
 announce_sections(struct server *s)
 {
+    bool has_others = server_has_others(s) || (server_partners(s) && server_partners(s)->count > 0);
     struct buf body;
     buf_init(&body, 0);
     LIST_EACH(node, &s->sections->runners)
@@ -118,10 +121,10 @@ announce_sections(struct server *s)
         if (body.n == 0)
             buf_sayf(&body, "%016llx\n", (unsigned long long)server_nonce(s));
         buf_sayf(&body, "%c%s\n", r->is_here ? '+' : '-', r->label);
-        r->may_run_at = mono_min(
-            r->may_run_at, mono_after(server_now(s), server_has_others(s) ? CANDIDACY_MS : 0));
+        r->may_run_at =
+            mono_min(r->may_run_at, mono_after(server_now(s), has_others ? CANDIDACY_MS : 0));
     }
-    sections_put(s, SECTION_BROKER, hash64(server_origin(s)), body.n > 0 ? buf_str(&body) : STR(""),
+    sections_put(s, SECTION_BROKER, sections_own_id(s), body.n > 0 ? buf_str(&body) : STR(""),
                  true);
     buf_fini(&body);
 }
@@ -129,16 +132,17 @@ announce_sections(struct server *s)
 /* The coordinator deletes the records of processes that are gone.  A broker that was only cut off
  * writes its record again.  Returns true if any record remains. */
 static bool
-clear_lost_brokers(struct server *s, const struct ballot *ballot)
+clear_lost_brokers(struct server *s, struct ballot *ballot)
 {
-    bool has_records = false;
+    struct cluster_member m;
+    bool                  has_records = false;
     LIST_EACH(node, &s->sections->records[SECTION_BROKER])
     {
         const struct section_record *r = LIST_OF(node, struct section_record, link);
         uint64_t                     nonce;
         struct str                   lines = read_record(r, &nonce), line;
         has_records |= lines.n > 0;
-        if (lines.n == 0 || find_process(&ballot->view, nonce) >= 0 || !server_leads(s) ||
+        if (lines.n == 0 || find_process(ballot, nonce, &m) || !server_leads(s) ||
             mono_since(server_now(s), r->stored_at) < LOST_MS)
             continue;
         while (s->sections->on_orphan && text_next_line(&lines, &line))
@@ -154,7 +158,7 @@ runners_elect(struct server *s)
 {
     struct ballot   ballot;
     enum stop_phase phase = server_stop_phase(s);
-    if (!server_has_caught_up(s))
+    if (!sections_are_loaded(s))
         return;
     announce_sections(s);
     LIST_EACH(node, &s->sections->runners)
@@ -218,6 +222,6 @@ runner_has_other_candidate(struct server *s, const char *kind, struct str name)
     char          label[LABEL_BYTES];
     snprintf(label, sizeof label, "%s %.*s", kind, STR_ARG(name));
     fill_ballot(s, &ballot);
-    ballot.lines[ballot.view.self - ballot.view.member] = STR("");
+    ballot.excludes_self = true;
     return choose_member(&ballot, str_of(label));
 }

@@ -3,11 +3,13 @@
 #include "base/digits.h"
 #include "base/mem.h"
 #include "front/cluster_id.h"
+#include "front/partners.h"
 #include "front/take.h"
 #include "io/entropy.h"
 #include "server/core_access.h"
 #include "server/sections/runner.h"
 #include "server/server_private.h"
+#include "server/services.h"
 
 #include <stdio.h>
 
@@ -48,6 +50,14 @@ find_or_add_record(struct server *s, enum section_record_kind kind, uint64_t id)
 }
 
 static void
+free_record(struct section_record *r)
+{
+    list_remove(&r->link);
+    buf_fini(&r->body);
+    mem_free(r);
+}
+
+static void
 set_body(struct section_record *r, struct str body)
 {
     buf_reset(&r->body);
@@ -55,6 +65,18 @@ set_body(struct section_record *r, struct str body)
 }
 
 /* ---- reading ---- */
+
+bool
+sections_are_loaded(const struct server *s)
+{
+    return server_has_caught_up(s) && (!server_partners(s) || server_may_promise(s));
+}
+
+uint64_t
+sections_own_id(const struct server *s)
+{
+    return server_partners(s) ? server_nonce(s) : hash64(server_origin(s));
+}
 
 struct str
 sections_get(const struct server *s, enum section_record_kind kind, uint64_t id)
@@ -80,7 +102,8 @@ sections_on_record(struct server *s, const struct record *stored)
             continue;
         struct section_record *r = find_or_add_record(s, kind, id);
         s->sections->foreign_count +=
-            kind == SECTION_BROKER && !str_eq(stored->origin, server_origin(s));
+            kind == SECTION_BROKER && ((server_partners(s) && id != sections_own_id(s)) ||
+                                       !str_eq(stored->origin, server_origin(s)));
         if (!list_is_empty(&r->unpublished) || stored->lamport < r->lamport ||
             (stored->lamport == r->lamport && stored->mark.stream < r->stream))
             return;
@@ -119,7 +142,7 @@ bool
 sections_flush(struct server *s)
 {
     /* Without a disk, core would pass a deferred record on as a live message. */
-    if (!server_may_promise(s) || !broker_disk_works(server_broker(s)))
+    if (!server_may_promise(s) || !server_services(s)->can_store(s))
         return true;
     LIST_EACH(node, &s->sections->unpublished)
     {
@@ -136,7 +159,7 @@ sections_flush(struct server *s)
         if (e != ERR_OK)
             return e != ERR_BUSY;
         /* The record will get a later stamp than every record that this broker has seen. */
-        r->lamport   = broker_clock(server_broker(s));
+        r->lamport   = server_broker(s) ? broker_clock(server_broker(s)) : server_stamp(s);
         r->stream    = UINT64_MAX;
         r->number    = server_own_publishes(s).taken;
         r->is_urgent = false;
@@ -174,7 +197,7 @@ on_retry(void *ctx)
 uint64_t
 server_cluster_id(struct server *s)
 {
-    if (!s->sections)
+    if (server_partners(s) && !server_may_promise(s))
         return 0;
     const struct list *ids = &s->sections->records[SECTION_CLUSTER];
     if (list_is_empty(ids))
@@ -185,14 +208,30 @@ server_cluster_id(struct server *s)
 bool
 server_is_own_cluster(const struct server *s, uint64_t id)
 {
-    return s->sections && find_record(s, SECTION_CLUSTER, id);
+    return find_record(s, SECTION_CLUSTER, id);
 }
 
 /* ---- the start and the stop ---- */
 
+/* Each start of a partner (front/partners.h) makes a new id.  Their records arrive in order, so a
+ * deletion need not be remembered. */
+static void
+forget_deleted_partners(struct server *s)
+{
+    LIST_EACH(node, &s->sections->records[SECTION_BROKER])
+    {
+        struct section_record *r = RECORD_OF(node);
+        if (r->body.n == 0 && r->number == 0 && list_is_empty(&r->unpublished) &&
+            r->id != sections_own_id(s))
+            free_record(r);
+    }
+}
+
 static void
 on_election(void *ctx)
 {
+    if (server_partners(ctx))
+        forget_deleted_partners(ctx);
     runners_elect(ctx);
 }
 
@@ -241,7 +280,8 @@ sections_open(struct server *s)
     all->hook =
         (struct lifecycle_hook){.ctx = s, .on_caught_up = on_election, .hand_over = hand_over};
     server_add_hook(s, &all->hook);
-    if (store_promises_audit(server_store(s), STR(SECTION_RECORDS), on_record_loaded, s) != ERR_OK)
+    if (server_store(s) &&
+        store_promises_audit(server_store(s), STR(SECTION_RECORDS), on_record_loaded, s) != ERR_OK)
         add_damaged_position(s, STR(""), STR(""));
 }
 
@@ -250,8 +290,7 @@ free_records(struct list *records)
 {
     LIST_EACH(node, records)
     {
-        buf_fini(&RECORD_OF(node)->body);
-        mem_free(RECORD_OF(node));
+        free_record(RECORD_OF(node));
     }
 }
 

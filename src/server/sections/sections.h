@@ -9,7 +9,7 @@
  *     section/cluster/ID     a random id of this cluster (front/cluster_id.h)
  *
  * A write takes effect in memory at once.  The module publishes it when the log can take it, in the
- * order of the writes, and again if the commit fails.  All of this needs the embedded engine. */
+ * order of the writes, and again if the commit fails. */
 #ifndef SERVER_SECTIONS_SECTIONS_H
 #define SERVER_SECTIONS_SECTIONS_H
 
@@ -58,6 +58,11 @@ void sections_close(struct server *s);
 /* Takes a record below SECTION_RECORDS that has reached the disk. */
 void sections_on_record(struct server *s, const struct record *r);
 
+/* Has the broker caught up, and has it records at all?  With the engine `jetstream`, it may lack
+ * the permission for them. */
+bool sections_are_loaded(const struct server *s);
+/* Returns the id of this broker's SECTION_BROKER record. */
+uint64_t sections_own_id(const struct server *s);
 /* Returns the record's body, which is valid until the next call of the server, or an empty text. */
 struct str sections_get(const struct server *s, enum section_record_kind kind, uint64_t id);
 /* Sets the record, unless it has this body already.  A record that is not urgent joins the next

@@ -60,7 +60,7 @@ claims_is_answered(const struct mqtt_share *s, uint64_t serial)
     for (uint32_t i = 0; i < MEMBERS_MAX; i++)
         if (share_peer_is_present(&peers_of(s)->at[i]) && status_of(s, i).answered < serial)
             return false;
-    return server_has_caught_up(s->server);
+    return share_peers_are_known(s->server);
 }
 
 uint32_t
@@ -104,8 +104,10 @@ claims_on_progress(struct mqtt_share *s)
 static uint32_t
 count_members(const struct mqtt_share *s)
 {
-    uint32_t n = 0;
-    if (s->is_work || server_stop_phase(s->server) != STOP_NONE)
+    uint32_t               n        = 0;
+    const struct partners *partners = server_partners(s->server);
+    if (s->is_work || server_stop_phase(s->server) != STOP_NONE ||
+        (partners && !partners->is_active))
         return 0;
     for (uint32_t i = 0; i < s->count; i++)
         n += s->member[i]->conn && conn_may_read_all(s->member[i]->conn, s->filter);
@@ -334,34 +336,33 @@ decode_status(struct status *st, struct str text)
     return share_life_decode(&st->life, &text) && share_progress_decode(&st->progress, text);
 }
 
-/* Returns true if this broker's life or progress has changed. */
-static bool
-learn_progress(struct mqtt_share *s, const struct status *st)
+bool
+claims_learn(struct mqtt_share *s, const struct share_life *life,
+             const struct share_progress *progress, bool has_sessions)
 {
     uint64_t      returned = 0;
     struct vector floor;
     share_update_progress(s);
-    switch (
-        share_life_judge(&s->life, s->claims.own.sessions > 0, &st->life, st->claim.sessions > 0)) {
+    switch (share_life_judge(&s->life, s->claims.own.sessions > 0, life, has_sessions)) {
     case SHARE_LIFE_KEEP:
         return false;
     case SHARE_LIFE_COMBINE:
-        if (share_life_is_older(&st->life, &s->life))
-            s->life = st->life;
+        if (share_life_is_older(life, &s->life))
+            s->life = *life;
         vector_init(&floor);
-        share_progress_floor(&st->progress, PROGRESS_ALL_SLOTS, true, &floor);
+        share_progress_floor(progress, PROGRESS_ALL_SLOTS, true, &floor);
         share_progress_lower(&s->progress, &floor);
         vector_fini(&floor);
         return true;
     case SHARE_LIFE_REPLACE:
-        share_replace_life(s, &st->life);
+        share_replace_life(s, life);
         s->claims.claim_serial = claims_ask(s);
-        share_progress_merge(&s->progress, &st->progress, &returned);
+        share_progress_merge(&s->progress, progress, &returned);
         return true;
     case SHARE_LIFE_MERGE:
         break;
     }
-    bool has_changed = share_progress_merge(&s->progress, &st->progress, &returned);
+    bool has_changed = share_progress_merge(&s->progress, progress, &returned);
     share_on_returned(s, returned);
     return has_changed;
 }
@@ -374,8 +375,10 @@ apply_status(struct mqtt_share *s, uint32_t peer, const struct status *st)
      * exceed that limit.  Only a faulty peer can make the list as long as this. */
     if (s->progress.by_mark.count > 2 * MEMBERS_MAX * CUSTODY_HELD_MAX)
         return;
-    if (learn_progress(s, st))
-        mqtt_save_share(server_mqtt(s->server), s);
+    /* Partners have one record in common, which those without members leave to the others. */
+    if (claims_learn(s, &st->life, &st->progress, st->claim.sessions > 0) &&
+        (s->count > 0 || !server_partners(s->server)))
+        share_save(s);
     if (st->flags & (STATUS_PARTIAL | STATUS_OFFER))
         return;
     *known = status_of(s, peer);

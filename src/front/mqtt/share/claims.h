@@ -48,6 +48,8 @@
 
 struct mqtt_server;
 struct mqtt_share;
+struct share_life;
+struct share_progress;
 
 enum { CLAIMS_PROGRESS_MS = 500 };
 
@@ -73,7 +75,7 @@ struct claims {
     uint64_t          active;       /* the slots whose messages this broker delivers */
     uint64_t          claim_serial; /* the first serial whose status had all of own.slots */
     uint64_t          sent_serial;  /* the serial of the last status that was sent to all peers */
-    uint64_t          link_ups;     /* server_link_ups() at the last claims_update() */
+    uint64_t          link_ups;     /* share_link_ups() at the last claims_update() */
     bool              has_news;     /* the progress has changed since own.serial was chosen */
     struct mono       news_at;      /* with has_news: when the peers are to get the progress */
     struct peer_claim peer[MEMBERS_MAX]; /* by the index in struct share_peers */
@@ -88,6 +90,10 @@ uint64_t claims_ask(struct mqtt_share *s);
 bool claims_is_answered(const struct mqtt_share *s, uint64_t serial);
 /* Reports that the share's progress has changed.  The peers get it within CLAIMS_PROGRESS_MS. */
 void claims_on_progress(struct mqtt_share *s);
+/* Applies the life and the progress of another broker.  Returns true if this broker's have changed.
+ */
+bool claims_learn(struct mqtt_share *s, const struct share_life *life,
+                  const struct share_progress *progress, bool has_sessions);
 /* Sends the statuses that are due.  With `repeats`, it also sends the last one again to the peers
  * that have not answered it.  Do not call this while the server carries out core's effects. */
 void claims_send(struct mqtt_share *s, bool repeats);

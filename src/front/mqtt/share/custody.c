@@ -124,6 +124,25 @@ mqtt_shares_on_session_end(struct mqtt_session *member)
         if (m && m->broker == share_own_id(member->server))
             share_finish(s, f->mark);
     }
+    for (uint32_t i = 0; i < member->shared.count && !may_continue; i++)
+        share_stored_drop_member(share_find(mqtt, member->shared.at[i]->filter), member->hash);
+}
+
+static bool
+is_bound_to_session(const struct share_message *m)
+{
+    return m->state == PROGRESS_BOUND || m->state == PROGRESS_PARKED;
+}
+
+void
+custody_give_up(struct mqtt_share *s, uint64_t client)
+{
+    LIST_EACH(at, &s->progress.listed)
+    {
+        const struct share_message *m = LIST_OF(at, struct share_message, link);
+        if (m->client == client && is_bound_to_session(m))
+            share_finish(s, m->mark);
+    }
 }
 
 /* ---- the review ---- */
@@ -149,6 +168,9 @@ review_message(struct mqtt_share *s, const struct share_message *m, uint64_t own
     struct mqtt_server  *mqtt   = server_mqtt(s->server);
     struct mqtt_session *member = mqtt_session_find_by_hash(mqtt, m->client);
     struct flight       *f      = member ? flight_find(&member->flights, m->packet_id) : NULL;
+    if ((!member || !member->conn) && is_bound_to_session(m) &&
+        share_stored_has_member(s, m->client))
+        return false; /* the session is stored outside the brokers */
     if (m->broker == own_id)
         return !is_flight_of(f, m);
     bool has_moved_here = member && !member->is_lent && server_stop_phase(s->server) == STOP_NONE &&

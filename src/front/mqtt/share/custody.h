@@ -40,6 +40,8 @@ void custody_review(struct mqtt_share *s);
 void custody_on_connect(struct mqtt_share *s, struct mqtt_session *member);
 /* Returns the member's QoS 1 messages to the share, and ends their flights. */
 void custody_on_disconnect(struct mqtt_share *s, struct mqtt_session *member);
+/* Gives up the QoS 2 messages of a client whose stored session has ended (stored.h). */
+void custody_give_up(struct mqtt_share *s, uint64_t client);
 /* Gives the restored flights their marks, which the rows of sessions do not contain. */
 void custody_restore(struct mqtt_share *s);
 /* Parks or returns all messages that this broker holds, because it is stopping. */

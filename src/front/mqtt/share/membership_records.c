@@ -375,6 +375,10 @@ mqtt_server_on_share_record(struct mqtt_server *mqtt, const struct record *r)
     struct json_members m;
     const char         *why;
     struct str          name, broker;
+    if (server_partners(mqtt->server)) {
+        share_stored_on_record(mqtt, r);
+        return;
+    }
     if (r->body.n == 0)
         apply_deletion(mqtt, r);
     if (json_parse(r->body, &m, &why) != ERR_OK)

@@ -55,10 +55,11 @@ struct share_records {
 
 /* The state that all shares of a broker have in common. */
 struct mqtt_memberships {
-    struct map            origins;   /* "host:port" of brokers, by its hash */
-    struct map            by_number; /* the shares, by their numbers */
-    struct list           due;       /* shares whose record waits to be published */
-    struct list           steps;     /* shares that wait for `timer` (steps.c) */
+    struct map            origins;        /* "host:port" of brokers, by its hash */
+    struct map            by_number;      /* the shares, by their numbers */
+    struct map            stored_members; /* of all shares, by their clients (stored.c) */
+    struct list           due;            /* shares whose record waits to be published */
+    struct list           steps;          /* shares that wait for `timer` (steps.c) */
     struct loop_timer     timer;
     struct lifecycle_hook hook;
     struct share_peers    peers;

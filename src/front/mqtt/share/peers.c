@@ -16,7 +16,19 @@ has_addr(const struct share_peer *p, const struct addr *a)
 uint64_t
 share_own_id(const struct server *s)
 {
-    return hash64(server_origin(s));
+    return server_partners(s) ? server_nonce(s) : hash64(server_origin(s));
+}
+
+uint64_t
+share_link_ups(const struct server *s)
+{
+    return server_partners(s) ? server_partners(s)->changes : server_link_ups(s);
+}
+
+bool
+share_peers_are_known(const struct server *s)
+{
+    return server_partners(s) ? server_partners(s)->is_active : server_has_caught_up(s);
 }
 
 const struct share_peer *
@@ -43,12 +55,26 @@ remember_member(struct mqtt_server *mqtt, const struct cluster_member *m)
 }
 
 static void
+list_partners(const struct partners *partners, struct cluster_view *view)
+{
+    for (uint32_t i = 0; i < partners->count; i++)
+        view->member[view->member_count++] =
+            (struct cluster_member){.addr      = partner_address(partners->nonce[i]),
+                                    .nonce     = partners->nonce[i],
+                                    .linked    = true,
+                                    .reachable = true,
+                                    .shares    = true};
+}
+
+static void
 read_roster(struct mqtt_server *mqtt)
 {
     struct share_peers *all  = &mqtt->memberships.peers;
     struct cluster_view view = {0};
     uint32_t            used = 0, added = 0; /* bits for the entries, and for the view's members */
-    if (server_has_others(mqtt->server))
+    if (server_partners(mqtt->server))
+        list_partners(server_partners(mqtt->server), &view);
+    else if (server_has_others(mqtt->server))
         server_cluster(mqtt->server, &view);
     /* The first pass finds the members that have an entry, so that the second can reuse the
      * others. */
@@ -64,7 +90,7 @@ read_roster(struct mqtt_server *mqtt)
             struct share_peer *p = &all->at[k];
             if (pass == 1 || p->nonce != m->nonce)
                 *p = (struct share_peer){.nonce = m->nonce, .addr = m->addr};
-            p->id           = remember_member(mqtt, m);
+            p->id           = server_partners(mqtt->server) ? m->nonce : remember_member(mqtt, m);
             p->is_linked    = m->linked;
             p->is_reachable = m->reachable;
             p->knows_shares = m->shares;
@@ -78,7 +104,7 @@ read_roster(struct mqtt_server *mqtt)
         if (!(used >> k & 1))
             all->at[k] = (struct share_peer){0};
     all->refreshed_at = server_now(mqtt->server);
-    all->link_ups     = server_link_ups(mqtt->server);
+    all->link_ups     = share_link_ups(mqtt->server);
 }
 
 void
@@ -86,7 +112,7 @@ share_peers_refresh(struct mqtt_server *mqtt)
 {
     const struct share_peers *all = &mqtt->memberships.peers;
     if (all->refreshed_at.ms != server_now(mqtt->server).ms ||
-        all->link_ups != server_link_ups(mqtt->server))
+        all->link_ups != share_link_ups(mqtt->server))
         read_roster(mqtt);
 }
 

@@ -8,7 +8,8 @@
  * - its release does not know these frames; or
  * - it seems reachable, but has not answered for SHARE_PEER_SILENT_TICKS seconds.
  *
- * A broker's "id" is the hash of its origin, so the id survives a restart.  Its nonce does not. */
+ * A broker's "id" is the hash of its origin, so the id survives a restart.  Its nonce does not.
+ * Partners (front/partners.h) keep nothing over a restart, so their id is their nonce. */
 #ifndef FRONT_MQTT_SHARE_PEERS_H
 #define FRONT_MQTT_SHARE_PEERS_H
 
@@ -32,11 +33,15 @@ struct share_peer {
 struct share_peers {
     struct share_peer at[MEMBERS_MAX];
     struct mono       refreshed_at;
-    uint64_t          link_ups; /* server_link_ups() at that time */
+    uint64_t          link_ups; /* share_link_ups() at that time */
 };
 
 /* Returns this broker's id. */
 uint64_t share_own_id(const struct server *s);
+/* Returns a counter that rises whenever a link opens, or the partners change. */
+uint64_t share_link_ups(const struct server *s);
+/* Has this broker caught up, so that it knows whom it has to ask? */
+bool share_peers_are_known(const struct server *s);
 /* Updates the table from the cluster's roster, unless that was done in the same millisecond and no
  * link has opened since. */
 void share_peers_refresh(struct mqtt_server *mqtt);

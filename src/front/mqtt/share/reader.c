@@ -21,13 +21,20 @@
 
 /* ---- the position ---- */
 
+/* Returns the reader's position as an lsn, or 0 if the engine cannot continue from an lsn. */
+static uint64_t
+reader_lsn(const struct mqtt_share *s)
+{
+    return server_partners(s->server) ? 0 : sub_lsn(s->reader.sub);
+}
+
 /* Finishes the returned messages that the reader has passed without finding them, because they are
  * no longer in the log. */
 static bool
 finish_missing(struct mqtt_share *s)
 {
     const struct share_reader *r           = &s->reader;
-    bool                       is_at_end   = sub_lsn(r->sub) >= server_lsn(s->server);
+    bool                       is_at_end   = reader_lsn(s) >= server_lsn(s->server);
     bool                       has_changed = false;
     LIST_EACH(at, &s->progress.listed)
     {
@@ -78,7 +85,7 @@ share_close_reader(struct mqtt_share *s)
     if (!r->sub)
         return;
     share_update_progress(s);
-    r->lsn = r->slots != 0 ? sub_lsn(r->sub) : 0;
+    r->lsn = r->slots != 0 ? reader_lsn(s) : 0;
     server_unsubscribe(r->owner, r->sub);
     r->sub   = NULL;
     r->owner = NULL;
@@ -210,7 +217,7 @@ share_deliver(struct mqtt_share *s)
     }
     if (server_stop_phase(s->server) != STOP_NONE)
         return;
-    if (s->claims.link_ups != server_link_ups(s->server))
+    if (s->claims.link_ups != share_link_ups(s->server))
         claims_update(s); /* the messages of a new peer may arrive before its status */
     while ((to = choose_member(s, &next)) && prepare_reader(s, to) && s->reader.slots != 0 &&
            s->progress.held_count < CUSTODY_HELD_MAX &&

@@ -81,6 +81,7 @@ make_share(struct mqtt_server *mqtt, struct str name)
     list_init(&s->save_link);
     list_init(&s->step_link);
     list_init(&s->records.due);
+    list_init(&s->stored.members);
     map_add(&mqtt->shares, s->hash, s);
     map_add(&mqtt->memberships.by_number, hash_number(s->number), s);
     return s;
@@ -100,6 +101,7 @@ static void
 free_share(struct mqtt_share *s)
 {
     mqtt_membership_free(s);
+    share_stored_free(s);
     share_progress_fini(&s->progress);
     vector_fini(&s->reader.read);
     mem_free(s->member);
@@ -121,6 +123,21 @@ share_end(struct mqtt_share *s)
     free_share(s);
 }
 
+bool
+share_end_if_unused(struct mqtt_share *s)
+{
+    const struct partners *partners = server_partners(s->server);
+    bool                   is_alone =
+        partners ? partners->is_active && partners->count == 0 : !server_has_others(s->server);
+    if (s->count > 0 || !list_is_empty(&s->stored.members) ||
+        (!is_alone && (s->life.state != SHARE_UNKNOWN || s->records.count > 0)))
+        return false;
+    if (partners)
+        share_stored_delete(s);
+    share_end(s);
+    return true;
+}
+
 void
 mqtt_shares_free(struct mqtt_server *mqtt)
 {
@@ -133,17 +150,26 @@ mqtt_shares_free(struct mqtt_server *mqtt)
 /* ---- changes of the progress ---- */
 
 void
+share_save(struct mqtt_share *s)
+{
+    if (server_partners(s->server))
+        s->stored.is_outdated = true;
+    else
+        mqtt_save_share(server_mqtt(s->server), s);
+}
+
+void
 share_on_progress(struct mqtt_share *s)
 {
     if (s->claims.has_news && !list_is_empty(&s->save_link))
         return;
-    bool has_others      = server_has_others(s->server);
+    bool has_others      = server_has_others(s->server) || server_partners(s->server);
     s->records.has_moved = true;
     if (has_others)
         claims_on_progress(s);
     /* On a lone broker, a share outlives a restart only if one of its sessions does. */
     if (has_others || s->has_persistent_member)
-        mqtt_save_share(server_mqtt(s->server), s);
+        share_save(s);
 }
 
 void
@@ -189,7 +215,7 @@ note_expiry(struct mqtt_share *s, const struct mqtt_session *member)
     if (member->expiry_s == 0 || s->has_persistent_member || s->is_work)
         return;
     s->has_persistent_member = true;
-    mqtt_save_share(server_mqtt(s->server), s);
+    share_save(s);
 }
 
 static struct mqtt_share *
@@ -222,6 +248,16 @@ mqtt_share_rejoin(struct mqtt_session *member, struct str name)
     add_member(member, name);
 }
 
+bool
+mqtt_share_prepare(const struct mqtt_session *member, struct str name)
+{
+    struct mqtt_share *s = server_partners(member->server)
+                               ? share_find_or_make(server_mqtt(member->server), name)
+                               : NULL;
+    return !s || (s->count > 0 ? s->is_work : mqtt_work_has_group(s)) ||
+           share_stored_prepare(s, member);
+}
+
 enum err
 mqtt_share_join(struct conn *c, struct mqtt_session *member, struct str name)
 {
@@ -247,12 +283,10 @@ mqtt_share_quit(struct mqtt_session *member, struct str name)
         mqtt_work_quit(member, name);
     if (s->reader.owner == member->conn)
         share_close_reader(s);
-    /* In a cluster, the share stays for the members at other brokers. */
-    if (s->count == 0 && (!server_has_others(s->server) ||
-                          (s->life.state == SHARE_UNKNOWN && s->records.count == 0))) {
-        share_end(s);
+    if (!subscriptions_find(&member->shared, name))
+        share_stored_drop_member(s, member->hash);
+    if (share_end_if_unused(s))
         return;
-    }
     s->is_work &= s->count > 0;
     claims_update(s);
     share_deliver(s);
@@ -269,6 +303,7 @@ mqtt_shares_on_connect(struct mqtt_session *member)
 {
     struct mqtt_server *mqtt = server_mqtt(member->server);
     size_t              at   = 0;
+    share_stored_on_connect(member);
     /* The client may have flights of a share from which it has unsubscribed. */
     if (member->flights.count > 0 && member->resend_filters.count > 0)
         for (struct mqtt_share *s; (s = map_next(&mqtt->shares, &at));)
@@ -294,6 +329,7 @@ mqtt_shares_on_disconnect(struct conn *c, struct mqtt_session *member)
         if (s->reader.owner == c)
             share_close_reader(s);
         custody_on_disconnect(s, member);
+        share_stored_keep_member(s, member); /* DISCONNECT may have raised the expiry interval */
         claims_update(s);
         share_deliver(s);
     }

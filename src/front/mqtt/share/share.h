@@ -15,6 +15,7 @@
  *     life.h                where in the log a share begins
  *     peers.h               for which brokers a share waits
  *     membership_records.h  when a share ends, and clusters with brokers of older releases
+ *     stored.h              the records of brokers that store nothing themselves
  *     workers.h             shares whose messages come from a work group
  *
  * In a cluster, every broker has a struct mqtt_share for every share, even without local members.
@@ -32,6 +33,7 @@
 #include "front/mqtt/share/life.h"
 #include "front/mqtt/share/membership_records.h"
 #include "front/mqtt/share/progress.h"
+#include "front/mqtt/share/stored.h"
 
 struct mqtt_server;
 struct mqtt_session;
@@ -65,6 +67,7 @@ struct mqtt_share {
     struct claims         claims;
     struct share_reader   reader;
     struct share_records  records;
+    struct share_stored   stored;
 
     struct list step_link; /* in mqtt_memberships.steps, while a step is scheduled for `step_at` */
     struct mono step_at;
@@ -87,6 +90,9 @@ bool mqtt_share_split(struct str text, struct str *name, struct str *filter);
 /* Frees all shares and the map mqtt->shares when the server is freed, after its connections have
  * closed.  The saved rows of the shares stay. */
 void mqtt_shares_free(struct mqtt_server *mqtt);
+/* Call this before a connected client subscribes to the valid share `name`.  Returns false if the
+ * client has to wait for the engine; the server then resumes its connection. */
+bool mqtt_share_prepare(const struct mqtt_session *member, struct str name);
 /* Adds the session, whose connection is `c`, to the share `name`, and creates the share if
  * necessary.  `name` must be valid, and is copied; the session must not be a member yet.  A new
  * share begins at the end of the log.  The caller adds the subscription to member->shared, before

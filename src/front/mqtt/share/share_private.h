@@ -14,6 +14,10 @@ struct mqtt_share *share_find_by_number(const struct mqtt_server *mqtt, uint32_t
 struct mqtt_share *share_find_or_make(struct mqtt_server *mqtt, struct str name);
 /* Frees a share that has no local members, and deletes its saved row. */
 void share_end(struct mqtt_share *s);
+/* Ends the share and returns true if it has no member, and no other broker can have one. */
+bool share_end_if_unused(struct mqtt_share *s);
+/* Has the share's life and progress saved soon. */
+void share_save(struct mqtt_share *s);
 /* Proposes a life (life.h) that begins after the messages of `start`.  The share must have none. */
 void share_propose(struct mqtt_share *s, const struct vector *start);
 /* Gives the share another life, with an empty progress and no active slot. */

@@ -86,6 +86,16 @@ mqtt_shares_announce_flights(struct mqtt_session *member)
     }
 }
 
+void
+mqtt_server_on_partners_changed(struct mqtt_server *mqtt)
+{
+    size_t at = 0;
+    for (struct mqtt_share *s; (s = map_next(&mqtt->shares, &at));) {
+        s->must_repeat = true;
+        share_schedule_step(s, 0);
+    }
+}
+
 /* ---- each second ---- */
 
 /* If the share's work group has been removed, the share becomes an ordinary one, which begins at
@@ -105,12 +115,16 @@ check_work_group(struct mqtt_share *s)
 static bool
 forget_if_idle(struct mqtt_share *s)
 {
-    bool is_idle = (s->count == 0 || s->is_work) && server_has_caught_up(s->server) &&
-                   !claims_has_remote_sessions(s) && !mqtt_membership_has_sessions(s);
+    bool is_idle = (s->count == 0 || s->is_work) && share_peers_are_known(s->server) &&
+                   list_is_empty(&s->stored.members) && !claims_has_remote_sessions(s) &&
+                   !mqtt_membership_has_sessions(s);
     s->idle_ticks = is_idle ? s->idle_ticks + 1 : 0;
     if (s->idle_ticks < SHARE_FORGET_TICKS)
         return false;
-    mqtt_membership_delete(s);
+    if (server_partners(s->server))
+        share_stored_delete(s);
+    else
+        mqtt_membership_delete(s);
     if (s->count == 0) {
         share_end(s);
         return true;
@@ -118,7 +132,7 @@ forget_if_idle(struct mqtt_share *s)
     /* Only the workers of a group remain.  They must not find a backlog if the group is removed. */
     if (s->life.state != SHARE_UNKNOWN) {
         share_replace_life(s, &(struct share_life){.state = SHARE_UNKNOWN});
-        mqtt_save_share(server_mqtt(s->server), s);
+        share_save(s);
     }
     s->idle_ticks = 0;
     return false;
@@ -138,9 +152,12 @@ mqtt_memberships_tick(struct mqtt_server *mqtt)
         }
         if (s->is_work)
             check_work_group(s);
-        mqtt_membership_tick(s);
+        if (server_partners(s->server))
+            share_stored_tick(s);
+        else
+            mqtt_membership_tick(s);
         s->must_repeat = claims_unanswered(s) != 0 || !server_has_caught_up(mqtt->server);
-        unanswered |= server_has_caught_up(mqtt->server) ? claims_unanswered(s) : 0;
+        unanswered |= share_peers_are_known(mqtt->server) ? claims_unanswered(s) : 0;
         if (s->must_repeat || s->count > 0 || s->progress.held_count > 0)
             share_schedule_step(s, 0);
     }
@@ -159,7 +176,8 @@ on_caught_up(void *ctx)
     size_t              at   = 0;
     for (struct mqtt_share *s; (s = map_next(&mqtt->shares, &at));) {
         /* Without records, the share has ended while this broker was away. */
-        if (s->count == 0 && s->records.count == 0 && !claims_has_remote_sessions(s)) {
+        if (s->count == 0 && s->records.count == 0 && !server_partners(s->server) &&
+            !claims_has_remote_sessions(s)) {
             share_end(s);
             at--;
             continue;
@@ -175,6 +193,7 @@ hand_over(void *ctx)
     struct mqtt_server *mqtt       = ctx;
     uint32_t            unanswered = 0;
     size_t              at         = 0;
+    bool                is_stored  = true;
     share_peers_refresh(mqtt);
     for (struct mqtt_share *s; (s = map_next(&mqtt->shares, &at));) {
         if (!s->is_handed_over) {
@@ -184,6 +203,8 @@ hand_over(void *ctx)
         }
         claims_flush(s);
         unanswered |= claims_unanswered(s);
+        if (server_partners(s->server) && server_partners(s->server)->has_records)
+            is_stored &= share_stored_flush(s);
     }
     if (!server_has_caught_up(mqtt->server))
         return true;
@@ -194,7 +215,7 @@ hand_over(void *ctx)
     for (uint32_t i = 0; i < MEMBERS_MAX; i++)
         if (unanswered >> i & 1 && mqtt->memberships.peers.at[i].is_reachable)
             return false;
-    return true;
+    return is_stored;
 }
 
 void
@@ -203,6 +224,7 @@ mqtt_memberships_init(struct mqtt_server *mqtt)
     struct mqtt_memberships *all = &mqtt->memberships;
     map_init(&all->origins);
     map_init(&all->by_number);
+    map_init(&all->stored_members);
     list_init(&all->due);
     list_init(&all->steps);
     buf_init(&all->frame, 0);
@@ -221,5 +243,6 @@ mqtt_memberships_fini(struct mqtt_server *mqtt)
         mem_free(origin);
     map_fini(&mqtt->memberships.origins);
     map_fini(&mqtt->memberships.by_number);
+    map_fini(&mqtt->memberships.stored_members);
     buf_fini(&mqtt->memberships.frame);
 }

@@ -1,0 +1,113 @@
+/* embedded_services.c - implements server/services.h with core. */
+#include "core/log/journal.h"
+#include "core/members/bully.h"
+#include "core/members/roster.h"
+#include "server/core_access.h"
+#include "server/server_private.h"
+#include "server/services.h"
+
+static uint64_t
+open_session(struct server *s, const struct own_session *wanted)
+{
+    const struct subscribe_args *args = &wanted->args;
+    struct fact                  fact = {.kind      = FACT_SUBSCRIBE,
+                                         .subscribe = {.filter       = args->filter,
+                                                       .filter_count = args->filter_count,
+                                                       .from         = args->from,
+                                                       .cursor       = args->cursor,
+                                                       .cursor_stamp = args->cursor_stamp,
+                                                       .since        = args->since,
+                                                       .is_early     = args->is_early,
+                                                       .ignores_gaps = args->ignores_gaps,
+                                                       .ref          = wanted->ref,
+                                                       .counts       = wanted->only_counts}};
+    if (wanted->lsn_hint > 0 &&
+        tail_at(&broker_journal(server_broker(s))->tail, wanted->lsn_hint)) {
+        fact.subscribe.from = FROM_LSN;
+        fact.subscribe.lsn  = wanted->lsn_hint;
+    }
+    struct fact_answer a = server_step(s, &fact);
+    return a.err == ERR_OK ? a.id : 0;
+}
+
+static bool
+get_cursor(const struct server *s, uint64_t session, struct vector *cursor, uint64_t *stamp)
+{
+    return broker_cursor(server_broker(s), session, cursor, stamp);
+}
+
+static bool
+are_level(const struct server *s, uint64_t session, uint64_t other)
+{
+    return broker_lsn(server_broker(s), session) == broker_lsn(server_broker(s), other);
+}
+
+static struct addr
+get_frame_address(const struct cluster_member *m)
+{
+    return m->addr;
+}
+
+static bool
+send_frame(struct server *s, const struct addr *to, struct str text)
+{
+    const struct fact fact = {.kind = FACT_GROUP, .group = {.route = {.to = *to}, .text = text}};
+    return server_step(s, &fact).err == ERR_OK;
+}
+
+static void
+get_coordination(const struct server *s, struct coordination *out)
+{
+    const struct broker *b     = server_broker(s);
+    const struct roster *r     = broker_roster(b);
+    uint32_t             heard = roster_linked(r) & roster_heard_members(r, server_now(s));
+    uint32_t             near  = roster_reachable(r, server_now(s)) | heard | 1u << ROSTER_SELF;
+    out->token                 = bully_token(broker_bully(b));
+    out->is_confirmed          = bully_is_leading(broker_bully(b));
+    out->is_alone              = roster_members(r) == 1u << ROSTER_SELF;
+    out->count                 = 0;
+    for (uint32_t i = 0; i < MEMBERS_MAX; i++)
+        if (near >> i & 1 && roster_member(r, (uint8_t)i))
+            out->reachable[out->count++] = roster_member(r, (uint8_t)i)->addr;
+}
+
+static bool
+find_process(const struct server *s, const struct cluster_view *view, uint64_t nonce,
+             struct cluster_member *m)
+{
+    (void)s;
+    for (uint32_t i = 0; i < view->member_count; i++) {
+        *m = view->member[i];
+        if (m->nonce == nonce && (m->self || ((m->reachable || m->linked) && !m->away)))
+            return true;
+    }
+    return false;
+}
+
+static bool
+can_store(const struct server *s)
+{
+    return broker_disk_works(server_broker(s));
+}
+
+static bool
+has_removed(const struct server *s, struct mark m)
+{
+    const struct journal *j      = broker_journal(server_broker(s));
+    const struct stream  *stream = journal_find(j, m.stream);
+    return stream ? stream->floor >= m.seq : journal_retired(j, m.stream) != NULL;
+}
+
+const struct services embedded_services = {
+    .has_batches   = true,
+    .open_session  = open_session,
+    .cursor        = get_cursor,
+    .are_level     = are_level,
+    .frame_address = get_frame_address,
+    .send_frame    = send_frame,
+    .coordination  = get_coordination,
+    .find_process  = find_process,
+    .can_store     = can_store,
+    .has_record    = embedded_has,
+    .has_removed   = has_removed,
+};

@@ -1,0 +1,77 @@
+/* services.h - what work groups, delayed messages, bridges and hooks need of an engine.
+ *
+ * These modules are the same code with both engines.  They keep their state in records, and use the
+ * calls of the fronts (engine.h).  In addition, they read the log without a connection, send frames
+ * to other brokers, and follow a coordinator.  All calls run on the loop's thread. */
+#ifndef SERVER_SERVICES_H
+#define SERVER_SERVICES_H
+
+#include "front/front.h"
+
+/* A session that belongs to the broker itself.  It is used with pull(), stall() and unsubscribe()
+ * of struct engine. */
+struct own_session {
+    struct subscribe_args args;
+    uint64_t              ref; /* for next_ready() */
+    /* The lsn at which `args` begins, which may save a search; 0: unknown. */
+    uint64_t lsn_hint;
+    /* The engine may replace a run of messages with one entry, whose `lost` is their number. */
+    bool only_counts;
+};
+
+/* The brokers that take part in work groups.  All addresses are those for send_frame(). */
+struct coordination {
+    struct token token;        /* of the coordinator; epoch 0: there is none */
+    bool         is_confirmed; /* the token is this process's, and no successor is known */
+    bool         is_alone;     /* there is no other broker that could succeed this one */
+    uint32_t     count;
+    struct addr  reachable[MEMBERS_MAX]; /* including this broker */
+};
+
+struct fetch;
+
+struct services {
+    /* The broker's own publishes of one turn are stored together, or fail together.  Otherwise,
+     * a record that relies on a message has to wait until that message is stored. */
+    bool has_batches;
+
+    /* Returns the new session, or 0 if the engine cannot open one now. */
+    uint64_t (*open_session)(struct server *s, const struct own_session *wanted);
+    /* Like server_cursor(). */
+    bool (*cursor)(const struct server *s, uint64_t session, struct vector *cursor,
+                   uint64_t *stamp);
+    /* Have two sessions with the same filters read up to the same position? */
+    bool (*are_level)(const struct server *s, uint64_t session, uint64_t other);
+
+    /* These three read messages by their marks.  They are NULL if a session does that well enough.
+     * fetch_open() copies the marks.  fetch_next() returns the messages in that order, and a gap
+     * for each that is gone; *entry is valid until the next call for this fetch.  After BUSY, the
+     * engine calls dispatch_on_session_ready() with `ref`. */
+    struct fetch *(*fetch_open)(struct server *s, const struct mark *marks, uint32_t count,
+                                uint64_t ref);
+    enum err (*fetch_next)(struct fetch *f, struct entry *entry);
+    void (*fetch_close)(struct fetch *f);
+
+    /* Returns the address under which a member of server_cluster() gets and sends frames. */
+    struct addr (*frame_address)(const struct cluster_member *m);
+    /* Sends a frame to another broker, which may never get it.  Returns false without a route. */
+    bool (*send_frame)(struct server *s, const struct addr *to, struct str text);
+    void (*coordination)(const struct server *s, struct coordination *out);
+    /* Fills in *m and returns true if the process with this nonce is reachable and is not leaving.
+     * `view` is the result of server_cluster(), which need not list all brokers. */
+    bool (*find_process)(const struct server *s, const struct cluster_view *view, uint64_t nonce,
+                         struct cluster_member *m);
+
+    /* Can the engine store records at present? */
+    bool (*can_store)(const struct server *s);
+    /* Has this broker applied the record with this mark, or can it never get that record? */
+    bool (*has_record)(const struct server *s, struct mark m);
+    /* Implements server_has_removed() of front/take.h. */
+    bool (*has_removed)(const struct server *s, struct mark m);
+};
+
+extern const struct services embedded_services, jetstream_services;
+
+const struct services *server_services(const struct server *s);
+
+#endif
