@@ -335,7 +335,7 @@ js_render_metrics(const struct server *s, struct buf *out)
     for (uint32_t i = 0; i < js->streams; i++) {
         up += js->log[i].state == LOG_UP;
         feeds += js->log[i].feed.state == FEED_ON;
-        tail_bytes += js->log[i].feed.tail.bytes;
+        tail_bytes += js->log[i].feed.window.bytes;
     }
 #define METRIC(name, type, value, help)                                                            \
     buf_sayf(out, "# HELP hearsay_%s %s\n# TYPE hearsay_%s %s\nhearsay_%s %llu\n", #name, help,    \

@@ -250,6 +250,8 @@ on_up(void *ctx, struct str server, size_t payload_bytes_max)
         js->bucket[i].missing_since.ms = 0;
         log_poll_soon(&js->bucket[i]);
     }
+    announcing_listen(js);
+    interests_listen(js);
     for (uint32_t i = 0; i < js->streams; i++) {
         js->log[i].missing_since.ms = 0;
         feed_update_subscription(&js->log[i]);
@@ -279,7 +281,7 @@ on_refused(void *ctx, struct str why)
 {
     struct jetstream *js       = ctx;
     bool              is_first = js->refusal[0] == '\0';
-    if (bucket_on_refusal(js, why))
+    if (bucket_on_refusal(js, why) || interests_on_refusal(js, why))
         return;
     snprintf(js->refusal, sizeof js->refusal,
              "%s refuses something (%.*s): give the broker's user the permissions that "
@@ -303,8 +305,10 @@ on_message(void *ctx, uint32_t slot, const struct nats_message *m)
         js_on_frame(js, m);
     else if (slot == SLOT_BROKERS)
         js_brokers_on_message(js, m->data);
+    else if (slot == SLOT_NOTICES)
+        announcing_on_batch(js, m->data);
     else
-        feed_on_message(&js->log[slot - SLOT_FEEDS], m);
+        feed_on_message(js, m);
     loop_touch(js->server->loop);
 }
 
@@ -386,6 +390,7 @@ on_tick(void *ctx)
     struct server    *s  = js->server;
     loop_timer_set(s->loop, &js->tick, mono_after(js_now(js), JS_TICK_MS));
     js_expire_requests(js, false);
+    interests_tick(js);
     s->counters.file_bytes = 0;
     for (uint32_t i = 0; i < js->streams; i++) {
         publishing_tick(&js->log[i]);
@@ -449,6 +454,9 @@ build_subjects(struct jetstream *js)
     snprintf(js->inbox, sizeof js->inbox, "_INBOX.%016llx.", (unsigned long long)js->nonce);
     snprintf(js->brokers_subject, sizeof js->brokers_subject, "hearsay.%.*s.brokers",
              STR_ARG(buf_str(&js->cluster)));
+    snprintf(js->live_prefix, sizeof js->live_prefix, "hearsay.%.*s.live.",
+             STR_ARG(buf_str(&js->cluster)));
+    snprintf(js->queue_group, sizeof js->queue_group, "%016llx", (unsigned long long)js->nonce);
     snprintf(js->flush_subject, sizeof js->flush_subject, "hearsay.%.*s.flush",
              STR_ARG(buf_str(&js->cluster)));
 }
@@ -505,6 +513,8 @@ open_engine(struct server *s, struct buf *problem)
     js_orphans_init(js);
     publishing_init(js);
     readers_init(js);
+    announcing_init(js);
+    interests_init(js);
     js_sessions_init(js);
     js_brokers_init(js);
     js_monitor_init(js);
@@ -558,6 +568,7 @@ stop_threads(struct server *s)
         return;
     js_work_stop(js);
     js_monitor_fini(js);
+    announcing_fini(js);
     nats_link_free(js->link);
     js->link = NULL;
     loop_timer_stop(s->loop, &js->tick);
@@ -575,6 +586,7 @@ free_engine(struct server *s)
     for (uint32_t i = 0; i < js->streams; i++)
         feed_fini(&js->log[i]);
     js_sessions_fini(js);
+    interests_fini(js);
     publishing_fini(js);
     js_brokers_fini(js);
     js_orphans_fini(js);

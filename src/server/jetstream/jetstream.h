@@ -21,6 +21,9 @@
  *   streams.c      creates and checks the streams, and polls their state each second
  *   publishing.c   sends publishes to the streams, and retries them
  *   feed.c         keeps the newest messages of a stream in memory, while a client subscribes
+ *   interests.c    subscribes at the servers to the subjects that clients want
+ *   announcing.c   tells all brokers which messages this one has stored; notice.c has the format
+ *   window.c       holds messages by number, and ring.c in a queue
  *   reader.c       reads a range of a stream's history
  *   sessions.c     finds the next message of each subscription
  *   queries.c      finds the newest message of a topic, and retained messages

@@ -10,8 +10,8 @@
  *   limit on age, bytes or messages, or if its first messages have already been removed.
  * - A poll is a request for the settings, leader and head of a log, sent about once a second.
  * - Each log is configured to republish every message that it stores on an ordinary NATS subject.
- *   The feed of a log is this broker's NATS subscription to these messages.  The newest of them
- *   stay in memory, in the feed's tail.
+ *   The feed of a log receives those that this broker's sessions want.  The newest of them stay in
+ *   memory, in the feed's tail.
  * - A session is the engine's side of one client subscription.  It is not an MQTT session.
  * - The engine is ready when the broker can serve clients, as /readyz reports.  At the start, all
  *   logs must be UP.  After that, one working log is enough, as long as no log is UNKNOWN.
@@ -27,7 +27,7 @@
 #define SERVER_JETSTREAM_JETSTREAM_PRIVATE_H
 
 #include "core/topics/rules.h"
-#include "server/jetstream/message.h"
+#include "server/jetstream/window.h"
 #include "server/server_private.h"
 
 enum {
@@ -38,6 +38,8 @@ enum {
     /* How long the broker retries an operation that it has started.  An election takes the servers
      * up to 9 s. */
     JS_GIVE_UP_MS = 10000,
+    /* How long feeds and NATS subscriptions stay without a session: long polls come and go. */
+    JS_LINGER_MS = 15000,
     /* The budget for replies that were requested and have not arrived yet.  Readers have one such
      * budget, and the lookups of queries.c have another. */
     JS_PENDING_REPLY_BYTES = 16 << 20,
@@ -45,8 +47,9 @@ enum {
     JS_WHY_BYTES           = 640, /* size of a buffer for an error text */
 };
 /* The subscription slots of the NATS link: replies, messages of other brokers, changed records,
- * requests for MQTT clients, and from SLOT_FEEDS on one slot for the feed of each log. */
-enum { SLOT_INBOX, SLOT_BROKERS, SLOT_RECORDS, SLOT_CLIENTS, SLOT_FRAMES, SLOT_FEEDS };
+ * requests for MQTT clients, frames, notices, the echo of live messages, and from SLOT_FEEDS on one slot
+ * for the feed of each log.  interests.c has all further slots. */
+enum { SLOT_INBOX, SLOT_BROKERS, SLOT_RECORDS, SLOT_CLIENTS, SLOT_FRAMES, SLOT_NOTICES, SLOT_ECHO, SLOT_FEEDS };
 
 /* A growing first-in, first-out queue that holds one reference to each of its messages.  A ring of
  * all zeros is empty. */
@@ -63,12 +66,24 @@ struct feed {
     uint32_t        wanted;    /* the number of sessions that need this feed */
     struct mono     wanted_at; /* when a session last needed it */
     uint64_t        start;     /* while ON: the last seq before the feed began */
-    /* While ON, `tail` holds exactly the messages with tail_floor < seq <= tail_end. */
-    uint64_t tail_floor, tail_end;
-    uint64_t head_at_tick; /* the head of the log at the previous tick */
-    /* `after_hole` holds messages that arrived while earlier ones were still missing (a hole). */
-    struct message_ring tail, after_hole;
-    struct reader      *hole_reader; /* fetches the missing messages; NULL if there is no hole */
+    /* While ON, the tail is the part of `window` with tail_floor < seq <= tail_end. */
+    struct window  window;
+    uint64_t       tail_floor, tail_end;
+    uint64_t       head_at_tick, overdue; /* the head of the log at the last two ticks */
+    struct reader *hole_reader; /* fetches the missing messages; NULL if there is no hole */
+
+    /* If not NULL, this reader fetches the messages between `backfill_floor` and the tail. */
+    struct reader *backfill;
+    uint64_t       backfill_floor;
+    struct mono    backfill_allowed_at; /* lies in the future after a failure */
+    uint64_t       crowd;               /* the calls of feed_reach_back() since `crowd_at` */
+    struct mono    crowd_at;
+
+    /* A sample: one message whose notice has not arrived yet, or 0, and when the message came. */
+    uint64_t    unannounced_seq;
+    struct mono unannounced_at;
+    struct mono wary_until, whole_until; /* set by the first and the second missing notice */
+    bool        is_whole;                /* the broker receives all messages of the log */
 };
 
 enum log_state {
@@ -116,9 +131,10 @@ struct log {
     /* Readers normally use the "direct get" of NATS, a read request that any replica may answer.
      * After a replica has failed to answer one, they ask the leader until this time. */
     struct mono leader_until;
-    struct list requests;    /* the pending polls, for js_drop_requests() */
-    struct list unanswered;  /* the publishes without an acknowledgement, oldest first */
-    struct mono answered_at; /* when the stream last acknowledged a publish */
+    struct list requests;     /* the pending polls, for js_drop_requests() */
+    struct list unanswered;   /* the publishes without an acknowledgement, oldest first */
+    struct mono answered_at;  /* when the stream last acknowledged a publish */
+    bool        is_throttled; /* the leader is overloaded, so publishes wait for a tick */
     struct feed feed;
 };
 
@@ -177,6 +193,11 @@ struct jetstream {
      * that first used the key. */
     struct mark repeated;
     struct buf  repeated_origin;
+
+    /* The feeds' subscriptions: the beginning of their subjects, and their queue group. */
+    char               live_prefix[JS_NAME_BYTES], queue_group[20];
+    struct interests  *interests;
+    struct announcing *announcing;
 
     /* reader.c.  `readers_holding` lists the readers with queued messages, least recently used
      * first. */
@@ -372,7 +393,35 @@ void publishing_on_records(struct jetstream *js);
 /* Returns the interval for nats_link_flush(): up to 6 ms under heavy load, and otherwise 0. */
 uint32_t publishing_batch_ms(const struct jetstream *js);
 
-/* ---- feed.c ---- */
+/* ---- announcing.c ---- */
+
+/* announcing_fini() sends the last notices, so call it before the NATS link is freed. */
+void announcing_init(struct jetstream *js);
+void announcing_fini(struct jetstream *js);
+/* Subscribes to the notices of all brokers, after each new connection. */
+void announcing_listen(struct jetstream *js);
+/* Tells all brokers that the log has stored a message of this topic under this number. */
+void announcing_add(struct log *l, uint64_t seq, struct str topic);
+/* Passes a broker's notices to the feeds.  Malformed notices are ignored. */
+void announcing_on_batch(struct jetstream *js, struct str batch);
+
+/* ---- interests.c ---- */
+
+void interests_init(struct jetstream *js);
+void interests_fini(struct jetstream *js);
+/* These two count the sessions that have a filter.  The first one subscribes at the servers. */
+void interests_add(struct jetstream *js, struct str filter);
+void interests_remove(struct jetstream *js, struct str filter);
+/* Ends the subscriptions that no session has needed for JS_LINGER_MS. */
+void interests_tick(struct jetstream *js);
+/* Makes all subscriptions again, after each new connection. */
+void interests_listen(struct jetstream *js);
+/* Returns true if the server has refused a subscription, and the broker will do without them. */
+bool interests_on_refusal(struct jetstream *js, struct str why);
+/* Returns whether every filter has its subscription. */
+bool interests_are_complete(const struct jetstream *js);
+
+/* ---- ring.c ---- */
 
 /* Appends `m` to the ring, which takes over the caller's reference. */
 void ring_push(struct message_ring *r, struct message *m);
@@ -383,14 +432,22 @@ struct message *ring_pop(struct message_ring *r);
 /* Releases all messages and the ring's memory.  The ring remains usable. */
 void ring_clear(struct message_ring *r);
 
+/* ---- feed.c ---- */
+
 /* Counts one more session that needs the log's feed, and starts the feed if it is off. */
 void feed_add_session(struct log *l);
-/* Subscribes to the log's new messages at the NATS link, or unsubscribes if the feed is off.  The
+/* Subscribes to the whole log at the NATS link, or unsubscribes, as `is_whole` says.  The
  * engine also calls this after each new connection. */
 void feed_update_subscription(struct log *l);
-/* Handles a message that the log has republished: adds it to the tail and wakes the matching
+/* Handles a message that a log has republished: adds it to the tail and wakes the matching
  * sessions, or holds it back until earlier messages have been fetched. */
-void feed_on_message(struct log *l, const struct nats_message *m);
+void feed_on_message(struct jetstream *js, const struct nats_message *m);
+/* Handles the news that the log has stored a message of `topic`, which may be invalid. */
+void feed_on_notice(struct log *l, uint64_t seq, struct str topic);
+/* Reports that a session needs the messages after `seen`, which lie before the tail.  If many
+ * sessions do, as after a broker's death, the feed reads them once for all.  The call then returns
+ * true, and the session should wait for js_sessions_wake() and look again. */
+bool feed_reach_back(struct log *l, uint64_t seen);
 /* Updates the feed after a poll: turns on a feed that was starting, and drops the messages that
  * retention has removed from the log. */
 void feed_on_state(struct log *l);
@@ -400,7 +457,7 @@ void feed_reset(struct log *l);
 /* Fetches messages that the feed has missed, and stops a feed that no session has needed for 15
  * s. */
 void feed_tick(struct log *l);
-/* Releases the feed's messages and frees its `hole_reader`.  It does not change the feed's state,
+/* Releases the feed's messages and frees its readers.  It does not change the feed's state,
  * and does not unsubscribe at NATS.  The feed can be started again afterwards, so this serves both
  * when a feed stops or is reset and when the engine is freed.  A feed needs no init function: all
  * zeros is a feed that is OFF. */
@@ -411,6 +468,8 @@ void feed_fini(struct log *l);
 /* These two create and free the pool of sessions and the index of their filters. */
 void js_sessions_init(struct jetstream *js);
 void js_sessions_fini(struct jetstream *js);
+/* Returns whether a filter of some session matches the topic, which is valid or empty. */
+bool js_sessions_want(struct jetstream *js, struct str topic);
 /* Wakes the sessions whose filters match `m`.  The feed calls this when it adds `m` to its tail,
  * before it advances `tail_end`. */
 void js_sessions_on_message(struct log *l, const struct message *m);

@@ -190,6 +190,17 @@ message_new_gap(uint64_t from, uint64_t to)
     return m;
 }
 
+struct message *
+message_new_stub(uint64_t seq, struct str topic)
+{
+    struct message *m  = blob_new(sizeof *m + topic.n);
+    uint8_t        *at = (uint8_t *)(m + 1);
+    m->seq             = seq;
+    m->topic           = str_copy(&at, topic);
+    m->is_stub         = true;
+    return m;
+}
+
 struct entry
 message_entry(struct message *m, uint64_t stream)
 {

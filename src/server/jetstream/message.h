@@ -50,6 +50,7 @@ struct message {
      * holds the decoded lines of Hearsay-Headers, and is empty by default.  It includes
      * RETAIN_HEADER exactly if the subject marks the message as retained. */
     struct str origin, headers, body;
+    bool       is_stub; /* only `seq` and `topic` are known */
 };
 
 /* Describes one of the streams among which the topics are divided. */
@@ -82,6 +83,8 @@ struct message *message_from_json(const struct stream_partition *partition,
 /* Returns a new gap for the sequence numbers `from` to `to`, inclusive; never NULL.  `to` must be
  * above 0, and at least `from`.  The caller releases the gap with blob_drop(). */
 struct message *message_new_gap(uint64_t from, uint64_t to);
+/* Returns a new stub with a copy of the topic.  The caller releases it with blob_drop(). */
+struct message *message_new_stub(uint64_t seq, struct str topic);
 /* Decodes a whole subject, including the stream's prefix and KIND_PLAIN or KIND_RETAINED, into its
  * topic.  *topic then points into `room`.  Returns false if the subject does not encode a valid
  * topic, or if the topic's hash selects another stream.  After false, *topic may have been
@@ -126,6 +129,8 @@ enum {
     API_NAME_IN_USE   = 10058, /* a stream of this name exists with other settings */
     API_NO_STREAM     = 10059, /* the stream does not exist */
     API_STORE_FAILED  = 10077, /* the stream could not store the message */
+    API_ID_IN_PROCESS = 10158, /* the stream is still storing a message with this Nats-Msg-Id */
+    API_OVERLOADED    = 10167, /* the leader's queue is full, so nothing was done */
 };
 struct api_answer {
     uint64_t            code; /* API_OK or an error, which need not be one of those above */

@@ -19,6 +19,12 @@
 #define HAS_LIBNATS __has_include(<nats/nats.h>)
 #endif
 
+void
+nats_link_listen(struct nats_link *l, uint32_t slot, struct str subject)
+{
+    nats_link_listen_in_group(l, slot, subject, STR(""));
+}
+
 #if !HAS_LIBNATS
 
 enum err
@@ -50,9 +56,9 @@ nats_link_send(struct nats_link *l, const struct nats_message *m)
 }
 
 void
-nats_link_listen(struct nats_link *l, uint32_t slot, struct str subject)
+nats_link_listen_in_group(struct nats_link *l, uint32_t slot, struct str subject, struct str group)
 {
-    (void)l, (void)slot, (void)subject;
+    (void)l, (void)slot, (void)subject, (void)group;
 }
 
 void
@@ -135,6 +141,7 @@ struct nats_link {
     /* Used only by the link's thread. */
     struct buf  sending;
     struct slot slot[NATS_SLOTS_MAX];
+    uint32_t    slot_count; /* the slots that have been initialised */
     struct str  server[NATS_SERVERS_MAX];
     uint32_t    server_count, server_next;
 
@@ -380,14 +387,23 @@ publish_message(natsConnection *conn, const struct nats_message *m)
     return s;
 }
 
+/* `m` has the subject, and the queue group as its data. */
 static natsStatus
-subscribe_slot(natsConnection *conn, struct slot *slot, struct str subject)
+subscribe_slot(struct nats_link *l, natsConnection *conn, uint32_t index,
+               const struct nats_message *m)
 {
+    struct slot *slot = &l->slot[index];
+    while (l->slot_count <= index)
+        l->slot[l->slot_count++].link = l;
     libnats.natsSubscription_Destroy(slot->sub);
     slot->sub = NULL;
-    if (subject.n == 0)
+    if (m->subject.n == 0)
         return NATS_OK;
-    return libnats.natsConnection_Subscribe(&slot->sub, conn, text_of(subject), on_message, slot);
+    if (m->data.n > 0)
+        return libnats.natsConnection_QueueSubscribe(&slot->sub, conn, text_of(m->subject),
+                                                     text_of(m->data), on_message, slot);
+    return libnats.natsConnection_Subscribe(&slot->sub, conn, text_of(m->subject), on_message,
+                                            slot);
 }
 
 /* Sends the records in l->sending.  Returns false if the connection has broken.
@@ -403,8 +419,8 @@ send_batch(struct nats_link *l, natsConnection *conn)
         struct record       r;
         struct nats_message m;
         size_t              bytes = get_record(&l->sending, &r, &m);
-        s = r.kind == RECORD_LISTEN ? subscribe_slot(conn, &l->slot[r.number], m.subject)
-                                    : publish_message(conn, &m);
+        s                         = r.kind == RECORD_LISTEN ? subscribe_slot(l, conn, r.number, &m)
+                                                            : publish_message(conn, &m);
         buf_consume(&l->sending, bytes);
     }
     buf_reset(&l->sending);
@@ -443,6 +459,10 @@ serve_connection(struct nats_link *l, natsConnection *conn, struct str server)
     }
     if (is_stopping(l))
         libnats.natsConnection_FlushTimeout(conn, CLOSE_MS);
+    const char *error = NULL;
+    libnats.natsConnection_GetLastError(conn, &error);
+    if (error && strstr(error, NATS_TOO_MANY_SUBSCRIPTIONS))
+        post_reason(l, RECORD_REFUSED, NATS_TOO_MANY_SUBSCRIPTIONS);
     snprintf(why, sizeof why, "the connection with %.*s ended; the broker tries the next server",
              STR_ARG(server));
     post_reason(l, RECORD_DOWN, why);
@@ -451,8 +471,8 @@ serve_connection(struct nats_link *l, natsConnection *conn, struct str server)
     l->conn = NULL;
     pthread_mutex_unlock(&l->lock);
     libnats.natsConnection_Close(conn);
-    for (int i = 0; i < NATS_SLOTS_MAX; i++)
-        subscribe_slot(conn, &l->slot[i], STR(""));
+    for (uint32_t i = 0; i < l->slot_count; i++)
+        subscribe_slot(l, conn, i, &(struct nats_message){0});
     libnats.natsConnection_Destroy(conn);
 }
 
@@ -569,12 +589,12 @@ nats_link_send(struct nats_link *l, const struct nats_message *m)
 }
 
 void
-nats_link_listen(struct nats_link *l, uint32_t slot, struct str subject)
+nats_link_listen_in_group(struct nats_link *l, uint32_t slot, struct str subject, struct str group)
 {
     CHECK(slot < NATS_SLOTS_MAX);
     if (l->current_number != 0)
         put_record(&l->writing, (struct record){RECORD_LISTEN, .number = slot},
-                   &(struct nats_message){.subject = subject});
+                   &(struct nats_message){.subject = subject, .data = group});
 }
 
 /* Passes the queued records to the link's thread, or drops them if their connection has ended. */
@@ -653,8 +673,6 @@ nats_link_new(struct loop *loop, const struct nats_link_config *config)
     l->waker       = loop_waker_new(loop, on_wake, l);
     for (int i = 0; all[i]; i++)
         buf_init(all[i], 0);
-    for (int i = 0; i < NATS_SLOTS_MAX; i++)
-        l->slot[i].link = l;
     while (l->server_count < NATS_SERVERS_MAX && str_next_item(&list, &l->server[l->server_count]))
         l->server_count++;
     /* A random start spreads the brokers over the servers. */

@@ -17,7 +17,9 @@
 #include "io/loop.h"
 
 /* A slot is a number, chosen by the caller, that holds one NATS subscription. */
-enum { NATS_SERVERS_MAX = 32, NATS_SLOTS_MAX = 73 };
+enum { NATS_SERVERS_MAX = 32, NATS_SLOTS_MAX = 1 << 16 };
+/* refused() reports this text before a connection ends because it has too many subscriptions. */
+#define NATS_TOO_MANY_SUBSCRIPTIONS "maximum subscriptions exceeded"
 
 /* The NATS headers that the broker writes or reads: X(name of the constant, name on the wire). */
 #define NATS_HEADERS(X)                                                                            \
@@ -95,6 +97,10 @@ void nats_link_send(struct nats_link *l, const struct nats_message *m);
  * subject only unsubscribes.  Incoming messages are dropped while 64 MiB of them wait for the
  * loop. */
 void nats_link_listen(struct nats_link *l, uint32_t slot, struct str subject);
+/* Does the same for a member of a queue group.  Of the group's subscriptions that match a message,
+ * only one receives it. */
+void nats_link_listen_in_group(struct nats_link *l, uint32_t slot, struct str subject,
+                               struct str group);
 /* If `batch_ms` is 0, hands the queue to the link's thread at once; messages that are queued later
  * wait for the next call.  With a larger value, a timer hands over the queue and delivers incoming
  * messages at that interval, which saves most thread wake-ups.  The timer needs no further calls,

@@ -9,6 +9,10 @@
  * poll finds a leader.  It then sends all unacknowledged publishes again, in their order.  A retry
  * has the same Nats-Msg-Id as the first attempt, so the stream stores each message only once.
  *
+ * Two answers of nats-server 2.10 and later come from a healthy leader.  If it is still storing a
+ * message with the same Nats-Msg-Id, only that publish is sent again.  If it is overloaded, the
+ * broker sends nothing until the publishes in flight are answered.
+ *
  * A publish is not sent again if a later publish of the same connection and topic is already
  * stored, because the two would change places.  It fails instead: with UNKNOWN if an earlier
  * attempt may have been stored, and otherwise with UNAVAILABLE.
@@ -30,14 +34,17 @@
 #include "server/jetstream/subject.h"
 #include "server/keys.h"
 
+#include <stdio.h>
+
 enum {
     /* The limits on the number and the bytes of unanswered publishes.  At either, clients are
      * paused. */
-    WINDOW       = 4096,
-    WINDOW_BYTES = 32 << 20,
-    SILENT_MS    = 1500,    /* a log is suspected after this long without an acknowledgement */
-    BYTES_PER_MS = 8 << 10, /* extra time for the bytes in flight, at about 8 MB a second */
-    ATTEMPTS     = 26,      /* the number of attempts that a reply subject can tell apart */
+    WINDOW        = 4096,
+    WINDOW_BYTES  = 32 << 20,
+    SILENT_MS     = 1500,    /* a log is suspected after this long without an acknowledgement */
+    BYTES_PER_MS  = 8 << 10, /* extra time for the bytes in flight, at about 8 MB a second */
+    QUICK_REPEATS = 8,  /* after so many answers "in process", a publish is repeated once a tick */
+    ATTEMPTS      = 26, /* the number of attempts that a reply subject can tell apart */
 };
 
 struct publish {
@@ -47,6 +54,7 @@ struct publish {
     struct asker        who;
     struct outcome      outcome;
     struct nats_message message; /* its texts point into `memory` */
+    struct str          topic;   /* so does this one */
     uint8_t            *memory;
     size_t              bytes;
     uint64_t            topic_hash, time_us;
@@ -55,8 +63,10 @@ struct publish {
     struct list         requests;
     uint32_t            open_attempts; /* the attempts that the stream may have stored */
     uint8_t             attempt;       /* the number of the latest attempt, modulo ATTEMPTS */
+    uint32_t            repeats; /* the answers "in process" since it was last sent in its turn */
     /* is_overtaken: a later publish of the same connection and topic has been stored. */
     bool was_sent, has_key, is_overtaken;
+    bool is_held; /* it waits because the log is throttled */
     /* is_done: the outcome is known.  is_behind: an earlier publish of the same connection has not
      * been answered yet. */
     bool is_done, is_behind;
@@ -109,7 +119,8 @@ static void
 queue_publish(struct publish *p)
 {
     list_push_back(&p->log->unanswered, &p->in_stream);
-    if (p->log->state == LOG_UP)
+    p->is_held = p->log->is_throttled;
+    if (p->log->state == LOG_UP && !p->is_held)
         send_publish(p);
 }
 
@@ -145,6 +156,7 @@ finish_publish(struct publish *p, enum err err)
     struct jetstream *js = p->log->js;
     struct server    *s  = js->server;
     list_remove(&p->in_stream);
+    js_drop_requests(js, &p->requests);
     p->is_done     = true;
     p->outcome.err = err;
     if (err != ERR_OK)
@@ -270,13 +282,23 @@ fetch_original(struct publish *p)
 
 /* ---- acknowledgements ---- */
 
+static bool has_timed_out(const struct publish *p);
+
+/* Returns whether the stream still has to answer this publish before it answers later ones. */
+static bool
+is_in_line(const struct publish *p)
+{
+    return p->repeats == 0 && !p->is_held;
+}
+
 static void
 on_stored(struct publish *p, uint64_t seq, bool is_duplicate)
 {
     struct log *l     = p->log;
-    bool        skips = l->unanswered.next != &p->in_stream;
+    bool        skips = false;
     for (struct list *at = l->unanswered.next; at != &p->in_stream; at = at->next) {
         struct publish *before = PUBLISH_OF(at);
+        skips |= is_in_line(before);
         before->is_overtaken |=
             before->who.conn == p->who.conn && before->topic_hash == p->topic_hash;
     }
@@ -287,12 +309,50 @@ on_stored(struct publish *p, uint64_t seq, bool is_duplicate)
     if (skips && !is_duplicate) /* servers may acknowledge a duplicate out of order */
         log_suspect(l, "it left publishes out; try again soon");
     list_remove(&p->in_stream);
+    js_drop_requests(l->js, &p->requests);
+    if (!l->bucket && !(is_duplicate && p->has_key)) /* a key may be reused for another topic */
+        announcing_add(l, seq, p->topic);
     if (l->bucket && seq > js_records_applied(l->js))
         list_push_back(&l->js->unapplied, &p->in_unapplied);
     else if (is_duplicate && p->has_key)
         fetch_original(p);
     else
         finish_publish(p, ERR_OK);
+}
+
+static void
+on_repeat_due(void *ctx, uint32_t attempt, const struct nats_message *reply)
+{
+    struct publish *p = ctx;
+    (void)reply;
+    if (attempt != p->attempt || p->log->state != LOG_UP)
+        return; /* publishing_resume() takes care of it */
+    if (has_timed_out(p))
+        give_up(p, ERR_UNAVAILABLE);
+    else
+        send_publish(p);
+}
+
+/* The stream tells the number of a duplicate only once it has stored the original.  The original
+ * precedes all later publishes, so asking again breaks no order. */
+static void
+schedule_repeat(struct publish *p)
+{
+    bool is_quick = ++p->repeats <= QUICK_REPEATS && p->has_key;
+    js_send_request(p->log->js, &(struct js_request){.wait_ms  = is_quick ? 0 : 1,
+                                                     .owner    = &p->requests,
+                                                     .on_reply = on_repeat_due,
+                                                     .ctx      = p,
+                                                     .tag      = p->attempt});
+}
+
+static void
+throttle_log(struct publish *p)
+{
+    struct log *l = p->log;
+    p->is_held = l->is_throttled = true;
+    if (l->state == LOG_UP)
+        snprintf(l->why, sizeof l->why, "stream %s is overloaded: try again soon", l->name);
 }
 
 static bool
@@ -324,11 +384,16 @@ publishing_on_ack(struct jetstream *js, uint64_t handle, uint8_t attempt,
             log_suspect(p->log, "it counts from an earlier message again; try again soon");
         return;
     }
-    p->open_attempts -= p->open_attempts > 0 && (a.code == API_NO_RESPONDERS || means_full(&a));
+    p->open_attempts -= p->open_attempts > 0 &&
+                        (a.code == API_NO_RESPONDERS || a.code == API_OVERLOADED || means_full(&a));
     if (attempt != p->attempt)
         return;
     if (means_full(&a))
         give_up(p, ERR_FULL);
+    else if (a.code == API_ID_IN_PROCESS || (a.code == API_OK && api_flag(&a.all, "duplicate")))
+        schedule_repeat(p);
+    else if (a.code == API_OVERLOADED)
+        throttle_log(p);
     else
         log_suspect(p->log, "it has no leader, or that refuses them; try again soon");
 }
@@ -380,9 +445,12 @@ may_be_overtaken(const struct publish *p)
 void
 publishing_resume(struct log *l)
 {
+    l->is_throttled = false;
     LIST_EACH(at, &l->unanswered)
     {
         struct publish *p = PUBLISH_OF(at);
+        p->repeats        = 0;
+        p->is_held        = false;
         if (p->is_overtaken || may_be_overtaken(p) || has_timed_out(p))
             give_up(p, ERR_UNAVAILABLE);
         else
@@ -390,14 +458,25 @@ publishing_resume(struct log *l)
     }
 }
 
+static const struct publish *
+find_oldest_in_flight(const struct log *l)
+{
+    LIST_EACH(at, &l->unanswered)
+    {
+        if (!PUBLISH_OF(at)->is_held)
+            return PUBLISH_OF(at);
+    }
+    return NULL;
+}
+
 void
 publishing_tick(struct log *l)
 {
-    if (list_is_empty(&l->unanswered))
-        return;
-    const struct publish *oldest  = PUBLISH_OF(l->unanswered.next);
+    const struct publish *oldest  = find_oldest_in_flight(l);
     uint64_t              wait_ms = SILENT_MS + l->js->publish_bytes / BYTES_PER_MS;
-    if (l->state == LOG_UP && js_has_elapsed(l->js, oldest->sent, wait_ms) &&
+    if (l->state == LOG_UP && !oldest && l->is_throttled)
+        publishing_resume(l);
+    if (l->state == LOG_UP && oldest && js_has_elapsed(l->js, oldest->sent, wait_ms) &&
         (js_has_elapsed(l->js, l->answered_at, wait_ms) ||
          js_has_elapsed(l->js, oldest->sent, JS_GIVE_UP_MS)))
         log_suspect(l, "its servers do not answer; check that a majority of them runs");
@@ -493,11 +572,12 @@ write_message(struct publish *p, const struct conn *c, const struct publish_args
     if (t->n - end[0] + NAMES_BYTES + args->body.n > js->payload_bytes_max)
         return false;
 
-    p->bytes      = t->n + args->body.n;
+    p->bytes      = t->n + args->body.n + args->topic.n;
     uint8_t   *at = p->memory             = mem_resize(NULL, p->bytes);
     struct str all                        = str_copy(&at, buf_str(t));
     p->message.subject                    = str_cut(all, 0, end[0]);
     p->message.data                       = str_copy(&at, args->body);
+    p->topic                              = str_copy(&at, args->topic);
     p->message.header[NATS_HEADER_ID]     = str_cut(all, end[0], end[1]);
     p->message.header[NATS_HEADER_ORIGIN] = str_cut(all, end[1], end[2]);
     p->message.header[NATS_HEADER_STORED] = str_cut(all, end[2], end[3]);

@@ -446,7 +446,7 @@ void
 js_records_listen(struct jetstream *js)
 {
     buf_reset(&js->text);
-    buf_sayf(&js->text, "hearsay.%.*s.live.%s.>", STR_ARG(buf_str(&js->cluster)),
+    buf_sayf(&js->text, "hearsay.%.*s.changed.%s.>", STR_ARG(buf_str(&js->cluster)),
              bucket_of(js)->bucket);
     nats_link_listen(js->link, SLOT_RECORDS, buf_str(&js->text));
 }

@@ -31,8 +31,9 @@
 #include "server/jetstream/subject.h"
 
 enum {
-    SCAN_MAX   = 4096, /* messages that one pull may skip before other sessions get a turn */
-    PINS_EXTRA = 16,   /* a session keeps this many pins, plus one for each filter */
+    SCAN_MAX          = 4096, /* messages that one pull may skip before other sessions get a turn */
+    STUB_DISTANCE_MAX = 4,  /* wanted stubs that lie this close together are fetched by one read */
+    PINS_EXTRA        = 16, /* a session keeps this many pins, plus one for each filter */
 };
 
 struct pin {
@@ -46,6 +47,7 @@ struct js_session {
     struct conn      *conn;       /* NULL for a session of the broker's own */
     uint64_t          ref, stamp; /* handle of the struct sub; highest Lamport time seen */
     struct filters   *filters;
+    struct signatures signatures; /* of the filters */
     /* Sets of logs, with one bit for each: */
     uint64_t wanted;    /* logs that may have topics that the filters match */
     uint64_t awake;     /* wanted logs that may have something to deliver */
@@ -259,14 +261,22 @@ js_sessions_wake(struct jetstream *js, uint64_t streams)
     }
 }
 
+bool
+js_sessions_want(struct jetstream *js, struct str topic)
+{
+    if (topic.n == 0)
+        return false;
+    subs_match(&js->subs, topic, &js->hits);
+    return js->hits.count > 0;
+}
+
 void
 js_sessions_on_message(struct log *l, const struct message *m)
 {
     struct jetstream *js = l->js;
     js_sessions_wake(js, BIT(l->partition.index));
-    if (m->topic.n == 0)
+    if (m->is_stub || !js_sessions_want(js, m->topic))
         return;
-    subs_match(&js->subs, m->topic, &js->hits);
     for (uint32_t i = 0; i < js->hits.count; i++)
         wake_in_stream(js->hits.at[i], l->partition.index);
 }
@@ -353,7 +363,7 @@ wants_message(const struct js_session *s, const struct log *l, const struct mess
     if (m->gap_to != 0)
         return !(s->hides_gaps & BIT(l->partition.index));
     return m->topic.n > 0 && filters_match(s->filters, m->topic) &&
-           !(s->is_new_only && is_before(pin_at(s, 0), l, m));
+           !(s->is_new_only && !m->is_stub && is_before(pin_at(s, 0), l, m));
 }
 
 static void
@@ -392,12 +402,34 @@ peek_history(struct js_session *s, uint64_t i, struct message **m)
         s->seen[i] = r->next - 1;
         s->hides_gaps &= s->searching & BIT(i) ? UINT64_MAX : ~BIT(i);
     }
+    if (r && !(s->searching & BIT(i)))
+        limit = higher(limit, r->target); /* the reader may be fetching stubs */
     s->searching &= ~BIT(i);
     if (s->seen[i] >= limit) {
         drop_reader(s, i);
         return NEXT_NONE;
     }
-    js_reader_read(reader_for(s, i), s->seen[i] + 1, limit);
+    if (!r && feed_reach_back(l, s->seen[i]))
+        wait_for(s, BIT(i));
+    else
+        js_reader_read(reader_for(s, i), s->seen[i] + 1, limit);
+    return NEXT_PENDING;
+}
+
+/* Starts to read the message whose stub is the session's next one in the tail, together with the
+ * wanted stubs that follow it closely. */
+static enum next
+fetch_stubs(struct js_session *s, uint64_t i)
+{
+    const struct log *l     = &s->js->log[i];
+    uint64_t          first = s->seen[i] + 1, last = first;
+    for (uint64_t seq = first + 1; seq <= last + STUB_DISTANCE_MAX && seq < first + SCAN_MAX;
+         seq++) {
+        const struct message *m = window_at(&l->feed.window, seq);
+        if (m && m->is_stub && wants_message(s, l, m))
+            last = seq;
+    }
+    js_reader_read(reader_for(s, i), first, last);
     return NEXT_PENDING;
 }
 
@@ -412,9 +444,13 @@ peek_stream(struct js_session *s, uint64_t i, struct message **m, uint32_t *scan
     if (next != NEXT_NONE)
         return next;
     while (f->state == FEED_ON && s->seen[i] < f->tail_end) {
-        *m = ring_at(&f->tail, (uint32_t)(s->seen[i] - f->tail_floor));
+        s->hides_gaps &= ~BIT(i);
+        s->seen[i] = window_search(&f->window, s->seen[i] + 1, f->tail_end, &s->signatures) - 1;
+        if (s->seen[i] == f->tail_end)
+            break;
+        *m = window_at(&f->window, s->seen[i] + 1);
         if (wants_message(s, l, *m))
-            return NEXT_FOUND;
+            return (*m)->is_stub ? fetch_stubs(s, i) : NEXT_FOUND;
         advance_past(s, i, *m);
         if (++*scanned >= SCAN_MAX) {
             make_ready(s);
@@ -541,8 +577,10 @@ js_session_cursor(const struct server *server, uint64_t session, struct vector *
 static void
 remove_filters(struct js_session *s, const struct str *filter, uint32_t count)
 {
-    for (uint32_t i = 0; i < count; i++)
+    for (uint32_t i = 0; i < count; i++) {
         CHECK(subs_remove(&s->js->subs, filter[i], s) == ERR_OK);
+        interests_remove(s->js, filter[i]);
+    }
 }
 
 /* Registers the filters.  In a log that is new to the session, the session starts at the head.
@@ -556,6 +594,7 @@ add_filters(struct js_session *s, const struct str *filter, uint32_t count)
             remove_filters(s, filter, i);
             return ERR_LIMIT;
         }
+        interests_add(s->js, filter[i]);
         wanted |= streams_of(s->js, filter[i]);
     }
     EACH_STREAM(i, wanted & ~s->wanted)
@@ -585,6 +624,7 @@ js_change_filters(struct server *server, uint64_t session, const struct filter_c
         if (filters_have(old, change->drop[i]))
             remove_filters(s, &change->drop[i], 1);
     filters_change(&s->filters, change);
+    s->signatures = signatures_of(s->filters->at, s->filters->count);
     if (n == 0)
         return ERR_OK;
     add_pin(s);
@@ -645,6 +685,7 @@ js_open_session(struct jetstream *js, struct conn *c, uint64_t ref,
         return ERR_LIMIT;
     }
     js_observe_stamp(js, args->stamp);
+    s->signatures = signatures_of(s->filters->at, s->filters->count);
     buf_init(&s->pins, 0);
     add_pin(s);
     buf_fit(&s->pins);

@@ -137,7 +137,7 @@ static void
 put_live_prefix(struct buf *to, const struct log *l)
 {
     if (l->bucket)
-        buf_sayf(to, "hearsay.%.*s.live.%s.", STR_ARG(buf_str(&l->js->cluster)), l->bucket);
+        buf_sayf(to, "hearsay.%.*s.changed.%s.", STR_ARG(buf_str(&l->js->cluster)), l->bucket);
     else
         buf_sayf(to, "hearsay.%.*s.live.%u.", STR_ARG(buf_str(&l->js->cluster)),
                  l->partition.index);
@@ -536,7 +536,8 @@ on_answer(void *ctx, uint32_t flags, const struct nats_message *reply)
             "JetStream and room on their disks",
             l->name, is_kept ? KEPT_SUFFIX : "", STR_ARG(str_cut(a.why, 0, 200)), js->replicas);
         l->poll_at = mono_after(js_now(js), POLL_MS);
-    } else if (js->is_connected && !is_kept && js_has_elapsed(js, l->answered_at, JS_HOLD_MS)) {
+    } else if (a.code != API_OVERLOADED && js->is_connected && !is_kept &&
+               js_has_elapsed(js, l->answered_at, JS_HOLD_MS)) {
         report_problem(
             l, LOG_DOWN,
             "stream %s is not available (%.*s): check that a majority of its servers runs, with "
