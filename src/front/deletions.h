@@ -1,6 +1,4 @@
-/* deletions.h - lets an administrator delete messages at all brokers (docs/operation/DELETE.md).
- *
- * Except for server_is_deleted(), call the functions only if the engine has FEATURE_DELETE. */
+/* deletions.h - lets an administrator delete messages at all brokers (docs/operation/DELETE.md). */
 #ifndef FRONT_DELETIONS_H
 #define FRONT_DELETIONS_H
 
@@ -27,7 +25,8 @@ struct delete_result {
      * NOTFOUND  One of the ids is not known here.
      * LIMIT     There are too many deletions or streams.
      * FULL      The deletion could not be written.
-     * IO        The messages could not be read. */
+     * IO        The messages could not be read.
+     * UNAVAILABLE  See feature.h. */
     enum err err;
     bool     is_dry_run;
     uint64_t messages, delayed, bytes; /* what a dry run has found at this broker */
@@ -37,8 +36,8 @@ typedef void delete_done(struct conn *c, const struct delete_result *result);
 /* Copies the request and starts it.  After OK, `done` is called later, unless the connection has
  * closed.  BUSY: too many requests are under way.  REFUSED: a reachable broker runs a release that
  * cannot delete.  The caller checks the right. */
-MUST_USE enum err server_delete(struct conn *c, const struct delete_request *request,
-                                delete_done *done);
+MUST_USE enum err server_start_deletion(struct conn *c, const struct delete_request *request,
+                                        delete_done *done);
 
 /* Returns this broker's deletions, borrowed for the turn, or NULL if it has none. */
 const struct deletions *server_deletions(const struct server *s);

@@ -3,7 +3,8 @@
  * The server walks through the log on the reader's thread, in short steps, and shows each message
  * of the range to a visitor of the front.  It leaves out the messages that are deleted or expired,
  * and those that the client may not read.  It gives up when the connection closes.  A few reads
- * take turns, and further ones wait in a queue. */
+ * take turns, and further ones wait in a queue.  The engine `jetstream` reads no disk, and calls
+ * the visitor on the loop's thread. */
 #ifndef FRONT_RANGE_H
 #define FRONT_RANGE_H
 
@@ -13,6 +14,7 @@
 struct conn;
 
 enum { RANGE_LAST_MAX = 1000000 }; /* the most "last messages" that a client may ask for */
+#define RANGE_NO_LSN UINT64_MAX    /* the engine has no single log, so only the vector counts */
 #define RANGE_NO_SINCE ((struct wall){INT64_MIN})
 #define RANGE_NO_UNTIL ((struct wall){INT64_MAX})
 
@@ -57,8 +59,8 @@ struct range_visitor {
     void (*done)(struct range_visitor *v, struct conn *c, const struct range_result *result);
 };
 
-/* Begins a read with a copy of *range; done() follows in a later turn.  The engine must have
- * FEATURE_RANGES.  Returns BUSY, and never calls the visitor, if too many reads wait. */
+/* Begins a read with a copy of *range; done() follows in a later turn.
+ *  Returns BUSY, and never calls the visitor, if too many reads wait. */
 MUST_USE enum err server_read_range(struct conn *c, const struct range *range,
                                     struct range_visitor *visitor);
 

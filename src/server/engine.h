@@ -13,7 +13,9 @@
 #ifndef SERVER_ENGINE_H
 #define SERVER_ENGINE_H
 
+#include "front/deletions.h"
 #include "front/front.h"
+#include "front/range.h"
 #include "front/take.h"
 
 struct asker;

@@ -1,4 +1,3 @@
-import contextlib
 import os
 import signal
 import sys
@@ -46,6 +45,9 @@ def pytest_collection_modifyitems(config, items):
     if harness.JETSTREAM and not os.environ.get("E2E_UNLISTED"):
         both = read_list("both_engines.txt")
         select(config, items, lambda name: (name in both or name.split("::")[0] in both) and "-" + name not in both)
+    if harness.JETSTREAM and not nats.IS_INSTALLED:
+        for item in items:
+            item.add_marker(pytest.mark.skip(reason=nats.MISSING))
     if short := os.environ.get("E2E_SHORT"):
         long = read_list("long.txt")
         select(config, items, lambda name: (name in long) != (short == "1"))
@@ -89,16 +91,8 @@ def sampled_answers(description):
 def cluster(tmp_path, own_network):
     """A folder for brokers; whatever was started in it is ended, and its complaints fail
     the test."""
-    c = harness.Cluster(tmp_path)
-    with contextlib.ExitStack() as at_the_end:
-        if harness.JETSTREAM:
-            if not nats.IS_INSTALLED:
-                pytest.skip(nats.MISSING)
-            c.use_servers(at_the_end.enter_context(contextlib.closing(nats.Servers(tmp_path, 1))).start())
+    with nats.cluster_in(tmp_path) as c:
         yield c
-        problems = c.close()
-    if problems:
-        pytest.fail("\n".join(problems))
 
 
 @pytest.fixture

@@ -1,11 +1,12 @@
 """Real nats-servers for the tests and the benchmark of engine = jetstream, and a client that speaks to them directly."""
+import contextlib
 import json
 import os
 import signal
 import socket
 import subprocess
 
-from cluster import ROOT, free_ports, wait_for
+from cluster import JETSTREAM, ROOT, Cluster, free_ports, wait_for
 
 SERVER = os.environ.get("NATS_SERVER", os.path.join(ROOT, "build", "nats-server", "usr", "sbin", "nats-server"))
 IS_INSTALLED = os.path.exists(SERVER)
@@ -83,6 +84,20 @@ class Servers(list):
         """Of a broker."""
         return ["--engine", "jetstream", "--nats", ",".join(f"{scheme}127.0.0.1:{s.port}" for s in self),
                 "--streams", str(streams), *(["--nats-replicas", "1"] if len(self) == 1 else [])]
+
+
+@contextlib.contextmanager
+def cluster_in(folder):
+    """A Cluster whose brokers have the engine that E2E_ENGINE names. Their complaints fail the test."""
+    c = Cluster(folder)
+    with contextlib.closing(Servers(folder, 1 if JETSTREAM else 0)) as servers:
+        if servers:
+            c.use_servers(servers.start())
+        try:
+            yield c
+        finally:
+            problems = c.close()
+    assert not problems, "\n".join(problems)
 
 
 class Direct:

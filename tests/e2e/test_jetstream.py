@@ -383,7 +383,6 @@ def test_the_page(world):
         page.wait("#search-said", "2 messages")
         page.click("#found a")
         page.wait("#topic-value", "22.5")
-        page.wait("#topic-note", "jetstream")  # this engine has no ranges
         b.publish("home/hall", "23.5")
         page.wait("#topic-value", "23.5")
     assert b.stop() == 0
@@ -432,7 +431,7 @@ def test_covered(a, b):
         a.publish("fresh", str(i))
         page, cursor = b.poll("fresh", cursor)
         assert bodies(page) == [str(i)]
-    assert_refused(a.http("GET", f"/topics/x?covered=1&cursor={a.publish('covered', 'x')['cursor']}"), "leave out covered=1")
+        assert b.poll("fresh", a.publish("covered", "x")["cursor"], extra="&covered=1")[0] == []
 
 
 def test_after(a):
@@ -465,26 +464,6 @@ def test_clients_of_other_brokers(a, b):
         assert "unwanted" in b.cli("clients").stdout
         assert b.cli("clients", "end", "unwanted").returncode == 0
         assert w.read() is None
-
-
-def test_ranges_are_refused(a):
-    # Broken if a request for the last messages silently got only new ones.
-    for path in ("/topics/t?last=1", "/topics/t?until=1h", "/series/t"):
-        assert_refused(a.http("GET", path), "no ranges")
-    for command in "subscribe --last 1", "export --since 1h", "history":
-        done = a.cli(*command.split(), "--topic", "t")
-        assert done.returncode == 5 and "no ranges" in done.stderr, done.stderr
-    with mqtt.Client(a) as client:
-        assert client.subscribe("$last/1/t", 1) == [0x83]
-
-
-def test_only_retained_messages_can_be_removed(a):
-    for method, path in (("DELETE", "/topics/t"), ("DELETE", "/topics?id=1"), ("GET", "/deletions")):
-        assert_refused(a.http(method, path), "cannot be deleted")
-    assert_refused(a.http("GET", "/delayed/t"), "published later")
-    a.publish("cleared/t", "x", headers={"Hearsay-Retain": "1"})
-    wait_for(lambda: a.http("DELETE", "/retained/cleared/%23").json() == {"retained": 1})
-    wait_for(lambda: a.http("GET", "/retained/cleared/%23").json()["messages"] == [])
 
 
 def test_no_members_to_manage(a, b):

@@ -100,13 +100,6 @@ def test_wrong_options(tmp_path):
 
 
 @needs_nats
-def test_topics_that_are_not_stored(tmp_path):
-    for line in ("store = no", "keep = 1"):
-        done = check_config(tmp_path, f'[topic "ticks/#"]\n{line}\n', *ENGINE)
-        assert done.returncode == 1 and f"every message is stored with engine = jetstream: remove '{line}'" in done.stderr
-
-
-@needs_nats
 def test_a_share_of_the_file_system(tmp_path):
     # Broken if a share becomes a stream's limit in bytes.
     done = check_config(tmp_path, "retention-bytes = 25%\n", *ENGINE)

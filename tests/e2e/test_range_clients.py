@@ -8,8 +8,9 @@ import threading
 
 import pytest
 
+import nats
 from client import Client, broker_list, build_probe
-from cluster import Cluster, hearsay, wait_for
+from cluster import hearsay, wait_for
 from terminal import Terminal
 
 COUNT = 2500  # three pages
@@ -22,15 +23,14 @@ def publish_lines(broker, topic, lines):
 
 @pytest.fixture(scope="module")
 def house(tmp_path_factory):
-    c = Cluster(tmp_path_factory.mktemp("house"))
-    broker = c.make(1)[0]
-    publish_lines(broker, "n", NUMBERS[:1200])
-    publish_lines(broker, "n", NUMBERS[1200:])
-    publish_lines(broker, "plug/a", [json.dumps({"ENERGY": {"Power": watts}}) for watts in (10, 40, 20)] + ["offline"])
-    broker.publish('plug/"b"\u202e', '{"ENERGY":{"Power":"-1.5"}}')
-    broker.publish("$own/x", "ON")
-    yield broker
-    assert not c.close()
+    with nats.cluster_in(tmp_path_factory.mktemp("house")) as c:
+        broker = c.make(1)[0]
+        publish_lines(broker, "n", NUMBERS[:1200])
+        publish_lines(broker, "n", NUMBERS[1200:])
+        publish_lines(broker, "plug/a", [json.dumps({"ENERGY": {"Power": watts}}) for watts in (10, 40, 20)] + ["offline"])
+        broker.publish('plug/"b"\u202e', '{"ENERGY":{"Power":"-1.5"}}')
+        broker.publish("$own/x", "ON")
+        yield broker
 
 
 def lines(broker, *args, env=None):

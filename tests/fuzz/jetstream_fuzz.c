@@ -4,6 +4,7 @@
 #include "base/utf8.h"
 #include "core/topics/filter.h"
 #include "server/jetstream/message.h"
+#include "server/jetstream/notice.h"
 #include "server/jetstream/subject.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -26,6 +27,14 @@ check_message(struct message *m)
     blob_drop(m);
 }
 
+static void
+check_notices(struct str batch)
+{
+    struct notice_context context = {0};
+    for (struct notice n; notice_get(&batch, &context, &n);)
+        CHECK(n.log_index < NOTICE_LOGS_MAX && n.topic.n <= TOPIC_BYTES_MAX);
+}
+
 int
 LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
@@ -35,6 +44,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct api_answer       answer;
     struct buf              again;
     uint8_t                 room[TOPIC_BYTES_MAX];
+    check_notices(rest);
     for (int i = 0; i < NATS_HEADER_COUNT; i++)
         in.header[i] = take_line(&rest);
     in.data = rest;

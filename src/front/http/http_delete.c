@@ -5,6 +5,7 @@
 #include "base/when.h"
 #include "core/types/types_text.h"
 #include "front/deletions.h"
+#include "front/http/http_feature.h"
 #include "front/render.h"
 
 /* Ends the JSON object in h->text with the member "brokers", and sends it. */
@@ -68,7 +69,8 @@ on_delete_done(struct conn *c, const struct delete_result *result)
 {
     struct http_conn *h = conn_state(c);
     if (result->err != ERR_OK) {
-        const struct http_problem p = problem_of(result->err);
+        const struct http_problem p =
+            result->err == ERR_UNAVAILABLE ? http_unavailable(c) : problem_of(result->err);
         http_reply_problem_with(c, h, &p, NULL);
         return;
     }
@@ -123,7 +125,7 @@ start_delete(struct conn *c, const struct http_ask *ask, bool has_filter)
                             : read_ids(r.extra, &request);
     if (wrong)
         return (struct http_problem){400, "bad_parameter", wrong};
-    enum err err = server_delete(c, &request, on_delete_done);
+    enum err err = server_start_deletion(c, &request, on_delete_done);
     return err == ERR_OK ? p : problem_of(err);
 }
 

@@ -12,10 +12,6 @@ http_feature_problem(const struct server *s, enum feature f)
 struct http_problem
 http_call_feature_problem(const struct server *s, const struct http_request *r)
 {
-    if (str_starts(r->path, STR("/topics")))
-        return r->method == METHOD_DELETE ? http_feature_problem(s, FEATURE_DELETE) : FINE;
-    if (str_eq(r->path, STR("/deletions")))
-        return http_feature_problem(s, FEATURE_DELETE);
     if (str_starts(r->path, STR("/groups")))
         return http_feature_problem(s, FEATURE_GROUPS);
     if (str_starts(r->path, STR("/delayed/")))

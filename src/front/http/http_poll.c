@@ -599,11 +599,6 @@ start(struct conn *c, struct http_conn *h, struct wish *w)
             http_reply_problem_with(c, h, &denied, NULL);
             return;
         }
-    struct http_problem lacking = http_feature_problem(conn_server(c), FEATURE_COVERED);
-    if (w->covered && lacking.status) {
-        http_reply_problem_with(c, h, &lacking, NULL);
-        return;
-    }
     if (!h->as.head) {
         w->from.parked = h->parked;
         h->parked      = 0;

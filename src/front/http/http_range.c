@@ -79,7 +79,7 @@ bool
 http_range_start(struct conn *c, const struct range *range, struct range_visitor *visitor)
 {
     struct http_conn   *h = conn_state(c);
-    struct http_problem p = http_feature_problem(conn_server(c), FEATURE_RANGES);
+    struct http_problem p = {0};
     for (uint32_t i = 0; i < range->filter_count && !p.status; i++)
         if (!conn_may_subscribe(c, range->filter[i]))
             p = http_denied(c, HTTP_NEEDS_SUBSCRIBE);
@@ -102,6 +102,8 @@ http_range_end(struct conn *c, const struct range_result *result)
     if (result->err == ERR_BUSY)
         http_reply_problem(c, h, 503, "too_many",
                            "clients have left too many answers unread: try again soon");
+    else if (result->err == ERR_UNAVAILABLE)
+        http_reply_unavailable(c, h);
     else if (result->err != ERR_OK)
         http_reply_problem(c, h, 503, "unreadable",
                            "the messages cannot be read from disk: use another broker");

@@ -14,6 +14,7 @@
 #include "core/types/vector.h"
 #include "front/mqtt/last.h"
 #include "front/mqtt/mqtt.h"
+#include "front/range.h"
 #include "front/render.h"
 
 enum {
@@ -94,13 +95,29 @@ parse_since(struct str history, struct wall *since)
     return is;
 }
 
+static bool
+lies_after(const struct server *s, struct str cursor, struct mark m)
+{
+    struct vector v;
+    uint64_t      stamp;
+    const char   *why;
+    vector_init(&v);
+    bool is_after =
+        cursor_decode(cursor, cluster_tag(s), &v, &stamp, &why) == ERR_OK && !vector_has(&v, m);
+    vector_fini(&v);
+    return is_after;
+}
+
 bool
-mqtt_history_covers(const struct subscription *subscription, const struct entry *e)
+mqtt_history_covers(const struct server *s, const struct subscription *subscription,
+                    const struct entry *e)
 {
     struct wall since;
     if (!subscription->history || subscription->is_reading_history ||
         subscription->is_history_sent || str_eq(str_of(subscription->history), STR("earliest")))
         return false; /* a retained message may be older than the log */
+    if (subscription->history_lsn == RANGE_NO_LSN)
+        return lies_after(s, str_of(subscription->history), e->mark);
     if (subscription->history_lsn > 0)
         return e->lsn >= subscription->history_lsn;
     return !parse_since(str_of(subscription->history), &since) || e->wall.ms >= since.ms;

@@ -64,7 +64,8 @@ MUST_USE bool mqtt_history_parse_from(const struct server *s, struct str from, s
  * from that time on.  With a cursor it is always true, because the client has either seen the
  * message or will receive it as history.  With "earliest" it is always false, because a retained
  * message may be older than the log.  With "$last/N", it is true for one of those N messages. */
-bool mqtt_history_covers(const struct subscription *subscription, const struct entry *e);
+bool mqtt_history_covers(const struct server *s, const struct subscription *subscription,
+                         const struct entry *e);
 
 /* Changes the start of a subscription's history, also in the saved session and in the record. */
 void mqtt_history_set_start(struct mqtt_session *s, struct subscription *subscription,

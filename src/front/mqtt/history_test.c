@@ -52,8 +52,8 @@ history_has_what_is_retained(void **state)
     struct subscription *subscription = subscriptions_add(&w, STR("a"));
     for (size_t i = 0; i < sizeof row / sizeof *row; i++) {
         subscriptions_set_history(&w, subscription, str_of(row[i].history));
-        assert_int_equal(mqtt_history_covers(subscription, &older), row[i].has_old);
-        assert_int_equal(mqtt_history_covers(subscription, &newer), row[i].has_new);
+        assert_int_equal(mqtt_history_covers(NULL, subscription, &older), row[i].has_old);
+        assert_int_equal(mqtt_history_covers(NULL, subscription, &newer), row[i].has_new);
     }
     subscriptions_free(&w);
 }

@@ -138,9 +138,10 @@ send_page(struct conn *c, struct mqtt_conn *m, struct retained_sender *r,
         const struct entry *e = &r->page->entry[r->next];
         if (!mqtt_may_send(c, m))
             return false; /* until the client acknowledges a message */
-        bool comes_from_log = e->lsn < subscription->retained_upto
-                                  ? e->live == 0 && mqtt_history_covers(subscription, e)
-                                  : !server_was_relayed(conn_server(c), e);
+        bool comes_from_log =
+            e->lsn < subscription->retained_upto
+                ? e->live == 0 && mqtt_history_covers(conn_server(c), subscription, e)
+                : !server_was_relayed(conn_server(c), e);
         if (!comes_from_log && !server_is_deleted(conn_server(c), e))
             mqtt_send_retained(c, m, e, subscription);
     }

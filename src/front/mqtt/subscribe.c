@@ -191,9 +191,7 @@ parse_history(const struct mqtt_session *s, struct str filter, struct str from, 
     if (from.n == 0)
         return 0;
     bool        is_last = str_starts(from, STR(MQTT_LAST_PREFIX));
-    const char *why     = is_last ? server_facts(s->server)->engine.lacks[FEATURE_RANGES] : NULL;
-    if (is_shared)
-        why = "shared subscriptions have none";
+    const char *why     = is_shared ? "shared subscriptions have none" : NULL;
     if (!why && !mqtt_history_parse_from(s->server, from, history))
         why = is_last ? "the number must be from 1 to 1000000"
                       : "it must be 'earliest', a time such as 10m, or a cursor";

@@ -176,6 +176,12 @@ conn_page_start(struct conn *c, const struct entry *e)
 
 /* ---- the cache of encoded output ---- */
 
+static void *
+owner_of(struct server *s)
+{
+    return s->conns.out.runs.calls ? (void *)s : server_broker(s);
+}
+
 /* Sends the cached output that begins at the subscription's position, and advances the subscription
  * to the end of that output. Returns false if the cache has no such output or the connection has no
  * room. */
@@ -185,7 +191,7 @@ deliver_cached(struct conn *c, struct sub *sub, enum output_format face, uint64_
     struct server *s = c->server;
     if (!conn_has_room(c) || conn_is_closing(c))
         return false;
-    struct run *run = runs_find(&s->conns.out.runs, server_broker(s), sub->session, face);
+    struct run *run = runs_find(&s->conns.out.runs, owner_of(s), sub->session, face);
     if (!run || run->expires.ms <= s->wall.ms)
         return false;
     /* Shared output takes no extra memory, so it need not fit into the connection's room. A copy
@@ -199,7 +205,7 @@ deliver_cached(struct conn *c, struct sub *sub, enum output_format face, uint64_
         conn_write(c, parcel_bytes(run->output.bytes));
     else
         return false;
-    broker_move(server_broker(s), sub->session, &run->to, run->messages);
+    run_skip(&s->conns.out.runs, run, owner_of(s), sub->session);
     s->counters.deliveries += run->messages;
     s->counters.gaps += run->gaps;
     count_delivery(s, sub, run->lsn, run->wall, run->messages);
@@ -324,8 +330,6 @@ draft_output(struct conn *c, struct sub *sub, struct run *run, entry_renderer *r
     return more;
 }
 
-/* Cached output is keyed by positions in core, so with another engine each subscriber's output is
- * encoded separately. */
 uint64_t
 server_deliver(struct conn *c, struct sub *sub, enum output_format face,
                entry_renderer *render_entry)
@@ -333,14 +337,13 @@ server_deliver(struct conn *c, struct sub *sub, enum output_format face,
     struct server *s    = c->server;
     uint64_t       note = 0;
     bool           is_uncached =
-        !server_broker(s) || broker_sessions(server_broker(s)) == 1 || sub->is_checked;
+        (server_broker(s) && broker_sessions(server_broker(s)) == 1) || sub->is_checked;
     bool drafts = output_format_is_text(face) && threads_are_in_use(s->loop);
     for (bool more = true; more;) {
         if (!is_uncached && deliver_cached(c, sub, face, &note))
             continue;
         struct run *shared =
-            is_uncached ? NULL
-                        : run_begin(&s->conns.out.runs, server_broker(s), sub->session, face);
+            is_uncached ? NULL : run_begin(&s->conns.out.runs, owner_of(s), sub->session, face);
         struct run     own     = {.face = face};
         struct run    *run     = shared ? shared : &own;
         struct parcel *bytes   = NULL;
@@ -349,7 +352,7 @@ server_deliver(struct conn *c, struct sub *sub, enum output_format face,
                                                        shared ? &bytes : NULL);
         note                   = run->note != 0 ? run->note : note;
         if (bytes && s->counters.expired == expired) /* skipped messages are not in its counts */
-            run_end(&s->conns.out.runs, run, server_broker(s), sub->session, bytes);
+            run_end(&s->conns.out.runs, run, owner_of(s), sub->session, bytes);
         parcel_drop(bytes);
     }
     return note;

@@ -21,21 +21,41 @@ runs_clear(struct runs *r)
         place_fini(&r->at[i].to);
         parcel_drop(r->at[i].output.bytes);
     }
+    const struct place_calls *calls = r->calls;
     runs_init(r);
+    r->calls = calls;
 }
 
 /* The newest first. */
 struct run *
-runs_find(struct runs *r, const struct broker *b, uint64_t session, enum output_format face)
+runs_find(struct runs *r, const void *owner, uint64_t session, enum output_format face)
 {
-    uint64_t number = broker_place_number(b, session);
+    uint64_t number =
+        r->calls ? r->calls->number_of(owner, session) : broker_place_number(owner, session);
     for (uint32_t i = 1; number != 0 && i <= RUNS_MAX; i++) {
         uint32_t    at  = (r->next + RUNS_MAX - i) % RUNS_MAX;
         struct run *run = &r->at[at];
-        if (r->number[at] == number && run->face == face && broker_is_at(b, session, &run->from))
+        if (r->number[at] == number && run->face == face &&
+            (r->calls ? r->calls->is_at(owner, session, &run->from)
+                      : broker_is_at(owner, session, &run->from)))
             return run;
     }
     return NULL;
+}
+
+void
+run_skip(const struct runs *r, const struct run *run, void *owner, uint64_t session)
+{
+    if (r->calls)
+        r->calls->move(owner, session, &run->to, run->messages);
+    else
+        broker_move(owner, session, &run->to, run->messages);
+}
+
+static bool
+take_place(const struct runs *r, void *owner, uint64_t session, struct place *p)
+{
+    return r->calls ? r->calls->take(owner, session, p) : broker_place(owner, session, p);
 }
 
 static void
@@ -49,7 +69,7 @@ drop_bytes(struct runs *r, struct run *run)
 }
 
 struct run *
-run_begin(struct runs *r, struct broker *b, uint64_t session, enum output_format face)
+run_begin(struct runs *r, void *owner, uint64_t session, enum output_format face)
 {
     struct run *run = &r->at[r->next];
     drop_bytes(r, run);
@@ -57,19 +77,19 @@ run_begin(struct runs *r, struct broker *b, uint64_t session, enum output_format
     run->note = run->output.packets = run->output.payload_bytes = 0;
     run->face                                                   = face;
     run->expires                                                = (struct wall){INT64_MAX};
-    return broker_place(b, session, &run->from) ? run : NULL;
+    return take_place(r, owner, session, &run->from) ? run : NULL;
 }
 
 void
-run_end(struct runs *r, struct run *run, struct broker *b, uint64_t session, struct parcel *bytes)
+run_end(struct runs *r, struct run *run, void *owner, uint64_t session, struct parcel *bytes)
 {
-    if (parcel_size(bytes) > RUNS_BYTES_MAX || !broker_place(b, session, &run->to))
+    if (parcel_size(bytes) > RUNS_BYTES_MAX || !take_place(r, owner, session, &run->to))
         return;
     parcel_keep(bytes);
     run->output.bytes = bytes;
     run->held_bytes   = parcel_size(bytes);
     r->held += run->held_bytes;
-    r->number[run - r->at] = place_number(&run->from);
+    r->number[run - r->at] = (r->calls ? r->calls->number : place_number)(&run->from);
     for (uint32_t i = 1; r->held > RUNS_BYTES_MAX && i < RUNS_MAX; i++)
         drop_bytes(r, &r->at[(r->next + i) % RUNS_MAX]);
     r->next = (r->next + 1) % RUNS_MAX;

@@ -12,7 +12,14 @@
 #include "front/encoded_output.h"
 #include "front/output_format.h"
 
-struct broker;
+/* How an engine compares and moves its sessions; core/delivery/place.h has the contracts. */
+struct place_calls {
+    uint64_t (*number_of)(const void *owner, uint64_t session);
+    uint64_t (*number)(const struct place *p);
+    bool (*is_at)(const void *owner, uint64_t session, const struct place *p);
+    bool (*take)(void *owner, uint64_t session, struct place *p);
+    void (*move)(void *owner, uint64_t session, const struct place *to, uint32_t deliveries);
+};
 
 enum {
     RUNS_MAX       = 128,
@@ -34,23 +41,25 @@ struct run {
 };
 
 struct runs {
-    struct run at[RUNS_MAX];
-    uint64_t   number[RUNS_MAX]; /* where each begins, by place_number(); 0: it has no bytes */
-    uint32_t   next;             /* to be overwritten */
-    size_t     held;             /* memory of their bytes */
+    /* NULL if the `owner` of the functions below is core's struct broker. */
+    const struct place_calls *calls;
+    struct run                at[RUNS_MAX];
+    uint64_t number[RUNS_MAX]; /* where each begins, by place_number(); 0: it has no bytes */
+    uint32_t next;             /* to be overwritten */
+    size_t   held;             /* memory of their bytes */
 };
 
 void runs_init(struct runs *r);
 /* Gives all memory back; it may be used again. */
 void runs_clear(struct runs *r);
 /* One that begins where the session stands, or NULL. */
-struct run *runs_find(struct runs *r, const struct broker *b, uint64_t session,
-                      enum output_format face);
+struct run *runs_find(struct runs *r, const void *owner, uint64_t session, enum output_format face);
 /* Begin one where the session stands; NULL: that cannot be told.  It is found once run_end() was
  * called, which keeps what was written, `note` and the counts.  In between runs_find() and
  * run_begin() are not called. */
-struct run *run_begin(struct runs *r, struct broker *b, uint64_t session, enum output_format face);
-void        run_end(struct runs *r, struct run *run, struct broker *b, uint64_t session,
-                    struct parcel *bytes);
+struct run *run_begin(struct runs *r, void *owner, uint64_t session, enum output_format face);
+void run_end(struct runs *r, struct run *run, void *owner, uint64_t session, struct parcel *bytes);
+/* Moves a session from the beginning of the run to its end. */
+void run_skip(const struct runs *r, const struct run *run, void *owner, uint64_t session);
 
 #endif

@@ -13,13 +13,11 @@
 #include "core/types/page.h"
 #include "core/types/vector.h"
 #include "front/delays.h"
-#include "front/users.h"
 #include "io/entropy.h"
 #include "server/embedded/store_jobs.h"
 
 enum {
     PAGE_BYTES        = 1 << 20,
-    MERGED_IDS_MAX    = 1024,
     RETIRED_HEADS_MAX = DELETION_MARKS_MAX / 2, /* further ones count if messages are left here */
 };
 
@@ -129,42 +127,6 @@ knows_all_ids(const struct delete_request *r, const struct deletion *heads)
     return true;
 }
 
-/* Deletions are limited in number, so a new deletion by id absorbs the earlier ones that fit into
- * MERGED_IDS_MAX.  Writes the combined ids to `ids`, and returns their count. */
-static uint32_t
-merge_ids(const struct delete_request *r, const struct deletions *set,
-          struct mark ids[MERGED_IDS_MAX])
-{
-    uint32_t count = r->id_count;
-    memcpy(ids, r->ids, count * sizeof *ids);
-    for (uint32_t i = 0; set && i < set->count; i++) {
-        const struct deletion *old = &set->at[i];
-        if (old->filter.n > 0 || old->mark_count > MERGED_IDS_MAX - count)
-            continue;
-        memcpy(ids + count, old->marks, old->mark_count * sizeof *ids);
-        count += old->mark_count;
-    }
-    return deletion_sort_marks(ids, count, false);
-}
-
-/* Takes over `set`, which is the broker's deletions with the new one. */
-static void
-store_deletion(struct delete_job *j, const struct record *r, struct deletions *set)
-{
-    const struct deletions *old         = server_deletions(j->server);
-    bool                    is_too_many = old && set->count > old->count &&
-                       (set->count > DELETIONS_MAX || blob_bytes(set) > DELETIONS_BYTES_MAX);
-    blob_drop(set);
-    if (is_too_many) {
-        finish_job(j, ERR_LIMIT);
-        return;
-    }
-    struct str user = conn_caller_name(conn_of(j));
-    tracef(TRACE_INFO, "%.*s deletes messages with the record %.*s", STR_ARG(user),
-           STR_ARG(r->key));
-    deleting_store_rows(j->server, r, 1);
-}
-
 static void
 make_deletion(struct delete_job *j)
 {
@@ -183,7 +145,7 @@ make_deletion(struct delete_job *j)
     if (r->filter.n == 0) {
         d.filter     = STR("");
         d.marks      = ids;
-        d.mark_count = merge_ids(r, server_deletions(j->server), ids);
+        d.mark_count = deletion_merge_ids(r, server_deletions(j->server), ids);
     }
     if (d.mark_count == 0 || d.mark_count > DELETION_MARKS_MAX) { /* 0: the broker is empty */
         finish_job(j, d.mark_count == 0 ? ERR_OK : ERR_LIMIT);
@@ -198,9 +160,11 @@ make_deletion(struct delete_job *j)
     if (r->is_dry_run) {
         j->counted = deletions_add(NULL, &record, 1, &replaced);
         start_count(j);
+    } else if (deletion_fits(server_deletions(j->server), &record)) {
+        deletion_log(conn_of(j), &record);
+        deleting_store_rows(j->server, &record, 1);
     } else {
-        store_deletion(j, &record,
-                       deletions_add(server_deletions(j->server), &record, 1, &replaced));
+        finish_job(j, ERR_LIMIT);
     }
     buf_fini(&body);
     buf_fini(&replaced);
@@ -276,7 +240,7 @@ on_searched(struct background_work *w)
 }
 
 enum err
-server_delete(struct conn *c, const struct delete_request *request, delete_done *done)
+embedded_start_deletion(struct conn *c, const struct delete_request *request, delete_done *done)
 {
     struct server      *s    = c->server;
     struct delete_job **slot = s->embedded->deleting.jobs;

@@ -10,7 +10,7 @@
 enum { ROWS_MAX = 128 }; /* in one commit */
 
 const struct deletions *
-server_deletions(const struct server *s)
+embedded_deletions(const struct server *s)
 {
     return server_broker(s) ? broker_deletions(server_broker(s)) : NULL;
 }

@@ -19,12 +19,10 @@
 #ifndef SERVER_EMBEDDED_DELETING_H
 #define SERVER_EMBEDDED_DELETING_H
 
-#include "front/deletions.h"
+#include "server/deletion_request.h"
 
 /* A report is a GROUP frame with the text "! VERSION STATE PERCENT". */
 #define DELETING_FRAME "! "
-
-enum { DELETE_JOBS_MAX = 8 };
 
 struct erasure_report {
     uint64_t nonce; /* of the process that has sent it */

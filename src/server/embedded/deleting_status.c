@@ -90,7 +90,7 @@ deleting_on_frame(struct server *s, const struct addr *from, struct str text)
 }
 
 uint32_t
-server_erasures(const struct server *s, struct erasure at[MEMBERS_MAX])
+embedded_erasures(const struct server *s, struct erasure at[MEMBERS_MAX])
 {
     const struct erasure_report own   = own_report(s);
     uint32_t                    count = 0, reachable = reachable_slots(s);

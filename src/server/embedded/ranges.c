@@ -304,7 +304,7 @@ choose_topics(struct range_job *job, const struct conn *c)
 }
 
 enum err
-server_read_range(struct conn *c, const struct range *range, struct range_visitor *visitor)
+embedded_read_range(struct conn *c, const struct range *range, struct range_visitor *visitor)
 {
     struct range_queue *queue = &c->server->embedded->ranges;
     if (queue->waiting_count >= RANGES_WAITING_MAX || c->server->life == LIFE_CLOSED)

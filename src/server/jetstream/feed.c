@@ -29,6 +29,7 @@
 #include "base/blob.h"
 #include "core/topics/filter.h"
 #include "io/wall_us.h"
+#include "server/jetstream/js_live.h"
 
 enum {
     HOLE_MAX             = 50000, /* the most slots after the tail */
@@ -171,6 +172,8 @@ on_fetched(void *ctx)
         else
             blob_drop(m);
     }
+    if (r->next > f->tail_end + HOLE_MAX)
+        jump_to(l, r->next - 1);
     mark_erased(l, f->tail_end + 1, r->next);
     advance_tail(l);
 }
@@ -280,10 +283,16 @@ feed_on_message(struct jetstream *js, const struct nats_message *in)
     if (!str_to_u64(str_cut(rest, 0, dot), &index) || index >= js->streams ||
         js->log[index].feed.state == FEED_OFF)
         return;
-    struct log     *l = &js->log[index];
+    struct log *l = &js->log[index];
+    rest          = str_cut(rest, dot + 1, rest.n);
+    if (str_starts(rest, STR(KIND_LIVE))) {
+        js_live_on_message(l, in, str_cut(rest, sizeof KIND_LIVE - 1, rest.n));
+        return;
+    }
     struct message *m = message_from_nats(&l->partition, in, wall_us_now());
     if (!m)
         return;
+    js->counts.received++;
     js_observe_stamp(js, m->lamport);
     on_news(l, m);
 }

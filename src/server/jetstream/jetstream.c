@@ -17,7 +17,9 @@
 #include "server/jetstream/js_users.h"
 #include "server/jetstream/leases.h"
 #include "server/jetstream/partners.h"
+#include "server/jetstream/heads.h"
 #include "server/jetstream/reader.h"
+#include "server/jetstream/removal.h"
 #include "server/jetstream/subject.h"
 #include "server/jetstream/work.h"
 
@@ -40,15 +42,10 @@ _Static_assert(SLOT_FEEDS + JS_STREAMS_MAX <= NATS_SLOTS_MAX, "each feed has a s
 static const struct engine_facts facts = {
     .lacks =
         {
-            [FEATURE_DELETE] = "messages cannot be deleted" BUT
-                               "remove them from the streams with the tools of NATS",
-            [FEATURE_RANGES] = "there are no ranges, last messages or series" BUT
-                               "read forward from a time or a cursor",
             [FEATURE_PEERS] = "brokers have no links and need not be forgotten" BUT
                               "start and stop them as you like",
             [FEATURE_AFTER] = "messages are in order only within a topic" BUT
                               "leave out Hearsay-After, or the cursor of the publish",
-            [FEATURE_COVERED] = "all brokers read the same streams" BUT "leave out covered=1",
         },
     .sessions = &js_session_store,
     .unknown  = "outcome unknown: the NATS servers did not answer in time; the message may be "
@@ -68,6 +65,13 @@ js_schedule_turn(struct jetstream *js)
     js->server->dirty = true;
     if (js->link)
         loop_touch(js->server->loop);
+}
+
+struct conn *
+js_find_conn(const struct jetstream *js, uint64_t handle)
+{
+    struct conn *c = pool_find(&js->server->conns.pool, handle);
+    return c && !conn_is_closing(c) && js->server->life != LIFE_CLOSED ? c : NULL;
 }
 
 enum err
@@ -148,18 +152,6 @@ static enum err
 check_options(struct server *s, struct buf *problem)
 {
     const struct config *c = s->config;
-    for (uint32_t i = 0; i < c->topics.count; i++) {
-        const struct topic_rule *rule = &c->topics.rule[i];
-        if (rule->store && rule->keep == 0 && rule->retention_ms == 0)
-            continue;
-        buf_sayf(problem, "[topic \"%.*s\"]: every message is stored" BUT "remove '%s'",
-                 STR_ARG(rule->filter),
-                 !rule->store      ? "store = no"
-                 : rule->keep == 1 ? "keep = 1"
-                 : rule->keep > 1  ? "keep"
-                                   : "retention");
-        return ERR_INVALID;
-    }
     if (c->mqtt_acks == COPIES_ALL || c->mqtt_acks > (int)c->nats_replicas / 2 + 1) {
         buf_sayf(problem, "mqtt-acks: every publish waits for a majority of the servers" BUT
                           "remove the option, or ask for no more than a majority");
@@ -208,8 +200,12 @@ static void
 apply_options(struct server *s)
 {
     struct jetstream *js = s->jetstream;
+    trimming_reset(js);
     rules_fini(&js->rules);
     rules_init(&js->rules, s->config->topics.rule, s->config->topics.count);
+    js->has_removing_rules = false;
+    for (uint32_t i = 0; i < js->rules.count; i++)
+        js->has_removing_rules |= rule_removes(&js->rules.at[i]);
     apply_payload_limit(js);
     js_load_users(s);
 }
@@ -250,6 +246,7 @@ on_up(void *ctx, struct str server, size_t payload_bytes_max)
         js->bucket[i].missing_since.ms = 0;
         log_poll_soon(&js->bucket[i]);
     }
+    nats_link_listen(js->link, SLOT_ECHO, str_of(js->live.echo_subject));
     announcing_listen(js);
     interests_listen(js);
     for (uint32_t i = 0; i < js->streams; i++) {
@@ -274,6 +271,7 @@ on_down(void *ctx, struct str why)
     for (int i = 0; i < BUCKET_COUNT; i++)
         log_suspect(&js->bucket[i], "the broker has lost its connection; try again soon");
     js_expire_requests(js, true);
+    publishing_expire_live(js);
 }
 
 static void
@@ -305,6 +303,8 @@ on_message(void *ctx, uint32_t slot, const struct nats_message *m)
         js_on_frame(js, m);
     else if (slot == SLOT_BROKERS)
         js_brokers_on_message(js, m->data);
+    else if (slot == SLOT_ECHO)
+        publishing_on_echo(js, m->data);
     else if (slot == SLOT_NOTICES)
         announcing_on_batch(js, m->data);
     else
@@ -408,6 +408,11 @@ on_tick(void *ctx)
     js_orphans_tick(js);
     compute_readiness(s);
     readers_tick(js);
+    publishing_expire_live(js);
+    heads_check(js);
+    js_delete_tick(js);
+    js_deleting_tick(js);
+    trimming_tick(js);
     catalogs_tick(js);
     js_monitor_tick(js);
     js_work_tick(js);
@@ -431,6 +436,7 @@ run_turn(struct server *s)
     js_run_deferred(s->jetstream);
     js_orphans_flush(s->jetstream);
     js_work_turn(s->jetstream);
+    publishing_send_echo(s->jetstream);
     nats_link_flush(s->jetstream->link, publishing_batch_ms(s->jetstream));
 }
 
@@ -457,6 +463,8 @@ build_subjects(struct jetstream *js)
     snprintf(js->live_prefix, sizeof js->live_prefix, "hearsay.%.*s.live.",
              STR_ARG(buf_str(&js->cluster)));
     snprintf(js->queue_group, sizeof js->queue_group, "%016llx", (unsigned long long)js->nonce);
+    snprintf(js->live.echo_subject, sizeof js->live.echo_subject, "hearsay.%.*s.echo.%s",
+             STR_ARG(buf_str(&js->cluster)), js->queue_group);
     snprintf(js->flush_subject, sizeof js->flush_subject, "hearsay.%.*s.flush",
              STR_ARG(buf_str(&js->cluster)));
 }
@@ -499,6 +507,9 @@ open_engine(struct server *s, struct buf *problem)
     list_init(&js->queries);
     list_init(&js->lookups_waiting);
     list_init(&js->catalogs);
+    list_init(&js->head_waits);
+    js_ranges_init(js);
+    s->conns.out.runs.calls = &js_places;
     build_subjects(js);
     set_engine_facts(js);
     for (uint32_t i = 0; i < js->streams; i++)
@@ -568,6 +579,11 @@ stop_threads(struct server *s)
         return;
     js_work_stop(js);
     js_monitor_fini(js);
+    heads_check(js);
+    js_ranges_stop(js);
+    js_delete_tick(js);
+    js_deleting_reset(js);
+    trimming_reset(js);
     announcing_fini(js);
     nats_link_free(js->link);
     js->link = NULL;
@@ -587,6 +603,8 @@ free_engine(struct server *s)
         feed_fini(&js->log[i]);
     js_sessions_fini(js);
     interests_fini(js);
+    window_clear(&js->live.window);
+    blob_drop(js->deletions);
     publishing_fini(js);
     js_brokers_fini(js);
     js_orphans_fini(js);
@@ -647,8 +665,7 @@ has_records(const struct server *s)
 static bool
 stores_topic(const struct server *s, struct str topic)
 {
-    (void)s, (void)topic;
-    return true;
+    return s->jetstream->rules.count == 0 || rules_find(&s->jetstream->rules, topic)->store;
 }
 
 /* Always true: every acknowledgement means a majority, and fronts refuse requests for more
@@ -662,8 +679,10 @@ has_copies(const struct server *s, const struct outcome *of, int wanted, uint32_
 }
 
 static enum err
-await_copies(struct conn *c, const struct await_args *args, uint64_t ref)
+begin_await(struct conn *c, const struct await_args *args, uint64_t ref)
 {
+    if (args->kind == AWAIT_COVERED)
+        return heads_await_cursor(c, args, ref);
     CHECK(args->kind == AWAIT_COPIES);
     c->front->awaited(c, ref, true, (uint32_t)c->server->facts.engine.copies_max);
     return ERR_OK;
@@ -713,7 +732,7 @@ discard_local_state(struct server *s, struct local_state_list *list)
                                                        .ctx      = s});
 }
 
-/* ---- stubs: this engine has no persistent sessions, unstored topics or peers ---- */
+/* ---- stubs: this engine has no persistent sessions or peers ---- */
 
 static bool
 answer_false(const struct server *s)
@@ -727,13 +746,6 @@ count_link_ups(const struct server *s)
 {
     (void)s;
     return 0;
-}
-
-static bool
-has_live(const struct server *s, uint64_t session)
-{
-    (void)s, (void)session;
-    return false;
 }
 
 static bool
@@ -779,7 +791,11 @@ const struct engine engine_jetstream = {
     .next_ready     = js_next_ready,
     .pull           = js_pull,
     .stall          = ignore_stall,
-    .has_live       = has_live,
+    .has_live       = js_has_live,
+    .read_range     = js_read_range,
+    .start_deletion = js_delete,
+    .deletions      = js_deletions,
+    .erasures       = js_erasures,
     .latest         = js_query_latest,
     .render_metrics = js_render_metrics,
     .vector         = get_vector,
@@ -792,7 +808,7 @@ const struct engine engine_jetstream = {
     .origin_of      = origin_of,
     .cursor         = js_cursor,
     .caught_up      = js_caught_up,
-    .await          = await_copies,
+    .await          = begin_await,
     .topics_part    = js_topics_part,
     .topics_found   = js_topics_found,
     .standing       = js_query_retained,

@@ -26,6 +26,10 @@
  *   window.c       holds messages by number, and ring.c in a queue
  *   reader.c       reads a range of a stream's history
  *   sessions.c     finds the next message of each subscription
+ *   js_live.c      delivers the messages of topics that are not stored
+ *   heads.c        waits until the broker knows the newest message of each stream
+ *   js_ranges.c    reads the last messages, and ranges of time
+ *   removal.h      deletes messages, and applies `keep`; it lists its own files
  *   queries.c      finds the newest message of a topic, and retained messages
  *   catalog.c      lists the names of topics
  *   brokers.c      exchanges heartbeats and MQTT takeovers; answers /cluster and /metrics
@@ -58,8 +62,7 @@
  *
  * The engine lacks some features, among them work groups, delayed messages, persistent MQTT
  * sessions and shared subscriptions.  open() lists them in server.facts.engine, so that the fronts
- * refuse requests for them.  The engine also stores every message, so check() refuses the topic
- * options `store = no`, `keep` and `retention` of topics. */
+ * refuse requests for them. */
 extern const struct engine engine_jetstream;
 
 #endif

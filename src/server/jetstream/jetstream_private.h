@@ -26,7 +26,9 @@
 #ifndef SERVER_JETSTREAM_JETSTREAM_PRIVATE_H
 #define SERVER_JETSTREAM_JETSTREAM_PRIVATE_H
 
+#include "core/topics/filters.h"
 #include "core/topics/rules.h"
+#include "server/deletion_request.h"
 #include "server/jetstream/window.h"
 #include "server/server_private.h"
 
@@ -40,6 +42,10 @@ enum {
     JS_GIVE_UP_MS = 10000,
     /* How long feeds and NATS subscriptions stay without a session: long polls come and go. */
     JS_LINGER_MS = 15000,
+    /* By how much the clocks of brokers and servers may differ, and how much later than its own
+     * time a message may therefore be stored. */
+    JS_CLOCK_SKEW_MS  = 5000,
+    JS_STORE_DELAY_MS = JS_GIVE_UP_MS + JS_CLOCK_SKEW_MS,
     /* The budget for replies that were requested and have not arrived yet.  Readers have one such
      * budget, and the lookups of queries.c have another. */
     JS_PENDING_REPLY_BYTES = 16 << 20,
@@ -47,9 +53,18 @@ enum {
     JS_WHY_BYTES           = 640, /* size of a buffer for an error text */
 };
 /* The subscription slots of the NATS link: replies, messages of other brokers, changed records,
- * requests for MQTT clients, frames, notices, the echo of live messages, and from SLOT_FEEDS on one slot
- * for the feed of each log.  interests.c has all further slots. */
-enum { SLOT_INBOX, SLOT_BROKERS, SLOT_RECORDS, SLOT_CLIENTS, SLOT_FRAMES, SLOT_NOTICES, SLOT_ECHO, SLOT_FEEDS };
+ * requests for MQTT clients, frames, notices, the echo of live messages, and from SLOT_FEEDS on one
+ * slot for the feed of each log.  interests.c has all further slots. */
+enum {
+    SLOT_INBOX,
+    SLOT_BROKERS,
+    SLOT_RECORDS,
+    SLOT_CLIENTS,
+    SLOT_FRAMES,
+    SLOT_NOTICES,
+    SLOT_ECHO,
+    SLOT_FEEDS
+};
 
 /* A growing first-in, first-out queue that holds one reference to each of its messages.  A ring of
  * all zeros is empty. */
@@ -135,6 +150,7 @@ struct log {
     struct list unanswered;   /* the publishes without an acknowledgement, oldest first */
     struct mono answered_at;  /* when the stream last acknowledged a publish */
     bool        is_throttled; /* the leader is overloaded, so publishes wait for a tick */
+    uint64_t    own_head;     /* the last message that this broker has stored */
     struct feed feed;
 };
 
@@ -216,6 +232,36 @@ struct jetstream {
     uint64_t        waiting_for, lsn;
     struct message *lent; /* keeps the last result of js_pull() alive */
 
+    /* js_live.c, and the live publishes of publishing.c that wait for their echo */
+    struct {
+        struct window window;
+        uint64_t      count, backlog_count; /* messages so far; sessions for which some wait */
+        uint64_t      published, lost;
+        uint64_t      echo_asked; /* `published` when the last echo was sent */
+        struct list   unconfirmed;
+        char          echo_subject[JS_NAME_BYTES];
+    } live;
+
+    /* heads.c and js_ranges.c */
+    struct list head_waits;
+    uint32_t    cursor_wait_count;
+    struct {
+        struct list waiting, running;
+        uint32_t    count, running_count;
+    } ranges;
+
+    /* removal.h */
+    struct deletions     *deletions;
+    struct js_delete_job *delete_jobs[DELETE_JOBS_MAX];
+    struct {
+        struct deletion_walk *walk;
+        struct mono           paused_until;
+        bool                  has_work;
+    } erasing;
+    struct trimming *trimming;
+    bool             has_removing_rules;
+    bool may_use_reserve; /* the current publish frees space, and ignores disk-reserve */
+
     /* queries.c and catalog.c */
     struct list queries, catalogs, lookups_waiting;
     uint32_t    query_count, catalog_count, lookups_pending;
@@ -240,7 +286,7 @@ struct jetstream {
     struct js_brokers *brokers;
     struct js_monitor *monitor;
     struct {
-        uint64_t connects, retries, reads; /* for metrics.def */
+        uint64_t connects, retries, reads, shared, received, suspicions; /* for metrics.def */
     } counts;
 };
 
@@ -277,6 +323,8 @@ js_append(struct buf *to, struct str text)
 
 /* ---- jetstream.c ---- */
 
+/* Returns the connection with this pool handle, or NULL if it or the server is closing. */
+struct conn *js_find_conn(const struct jetstream *js, uint64_t handle);
 /* Makes the loop call the engine at the end of this turn.  The engine then completes the deferred
  * requests and flushes the NATS link. */
 void js_schedule_turn(struct jetstream *js);
@@ -357,6 +405,8 @@ bool log_has_kept(struct log *l, bool is_missing);
 /* Returns whether clients get an error instead of waiting for the log.  That is so if the log is
  * UNKNOWN, has lost its majority, or has been DOWN for JS_HOLD_MS. */
 bool log_refuses_clients(const struct log *l);
+/* Calls js_unavailable() for a request that this log has failed to answer. */
+enum err log_unavailable(const struct log *l);
 
 /* ---- publishing.c ---- */
 
@@ -390,6 +440,12 @@ void publishing_resume(struct log *l);
 void publishing_tick(struct log *l);
 /* Answers the publishes of the records that have been applied, or have waited too long for it. */
 void publishing_on_records(struct jetstream *js);
+/* No server acknowledges a live message.  So at the end of a turn, the broker sends an echo to
+ * itself, and answers the live publishes before it when it comes back.  The third function fails
+ * those whose echo is overdue. */
+void publishing_send_echo(struct jetstream *js);
+void publishing_on_echo(struct jetstream *js, struct str text);
+void publishing_expire_live(struct jetstream *js);
 /* Returns the interval for nats_link_flush(): up to 6 ms under heavy load, and otherwise 0. */
 uint32_t publishing_batch_ms(const struct jetstream *js);
 
@@ -429,6 +485,8 @@ void ring_push(struct message_ring *r, struct message *m);
 struct message *ring_at(const struct message_ring *r, uint32_t index);
 /* Removes the oldest message of a ring that is not empty.  The caller takes over the reference. */
 struct message *ring_pop(struct message_ring *r);
+/* The same for the newest message. */
+struct message *ring_pop_newest(struct message_ring *r);
 /* Releases all messages and the ring's memory.  The ring remains usable. */
 void ring_clear(struct message_ring *r);
 
@@ -499,9 +557,12 @@ bool     js_session_cursor(const struct server *s, uint64_t session, struct vect
  * is the handle that js_subscribe() has stored in sub->session.
  *
  * js_subscribe() creates a session that starts where `args` says.  It returns UNAVAILABLE while any
- * log is UNKNOWN, or LIMIT if the broker has too many sessions or filters.  `parked` is ignored. */
+ * log is UNKNOWN, or LIMIT if the broker has too many sessions or filters. */
 enum err js_subscribe(struct conn *c, struct sub *sub, const struct subscribe_args *args,
                       const struct sub *parked);
+/* Lets sessions at the same place share encoded output.  Its owner is the server. */
+extern const struct place_calls js_places;
+bool                            js_has_live(const struct server *s, uint64_t session);
 /* Frees the session and its readers. */
 void js_unsubscribe(struct server *s, uint64_t session);
 /* Adds and removes filters of the session.  Returns LIMIT, and changes nothing, if there would be
@@ -542,6 +603,14 @@ enum err js_query_retained(struct conn *c, struct str filter, struct str from, s
                            bool is_early, uint64_t ref);
 /* Frees all open queries, without answering them. */
 void js_queries_fini(struct jetstream *js);
+
+/* ---- js_ranges.c ---- */
+
+void js_ranges_init(struct jetstream *js);
+/* Implements server_read_range(). */
+enum err js_read_range(struct conn *c, const struct range *range, struct range_visitor *visitor);
+/* Ends all reads, after heads_check() in LIFE_CLOSED. */
+void js_ranges_stop(struct jetstream *js);
 
 /* ---- brokers.c ---- */
 

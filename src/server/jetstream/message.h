@@ -125,7 +125,9 @@ enum {
     API_ACCOUNT_FULL  = 10002, /* the NATS account has reached its resource limits */
     API_SERVER_FULL   = 10023, /* the servers lack the resources */
     API_NO_MESSAGE    = 10037, /* the stream has no such message */
+    API_NO_SEQUENCE   = 10043, /* the stream has no message to remove under this number */
     API_STORAGE_FULL  = 10047, /* the servers lack the storage */
+    API_NOT_REMOVABLE = 10057, /* the same, or the stream forbids removals */
     API_NAME_IN_USE   = 10058, /* a stream of this name exists with other settings */
     API_NO_STREAM     = 10059, /* the stream does not exist */
     API_STORE_FAILED  = 10077, /* the stream could not store the message */

@@ -30,6 +30,7 @@
 #include "io/clock.h"
 #include "io/wall_us.h"
 #include "server/jetstream/bucket.h"
+#include "server/jetstream/js_live.h"
 #include "server/jetstream/records.h"
 #include "server/jetstream/subject.h"
 #include "server/keys.h"
@@ -48,7 +49,7 @@ enum {
 };
 
 struct publish {
-    struct list         in_stream; /* node in log.unanswered */
+    struct list         in_stream; /* node in log.unanswered, or jetstream.live.unconfirmed */
     struct log         *log;
     struct publish     *next; /* the next publish of the same connection */
     struct asker        who;
@@ -58,7 +59,8 @@ struct publish {
     uint8_t            *memory;
     size_t              bytes;
     uint64_t            topic_hash, time_us;
-    uint64_t            head; /* the log's head before this publish was sent */
+    uint64_t            head;        /* the log's head before this publish was sent */
+    uint64_t            live_number; /* counts the live publishes */
     struct mono         arrived, sent;
     struct list         requests;
     uint32_t            open_attempts; /* the attempts that the stream may have stored */
@@ -83,6 +85,7 @@ publishing_init(struct jetstream *js)
     pool_init(&js->publishes, sizeof(struct publish), WINDOW);
     buf_init(&js->repeated_origin, 0);
     list_init(&js->unapplied);
+    list_init(&js->live.unconfirmed);
 }
 
 void
@@ -164,7 +167,7 @@ finish_publish(struct publish *p, enum err err)
     release_records(p);
     while (p && p->is_done && !p->is_behind) {
         struct publish *next = p->next;
-        if (p->outcome.err == ERR_OK)
+        if (p->outcome.err == ERR_OK && !p->outcome.live)
             durations_add(&s->counters.publish, (uint32_t)mono_us_now() - p->who.came_us, 1);
         if (p->outcome.err == ERR_UNAVAILABLE)
             js_unavailable(js, p->log->why);
@@ -305,6 +308,7 @@ on_stored(struct publish *p, uint64_t seq, bool is_duplicate)
     l->answered_at   = js_now(l->js);
     l->js->answer_ms = mono_since(l->answered_at, p->sent);
     p->outcome.mark  = (struct mark){l->id, seq};
+    l->own_head      = seq > l->own_head ? seq : l->own_head;
     log_raise_head(l, seq);
     if (skips && !is_duplicate) /* servers may acknowledge a duplicate out of order */
         log_suspect(l, "it left publishes out; try again soon");
@@ -371,7 +375,7 @@ publishing_on_ack(struct jetstream *js, uint64_t handle, uint8_t attempt,
 {
     struct publish   *p = pool_find(&js->publishes, handle);
     struct api_answer a;
-    if (!p || list_is_empty(&p->in_stream))
+    if (!p || p->outcome.live || list_is_empty(&p->in_stream))
         return;
     api_parse_reply(ack, &a);
     uint64_t seq = a.code == API_OK ? api_number(&a.all, "seq") : 0;
@@ -489,6 +493,52 @@ publishing_tick(struct log *l)
     }
 }
 
+/* ---- live messages ---- */
+
+static void
+send_live(struct publish *p)
+{
+    struct jetstream *js              = p->log->js;
+    p->live_number                    = ++js->live.published;
+    p->message.header[NATS_HEADER_ID] = STR("");
+    list_push_back(&js->live.unconfirmed, &p->in_stream);
+    nats_link_send(js->link, &p->message);
+    js_schedule_turn(js);
+}
+
+void
+publishing_send_echo(struct jetstream *js)
+{
+    char text[DIGITS_U64_MAX];
+    if (js->live.echo_asked == js->live.published)
+        return;
+    js->live.echo_asked = js->live.published;
+    nats_link_send(js->link,
+                   &(struct nats_message){
+                       .subject = str_of(js->live.echo_subject),
+                       .data    = {(const uint8_t *)text, digits_u64(text, js->live.published)}});
+}
+
+void
+publishing_on_echo(struct jetstream *js, struct str text)
+{
+    const struct list *all = &js->live.unconfirmed;
+    uint64_t           number;
+    if (!str_to_u64(text, &number))
+        return;
+    while (!list_is_empty(all) && PUBLISH_OF(all->next)->live_number <= number)
+        finish_publish(PUBLISH_OF(all->next), ERR_OK);
+}
+
+void
+publishing_expire_live(struct jetstream *js)
+{
+    const struct list *all = &js->live.unconfirmed;
+    while (!list_is_empty(all) &&
+           (!js->is_connected || js_has_elapsed(js, PUBLISH_OF(all->next)->arrived, JS_GIVE_UP_MS)))
+        finish_publish(PUBLISH_OF(all->next), ERR_UNKNOWN);
+}
+
 /* ---- a new publish ---- */
 
 static void
@@ -554,6 +604,12 @@ write_message(struct publish *p, const struct conn *c, const struct publish_args
     if (p->log->bucket) {
         CHECK(record_of(m.headers, &key) != RECORD_NONE);
         bucket_put_subject(t, p->log, key);
+    } else if (p->outcome.live) {
+        rules_apply(&js->rules, &m);
+        js_append(t, str_of(js->live_prefix));
+        put_number(t, p->log->partition.index, STR("." KIND_LIVE));
+        put_number(t, p->log->own_head, STR("."));
+        subject_put(t, args->topic);
     } else {
         rules_apply(&js->rules, &m);
         js_append(t, p->log->partition.prefix);
@@ -592,17 +648,26 @@ publishing_start(struct server *s, struct conn *c, const struct publish_args *ar
     struct log       *l  = topic_is_internal(args->topic)
                                ? &js->bucket[BUCKET_RECORDS]
                                : &js->log[subject_stream(args->topic, js->streams)];
+
+    uint64_t       *last   = c ? &c->serial : &js->last_own;
+    struct publish *before = pool_find(&js->publishes, *last);
+    bool            is_live =
+        !args->keep && !server_stores(s, args->topic) && !headers_have_retain(args->headers);
     if (server_stop_phase(s) == STOP_GOODBYE || s->life == LIFE_CLOSED)
         return ERR_REFUSED;
-    if (log_refuses_clients(l)) /* after BUSY, a will stays in its session for a retry */
+    /* After BUSY, a will stays in its session for a retry. */
+    if (is_live ? !js->is_connected : log_refuses_clients(l))
         return c ? js_unavailable(js, l->why) : ERR_BUSY;
-    if (js_is_full(js))
+    if (is_live && (s->live_is_late || (before && !before->outcome.live)))
+        return ERR_BUSY; /* it must not outrun the deliveries, or overtake a stored message */
+    if (js_is_full(js) && !is_live && !js->may_use_reserve)
         return ERR_FULL;
     if (!publishing_has_room(s))
         return ERR_BUSY;
     struct publish *p = pool_take(&js->publishes);
     p->log            = l;
     p->who            = *who;
+    p->outcome.live   = is_live;
     p->arrived        = js_now(js);
     p->has_key        = args->key.n > 0 && c && !l->bucket;
     p->topic_hash     = hash64(args->topic);
@@ -615,15 +680,15 @@ publishing_start(struct server *s, struct conn *c, const struct publish_args *ar
     list_init(&p->requests);
     list_init(&p->in_stream);
 
-    uint64_t       *last   = c ? &c->serial : &js->last_own;
-    struct publish *before = pool_find(&js->publishes, *last);
-    p->follows_open        = before && holds_back_records(before);
-    p->is_behind           = before;
+    p->follows_open = before && holds_back_records(before);
+    p->is_behind    = before;
     if (before)
         before->next = p;
     *last = pool_handle(p);
-    s->counters.own_taken += !c;
-    if (!l->bucket || !p->follows_open)
+    s->counters.own_taken += !c && !is_live;
+    if (is_live)
+        send_live(p);
+    else if (!l->bucket || !p->follows_open)
         queue_publish(p);
     return ERR_OK;
 }

@@ -17,6 +17,7 @@
 #include "core/types/types_expiry.h"
 #include "core/types/vector.h"
 #include "front/access.h"
+#include "server/jetstream/removal.h"
 #include "server/jetstream/subject.h"
 
 enum {
@@ -79,14 +80,6 @@ free_query(struct query *q)
     mem_free(q);
 }
 
-/* Returns the query's connection, or NULL if the connection has closed or is closing. */
-static struct conn *
-conn_of(const struct query *q)
-{
-    struct conn *c = pool_find(&q->js->server->conns.pool, q->conn);
-    return c && !conn_is_closing(c) ? c : NULL;
-}
-
 static struct log *
 log_of(const struct query *q, struct str topic)
 {
@@ -98,7 +91,7 @@ log_of(const struct query *q, struct str topic)
 static void
 fail_query(struct query *q, const char *why)
 {
-    struct conn *c = conn_of(q);
+    struct conn *c = js_find_conn(q->js, q->conn);
     enum err     e = js_unavailable(q->js, why);
     if (c && q->wants_retained)
         c->front->standing(c, q->ref, e, NULL, STR(""));
@@ -113,7 +106,8 @@ answer_latest(struct query *q, struct conn *c)
     struct message *plain = q->lookup[0].found, *retained = q->lookup[1].found;
     struct message *m = !plain || (retained && retained->seq > plain->seq) ? retained : plain;
     struct entry    e = m ? message_entry(m, q->lookup[0].log->id) : (struct entry){0};
-    bool            is_there = m && m->topic.n > 0 && !entry_is_expired(&e, server_wall(c->server));
+    bool is_there     = m && m->topic.n > 0 && !entry_is_expired(&e, server_wall(c->server)) &&
+                    js_is_current(q->lookup[0].log, m, false);
     /* A replica may lag and return an older message.  The reported cursor then points at that
      * message, so that a client that continues from the cursor still receives the newer ones. */
     if (q->lookup[0].is_direct || q->lookup[1].is_direct)
@@ -203,7 +197,8 @@ collect_lookups(struct query *q)
             js_append(&q->from, q->lookup[i].topic);
             return false;
         }
-        if (!m || m->body.n == 0 || !str_eq(m->topic, q->lookup[i].topic))
+        if (!m || m->body.n == 0 || !str_eq(m->topic, q->lookup[i].topic) ||
+            !js_is_current(q->lookup[i].log, m, true))
             continue; /* an empty body means that the retained message was deleted */
         ring_push(&q->found, m);
         q->lookup[i].found = NULL;
@@ -220,7 +215,7 @@ collect_lookups(struct query *q)
 static void
 continue_query(struct query *q)
 {
-    struct conn *c = conn_of(q);
+    struct conn *c = js_find_conn(q->js, q->conn);
     if (c && q->wants_retained && collect_lookups(q) && start_next_lookups(q))
         return;
     if (c && q->wants_retained)
@@ -377,7 +372,7 @@ static void
 on_catalog(void *ctx, const struct catalog *catalog)
 {
     struct query *q = ctx;
-    struct conn  *c = conn_of(q);
+    struct conn  *c = js_find_conn(q->js, q->conn);
     if (catalog->err != ERR_OK) {
         fail_query(q, catalog->why);
         return;

@@ -11,6 +11,8 @@
 
 #include "base/blob.h"
 #include "base/mem.h"
+#include "core/topics/filter.h"
+#include "server/jetstream/subject.h"
 
 enum {
     WINDOW_FIRST = 1,
@@ -35,11 +37,15 @@ enum result { RESULT_NONE, RESULT_FOUND, RESULT_MISSING };
  * - Index `count` asks for `next`.  If the reply is a later message, retention has removed the
  *   messages in between.  They may have matched, so the reader reports a gap.
  * - Index `count` + 1 asks for `target`, if the round goes to the leader.  Right after its
- *   election, a leader may not have that message yet, and its "no match" would then be wrong. */
+ *   election, a leader may not have that message yet, and its "no match" would then be wrong.
+ *
+ * If brokers remove single messages, every round has these two requests, and neither relies on a
+ * certain message: the first asks for the log's oldest message, and the second for its state. */
 struct round {
     uint32_t        count, pending;
     size_t          bytes; /* the size of the replies; SIZE_MAX if one timed out */
     bool            has_pattern, asks_leader;
+    bool            expects_holes; /* brokers remove single messages of this log */
     enum result     result[WINDOW_MAX + 2];
     struct message *message[WINDOW_MAX + 2];
 };
@@ -128,17 +134,17 @@ free_round(struct reader *r)
 }
 
 /* Handles a reply that says that there is no message from `next` on.  A replica may lag, so the
- * leader must confirm it.  With a pattern, the leader's reply counts once the leader is known to
- * have `target`.  Without a pattern, the messages should exist, so they become a gap only after
+ * leader must confirm it.  With `may_skip`, the leader's reply counts once the leader is known to
+ * have `target`.  Otherwise, the messages should exist, so they become a gap only after
  * MISSING_ROUNDS_MAX failed rounds. */
 static void
-handle_end_of_stream(struct reader *r, bool has_pattern)
+handle_end_of_stream(struct reader *r, bool may_skip)
 {
     if (!r->round->asks_leader) {
         r->needs_leader = true;
     } else if (r->log->state == LOG_UP && r->next <= r->target) {
         bool is_sure = r->failures >= MISSING_ROUNDS_MAX;
-        if (has_pattern && (is_sure || r->round->result[r->round->count + 1] == RESULT_FOUND))
+        if (may_skip && (is_sure || r->round->result[r->round->count + 1] == RESULT_FOUND))
             r->next = r->target + 1;
         else if (is_sure)
             push_message(r, message_new_gap(r->next, r->target));
@@ -151,22 +157,23 @@ handle_end_of_stream(struct reader *r, bool has_pattern)
 static void
 chain_replies(struct reader *r)
 {
-    struct round *o       = r->round;
-    uint64_t      base    = r->next;
-    uint32_t      used    = 0;
-    size_t        largest = 1;
-    if (o->has_pattern && o->result[o->count] != RESULT_FOUND) {
+    struct round *o        = r->round;
+    uint64_t      base     = r->next;
+    uint32_t      used     = 0;
+    size_t        largest  = 1;
+    bool          may_skip = o->has_pattern || o->expects_holes;
+    if (may_skip && o->result[o->count] != RESULT_FOUND) {
         if (o->result[o->count] == RESULT_MISSING)
             handle_end_of_stream(r, false);
         return;
     }
-    if (o->has_pattern && o->message[o->count]->seq > base) {
+    if (may_skip && o->message[o->count]->seq > base) {
         push_message(r, message_new_gap(base, o->message[o->count]->seq - 1));
         return;
     }
     while (r->next - base < o->count && o->result[r->next - base] == RESULT_FOUND) {
         struct message *m = o->message[r->next - base];
-        if (m->seq > r->next && !o->has_pattern)
+        if (m->seq > r->next && !may_skip)
             push_message(r, message_new_gap(r->next, m->seq - 1));
         blob_keep(m);
         push_message(r, m);
@@ -176,7 +183,7 @@ chain_replies(struct reader *r)
         used++;
     }
     if (r->next - base < o->count && o->result[r->next - base] == RESULT_MISSING)
-        handle_end_of_stream(r, o->has_pattern);
+        handle_end_of_stream(r, may_skip);
     r->window =
         4 * used > o->count && r->next - base < 4 * (uint64_t)used ? 2 * r->window : r->window / 2;
     r->window = r->window < ROUND_BYTES / largest ? r->window : (uint32_t)(ROUND_BYTES / largest);
@@ -263,6 +270,7 @@ on_answer(void *ctx, uint32_t index, const struct nats_message *reply)
                            : index > o->count ? r->target
                                               : r->next + (index < o->count ? index : 0);
     bool            is_missing;
+    from = o->expects_holes && index == o->count ? 1 : from;
     if (o->asks_leader) {
         struct api_answer a;
         api_parse_reply(reply, &a);
@@ -286,7 +294,34 @@ on_answer(void *ctx, uint32_t index, const struct nats_message *reply)
         end_round(r);
 }
 
+static void
+on_state(void *ctx, uint32_t index, const struct nats_message *reply)
+{
+    struct reader      *r = ctx;
+    struct api_answer   a;
+    struct json_members state;
+    api_parse_reply(reply, &a);
+    if (a.code == API_OK && api_parse_object(json_member(&a.all, STR("state")), &state) &&
+        api_number(&state, "last_seq") >= r->target)
+        r->round->result[index] = RESULT_FOUND;
+    if (--r->round->pending == 0)
+        end_round(r);
+}
+
 /* ---- the beginning of a round ---- */
+
+static void
+request_state(struct reader *r, uint32_t index)
+{
+    r->round->pending++;
+    js_send_request(r->log->js, &(struct js_request){.call     = "STREAM.INFO",
+                                                     .stream   = r->log->name,
+                                                     .wait_ms  = JS_REQUEST_TIMEOUT_MS,
+                                                     .owner    = &r->requests,
+                                                     .on_reply = on_state,
+                                                     .ctx      = r,
+                                                     .tag      = index});
+}
 
 static void
 request_message(struct reader *r, uint32_t index, uint64_t seq, bool has_pattern)
@@ -348,14 +383,17 @@ start_round(struct reader *r)
         request_message(r, 0, middle_of(r), false);
         return;
     }
-    o->has_pattern = r->pattern.n > 0 && is_up && left > UNFILTERED_MAX;
-    o->count       = r->needs_leader && is_up ? 1 : left < r->window ? (uint32_t)left : r->window;
-    if (o->has_pattern && o->asks_leader)
+    o->has_pattern   = r->pattern.n > 0 && is_up && left > UNFILTERED_MAX;
+    o->count         = r->needs_leader && is_up ? 1 : left < r->window ? (uint32_t)left : r->window;
+    o->expects_holes = !l->bucket && (l->js->deletions || l->js->has_removing_rules);
+    if (o->expects_holes && o->asks_leader)
+        request_state(r, o->count + 1);
+    else if (o->has_pattern && o->asks_leader)
         request_message(r, o->count + 1, r->target, false);
     for (uint32_t i = 0; i < o->count; i++)
         request_message(r, i, r->next + i, o->has_pattern);
-    if (o->has_pattern)
-        request_message(r, o->count, r->next, false);
+    if (o->has_pattern || o->expects_holes)
+        request_message(r, o->count, o->expects_holes ? l->first : r->next, false);
 }
 
 static void
@@ -421,6 +459,27 @@ js_reader_new(struct log *l, struct str pattern, void (*changed)(void *ctx), voi
     list_init(&r->holding);
     list_init(&r->requests);
     return r;
+}
+
+uint64_t
+js_logs_of(const struct jetstream *js, struct str filter)
+{
+    return filter_is_literal(filter) ? UINT64_C(1) << subject_stream(filter, js->streams)
+                                     : UINT64_MAX >> (JS_STREAMS_MAX - js->streams);
+}
+
+struct reader *
+js_reader_for(struct log *l, const struct filters *filters, void (*changed)(void *ctx), void *ctx)
+{
+    struct str *filter = mem_new(filters->count * sizeof *filter);
+    uint32_t    count  = 0;
+    for (uint32_t k = 0; k < filters->count; k++)
+        if (js_logs_of(l->js, filters->at[k]) >> l->partition.index & 1)
+            filter[count++] = filters->at[k];
+    buf_reset(&l->js->text);
+    subject_put_common(&l->js->text, filter, count);
+    mem_free(filter);
+    return js_reader_new(l, buf_str(&l->js->text), changed, ctx);
 }
 
 /* If the reader had a round in flight, a waiting reader takes its turn at the next tick. */

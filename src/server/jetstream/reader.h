@@ -23,6 +23,9 @@
  * does.  A gap is a struct message whose `gap_to` is not 0 (message.h).  The queue may also receive
  * messages that do not match, which the owner must filter out, and a message beyond `target`.
  *
+ * Messages that deletions or rules have removed (removal.h) are no gap.  The servers keep no trace
+ * of them, so while the cluster has either, a gap covers only numbers before the log's first one.
+ *
  * The owner calls js_reader_read(), waits for the callback, empties the queue with js_reader_pop(),
  * and repeats this from the reader's `next` until that has passed `target`. */
 #ifndef SERVER_JETSTREAM_READER_H
@@ -75,6 +78,11 @@ void readers_tick(struct jetstream *js);
  * subject_put_common() writes; ">" selects all.  The pattern is copied. */
 struct reader *js_reader_new(struct log *l, struct str pattern, void (*changed)(void *ctx),
                              void *ctx);
+/* The same with a pattern for those of the filters that can match in this log. */
+struct reader *js_reader_for(struct log *l, const struct filters *filters,
+                             void (*changed)(void *ctx), void    *ctx);
+/* Returns the bit mask of the logs that can hold topics that match the filter. */
+uint64_t js_logs_of(const struct jetstream *js, struct str filter);
 /* Frees the reader with its queue, and cancels its requests, so that no callback follows.  The
  * reader may be in any state, and `r` may be NULL. */
 void js_reader_free(struct reader *r);

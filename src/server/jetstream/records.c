@@ -19,6 +19,7 @@
 #include "server/jetstream/js_users.h"
 #include "server/jetstream/leases.h"
 #include "server/jetstream/work.h"
+#include "server/jetstream/removal.h"
 
 #include <stdlib.h>
 
@@ -51,7 +52,7 @@ struct js_records {
     struct buf  tombstones; /* items of struct tombstone, the oldest first */
     uint64_t    applied, head_at_tick;
 
-    struct range {
+    struct revision_range {
         uint64_t next, last;
     } range[RANGES_MAX];
     uint32_t            open_range_count;
@@ -76,6 +77,8 @@ bucket_of(struct jetstream *js)
 static void
 notify_modules(struct jetstream *js, const struct record *r)
 {
+    if (js_deleting_on_record(js, r))
+        return;
     if (str_starts(r->key, STR(USER_RECORDS)))
         js_users_on_record(js, r);
     else if (str_starts(r->key, STR(LEASE_RECORDS)))
@@ -378,12 +381,12 @@ fetch_next(void *ctx, uint32_t index, const struct nats_message *unused)
 static void
 on_fetched(void *ctx, uint32_t index, const struct nats_message *reply)
 {
-    struct jetstream  *js     = ctx;
-    struct js_records *all    = js->records;
-    struct range      *range  = &all->range[index];
-    const struct log  *bucket = bucket_of(js);
-    struct message    *m;
-    enum err           e = bucket_parse_value(bucket, reply, &m);
+    struct jetstream      *js     = ctx;
+    struct js_records     *all    = js->records;
+    struct revision_range *range  = &all->range[index];
+    const struct log      *bucket = bucket_of(js);
+    struct message        *m;
+    enum err               e = bucket_parse_value(bucket, reply, &m);
     /* A leader that has just been elected may not have applied the last changes yet. */
     bool is_end =
         e == ERR_NOTFOUND && bucket->state == LOG_UP && bucket->answered_head >= range->last;
@@ -418,8 +421,8 @@ open_hole(struct jetstream *js)
     all->hole_end         = bucket->head;
     all->early_live_bytes = 0;
     for (uint64_t after = all->applied; after < all->hole_end; after += step) {
-        all->range[all->open_range_count] =
-            (struct range){after + 1, after + step < all->hole_end ? after + step : all->hole_end};
+        all->range[all->open_range_count] = (struct revision_range){
+            after + 1, after + step < all->hole_end ? after + step : all->hole_end};
         fetch_next(js, all->open_range_count++, NULL);
     }
 }

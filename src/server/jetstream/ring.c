@@ -39,6 +39,14 @@ ring_pop(struct message_ring *r)
     return m;
 }
 
+struct message *
+ring_pop_newest(struct message_ring *r)
+{
+    struct message *m = ring_at(r, --r->count);
+    r->bytes -= blob_bytes(m);
+    return m;
+}
+
 void
 ring_clear(struct message_ring *r)
 {

@@ -24,14 +24,15 @@
 
 #include "base/blob.h"
 #include "base/mem.h"
-#include "core/topics/filter.h"
 #include "core/topics/filters.h"
 #include "core/types/vector.h"
 #include "io/wall_us.h"
+#include "server/jetstream/js_live.h"
 #include "server/jetstream/subject.h"
 
 enum {
-    SCAN_MAX          = 4096, /* messages that one pull may skip before other sessions get a turn */
+    SCAN_MAX     = 4096,    /* messages that one pull may skip before other sessions get a turn */
+    LIVE_WAIT_US = 3000000, /* how long a live message waits for an earlier stored one to arrive */
     STUB_DISTANCE_MAX = 4,  /* wanted stubs that lie this close together are fetched by one read */
     PINS_EXTRA        = 16, /* a session keeps this many pins, plus one for each filter */
 };
@@ -62,11 +63,12 @@ struct js_session {
     uint64_t poll_number;
     /* is_new_only: deliver no message from before the first pin (FROM_LATEST).  has_lsns: the
      * session is the main one of an MQTT client. */
-    bool            is_new_only, has_lsns;
-    struct buf      pins; /* an array of struct pin, oldest first */
-    struct list     ready, waiting;
-    struct reader **reader; /* a reader or NULL for each log; allocated on first use */
-    uint64_t        seen[];
+    bool                is_new_only, has_lsns;
+    struct live_backlog live;
+    struct buf          pins; /* an array of struct pin, oldest first */
+    struct list         ready, waiting;
+    struct reader     **reader; /* a reader or NULL for each log; allocated on first use */
+    uint64_t            seen[];
 };
 
 #define BIT(i) (UINT64_C(1) << (i))
@@ -79,12 +81,6 @@ static uint64_t
 higher(uint64_t a, uint64_t b)
 {
     return a > b ? a : b;
-}
-
-static uint64_t
-all_streams(const struct jetstream *js)
-{
-    return UINT64_MAX >> (JS_STREAMS_MAX - js->streams);
 }
 
 static struct js_session *
@@ -281,6 +277,24 @@ js_sessions_on_message(struct log *l, const struct message *m)
         wake_in_stream(js->hits.at[i], l->partition.index);
 }
 
+struct live_backlog *
+js_session_backlog(void *session, bool wakes)
+{
+    struct js_session *s = session;
+    if (wakes)
+        make_ready(s);
+    return &s->live;
+}
+
+bool
+js_has_live(const struct server *server, uint64_t session)
+{
+    const struct list *ready = &server->jetstream->ready;
+    if (session != 0)
+        return session_of(server, session)->live.next != 0;
+    return !list_is_empty(ready) && LIST_OF(ready->next, struct js_session, ready)->live.next != 0;
+}
+
 void
 js_sessions_on_jump(struct log *l)
 {
@@ -304,6 +318,7 @@ js_sessions_rewind(struct log *l, uint64_t seq)
 {
     uint32_t at = 0, i = l->partition.index;
     js_sessions_on_jump(l);
+    delivery_clear(&l->js->server->conns.out);
     for (struct js_session *s; (s = pool_next(&l->js->sessions, &at));) {
         drop_reader(s, i);
         s->searching &= ~BIT(i);
@@ -330,13 +345,6 @@ js_next_ready(struct server *server, uint64_t *session, uint64_t *ref)
 
 /* ---- the next message ---- */
 
-/* Returns the set of logs that can hold topics that match the filter. */
-static uint64_t
-streams_of(const struct jetstream *js, struct str filter)
-{
-    return filter_is_literal(filter) ? BIT(subject_stream(filter, js->streams)) : all_streams(js);
-}
-
 /* Returns the session's reader for log i, and creates it if necessary. */
 static struct reader *
 reader_for(struct js_session *s, uint64_t i)
@@ -344,26 +352,27 @@ reader_for(struct js_session *s, uint64_t i)
     struct jetstream *js = s->js;
     if (!s->reader)
         s->reader = mem_new(js->streams * sizeof(struct reader *));
-    if (s->reader[i])
-        return s->reader[i];
-    struct str *filter = mem_new(s->filters->count * sizeof *filter);
-    uint32_t    count  = 0;
-    for (uint32_t k = 0; k < s->filters->count; k++)
-        if (streams_of(js, s->filters->at[k]) & BIT(i))
-            filter[count++] = s->filters->at[k];
-    buf_reset(&js->text);
-    subject_put_common(&js->text, filter, count);
-    mem_free(filter);
-    return s->reader[i] = js_reader_new(&js->log[i], buf_str(&js->text), on_read, s);
+    if (!s->reader[i])
+        s->reader[i] = js_reader_for(&js->log[i], s->filters, on_read, s);
+    return s->reader[i];
 }
 
 static bool
-wants_message(const struct js_session *s, const struct log *l, const struct message *m)
+is_deleted(const struct log *l, struct message *m)
+{
+    const struct entry e = message_entry(m, l->id);
+    return deletions_cover(l->js->deletions, &e);
+}
+
+static bool
+wants_message(const struct js_session *s, const struct log *l, struct message *m)
 {
     if (m->gap_to != 0)
         return !(s->hides_gaps & BIT(l->partition.index));
-    return m->topic.n > 0 && filters_match(s->filters, m->topic) &&
-           !(s->is_new_only && !m->is_stub && is_before(pin_at(s, 0), l, m));
+    if (m->topic.n == 0 || !filters_match(s->filters, m->topic))
+        return false;
+    return m->is_stub || !((s->is_new_only && is_before(pin_at(s, 0), l, m)) ||
+                           (s->js->deletions && is_deleted(l, m)));
 }
 
 static void
@@ -425,7 +434,7 @@ fetch_stubs(struct js_session *s, uint64_t i)
     uint64_t          first = s->seen[i] + 1, last = first;
     for (uint64_t seq = first + 1; seq <= last + STUB_DISTANCE_MAX && seq < first + SCAN_MAX;
          seq++) {
-        const struct message *m = window_at(&l->feed.window, seq);
+        struct message *m = window_at(&l->feed.window, seq);
         if (m && m->is_stub && wants_message(s, l, m))
             last = seq;
     }
@@ -466,6 +475,41 @@ peek_stream(struct js_session *s, uint64_t i, struct message **m, uint32_t *scan
     return NEXT_NONE;
 }
 
+/* Returns the log in which the session has to deliver stored messages before this live one, as a
+ * set of logs, or else 0. */
+static uint64_t
+find_log_before(struct js_session *s, const struct message *live, uint32_t *scanned)
+{
+    uint64_t        i = subject_stream(live->topic, s->js->streams);
+    struct message *m;
+    if (position_of(s, i) + 1 >= live->seq)
+        return 0;
+    enum next next = s->awake & BIT(i) ? peek_stream(s, i, &m, scanned) : NEXT_NONE;
+    if (next == NEXT_FOUND)
+        return m->seq < live->seq ? BIT(i) : 0;
+    if (position_of(s, i) + 1 >= live->seq ||
+        (next != NEXT_PENDING && wall_us_now() - live->stored_us > LIVE_WAIT_US))
+        return 0;
+    wait_for(s, BIT(i));
+    return BIT(i);
+}
+
+static enum err
+lend_live(struct js_session *s, struct message *m, struct entry *entry)
+{
+    struct jetstream *js = s->js;
+    blob_keep(m);
+    blob_drop(js->lent);
+    js->lent        = m;
+    *entry          = message_entry(m, 0);
+    entry->mark.seq = 0;
+    entry->live     = s->live.next;
+    entry->lost     = s->live.lost;
+    s->live.lost    = 0;
+    js_live_skip_to(js, &s->live, s->live.next + 1);
+    return ERR_OK;
+}
+
 enum err
 js_pull(struct server *server, uint64_t session, struct entry *entry)
 {
@@ -474,7 +518,9 @@ js_pull(struct server *server, uint64_t session, struct entry *entry)
     struct message    *oldest = NULL;
     uint64_t           from = 0, pending = 0;
     uint32_t           scanned = 0;
-    EACH_STREAM(i, s->awake)
+    struct message    *live    = js_live_peek(js, &s->live, s->filters, &s->signatures);
+    uint64_t           first   = live && s->searching == 0 ? find_log_before(s, live, &scanned) : 0;
+    EACH_STREAM(i, first != 0 ? s->awake & first : s->awake)
     {
         struct message *m    = NULL;
         enum next       next = peek_stream(s, i, &m, &scanned);
@@ -489,8 +535,10 @@ js_pull(struct server *server, uint64_t session, struct entry *entry)
      * their memory. */
     if (s->searching != 0 || (pending != 0 && (!oldest || js->read_bytes < READ_BYTES_MAX / 2)))
         return ERR_BUSY;
+    if (live && first == 0 && (!oldest || live->time_us < oldest->time_us))
+        return lend_live(s, live, entry);
     if (!oldest)
-        return ERR_MORE;
+        return live ? ERR_BUSY : ERR_MORE;
     blob_drop(js->lent);
     js->lent = oldest;
     if (s->reader && s->reader[from])
@@ -572,6 +620,91 @@ js_session_cursor(const struct server *server, uint64_t session, struct vector *
     return true;
 }
 
+/* ---- places, for the cache of encoded output ---- */
+
+/* Only a session that reads from the tails, and has passed all its pins, has a place.  What it gets
+ * next then depends only on its filters, its cursor and its next live message. */
+static bool
+has_place(const struct js_session *s)
+{
+    EACH_STREAM(i, s->awake)
+    {
+        if ((s->reader && s->reader[i]) || s->seen[i] < s->js->log[i].feed.tail_floor)
+            return false;
+    }
+    return s->js->sessions.used > 1 && s->hides_gaps == 0 && s->live.lost == 0 &&
+           has_passed(s, pin_at(s, s->pins.n / pin_bytes(s) - 1));
+}
+
+static uint64_t
+next_live_of(const struct js_session *s)
+{
+    return s->live.next != 0 ? s->live.next : s->js->live.count + 1;
+}
+
+static uint64_t
+get_place_number(const void *server, uint64_t session)
+{
+    const struct js_session *s   = session_of(server, session);
+    uint64_t                 sum = next_live_of(s);
+    if ((s->awake == 0 && s->live.next == 0) || !has_place(s))
+        return 0;
+    for (uint32_t i = 0; i < s->js->streams; i++)
+        sum += position_of(s, i);
+    return sum;
+}
+
+static bool
+is_at_place(const void *server, uint64_t session, const struct place *p)
+{
+    const struct js_session *s = session_of(server, session);
+    if (p->stamp != s->stamp || p->live != next_live_of(s) ||
+        !filters_are_same(p->filters, s->filters))
+        return false;
+    for (uint32_t i = 0; i < s->js->streams; i++)
+        if (vector_seq(&p->seen.more, s->js->log[i].id) != position_of(s, i))
+            return false;
+    return true;
+}
+
+static bool
+take_place(void *server, uint64_t session, struct place *p)
+{
+    struct js_session *s = session_of(server, session);
+    if (!has_place(s))
+        return false;
+    blob_keep(s->filters);
+    blob_drop(p->filters);
+    p->filters = s->filters;
+    p->live    = next_live_of(s);
+    return js_session_cursor(server, session, &p->seen.more, &p->stamp);
+}
+
+static uint64_t
+number_place(const struct place *p)
+{
+    uint64_t sum = p->live;
+    for (uint32_t i = 0; i < p->seen.more.count; i++)
+        sum += p->seen.more.at[i].seq;
+    return sum;
+}
+
+static void
+move_to_place(void *server, uint64_t session, const struct place *to, uint32_t deliveries)
+{
+    struct js_session *s = session_of(server, session);
+    EACH_STREAM(i, s->awake)
+    {
+        s->seen[i] = vector_seq(&to->seen.more, s->js->log[i].id);
+    }
+    s->stamp = to->stamp;
+    s->js->counts.shared += deliveries;
+    js_live_skip_to(s->js, &s->live, to->live);
+}
+
+const struct place_calls js_places = {get_place_number, number_place, is_at_place, take_place,
+                                      move_to_place};
+
 /* ---- filters ---- */
 
 static void
@@ -595,7 +728,7 @@ add_filters(struct js_session *s, const struct str *filter, uint32_t count)
             return ERR_LIMIT;
         }
         interests_add(s->js, filter[i]);
-        wanted |= streams_of(s->js, filter[i]);
+        wanted |= js_logs_of(s->js, filter[i]);
     }
     EACH_STREAM(i, wanted & ~s->wanted)
     {
@@ -698,11 +831,17 @@ enum err
 js_subscribe(struct conn *c, struct sub *sub, const struct subscribe_args *args,
              const struct sub *parked)
 {
-    (void)parked; /* parking concerns only unstored messages, and this engine has none */
     enum err e = js_open_session(c->server->jetstream, c, pool_handle(sub), args, &sub->session);
-    if (e == ERR_OK)
-        sub->since = pin_at(session_of(c->server, sub->session), 0)->lsn - 1;
-    return e;
+    if (e != ERR_OK)
+        return e;
+    struct js_session *s   = session_of(c->server, sub->session);
+    struct js_session *old = parked ? session_of(c->server, parked->session) : NULL;
+    sub->since             = pin_at(s, 0)->lsn - 1;
+    if (old && filters_are_same(old->filters, s->filters)) {
+        s->live   = old->live;
+        old->live = (struct live_backlog){0};
+    }
+    return ERR_OK;
 }
 
 void
@@ -716,6 +855,7 @@ js_unsubscribe(struct server *server, uint64_t session)
         s->js->log[i].feed.wanted_at = js_now(s->js);
     }
     remove_filters(s, s->filters->at, s->filters->count);
+    js_live_skip_to(s->js, &s->live, UINT64_MAX);
     list_remove(&s->ready);
     list_remove(&s->waiting);
     blob_drop(s->filters);

@@ -20,7 +20,8 @@
 #include "base/digits.h"
 #include "core/types/vector.h"
 #include "io/entropy.h"
-#include "server/jetstream/records.h"
+#include "server/jetstream/heads.h"
+#include "server/jetstream/removal.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -91,6 +92,7 @@ report_problem(struct log *l, enum log_state next, const char *format, ...)
 void
 log_suspect(struct log *l, const char *why)
 {
+    l->js->counts.suspicions += l->state == LOG_UP;
     if (l->state == LOG_UP || !l->js->is_connected)
         report_problem(l, LOG_DOWN, "stream %s takes no messages: %s", l->name, why);
     l->suspected_at = js_now(l->js);
@@ -103,6 +105,13 @@ log_refuses_clients(const struct log *l)
     return l->state == LOG_UNKNOWN ||
            (l->state == LOG_DOWN &&
             (l->is_refusing || js_has_elapsed(l->js, l->down_at, JS_HOLD_MS)));
+}
+
+enum err
+log_unavailable(const struct log *l)
+{
+    return js_unavailable(l->js,
+                          l->state != LOG_UP ? l->why : "the servers do not answer: try again");
 }
 
 bool
@@ -349,7 +358,9 @@ rewind_to(struct log *l, uint64_t id, uint64_t head)
     if (l->id != 0 && !l->bucket)
         CHECK(vector_set(&l->js->heads, (struct mark){l->id, 0}) == ERR_OK);
     l->id   = id;
-    l->head = l->head_at_poll = l->first = 0;
+    l->head = l->head_at_poll = l->first = l->own_head = 0;
+    trimming_reset(l->js);
+    js_deleting_reset(l->js);
     log_raise_head(l, head);
     if (!l->bucket)
         feed_reset(l);
@@ -526,6 +537,7 @@ on_answer(void *ctx, uint32_t flags, const struct nats_message *reply)
             send_poll(l, POLL_KEPT);
         else if (l->state == LOG_UP)
             poll_if_due(l);
+        heads_check(js);
     } else if (a.code == API_NO_STREAM && !(flags & POLL_CREATE)) {
         on_missing(l, flags);
     } else if (flags & POLL_CREATE && a.code > API_NO_RESPONDERS && a.code != API_NAME_IN_USE) {

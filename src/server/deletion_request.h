@@ -1,0 +1,21 @@
+/* deletion_request.h - the steps of server_start_deletion() that all engines share. */
+#ifndef SERVER_DELETION_REQUEST_H
+#define SERVER_DELETION_REQUEST_H
+
+#include "front/deletions.h"
+
+enum {
+    DELETE_JOBS_MAX = 8, /* requests under way; a further one gets BUSY */
+    MERGED_IDS_MAX  = 1024,
+};
+
+/* Deletions are limited in number, so a new deletion by id absorbs the earlier ones that fit into
+ * MERGED_IDS_MAX.  Writes the combined ids to `ids`, and returns their count. */
+uint32_t deletion_merge_ids(const struct delete_request *r, const struct deletions *set,
+                            struct mark ids[MERGED_IDS_MAX]);
+/* Returns false if the deletion in `r` would make the set grow beyond its limits. */
+bool deletion_fits(const struct deletions *set, const struct record *r);
+/* Logs who has asked for the deletion. */
+void deletion_log(const struct conn *c, const struct record *r);
+
+#endif

@@ -1,0 +1,226 @@
+"""Broken if a broker with engine = jetstream receives what nobody wants, misses what somebody wants, or removes too much."""
+import json
+import random
+import re
+import signal
+import socket
+import threading
+
+import pytest
+
+import nats
+from cluster import JsonSocket, free_ports, wait_for
+from test_delete import MARK, delete
+from test_jetstream import by_topic, publish_lines
+from test_jetstream_setup import broker_of, serve
+from test_live import ruled
+from test_ranges import read_range
+
+pytestmark = [pytest.mark.skipif(not nats.IS_INSTALLED, reason=nats.MISSING), pytest.mark.loopback_only]
+RETAIN = {"Hearsay-Retain": "1"}
+
+
+class Meddler:
+    """Stands between one broker and its server. `up` and `down` get each operation of the NATS protocol on its way to
+    and from the server, and return the bytes to pass on."""
+
+    def __init__(self, cluster, server, up=bytes, down=bytes):
+        self.listener = socket.create_server(("127.0.0.1", 0))
+        self.options = ["--engine", "jetstream", "--nats", f"127.0.0.1:{self.listener.getsockname()[1]}", "--nats-replicas", "1"]
+        cluster.closers.append(self.listener.close)
+        threading.Thread(target=self.accept, args=(server, up, down), daemon=True).start()
+
+    def accept(self, server, up, down):
+        with self.listener.accept()[0] as near, socket.create_connection(("127.0.0.1", server.port)) as far:
+            threading.Thread(target=self.pump, args=(near, far, up), daemon=True).start()
+            self.pump(far, near, down)
+
+    @staticmethod
+    def pump(source, target, change):
+        target.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        try:
+            with source.makefile("rb") as lines:
+                for line in lines:
+                    has_body = re.match(rb"H?(PUB|MSG) ", line)
+                    target.sendall(change(line + (lines.read(int(line.split()[-1]) + 2) if has_body else b"")))
+        except OSError:
+            pass
+
+
+def subscribe(cluster, broker, *args):
+    sub = broker.subscribe(*args)
+    cluster.closers.append(sub.close)
+    return sub
+
+
+def numbered(count, start=0):
+    return [{"topic": f"site/{i % 10}/meter{i % 7}", "body": str(i)} for i in range(start, start + count)]
+
+
+def assert_gets(sub, sent, prefix):
+    want = [(m["topic"], m["body"]) for m in sent if m["topic"].startswith(prefix)]
+    sub.wait_count(len(want), 30)
+    assert by_topic((m["topic"], m["message"]) for m in sub.messages) == by_topic(want)
+
+
+def test_a_broker_receives_only_what_its_clients_want(cluster):
+    servers = serve(cluster)
+    a, b = (broker_of(cluster, *servers.options()) for _ in range(2))
+    subs = [subscribe(cluster, b, topic_filter) for topic_filter in ["site/3/#"] * 5 + ["+/3/+"]]
+    assert b.poll("site/3/#")[0] == []  # the server now has the subscriptions
+    publish_lines(a, sent := numbered(2000))
+    for sub in subs:
+        assert_gets(sub, sent, "site/3/")
+    assert b.metric("nats_received_total") == 200
+    assert b.metric("shared_deliveries_total") > 0 and all(sub.messages == subs[0].messages for sub in subs[:5])
+    for topic_filter, prefix in ("site/4/+", "site/4/"), ("#", ""):  # so far, the broker knows only their topics
+        assert_gets(subscribe(cluster, b, topic_filter, "earliest"), sent, prefix)
+
+
+@pytest.mark.parametrize("loss", [0.3, 1])
+def test_lost_messages_and_notices_are_fetched(cluster, loss):
+    servers, dice = serve(cluster), random.Random(1)
+    a = broker_of(cluster, *servers.options())
+    lossy = Meddler(cluster, servers[0], down=lambda op: b"" if re.match(rb"H?MSG hearsay.hearsay.(live|new)", op) and dice.random() < loss else op)
+    sub = subscribe(cluster, broker_of(cluster, *lossy.options, "--streams", "2"), "site/3/#")
+    for start in range(0, 1000, 20):
+        publish_lines(a, numbered(20, start))
+    assert_gets(sub, numbered(1000), "site/3/")
+
+
+def test_a_stream_with_other_publishers_is_received_whole(cluster):
+    # Broken if every message of another program goes on holding up the subscribers until it is fetched.
+    servers = serve(cluster)
+    b = broker_of(cluster, *servers.options(1))
+    subscribe(cluster, b, "wanted")
+    with nats.Direct(servers[0]) as direct:
+        wait_for(lambda: direct.request("hearsay.hearsay.log.0.m.other._", b"x") and b.metric("nats_received_total"), 20)
+
+
+def test_the_servers_limit_the_subscriptions(cluster):
+    b = broker_of(cluster, *serve(cluster, settings="max_subscriptions: 20").options())
+    subs = [subscribe(cluster, b, f"t/{i}") for i in range(30)]
+    wait_for(lambda: "max_subscriptions" in b.stderr() and b.metric("nats_connects_total") == 2 and b.metric("nats_streams_down") == 0)
+    b.publish("t/29", "x")
+    subs[29].wait_count(1)
+    assert b.metric("nats_connects_total") == 2
+
+
+def test_many_readers_share_one_read_of_the_history(cluster):
+    b = broker_of(cluster, *serve(cluster).options())
+    publish_lines(b, sent := numbered(1000))
+    subs = [subscribe(cluster, b, f"site/{i % 10}/#", "earliest") for i in range(150)]
+    for i, sub in enumerate(subs):
+        assert_gets(sub, sent, f"site/{i % 10}/")
+    reads = b.metric("nats_reads_total")
+    assert len(b.read_all()) == 1000 and b.metric("nats_reads_total") == reads
+
+
+# ---- the answers of current servers
+
+
+def publish_at_once(broker, requests):
+    s = JsonSocket(broker.port)
+    s.send(*({"type": "publish", "message": "x", "ack": True, **request} for request in requests))
+    answers = [s.read(20) for _ in requests]
+    s.close()
+    return [answer["id"] for answer in answers]
+
+
+@pytest.mark.parametrize("answer", [{"error": {"err_code": 10158}}, {"duplicate": True}, {"error": {"err_code": 10167}}])
+def test_one_postponed_publish_stalls_no_other(cluster, answer):
+    sent, text = [], json.dumps({"stream": "hearsay-hearsay-0", "seq": 0, **answer}).encode()
+
+    def answer_the_first(op):
+        if found := re.match(rb"HPUB hearsay.hearsay.log.0.m.(\w+)._ (\S+)", op):
+            sent.append(found[1].decode())
+            if found[1] == b"first" and "later" not in sent:
+                return b"PUB %s %d\r\n%s\r\n" % (found[2], len(text), text)
+        return op
+    b = broker_of(cluster, *Meddler(cluster, serve(cluster)[0], up=answer_the_first).options, "--streams", "1")
+    ids = publish_at_once(b, [{"topic": "first", "key": "k"}, {"topic": "later"}])
+    assert sent == ["first", "later", "first"] and [m["id"] for m in b.read_all()] == ids[::-1]
+    assert b.metric("nats_suspicions_total") == 0
+
+
+def test_repeated_keys_at_three_servers(cluster):
+    b = broker_of(cluster, *serve(cluster, 3).options(1))
+    before = b.metric("nats_suspicions_total")
+    ids = publish_at_once(b, [{"topic": "t", "key": str(i // 2)} for i in range(200)])
+    assert ids[::2] == ids[1::2] == [m["id"] for m in b.read_all()]
+    assert b.metric("nats_suspicions_total") == before
+
+
+# ---- ranges and removal
+
+
+def test_ranges_equal_a_model(cluster):
+    # The topic "burst" lies dense and far back, so that a backward read has to abandon a chunk.
+    servers, dice = serve(cluster), random.Random(1)
+    a, b = (broker_of(cluster, *servers.options()) for _ in range(2))
+    publish_lines(a, [{"topic": "burst", "body": "x" * 600}] * 2500 + numbered(4000))
+    everything = a.read_all()
+    assert read_range([b], "burst", order="newest") == everything[:2500][::-1]
+    for _ in range(25):
+        topic_filter = dice.choice(["#", "site/3/#", "site/1/meter1", "burst", "none"])
+        since, until = (dice.choice([None, time]) for time in sorted(dice.choice(everything)["time"] for _ in range(2)))
+        last, order = dice.choice([1, 10, 300]), dice.choice(["oldest", "newest"])
+        want = [m for m in everything if m["topic"].startswith(topic_filter.strip("#")) and (since or "") <= m["time"] < (until or "9")][-last:]
+        query = dict(since=since, until=until, last=last, order=order, limit=len(want) // 3 + 1)
+        assert read_range([a, b], topic_filter, **query) == (want if order == "oldest" else want[::-1]), (topic_filter, query)
+    assert read_range([b], "#", until="1h") == []
+    servers.close()
+    assert b.http("GET", "/topics/burst?last=1").json()["code"] == b.http("DELETE", "/topics/burst").json()["code"] == "not_ready"
+
+
+def stored_subjects(server, suffix=""):
+    with nats.Direct(server) as direct:
+        state = direct.api(f"STREAM.INFO.hearsay-hearsay-0{suffix}", {"subjects_filter": ">"})["state"]
+    return {subject.removeprefix("hearsay.hearsay.log.0."): count for subject, count in state.get("subjects", {}).items()}
+
+
+def test_removals_outlast_kills_and_spare_other_messages(cluster, tmp_path):
+    servers = serve(cluster, 3)
+    a = ruled(cluster, free_ports(1)[0], "", *servers.options(1), "--tail-bytes", "0").start(ready=False)
+    a.wait_ready(60)
+    cursor = a.publish("news", "first")["cursor"]
+    a.publish("meter", "state", headers=RETAIN)
+    publish_lines(a, [{"topic": topic, "body": MARK if topic == "car" else str(i)} for i in range(40) for topic in ("news", "meter", "camera", "car")])
+    a.publish("lamp", "old", headers=RETAIN)
+    wrong = a.publish("lamp", MARK, headers=RETAIN)["id"]
+    assert a.http("DELETE", "/topics/car").status == 200
+    a.kill()
+    a.start()
+    assert a.read_all("car") == []
+    delete(a, "--id", wrong)
+    with open(a.args[1], "w") as rules:
+        rules.write('[topic "camera"]\nretention = 1s\n[topic "meter"]\nkeep = 2\n')
+    a.signal(signal.SIGHUP)
+    left = {"m.news._": 41, "r.meter._": 1, "m.meter._": 2, "m.camera._": 1, "r.lamp._": 1}
+    wait_for(lambda: stored_subjects(servers[0]) == left, 30, "the removals")
+    assert set(stored_subjects(servers[0], "-kept")) == set(left) - {"r.lamp._"}
+    wait_for(lambda: not [f for f in tmp_path.glob("n?/jetstream/*/streams/*/msgs/*.blk") if MARK.encode() in f.read_bytes()])
+
+    a.kill()
+    servers.close()
+    servers.start()
+    a.start(ready=False).wait_ready(90)
+    wait_for(lambda: stored_subjects(servers[0]) == left, 30, "the same messages")
+    got = []
+    while (page := a.poll("#", cursor))[0]:  # which fails at a gap
+        got, cursor = got + page[0], page[1]
+    assert by_topic((m["topic"], m["body"]) for m in got) == {
+        "news": [str(i) for i in range(40)], "meter": ["state", "38", "39"], "camera": ["39"], "lamp": ["old"]}
+    assert [m["body"] for m in a.http("GET", "/retained/%23").json()["messages"]] == ["state"]
+    assert a.http("GET", "/latest/lamp").status == a.http("GET", "/latest/car").status == 404
+
+
+def test_live_and_stored_messages_of_a_topic_keep_their_order(cluster):
+    servers, dice = serve(cluster), random.Random(1)
+    a = ruled(cluster, free_ports(1)[0], '[topic "tick"]\nstore = no\n', *servers.options()).start()
+    sub = subscribe(cluster, b := broker_of(cluster, *servers.options()), "tick")
+    assert b.poll("tick")[0] == []
+    sent = [{"topic": dice.choice(["tick", "tick", "a", "b", "c"]), "body": str(i), "retain": dice.random() < 0.3} for i in range(600)]
+    assert a.http("POST", "/topics", "\n".join(map(json.dumps, sent)), {"Content-Type": "application/x-ndjson"}).status == 200
+    assert_gets(sub, sent, "tick")
+    assert [m["body"] for m in b.read_all("tick")] == [m["body"] for m in sent if m["topic"] == "tick" and m["retain"]]
