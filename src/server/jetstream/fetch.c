@@ -62,6 +62,13 @@ on_timer(void *ctx, uint32_t tag, const struct nats_message *reply)
     on_read(ctx);
 }
 
+/* The reader may pass an erased message without queueing a gap. */
+static bool
+has_result(const struct reader *r, struct mark wanted)
+{
+    return r->queue.count > 0 || r->next > wanted.seq;
+}
+
 /* A queue may have been dropped for lack of memory.  Only the next message is then read again. */
 static void
 start_reads(struct fetch *f)
@@ -73,7 +80,7 @@ start_reads(struct fetch *f)
             continue;
         if (!*r)
             *r = js_reader_new(l, STR(">"), on_read, f);
-        if ((*r)->state == READER_IDLE && (*r)->queue.count == 0)
+        if ((*r)->state == READER_IDLE && !has_result(*r, f->mark[i]))
             js_reader_read(*r, f->mark[i].seq, f->mark[i].seq);
     }
 }
@@ -102,12 +109,14 @@ js_fetch_next(struct fetch *f, struct entry *entry)
                                                     .owner    = &f->requests,
                                                     .on_reply = on_timer,
                                                     .ctx      = f});
-    if (is_known ? (*r)->queue.count == 0 : !knows_all_streams(f))
+    if (is_known ? !has_result(*r, mark) : !knows_all_streams(f))
         return ERR_BUSY;
     blob_drop(f->lent);
-    f->lent = is_known ? js_reader_pop(*r) : message_new_gap(mark.seq, mark.seq);
-    *entry  = message_entry(f->lent, mark.stream);
-    if (entry->topic.n == 0 || server_is_deleted(f->js->server, entry))
+    f->lent =
+        is_known && (*r)->queue.count > 0 ? js_reader_pop(*r) : message_new_gap(mark.seq, mark.seq);
+    *entry = message_entry(f->lent, mark.stream);
+    if (entry->mark.seq != mark.seq || entry->topic.n == 0 ||
+        server_is_deleted(f->js->server, entry))
         *entry = (struct entry){.mark = mark, .gap_to = mark.seq};
     js_reader_free(*r);
     *r = NULL;
