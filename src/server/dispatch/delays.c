@@ -55,6 +55,7 @@ enum {
     STORED_TIMEOUT_MS = 10000,
     /* retry interval for a message whose sender may be an unreadable user */
     UNDECIDED_MS = 1000,
+    RETRY_MS     = 1000,
     /* A later cancellation might not reach the coordinator before it publishes the message. */
     CANCEL_AHEAD_MS = 1000,
     KEY_BYTES       = sizeof DELAY_RECORDS + 16,
@@ -92,7 +93,8 @@ struct delays {
     uint32_t           reading_count;
     bool               may_publish, is_reading;
     struct stall_watch stall;
-    uint64_t           last_id; /* that this process has made; 0: none */
+    struct mono        retry_at; /* after a message was not stored, none is published before this */
+    uint64_t           last_id;  /* that this process has made; 0: none */
 };
 
 /* ---- the heap of waiting delays ---- */
@@ -441,6 +443,7 @@ delete_record(struct delays *all, struct delay *d)
     if (server_own_publishes(all->server).answered < d->number)
         return;
     if (d->number != 0 && server_own_publishes(all->server).lost >= d->number) {
+        all->retry_at = mono_after(server_now(all->server), RETRY_MS);
         enter(all, d, DELAY_DUE);
         return;
     }
@@ -631,6 +634,6 @@ delays_turn(struct server *s, bool may_publish)
             (!all->may_publish || server_own_publishes(s).answered >= d->number))
             enter(all, d, DELAY_DUE);
     }
-    if (all->may_publish && !all->is_reading)
+    if (all->may_publish && !all->is_reading && mono_reached(server_now(s), all->retry_at))
         read_due(all);
 }

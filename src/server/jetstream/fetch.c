@@ -62,11 +62,16 @@ on_timer(void *ctx, uint32_t tag, const struct nats_message *reply)
     on_read(ctx);
 }
 
-/* The reader may pass an erased message without queueing a gap. */
+/* The reader may pass an erased message without queueing a gap.  But a message beyond the head
+ * cannot count as gone, because a leader that has just been elected may not show it yet. */
 static bool
-has_result(const struct reader *r, struct mark wanted)
+has_result(struct reader *r, struct mark wanted)
 {
-    return r->queue.count > 0 || r->next > wanted.seq;
+    if (wanted.seq <= r->log->head)
+        return r->queue.count > 0 || r->next > wanted.seq;
+    while (r->queue.count > 0)
+        blob_drop(js_reader_pop(r));
+    return false;
 }
 
 /* A queue may have been dropped for lack of memory.  Only the next message is then read again. */

@@ -177,7 +177,8 @@ finish_publish(struct publish *p, enum err err)
             js_append(&js->repeated_origin, p->message.header[NATS_HEADER_ORIGIN]);
         }
         if (p->outcome.err != ERR_OK && p->who.conn == 0 && !p->log->bucket)
-            tracef(TRACE_WARN, "jetstream: the will of an MQTT client may be lost: %s",
+            tracef(TRACE_WARN,
+                   "jetstream: a will, delayed message or dead letter may not have been stored: %s",
                    p->log->why);
         s->counters.publishes_full += p->outcome.err == ERR_FULL;
         server_answer(s, &p->who, &p->outcome);
