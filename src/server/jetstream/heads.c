@@ -36,7 +36,7 @@ outcome_of(struct jetstream *js, const struct head_wait *w)
 
 /* A callback may add a wait, which then has to stay for the next call. */
 void
-heads_check(struct jetstream *js)
+js_heads_check(struct jetstream *js)
 {
     const struct list *last = js->head_waits.prev;
     LIST_EACH(at, &js->head_waits)

@@ -409,7 +409,7 @@ on_tick(void *ctx)
     compute_readiness(s);
     readers_tick(js);
     publishing_expire_live(js);
-    heads_check(js);
+    js_heads_check(js);
     js_delete_tick(js);
     js_deleting_tick(js);
     trimming_tick(js);
@@ -579,7 +579,7 @@ stop_threads(struct server *s)
         return;
     js_work_stop(js);
     js_monitor_fini(js);
-    heads_check(js);
+    js_heads_check(js);
     js_ranges_stop(js);
     js_delete_tick(js);
     js_deleting_reset(js);

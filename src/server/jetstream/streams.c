@@ -537,7 +537,7 @@ on_answer(void *ctx, uint32_t flags, const struct nats_message *reply)
             send_poll(l, POLL_KEPT);
         else if (l->state == LOG_UP)
             poll_if_due(l);
-        heads_check(js);
+        js_heads_check(js);
     } else if (a.code == API_NO_STREAM && !(flags & POLL_CREATE)) {
         on_missing(l, flags);
     } else if (flags & POLL_CREATE && a.code > API_NO_RESPONDERS && a.code != API_NAME_IN_USE) {
