@@ -26,7 +26,7 @@ def wait_end(brokers, wanted):
 
 
 def bodies(broker, topic):
-    return [m["body"] for m in broker.poll(topic)[0]]
+    return [m["body"] for m in broker.read_all(topic.replace("#", "%23"))]
 
 
 def test_a_message_comes_when_it_is_due(broker):

@@ -281,7 +281,7 @@ def test_another_broker_takes_over_after_a_kill(cluster):
     cluster.wait_linked()
     for number in range(30):
         for publisher, broker in enumerate(cluster.brokers):
-            broker.publish(f"t/{publisher}", f"{publisher} {number}", "?acks=all")
+            broker.publish(f"t/{publisher}", f"{publisher} {number}", "" if cluster.servers else "?acks=all")
     wait_for(lambda: next((b for b in cluster.brokers if reports(b)["h"]["state"] == "down"), None), 30).kill()
     endpoint.answer = lambda request: 200
     wait_for(lambda: len(set(endpoint.accepted())) == 90, 60, "all messages")

@@ -2,6 +2,7 @@
 
 both_engines.txt lists the tests of their calls and answers. This file has the faults and limits of the engine."""
 import collections
+import contextlib
 import time
 
 import pytest
@@ -11,7 +12,7 @@ import nats
 from cluster import free_ports, pause, wait_for
 from endpoint import Endpoint
 from mqtt import Client, Wire, packet, subscribe, text
-from test_groups import Workers, call, done, make, take, wait_group
+from test_groups import Workers, call, done, make, show, take, wait_group
 from test_hooks import hook, write
 from test_jetstream_faults import RECOVERY_S, Worker
 
@@ -20,9 +21,17 @@ SHARE = b"$share/s/t/#"
 RECORDS = "hearsay-hearsay-records"
 
 
-def use_servers(cluster, count=1, settings=""):
-    servers = nats.Servers(cluster.folder, count, settings)
-    cluster.closers.append(servers.close)
+def use_servers(cluster, count=1):
+    servers = nats.Servers(cluster.folder, count)
+
+    def close():
+        """The brokers go first, or each would wait for the servers."""
+        try:
+            assert not any([b.stop() for b in cluster.brokers if b.is_running()])
+        finally:
+            servers.close()
+
+    cluster.closers.append(close)
     cluster.use_servers(servers.start())
     return servers
 
@@ -165,6 +174,38 @@ def test_a_group_outlasts_its_bucket(cluster):
     assert [m["body"] for m in take(new)] == ["job"]
 
 
+def test_a_bridge_begins_at_a_time_and_gets_past_many_refused_messages(cluster):
+    # Broken if the search for the start lost a message, or a probe from far ahead was sent twice.
+    use_servers(cluster)
+    far, site = bridges.FarSide(cluster), bridges.start(cluster)
+    sent = [f"bad {i}" for i in range(70)] + ["good", "last"]
+    for i, body in enumerate(sent):
+        site.publish(f"t/{i}", body)
+    bridges.configure(site, bridges.section(far, "out = t/#", "start = 10m", "in-flight = 1"))
+    link, accepted = far.accept().welcome(), []
+    while b"last" not in accepted:
+        body = link.expect(bridges.PUBLISH | 2)
+        is_good = body.endswith((b"good", b"last"))
+        accepted += [body[-4:]] * is_good
+        link.send(packet(bridges.PUBACK, body[2 + body[1]:4 + body[1]] + (b"\0" if is_good else b"\x87")))
+    assert accepted == [b"good", b"last"]
+    wait_for(lambda: sorted(m["body"] for m in site.read_all("$dead/%23")) == sorted(sent[:-2]), what="the dead letters")
+
+
+def test_a_deleted_job_is_not_handed_out_again(cluster):
+    use_servers(cluster)
+    (broker,) = add_brokers(cluster, 1)
+    make(broker, retry="1ms")
+    for topic in "t/first", "t/secret", "t/last":
+        broker.publish(topic, "x")
+    jobs = []
+    wait_for(lambda: jobs.extend(take(broker, limit=3)) or len(jobs) == 3, what="the jobs")
+    assert broker.cli("delete", "--topic", "t/secret", "--yes").returncode == 0
+    assert call(broker, "g/fail", id=f"{jobs[1]['id']},{jobs[2]['id']}").status == 200
+    assert [m["topic"] for m in take(broker, limit=3)] == ["t/last"]
+    wait_for(lambda: show(broker).get("removed") == 1, what="the count")
+
+
 def test_nothing_is_finished_before_its_message_is_stored(cluster):
     # Broken if a delayed message or a dead letter was lost because its stream refused it, while records worked.
     servers = use_servers(cluster)
@@ -192,13 +233,15 @@ class Producer(Worker):
         self.number, self.acknowledged = 0, []
 
     def work(self, broker):
-        self.number += 1
-        delay = {"Hearsay-Delay": "1s"} if self.number % 3 == 0 else {}
-        answer = broker.http("POST", f"/topics/t/{self.number % 7}", str(self.number), delay, timeout=3)
-        assert answer.status in (201, 503), answer
-        if answer.status == 201:
+        while not self.stops:
+            pause(0.01)
+            self.number += 1
+            delay = {"Hearsay-Delay": "200ms"} if self.number % 3 == 0 else {}
+            answer = broker.http("POST", f"/topics/t/{self.number % 7}", str(self.number), delay, timeout=3)
+            assert answer.status in (201, 503), answer
+            if answer.status == 503:
+                return
             self.acknowledged.append(str(self.number))
-        pause(0.01)
 
 
 class Consumer(Worker):
@@ -209,14 +252,15 @@ class Consumer(Worker):
 
 class GroupWorker(Consumer):
     def work(self, broker):
-        answer = broker.http("POST", "/groups/g/take", "limit=20&wait=1", timeout=3)
-        assert answer.status in (200, 204, 503), answer
-        if answer.status != 200:
-            return pause(0.02)
-        jobs = answer.json()["messages"]
-        self.got += [job["body"] for job in jobs]
-        answer = broker.http("POST", "/groups/g/done", "id=" + ",".join(job["id"] for job in jobs), timeout=3)
-        assert answer.status in (200, 409, 503), answer
+        while not self.stops:
+            answer = broker.http("POST", "/groups/g/take", "limit=50&wait=1", timeout=3)
+            if answer.status == 200:
+                jobs = answer.json()["messages"]
+                self.got += [job["body"] for job in jobs]
+                answer = broker.http("POST", "/groups/g/done", "id=" + ",".join(job["id"] for job in jobs), timeout=3)
+            assert answer.status in (200, 204, 409, 503), answer
+            if answer.status == 503:
+                return pause(0.02)
 
 
 class Member(Consumer):
@@ -266,8 +310,10 @@ def test_no_acknowledged_message_is_lost_when_brokers_and_servers_fail(cluster):
         return wait_for(lambda: next((b for b in brokers if b.coordinator() == f"127.0.0.1:{b.port}"), None), RECOVERY_S, "a leader")
 
     def server_of_records():
-        with nats.Direct(servers[0]) as direct:
-            return servers.named(direct.api(f"STREAM.INFO.{RECORDS}")["cluster"]["leader"])
+        def ask():
+            with contextlib.suppress(TimeoutError), nats.Direct(servers[0]) as direct:
+                return (direct.request(f"$JS.API.STREAM.INFO.{RECORDS}") or {}).get("cluster", {}).get("leader")
+        return servers.named(wait_for(ask, RECOVERY_S, "a leader of the records"))
 
     wait_for_all("the start")
     for _ in range(2):
@@ -286,6 +332,9 @@ def test_no_acknowledged_message_is_lost_when_brokers_and_servers_fail(cluster):
     for b in brokers[1:]:
         b.start(ready=False)
     wait_for_all("the death of a server and all brokers")
+    producer.end()
+    for name, got in received.items():
+        wait_for(lambda: set(producer.acknowledged) <= set(got()), RECOVERY_S, f"the last messages of the {name}")
     for t in threads:
         t.end()
     stored = collections.Counter(m["body"] for m in brokers[1].read_all("t/%23"))

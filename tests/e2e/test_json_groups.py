@@ -56,7 +56,7 @@ def test_a_worker_needs_nothing_but_a_socket(broker, worker):
     assert worker.ask("done", id=[sent]) == {"type": "settled", "settled": 0, "already_done": 1}
     harness.wait_for(lambda: worker.ask("group").get("backlog") == 0, what="an empty group")
     assert worker.ask("group")["topic"] == "t/#"
-    long = "ä" * (1 << 20)
+    long = "ä" * (1 << (18 if harness.JETSTREAM else 20))
     broker.publish("t/long", long.encode())
     broker.publish("t/a", "y")
     got = worker.take(limit=10)

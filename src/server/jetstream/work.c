@@ -11,7 +11,7 @@
 #include "server/sections/sections.h"
 
 /* A connection that waits for the heads of the logs. */
-struct head_wait {
+struct start_wait {
     struct list link;
     uint64_t    conn;        /* its handle */
     uint64_t    poll_number; /* of the first poll that counts */
@@ -19,8 +19,8 @@ struct head_wait {
 };
 
 struct js_work {
-    struct list           head_waits; /* the oldest first */
-    struct map            head_wait_by_conn;
+    struct list           start_waits; /* the oldest first */
+    struct map            start_wait_by_conn;
     struct lifecycle_hook hook;
     struct group_upkeep   upkeep;
     uint64_t              own_answered; /* at the last turn */
@@ -42,13 +42,13 @@ hash_handle(uint64_t handle)
 static bool
 is_wait_of(const void *wait, const void *conn)
 {
-    return ((const struct head_wait *)wait)->conn == pool_handle(conn);
+    return ((const struct start_wait *)wait)->conn == pool_handle(conn);
 }
 
 static void
-end_head_wait(struct js_work *work, struct head_wait *w)
+end_start_wait(struct js_work *work, struct start_wait *w)
 {
-    map_remove(&work->head_wait_by_conn, hash_handle(w->conn), w);
+    map_remove(&work->start_wait_by_conn, hash_handle(w->conn), w);
     list_remove(&w->link);
     mem_free(w);
 }
@@ -56,23 +56,23 @@ end_head_wait(struct js_work *work, struct head_wait *w)
 bool
 js_work_knows_heads(struct conn *c)
 {
-    struct jetstream *js   = c->server->jetstream;
-    struct js_work   *work = js->work;
-    uint64_t          hash = hash_handle(pool_handle(c));
-    struct head_wait *w    = map_find(&work->head_wait_by_conn, hash, is_wait_of, c);
+    struct jetstream  *js   = c->server->jetstream;
+    struct js_work    *work = js->work;
+    uint64_t           hash = hash_handle(pool_handle(c));
+    struct start_wait *w    = map_find(&work->start_wait_by_conn, hash, is_wait_of, c);
     if (!w) {
         w  = mem_new(sizeof *w);
-        *w = (struct head_wait){
+        *w = (struct start_wait){
             .conn = pool_handle(c), .poll_number = js->polls + 1, .began = js_now(js)};
-        list_push_back(&work->head_waits, &w->link);
-        map_add(&work->head_wait_by_conn, hash, w);
+        list_push_back(&work->start_waits, &w->link);
+        map_add(&work->start_wait_by_conn, hash, w);
         for (uint32_t i = 0; i < js->streams; i++)
             log_poll_soon(&js->log[i]);
     }
     for (uint32_t i = 0; i < js->streams && !js_has_elapsed(js, w->began, JS_HOLD_MS); i++)
         if (js->log[i].state == LOG_UP && js->log[i].answered_poll < w->poll_number)
             return false;
-    end_head_wait(work, w);
+    end_start_wait(work, w);
     return true;
 }
 
@@ -234,12 +234,12 @@ js_work_tick(struct jetstream *js)
     js_partners_tick(js);
     review_features(js);
     group_upkeep_tick(&js->work->upkeep);
-    LIST_EACH(node, &js->work->head_waits)
+    LIST_EACH(node, &js->work->start_waits)
     {
-        struct head_wait *w = LIST_OF(node, struct head_wait, link);
+        struct start_wait *w = LIST_OF(node, struct start_wait, link);
         if (!js_has_elapsed(js, w->began, JS_HOLD_MS + 2 * JS_TICK_MS))
             break;
-        end_head_wait(js->work, w); /* its connection has not asked again */
+        end_start_wait(js->work, w); /* its connection has not asked again */
     }
 }
 
@@ -259,8 +259,8 @@ js_work_init(struct jetstream *js)
     struct js_work   *work = js->work = mem_new(sizeof *work);
     work->hook      = (struct lifecycle_hook){.ctx = js, .on_caught_up = review_features};
     work->upkeep.js = js;
-    list_init(&work->head_waits);
-    map_init(&work->head_wait_by_conn);
+    list_init(&work->start_waits);
+    map_init(&work->start_wait_by_conn);
     server_add_hook(js->server, &work->hook);
     js_partners_init(js);
     dispatch_open(js->server, &self, js->nonce);
@@ -280,10 +280,10 @@ js_work_fini(struct jetstream *js)
     delays_close(js->server);
     dispatch_close(js->server);
     js_partners_fini(js);
-    LIST_EACH(node, &js->work->head_waits)
+    LIST_EACH(node, &js->work->start_waits)
     {
-        end_head_wait(js->work, LIST_OF(node, struct head_wait, link));
+        end_start_wait(js->work, LIST_OF(node, struct start_wait, link));
     }
-    map_fini(&js->work->head_wait_by_conn);
+    map_fini(&js->work->start_wait_by_conn);
     mem_free(js->work);
 }
