@@ -38,7 +38,7 @@ check_notices(struct str batch)
 int
 LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    struct stream_partition place = {STR("p."), 0, 1, size % 2};
+    struct stream_partition place = {STR("p."), 0, 1, size % 2, false};
     struct str              rest  = {data, size}, topic, shown;
     struct nats_message     in    = {0};
     struct api_answer       answer;

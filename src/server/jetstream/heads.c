@@ -93,8 +93,9 @@ heads_await_cursor(struct conn *c, const struct await_args *args, uint64_t ref)
     if (js->cursor_wait_count == AWAITS_MAX)
         return ERR_LIMIT;
     struct cursor_wait *w = mem_new(sizeof *w);
-    *w                    = (struct cursor_wait){
-                           .js = js, .conn = pool_handle(c), .ref = ref, .deadline = args->deadline};
+
+    *w = (struct cursor_wait){
+        .js = js, .conn = pool_handle(c), .ref = ref, .deadline = args->deadline};
     CHECK(vector_copy(&w->cursor, &args->vector) == ERR_OK);
     js->cursor_wait_count++;
     heads_refresh(js, &w->wait, UINT64_MAX, on_heads);

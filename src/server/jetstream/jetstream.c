@@ -412,6 +412,7 @@ on_tick(void *ctx)
     js_heads_check(js);
     js_delete_tick(js);
     js_deleting_tick(js);
+    js_ranges_tick(js);
     trimming_tick(js);
     catalogs_tick(js);
     js_monitor_tick(js);

@@ -609,6 +609,8 @@ void js_queries_fini(struct jetstream *js);
 void js_ranges_init(struct jetstream *js);
 /* Implements server_read_range(). */
 enum err js_read_range(struct conn *c, const struct range *range, struct range_visitor *visitor);
+/* Fails the reads that have made no progress for JS_GIVE_UP_MS. */
+void js_ranges_tick(struct jetstream *js);
 /* Ends all reads, after js_heads_check() in LIFE_CLOSED. */
 void js_ranges_stop(struct jetstream *js);
 

@@ -282,8 +282,7 @@ on_read(void *ctx)
         return;
     }
     if (s->reader->state != READER_IDLE) {
-        if (!r->js->is_connected || log_refuses_clients(s->log) ||
-            js_has_elapsed(r->js, r->progress_at, JS_GIVE_UP_MS))
+        if (log_refuses_clients(s->log))
             end_read(r, log_unavailable(s->log));
         return;
     }
@@ -388,6 +387,17 @@ js_read_range(struct conn *c, const struct range *range, struct range_visitor *v
     js->ranges.count++;
     start_waiting(js);
     return ERR_OK;
+}
+
+void
+js_ranges_tick(struct jetstream *js)
+{
+    LIST_EACH(at, &js->ranges.running)
+    {
+        struct js_range *r = LIST_OF(at, struct js_range, in_state);
+        if (r->scan && js_has_elapsed(js, r->progress_at, JS_GIVE_UP_MS))
+            end_read(r, js_unavailable(js, "the servers do not answer: try again"));
+    }
 }
 
 void

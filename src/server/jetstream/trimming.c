@@ -236,8 +236,9 @@ new_trimming(struct jetstream *js)
             if (!rule_removes(rule) || !(js_logs_of(js, rule->filter) >> i & 1))
                 continue;
             struct follower *f = &t->follower[t->follower_count++];
-            *f                 = (struct follower){rule, &js->log[i],
-                                                   .reader = js_reader_for(&js->log[i], filters, on_read, f)};
+
+            *f = (struct follower){rule, &js->log[i],
+                                   .reader = js_reader_for(&js->log[i], filters, on_read, f)};
         }
         blob_drop(filters);
     }
