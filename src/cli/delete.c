@@ -115,6 +115,8 @@ static const struct broker_state {
     int         code; /* EXIT_TIMEOUT: the command waits for another state */
 } states[] = {
     {"erased", "the bytes are gone", EXIT_OK},
+    {"removed", "the NATS servers have removed the messages, but their files may still hold copies",
+     EXIT_OK},
     {"erasing", "hides the messages, and is still erasing them", EXIT_TIMEOUT},
     {"wiping", "hides the messages; the bytes stay while a program reads its broker.db",
      EXIT_TIMEOUT},

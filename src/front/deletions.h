@@ -53,6 +53,7 @@ enum erasure_state {
     ERASURE_PENDING, /* the broker has not reported the same deletions yet */
     ERASURE_UNREACHABLE,
     ERASURE_UNSUPPORTED,
+    ERASURE_REMOVED, /* the NATS servers have done all that they can, but may still have copies */
 };
 struct erasure {
     struct addr        broker;

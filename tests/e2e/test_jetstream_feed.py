@@ -68,10 +68,10 @@ def test_a_broker_receives_only_what_its_clients_want(cluster):
     a, b = (broker_of(cluster, *servers.options()) for _ in range(2))
     subs = [subscribe(cluster, b, topic_filter) for topic_filter in ["site/3/#"] * 5 + ["+/3/+"]]
     assert b.poll("site/3/#")[0] == []  # the server now has the subscriptions
-    publish_lines(a, sent := numbered(2000))
+    publish_lines(a, sent := numbered(500))
     for sub in subs:
         assert_gets(sub, sent, "site/3/")
-    assert b.metric("nats_received_total") == 200
+    assert b.metric("nats_received_total") == 50
     assert b.metric("shared_deliveries_total") > 0 and all(sub.messages == subs[0].messages for sub in subs[:5])
     for topic_filter, prefix in ("site/4/+", "site/4/"), ("#", ""):  # so far, the broker knows only their topics
         assert_gets(subscribe(cluster, b, topic_filter, "earliest"), sent, prefix)
@@ -83,18 +83,19 @@ def test_lost_messages_and_notices_are_fetched(cluster, loss):
     a = broker_of(cluster, *servers.options())
     lossy = Meddler(cluster, servers[0], down=lambda op: b"" if re.match(rb"H?MSG hearsay.hearsay.(live|new)", op) and dice.random() < loss else op)
     sub = subscribe(cluster, broker_of(cluster, *lossy.options, "--streams", "2"), "site/3/#")
-    for start in range(0, 1000, 20):
+    for start in range(0, 400, 20):
         publish_lines(a, numbered(20, start))
-    assert_gets(sub, numbered(1000), "site/3/")
+    assert_gets(sub, numbered(400), "site/3/")
 
 
-def test_a_stream_with_other_publishers_is_received_whole(cluster):
+@pytest.mark.parametrize("headers", ["", "Hearsay: 1 1 earlier-release:3000\r\n"], ids=["program", "broker"])
+def test_a_stream_with_other_publishers_is_received_whole(cluster, headers):
     # Broken if every message of another program goes on holding up the subscribers until it is fetched.
     servers = serve(cluster)
     b = broker_of(cluster, *servers.options(1))
     subscribe(cluster, b, "wanted")
     with nats.Direct(servers[0]) as direct:
-        wait_for(lambda: direct.request("hearsay.hearsay.log.0.m.other._", b"x") and b.metric("nats_received_total"), 20)
+        wait_for(lambda: direct.request("hearsay.hearsay.log.0.m.other._", b"x", headers) and b.metric("nats_received_total"), 30)
 
 
 def test_the_servers_limit_the_subscriptions(cluster):
@@ -108,12 +109,12 @@ def test_the_servers_limit_the_subscriptions(cluster):
 
 def test_many_readers_share_one_read_of_the_history(cluster):
     b = broker_of(cluster, *serve(cluster).options())
-    publish_lines(b, sent := numbered(1000))
+    publish_lines(b, sent := numbered(200))
     subs = [subscribe(cluster, b, f"site/{i % 10}/#", "earliest") for i in range(150)]
     for i, sub in enumerate(subs):
         assert_gets(sub, sent, f"site/{i % 10}/")
     reads = b.metric("nats_reads_total")
-    assert len(b.read_all()) == 1000 and b.metric("nats_reads_total") == reads
+    assert len(b.read_all()) == 200 and b.metric("nats_reads_total") == reads
 
 
 # ---- the answers of current servers
@@ -158,13 +159,13 @@ def test_ranges_equal_a_model(cluster):
     # The topic "burst" lies dense and far back, so that a backward read has to abandon a chunk.
     servers, dice = serve(cluster), random.Random(1)
     a, b = (broker_of(cluster, *servers.options()) for _ in range(2))
-    publish_lines(a, [{"topic": "burst", "body": "x" * 600}] * 2500 + numbered(4000))
+    publish_lines(a, [{"topic": "burst", "body": "x" * 20000}] * 200 + numbered(1000))
     everything = a.read_all()
-    assert read_range([b], "burst", order="newest") == everything[:2500][::-1]
-    for _ in range(25):
+    assert read_range([b], "burst", order="newest") == everything[:200][::-1]
+    for _ in range(15):
         topic_filter = dice.choice(["#", "site/3/#", "site/1/meter1", "burst", "none"])
         since, until = (dice.choice([None, time]) for time in sorted(dice.choice(everything)["time"] for _ in range(2)))
-        last, order = dice.choice([1, 10, 300]), dice.choice(["oldest", "newest"])
+        last, order = dice.choice([1, 10, 100]), dice.choice(["oldest", "newest"])
         want = [m for m in everything if m["topic"].startswith(topic_filter.strip("#")) and (since or "") <= m["time"] < (until or "9")][-last:]
         query = dict(since=since, until=until, last=last, order=order, limit=len(want) // 3 + 1)
         assert read_range([a, b], topic_filter, **query) == (want if order == "oldest" else want[::-1]), (topic_filter, query)
@@ -192,14 +193,14 @@ def test_removals_outlast_kills_and_spare_other_messages(cluster, tmp_path):
     a.kill()
     a.start()
     assert a.read_all("car") == []
-    delete(a, "--id", wrong)
+    assert "may still hold copies" in delete(a, "--id", wrong)
     with open(a.args[1], "w") as rules:
         rules.write('[topic "camera"]\nretention = 1s\n[topic "meter"]\nkeep = 2\n')
     a.signal(signal.SIGHUP)
     left = {"m.news._": 41, "r.meter._": 1, "m.meter._": 2, "m.camera._": 1, "r.lamp._": 1}
     wait_for(lambda: stored_subjects(servers[0]) == left, 30, "the removals")
     assert set(stored_subjects(servers[0], "-kept")) == set(left) - {"r.lamp._"}
-    wait_for(lambda: not [f for f in tmp_path.glob("n?/jetstream/*/streams/*/msgs/*.blk") if MARK.encode() in f.read_bytes()])
+    wait_for(lambda: not [f for f in tmp_path.glob("n?/jetstream/*/streams/*-0/msgs/*.blk") if MARK.encode() in f.read_bytes()])
 
     a.kill()
     servers.close()

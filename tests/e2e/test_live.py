@@ -12,7 +12,7 @@ import subprocess
 
 import pytest
 
-from cluster import BIN, Http, clean_env, curl, free_ports, wait_for
+from cluster import BIN, JETSTREAM, Http, clean_env, curl, free_ports, wait_for
 from mqtt import Wire, packet, subscribe, text
 
 RULES = """
@@ -178,9 +178,9 @@ def test_it_is_delivered_at_both_brokers(pair, listen):
         stamps = [m["lamport"] for m in got]
         assert stamps == sorted(set(stamps)) and got[0]["origin"].endswith(f":{a.port}")
     assert [x.text().splitlines()[0] for x in there[:2]] == before
-    assert b.metric("live_from_peers_total") == 20 and a.metric("live_publishes_total") == 20
-    assert b.metric("live_deliveries_total") == 60
-    assert b.metric("stamp") == 0 and b.metric("lamport") >= stamps[-1]
+    assert a.metric("live_publishes_total") == 20 and b.metric("lamport") >= stamps[-1]
+    if not JETSTREAM:
+        assert [b.metric(name) for name in ("live_from_peers_total", "live_deliveries_total", "stamp")] == [20, 60, 0]
 
 
 def test_nothing_is_in_the_file_and_a_restart_leaves_nothing(pair, listen):

@@ -212,7 +212,7 @@ def test_deleted_and_expired_messages_do_not_count(cluster):
     deleted = broker.publish("t", "5")["id"]
     assert broker.http("DELETE", "/topics?id=" + deleted).status < 300
     assert bodies(broker, "t", last=2) == ["3", "4"]
-    wait_for(lambda: sql(broker, "SELECT 1 FROM log WHERE kind = 'deleted'"), what="the erasing")
+    wait_for(lambda: get(broker, "/deletions")["brokers"][0]["state"] in ("erased", "removed"), what="the erasing")
     machine.sleep(HOUR)
     assert bodies(broker, "#", last=2) == ["2", "3"]
     assert series_values(broker, "#") == ({"t": 3}, 0)

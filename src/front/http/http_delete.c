@@ -20,6 +20,7 @@ reply_with_brokers(struct conn *c, struct http_conn *h)
         [ERASURE_PENDING]     = "pending",
         [ERASURE_UNREACHABLE] = "unreachable",
         [ERASURE_UNSUPPORTED] = "unsupported",
+        [ERASURE_REMOVED]     = "removed",
     };
     struct erasure member[MEMBERS_MAX];
     uint32_t       count = server_erasures(conn_server(c), member);

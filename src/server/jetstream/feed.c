@@ -37,7 +37,7 @@ enum {
     FETCH_AHEAD          = 64, /* one read also fills the holes in so many later slots */
     /* A message counts as unannounced after NOTICE_MS.  The second one within WHOLE_MS makes the
      * feed receive the whole log for that long; a single one may come from a broker that died. */
-    NOTICE_MS = 1000,
+    NOTICE_MS = 3000,
     WHOLE_MS  = 60000,
     /* The tail grows backwards if so many sessions need older messages within CROWD_MS. */
     CROWD    = 32,
@@ -99,6 +99,8 @@ accept_message(struct log *l, struct message *m)
         blob_drop(m);
         return;
     }
+    if (!old && !m->is_stub && m->lamport == 0) /* no broker has published it */
+        f->whole_until = mono_after(js_now(l->js), WHOLE_MS);
     if (!old && !m->is_stub && f->unannounced_seq == 0) {
         f->unannounced_seq = m->seq;
         f->unannounced_at  = js_now(l->js);
@@ -303,6 +305,8 @@ feed_on_notice(struct log *l, uint64_t seq, struct str topic)
     struct feed *f = &l->feed;
     if (seq == f->unannounced_seq)
         f->unannounced_seq = 0;
+    if (seq == f->missed_seq) /* its broker is only slow */
+        f->wary_until = f->whole_until = js_now(l->js);
     if (f->state == FEED_OFF)
         log_raise_head(l, seq);
     else if (!window_at(&f->window, seq) && !topic_problem(topic))
@@ -345,6 +349,7 @@ choose_breadth(struct log *l)
     if (f->unannounced_seq != 0 && js_has_elapsed(l->js, f->unannounced_at, NOTICE_MS)) {
         if (!mono_reached(now, f->wary_until))
             f->whole_until = mono_after(now, WHOLE_MS);
+        f->missed_seq      = f->unannounced_seq;
         f->wary_until      = mono_after(now, WHOLE_MS);
         f->unannounced_seq = 0;
     }

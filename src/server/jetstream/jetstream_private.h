@@ -97,6 +97,7 @@ struct feed {
     /* A sample: one message whose notice has not arrived yet, or 0, and when the message came. */
     uint64_t    unannounced_seq;
     struct mono unannounced_at;
+    uint64_t    missed_seq;              /* the last sample whose notice did not come in time */
     struct mono wary_until, whole_until; /* set by the first and the second missing notice */
     bool        is_whole;                /* the broker receives all messages of the log */
 };

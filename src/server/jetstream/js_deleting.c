@@ -194,7 +194,7 @@ js_erasures(const struct server *s, struct erasure at[MEMBERS_MAX])
     struct cluster_view view;
     uint32_t            count   = 1;
     bool                is_done = !find_unerased(s->jetstream);
-    at[0] = (struct erasure){s->facts.self, is_done ? ERASURE_DONE : ERASURE_RUNNING,
+    at[0] = (struct erasure){s->facts.self, is_done ? ERASURE_REMOVED : ERASURE_RUNNING,
                              is_done ? 100 : 0};
     js_cluster(s, &view);
     for (uint32_t i = 0; i < view.member_count; i++)

@@ -161,7 +161,8 @@ static const struct api_field size_list[] = {
 
 static const struct api_field erasure[] = {
     {"address", "string", "the broker"},
-    {"state", "'erased'|'erasing'|'wiping'|'damaged'|'pending'|'unreachable'|'unsupported'", ""},
+    {"state",
+     "'erased'|'removed'|'erasing'|'wiping'|'damaged'|'pending'|'unreachable'|'unsupported'", ""},
     {"percent", "integer", ""},
     {0},
 };
