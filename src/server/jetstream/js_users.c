@@ -20,6 +20,7 @@ struct js_users {
     struct mono       ask_at;
     /* has_seen: this process has seen the record of a user.  has_records: there is one now. */
     bool has_seen, has_records;
+    bool is_loss_logged;
 };
 
 /* ---- the two sources ---- */
@@ -180,7 +181,9 @@ js_users_review(struct jetstream *js)
         snprintf(u->problem, sizeof u->problem,
                  "the broker cannot read its users, so it serves nobody: %s", explain_wait(js));
     const char *problem = js_users_problem(js);
-    if (problem && !a->outage) {
+    bool        is_lost = js_records_are_loaded(js) && expects_users && !u->has_records;
+    if (problem && (!a->outage || (is_lost && !u->is_loss_logged))) {
+        u->is_loss_logged = is_lost;
         tracef(TRACE_ERROR, "jetstream: %s", problem);
         access_recheck_conns(a);
     }
