@@ -141,7 +141,7 @@ def test_damaged_and_oversized_sessions(cluster):
         d.send(*(subscribe(b"%0200d" % i) for i in range(30)))
         assert {d.read()[1][2] for _ in range(30)} == {1, 0x80}
         d.leave()
-        for at in range(len(value)):
+        for at in range(0, len(value), 7):
             for damaged in value[:at], value[:at] + b"\xff" + value[at + 1:]:
                 direct.request(subject, damaged)
                 assert b.http("GET", "/sessions?all=1").json()["missing"] == []

@@ -120,8 +120,8 @@ free_claim(struct client_claim *claim)
     wake_waiters(claim);
     while (!list_is_empty(&claim->waiters))
         list_remove(claim->waiters.next);
-    if (claim->asker != 0)
-        all->store->confirm_release(server, claim->asker, claim->key);
+    for (uint32_t i = 0; i < claim->asker_count; i++)
+        all->store->confirm_release(server, claim->asker[i], claim->key);
     if (claim->slot != 0)
         all->store->unlist(server, claim->slot);
     end_adoption(claim);
@@ -272,7 +272,7 @@ on_saved(struct client_claim *claim)
     struct mqtt_session *s = session_of(claim);
     claim->is_wanted       = true;
     claim->saved_round     = claim->writing_round;
-    claim->is_confirmed    = claim->is_confirming && claim->asker == 0;
+    claim->is_confirmed    = claim->is_confirming && claim->asker_count == 0;
     mqtt_claim_schedule(claim, 0);
     if (s && !list_is_empty(&s->commit_link))
         mqtt_save_end_write(s);
@@ -428,7 +428,7 @@ may_release(const struct client_claim *claim, const struct mqtt_session *s)
         return !needs_value(s) && !mqtt_is_holding(m) && !m->resend.at;
     bool is_stopping = server_stop_phase(s->server) != STOP_NONE;
     return list_is_empty(&s->unanswered) &&
-           (claim->asker != 0 || (!s->will && (is_stopping || !has_bound_message(s))));
+           (claim->asker_count > 0 || (!s->will && (is_stopping || !has_bound_message(s))));
 }
 
 static void
@@ -453,7 +453,7 @@ step_held(struct client_claim *claim)
     struct server       *server = claim->mqtt->server;
     struct mqtt_session *s      = session_of(claim);
     /* The will travels in the value, and the next broker publishes it if it is due. */
-    if (s && s->conn && claim->asker != 0)
+    if (s && s->conn && claim->asker_count > 0)
         close_connection(s, MQTT_SESSION_TAKEN_OVER, true);
     else if (s && !s->conn)
         mqtt_session_run_timers(s);
@@ -610,7 +610,8 @@ mqtt_claims_on_request(struct mqtt_server *mqtt, const struct claim_name *name, 
         mqtt->claims->store->confirm_release(mqtt->server, asker, name->key);
         return;
     }
-    claim->asker = asker;
+    if (claim->asker_count < CLAIM_ASKERS_MAX)
+        claim->asker[claim->asker_count++] = asker;
     mqtt_claim_schedule(claim, 0);
 }
 

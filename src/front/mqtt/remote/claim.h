@@ -28,13 +28,14 @@ struct mqtt_session;
 struct value_head;
 
 enum {
-    CLAIM_SOON_MS   = 1000,  /* the delay of a write for which no client waits */
-    CLAIM_LAZY_MS   = 30000, /* the same if the position has passed only QoS 0 messages */
-    CLAIM_RETRY_MS  = 200,
-    CLAIM_KEY_BYTES = 80,
-    FLIGHT_BY_MARK  = 1, /* the `lsn` of a flight whose message can be fetched by its mark */
-    LEFT_CODES_MAX  = 48,
-    LEFT_CODE_BYTES = 40,
+    CLAIM_SOON_MS    = 1000,  /* the delay of a write for which no client waits */
+    CLAIM_LAZY_MS    = 30000, /* the same if the position has passed only QoS 0 messages */
+    CLAIM_RETRY_MS   = 200,
+    CLAIM_ASKERS_MAX = 3,
+    CLAIM_KEY_BYTES  = 80,
+    FLIGHT_BY_MARK   = 1, /* the `lsn` of a flight whose message can be fetched by its mark */
+    LEFT_CODES_MAX   = 48,
+    LEFT_CODE_BYTES  = 40,
 };
 
 enum claim_state {
@@ -66,9 +67,11 @@ struct client_claim {
     struct list         link;     /* in mqtt_claims.queue */
     struct loop_timer   timer;
     struct mono         write_at;
-    uint64_t            asked_id;    /* the claim of another broker that this one has asked for */
-    uint64_t            asker;       /* the broker that has asked for this claim; 0 if none has */
-    uint64_t            will_number; /* among own publishes; the value keeps the will until then */
+    uint64_t            asked_id; /* the claim of another broker that this one has asked for */
+    /* The brokers that have asked for this claim.  Any further ones wait for their timeout. */
+    uint64_t asker[CLAIM_ASKERS_MAX];
+    uint32_t asker_count;
+    uint64_t will_number; /* among own publishes; the value keeps the will until then */
     size_t   value_bytes; /* an upper bound, apart from handshakes since the last write */
     uint32_t slot;        /* see session_store.list(); 0 if the store is untouched */
     bool     is_busy;     /* a read or write is in flight */
