@@ -73,8 +73,9 @@ def test_what_is_in_flight_goes_along(three):
         with Wire(b) as x:
             assert x.connect(b"me", clean=False) == (1, 0)
             assert w.read() is None
-            assert [x.read() for _ in "123"] == [(0x62, b"\0\2"), (0x3C, text(b"u") + b"\0\1" + b"1"),
-                                                 (0x3C, text(b"u") + b"\0\3" + b"3")]
+            resent = [(0x3C, text(b"u") + b"\0\1" + b"1"), (0x3C, text(b"u") + b"\0\3" + b"3")]
+            resent.insert(1 if harness.JETSTREAM else 0, (0x62, b"\0\2"))  # MQTT allows both orders
+            assert [x.read() for _ in "123"] == resent
             x.send(packet(0x3C, text(b"v") + struct.pack("!H", 7) + b"mine"), packet(0x62, b"\0\7"))
             assert [x.read() for _ in "12"] == [(0x50, b"\0\7"), (0x70, b"\0\7")]
     three.wait_equal()

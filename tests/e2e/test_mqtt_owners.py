@@ -117,6 +117,8 @@ def assert_refuses_strangers(broker, client):
 
 
 def wait_records(broker, client, user):
+    if harness.JETSTREAM:  # CONNACK has waited for the servers
+        return
     query = f"""SELECT count(*) FROM promises WHERE key LIKE 'mqtt/%' AND CAST(body AS TEXT) LIKE '%"{client}"%"{user}"%'"""
     wait_for(lambda: broker.sqlite(query) == ["1"], what="the record of the session")
 

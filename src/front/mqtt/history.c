@@ -258,7 +258,7 @@ static void
 end_read(struct conn *c, struct mqtt_session *s)
 {
     struct subscriptions *table = &s->subscriptions;
-    if (s->history.sub && s->flights.history_count > 0)
+    if (s->history.sub && s->flights.history_count > 0 && !s->claim)
         await_acknowledgements(s);
     if (s->history.sub)
         server_unsubscribe(c, s->history.sub);
@@ -358,7 +358,10 @@ mqtt_history_on_unsubscribe(struct conn *c, struct mqtt_session *s)
 void
 mqtt_history_on_connect(struct mqtt_session *s)
 {
-    if (s->subscriptions.history_count == 0)
+    /* A stored session continues at its cursor, which lies after the messages in flight. */
+    if (s->claim)
+        s->history.lsn = s->history.until = 0;
+    if (s->subscriptions.history_count == 0 || s->claim)
         return;
     s->history.flight = flights_sorted(&s->flights);
     s->history.count  = s->flights.count;

@@ -130,7 +130,12 @@ mqtt_position_history_cursor(const struct mqtt_session *s, struct vector *seen, 
                              struct buf *out)
 {
     uint32_t before = seen->count;
-    leave_out_flights(s, seen, true);
+    /* A stored session takes its flights along.  But its reader of history may have skipped newer
+     * messages, which the next connection has to find as history. */
+    if (s->claim)
+        vector_lower(seen, &s->seen);
+    else
+        leave_out_flights(s, seen, true);
     write_cursor(s->server, out, seen, seen->count == before ? stamp : 0);
 }
 

@@ -468,6 +468,8 @@ step_held(struct client_claim *claim)
         begin_release(claim, s);
     } else if (s && mono_reached(server_now(server), claim->write_at)) {
         struct buf *value = begin_own_value(claim);
+        mqtt_session_update_seen(s);
+        mqtt_history_save_progress(s);
         mqtt_save_begin_write(s, &claim->saving);
         mqtt_value_put_session(value, s, &claim->extras);
         claim->value_bytes   = value->n;

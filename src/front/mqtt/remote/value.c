@@ -84,7 +84,6 @@ put_subscriptions(struct buf *out, const struct subscriptions *all)
 void
 mqtt_value_put_session(struct buf *out, struct mqtt_session *s, const struct claim_extras *extras)
 {
-    mqtt_session_update_seen(s);
     mqtt_field_put_text(out, s->client);
     mqtt_field_put_text(out, mqtt_owner_name(&s->owner));
     mqtt_field_put(out, s->expiry_s);
