@@ -35,6 +35,7 @@ struct claim_name {
 struct session_store {
     /* Returns why the store does not work, or NULL. */
     const char *(*problem)(const struct server *s);
+    bool (*is_full)(const struct server *s); /* it has room only for the sessions that exist */
     size_t (*value_bytes_max)(const struct server *s);
     void (*get)(struct server *s, uint64_t key, store_replied *done, uint64_t ref);
     /* Gets the value with the lowest revision above `revision`.  It may be empty. */

@@ -130,6 +130,14 @@ def test_simultaneous_connections_leave_one_owner(cluster):
             w.close()
 
 
+def test_full_servers_take_no_new_sessions(cluster):
+    servers, roomy = start(cluster, 1, jetstream="max_file_store: 1G")
+    assert visit(roomy, "old", None) == NEW
+    full = broker_of(cluster, *servers.options(), "--disk-reserve=2G", f"--nats-monitor=http://127.0.0.1:{servers[0].monitor}")
+    wait_for(lambda: full.metric("disk_works") == 0)
+    assert [visit(full, "old", None), visit(full, "new", None), visit(full, "new", None, clean=True)] == [RESUMED, (0, 3), NEW]
+
+
 def test_damaged_and_oversized_sessions(cluster):
     servers, b = start(cluster, 1, settings="max_payload: 8192")
     with Device(b, "d", None, will=True) as d, nats.Direct(servers[0]) as direct:

@@ -424,6 +424,8 @@ find_session(struct conn *c, struct mqtt_conn *m, const struct mqtt_connect *k, 
                          "this client id belongs to a session of another user; choose another id");
     else if (e == ERR_LIMIT)
         refuse_for_sessions(c, k);
+    else if (e == ERR_FULL)
+        refuse_with_text(c, k, MQTT_SERVER_UNAVAILABLE, server_facts(conn_server(c))->engine.full);
     else if (claims && e == ERR_UNAVAILABLE)
         refuse_with_text(c, k, MQTT_SERVER_UNAVAILABLE, claims->store->problem(conn_server(c)));
     else /* the client has connected elsewhere meanwhile; it may retry here */

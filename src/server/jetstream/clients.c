@@ -88,6 +88,12 @@ find_problem(const struct server *s)
     return log_refuses_clients(bucket_of(s)) ? bucket_of(s)->why : NULL;
 }
 
+static bool
+is_full(const struct server *s)
+{
+    return js_is_full(s->jetstream);
+}
+
 static size_t
 get_value_bytes_max(const struct server *s)
 {
@@ -219,6 +225,7 @@ js_clients_fini(struct jetstream *js)
 
 const struct session_store js_session_store = {
     .problem         = find_problem,
+    .is_full         = is_full,
     .value_bytes_max = get_value_bytes_max,
     .get             = get_value,
     .get_next        = get_next_value,

@@ -562,6 +562,9 @@ mqtt_claim_acquire(struct conn *c, const struct mqtt_connect *k, uint32_t expiry
     /* Clients that need no stored session are served as long as the logs work. */
     if (mqtt->claims->store->problem(mqtt->server))
         return expiry_s == 0 && k->clean && (!claim || claim->slot == 0) ? ERR_OK : ERR_UNAVAILABLE;
+    bool is_new = k->client.n == 0 || (claim && claim->state == CLAIM_HELD && claim->slot == 0);
+    if (is_new && expiry_s > 0 && mqtt->claims->store->is_full(mqtt->server))
+        return ERR_FULL;
     if (k->client.n == 0)
         return ERR_OK;
     claim         = claim ? claim : add_claim(mqtt, key);

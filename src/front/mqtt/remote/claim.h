@@ -108,7 +108,7 @@ void mqtt_claims_init(struct mqtt_server *mqtt);
 void mqtt_claims_fini(struct mqtt_server *mqtt);
 /* Brings the stored session of a connecting client into the table of sessions.  `expiry_s` is the
  * interval that the client asks for.  Returns OK; BUSY until the conn is resumed; DENIED if the
- * session is another user's; STALE if the client has given up; LIMIT; or UNAVAILABLE. */
+ * session is another user's; STALE if the client has given up; LIMIT; FULL; or UNAVAILABLE. */
 MUST_USE enum err mqtt_claim_acquire(struct conn *c, const struct mqtt_connect *k,
                                      uint32_t expiry_s);
 /* Call this when a session has got its conn and its will.  It sets s->claim if the client needs a
