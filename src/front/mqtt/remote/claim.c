@@ -12,6 +12,8 @@
  *
  * A broker publishes a will only after a write that began after the disconnect.  Otherwise a broker
  * that was frozen would publish the wills of clients that have long been connected elsewhere. */
+#include "front/mqtt/remote/claim.h"
+
 #include "base/blob.h"
 #include "base/hash.h"
 #include "base/mem.h"
