@@ -84,7 +84,8 @@ def assert_refused(answer, words):
 def test_the_streams_have_three_replicas(world, a):
     with nats.Direct(world.servers[0]) as direct:
         names = direct.api("STREAM.NAMES")["streams"]
-        assert sorted(names) == sorted(f"hearsay-hearsay-{i}{end}" for i in range(8) for end in ("", "-kept"))
+        logs = [f"{i}{end}" for i in range(8) for end in ("", "-kept")]
+        assert sorted(names) == sorted("hearsay-hearsay-" + name for name in logs + ["clients", "records"])
         config = direct.api("STREAM.INFO.hearsay-hearsay-5")["config"]
     assert (config["num_replicas"], config["storage"], config["max_age"]) == (3, "file", 30 * 86400 * 10**9)
     cursor = publish_lines(a, [{"topic": f"spread/{i}", "body": "x"} for i in range(200)])[-1]["cursor"]
@@ -270,11 +271,11 @@ def test_members_of_a_publish_on_a_json_socket(a):
     # Broken if this engine ignores a key or a delay that comes over a socket.
     s, publish = JsonSocket(a.port), {"type": "publish", "topic": "members", "message": "x", "ack": True}
     s.send(*({**publish, **more} for more in ({"key": "m"}, {"key": "m"}, {"key": "m", "message": "y"},
-                                              {"delay": "1s"}, {"acks": "majority"})))
+                                              {"delay": "1h"}, {"acks": "majority"})))
     first, again, other, delayed, copied = (s.read(30) for _ in range(5))
     s.close()
     assert (again["id"], again["duplicate"]) == (first["id"], True)
-    assert "with this key" in other["error"] and "leave out the delay" in delayed["error"]
+    assert "with this key" in other["error"] and "error" not in delayed
     assert copied["copies"] >= 2 and "status" not in copied
     assert bodies(a.read_all("members")) == ["x", "x"]
 
@@ -469,8 +470,6 @@ def test_clients_of_other_brokers(a, b):
 def test_no_members_to_manage(a, b):
     assert_refused(a.http("DELETE", f"/cluster/127.0.0.1:{b.port}"), "need not be forgotten")
     assert_refused(a.http("GET", "/peer", headers={"Upgrade": "hearsay-peer/1", "Connection": "Upgrade"}), "no links")
-    done = a.cli("user", "add", "lamp")
-    assert done.returncode != 0 and "configuration file" in done.stderr, done
 
 
 def test_the_servers_limit_the_size(a, b):

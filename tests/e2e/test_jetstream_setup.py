@@ -272,7 +272,7 @@ def test_foreign_streams_are_named_and_never_changed(cluster):
         direct.api("STREAM.UPDATE.hearsay-hearsay-1", {**config, "max_msgs_per_subject": 5})
         wait_not_ready(good, "stream hearsay-hearsay-1 has a foreign setting, which the broker does not change: max_msgs_per_subject is 5")
         streams = {s["config"]["name"]: s["config"] for s in direct.api("STREAM.LIST")["streams"]}
-        assert len(streams) == 5 and streams["hearsay-taken-0"]["subjects"] == ["orders.>"]
+        assert len(streams) == 7 and streams["hearsay-taken-0"]["subjects"] == ["orders.>"]
         assert streams["hearsay-hearsay-1"] == {**config, "max_msgs_per_subject": 5}
         direct.api("STREAM.UPDATE.hearsay-hearsay-1", config)
     good.wait_ready(30)
@@ -380,7 +380,7 @@ def test_users_come_from_the_file(cluster, tmp_path):
     for (name, s), secret in zip(sockets.items(), ("s1", "s2")):
         s.send({"type": "login", "user": name, "password": secret})
         assert s.read()["type"] == "ok"
-    (tmp_path / "hearsay.conf").write_text(rest + '[topic "x"]\nstore = no\n')
+    (tmp_path / "hearsay.conf").write_text("mqtt-acks = all\n" + rest)
     b.signal(signal.SIGHUP)
     wait_for(lambda: "the options stay as they are" in b.stderr())
     (tmp_path / "hearsay.conf").write_text(rest)

@@ -263,6 +263,7 @@ on_down(void *ctx, struct str why)
     if (!str_eq(why, str_of(js->link_why)))
         tracef(TRACE_WARN, "jetstream: %.*s", STR_ARG(why));
     snprintf(js->link_why, sizeof js->link_why, "%.*s", STR_ARG(why));
+    js_users_review(js);
     if (!js->is_connected)
         return;
     js->is_connected = false;

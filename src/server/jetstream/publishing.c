@@ -18,8 +18,8 @@
  * attempt may have been stored, and otherwise with UNAVAILABLE.
  *
  * A record goes to its bucket instead of a log.  It often says that a message has been published,
- * so it is sent only when the earlier messages of its chain are stored, and fails if one of them
- * fails.  The broker's own publishes form one chain. */
+ * so it is sent only when the earlier messages of its chain have their outcomes.  The broker's own
+ * publishes form one chain, in which a record also fails if one of those messages fails. */
 #include "server/jetstream/jetstream_private.h"
 
 #include "base/blob.h"
@@ -141,7 +141,7 @@ release_records(struct publish *p)
         struct publish *next  = p->next;
         next->follows_open    = false;
         next->follows_failure = p->follows_failure || (p->is_done && p->outcome.err != ERR_OK);
-        if (next->log->bucket && next->follows_failure) {
+        if (next->log->bucket && next->follows_failure && next->who.conn == 0) {
             next->is_done     = true;
             next->outcome.err = ERR_UNKNOWN;
         } else if (next->log->bucket) {
