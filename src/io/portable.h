@@ -16,6 +16,10 @@
 #include <stdint.h>
 #include <sys/stat.h>
 
+/* OpenSSL 4 refuses to check a certificate against an odd host name, such as one that ends in a
+ * dot.  A TLS client then asks for this reserved name (RFC 6761), so that the handshake fails. */
+#define PORTABLE_UNCERTIFIED_HOST "host.invalid"
+
 /* Sets up the C library for a broker with this many threads for connections.  Call it before the
  * first thread starts. */
 void portable_tune_process(uint32_t threads);

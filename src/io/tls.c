@@ -2,6 +2,7 @@
 
 #include "base/mem.h"
 #include "base/trace.h"
+#include "io/portable.h"
 #include "io/tls_client_cert.h"
 #include "io/tls_psk.h"
 
@@ -396,9 +397,11 @@ tls_new_client(const struct tls_keys *k, const char *host, const char *alpn)
     struct tls *t                        = new_connection(k->ctx);
     uint8_t     protocols[1 + UINT8_MAX] = {(uint8_t)strlen(alpn)};
     SSL_set_connect_state(t->ssl);
+    X509_VERIFY_PARAM *wanted = SSL_get0_param(t->ssl);
     /* An IP address must not be sent as the server's name (RFC 6066, section 3). */
-    if (X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(t->ssl), host) != 1) {
-        CHECK(SSL_set1_host(t->ssl, host) == 1);
+    if (X509_VERIFY_PARAM_set1_ip_asc(wanted, host) != 1) {
+        CHECK(X509_VERIFY_PARAM_set1_host(wanted, host, 0) == 1 ||
+              X509_VERIFY_PARAM_set1_host(wanted, PORTABLE_UNCERTIFIED_HOST, 0) == 1);
         CHECK(SSL_set_tlsext_host_name(t->ssl, (char *)(uintptr_t)host) == 1);
     }
     memcpy(protocols + 1, alpn, protocols[0]);

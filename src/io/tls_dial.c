@@ -1,6 +1,7 @@
 #include "io/tls_dial.h"
 
 #include "base/mem.h"
+#include "io/portable.h"
 
 #include <arpa/inet.h>
 #include <dlfcn.h>
@@ -123,13 +124,15 @@ tls_dial_new(const struct tls_trust *t, const char *host)
     CHECK(d->ssl && d->in && d->out);
     c->SSL_set_bio(d->ssl, d->in, d->out);
     c->SSL_set_connect_state(d->ssl);
-    int named;
+    X509_VERIFY_PARAM *wanted = c->SSL_get0_param(d->ssl);
+    int                named;
     if (is_address(host)) {
-        named = c->X509_VERIFY_PARAM_set1_ip_asc(c->SSL_get0_param(d->ssl), host);
+        named = c->X509_VERIFY_PARAM_set1_ip_asc(wanted, host);
     } else {
         char name[256]; /* a copy, because SSL_ctrl() takes no const pointer */
         snprintf(name, sizeof name, "%s", host);
-        named = c->SSL_set1_host(d->ssl, host);
+        named = c->X509_VERIFY_PARAM_set1_host(wanted, host, 0) == 1 ||
+                c->X509_VERIFY_PARAM_set1_host(wanted, PORTABLE_UNCERTIFIED_HOST, 0) == 1;
         c->SSL_ctrl(d->ssl, SSL_CTRL_SET_TLSEXT_HOSTNAME, TLSEXT_NAMETYPE_host_name, name);
     }
     CHECK(named == 1);

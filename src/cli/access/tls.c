@@ -147,16 +147,26 @@ set_serial(X509 *cert)
     return ok;
 }
 
+static bool
+set_subject(X509 *cert, const char *common_name)
+{
+    const unsigned char *text = (const unsigned char *)common_name;
+    X509_NAME           *name = X509_NAME_new();
+    bool ok = name && X509_NAME_add_entry_by_txt(name, "CN", MBSTRING_UTF8, text, -1, -1, 0) == 1 &&
+              X509_set_subject_name(cert, name) == 1;
+    X509_NAME_free(name);
+    return ok;
+}
+
 /* Generates a key and its certificate.  With an `issuer`, the result is a broker certificate for
  * `names`, which are in subjectAltName syntax.  Without one, it is a self-signed CA. */
 static bool
 make_identity(struct identity *out, enum key_type type, const char *common_name, int days,
               const char *names, const struct identity *issuer)
 {
-    X509      *cert = X509_new();
-    EVP_PKEY  *key  = type == KEY_RSA ? EVP_RSA_gen(RSA_BITS) : EVP_EC_gen("P-256");
-    X509      *by   = issuer ? issuer->cert : cert;
-    X509_NAME *name = cert ? X509_get_subject_name(cert) : NULL;
+    X509     *cert = X509_new();
+    EVP_PKEY *key  = type == KEY_RSA ? EVP_RSA_gen(RSA_BITS) : EVP_EC_gen("P-256");
+    X509     *by   = issuer ? issuer->cert : cert;
     /* Old devices may exchange keys by RSA encryption, which the certificate has to allow. */
     const char *broker_usage =
         type == KEY_RSA ? "critical,digitalSignature,keyEncipherment" : "critical,digitalSignature";
@@ -165,8 +175,7 @@ make_identity(struct identity *out, enum key_type type, const char *common_name,
     return cert && key && X509_set_version(cert, X509_VERSION_3) == 1 && set_serial(cert) &&
            X509_gmtime_adj(X509_getm_notBefore(cert), -3600) && /* allows for clock skew */
            X509_time_adj_ex(X509_getm_notAfter(cert), days, 0, NULL) &&
-           X509_NAME_add_entry_by_txt(name, "CN", MBSTRING_UTF8, (const unsigned char *)common_name,
-                                      -1, -1, 0) == 1 &&
+           set_subject(cert, common_name) &&
            X509_set_issuer_name(cert, X509_get_subject_name(by)) == 1 &&
            X509_set_pubkey(cert, key) == 1 &&
            add_extension(cert, by, NID_subject_key_identifier, "hash") &&
