@@ -5,7 +5,7 @@
 # WERROR=1 warnings are errors, as in the project's own CI
 # NATS=0   without the engine jetstream, which is built where libnats-dev is installed
 # LIBCURL=0 without outgoing HTTP (hooks, key sets), which is built where libcurl 7.87 or later is
-# TARGET=amd64, arm64, armhf or musl   for that system, in build/TARGET (docs/operation/PLATFORMS.md)
+# TARGET=amd64, arm64, armhf or musl   for that system, in build/TARGET (docs/operation/INSTALL.md)
 # CC, AR, PKG_CONFIG, CPPFLAGS, CFLAGS and LDFLAGS are honoured.
 CC      ?= gcc
 SAN     ?=
@@ -16,6 +16,10 @@ BUILD   ?= build$(if $(TARGET),/$(TARGET))$(if $(SAN),/asan)$(if $(TSAN),/tsan)$
 include $(if $(TARGET),tools/target.mk) tools/libraries.mk
 WARN     = -Wall -Wextra -Wshadow -Wconversion -Wswitch-enum -Wmissing-prototypes -Wcast-qual \
            -Wvla $(if $(WERROR),-Werror)
+# clang's -Wconversion objects to the idiom CHECK(!"why this cannot happen").
+ifneq ($(findstring clang,$(shell $(CC) --version 2>/dev/null)),)
+WARN    += -Wno-string-conversion
+endif
 CFLAGS  ?= -O2 -g
 # Sizes of files and times have 64 bits on 32-bit machines, too.  Their libraries may still have a
 # 32-bit time_t, so none may be passed to a library; make check-32 verifies that.

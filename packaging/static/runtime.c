@@ -5,14 +5,18 @@
  * links this file beside the ordinary objects, and the linker's option --wrap=NAME sends every call
  * of NAME to __wrap_NAME, including the calls from libraries. */
 #include <curl/curl.h>
-#include <nats/nats.h>
+#include <dlfcn.h>
 #include <netdb.h>
 #include <nss.h>
 #include <openssl/err.h>
 #include <openssl/ssl.h>
 #include <string.h>
 #include <unistd.h>
-#include <dlfcn.h>
+
+/* Every sysroot has libnats, but a machine that only lints this file may not. */
+#if __has_include(<nats/nats.h>)
+#include <nats/nats.h>
+#endif
 
 /* NOLINTBEGIN(bugprone-reserved-identifier, cert-dcl37-c, cert-dcl51-cpp): the linker's names */
 __typeof__(dlopen)                     __wrap_dlopen;
@@ -43,7 +47,9 @@ static const struct {
 } functions[] = {
 #define FUNCTION(name) {#name, (void *)(name)},
 #include "io/openssl.def"
+#ifdef NATS_VERSION_MAJOR
 #include "server/jetstream/libnats.def"
+#endif
 #undef FUNCTION
 #define FUNCTION(name) {"curl_" #name, (void *)curl_##name},
 #include "io/libcurl.def"

@@ -175,7 +175,8 @@ consume_bytes(struct outbox *o, size_t bytes)
 static enum err
 send_vector(int fd, struct iovec *vector, size_t count, size_t bytes, size_t *taken)
 {
-    const struct msghdr message = {.msg_iov = vector, .msg_iovlen = count};
+    /* msg_iovlen is a size_t in glibc and an int in musl; `count` is at most VECTORS_MAX. */
+    const struct msghdr message = {.msg_iov = vector, .msg_iovlen = (uint16_t)count};
     ssize_t             n       = sendmsg(fd, &message, MSG_NOSIGNAL);
     *taken                      = n > 0 ? (size_t)n : 0;
     if (n < 0 && errno != EAGAIN && errno != EINTR && errno != ENOBUFS)

@@ -582,7 +582,7 @@ on_closed(uv_handle_t *handle)
     buf_fini(&s->flight);
     outbox_free(s->outbox);
     parcel_drop(s->draft);
-    tls_free(s->tls);
+    tls_destroy(s->tls);
     pool_give(&s->loop->socks, s);
 }
 

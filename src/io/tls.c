@@ -484,7 +484,7 @@ tls_client_until_s(struct tls *t, const struct tls_keys *k)
 }
 
 void
-tls_free(struct tls *t)
+tls_destroy(struct tls *t)
 {
     if (!t)
         return;

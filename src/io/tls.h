@@ -78,7 +78,7 @@ bool tls_is_of_cluster(const struct tls *t);
  * returns true.  A name is UTF-8 without a terminator.  It may contain zero bytes, so do not treat
  * it as a C string. */
 MUST_USE bool tls_client_name(const struct tls *t, uint32_t i, struct buf *name);
-void          tls_free(struct tls *t); /* accepts NULL */
+void          tls_destroy(struct tls *t); /* accepts NULL; libssl.a has its own tls_free() */
 /* tls_client_until_s() checks the client's certificate against `k`, which may be newer than the
  * connection.  It returns the time, in seconds since 1970, until which `k` accepts the certificate;
  * 0 if `k` refuses it or is NULL; or TLS_NO_CERTIFICATE if the client has not presented one. */

@@ -104,7 +104,7 @@ walk_tree(struct store *s, uint32_t *work)
 static double
 mib_of_pages(uint64_t pages)
 {
-    return (double)pages * STORE_PAGE_BYTES / (1 << 20);
+    return (double)pages * (double)STORE_PAGE_BYTES / (1 << 20);
 }
 
 /* The warning is repeated each time that the side tables have doubled. */

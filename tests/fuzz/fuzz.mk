@@ -16,7 +16,7 @@ T            ?= 60
 FUZZ_CC      ?= clang
 # Only the code that the targets link is instrumented, which is a third of the tree.
 FUZZ_FOLDERS ?= base core/types core/topics core/log codec store server/config
-FUZZ_FILES    = $(patsubst %,src/%.c,io/entropy io/file io/resolve io/secret front/websocket front/http/hosts \
+FUZZ_FILES    = $(patsubst %,src/%.c,io/entropy io/file io/portable io/resolve io/secret front/websocket front/http/hosts \
                   front/inquiry front/http/origin server/access/users server/jetstream/message server/jetstream/nats_url \
                   server/jetstream/subject server/conn/proxy_header server/jwt/jwt server/jwt/jwt_keys)
 FUZZ          = $(BUILD)/fuzz

@@ -99,7 +99,7 @@ replace_file(const struct options *o, struct data_file *old, int lock)
     bool ok     = report_need(old) && data_file_copy(&copy, old, &to, options_flag(o, "damaged"));
     data_file_close(old);
     if (ok && (fchown(to.fd, was.st_uid, was.st_gid) != 0 ||
-               fchmod(to.fd, was.st_mode & ACCESSPERMS) != 0 || fstat(to.fd, &is) != 0))
+               fchmod(to.fd, was.st_mode & 0777) != 0 || fstat(to.fd, &is) != 0))
         ok = report_errno(to.path);
     ok = ok && settle_wal(to.path) && new_file_finish(&to);
     new_file_close(&to);

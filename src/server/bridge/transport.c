@@ -64,7 +64,7 @@ transport_open(struct transport *t, const struct bridge_settings *settings,
 void
 transport_close(struct transport *t)
 {
-    tls_free(t->tls);
+    tls_destroy(t->tls);
     websocket_free(t->websocket);
     buf_fini(&t->in);
     buf_fini(&t->out);
