@@ -9,7 +9,7 @@ services:
   broker1:
     <<: *broker
     command: [--host, broker1, --join, "broker2:3000", --join, "broker3:3000"]
-    ports: ["127.0.0.1:3000:3000", "127.0.0.1:1883:3000"] # MQTT is at every port
+    ports: ["127.0.0.1:3000:3000", "127.0.0.1:1883:1883"]
     volumes: ["broker1:/data"]
   broker2:
     <<: *broker

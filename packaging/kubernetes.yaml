@@ -14,7 +14,7 @@ kind: Service
 metadata: {name: hearsay-ready}
 spec:
   selector: {app: hearsay}
-  ports: [{port: 3000}]
+  ports: [{name: main, port: 3000}, {name: mqtt, port: 1883}]
 ---
 apiVersion: apps/v1
 kind: StatefulSet

@@ -16,6 +16,7 @@
 #include "server/hooks/hooks.h"
 #include "server/keys.h"
 #include "server/access/access.h"
+#include "server/access/admin_password.h"
 #include "server/dispatch/delays.h"
 #include "server/dispatch/dispatch.h"
 #include "server/jwt/issuer.h"
@@ -708,6 +709,8 @@ server_open(struct server **out, struct config *config, const struct endpoint *s
     struct server *s = make(config);
     enum err       e = check_options(s, problem);
     if (e == ERR_OK)
+        e = admin_password_load(s, problem);
+    if (e == ERR_OK)
         e = server_load_tls(s, problem);
     if (e == ERR_OK)
         e = find_self(s, self, problem);
@@ -735,6 +738,8 @@ server_check(struct config *config, struct buf *problem)
 {
     struct server *s = make(config);
     enum err       e = check_options(s, problem);
+    if (e == ERR_OK)
+        e = admin_password_load(s, problem);
     if (e == ERR_OK)
         e = find_self(s, NULL, problem);
     if (e == ERR_OK)

@@ -35,7 +35,7 @@ gate_state(const struct server *s)
     const struct access *a = s->access;
     if (server_broker(s) && broker_is_newcomer(server_broker(s)))
         return GATE_WAITING;
-    bool is_closed = a->users.has_anonymous || s->config->require_login ||
+    bool is_closed = a->users.has_anonymous || s->config->require_login || a->users.file_admin ||
                      !s->config->allow_anonymous || s->config->operators_only ||
                      a->accepts_tokens || a->gate.closed.is_set || a->is_incomplete ||
                      a->users.nameless_count > 0;

@@ -61,6 +61,8 @@ server_list_users(const struct server *s, struct buf *out)
     for (const struct user *u; (u = map_next(&all->by_id, &at));)
         if (users_find(all, str_of(u->name)) == u)
             user[n++] = u;
+    if (all->file_admin)
+        user[n++] = all->file_admin;
     qsort(user, n, sizeof(void *), compare_names);
     for (size_t i = 0; i < n; i++) {
         append_text(out, i > 0 ? STR(",") : STR(""));
@@ -73,7 +75,7 @@ const char *
 server_access_warning(const struct server *s)
 {
     if (s->access->users.by_id.count == 0 || s->config->cluster_key[0] != '\0' ||
-        s->facts.engine.lacks[FEATURE_PEERS])
+        s->access->users.file_admin || s->facts.engine.lacks[FEATURE_PEERS])
         return NULL;
     return "no cluster-key is set: whoever poses as a broker can read everything; make a key with "
            "'hearsay key'";
@@ -284,6 +286,8 @@ server_change_user(struct conn *c, const struct user_change *change, uint64_t re
     if (old && old->lamport == USER_OF_FILE)
         *why = "this user comes from the configuration file: change it in the file of each broker, "
                "and send the brokers SIGHUP";
+    if (old && old == all->file_admin)
+        *why = "this user comes from admin-password-file: change that file, and restart the broker";
     if (*why)
         return ERR_INVALID;
     /* A newcomer admits only its local administrator, who may be setting up a new cluster. */

@@ -481,6 +481,7 @@ users_fini(struct users *all)
     size_t at = 0;
     for (struct user *u; (u = map_next(&all->by_id, &at));)
         user_drop(u);
+    user_drop(all->file_admin);
     map_fini(&all->by_id);
     map_fini(&all->by_name);
     map_fini(&all->by_hash);
@@ -495,6 +496,8 @@ matches_id(const void *value, const void *key)
 struct user *
 users_find_id(const struct users *all, uint64_t id)
 {
+    if (all->file_admin && all->file_admin->id == id)
+        return all->file_admin;
     return map_find(&all->by_id, id, matches_id, &id);
 }
 
@@ -529,6 +532,8 @@ struct user *
 users_find(const struct users *all, struct str name)
 {
     struct name_search found = {name, NULL}, *key = &found;
+    if (all->file_admin && str_eq(name, str_of(all->file_admin->name)))
+        return all->file_admin;
     (void)map_find(&all->by_name, hash64(name), visit_namesake, &key);
     return found.user;
 }
@@ -565,7 +570,7 @@ has_hash(const struct user *u)
 void
 users_put(struct users *all, uint64_t id, struct user *u)
 {
-    struct user *old = users_find_id(all, id);
+    struct user *old = map_find(&all->by_id, id, matches_id, &id);
     if (old) {
         map_remove(&all->by_id, id, old);
         map_remove(&all->by_name, hash64(str_of(old->name)), old);

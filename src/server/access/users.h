@@ -164,6 +164,8 @@ struct users {
     bool       has_anonymous;
     uint32_t   nameless_count; /* users with `is_nameless` */
     uint32_t   extended_count; /* users for which user_has_extended_rules() holds */
+    /* The user of admin-password-file, or NULL.  It is in no map, and hides others of its name. */
+    struct user *file_admin;
 };
 
 /* Initialises an empty table. */

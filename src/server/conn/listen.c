@@ -232,6 +232,29 @@ open_listener(struct server *s, const struct listener_config *l, struct buf *pro
     return e;
 }
 
+/* The port of default-listen is only a convenience.  A section or another program may have it, for
+ * example a second container on the host's network, and the broker then starts without it. */
+static void
+open_default_listener(struct server *s, struct listener_plan *plan)
+{
+    const struct config *c = s->config;
+    struct buf           problem;
+    if (c->default_listen == 0 || c->given.listen)
+        return;
+    for (uint32_t i = 0; i < plan->count; i++)
+        if (plan->at[i].config.at.port == c->default_listen)
+            return;
+    struct planned_listener *l = plan_listener(plan);
+    l->config.at.port          = c->default_listen;
+    l->follows_main            = true;
+    buf_init(&problem, 0);
+    if (open_listener(s, &l->config, &problem) != ERR_OK) {
+        tracef(TRACE_INFO, "default-listen is left out: %.*s", STR_ARG(buf_str(&problem)));
+        plan->count--;
+    }
+    buf_fini(&problem);
+}
+
 /* Ports are borrowed last, since another listener of this broker may name localhost.  If --host is
  * a name, the broker never returns its main port, because the peers file may list it as localhost.
  */
@@ -247,6 +270,8 @@ open_listeners(struct server *s, const struct listener_config *main, struct buf 
         e = plan_extra_listeners(s->config, all->policy, all->policy_count, &plan, problem);
     for (uint32_t i = 0; e == ERR_OK && i < plan.count; i++)
         e = open_listener(s, &plan.at[i].config, problem);
+    if (e == ERR_OK)
+        open_default_listener(s, &plan);
     for (uint32_t i = 0; e == ERR_OK && i < plan.count; i++)
         if (plan.at[i].follows_main && s->config->bind[0] == '\0')
             localhost_borrow(s, &plan.at[i].config, i == 0 && is_name(s->facts.host));

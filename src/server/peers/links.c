@@ -503,18 +503,15 @@ peer_dials_failed(struct server *s)
 
 /* It learns why, and nothing else. */
 static enum err
-refuse_keyless(struct conn *c)
+refuse_keyless(struct conn *c, struct str answer, const char *log_line)
 {
-    const struct frame frame = {
-        .kind   = FRAME_REFUSE,
-        .refuse = {.reason = REFUSE_KEY,
-                   .text   = STR("this cluster has a key: set cluster-key at your broker, too")}};
-    struct endpoint from;
+    const struct frame frame = {.kind   = FRAME_REFUSE,
+                                .refuse = {.reason = REFUSE_KEY, .text = answer}};
+    struct endpoint    from;
     conn_write(c, STR(SWITCHING));
     CHECK(wire_encode(conn_out(c), &frame) == ERR_OK);
     sock_remote(c->sock, &from);
-    complain(c->server, &from,
-             "it came without the key of this cluster: set the same cluster-key there");
+    complain(c->server, &from, log_line);
     conn_finish(c);
     return ERR_REFUSED;
 }
@@ -526,7 +523,13 @@ server_become_peer(struct conn *c, struct str rest)
     uint32_t       link = free_link(s);
     if (s->config->cluster_key[0] != '\0' && !s->config->cluster_key_optional &&
         !sock_is_of_cluster(c->sock))
-        return refuse_keyless(c);
+        return refuse_keyless(
+            c, STR("this cluster has a key: set cluster-key at your broker, too"),
+            "it came without the key of this cluster: set the same cluster-key there");
+    if (s->config->cluster_key[0] == '\0' && s->config->admin_password_file[0] != '\0')
+        return refuse_keyless(
+            c, STR("this broker is closed: set the same cluster-key at both brokers"),
+            "with admin-password-file, both brokers need the same cluster-key");
     if (link == LINKS_MAX)
         return ERR_LIMIT;
     /* `rest` lies in the state of the front that is about to go. */

@@ -1,0 +1,48 @@
+/* health.c - `hearsay health`: the health check of a container that has no HTTP client. */
+#include "cli/cli.h"
+
+#include <stdio.h>
+
+#define NAME "health"
+
+/* There are no options for a login or for TLS, because /healthz needs neither. */
+static const struct option_row rows[] = {
+    {"host", OPTION_TEXT, "localhost", "NAME", "the broker's host, or URL"},
+    {"port", OPTION_NUMBER, "3000", "N", "the broker's port"},
+};
+static const struct command_line usage = {
+    .name     = NAME,
+    .operands = "",
+    .about = "Exits with 0 if the broker answers GET /healthz, and with 1 if it does not, as the\n"
+             "health check of a container has to. It needs no login.",
+    .examples = "  hearsay health --port 3000\n",
+    CLI_ROWS(rows),
+};
+
+int
+cli_health(int argc, char **argv)
+{
+    struct options        o;
+    struct broker_address address;
+    char                  text[BROKER_ADDRESS_TEXT_BYTES];
+    const char           *body;
+    size_t                body_bytes;
+
+    int code = options_parse(&o, &usage, argc, argv);
+    if (code >= 0)
+        return code;
+    if (!cli_place(&o, NAME, &address))
+        return EXIT_USAGE;
+    struct hearsay *h = hearsay_open(broker_address_text(&address, text));
+    if (!h) {
+        cli_sayf(&o, "'%s' is not a broker; give its name or address with --host\n", text);
+        return EXIT_USAGE;
+    }
+    bool is_alive = hearsay_call(h, "GET", "/healthz", &body, &body_bytes) == HEARSAY_OK;
+    if (is_alive)
+        puts("ok");
+    else
+        cli_sayf(&o, "%s\n", hearsay_text(h));
+    hearsay_close(h);
+    return is_alive ? cli_finish(NAME) : EXIT_ERROR;
+}
