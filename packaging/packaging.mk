@@ -3,13 +3,16 @@
 DEB      = $(abspath $(BUILD))/deb
 LIBRARY  = libhearsay$(ABI)
 DEB_DATE = $(shell git log -1 --format=%cD 2>/dev/null || date -R -r CHANGELOG.md)
+# The package with the library that the engine jetstream loads, such as libnats3.4.
+LIBNATS  = libnats$(basename $(shell $(PKG_CONFIG) --modversion libnats))
 
 deb: $(BUILD)/hearsay library
+	@[ $(NATS) = 1 ] || { echo 'the package has both engines, and so needs libnats-dev: run tools/setup --packages' >&2; exit 1; }
 	rm -rf $(DEB) && mkdir -p $(DEB)/hearsay
 	cp -r packaging/debian $(DEB)/hearsay/
 	cp packaging/hearsay.service $(DEB)/hearsay/debian/
 	cp LICENSE $(DEB)/hearsay/debian/copyright
-	sed -i 's/@ABI@/$(ABI)/' $(DEB)/hearsay/debian/control
+	sed -i 's/@ABI@/$(ABI)/; s/@LIBNATS@/$(LIBNATS)/' $(DEB)/hearsay/debian/control
 	printf 'hearsay (%s) unstable; urgency=medium\n\n  * See changelog.gz.\n\n -- %s  %s\n' '$(VERSION)' \
 	    "$$(sed -n 's/^Maintainer: //p' packaging/debian/control)" '$(DEB_DATE)' >$(DEB)/hearsay/debian/changelog
 	cd $(DEB)/hearsay && SOURCE=$(CURDIR) LIBRARY=$(LIBRARY) DEB_BUILD_OPTIONS=noautodbgsym \
@@ -18,12 +21,17 @@ deb: $(BUILD)/hearsay library
 	lintian --fail-on error $(DEB)/*.changes
 	@ls $(DEB)/*.deb
 
-include packaging/static/static.mk
-
 DIST ?= $(BUILD)
 dist:
 	@mkdir -p $(DIST)
 	git archive --format=tar --prefix=hearsay-$(VERSION)/ HEAD | gzip -n >$(DIST)/hearsay-$(VERSION).tar.gz
-.PHONY: deb dist
+
+include packaging/static/static.mk
+
+release:
+	+packaging/release $(BUILD)/release
+
+.PHONY: deb dist release
+#: make release             static files, Debian packages, source and checksums of this commit, in build/release
 #: make deb                 packages for Debian, in build/deb
 #: make dist                the committed source, in build/hearsay-VERSION.tar.gz
