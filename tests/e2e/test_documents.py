@@ -209,7 +209,7 @@ def test_the_index_links_every_page():
 
 def test_pages_that_the_source_names_are_found():
     # Broken if an error message, a manual page, a package or a comment names a page that has moved.
-    places = "src include packaging examples tools bench sim tests/e2e run test hearsay.conf.example".split()
+    places = "src include packaging examples tools bench sim tests/e2e run test Makefile hearsay.conf.example".split()
     found = subprocess.run(["grep", "-rIoE", r"docs/[A-Za-z/-]+\.md", *places], cwd=ROOT, capture_output=True, text=True,
                            check=True).stdout.split()
     assert not [line for line in found if not os.path.exists(os.path.join(ROOT, line.split(":")[1]))]
