@@ -18,6 +18,7 @@ signal.signal(signal.SIGINT, signal.default_int_handler)
 
 def pytest_configure(config):
     config.addinivalue_line("markers", "loopback_only: runs in a network namespace of its own; see isolation.py")
+    config.addinivalue_line("markers", "order_across_topics: with engine = jetstream, needs a single stream")
 
 
 def pytest_report_header(config):
@@ -88,10 +89,12 @@ def sampled_answers(description):
 
 
 @pytest.fixture
-def cluster(tmp_path, own_network):
+def cluster(request, tmp_path, own_network):
     """A folder for brokers; whatever was started in it is ended, and its complaints fail
     the test."""
     with nats.cluster_in(tmp_path) as c:
+        if c.servers and request.node.get_closest_marker("order_across_topics"):
+            c.engine_env["HEARSAY_STREAMS"] = "1"
         yield c
 
 

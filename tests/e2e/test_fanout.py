@@ -5,6 +5,8 @@ import json
 import socket
 import threading
 
+import pytest
+
 from cluster import wait_for
 
 BIG = "b" * 200_000  # more than is shared in one piece
@@ -106,6 +108,7 @@ def messages_of(count):
             for i in range(count)]
 
 
+@pytest.mark.order_across_topics
 def test_each_of_many_gets_all_with_its_cursors(broker):
     """Broken when what was encoded for one is not what another is to get: another order, a
     repeat, another face's framing, a message that its filter does not want, a cursor that is

@@ -64,6 +64,7 @@ def received(wire, version):
     return came
 
 
+@pytest.mark.order_across_topics
 @pytest.mark.parametrize("root", [b"live", b"log"])
 @pytest.mark.parametrize("seed", range(1, 9))
 def test_copies_are_the_same_as_what_is_written_anew(cluster, root, seed):
