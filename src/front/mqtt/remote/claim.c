@@ -466,7 +466,9 @@ step_held(struct client_claim *claim)
 
     if (server_own_publishes(server).answered < claim->will_number) {
         mqtt_claim_schedule(claim, POLL_MS);
-    } else if (may_release(claim, s)) {
+        return;
+    }
+    if (may_release(claim, s)) {
         begin_release(claim, s);
     } else if (s && mono_reached(server_now(server), claim->write_at)) {
         struct buf *value = begin_own_value(claim);
