@@ -217,13 +217,13 @@ logs_in(void **state)
     buf_init(&login, 0);
     /* RFC 7617, section 2 and 2.1; RFC 6750, section 2.1 */
     assert_int_equal(request_login(&login, "Aladdin", "open sesame", &why), ERR_OK);
-    assert_string_equal(buf_str(&login).p, "Basic QWxhZGRpbjpvcGVuIHNlc2FtZQ==");
+    assert_string_equal((const char *)buf_str(&login).p, "Basic QWxhZGRpbjpvcGVuIHNlc2FtZQ==");
     assert_int_equal(request_login(&login, "test", "123\xc2\xa3", &why), ERR_OK);
-    assert_string_equal(buf_str(&login).p, "Basic dGVzdDoxMjPCow==");
+    assert_string_equal((const char *)buf_str(&login).p, "Basic dGVzdDoxMjPCow==");
     assert_int_equal(request_login(&login, "a", ":\r\n", &why), ERR_OK);
-    assert_string_equal(buf_str(&login).p, "Basic YTo6DQo=");
+    assert_string_equal((const char *)buf_str(&login).p, "Basic YTo6DQo=");
     assert_int_equal(request_login(&login, NULL, "mF_9.B5f-4.1JqM", &why), ERR_OK);
-    assert_string_equal(buf_str(&login).p, "Bearer mF_9.B5f-4.1JqM");
+    assert_string_equal((const char *)buf_str(&login).p, "Bearer mF_9.B5f-4.1JqM");
 
     static char long_one[LOGIN_BYTES_MAX + 1];
     memset(long_one, 'x', sizeof long_one - 1);

@@ -16,9 +16,10 @@ subscribe_to_lane(struct agent *a, uint32_t lane, const char *prefix, uint32_t q
 static void
 say_one(void *agent)
 {
-    if (cast.phase == PHASE_BUSY)
-        agent_publish(agent, MESSAGE_DATA, CAST_ONE_OF(0, 0, 1, 1, 2),
-                      (uint8_t)CAST_ONE_OF(0, 1, 1, 2, 2, 2, 2));
+    if (cast.phase != PHASE_BUSY)
+        return;
+    uint8_t qos = (uint8_t)CAST_ONE_OF(0, 1, 1, 2, 2, 2, 2);
+    agent_publish(agent, MESSAGE_DATA, CAST_ONE_OF(0, 0, 1, 1, 2), qos);
 }
 
 static void
@@ -102,8 +103,10 @@ troupe_sessions(void)
 static void
 report_reading(void *agent)
 {
-    if (cast.phase == PHASE_BUSY)
-        agent_publish(agent, MESSAGE_DATA, CAST_ONE_OF(0, 1), world_chance(1));
+    if (cast.phase != PHASE_BUSY)
+        return;
+    uint8_t qos = world_chance(1);
+    agent_publish(agent, MESSAGE_DATA, CAST_ONE_OF(0, 1), qos);
 }
 
 void
