@@ -130,6 +130,16 @@ def test_simultaneous_connections_leave_one_owner(cluster):
             w.close()
 
 
+def test_a_broker_without_the_client_loses_a_tie(cluster):
+    servers, a, b = start(cluster, 2)
+    with Device(a, "tied", None), nats.Direct(servers[0]) as direct:
+        subject, before = stored_value(direct)
+        with Device(b, "tied", None) as d:
+            direct.request(subject, before)  # as if the servers had let another broker take the same revision
+            d.subscribe("still/here")
+            assert b"still/here" in stored_value(direct)[1]
+
+
 def test_full_servers_take_no_new_sessions(cluster):
     servers, roomy = start(cluster, 1, jetstream="max_file_store: 1G")
     assert visit(roomy, "old", None) == NEW
