@@ -69,6 +69,7 @@ ALWAYS(uint64_t, server_deliver, 0, UNUSED struct conn *c, UNUSED struct sub *s,
 ALWAYS(const struct server_facts *, server_facts, &facts, UNUSED const struct server *s)
 ALWAYS(const char *, server_limit_text, "", UNUSED const struct conn *c,
        UNUSED enum server_limit limit)
+ALWAYS(const char *, server_login_obstacle, "", UNUSED const struct server *s)
 ALWAYS(bool, server_may_delay, true, UNUSED const struct server *s)
 ALWAYS(bool, server_may_group, true, UNUSED const struct server *s)
 ALWAYS(enum err, server_publish_later, ERR_FULL, UNUSED struct conn *c,
