@@ -384,7 +384,7 @@ server_start_workers(struct server *s)
     };
     store_postpone_syncs(s->embedded->store);
     s->embedded->store_worker = worker_start(&config);
-    s->embedded->release = (struct loop_timer){.fire = on_release, .ctx = s};
+    s->embedded->release      = (struct loop_timer){.fire = on_release, .ctx = s};
     loop_timer_set(s->loop, &s->embedded->tend, mono_after(server_now(s), TEND_MS));
     server_on_retain(s);
     server_on_erase(s);
