@@ -327,7 +327,10 @@ group_request_define(struct conn *c, const struct group_request *request, bool *
 {
     const struct group     *g    = groups_find(server_groups(conn_server(c)), request->name);
     struct group_definition made = {.name    = request->name,
-                                    .options = {LEASE_MS, RETRY_MS, ATTEMPTS, IN_FLIGHT}};
+                                    .options = {.lease_ms  = LEASE_MS,
+                                                .retry_ms  = RETRY_MS,
+                                                .attempts  = ATTEMPTS,
+                                                .in_flight = IN_FLIGHT}};
     *is_new                      = !g;
     if (g)
         made.options = *group_options_of(g);

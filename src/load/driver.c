@@ -9,7 +9,7 @@ const struct driver load_publish[] = {
     {"http", post_hello, NULL, NULL, post_message, NULL, true, post_take},
     {"ndjson", lines_up_hello, NULL, NULL, lines_up_message, NULL, true, lines_up_take},
     {"json", json_hello, NULL, NULL, json_message, NULL, true, json_take},
-    {NULL},
+    {0},
 };
 
 const struct driver load_subscribe[] = {
@@ -17,7 +17,7 @@ const struct driver load_subscribe[] = {
     {"sse", sse_hello, sse_ready, NULL, NULL, NULL, false, sse_take},
     {"poll", poll_hello, poll_ready, poll_begin, NULL, NULL, false, poll_take},
     {"json", json_sub_hello, json_sub_ready, NULL, NULL, NULL, false, json_take},
-    {NULL},
+    {0},
 };
 
 static uint64_t

@@ -210,7 +210,7 @@ update_loads(struct mqtt_server *mqtt)
                     t->connections,        server_totals(mqtt->server).sockets,
     };
     for (int i = 0; i < SYS_LOADS; i++) {
-        double per_minute   = (double)(total[i] - sys->last_totals[i]) * TICKS_A_MINUTE;
+        double per_minute   = (double)(total[i] - sys->last_totals[i]) * (double)TICKS_A_MINUTE;
         sys->last_totals[i] = total[i];
         for (int k = 0; k < SYS_SPANS; k++) {
             double decay    = exp(-1.0 / (TICKS_A_MINUTE * minutes[k]));

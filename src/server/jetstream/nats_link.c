@@ -482,8 +482,7 @@ sleep_unless_stopping(struct nats_link *l, uint64_t ms)
     uint64_t              end_us = mono_us_now() + ms * 1000;
     const struct timespec end    = {(time_t)(end_us / 1000000), (long)(end_us % 1000000 * 1000)};
     pthread_mutex_lock(&l->lock);
-    while (!l->stop_requested &&
-           pthread_cond_clockwait(&l->changed, &l->lock, CLOCK_MONOTONIC, &end) == 0)
+    while (!l->stop_requested && pthread_cond_timedwait(&l->changed, &l->lock, &end) == 0)
         continue;
     pthread_mutex_unlock(&l->lock);
 }
@@ -678,7 +677,11 @@ nats_link_new(struct loop *loop, const struct nats_link_config *config)
     /* A random start spreads the brokers over the servers. */
     l->server_next = (uint32_t)entropy_u64();
     pthread_mutex_init(&l->lock, NULL);
-    pthread_cond_init(&l->changed, NULL);
+    pthread_condattr_t monotonic;
+    pthread_condattr_init(&monotonic);
+    pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
+    pthread_cond_init(&l->changed, &monotonic);
+    pthread_condattr_destroy(&monotonic);
 
     /* The threads of libnats inherit this mask, so no signal interrupts their system calls. */
     sigfillset(&every);

@@ -736,7 +736,7 @@ static void
 tell_sent(struct conn *c)
 {
     struct peer *p         = c->state;
-    struct fact  fact      = {.kind = FACT_SENT, .sent = {p->link}};
+    struct fact  fact      = {.kind = FACT_SENT, .sent = {.link = p->link}};
     fact.sent.bytes_queued = p->queue.bytes + sock_bulk_bytes(c->sock);
     server_step(c->server, &fact);
 }
