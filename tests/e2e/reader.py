@@ -19,7 +19,7 @@ from documents import steps
 BROKER = re.compile(r"(build/)?hearsay broker(?!.*--check-config)")
 CLIENT = re.compile(r"curl|sqlite3|mosquitto_|\bnc |hearsay (?!broker|init|key|tls)")
 # A person repeats these commands until a message has arrived or the brokers have met.
-READS = re.compile(r"curl(?!.* (-d|-X|-T|--data\S*) )|sqlite3|cat |(build/)?hearsay (status|clients|topics|history)")
+READS = re.compile(r"curl(?!.* (-d|-X|-T|--data\S*) )|sqlite3|cat |grep |(build/)?hearsay (status|clients|topics|history)")
 # These commands wait for messages that their page does not publish, so the reader publishes some.
 WAITS = re.compile(r"hearsay subscribe (?!.*--(count|order|until))|curl -N|wait=60|cat\) \| nc")
 TOPICS = ("stocks", "stocks/nyse", "news/today")
