@@ -10,6 +10,7 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/prctl.h>
 #include <time.h>
 #include <unistd.h>
@@ -68,6 +69,7 @@ main(int argc, char **argv)
     char    *block = calloc(rate > 0 ? (size_t)rate : 1, bytes);
     if (fd < 0 || !block)
         load_die(argv[1]);
+    memset(block, 'x', bytes); /* a virtual disk may skip zeros */
     prctl(PR_SET_TIMERSLACK, 1UL);
     if (rate > 0)
         at_rate(fd, block, bytes, end, (double)rate);

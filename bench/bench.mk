@@ -8,8 +8,8 @@ SOAK  ?=
 PARTS ?=
 # The T of make fuzz has a default of its own.
 SOAK_T = $(if $(filter command environment,$(firstword $(origin T))),$(T),30m)
-$(addprefix $(BUILD)/bench/,bare lagging round_trip sink): %: %.o $(BUILD)/libload.a
-	$(CC) $(LDFLAGS) -o $@ $^
+$(addprefix $(BUILD)/bench/,bare lagging mqtt_load sink): %: %.o $(BUILD)/libload.a
+	$(CC) $(LDFLAGS) -o $@ $^ -lm
 DRIVERS = $(patsubst %.c,$(BUILD)/%.o,$(wildcard bench/driver*.c)) $(BUILD)/libload.a
 $(BUILD)/bench/generator: $(BUILD)/bench/generator.o $(DRIVERS)
 	$(CC) $(LDFLAGS) -o $@ $^ -lm
@@ -34,7 +34,7 @@ bench: $(BUILD)/hearsay $(patsubst %,$(BUILD)/bench/%,generator history lagging 
 	bench/run --build $(BUILD) $(BENCH)
 
 #   make bench-peers           beside other brokers; ROUNDS and SECONDS from the environment
-bench-peers: $(BUILD)/hearsay $(patsubst %,$(BUILD)/bench/%,generator append bare sink history match workers)
+bench-peers: $(BUILD)/hearsay $(patsubst %,$(BUILD)/bench/%,generator mqtt_load append bare sink history match workers)
 	bench/peers --build $(BUILD) $(BENCH)
 
 #   make bench-tail            what the slowest deliveries wait for; needs perf and root
@@ -51,7 +51,7 @@ bench-sessions: $(BUILD)/hearsay
 	bench/sessions --build $(BUILD) $(BENCH)
 
 #   make bench-house           what the devices of a house cost a small disk; bench/house lists the questions
-bench-house: $(BUILD)/hearsay $(BUILD)/bench/round_trip
+bench-house: $(BUILD)/hearsay $(BUILD)/bench/mqtt_load
 	bench/house --build $(BUILD) $(BENCH)
 .PHONY: bench-house
 
