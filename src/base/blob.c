@@ -6,10 +6,15 @@
 #include <stdint.h>
 #include <stdlib.h>
 
+struct owned {
+    struct owned *next;
+    void         *memory;
+};
+
 struct blob {
     atomic_size_t refs;
     size_t        bytes;
-    void         *owned;
+    struct owned *owned;
     _Alignas(max_align_t) uint8_t memory[];
 };
 
@@ -21,15 +26,27 @@ blob_of(const void *memory)
     return (struct blob *)(uintptr_t)((const uint8_t *)memory - offsetof(struct blob, memory));
 }
 
-void *
-blob_new(size_t bytes)
+static void *
+init_blob(struct blob *b, size_t bytes)
 {
-    struct blob *b = calloc(1, sizeof *b + bytes);
     CHECK(b);
+    b->owned = NULL;
     atomic_init(&b->refs, 1);
     b->bytes = bytes;
     atomic_fetch_add(&bytes_used, bytes);
     return b->memory;
+}
+
+void *
+blob_new(size_t bytes)
+{
+    return init_blob(calloc(1, sizeof(struct blob) + bytes), bytes);
+}
+
+void *
+blob_new_unzeroed(size_t bytes)
+{
+    return init_blob(malloc(sizeof(struct blob) + bytes), bytes);
 }
 
 void
@@ -50,7 +67,12 @@ blob_drop(void *memory)
     if (before > 1)
         return;
     atomic_fetch_sub(&bytes_used, b->bytes);
-    free(b->owned);
+    while (b->owned) {
+        struct owned *first = b->owned;
+        b->owned            = first->next;
+        free(first->memory);
+        free(first);
+    }
     free(b);
 }
 
@@ -63,9 +85,11 @@ blob_is_shared(const void *memory)
 void
 blob_own(void *memory, void *owned, size_t bytes)
 {
-    struct blob *b = blob_of(memory);
-    CHECK(!b->owned);
-    b->owned = owned;
+    struct blob  *b     = blob_of(memory);
+    struct owned *first = malloc(sizeof *first);
+    CHECK(first);
+    *first   = (struct owned){b->owned, owned};
+    b->owned = first;
     b->bytes += bytes;
     atomic_fetch_add(&bytes_used, bytes);
 }

@@ -48,10 +48,12 @@ buf_make_room(struct buf *b, size_t bytes, uint8_t **room)
 void
 buf_reserve(struct buf *b, size_t bytes)
 {
-    CHECK(!b->p);
-    if (bytes == 0)
+    if (bytes <= b->cap - b->start)
         return;
-    b->p = malloc(bytes);
+    if (b->start > 0)
+        memmove(b->p, b->p + b->start, b->n);
+    b->start = 0;
+    b->p     = realloc(b->p, bytes);
     CHECK(b->p);
     b->cap = bytes;
 }

@@ -68,7 +68,8 @@ buf_add(struct buf *b, struct str s)
     return ERR_OK;
 }
 
-/* Of a buffer without memory: exactly so much. */
+/* Makes room for `bytes` in all, including the contents.  If the buffer has to grow, it gets
+ * exactly that size. */
 void buf_reserve(struct buf *b, size_t bytes);
 
 /* For people: what does not fit is left out. */

@@ -376,11 +376,13 @@ get_batch(struct wire_in *in, struct batch **batch, const struct batch *head)
     size_t        msg_n = head->count * sizeof(struct msg);
     size_t        dep_n = head->deps_count * sizeof(struct mark), rest = left(in);
     bool          taken = in->s->payload && rest > FRAME_BYTES_MAX;
-    struct batch *b     = blob_new(sizeof *b + msg_n + dep_n + head->origin.n + (taken ? 0 : rest));
-    struct msg   *msg   = (struct msg *)(void *)(b + 1);
-    struct mark  *deps  = (struct mark *)(void *)(msg + head->count);
-    uint8_t      *at    = (uint8_t *)(deps + head->deps_count);
+    struct batch *b =
+        blob_new_unzeroed(sizeof *b + msg_n + dep_n + head->origin.n + (taken ? 0 : rest));
+    struct msg  *msg  = (struct msg *)(void *)(b + 1);
+    struct mark *deps = (struct mark *)(void *)(msg + head->count);
+    uint8_t     *at   = (uint8_t *)(deps + head->deps_count);
 
+    memset(msg, 0, msg_n);
     *b      = *head;
     b->msg  = msg;
     b->deps = deps;

@@ -62,6 +62,9 @@ struct front {
     /* All of `s` was taken (or kept).  Anything but OK: the conn is finished, after
      * what was written left. */
     enum err (*bytes)(struct conn *c, struct str s);
+    /* Returns the memory to which bytes() would copy the next *bytes of input, or NULL.  If bytes()
+     * is then called with that memory, the input is in its place already.  May be NULL. */
+    uint8_t *(*input_room)(struct conn *c, size_t *bytes);
     /* How a connection thread is to parse what it reads next: see conn_parsed().  May be NULL. */
     struct parser (*parser)(const struct conn *c);
     /* So many bytes that came are kept, since a request is not whole or has to wait.  NULL: few. */

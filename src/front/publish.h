@@ -48,7 +48,7 @@ struct publish_args {
      * RETAIN_HEADER (core/types/types_retained.h) makes the message a retained message. */
     struct str topic, headers, body;
     uint64_t   stamp; /* the message gets a Lamport time later than this; 0: no such demand */
-    /* NULL, or the buffer that holds `body`.  If the body is large, the server may take over the
+    /* NULL, or the buffer that holds `body`.  From 64 KiB on, the server may take over the
      * buffer's memory instead of copying the body, and then leaves the buffer empty.  So do not
      * read `body` after OK.  The caller still owns the buffer, and reuses or frees it as usual. */
     struct buf *memory;

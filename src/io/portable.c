@@ -21,7 +21,8 @@
 
 #ifdef __GLIBC__
 
-enum { LARGE_BLOCK_BYTES = 320 << 10, FREE_HEAP_BYTES = 8 << 20 };
+/* A full batch, which has 1 MiB of bodies, is not yet a large block. */
+enum { LARGE_BLOCK_BYTES = 1280 << 10, FREE_HEAP_BYTES = 8 << 20 };
 
 /* More arenas would only hold memory back.  So would large blocks that are freed, once glibc raises
  * its threshold to their size.  But fresh pages cost more than to fill them, so batches and buffers

@@ -31,6 +31,9 @@ struct sock_events {
     void (*opened)(void *ctx);
     /* Borrowed for the call. */
     void (*bytes)(void *ctx, struct str s);
+    /* Returns memory for the next *bytes of input, or NULL.  The sock may read straight into it,
+     * and then calls bytes() with that memory.  May be NULL. */
+    uint8_t *(*input_room)(void *ctx, size_t *bytes);
     /* A connection thread is about to read: how it is to parse.  May be NULL. */
     struct parser (*parser)(void *ctx);
     /* The other side sends no more. */

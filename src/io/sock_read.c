@@ -8,6 +8,8 @@
 
 #define FAILED (EPOLLERR | EPOLLHUP)
 
+enum { IN_PLACE_BYTES_MAX = 256 << 10 }; /* in one read, so that turns stay short */
+
 static uint32_t
 wanted_events(const struct sock *s)
 {
@@ -42,10 +44,9 @@ sock_on_end(struct sock *s)
 
 /* Returns false if the read filled the buffer, so that more bytes may be waiting. */
 static bool
-read_some(struct sock *s)
+read_some(struct sock *s, void *bytes, size_t bytes_max)
 {
-    char   *bytes = s->loop->read_bytes;
-    ssize_t n     = recv(s->fd, bytes, READ_BYTES, 0);
+    ssize_t n     = recv(s->fd, bytes, bytes_max, 0);
     s->read_bytes = n > 0 ? (uint32_t)n : 0;
     if (n > 0 && s->state == SOCK_OPEN && s->tls)
         sock_receive_tls(s, (struct str){(const uint8_t *)bytes, (size_t)n});
@@ -55,7 +56,21 @@ read_some(struct sock *s)
         sock_on_end(s);
     else if (n < 0 && errno != EAGAIN && errno != EINTR)
         sock_doom(s, s->state == SOCK_LINGERING ? ERR_OK : ERR_IO);
-    return n < READ_BYTES;
+    return n < (ssize_t)bytes_max;
+}
+
+/* Reads the rest of a long request straight into the memory of the sock's owner, and sets *is_full
+ * if more bytes may be waiting.  Returns false if the owner offers no memory. */
+static bool
+read_in_place(struct sock *s, bool *is_full)
+{
+    size_t bytes;
+    if (!s->events->input_room || s->tls || s->state != SOCK_OPEN || s->paused)
+        return false;
+    uint8_t *room = s->events->input_room(s->ctx, &bytes);
+    if (room)
+        *is_full = !read_some(s, room, bytes < IN_PLACE_BYTES_MAX ? bytes : IN_PLACE_BYTES_MAX);
+    return room != NULL;
 }
 
 /* Moves a new connection to the main poller at its second read: most clients that send more than
@@ -96,8 +111,15 @@ sock_on_ready(struct sock *s, uint32_t events)
         return;
     }
     bool is_read = events & (EPOLLIN | FAILED) && wanted_events(s) & EPOLLIN;
-    if (!is_read || !sock_offload_read(s, events))
-        sock_after_read(s, events, is_read && !read_some(s));
+    bool is_full = false;
+    if (is_read && !read_in_place(s, &is_full)) {
+        if (sock_offload_read(s, events))
+            return;
+        is_full = !read_some(s, s->loop->read_bytes, READ_BYTES);
+        if (is_full)
+            read_in_place(s, &is_full);
+    }
+    sock_after_read(s, events, is_full);
 }
 
 void

@@ -400,14 +400,17 @@ batch_of(const struct journal *j, const struct frame_latest *f, uint32_t link)
     const struct stream *s       = journal_find(j, f->mark.stream);
     const struct offer  *o       = s ? offer_of(s, link) : NULL;
     struct str           origin  = o ? o->gap->origin : s ? s->origin : (struct str){0};
-    return batch_make(&(struct batch_parts){.stream        = f->mark.stream,
-                                            .first         = f->mark.seq,
-                                            .lamport_first = f->lamport,
-                                            .wall          = f->wall,
-                                            .origin        = origin,
-                                            .msg           = &f->msg,
-                                            .count         = 1,
-                                            .memory        = is_long ? buf_take(f->memory) : NULL});
+
+    const struct uncopied body = {f->msg.body.p, is_long ? buf_take(f->memory) : NULL};
+    return batch_make(&(struct batch_parts){.stream         = f->mark.stream,
+                                            .first          = f->mark.seq,
+                                            .lamport_first  = f->lamport,
+                                            .wall           = f->wall,
+                                            .origin         = origin,
+                                            .msg            = &f->msg,
+                                            .count          = 1,
+                                            .uncopied       = &body,
+                                            .uncopied_count = is_long});
 }
 
 enum err

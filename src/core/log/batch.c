@@ -62,6 +62,12 @@ msg_bytes(const struct msg *m)
     return m->topic.n + m->headers.n + m->body.n;
 }
 
+static bool
+is_uncopied(const struct batch_parts *p, uint32_t index, const struct msg *m)
+{
+    return index < p->uncopied_count && p->uncopied[index].body == m->body.p;
+}
+
 /* All but digests and chain. */
 static struct batch *
 assemble(const struct batch_parts *p)
@@ -70,26 +76,31 @@ assemble(const struct batch_parts *p)
     CHECK(p->origin.n <= UINT8_MAX);
     size_t bytes = sizeof(struct batch) + p->count * sizeof(struct msg) +
                    p->deps_count * sizeof(struct mark) + p->origin.n;
-    for (uint32_t i = 0; i < p->count; i++)
+    for (uint32_t i = 0, k = 0; i < p->count; i++) {
         bytes += msg_bytes(&p->msg[i]);
-    size_t given = p->memory ? p->msg->body.n : 0;
-
-    struct batch *b    = blob_new(bytes - given);
+        if (is_uncopied(p, k, &p->msg[i])) {
+            bytes -= p->msg[i].body.n;
+            k++;
+        }
+    }
+    struct batch *b    = blob_new_unzeroed(bytes);
     struct msg   *msg  = (struct msg *)(void *)(b + 1);
     struct mark  *deps = (struct mark *)(void *)(msg + p->count);
     uint8_t      *at   = (uint8_t *)(deps + p->deps_count);
 
     if (p->deps_count > 0)
         memcpy(deps, p->deps, p->deps_count * sizeof *deps);
-    for (uint32_t i = 0; i < p->count; i++) {
+    for (uint32_t i = 0, k = 0; i < p->count; i++) {
         const struct msg *m = &p->msg[i];
+        msg[i]              = *m;
         msg[i].topic        = str_copy(&at, m->topic);
         msg[i].headers      = str_copy(&at, m->headers);
-        msg[i].body         = i == 0 && p->memory ? m->body : str_copy(&at, m->body);
-        msg[i].flags        = m->flags;
-        msg[i].is_follower  = m->is_follower;
-        msg[i].digest       = m->digest;
+        if (is_uncopied(p, k, m))
+            blob_own(b, p->uncopied[k++].memory, m->body.n);
+        else
+            msg[i].body = str_copy(&at, m->body);
     }
+    *b               = (struct batch){0};
     b->stream        = p->stream;
     b->first         = p->first;
     b->count         = p->count;
@@ -100,8 +111,6 @@ assemble(const struct batch_parts *p)
     b->deps          = deps;
     b->deps_count    = p->deps_count;
     b->msg           = msg;
-    if (p->memory)
-        blob_own(b, p->memory, given);
     return b;
 }
 

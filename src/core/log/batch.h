@@ -12,6 +12,7 @@
 #include "base/err.h"
 #include "core/types/types.h"
 #include "core/types/types_frame.h"
+#include "core/types/types_large.h"
 #include "core/types/types_text.h"
 
 /* What a batch is made of; everything borrowed.  msg[i].digest is ignored unless
@@ -26,7 +27,10 @@ struct batch_parts {
     uint32_t           deps_count;
     const struct msg  *msg;
     uint32_t           count;
-    void              *memory; /* NULL, or where the first body lies: the batch's from now on */
+    /* The batch takes over the memory of these bodies.  They are in the order of their messages,
+     * and those that belong to no message of this batch come last and are left alone. */
+    const struct uncopied *uncopied;
+    size_t                 uncopied_count;
 };
 
 /* A new blob with one reference: copies all parts, computes digests and chain. */

@@ -42,14 +42,15 @@ live_seal(struct queue *q, struct followers *followers, struct str origin, struc
     enum err            e    = stamp_seal(clock, count, &lamport);
     if (e != ERR_OK)
         return e;
-    const struct batch_parts parts = {.lamport_first = lamport,
-                                      .wall          = wall,
-                                      .origin        = origin,
-                                      .deps          = deps.at,
-                                      .deps_count    = deps.count,
-                                      .msg           = msg,
-                                      .count         = count,
-                                      .memory        = queue_release_body(q)};
+    const struct batch_parts parts = {.lamport_first  = lamport,
+                                      .wall           = wall,
+                                      .origin         = origin,
+                                      .deps           = deps.at,
+                                      .deps_count     = deps.count,
+                                      .msg            = msg,
+                                      .count          = count,
+                                      .uncopied       = queue_uncopied(q),
+                                      .uncopied_count = queue_uncopied_count(q)};
     sealed->batch                  = batch_make_live(&parts);
     sealed->serial                 = queue_take(q, count);
     if (followers && followers->count > 0)

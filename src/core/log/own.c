@@ -60,7 +60,9 @@ own_seal(struct own *o, struct journal *j, struct stamp *clock, struct wall wall
         .deps_count    = deps_count,
         .msg           = msg,
         .count         = count,
-        .memory        = queue_release_body(&o->queue),
+
+        .uncopied       = queue_uncopied(&o->queue),
+        .uncopied_count = queue_uncopied_count(&o->queue),
     };
     sealed->batch = batch_make(&parts);
     journal_hand_over(j, sealed->batch);

@@ -7,6 +7,7 @@
 #include "base/buf.h"
 #include "base/err.h"
 #include "core/types/types.h"
+#include "core/types/types_large.h"
 
 enum {
     QUEUE_MESSAGES_MAX = 8 * BATCH_MESSAGES_MAX, /* then publishes get BUSY */
@@ -28,8 +29,8 @@ void queue_fini(struct queue *q);
 
 /* OK sets *serial.  BUSY: it is full, until a batch is cut off. */
 MUST_USE enum err queue_add(struct queue *q, const struct msg *m, uint64_t *serial);
-/* The same of a message whose body lies in `memory`: a long one is not copied, but takes all of
- * that with it. */
+/* The same for a message whose body lies in `memory`.  The queue takes over that buffer instead of
+ * copying the body if the body is large, or has UNCOPIED_BYTES_MIN and nearly fills the buffer. */
 MUST_USE enum err queue_add_from(struct queue *q, const struct msg *m, struct buf *memory,
                                  uint64_t *serial);
 /* Any message fits. */
@@ -39,10 +40,11 @@ bool queue_has_full_batch(const struct queue *q);
 /* The longest front that the protocol allows in one batch, beside so many bytes of deps and
  * origin: at least one message (there must be something).  Good until the queue is changed. */
 const struct msg *queue_front(struct queue *q, size_t rest, uint32_t *count);
-/* Where the body of the first message lies, if that is long: it is the caller's from now on, to be
- * freed behind queue_take().  Else NULL. */
-void *queue_release_body(struct queue *q);
-/* The front is cut off; the serial of its first message. */
+/* The bodies whose buffers the queue has taken over, in order.  Good until the queue is changed. */
+const struct uncopied *queue_uncopied(const struct queue *q);
+size_t                 queue_uncopied_count(const struct queue *q);
+/* Cuts off the front, and returns the serial of its first message.  The memory of its uncopied
+ * bodies becomes the caller's. */
 uint64_t queue_take(struct queue *q, uint32_t count);
 /* Forget all of it; *serial and the return value tell which publishes. */
 uint32_t queue_drop(struct queue *q, uint64_t *serial);
@@ -51,20 +53,19 @@ void queue_trim(struct queue *q);
 
 /* ---- private ---- */
 struct queue_item {
-    uint32_t topic_n, headers_n, body_n; /* they lie behind one another in `bytes`... */
-};
-struct queue_long { /* ... but for a long body, which is rare */
-    const uint8_t *body;
-    void          *memory; /* in which it lies */
+    uint16_t topic_n;
+    bool     is_uncopied;
+    uint32_t headers_n, body_n;
 };
 struct queue {
-    struct buf         bytes;
-    struct queue_item *item;                    /* ring; NULL: nothing was published yet */
-    struct msg        *front;                   /* of the next batch */
+    struct buf         bytes;    /* the topic, headers and copied body of each item */
+    struct buf         uncopied; /* an array of struct uncopied */
+    struct queue_item *item;     /* ring; NULL: nothing was published yet */
+    struct msg        *front;    /* of the next batch */
     uint32_t           first, count, count_max; /* 0: long bodies fill it */
     size_t             body_bytes, long_bytes;
-    struct queue_long  longs[QUEUE_LONGS_MAX]; /* ring */
-    uint32_t           long_first, long_count;
+    size_t             short_bytes; /* all bytes but those of long bodies */
+    uint32_t           long_count;
     uint64_t           serial_next;
 };
 

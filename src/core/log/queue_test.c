@@ -1,5 +1,7 @@
 #include "core/log/queue.h"
 
+#include "base/blob.h"
+#include "core/log/batch.h"
 #include "core/types/types_large.h"
 #include "tests/unit.h"
 
@@ -31,12 +33,24 @@ is_full(struct queue *q)
     return true;
 }
 
+static struct batch *
+seal(struct queue *q, size_t rest)
+{
+    struct batch_parts parts = {.origin         = STR("o"),
+                                .uncopied       = queue_uncopied(q),
+                                .uncopied_count = queue_uncopied_count(q)};
+    parts.msg                = queue_front(q, rest, &parts.count);
+    struct batch *b          = batch_make_live(&parts);
+    queue_take(q, parts.count);
+    return b;
+}
+
 static uint32_t
 cut(struct queue *q, size_t rest)
 {
-    uint32_t count;
-    queue_front(q, rest, &count);
-    queue_take(q, count);
+    struct batch *b     = seal(q, rest);
+    uint32_t      count = b->count;
+    blob_drop(b);
     return count;
 }
 
@@ -174,7 +188,7 @@ a_long_message_has_its_own_batch(void **state)
     const struct msg *front = queue_front(&q, 0, &count);
     assert_int_equal(count, 1);
     assert_true(front->body.p == at && str_eq(front->topic, m.topic));
-    void *memory = queue_release_body(&q);
+    void *memory = queue_uncopied(&q)->memory;
     assert_int_equal(queue_take(&q, 1), serial);
     assert_memory_equal(at, space, 10);
     free(memory);
@@ -215,7 +229,7 @@ long_messages_are_counted_too(void **state)
     assert_int_equal(add_from(&q, "ab", &body, &serial), ERR_OK);
     assert_true(body.cap > 0); /* copied, since it is short */
     buf_fini(&body);
-    assert_null(queue_release_body(&q));
+    assert_int_equal(queue_uncopied_count(&q), 0);
     assert_int_equal(add(&q, 0, 1), 2);
     for (uint64_t i = 0; i < QUEUE_LONGS_MAX; i++) {
         assert_int_equal(add_from(&q, "abcd", &body, &serial), ERR_OK);
@@ -225,12 +239,60 @@ long_messages_are_counted_too(void **state)
     assert_int_equal(add_from(&q, "abcd", &body, &serial), ERR_BUSY);
     assert_true(str_eq(buf_str(&body), STR("abcd")));
     buf_fini(&body);
-    assert_null(queue_release_body(&q)); /* the first one is short */
     assert_int_equal(cut(&q, 0), 2);
     assert_int_equal(cut(&q, 0), 1);
     assert_int_equal(add_from(&q, "abcd", &body, &serial), ERR_OK);
     queue_fini(&q);
     large_above_bytes = BATCH_BODY_BYTES_MAX;
+}
+
+/* Returns where the body was before the queue got it, or NULL if the queue is full. */
+static const uint8_t *
+add_from_buffer(struct queue *q, size_t body_bytes, size_t buffer_bytes)
+{
+    struct buf memory;
+    uint64_t   serial;
+    buf_init(&memory, 0);
+    buf_reserve(&memory, buffer_bytes);
+    assert_int_equal(buf_add(&memory, (struct str){space, body_bytes}), ERR_OK);
+    const struct msg m = {.topic = STR("t"), .body = buf_str(&memory)};
+    enum err         e = queue_add_from(q, &m, &memory, &serial);
+    assert_true(e == ERR_OK || memory.n == body_bytes);
+    buf_fini(&memory);
+    return e == ERR_OK ? m.body.p : NULL;
+}
+
+/* Broken if a body that fills its buffer is copied, gets a batch of its own, or escapes the limit
+ * of the queue, or if a half-empty buffer stays in memory. */
+static void
+a_batch_takes_over_full_buffers(void **state)
+{
+    (void)state;
+    enum { BYTES = BATCH_BODY_BYTES_MAX / 4 };
+    struct queue q;
+    queue_init(&q);
+    add(&q, 0, 1);
+    const uint8_t *first = add_from_buffer(&q, BYTES, BYTES + 20);
+    add_from_buffer(&q, BYTES, 2 * (size_t)BYTES);
+    const uint8_t *second = add_from_buffer(&q, BYTES, BYTES);
+    const uint8_t *third  = add_from_buffer(&q, BYTES, BYTES);
+    assert_int_equal(queue_uncopied_count(&q), 3);
+
+    struct batch *b = seal(&q, 0);
+    assert_int_equal(b->count, 4);
+    assert_true(b->msg[1].body.p == first && b->msg[3].body.p == second);
+    assert_memory_equal(b->msg[2].body.p, space, BYTES);
+    assert_in_range(blob_bytes(b), 3 * BYTES, 3 * BYTES + 1024);
+    blob_drop(b);
+    b = seal(&q, 0);
+    assert_true(b->count == 1 && b->msg->body.p == third);
+    blob_drop(b);
+
+    for (int i = 1; i < QUEUE_BYTES_MAX / BYTES; i++)
+        assert_non_null(add_from_buffer(&q, BYTES, BYTES));
+    assert_null(add_from_buffer(&q, BYTES, BYTES));
+    assert_false(queue_takes(&q));
+    queue_fini(&q);
 }
 
 int
@@ -241,6 +303,7 @@ main(void)
         cmocka_unit_test(a_batch_ends_at_each_limit),
         cmocka_unit_test(a_full_queue_is_busy_until_it_is_cut),
         cmocka_unit_test(a_long_message_has_its_own_batch),
+        cmocka_unit_test(a_batch_takes_over_full_buffers),
         cmocka_unit_test(long_messages_are_counted_too),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

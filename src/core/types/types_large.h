@@ -11,6 +11,16 @@
 #include <stdbool.h>
 #include <stddef.h>
 
+/* From this size on, a body that has a buffer to itself stays there, although it shares a batch
+ * with other messages.  The batch takes over the buffer. */
+enum { UNCOPIED_BYTES_MIN = 64 << 10 };
+
+/* A body that is not copied, and the memory from malloc() in which it lies. */
+struct uncopied {
+    const void *body;
+    void       *memory;
+};
+
 /* The largest body that is not large: BATCH_BODY_BYTES_MAX (1 MiB), except in tests. */
 extern size_t large_above_bytes;
 

@@ -12,6 +12,7 @@
 
 #include "base/check.h"
 #include "base/mem.h"
+#include "core/types/types_large.h"
 #include "front/mqtt/explain.h"
 #include "front/mqtt/preparse.h"
 #include "front/mqtt/cluster/takeover.h"
@@ -26,6 +27,8 @@ enum {
     SMALL_PER_CLOCK_READ = 4,
     /* Room in the input buffer for the bytes that one read brings after an incomplete packet. */
     READ_SLACK_BYTES = 1 << 20,
+    /* Once this much of a long packet has arrived, the rest is read straight into its buffer. */
+    IN_PLACE_BYTES_MIN = 16 << 10,
     /* A PUBREL is compared with this many of the latest publishes; see is_pubrec_unsent(). */
     PUBREL_LOOKBACK = 16,
 };
@@ -219,7 +222,7 @@ handle_packets(struct conn *c, struct mqtt_conn *m, struct str in, size_t *taken
         if (e != ERR_OK)
             return refuse_packet(c, m, &p, bytes_max);
         m->is_connect_last = !m->session && used == rest.n;
-        bool is_large      = p.type == MQTT_PUBLISH && p.publish.payload.n > BATCH_BODY_BYTES_MAX &&
+        bool is_large      = p.type == MQTT_PUBLISH && p.publish.payload.n >= UNCOPIED_BYTES_MIN &&
                         in.p == buf_str(&m->in).p;
         e = is_large ? handle_large_publish(c, m, &p, str_cut(rest, used, rest.n))
                      : handle_packet(c, m, &p);
@@ -290,6 +293,61 @@ front_open_web(struct conn *c)
     m->web_framed       = conn_out(c)->n; /* the handshake's response needs no frame */
 }
 
+/* Makes room for the long packet with which the input begins.  `arrived` is the part of the input
+ * that is known, and `more` bytes are about to follow it.  Returns the packet's length, or 0 if it
+ * is short, complete or unacceptable.
+ *
+ * The buffer ends up with exactly the packet's size, so that the message can take it over.  But a
+ * client may announce a length and then send nothing, so the buffer grows in step with the input.
+ */
+static size_t
+reserve_long_packet(struct conn *c, struct mqtt_conn *m, struct str arrived, size_t more)
+{
+    struct mqtt_packet p;
+    size_t             length, bytes = arrived.n + more;
+    if (!m->session || m->is_paused ||
+        mqtt_get(arrived, m->version, mqtt_limits_of(c)->packet_bytes, &p, &length) != ERR_MORE ||
+        length < UNCOPIED_BYTES_MIN || length > m->in.limit)
+        return 0;
+    size_t trusted = bytes <= UNCOPIED_BYTES_MIN ? 5 * bytes : 2 * bytes;
+    if (bytes > m->in.cap - m->in.start)
+        buf_reserve(&m->in, length < trusted ? length : trusted);
+    return length;
+}
+
+static uint8_t *
+input_end(const struct mqtt_conn *m)
+{
+    return m->in.p + m->in.start + m->in.n;
+}
+
+static uint8_t *
+front_input_room(struct conn *c, size_t *bytes)
+{
+    struct mqtt_conn *m = conn_state(c);
+    size_t            length =
+        m->in.n >= IN_PLACE_BYTES_MIN ? reserve_long_packet(c, m, buf_str(&m->in), 1) : 0;
+    if (length == 0)
+        return NULL;
+    size_t cap = m->in.cap - m->in.start;
+    *bytes     = (length < cap ? length : cap) - m->in.n;
+    return input_end(m);
+}
+
+static enum err
+keep_input(struct conn *c, struct mqtt_conn *m, struct str s)
+{
+    if (m->in.n == 0) {
+        reserve_long_packet(c, m, s, 0);
+    } else if (s.p == input_end(m) && buf_holds(&m->in, s)) { /* see front_input_room() */
+        buf_grew(&m->in, s.n);
+        return ERR_OK;
+    } else {
+        reserve_long_packet(c, m, buf_str(&m->in), s.n);
+    }
+    return buf_add(&m->in, s);
+}
+
 enum err
 mqtt_receive(struct conn *c, struct str s)
 {
@@ -300,8 +358,9 @@ mqtt_receive(struct conn *c, struct str s)
         conn_pause(c);
     /* Complete the buffered packet first, so that the bytes after it need not be copied. */
     if (missing > 0 && missing < s.n) {
-        CHECK(buf_add(&m->in, str_cut(s, 0, missing)) == ERR_OK);
-        enum err e = handle_buffered(c, m);
+        enum err e = keep_input(c, m, str_cut(s, 0, missing));
+        if (e == ERR_OK)
+            e = handle_buffered(c, m);
         if (e != ERR_OK)
             return e;
         s = str_cut(s, missing, s.n);
@@ -316,7 +375,7 @@ mqtt_receive(struct conn *c, struct str s)
     if (s.n == 0)
         return ERR_OK;
     bool is_fresh = m->in.n > 0 && !m->is_paused;
-    if (buf_add(&m->in, s) != ERR_OK)
+    if (keep_input(c, m, s) != ERR_OK)
         return ERR_LIMIT; /* possible only if input arrives while the conn is paused */
     return is_fresh ? handle_buffered(c, m) : ERR_OK;
 }
@@ -531,13 +590,14 @@ front_may_share(struct conn *c, struct encoded_output *output)
     .close = front_close
 
 const struct front front_mqtt = {
-    .name      = "mqtt",
-    .open      = front_open,
-    .bytes     = mqtt_receive,
-    .parser    = mqtt_parser,
-    .may_share = front_may_share,
-    .leaving   = front_leaving,
-    .finishing = mqtt_on_finishing,
+    .name       = "mqtt",
+    .open       = front_open,
+    .bytes      = mqtt_receive,
+    .input_room = front_input_room,
+    .parser     = mqtt_parser,
+    .may_share  = front_may_share,
+    .leaving    = front_leaving,
+    .finishing  = mqtt_on_finishing,
     COMMON_CALLBACKS,
 };
 const struct front front_mqtt_web = {

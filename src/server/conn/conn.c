@@ -19,6 +19,7 @@ static void on_deadline(void *ctx);
 
 static void          on_opened(void *ctx);
 static void          on_bytes(void *ctx, struct str s);
+static uint8_t      *find_input_room(void *ctx, size_t *bytes);
 static struct parser choose_parser(void *ctx);
 static void          on_ended(void *ctx);
 static void          on_leaving(void *ctx, struct buf *out);
@@ -32,6 +33,7 @@ static void          on_closed(void *ctx, enum err why);
 static const struct sock_events conn_events = {
     .opened     = on_opened,
     .bytes      = on_bytes,
+    .input_room = find_input_room,
     .parser     = choose_parser,
     .ended      = on_ended,
     .leaving    = on_leaving,
@@ -414,6 +416,13 @@ on_bytes(void *ctx, struct str s)
             feed(c, s);
     }
     trace_about(before);
+}
+
+static uint8_t *
+find_input_room(void *ctx, size_t *bytes)
+{
+    struct conn *c = ctx;
+    return c->front && c->front->input_room ? c->front->input_room(c, bytes) : NULL;
 }
 
 static struct parser

@@ -582,7 +582,7 @@ static void
 queue(struct conn *c, struct str bytes, enum send_reason why)
 {
     struct peer *p     = c->state;
-    void        *frame = blob_new(bytes.n);
+    void        *frame = blob_new_unzeroed(bytes.n);
     memcpy(frame, bytes.p, bytes.n);
     peer_queue_add(&p->queue, frame, why);
     blob_drop(frame);
