@@ -183,35 +183,43 @@ owner_of(struct server *s)
 }
 
 /* Sends the cached output that begins at the subscription's position, and advances the subscription
- * to the end of that output. Returns false if the cache has no such output or the connection has no
- * room. */
-static bool
-deliver_cached(struct conn *c, struct sub *sub, enum output_format face, uint64_t *note)
+ * to the end of that output. Returns that run, or NULL if the cache has no such output or the
+ * connection has no room. */
+static struct run *
+deliver_run(struct conn *c, struct sub *sub, enum output_format face, uint64_t *note)
 {
     struct server *s = c->server;
     if (!conn_has_room(c) || conn_is_closing(c))
-        return false;
+        return NULL;
     struct run *run = runs_find(&s->conns.out.runs, owner_of(s), sub->session, face);
     if (!run || run->expires.ms <= s->wall.ms)
-        return false;
+        return NULL;
     /* Shared output takes no extra memory, so it need not fit into the connection's room. A copy
      * must fit, and TLS always makes a copy. */
     bool fits = parcel_size(run->output.bytes) <= conn_room(c) || run->messages + run->gaps == 1;
     if (!fits && sock_has_tls(c->sock))
-        return false;
+        return NULL;
     if (!c->front->may_share || c->front->may_share(c, &run->output))
         conn_write_parcel(c, run->output.bytes);
     else if (fits)
         conn_write(c, parcel_bytes(run->output.bytes));
     else
-        return false;
+        return NULL;
     run_skip(&s->conns.out.runs, run, owner_of(s), sub->session);
     s->counters.deliveries += run->messages;
     s->counters.gaps += run->gaps;
     count_delivery(s, sub, run->lsn, run->wall, run->messages);
     if (run->note != 0)
         *note = run->note;
-    return true;
+    return run;
+}
+
+static void
+deliver_cached(struct conn *c, struct sub *sub, enum output_format face, uint64_t *note)
+{
+    struct run *previous = NULL;
+    for (struct run *run; (run = deliver_run(c, sub, face, note));)
+        previous = previous && run_join(&c->server->conns.out.runs, previous, run) ? NULL : run;
 }
 
 /* Runs end at the same block boundaries wherever they begin. Subscribers whose sockets were full at
@@ -340,8 +348,8 @@ server_deliver(struct conn *c, struct sub *sub, enum output_format face,
         (server_broker(s) && broker_sessions(server_broker(s)) == 1) || sub->is_checked;
     bool drafts = output_format_is_text(face) && threads_are_in_use(s->loop);
     for (bool more = true; more;) {
-        if (!is_uncached && deliver_cached(c, sub, face, &note))
-            continue;
+        if (!is_uncached)
+            deliver_cached(c, sub, face, &note);
         struct run *shared =
             is_uncached ? NULL : run_begin(&s->conns.out.runs, owner_of(s), sub->session, face);
         struct run     own     = {.face = face};

@@ -94,3 +94,33 @@ run_end(struct runs *r, struct run *run, void *owner, uint64_t session, struct p
         drop_bytes(r, &r->at[(r->next + i) % RUNS_MAX]);
     r->next = (r->next + 1) % RUNS_MAX;
 }
+
+bool
+run_join(struct runs *r, struct run *run, const struct run *next)
+{
+    uint8_t joined[JOINED_BYTES_MAX], *end = joined;
+    if (run->held_bytes + next->held_bytes > sizeof joined ||
+        (run->from.live > 0) != (next->from.live > 0) || r->held + sizeof joined > RUNS_BYTES_MAX)
+        return false;
+    struct str first = parcel_bytes(run->output.bytes), second = parcel_bytes(next->output.bytes);
+    if (first.n + second.n > sizeof joined) /* the size of a draft was an estimate */
+        return false;
+    str_copy(&end, first);
+    str_copy(&end, second);
+    parcel_drop(run->output.bytes);
+    r->held += first.n + second.n - run->held_bytes;
+    run->held_bytes = first.n + second.n;
+    run->output =
+        (struct encoded_output){.bytes = parcel_of((struct str){joined, run->held_bytes})};
+    run->note    = next->note != 0 ? next->note : run->note;
+    run->lsn     = next->lsn;
+    run->wall    = next->wall;
+    run->expires = next->expires.ms < run->expires.ms ? next->expires : run->expires;
+    run->messages += next->messages;
+    run->gaps += next->gaps;
+    seen_copy(&run->to.seen, &next->to.seen);
+    run->to.lsn   = next->to.lsn;
+    run->to.stamp = next->to.stamp;
+    run->to.live  = next->to.live;
+    return true;
+}

@@ -22,10 +22,11 @@ struct place_calls {
 };
 
 enum {
-    RUNS_MAX       = 128,
-    RUN_BLOCK      = 256,      /* messages, more or less */
-    RUN_BYTES      = 64 << 10, /* no further message behind it */
-    RUNS_BYTES_MAX = 4 << 20,  /* that is a lot only where messages are large */
+    RUNS_MAX         = 128,
+    RUN_BLOCK        = 256,      /* messages, more or less */
+    RUN_BYTES        = 64 << 10, /* no further message behind it */
+    JOINED_BYTES_MAX = 16 << 10, /* see run_join() */
+    RUNS_BYTES_MAX   = 4 << 20,  /* that is a lot only where messages are large */
 };
 
 struct run {
@@ -61,5 +62,12 @@ struct run *run_begin(struct runs *r, void *owner, uint64_t session, enum output
 void run_end(struct runs *r, struct run *run, void *owner, uint64_t session, struct parcel *bytes);
 /* Moves a session from the beginning of the run to its end. */
 void run_skip(const struct runs *r, const struct run *run, void *owner, uint64_t session);
+/* Extends `run` by `next`, which a subscriber has just received directly after it.  Returns false,
+ * and changes nothing, if the two are too long for that.
+ *
+ * While the broker serves thousands of subscribers, new messages arrive, and each turn leaves a run
+ * of one or two.  A subscriber would have to collect dozens of these.  If each subscriber joins
+ * them in pairs, all but the first few get a single piece. */
+bool run_join(struct runs *r, struct run *run, const struct run *next);
 
 #endif
