@@ -53,6 +53,32 @@ utf8_is_valid(struct str s)
     return true;
 }
 
+/* The result has the top bit of some byte set if, and only if, one of the eight bytes at `at` is
+ * out of range.  Only such a byte causes a carry into its neighbour. */
+static uint64_t
+find_outliers(const uint8_t *at, uint8_t lowest)
+{
+    const uint64_t ones = UINT64_C(0x0101010101010101);
+    uint64_t       word;
+    memcpy(&word, at, sizeof word);
+    return (word - lowest * ones) | (word + ones) | word;
+}
+
+bool
+utf8_is_ascii_from(struct str s, uint8_t lowest)
+{
+    if (s.n < sizeof(uint64_t)) {
+        while (s.n > 0 && s.p[s.n - 1] >= lowest && s.p[s.n - 1] <= '~')
+            s.n--;
+        return s.n == 0;
+    }
+    const uint8_t *last     = s.p + s.n - sizeof(uint64_t);
+    uint64_t       outliers = find_outliers(last, lowest);
+    for (const uint8_t *at = s.p; at < last; at += sizeof(uint64_t))
+        outliers |= find_outliers(at, lowest);
+    return (outliers & UINT64_C(0x8080808080808080)) == 0;
+}
+
 size_t
 utf8_encode(uint32_t c, uint8_t out[4])
 {

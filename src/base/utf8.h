@@ -12,5 +12,8 @@ size_t utf8_decode(struct str s, uint32_t *code_point);
 
 /* Encode a code point (a scalar value, < 0x110000); its length in bytes, 1..4. */
 size_t utf8_encode(uint32_t code_point, uint8_t out[4]);
+/* Returns true if all bytes of `s` lie between the ASCII character `lowest` and '~'.  Nearly all
+ * topics and properties do, and need no other check. */
+bool utf8_is_ascii_from(struct str s, uint8_t lowest);
 
 #endif

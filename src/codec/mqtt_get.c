@@ -66,11 +66,11 @@ read_bytes(struct reader *r, size_t n)
     return s;
 }
 
-static uint32_t
+static inline uint32_t
 read_number(struct reader *r, size_t bytes)
 {
     struct str s = read_bytes(r, bytes);
-    return (uint32_t)be_get(s.p, s.n);
+    return s.n > 0 ? (uint32_t)be_get(s.p, bytes) : 0;
 }
 
 /* Decodes a Variable Byte Integer.  Returns OK, MORE, or PROTO if the encoding is longer than four
@@ -115,7 +115,9 @@ static struct str
 read_text(struct reader *r)
 {
     struct str s = read_binary(r);
-    if (!utf8_is_valid(s) || (s.n > 0 && memchr(s.p, 0, s.n)))
+    if (utf8_is_ascii_from(s, ' '))
+        return s;
+    if (!utf8_is_valid(s) || memchr(s.p, 0, s.n))
         set_error(r, MQTT_MALFORMED);
     return s;
 }
@@ -135,6 +137,8 @@ read_name(struct reader *r)
 static bool
 has_wildcard(struct str s)
 {
+    if (utf8_is_ascii_from(s, '+' + 1))
+        return false;
     return str_index(s, '+') < s.n || str_index(s, '#') < s.n;
 }
 

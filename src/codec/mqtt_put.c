@@ -204,12 +204,11 @@ mqtt_put_publish(struct buf *out, uint8_t version, const struct mqtt_outgoing *s
 void
 mqtt_put_ack(struct buf *out, uint8_t version, enum mqtt_type type, uint16_t id, uint8_t reason)
 {
-    struct mqtt_writer w;
-    mqtt_begin(&w, out, version, type, type == MQTT_PUBREL ? 2 : 0);
-    mqtt_put_u16(&w, id);
-    if (version == MQTT_5 && reason != MQTT_SUCCESS)
-        mqtt_put_u8(&w, reason);
-    mqtt_end(&w);
+    uint8_t       flags    = type == MQTT_PUBREL ? 2 : 0;
+    uint8_t       length   = version == MQTT_5 && reason != MQTT_SUCCESS ? 3 : 2;
+    const uint8_t packet[] = {(uint8_t)((unsigned)type << 4 | flags), length, (uint8_t)(id >> 8),
+                              (uint8_t)id, reason};
+    CHECK(buf_add(out, (struct str){packet, 2u + length}) == ERR_OK);
 }
 
 void

@@ -34,10 +34,7 @@ level_count(struct str s)
 static bool
 is_simple(struct str topic)
 {
-    size_t n = 0;
-    while (n < topic.n && topic.p[n] > '+' && topic.p[n] < 0x7f)
-        n++;
-    return n == topic.n && n > 0 && n < TOPIC_LEVELS_MAX;
+    return topic.n > 0 && topic.n < TOPIC_LEVELS_MAX && utf8_is_ascii_from(topic, '+' + 1);
 }
 
 const char *
@@ -124,23 +121,36 @@ filter_is_literal(struct str filter)
     return str_index(filter, '+') == filter.n && str_index(filter, '#') == filter.n;
 }
 
+static size_t
+count_same_bytes(struct str a, struct str b)
+{
+    size_t same = 0, n = a.n < b.n ? a.n : b.n;
+    while (same + sizeof(uint64_t) <= n && memcmp(a.p + same, b.p + same, sizeof(uint64_t)) == 0)
+        same += sizeof(uint64_t);
+    while (same < n && a.p[same] == b.p[same])
+        same++;
+    return same;
+}
+
+/* A wildcard fills a whole level, and a topic has none.  So a matching filter can differ from the
+ * topic only at a wildcard, and there is no need to split the two into levels. */
 bool
 filter_match(struct str filter, struct str topic)
 {
     if (topic.n > 0 && topic.p[0] == '$' && (filter.p[0] == '+' || filter.p[0] == '#'))
         return false;
-    bool filter_more = true, topic_more = true;
-    while (filter_more) {
-        struct str want = filter_level(&filter, &filter_more);
-        if (filter_level_is(want, '#'))
-            return true; /* also when the topic ended with the level before */
-        if (!topic_more)
-            return false;
-        struct str have = filter_level(&topic, &topic_more);
-        if (!filter_level_is(want, '+') && !str_eq(want, have))
-            return false;
+    for (;;) {
+        size_t same = count_same_bytes(filter, topic);
+        if (same == filter.n)
+            return same == topic.n;
+        filter = str_cut(filter, same, filter.n);
+        if (filter.p[0] != '+') /* "a/#" also matches "a" */
+            return filter.p[0] == '#' || (same == topic.n && str_eq(filter, STR("/#")));
+        while (same < topic.n && topic.p[same] != '/')
+            same++;
+        filter = str_cut(filter, 1, filter.n);
+        topic  = str_cut(topic, same, topic.n);
     }
-    return !topic_more;
 }
 
 /* ---- in a sorted list ---- */

@@ -48,10 +48,12 @@ find_visible(struct str header)
 static bool
 is_header_safe(struct str s)
 {
+    if (utf8_is_ascii_from(s, '!'))
+        return s.n > 0;
     for (size_t i = 0; i < s.n; i++)
         if (s.p[i] < ' ' || s.p[i] == 0x7f)
             return false;
-    return s.n > 0 && str_trim(s).n == s.n && utf8_is_valid(s);
+    return str_trim(s).n == s.n && utf8_is_valid(s);
 }
 
 static void
@@ -177,13 +179,14 @@ headers_write(struct buf *out, const struct mqtt_meta *meta)
     struct mqtt_property p;
     struct buf           hidden;
     buf_init(&hidden, 0);
-    while (mqtt_property_next(&rest, &p)) {
+    bool is_trail = rest.n > 0 && write_lone_trail(out, rest);
+    while (!is_trail && mqtt_property_next(&rest, &p)) {
         bool is_message = p.id != MQTT_TOPIC_ALIAS && p.id != MQTT_WILL_DELAY;
         if (is_message && !write_visible(out, &p))
             render(&hidden, str_cut(before, 0, before.n - rest.n));
         before = rest;
     }
-    bool is_trail = hidden.n > 0 && write_lone_trail(out, buf_str(&hidden));
+    is_trail |= hidden.n > 0 && write_lone_trail(out, buf_str(&hidden));
     write_hidden(out, meta, is_trail ? STR("") : buf_str(&hidden));
     buf_fini(&hidden);
     if (out->n - begin > HEADERS_BYTES_MAX) {

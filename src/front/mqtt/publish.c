@@ -64,6 +64,13 @@ mqtt_pubrel(struct conn *c, struct mqtt_conn *m, uint16_t id)
 
 /* ---- the queue of acknowledgements ---- */
 
+/* The capacity of the ring is a power of two. */
+static struct queued_ack *
+ack_at(const struct mqtt_conn *m, uint64_t number)
+{
+    return &m->acks[number & (m->ack_cap - 1)];
+}
+
 void
 mqtt_queue_ack(struct mqtt_conn *m, struct queued_ack ack)
 {
@@ -71,12 +78,12 @@ mqtt_queue_ack(struct mqtt_conn *m, struct queued_ack ack)
         uint32_t           cap  = m->ack_cap > 0 ? 2 * m->ack_cap : ACKS_FIRST;
         struct queued_ack *ring = mem_new(cap * sizeof *ring);
         for (uint64_t i = m->ack_first; m->ack_cap > 0 && i < m->ack_next; i++)
-            ring[i % cap] = m->acks[i % m->ack_cap];
+            ring[i % cap] = *ack_at(m, i);
         mem_free(m->acks);
         m->acks    = ring;
         m->ack_cap = cap;
     }
-    m->acks[m->ack_next++ % m->ack_cap] = ack;
+    *ack_at(m, m->ack_next++) = ack;
 }
 
 /* Notes that the broker has failed to store the message.  Before MQTT 5.0, an acknowledgement
@@ -128,7 +135,7 @@ static void
 flush_acks(struct conn *c, struct mqtt_conn *m)
 {
     while (mqtt_queued_ack_count(m) > 0) {
-        const struct queued_ack *a = &m->acks[m->ack_first % m->ack_cap];
+        const struct queued_ack *a = ack_at(m, m->ack_first);
         if (!a->is_known)
             return;
         if (a->wait != ACK_WAITS_NOT && m->fail_reason == 0) {
@@ -162,7 +169,7 @@ mqtt_on_wait_over(struct conn *c, uint64_t ack_end, bool has_copies)
     struct mqtt_conn *m = conn_state(c);
     if (m->fail_reason != 0) /* flush_acks() has stopped waiting, and may have freed the queue */
         return;
-    const struct queued_ack *first = &m->acks[m->ack_first % m->ack_cap];
+    const struct queued_ack *first = ack_at(m, m->ack_first);
     if (first->wait == ACK_WAITS_TO_CLOSE || !has_copies) {
         m->fail_reason       = first->has_failed ? first->reason
                                : m->has_trails   ? MQTT_SERVER_BUSY
@@ -171,7 +178,7 @@ mqtt_on_wait_over(struct conn *c, uint64_t ack_end, bool has_copies)
         conn_again(c);
     }
     for (uint64_t i = m->ack_first; i < ack_end; i++)
-        m->acks[i % m->ack_cap].wait = ACK_WAITS_NOT;
+        ack_at(m, i)->wait = ACK_WAITS_NOT;
     flush_and_resume(c, m);
 }
 
@@ -184,7 +191,7 @@ mqtt_on_publish_outcome(struct conn *c, uint64_t ref, const struct outcome *o)
         mqtt_explain_unstored(c, STR(""), o->err);
     if (!m->session)
         mqtt_server_on_late_answer(mqtt_server_of(c), ref, o->err);
-    struct queued_ack *a = &m->acks[ref % m->ack_cap];
+    struct queued_ack *a = ack_at(m, ref);
     a->is_known          = true;
     /* The QoS 2 replica is only useful to a broker that also has this stored message. */
     if (a->type == MQTT_PUBREC && m->session && o->mark.stream != 0)
@@ -206,7 +213,7 @@ mqtt_answer_repeated(struct conn *c, uint16_t id, enum err err)
 {
     struct mqtt_conn *m = conn_state(c);
     for (uint64_t i = m->ack_first; i < m->ack_next; i++) {
-        struct queued_ack *a = &m->acks[i % m->ack_cap];
+        struct queued_ack *a = ack_at(m, i);
         if (!a->is_repeated || a->is_known || a->id != id)
             continue;
         a->is_known = true;

@@ -253,7 +253,8 @@ match_offer(const struct subscriptions *table, struct str topic, struct offer o,
             accepts_offer(subscription, o))
             add_to_match(subscription, match);
     }
-    const struct subscription *subscription = subscriptions_find(table, topic);
+    const struct subscription *subscription =
+        table->count > table->wild_count ? subscriptions_find(table, topic) : NULL;
     if (subscription && accepts_offer(subscription, o))
         add_to_match(subscription, match);
 }

@@ -662,13 +662,14 @@ conn_room(const struct conn *c)
         room = (DELIVERY_BYTES_MAX - taken) / CONN_ROOM_SHARE;
     if (room > CONN_ROOM_BYTES)
         room = CONN_ROOM_BYTES;
-    return room - (room < pending(c) ? room : pending(c));
+    size_t unsent = pending(c);
+    return room > unsent ? room - unsent : 0;
 }
 
 bool
 conn_has_room(const struct conn *c)
 {
-    return !sock_has_source(c->sock) && (pending(c) == 0 || conn_room(c) > 0);
+    return !sock_has_source(c->sock) && (conn_room(c) > 0 || pending(c) == 0);
 }
 
 void

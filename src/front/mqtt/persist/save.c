@@ -695,9 +695,11 @@ mqtt_may_send_cached(const struct mqtt_conn *m)
 void
 mqtt_hold(struct conn *c, struct mqtt_conn *m)
 {
+    if (!mqtt_is_holding(m)) /* conn_out() would schedule another send */
+        return;
     struct buf *out  = conn_out(c);
     size_t      from = m->web_framed + m->released_bytes;
-    if (!mqtt_is_holding(m) || out->n == from)
+    if (out->n == from)
         return;
     CHECK(buf_add(&m->held, str_cut(buf_str(out), from, out->n)) == ERR_OK);
     out->n = from;
