@@ -245,4 +245,35 @@ SCENARIO(a_subscription_begins_after_earlier_publishes)
     receives_nothing(hub, 1000);
 }
 
+/* A slow client would get the cached output of one that had both filters all along, and the broker
+ * would skip more live messages than wait for it. */
+SCENARIO(a_new_filter_does_not_apply_to_waiting_live_messages)
+{
+    enum { FILLERS = 30 };
+    open_cluster(1, false);
+    machine_set_option(A, "[topic \"#\"]\nstore", "no");
+    start_cluster(1);
+    struct actor *meter = connects(A, "client=meter");
+    struct actor *fast = connects(A, "client=fast"), *slow = connects(A, "client=slow");
+    subscribes(fast, "filter=a qos=0");
+    subscribes(fast, "filter=b qos=0");
+    subscribes(slow, "filter=a qos=0");
+    acknowledges(fast, true);
+    line_set_reading(line_of(slow), false);
+    for (int i = 0; i < FILLERS; i++)
+        publishes(meter, "topic=a payload=0 pad=70000 qos=1");
+    sends(meter, "PUBLISH topic=a payload=1");
+    sends(meter, "PUBLISH topic=b payload=2");
+    world_run_for(100);
+    sends(slow, "SUBSCRIBE filter=b qos=0");
+    world_run_for(100);
+
+    line_set_reading(line_of(slow), true);
+    world_run_for(1000);
+    for (int i = 0; i < FILLERS + 1; i++)
+        receives(slow, "%s", strncmp(next_packet(slow), "SUBACK", 6) == 0 ? "SUBACK" : "PUBLISH");
+    receives(slow, "PUBLISH payload=1");
+    receives_nothing(slow, 1000);
+}
+
 SCENARIOS_MAIN

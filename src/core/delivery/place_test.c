@@ -397,6 +397,29 @@ who_is_moved_over_live_ones_is_as_who_pulls(void **state)
     }
 }
 
+/* Broken if a slow subscriber that has just added a filter gets another's output.  It would skip
+ * more messages than it has. */
+static void
+waiting_live_messages_are_private_after_a_change_of_filters(void **state)
+{
+    (void)state;
+    struct desk  d;
+    struct entry e;
+    open_desk(&d, 1 << 20);
+    struct session *s = start(&d, "t", &nothing, 0);
+    come_live(&d, "t", 1);
+    come_live(&d, "u", 1);
+    assert_int_not_equal(place_number_of(&d.all, s), 0);
+    assert_int_equal(
+        session_change_filters(&d.all, s, &(struct filter_change){&STR("u"), NULL, 1, 0}), ERR_OK);
+    for (int i = 0; i < 10; i++)
+        come_live(&d, "u", 1);
+    assert_int_equal(place_number_of(&d.all, s), 0);
+    assert_int_equal(session_pull(&d.all, s, &d.j, &e), ERR_OK);
+    assert_int_not_equal(place_number_of(&d.all, s), 0);
+    close_desk(&d);
+}
+
 int
 main(void)
 {
@@ -410,6 +433,7 @@ main(void)
         cmocka_unit_test(many_streams_are_not_compared),
         cmocka_unit_test(who_is_moved_is_as_who_pulls),
         cmocka_unit_test(who_is_moved_over_live_ones_is_as_who_pulls),
+        cmocka_unit_test(waiting_live_messages_are_private_after_a_change_of_filters),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

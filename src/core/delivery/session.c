@@ -158,6 +158,7 @@ session_change_filters(struct sessions *all, struct session *s, const struct fil
     }
     unlist(all, s, old, true, change->drop, change->drop_count);
     filters_change(&s->filters, change);
+    session_unshare_live(all, s);
     return ERR_OK;
 }
 

@@ -247,6 +247,9 @@ void session_pull_live(struct sessions *all, struct session *s, struct entry *en
 /* Number of the next that it will be given, as in entry.live; 0: none, or some before it were
  * lost, of which it has to be told, or it waits for a commit. */
 uint64_t session_next_live(const struct sessions *all, const struct session *s);
+/* Call this when the filters change.  The waiting messages are then not those of another session
+ * with the same filters, so session_next_live() returns 0 until they are delivered. */
+void session_unshare_live(const struct sessions *all, struct session *s);
 /* So many were delivered to it, by another's copy. */
 void session_skip_live(struct sessions *all, struct session *s, uint32_t count);
 void session_drop_live(struct sessions *all, struct session *s);

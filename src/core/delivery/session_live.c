@@ -26,6 +26,7 @@ struct run {
 struct live_runs {
     uint32_t   cap, first, count; /* a ring */
     uint64_t   lost;              /* since the last that was delivered */
+    uint64_t   first_shared; /* runs before this place on the shelf were chosen by other filters */
     struct run at[];
 };
 
@@ -43,6 +44,7 @@ grow(struct live_runs *old)
     r->cap                = cap;
     r->count              = old ? old->count : 0;
     r->lost               = old ? old->lost : 0;
+    r->first_shared       = old ? old->first_shared : 0;
     for (uint32_t i = 0; i < r->count; i++)
         r->at[i] = *run_at(old, i);
     mem_free(old);
@@ -170,7 +172,16 @@ session_next_live(const struct sessions *all, const struct session *s)
     if (!session_has_live(s) || s->live->lost > 0 || s->deferred_lsn > 0 || s->awaited_lsn > 0)
         return 0;
     const struct run *run = run_at(s->live, 0);
+    if (run->place < s->live->first_shared)
+        return 0;
     return shelf_at(&all->shelf, run->place) ? number_of(run) : 0;
+}
+
+void
+session_unshare_live(const struct sessions *all, struct session *s)
+{
+    if (s->live)
+        s->live->first_shared = all->shelf.next;
 }
 
 void
