@@ -353,7 +353,7 @@ save_known(struct broker *b)
         return;
     /* While deferred messages flow, the vectors join their commits. */
     bool is_saving_commits = !mono_reached(b->now, b->deferral.refilled_at);
-    for (uint32_t i = 0; i < LINKS_MAX; i++) {
+    for (uint32_t i = 0; i < b->link_end; i++) {
         if (!has_news(b, i))
             continue;
         const struct commit c = {.kind = COMMIT_KNOWN, .known = known_of(b, i)};
@@ -367,7 +367,7 @@ save_known(struct broker *b)
 static struct mono
 known_deadline(const struct broker *b)
 {
-    for (uint32_t i = 0; broker_disk_works(b) && i < LINKS_MAX; i++)
+    for (uint32_t i = 0; broker_disk_works(b) && i < b->link_end; i++)
         if (has_news(b, i))
             return b->known_at;
     return MONO_NEVER;

@@ -44,6 +44,8 @@ link_opened(struct broker *b, uint32_t i, bool dialled, const struct addr *addr)
     struct link *l = &b->link[i];
     CHECK(l->state == LINK_FREE);
     *l = (struct link){.dialled = dialled, .dial_addr = *addr, .opened = b->now, .heard = b->now};
+    if (i >= b->link_end)
+        b->link_end = i + 1;
     enter(l, LINK_HELLO, mono_after(b->now, LINK_HELLO_MS));
     out_send(&b->out, i,
              &(struct frame){.kind  = FRAME_HELLO,
@@ -544,7 +546,7 @@ on_deadline(struct broker *b, uint32_t i)
 static void
 free_rivals(struct broker *b)
 {
-    for (uint32_t i = 0; i < LINKS_MAX; i++)
+    for (uint32_t i = 0; i < b->link_end; i++)
         if (b->link[i].state == LINK_RIVAL && b->link[b->link[i].rival_of].state != LINK_UP)
             b->link[i].deadline = b->now;
 }
@@ -553,7 +555,7 @@ void
 links_tick(struct broker *b)
 {
     free_rivals(b);
-    for (uint32_t i = 0; i < LINKS_MAX; i++) {
+    for (uint32_t i = 0; i < b->link_end; i++) {
         const struct link *l = &b->link[i];
         if (l->state != LINK_FREE && l->state != LINK_CLOSING && mono_reached(b->now, l->deadline))
             on_deadline(b, i);
@@ -561,7 +563,7 @@ links_tick(struct broker *b)
     if (!mono_reached(b->now, b->ping_at) && b->ping_at.ms != UINT64_MAX)
         return;
     b->ping_at = mono_after(b->now, LINK_PING_MS);
-    for (uint32_t i = 0; i < LINKS_MAX; i++) {
+    for (uint32_t i = 0; i < b->link_end; i++) {
         bool is_heard       = b->link[i].answered && gossip_is_narrow(&b->gossip);
         b->link[i].answered = false;
         if (b->link[i].state == LINK_UP && !is_heard)
@@ -575,7 +577,7 @@ struct mono
 links_deadline(const struct broker *b)
 {
     struct mono at = b->ping_at;
-    for (uint32_t i = 0; i < LINKS_MAX; i++)
+    for (uint32_t i = 0; i < b->link_end; i++)
         if (b->link[i].state != LINK_FREE)
             at = mono_min(at, b->link[i].deadline);
     return at;

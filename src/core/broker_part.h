@@ -134,6 +134,7 @@ struct broker {
     struct mono       whole, lost_look; /* since when every member is linked; look again then */
     uint64_t          whole_links;      /* gossip.link_ups then: no link has opened since */
     struct link       link[LINKS_MAX];
+    uint32_t          link_end; /* no link from this index on has ever been opened */
     struct out        out;
     struct effects    answer; /* the direct part of what the step returns */
     struct mono       ping_at, probe_at, retry_at, members_at;

@@ -44,6 +44,8 @@ compare_link_up(struct compare *c, uint32_t link, bool takes_flags)
 {
     c->at[link] = (struct compare_link){
         .is_up = true, .due = MONO_NEVER, .wait_ms = COMPARE_AGAIN_MS, .takes_flags = takes_flags};
+    if (link >= c->link_end)
+        c->link_end = link + 1;
 }
 
 void
@@ -101,7 +103,7 @@ struct mono
 compare_deadline(const struct compare *c)
 {
     struct mono at = c->until;
-    for (uint32_t i = 0; i < LINKS_MAX && c->state == COMPARE_IDLE; i++)
+    for (uint32_t i = 0; i < c->link_end && c->state == COMPARE_IDLE; i++)
         at = c->at[i].wants_short ? (struct mono){0} : mono_min(at, c->at[i].due);
     return at;
 }
@@ -160,7 +162,7 @@ compare_turn(struct compare *c, const struct intake *in)
 {
     if (c->state == COMPARE_ASKED && mono_reached(in->now, c->until))
         end_comparison(c, in->now, true);
-    for (uint32_t i = 0; i < LINKS_MAX && c->state == COMPARE_IDLE; i++) {
+    for (uint32_t i = 0; i < c->link_end && c->state == COMPARE_IDLE; i++) {
         struct compare_link *l      = &c->at[i];
         bool                 is_due = mono_reached(in->now, l->due);
         if (!is_due && !l->wants_short)

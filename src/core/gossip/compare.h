@@ -86,6 +86,7 @@ struct compare {
     uint32_t            after_bytes; /* length of `after` */
     uint8_t             after[RECORD_KEY_BYTES_MAX]; /* the next question starts after this key */
     struct compare_link at[LINKS_MAX];
+    uint32_t            link_end; /* no link from this index on has ever been up */
 };
 
 /* compare_init() starts in IDLE without links.  compare_fini() frees what is in progress. */

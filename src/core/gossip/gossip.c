@@ -695,9 +695,9 @@ ask(struct gossip *g, struct journal *j, struct out *out, struct mono now)
 static void
 grant(struct gossip *g, struct out *out)
 {
-    for (uint32_t i = 0; i < LINKS_MAX; i++) {
+    for (uint32_t i = next_up(g, 0); i < LINKS_MAX; i = next_up(g, i + 1)) {
         struct gossip_link *l = &g->link[i];
-        if (!l->up || !g->disk_works || l->credit_due < CREDIT_BYTES / 4)
+        if (!g->disk_works || l->credit_due < CREDIT_BYTES / 4)
             continue;
         out_send(out, i, &(struct frame){.kind = FRAME_CREDIT, .credit = {.bytes = l->credit_due}});
         l->credit_due = 0;
@@ -752,7 +752,7 @@ gossip_turn(const struct intake *in, const struct gossip_side *side)
     long_turn(g, in->j, in->now);
     repair_turn(g, in->j, in->out, in->now);
     bare_turn(in);
-    for (uint32_t i = 0; i < LINKS_MAX; i++)
+    for (uint32_t i = next_up(g, 0); i < LINKS_MAX; i = next_up(g, i + 1))
         if (g->link[i].serving)
             serve(g, in->j, in->out, i);
 }

@@ -29,9 +29,9 @@ void
 gossip_push(struct gossip *g, struct out *out, struct batch *b, bool is_deferred)
 {
     narrow_own(g, b->stream);
-    for (uint32_t i = 0; i < LINKS_MAX; i++) {
+    for (uint32_t i = next_up(g, 0); i < LINKS_MAX; i = next_up(g, i + 1)) {
         struct gossip_link *l = &g->link[i];
-        if (!l->up || !narrow_pushes(g, i) || l->push_off || !wants_pushes(l))
+        if (!narrow_pushes(g, i) || l->push_off || !wants_pushes(l))
             continue;
         const struct frame frame = {
             .kind = FRAME_PUSH,

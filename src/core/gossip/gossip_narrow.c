@@ -162,7 +162,7 @@ static uint32_t
 count_waiting(struct gossip *g, struct mono now)
 {
     uint32_t n = 0;
-    for (uint32_t i = 0; i < LINKS_MAX; i++) {
+    for (uint32_t i = next_up(g, 0); i < LINKS_MAX; i = next_up(g, i + 1)) {
         struct gossip_link *l = &g->link[i];
         if (l->queued == 0)
             l->waits = MONO_NEVER;
@@ -248,7 +248,7 @@ narrow_deadline(const struct gossip *g)
     if (has_carrier(g))
         return mono_min(future_or_never(g, mono_after(g->carried, CARRIER_MS)),
                         future_or_never(g, g->narrow_until));
-    for (uint32_t i = 0; i < LINKS_MAX; i++)
+    for (uint32_t i = next_up(g, 0); i < LINKS_MAX; i = next_up(g, i + 1))
         if (supports_carrier(&g->link[i]) && g->link[i].waits.ms != MONO_NEVER.ms)
             at = mono_min(at, future_or_never(g, mono_after(g->link[i].waits, NARROW_MS)));
     return at;
