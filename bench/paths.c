@@ -13,14 +13,17 @@
 #include "codec/http.h"
 #include "codec/http_write.h"
 #include "codec/json.h"
+#include "codec/mqtt.h"
 #include "codec/wire.h"
 #include "core/log/batch.h"
 #include "core/broker.h"
 #include "core/types/page.h"
+#include "core/topics/filter.h"
 #include "core/topics/subs.h"
 #include "core/types/vector.h"
 #include "front/json/json_request.h"
 #include "front/json/json_simple.h"
+#include "front/mqtt/headers.h"
 #include "front/render.h"
 #include "store/store.h"
 #include "tests/group_kit.h"
@@ -79,7 +82,7 @@ topic_of(struct work *w, uint32_t i)
     return str_of(w->topic[i % TOPICS]);
 }
 
-/* ---- decoding and answering: http, json ---- */
+/* ---- decoding and answering: http, mqtt, json ---- */
 
 static void
 prepare_http(struct work *w)
@@ -112,6 +115,36 @@ run_http(struct work *w)
                                       .content_type  = STR("application/json")};
         buf_reset(&w->out);
         CHECK(http_answer_write(&w->out, &a, buf_str(&w->room)) == ERR_OK);
+    }
+}
+
+static void
+prepare_mqtt(struct work *w)
+{
+    struct mqtt_writer properties = {.out = &w->room, .version = MQTT_5};
+    mqtt_put_string(&properties, MQTT_CONTENT_TYPE, STR("application/json"));
+    for (uint32_t i = 0; i < MESSAGES; i++) {
+        const struct mqtt_outgoing sent = {.qos        = 1,
+                                           .id         = 1,
+                                           .topic      = topic_of(w, i),
+                                           .properties = buf_str(&w->room),
+                                           .payload    = {w->body, BODY}};
+        mqtt_put_publish(&w->in, MQTT_5, &sent);
+    }
+}
+
+static void
+run_mqtt(struct work *w)
+{
+    struct str         rest = buf_str(&w->in);
+    struct mqtt_packet p;
+    for (size_t used = 0; rest.n > 0; rest = str_cut(rest, used, rest.n)) {
+        CHECK(mqtt_get(rest, MQTT_5, rest.n, &p, &used) == ERR_OK);
+        CHECK(!topic_problem(p.publish.topic) && filter_match(STR("room/+/temp"), p.publish.topic));
+        const struct mqtt_meta meta = {.qos = 1, .properties = p.properties};
+        buf_reset(&w->out);
+        CHECK(headers_write(&w->out, &meta) == ERR_OK);
+        mqtt_put_ack(&w->out, MQTT_5, MQTT_PUBACK, p.id, MQTT_SUCCESS);
     }
 }
 
@@ -314,6 +347,14 @@ prepare_publish(struct work *w)
     publish(w);
 }
 
+/* A message that arrives alone pays for a whole turn of core. */
+static void
+run_turn(struct work *w)
+{
+    step(w, &(struct fact){.kind = FACT_TURN});
+    CHECK(broker_deadline(w->b).ms > 0);
+}
+
 static void
 prepare_deliver(struct work *w)
 {
@@ -464,6 +505,7 @@ run_group(struct work *w)
 
 static const struct path path[] = {
     {"http", prepare_http, run_http, 1, MESSAGES},
+    {"mqtt", prepare_mqtt, run_mqtt, 1, MESSAGES},
     {"json", prepare_json, run_json, 1, MESSAGES},
     {"json_simple", prepare_json, run_json_simple, 1, MESSAGES},
     {"json_escape", prepare_json_escaped, run_json_simple, 1, MESSAGES},
@@ -471,6 +513,7 @@ static const struct path path[] = {
     {"cursor", prepare_cursor, run_cursor, 1, MESSAGES},
     {"match", prepare_match, run_match, 1, MESSAGES},
     {"publish", prepare_publish, publish, BATCHES, COUNT},
+    {"turn", prepare_publish, run_turn, MESSAGES, 1},
     {"deliver", prepare_deliver, publish_deliver, BATCHES, COUNT},
     {"commit", prepare_store, commit_all, 1, MESSAGES},
     {"read", prepare_read, run_read, 1, MESSAGES},

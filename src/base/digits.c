@@ -51,6 +51,7 @@ put_hex32(char *to, uint32_t value)
     x                   = (x & 0x000f000f000f000f) << 8 | (x >> 4 & 0x000f000f000f000f);
     uint64_t above      = (x + 6 * ones) >> 4 & ones;
     x += '0' * ones + above * ('a' - '9' - 1);
+#pragma GCC unroll 8
     for (int i = 0; i < 8; i++, x >>= 8)
         to[i] = (char)(x & 0xff);
 }
@@ -65,21 +66,23 @@ digits_hex64(char *to, uint64_t value)
 int
 digits_hex_value(uint8_t c)
 {
-    if (c >= '0' && c <= '9')
-        return c - '0';
-    c |= 0x20;
-    return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
+    /* One more than the value.  Branches would be mispredicted, since most digits are hashes. */
+    static const uint8_t above[256] = {
+        ['0'] = 1,  ['1'] = 2,  ['2'] = 3,  ['3'] = 4,  ['4'] = 5,  ['5'] = 6,
+        ['6'] = 7,  ['7'] = 8,  ['8'] = 9,  ['9'] = 10, ['a'] = 11, ['b'] = 12,
+        ['c'] = 13, ['d'] = 14, ['e'] = 15, ['f'] = 16, ['A'] = 11, ['B'] = 12,
+        ['C'] = 13, ['D'] = 14, ['E'] = 15, ['F'] = 16,
+    };
+    return above[c] - 1;
 }
 
 bool
 digits_read_hex64(const uint8_t *from, uint64_t *value)
 {
-    *value = 0;
-    for (int i = 0; i < DIGITS_HEX64; i++) {
-        int digit = digits_hex_value(from[i]);
-        if (digit < 0)
-            return false;
-        *value = *value << 4 | (uint64_t)digit;
-    }
-    return true;
+    uint64_t number = 0;
+    int      i      = 0;
+    for (; i < DIGITS_HEX64 && digits_hex_value(from[i]) >= 0; i++)
+        number = number << 4 | (uint64_t)digits_hex_value(from[i]);
+    *value = number;
+    return i == DIGITS_HEX64;
 }

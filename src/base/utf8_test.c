@@ -125,6 +125,23 @@ knows_good_from_bad(void **state)
     assert_true(utf8_is_valid((struct str){NULL, 0}));
 }
 
+/* Broken if the check of eight bytes at a time misjudges any value at any position. */
+static void
+finds_each_byte_out_of_range(void **state)
+{
+    (void)state;
+    uint8_t text[25];
+    assert_true(utf8_is_ascii_from((struct str){0}, ','));
+    for (size_t n = 1; n <= sizeof text; n++)
+        for (size_t at = 0; at < n; at++)
+            for (int i = 0; i < 512; i++) {
+                memset(text, i < 256 ? ',' : '~', n);
+                text[at] = (uint8_t)i;
+                assert_int_equal(utf8_is_ascii_from((struct str){text, n}, ','),
+                                 text[at] >= ',' && text[at] <= '~');
+            }
+}
+
 int
 main(void)
 {
@@ -132,6 +149,7 @@ main(void)
         cmocka_unit_test(every_code_point_comes_back),
         cmocka_unit_test(agrees_with_the_definition),
         cmocka_unit_test(knows_good_from_bad),
+        cmocka_unit_test(finds_each_byte_out_of_range),
     };
     return cmocka_run_group_tests_name("utf8", test, NULL, NULL);
 }

@@ -1,6 +1,7 @@
 #include "codec/http.h"
 
 #include "base/limits.h"
+#include "base/utf8.h"
 #include "codec/http_head.h"
 
 static const uint8_t method_of[HTTP_FLUSH + 1] = {
@@ -44,6 +45,8 @@ check_version(struct str version, struct http_problem *problem)
 static enum err
 check_target(struct str target, struct http_problem *problem)
 {
+    if (utf8_is_ascii_from(target, '#' + 1))
+        return ERR_OK;
     for (size_t i = 0; i < target.n; i++) {
         if (target.p[i] <= 0x20 || target.p[i] >= 0x7f)
             return refuse_400(problem, "the target contains a space, a control character or a "

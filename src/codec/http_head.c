@@ -1,6 +1,7 @@
 #include "codec/http_head.h"
 
 #include "base/limits.h"
+#include "base/utf8.h"
 
 #include <string.h>
 
@@ -148,6 +149,8 @@ http_is_token(struct str s)
 bool
 http_is_field_value(struct str s)
 {
+    if (utf8_is_ascii_from(s, ' '))
+        return true;
     for (size_t i = 0; i < s.n; i++)
         if ((s.p[i] < 0x20 && s.p[i] != '\t') || s.p[i] == 0x7f)
             return false;

@@ -86,7 +86,8 @@ put_begin(struct buf *out)
     return (struct put){out, out->n, ERR_OK};
 }
 
-static void
+/* Inlined, appending a literal takes a few moves instead of two calls. */
+static inline void
 put(struct put *p, struct str s)
 {
     if (p->err == ERR_OK)

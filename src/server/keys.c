@@ -18,11 +18,12 @@
 #include <string.h>
 
 enum {
-    NUMBER_BYTES = 8,
-    HEAD_BYTES   = 2 * NUMBER_BYTES,                          /* head of an entry: time, stream */
-    ROW_BYTES    = sizeof(struct hash128) + 3 * NUMBER_BYTES, /* name, content, seq, lamport */
-    RING_FIRST   = 64,
-    DROPS_MAX    = 64, /* old entries that are deleted along with each new one */
+    NUMBER_BYTES  = 8,
+    HEAD_BYTES    = 2 * NUMBER_BYTES,                          /* head of an entry: time, stream */
+    ROW_BYTES     = sizeof(struct hash128) + 3 * NUMBER_BYTES, /* name, content, seq, lamport */
+    RING_FIRST    = 64,
+    PREFETCH_ROWS = 8,  /* the map of known keys is far larger than the processor's cache */
+    DROPS_MAX     = 64, /* old entries that are deleted along with each new one */
 };
 
 struct key_in_flight {
@@ -132,12 +133,11 @@ read_key(const struct msg *m, struct key *key)
     const struct str name = STR(KEY_HEADER);
     if (m->headers.n < name.n + 2 * DIGITS_HEX64 || !str_starts(m->headers, name))
         return false;
-    for (size_t i = 0; i < sizeof key->name.b; i++) {
-        int high = digits_hex_value(m->headers.p[name.n + 2 * i]);
-        int low  = digits_hex_value(m->headers.p[name.n + 2 * i + 1]);
-        if (high < 0 || low < 0)
+    for (size_t i = 0; i < sizeof key->name.b; i += NUMBER_BYTES) {
+        uint64_t half;
+        if (!digits_read_hex64(m->headers.p + name.n + 2 * i, &half))
             return false;
-        key->name.b[i] = (uint8_t)(high << 4 | low);
+        be_put(key->name.b + i, half, NUMBER_BYTES);
     }
     key->content = hash64(m->topic) * 31 + hash64(m->body);
     return true;
@@ -151,6 +151,7 @@ forget_first(struct keys *k)
     uint64_t             number = k->first++;
     const struct key_row old    = *row_at(k, number);
     map_remove(&k->known, hash_of(&old.key), map_value_of(number));
+    map_prefetch_slot(&k->known, hash_of(&row_at(k, number + PREFETCH_ROWS)->key));
 }
 
 static void
@@ -205,6 +206,7 @@ remember_key(struct keys *k, const struct key_row *row, struct wall now)
 enum err
 keys_find(struct keys *k, const struct key *key, struct wall now, struct key_row *row)
 {
+    map_prefetch_slot(&k->known, hash_of(key));
     const struct key_in_flight *u = find_in_flight(k, key);
     *row                          = (struct key_row){0};
     forget_old(k, now);
@@ -359,6 +361,10 @@ load_rows(struct keys *k, uint64_t entry, struct str body, struct wall now)
     row.mark.stream    = be_get(body.p + NUMBER_BYTES, NUMBER_BYTES);
     for (body = str_cut(body, HEAD_BYTES, body.n); body.n >= ROW_BYTES;
          body = str_cut(body, ROW_BYTES, body.n)) {
+        if (body.n / ROW_BYTES > PREFETCH_ROWS) {
+            const struct key later = key_of_row(body.p + (size_t)PREFETCH_ROWS * ROW_BYTES);
+            map_prefetch_slot(&k->known, hash_of(&later));
+        }
         const uint8_t *at       = body.p + sizeof row.key.name.b;
         row.key                 = key_of_row(body.p);
         row.mark.seq            = be_get(at + NUMBER_BYTES, NUMBER_BYTES);

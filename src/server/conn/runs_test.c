@@ -136,6 +136,36 @@ too_long_for_all_of_it(void **state)
     close_lab(&l);
 }
 
+/* Broken if a joined run lacks bytes, ends at the wrong message, or grows without a limit. */
+static void
+short_runs_are_joined(void **state)
+{
+    (void)state;
+    const size_t bytes[] = {100, 200, JOINED_BYTES_MAX - 299};
+    struct run  *run[3];
+    struct lab   l;
+    open_lab(&l);
+    publish_some(&l, 6);
+    for (int i = 0; i < 3; i++) {
+        deliver(&l, l.who[0], OUTPUT_SSE, 2, bytes[i]);
+        run[i] = runs_find(&l.runs, l.d.b, l.who[1], OUTPUT_SSE);
+        broker_move(l.d.b, l.who[1], &run[i]->to, 2);
+    }
+    size_t held        = l.runs.held;
+    run[1]->expires.ms = 7;
+    assert_true(run_join(&l.runs, run[0], run[1]));
+    assert_false(run_join(&l.runs, run[0], run[2]));
+    assert_int_equal(l.runs.held, held + 200);
+
+    assert_ptr_equal(find(&l, l.who[2], OUTPUT_SSE), run[0]);
+    assert_int_equal(parcel_size(run[0]->output.bytes), 300);
+    assert_int_equal(run[0]->messages, 4);
+    assert_int_equal(run[0]->expires.ms, 7);
+    broker_move(l.d.b, l.who[2], &run[0]->to, run[0]->messages);
+    assert_ptr_equal(find(&l, l.who[2], OUTPUT_SSE), run[2]);
+    close_lab(&l);
+}
+
 int
 main(void)
 {
@@ -143,6 +173,7 @@ main(void)
         cmocka_unit_test(found_by_who_can_take_it),
         cmocka_unit_test(memory_is_bounded),
         cmocka_unit_test(too_long_for_all_of_it),
+        cmocka_unit_test(short_runs_are_joined),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
