@@ -453,6 +453,19 @@ compares_types_without_parameters(void **state)
     assert_false(http_type_is(STR(""), STR("application/x-ndjson")));
 }
 
+/* Broken if only the characters that the quick checks know are accepted. */
+static void
+unusual_characters_are_accepted(void **state)
+{
+    (void)state;
+    const struct str head = STR("GET /topics/wow! HTTP/1.1\r\nHost: h\r\nX: a\tb\xc3\xa4\r\n\r\n");
+    struct http_request request;
+    struct http_problem why;
+    size_t              seen = 0, bytes;
+    assert_int_equal(http_request_decode(head, &seen, &request, &bytes, &why), ERR_OK);
+    assert_true(str_eq(request.path, STR("/topics/wow!")));
+}
+
 int
 main(void)
 {
@@ -470,6 +483,7 @@ main(void)
         cmocka_unit_test(picks_what_the_client_likes_best),
         cmocka_unit_test(takes_an_odd_q_for_one),
         cmocka_unit_test(compares_types_without_parameters),
+        cmocka_unit_test(unusual_characters_are_accepted),
     };
     return cmocka_run_group_tests_name("http", test, NULL, NULL);
 }

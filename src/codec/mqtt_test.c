@@ -603,6 +603,18 @@ packets_of_brokers_are_read(void **state)
     }
 }
 
+/* Broken if only the characters that the quick checks know are accepted. */
+static void
+unusual_characters_are_accepted(void **state)
+{
+    (void)state;
+    const struct str   publish = STR("\x30\x06\0\4$ \xc3\xa4");
+    struct mqtt_packet p;
+    size_t             used;
+    assert_int_equal(mqtt_get(publish, MQTT_3_1, publish.n, &p, &used), ERR_OK);
+    assert_true(str_eq(p.publish.topic, STR("$ \xc3\xa4")));
+}
+
 int
 main(void)
 {
@@ -622,6 +634,7 @@ main(void)
         cmocka_unit_test(a_publish_in_one_piece_is_the_same),
         cmocka_unit_test(reasons_have_return_codes),
         cmocka_unit_test(a_login_of_mqtt_3_1_may_end_early),
+        cmocka_unit_test(unusual_characters_are_accepted),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

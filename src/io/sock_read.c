@@ -65,7 +65,7 @@ static bool
 read_in_place(struct sock *s, bool *is_full)
 {
     size_t bytes;
-    if (!s->events->input_room || s->tls || s->state != SOCK_OPEN || s->paused)
+    if (s->state != SOCK_OPEN || s->paused || s->tls || !s->events->input_room)
         return false;
     uint8_t *room = s->events->input_room(s->ctx, &bytes);
     if (room)
