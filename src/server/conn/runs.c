@@ -32,7 +32,9 @@ runs_find(struct runs *r, const void *owner, uint64_t session, enum output_forma
 {
     uint64_t number =
         r->calls ? r->calls->number_of(owner, session) : broker_place_number(owner, session);
-    for (uint32_t i = 1; number != 0 && i <= RUNS_MAX; i++) {
+    if (number == 0 || number > r->highest[number % 2]) /* the first subscriber of a new message */
+        return NULL;
+    for (uint32_t i = 1; i <= RUNS_MAX; i++) {
         uint32_t    at  = (r->next + RUNS_MAX - i) % RUNS_MAX;
         struct run *run = &r->at[at];
         if (r->number[at] == number && run->face == face &&
@@ -89,7 +91,10 @@ run_end(struct runs *r, struct run *run, void *owner, uint64_t session, struct p
     run->output.bytes = bytes;
     run->held_bytes   = parcel_size(bytes);
     r->held += run->held_bytes;
-    r->number[run - r->at] = (r->calls ? r->calls->number : place_number)(&run->from);
+    uint64_t number = r->number[run - r->at] =
+        (r->calls ? r->calls->number : place_number)(&run->from);
+    if (number > r->highest[number % 2])
+        r->highest[number % 2] = number;
     for (uint32_t i = 1; r->held > RUNS_BYTES_MAX && i < RUNS_MAX; i++)
         drop_bytes(r, &r->at[(r->next + i) % RUNS_MAX]);
     r->next = (r->next + 1) % RUNS_MAX;

@@ -46,6 +46,7 @@ struct runs {
     const struct place_calls *calls;
     struct run                at[RUNS_MAX];
     uint64_t number[RUNS_MAX]; /* where each begins, by place_number(); 0: it has no bytes */
+    uint64_t highest[2];       /* of even and of odd numbers, which core counts separately */
     uint32_t next;             /* to be overwritten */
     size_t   held;             /* memory of their bytes */
 };
