@@ -8,6 +8,7 @@
 #include <netdb.h>
 #include <netinet/in.h>
 #include <openssl/evp.h>
+#include <openssl/ssl.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <sys/random.h>
@@ -61,6 +62,17 @@ getrandom(void *bytes, size_t count, unsigned flags)
 {
     os_fill_random(bytes, count);
     return (ssize_t)count;
+}
+
+/* For other curves, OpenSSL draws more random numbers on some architectures than on others, and a
+ * seed would give another run there. */
+SSL_CTX *
+SSL_CTX_new(const SSL_METHOD *method)
+{
+    int      curve   = NID_X25519;
+    SSL_CTX *context = SSL_CTX_new_ex(NULL, NULL, method);
+    CHECK(context && SSL_CTX_set1_groups(context, &curve, 1) == 1);
+    return context;
 }
 
 /* Takes the time of the real function, but only as virtual time.  The result is another one, so
