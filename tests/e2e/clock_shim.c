@@ -6,6 +6,9 @@
  *   slept_s     how long the machine slept: the wall clock and CLOCK_BOOTTIME went on meanwhile,
  *               CLOCK_MONOTONIC did not
  *   is_synced   what the kernel says of the wall clock */
+#define _FILE_OFFSET_BITS 64
+#define _TIME_BITS 64
+
 #include <fcntl.h>
 #include <stdbool.h>
 #include <stdint.h>
@@ -17,6 +20,10 @@
 #include <sys/timex.h>
 #include <time.h>
 #include <unistd.h>
+
+#ifndef SYS_clock_gettime64 /* only 32-bit machines have a second call */
+#define SYS_clock_gettime64 SYS_clock_gettime
+#endif
 
 struct machine {
     int64_t wall_s, slept_s, is_synced;
@@ -39,7 +46,7 @@ look(void)
 int
 clock_gettime(clockid_t id, struct timespec *t)
 {
-    int  result  = (int)syscall(SYS_clock_gettime, id, t);
+    int  result  = (int)syscall(SYS_clock_gettime64, id, t);
     bool is_wall = id == CLOCK_REALTIME || id == CLOCK_REALTIME_COARSE;
     if (result == 0 && machine && is_wall)
         t->tv_sec += machine->wall_s;

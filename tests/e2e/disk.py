@@ -13,7 +13,7 @@ import tempfile
 
 import pytest
 
-from cluster import SLOW, clean_env, wait_for
+from cluster import BIN, EMULATED, SLOW, clean_env, wait_for
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 CLONE_NEWNS = 0x00020000
@@ -112,9 +112,12 @@ def preload(folder, source):
     """The environment that a broker needs to start with that library, built here."""
     library = os.path.join(folder, source.replace(".c", ".so"))
     if not os.path.exists(library):
+        compiler = os.path.join(os.path.dirname(BIN), "cc") if EMULATED else "gcc"
         subprocess.run(
-            ["gcc", "-std=c11", "-D_GNU_SOURCE", "-O2", "-Wall", "-Werror", "-fPIC",
+            [compiler, "-std=c11", "-D_GNU_SOURCE", "-O2", "-Wall", "-Werror", "-fPIC",
              "-shared", "-o", library, os.path.join(HERE, source)], check=True)
+    if EMULATED:
+        return {"QEMU_SET_ENV": f"LD_PRELOAD={library}"}
     env = {"LD_PRELOAD": library}
     if SLOW:  # the sanitizer's own library is linked, and wants to be the first
         env["ASAN_OPTIONS"] = "verify_asan_link_order=0"

@@ -10,6 +10,7 @@
  *   fsync-slow     fsync and fdatasync take 100 ms more
  *   piece-eio      sync_file_range fails, and no sync says so again
  *   nfs smb fuse   fstatfs says that the folder lies on such a file system */
+#include <dlfcn.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -27,6 +28,9 @@ int     ftruncate(int fd, off_t n);
 int     ftruncate64(int fd, off64_t n);
 int     fsync(int fd);
 int     fdatasync(int fd);
+
+/* The function that this library hides.  On 32-bit machines, syscall() takes no 64-bit offset. */
+#define REAL(name) ((__typeof__(&name))dlsym(RTLD_NEXT, #name))
 
 static int
 says(const char *word)
@@ -78,7 +82,7 @@ fails(int fd)
 ssize_t
 pwrite64(int fd, const void *p, size_t n, off64_t at)
 {
-    return fails(fd) ? -1 : syscall(SYS_pwrite64, fd, p, n, at);
+    return fails(fd) ? -1 : REAL(pwrite64)(fd, p, n, at);
 }
 
 ssize_t
@@ -90,7 +94,7 @@ pwrite(int fd, const void *p, size_t n, off_t at)
 int
 ftruncate64(int fd, off64_t n)
 {
-    return fails(fd) ? -1 : (int)syscall(SYS_ftruncate, fd, n);
+    return fails(fd) ? -1 : REAL(ftruncate64)(fd, n);
 }
 
 int
@@ -103,7 +107,7 @@ int
 sync_file_range(int fd, off64_t at, off64_t n, unsigned flags)
 {
     if (!is_ours(fd, "") || !says("piece-eio"))
-        return (int)syscall(SYS_sync_file_range, fd, at, n, flags);
+        return REAL(sync_file_range)(fd, at, n, flags);
     errno = EIO;
     return -1;
 }
@@ -166,7 +170,7 @@ statvfs64(const char *path, struct statvfs64 *v)
 int
 fstatfs64(int fd, struct statfs64 *fs)
 {
-    if (syscall(SYS_fstatfs, fd, fs) != 0)
+    if (REAL(fstatfs64)(fd, fs) != 0)
         return -1;
     if (says("nfs"))
         fs->f_type = 0x6969;
