@@ -50,13 +50,14 @@ is_bounded_by_bytes(void **state)
     struct writer w     = writer_of(7);
     struct batch *first = write_batch(&w, (struct writing){.body_n = 1000});
     size_t        bytes = batch_bytes(first);
+    size_t        extra = bytes - blob_bytes(first); /* 0 on a 64-bit machine */
     tail_init(&t, 1, 4 * bytes);
     tail_push(&t, first, false);
     blob_drop(first);
     for (int i = 0; i < 200; i++) {
         push(&t, &w, 1000);
         assert_true(t.bytes <= 4 * bytes);
-        assert_int_equal(t.bytes, blob_bytes_used());
+        assert_int_equal(t.bytes, blob_bytes_used() + t.count * extra);
     }
     assert_int_equal(t.lsn_end, 202);
     assert_true(t.count >= 3);
@@ -65,7 +66,7 @@ is_bounded_by_bytes(void **state)
     assert_int_equal(tail_at(&t, t.lsn_first)->batch->first, t.lsn_first);
     tail_set_max(&t, 2 * bytes); /* less, from now on */
     assert_true(t.bytes <= 2 * bytes && t.count > 0);
-    assert_int_equal(t.bytes, blob_bytes_used());
+    assert_int_equal(t.bytes, blob_bytes_used() + t.count * extra);
     tail_set_max(&t, 0);
     assert_int_equal(t.count, 1);
     assert_non_null(tail_at(&t, 201));

@@ -12,6 +12,9 @@
 #include "core/types/vector.h"
 
 enum { REPLICA_UNACKED_BYTES_MAX = 3 << 20 }; /* most unacknowledged bytes on one link */
+/* What a replica counts beside its contents.  The sum is sent to the peer, so this is not the
+ * size of the struct, which differs between architectures. */
+enum { REPLICA_FIXED_BYTES = 80 };
 
 struct qos2_replica {
     uint64_t         key, serial, bytes;
@@ -98,7 +101,7 @@ broker_spare(struct broker *b, const struct fact *f)
 {
     struct handover *what  = handover_copy(f->spare.what);
     uint8_t          flags = omit_checkpointed_marks(b, what);
-    uint64_t         bytes = sizeof *what + what->body.n + what->sent_count * sizeof(struct mark) +
+    uint64_t bytes = REPLICA_FIXED_BYTES + what->body.n + what->sent_count * sizeof(struct mark) +
                      what->seen_count * sizeof(struct mark);
     enum err e       = ERR_NOTFOUND;
     what->seen_stamp = b->journal.stamp; /* see raise_checkpoint_stamp() */
