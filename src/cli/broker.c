@@ -89,6 +89,10 @@ act(enum config_do what, struct config *config, struct buf *problem)
         warn_of_strangers();
         config_users_warn(&config->users);
         fprintf(stderr, "hearsay broker: the options are fine\n");
+        if (config->config[0] == '\0')
+            fprintf(
+                stderr,
+                "hearsay broker: no configuration file was read; name one with --config FILE\n");
         return EXIT_OK;
     case CONFIG_HELP:
         config_help(problem);

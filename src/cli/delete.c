@@ -231,6 +231,9 @@ print_count(FILE *to, const struct request *r, const struct view *answer, const 
     if (delayed > 0)
         fprintf(to, " and %llu delayed message%s", delayed, delayed == 1 ? "" : "s");
     fprintf(to, " %s\n", ending);
+    if (count + delayed == 0 && r->ids.n == 0 && r->before[0] == '\0')
+        fprintf(stderr, "hearsay " NAME ": nothing matches at this broker; 'hearsay topics' lists "
+                        "the topics, and a filter such as 'home/#' includes subtopics\n");
 }
 
 static bool

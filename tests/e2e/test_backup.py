@@ -32,7 +32,7 @@ def by_sqlite(broker, to):
 def restore(broker, of):
     assert broker.stop() == 0
     assert "it exists already; --force replaces it" in run("restore", "--data", broker.data, of, code=1)
-    assert "begins a new stream" in run("restore", "--data", broker.data, "--force", of)
+    assert "Start the broker with its usual options" in run("restore", "--data", broker.data, "--force", of)
     broker.start()
 
 

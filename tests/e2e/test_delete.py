@@ -96,6 +96,14 @@ def test_a_mistake_deletes_nothing(broker):
     assert bodies(broker) == ["x"]
 
 
+def test_a_filter_that_matches_nothing_is_explained(broker):
+    # Broken if a user who names only the parent of a topic gets no advice, or a correct filter gets some.
+    broker.publish("home/hall", "x")
+    done = broker.cli("delete", "--topic", "home", "--dry-run")
+    assert (done.returncode, done.stdout) == (0, "0 messages would be deleted\n") and "nothing matches" in done.stderr
+    assert broker.cli("delete", "--topic", "home/#", "--dry-run").stderr == ""
+
+
 def test_a_terminal_is_asked_first(broker):
     # Broken if Enter alone deletes.
     broker.publish("t", "x")

@@ -294,7 +294,9 @@ static void
 print_next_steps(const char *dir, const char *host, const char *cert, const char *key)
 {
     const char *open = strchr(host, ':') ? "[" : "", *shut = *open ? "]" : "";
-    printf("The broker's certificate is %s, and its key %s:\n"
+    printf("The broker's certificate is %s, and its key %s.\n"
+           "If you have a broker already, add tls-cert and tls-key to its options and restart it.\n"
+           "This command starts a new broker, which requires no login:\n"
            "  hearsay broker --host %s --tls-cert %s --tls-key %s\n"
            "Clients need %s/ca.crt:\n"
            "  curl --cacert %s/ca.crt https://%s%s%s:3000/topics/hello -d 'hello, world'\n"

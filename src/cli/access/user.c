@@ -75,6 +75,9 @@ is_given_as_flag(const struct options *o, const char *name)
 
 /* ---- add and set ---- */
 
+static const char *const list_option[USER_LISTS] = {"publish", "subscribe", "deny-publish",
+                                                    "deny-subscribe"};
+
 bool
 user_warn_of_client_ids(const struct user_change *change)
 {
@@ -188,6 +191,10 @@ report_change(const struct options *o, const struct user_change *user, bool add,
         fprintf(stderr, "hearsay " NAME ": '%s' may do nothing yet: ", user->name);
         user_suggest_command(o, "set", user->name, " --publish FILTER --subscribe FILTER");
     }
+    for (int list = 0; !add && list < USER_LISTS; list++)
+        if (user->may[list].count > 0)
+            fprintf(stderr, "hearsay " NAME ": these %s filters replace all earlier ones of '%s'\n",
+                    list_option[list], user->name);
     user_warn_of_client_ids(user);
     return code;
 }
@@ -209,14 +216,11 @@ send_change(const struct options *o, const struct user_change *user, bool add, c
 static int
 add_or_set_user(const struct options *o, const char *name, bool add)
 {
-    static const char *const option[USER_LISTS] = {"publish", "subscribe", "deny-publish",
-                                                   "deny-subscribe"};
-
     struct user_change user                      = {.name = name};
     char               secret[SECRET_TEXT_BYTES] = "", hash[SECRET_HASH_BYTES] = "";
     bool               is_valid = true, has_filters = false;
     for (int list = 0; is_valid && list < USER_LISTS; list++) {
-        is_valid = read_filters(o, option[list], &user.may[list]);
+        is_valid = read_filters(o, list_option[list], &user.may[list]);
         has_filters |= user.may[list].is_given;
     }
     is_valid = is_valid && read_role(o, &user.role) &&

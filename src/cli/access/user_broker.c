@@ -39,8 +39,10 @@ check_no_login_options(const struct options *o)
     static const char *const other[] = {"port", "broker", "user", "credentials"};
     for (size_t i = 0; i < sizeof other / sizeof *other; i++)
         if (options_value(o, other[i])->flags > 0) {
-            fprintf(stderr, "hearsay %s: --data says port and login: leave out --%s\n", o->command,
-                    other[i]);
+            fprintf(
+                stderr,
+                "hearsay %s: --data already supplies the port and the login, so leave out --%s\n",
+                o->command, other[i]);
             return false;
         }
     return true;

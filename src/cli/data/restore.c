@@ -134,8 +134,8 @@ report_success(const struct data_file *d, const char *dir)
     char text[200];
     fprintf(stderr, "restored to %s: %s\n", dir, data_file_describe(d, text));
     fprintf(stderr,
-            "Start the broker. It begins a new stream, so no number is used twice, and gets "
-            "later messages from the other brokers, if there are any.\n");
+            "Start the broker with its usual options. In a cluster, it fetches the messages "
+            "that are newer than the backup from the other brokers.\n");
     if (d->found.messages > 0 && time(NULL) - d->found.first.ms / 1000 > RETENTION_DAYS * DAY_S)
         fprintf(stderr,
                 "An hour after the start, it removes messages older than --retention (%d days by "

@@ -96,8 +96,8 @@ fall_back(struct ready *r, const struct journal *j, struct mono now)
     r->count                       = ready_missing(r, j);
     r->looked = r->progress = now;
     tracef(TRACE_WARN,
-           "not ready any more: this broker started empty, and a peer has %llu messages that are "
-           "missing here; it is ready again when it has them",
+           "not ready any more: this broker started empty, and lacks %llu of a peer's messages; "
+           "/readyz answers 200 again when the broker has fetched them",
            (unsigned long long)r->count);
 }
 

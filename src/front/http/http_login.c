@@ -108,8 +108,9 @@ http_denied(const struct conn *c, enum http_need need)
                                "'hearsay user set NAME --role admin'",
     };
     if (conn_is_anonymous(c))
-        return (struct http_problem){401, "login_required",
-                                     "log in: this broker allows that to some users alone"};
+        return (struct http_problem){
+            401, "login_required",
+            "log in: this broker does not allow this request without a login"};
     return (struct http_problem){403, "forbidden", why[need]};
 }
 
