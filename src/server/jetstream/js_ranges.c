@@ -277,7 +277,7 @@ on_read(void *ctx)
     struct js_range   *r      = s->range;
     const struct conn *c      = js_find_conn(r->js, r->conn);
     uint64_t           passed = s->reader->next - 1;
-    if (!c || (r->visitor->visit && c->server->conns.unsent > UNSENT_BYTES_MAX)) {
+    if (!c || (r->visitor->visit && server_is_output_full(c->server))) {
         end_read(r, ERR_BUSY);
         return;
     }
