@@ -345,6 +345,7 @@ compute_readiness(const struct server *s)
     const struct log *blocking = find_blocking_log(js);
     const char       *obstacle = blocking ? blocking->why : js_users_problem(js);
     js->is_ready               = !obstacle;
+    js->server->dirty |= js->is_ready && !js->was_ready; /* the turn notes that it has caught up */
     js->was_ready |= js->is_ready;
     if (obstacle)
         js_unavailable(js, obstacle);
