@@ -143,9 +143,14 @@ filter_match(struct str filter, struct str topic)
         size_t same = count_same_bytes(filter, topic);
         if (same == filter.n)
             return same == topic.n;
-        filter = str_cut(filter, same, filter.n);
-        if (filter.p[0] != '+') /* "a/#" also matches "a" */
-            return filter.p[0] == '#' || (same == topic.n && str_eq(filter, STR("/#")));
+        bool begins_level = same == 0 || filter.p[same - 1] == '/';
+        filter            = str_cut(filter, same, filter.n);
+        if (filter.p[0] == '#')
+            return begins_level && filter.n == 1;
+        if (filter.p[0] != '+' || !begins_level) /* "a/#" also matches "a" */
+            return same == topic.n && str_eq(filter, STR("/#"));
+        if (filter.n > 1 && filter.p[1] != '/')
+            return false;
         while (same < topic.n && topic.p[same] != '/')
             same++;
         filter = str_cut(filter, 1, filter.n);

@@ -259,10 +259,21 @@ passes_over_what_no_filter_wants(void **state)
     buf_fini(&from);
 }
 
+/* Broken if a malformed filter in a right or a deletion matched other topics. */
+static void
+a_wildcard_has_to_fill_its_level(void **state)
+{
+    static const char *const malformed[] = {"a+", "a#", "+b", "#b", "++", "+#"};
+    (void)state;
+    for (size_t i = 0; i < sizeof malformed / sizeof *malformed; i++)
+        assert_false(filter_match(str_of(malformed[i]), STR("ab")));
+}
+
 int
 main(void)
 {
     const struct CMUnitTest test[] = {
+        cmocka_unit_test(a_wildcard_has_to_fill_its_level),
         cmocka_unit_test(matches_as_mqtt_says),
         cmocka_unit_test(names_the_rule_that_is_broken),
         cmocka_unit_test(clients_have_no_access_to_what_is_internal),
