@@ -44,7 +44,7 @@ struct stamp {
     uint64_t sent_ns;
 };
 
-/* What one receiver has seen of one publisher. */
+/* The progress of one receiver through the messages of one publisher. */
 struct route {
     uint32_t next_number;
     bool     is_probed;

@@ -66,7 +66,7 @@ the_smallest_limit_of_all_enclosing_groups_counts(void **state)
     assert_int_equal(memory_limit_bytes(root), 64 << 20);
 }
 
-/* Broken if a container misses its limit because its group has the host's name for it. */
+/* Broken if the limit is not found in a container, whose cgroup is listed by its host path. */
 static void
 a_container_with_version_1_has_its_limit_at_the_top(void **state)
 {

@@ -12,7 +12,7 @@
 #include "core/types/vector.h"
 
 enum { REPLICA_UNACKED_BYTES_MAX = 3 << 20 }; /* most unacknowledged bytes on one link */
-/* What a replica counts beside its contents.  The sum is sent to the peer, so this is not the
+/* The overhead of each replica, in bytes.  The sum is sent to the peer, so this is not the
  * size of the struct, which differs between architectures. */
 enum { REPLICA_FIXED_BYTES = 80 };
 

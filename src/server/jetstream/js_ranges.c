@@ -28,7 +28,7 @@ enum {
     CHUNK_BYTES_MAX = 1 << 20,
 };
 
-/* What the reader of a scan is doing. */
+/* The current task of a scan's reader. */
 enum scan_task { TASK_NONE, TASK_FIND_SINCE, TASK_FIND_UNTIL, TASK_READ };
 
 struct scan {

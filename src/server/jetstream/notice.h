@@ -25,7 +25,7 @@ struct notice {
     struct str topic;
 };
 
-/* What the earlier notices of a batch have said; all zeros at the beginning of a batch. */
+/* The values from the earlier notices of a batch.  They are zero when a batch begins. */
 struct notice_context {
     uint64_t seq[NOTICE_LOGS_MAX];
     size_t   topic_bytes;

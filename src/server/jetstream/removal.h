@@ -55,7 +55,7 @@ struct deletion_walk {
     struct jetstream *js;
     struct deletions *set; /* has only the deletion of this walk */
     bool              erases;
-    uint64_t          messages, bytes; /* what a walk that does not erase has counted */
+    uint64_t          messages, bytes; /* the totals of a walk that only counts */
     struct mono       progress_at;
     void (*done)(void *ctx);
     void            *ctx;
