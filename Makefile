@@ -43,9 +43,7 @@ LDFLAGS  += --coverage
 endif
 
 # Not optimized, tests are compiled in a fifth of the time.
-ifeq ($(SAN)$(TSAN)$(COVER),)
 $(BUILD)/%_test.o: ALLFLAGS := $(filter-out -O2 -D_FORTIFY_SOURCE=2,$(ALLFLAGS))
-endif
 
 # At -Og, gcc cannot inline the functions that xxhash.h marks always_inline.
 ifneq ($(filter -Og,$(CFLAGS)),)
@@ -74,6 +72,7 @@ help:
 #: make check               unit tests and the rules of the source tree
 #: make test                unit tests and golden scenarios
 #: make test-short          those that tests/long-units.txt does not name
+#: make test-third THIRD=2  the short ones, and the first, second or last third of the others
 #: make tidy                the rules of the source tree, and linters for new files
 #: make format              clang-format, in place
 #: make golden              rewrites the golden scenarios: read the difference before you commit it
@@ -182,8 +181,10 @@ test: $(TESTS)
 
 test-short: $(SHORT_TESTS)
 	tools/run-tests $^
+test-third: $(TESTS)
+	tools/run-tests $$(printf '%s\n' $(LONG_TESTS) | sed -n '$(or $(THIRD),1)~3p') $(SHORT_TESTS)
 test-programs: $(TESTS)
-.PHONY: test-short test-programs
+.PHONY: test-short test-third test-programs
 
 # ./run and ./test quick in a new Debian of its own, as root and as a user.
 fresh:
