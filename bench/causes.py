@@ -3,7 +3,8 @@
 A durable message passes three threads: the load program, the loop and the store.  The store is the slowest of them, so a moment counts for
 whatever the store is doing.  While the store has no work it counts for the loop, and while the loop has none for the load program.  If all
 three sleep although a message is due, the load program's timer is late.  In doubt, the broker gets the blame: every sync during a round of
-the copier counts for the copier, and a checkpoint also counts for deliveries that the loop is already sending.
+the copier counts for the copier, and a checkpoint also counts for deliveries that the loop is already sending.  The syncer, which waits
+for the syncs of large commits, takes the place of the store while that sleeps.
 
 In a virtual machine, the host may run something else in place of a processor.  The trace shows that in two ways: a thread was on the
 processor for longer than the kernel says it ran, or a thread was woken for an idle processor and did not start.  The disk of such a machine
@@ -64,7 +65,7 @@ class Core:
 
 
 class Trace:
-    """`threads`: the ids of "store", "loop", "load" and "copier".  `files`: descriptor -> "wal" or "db"."""
+    """`threads`: the ids of "store", "syncer", "loop", "load" and "copier".  `files`: descriptor -> "wal" or "db"."""
 
     def __init__(self, lines, threads, files):
         self.threads, self.files = threads, files
@@ -120,7 +121,7 @@ class Trace:
             self.call[thread].set(ns, MEMORY)
         elif thread == self.threads["copier"]:
             self.copying.set(ns, True)
-        elif thread == self.threads["store"]:
+        elif thread in (self.threads["store"], self.threads["syncer"]):
             self.call[thread].set(ns, self.cause_of_call(name, self.files.get(fd), count, offset))
 
     def on_sys_exit(self, thread, _core, ns, _text):
@@ -145,7 +146,7 @@ class Trace:
             self.next_sync = SYNC
         return None
 
-    def causes(self, begin, end, roles=("store", "loop", "load")):
+    def causes(self, begin, end, roles=("store", "syncer", "loop", "load")):
         """(ns, cause) for all of that time."""
         if not roles:
             yield end - begin, HOST

@@ -13,7 +13,7 @@ from causes import CHECKPOINT, COPIER, GROWTH, HOST, MEMORY, OTHERS, SHARING, SY
 
 pytestmark = pytest.mark.skipif(not causes.CALL_NAMES, reason="bench/tail does not know the system calls of this processor")
 
-THREADS = {"store": 11, "loop": 12, "load": 13, "copier": 14}
+THREADS = {"store": 11, "loop": 12, "load": 13, "copier": 14, "syncer": 15}
 IDS = THREADS | {"idle": 0, "make": 99}
 FILES = {"wal": 5, "db": 6}
 BEGIN_US = 1000
@@ -58,6 +58,11 @@ def committing():
 def test_a_commit():
     s = committing().call(1100, 10, "store", "pwrite", count=4120, offset=32).call(1110, 200, "store", "fdatasync")
     assert s.spent(1400) == {WORK: 200, SYNC: 200}
+
+
+def test_a_commit_whose_sync_is_left_to_the_syncer():
+    s = committing().call(1100, 10, "store", "pwrite", count=4120, offset=32).switch(1110, "syncer")
+    assert s.call(1110, 200, "syncer", "fdatasync").spent(1310) == {WORK: 110, SYNC: 200}
 
 
 def test_a_commit_beside_the_copier():
