@@ -69,6 +69,7 @@ def test_retained_messages_are_imported(broker, tmp_path):
             assert got["door"].payload == b"closed"
         assert run_import(broker, "--from", url, "-t", "door", "--replace")[0] == 0
         assert broker.http("GET", "/latest/door").body == b"open"
+        assert "without DISCONNECT" not in broker.stderr()
 
 
 def test_an_import_that_fails_says_why(broker, tmp_path):

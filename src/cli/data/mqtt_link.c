@@ -11,6 +11,7 @@
 enum {
     IN_BYTES_MAX = MQTT_PACKET_BYTES_MAX + (1 << 16),
     QUIET_MS     = 1000, /* wait for more retained messages after the PINGRESP */
+    GOODBYE_MS   = 100,
     LENGTH_BYTES = 4,
     FIRST_ID     = 1,
 };
@@ -159,6 +160,13 @@ mqtt_link_open(struct mqtt_link *l, const struct broker_address *address, const 
 void
 mqtt_link_close(struct mqtt_link *l)
 {
+    if (l->is_reached && l->out.n == 0) {
+        struct mqtt_writer w;
+        mqtt_begin(&w, &l->out, l->version, MQTT_DISCONNECT, 0);
+        mqtt_end(&w);
+        enum err e = dial_move(&l->dial, &l->out, &l->in, true, mono_after(mono_now(), GOODBYE_MS));
+        (void)e; /* then the broker only logs that the connection broke */
+    }
     dial_close(&l->dial);
     tls_trust_free(l->trust);
     buf_fini(&l->in);

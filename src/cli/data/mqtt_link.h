@@ -39,8 +39,8 @@ struct mqtt_link {
  * address asks for TLS, the system's certificates are trusted. */
 bool mqtt_link_open(struct mqtt_link *l, const struct broker_address *address,
                     const char *authority, const struct credentials *login, uint64_t ms);
-/* Closes the connection and frees the link's buffers.  It sends no DISCONNECT, and discards any
- * bytes that are still in l->out. */
+/* Closes the connection and frees the link's buffers.  It sends DISCONNECT if l->out is empty, and
+ * otherwise discards those bytes. */
 void mqtt_link_close(struct mqtt_link *l);
 
 /* A received packet.  The slices are valid until the next call on the link. */
