@@ -84,8 +84,11 @@ def test_a_port_for_operators(cluster):
         broker.signal(signal.SIGHUP)
         assert client.rest().startswith(b"\xe0")
     with HttpClient(broker, lamp) as http:
-        assert http.call("POST", "/topics/t", "x")[0] == 401
+        status, problem = http.call("POST", "/topics/t", "x")
+    assert status == 401 and b"only for administrators and monitors" in problem
     wait_for_line(broker, "'lamp'", "operators-only = no")
+    with HttpClient(broker, ("lamp", "wrong")) as http:  # the answer must not confirm a password
+        assert http.call("POST", "/topics/t", "x") == (status, problem)
     assert [may_connect(broker, login) for login in (None, lamp, watch)] == [False, False, True]
     assert all(may_connect(at(1883), login) for login in (None, lamp, watch))
 

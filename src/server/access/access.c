@@ -451,6 +451,10 @@ conn_login(struct conn *c, const struct login *l)
     c->login_hash   = 0;
     if (c->server->access->outage && !l->is_for_monitoring)
         return ERR_UNAVAILABLE;
+    /* The text is the same for a wrong password, so that this port confirms none. */
+    if (c->policy->is_for_operators && l->why)
+        *l->why = "the login is wrong, or its user has no role: this port is only for "
+                  "administrators and monitors, so other users need another port, such as 1883";
     enum err e = is_current ? ERR_OK : hold_early_login(c, l);
     if (e == ERR_OK)
         e = check_login(c, l);
