@@ -66,11 +66,14 @@ def test_what_is_due_survives_the_coordinator(three):
 
 def test_the_command_publishes_later(broker):
     # Broken if --delay or --at published at once, or if a mistake in them published anything.
-    done = broker.cli("publish", "--topic", "t/a", "--delay", "1s", "second")
+    due = {"delay": instant(1)}
+    done = broker.cli("publish", "--topic", "t/a", "--delay", "1s", "delay")
     assert done.returncode == 0, done
-    assert broker.cli("publish", "--topic", "t/a", "--at", instant(0.7), "first").returncode == 0
-    assert bodies(broker, "#") == []
-    harness.wait_for(lambda: bodies(broker, "#") == ["first", "second"], what="both messages")
+    due["at"] = instant(0.7)
+    assert broker.cli("publish", "--topic", "t/a", "--at", due["at"], "at").returncode == 0
+    harness.wait_for(lambda: sorted(bodies(broker, "#")) == ["at", "delay"], what="both messages")
+    for message in broker.read_all():
+        assert datetime.datetime.fromisoformat(message["time"]) >= datetime.datetime.fromisoformat(due[message["body"]])
     for wrong, status in (["--at", "yesterday"], 2), (["--at", instant(9), "--delay", "1s"], 2), (["--delay", "soon"], 5):
         done = broker.cli("publish", "--topic", "t/a", *wrong, "x")
         assert done.returncode == status and "such as" in done.stderr or "not both" in done.stderr, done
