@@ -273,7 +273,7 @@ def test_foreign_streams_are_named_and_never_changed(cluster):
         wait_not_ready(good, "stream hearsay-hearsay-1 has a foreign setting, which the broker does not change: max_msgs_per_subject is 5")
         streams = {s["config"]["name"]: s["config"] for s in direct.api("STREAM.LIST")["streams"]}
         assert len(streams) == 7 and streams["hearsay-taken-0"]["subjects"] == ["orders.>"]
-        assert streams["hearsay-hearsay-1"] == {**config, "max_msgs_per_subject": 5}
+        assert direct.api("STREAM.INFO.hearsay-hearsay-1")["config"] == {**config, "max_msgs_per_subject": 5}
         direct.api("STREAM.UPDATE.hearsay-hearsay-1", config)
     good.wait_ready(30)
 

@@ -324,9 +324,13 @@ def test_no_acknowledged_message_is_lost_when_brokers_and_servers_fail(cluster):
         victim = find()
         victim.pause()
         wait_for_all(f"SIGSTOP of a {kind}")
+        if kind == "server" and "Version:  2.9." in victim.said():
+            break  # its replica may differ from the others after SIGCONT: see "Faults" in ENGINES.md
         victim.resume()
         wait_for_all(f"SIGCONT of a {kind}")
-    server_of_records().kill()
+    else:
+        victim = server_of_records()
+    victim.kill()
     for b in brokers:
         b.kill()
     for b in brokers[1:]:
