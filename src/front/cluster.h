@@ -6,8 +6,8 @@
  *
  * The comments describe the engine `embedded`.  With `jetstream`, the members are the brokers whose
  * heartbeats have arrived through NATS, and this broker.  Another member is then linked and
- * reachable, with a lag of 0, while it is heard, and `able` means that it is also ready.  There is
- * no coordinator, `lack` is 0, and `stamp` equals `lamport`. */
+ * reachable, with a lag of 0, while it is heard, and `able` means that it is also ready.  The view
+ * has at most MEMBERS_MAX of those brokers, `lack` is 0, and `stamp` equals `lamport`. */
 #ifndef FRONT_CLUSTER_H
 #define FRONT_CLUSTER_H
 
@@ -71,8 +71,8 @@ struct server;
 /* Returns true once the records of this broker (users, sessions, wills, shares, work groups) are no
  * longer stale from the time when it was down.  Until then, the broker must not act on them.  It
  * has caught up when it has compared and applied the records of a peer, or has given up on all
- * peers; core/members/ready.h has the exact conditions and times.  A broker without peers, and one
- * with the engine `jetstream`, has caught up before it serves its first client.
+ * peers; core/members/ready.h has the exact conditions and times.  A broker without peers has
+ * caught up before it serves its first client, and one with `jetstream` when it first is ready.
  *
  * The result is false while the broker restores its state, and never changes back from true.
  * lifecycle.h reports the change.  The broker may still lack ordinary messages of its peers;

@@ -9,15 +9,11 @@
 #define FRONT_FEATURE_H
 
 enum feature {
-    FEATURE_GROUPS,  /* work groups */
-    FEATURE_DELAYS,  /* delayed messages */
-    FEATURE_PEERS,   /* links with other brokers, and forgetting a member */
-    FEATURE_SHARES,  /* MQTT shared subscriptions */
-    FEATURE_AFTER,   /* publishing after the messages that a cursor covers (AWAIT_AFTER) */
-    FEATURE_COVERED, /* reading only once the broker covers a cursor (AWAIT_COVERED) */
-    FEATURE_COPIES,  /* waiting for all copies, or for more than `copies_max` (AWAIT_COPIES) */
-    FEATURE_DELETE,  /* deleting messages */
-    FEATURE_RANGES,  /* the last messages, ranges of time, and series (range.h) */
+    FEATURE_GROUPS, /* work groups */
+    FEATURE_DELAYS, /* delayed messages */
+    FEATURE_PEERS,  /* links with other brokers, and forgetting a member */
+    FEATURE_SHARES, /* MQTT shared subscriptions */
+    FEATURE_COPIES, /* waiting for all copies, or for more than `copies_max` (AWAIT_COPIES) */
     FEATURE_COUNT
 };
 

@@ -42,8 +42,6 @@ check_engine(const struct engine_facts *engine, const struct publish_options *o,
     const char *why = NULL;
     if (o->copies != 1 && (o->copies == COPIES_ALL || o->copies > engine->copies_max))
         why = engine->lacks[FEATURE_COPIES];
-    if (!why && o->has_after)
-        why = engine->lacks[FEATURE_AFTER];
     if (!why && due.ms != 0)
         why = engine->lacks[FEATURE_DELAYS];
     return why ? (struct http_problem){501, "unsupported", why} : FINE;

@@ -7,9 +7,8 @@
  * counters, and the order of work in a turn of the loop.
  *
  * All calls run on the loop's thread. An engine lists the features that it lacks in
- * server.facts.engine (front/feature.h), and the fronts refuse requests for them. So the code for a
- * feature that only the embedded engine has, such as work groups, never runs with another engine.
- * That code mostly calls the embedded engine directly, and not through struct engine. */
+ * server.facts.engine (front/feature.h), and the fronts refuse requests for them. Work groups,
+ * delayed messages, bridges and hooks reach both engines through services.h. */
 #ifndef SERVER_ENGINE_H
 #define SERVER_ENGINE_H
 

@@ -435,17 +435,16 @@ def test_covered(a, b):
         assert b.poll("fresh", a.publish("covered", "x")["cursor"], extra="&covered=1")[0] == []
 
 
-def test_after(a):
-    cursor = a.publish("after", "question")["cursor"]
-    assert_refused(a.http("POST", "/topics/after", b"y", {"Hearsay-After": cursor}), "only within a topic")
-    assert_refused(a.http("POST", "/topics/after", b"y", {"Hearsay-After": cursor, **LINES}), "only within a topic")
-    line = a.http("POST", "/topics", json.dumps({"topic": "after", "body": "y", "after": cursor}).encode(), LINES)
-    assert line.json()["code"] == "unsupported"
-    s = JsonSocket(a.port)
-    s.send({"type": "publish", "topic": "after", "message": "y", "after": cursor, "ack": True})
-    assert "only within a topic" in s.read()["error"]
+def test_after(a, b):
+    for i in range(20):
+        cursor = a.publish("after", "question")["cursor"]
+        assert b.publish("after", "answer", headers={"Hearsay-After": cursor})["causal"]
+    assert publish_lines(b, [{"topic": "after", "body": "line", "after": cursor}])[0]["causal"]
+    s = JsonSocket(b.port)
+    s.send({"type": "publish", "topic": "after", "message": "socket", "after": cursor, "ack": True})
+    assert s.read(30)["causal"]
     s.close()
-    assert bodies(a.read_all("after")) == ["question"]
+    assert bodies(a.read_all("after")) == ["question", "answer"] * 20 + ["line", "socket"]
 
 
 def test_order_within_a_topic(a, b):

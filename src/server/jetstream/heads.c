@@ -53,7 +53,7 @@ js_heads_check(struct jetstream *js)
     }
 }
 
-/* ---- covered=1 ---- */
+/* ---- covered=1 and Hearsay-After ---- */
 
 struct cursor_wait {
     struct head_wait  wait;
@@ -82,11 +82,24 @@ on_heads(struct head_wait *wait, enum err err)
     mem_free(w);
 }
 
+/* Returns whether the cursor is ahead of a log that exists. */
+static bool
+is_ahead_of_logs(const struct jetstream *js, const struct vector *cursor)
+{
+    for (uint32_t i = 0; i < js->streams; i++)
+        if (vector_seq(cursor, js->log[i].id) > js->log[i].head)
+            return true;
+    return false;
+}
+
+/* A publish does not wait for the messages of a deleted stream, which its client's cursor may name
+ * for ever.  The wait itself names no logs, so that a log that is down cannot prolong it. */
 enum err
 heads_await_cursor(struct conn *c, const struct await_args *args, uint64_t ref)
 {
     struct jetstream *js = c->server->jetstream;
-    if (vector_covers(&js->heads, &args->vector) || args->vector.count > js->streams) {
+    if (vector_covers(&js->heads, &args->vector) || args->vector.count > js->streams ||
+        (args->kind == AWAIT_AFTER && !is_ahead_of_logs(js, &args->vector))) {
         c->front->awaited(c, ref, vector_covers(&js->heads, &args->vector), 0);
         return ERR_OK;
     }
@@ -98,6 +111,9 @@ heads_await_cursor(struct conn *c, const struct await_args *args, uint64_t ref)
         .js = js, .conn = pool_handle(c), .ref = ref, .deadline = args->deadline};
     CHECK(vector_copy(&w->cursor, &args->vector) == ERR_OK);
     js->cursor_wait_count++;
-    heads_refresh(js, &w->wait, UINT64_MAX, on_heads);
+    heads_refresh(js, &w->wait, 0, on_heads);
+    for (uint32_t i = 0; i < js->streams; i++)
+        if (vector_seq(&w->cursor, js->log[i].id) > js->log[i].head)
+            log_poll_soon(&js->log[i]);
     return ERR_OK;
 }

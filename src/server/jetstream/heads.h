@@ -23,7 +23,7 @@ void heads_refresh(struct jetstream *js, struct head_wait *w, uint64_t logs,
 /* Completes the waits that are over.  Call it after a poll, on each tick, and when the server has
  * entered LIFE_CLOSED. */
 void js_heads_check(struct jetstream *js);
-/* Implements server_await() for AWAIT_COVERED. */
+/* Implements server_await() for AWAIT_COVERED and AWAIT_AFTER. */
 enum err heads_await_cursor(struct conn *c, const struct await_args *args, uint64_t ref);
 
 #endif

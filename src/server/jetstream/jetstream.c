@@ -44,8 +44,6 @@ static const struct engine_facts facts = {
         {
             [FEATURE_PEERS] = "brokers have no links and need not be forgotten" BUT
                               "start and stop them as you like",
-            [FEATURE_AFTER] = "messages are in order only within a topic" BUT
-                              "leave out Hearsay-After, or the cursor of the publish",
         },
     .sessions = &js_session_store,
     .unknown  = "outcome unknown: the NATS servers did not answer in time; the message may be "
@@ -684,7 +682,7 @@ has_copies(const struct server *s, const struct outcome *of, int wanted, uint32_
 static enum err
 begin_await(struct conn *c, const struct await_args *args, uint64_t ref)
 {
-    if (args->kind == AWAIT_COVERED)
+    if (args->kind == AWAIT_COVERED || args->kind == AWAIT_AFTER)
         return heads_await_cursor(c, args, ref);
     CHECK(args->kind == AWAIT_COPIES);
     c->front->awaited(c, ref, true, (uint32_t)c->server->facts.engine.copies_max);
@@ -735,7 +733,7 @@ discard_local_state(struct server *s, struct local_state_list *list)
                                                        .ctx      = s});
 }
 
-/* ---- stubs: this engine has no persistent sessions or peers ---- */
+/* ---- calls about peers and a local log, which this engine does not have ---- */
 
 static bool
 answer_false(const struct server *s)

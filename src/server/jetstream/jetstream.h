@@ -60,9 +60,8 @@
  * the broker reports that it is not ready until all streams work.  After that, one working stream
  * is enough, unless another one has wrong settings, or is missing and cannot be created.
  *
- * The engine lacks some features, among them work groups, delayed messages, persistent MQTT
- * sessions and shared subscriptions.  open() lists them in server.facts.engine, so that the fronts
- * refuse requests for them. */
+ * The engine has no links between brokers, and waits for no more copies than a majority.  open()
+ * says so in server.facts.engine, so that the fronts refuse such requests. */
 extern const struct engine engine_jetstream;
 
 #endif
