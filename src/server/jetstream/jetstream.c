@@ -155,11 +155,6 @@ check_options(struct server *s, struct buf *problem)
                           "remove the option, or ask for no more than a majority");
         return ERR_INVALID;
     }
-    if (c->topic_retention > 0) {
-        buf_sayf(problem, "topic-retention: the servers decide how long a topic stays" BUT
-                          "remove the option");
-        return ERR_INVALID;
-    }
     if (c->retention_bytes & CONFIG_PERCENT) {
         buf_sayf(problem,
                  "retention-bytes: a broker does not know the size of the servers' disks" BUT
@@ -199,6 +194,7 @@ apply_options(struct server *s)
 {
     struct jetstream *js = s->jetstream;
     trimming_reset(js);
+    silent_topics_reset(js);
     rules_fini(&js->rules);
     rules_init(&js->rules, s->config->topics.rule, s->config->topics.count);
     js->has_removing_rules = false;
@@ -414,6 +410,7 @@ on_tick(void *ctx)
     js_deleting_tick(js);
     js_ranges_tick(js);
     trimming_tick(js);
+    silent_topics_tick(js);
     catalogs_tick(js);
     js_monitor_tick(js);
     js_work_tick(js);
@@ -585,6 +582,7 @@ stop_threads(struct server *s)
     js_delete_tick(js);
     js_deleting_reset(js);
     trimming_reset(js);
+    silent_topics_reset(js);
     announcing_fini(js);
     nats_link_free(js->link);
     js->link = NULL;

@@ -259,8 +259,9 @@ struct jetstream {
         struct mono           paused_until;
         bool                  has_work;
     } erasing;
-    struct trimming *trimming;
-    bool             has_removing_rules;
+    struct trimming    *trimming;
+    struct topic_sweep *topic_sweeps; /* NULL, or one for each log */
+    bool                has_removing_rules;
     bool may_use_reserve; /* the current publish frees space, and ignores disk-reserve */
 
     /* queries.c and catalog.c */

@@ -156,6 +156,8 @@ on_erased(void *ctx)
     struct jetstream *js = ctx;
     char              key[KEY_BYTES];
     write_and_pause(js, done_key(js->erasing.walk->set->at->id, key), STR("1"));
+    if (js->erasing.walk->set->id_count > 0)
+        trimming_reset(js); /* `keep` must not count the erased messages */
     js_deleting_reset(js);
 }
 

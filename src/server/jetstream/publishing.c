@@ -248,8 +248,8 @@ on_original(void *ctx, uint32_t is_retry_timer, const struct nats_message *reply
             : NULL;
     if (first) {
         compare_with_original(p, first);
-    } else if (a.code == API_NO_MESSAGE && p->outcome.mark.seq < p->log->first) {
-        /* Retention has removed the original, so only its id is known. */
+    } else if (a.code == API_NO_MESSAGE && p->outcome.mark.seq <= p->log->answered_head) {
+        /* Retention, a rule or a deletion has removed the original, so only its id is known. */
         p->outcome.is_repeated = true;
         p->message = (struct nats_message){.header[NATS_HEADER_ORIGIN] = ORIGIN_UNKNOWN};
         finish_publish(p, ERR_OK);

@@ -15,7 +15,8 @@
  *     js_delete_request.c   turns an administrator's request into a deletion, or counts for it
  *     js_deleting.c         hides deleted messages, and decides what to erase next
  *     deletion_walk.c       finds the messages of one deletion, and counts or erases them
- *     trimming.c            applies `keep` and a topic's `retention` */
+ *     trimming.c            applies `keep` and a topic's `retention`
+ *     silent_topics.c       applies `topic-retention` */
 #ifndef SERVER_JETSTREAM_REMOVAL_H
 #define SERVER_JETSTREAM_REMOVAL_H
 
@@ -81,5 +82,11 @@ void trimming_tick(struct jetstream *js);
 /* Forgets all progress and frees all memory.  Call it when the rules change, or when the numbers of
  * a log get another meaning. */
 void trimming_reset(struct jetstream *js);
+
+/* ---- silent_topics.c ---- */
+
+void silent_topics_tick(struct jetstream *js);
+/* Like trimming_reset(). */
+void silent_topics_reset(struct jetstream *js);
 
 #endif

@@ -360,6 +360,7 @@ rewind_to(struct log *l, uint64_t id, uint64_t head)
     l->id   = id;
     l->head = l->head_at_poll = l->first = l->own_head = 0;
     trimming_reset(l->js);
+    silent_topics_reset(l->js);
     js_deleting_reset(l->js);
     log_raise_head(l, head);
     if (!l->bucket)
