@@ -225,3 +225,46 @@ def test_live_and_stored_messages_of_a_topic_keep_their_order(cluster):
     assert a.http("POST", "/topics", "\n".join(map(json.dumps, sent)), {"Content-Type": "application/x-ndjson"}).status == 200
     assert_gets(sub, sent, "tick")
     assert [m["body"] for m in b.read_all("tick")] == [m["body"] for m in sent if m["topic"] == "tick" and m["retain"]]
+
+
+def test_keys_and_keep_allow_for_removed_messages(cluster):
+    servers, key = serve(cluster), {"Idempotency-Key": "k"}
+    a = ruled(cluster, free_ports(1)[0], '[topic "meter/#"]\nkeep = 2\n', *servers.options(1)).start()
+    a.publish("other", "the stream begins here")
+    first, _, wrong = a.publish("meter", "1", headers=key), a.publish("meter", "2"), a.publish("meter", "3")
+    wait_for(lambda: stored_subjects(servers[0]).get("m.meter._") == 2, 30, "the removal")
+    again = a.publish("meter", "1", headers=key)
+    assert (again["id"], again["duplicate"]) == (first["id"], True)
+    delete(a, "--id", wrong["id"])
+    a.publish("meter", "4")
+    publish_lines(a, [{"topic": "meter/later", "body": "x"}] * 3)
+    wait_for(lambda: stored_subjects(servers[0]).get("m.meter.later._") == 2, 30, "the rule to get that far")
+    assert [m["body"] for m in a.read_all("meter")] == ["2", "4"]
+
+
+def test_silent_topics_end(cluster):
+    servers = serve(cluster)
+    a = broker_of(cluster, *servers.options(1), "--retention", "3s", "--topic-retention", "1s")
+    wait_for(lambda: a.publish("busy", "x") and stored_subjects(servers[0], "-kept"), 30, "the servers to copy")
+    publish_lines(a, [{"topic": topic, "body": body, "retain": retain} for topic, body, retain in (
+        ("door", "open", True), ("door", "a draught", False), ("lamp", "on", True), ("lamp", "hot", False), ("lamp", "", True),
+        ("request", "x", False))])
+
+    def topics():
+        a.publish("busy", "x")
+        return [t["topic"] for t in a.http("GET", "/topics").json()["topics"]]
+    wait_for(lambda: topics() == ["busy", "door"], 30, "the other topics to end")
+    assert a.http("GET", "/latest/lamp").status == a.http("GET", "/latest/request").status == 404
+    assert a.http("GET", "/latest/door").body == b"a draught"
+    assert [m["body"] for m in a.http("GET", "/retained/%23").json()["messages"]] == ["open"]
+
+
+def test_a_deletion_covers_a_delayed_message_that_its_broker_has_missed(cluster):
+    servers = serve(cluster)
+    a = broker_of(cluster, *servers.options(1))
+    deaf = Meddler(cluster, servers[0], down=lambda operation: b"" if re.match(rb"H?MSG \S+\.changed\.records\.", operation) else operation)
+    b = broker_of(cluster, *deaf.options, "--streams", "1")
+    a.publish("car", "where it is", headers={"Hearsay-Delay": "1h"})
+    assert b"car" in a.http("GET", "/delayed/%23").body
+    assert b.http("DELETE", "/topics/car").status == 200
+    wait_for(lambda: b"car" not in a.http("GET", "/delayed/%23").body, what="the delayed message to go")

@@ -16,6 +16,15 @@ heads_refresh(struct jetstream *js, struct head_wait *w, uint64_t logs,
             log_poll_soon(&js->log[i]);
 }
 
+void
+heads_refresh_all(struct jetstream *js, struct head_wait *w,
+                  void (*done)(struct head_wait *w, enum err err))
+{
+    heads_refresh(js, w, UINT64_MAX, done);
+    w->includes_records = true;
+    log_poll_soon(&js->bucket[BUCKET_RECORDS]);
+}
+
 /* Returns MORE if the wait goes on. */
 static enum err
 outcome_of(struct jetstream *js, const struct head_wait *w)
@@ -23,9 +32,10 @@ outcome_of(struct jetstream *js, const struct head_wait *w)
     enum err e = ERR_OK;
     if (js->server->life == LIFE_CLOSED)
         return ERR_UNAVAILABLE;
-    for (uint32_t i = 0; i < js->streams; i++) {
-        const struct log *l = &js->log[i];
-        if (!(w->logs >> i & 1) || (l->state == LOG_UP && l->answered_poll >= w->poll_number))
+    for (uint32_t i = 0; i < js->streams + w->includes_records; i++) {
+        const struct log *l = i < js->streams ? &js->log[i] : &js->bucket[BUCKET_RECORDS];
+        if ((!l->bucket && !(w->logs >> i & 1)) ||
+            (l->state == LOG_UP && l->answered_poll >= w->poll_number))
             continue;
         if (log_refuses_clients(l) || js_has_elapsed(js, w->began, JS_GIVE_UP_MS))
             return log_unavailable(l);

@@ -13,6 +13,7 @@ struct head_wait {
     struct list in_all;
     uint64_t    logs, poll_number;
     struct mono began;
+    bool        includes_records;
     void (*done)(struct head_wait *w, enum err err);
 };
 
@@ -20,6 +21,9 @@ struct head_wait {
  * returned: with OK, or with UNAVAILABLE if a log refuses clients or the engine stops. */
 void heads_refresh(struct jetstream *js, struct head_wait *w, uint64_t logs,
                    void (*done)(struct head_wait *w, enum err err));
+/* The same for all logs and the bucket of the records, which has the delayed messages. */
+void heads_refresh_all(struct jetstream *js, struct head_wait *w,
+                       void (*done)(struct head_wait *w, enum err err));
 /* Completes the waits that are over.  Call it after a poll, on each tick, and when the server has
  * entered LIFE_CLOSED. */
 void js_heads_check(struct jetstream *js);

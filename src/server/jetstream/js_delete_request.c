@@ -134,7 +134,7 @@ js_delete(struct conn *c, const struct delete_request *request, delete_done *don
                                                .request = *request,
                                                .result  = {.is_dry_run = request->is_dry_run}};
     j->request.filter = str_copy(&text, request->filter);
-    heads_refresh(js, &j->wait, UINT64_MAX, on_heads);
+    heads_refresh_all(js, &j->wait, on_heads);
     return ERR_OK;
 }
 
