@@ -2,9 +2,9 @@
  * an engine whose brokers store nothing.
  *
  * Such brokers come and go freely, and several of them may have the same host name and port.  So a
- * partner is one process, and is known only by its nonce.  The partners are the MEMBERS_MAX brokers
- * that have run longest.  A further broker refuses workers and shared subscriptions until one of
- * the partners has gone. */
+ * partner is one process, and is known only by its nonce.  The partners are the PARTNERS_MAX
+ * brokers that have run longest.  A further broker refuses workers and shared subscriptions until
+ * one of the partners has gone. */
 #ifndef FRONT_PARTNERS_H
 #define FRONT_PARTNERS_H
 
@@ -14,6 +14,8 @@
 
 struct mqtt_server;
 
+enum { PARTNERS_MAX = 32 }; /* the dispatcher of work groups has room for so many members */
+
 struct partners {
     bool has_records; /* this broker's copy of the records is current */
     /* This broker is a partner, has the current records, and has had the time to hear the others.
@@ -21,7 +23,7 @@ struct partners {
     bool     is_active;
     uint64_t changes; /* rises whenever `is_active` or the list changes */
     uint32_t count;
-    uint64_t nonce[MEMBERS_MAX]; /* the other partners */
+    uint64_t nonce[PARTNERS_MAX]; /* the other partners */
 };
 
 /* Returns NULL with the embedded engine, whose brokers are the members of server_cluster(). */

@@ -6,7 +6,7 @@
 #ifndef SERVER_SERVICES_H
 #define SERVER_SERVICES_H
 
-#include "front/front.h"
+#include "front/partners.h"
 
 /* A session that belongs to the broker itself.  It is used with pull(), stall() and unsubscribe()
  * of struct engine. */
@@ -25,7 +25,7 @@ struct coordination {
     bool         is_confirmed; /* the token is this process's, and no successor is known */
     bool         is_alone;     /* there is no other broker that could succeed this one */
     uint32_t     count;
-    struct addr  reachable[MEMBERS_MAX]; /* including this broker */
+    struct addr  reachable[PARTNERS_MAX]; /* including this broker */
 };
 
 struct fetch;
@@ -52,7 +52,10 @@ struct services {
     enum err (*fetch_next)(struct fetch *f, struct entry *entry);
     void (*fetch_close)(struct fetch *f);
 
-    /* Returns the address under which a member of server_cluster() gets and sends frames. */
+    /* Returns all brokers, including this one and those for which server_cluster() has no room.
+     * The caller frees the array; its texts are borrowed like those of a view. */
+    struct cluster_member *(*list_brokers)(const struct server *s, uint32_t *count);
+    /* Returns the address under which such a broker gets and sends frames. */
     struct addr (*frame_address)(const struct cluster_member *m);
     /* Sends a frame to another broker, which may never get it.  Returns false without a route. */
     bool (*send_frame)(struct server *s, const struct addr *to, struct str text);

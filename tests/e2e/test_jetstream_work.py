@@ -3,6 +3,7 @@
 both_engines.txt lists the tests of their calls and answers. This file has the faults and limits of the engine."""
 import collections
 import contextlib
+import json
 import time
 
 import pytest
@@ -77,11 +78,12 @@ def test_new_groups_and_shares_begin_after_what_other_brokers_have_acknowledged(
 
 
 def test_brokers_with_the_same_address_work_together(cluster):
-    # Broken if containers, which all call themselves localhost:3000, were taken for one broker.
+    # Broken if containers, which all call themselves localhost:3000, were taken for one broker, or if
+    # groups, shares or lists of clients had room only for the 16 brokers of the embedded engine.
     use_servers(cluster)
     endpoint, port = Endpoint(cluster), free_ports(1)[0]
     write(cluster, "hearsay.conf", hook("h", endpoint.url))
-    brokers = [cluster.add(port, bind=f"127.0.0.{i}", args=["--config", "hearsay.conf"]).start() for i in (2, 3, 4)]
+    brokers = [cluster.add(port, bind=f"127.0.0.{i}", args=["--config", "hearsay.conf"]).start() for i in range(2, 20)]
     make(brokers[0])
     wait_group(*brokers)
     bodies = sorted(map(str, range(60)))
@@ -97,20 +99,55 @@ def test_brokers_with_the_same_address_work_together(cluster):
     wait_for(lambda: sum(m.got.qsize() for m in members) >= len(bodies), what="the messages of the share")
     assert sorted(workers.got) == sorted(endpoint.accepted()) == bodies
     assert sorted(message.payload.decode() for m in members for message in m.got.queue) == bodies
+    assert len(brokers[0].http("GET", "/sessions?all=1").json()["sessions"]) == len(members)
+    assert brokers[0].http("GET", "/refusals?all=1").json()["missing"] == []
+    wait_for(lambda: brokers[0].publish("t/a", "more") and all(m.got.qsize() for m in members), 60, "a message for each member")
+    brokers[0].publish("t/a", "last")
+    assert take(brokers[-1])
 
 
-def test_the_seventeenth_broker_serves_groups_when_another_has_gone(cluster):
-    use_servers(cluster)
-    first, (last,) = add_brokers(cluster, 16), add_brokers(cluster, 1)
-    make(first[0])
-    refusal = wait_for(lambda: (a := call(last, "g/take", wait=0)).status == 501 and a, what="the refusal")
-    assert b"16 brokers" in refusal.body
+class Crowd(Worker):
+    """Sends the heartbeats of 32 old brokers that do not exist."""
+
+    def work(self, server):
+        with nats.Direct(server) as direct:
+            while not self.stops:
+                self.announce(direct, leaves=False)
+                pause(0.5)
+            self.announce(direct, leaves=True)
+
+    @staticmethod
+    def announce(direct, leaves):
+        for i in range(1, 33):
+            beat = json.dumps({"broker": f"{i:016x}", "rank": i, "host": "localhost", "ip": "127.0.0.1", "port": i, "leaves": leaves})
+            direct.socket.sendall(f"PUB hearsay.hearsay.brokers {len(beat)}\r\n{beat}\r\n".encode())
+        direct.api("INFO")
+
+
+def test_a_broker_beyond_the_limit_says_so_until_others_have_gone(cluster):
+    servers = use_servers(cluster)
+    (last,) = add_brokers(cluster, 1)
+    make(last)
+    crowd = Crowd("crowd", [servers[0]])
+    cluster.closers.append(lambda: setattr(crowd, "stops", True))
+    with join(last, b"member") as w, join(last, b"clean", clean=True) as other:
+        crowd.start()
+        assert w.read() is other.read() is None
+    refusal = call(last, "g/take", wait=0)
+    assert refusal.status == 501 and b"32 brokers" in refusal.body
     with Client(last) as member:
         assert member.subscribe(SHARE.decode(), 1) == [0x9E]
+    with Wire(last) as w:
+        assert w.connect(b"member", clean=False, version=5, props=b"\5\x11\0\0\xff\xff") == (1, 0)
+        first, body = w.read()
+        assert (first, body[0]) == (0xE0, 0x9E)
     last.publish("t/a", "job", headers={"Hearsay-Delay": "100ms"})
-    first[0].stop()
+    crowd.end()
     wait_group(last)
     assert [m["body"] for m in take(last)] == ["job"]
+    with Wire(last) as w:
+        assert w.connect(b"member", clean=False) == (1, 0)
+        assert w.read()[1].endswith(b"job")
 
 
 def test_a_share_outlasts_all_brokers_while_its_member_is_away(cluster):

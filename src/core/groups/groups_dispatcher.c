@@ -151,7 +151,7 @@ add_member(struct groups *gs, const struct addr *a)
              gs->member[i].lost_at.ms < gs->member[oldest].lost_at.ms))
             oldest = i;
     if (i == GROUP_MEMBERS_MAX)
-        /* A cluster has fewer brokers than slots, so one is unreachable. */
+        /* A view has no more brokers than there are slots, so one is unreachable. */
         free_member(gs, i = oldest);
     gs->member[i].addr = *a;
     buf_init(&gs->member[i].reports, 0);
@@ -200,7 +200,7 @@ dispatcher_on_view(struct groups *gs, const struct groups_view *view)
     for (uint32_t i = 0; i < view->count; i++) {
         uint32_t member = find_member(gs, &view->at[i]);
         if (member == GROUP_MEMBERS_MAX)
-            member = add_member(gs, &view->at[i]);
+            continue;
         gs->member[member].is_reachable = true;
         reachable |= 1u << member;
     }
@@ -211,6 +211,10 @@ dispatcher_on_view(struct groups *gs, const struct groups_view *view)
         s->is_reachable = false;
         s->lost_at      = gs->now;
     }
+    /* New members come last, because they may need the slots of those that were just lost. */
+    for (uint32_t i = 0; i < view->count; i++)
+        if (find_member(gs, &view->at[i]) == GROUP_MEMBERS_MAX)
+            gs->member[add_member(gs, &view->at[i])].is_reachable = true;
 }
 
 /* Returns true if every reachable member has reported, and no report is still waiting for

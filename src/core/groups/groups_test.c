@@ -796,6 +796,31 @@ many_members_come_and_go(void **state)
     assert_int_equal(next_for(1, 11), 1);
 }
 
+/* Broken if a new member found no slot in the very turn in which another one of 32 is lost. */
+static void
+a_member_of_a_full_cluster_is_replaced(void **state)
+{
+    struct addr              near[32] = {d->addr[0]};
+    const struct groups_view view     = {
+            .now = d->now, .token = {1, d->addr[0], 6}, .count = 32, .at = near};
+    struct group_action a;
+    bool                is_asked = false;
+    (void)state;
+    for (uint16_t i = 1; i < 32; i++)
+        near[i] = (struct addr){.family = 4, .port = i};
+    groups_turn(d->at[0], &view);
+    near[1].port = 100;
+    groups_turn(d->at[0], &view);
+    while (groups_next_action(d->at[0], &a)) {
+        is_asked |= a.kind == GROUP_SEND && a.to.port == 100;
+        buf_fini(&a.text);
+    }
+    assert_true(is_asked);
+    run(2 * (uint64_t)GROUP_REPORT_MS); /* the loop has also dropped a report */
+    read_messages(1, 1);
+    assert_int_equal(next_for(1, 11), 1);
+}
+
 int
 main(void)
 {
@@ -819,6 +844,7 @@ main(void)
         TEST(names),
         TEST(nonsense_is_ignored),
         TEST(many_members_come_and_go),
+        TEST(a_member_of_a_full_cluster_is_replaced),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

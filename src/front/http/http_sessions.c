@@ -5,6 +5,7 @@
  * part that is not the last has a number in "next", which the client passes as ?from=. */
 #include "front/http/http.h"
 
+#include "base/mem.h"
 #include "codec/http_url.h"
 #include "front/access.h"
 #include "front/cluster.h"
@@ -231,10 +232,10 @@ static void
 on_refusals(struct conn *c, const struct inquiry *q, const struct inquired_broker *broker,
             uint32_t count)
 {
-    struct buf        *out = begin_answer(c, STR("{\"refusals\":["));
-    struct str         rest[MEMBERS_MAX];
-    struct inquiry_row head[MEMBERS_MAX];
-    bool               has_head[MEMBERS_MAX];
+    struct buf         *out      = begin_answer(c, STR("{\"refusals\":["));
+    struct str         *rest     = mem_new(count * sizeof *rest);
+    struct inquiry_row *head     = mem_new(count * sizeof *head);
+    bool               *has_head = mem_new(count * sizeof *has_head);
     for (uint32_t i = 0; i < count; i++) {
         rest[i]     = buf_str(&broker[i].answer.rows);
         has_head[i] = inquiry_get_row(&rest[i], &head[i]);
@@ -250,6 +251,9 @@ on_refusals(struct conn *c, const struct inquiry *q, const struct inquired_broke
         render(out, STR("}"));
         has_head[newest] = inquiry_get_row(&rest[newest], &head[newest]);
     }
+    mem_free(rest);
+    mem_free(head);
+    mem_free(has_head);
     render(out, STR("]"));
     send_answer(c, q, broker, count);
 }

@@ -33,7 +33,7 @@ struct question {
     bool                  is_sent;
     struct mono           until;
     uint32_t              count; /* brokers in `asked`, which have not answered yet */
-    struct addr           asked[MEMBERS_MAX];
+    struct addr           asked[PARTNERS_MAX];
     struct group_workers *list;
 };
 

@@ -1,4 +1,5 @@
 /* embedded_services.c - implements server/services.h with core. */
+#include "base/mem.h"
 #include "core/log/journal.h"
 #include "core/members/bully.h"
 #include "core/members/roster.h"
@@ -40,6 +41,15 @@ static bool
 are_level(const struct server *s, uint64_t session, uint64_t other)
 {
     return broker_lsn(server_broker(s), session) == broker_lsn(server_broker(s), other);
+}
+
+static struct cluster_member *
+list_brokers(const struct server *s, uint32_t *count)
+{
+    struct cluster_view view;
+    server_cluster(s, &view);
+    *count = view.member_count;
+    return memcpy(mem_new(sizeof view.member), view.member, *count * sizeof *view.member);
 }
 
 static struct addr
@@ -103,6 +113,7 @@ const struct services embedded_services = {
     .open_session  = open_session,
     .cursor        = get_cursor,
     .are_level     = are_level,
+    .list_brokers  = list_brokers,
     .frame_address = get_frame_address,
     .send_frame    = send_frame,
     .coordination  = get_coordination,

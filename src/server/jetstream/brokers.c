@@ -281,7 +281,6 @@ js_cluster(const struct server *s, struct cluster_view *v)
         if (!is_known(js, o))
             continue;
         v->member[0].links |= (uint32_t)is_heard << v->member_count;
-        const struct process *process = js_find_process(js, o->nonce);
         v->member[v->member_count++] =
             (struct cluster_member){.addr      = o->addr,
                                     .host      = str_of(o->host),
@@ -291,7 +290,6 @@ js_cluster(const struct server *s, struct cluster_view *v)
                                     .able      = is_heard && o->is_ready,
                                     .records   = true,
                                     .large     = true,
-                                    .shares    = process && process->rank != 0,
                                     .links     = is_heard,
                                     .lag       = is_heard ? 0 : CLUSTER_UNKNOWN,
                                     .heard_ms  = mono_since(js_now(js), o->heard)};

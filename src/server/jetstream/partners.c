@@ -70,9 +70,9 @@ static bool
 is_among_first(const struct js_partners *all, const struct process *p)
 {
     uint32_t before = precedes(&all->self, p);
-    for (uint32_t i = 0; i < all->other_count && before < MEMBERS_MAX; i++)
+    for (uint32_t i = 0; i < all->other_count && before < PARTNERS_MAX; i++)
         before += precedes(&all->other[i], p);
-    return p->rank != 0 && before < MEMBERS_MAX;
+    return p->rank != 0 && before < PARTNERS_MAX;
 }
 
 bool

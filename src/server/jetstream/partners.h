@@ -1,7 +1,7 @@
 /* partners.h - follows the processes of the other brokers, and sends frames to them.
  *
  * A broker that has loaded the records puts the Lamport time of that moment into its heartbeats, as
- * its "rank".  The MEMBERS_MAX brokers with the lowest ranks are the partners (front/partners.h).
+ * its "rank".  The PARTNERS_MAX brokers with the lowest ranks are the partners (front/partners.h).
  * A broker of an earlier release has no rank, so nobody waits for it.
  *
  * A frame is a NATS message on the subject "hearsay.CLUSTER.frames.TO.FROM", which has the nonces

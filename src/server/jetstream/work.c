@@ -27,9 +27,10 @@ struct js_work {
 };
 
 static const char too_many_brokers[] =
-    "only the 16 brokers that have run longest serve work groups, hooks and shared subscriptions "
+    "only the 32 brokers that have run longest serve work groups, hooks and shared subscriptions "
     "with engine = jetstream: use one of those";
-_Static_assert(MEMBERS_MAX == 16, "the text names the limit");
+_Static_assert(PARTNERS_MAX == 32,
+               "the text names the limit, and a dispatcher has so many members");
 
 /* ---- the end of the log ---- */
 
@@ -100,6 +101,24 @@ are_level(const struct server *s, uint64_t session, uint64_t other)
     vector_fini(&a);
     vector_fini(&b);
     return is_same;
+}
+
+static struct cluster_member *
+list_brokers(const struct server *s, uint32_t *count)
+{
+    const struct js_partners *all = s->jetstream->partners;
+    *count                        = all->other_count + 1;
+    struct cluster_member *member = mem_new(*count * sizeof *member);
+    for (uint32_t i = 0; i < *count; i++) {
+        const struct process *p = i < all->other_count ? &all->other[i] : &all->self;
+        member[i]               = (struct cluster_member){.addr      = p->addr,
+                                                          .host      = str_of(p->host),
+                                                          .nonce     = p->nonce,
+                                                          .self      = p == &all->self,
+                                                          .reachable = process_is_reachable(p),
+                                                          .shares    = p->rank != 0};
+    }
+    return member;
 }
 
 static struct addr
@@ -173,6 +192,7 @@ const struct services jetstream_services = {
     .fetch_open    = js_fetch_open,
     .fetch_next    = js_fetch_next,
     .fetch_close   = js_fetch_close,
+    .list_brokers  = list_brokers,
     .frame_address = get_frame_address,
     .send_frame    = js_send_frame,
     .coordination  = get_coordination,

@@ -12,6 +12,7 @@
 #include "server/services.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
 enum {
     OPEN_MAX            = 16,  /* inquiries of this broker that wait for answers */
@@ -31,9 +32,9 @@ struct open_inquiry {
     struct buf             question;
     struct mono            until;
     uint32_t               count, awaited_count; /* awaited brokers have the problem `no_answer` */
-    struct addr            addr[MEMBERS_MAX];
-    struct inquired_broker broker[MEMBERS_MAX + 1]; /* the session store follows the members */
     bool                   has_asked_store;
+    struct addr           *addr;     /* of each broker, for frames */
+    struct inquired_broker broker[]; /* the session store follows the members */
 };
 
 /* In inquiries.questions, each of these is followed by the rest of its frame. */
@@ -210,6 +211,7 @@ free_inquiry(struct open_inquiry *o)
     for (uint32_t i = 0; i < o->count; i++)
         buf_fini(&o->broker[i].answer.rows);
     buf_fini(&o->question);
+    mem_free(o->addr);
     mem_free(o);
 }
 
@@ -263,15 +265,13 @@ ask_member(struct server *s, const struct open_inquiry *o, const struct cluster_
                : unreachable;
 }
 
-static uint32_t
-rank_of(const struct cluster_view *view, uint32_t index)
+/* All brokers sort the members alike, so that a list can be continued at any of them. */
+static int
+compare_members(const void *a, const void *b)
 {
-    uint32_t rank = 0;
-    for (uint32_t i = 0; i < view->member_count; i++) {
-        int order = addr_cmp(&view->member[i].addr, &view->member[index].addr);
-        rank += order < 0 || (order == 0 && i < index);
-    }
-    return rank;
+    const struct cluster_member *x = a, *y = b;
+    int                          order = addr_cmp(&x->addr, &y->addr);
+    return order != 0 ? order : (x->nonce > y->nonce) - (x->nonce < y->nonce);
 }
 
 static void
@@ -286,15 +286,17 @@ name_broker(struct inquired_broker *b, const struct cluster_member *m)
 enum err
 server_inquire(struct conn *c, const struct inquiry *q, inquiry_done *done)
 {
-    struct server      *s        = c->server;
-    struct inquiries   *all      = s->peers->inquiries;
-    bool                asks_all = q->flags & INQUIRY_ALL;
-    uint32_t            slot     = 0;
-    struct cluster_view view;
+    struct server    *s        = c->server;
+    struct inquiries *all      = s->peers->inquiries;
+    bool              asks_all = q->flags & INQUIRY_ALL;
+    uint32_t          slot     = 0;
+    uint32_t          count;
     while (asks_all && all->open[slot])
         if (++slot == OPEN_MAX)
             return ERR_LIMIT;
-    struct open_inquiry *o = mem_new(sizeof *o);
+    struct cluster_member *member = server_services(s)->list_brokers(s, &count);
+    struct open_inquiry   *o      = mem_new(sizeof *o + (count + 1) * sizeof *o->broker);
+    o->addr                       = mem_new(count * sizeof *o->addr);
     /* With the nonce, an answer to an earlier process matches no inquiry. */
     o->serial = server_nonce(s) + ++all->asked_count;
     o->conn   = pool_handle(c);
@@ -302,12 +304,11 @@ server_inquire(struct conn *c, const struct inquiry *q, inquiry_done *done)
     o->until  = mono_after(server_now(s), INQUIRY_MS);
     buf_init(&o->question, 0);
     inquiry_put(&o->question, q);
-    server_cluster(s, &view);
-    for (uint32_t i = 0; i < view.member_count; i++) {
-        const struct cluster_member *m = &view.member[i];
+    qsort(member, count, sizeof *member, compare_members);
+    for (const struct cluster_member *m = member; m < member + count; m++) {
         if (!asks_all && !m->self)
             continue;
-        uint32_t                rank = asks_all ? rank_of(&view, i) : 0;
+        uint32_t                rank = o->count;
         struct inquired_broker *b    = &o->broker[rank];
         o->addr[rank]                = server_services(s)->frame_address(m);
         name_broker(b, m);
@@ -319,6 +320,7 @@ server_inquire(struct conn *c, const struct inquiry *q, inquiry_done *done)
         o->count++;
         o->awaited_count += b->problem == no_answer;
     }
+    mem_free(member);
     if (o->awaited_count == 0)
         ask_store(s, o);
     if (o->awaited_count == 0) {

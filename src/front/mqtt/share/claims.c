@@ -1,11 +1,14 @@
 #include "front/mqtt/share/claims.h"
 
+#include "base/mem.h"
 #include "core/types/types_frame.h"
 #include "core/types/vector.h"
 #include "front/mqtt/mqtt.h"
 #include "front/mqtt/share/custody.h"
 #include "front/mqtt/share/share_private.h"
 #include "front/render.h"
+
+_Static_assert((int)PARTNERS_MAX <= (int)PROGRESS_SLOTS, "each broker with members gets a slot");
 
 enum frame_type { TYPE_STATUS = 1, TYPE_GOODBYE };
 enum status_flag {
@@ -25,8 +28,9 @@ static struct peer_claim
 status_of(const struct mqtt_share *s, uint32_t peer)
 {
     uint64_t nonce = peers_of(s)->at[peer].nonce;
-    return s->claims.peer[peer].nonce == nonce ? s->claims.peer[peer]
-                                               : (struct peer_claim){.nonce = nonce};
+    return peer < s->claims.peer_count && s->claims.peer[peer].nonce == nonce
+               ? s->claims.peer[peer]
+               : (struct peer_claim){.nonce = nonce};
 }
 
 /* Returns the claim of a peer, which is empty unless the peer is present. */
@@ -57,27 +61,27 @@ claims_ask(struct mqtt_share *s)
 bool
 claims_is_answered(const struct mqtt_share *s, uint64_t serial)
 {
-    for (uint32_t i = 0; i < MEMBERS_MAX; i++)
+    for (uint32_t i = 0; i < peers_of(s)->count; i++)
         if (share_peer_is_present(&peers_of(s)->at[i]) && status_of(s, i).answered < serial)
             return false;
     return share_peers_are_known(s->server);
 }
 
-uint32_t
+uint64_t
 claims_unanswered(const struct mqtt_share *s)
 {
-    uint32_t peers = 0;
-    for (uint32_t i = 0; i < MEMBERS_MAX; i++)
+    uint64_t peers = 0;
+    for (uint32_t i = 0; i < peers_of(s)->count; i++)
         if (share_peer_can_answer(&peers_of(s)->at[i]) &&
             status_of(s, i).answered < s->claims.own.serial)
-            peers |= 1u << i;
+            peers |= UINT64_C(1) << i;
     return peers;
 }
 
 bool
 claims_has_remote_sessions(const struct mqtt_share *s)
 {
-    for (uint32_t i = 0; i < MEMBERS_MAX; i++)
+    for (uint32_t i = 0; i < peers_of(s)->count; i++)
         if (claim_of(s, i).sessions > 0)
             return true;
     return false;
@@ -124,7 +128,7 @@ choose_slots(const struct mqtt_share *s, uint32_t members)
     uint64_t brokers = 1, brokers_before = 0, total = members, members_before = 0;
     if (members == 0)
         return 0;
-    for (uint32_t i = 0; i < MEMBERS_MAX; i++) {
+    for (uint32_t i = 0; i < peers_of(s)->count; i++) {
         uint32_t theirs    = claim_of(s, i).members;
         bool     is_before = peers_of(s)->at[i].id < own_id;
         brokers += theirs > 0;
@@ -159,7 +163,7 @@ activate_free_slots(struct mqtt_share *s)
     uint64_t       free = c->own.slots & ~c->active;
     if (free == 0 || s->life.state != SHARE_ESTABLISHED || !claims_is_answered(s, c->claim_serial))
         return;
-    for (uint32_t i = 0; i < MEMBERS_MAX; i++)
+    for (uint32_t i = 0; i < peers_of(s)->count; i++)
         free &= ~claim_of(s, i).slots;
     c->active |= free;
     share_on_returned(s, free);
@@ -169,10 +173,11 @@ activate_free_slots(struct mqtt_share *s)
 static bool
 has_unheard_peer(const struct mqtt_share *s)
 {
-    for (uint32_t i = 0; i < MEMBERS_MAX; i++) {
+    for (uint32_t i = 0; i < peers_of(s)->count; i++) {
         struct share_peer p = peers_of(s)->at[i];
         p.is_lost = false; /* a peer still counts as lost just after its link has opened */
-        if (p.is_linked && share_peer_is_present(&p) && s->claims.peer[i].nonce == 0)
+        if (p.is_linked && share_peer_is_present(&p) &&
+            (i >= s->claims.peer_count || s->claims.peer[i].nonce == 0))
             return true;
     }
     return false;
@@ -256,7 +261,7 @@ send_status_in_parts(struct mqtt_share *s, uint32_t peer, uint32_t flags)
 static void
 offer_progress(struct mqtt_share *s)
 {
-    for (uint32_t i = 0; i < MEMBERS_MAX; i++)
+    for (uint32_t i = 0; i < peers_of(s)->count; i++)
         if (peers_of(s)->at[i].is_linked && peers_of(s)->at[i].knows_shares)
             send_status_in_parts(s, i, STATUS_OFFER);
 }
@@ -271,11 +276,11 @@ claims_send(struct mqtt_share *s, bool repeats)
     else if (c->has_news)
         share_schedule_step(s, mono_since(c->news_at, now));
     /* Before it has caught up, the broker does not know whether a restored share still exists. */
-    uint32_t unanswered = server_has_caught_up(s->server) ? claims_unanswered(s) : 0;
-    uint32_t due        = repeats || c->sent_serial != c->own.serial ? unanswered : 0;
-    for (uint32_t i = 0; i < MEMBERS_MAX; i++) {
+    uint64_t unanswered = server_has_caught_up(s->server) ? claims_unanswered(s) : 0;
+    uint64_t due        = repeats || c->sent_serial != c->own.serial ? unanswered : 0;
+    for (uint32_t i = 0; i < c->peer_count; i++) {
         if (status_of(s, i).awaits_answer)
-            due |= 1u << i;
+            due |= UINT64_C(1) << i;
         c->peer[i].awaits_answer = false;
     }
     if (server_has_caught_up(s->server))
@@ -284,7 +289,7 @@ claims_send(struct mqtt_share *s, bool repeats)
         offer_progress(s);
     if (due != 0)
         share_update_progress(s);
-    for (uint32_t i = 0; i < MEMBERS_MAX; i++)
+    for (uint32_t i = 0; i < peers_of(s)->count; i++)
         if (due >> i & 1)
             send_status_in_parts(s, i, unanswered >> i & 1 ? STATUS_ASKS : 0);
 }
@@ -298,9 +303,9 @@ claims_flush(struct mqtt_share *s)
 }
 
 void
-claims_say_goodbye(struct mqtt_server *mqtt, uint32_t except)
+claims_say_goodbye(struct mqtt_server *mqtt, uint64_t except)
 {
-    for (uint32_t i = 0; i < MEMBERS_MAX; i++) {
+    for (uint32_t i = 0; i < mqtt->memberships.peers.count; i++) {
         struct share_peer *p = &mqtt->memberships.peers.at[i];
         if (except >> i & 1 || p->has_our_goodbye || !share_peer_can_answer(p))
             continue;
@@ -367,13 +372,23 @@ claims_learn(struct mqtt_share *s, const struct share_life *life,
     return has_changed;
 }
 
+static struct peer_claim *
+make_room_for_status(struct claims *c, uint32_t peer)
+{
+    if (peer >= c->peer_count)
+        c->peer = mem_resize(c->peer, (peer + 1) * sizeof *c->peer);
+    while (c->peer_count <= peer)
+        c->peer[c->peer_count++] = (struct peer_claim){0};
+    return &c->peer[peer];
+}
+
 static void
 apply_status(struct mqtt_share *s, uint32_t peer, const struct status *st)
 {
-    struct peer_claim *known = &s->claims.peer[peer];
+    size_t brokers_max = server_partners(s->server) ? PARTNERS_MAX : MEMBERS_MAX;
     /* Each broker checks CUSTODY_HELD_MAX against its own progress, so the brokers together can
      * exceed that limit.  Only a faulty peer can make the list as long as this. */
-    if (s->progress.by_mark.count > 2 * MEMBERS_MAX * CUSTODY_HELD_MAX)
+    if (s->progress.by_mark.count > 2 * brokers_max * CUSTODY_HELD_MAX)
         return;
     /* Partners have one record in common, which those without members leave to the others. */
     if (claims_learn(s, &st->life, &st->progress, st->claim.sessions > 0) &&
@@ -381,7 +396,8 @@ apply_status(struct mqtt_share *s, uint32_t peer, const struct status *st)
         share_save(s);
     if (st->flags & (STATUS_PARTIAL | STATUS_OFFER))
         return;
-    *known = status_of(s, peer);
+    struct peer_claim *known = make_room_for_status(&s->claims, peer);
+    *known                   = status_of(s, peer);
     if (st->claim.serial >= known->claim.serial) /* a relayed frame can be overtaken */
         known->claim = st->claim;
     if (st->answered_nonce == server_nonce(s->server) && st->answered > known->answered)

@@ -71,14 +71,15 @@ struct peer_claim {
 };
 
 struct claims {
-    struct claim      own;
-    uint64_t          active;       /* the slots whose messages this broker delivers */
-    uint64_t          claim_serial; /* the first serial whose status had all of own.slots */
-    uint64_t          sent_serial;  /* the serial of the last status that was sent to all peers */
-    uint64_t          link_ups;     /* share_link_ups() at the last claims_update() */
-    bool              has_news;     /* the progress has changed since own.serial was chosen */
-    struct mono       news_at;      /* with has_news: when the peers are to get the progress */
-    struct peer_claim peer[MEMBERS_MAX]; /* by the index in struct share_peers */
+    struct claim       own;
+    uint64_t           active;       /* the slots whose messages this broker delivers */
+    uint64_t           claim_serial; /* the first serial whose status had all of own.slots */
+    uint64_t           sent_serial;  /* the serial of the last status that was sent to all peers */
+    uint64_t           link_ups;     /* share_link_ups() at the last claims_update() */
+    bool               has_news;     /* the progress has changed since own.serial was chosen */
+    struct mono        news_at;      /* with has_news: when the peers are to get the progress */
+    struct peer_claim *peer; /* by the index in struct share_peers; grows when a status arrives */
+    uint32_t           peer_count;
 };
 
 /* Counts the local members, claims this broker's part of the slots, and activates the slots for
@@ -101,11 +102,11 @@ void claims_send(struct mqtt_share *s, bool repeats);
 void claims_flush(struct mqtt_share *s);
 /* Returns a bit, by the index in struct share_peers, for each peer that can answer and has not
  * answered this broker's last status. */
-uint32_t claims_unanswered(const struct mqtt_share *s);
+uint64_t claims_unanswered(const struct mqtt_share *s);
 /* Does a present peer have a session that is a member of the share? */
 bool claims_has_remote_sessions(const struct mqtt_share *s);
 /* Tells each peer that is not among the bits `except` that this broker stops and has handed over
  * all its shares.  No peer is told twice. */
-void claims_say_goodbye(struct mqtt_server *mqtt, uint32_t except);
+void claims_say_goodbye(struct mqtt_server *mqtt, uint64_t except);
 
 #endif

@@ -34,7 +34,7 @@ share_peers_are_known(const struct server *s)
 const struct share_peer *
 share_peers_find(const struct share_peers *all, uint64_t id)
 {
-    for (const struct share_peer *p = all->at; p < all->at + MEMBERS_MAX; p++)
+    for (const struct share_peer *p = all->at; p < all->at + all->count; p++)
         if (p->id == id)
             return p;
     return NULL;
@@ -54,53 +54,52 @@ remember_member(struct mqtt_server *mqtt, const struct cluster_member *m)
     return id;
 }
 
-static void
-list_partners(const struct partners *partners, struct cluster_view *view)
+static struct cluster_member
+member_of_partner(uint64_t nonce)
 {
-    for (uint32_t i = 0; i < partners->count; i++)
-        view->member[view->member_count++] =
-            (struct cluster_member){.addr      = partner_address(partners->nonce[i]),
-                                    .nonce     = partners->nonce[i],
-                                    .linked    = true,
-                                    .reachable = true,
-                                    .shares    = true};
+    return (struct cluster_member){.addr      = partner_address(nonce),
+                                   .nonce     = nonce,
+                                   .linked    = true,
+                                   .reachable = true,
+                                   .shares    = true};
 }
 
 static void
 read_roster(struct mqtt_server *mqtt)
 {
-    struct share_peers *all  = &mqtt->memberships.peers;
-    struct cluster_view view = {0};
-    uint32_t            used = 0, added = 0; /* bits for the entries, and for the view's members */
-    if (server_partners(mqtt->server))
-        list_partners(server_partners(mqtt->server), &view);
-    else if (server_has_others(mqtt->server))
+    struct share_peers    *all      = &mqtt->memberships.peers;
+    struct cluster_view    view     = {0};
+    const struct partners *partners = server_partners(mqtt->server);
+    uint64_t               used = 0, added = 0; /* bits for the entries, and for the members */
+    if (server_has_others(mqtt->server))
         server_cluster(mqtt->server, &view);
     /* The first pass finds the members that have an entry, so that the second can reuse the
      * others. */
     for (int pass = 0; pass < 2; pass++)
-        for (uint32_t i = 0; i < view.member_count; i++) {
-            const struct cluster_member *m = &view.member[i];
-            uint32_t                     k = 0;
-            while (k < MEMBERS_MAX &&
-                   (used >> k & 1 || (pass == 0 && !has_addr(&all->at[k], &m->addr))))
+        for (uint32_t i = 0; i < (partners ? partners->count : view.member_count); i++) {
+            const struct cluster_member m =
+                partners ? member_of_partner(partners->nonce[i]) : view.member[i];
+            uint32_t k = 0;
+            while (k < PARTNERS_MAX &&
+                   (used >> k & 1 || (pass == 0 && !has_addr(&all->at[k], &m.addr))))
                 k++;
-            if (m->self || added >> i & 1 || k == MEMBERS_MAX)
+            if (m.self || added >> i & 1 || k == PARTNERS_MAX)
                 continue;
             struct share_peer *p = &all->at[k];
-            if (pass == 1 || p->nonce != m->nonce)
-                *p = (struct share_peer){.nonce = m->nonce, .addr = m->addr};
-            p->id           = server_partners(mqtt->server) ? m->nonce : remember_member(mqtt, m);
-            p->is_linked    = m->linked;
-            p->is_reachable = m->reachable;
-            p->knows_shares = m->shares;
+            if (pass == 1 || p->nonce != m.nonce)
+                *p = (struct share_peer){.nonce = m.nonce, .addr = m.addr};
+            p->id           = partners ? m.nonce : remember_member(mqtt, &m);
+            p->is_linked    = m.linked;
+            p->is_reachable = m.reachable;
+            p->knows_shares = m.shares;
             p->is_lost =
-                !m->reachable &&
+                !m.reachable &&
                 server_is_lost(mqtt->server, str_of(mqtt_origin(mqtt, p->id)), SHARE_PEER_LOST_MS);
-            used |= 1u << k;
-            added |= 1u << i;
+            all->count = k < all->count ? all->count : k + 1;
+            used |= UINT64_C(1) << k;
+            added |= UINT64_C(1) << i;
         }
-    for (uint32_t k = 0; k < MEMBERS_MAX; k++)
+    for (uint32_t k = 0; k < all->count; k++)
         if (!(used >> k & 1))
             all->at[k] = (struct share_peer){0};
     all->refreshed_at = server_now(mqtt->server);
@@ -119,7 +118,7 @@ share_peers_refresh(struct mqtt_server *mqtt)
 static struct share_peer *
 find_process(struct share_peers *all, const struct addr *addr, uint64_t nonce)
 {
-    for (struct share_peer *p = all->at; p < all->at + MEMBERS_MAX; p++)
+    for (struct share_peer *p = all->at; p < all->at + all->count; p++)
         if (p->id != 0 && p->nonce == nonce && has_addr(p, addr))
             return p;
     return NULL;
@@ -149,7 +148,7 @@ share_peer_is_present(const struct share_peer *p)
 bool
 share_peers_are_in_reach(const struct share_peers *all)
 {
-    for (const struct share_peer *p = all->at; p < all->at + MEMBERS_MAX; p++)
+    for (const struct share_peer *p = all->at; p < all->at + all->count; p++)
         if (p->id != 0 && !p->is_reachable && !p->has_left)
             return false;
     return true;

@@ -13,7 +13,7 @@
 #ifndef FRONT_MQTT_SHARE_PEERS_H
 #define FRONT_MQTT_SHARE_PEERS_H
 
-#include "front/front.h"
+#include "front/partners.h"
 
 struct mqtt_server;
 
@@ -31,7 +31,8 @@ struct share_peer {
 
 /* An entry keeps its index for as long as its broker is a member of the cluster. */
 struct share_peers {
-    struct share_peer at[MEMBERS_MAX];
+    struct share_peer at[PARTNERS_MAX];
+    uint32_t          count; /* no later entry has ever been used */
     struct mono       refreshed_at;
     uint64_t          link_ups; /* share_link_ups() at that time */
 };

@@ -104,6 +104,7 @@ free_share(struct mqtt_share *s)
     share_stored_free(s);
     share_progress_fini(&s->progress);
     vector_fini(&s->reader.read);
+    mem_free(s->claims.peer);
     mem_free(s->member);
     mem_free(s);
 }

@@ -138,11 +138,36 @@ forget_if_idle(struct mqtt_share *s)
     return false;
 }
 
+/* A resumed session brings its shares along, and a broker can cease to be a partner.  Such members
+ * would get no messages here, so the broker disconnects them, and they can try another one.  That
+ * may end shares, so the connections are collected first. */
+static void
+disconnect_members(struct mqtt_server *mqtt, const char *why)
+{
+    struct conn **conn  = NULL;
+    size_t        count = 0, at = 0;
+    for (const struct mqtt_share *s; (s = map_next(&mqtt->shares, &at));)
+        for (uint32_t i = 0; i < s->count; i++) {
+            conn          = mem_resize(conn, (count + 1) * sizeof(struct conn *));
+            conn[count++] = s->member[i]->conn;
+        }
+    for (size_t i = 0; i < count; i++)
+        if (conn[i] && !conn_is_closing(conn[i])) {
+            (void)!mqtt_fail_with_text(conn[i], conn_state(conn[i]), MQTT_SHARED_NOT_SUPPORTED,
+                                       why);
+            conn_finish(conn[i]);
+        }
+    mem_free(conn);
+}
+
 void
 mqtt_memberships_tick(struct mqtt_server *mqtt)
 {
-    uint32_t unanswered = 0;
-    size_t   at         = 0;
+    uint64_t    unanswered = 0;
+    size_t      at         = 0;
+    const char *refusal    = server_facts(mqtt->server)->engine.lacks[FEATURE_SHARES];
+    if (refusal)
+        disconnect_members(mqtt, refusal);
     if (mqtt->shares.count > 0)
         share_peers_refresh(mqtt);
     for (struct mqtt_share *s; (s = map_next(&mqtt->shares, &at));) {
@@ -161,7 +186,7 @@ mqtt_memberships_tick(struct mqtt_server *mqtt)
         if (s->must_repeat || s->count > 0 || s->progress.held_count > 0)
             share_schedule_step(s, 0);
     }
-    for (uint32_t i = 0; i < MEMBERS_MAX; i++) {
+    for (uint32_t i = 0; i < mqtt->memberships.peers.count; i++) {
         struct share_peer *p = &mqtt->memberships.peers.at[i];
         p->unanswered_ticks  = unanswered >> i & 1 ? p->unanswered_ticks + 1 : 0;
     }
@@ -191,7 +216,7 @@ static bool
 hand_over(void *ctx)
 {
     struct mqtt_server *mqtt       = ctx;
-    uint32_t            unanswered = 0;
+    uint64_t            unanswered = 0;
     size_t              at         = 0;
     bool                is_stored  = true;
     share_peers_refresh(mqtt);
@@ -212,7 +237,7 @@ hand_over(void *ctx)
     /* Only brokers of older releases need the records, so a full disk does not delay the stop. */
     if (server_may_promise(mqtt->server))
         mqtt_memberships_write(mqtt);
-    for (uint32_t i = 0; i < MEMBERS_MAX; i++)
+    for (uint32_t i = 0; i < mqtt->memberships.peers.count; i++)
         if (unanswered >> i & 1 && mqtt->memberships.peers.at[i].is_reachable)
             return false;
     return is_stored;
