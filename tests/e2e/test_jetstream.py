@@ -17,7 +17,7 @@ import nats
 from browser_page import Page
 from client import Client
 from cluster import Cluster, JsonSocket, free_ports, hearsay, wait_for
-from cursors import Cursor
+from cursors import Cursor, strange
 
 pytestmark = pytest.mark.skipif(not nats.IS_INSTALLED, reason=nats.MISSING)
 LINES = {"Content-Type": "application/x-ndjson"}
@@ -160,13 +160,12 @@ def test_since(a, b):
 
 
 def test_a_subscription_begins_now(world, a):
-    # This broker follows no stream yet, and knows their heads only as they were up to a second ago.
-    # At the server of `a`, no message that `a` has acknowledged is still on its way.
+    # This broker follows no stream yet. A message whose notice is still on its way would count as new, hence Hearsay-After.
     options = ["--engine", "jetstream", "--nats", a.cluster()["engine"]["server"]]
     fresh = world.add(free_ports(1)[0], args=options).start(ready=False)
     try:
         fresh.wait_ready(60)
-        a.publish("now/x", "before")
+        assert fresh.publish("elsewhere", "x", headers={"Hearsay-After": a.publish("now/x", "before")["cursor"]})["causal"]
         sub = fresh.subscribe("now/#")
         a.publish("now/x", "after")
         sub.wait_count(1)
@@ -445,6 +444,10 @@ def test_after(a, b):
     assert s.read(30)["causal"]
     s.close()
     assert bodies(a.read_all("after")) == ["question", "answer"] * 20 + ["line", "socket"]
+    for marks in strange(1), dict.fromkeys(Cursor(cursor).marks, 1 << 40):  # a deleted stream, and lost messages
+        unknown = Cursor(cursor)
+        unknown.marks = marks
+        assert not b.publish("after", "anyway", headers={"Hearsay-After": unknown.text()})["causal"]
 
 
 def test_order_within_a_topic(a, b):

@@ -18,6 +18,7 @@ import pytest
 import mqtt
 import nats
 from cluster import BIN, ROOT, JsonSocket, Relay, clean_env, free_ports, hearsay, wait_for
+from test_container import as_admin
 
 needs_nats = pytest.mark.skipif(not nats.IS_INSTALLED, reason=nats.MISSING)
 ENGINE = ["--engine", "jetstream", "--nats", "127.0.0.1:1"]  # for --check-config, which connects to nothing
@@ -273,7 +274,7 @@ def test_foreign_streams_are_named_and_never_changed(cluster):
         wait_not_ready(good, "stream hearsay-hearsay-1 has a foreign setting, which the broker does not change: max_msgs_per_subject is 5")
         streams = {s["config"]["name"]: s["config"] for s in direct.api("STREAM.LIST")["streams"]}
         assert len(streams) == 7 and streams["hearsay-taken-0"]["subjects"] == ["orders.>"]
-        assert streams["hearsay-hearsay-1"] == {**config, "max_msgs_per_subject": 5}
+        assert direct.api("STREAM.INFO.hearsay-hearsay-1")["config"] == {**config, "max_msgs_per_subject": 5}
         direct.api("STREAM.UPDATE.hearsay-hearsay-1", config)
     good.wait_ready(30)
 
@@ -424,3 +425,25 @@ def test_what_acknowledged_means(cluster):
         assert level in wait_for(lambda: next((line for line in b.stderr().splitlines() if words in line), None), 20, words)
         b.wait_ready(30)
         wait_for(lambda: words in b.cluster()["engine"]["acknowledged"], 20, words)
+
+
+def test_a_password_file_closes_the_broker_from_its_start(cluster, tmp_path):
+    (tmp_path / "password").write_text("a secret\n")
+    servers = serve(cluster, start=False)
+    b = broker_of(cluster, *servers.options(), "--admin-password-file", str(tmp_path / "password"), ready=False)
+    wait_for(lambda: "jetstream:" in b.stderr())
+    assert b.http("GET", "/cluster").status == 401
+    servers.start()
+    b.wait_ready(60)
+    added = hearsay("user", "add", "lamp", "--publish", "door", "--port", str(b.port), "--user", "admin", env={"HEARSAY_PASSWORD": "a secret"})
+    assert added.returncode == 0, added
+    b.signal(signal.SIGHUP)
+    wait_for(lambda: "reloaded" in b.stderr())
+    assert b.http("POST", "/topics/door", b"x").status == 401
+    b.kill()
+    (tmp_path / "password").write_text("another")
+    b.start()
+    assert [b.http("GET", "/users", headers=as_admin(p)).status for p in ("another", "a secret")] == [200, 401]
+    lamp = {"Authorization": "Bearer " + added.stdout.strip()}
+    assert [b.http("POST", "/topics/" + t, b"x", lamp).status for t in ("door", "safe")] == [201, 403]
+    assert b.http("POST", "/topics/door", b"x").status == 401
