@@ -92,24 +92,25 @@ on_heads(struct head_wait *wait, enum err err)
     mem_free(w);
 }
 
-/* Returns whether the cursor is ahead of a log that exists. */
-static bool
-is_ahead_of_logs(const struct jetstream *js, const struct vector *cursor)
+/* Returns the bit mask of the logs of which the cursor has seen more than this broker. */
+static uint64_t
+find_lagging_logs(const struct jetstream *js, const struct vector *cursor)
 {
+    uint64_t logs = 0;
     for (uint32_t i = 0; i < js->streams; i++)
-        if (vector_seq(cursor, js->log[i].id) > js->log[i].head)
-            return true;
-    return false;
+        logs |= (uint64_t)(vector_seq(cursor, js->log[i].id) > js->log[i].head) << i;
+    return logs;
 }
 
-/* A publish does not wait for the messages of a deleted stream, which its client's cursor may name
- * for ever.  The wait itself names no logs, so that a log that is down cannot prolong it. */
+/* A read waits for one poll even beyond its deadline.  A publish does not, and neither does it wait
+ * for the messages of a deleted stream, which its client's cursor may name for ever. */
 enum err
 heads_await_cursor(struct conn *c, const struct await_args *args, uint64_t ref)
 {
-    struct jetstream *js = c->server->jetstream;
+    struct jetstream *js      = c->server->jetstream;
+    uint64_t          lagging = find_lagging_logs(js, &args->vector);
     if (vector_covers(&js->heads, &args->vector) || args->vector.count > js->streams ||
-        (args->kind == AWAIT_AFTER && !is_ahead_of_logs(js, &args->vector))) {
+        (args->kind == AWAIT_AFTER && lagging == 0)) {
         c->front->awaited(c, ref, vector_covers(&js->heads, &args->vector), 0);
         return ERR_OK;
     }
@@ -121,9 +122,8 @@ heads_await_cursor(struct conn *c, const struct await_args *args, uint64_t ref)
         .js = js, .conn = pool_handle(c), .ref = ref, .deadline = args->deadline};
     CHECK(vector_copy(&w->cursor, &args->vector) == ERR_OK);
     js->cursor_wait_count++;
-    heads_refresh(js, &w->wait, 0, on_heads);
-    for (uint32_t i = 0; i < js->streams; i++)
-        if (vector_seq(&w->cursor, js->log[i].id) > js->log[i].head)
-            log_poll_soon(&js->log[i]);
+    heads_refresh(js, &w->wait, lagging, on_heads);
+    if (args->kind == AWAIT_AFTER)
+        w->wait.logs = 0;
     return ERR_OK;
 }
