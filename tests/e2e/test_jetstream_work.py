@@ -78,12 +78,11 @@ def test_new_groups_and_shares_begin_after_what_other_brokers_have_acknowledged(
 
 
 def test_brokers_with_the_same_address_work_together(cluster):
-    # Broken if containers, which all call themselves localhost:3000, were taken for one broker, or if
-    # groups, shares or lists of clients had room only for the 16 brokers of the embedded engine.
+    # Broken if containers, which all call themselves localhost:3000, were taken for one broker.
     use_servers(cluster)
     endpoint, port = Endpoint(cluster), free_ports(1)[0]
     write(cluster, "hearsay.conf", hook("h", endpoint.url))
-    brokers = [cluster.add(port, bind=f"127.0.0.{i}", args=["--config", "hearsay.conf"]).start() for i in range(2, 20)]
+    brokers = [cluster.add(port, bind=f"127.0.0.{i}", args=["--config", "hearsay.conf"]).start() for i in (2, 3, 4)]
     make(brokers[0])
     wait_group(*brokers)
     bodies = sorted(map(str, range(60)))
@@ -100,10 +99,20 @@ def test_brokers_with_the_same_address_work_together(cluster):
     assert sorted(workers.got) == sorted(endpoint.accepted()) == bodies
     assert sorted(message.payload.decode() for m in members for message in m.got.queue) == bodies
     assert len(brokers[0].http("GET", "/sessions?all=1").json()["sessions"]) == len(members)
-    assert brokers[0].http("GET", "/refusals?all=1").json()["missing"] == []
-    wait_for(lambda: brokers[0].publish("t/a", "more") and all(m.got.qsize() for m in members), 60, "a message for each member")
-    brokers[0].publish("t/a", "last")
-    assert take(brokers[-1])
+
+
+def test_more_brokers_than_the_embedded_engine_has_serve_groups_and_shares(cluster):
+    use_servers(cluster)
+    first, *_, last = add_brokers(cluster, 1) + add_brokers(cluster, 16) + add_brokers(cluster, 1)
+    make(first, topic="job")
+    wait_group(last)
+    first.publish("job", "x")
+    assert [m["body"] for m in take(last)] == ["x"]
+    with join(last, b"member", clean=True) as w:
+        first.publish("t/a", "shared")
+        assert w.read()[1].endswith(b"shared")
+        wait_for(lambda: b'"member"' in first.http("GET", "/sessions?all=1").body, what="the client in the list")
+    wait_for(lambda: first.http("GET", "/refusals?all=1").json()["missing"] == [], what="all brokers to answer")
 
 
 class Crowd(Worker):
@@ -361,9 +370,13 @@ def test_no_acknowledged_message_is_lost_when_brokers_and_servers_fail(cluster):
         victim = find()
         victim.pause()
         wait_for_all(f"SIGSTOP of a {kind}")
+        if kind == "server" and "Version:  2.9." in victim.said():
+            break  # its replica may differ from the others after SIGCONT: see "Faults" in ENGINES.md
         victim.resume()
         wait_for_all(f"SIGCONT of a {kind}")
-    server_of_records().kill()
+    else:
+        victim = server_of_records()
+    victim.kill()
     for b in brokers:
         b.kill()
     for b in brokers[1:]:
