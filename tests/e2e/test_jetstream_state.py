@@ -4,7 +4,9 @@ What sessions and users do without faults is tested with both engines: see both_
 import base64
 import json
 import random
+import re
 import struct
+import threading
 import time
 
 import pytest
@@ -14,12 +16,14 @@ from cluster import pause, wait_for
 from mqtt import Wire, packet, subscribe, text
 from test_access import basic, digest
 from test_jetstream_faults import RECOVERY_S, Worker
+from test_jetstream_feed import Meddler
 from test_jetstream_setup import broker_of, needs_nats, serve, wait_not_ready
 from test_mqtt_owners import NEW, PING, RESUMED, Device, visit
 
 pytestmark = needs_nats
 CLIENTS, RECORDS = "hearsay-hearsay-clients", "hearsay-hearsay-records"
 PUBACK, PUBREC, PUBREL, PUBCOMP = 0x40, 0x50, 0x62, 0x70
+SESSION_WRITE, MESSAGE_WRITE = b"HPUB hearsay.hearsay.clients.session.", b"HPUB hearsay.hearsay.log."
 BOSS = basic("boss", "secret")
 
 
@@ -29,6 +33,12 @@ def start(cluster, count, servers=1, **settings):
     for b in brokers:
         b.wait_ready(60)
     return servers, *brokers
+
+
+def meddled_broker(cluster, servers, **changes):
+    b = broker_of(cluster, *Meddler(cluster, servers[0], **changes).options, "--streams", "2", ready=False)
+    b.wait_ready(60)
+    return b
 
 
 def wills(broker):
@@ -130,14 +140,19 @@ def test_simultaneous_connections_leave_one_owner(cluster):
             w.close()
 
 
-def test_a_broker_without_the_client_loses_a_tie(cluster):
-    servers, a, b = start(cluster, 2)
-    with Device(a, "tied", None), nats.Direct(servers[0]) as direct:
-        subject, before = stored_value(direct)
-        with Device(b, "tied", None) as d:
-            direct.request(subject, before)  # as if the servers had let another broker take the same revision
-            d.subscribe("still/here")
-            assert b"still/here" in stored_value(direct)[1]
+def test_a_write_that_loses_a_tie_is_not_acknowledged(cluster):
+    servers, _ = start(cluster, 1, servers=3)
+
+    def add_rival(op):
+        """Another broker takes the session at the same moment, so its write has the same headers."""
+        if not (op.startswith(SESSION_WRITE) and b"too/late" in op):
+            return op
+        rival = bytearray(re.sub(rb" _INBOX\S+", b"", op, count=1))
+        rival[rival.index(b"\4tied") - 2] ^= 1  # the claim's id precedes the client's
+        return rival + op
+    with Device(meddled_broker(cluster, servers, up=add_rival), "tied", None) as d:
+        d.send(subscribe(b"too/late"))
+        assert d.read() is None
 
 
 def test_full_servers_take_no_new_sessions(cluster):

@@ -80,12 +80,17 @@ bucket_set(struct log *bucket, struct str key, struct str value, uint64_t expect
     size_t origin_end = text->n;
     if (expected != BUCKET_ANY_REVISION)
         buf_sayf(text, "%llu", (unsigned long long)expected);
-    const struct nats_message m = {
+    struct nats_message m = {
         .subject                      = str_cut(buf_str(text), 0, subject_end),
         .data                         = value,
         .header[NATS_HEADER_ORIGIN]   = str_cut(buf_str(text), subject_end, origin_end),
         .header[NATS_HEADER_EXPECTED] = str_cut(buf_str(text), origin_end, text->n),
     };
+    /* A cluster of nats-server 2.9 compares a revision other than 0 only before it replicates the
+     * write, so two simultaneous writes both pass.  But it drops repeated ids afterwards.  With the
+     * revision as the id, only one write can replace that revision. */
+    if (expected != 0)
+        m.header[NATS_HEADER_ID] = m.header[NATS_HEADER_EXPECTED];
     reply.message = &m;
     reply.wait_ms = JS_REQUEST_TIMEOUT_MS;
     js_send_request(js, &reply);
@@ -97,8 +102,10 @@ bucket_parse_revision(struct log *bucket, const struct nats_message *reply, uint
     struct api_answer a;
     api_parse_reply(reply, &a);
     uint64_t seq = a.code == API_OK ? api_number(&a.all, "seq") : 0;
+    if (a.code == API_WRONG_REVISION || (seq > 0 && api_flag(&a.all, "duplicate")))
+        return ERR_STALE;
     if (seq == 0 || seq > STAMP_MAX)
-        return a.code == API_WRONG_REVISION ? ERR_STALE : ERR_UNKNOWN;
+        return ERR_UNKNOWN;
     *revision           = seq;
     bucket->answered_at = js_now(bucket->js);
     log_raise_head(bucket, seq);

@@ -206,17 +206,6 @@ list_claim(struct client_claim *claim)
         claim->slot = claim->mqtt->claims->store->list(claim->mqtt->server, claim->key);
 }
 
-/* A cluster of nats-server 2.9.10 may accept two simultaneous writes that expect the same revision,
- * so two brokers can take one value.  Returns true if that has happened, and the client has
- * connected only here.  This broker then keeps it. */
-static bool
-wins_tie(const struct client_claim *claim, const struct value_head *head)
-{
-    const struct mqtt_session *s = session_of(claim);
-    return s && s->conn && head->client.n > 0 &&
-           mqtt_value_connection(head) == claim->taken_connection;
-}
-
 static void
 on_checked(struct client_claim *claim, const struct store_reply *reply,
            const struct value_head *head)
@@ -224,10 +213,6 @@ on_checked(struct client_claim *claim, const struct store_reply *reply,
     bool is_own = head->claim.holder != 0 && head->claim.id == claim->id;
     /* The first write has not arrived, or the empty value that it expected has been removed. */
     bool is_unwritten = head->client.n == 0 && !claim->is_wanted;
-    if (!is_own && wins_tie(claim, head)) {
-        is_own = true;
-        mqtt_claim_save(claim, 0);
-    }
     if (is_own || (is_unwritten && claim->state == CLAIM_HELD)) {
         claim->revision = reply->revision;
         mqtt_claim_schedule(claim, 0);
@@ -278,9 +263,8 @@ on_taken(struct client_claim *claim)
         free_claim(claim);
         return;
     }
-    claim->value_bytes      = claim->value.n;
-    claim->is_confirmed     = true;
-    claim->taken_connection = claim->extras.connection;
+    claim->value_bytes  = claim->value.n;
+    claim->is_confirmed = true;
     enter(claim, CLAIM_HELD);
 }
 

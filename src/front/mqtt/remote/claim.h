@@ -68,7 +68,6 @@ struct client_claim {
     struct loop_timer   timer;
     struct mono         write_at;
     uint64_t            asked_id; /* the claim of another broker that this one has asked for */
-    uint64_t taken_connection;    /* claim_extras.connection when this broker took the value */
     /* The brokers that have asked for this claim.  Any further ones wait for their timeout. */
     uint64_t asker[CLAIM_ASKERS_MAX];
     uint32_t asker_count;

@@ -154,15 +154,6 @@ mqtt_value_get_head(struct str value, struct value_head *head)
     return head->client.n > 0;
 }
 
-uint64_t
-mqtt_value_connection(const struct value_head *head)
-{
-    struct str from = head->rest;
-    mqtt_field_get(&from); /* the session's id */
-    mqtt_field_get(&from); /* its flags */
-    return mqtt_field_get(&from);
-}
-
 bool
 mqtt_value_has_expired(const struct server *server, const struct value_head *head)
 {

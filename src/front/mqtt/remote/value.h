@@ -23,9 +23,7 @@ struct value_head {
 
 /* Returns false, and zeroes *head, if the value is empty or holds no session. */
 bool mqtt_value_get_head(struct str value, struct value_head *head);
-/* Returns the `connection` of the value's struct claim_extras. */
-uint64_t mqtt_value_connection(const struct value_head *head);
-bool     mqtt_value_has_expired(const struct server *server, const struct value_head *head);
+bool mqtt_value_has_expired(const struct server *server, const struct value_head *head);
 /* Fills the empty session `s` from the value, and *extras with the rest.  The function registers
  * nothing, so `s` need not be in the table of sessions. */
 void mqtt_value_get_session(const struct value_head *head, struct mqtt_session *s,
