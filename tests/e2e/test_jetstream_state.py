@@ -104,6 +104,25 @@ def test_wills_of_dead_and_frozen_brokers_are_sent_once(cluster):
             assert wills(other) == ["will/back", "will/lost", "will/moves", "will/stays"]
 
 
+@pytest.mark.parametrize("then", ["recovers", "dies"])
+def test_a_will_stays_in_the_servers_until_it_is_stored(cluster, then):
+    servers, other = start(cluster, 1)
+    is_leaderless = True
+
+    def misdirect(op):
+        return op.replace(MESSAGE_WRITE, b"HPUB nobody.") if is_leaderless else op
+    a = meddled_broker(cluster, servers, up=misdirect)
+    Device(a, "d", None, will=True).close()
+    wait_for(lambda: a.stderr().count("may not have been stored") >= 2, 30, "the will to fail twice")
+    if then == "dies":
+        a.kill()
+    else:
+        is_leaderless = False
+        wait_for(lambda: wills(other))
+    assert visit(other, "d", None) == RESUMED
+    assert wills(other) == ["will/d"]
+
+
 def test_a_qos2_publish_that_only_the_log_has_is_not_stored_twice(cluster):
     servers, a, b = start(cluster, 2)
     message = text(b"once") + b"\0\7same"

@@ -220,9 +220,8 @@ mqtt_session_may_send_will(const struct mqtt_session *s)
 void
 mqtt_session_on_will_sent(struct mqtt_session *s, enum err err)
 {
-    mqtt_last_state_on_will(server_mqtt(s->server), s->client, s->will, err);
-    if (s->claim)
-        s->claim->will_number = server_own_publishes(s->server).taken;
+    if (!s->claim || err != ERR_OK) /* a claim sees to it that an accepted will is stored */
+        mqtt_last_state_on_will(server_mqtt(s->server), s->client, s->will, err);
     mqtt_will_delete_record(s, err == ERR_OK);
     mqtt_last_state_adopt_will_row(s);
     mqtt_save_drop_will(s, err == ERR_OK);
@@ -241,10 +240,9 @@ mqtt_session_send_will(struct mqtt_session *s)
         return true;
     }
     struct publish_args args = mqtt_last_state_will_args(server_mqtt(s->server), s->hash, s->will);
-    char                key[CLAIM_KEY_BYTES];
-    if (s->claim)
-        args.key = mqtt_held_will_key(s, key);
-    enum err e = mqtt_session_may_send_will(s) ? server_publish_own(s->server, &args) : ERR_DENIED;
+    enum err            e    = ERR_DENIED;
+    if (mqtt_session_may_send_will(s))
+        e = s->claim ? mqtt_held_send_will(s) : server_publish_own(s->server, &args);
     if (e != ERR_BUSY)
         mqtt_session_on_will_sent(s, e);
     return e != ERR_BUSY;

@@ -131,6 +131,7 @@ free_claim(struct client_claim *claim)
     server_timer(server, &claim->timer, MONO_NEVER);
     buf_fini(&claim->value);
     blob_drop(claim->fetched.blob);
+    mem_free(claim->will.message);
     map_remove(&all->by_key, claim->key, claim);
     pool_give(&all->pool, claim);
 }
@@ -464,10 +465,8 @@ step_held(struct client_claim *claim)
         ((struct mqtt_conn *)conn_state(s->conn))->resend.at)
         conn_again(s->conn);
 
-    if (server_own_publishes(server).answered < claim->will_number) {
-        mqtt_claim_schedule(claim, POLL_MS);
+    if (!mqtt_held_settle_will(claim))
         return;
-    }
     if (may_release(claim, s)) {
         begin_release(claim, s);
     } else if (s && mono_reached(server_now(server), claim->write_at)) {
@@ -727,6 +726,7 @@ mqtt_claims_fini(struct mqtt_server *mqtt)
     for (struct client_claim *claim; (claim = pool_next(&all->pool, &at));) {
         buf_fini(&claim->value);
         blob_drop(claim->fetched.blob);
+        mem_free(claim->will.message);
     }
     pool_fini(&all->pool);
     map_fini(&all->by_key);

@@ -71,7 +71,6 @@ struct client_claim {
     /* The brokers that have asked for this claim.  Any further ones wait for their timeout. */
     uint64_t asker[CLAIM_ASKERS_MAX];
     uint32_t asker_count;
-    uint64_t will_number; /* among own publishes; the value keeps the will until then */
     size_t   value_bytes; /* an upper bound, apart from handshakes since the last write */
     uint32_t slot;        /* see session_store.list(); 0 if the store is untouched */
     bool     is_busy;     /* a read or write is in flight */
@@ -86,6 +85,13 @@ struct client_claim {
     uint16_t            accepted_id; /* the highest packet id of this round */
     bool                is_resumed, has_failed_publish;
     uint64_t            writing_round, saved_round;
+    /* A will that is published, but may not be stored yet.  The value keeps it meanwhile. */
+    struct {
+        struct stored_will *message;
+        uint64_t            connection; /* see struct claim_extras */
+        uint64_t            number;     /* among the broker's own publishes */
+        bool                needs_retry;
+    } will;
     enum { FETCH_NONE, FETCH_RUNNING, FETCH_DONE } fetch;
     struct entry fetched; /* has a reference to its blob, which is NULL if the message is gone */
 };
@@ -138,8 +144,11 @@ MUST_USE enum err mqtt_held_fetch(struct mqtt_session *s, struct mark mark,
                                   const struct entry **message);
 /* Releases the last message that was fetched. */
 void mqtt_held_end_resend(struct mqtt_session *s);
-/* Returns the idempotency key of the session's will, which is the same at every broker. */
-struct str mqtt_held_will_key(const struct mqtt_session *s, char room[CLAIM_KEY_BYTES]);
+/* Publishes the session's will.  The results are those of server_publish_own(). */
+MUST_USE enum err mqtt_held_send_will(struct mqtt_session *s);
+/* Returns true if no will waits to be stored.  Otherwise the function publishes the will again if
+ * that has failed, and schedules the claim. */
+bool mqtt_held_settle_will(struct client_claim *claim);
 
 /* Call these for each new QoS 2 publish.  The first returns false if the publish has to wait until
  * the conn is resumed, and the second returns its idempotency key. */

@@ -12,13 +12,14 @@
  * connection also begins a round. */
 #include "base/blob.h"
 #include "base/hash.h"
+#include "base/mem.h"
 #include "core/types/vector.h"
 #include "front/deletions.h"
 #include "front/mqtt/remote/value.h"
 
 #include <stdio.h>
 
-enum { ROOM_POLL_MS = 10, SUBSCRIPTION_BYTES = 16 };
+enum { POLL_MS = 10, SUBSCRIPTION_BYTES = 16 };
 
 /* ---- arriving ---- */
 
@@ -132,7 +133,7 @@ mqtt_held_fetch(struct mqtt_session *s, struct mark mark, const struct entry **m
     if (claim->fetch == FETCH_RUNNING)
         return ERR_BUSY;
     if (!conn_has_room(s->conn)) {
-        mqtt_claim_schedule(claim, ROOM_POLL_MS);
+        mqtt_claim_schedule(claim, POLL_MS);
         return ERR_BUSY;
     }
     if (claim->fetch == FETCH_DONE && e->mark.stream == mark.stream && e->mark.seq == mark.seq)
@@ -158,14 +159,60 @@ mqtt_held_end_resend(struct mqtt_session *s)
     s->claim->fetch        = FETCH_NONE;
 }
 
-/* ---- idempotency keys ---- */
+/* ---- wills ---- */
 
-struct str
-mqtt_held_will_key(const struct mqtt_session *s, char room[CLAIM_KEY_BYTES])
+/* The idempotency key is the same at every broker. */
+static enum err
+publish_will(struct client_claim *claim, const struct stored_will *will)
 {
-    snprintf(room, CLAIM_KEY_BYTES, "will %llx", (unsigned long long)s->claim->extras.connection);
-    return str_of(room);
+    struct server      *server = claim->mqtt->server;
+    struct publish_args args   = mqtt_last_state_will_args(claim->mqtt, claim->key, will);
+    char                key[CLAIM_KEY_BYTES];
+    snprintf(key, sizeof key, "will %llx", (unsigned long long)claim->will.connection);
+    args.key   = str_of(key);
+    enum err e = server_publish_own(server, &args);
+    if (e == ERR_OK) {
+        claim->will.number      = server_own_publishes(server).taken;
+        claim->will.needs_retry = false;
+    }
+    return e;
 }
+
+enum err
+mqtt_held_send_will(struct mqtt_session *s)
+{
+    struct client_claim *claim = s->claim;
+    if (claim->will.message)
+        return ERR_BUSY;
+    claim->will.connection = claim->extras.connection;
+    enum err e             = publish_will(claim, s->will);
+    if (e == ERR_OK)
+        claim->will.message = mqtt_will_new(s->will);
+    return e == ERR_REFUSED ? ERR_BUSY : e; /* a stopping broker leaves the will to another one */
+}
+
+bool
+mqtt_held_settle_will(struct client_claim *claim)
+{
+    if (!claim->will.message)
+        return true;
+    bool is_too_large =
+        claim->will.needs_retry && publish_will(claim, claim->will.message) == ERR_LIMIT;
+    const struct own_publishes own = server_own_publishes(claim->mqtt->server);
+    if (own.answered < claim->will.number) {
+        mqtt_claim_schedule(claim, POLL_MS);
+    } else if (own.lost >= claim->will.number && !is_too_large) {
+        /* Before each retry, the broker checks that the client has not moved to another one. */
+        claim->will.needs_retry = claim->is_doubted = true;
+        mqtt_claim_schedule(claim, CLAIM_SOON_MS);
+    } else {
+        mem_free(claim->will.message);
+        claim->will.message = NULL;
+    }
+    return !claim->will.message;
+}
+
+/* ---- QoS 2 publishes ---- */
 
 bool
 mqtt_held_prepare_qos2(struct mqtt_session *s, const struct mqtt_packet *p)
