@@ -12,6 +12,8 @@
 #include "base/err.h"
 #include "core/types/types.h"
 
+struct conn;
+struct key_search;
 struct mqtt_server;
 struct server;
 
@@ -32,6 +34,10 @@ struct claim_name {
     uint64_t id;     /* random, and new each time that a broker takes the client */
 };
 
+struct wall_span {
+    struct wall from, until;
+};
+
 struct session_store {
     /* Returns why the store does not work, or NULL. */
     const char *(*problem)(const struct server *s);
@@ -46,6 +52,14 @@ struct session_store {
                 store_replied *done, uint64_t ref);
     /* Reads one message from the log. */
     void (*fetch)(struct server *s, struct mark mark, store_replied *done, uint64_t ref);
+    /* Searches the log for a message with this idempotency key, which a broker may have accepted
+     * from the conn's user during `span`.  Returns NULL if the log still remembers the keys of that
+     * time by itself.  Otherwise, end the search before the conn is freed. */
+    struct key_search *(*begin_search)(struct conn *c, struct str topic, struct str key,
+                                       struct wall_span span);
+    /* Returns OK if the message exists, NOTFOUND, or BUSY until the conn is resumed. */
+    enum err (*search_result)(const struct key_search *search);
+    void (*end_search)(struct key_search *search);
 
     /* Asks the holder to release the client.  `done` is called at once if the holder is not
      * connected, and otherwise only after the timeout. */

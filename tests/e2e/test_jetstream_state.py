@@ -15,6 +15,7 @@ import nats
 from cluster import pause, wait_for
 from mqtt import Wire, packet, subscribe, text
 from test_access import basic, digest
+from test_jetstream import publish_lines
 from test_jetstream_faults import RECOVERY_S, Worker
 from test_jetstream_feed import Meddler
 from test_jetstream_setup import broker_of, needs_nats, serve, wait_not_ready
@@ -39,6 +40,17 @@ def meddled_broker(cluster, servers, **changes):
     b = broker_of(cluster, *Meddler(cluster, servers[0], **changes).options, "--streams", "2", ready=False)
     b.wait_ready(60)
     return b
+
+
+def forget_keys(server):
+    """Shortens the duplicate_window of both streams, and waits until it has passed."""
+    with nats.Direct(server) as direct:
+        for i in range(2):
+            config = direct.api(f"STREAM.INFO.hearsay-hearsay-{i}")["config"]
+            direct.api(f"STREAM.UPDATE.hearsay-hearsay-{i}", {**config, "duplicate_window": 100_000_000})
+            probe = f"hearsay.hearsay.log.{i}.probe", b"", "Nats-Msg-Id: probe\r\n"
+            direct.request(*probe)
+            wait_for(lambda: "duplicate" not in direct.request(*probe))
 
 
 def wills(broker):
@@ -123,20 +135,41 @@ def test_a_will_stays_in_the_servers_until_it_is_stored(cluster, then):
     assert wills(other) == ["will/d"]
 
 
-def test_a_qos2_publish_that_only_the_log_has_is_not_stored_twice(cluster):
-    servers, a, b = start(cluster, 2)
-    message = text(b"once") + b"\0\7same"
-    with Device(a, "meter", None) as d, nats.Direct(servers[0]) as direct:
-        subject, before = stored_value(direct)
-        d.send(packet(0x34, message))
-        assert d.read() == (PUBREC, b"\0\7")
+@pytest.mark.parametrize("when", ["soon", "late"])
+def test_a_qos2_publish_that_only_the_log_has_is_not_stored_twice(cluster, when):
+    servers, b = start(cluster, 1)
+    dying = threading.Event()
+
+    def drop_later_writes(op):
+        if op.startswith(MESSAGE_WRITE) and b"first" in op:
+            dying.set()
+        return b"" if (dying.is_set() and op.startswith(SESSION_WRITE)) or b"third" in op else op
+
+    def publishes(first, bodies):
+        return [packet(first, text(b"once") + bytes([0, i]) + body.encode()) for i, body in enumerate(bodies, 7)]
+
+    def complete(d, first, bodies):
+        ids = [bytes([0, 7 + i]) for i in range(len(bodies))]
+        d.send(*publishes(first, bodies))
+        assert [d.read() for _ in ids] == [(PUBREC, i) for i in ids]
+        d.send(*(packet(PUBREL, i) for i in ids))
+        assert [d.read() for _ in ids] == [(PUBCOMP, i) for i in ids]
+
+    def stored():
+        return [m["body"] for m in b.read_all("once") if m["body"] != "noise"]
+    a, bodies = meddled_broker(cluster, servers, up=drop_later_writes), ["first", "second", "third"]
+    publish_lines(b, [{"topic": topic, "body": "noise"} for topic in ["once", *"abcd"] * 20])
+    with Device(a, "meter", None) as d:
+        d.send(*publishes(0x34, bodies))
+        wait_for(lambda: stored() == bodies[:2])
         a.kill()
-        direct.request(subject, before)  # as if the broker had died between the two writes
+    if when == "late":
+        forget_keys(servers[0])
+        b.restart()
     with Device(b, "meter", None) as d:
-        for count, first in enumerate((0x3C, 0x34, 0x34), 1):  # the repeat, and two new messages with its packet id
-            d.send(packet(first, message), packet(PUBREL, b"\0\7"))
-            assert [d.read(), d.read()] == [(PUBREC, b"\0\7"), (PUBCOMP, b"\0\7")]
-            assert len(b.read_all("once")) == count
+        for count, first in enumerate((0x3C, 0x34, 0x3C), 1):  # the repeats, and new messages with their packet ids
+            complete(d, first, bodies)
+            assert stored() == bodies * count
 
 
 def test_simultaneous_connections_leave_one_owner(cluster):

@@ -381,6 +381,8 @@ mqtt_publish(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
         return ERR_OK;
     if (mqtt_queued_ack_count(m) >= ACKS_MAX)
         return ERR_BUSY;
+    if (p->publish.qos == 2 && m->session->claim && !mqtt_held_prepare_qos2(m->session, p, topic))
+        return ERR_BUSY;
     bool wants_copies = p->publish.qos > 0 && mqtt_copies_are_wanted(c, topic, p->publish.retain);
     if (p->publish.qos == 2 && mqtt_dedup_is_repeat(m, p, topic)) {
         if (wants_copies && queue_barrier(c, m) == ERR_BUSY)
@@ -397,8 +399,7 @@ mqtt_publish(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
     if (p->publish.qos > 0 && m->incoming_in_flight >= mqtt_limits_of(c)->in_flight &&
         m->version == MQTT_5)
         return mqtt_fail(c, m, MQTT_RECEIVE_MAXIMUM_EXCEEDED);
-    if (p->publish.qos == 2 && !(m->session->claim ? mqtt_held_prepare_qos2(m->session, p)
-                                                   : mqtt_save_prepare_qos2_publish(m->session)))
+    if (p->publish.qos == 2 && !m->session->claim && !mqtt_save_prepare_qos2_publish(m->session))
         return ERR_BUSY;
     if (p->publish.qos == 2)
         mqtt_dedup_keep_digest(m->session, p->id, topic, p->publish.payload);

@@ -9,7 +9,8 @@
  * list clients that have left, because the values say who holds them.  The leader also walks slowly
  * through the whole bucket, to find expired sessions and whatever the pages have missed.
  *
- * clients.c implements the store, and orphans.c the pages and the leader's work. */
+ * clients.c implements the store, key_search.c its search, and orphans.c the pages and the leader's
+ * work. */
 #ifndef SERVER_JETSTREAM_CLIENTS_H
 #define SERVER_JETSTREAM_CLIENTS_H
 
@@ -25,6 +26,12 @@ void js_clients_fini(struct jetstream *js);
 /* Subscribes to the requests of other brokers.  Call it after each new connection. */
 void js_clients_listen(struct jetstream *js);
 void js_clients_on_message(struct jetstream *js, struct str text);
+
+/* These implement the members of the store with the same names. */
+struct key_search *js_begin_search(struct conn *c, struct str topic, struct str key,
+                                   struct wall_span span);
+enum err           js_search_result(const struct key_search *search);
+void               js_end_search(struct key_search *search);
 
 void js_orphans_init(struct jetstream *js);
 void js_orphans_fini(struct jetstream *js);

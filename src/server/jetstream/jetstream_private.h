@@ -123,6 +123,7 @@ struct log {
     uint64_t id;
     uint64_t first, head;     /* the oldest seq that the log has, and the newest known */
     uint64_t messages, bytes; /* the size of the log at the last poll */
+    uint64_t dedup_ms;        /* how long the stream remembers a Nats-Msg-Id */
     char     leader[64];      /* the name of the leading server; empty if there is none */
     uint32_t replicas, alive; /* the number of replicas, and how many respond */
     /* Whether the log needs a kept stream, and whether that stream is known to exist with the right
@@ -427,6 +428,8 @@ void publishing_fini(struct jetstream *js);
  *   LIMIT        the message with its headers exceeds the servers' max_payload */
 enum err publishing_start(struct server *s, struct conn *c, const struct publish_args *args,
                           const struct asker *who);
+/* Returns the message.id_hash of a publish of this connection with this idempotency key. */
+uint64_t publishing_id_hash(const struct conn *c, struct str key);
 /* Returns whether the number and the bytes of the publishes in flight allow another one. */
 bool publishing_has_room(const struct server *s);
 /* Handles a stream's reply to a publish.  `handle` and `attempt` come from the reply subject. */

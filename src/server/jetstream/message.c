@@ -2,6 +2,7 @@
 #include "server/jetstream/message.h"
 
 #include "base/blob.h"
+#include "base/hash.h"
 #include "base/mem.h"
 #include "base/utf8.h"
 #include "codec/base64.h"
@@ -126,6 +127,7 @@ message_from_nats(const struct stream_partition *partition, const struct nats_me
         blob_new(sizeof *m + topic.n + own.n + stored.n + sizeof RETAIN_HEADER + body.n);
     uint8_t *at  = (uint8_t *)(m + 1);
     m->seq       = seq;
+    m->id_hash   = hash64(in->header[NATS_HEADER_ID]);
     m->stored_us = read_time_us(in->header[NATS_HEADER_TIME]);
     m->lamport   = parse_number(cut_until(&own, ' '));
     m->time_us   = parse_number(cut_until(&own, ' '));

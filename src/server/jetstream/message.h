@@ -42,6 +42,7 @@ struct message {
     uint64_t time_us;
     /* When the servers stored the message, in microseconds since 1970; 0 if they did not say. */
     uint64_t stored_us;
+    uint64_t id_hash; /* the hash64() of its Nats-Msg-Id */
     /* Empty for a gap.  Also empty if the subject encodes no topic of this stream, or if the body
      * is longer than BODY_BYTES_MAX (16 MiB).  A message with an empty topic has an empty body too,
      * and is delivered to no client. */

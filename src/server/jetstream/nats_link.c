@@ -241,7 +241,7 @@ on_message(natsConnection *conn, natsSubscription *sub, natsMsg *msg, void *ctx)
                                 .data    = {(const uint8_t *)libnats.natsMsg_GetData(msg),
                                             (size_t)libnats.natsMsg_GetDataLength(msg)}};
     (void)conn, (void)sub;
-    for (int i = NATS_HEADER_ID + 1; i < NATS_HEADER_COUNT; i++) {
+    for (int i = 0; i < NATS_HEADER_COUNT; i++) {
         const char **value = NULL;
         int          count = 0;
         /* A publisher may use the same header names as the server.  The server adds its own headers

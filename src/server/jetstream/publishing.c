@@ -575,6 +575,15 @@ put_id(struct buf *to, struct jetstream *js, const struct conn *c, struct str ke
     js_append(to, (struct str){(const uint8_t *)text + from, sizeof text - from});
 }
 
+uint64_t
+publishing_id_hash(const struct conn *c, struct str key)
+{
+    struct jetstream *js = c->server->jetstream;
+    buf_reset(&js->text);
+    put_id(&js->text, js, c, key);
+    return hash64(buf_str(&js->text));
+}
+
 /* Gives the publish its wall-clock time and its Lamport time.  Sessions merge the logs by
  * wall-clock time, so each publish of this broker gets a later time than the one before, unless the
  * clock has stepped back by a millisecond or more. */

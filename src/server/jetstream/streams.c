@@ -491,6 +491,7 @@ apply_stream_info(struct log *l, const struct json_members *all, bool is_kept)
         l->missing_since.ms = 0;
         rewind_to(l, id, api_number(&state, "last_seq"));
     }
+    l->dedup_ms = api_number(&config, "duplicate_window") / NS_PER_MS;
     if (!l->bucket)
         compare_limits(l, &config, &state);
     apply_cluster_info(l, all, &config);

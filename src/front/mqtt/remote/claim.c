@@ -274,9 +274,10 @@ on_saved(struct client_claim *claim)
 {
     struct mqtt_session *s = session_of(claim);
     claim->is_wanted       = true;
-    claim->saved_round     = claim->writing_round;
     claim->is_confirmed    = claim->is_confirming && claim->asker_count == 0;
     mqtt_claim_schedule(claim, 0);
+    if (claim->round_state == ROUND_WRITING)
+        claim->round_state = ROUND_SAVED;
     if (s && !list_is_empty(&s->commit_link))
         mqtt_save_end_write(s);
     if (s && !s->conn)
@@ -476,8 +477,9 @@ step_held(struct client_claim *claim)
         mqtt_save_begin_write(s, &claim->saving);
         mqtt_value_put_session(value, s, &claim->extras);
         claim->value_bytes   = value->n;
-        claim->writing_round = claim->extras.round;
         claim->is_confirming = !s->conn;
+        if (claim->round_state == ROUND_CHANGED)
+            claim->round_state = ROUND_WRITING;
         write_value(claim, value);
     } else if (!list_is_empty(&claim->waiters) || (s && !list_is_empty(&s->unanswered))) {
         mqtt_claim_schedule(claim, POLL_MS);
@@ -605,6 +607,7 @@ void
 mqtt_claim_on_departure(struct mqtt_session *s)
 {
     s->claim->is_confirming = s->claim->is_confirmed = false;
+    mqtt_held_end_search(s->claim);
     mqtt_claim_save(s->claim, 0);
 }
 

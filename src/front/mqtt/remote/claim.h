@@ -51,9 +51,10 @@ enum claim_state {
 struct claim_extras {
     uint64_t connection; /* random id of the latest connection */
     /* The round of QoS 2 publishes, and its highest packet id that has been stored; see held.c. */
-    uint64_t round;
-    uint16_t stored_id;
-    bool     skips_qos0; /* the client may have got QoS 0 messages beyond its position */
+    uint64_t         round;
+    uint16_t         stored_id;
+    struct wall_span span; /* brokers accept the publishes of this round only during that time */
+    bool             skips_qos0; /* the client may have got QoS 0 messages beyond its position */
 };
 
 struct client_claim {
@@ -84,7 +85,9 @@ struct client_claim {
     struct claim_extras extras;
     uint16_t            accepted_id; /* the highest packet id of this round */
     bool                is_resumed, has_failed_publish;
-    uint64_t            writing_round, saved_round;
+    enum { ROUND_SAVED, ROUND_CHANGED, ROUND_WRITING } round_state;
+    struct wall_span   earlier_span; /* extras.span when the client connected */
+    struct key_search *search;       /* for the publish that waits, or NULL */
     /* A will that is published, but may not be stored yet.  The value keeps it meanwhile. */
     struct {
         struct stored_will *message;
@@ -150,9 +153,12 @@ MUST_USE enum err mqtt_held_send_will(struct mqtt_session *s);
  * that has failed, and schedules the claim. */
 bool mqtt_held_settle_will(struct client_claim *claim);
 
-/* Call these for each new QoS 2 publish.  The first returns false if the publish has to wait until
- * the conn is resumed, and the second returns its idempotency key. */
-bool       mqtt_held_prepare_qos2(struct mqtt_session *s, const struct mqtt_packet *p);
+/* Call this first for each QoS 2 publish.  If the log has the message from an earlier connection,
+ * its packet id then waits for PUBREL.  Returns false if the publish has to wait until the conn is
+ * resumed. */
+bool mqtt_held_prepare_qos2(struct mqtt_session *s, const struct mqtt_packet *p, struct str topic);
+void mqtt_held_end_search(struct client_claim *claim);
+/* Returns the idempotency key of a new QoS 2 publish. */
 struct str mqtt_held_qos2_key(const struct mqtt_session *s, const struct mqtt_packet *p,
                               struct str topic, char room[CLAIM_KEY_BYTES]);
 void       mqtt_held_on_qos2_outcome(struct mqtt_session *s, uint16_t id, enum err err);

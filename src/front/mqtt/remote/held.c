@@ -9,7 +9,10 @@
  * client reuses the packet id.  The key therefore contains the number of a round, within which
  * packet ids only rise.  With the ids 7, 8, 1, 2, the broker begins a new round before 1: it waits
  * until 7 and 8 are stored, and until the value has the new number.  The first new publish of a
- * connection also begins a round. */
+ * connection also begins a round.
+ *
+ * The log remembers a key only for minutes, so the broker has to search it for a later repeat.  To
+ * keep that search short, a round lasts for ROUND_MS, and the value says when it began and ends. */
 #include "base/blob.h"
 #include "base/hash.h"
 #include "base/mem.h"
@@ -19,7 +22,7 @@
 
 #include <stdio.h>
 
-enum { POLL_MS = 10, SUBSCRIPTION_BYTES = 16 };
+enum { POLL_MS = 10, ROUND_MS = 10000, SUBSCRIPTION_BYTES = 16 };
 
 /* ---- arriving ---- */
 
@@ -38,11 +41,10 @@ mqtt_held_load(struct client_claim *claim, const struct value_head *head)
     if (!s)
         return NULL;
     mqtt_value_get_session(head, s, &claim->extras);
-    claim->saved_round = claim->extras.round;
-    s->claim           = claim;
-    s->has_saved_will  = s->will != NULL;
-    s->stamp           = server_stamp(s->server);
-    s->will_at         = s->will ? after_disconnect(s, s->will->delay_s) : MONO_NEVER;
+    s->claim          = claim;
+    s->has_saved_will = s->will != NULL;
+    s->stamp          = server_stamp(s->server);
+    s->will_at        = s->will ? after_disconnect(s, s->will->delay_s) : MONO_NEVER;
     s->ends_at = s->expiry_s == MQTT_NEVER_ENDS ? MONO_NEVER : after_disconnect(s, s->expiry_s);
     if (claim->ends_session)
         s->ends_at = server_now(s->server);
@@ -67,7 +69,8 @@ mqtt_held_on_connect(struct mqtt_session *s, bool is_present)
     claim->extras.skips_qos0  = false;
     claim->extras.connection  = mqtt_random(claim->mqtt);
     claim->accepted_id        = claim->extras.stored_id;
-    claim->is_resumed         = is_present;
+    claim->earlier_span       = claim->extras.span;
+    claim->is_resumed         = claim->extras.span.until.ms != 0;
     claim->has_failed_publish = false;
     /* Unfinished history now ends here, and newer messages are delivered normally. */
     for (uint32_t i = 0; i < s->subscriptions.count; i++)
@@ -214,21 +217,79 @@ mqtt_held_settle_will(struct client_claim *claim)
 
 /* ---- QoS 2 publishes ---- */
 
+void
+mqtt_held_end_search(struct client_claim *claim)
+{
+    if (claim->search)
+        claim->mqtt->claims->store->end_search(claim->search);
+    claim->search = NULL;
+}
+
+/* Returns OK if the log has this publish although it has forgotten its key; NOTFOUND; or BUSY. */
+static enum err
+find_original(struct mqtt_session *s, const struct mqtt_packet *p, struct str topic)
+{
+    struct client_claim        *claim = s->claim;
+    const struct session_store *store = claim->mqtt->claims->store;
+    char                        key[CLAIM_KEY_BYTES];
+    if (!claim->search && mqtt_topic_refusal(topic) == 0)
+        claim->search = store->begin_search(s->conn, topic, mqtt_held_qos2_key(s, p, topic, key),
+                                            claim->earlier_span);
+    return claim->search ? store->search_result(claim->search) : ERR_NOTFOUND;
+}
+
+static bool
+has_unanswered_publishes(const struct mqtt_session *s)
+{
+    return mqtt_queued_ack_count(conn_state(s->conn)) > 0 || !list_is_empty(&s->unanswered);
+}
+
+static void
+extend_round(struct mqtt_session *s, struct wall now)
+{
+    struct wall_span *span = &s->claim->extras.span;
+    if (now.ms < span->from.ms) /* the clock has been set back */
+        span->from = now;
+    else
+        span->until.ms = now.ms + ROUND_MS;
+    s->claim->round_state = ROUND_CHANGED;
+    mqtt_save_now(s);
+}
+
 bool
-mqtt_held_prepare_qos2(struct mqtt_session *s, const struct mqtt_packet *p)
+mqtt_held_prepare_qos2(struct mqtt_session *s, const struct mqtt_packet *p, struct str topic)
 {
     struct client_claim *claim = s->claim;
-    if (s->expiry_s == 0)
+    if (s->expiry_s == 0 || mqtt_is_awaiting_pubrel(s, p->id))
         return true;
-    if (p->id <= claim->accepted_id || (claim->is_resumed && !p->publish.dup)) {
-        if (mqtt_queued_ack_count(conn_state(s->conn)) > 0 || !list_is_empty(&s->unanswered))
+    if (claim->round_state != ROUND_SAVED)
+        return false;
+    struct wall now = server_wall(s->server);
+    bool is_over    = now.ms < claim->extras.span.from.ms || now.ms > claim->extras.span.until.ms;
+    if (p->id <= claim->accepted_id || (claim->is_resumed ? !p->publish.dup : is_over)) {
+        if (has_unanswered_publishes(s))
             return false;
+        mqtt_held_end_search(claim);
         claim->extras.round++;
+        claim->extras.span.from = now;
         claim->extras.stored_id = claim->accepted_id = 0;
         claim->is_resumed = claim->has_failed_publish = false;
-        mqtt_save_now(s);
+        extend_round(s, now);
+        return false;
     }
-    return claim->saved_round == claim->extras.round;
+    enum err e = claim->is_resumed ? find_original(s, p, topic) : ERR_NOTFOUND;
+    if (e == ERR_BUSY || (e == ERR_OK && has_unanswered_publishes(s)))
+        return false; /* `stored_id` must not pass a publish that may still fail */
+    if (e == ERR_OK) {
+        mqtt_set_awaiting_pubrel(s, p->id, true);
+        ((struct mqtt_conn *)conn_state(s->conn))->incoming_in_flight++;
+        mqtt_held_on_qos2_outcome(s, p->id, ERR_OK);
+    } else if (is_over) { /* a repeat has to keep its key, and therefore its round */
+        extend_round(s, now);
+        return false;
+    }
+    mqtt_held_end_search(claim);
+    return true;
 }
 
 struct str

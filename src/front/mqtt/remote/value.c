@@ -95,6 +95,8 @@ mqtt_value_put_session(struct buf *out, struct mqtt_session *s, const struct cla
     mqtt_field_put(out, extras->connection);
     mqtt_field_put(out, extras->round);
     mqtt_field_put(out, extras->stored_id);
+    mqtt_field_put(out, (uint64_t)extras->span.from.ms);
+    mqtt_field_put(out, (uint64_t)extras->span.until.ms);
     put_visit(out, &s->visit);
     mqtt_field_put(out, s->seen_stamp);
     for (uint32_t i = 0; s->expiry_s > 0 && i < s->seen.count; i++)
@@ -265,6 +267,8 @@ mqtt_value_get_session(const struct value_head *head, struct mqtt_session *s,
     extras->connection = mqtt_field_get(&from);
     extras->round      = mqtt_field_get(&from);
     extras->stored_id  = (uint16_t)mqtt_field_get(&from);
+    extras->span.from  = get_time(&from);
+    extras->span.until = get_time(&from);
     get_visit(&from, s);
     s->resumes_by_vector = true;
     uint64_t stamp       = mqtt_field_get(&from);
