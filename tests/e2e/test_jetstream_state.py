@@ -95,6 +95,23 @@ def test_an_absent_session_is_in_no_broker(cluster):
         wait_for(lambda: not session_subjects(direct), what="the ended sessions to leave the bucket")
 
 
+def test_a_resume_takes_one_write(cluster):
+    servers, a = start(cluster, 1)
+    sent = []
+    b = meddled_broker(cluster, servers, up=lambda op: sent.append(op) or op)
+    d = Device(a, "d", None)
+    d.subscribe("for/d")
+    d.leave()
+    with Device(b, "d", None) as d:
+        assert d.answer == RESUMED and sum(op.startswith(SESSION_WRITE) for op in sent) == 1
+        a.http("POST", "/topics/for/d?acks=0", b"at most once")
+        assert d.read() == (0x30, text(b"for/d") + b"at most once")
+        b.kill()
+    with Device(a, "d", None) as d:  # that one write has said that the client was connected
+        a.publish("for/d", "next")
+        assert d.message() == "next"
+
+
 def test_wills_of_dead_and_frozen_brokers_are_sent_once(cluster):
     _, killed, frozen, other = start(cluster, 3)
     with Device(killed, "lost", None, clean=True, will=True), Device(killed, "back", None, will=True), \

@@ -530,7 +530,8 @@ mqtt_connect(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
         mqtt_will_replicate(s);
         mqtt_save_will(s);
     }
-    mqtt_save_later(s);
+    if (!s->claim)
+        mqtt_save_later(s);
     /* The session now ends with this conn, so a restart must not restore it.  A session that has
      * just come from another broker has no main row yet, but the rows of its subscriptions. */
     if (s->expiry_s == 0 && is_present) {

@@ -39,7 +39,8 @@ enum {
      * feed receive the whole log for that long; a single one may come from a broker that died. */
     NOTICE_MS = 3000,
     WHOLE_MS  = 60000,
-    /* The tail grows backwards if so many sessions need older messages within CROWD_MS. */
+    /* The tail grows backwards if so many sessions read older messages without a pause of CROWD_MS.
+     */
     CROWD    = 32,
     CROWD_MS = 2000,
 };
@@ -145,6 +146,7 @@ advance_tail(struct log *l)
     uint64_t until = f->tail_end + FETCH_AHEAD;
     while (!needs_fetch(l, until))
         until--;
+    f->hole_reader->is_urgent = true;
     js_reader_read(f->hole_reader, f->tail_end + 1, until);
 }
 
@@ -208,24 +210,25 @@ on_backfilled(void *ctx)
 }
 
 bool
-feed_reach_back(struct log *l, uint64_t seen)
+feed_reach_back(struct log *l, uint64_t seen, bool is_reading)
 {
     struct feed *f = &l->feed;
-    if (js_has_elapsed(l->js, f->crowd_at, CROWD_MS) && !f->backfill) {
-        f->crowd_at = js_now(l->js);
-        f->crowd    = 0;
-    }
-    if (++f->crowd < CROWD || l->state != LOG_UP || seen + 1 < l->first ||
+    if (js_has_elapsed(l->js, f->crowd_at, CROWD_MS) && !f->backfill && !is_reading)
+        f->crowd = 0;
+    f->crowd_at = js_now(l->js);
+    f->crowd += !is_reading;
+    if (f->crowd < CROWD || l->state != LOG_UP || seen + 1 < l->first ||
         !mono_reached(js_now(l->js), f->backfill_allowed_at))
         return false;
     if (f->state != FEED_ON || f->backfill)
-        return true;
+        return !is_reading || (f->backfill && seen >= f->backfill_floor);
     uint64_t message_bytes = l->bytes / (l->messages + 1) + sizeof(struct message);
     if (f->window.bytes > share_of(l) ||
         f->tail_floor - seen > (share_of(l) - f->window.bytes) / message_bytes)
         return false;
-    f->backfill_floor = seen;
-    f->backfill       = js_reader_new(l, STR(">"), on_backfilled, l);
+    f->backfill_floor      = seen;
+    f->backfill            = js_reader_new(l, STR(">"), on_backfilled, l);
+    f->backfill->is_urgent = true;
     js_reader_read(f->backfill, seen + 1, f->tail_floor);
     return true;
 }

@@ -91,8 +91,8 @@ struct feed {
     struct reader *backfill;
     uint64_t       backfill_floor;
     struct mono    backfill_allowed_at; /* lies in the future after a failure */
-    uint64_t       crowd;               /* the calls of feed_reach_back() since `crowd_at` */
-    struct mono    crowd_at;
+    uint64_t       crowd;               /* the sessions that have read older messages lately */
+    struct mono    crowd_at;            /* the last such read */
 
     /* A sample: one message whose notice has not arrived yet, or 0, and when the message came. */
     uint64_t    unannounced_seq;
@@ -509,8 +509,9 @@ void feed_on_message(struct jetstream *js, const struct nats_message *m);
 void feed_on_notice(struct log *l, uint64_t seq, struct str topic);
 /* Reports that a session needs the messages after `seen`, which lie before the tail.  If many
  * sessions do, as after a broker's death, the feed reads them once for all.  The call then returns
- * true, and the session should wait for js_sessions_wake() and look again. */
-bool feed_reach_back(struct log *l, uint64_t seen);
+ * true, and the session should wait for js_sessions_wake() and look again.  Set `is_reading` if
+ * the session has a reader already. */
+bool feed_reach_back(struct log *l, uint64_t seen, bool is_reading);
 /* Updates the feed after a poll: turns on a feed that was starting, and drops the messages that
  * retention has removed from the log. */
 void feed_on_state(struct log *l);

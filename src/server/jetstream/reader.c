@@ -68,7 +68,8 @@ enter(struct reader *r, enum reader_state next)
     r->state = next;
     list_remove(&r->in_state);
     if (next == READER_WAITING)
-        list_push_back(&js->readers_waiting, &r->in_state);
+        list_push_back(r->is_urgent ? js->readers_waiting.next : &js->readers_waiting,
+                       &r->in_state);
     if (next == READER_BACKING_OFF)
         list_push_back(&js->readers_backing_off, &r->in_state);
 }
@@ -260,6 +261,14 @@ end_round(struct reader *r)
     start_waiting(js);
 }
 
+/* A get for exactly one number costs a server less than a search.  If that message is missing, the
+ * round ends there, and the first get of the next round finds out why. */
+static bool
+is_exact_get(const struct round *o, uint32_t index)
+{
+    return index > 0 && !o->has_pattern && !o->expects_holes;
+}
+
 static void
 on_answer(void *ctx, uint32_t index, const struct nats_message *reply)
 {
@@ -281,6 +290,7 @@ on_answer(void *ctx, uint32_t index, const struct nats_message *reply)
         is_missing = reply && str_eq(reply->header[NATS_HEADER_STATUS], STR("404"));
         m          = reply ? message_from_nats(&r->log->partition, reply, 0) : NULL;
     }
+    is_missing &= !is_exact_get(o, index);
     if (!reply)
         r->window = 1;
     if (!reply && r->log->js->is_connected)
@@ -328,9 +338,13 @@ request_message(struct reader *r, uint32_t index, uint64_t seq, bool has_pattern
 {
     struct jetstream *js = r->log->js;
     buf_reset(&js->text);
-    buf_sayf(&js->text, "{\"seq\":%llu,\"next_by_subj\":\"", (unsigned long long)seq);
-    js_append(&js->text, has_pattern ? buf_str(&r->pattern) : STR(">"));
-    js_append(&js->text, STR("\"}"));
+    buf_sayf(&js->text, "{\"seq\":%llu", (unsigned long long)seq);
+    if (!is_exact_get(r->round, index)) {
+        js_append(&js->text, STR(",\"next_by_subj\":\""));
+        js_append(&js->text, has_pattern ? buf_str(&r->pattern) : STR(">"));
+        js_append(&js->text, STR("\""));
+    }
+    js_append(&js->text, STR("}"));
     js->counts.reads++;
     r->round->pending++;
     js_send_request(

@@ -56,6 +56,7 @@ struct reader {
      * or js_reader_search().  The callback may free the reader. */
     void (*changed)(void *ctx);
     void *ctx;
+    bool  is_urgent; /* the owner sets this to put the next rounds ahead of those that wait */
 
     struct buf pattern; /* the subject pattern to match; empty for all subjects */
     /* The number of gets in the next round, and of rounds in a row that made no progress. */

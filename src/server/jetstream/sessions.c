@@ -34,6 +34,7 @@ enum {
     SCAN_MAX     = 4096,    /* messages that one pull may skip before other sessions get a turn */
     LIVE_WAIT_US = 3000000, /* how long a live message waits for an earlier stored one to arrive */
     STUB_DISTANCE_MAX = 4,  /* wanted stubs that lie this close together are fetched by one read */
+    READS_PER_TURN    = 16, /* see start_read() */
     PINS_EXTRA        = 16, /* a session keeps this many pins, plus one for each filter */
 };
 
@@ -64,6 +65,7 @@ struct js_session {
     /* is_new_only: deliver no message from before the first pin (FROM_LATEST).  has_lsns: the
      * session is the main one of an MQTT client. */
     bool                is_new_only, has_lsns;
+    uint32_t            read_count;
     struct live_backlog live;
     struct buf          pins; /* an array of struct pin, oldest first */
     struct list         ready, waiting;
@@ -357,6 +359,16 @@ reader_for(struct js_session *s, uint64_t i)
     return s->reader[i];
 }
 
+/* When thousands of sessions resume, each waits for its turn once, and then makes several reads in
+ * a row.  Its messages thus arrive together, and its MQTT session is written once for all. */
+static void
+start_read(struct js_session *s, uint64_t i, uint64_t last)
+{
+    struct reader *r = reader_for(s, i);
+    r->is_urgent     = s->read_count++ % READS_PER_TURN != 0;
+    js_reader_read(r, s->seen[i] + 1, last);
+}
+
 static bool
 is_deleted(const struct log *l, struct message *m)
 {
@@ -418,10 +430,13 @@ peek_history(struct js_session *s, uint64_t i, struct message **m)
         drop_reader(s, i);
         return NEXT_NONE;
     }
-    if (!r && feed_reach_back(l, s->seen[i]))
+    bool is_in_tail = l->feed.state == FEED_ON && s->seen[i] >= l->feed.tail_floor;
+    if (!is_in_tail && feed_reach_back(l, s->seen[i], r != NULL)) {
+        drop_reader(s, i);
         wait_for(s, BIT(i));
-    else
-        js_reader_read(reader_for(s, i), s->seen[i] + 1, limit);
+    } else {
+        start_read(s, i, limit);
+    }
     return NEXT_PENDING;
 }
 
@@ -438,7 +453,7 @@ fetch_stubs(struct js_session *s, uint64_t i)
         if (m && m->is_stub && wants_message(s, l, m))
             last = seq;
     }
-    js_reader_read(reader_for(s, i), first, last);
+    start_read(s, i, last);
     return NEXT_PENDING;
 }
 

@@ -1,7 +1,8 @@
 /* claim.c - takes, writes and releases the values of clients.
  *
  *     READING -> FOUND -> TAKING -> HELD -> RELEASING
- *        ^         |
+ *        ^        | ^
+ *        |        v |
  *        `----- ASKING
  *
  * A key without a value goes from READING to HELD, and its first write decides who has it.
@@ -30,9 +31,12 @@ enum {
 
 #define TO(state) (1u << CLAIM_##state)
 static const uint8_t allowed[] = {
-    [CLAIM_READING] = TO(FOUND) | TO(HELD), [CLAIM_FOUND] = TO(ASKING) | TO(TAKING),
-    [CLAIM_ASKING] = TO(READING),           [CLAIM_TAKING] = TO(READING) | TO(HELD),
-    [CLAIM_HELD] = TO(RELEASING),           [CLAIM_RELEASING] = 0,
+    [CLAIM_READING]   = TO(FOUND) | TO(HELD),
+    [CLAIM_FOUND]     = TO(ASKING) | TO(TAKING),
+    [CLAIM_ASKING]    = TO(READING) | TO(FOUND),
+    [CLAIM_TAKING]    = TO(READING) | TO(HELD),
+    [CLAIM_HELD]      = TO(RELEASING),
+    [CLAIM_RELEASING] = 0,
 };
 
 #define WAITER_OF(node) LIST_OF(node, struct mqtt_conn, claim_link)
@@ -366,7 +370,23 @@ on_holder_silent(struct server *server, uint64_t handle, const struct store_repl
     struct client_claim *claim = pool_find(&server_mqtt(server)->claims->pool, handle);
     (void)reply;
     if (claim && claim->state == CLAIM_ASKING)
-        enter(claim, CLAIM_READING);
+        enter(claim, CLAIM_FOUND); /* if the value has changed meanwhile, the write fails */
+}
+
+/* For a client that waits, the same write marks the session as connected, which saves another. */
+static void
+take_value(struct client_claim *claim, const struct value_head *head)
+{
+    struct buf *value   = begin_own_value(claim);
+    bool        resumes = !list_is_empty(&claim->waiters) && !head->has_will &&
+                   !mqtt_value_has_expired(claim->mqtt->server, head);
+    if (resumes)
+        mqtt_value_put_resumed(value, head);
+    else
+        render(value, head->body);
+    claim->resumed_expiry_s = resumes ? head->expiry_s : 0;
+    enter(claim, CLAIM_TAKING);
+    write_value(claim, value);
 }
 
 static void
@@ -393,10 +413,7 @@ step_found(struct client_claim *claim)
         mqtt->claims->store->ask_release(mqtt->server, &head.claim, on_holder_silent,
                                          pool_handle(claim));
     } else {
-        struct buf *value = begin_own_value(claim);
-        render(value, head.body);
-        enter(claim, CLAIM_TAKING);
-        write_value(claim, value);
+        take_value(claim, &head);
     }
 }
 
@@ -476,8 +493,9 @@ step_held(struct client_claim *claim)
         mqtt_history_save_progress(s);
         mqtt_save_begin_write(s, &claim->saving);
         mqtt_value_put_session(value, s, &claim->extras);
-        claim->value_bytes   = value->n;
-        claim->is_confirming = !s->conn;
+        claim->value_bytes      = value->n;
+        claim->is_confirming    = !s->conn;
+        claim->resumed_expiry_s = 0;
         if (claim->round_state == ROUND_CHANGED)
             claim->round_state = ROUND_WRITING;
         write_value(claim, value);
@@ -600,7 +618,12 @@ mqtt_claim_on_connect(struct mqtt_session *s, bool is_present)
     }
     s->claim = claim;
     mqtt_held_on_connect(s, is_present);
-    mqtt_save_await_commit(s);
+    if (is_present && !s->will && s->expiry_s > 0 && s->expiry_s == claim->resumed_expiry_s &&
+        !s->is_save_urgent)
+        claim->write_at = mono_after(server_now(s->server), CLAIM_LAZY_MS); /* for its address */
+    else
+        mqtt_save_await_commit(s);
+    claim->resumed_expiry_s = 0;
 }
 
 void

@@ -72,6 +72,8 @@ struct client_claim {
     /* The brokers that have asked for this claim.  Any further ones wait for their timeout. */
     uint64_t asker[CLAIM_ASKERS_MAX];
     uint32_t asker_count;
+    /* If not 0, the stored value already fits a CONNECT with this expiry and without a will. */
+    uint32_t resumed_expiry_s;
     size_t   value_bytes; /* an upper bound, apart from handshakes since the last write */
     uint32_t slot;        /* see session_store.list(); 0 if the store is untouched */
     bool     is_busy;     /* a read or write is in flight */
@@ -121,7 +123,7 @@ void mqtt_claims_fini(struct mqtt_server *mqtt);
 MUST_USE enum err mqtt_claim_acquire(struct conn *c, const struct mqtt_connect *k,
                                      uint32_t expiry_s);
 /* Call this when a session has got its conn and its will.  It sets s->claim if the client needs a
- * value, or has one that must be removed.  CONNACK then waits for the write. */
+ * value, or has one that must be removed.  CONNACK then waits for any write that is needed. */
 void mqtt_claim_on_connect(struct mqtt_session *s, bool is_present);
 /* Call this when the session has lost its conn, and again before it is freed. */
 void mqtt_claim_on_departure(struct mqtt_session *s);

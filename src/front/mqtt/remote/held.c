@@ -53,7 +53,8 @@ mqtt_held_load(struct client_claim *claim, const struct value_head *head)
         mqtt_sys_subscribe(s, s->subscriptions.at[i]->filter, false);
     for (uint32_t i = 0; i < s->shared.count; i++)
         mqtt_share_rejoin(s, s->shared.at[i]->filter);
-    if (head->left_at.ms == 0) /* the value has to say since when the client is away */
+    /* Unless the client connects now, the value has to say since when it is away. */
+    if (head->left_at.ms == 0 || claim->resumed_expiry_s != 0)
         mqtt_claim_save(claim, CLAIM_SOON_MS);
     return s;
 }

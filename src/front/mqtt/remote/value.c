@@ -6,6 +6,7 @@
 #include "core/topics/filter.h"
 #include "core/types/types_record.h"
 #include "core/types/vector.h"
+#include "front/render.h"
 
 #include <stdio.h>
 
@@ -79,6 +80,20 @@ put_subscriptions(struct buf *out, const struct subscriptions *all)
         mqtt_field_put_text(out, str_of(w->history ? w->history : ""));
         mqtt_field_put(out, w->history_last);
     }
+}
+
+void
+mqtt_value_put_resumed(struct buf *out, const struct value_head *head)
+{
+    struct str rest = head->rest;
+    mqtt_field_put_text(out, head->client);
+    mqtt_field_put_text(out, head->owner);
+    mqtt_field_put(out, head->expiry_s);
+    mqtt_field_put(out, 0); /* left_at */
+    mqtt_field_put(out, head->has_will);
+    mqtt_field_put(out, mqtt_field_get(&rest)); /* the session's id */
+    mqtt_field_put(out, mqtt_field_get(&rest) | SESSION_SKIPS_QOS0);
+    render(out, rest);
 }
 
 void

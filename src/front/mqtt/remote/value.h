@@ -31,6 +31,8 @@ void mqtt_value_get_session(const struct value_head *head, struct mqtt_session *
 
 /* Begins a value.  A body has to follow, from an earlier value or from the next function. */
 void mqtt_value_put_claim(struct buf *out, const struct claim_name *claim);
+/* Copies the body of an earlier value, changed to say that the client is connected. */
+void mqtt_value_put_resumed(struct buf *out, const struct value_head *head);
 /* For a connected session, call mqtt_session_update_seen() first. */
 void mqtt_value_put_session(struct buf *out, struct mqtt_session *s,
                             const struct claim_extras *extras);
