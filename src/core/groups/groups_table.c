@@ -526,13 +526,13 @@ groups_restore_record(struct groups *gs, const struct record *r, uint64_t age_ms
     uint64_t   part[3], generation;
     int        parts;
     struct str body = r->body;
+    gs->now         = now; /* also for an owner record, whose group must not seem long gone */
     if (!read_key(r->key, part, &parts) || !group_parse_number(&body, &generation))
         return;
     bool          was_known = groups_peek(gs, part[0]);
     struct group *g         = groups_by_id(gs, part[0]);
     bool          is_own    = parts > 1 && part[1] == gs->writer;
     bool          is_new    = !vector_has(&gs->heads, r->mark);
-    gs->now                 = now;
     (void)!vector_raise(&gs->heads, r->mark);
     g->stored += is_own;
     group_wake(g);
