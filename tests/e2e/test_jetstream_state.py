@@ -5,6 +5,7 @@ import base64
 import json
 import random
 import re
+import signal
 import struct
 import threading
 import time
@@ -110,6 +111,27 @@ def test_a_resume_takes_one_write(cluster):
     with Device(a, "d", None) as d:  # that one write has said that the client was connected
         a.publish("for/d", "next")
         assert d.message() == "next"
+
+
+@pytest.mark.parametrize("removed", [None, 1, 5])
+def test_a_resumed_session_reads_only_its_own_messages(cluster, removed):
+    servers = serve(cluster)
+    b = broker_of(cluster, *servers.options(1))
+    with Device(b, "resident", None) as resident, nats.Direct(servers[0]) as direct:
+        resident.subscribe("end")  # so the broker learns the topics of all messages
+        a = broker_of(cluster, *servers.options(1))
+        d = Device(a, "d", None)
+        d.subscribe("for/0")
+        d.leave()
+        publish_lines(a, [{"topic": f"for/{i}", "body": str(k)} for k in range(40) for i in range(10)])
+        a.publish("end", "x")
+        resident.message()
+        if removed:
+            direct.api("STREAM.MSG.DELETE.hearsay-hearsay-0", {"seq": 10 * removed + 1, "no_erase": True})
+        before, missed = b.metric("nats_reads_total"), [str(k) for k in range(40) if k != removed]
+        with Device(b, "d", None) as d:
+            assert [d.message() for _ in missed] == missed
+        assert removed or b.metric("nats_reads_total") - before <= 40
 
 
 def test_wills_of_dead_and_frozen_brokers_are_sent_once(cluster):
@@ -370,6 +392,18 @@ def test_lost_users_never_open_a_broker(cluster, accident):
         direct.api("STREAM.DELETE.hearsay-hearsay-has-users")
     a.restart()
     assert statuses(a) == [201, 201]
+
+
+def test_a_user_of_the_file_hides_a_stored_one_only_while_it_is_there(cluster, tmp_path):
+    servers, a = start(cluster, 1)
+    close_cluster(a)
+    config = tmp_path / "hearsay.conf"
+    config.write_text(f'[user "anonymous"]\npublish = #\n[user "boss"]\nhash = {digest("another")}\n')
+    b = broker_of(cluster, *servers.options(), "--config", "hearsay.conf")
+    assert statuses(b) == [201, 401]
+    config.write_text("")
+    b.process.send_signal(signal.SIGHUP)
+    wait_for(lambda: statuses(b) == [401, 201])
 
 
 def test_a_broker_that_cannot_read_its_users_serves_nobody(cluster):

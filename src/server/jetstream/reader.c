@@ -17,8 +17,6 @@
 enum {
     WINDOW_FIRST = 1,
     WINDOW_MAX   = 64,
-    /* the window is limited so that a round's replies are about this size */
-    ROUND_BYTES = 1 << 20,
     /* If at most this many messages remain, all are read without the pattern, which needs no
      * confirmation by the leader. */
     UNFILTERED_MAX = 8,
@@ -131,7 +129,8 @@ free_round(struct reader *r)
     for (uint32_t i = 0; r->round && i < WINDOW_MAX + 2; i++)
         blob_drop(r->round->message[i]);
     mem_free(r->round);
-    r->round = NULL;
+    r->round      = NULL;
+    r->pick_count = 0;
 }
 
 /* Handles a reply that says that there is no message from `next` on.  A replica may lag, so the
@@ -191,6 +190,20 @@ chain_replies(struct reader *r)
     r->window = r->window < 1 ? 1 : r->window > WINDOW_MAX ? WINDOW_MAX : r->window;
 }
 
+/* Ordinary rounds continue from the first message that has not arrived. */
+static void
+queue_picks(struct reader *r)
+{
+    for (uint32_t i = 0; i < r->pick_count; i++) {
+        struct message *m = r->round->message[i];
+        if (!m || m->seq != r->pick[i])
+            return;
+        blob_keep(m);
+        push_message(r, m);
+        js_observe_stamp(r->log->js, m->lamport);
+    }
+}
+
 static uint64_t
 middle_of(const struct reader *r)
 {
@@ -243,6 +256,8 @@ end_round(struct reader *r)
     r->needs_leader = false;
     if (r->since_us != 0)
         has_progressed = narrow_search(r);
+    else if (r->pick_count > 0)
+        queue_picks(r);
     else
         chain_replies(r);
     adjust_concurrency(js, r->round->bytes);
@@ -397,6 +412,12 @@ start_round(struct reader *r)
         request_message(r, 0, middle_of(r), false);
         return;
     }
+    if (r->pick_count > 0) {
+        o->count = r->pick_count;
+        for (uint32_t i = 0; i < o->count; i++)
+            request_message(r, i, r->pick[i], false);
+        return;
+    }
     o->has_pattern   = r->pattern.n > 0 && is_up && left > UNFILTERED_MAX;
     o->count         = r->needs_leader && is_up ? 1 : left < r->window ? (uint32_t)left : r->window;
     o->expects_holes = !l->bucket && (l->js->deletions || l->js->has_removing_rules);
@@ -434,6 +455,14 @@ js_reader_read(struct reader *r, uint64_t next, uint64_t target)
     r->target = target;
     enter(r, READER_WAITING);
     start_waiting(r->log->js);
+}
+
+void
+js_reader_pick(struct reader *r, const uint64_t *seq, uint32_t count)
+{
+    memcpy(r->pick, seq, count * sizeof *seq);
+    r->pick_count = count > 1 ? count : 0;
+    js_reader_read(r, seq[0], seq[count - 1]);
 }
 
 void

@@ -38,6 +38,9 @@
  * was discarded.  The owner is not told; it finds the queue empty, and reads from `next` again. */
 enum { READ_BYTES_MAX = 64 << 20 };
 
+/* A round asks for as many messages as make about ROUND_BYTES. */
+enum { ROUND_BYTES = 1 << 20, PICKS_MAX = 16 };
+
 enum reader_state {
     READER_IDLE,        /* no round is pending; the owner may start one */
     READER_WAITING,     /* too many rounds of other readers are running */
@@ -61,9 +64,11 @@ struct reader {
     struct buf pattern; /* the subject pattern to match; empty for all subjects */
     /* The number of gets in the next round, and of rounds in a row that made no progress. */
     uint32_t      window, failures;
-    bool          needs_leader; /* a replica found nothing, so the next round asks the leader */
-    uint64_t      since_us;     /* the time that js_reader_search() looks for; else 0 */
-    struct round *round;        /* the round in flight, or NULL */
+    bool          needs_leader;    /* a replica found nothing, so the next round asks the leader */
+    uint64_t      since_us;        /* the time that js_reader_search() looks for; else 0 */
+    uint64_t      pick[PICKS_MAX]; /* the numbers for the next round; see js_reader_pick() */
+    uint32_t      pick_count;
+    struct round *round; /* the round in flight, or NULL */
     /* Nodes in the engine's lists of readers by state and of readers with queued messages, and the
      * list of this reader's requests. */
     struct list in_state, holding, requests;
@@ -92,6 +97,9 @@ void js_reader_free(struct reader *r);
  * advanced r->next, and then becomes IDLE again, usually before it has reached `target`.  The queue
  * may be empty then, if no message in the rest of the range matches. */
 void js_reader_read(struct reader *r, uint64_t next, uint64_t target);
+/* The same from the first to the last of up to PICKS_MAX rising numbers, if the owner wants no
+ * message in between.  The reader then asks for all of them at once. */
+void js_reader_pick(struct reader *r, const uint64_t *seq, uint32_t count);
 /* Starts a binary search for the first message that the servers stored at or after `since_us`
  * (microseconds since 1970).  The reader must be IDLE.  When it is IDLE again, `next` is the
  * sequence number of that message, or lies after the end of the log if there is none.  Nothing is

@@ -34,7 +34,7 @@ enum {
     SCAN_MAX     = 4096,    /* messages that one pull may skip before other sessions get a turn */
     LIVE_WAIT_US = 3000000, /* how long a live message waits for an earlier stored one to arrive */
     STUB_DISTANCE_MAX = 4,  /* wanted stubs that lie this close together are fetched by one read */
-    READS_PER_TURN    = 16, /* see start_read() */
+    READS_PER_TURN    = 16, /* see prepare_read() */
     PINS_EXTRA        = 16, /* a session keeps this many pins, plus one for each filter */
 };
 
@@ -66,6 +66,7 @@ struct js_session {
      * session is the main one of an MQTT client. */
     bool                is_new_only, has_lsns;
     uint32_t            read_count;
+    uint32_t            last_bytes; /* the size of the last message that it delivered, or 0 */
     struct live_backlog live;
     struct buf          pins; /* an array of struct pin, oldest first */
     struct list         ready, waiting;
@@ -361,12 +362,12 @@ reader_for(struct js_session *s, uint64_t i)
 
 /* When thousands of sessions resume, each waits for its turn once, and then makes several reads in
  * a row.  Its messages thus arrive together, and its MQTT session is written once for all. */
-static void
-start_read(struct js_session *s, uint64_t i, uint64_t last)
+static struct reader *
+prepare_read(struct js_session *s, uint64_t i)
 {
     struct reader *r = reader_for(s, i);
     r->is_urgent     = s->read_count++ % READS_PER_TURN != 0;
-    js_reader_read(r, s->seen[i] + 1, last);
+    return r;
 }
 
 static bool
@@ -435,9 +436,32 @@ peek_history(struct js_session *s, uint64_t i, struct message **m)
         drop_reader(s, i);
         wait_for(s, BIT(i));
     } else {
-        start_read(s, i, limit);
+        js_reader_read(prepare_read(s, i), s->seen[i] + 1, limit);
     }
     return NEXT_PENDING;
+}
+
+/* A stub does not tell the size of its message, so the session's last message is the estimate. */
+static void
+fetch_scattered_stubs(struct js_session *s, uint64_t i)
+{
+    const struct log  *l   = &s->js->log[i];
+    const struct feed *f   = &l->feed;
+    uint64_t           seq = s->seen[i] + 1, pick[PICKS_MAX] = {seq};
+    uint32_t           count = 1, count_max = s->last_bytes > 0 ? ROUND_BYTES / s->last_bytes : 1;
+    for (uint32_t scanned = 0; scanned < SCAN_MAX && count < count_max && count < PICKS_MAX;
+         scanned++) {
+        seq = window_search(&f->window, seq + 1, f->tail_end, &s->signatures);
+        if (seq > f->tail_end)
+            break;
+        struct message *m = window_at(&f->window, seq);
+        if (!wants_message(s, l, m))
+            continue;
+        if (!m->is_stub)
+            break;
+        pick[count++] = seq;
+    }
+    js_reader_pick(prepare_read(s, i), pick, count);
 }
 
 /* Starts to read the message whose stub is the session's next one in the tail, together with the
@@ -453,7 +477,10 @@ fetch_stubs(struct js_session *s, uint64_t i)
         if (m && m->is_stub && wants_message(s, l, m))
             last = seq;
     }
-    start_read(s, i, last);
+    if (last > first)
+        js_reader_read(prepare_read(s, i), first, last);
+    else
+        fetch_scattered_stubs(s, i);
     return NEXT_PENDING;
 }
 
@@ -561,9 +588,10 @@ js_pull(struct server *server, uint64_t session, struct entry *entry)
     else
         blob_keep(oldest);
     advance_past(s, from, oldest);
-    s->stamp   = higher(s->stamp, oldest->lamport);
-    *entry     = message_entry(oldest, js->log[from].id);
-    entry->lsn = find_lsn(s, &js->log[from], oldest);
+    s->last_bytes = (uint32_t)blob_bytes(oldest);
+    s->stamp      = higher(s->stamp, oldest->lamport);
+    *entry        = message_entry(oldest, js->log[from].id);
+    entry->lsn    = find_lsn(s, &js->log[from], oldest);
     return ERR_OK;
 }
 
