@@ -271,6 +271,7 @@ on_taken(struct client_claim *claim)
     claim->value_bytes  = claim->value.n;
     claim->is_confirmed = true;
     enter(claim, CLAIM_HELD);
+    wake_waiters(claim); /* the next step may have to wait in the queue */
 }
 
 static void
@@ -506,14 +507,27 @@ step_held(struct client_claim *claim)
     }
 }
 
+/* A claim goes to the front if the value that it has read would go stale, or if another broker
+ * would lose patience and take the client by force. */
+static void
+queue_claim(struct client_claim *claim)
+{
+    struct list *queue = &claim->mqtt->claims->queue;
+    if (claim->state == CLAIM_FOUND || claim->asker_count > 0) {
+        list_remove(&claim->link);
+        list_push_back(queue->next, &claim->link);
+    } else if (list_is_empty(&claim->link)) {
+        list_push_back(queue, &claim->link);
+    }
+}
+
 static void
 step(void *ctx)
 {
     struct client_claim *claim = ctx;
     struct mqtt_claims  *all   = claim->mqtt->claims;
     if (all->busy_count >= BUSY_MAX) {
-        if (list_is_empty(&claim->link))
-            list_push_back(&all->queue, &claim->link);
+        queue_claim(claim);
         return;
     }
     list_remove(&claim->link);
