@@ -17,7 +17,7 @@ import nats
 from browser_page import Page
 from client import Client
 from cluster import Cluster, JsonSocket, free_ports, hearsay, wait_for
-from cursors import Cursor
+from cursors import Cursor, strange
 
 pytestmark = pytest.mark.skipif(not nats.IS_INSTALLED, reason=nats.MISSING)
 LINES = {"Content-Type": "application/x-ndjson"}
@@ -160,13 +160,12 @@ def test_since(a, b):
 
 
 def test_a_subscription_begins_now(world, a):
-    # This broker follows no stream yet, and knows their heads only as they were up to a second ago.
-    # At the server of `a`, no message that `a` has acknowledged is still on its way.
+    # This broker follows no stream yet. A message whose notice is still on its way would count as new, hence Hearsay-After.
     options = ["--engine", "jetstream", "--nats", a.cluster()["engine"]["server"]]
     fresh = world.add(free_ports(1)[0], args=options).start(ready=False)
     try:
         fresh.wait_ready(60)
-        a.publish("now/x", "before")
+        assert fresh.publish("elsewhere", "x", headers={"Hearsay-After": a.publish("now/x", "before")["cursor"]})["causal"]
         sub = fresh.subscribe("now/#")
         a.publish("now/x", "after")
         sub.wait_count(1)
@@ -435,17 +434,20 @@ def test_covered(a, b):
         assert b.poll("fresh", a.publish("covered", "x")["cursor"], extra="&covered=1")[0] == []
 
 
-def test_after(a):
-    cursor = a.publish("after", "question")["cursor"]
-    assert_refused(a.http("POST", "/topics/after", b"y", {"Hearsay-After": cursor}), "only within a topic")
-    assert_refused(a.http("POST", "/topics/after", b"y", {"Hearsay-After": cursor, **LINES}), "only within a topic")
-    line = a.http("POST", "/topics", json.dumps({"topic": "after", "body": "y", "after": cursor}).encode(), LINES)
-    assert line.json()["code"] == "unsupported"
-    s = JsonSocket(a.port)
-    s.send({"type": "publish", "topic": "after", "message": "y", "after": cursor, "ack": True})
-    assert "only within a topic" in s.read()["error"]
+def test_after(a, b):
+    for i in range(20):
+        cursor = a.publish("after", "question")["cursor"]
+        assert b.publish("after", "answer", headers={"Hearsay-After": cursor})["causal"]
+    assert publish_lines(b, [{"topic": "after", "body": "line", "after": cursor}])[0]["causal"]
+    s = JsonSocket(b.port)
+    s.send({"type": "publish", "topic": "after", "message": "socket", "after": cursor, "ack": True})
+    assert s.read(30)["causal"]
     s.close()
-    assert bodies(a.read_all("after")) == ["question"]
+    assert bodies(a.read_all("after")) == ["question", "answer"] * 20 + ["line", "socket"]
+    for marks in strange(1), dict.fromkeys(Cursor(cursor).marks, 1 << 40):  # a deleted stream, and lost messages
+        unknown = Cursor(cursor)
+        unknown.marks = marks
+        assert not b.publish("after", "anyway", headers={"Hearsay-After": unknown.text()})["causal"]
 
 
 def test_order_within_a_topic(a, b):

@@ -4,7 +4,10 @@ What sessions and users do without faults is tested with both engines: see both_
 import base64
 import json
 import random
+import re
+import signal
 import struct
+import threading
 import time
 
 import pytest
@@ -13,13 +16,16 @@ import nats
 from cluster import pause, wait_for
 from mqtt import Wire, packet, subscribe, text
 from test_access import basic, digest
+from test_jetstream import publish_lines
 from test_jetstream_faults import RECOVERY_S, Worker
+from test_jetstream_feed import Meddler
 from test_jetstream_setup import broker_of, needs_nats, serve, wait_not_ready
 from test_mqtt_owners import NEW, PING, RESUMED, Device, visit
 
 pytestmark = needs_nats
 CLIENTS, RECORDS = "hearsay-hearsay-clients", "hearsay-hearsay-records"
 PUBACK, PUBREC, PUBREL, PUBCOMP = 0x40, 0x50, 0x62, 0x70
+SESSION_WRITE, MESSAGE_WRITE = b"HPUB hearsay.hearsay.clients.session.", b"HPUB hearsay.hearsay.log."
 BOSS = basic("boss", "secret")
 
 
@@ -29,6 +35,23 @@ def start(cluster, count, servers=1, **settings):
     for b in brokers:
         b.wait_ready(60)
     return servers, *brokers
+
+
+def meddled_broker(cluster, servers, **changes):
+    b = broker_of(cluster, *Meddler(cluster, servers[0], **changes).options, "--streams", "2", ready=False)
+    b.wait_ready(60)
+    return b
+
+
+def forget_keys(server):
+    """Shortens the duplicate_window of both streams, and waits until it has passed."""
+    with nats.Direct(server) as direct:
+        for i in range(2):
+            config = direct.api(f"STREAM.INFO.hearsay-hearsay-{i}")["config"]
+            direct.api(f"STREAM.UPDATE.hearsay-hearsay-{i}", {**config, "duplicate_window": 100_000_000})
+            probe = f"hearsay.hearsay.log.{i}.probe", b"", "Nats-Msg-Id: probe\r\n"
+            direct.request(*probe)
+            wait_for(lambda: "duplicate" not in direct.request(*probe))
 
 
 def wills(broker):
@@ -73,6 +96,44 @@ def test_an_absent_session_is_in_no_broker(cluster):
         wait_for(lambda: not session_subjects(direct), what="the ended sessions to leave the bucket")
 
 
+def test_a_resume_takes_one_write(cluster):
+    servers, a = start(cluster, 1)
+    sent = []
+    b = meddled_broker(cluster, servers, up=lambda op: sent.append(op) or op)
+    d = Device(a, "d", None)
+    d.subscribe("for/d")
+    d.leave()
+    with Device(b, "d", None) as d:
+        assert d.answer == RESUMED and sum(op.startswith(SESSION_WRITE) for op in sent) == 1
+        a.http("POST", "/topics/for/d?acks=0", b"at most once")
+        assert d.read() == (0x30, text(b"for/d") + b"at most once")
+        b.kill()
+    with Device(a, "d", None) as d:  # that one write has said that the client was connected
+        a.publish("for/d", "next")
+        assert d.message() == "next"
+
+
+@pytest.mark.parametrize("removed", [None, 1, 5])
+def test_a_resumed_session_reads_only_its_own_messages(cluster, removed):
+    servers = serve(cluster)
+    b = broker_of(cluster, *servers.options(1))
+    with Device(b, "resident", None) as resident, nats.Direct(servers[0]) as direct:
+        resident.subscribe("end")  # so the broker learns the topics of all messages
+        a = broker_of(cluster, *servers.options(1))
+        d = Device(a, "d", None)
+        d.subscribe("for/0")
+        d.leave()
+        publish_lines(a, [{"topic": f"for/{i}", "body": str(k)} for k in range(40) for i in range(10)])
+        a.publish("end", "x")
+        resident.message()
+        if removed:
+            direct.api("STREAM.MSG.DELETE.hearsay-hearsay-0", {"seq": 10 * removed + 1, "no_erase": True})
+        before, missed = b.metric("nats_reads_total"), [str(k) for k in range(40) if k != removed]
+        with Device(b, "d", None) as d:
+            assert [d.message() for _ in missed] == missed
+        assert removed or b.metric("nats_reads_total") - before <= 40
+
+
 def test_wills_of_dead_and_frozen_brokers_are_sent_once(cluster):
     _, killed, frozen, other = start(cluster, 3)
     with Device(killed, "lost", None, clean=True, will=True), Device(killed, "back", None, will=True), \
@@ -94,20 +155,60 @@ def test_wills_of_dead_and_frozen_brokers_are_sent_once(cluster):
             assert wills(other) == ["will/back", "will/lost", "will/moves", "will/stays"]
 
 
-def test_a_qos2_publish_that_only_the_log_has_is_not_stored_twice(cluster):
-    servers, a, b = start(cluster, 2)
-    message = text(b"once") + b"\0\7same"
-    with Device(a, "meter", None) as d, nats.Direct(servers[0]) as direct:
-        subject, before = stored_value(direct)
-        d.send(packet(0x34, message))
-        assert d.read() == (PUBREC, b"\0\7")
+@pytest.mark.parametrize("then", ["recovers", "dies"])
+def test_a_will_stays_in_the_servers_until_it_is_stored(cluster, then):
+    servers, other = start(cluster, 1)
+    is_leaderless = True
+
+    def misdirect(op):
+        return op.replace(MESSAGE_WRITE, b"HPUB nobody.") if is_leaderless else op
+    a = meddled_broker(cluster, servers, up=misdirect)
+    Device(a, "d", None, will=True).close()
+    wait_for(lambda: a.stderr().count("may not have been stored") >= 2, 30, "the will to fail twice")
+    if then == "dies":
         a.kill()
-        direct.request(subject, before)  # as if the broker had died between the two writes
+    else:
+        is_leaderless = False
+        wait_for(lambda: wills(other))
+    assert visit(other, "d", None) == RESUMED
+    assert wills(other) == ["will/d"]
+
+
+@pytest.mark.parametrize("when", ["soon", "late"])
+def test_a_qos2_publish_that_only_the_log_has_is_not_stored_twice(cluster, when):
+    servers, b = start(cluster, 1)
+    dying = threading.Event()
+
+    def drop_later_writes(op):
+        if op.startswith(MESSAGE_WRITE) and b"first" in op:
+            dying.set()
+        return b"" if (dying.is_set() and op.startswith(SESSION_WRITE)) or b"third" in op else op
+
+    def publishes(first, bodies):
+        return [packet(first, text(b"once") + bytes([0, i]) + body.encode()) for i, body in enumerate(bodies, 7)]
+
+    def complete(d, first, bodies):
+        ids = [bytes([0, 7 + i]) for i in range(len(bodies))]
+        d.send(*publishes(first, bodies))
+        assert [d.read() for _ in ids] == [(PUBREC, i) for i in ids]
+        d.send(*(packet(PUBREL, i) for i in ids))
+        assert [d.read() for _ in ids] == [(PUBCOMP, i) for i in ids]
+
+    def stored():
+        return [m["body"] for m in b.read_all("once") if m["body"] != "noise"]
+    a, bodies = meddled_broker(cluster, servers, up=drop_later_writes), ["first", "second", "third"]
+    publish_lines(b, [{"topic": topic, "body": "noise"} for topic in ["once", *"abcd"] * 20])
+    with Device(a, "meter", None) as d:
+        d.send(*publishes(0x34, bodies))
+        wait_for(lambda: stored() == bodies[:2])
+        a.kill()
+    if when == "late":
+        forget_keys(servers[0])
+        b.restart()
     with Device(b, "meter", None) as d:
-        for count, first in enumerate((0x3C, 0x34, 0x34), 1):  # the repeat, and two new messages with its packet id
-            d.send(packet(first, message), packet(PUBREL, b"\0\7"))
-            assert [d.read(), d.read()] == [(PUBREC, b"\0\7"), (PUBCOMP, b"\0\7")]
-            assert len(b.read_all("once")) == count
+        for count, first in enumerate((0x3C, 0x34, 0x3C), 1):  # the repeats, and new messages with their packet ids
+            complete(d, first, bodies)
+            assert stored() == bodies * count
 
 
 def test_simultaneous_connections_leave_one_owner(cluster):
@@ -130,14 +231,19 @@ def test_simultaneous_connections_leave_one_owner(cluster):
             w.close()
 
 
-def test_a_broker_without_the_client_loses_a_tie(cluster):
-    servers, a, b = start(cluster, 2)
-    with Device(a, "tied", None), nats.Direct(servers[0]) as direct:
-        subject, before = stored_value(direct)
-        with Device(b, "tied", None) as d:
-            direct.request(subject, before)  # as if the servers had let another broker take the same revision
-            d.subscribe("still/here")
-            assert b"still/here" in stored_value(direct)[1]
+def test_a_write_that_loses_a_tie_is_not_acknowledged(cluster):
+    servers, _ = start(cluster, 1, servers=3)
+
+    def add_rival(op):
+        """Another broker takes the session at the same moment, so its write has the same headers."""
+        if not (op.startswith(SESSION_WRITE) and b"too/late" in op):
+            return op
+        rival = bytearray(re.sub(rb" _INBOX\S+", b"", op, count=1))
+        rival[rival.index(b"\4tied") - 2] ^= 1  # the claim's id precedes the client's
+        return rival + op
+    with Device(meddled_broker(cluster, servers, up=add_rival), "tied", None) as d:
+        d.send(subscribe(b"too/late"))
+        assert d.read() is None
 
 
 def test_full_servers_take_no_new_sessions(cluster):
@@ -286,6 +392,18 @@ def test_lost_users_never_open_a_broker(cluster, accident):
         direct.api("STREAM.DELETE.hearsay-hearsay-has-users")
     a.restart()
     assert statuses(a) == [201, 201]
+
+
+def test_a_user_of_the_file_hides_a_stored_one_only_while_it_is_there(cluster, tmp_path):
+    servers, a = start(cluster, 1)
+    close_cluster(a)
+    config = tmp_path / "hearsay.conf"
+    config.write_text(f'[user "anonymous"]\npublish = #\n[user "boss"]\nhash = {digest("another")}\n')
+    b = broker_of(cluster, *servers.options(), "--config", "hearsay.conf")
+    assert statuses(b) == [201, 401]
+    config.write_text("")
+    b.process.send_signal(signal.SIGHUP)
+    wait_for(lambda: statuses(b) == [401, 201])
 
 
 def test_a_broker_that_cannot_read_its_users_serves_nobody(cluster):

@@ -3,6 +3,7 @@
 both_engines.txt lists the tests of their calls and answers. This file has the faults and limits of the engine."""
 import collections
 import contextlib
+import json
 import time
 
 import pytest
@@ -97,20 +98,65 @@ def test_brokers_with_the_same_address_work_together(cluster):
     wait_for(lambda: sum(m.got.qsize() for m in members) >= len(bodies), what="the messages of the share")
     assert sorted(workers.got) == sorted(endpoint.accepted()) == bodies
     assert sorted(message.payload.decode() for m in members for message in m.got.queue) == bodies
+    assert len(brokers[0].http("GET", "/sessions?all=1").json()["sessions"]) == len(members)
 
 
-def test_the_seventeenth_broker_serves_groups_when_another_has_gone(cluster):
+def test_more_brokers_than_the_embedded_engine_has_serve_groups_and_shares(cluster):
     use_servers(cluster)
-    first, (last,) = add_brokers(cluster, 16), add_brokers(cluster, 1)
-    make(first[0])
-    refusal = wait_for(lambda: (a := call(last, "g/take", wait=0)).status == 501 and a, what="the refusal")
-    assert b"16 brokers" in refusal.body
+    first, *_, last = add_brokers(cluster, 1) + add_brokers(cluster, 16) + add_brokers(cluster, 1)
+    make(first, topic="job")
+    wait_group(last)
+    first.publish("job", "x")
+    assert [m["body"] for m in take(last)] == ["x"]
+    with join(last, b"member", clean=True) as w:
+        first.publish("t/a", "shared")
+        assert w.read()[1].endswith(b"shared")
+        wait_for(lambda: b'"member"' in first.http("GET", "/sessions?all=1").body, what="the client in the list")
+    wait_for(lambda: first.http("GET", "/refusals?all=1").json()["missing"] == [], what="all brokers to answer")
+
+
+class Crowd(Worker):
+    """Sends the heartbeats of 32 old brokers that do not exist."""
+
+    def work(self, server):
+        with nats.Direct(server) as direct:
+            while not self.stops:
+                self.announce(direct, leaves=False)
+                pause(0.5)
+            self.announce(direct, leaves=True)
+
+    @staticmethod
+    def announce(direct, leaves):
+        for i in range(1, 33):
+            beat = json.dumps({"broker": f"{i:016x}", "rank": i, "host": "localhost", "ip": "127.0.0.1", "port": i, "leaves": leaves})
+            direct.socket.sendall(f"PUB hearsay.hearsay.brokers {len(beat)}\r\n{beat}\r\n".encode())
+        direct.api("INFO")
+
+
+def test_a_broker_beyond_the_limit_says_so_until_others_have_gone(cluster):
+    servers = use_servers(cluster)
+    (last,) = add_brokers(cluster, 1)
+    make(last)
+    crowd = Crowd("crowd", [servers[0]])
+    cluster.closers.append(lambda: setattr(crowd, "stops", True))
+    with join(last, b"member") as w, join(last, b"clean", clean=True) as other:
+        crowd.start()
+        assert w.read() is other.read() is None
+    refusal = call(last, "g/take", wait=0)
+    assert refusal.status == 501 and b"32 brokers" in refusal.body
     with Client(last) as member:
         assert member.subscribe(SHARE.decode(), 1) == [0x9E]
+    with Wire(last) as w:
+        assert w.connect(b"member", clean=False, version=5, props=b"\5\x11\0\0\xff\xff") == (1, 0)
+        first, body = w.read()
+        assert (first, body[0]) == (0xE0, 0x9E)
     last.publish("t/a", "job", headers={"Hearsay-Delay": "100ms"})
-    first[0].stop()
+    crowd.end()
     wait_group(last)
     assert [m["body"] for m in take(last)] == ["job"]
+    with Wire(last) as w:
+        assert w.connect(b"member", clean=False) == (1, 0)
+        assert w.read()[1].endswith(b"job")
 
 
 def test_a_share_outlasts_all_brokers_while_its_member_is_away(cluster):

@@ -16,6 +16,15 @@ heads_refresh(struct jetstream *js, struct head_wait *w, uint64_t logs,
             log_poll_soon(&js->log[i]);
 }
 
+void
+heads_refresh_all(struct jetstream *js, struct head_wait *w,
+                  void (*done)(struct head_wait *w, enum err err))
+{
+    heads_refresh(js, w, UINT64_MAX, done);
+    w->includes_records = true;
+    log_poll_soon(&js->bucket[BUCKET_RECORDS]);
+}
+
 /* Returns MORE if the wait goes on. */
 static enum err
 outcome_of(struct jetstream *js, const struct head_wait *w)
@@ -23,9 +32,10 @@ outcome_of(struct jetstream *js, const struct head_wait *w)
     enum err e = ERR_OK;
     if (js->server->life == LIFE_CLOSED)
         return ERR_UNAVAILABLE;
-    for (uint32_t i = 0; i < js->streams; i++) {
-        const struct log *l = &js->log[i];
-        if (!(w->logs >> i & 1) || (l->state == LOG_UP && l->answered_poll >= w->poll_number))
+    for (uint32_t i = 0; i < js->streams + w->includes_records; i++) {
+        const struct log *l = i < js->streams ? &js->log[i] : &js->bucket[BUCKET_RECORDS];
+        if ((!l->bucket && !(w->logs >> i & 1)) ||
+            (l->state == LOG_UP && l->answered_poll >= w->poll_number))
             continue;
         if (log_refuses_clients(l) || js_has_elapsed(js, w->began, JS_GIVE_UP_MS))
             return log_unavailable(l);
@@ -53,7 +63,7 @@ js_heads_check(struct jetstream *js)
     }
 }
 
-/* ---- covered=1 ---- */
+/* ---- covered=1 and Hearsay-After ---- */
 
 struct cursor_wait {
     struct head_wait  wait;
@@ -82,11 +92,25 @@ on_heads(struct head_wait *wait, enum err err)
     mem_free(w);
 }
 
+/* Returns the bit mask of the logs of which the cursor has seen more than this broker. */
+static uint64_t
+find_lagging_logs(const struct jetstream *js, const struct vector *cursor)
+{
+    uint64_t logs = 0;
+    for (uint32_t i = 0; i < js->streams; i++)
+        logs |= (uint64_t)(vector_seq(cursor, js->log[i].id) > js->log[i].head) << i;
+    return logs;
+}
+
+/* A read waits for one poll even beyond its deadline.  A publish does not, and neither does it wait
+ * for the messages of a deleted stream, which its client's cursor may name for ever. */
 enum err
 heads_await_cursor(struct conn *c, const struct await_args *args, uint64_t ref)
 {
-    struct jetstream *js = c->server->jetstream;
-    if (vector_covers(&js->heads, &args->vector) || args->vector.count > js->streams) {
+    struct jetstream *js      = c->server->jetstream;
+    uint64_t          lagging = find_lagging_logs(js, &args->vector);
+    if (vector_covers(&js->heads, &args->vector) || args->vector.count > js->streams ||
+        (args->kind == AWAIT_AFTER && lagging == 0)) {
         c->front->awaited(c, ref, vector_covers(&js->heads, &args->vector), 0);
         return ERR_OK;
     }
@@ -98,6 +122,8 @@ heads_await_cursor(struct conn *c, const struct await_args *args, uint64_t ref)
         .js = js, .conn = pool_handle(c), .ref = ref, .deadline = args->deadline};
     CHECK(vector_copy(&w->cursor, &args->vector) == ERR_OK);
     js->cursor_wait_count++;
-    heads_refresh(js, &w->wait, UINT64_MAX, on_heads);
+    heads_refresh(js, &w->wait, lagging, on_heads);
+    if (args->kind == AWAIT_AFTER)
+        w->wait.logs = 0;
     return ERR_OK;
 }

@@ -44,8 +44,6 @@ static const struct engine_facts facts = {
         {
             [FEATURE_PEERS] = "brokers have no links and need not be forgotten" BUT
                               "start and stop them as you like",
-            [FEATURE_AFTER] = "messages are in order only within a topic" BUT
-                              "leave out Hearsay-After, or the cursor of the publish",
         },
     .sessions = &js_session_store,
     .unknown  = "outcome unknown: the NATS servers did not answer in time; the message may be "
@@ -157,11 +155,6 @@ check_options(struct server *s, struct buf *problem)
                           "remove the option, or ask for no more than a majority");
         return ERR_INVALID;
     }
-    if (c->topic_retention > 0) {
-        buf_sayf(problem, "topic-retention: the servers decide how long a topic stays" BUT
-                          "remove the option");
-        return ERR_INVALID;
-    }
     if (c->retention_bytes & CONFIG_PERCENT) {
         buf_sayf(problem,
                  "retention-bytes: a broker does not know the size of the servers' disks" BUT
@@ -201,6 +194,7 @@ apply_options(struct server *s)
 {
     struct jetstream *js = s->jetstream;
     trimming_reset(js);
+    silent_topics_reset(js);
     rules_fini(&js->rules);
     rules_init(&js->rules, s->config->topics.rule, s->config->topics.count);
     js->has_removing_rules = false;
@@ -416,6 +410,7 @@ on_tick(void *ctx)
     js_deleting_tick(js);
     js_ranges_tick(js);
     trimming_tick(js);
+    silent_topics_tick(js);
     catalogs_tick(js);
     js_monitor_tick(js);
     js_work_tick(js);
@@ -587,6 +582,7 @@ stop_threads(struct server *s)
     js_delete_tick(js);
     js_deleting_reset(js);
     trimming_reset(js);
+    silent_topics_reset(js);
     announcing_fini(js);
     nats_link_free(js->link);
     js->link = NULL;
@@ -684,7 +680,7 @@ has_copies(const struct server *s, const struct outcome *of, int wanted, uint32_
 static enum err
 begin_await(struct conn *c, const struct await_args *args, uint64_t ref)
 {
-    if (args->kind == AWAIT_COVERED)
+    if (args->kind == AWAIT_COVERED || args->kind == AWAIT_AFTER)
         return heads_await_cursor(c, args, ref);
     CHECK(args->kind == AWAIT_COPIES);
     c->front->awaited(c, ref, true, (uint32_t)c->server->facts.engine.copies_max);
@@ -735,7 +731,7 @@ discard_local_state(struct server *s, struct local_state_list *list)
                                                        .ctx      = s});
 }
 
-/* ---- stubs: this engine has no persistent sessions or peers ---- */
+/* ---- calls about peers and a local log, which this engine does not have ---- */
 
 static bool
 answer_false(const struct server *s)

@@ -91,8 +91,8 @@ struct feed {
     struct reader *backfill;
     uint64_t       backfill_floor;
     struct mono    backfill_allowed_at; /* lies in the future after a failure */
-    uint64_t       crowd;               /* the calls of feed_reach_back() since `crowd_at` */
-    struct mono    crowd_at;
+    uint64_t       crowd;               /* the sessions that have read older messages lately */
+    struct mono    crowd_at;            /* the last such read */
 
     /* A sample: one message whose notice has not arrived yet, or 0, and when the message came. */
     uint64_t    unannounced_seq;
@@ -123,6 +123,7 @@ struct log {
     uint64_t id;
     uint64_t first, head;     /* the oldest seq that the log has, and the newest known */
     uint64_t messages, bytes; /* the size of the log at the last poll */
+    uint64_t dedup_ms;        /* how long the stream remembers a Nats-Msg-Id */
     char     leader[64];      /* the name of the leading server; empty if there is none */
     uint32_t replicas, alive; /* the number of replicas, and how many respond */
     /* Whether the log needs a kept stream, and whether that stream is known to exist with the right
@@ -259,8 +260,9 @@ struct jetstream {
         struct mono           paused_until;
         bool                  has_work;
     } erasing;
-    struct trimming *trimming;
-    bool             has_removing_rules;
+    struct trimming    *trimming;
+    struct topic_sweep *topic_sweeps; /* NULL, or one for each log */
+    bool                has_removing_rules;
     bool may_use_reserve; /* the current publish frees space, and ignores disk-reserve */
 
     /* queries.c and catalog.c */
@@ -426,6 +428,8 @@ void publishing_fini(struct jetstream *js);
  *   LIMIT        the message with its headers exceeds the servers' max_payload */
 enum err publishing_start(struct server *s, struct conn *c, const struct publish_args *args,
                           const struct asker *who);
+/* Returns the message.id_hash of a publish of this connection with this idempotency key. */
+uint64_t publishing_id_hash(const struct conn *c, struct str key);
 /* Returns whether the number and the bytes of the publishes in flight allow another one. */
 bool publishing_has_room(const struct server *s);
 /* Handles a stream's reply to a publish.  `handle` and `attempt` come from the reply subject. */
@@ -505,8 +509,9 @@ void feed_on_message(struct jetstream *js, const struct nats_message *m);
 void feed_on_notice(struct log *l, uint64_t seq, struct str topic);
 /* Reports that a session needs the messages after `seen`, which lie before the tail.  If many
  * sessions do, as after a broker's death, the feed reads them once for all.  The call then returns
- * true, and the session should wait for js_sessions_wake() and look again. */
-bool feed_reach_back(struct log *l, uint64_t seen);
+ * true, and the session should wait for js_sessions_wake() and look again.  Set `is_reading` if
+ * the session has a reader already. */
+bool feed_reach_back(struct log *l, uint64_t seen, bool is_reading);
 /* Updates the feed after a poll: turns on a feed that was starting, and drops the messages that
  * retention has removed from the log. */
 void feed_on_state(struct log *l);

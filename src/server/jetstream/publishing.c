@@ -248,8 +248,8 @@ on_original(void *ctx, uint32_t is_retry_timer, const struct nats_message *reply
             : NULL;
     if (first) {
         compare_with_original(p, first);
-    } else if (a.code == API_NO_MESSAGE && p->outcome.mark.seq < p->log->first) {
-        /* Retention has removed the original, so only its id is known. */
+    } else if (a.code == API_NO_MESSAGE && p->outcome.mark.seq <= p->log->answered_head) {
+        /* Retention, a rule or a deletion has removed the original, so only its id is known. */
         p->outcome.is_repeated = true;
         p->message = (struct nats_message){.header[NATS_HEADER_ORIGIN] = ORIGIN_UNKNOWN};
         finish_publish(p, ERR_OK);
@@ -573,6 +573,15 @@ put_id(struct buf *to, struct jetstream *js, const struct conn *c, struct str ke
     while (from < sizeof text && text[from] == '0')
         from++;
     js_append(to, (struct str){(const uint8_t *)text + from, sizeof text - from});
+}
+
+uint64_t
+publishing_id_hash(const struct conn *c, struct str key)
+{
+    struct jetstream *js = c->server->jetstream;
+    buf_reset(&js->text);
+    put_id(&js->text, js, c, key);
+    return hash64(buf_str(&js->text));
 }
 
 /* Gives the publish its wall-clock time and its Lamport time.  Sessions merge the logs by

@@ -360,6 +360,7 @@ rewind_to(struct log *l, uint64_t id, uint64_t head)
     l->id   = id;
     l->head = l->head_at_poll = l->first = l->own_head = 0;
     trimming_reset(l->js);
+    silent_topics_reset(l->js);
     js_deleting_reset(l->js);
     log_raise_head(l, head);
     if (!l->bucket)
@@ -490,6 +491,7 @@ apply_stream_info(struct log *l, const struct json_members *all, bool is_kept)
         l->missing_since.ms = 0;
         rewind_to(l, id, api_number(&state, "last_seq"));
     }
+    l->dedup_ms = api_number(&config, "duplicate_window") / NS_PER_MS;
     if (!l->bucket)
         compare_limits(l, &config, &state);
     apply_cluster_info(l, all, &config);

@@ -1,7 +1,8 @@
 /* claim.c - takes, writes and releases the values of clients.
  *
  *     READING -> FOUND -> TAKING -> HELD -> RELEASING
- *        ^         |
+ *        ^        | ^
+ *        |        v |
  *        `----- ASKING
  *
  * A key without a value goes from READING to HELD, and its first write decides who has it.
@@ -30,9 +31,12 @@ enum {
 
 #define TO(state) (1u << CLAIM_##state)
 static const uint8_t allowed[] = {
-    [CLAIM_READING] = TO(FOUND) | TO(HELD), [CLAIM_FOUND] = TO(ASKING) | TO(TAKING),
-    [CLAIM_ASKING] = TO(READING),           [CLAIM_TAKING] = TO(READING) | TO(HELD),
-    [CLAIM_HELD] = TO(RELEASING),           [CLAIM_RELEASING] = 0,
+    [CLAIM_READING]   = TO(FOUND) | TO(HELD),
+    [CLAIM_FOUND]     = TO(ASKING) | TO(TAKING),
+    [CLAIM_ASKING]    = TO(READING) | TO(FOUND),
+    [CLAIM_TAKING]    = TO(READING) | TO(HELD),
+    [CLAIM_HELD]      = TO(RELEASING),
+    [CLAIM_RELEASING] = 0,
 };
 
 #define WAITER_OF(node) LIST_OF(node, struct mqtt_conn, claim_link)
@@ -131,6 +135,7 @@ free_claim(struct client_claim *claim)
     server_timer(server, &claim->timer, MONO_NEVER);
     buf_fini(&claim->value);
     blob_drop(claim->fetched.blob);
+    mem_free(claim->will.message);
     map_remove(&all->by_key, claim->key, claim);
     pool_give(&all->pool, claim);
 }
@@ -206,17 +211,6 @@ list_claim(struct client_claim *claim)
         claim->slot = claim->mqtt->claims->store->list(claim->mqtt->server, claim->key);
 }
 
-/* A cluster of nats-server 2.9.10 may accept two simultaneous writes that expect the same revision,
- * so two brokers can take one value.  Returns true if that has happened, and the client has
- * connected only here.  This broker then keeps it. */
-static bool
-wins_tie(const struct client_claim *claim, const struct value_head *head)
-{
-    const struct mqtt_session *s = session_of(claim);
-    return s && s->conn && head->client.n > 0 &&
-           mqtt_value_connection(head) == claim->taken_connection;
-}
-
 static void
 on_checked(struct client_claim *claim, const struct store_reply *reply,
            const struct value_head *head)
@@ -224,10 +218,6 @@ on_checked(struct client_claim *claim, const struct store_reply *reply,
     bool is_own = head->claim.holder != 0 && head->claim.id == claim->id;
     /* The first write has not arrived, or the empty value that it expected has been removed. */
     bool is_unwritten = head->client.n == 0 && !claim->is_wanted;
-    if (!is_own && wins_tie(claim, head)) {
-        is_own = true;
-        mqtt_claim_save(claim, 0);
-    }
     if (is_own || (is_unwritten && claim->state == CLAIM_HELD)) {
         claim->revision = reply->revision;
         mqtt_claim_schedule(claim, 0);
@@ -278,10 +268,10 @@ on_taken(struct client_claim *claim)
         free_claim(claim);
         return;
     }
-    claim->value_bytes      = claim->value.n;
-    claim->is_confirmed     = true;
-    claim->taken_connection = claim->extras.connection;
+    claim->value_bytes  = claim->value.n;
+    claim->is_confirmed = true;
     enter(claim, CLAIM_HELD);
+    wake_waiters(claim); /* the next step may have to wait in the queue */
 }
 
 static void
@@ -289,9 +279,10 @@ on_saved(struct client_claim *claim)
 {
     struct mqtt_session *s = session_of(claim);
     claim->is_wanted       = true;
-    claim->saved_round     = claim->writing_round;
     claim->is_confirmed    = claim->is_confirming && claim->asker_count == 0;
     mqtt_claim_schedule(claim, 0);
+    if (claim->round_state == ROUND_WRITING)
+        claim->round_state = ROUND_SAVED;
     if (s && !list_is_empty(&s->commit_link))
         mqtt_save_end_write(s);
     if (s && !s->conn)
@@ -380,7 +371,23 @@ on_holder_silent(struct server *server, uint64_t handle, const struct store_repl
     struct client_claim *claim = pool_find(&server_mqtt(server)->claims->pool, handle);
     (void)reply;
     if (claim && claim->state == CLAIM_ASKING)
-        enter(claim, CLAIM_READING);
+        enter(claim, CLAIM_FOUND); /* if the value has changed meanwhile, the write fails */
+}
+
+/* For a client that waits, the same write marks the session as connected, which saves another. */
+static void
+take_value(struct client_claim *claim, const struct value_head *head)
+{
+    struct buf *value   = begin_own_value(claim);
+    bool        resumes = !list_is_empty(&claim->waiters) && !head->has_will &&
+                   !mqtt_value_has_expired(claim->mqtt->server, head);
+    if (resumes)
+        mqtt_value_put_resumed(value, head);
+    else
+        render(value, head->body);
+    claim->resumed_expiry_s = resumes ? head->expiry_s : 0;
+    enter(claim, CLAIM_TAKING);
+    write_value(claim, value);
 }
 
 static void
@@ -407,10 +414,7 @@ step_found(struct client_claim *claim)
         mqtt->claims->store->ask_release(mqtt->server, &head.claim, on_holder_silent,
                                          pool_handle(claim));
     } else {
-        struct buf *value = begin_own_value(claim);
-        render(value, head.body);
-        enter(claim, CLAIM_TAKING);
-        write_value(claim, value);
+        take_value(claim, &head);
     }
 }
 
@@ -480,10 +484,8 @@ step_held(struct client_claim *claim)
         ((struct mqtt_conn *)conn_state(s->conn))->resend.at)
         conn_again(s->conn);
 
-    if (server_own_publishes(server).answered < claim->will_number) {
-        mqtt_claim_schedule(claim, POLL_MS);
+    if (!mqtt_held_settle_will(claim))
         return;
-    }
     if (may_release(claim, s)) {
         begin_release(claim, s);
     } else if (s && mono_reached(server_now(server), claim->write_at)) {
@@ -492,14 +494,30 @@ step_held(struct client_claim *claim)
         mqtt_history_save_progress(s);
         mqtt_save_begin_write(s, &claim->saving);
         mqtt_value_put_session(value, s, &claim->extras);
-        claim->value_bytes   = value->n;
-        claim->writing_round = claim->extras.round;
-        claim->is_confirming = !s->conn;
+        claim->value_bytes      = value->n;
+        claim->is_confirming    = !s->conn;
+        claim->resumed_expiry_s = 0;
+        if (claim->round_state == ROUND_CHANGED)
+            claim->round_state = ROUND_WRITING;
         write_value(claim, value);
     } else if (!list_is_empty(&claim->waiters) || (s && !list_is_empty(&s->unanswered))) {
         mqtt_claim_schedule(claim, POLL_MS);
     } else {
         server_timer(server, &claim->timer, claim->write_at);
+    }
+}
+
+/* A claim goes to the front if the value that it has read would go stale, or if another broker
+ * would lose patience and take the client by force. */
+static void
+queue_claim(struct client_claim *claim)
+{
+    struct list *queue = &claim->mqtt->claims->queue;
+    if (claim->state == CLAIM_FOUND || claim->asker_count > 0) {
+        list_remove(&claim->link);
+        list_push_back(queue->next, &claim->link);
+    } else if (list_is_empty(&claim->link)) {
+        list_push_back(queue, &claim->link);
     }
 }
 
@@ -509,8 +527,7 @@ step(void *ctx)
     struct client_claim *claim = ctx;
     struct mqtt_claims  *all   = claim->mqtt->claims;
     if (all->busy_count >= BUSY_MAX) {
-        if (list_is_empty(&claim->link))
-            list_push_back(&all->queue, &claim->link);
+        queue_claim(claim);
         return;
     }
     list_remove(&claim->link);
@@ -615,13 +632,19 @@ mqtt_claim_on_connect(struct mqtt_session *s, bool is_present)
     }
     s->claim = claim;
     mqtt_held_on_connect(s, is_present);
-    mqtt_save_await_commit(s);
+    if (is_present && !s->will && s->expiry_s > 0 && s->expiry_s == claim->resumed_expiry_s &&
+        !s->is_save_urgent)
+        claim->write_at = mono_after(server_now(s->server), CLAIM_LAZY_MS); /* for its address */
+    else
+        mqtt_save_await_commit(s);
+    claim->resumed_expiry_s = 0;
 }
 
 void
 mqtt_claim_on_departure(struct mqtt_session *s)
 {
     s->claim->is_confirming = s->claim->is_confirmed = false;
+    mqtt_held_end_search(s->claim);
     mqtt_claim_save(s->claim, 0);
 }
 
@@ -743,6 +766,7 @@ mqtt_claims_fini(struct mqtt_server *mqtt)
     for (struct client_claim *claim; (claim = pool_next(&all->pool, &at));) {
         buf_fini(&claim->value);
         blob_drop(claim->fetched.blob);
+        mem_free(claim->will.message);
     }
     pool_fini(&all->pool);
     map_fini(&all->by_key);

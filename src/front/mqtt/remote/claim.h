@@ -51,9 +51,10 @@ enum claim_state {
 struct claim_extras {
     uint64_t connection; /* random id of the latest connection */
     /* The round of QoS 2 publishes, and its highest packet id that has been stored; see held.c. */
-    uint64_t round;
-    uint16_t stored_id;
-    bool     skips_qos0; /* the client may have got QoS 0 messages beyond its position */
+    uint64_t         round;
+    uint16_t         stored_id;
+    struct wall_span span; /* brokers accept the publishes of this round only during that time */
+    bool             skips_qos0; /* the client may have got QoS 0 messages beyond its position */
 };
 
 struct client_claim {
@@ -68,11 +69,11 @@ struct client_claim {
     struct loop_timer   timer;
     struct mono         write_at;
     uint64_t            asked_id; /* the claim of another broker that this one has asked for */
-    uint64_t taken_connection;    /* claim_extras.connection when this broker took the value */
     /* The brokers that have asked for this claim.  Any further ones wait for their timeout. */
     uint64_t asker[CLAIM_ASKERS_MAX];
     uint32_t asker_count;
-    uint64_t will_number; /* among own publishes; the value keeps the will until then */
+    /* If not 0, the stored value already fits a CONNECT with this expiry and without a will. */
+    uint32_t resumed_expiry_s;
     size_t   value_bytes; /* an upper bound, apart from handshakes since the last write */
     uint32_t slot;        /* see session_store.list(); 0 if the store is untouched */
     bool     is_busy;     /* a read or write is in flight */
@@ -86,7 +87,16 @@ struct client_claim {
     struct claim_extras extras;
     uint16_t            accepted_id; /* the highest packet id of this round */
     bool                is_resumed, has_failed_publish;
-    uint64_t            writing_round, saved_round;
+    enum { ROUND_SAVED, ROUND_CHANGED, ROUND_WRITING } round_state;
+    struct wall_span   earlier_span; /* extras.span when the client connected */
+    struct key_search *search;       /* for the publish that waits, or NULL */
+    /* A will that is published, but may not be stored yet.  The value keeps it meanwhile. */
+    struct {
+        struct stored_will *message;
+        uint64_t            connection; /* see struct claim_extras */
+        uint64_t            number;     /* among the broker's own publishes */
+        bool                needs_retry;
+    } will;
     enum { FETCH_NONE, FETCH_RUNNING, FETCH_DONE } fetch;
     struct entry fetched; /* has a reference to its blob, which is NULL if the message is gone */
 };
@@ -113,7 +123,7 @@ void mqtt_claims_fini(struct mqtt_server *mqtt);
 MUST_USE enum err mqtt_claim_acquire(struct conn *c, const struct mqtt_connect *k,
                                      uint32_t expiry_s);
 /* Call this when a session has got its conn and its will.  It sets s->claim if the client needs a
- * value, or has one that must be removed.  CONNACK then waits for the write. */
+ * value, or has one that must be removed.  CONNACK then waits for any write that is needed. */
 void mqtt_claim_on_connect(struct mqtt_session *s, bool is_present);
 /* Call this when the session has lost its conn, and again before it is freed. */
 void mqtt_claim_on_departure(struct mqtt_session *s);
@@ -139,12 +149,18 @@ MUST_USE enum err mqtt_held_fetch(struct mqtt_session *s, struct mark mark,
                                   const struct entry **message);
 /* Releases the last message that was fetched. */
 void mqtt_held_end_resend(struct mqtt_session *s);
-/* Returns the idempotency key of the session's will, which is the same at every broker. */
-struct str mqtt_held_will_key(const struct mqtt_session *s, char room[CLAIM_KEY_BYTES]);
+/* Publishes the session's will.  The results are those of server_publish_own(). */
+MUST_USE enum err mqtt_held_send_will(struct mqtt_session *s);
+/* Returns true if no will waits to be stored.  Otherwise the function publishes the will again if
+ * that has failed, and schedules the claim. */
+bool mqtt_held_settle_will(struct client_claim *claim);
 
-/* Call these for each new QoS 2 publish.  The first returns false if the publish has to wait until
- * the conn is resumed, and the second returns its idempotency key. */
-bool       mqtt_held_prepare_qos2(struct mqtt_session *s, const struct mqtt_packet *p);
+/* Call this first for each QoS 2 publish.  If the log has the message from an earlier connection,
+ * its packet id then waits for PUBREL.  Returns false if the publish has to wait until the conn is
+ * resumed. */
+bool mqtt_held_prepare_qos2(struct mqtt_session *s, const struct mqtt_packet *p, struct str topic);
+void mqtt_held_end_search(struct client_claim *claim);
+/* Returns the idempotency key of a new QoS 2 publish. */
 struct str mqtt_held_qos2_key(const struct mqtt_session *s, const struct mqtt_packet *p,
                               struct str topic, char room[CLAIM_KEY_BYTES]);
 void       mqtt_held_on_qos2_outcome(struct mqtt_session *s, uint16_t id, enum err err);

@@ -9,16 +9,20 @@
  * client reuses the packet id.  The key therefore contains the number of a round, within which
  * packet ids only rise.  With the ids 7, 8, 1, 2, the broker begins a new round before 1: it waits
  * until 7 and 8 are stored, and until the value has the new number.  The first new publish of a
- * connection also begins a round. */
+ * connection also begins a round.
+ *
+ * The log remembers a key only for minutes, so the broker has to search it for a later repeat.  To
+ * keep that search short, a round lasts for ROUND_MS, and the value says when it began and ends. */
 #include "base/blob.h"
 #include "base/hash.h"
+#include "base/mem.h"
 #include "core/types/vector.h"
 #include "front/deletions.h"
 #include "front/mqtt/remote/value.h"
 
 #include <stdio.h>
 
-enum { ROOM_POLL_MS = 10, SUBSCRIPTION_BYTES = 16 };
+enum { POLL_MS = 10, ROUND_MS = 10000, SUBSCRIPTION_BYTES = 16 };
 
 /* ---- arriving ---- */
 
@@ -37,11 +41,10 @@ mqtt_held_load(struct client_claim *claim, const struct value_head *head)
     if (!s)
         return NULL;
     mqtt_value_get_session(head, s, &claim->extras);
-    claim->saved_round = claim->extras.round;
-    s->claim           = claim;
-    s->has_saved_will  = s->will != NULL;
-    s->stamp           = server_stamp(s->server);
-    s->will_at         = s->will ? after_disconnect(s, s->will->delay_s) : MONO_NEVER;
+    s->claim          = claim;
+    s->has_saved_will = s->will != NULL;
+    s->stamp          = server_stamp(s->server);
+    s->will_at        = s->will ? after_disconnect(s, s->will->delay_s) : MONO_NEVER;
     s->ends_at = s->expiry_s == MQTT_NEVER_ENDS ? MONO_NEVER : after_disconnect(s, s->expiry_s);
     if (claim->ends_session)
         s->ends_at = server_now(s->server);
@@ -50,7 +53,8 @@ mqtt_held_load(struct client_claim *claim, const struct value_head *head)
         mqtt_sys_subscribe(s, s->subscriptions.at[i]->filter, false);
     for (uint32_t i = 0; i < s->shared.count; i++)
         mqtt_share_rejoin(s, s->shared.at[i]->filter);
-    if (head->left_at.ms == 0) /* the value has to say since when the client is away */
+    /* Unless the client connects now, the value has to say since when it is away. */
+    if (head->left_at.ms == 0 || claim->resumed_expiry_s != 0)
         mqtt_claim_save(claim, CLAIM_SOON_MS);
     return s;
 }
@@ -66,7 +70,8 @@ mqtt_held_on_connect(struct mqtt_session *s, bool is_present)
     claim->extras.skips_qos0  = false;
     claim->extras.connection  = mqtt_random(claim->mqtt);
     claim->accepted_id        = claim->extras.stored_id;
-    claim->is_resumed         = is_present;
+    claim->earlier_span       = claim->extras.span;
+    claim->is_resumed         = claim->extras.span.until.ms != 0;
     claim->has_failed_publish = false;
     /* Unfinished history now ends here, and newer messages are delivered normally. */
     for (uint32_t i = 0; i < s->subscriptions.count; i++)
@@ -132,7 +137,7 @@ mqtt_held_fetch(struct mqtt_session *s, struct mark mark, const struct entry **m
     if (claim->fetch == FETCH_RUNNING)
         return ERR_BUSY;
     if (!conn_has_room(s->conn)) {
-        mqtt_claim_schedule(claim, ROOM_POLL_MS);
+        mqtt_claim_schedule(claim, POLL_MS);
         return ERR_BUSY;
     }
     if (claim->fetch == FETCH_DONE && e->mark.stream == mark.stream && e->mark.seq == mark.seq)
@@ -158,30 +163,134 @@ mqtt_held_end_resend(struct mqtt_session *s)
     s->claim->fetch        = FETCH_NONE;
 }
 
-/* ---- idempotency keys ---- */
+/* ---- wills ---- */
 
-struct str
-mqtt_held_will_key(const struct mqtt_session *s, char room[CLAIM_KEY_BYTES])
+/* The idempotency key is the same at every broker. */
+static enum err
+publish_will(struct client_claim *claim, const struct stored_will *will)
 {
-    snprintf(room, CLAIM_KEY_BYTES, "will %llx", (unsigned long long)s->claim->extras.connection);
-    return str_of(room);
+    struct server      *server = claim->mqtt->server;
+    struct publish_args args   = mqtt_last_state_will_args(claim->mqtt, claim->key, will);
+    char                key[CLAIM_KEY_BYTES];
+    snprintf(key, sizeof key, "will %llx", (unsigned long long)claim->will.connection);
+    args.key   = str_of(key);
+    enum err e = server_publish_own(server, &args);
+    if (e == ERR_OK) {
+        claim->will.number      = server_own_publishes(server).taken;
+        claim->will.needs_retry = false;
+    }
+    return e;
+}
+
+enum err
+mqtt_held_send_will(struct mqtt_session *s)
+{
+    struct client_claim *claim = s->claim;
+    if (claim->will.message)
+        return ERR_BUSY;
+    claim->will.connection = claim->extras.connection;
+    enum err e             = publish_will(claim, s->will);
+    if (e == ERR_OK)
+        claim->will.message = mqtt_will_new(s->will);
+    return e == ERR_REFUSED ? ERR_BUSY : e; /* a stopping broker leaves the will to another one */
 }
 
 bool
-mqtt_held_prepare_qos2(struct mqtt_session *s, const struct mqtt_packet *p)
+mqtt_held_settle_will(struct client_claim *claim)
+{
+    if (!claim->will.message)
+        return true;
+    bool is_too_large =
+        claim->will.needs_retry && publish_will(claim, claim->will.message) == ERR_LIMIT;
+    const struct own_publishes own = server_own_publishes(claim->mqtt->server);
+    if (own.answered < claim->will.number) {
+        mqtt_claim_schedule(claim, POLL_MS);
+    } else if (own.lost >= claim->will.number && !is_too_large) {
+        /* Before each retry, the broker checks that the client has not moved to another one. */
+        claim->will.needs_retry = claim->is_doubted = true;
+        mqtt_claim_schedule(claim, CLAIM_SOON_MS);
+    } else {
+        mem_free(claim->will.message);
+        claim->will.message = NULL;
+    }
+    return !claim->will.message;
+}
+
+/* ---- QoS 2 publishes ---- */
+
+void
+mqtt_held_end_search(struct client_claim *claim)
+{
+    if (claim->search)
+        claim->mqtt->claims->store->end_search(claim->search);
+    claim->search = NULL;
+}
+
+/* Returns OK if the log has this publish although it has forgotten its key; NOTFOUND; or BUSY. */
+static enum err
+find_original(struct mqtt_session *s, const struct mqtt_packet *p, struct str topic)
+{
+    struct client_claim        *claim = s->claim;
+    const struct session_store *store = claim->mqtt->claims->store;
+    char                        key[CLAIM_KEY_BYTES];
+    if (!claim->search && mqtt_topic_refusal(topic) == 0)
+        claim->search = store->begin_search(s->conn, topic, mqtt_held_qos2_key(s, p, topic, key),
+                                            claim->earlier_span);
+    return claim->search ? store->search_result(claim->search) : ERR_NOTFOUND;
+}
+
+static bool
+has_unanswered_publishes(const struct mqtt_session *s)
+{
+    return mqtt_queued_ack_count(conn_state(s->conn)) > 0 || !list_is_empty(&s->unanswered);
+}
+
+static void
+extend_round(struct mqtt_session *s, struct wall now)
+{
+    struct wall_span *span = &s->claim->extras.span;
+    if (now.ms < span->from.ms) /* the clock has been set back */
+        span->from = now;
+    else
+        span->until.ms = now.ms + ROUND_MS;
+    s->claim->round_state = ROUND_CHANGED;
+    mqtt_save_now(s);
+}
+
+bool
+mqtt_held_prepare_qos2(struct mqtt_session *s, const struct mqtt_packet *p, struct str topic)
 {
     struct client_claim *claim = s->claim;
-    if (s->expiry_s == 0)
+    if (s->expiry_s == 0 || mqtt_is_awaiting_pubrel(s, p->id))
         return true;
-    if (p->id <= claim->accepted_id || (claim->is_resumed && !p->publish.dup)) {
-        if (mqtt_queued_ack_count(conn_state(s->conn)) > 0 || !list_is_empty(&s->unanswered))
+    if (claim->round_state != ROUND_SAVED)
+        return false;
+    struct wall now = server_wall(s->server);
+    bool is_over    = now.ms < claim->extras.span.from.ms || now.ms > claim->extras.span.until.ms;
+    if (p->id <= claim->accepted_id || (claim->is_resumed ? !p->publish.dup : is_over)) {
+        if (has_unanswered_publishes(s))
             return false;
+        mqtt_held_end_search(claim);
         claim->extras.round++;
+        claim->extras.span.from = now;
         claim->extras.stored_id = claim->accepted_id = 0;
         claim->is_resumed = claim->has_failed_publish = false;
-        mqtt_save_now(s);
+        extend_round(s, now);
+        return false;
     }
-    return claim->saved_round == claim->extras.round;
+    enum err e = claim->is_resumed ? find_original(s, p, topic) : ERR_NOTFOUND;
+    if (e == ERR_BUSY || (e == ERR_OK && has_unanswered_publishes(s)))
+        return false; /* `stored_id` must not pass a publish that may still fail */
+    if (e == ERR_OK) {
+        mqtt_set_awaiting_pubrel(s, p->id, true);
+        ((struct mqtt_conn *)conn_state(s->conn))->incoming_in_flight++;
+        mqtt_held_on_qos2_outcome(s, p->id, ERR_OK);
+    } else if (is_over) { /* a repeat has to keep its key, and therefore its round */
+        extend_round(s, now);
+        return false;
+    }
+    mqtt_held_end_search(claim);
+    return true;
 }
 
 struct str

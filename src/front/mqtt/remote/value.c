@@ -6,6 +6,7 @@
 #include "core/topics/filter.h"
 #include "core/types/types_record.h"
 #include "core/types/vector.h"
+#include "front/render.h"
 
 #include <stdio.h>
 
@@ -82,6 +83,20 @@ put_subscriptions(struct buf *out, const struct subscriptions *all)
 }
 
 void
+mqtt_value_put_resumed(struct buf *out, const struct value_head *head)
+{
+    struct str rest = head->rest;
+    mqtt_field_put_text(out, head->client);
+    mqtt_field_put_text(out, head->owner);
+    mqtt_field_put(out, head->expiry_s);
+    mqtt_field_put(out, 0); /* left_at */
+    mqtt_field_put(out, head->has_will);
+    mqtt_field_put(out, mqtt_field_get(&rest)); /* the session's id */
+    mqtt_field_put(out, mqtt_field_get(&rest) | SESSION_SKIPS_QOS0);
+    render(out, rest);
+}
+
+void
 mqtt_value_put_session(struct buf *out, struct mqtt_session *s, const struct claim_extras *extras)
 {
     mqtt_field_put_text(out, s->client);
@@ -95,6 +110,8 @@ mqtt_value_put_session(struct buf *out, struct mqtt_session *s, const struct cla
     mqtt_field_put(out, extras->connection);
     mqtt_field_put(out, extras->round);
     mqtt_field_put(out, extras->stored_id);
+    mqtt_field_put(out, (uint64_t)extras->span.from.ms);
+    mqtt_field_put(out, (uint64_t)extras->span.until.ms);
     put_visit(out, &s->visit);
     mqtt_field_put(out, s->seen_stamp);
     for (uint32_t i = 0; s->expiry_s > 0 && i < s->seen.count; i++)
@@ -152,15 +169,6 @@ mqtt_value_get_head(struct str value, struct value_head *head)
     if (!is_known || head->client.n == 0)
         *head = (struct value_head){0};
     return head->client.n > 0;
-}
-
-uint64_t
-mqtt_value_connection(const struct value_head *head)
-{
-    struct str from = head->rest;
-    mqtt_field_get(&from); /* the session's id */
-    mqtt_field_get(&from); /* its flags */
-    return mqtt_field_get(&from);
 }
 
 bool
@@ -274,6 +282,8 @@ mqtt_value_get_session(const struct value_head *head, struct mqtt_session *s,
     extras->connection = mqtt_field_get(&from);
     extras->round      = mqtt_field_get(&from);
     extras->stored_id  = (uint16_t)mqtt_field_get(&from);
+    extras->span.from  = get_time(&from);
+    extras->span.until = get_time(&from);
     get_visit(&from, s);
     s->resumes_by_vector = true;
     uint64_t stamp       = mqtt_field_get(&from);
