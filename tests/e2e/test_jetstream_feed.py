@@ -180,6 +180,15 @@ def stored_subjects(server, suffix=""):
     return {subject.removeprefix("hearsay.hearsay.log.0."): count for subject, count in state.get("subjects", {}).items()}
 
 
+def test_a_new_cluster_deletes_as_soon_as_it_is_ready(cluster):
+    # Broken if a deletion is refused because the broker has not yet written its first record.
+    servers = serve(cluster, 1)
+    for number in range(5):
+        b = ruled(cluster, free_ports(1)[0], "", *servers.options(1), "--cluster", f"new{number}").start(ready=False)
+        b.wait_ready(60)
+        assert b.http("DELETE", "/topics/car").status == 200
+
+
 def test_removals_outlast_kills_and_spare_other_messages(cluster, tmp_path):
     servers = serve(cluster, 3)
     a = ruled(cluster, free_ports(1)[0], "", *servers.options(1), "--tail-bytes", "0").start(ready=False)

@@ -35,7 +35,8 @@ outcome_of(struct jetstream *js, const struct head_wait *w)
     for (uint32_t i = 0; i < js->streams + w->includes_records; i++) {
         const struct log *l = i < js->streams ? &js->log[i] : &js->bucket[BUCKET_RECORDS];
         if ((!l->bucket && !(w->logs >> i & 1)) ||
-            (l->state == LOG_UP && l->answered_poll >= w->poll_number))
+            (l->state == LOG_UP && l->answered_poll >= w->poll_number &&
+             (!l->bucket || l->head > 0)))
             continue;
         if (log_refuses_clients(l) || js_has_elapsed(js, w->began, JS_GIVE_UP_MS))
             return log_unavailable(l);

@@ -21,7 +21,8 @@ struct head_wait {
  * returned: with OK, or with UNAVAILABLE if a log refuses clients or the engine stops. */
 void heads_refresh(struct jetstream *js, struct head_wait *w, uint64_t logs,
                    void (*done)(struct head_wait *w, enum err err));
-/* The same for all logs and the bucket of the records, which has the delayed messages. */
+/* The same for all logs and the bucket of the records, which has the delayed messages.  In a new
+ * cluster, this also waits for the first record, which is the lease of a broker. */
 void heads_refresh_all(struct jetstream *js, struct head_wait *w,
                        void (*done)(struct head_wait *w, enum err err));
 /* Completes the waits that are over.  Call it after a poll, on each tick, and when the server has

@@ -83,8 +83,6 @@ make_deletion(struct js_delete_job *j, const struct conn *c)
                                       .before = r->before,
                                       .filter = r->filter,
                                       .marks  = marks};
-    if (records->head == 0)
-        return log_unavailable(records);
     for (const struct mark *id = r->ids; id < r->ids + r->id_count; id++)
         if (!vector_has(&js->heads, *id) && (id->stream != records->id || id->seq > records->head))
             return ERR_NOTFOUND;
