@@ -147,3 +147,10 @@ def test_each_statement_has_its_test():
     assert len({statement for statement, _ in rows}) == len(rows) == 251
     for statement, shown_by in rows:
         check_shown_by(statement, shown_by, DIALOGUES)
+
+
+def test_each_mutant_still_fits_its_file():
+    # Broken if a change of the product has left a row behind, which only the long run of the mutants would notice.
+    for statement, path, original, *_ in read_table(os.path.join(MQTT, "mutants.tsv")):
+        with open(os.path.join(harness.ROOT, path)) as f:
+            assert f.read().count(original) == 1, f"update the row {statement} of tests/mqtt/mutants.tsv"
