@@ -315,12 +315,14 @@ make_files(const char *dir, const struct option_value *host, enum key_type type,
     struct identity authority = {0}, broker = {0};
     if (!list_names(host, names))
         return EXIT_USAGE;
-    if (strlen(dir) + strlen(host->text[0]) + 8 > PATH_BYTES) {
+    if (strlen(dir) + strlen(host->text[0]) + 8 > PATH_BYTES ||
+        snprintf(cert, PATH_BYTES, "%s/%.*s.crt", dir, STEM_BYTES_MAX, host->text[0]) >=
+            PATH_BYTES ||
+        snprintf(key, PATH_BYTES, "%s/%.*s.key", dir, STEM_BYTES_MAX, host->text[0]) >=
+            PATH_BYTES) {
         fprintf(stderr, "hearsay " NAME ": --dir is too long; choose a shorter path\n");
         return EXIT_USAGE;
     }
-    snprintf(cert, PATH_BYTES, "%s/%.*s.crt", dir, STEM_BYTES_MAX, host->text[0]);
-    snprintf(key, PATH_BYTES, "%s/%.*s.key", dir, STEM_BYTES_MAX, host->text[0]);
     /* A common name has at most 64 characters (RFC 5280, appendix A.1).  Clients look for the host
      * among the alternative names, which have no such limit. */
     const char *common_name =
