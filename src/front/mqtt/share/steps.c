@@ -138,9 +138,9 @@ forget_if_idle(struct mqtt_share *s)
     return false;
 }
 
-/* A resumed session brings its shares along, and a broker can cease to be a partner.  Such members
- * would get no messages here, so the broker disconnects them, and they can try another one.  That
- * may end shares, so the connections are collected first. */
+/* A broker that is not a partner cannot serve shares.  It may still have members, from resumed
+ * sessions or from its time as a partner.  The broker disconnects these clients, so that they can
+ * try another broker.  A disconnect may end a share, so the connections are collected first. */
 static void
 disconnect_members(struct mqtt_server *mqtt, const char *why)
 {
