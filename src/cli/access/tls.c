@@ -296,6 +296,7 @@ print_next_steps(const char *dir, const char *host, const char *cert, const char
     const char *open = strchr(host, ':') ? "[" : "", *shut = *open ? "]" : "";
     printf("The broker's certificate is %s, and its key %s.\n"
            "If you have a broker already, add tls-cert and tls-key to its options and restart it.\n"
+           "MQTT clients try port 8883 for TLS, so add listen = 8883 as well.\n"
            "This command starts a new broker, which requires no login:\n"
            "  hearsay broker --host %s --tls-cert %s --tls-key %s\n"
            "Clients need %s/ca.crt:\n"
