@@ -254,6 +254,20 @@ def test_full_servers_take_no_new_sessions(cluster):
     assert [visit(full, "old", None), visit(full, "new", None), visit(full, "new", None, clean=True)] == [RESUMED, (0, 3), NEW]
 
 
+def test_a_will_waits_in_full_servers(cluster):
+    servers, roomy = start(cluster, 1, jetstream="max_file_store: 1G")
+    assert [visit(roomy, name, None) for name in ("away", "back")] == [NEW, NEW]
+    full = broker_of(cluster, *servers.options(), "--disk-reserve=2G", f"--nats-monitor=http://127.0.0.1:{servers[0].monitor}")
+    wait_for(lambda: full.metric("disk_works") == 0)
+    Device(full, "away", None, will=True).close()
+    for _ in range(5):  # a will that cannot be published does not lock its client out
+        with Device(full, "back", None, will=True) as back:
+            assert back.answer == RESUMED
+    full.kill()
+    assert visit(roomy, "away", None) == RESUMED
+    assert wills(roomy).count("will/away") == 1
+
+
 def test_damaged_and_oversized_sessions(cluster):
     servers, b = start(cluster, 1, settings="max_payload: 8192")
     with Device(b, "d", None, will=True) as d, nats.Direct(servers[0]) as direct:

@@ -192,7 +192,10 @@ mqtt_held_send_will(struct mqtt_session *s)
     enum err e             = publish_will(claim, s->will);
     if (e == ERR_OK)
         claim->will.message = mqtt_will_new(s->will);
-    return e == ERR_REFUSED ? ERR_BUSY : e; /* a stopping broker leaves the will to another one */
+    /* After BUSY, the will stays in the value, where another broker finds it if this one ends.  But
+     * a client that has returned must not have to wait until the servers have room again. */
+    bool stays = e == ERR_REFUSED || (e == ERR_FULL && list_is_empty(&claim->waiters));
+    return stays ? ERR_BUSY : e;
 }
 
 bool
