@@ -3,6 +3,8 @@ import shutil
 import struct
 import subprocess
 
+import pytest
+
 import cluster as harness
 from mqtt import Client, Wire, packet, properties, subscribe, text
 
@@ -356,3 +358,30 @@ def test_a_will_that_comes_after_a_cut(cluster):
         assert states(a)[-1] == "online"
         w.send(PING)
         assert w.read() == PONG
+
+
+@pytest.mark.parametrize("where", ["same", "restarted", "other"])
+def test_retained_messages_in_flight_outlast_the_log(cluster, where):
+    # Broken if a device that lost its connection just after SUBSCRIBE never got a setting that is older than the retention.
+    brokers = cluster.make(1 + (where == "other"), args=["--retention", "1s"])
+    a, b = brokers[0], brokers[-1]
+    with Client(a, "writer") as writer:
+        for topic, qos in ("set/acknowledged", 1), ("set/cleared", 2), ("set/one", 1), ("two", 2), ("unwanted", 1):
+            writer.publish(topic, "old", qos, retain=True)
+    for broker in brokers:
+        harness.wait_for(lambda: broker.http("GET", "/latest/unwanted").status == 200)
+        harness.wait_for(lambda: b'"body"' not in broker.http("GET", "/topics/%23?cursor=earliest&wait=0").body, 30, "retention to empty the log")
+    with Wire(a) as w:
+        w.connect(b"me", clean=False)
+        w.send(subscribe(b"set/#", 2))
+        _, acknowledged, cleared, one = (w.read()[1] for _ in range(4))
+        w.send(packet(0x40, acknowledged[-5:-3]), subscribe(b"two", 2))
+        _, two = (w.read()[1] for _ in range(2))
+    with Client(b, "writer") as writer:
+        writer.publish("set/cleared", "", 1, retain=True)
+    if where == "restarted":
+        a.restart()
+    with Wire(b) as w:
+        assert w.connect(b"me", clean=False) == (1, 0)
+        assert sorted(w.read() for _ in range(3)) == [(0x3B, one), (0x3D, two), (0x62, cleared[-5:-3])]
+        assert w.read()[1][:-2] == text(b"set/cleared")

@@ -12,7 +12,8 @@
  * A flight that the client acknowledges in the meantime is skipped.  For a flight that has its
  * PUBREC, the broker sends PUBREL in its turn instead of the message.  A flight whose message is no
  * longer in the log is given up (flight_give_up()).  A flight whose message is not in the log yet
- * is resent later, among the new messages (cluster/awaited.h).
+ * is resent later, among the new messages (cluster/awaited.h).  A retained message outlasts the
+ * log, so mqtt_retained_resend() looks for it before all of this.
  *
  * A session from a session store has no lsns, so its resend fetches each message by its mark. */
 #include "front/mqtt/deliver.h"
@@ -220,6 +221,7 @@ mqtt_begin_resend(struct mqtt_conn *m)
     bool                 resumes_by_vector = s->resumes_by_vector;
     uint64_t             resume_lsn        = s->lsn > 0 ? s->lsn : server_lsn(s->server);
     uint64_t             first             = UINT64_MAX;
+    mqtt_retained_begin_resend(m);
     mqtt_awaited_on_connect(s);
     m->resend.at    = flights_sorted(&s->flights);
     m->resend.next  = 0;
@@ -231,7 +233,7 @@ mqtt_begin_resend(struct mqtt_conn *m)
         struct flight *f = flight_find(&s->flights, m->resend.at[i].id);
         f->is_inherited  = true;
         f->takes_quota   = false;
-        if (f->has_pubrec || f->lsn == 0 || s->claim)
+        if (f->has_pubrec || f->lsn == 0 || f->is_sought || s->claim)
             continue;
         first          = f->lsn < first ? f->lsn : first;
         m->resend.last = f->lsn;
@@ -263,7 +265,8 @@ advance_resend(struct conn *c, struct mqtt_conn *m, uint64_t lsn)
         const struct flight *next   = &a->at[a->next];
         struct flight       *flight = flight_find(&m->session->flights, next->id);
         /* A PUBREC on this connection has been answered, so the message must not follow it. */
-        if (!flight || flight->has_pubrec != next->has_pubrec || flight_is_awaited(next))
+        if (!flight || flight->has_pubrec != next->has_pubrec || flight_is_awaited(next) ||
+            next->is_sought)
             continue;
         if (!next->has_pubrec && next->lsn >= lsn)
             return;
@@ -330,30 +333,37 @@ resend_message(struct conn *c, struct mqtt_conn *m, const struct sending *s)
     }
 }
 
+void
+mqtt_resend(struct conn *c, struct mqtt_conn *m, struct flight *flight, const struct entry *e)
+{
+    struct mqtt_server *mqtt = mqtt_server_of(c);
+    struct mqtt_meta    meta;
+    struct sending      s = {.entry = e, .meta = &meta, .match = &mqtt->match};
+    if (!e) {
+        if (flight_give_up(&m->session->flights, flight))
+            resend_pubrel(c, m, flight->id);
+        return;
+    }
+    headers_read(e->headers, &mqtt->text, &meta);
+    subscriptions_match(&m->session->subscriptions, e->topic, 0, false, &mqtt->match);
+    is_unexpired(mqtt->server, e, &meta, &s.expiry_s);
+    resend_flight(c, m, s, flight);
+}
+
 /* Returns false if the resend has to wait for a message, or for the client's window. */
 static bool
 resend_by_marks(struct conn *c, struct mqtt_conn *m)
 {
-    struct mqtt_server *mqtt = mqtt_server_of(c);
     for (struct resend *a = &m->resend; a->next < a->count; a->next++) {
-        struct flight   *flight = flight_find(&m->session->flights, a->at[a->next].id);
-        struct mqtt_meta meta;
-        struct sending   s = {.meta = &meta, .match = &mqtt->match};
-        if (!flight || flight->has_pubrec != a->at[a->next].has_pubrec)
+        struct flight      *flight  = flight_find(&m->session->flights, a->at[a->next].id);
+        const struct entry *message = NULL;
+        if (!flight || flight->has_pubrec != a->at[a->next].has_pubrec || flight->is_sought)
             continue;
         enum err e =
-            flight->has_pubrec ? ERR_NOTFOUND : mqtt_held_fetch(m->session, flight->mark, &s.entry);
+            flight->has_pubrec ? ERR_NOTFOUND : mqtt_held_fetch(m->session, flight->mark, &message);
         if (e == ERR_BUSY || (e == ERR_OK && m->quota == 0))
             return false;
-        if (e != ERR_OK) {
-            if (flight_give_up(&m->session->flights, flight))
-                resend_pubrel(c, m, flight->id);
-            continue;
-        }
-        headers_read(s.entry->headers, &mqtt->text, &meta);
-        subscriptions_match(&m->session->subscriptions, s.entry->topic, 0, false, &mqtt->match);
-        is_unexpired(mqtt->server, s.entry, &meta, &s.expiry_s);
-        resend_flight(c, m, s, flight);
+        mqtt_resend(c, m, flight, e == ERR_OK ? message : NULL);
     }
     mqtt_held_end_resend(m->session);
     advance_resend(c, m, UINT64_MAX);
@@ -646,6 +656,8 @@ mqtt_deliver(struct conn *c, struct mqtt_conn *m)
 {
     struct entry e;
     if (!m->session || (m->is_in_doubt && mqtt_packet_ids_must_wait(m->session)))
+        return;
+    if (m->resend.retained && !mqtt_retained_resend(c, m))
         return;
     if (m->resend.at && m->session->claim && !resend_by_marks(c, m))
         return;

@@ -54,6 +54,10 @@ bool mqtt_may_send(const struct conn *c, const struct mqtt_conn *m);
  * mqtt_may_send() is true. */
 bool mqtt_is_ready_for_new(const struct conn *c);
 
+/* Sends `e` again under the packet id of `flight`; m->quota must be above 0.  If `e` is NULL, the
+ * function gives the flight up instead. */
+void mqtt_resend(struct conn *c, struct mqtt_conn *m, struct flight *flight, const struct entry *e);
+
 /* Sends the retained message `e` with the RETAIN flag set, using the QoS and Subscription
  * Identifier of `subscription` alone.  The caller has checked that the topic matches. */
 void mqtt_send_retained(struct conn *c, struct mqtt_conn *m, const struct entry *e,

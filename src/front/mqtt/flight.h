@@ -37,6 +37,7 @@ struct flight {
     bool        has_pubrec;   /* PUBREC has arrived, so only PUBREL is resent, not the message */
     bool        wants_pubrec; /* sent with QoS 2 */
     bool        is_retained;  /* sent as a retained message for a new subscription */
+    bool        is_sought;    /* retained, and gone from the log; see mqtt_retained_resend() */
     bool        is_history;   /* sent as history; this flag is not saved across a restart */
     bool        is_inherited; /* first sent on an earlier connection */
     bool        takes_quota;  /* counts towards the Receive Maximum of the current connection */
@@ -76,7 +77,8 @@ flights_have_id(const struct flights *f)
 static inline bool
 flight_is_awaited(const struct flight *f)
 {
-    return f->id != 0 && f->lsn == 0 && f->wants_pubrec && !f->has_pubrec && f->mark.seq != 0;
+    return f->id != 0 && f->lsn == 0 && f->wants_pubrec && !f->has_pubrec && f->mark.seq != 0 &&
+           !f->is_sought;
 }
 
 /* Adds a flight with a new packet id (MQTT-2.2.1-4), and returns it.  `wants_pubrec` is true for

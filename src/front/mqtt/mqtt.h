@@ -312,6 +312,9 @@ struct resend {
      * shared subscription can, or if history is pending.  Otherwise one pass over the log finds
      * first the flights and then the new messages. */
     bool rewinds;
+
+    /* The search for retained messages that have left the log (retained.h), or NULL. */
+    struct retained_sender *retained;
 };
 
 /* Says whether a conn can use the cache of encoded output (front/encoded_output.h).  It can if all

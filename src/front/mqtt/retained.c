@@ -6,6 +6,8 @@
 #include "front/deletions.h"
 #include "front/mqtt/mqtt.h"
 
+#include <stdlib.h>
+
 enum {
     PAGE_BYTES = 64 << 10,
     /* The wait before a retry, when the socket is full or the server has too many reads pending. */
@@ -25,6 +27,11 @@ struct retained_sender {
     uint8_t              repair_tries;
     uint64_t             serial; /* the request whose answer is awaited, or 0 */
     struct loop_timer    timer;
+
+    /* Only the sender of a resend uses these. */
+    struct flight *sought; /* copies of the flights that are not found yet, sorted by mark */
+    uint32_t       sought_count;
+    struct buf     filters; /* those that have not been read, each with a terminating zero */
 };
 
 static void
@@ -61,17 +68,23 @@ schedule_retry(struct retained_sender *r)
     server_timer(s, &r->timer, mono_after(server_now(s), RETRY_MS));
 }
 
+static struct retained_sender *
+new_sender(struct mqtt_session *s)
+{
+    struct retained_sender *r = mem_new(sizeof *r);
+    r->session                = s;
+    r->timer                  = (struct loop_timer){.fire = on_retry, .ctx = r};
+    buf_init(&r->filter, 0);
+    buf_init(&r->from, 0);
+    buf_init(&r->filters, 0);
+    return r;
+}
+
 void
 mqtt_retained_request(struct mqtt_session *s, struct subscription *subscription, uint64_t upto)
 {
-    if (!s->retained) {
-        struct retained_sender *r = mem_new(sizeof *r);
-        r->session                = s;
-        r->timer                  = (struct loop_timer){.fire = on_retry, .ctx = r};
-        buf_init(&r->filter, 0);
-        buf_init(&r->from, 0);
-        s->retained = r;
-    }
+    if (!s->retained)
+        s->retained = new_sender(s);
     if (str_eq(buf_str(&s->retained->filter), subscription->filter)) { /* start again */
         drop_page(s->retained);
         buf_reset(&s->retained->filter);
@@ -98,6 +111,8 @@ mqtt_retained_free(struct retained_sender *r)
     mqtt_retained_on_disconnect(r);
     buf_fini(&r->filter);
     buf_fini(&r->from);
+    buf_fini(&r->filters);
+    mem_free(r->sought);
     mem_free(r);
 }
 
@@ -160,6 +175,23 @@ request_page(struct conn *c, struct retained_sender *r)
         schedule_retry(r);
 }
 
+/* Returns true if a page is ready to be sent.  Otherwise mqtt_deliver() will run again. */
+static bool
+await_page(struct conn *c, struct retained_sender *r)
+{
+    if (r->is_requested || (r->repair_tries > 0 && r->timer.slot != 0))
+        return false;
+    if (!conn_has_room(c)) {
+        schedule_retry(r);
+        return false;
+    }
+    if (!r->page) {
+        request_page(c, r);
+        return false;
+    }
+    return true;
+}
+
 bool
 mqtt_retained_send(struct conn *c, struct mqtt_conn *m)
 {
@@ -172,17 +204,7 @@ mqtt_retained_send(struct conn *c, struct mqtt_conn *m)
         return true;
     }
     while ((subscription = next_subscription(r))) {
-        if (r->is_requested || (r->repair_tries > 0 && r->timer.slot != 0))
-            return false;
-        if (!conn_has_room(c)) {
-            schedule_retry(r);
-            return false;
-        }
-        if (!r->page) {
-            request_page(c, r);
-            return false;
-        }
-        if (!send_page(c, m, r, subscription))
+        if (!await_page(c, r) || !send_page(c, m, r, subscription))
             return false;
         bool is_last = r->is_last;
         drop_page(r);
@@ -200,7 +222,9 @@ mqtt_retained_on_page(struct conn *c, uint64_t ref, enum err err, const struct p
                       struct str next)
 {
     struct mqtt_conn       *m = conn_state(c);
-    struct retained_sender *r = m->session ? m->session->retained : NULL;
+    struct retained_sender *r = m->resend.retained;
+    if (!r && m->session)
+        r = m->session->retained;
     if (!r || ref != r->serial)
         return;
     r->is_requested = false;
@@ -219,4 +243,103 @@ mqtt_retained_on_page(struct conn *c, uint64_t ref, enum err err, const struct p
     r->is_last = next.n == 0;
     set_text(&r->from, next);
     conn_again(c);
+}
+
+/* ---- the resend ---- */
+
+uint32_t
+mqtt_retained_mark_sought(struct mqtt_session *s)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < s->flights.cap; i++) {
+        struct flight *f = &s->flights.at[i];
+        f->is_sought     = f->id != 0 && f->is_retained && !f->has_pubrec && f->mark.seq != 0 &&
+                       server_has_removed(s->server, f->mark);
+        count += f->is_sought;
+    }
+    return count;
+}
+
+static int
+compare_by_mark(const void *left, const void *right)
+{
+    const struct mark a = ((const struct flight *)left)->mark;
+    const struct mark b = ((const struct flight *)right)->mark;
+    if (a.stream != b.stream)
+        return a.stream < b.stream ? -1 : 1;
+    return (a.seq > b.seq) - (a.seq < b.seq);
+}
+
+void
+mqtt_retained_begin_resend(struct mqtt_conn *m)
+{
+    struct mqtt_session *s     = m->session;
+    uint32_t             count = mqtt_retained_mark_sought(s);
+    if (count == 0)
+        return;
+    struct retained_sender *r = m->resend.retained = new_sender(s);
+    for (uint32_t i = 0; i < s->subscriptions.count; i++) {
+        CHECK(buf_add(&r->filters, s->subscriptions.at[i]->filter) == ERR_OK);
+        CHECK(buf_add(&r->filters, STR("\0")) == ERR_OK);
+    }
+    r->sought = mem_new(count * sizeof *r->sought);
+    for (uint32_t i = 0; i < s->flights.cap; i++)
+        if (s->flights.at[i].is_sought)
+            r->sought[r->sought_count++] = s->flights.at[i];
+    qsort(r->sought, count, sizeof *r->sought, compare_by_mark);
+}
+
+/* Resends `e`, which may be NULL, unless the client has acknowledged it during the search. */
+static void
+finish_sought(struct conn *c, struct mqtt_conn *m, struct flight *copy, const struct entry *e)
+{
+    struct retained_sender *r      = m->resend.retained;
+    struct flight          *flight = flight_find(&m->session->flights, copy->id);
+    if (flight && !flight->has_pubrec)
+        mqtt_resend(c, m, flight, e);
+    r->sought_count--;
+    memmove(copy, copy + 1, (size_t)(r->sought + r->sought_count - copy) * sizeof *copy);
+}
+
+/* Resends the sought messages of the current page.  Returns false if the window closes first. */
+static bool
+resend_page(struct conn *c, struct mqtt_conn *m, struct retained_sender *r)
+{
+    while (r->next < r->page->count) {
+        const struct entry *e = &r->page->entry[r->next];
+        struct flight *copy = bsearch(&(struct flight){.mark = e->mark}, r->sought, r->sought_count,
+                                      sizeof *copy, compare_by_mark);
+        if (!copy)
+            r->next++; /* not before, because one message can have several flights */
+        else if (m->quota == 0)
+            return false;
+        else
+            finish_sought(c, m, copy, server_is_deleted(conn_server(c), e) ? NULL : e);
+    }
+    return true;
+}
+
+bool
+mqtt_retained_resend(struct conn *c, struct mqtt_conn *m)
+{
+    struct retained_sender *r = m->resend.retained;
+    while (r->sought_count > 0 && r->filters.n > 0) {
+        set_text(&r->filter, str_of((const char *)buf_str(&r->filters).p));
+        if (!await_page(c, r) || !resend_page(c, m, r))
+            return false;
+        if (r->is_last)
+            buf_consume(&r->filters, r->filter.n + 1);
+        drop_page(r);
+    }
+    while (r->sought_count > 0)
+        finish_sought(c, m, &r->sought[r->sought_count - 1], NULL);
+    mqtt_retained_end_resend(m);
+    return true;
+}
+
+void
+mqtt_retained_end_resend(struct mqtt_conn *m)
+{
+    mqtt_retained_free(m->resend.retained);
+    m->resend.retained = NULL;
 }

@@ -58,4 +58,21 @@ void mqtt_retained_on_disconnect(struct retained_sender *r);
 /* Frees `r` and releases its current page.  `r` may be NULL. */
 void mqtt_retained_free(struct retained_sender *r);
 
+/* ---- the resend ----
+ *
+ * The ordinary resend (deliver.c) reads the log, but a retained message may be older than all of
+ * the log.  The flight of such a message is "sought".  The broker reads the retained messages of
+ * the session's subscriptions once more, and sends only those that have the mark of a sought
+ * flight. */
+
+/* Sets or clears `is_sought` in each flight, and returns the number of sought ones. */
+uint32_t mqtt_retained_mark_sought(struct mqtt_session *s);
+/* Does the same for a client that has connected, and sets m->resend.retained if any is sought. */
+void mqtt_retained_begin_resend(struct mqtt_conn *m);
+/* Continues the search, and returns true when it has ended.  The flights of messages that are no
+ * longer retained have then been given up.  Retries work as for mqtt_retained_send(). */
+bool mqtt_retained_resend(struct conn *c, struct mqtt_conn *m);
+/* Frees m->resend.retained, if it is set. */
+void mqtt_retained_end_resend(struct mqtt_conn *m);
+
 #endif

@@ -286,8 +286,9 @@ mqtt_session_run_timers(struct mqtt_session *s)
         is_current &= mono_reached(now, mqtt_wills_earliest_send(mqtt));
         is_current &= !s->claim || s->claim->is_confirmed;
         if (!is_current || !mqtt_session_send_will(s)) {
-            server_timer(s->server, &s->timer,
-                         mono_after(now, is_current ? RETRY_MS : CATCH_UP_MS));
+            bool     is_full = s->claim && mqtt->claims->store->is_full(s->server);
+            uint32_t wait_ms = is_full ? CLAIM_SOON_MS : is_current ? RETRY_MS : CATCH_UP_MS;
+            server_timer(s->server, &s->timer, mono_after(now, wait_ms));
             return true;
         }
     }
@@ -322,7 +323,7 @@ drop_live_flights(struct flights *f)
 {
     for (uint32_t i = 0; i < f->cap; i++)
         if (f->at[i].id != 0 && f->at[i].lsn == 0 && !f->at[i].has_pubrec &&
-            !flight_is_awaited(&f->at[i]))
+            !f->at[i].is_retained && !flight_is_awaited(&f->at[i]))
             flight_give_up(f, &f->at[i]);
     if (f->count == 0)
         flights_free(f);
@@ -363,6 +364,7 @@ mqtt_session_detach(struct conn *c, struct mqtt_conn *m, bool sends_will)
         s->lsn = m->resend.until;
     s->left_at = server_wall(conn_server(c));
     mqtt_retained_on_disconnect(s->retained);
+    mqtt_retained_end_resend(m);
     mqtt_history_on_disconnect(c, s);
     /* If CONNACK is dropped with the held output, no DISCONNECT may follow (MQTT-3.14.0-1). */
     if (m->held.n > 0 && buf_str(&m->held).p[0] >> 4 == MQTT_CONNACK)

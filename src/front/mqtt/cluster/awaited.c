@@ -45,10 +45,11 @@ mqtt_awaited_rewind(struct mqtt_session *s, const struct handover *handover)
 void
 mqtt_awaited_on_arrival(struct mqtt_session *s)
 {
+    mqtt_retained_mark_sought(s);
     for (uint32_t i = 0; i < s->flights.cap; i++) {
         struct flight *f         = &s->flights.at[i];
         bool           is_coming = flight_is_awaited(f) && !vector_has(&s->seen, f->mark);
-        if (f->id != 0 && f->lsn == 0 && !is_coming)
+        if (f->id != 0 && f->lsn == 0 && !is_coming && !f->is_sought)
             flight_give_up(&s->flights, f);
     }
 }

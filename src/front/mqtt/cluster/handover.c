@@ -30,6 +30,9 @@ put_flights(struct buf *b, const struct mqtt_session *s, struct located *sent)
                               (f[i].is_retained ? FLIGHT_RETAINED : 0u) |
                               (f[i].share != 0 ? FLIGHT_SHARED : 0u));
         sent[i] = f[i].has_pubrec ? (struct located){0} : (struct located){f[i].lsn, f[i].mark};
+        /* A retained message may have left the log, and core would find no mark at its lsn. */
+        if (f[i].is_retained && f[i].mark.seq != 0)
+            sent[i].lsn = 0;
     }
     mem_free(f);
     return s->flights.count;

@@ -225,7 +225,7 @@ put_received(struct buf *b, struct mqtt_session *s)
 static bool
 is_flight_saved(const struct flight *f)
 {
-    return f->wants_pubrec || (f->lsn != 0 && f->share == 0);
+    return f->wants_pubrec || f->is_retained || (f->lsn != 0 && f->share == 0);
 }
 
 static void
@@ -249,15 +249,15 @@ put_flights(struct buf *b, const struct mqtt_session *s)
     mem_free(f);
 }
 
-/* Writes the packet id and the mark of each saved flight.  A replica needs the marks, so a broker
- * without peers leaves them out. */
+/* Writes the packet id and the mark of each saved flight.  A replica needs all marks.  A broker
+ * without peers needs only those of retained messages, which may have left the log. */
 static void
 put_flight_marks(struct buf *b, const struct mqtt_session *s)
 {
     const struct flights *all = &s->flights;
-    for (uint32_t i = 0; all->count > 0 && i < all->cap && server_has_others(s->server); i++) {
+    for (uint32_t i = 0; all->count > 0 && i < all->cap; i++) {
         const struct flight *f = &all->at[i];
-        if (f->id == 0 || !is_flight_saved(f))
+        if (f->id == 0 || !is_flight_saved(f) || !(f->is_retained || server_has_others(s->server)))
             continue;
         mqtt_field_put(b, f->id);
         mqtt_field_put(b, f->mark.stream);
