@@ -72,6 +72,7 @@ help:
 #: make check               unit tests and the rules of the source tree
 #: make test                unit tests and golden scenarios
 #: make test-short          those that tests/long-units.txt does not name
+#: make test-scenarios      of the others, the simulated scenarios and the crash test
 #: make test-third THIRD=2  the short ones, and the first, second or last third of the others
 #: make tidy                the rules of the source tree, and linters for new files
 #: make format              clang-format, in place
@@ -181,10 +182,13 @@ test: $(TESTS)
 
 test-short: $(SHORT_TESTS)
 	tools/run-tests $^
+# These are the long tests without those that sweep the store with faults or fill large files.
+test-scenarios: $(filter-out $(BUILD)/src/store/% %/failing_test,$(LONG_TESTS))
+	tools/run-tests $^
 test-third: $(TESTS)
 	tools/run-tests $$(printf '%s\n' $(LONG_TESTS) | sed -n '$(or $(THIRD),1)~3p') $(SHORT_TESTS)
 test-programs: $(TESTS)
-.PHONY: test-short test-third test-programs
+.PHONY: test-short test-scenarios test-third test-programs
 
 # ./run and ./test quick in a new Debian of its own, as root and as a user.
 fresh:

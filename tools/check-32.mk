@@ -2,7 +2,8 @@
 # and char has no sign.  -Wconversion is an error here, so a 64-bit size that is cut down to 32 bits
 # fails.  No code is made, so the headers of this machine's libraries are enough.
 #
-# Without the compiler the check is skipped, unless MUST=1 is set.
+# Without the compiler the check is skipped, unless MUST=1 is set.  PRODUCT_ONLY=1 leaves out the
+# tests, simulators, examples and benchmarks.
 ARM_CC      ?= arm-linux-gnueabihf-gcc
 ARM          = $(BUILD)/arm32
 # OpenSSL keeps two of its headers in the folder of this machine's architecture.
@@ -11,6 +12,9 @@ ARM_FLAGS    = $(LANGUAGE) $(INCLUDES) $(WARN) -Werror -fsyntax-only -DHAS_LIBNA
                $(LLHTTP_CFLAGS) -idirafter /usr/include -idirafter /usr/include/$(HOST_ARCH)
 ARM_SOURCES  = $(call files_in,src,*.c) $(call files_in,sim,*.c) \
                $(wildcard bench/*.c examples/*.c tests/scenario/*.c tests/crash/*.c tests/fuzz/*.c)
+ifneq ($(PRODUCT_ONLY),)
+ARM_SOURCES := $(filter-out %_test.c,$(filter src/%,$(ARM_SOURCES)))
+endif
 ARM_STAMPS   = $(ARM_SOURCES:%.c=$(ARM)/%.ok)
 
 $(ARM)/src/store/store_schema.ok: $(SCHEMA)
