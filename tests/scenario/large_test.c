@@ -118,6 +118,27 @@ a_text_that_no_disk_got_is_a_gap(void **state)
     sim_free(s);
 }
 
+/* A subscriber would be told of a gap if the disk got room again after a message was pushed, but
+ * before its origin had announced it. */
+static void
+room_returns_before_the_announcement(void **state)
+{
+    (void)state;
+    struct sim *s = cluster_fixture();
+    sim_publish(s, 0, "cam", "small");
+    sim_run(s, 100);
+    sim_slow_disk(s, 0, 500);
+    sim_publish(s, 0, "cam", "picture-1");
+    sim_run(s, 50);
+    sim_publish(s, 1, "cam", "newest");
+    sim_run(s, 50);
+    sim_room(s, 1, true);
+    uint32_t sub = sim_subscribe(s, 1, "#", FROM_EARLIEST);
+    sim_run(s, 2000);
+    assert_string_equal(sim_got(s, sub), "small picture-1 newest");
+    sim_free(s);
+}
+
 int
 main(void)
 {
@@ -126,6 +147,7 @@ main(void)
         cmocka_unit_test(many_missing_texts_cost_one_wait),
         cmocka_unit_test(a_record_that_does_not_fit_the_log_is_compared),
         cmocka_unit_test(a_text_that_no_disk_got_is_a_gap),
+        cmocka_unit_test(room_returns_before_the_announcement),
     };
     story_quiet();
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -171,14 +171,15 @@ repair_note_bare(struct gossip *g, const struct damage *d, uint32_t but, size_t 
         r = take_place(g, true);
     if (!r)
         return false;
-    *r = (struct repair){.what      = *d,
-                         .in_vain   = but,
-                         .wait_ms   = REPAIR_WAIT_MS,
-                         .since     = now,
-                         .heads_by  = mono_after(now, but != 0 ? REPAIR_WAIT_MS : 0),
-                         .hopeless  = too_large > 0,
-                         .is_bare   = true,
-                         .too_large = too_large};
+    *r =
+        (struct repair){.what     = *d,
+                        .in_vain  = but,
+                        .wait_ms  = REPAIR_WAIT_MS,
+                        .since    = now,
+                        .heads_by = mono_after(now, but != 0 || too_large > 0 ? REPAIR_WAIT_MS : 0),
+                        .hopeless = too_large > 0,
+                        .is_bare  = true,
+                        .too_large = too_large};
     want(r, now);
     return true;
 }
