@@ -19,7 +19,8 @@ was_not_announced(const struct judge *j, const struct copy *first, const struct 
                                                 again->sent_at - PROMPT_MS, again->sent_at) ||
                           j->history->started_at[again->broker] > again->sent_at - CALM_MS;
             if (a->broker == again->broker
-                    ? timeline_began(t, DISK_LOSSES, 1u << a->broker, a->sent_at, again->sent_at)
+                    ? timeline_began(t, DISK_LOSSES, 1u << a->broker, a->sent_at, again->sent_at) ||
+                          (a->answer == ANSWER_NONE && judge_was_left_with_peers(j, a, again))
                     : is_new ||
                           timeline_were_apart(t, again->sent_at - PROMPT_MS,
                                               again->sent_at + PROMPT_MS) ||

@@ -109,10 +109,9 @@ may_have_failed(const struct judge *j, const struct attempt *first)
                            1u << first->broker, first->sent_at, first->sent_at + PROMPT_MS);
 }
 
-/* After a crash in the middle of a commit, only peers may have the message.  Were they out of the
- * broker's reach before the repeat? */
-static bool
-was_left_with_peers(const struct judge *j, const struct attempt *first, const struct attempt *again)
+bool
+judge_was_left_with_peers(const struct judge *j, const struct attempt *first,
+                          const struct attempt *again)
 {
     const struct timeline *t      = j->timeline;
     uint32_t               broker = 1u << first->broker;
@@ -138,7 +137,7 @@ count_broken_commits(const struct judge *j, const struct message *m)
             continue;
         bool is_broken = false;
         for (const struct attempt *again = first->next; again; again = again->next)
-            is_broken |= may_have_failed(j, first) || was_left_with_peers(j, first, again);
+            is_broken |= may_have_failed(j, first) || judge_was_left_with_peers(j, first, again);
         count += is_broken;
     }
     return count;
