@@ -579,4 +579,23 @@ SCENARIO(brokers_that_have_not_caught_up_exchange_their_progress)
     expect_each_job_once();
 }
 
+/* A broker that starts from a copy of B's disk makes the cluster forget B for a moment.  The others
+ * would deliver B's part of the share again. */
+SCENARIO(a_clone_of_a_members_broker_starts)
+{
+    start_cluster(3);
+    struct actor *source = connects(C, "client=source");
+    joins(B, 0, 2, true);
+    joins(C, 0, 2, true);
+    stop_broker(A);
+    net_delay(B, C, 50);
+    publish_jobs(source, 40, 5);
+    net_delay(A, B, 200);
+    disk_back_up(B);
+    disk_restore(A, B);
+    start_broker(A);
+    publish_jobs(source, 100, 5);
+    expect_each_job_once();
+}
+
 SCENARIOS_MAIN

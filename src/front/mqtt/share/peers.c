@@ -64,6 +64,29 @@ member_of_partner(uint64_t nonce)
                                    .shares    = true};
 }
 
+/* Returns bits for the entries outside `used` whose brokers may return. */
+static uint64_t
+keep_forgotten_peers(struct mqtt_server *mqtt, const struct cluster_view *view, uint64_t used)
+{
+    struct share_peers *all  = &mqtt->memberships.peers;
+    struct mono         now  = server_now(mqtt->server);
+    uint64_t            kept = 0;
+    for (uint32_t k = 0; k < all->count; k++) {
+        struct share_peer *p = &all->at[k];
+        if (used >> k & 1 || p->id == 0 || p->has_left)
+            continue;
+        if (p->is_linked)
+            p->kept_until = mono_after(now, SHARE_PEER_LOST_MS);
+        p->is_linked = p->is_reachable = false;
+        bool has_moved                 = false;
+        for (uint32_t i = 0; i < view->member_count; i++)
+            has_moved |= remember_member(mqtt, &view->member[i]) == p->id;
+        if (!has_moved && !mono_reached(now, p->kept_until))
+            kept |= UINT64_C(1) << k;
+    }
+    return kept;
+}
+
 static void
 read_roster(struct mqtt_server *mqtt)
 {
@@ -75,7 +98,9 @@ read_roster(struct mqtt_server *mqtt)
         server_cluster(mqtt->server, &view);
     /* The first pass finds the members that have an entry, so that the second can reuse the
      * others. */
-    for (int pass = 0; pass < 2; pass++)
+    for (int pass = 0; pass < 2; pass++) {
+        if (pass == 1 && !partners)
+            used |= keep_forgotten_peers(mqtt, &view, used);
         for (uint32_t i = 0; i < (partners ? partners->count : view.member_count); i++) {
             const struct cluster_member m =
                 partners ? member_of_partner(partners->nonce[i]) : view.member[i];
@@ -99,6 +124,7 @@ read_roster(struct mqtt_server *mqtt)
             used |= UINT64_C(1) << k;
             added |= UINT64_C(1) << i;
         }
+    }
     for (uint32_t k = 0; k < all->count; k++)
         if (!(used >> k & 1))
             all->at[k] = (struct share_peer){0};

@@ -8,6 +8,9 @@
  * - its release does not know these frames; or
  * - it seems reachable, but has not answered for SHARE_PEER_SILENT_TICKS seconds.
  *
+ * A peer that the cluster forgets while it is linked stays present for SHARE_PEER_LOST_MS, too.  A
+ * clone of its disk may have claimed to have moved, and the peer then returns at once.
+ *
  * A broker's "id" is the hash of its origin, so the id survives a restart.  Its nonce does not.
  * Partners (front/partners.h) keep nothing over a restart, so their id is their nonce. */
 #ifndef FRONT_MQTT_SHARE_PEERS_H
@@ -27,6 +30,7 @@ struct share_peer {
     bool        has_left;         /* it has said goodbye */
     bool        has_our_goodbye;  /* this broker has said goodbye to it */
     uint32_t    unanswered_ticks; /* seconds for which a question has waited for any frame of it */
+    struct mono kept_until;       /* the end of the entry, if the cluster has forgotten the peer */
 };
 
 /* An entry keeps its index for as long as its broker is a member of the cluster. */
