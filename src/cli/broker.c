@@ -71,6 +71,7 @@ serve(struct config *config, struct buf *problem)
         tracef(TRACE_INFO, "listening on %s (data in %s)", text, server_data_dir(s));
     else
         fprintf(stderr, "hearsay: listening on %s (data in %s)\n", text, server_data_dir(s));
+    server_log_other_ports(s);
     server_run(s);
     int code = server_failed(s) ? EXIT_ERROR : EXIT_OK;
     server_free(s);

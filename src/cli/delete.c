@@ -114,7 +114,7 @@ static const struct broker_state {
     const char *name, *meaning;
     int         code; /* EXIT_TIMEOUT: the command waits for another state */
 } states[] = {
-    {"erased", "erased from its files", EXIT_OK},
+    {"erased", "has erased any matching messages", EXIT_OK},
     {"removed", "the NATS servers have removed the messages, but their files may still hold copies",
      EXIT_OK},
     {"erasing", "hides the messages, and is still erasing them", EXIT_TIMEOUT},

@@ -258,7 +258,8 @@ explain_missing(const struct options *o, const struct view *all)
         cli_sayf(o, "skipped %.0f message%s without a value%.*s", skipped, skipped == 1 ? "" : "s",
                  STR_ARG(buf_str(&fields)));
     else if (!view_next(&series, &item))
-        cli_sayf(o, "no message matches: check --topic, or start earlier with --since\n");
+        cli_sayf(
+            o, "no message matches: check --topic, or widen the range with --since and --until\n");
     buf_fini(&fields);
 }
 

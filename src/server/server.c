@@ -779,6 +779,21 @@ server_free(struct server *s)
 /* ---- display ---- */
 
 void
+server_log_other_ports(const struct server *s)
+{
+    struct endpoint main, at;
+    char            text[ENDPOINT_TEXT_BYTES];
+    server_listening(s, &main);
+    for (uint32_t i = 1; i < s->conns.listener_count; i++) {
+        listener_at(s->conns.listener[i], &at);
+        if (at.port == 0 || at.port == main.port)
+            continue;
+        endpoint_text(&at, text);
+        tracef(TRACE_INFO, "clients can also connect to %s", text);
+    }
+}
+
+void
 server_listening(const struct server *s, struct endpoint *e)
 {
     listener_at(s->conns.listener[0], e);

@@ -32,6 +32,8 @@ bool server_failed(const struct server *s);
 void server_stop(struct server *s);
 void server_free(struct server *s);
 
+/* Logs the addresses of the TCP listeners on other ports than the main one. */
+void server_log_other_ports(const struct server *s);
 /* Where it listens (with the real port), and where its data lies. */
 void        server_listening(const struct server *s, struct endpoint *e);
 const char *server_data_dir(const struct server *s);

@@ -49,10 +49,10 @@ def test_a_marked_text_is_in_no_file_of_any_broker(cluster):
 
     assert delete(a, "--topic", "cars/#", "--dry-run") == "305 messages and 1 delayed message would be deleted\n"
     said = delete(a, "--topic", "cars/#")
-    assert said.count("erased from its files") == 2 and f"{c.port}: cannot be reached" in said
+    assert said.count("has erased any matching messages") == 2 and f"{c.port}: cannot be reached" in said
     assert marked_files(a) == marked_files(b) == []
     c.start()
-    wait_for(lambda: a.cli("delete", "--status").stdout.count("erased from its files") == 3, 20, "the third broker")
+    wait_for(lambda: a.cli("delete", "--status").stdout.count("has erased any matching messages") == 3, 20, "the third broker")
     for broker in (a, b, c):
         assert marked_files(broker) == []
         assert bodies(broker) == [str(i) for i in range(900) if i % 3]
@@ -147,7 +147,7 @@ def test_deleting_works_on_full_disks(cluster, tmp_path):
             wait_for(lambda: os.path.getsize(broker.db + "-wal") < 7 * MiB, what="a short WAL")
             disk.eat(leave=2 * MiB)
             wait_for(lambda: broker.http("POST", "/topics/t", "x").status == 507, what="a full disk")
-        assert delete(broker, "--topic", "camera").count("erased from its files") == 2
+        assert delete(broker, "--topic", "camera").count("has erased any matching messages") == 2
         for broker in cluster.brokers:
             assert marked_files(broker) == []
             wait_for(lambda: broker.http("POST", "/topics/t", "x").status == 201, 40, "room")
@@ -172,5 +172,5 @@ def test_deleting_is_refused_beside_an_earlier_release(cluster):
     wait_for(lambda: new.http("DELETE", "/topics/t").status == 200, what="the deletion")
     old.binary = new.command()[0]
     old.start()
-    wait_for(lambda: new.cli("delete", "--status").stdout.count("erased from its files") == 2, 20, "the upgraded broker")
+    wait_for(lambda: new.cli("delete", "--status").stdout.count("has erased any matching messages") == 2, 20, "the upgraded broker")
     assert marked_files(old) == []

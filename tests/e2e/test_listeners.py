@@ -227,3 +227,7 @@ def test_wrong_settings_are_named(tmp_path, settings, words):
     (tmp_path / "hearsay.conf").write_text(f'[listener "a"]\n{settings}\n')
     done = hearsay("broker", "--check-config", "--config", "hearsay.conf", cwd=tmp_path)
     assert done.returncode == 1 and words in done.stderr and "line " in done.stderr, done
+
+
+def test_the_log_names_every_port(cluster):
+    wait_for_line(cluster.add(3000, args=["--listen", "1883"]).start(), "clients can also connect to 127.0.0.1:1883")

@@ -91,6 +91,13 @@ def test_from_open_to_closed(broker):
     assert "may still do everything" in works("user", "remove", "lamp", *admin(broker)).stderr
 
 
+def test_a_closed_broker_without_an_administrator_says_how_to_add_one(broker):
+    advice = works("user", "add", "anonymous", *admin(broker)).stderr
+    added = works(*shlex.split(advice.split("to add one: hearsay")[1]))
+    assert "no administrator" not in added.stderr
+    works("status", *at(broker), env={"HEARSAY_USER": "admin", "HEARSAY_PASSWORD": added.stdout.strip()})
+
+
 def test_set_replaces_what_is_given(closed):
     # Broken if a change of one thing takes another one along.
     old = works("user", "add", "a/b c", "--publish", "x", "--publish", "y/#", "--subscribe", "#",

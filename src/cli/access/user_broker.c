@@ -232,6 +232,19 @@ user_suggest_command(const struct options *o, const char *what, const char *name
     fprintf(stderr, "%s\n", rest);
 }
 
+static bool
+has_administrator(const struct view *all)
+{
+    struct json_value item;
+    struct view       user;
+    for (struct str rest = view_items(view_get(all, "users")); view_next(&rest, &item);) {
+        const struct json_value *role = view_open(&user, item.raw) ? view_get(&user, "role") : NULL;
+        if (role && json_text_is(role, STR("admin")))
+            return true;
+    }
+    return false;
+}
+
 void
 user_print_warnings(const struct options *o, const struct view *all)
 {
@@ -250,6 +263,11 @@ user_print_warnings(const struct options *o, const struct view *all)
         fprintf(stderr, "hearsay " USER_COMMAND
                         ": callers without a login may still do everything; to end that: ");
         user_suggest_command(o, "add", USER_ANONYMOUS, "");
+    } else if (anonymous && !has_administrator(all)) {
+        fprintf(stderr,
+                "hearsay " USER_COMMAND ": there is no administrator, whom commands such as "
+                "'hearsay delete' need; to add one: ");
+        user_suggest_command(o, "add", "admin", " --role admin");
     }
 }
 

@@ -119,8 +119,9 @@ server_tell_peers_file(const struct server *s)
                s->peers->listed, s->peers->listed == 1 ? "" : "s");
     else if (s->config->join[0] == '\0')
         tracef(TRACE_INFO,
-               "there is no peers file %s%s%s: name other brokers there, or with --join", folder,
-               slash, path);
+               "there is no peers file %s%s%s: a single broker needs none. For a cluster, name the "
+               "other brokers there, or with --join",
+               folder, slash, path);
 }
 
 static enum err
