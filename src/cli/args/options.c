@@ -185,6 +185,9 @@ unknown_option(const struct command_line *c, const char *dashes, const char *arg
                   "HEARSAY_PASSWORD has yours"
                 : "unknown option %s%s; set HEARSAY_PASSWORD, or use --credentials FILE",
             dashes, word);
+    if (strcmp(word, "data") == 0 && find_row(c, "credentials", 11) >= 0)
+        return say_wrong(c, "unknown option %s%s; this command logs in with --credentials FILE",
+                         dashes, word);
     const char *near = !is_known ? nearest_name(word, name, names) : NULL;
     if (near)
         return say_wrong(c, "unknown option %s%s; did you mean --%s?", dashes, word, near);

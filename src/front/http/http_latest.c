@@ -171,8 +171,9 @@ http_latest_answer(struct conn *c, struct http_conn *h, enum err err, const stru
         cursor = place(c, h);
         http_reply_problem_with(
             c, h,
-            &(struct http_problem){404, "no_message",
-                                   "this topic has no message yet, or the newest has expired"},
+            &(struct http_problem){
+                404, "no_message",
+                "this topic has no message yet, or the newest has expired or been deleted"},
             cursor.value.n <= HTTP_CURSOR_HEADER_MAX ? &cursor : NULL);
     } else if (err == ERR_UNAVAILABLE)
         http_reply_unavailable(c, h);
