@@ -791,6 +791,13 @@ server_timer(struct server *s, struct loop_timer *t, struct mono at)
         return value;                                                                              \
     }
 #define UNUSED __attribute__((unused))
+
+uint64_t
+server_last_repeat(UNUSED const struct server *s)
+{
+    return 0;
+}
+
 LAB_ALWAYS(conn_has_room, true, UNUSED const struct conn *c)
 LAB_ALWAYS(server_awaits_repeats, false, UNUSED const struct server *s)
 LAB_ALWAYS(server_may_repeat, false, UNUSED const struct server *s, UNUSED const struct entry *e)

@@ -320,6 +320,8 @@ bool broker_is_commit_due(const struct broker *b, struct mono now);
 size_t broker_deferred_bytes(const struct broker *b);
 /* May subscribers have had this message before a crash?  See delivery/repeats.h. */
 bool broker_may_repeat(const struct broker *b, const struct entry *e);
+/* Returns an lsn after which the log has no such message, or 0 if it has none at all. */
+uint64_t broker_last_repeat(const struct broker *b);
 /* May further such messages arrive from the peers? */
 bool broker_awaits_repeats(const struct broker *b);
 

@@ -52,6 +52,12 @@ broker_may_repeat(const struct broker *b, const struct entry *e)
     return is_returned || repeats_have(&b->repeats, e);
 }
 
+uint64_t
+broker_last_repeat(const struct broker *b)
+{
+    return b->repeats.last_lsn;
+}
+
 bool
 broker_awaits_repeats(const struct broker *b)
 {
@@ -90,6 +96,8 @@ static uint64_t
 show_batch(struct broker *b, const struct pending *p)
 {
     uint64_t lsn = journal_show(&b->journal, p->batch, p->commit.late);
+    if (p->batch->lamport_first < b->repeats.ceiling)
+        b->repeats.last_lsn = b->journal.lsn;
     unstored_on_visible(b, p->batch);
     if (p->whole)
         tail_mend(&b->journal.tail, p->whole);

@@ -337,6 +337,7 @@ test_a_start_after_a_crash(void **state)
     turn(d);
     store_answers_all(d, ERR_OK);
     assert_true(broker_stamp(d->b) > 5000);
+    assert_int_equal(broker_last_repeat(d->b), 0);
     assert_false(broker_may_repeat(d->b, &(struct entry){.mark = {PEER_STREAM, 1}}));
     struct entry fetched = {.lsn = 9, .lamport = 4999, .origin = STR("peer:1")};
     assert_false(broker_may_repeat(d->b, &fetched));

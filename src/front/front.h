@@ -231,6 +231,8 @@ uint64_t             server_visible_stamp(const struct server *s);
 uint64_t server_last_urgent(const struct server *s, uint64_t stream);
 /* May subscribers have had this message before a crash?  See core/delivery/repeats.h. */
 bool server_may_repeat(const struct server *s, const struct entry *e);
+/* Returns an lsn after which the log has no such message, or 0 if it has none at all. */
+uint64_t server_last_repeat(const struct server *s);
 /* May further such messages arrive from the peers? */
 bool server_awaits_repeats(const struct server *s);
 /* Did subscriptions with `takes_relayed` get this message while a disk was full? */

@@ -425,6 +425,12 @@ server_may_repeat(const struct server *s, const struct entry *e)
     return server_broker(s) && broker_may_repeat(server_broker(s), e);
 }
 
+uint64_t
+server_last_repeat(const struct server *s)
+{
+    return server_broker(s) ? broker_last_repeat(server_broker(s)) : 0;
+}
+
 bool
 server_awaits_repeats(const struct server *s)
 {

@@ -325,6 +325,24 @@ SCENARIO(a_restart_before_the_peer_returns_repeats_no_deferred_message)
     expect_one_toggle(lamp);
 }
 
+/* The lamp has been back and left again before the broker fetches the command. */
+SCENARIO(a_restart_after_a_late_fetch_repeats_no_deferred_message)
+{
+    struct actor *lamp = toggle_and_crash();
+    stop_broker(B);
+    start_broker(A);
+    world_run_for(12000);
+    reconnects(lamp, A, "present=1");
+    world_run_for(100);
+    disconnects(lamp);
+    world_run_for(2000);
+    start_broker(B);
+    await_cluster();
+    stop_broker(A);
+    start_broker(A);
+    expect_one_toggle(lamp);
+}
+
 /* A session would forget the crash if the broker is restarted before the client has returned. */
 SCENARIO(a_restart_before_the_client_returns_repeats_no_deferred_message)
 {

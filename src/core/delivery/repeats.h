@@ -21,6 +21,7 @@ enum { REPEAT_RANGES_MAX = 4 * MEMBERS_MAX };
 struct repeats {
     uint64_t ceiling;   /* that of the process that crashed; 0: there was no crash */
     uint64_t start_lsn; /* the end of the log when this process started */
+    uint64_t last_lsn;  /* the last message so far that may be a repeat, or 0 */
     uint32_t heard;     /* a bit for each roster slot whose announcement was taken */
     uint32_t count;
     struct repeat_range {

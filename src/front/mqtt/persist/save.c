@@ -292,7 +292,10 @@ static uint32_t
 find_crash_flags(const struct mqtt_session *s)
 {
     bool skips_repeats = s->crash_repeats != REPEATS_SENT && server_awaits_repeats(s->server);
-    bool skips_qos0 = s->qos0_from_lsn > 0 && (s->is_restored || resume_lsn(s) < s->qos0_from_lsn);
+    /* The next process cannot tell which of the messages in its log this one has fetched back. */
+    bool skips_qos0 =
+        s->qos0_from_lsn > 0 && (s->is_restored || resume_lsn(s) < s->qos0_from_lsn ||
+                                 skips_repeats || resume_lsn(s) <= server_last_repeat(s->server));
     return (skips_repeats ? SESSION_SKIPS_REPEATS : 0u) | (skips_qos0 ? SESSION_SKIPS_QOS0 : 0u);
 }
 
