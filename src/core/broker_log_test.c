@@ -368,6 +368,20 @@ test_a_stop_keeps_the_ceiling_of_the_crash_for_a_silent_peer(void **state)
     close_desk(d);
 }
 
+/* A session that has not read as far as the fetched messages would get them after a restart. */
+static void
+test_the_last_possible_repeat_is_known(void **state)
+{
+    (void)state;
+    struct writer peer = writer_of(PEER_STREAM);
+    open_after(&(struct recovered){.ceiling = {5000, true}});
+    link_peer(CAPABILITIES);
+    get_deferred(write_one(&peer));
+    store_answers_all(d, ERR_OK);
+    assert_int_equal(broker_last_repeat(d->b), 1);
+    close_desk(d);
+}
+
 /* A broker whose peer says nothing would accept no publish after a crash. */
 static void
 test_the_recovery_gives_up(void **state)
@@ -418,6 +432,7 @@ main(void)
         cmocka_unit_test(test_peers_defer_too),
         cmocka_unit_test(test_a_start_after_a_crash),
         cmocka_unit_test(test_a_stop_keeps_the_ceiling_of_the_crash_for_a_silent_peer),
+        cmocka_unit_test(test_the_last_possible_repeat_is_known),
         cmocka_unit_test(test_the_recovery_gives_up),
         cmocka_unit_test(test_a_position_keeps_a_stamp_beyond_the_log),
     };
