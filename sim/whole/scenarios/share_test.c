@@ -598,4 +598,25 @@ SCENARIO(a_clone_of_a_members_broker_starts)
     expect_each_job_once();
 }
 
+/* A QoS 1 message would stay in the session of a client that has unsubscribed and left.  Once the
+ * session moved, another member would get it, and so would the client on its return. */
+SCENARIO(a_former_member_leaves_with_a_qos1_message_in_flight)
+{
+    start_cluster(1);
+    struct actor *source = connects(A, "client=source");
+    struct actor *former = joins(A, 3600, 1, false);
+    publish_jobs(source, 1, 100);
+    receives(former, "PUBLISH payload=0");
+    struct actor *other = joins(A, 0, 1, true);
+    sends(former, "UNSUBSCRIBE id=9 filter=$share/g/jobs");
+    receives(former, "UNSUBACK");
+    disconnects(former);
+    world_run_for(100);
+    expect_text(payloads(other), "0");
+    reconnects(former, A, "present=1");
+    acknowledges(former, true);
+    world_run_for(2000);
+    expect_text(payloads(former), "");
+}
+
 SCENARIOS_MAIN

@@ -334,6 +334,17 @@ mqtt_shares_on_disconnect(struct conn *c, struct mqtt_session *member)
         claims_update(s);
         share_deliver(s);
     }
+    /* The remaining QoS 1 messages are of shares from which the client has unsubscribed. */
+    for (uint32_t i = 0; i < member->flights.cap; i++) {
+        const struct flight *f = &member->flights.at[i];
+        if (f->id == 0 || f->share == 0 || f->wants_pubrec)
+            continue;
+        struct mqtt_share *s = share_find_by_number(server_mqtt(member->server), f->share);
+        if (s) {
+            custody_on_disconnect(s, member);
+            share_deliver(s);
+        }
+    }
 }
 
 void
