@@ -382,6 +382,21 @@ test_the_last_possible_repeat_is_known(void **state)
     close_desk(d);
 }
 
+/* After a crash, the broker would take its own disk for an old backup, and drop its sessions. */
+static void
+test_a_replica_tells_the_stamp_of_the_disk(void **state)
+{
+    (void)state;
+    const struct handover session = {.kind = HANDOVER_LENT, .stamp = 1, .body = STR("it")};
+    open_busy();
+    link_peer(CAN_DEFER | CAN_SPARE);
+    defer("t");
+    assert_int_equal(count_deferred(), 1);
+    step(d, &(struct fact){.kind = FACT_SPARE, .spare = {1, 1, &session}});
+    assert_int_equal(find_frame(FRAME_SPARE)->spare.what.seen_stamp, broker_stamp(d->b));
+    close_desk(d);
+}
+
 /* A broker whose peer says nothing would accept no publish after a crash. */
 static void
 test_the_recovery_gives_up(void **state)
@@ -433,6 +448,7 @@ main(void)
         cmocka_unit_test(test_a_start_after_a_crash),
         cmocka_unit_test(test_a_stop_keeps_the_ceiling_of_the_crash_for_a_silent_peer),
         cmocka_unit_test(test_the_last_possible_repeat_is_known),
+        cmocka_unit_test(test_a_replica_tells_the_stamp_of_the_disk),
         cmocka_unit_test(test_the_recovery_gives_up),
         cmocka_unit_test(test_a_position_keeps_a_stamp_beyond_the_log),
     };
