@@ -16,10 +16,11 @@ SKIPPED = 77
 LANES = [
     [("256kbit", 3, 40)],
     [("256kbit", 5, 40)],
-    [("2mbit", 3, 15), ("10mbit", 3, 10)],
-    [("2mbit", 5, 15), ("10mbit", 5, 10)],
+    [("2mbit", 3, 15), ("2mbit", 5, 15)],
     [("256kbit", 3, 3, "--all", "--meanwhile")],
 ]
+# At this rate, delay.py needs so much processor time that other runs would leave the uplink idle.
+ALONE = [("10mbit", 3, 10), ("10mbit", 5, 10)]
 
 
 def run(lane):
@@ -36,6 +37,7 @@ def test_a_narrow_uplink_carries_one_copy():
     # up those of other brokers.
     with concurrent.futures.ThreadPoolExecutor(len(LANES)) as pool:
         done = [d for lane in pool.map(run, LANES) for d in lane]
+    done += run(ALONE)
     said, codes = "".join(d.stdout for d in done), {d.returncode for d in done}
     print(said)
     if codes == {SKIPPED} and not os.environ.get("MUST"):
