@@ -134,4 +134,18 @@ SCENARIO(a_removal_does_not_wait_behind_a_gap)
     expect_http(401, B, "GET /users", "");
 }
 
+/* Only one wrong password is checked in 8 s, so the others would wait until they filled the table
+ * of connections.  Unlike a CONNECT that waits for the start, they have a time limit. */
+SCENARIO(connects_with_wrong_passwords_do_not_pile_up)
+{
+    start_closed_cluster(1);
+    for (int i = 0; i < 50; i++)
+        dials(A, "client=device%d user=guest password=old", i);
+    world_run_for(100);
+    struct actor *last = dials(A, "client=last user=guest password=old");
+    receives_nothing(last, 29000);
+    world_run_for(2000);
+    is_disconnected(last);
+}
+
 SCENARIOS_MAIN

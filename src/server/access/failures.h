@@ -21,6 +21,8 @@ enum {
     FAILURES_DELAY_MS = 1000, /* the first delay; each further failure doubles it */
     /* limits the delay to 8 s, below the 10 s that a client has to log in */
     FAILURES_DOUBLINGS = 3,
+    /* Each attempt delays the other waiting ones again, so these need a time limit. */
+    FAILURES_WAIT_MS   = 30000,
     FAILURES_FORGET_MS = 600000, /* the count starts again after this time without a failure */
 };
 

@@ -9,6 +9,7 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
+#include "front/refusal.h"
 
 #include <string.h>
 
@@ -45,6 +46,18 @@ resume_login(struct conn *c)
 }
 
 static void
+give_up_login(struct conn *c)
+{
+    list_remove(&c->login_wait);
+    if (conn_is_closing(c))
+        return;
+    conn_report_closing(c, "login_timeout",
+                        "its login waited too long behind failed logins with the same address and "
+                        "user name; correct the passwords of these clients");
+    conn_close(c);
+}
+
+static void
 on_wake(void *ctx)
 {
     struct access *a     = ctx;
@@ -53,9 +66,12 @@ on_wake(void *ctx)
     LIST_EACH(node, &a->waits)
     {
         struct conn *c = LIST_OF(node, struct conn, login_wait);
-        if (!mono_reached(now, c->login_at))
+        if (c->login_ends.ms != 0 && mono_reached(now, c->login_ends))
+            give_up_login(c);
+        else if (mono_reached(now, c->login_at))
+            resume_login(c);
+        else
             continue;
-        resume_login(c);
         if (++woken == LOGINS_WAKE_MAX)
             break;
     }
