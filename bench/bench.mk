@@ -17,7 +17,7 @@ $(BUILD)/bench/generator: $(BUILD)/bench/generator.o $(DRIVERS)
 $(BUILD)/bench/generator_test: $(BUILD)/bench/generator_test.o $(DRIVERS)
 	$(CC) $(LDFLAGS) -o $@ $^ -lm -lcmocka
 TESTS += $(BUILD)/bench/generator_test
-test: $(BUILD)/bench/generator_test
+test test-third test-programs: $(BUILD)/bench/generator_test
 $(BUILD)/bench/append: $(BUILD)/bench/append.o $(BUILD)/libload.a
 	$(CC) $(LDFLAGS) -o $@ $^ -lm
 $(BUILD)/bench/workers: $(BUILD)/bench/workers.o $(BUILD)/libload.a
