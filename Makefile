@@ -163,6 +163,7 @@ $(eval $(call tests_of,src/core,core base))
 $(eval $(call tests_of,src/codec,codec llhttp core base))
 $(eval $(call tests_of,src/store,store core base))
 $(eval $(call tests_of,src/io,io base))
+$(BUILD)/src/io/sock_test: TEST_LIBS += -Wl,--wrap=budget_is_spent
 $(eval $(call tests_of,src/server,server store io codec llhttp core base))
 $(eval $(call tests_of,src/front,server store io codec llhttp core base))
 $(eval $(call tests_of,src/client,client io codec llhttp base))

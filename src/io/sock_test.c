@@ -38,6 +38,7 @@ static struct {
     bool             echo;
     const char      *reply;
     int              accept_error, accept_errors; /* so many more calls fail with it */
+    bool             has_endless_turns;
 } lab;
 
 /* In place of the C library's. */
@@ -50,6 +51,17 @@ accept4(int fd, struct sockaddr *sa, socklen_t *bytes, int flags)
         return -1;
     }
     return (int)syscall(SYS_accept4, fd, sa, bytes, flags);
+}
+
+/* Tests of what happens within one turn must not depend on the speed of the machine.  The Makefile
+ * has the linker redirect these calls. */
+bool __real_budget_is_spent(struct turn_budget *budget, uint32_t guess_us);
+bool __wrap_budget_is_spent(struct turn_budget *budget, uint32_t guess_us);
+
+bool
+__wrap_budget_is_spent(struct turn_budget *budget, uint32_t guess_us)
+{
+    return !lab.has_endless_turns && __real_budget_is_spent(budget, guess_us);
 }
 
 static void
@@ -568,7 +580,8 @@ expect_order(bool is_behind, const char *order)
         side_init(&client[i]);
     UNTIL(lab.accepted == SIDES && client[SIDES - 1].opened);
     turn();
-    lab.loop->is_behind = is_behind;
+    lab.has_endless_turns = true;
+    lab.loop->is_behind   = is_behind;
     for (int i = 0; i < SIDES; i++) {
         struct sock *s = lab.side[i].sock;
         assert_int_equal(buf_add(sock_out(s), (struct str){(const uint8_t *)"012345" + i, 1}),
@@ -721,6 +734,7 @@ test_accepting_goes_on_behind_a_failure(void **state)
     (void)state;
     const int error[] = {ENETDOWN, EPROTO, ECONNABORTED, ENOBUFS, EHOSTUNREACH, EINTR};
     int       fd[6];
+    lab.has_endless_turns = true;
     for (int i = 0; i < 6; i++) {
         lab.accept_error  = error[i];
         lab.accept_errors = 3;
@@ -728,10 +742,11 @@ test_accepting_goes_on_behind_a_failure(void **state)
         loop_step(lab.loop);
         assert_int_equal(lab.accepted, i + 1); /* in the same turn */
     }
-    lab.accept_error  = ENOBUFS;
-    lab.accept_errors = 200;
-    int64_t used      = cpu_us();
-    int     last      = raw_client();
+    lab.has_endless_turns = false;
+    lab.accept_error      = ENOBUFS;
+    lab.accept_errors     = 200;
+    int64_t used          = cpu_us();
+    int     last          = raw_client();
     UNTIL(lab.accepted == 7);
     assert_true(cpu_us() - used < 100000);
     assert_int_equal(listener_counts(lab.listener).out_of_files, 0);
