@@ -662,4 +662,18 @@ SCENARIO(an_ordered_group_gives_up_a_failed_job_that_is_gone)
     expect_text(member_of(expect_http(200, A, "GET /groups/g", ""), "backlog"), "0");
 }
 
+/* A restarted broker counts the backlog at once, and would forget the count when it is elected. */
+SCENARIO(a_new_term_of_the_same_coordinator_keeps_the_backlog)
+{
+    start_cluster(1);
+    expect_http(200, A, "POST /groups/long?topic=long", "");
+    for (int i = 0; i < 500; i++)
+        expect_http(201, A, "POST /topics/long", "job");
+    world_run_for(10000);
+    stop_broker(A);
+    start_broker(A);
+    world_run_for(10000);
+    expect_text(member_of(expect_http(200, A, "GET /groups/long", ""), "backlog"), "500");
+}
+
 SCENARIOS_MAIN

@@ -160,15 +160,17 @@ add_member(struct groups *gs, const struct addr *a)
 }
 
 static void
-begin_term(struct groups *gs)
+begin_term(struct groups *gs, bool stays_leader)
 {
     size_t at = 0;
     for (uint32_t i = 0; i < GROUP_MEMBERS_MAX; i++)
         if (!is_free(&gs->member[i]))
             free_member(gs, i);
     for (struct group *g; (g = groups_next(gs, &at));) {
-        g->unread_backlog = 0;
-        g->is_counted     = false;
+        if (!stays_leader) { /* otherwise the readers go on, and do not count again */
+            g->unread_backlog = 0;
+            g->is_counted     = false;
+        }
         group_wake(g);
         LIST_EACH(in, &g->item)
         {
@@ -187,13 +189,14 @@ dispatcher_on_view(struct groups *gs, const struct groups_view *view)
     const struct token *t     = &view->token;
     bool                leads = t->epoch > 0 && addr_cmp(&t->addr, &gs->self) == 0;
     bool is_new = t->epoch != gs->token.epoch || t->nonce != gs->token.nonce || leads != gs->leads;
-    uint32_t reachable = 0;
-    gs->leads          = leads;
+    uint32_t reachable    = 0;
+    bool     stays_leader = leads && gs->leads;
+    gs->leads             = leads;
     if (is_new) {
         gs->token    = *t;
         gs->received = gs->nonce >> 16; /* leaves room to count */
         gs->has_news = gs->owes_full_report = true;
-        begin_term(gs);
+        begin_term(gs, stays_leader);
     }
     if (!leads)
         return;
