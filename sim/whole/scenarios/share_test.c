@@ -598,8 +598,8 @@ SCENARIO(a_clone_of_a_members_broker_starts)
     expect_each_job_once();
 }
 
-/* A QoS 1 message would stay in the session of a client that has unsubscribed and left.  Once the
- * session moved, another member would get it, and so would the client on its return. */
+/* A QoS 1 message would stay in the session of a client that has unsubscribed and left.  After a
+ * move of that session, the message would go both to another member and to the client. */
 SCENARIO(a_former_member_leaves_with_a_qos1_message_in_flight)
 {
     start_cluster(1);

@@ -310,7 +310,7 @@ resend_page(struct conn *c, struct mqtt_conn *m, struct retained_sender *r)
         struct flight *copy = bsearch(&(struct flight){.mark = e->mark}, r->sought, r->sought_count,
                                       sizeof *copy, compare_by_mark);
         if (!copy)
-            r->next++; /* not before, because one message can have several flights */
+            r->next++; /* a message may have several flights, so a match does not advance */
         else if (m->quota == 0)
             return false;
         else

@@ -57,16 +57,16 @@ struct conn {
     bool                 owes;  /* resume() is called when a long body left */
     uint32_t             longs; /* such that were written */
     struct loop_timer    deadline;
-    uint64_t             serial;     /* of its last publish that is stored; 0: none */
-    struct mark          stored;     /* a stored message that is not in `after` yet */
-    struct vector        after;      /* what its live messages follow (embedded/order.c) */
-    uint64_t             will_key;   /* hash of its MQTT client id, until its first publish */
-    struct user         *user;       /* with a reference; NULL: nobody, who may do everything */
-    struct filters      *may[4];     /* enum user_list; see server/access/users.h */
-    uint64_t             login_hash; /* by which it became that user; 0: none */
-    struct list          login_wait; /* in access.waits */
-    struct mono          login_at;   /* not before */
-    struct mono          login_ends; /* the time limit of a login that failed ones delay, or 0 */
+    uint64_t             serial;         /* of its last publish that is stored; 0: none */
+    struct mark          stored;         /* a stored message that is not in `after` yet */
+    struct vector        after;          /* what its live messages follow (embedded/order.c) */
+    uint64_t             will_key;       /* hash of its MQTT client id, until its first publish */
+    struct user         *user;           /* with a reference; NULL: nobody, who may do everything */
+    struct filters      *may[4];         /* enum user_list; see server/access/users.h */
+    uint64_t             login_hash;     /* by which it became that user; 0: none */
+    struct list          login_wait;     /* in access.waits */
+    struct mono          login_at;       /* not before */
+    struct mono          login_ends;     /* a delayed login times out then; 0: it is not delayed */
     struct loop_timer    login_deadline; /* runs while conn_needs_login() */
     bool                 is_logging_in;  /* the front has a login whose check is not finished */
     bool                 is_login_overdue;
