@@ -154,9 +154,9 @@ struct str group_filter(const struct group *g);
 const struct group_options *group_options_of(const struct group *g);
 /* Returns a pointer to a number that the caller may use freely; the server keeps the handle of the
  * group's log reader there.  The number starts as 0.  It is reset to 0 when the group is deleted,
- * and when a definition with another filter or another `ordered_by` is applied, because reading
- * must then start again.  Such a definition can arrive if two brokers create a group of the same
- * name at the same time. */
+ * when the coordinator changes, and when a definition with another filter or another `ordered_by`
+ * is applied, because reading must then start again.  Such a definition can arrive if two brokers
+ * create a group of the same name at the same time. */
 uint64_t *group_ref(struct group *g);
 
 /* The figures of a group for the whole cluster.  The dispatcher sends them to all reachable brokers

@@ -159,6 +159,18 @@ add_member(struct groups *gs, const struct addr *a)
     return i;
 }
 
+void
+dispatcher_restart_reading(struct group *g)
+{
+    g->ref            = 0;
+    g->unread_backlog = 0;
+    g->is_counted     = false;
+    LIST_EACH(in, &g->item)
+    {
+        LIST_OF(in, struct group_item, all)->is_read = false;
+    }
+}
+
 static void
 begin_term(struct groups *gs, bool stays_leader)
 {
@@ -167,10 +179,8 @@ begin_term(struct groups *gs, bool stays_leader)
         if (!is_free(&gs->member[i]))
             free_member(gs, i);
     for (struct group *g; (g = groups_next(gs, &at));) {
-        if (!stays_leader) { /* otherwise the readers go on, and do not count again */
-            g->unread_backlog = 0;
-            g->is_counted     = false;
-        }
+        if (!stays_leader)
+            dispatcher_restart_reading(g);
         group_wake(g);
         LIST_EACH(in, &g->item)
         {
@@ -531,6 +541,20 @@ oldest_open_ms(const struct group *g)
     return oldest;
 }
 
+/* A new dispatcher knows some messages, from records and reports, before it reads them.  Those are
+ * either open or done, and must not count as unread as well. */
+static uint64_t
+count_backlog(const struct group *g)
+{
+    int64_t unread = g->unread_backlog;
+    LIST_EACH(in, &g->item)
+    {
+        const struct group_item *it = LIST_OF(in, struct group_item, all);
+        unread -= !it->is_read && !vector_has(&g->seen, it->mark);
+    }
+    return g->open + (uint64_t)(unread > 0 ? unread : 0);
+}
+
 /* Only the group of a hook has a longer lease (front/hook_group.h). */
 enum { CLIENT_LEASE_MS_MAX = 24 * 3600 * 1000 };
 
@@ -552,7 +576,7 @@ render_status(struct groups *gs, struct buf *text)
             sum.removed += g->counts[i].removed;
         }
         group_put_number(text, g->id);
-        group_put_number(text, g->open + (uint64_t)(g->unread_backlog > 0 ? g->unread_backlog : 0));
+        group_put_number(text, count_backlog(g));
         group_put_number(text, g->state[ITEM_HELD].count);
         group_put_number(text, (uint64_t)(sum.capacity > 0 ? sum.capacity : 0));
         group_put_number(text, sum.dead);
@@ -643,11 +667,15 @@ group_on_message(struct group *g, struct mark m, struct wall published, struct s
                  uint64_t lsn)
 {
     g->unread_backlog--;
+    struct group_item *it = group_item(g, m);
+    if (it)
+        it->is_read = true;
     if (group_is_done(g, m))
         return;
-    struct group_item *it = group_item_add(g, m);
-    it->published         = published;
-    it->lsn               = lsn;
+    it            = group_item_add(g, m);
+    it->is_read   = true;
+    it->published = published;
+    it->lsn       = lsn;
     if (g->options.ordered_by > 0 && it->order_key == &g->unknown_key)
         ordering_add(g, it, ordering_key_of_topic(topic, g->options.ordered_by));
     dispatcher_update_state(g, it);

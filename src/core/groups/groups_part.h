@@ -95,6 +95,7 @@ struct group_item {
 
     /* Used on the dispatcher. */
     enum group_item_state state;
+    bool                  is_read; /* the current reader has passed it to group_on_message() */
     struct list           in;      /* in group.state[state].items */
     uint32_t              holders; /* bit mask of the members that hold it; several after a cut */
     uint32_t              member;  /* the member that was granted it last */
@@ -451,5 +452,7 @@ void dispatcher_set_state(struct group *g, struct group_item *it, enum group_ite
  * ordered group, the function also updates the first message with the same key.  Does nothing
  * unless this broker is the dispatcher. */
 void dispatcher_update_state(struct group *g, struct group_item *it);
+/* Makes the server open new readers for the group, and forgets what the old ones have counted. */
+void dispatcher_restart_reading(struct group *g);
 
 #endif

@@ -222,9 +222,7 @@ group_clear(struct group *g)
         drop_item(g, it);
     }
     vector_reset(&g->seen);
-    g->ref            = 0;
-    g->unread_backlog = 0;
-    g->is_counted     = false;
+    dispatcher_restart_reading(g);
 }
 
 static void
@@ -407,11 +405,8 @@ apply_definition(struct group *g, const struct record *r, struct str body)
     o.per_worker = o.in_flight >> 32;
     o.in_flight &= UINT32_MAX;
     o.ordered_by = exists > 0 ? exists - 1 : 0;
-    if (o.ordered_by != g->options.ordered_by || !str_eq(buf_str(&g->filter), filter)) {
-        g->ref            = 0;
-        g->unread_backlog = 0;
-        g->is_counted     = false;
-    }
+    if (o.ordered_by != g->options.ordered_by || !str_eq(buf_str(&g->filter), filter))
+        dispatcher_restart_reading(g);
     g->lamport = r->lamport;
     g->mark    = r->mark;
     g->options = o;

@@ -236,6 +236,29 @@ a_hook_has_no_status_until_it_is_counted(void **state)
     assert_int_equal(group_status(group(2))->backlog, 0);
 }
 
+/* Broken if the backlog counted a message twice: as one that is open, and as one that the readers
+ * of a new coordinator have yet to pass. */
+static void
+a_returning_coordinator_counts_each_message_once(void **state)
+{
+    (void)state;
+    run(0);
+    read_messages(1, 3);
+    *group_ref(group(0)) = 1;
+    for (uint32_t i = 0; i < 2; i++) {
+        d->leader = 1 - i;
+        d->epoch++;
+        run(0);
+    }
+    group_add_backlog(group(0), 5);
+    for (uint64_t seq = 1; seq <= 5; seq++) {
+        run(1000);
+        assert_int_equal(group_status(group(2))->backlog, 5);
+        read_messages(seq, seq);
+    }
+    assert_int_equal(*group_ref(group(0)), 0); /* the readers of the earlier term are stale */
+}
+
 static uint64_t
 next_for(uint32_t broker, uint64_t worker)
 {
@@ -828,6 +851,7 @@ main(void)
     const struct CMUnitTest tests[] = {
         TEST(each_worker_gets_what_it_wants),
         TEST(a_hook_has_no_status_until_it_is_counted),
+        TEST(a_returning_coordinator_counts_each_message_once),
         TEST(what_is_not_finished_comes_again),
         TEST(what_the_disk_lost_is_written_again),
         TEST(no_wait_is_longer_than_the_longest),
