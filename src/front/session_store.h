@@ -15,6 +15,7 @@
 struct conn;
 struct key_search;
 struct mqtt_server;
+struct publish_args;
 struct server;
 
 struct store_reply {
@@ -42,6 +43,9 @@ struct session_store {
     /* Returns why the store does not work, or NULL. */
     const char *(*problem)(const struct server *s);
     bool (*is_full)(const struct server *s); /* it has room only for the sessions that exist */
+    /* Works like server_publish_own(), but may use half of disk-reserve, because a client cannot
+     * return until the will of its earlier connection is stored. */
+    enum err (*publish_will)(struct server *s, const struct publish_args *args);
     size_t (*value_bytes_max)(const struct server *s);
     void (*get)(struct server *s, uint64_t key, store_replied *done, uint64_t ref);
     /* Gets the value with the lowest revision above `revision`.  It may be empty. */

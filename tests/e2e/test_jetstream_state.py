@@ -26,6 +26,7 @@ pytestmark = needs_nats
 CLIENTS, RECORDS = "hearsay-hearsay-clients", "hearsay-hearsay-records"
 PUBACK, PUBREC, PUBREL, PUBCOMP = 0x40, 0x50, 0x62, 0x70
 SESSION_WRITE, MESSAGE_WRITE = b"HPUB hearsay.hearsay.clients.session.", b"HPUB hearsay.hearsay.log."
+UNAVAILABLE = (0, 3)
 BOSS = basic("boss", "secret")
 
 
@@ -246,26 +247,37 @@ def test_a_write_that_loses_a_tie_is_not_acknowledged(cluster):
         assert d.read() is None
 
 
-def test_full_servers_take_no_new_sessions(cluster):
-    servers, roomy = start(cluster, 1, jetstream="max_file_store: 1G")
-    assert visit(roomy, "old", None) == NEW
-    full = broker_of(cluster, *servers.options(), "--disk-reserve=2G", f"--nats-monitor=http://127.0.0.1:{servers[0].monitor}")
+def roomy_and_full_brokers(cluster, reserve):
+    """Returns two brokers of a server that has 1 GiB free and the session of "d".  The second has this disk-reserve."""
+    servers, roomy = start(cluster, 1, jetstream="max_file_store: 1GB")
+    assert visit(roomy, "d", None) == NEW
+    full = broker_of(cluster, *servers.options(), f"--disk-reserve={reserve}", f"--nats-monitor=http://127.0.0.1:{servers[0].monitor}")
     wait_for(lambda: full.metric("disk_works") == 0)
-    assert [visit(full, "old", None), visit(full, "new", None), visit(full, "new", None, clean=True)] == [RESUMED, (0, 3), NEW]
+    return roomy, full
+
+
+def test_full_servers_take_no_new_sessions(cluster):
+    _, full = roomy_and_full_brokers(cluster, "3G")
+    assert [visit(full, "d", None), visit(full, "new", None), visit(full, "new", None, clean=True)] == [RESUMED, UNAVAILABLE, NEW]
+
+
+def test_wills_may_use_half_of_the_reserve(cluster):
+    roomy, full = roomy_and_full_brokers(cluster, "1500M")
+    for _ in range(5):
+        with Device(full, "d", None, will=True) as d:
+            assert d.answer == RESUMED
+    full.kill()
+    assert visit(roomy, "d", None) == RESUMED
+    assert wills(roomy) == ["will/d"] * 5
 
 
 def test_a_will_waits_in_full_servers(cluster):
-    servers, roomy = start(cluster, 1, jetstream="max_file_store: 1G")
-    assert [visit(roomy, name, None) for name in ("away", "back")] == [NEW, NEW]
-    full = broker_of(cluster, *servers.options(), "--disk-reserve=2G", f"--nats-monitor=http://127.0.0.1:{servers[0].monitor}")
-    wait_for(lambda: full.metric("disk_works") == 0)
-    Device(full, "away", None, will=True).close()
-    for _ in range(5):  # a will that cannot be published does not lock its client out
-        with Device(full, "back", None, will=True) as back:
-            assert back.answer == RESUMED
+    roomy, full = roomy_and_full_brokers(cluster, "3G")
+    Device(full, "d", None, will=True).close()
+    assert visit(full, "d", None) == UNAVAILABLE
     full.kill()
-    assert visit(roomy, "away", None) == RESUMED
-    assert wills(roomy).count("will/away") == 1
+    assert visit(roomy, "d", None) == RESUMED
+    assert wills(roomy) == ["will/d"]
 
 
 def test_damaged_and_oversized_sessions(cluster):

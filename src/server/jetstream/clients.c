@@ -94,6 +94,15 @@ is_full(const struct server *s)
     return js_is_full(s->jetstream);
 }
 
+static enum err
+publish_will(struct server *s, const struct publish_args *args)
+{
+    s->jetstream->may_use_reserve = js_free_bytes(s->jetstream) >= s->config->disk_reserve / 2;
+    enum err e                    = server_publish_own(s, args);
+    s->jetstream->may_use_reserve = false;
+    return e;
+}
+
 static size_t
 get_value_bytes_max(const struct server *s)
 {
@@ -226,6 +235,7 @@ js_clients_fini(struct jetstream *js)
 const struct session_store js_session_store = {
     .problem         = find_problem,
     .is_full         = is_full,
+    .publish_will    = publish_will,
     .value_bytes_max = get_value_bytes_max,
     .get             = get_value,
     .get_next        = get_next_value,

@@ -263,7 +263,7 @@ struct jetstream {
     struct trimming    *trimming;
     struct topic_sweep *topic_sweeps; /* NULL, or one for each log */
     bool                has_removing_rules;
-    bool may_use_reserve; /* the current publish frees space, and ignores disk-reserve */
+    bool may_use_reserve; /* the current publish, a deletion or a will, ignores disk-reserve */
 
     /* queries.c and catalog.c */
     struct list queries, catalogs, lookups_waiting;
@@ -657,6 +657,8 @@ void js_monitor_init(struct jetstream *js);
 void js_monitor_tick(struct jetstream *js);
 /* Returns whether the NATS account or a monitored server has less free space than disk-reserve. */
 bool js_is_full(const struct jetstream *js);
+/* Returns the room in the account or the fullest server, or UINT64_MAX if no limit is known. */
+uint64_t js_free_bytes(const struct jetstream *js);
 /* Waits for the monitor's thread to end, and frees the monitor. */
 void js_monitor_fini(struct jetstream *js);
 /* Returns a sentence for operators that says whether an acknowledged message is on disk. */

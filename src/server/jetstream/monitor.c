@@ -238,11 +238,19 @@ on_account(void *ctx, uint32_t tag, const struct nats_message *reply)
             bytes_left(api_number(&limits, "max_storage"), api_number(&a.all, "storage"));
 }
 
+uint64_t
+js_free_bytes(const struct jetstream *js)
+{
+    const struct js_monitor *m = js->monitor;
+    return m->server_free_bytes < m->account_free_bytes ? m->server_free_bytes
+                                                        : m->account_free_bytes;
+}
+
 static void
 update_is_full(struct js_monitor *m)
 {
     uint64_t reserve = m->js->server->config->disk_reserve;
-    bool     is_full = m->server_free_bytes < reserve || m->account_free_bytes < reserve;
+    bool     is_full = js_free_bytes(m->js) < reserve;
     if (is_full && !m->is_full)
         tracef(TRACE_ERROR,
                "jetstream: publishes are refused, since %s has less room than disk-reserve. Give "

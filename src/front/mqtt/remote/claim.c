@@ -602,6 +602,8 @@ mqtt_claim_acquire(struct conn *c, const struct mqtt_connect *k, uint32_t expiry
     bool is_new = k->client.n == 0 || (claim && claim->state == CLAIM_HELD && claim->slot == 0);
     if (is_new && expiry_s > 0 && mqtt->claims->store->is_full(mqtt->server))
         return ERR_FULL;
+    if (claim && claim->will.lacks_room && s && s->will) /* the new value would replace the will */
+        return ERR_FULL;
     if (k->client.n == 0)
         return ERR_OK;
     claim         = claim ? claim : add_claim(mqtt, key);

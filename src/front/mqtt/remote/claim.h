@@ -96,6 +96,7 @@ struct client_claim {
         uint64_t            connection; /* see struct claim_extras */
         uint64_t            number;     /* among the broker's own publishes */
         bool                needs_retry;
+        bool                lacks_room; /* the latest attempt to publish a will ended with FULL */
     } will;
     enum { FETCH_NONE, FETCH_RUNNING, FETCH_DONE } fetch;
     struct entry fetched; /* has a reference to its blob, which is NULL if the message is gone */

@@ -73,6 +73,7 @@ mqtt_held_on_connect(struct mqtt_session *s, bool is_present)
     claim->earlier_span       = claim->extras.span;
     claim->is_resumed         = claim->extras.span.until.ms != 0;
     claim->has_failed_publish = false;
+    claim->will.lacks_room    = false;
     /* Unfinished history now ends here, and newer messages are delivered normally. */
     for (uint32_t i = 0; i < s->subscriptions.count; i++)
         s->subscriptions.at[i]->lsn = s->subscriptions.at[i]->history ? lsn : 0;
@@ -173,8 +174,9 @@ publish_will(struct client_claim *claim, const struct stored_will *will)
     struct publish_args args   = mqtt_last_state_will_args(claim->mqtt, claim->key, will);
     char                key[CLAIM_KEY_BYTES];
     snprintf(key, sizeof key, "will %llx", (unsigned long long)claim->will.connection);
-    args.key   = str_of(key);
-    enum err e = server_publish_own(server, &args);
+    args.key               = str_of(key);
+    enum err e             = claim->mqtt->claims->store->publish_will(server, &args);
+    claim->will.lacks_room = e == ERR_FULL;
     if (e == ERR_OK) {
         claim->will.number      = server_own_publishes(server).taken;
         claim->will.needs_retry = false;
@@ -192,10 +194,8 @@ mqtt_held_send_will(struct mqtt_session *s)
     enum err e             = publish_will(claim, s->will);
     if (e == ERR_OK)
         claim->will.message = mqtt_will_new(s->will);
-    /* After BUSY, the will stays in the value, where another broker finds it if this one ends.  But
-     * a client that has returned must not have to wait until the servers have room again. */
-    bool stays = e == ERR_REFUSED || (e == ERR_FULL && list_is_empty(&claim->waiters));
-    return stays ? ERR_BUSY : e;
+    /* After BUSY, the will stays in the value, where another broker finds it if this one ends. */
+    return e == ERR_REFUSED || e == ERR_FULL ? ERR_BUSY : e;
 }
 
 bool
