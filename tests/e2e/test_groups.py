@@ -334,7 +334,8 @@ def test_a_job_queue_in_one_line(broker, tmp_path):
     assert call(broker, "g", retry="0s").status == 200
     for body in "0", "75", "3":
         broker.publish("t/a", f"{body}\n")
-    harness.wait_for(lambda: out.exists() and len(out.read_text().splitlines()) >= 8, what="the commands")
+    for line, count in ("t/a 0 1", 1), ("t/a 75 1", 4), ("t/a 3 3", 1):  # two jobs run at once, at any pace
+        harness.wait_for(lambda: out.exists() and out.read_text().splitlines().count(line) >= count, what=line)
     lines = out.read_text().splitlines()
     assert lines.count("t/a 0 1") == 1  # done
     assert lines.count("t/a 75 1") > 1  # again and again, and never a failure
