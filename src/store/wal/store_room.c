@@ -148,9 +148,9 @@ room_hold(struct store *s)
 {
     static const uint8_t zero[ZERO_BYTES];
     sqlite3_file        *file = NULL;
-    sqlite3_int64        end = 0, pages = (sqlite3_int64)pragma(s, SQL_PAGES) * STORE_PAGE_BYTES;
     if (!s->disk.is_scarce)
         return ERR_OK;
+    sqlite3_int64 end = 0, pages = (sqlite3_int64)pragma(s, SQL_PAGES) * STORE_PAGE_BYTES;
     copier_wait(s); /* it would cut the file to what it knows of */
     int rc = sqlite3_file_control(s->db, "main", SQLITE_FCNTL_FILE_POINTER, &file);
     if (rc == SQLITE_OK)
