@@ -82,8 +82,7 @@ lacked_copies(const struct judge *j, const struct connection *c)
 static void
 check_stays(struct judge *j, const struct connection *c)
 {
-    /* A client that reads nothing sees the end of its connection late. */
-    int64_t closed_from = c->ended_at <= c->resumed_at + LATENCY_MS ? c->stalled_at : c->ended_at;
+    int64_t closed_from = judge_earliest_end(c);
     /* A broker that was kept from reading may close the connection for its keep-alive. */
     int64_t from = later_of(
         c->opened_at, earlier_of(c->heard_at, closed_from - earlier_of(c->keep_alive_ms, CALM_MS)));

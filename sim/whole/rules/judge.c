@@ -143,10 +143,17 @@ judge_was_disturbed(const struct judge *j, const struct connection *c, int64_t f
 }
 
 int64_t
+judge_earliest_end(const struct connection *c)
+{
+    bool is_seen_late = c->ending == ENDING_BY_BROKER && c->ended_at <= c->resumed_at + LATENCY_MS;
+    return is_seen_late ? c->stalled_at : c->ended_at;
+}
+
+int64_t
 judge_settled_at(const struct judge *j, const struct delivery *d)
 {
     int64_t at = d->finished_at + LATENCY_MS;
-    if (d->finished_at == NEVER || d->finished_on->ended_at < at ||
+    if (d->finished_at == NEVER || judge_earliest_end(d->finished_on) < at ||
         judge_was_disturbed(j, d->finished_on, d->finished_at, at))
         return NEVER;
     return at;
