@@ -484,4 +484,27 @@ SCENARIO(a_reused_id_is_new_after_the_old_publish_was_stored)
     reuse_id_after_a_pause(500);
 }
 
+/* The handover would list the identifier of a publish that the disk refuses afterwards.  The next
+ * broker would then acknowledge the repeat, and drop it. */
+SCENARIO(a_handover_does_not_vouch_for_a_publish_that_fails)
+{
+    start_cluster(2);
+    struct actor *meter = connects(A, "client=meter expiry=3600");
+    publishes(meter, "topic=u payload=y qos=2");
+    world_run_for(1000);
+    disk_set_slow(A, 100, 0);
+    disk_set_full(A, true);
+    for (int i = 0; i < 8; i++) { /* these fill the batches that may be in flight */
+        http_begin(A, "POST /topics/u", "keeps the disk of A busy");
+        world_run_for(3);
+    }
+    sends(meter, "PUBLISH topic=t payload=x qos=2 id=7");
+    world_run_for(5);
+    closes(meter);
+    repeats_publish(meter, B, "present=1");
+    disk_set_full(A, false);
+    world_run_for(10000);
+    expect_text(stored(B, "t"), "x");
+}
+
 SCENARIOS_MAIN

@@ -262,6 +262,8 @@ hand_over_session(struct mqtt_server *mqtt, struct mqtt_session *s,
         mqtt_session_run_timers(s);
         return mqtt_records_flush_deletions(mqtt) ? ERR_OK : ERR_BUSY;
     }
+    if (mqtt_dedup_awaits_disk(s))
+        return ERR_BUSY;
     if (d->is_late)
         mqtt_replica_on_late_takeover(s);
     quit_shares(s);

@@ -179,6 +179,17 @@ find_on_disk(const struct mqtt_session *s, uint16_t id)
     return p && !p->is_only_accepted ? p : NULL;
 }
 
+bool
+mqtt_dedup_awaits_disk(const struct mqtt_session *s)
+{
+    LIST_EACH(at, &s->unanswered)
+    {
+        if (!find_on_disk(s, LIST_OF(at, struct pending_publish, in)->id))
+            return true;
+    }
+    return false;
+}
+
 static void
 forget_stored(struct mqtt_server *mqtt, struct stored_publish *p)
 {

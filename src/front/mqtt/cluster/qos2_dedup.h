@@ -89,6 +89,9 @@ void mqtt_dedup_keep_pending(struct mqtt_session *s, const struct mqtt_conn *m);
 void mqtt_dedup_on_outcome(struct mqtt_session *s, uint16_t id, enum err err);
 /* Is a publish with this identifier, from an earlier connection, still on its way to the disk? */
 bool mqtt_dedup_is_pending(const struct mqtt_session *s, uint16_t id);
+/* Could the disk still refuse a pending publish?  A handover has to wait for that outcome, because
+ * the next broker drops the repeat of every publish whose identifier it is given. */
+bool mqtt_dedup_awaits_disk(const struct mqtt_session *s);
 /* If `on` is true, removes the identifiers of publishes that are not on disk yet from the session's
  * set of identifiers that wait for PUBREL.  If `on` is false, adds them to that set.  Call it with
  * true before encoding the session's main row, and with false right afterwards. */
