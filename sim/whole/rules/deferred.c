@@ -45,7 +45,7 @@ check_delivered_is_stored(struct judge *j, const struct delivery *d)
     int64_t stored_by =
         find_commit_end(j, broker, d->at + BOUND_deferred_lost_in_crash + LATENCY_MS);
     if (judge_excuses(j, EXCEPTION_deferred_lost_in_crash,
-                      timeline_began(j->timeline, CRASHES, 1u << broker, a->sent_at, stored_by)) ||
+                      timeline_crashed(j->timeline, 1u << broker, a->sent_at, stored_by)) ||
         judge_excuses(j, EXCEPTION_delivered_without_disk,
                       timeline_lasted(j->timeline,
                                       1 << INCIDENT_FULL_DISK | 1 << INCIDENT_FAILING_DISK,
@@ -81,9 +81,8 @@ check_no_repeat(struct judge *j, const struct delivery *first)
             continue;
         int64_t saved_by =
             find_commit_end(j, c->broker, c->accepted_at + BOUND_connection_not_saved);
-        if (!judge_excuses(
-                j, EXCEPTION_connection_not_saved,
-                timeline_began(j->timeline, CRASHES, 1u << c->broker, c->opened_at, saved_by)))
+        if (!judge_excuses(j, EXCEPTION_connection_not_saved,
+                           timeline_crashed(j->timeline, 1u << c->broker, c->opened_at, saved_by)))
             judge_violate(j, RULE_crash_repeats_no_qos0, "%s got %s from %c at %.3f and at %.3f",
                           c->client->name, first->message->text, LETTER(c->broker),
                           SECONDS(first->at), SECONDS(again->at));

@@ -245,10 +245,9 @@ may_repeat(struct judge *j, const struct delivery *first, const struct delivery 
     bool lacks_replica = has_moved && (were_out_of_reach(t, earlier_of(from, rival_at), known_at) ||
                                        is_stuck_at_backup(j, again->connection, known_at));
     lacks_replica |= is_from_second_session(j, first);
-    if (first->qos == 2
-            ? judge_excuses(j, EXCEPTION_qos2_repeated_without_replica, lacks_replica)
-            : judge_excuses(j, EXCEPTION_qos1_repeated_after_fault,
-                            lacks_replica || timeline_began(t, CRASHES, ANY_BROKER, from, to)))
+    if (first->qos == 2 ? judge_excuses(j, EXCEPTION_qos2_repeated_without_replica, lacks_replica)
+                        : judge_excuses(j, EXCEPTION_qos1_repeated_after_fault,
+                                        lacks_replica || timeline_crashed(t, ANY_BROKER, from, to)))
         return true;
     return judge_excuses(
         j, EXCEPTION_session_not_saved,

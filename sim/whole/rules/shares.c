@@ -119,8 +119,8 @@ static bool
 was_hit_by_crash(const struct judge *j, const struct delivery *d, int64_t at)
 {
     int64_t from = in_flight_from(d), until = earlier_of(in_flight_until(j, d), at);
-    return timeline_began(j->timeline, CRASHES, in_flight_at(d, from, until), from,
-                          until + BOUND_share_repeats_after_crash);
+    return timeline_crashed(j->timeline, in_flight_at(d, from, until), from,
+                            until + BOUND_share_repeats_after_crash);
 }
 
 /* Had the broker started empty, and not yet met a broker that knew the share?  Such a broker

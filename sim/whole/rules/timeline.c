@@ -310,6 +310,18 @@ overlaps(const struct timeline *t, const struct incident *i, int64_t from, int64
 }
 
 bool
+timeline_crashed(const struct timeline *t, uint32_t brokers, int64_t from, int64_t to)
+{
+    EACH_ROW(incident, i, t->history, incidents)
+        if (i->kind == INCIDENT_PAUSE && from <= time_of(i->began_ms) &&
+            time_of(i->began_ms) <= to &&
+            timeline_began(t, CRASHES, brokers & 1u << i->broker, time_of(i->began_ms),
+                           time_of(i->ended_ms)))
+            return true;
+    return timeline_began(t, CRASHES, brokers, from, to);
+}
+
+bool
 timeline_lasted(const struct timeline *t, uint32_t kinds, uint32_t brokers, int64_t from,
                 int64_t to)
 {

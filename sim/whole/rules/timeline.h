@@ -40,6 +40,9 @@ bool timeline_began(const struct timeline *t, uint32_t kinds, uint32_t brokers, 
                     int64_t to);
 /* Returns when the first such incident from `from` on began, or NEVER. */
 int64_t timeline_next(const struct timeline *t, uint32_t kinds, uint32_t brokers, int64_t from);
+/* As timeline_began(), for CRASHES.  If a paused process crashes without running again, its crash
+ * also counts from the beginning of that pause. */
+bool timeline_crashed(const struct timeline *t, uint32_t brokers, int64_t from, int64_t to);
 /* As timeline_began(), for an incident that overlaps the span. */
 bool timeline_lasted(const struct timeline *t, uint32_t kinds, uint32_t brokers, int64_t from,
                      int64_t to);
