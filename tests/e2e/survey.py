@@ -119,8 +119,11 @@ def wait_for_bridge(near, far, word):
         wait_for(has_crossed, 20, "the bridge")
 
 
-def survey(doors, certificates, far_side=None):
-    """Returns the set of admitted callers and the set of deliveries. `far_side` is a caller beyond a bridge."""
+def survey(doors, certificates, far_side=None, expected=()):
+    """Returns the set of admitted callers and the set of deliveries. `far_side` is a caller beyond a bridge.
+
+    Hearsay answers PINGREQ even while deliveries wait for its disk, so the survey also waits for those of the
+    `expected` deliveries whose callers were admitted."""
     callers = [caller for door in doors for caller in callers_at(door)] + ([far_side] if far_side else [])
     visitors = []
     for number, caller in enumerate(callers):
@@ -137,9 +140,14 @@ def survey(doors, certificates, far_side=None):
         v.publish(TOPICS + [f"clients/c{v.number}"], str(v.number))
     if far_side:
         wait_for_bridge(visitors[0], visitors[-1], "end")
-    wait_for(lambda: not any([v.has_news() for v in visitors]), what="the last message")
+    admitted = {callers[v.number] for v in visitors}
+    due = {d for d in expected if {d.sender, d.receiver} <= admitted | {None}}
+
+    def deliveries():
+        return {Delivery(callers[int(body)] if body.isdigit() else None, callers[v.number], topic)
+                for v in visitors for topic, body in v.got if topic != "sync"}
+
+    wait_for(lambda: not any([v.has_news() for v in visitors]) and due <= deliveries(), what="the last message")
     for v in visitors:
         v.close()
-    return ({callers[v.number] for v in visitors},
-            {Delivery(callers[int(body)] if body.isdigit() else None, callers[v.number], topic)
-             for v in visitors for topic, body in v.got if topic != "sync"})
+    return admitted, deliveries()

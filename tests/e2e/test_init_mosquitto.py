@@ -102,12 +102,13 @@ def test_both_brokers_serve_the_same(name, cluster, tmp_path, certificates, monk
 
     with run_hub(), run_mosquitto(tmp_path / "mosquitto.conf"):
         old_callers, old_deliveries = survey(setup.doors, certificates, far_side)
+    old_deliveries = {d._replace(topic=setup.renamed.get(d.topic, d.topic)) for d in old_deliveries}
+    expected = {d for d in old_deliveries if not any(explains(d) for explains in setup.withheld.values())}
     with run_hub():
         start_broker(cluster, tmp_path / "new")
-        callers, deliveries = survey(setup.doors, certificates, far_side)
+        callers, deliveries = survey(setup.doors, certificates, far_side, expected)
     assert hearsay("user", "list", "--data", "new/data").returncode == 0
     assert any(d.sender for d in deliveries)
-    old_deliveries = {d._replace(topic=setup.renamed.get(d.topic, d.topic)) for d in old_deliveries}
     check_differences(old_callers, callers, setup.refused)
     check_differences({d for d in old_deliveries if {d.sender, d.receiver} <= callers | {None}}, deliveries, setup.withheld)
 
