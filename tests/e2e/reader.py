@@ -22,6 +22,8 @@ CLIENT = re.compile(r"curl|sqlite3|mosquitto_|\bnc |hearsay (?!broker|init|key|t
 READS = re.compile(r"curl(?!.* (-d|-X|-T|--data\S*) )|sqlite3|cat |grep |(build/)?hearsay (status|clients|topics|history)")
 # These commands wait for messages that their page does not publish, so the reader publishes some.
 WAITS = re.compile(r"hearsay subscribe (?!.*--(count|order|until))|curl -N|wait=60|cat\) \| nc")
+# The shell reports a killed job during whichever command runs when it notices the end.
+JOB_NOTICE = re.compile(r"bash: line \d+: +\d+ (Killed|Terminated) .*\n")
 TOPICS = ("stocks", "stocks/nyse", "news/today")
 FILES = {"access.log": "GET /index.html\nGET /favicon.ico\n", "lines.txt": "one\ntwo\n",
          ".home/.curlrc": "fail\nsilent\nshow-error\n", ".home/hosts": "127.0.0.1 localhost\n127.0.1.1 broker.lan\n"}
@@ -87,7 +89,7 @@ class Reader:
         def works():
             nonlocal said
             code, _, log = self.type(command)
-            said = log.read_text("utf-8").strip()
+            said = JOB_NOTICE.sub("", log.read_text("utf-8")).strip()
             wanted = pattern(output) or (".+" if "cursor=earliest" in command else ".*")
             return (code != 0) == ("# fails" in command) and re.fullmatch(wanted, said, re.S)
 
