@@ -96,8 +96,8 @@ const struct connection *judge_next_accepted(const struct connection *c);
 /* Could a fault have kept the connection's broker from serving it? */
 bool judge_was_disturbed(const struct judge *j, const struct connection *c, int64_t from,
                          int64_t to);
-/* Returns from when on the connection may have been closed.  A client that reads nothing notices
- * late that its broker has closed it. */
+/* Returns the earliest time at which the connection may have ended.  A client that reads nothing
+ * notices late that its broker has closed it. */
 int64_t judge_earliest_end(const struct connection *c);
 /* Returns when the broker had certainly handled the client's last acknowledgement of the delivery,
  * or NEVER if that may have been lost with its connection. */
