@@ -39,13 +39,25 @@ check_answer(struct judge *j, const struct attempt *a)
                   a->answer == ANSWER_REFUSED ? "was refused" : "got no answer in time");
 }
 
+/* Was the broker down from this time until after the last loss of a disk? */
+static bool
+has_missed_all_copies(const struct judge *j, uint32_t broker, int64_t from)
+{
+    EACH_ROW(incident, i, j->history, incidents)
+        if ((CRASHES | STOPS) >> i->kind & 1 && i->broker == broker &&
+            i->down_ms <= (uint64_t)from && i->ended_ms != WORLD_NEVER &&
+            !timeline_began(j->timeline, DISK_LOSSES, ANY_BROKER, (int64_t)i->ended_ms, NEVER))
+            return true;
+    return false;
+}
+
 /* A working link does not repair a damaged message; only reading the message starts a repair.  Has
- * a bit flipped at one broker, and has every other broker lost its disk? */
+ * a bit flipped at one broker, and has every other broker lost its disk or been down? */
 static bool
 was_last_copy_damaged(const struct judge *j, int64_t from)
 {
     for (uint32_t broker = 0; broker < WORLD_BROKERS_MAX; broker++)
-        if (j->history->started_at[broker] <= from &&
+        if (j->history->started_at[broker] <= from && !has_missed_all_copies(j, broker, from) &&
             !timeline_began(j->timeline, DISK_LOSSES, 1u << broker, from, NEVER))
             return false;
     return timeline_began(j->timeline, 1 << INCIDENT_FLIPPED_BIT, ANY_BROKER, from, NEVER);
