@@ -271,4 +271,44 @@ SCENARIO(a_clean_start_behind_a_later_cut_ends_the_session)
     reconnects(meter, A, "present=0");
 }
 
+static void
+resume_at_clone(uint32_t first_broker)
+{
+    start_cluster(2);
+    struct actor *app = connects(first_broker, "client=app expiry=3600");
+    subscribes(app, "filter=t qos=2");
+    if (first_broker != B) {
+        disconnects(app);
+        reconnects(app, B, "present=1");
+    }
+    acknowledges(app, true);
+    struct actor *meter = connects(B, "client=meter");
+    stop_broker(A);
+    world_run_for(2000);
+    disk_back_up(B);
+    disk_restore(A, B);
+    start_broker(A);
+    await_cluster();
+    world_run_for(3000);
+    publishes(meter, "topic=t payload=x qos=2");
+    world_run_for(50);
+    expect_text(payloads(app), "x");
+    machine_kill(B);
+    world_run_for(50);
+    reconnects(app, A, "present=1");
+    world_run_for(3000);
+    expect_text(payloads(app), "x");
+}
+
+/* A broker with a copy of its peer's disk would prefer the copied session to the newer replica. */
+SCENARIO(a_cloned_session_does_not_outrank_its_replica)
+{
+    resume_at_clone(B);
+}
+
+SCENARIO(a_cloned_session_that_has_moved_does_not_outrank_its_replica)
+{
+    resume_at_clone(A);
+}
+
 SCENARIOS_MAIN

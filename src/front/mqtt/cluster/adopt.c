@@ -538,10 +538,31 @@ rebuild_from_records(struct conn *c, struct str client, const struct taken *take
     settle_in(s, taken);
 }
 
+static uint64_t
+read_session_id(const struct handover *handover)
+{
+    struct str body = handover->body;
+    mqtt_field_get(&body);      /* format */
+    mqtt_field_get_text(&body); /* client */
+    return mqtt_field_get(&body);
+}
+
+/* Has `own` come with a copy of another broker's disk, while its connection went on there?  The
+ * handover is then of the same connection, but newer than the disk from which this broker started.
+ * That is also true of a replica that this process has sent itself. */
+static bool
+is_outdated_clone(const struct mqtt_session *own, const struct handover *theirs)
+{
+    uint64_t start_stamp = server_mqtt(own->server)->wills.start_stamp;
+    return theirs->stamp == own->stamp && own->stamp <= start_stamp &&
+           theirs->seen_stamp > start_stamp && read_session_id(theirs) == own->id &&
+           (theirs->kind == HANDOVER_SESSION || !own->replica.is_sent);
+}
+
 static bool
 is_better(const struct handover *theirs, const struct mqtt_session *own)
 {
-    return theirs && (!own || theirs->stamp > own->stamp ||
+    return theirs && (!own || theirs->stamp > own->stamp || is_outdated_clone(own, theirs) ||
                       (own->is_lent && theirs->kind == HANDOVER_SESSION));
 }
 
