@@ -889,4 +889,20 @@ SCENARIO(a_restored_will_is_dropped_when_a_clone_has_sent_it)
     expect_text(stored(A, "state"), "online offline");
 }
 
+/* A broker that has just met one peer would not ask the other, and would repeat its will. */
+SCENARIO(a_starting_broker_asks_the_peer_that_it_meets_last)
+{
+    start_cluster(3);
+    struct actor *lamp = lamp_connects(B, "expiry=3600");
+    stop_broker(A);
+    world_run_for(6000);
+    net_delay(A, B, 100);
+    net_delay(B, C, 200);
+    resets(lamp);
+    start_broker(A);
+    reconnects(lamp, A, "present=1");
+    heal_and_settle();
+    expect_text(stored(C, "state"), "online offline");
+}
+
 SCENARIOS_MAIN

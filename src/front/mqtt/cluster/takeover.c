@@ -10,8 +10,9 @@
 #include "front/render.h"
 
 enum {
-    RETRY_MS      = 20,
-    LONG_LOGIN_MS = 100, /* no client gives up on a login sooner */
+    RETRY_MS       = 20,
+    LONG_LOGIN_MS  = 100,  /* no client gives up on a login sooner */
+    FIRST_LINKS_MS = 1000, /* after the start, the longest wait for the remaining peers */
 };
 
 struct mqtt_takeover {
@@ -190,6 +191,15 @@ retry_soon(struct mqtt_server *mqtt, struct mqtt_takeover *a)
     set_retry_timer(mqtt);
 }
 
+/* A broker has the records as soon as it has met one peer.  The client's session and will may be at
+ * another peer, whose link is about to open. */
+static bool
+is_meeting_peers(const struct server *s)
+{
+    return mono_since(server_now(s), server_facts(s)->started) < FIRST_LINKS_MS &&
+           server_has_others(s) && server_has_caught_up(s) && !server_readiness(s).has_caught_up;
+}
+
 /* Asks the other brokers if that is possible and necessary.  Returns OK, BUSY or STALE. */
 static enum err
 begin_takeover(struct conn *c, struct mqtt_conn *m, const struct mqtt_connect *k)
@@ -211,6 +221,10 @@ begin_takeover(struct conn *c, struct mqtt_conn *m, const struct mqtt_connect *k
     }
     if (!k->clean && !server_has_caught_up(mqtt->server)) {
         list_push_back(&mqtt->restart.waiting, &a->in);
+        return ERR_BUSY;
+    }
+    if (is_meeting_peers(mqtt->server)) {
+        retry_soon(mqtt, a);
         return ERR_BUSY;
     }
     /* The disk has one row for a client's will, which this connection would replace or delete.  The
