@@ -549,7 +549,7 @@ read_session_id(const struct handover *handover)
 
 /* Has `own` come with a copy of another broker's disk, while its connection went on there?  The
  * handover is then of the same connection, but newer than the disk from which this broker started.
- * That is also true of a replica that this process has sent itself. */
+ * A replica that this process has sent would look the same, so it does not count. */
 static bool
 is_outdated_clone(const struct mqtt_session *own, const struct handover *theirs)
 {
