@@ -1059,6 +1059,23 @@ each_anomaly_violates_its_rule_unless_its_fault_excuses_it(void **state)
     }
 }
 
+static void
+user_is_added_just_after_a_start(void)
+{
+    add_fault(INCIDENT_STOP, B, T - 3000, T);
+    struct account *a = add_account(NEVER);
+    a->added_at       = T + 5;
+    history_add_login(h, (struct login){a, B, T + 60, T + 61, false});
+}
+
+static void
+a_start_does_not_fetch_a_later_change(void **state)
+{
+    static struct verdict verdict;
+    (void)state;
+    assert_int_equal(judge(user_is_added_just_after_a_start, NULL, &verdict), RULE_END);
+}
+
 static enum rule probed_rule;
 
 static void
@@ -1091,6 +1108,7 @@ main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_anomaly_violates_its_rule_unless_its_fault_excuses_it),
+        cmocka_unit_test(a_start_does_not_fetch_a_later_change),
         cmocka_unit_test(each_rule_and_exception_has_a_case),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

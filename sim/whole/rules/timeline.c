@@ -476,9 +476,11 @@ follow_rumour(const struct timeline *t, uint32_t origin, int64_t made_at, int64_
             r.contact_ms[broker] = heard != 0 ? r.contact_ms[broker] + STEP_MS : 0;
             if (s->stopping >> broker & 1)
                 continue;
+            /* Within the step of the change, the broker may have started before the change. */
+            bool starts_later = s->started >> broker & 1 && s > step_at(t, made_at);
             if (r.contact_ms[broker] > bound_ms + STEP_MS ||
                 ((heard & s->stopped & ~s->starting) != 0 && !(s->starting >> broker & 1)) ||
-                (s->started >> broker & 1 && catches_up(t, s, broker, sources)))
+                (starts_later && catches_up(t, s, broker, sources)))
                 r.reached |= 1u << broker;
         }
     }
