@@ -507,4 +507,27 @@ SCENARIO(a_handover_does_not_vouch_for_a_publish_that_fails)
     expect_text(stored(B, "t"), "x");
 }
 
+/* The next broker would acknowledge and drop the repeat of a message that has not reached it, even
+ * though the only disk with that message is gone. */
+SCENARIO(a_handover_does_not_vouch_for_a_publish_that_never_arrives)
+{
+    start_cluster(2);
+    struct actor *meter = connects(A, "client=meter expiry=3600");
+    publishes(meter, "topic=u payload=y qos=2");
+    disk_set_full(B, true);
+    world_run_for(2000);
+    sends(meter, "PUBLISH topic=t payload=x qos=2 id=7");
+    world_run_for(3000);
+    closes(meter);
+    meter = dials(B, "client=meter expiry=3600");
+    world_run_for(500);
+    machine_kill(A);
+    disk_set_full(B, false);
+    world_run_for(10000);
+    receives(meter, "CONNACK present=1");
+    sends(meter, "PUBLISH topic=t payload=x qos=2 id=7 dup=1");
+    receives(meter, "PUBREC id=7 reason=0");
+    expect_text(stored(B, "t"), "x");
+}
+
 SCENARIOS_MAIN

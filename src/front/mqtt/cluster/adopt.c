@@ -399,21 +399,20 @@ mqtt_handover_find_flight(const struct handover *handover, const struct mqtt_ses
     return 0;
 }
 
-/* Reads the fields after the filters.  A copy lists identifiers whose messages may have died with
- * their broker, so they count only if this broker has those messages. */
+/* Reads the fields after the filters.  The messages of the listed identifiers may have died with
+ * their broker, so the identifiers count only if this broker has those messages. */
 static void
 unpack_last_fields(struct mqtt_session *s, struct str *body, const struct taken *taken,
                    bool is_sure)
 {
     struct mark after = taken->session->after;
+    bool has_messages = after.stream == 0 || vector_has(server_visible_vector(s->server), after);
     s->dedup_stamp    = mqtt_field_get(body);
     mqtt_field_get_text(body); /* the owner */
-    mqtt_dedup_get_digests(s, body,
-                           is_sure || after.stream == 0 ||
-                               vector_has(server_visible_vector(s->server), after));
+    mqtt_dedup_get_digests(s, body, has_messages);
     if (!s->is_dedup_inherited)
         s->dedup_stamp = taken->stamp;
-    if (!is_sure)
+    if (!is_sure || !has_messages)
         mqtt_dedup_free_unknown_ids(s);
     else
         mqtt_dedup_get_fetched(s, body);

@@ -149,8 +149,9 @@ void mqtt_dedup_on_late_takeover(struct mqtt_session *s);
 uint64_t mqtt_dedup_stamp_limit(const struct mqtt_session *s);
 /* Applies that limit to the new session, which may be NULL too. */
 void mqtt_dedup_limit_stamp(struct mqtt_session *s, uint64_t limit);
-/* For a session that came from a copy: frees each identifier whose message this broker does not
- * know, so that the message is stored if the client sends it again. */
+/* For a session that came from a copy, or whose messages did not arrive in time: frees each
+ * identifier whose message this broker does not know, so that the message is stored if the client
+ * sends it again. */
 void mqtt_dedup_free_unknown_ids(struct mqtt_session *s);
 
 #endif
