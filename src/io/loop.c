@@ -198,7 +198,7 @@ on_prepare(uv_prepare_t *handle)
     arm(l);
     poller_begin_turn(&l->poller);
     poller_begin_turn(&l->newcomers);
-    turns_next(&l->turns);
+    loop_spin_before_wait(l, turns_next(&l->turns));
 }
 
 const struct turn_times *

@@ -6,6 +6,7 @@
 #include "base/list.h"
 #include "base/pool.h"
 #include "io/loop.h"
+#include "io/loop_spin.h"
 #include "io/poller.h"
 #include "io/resolve.h"
 #include "io/threads.h"
@@ -42,6 +43,7 @@ struct loop {
     loop_hook        *turn;
     void             *turn_ctx;
     struct turn_times turns;
+    struct loop_spin  spin;
     struct poller     poller, newcomers;
     struct threads   *threads;    /* NULL: there are none */
     uint32_t          small_jobs; /* of this turn: sock_task.c */

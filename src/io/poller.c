@@ -22,6 +22,7 @@ poller_handle_events(struct poller *p)
 {
     while (p->next < p->count && !budget_is_spent(&p->budget, EVENT_US)) {
         struct epoll_event e = p->ready[p->next++];
+        loop_spin_on_input(&p->loop->spin, e.data.ptr);
         if (e.data.ptr)
             sock_on_ready(e.data.ptr, e.events);
     }

@@ -511,6 +511,7 @@ sock_flush_all(struct loop *l)
     while (sock_has_unsent(l) && !budget_is_spent(&share, SEND_US)) {
         struct sock *s = next_unsent(l);
         list_remove(&s->dirty);
+        loop_spin_on_send(&l->spin, s);
         sock_pump(s);
     }
     l->is_behind = sock_has_unsent(l);

@@ -365,7 +365,9 @@ threads_measure_load(struct loop *l)
     if (window_ms < WINDOW_MS && !is_burst)
         return;
     uint64_t busy_us = own_busy_us() + all->counts.busy_us;
-    uint64_t percent = is_burst ? 0 : (busy_us - all->window_busy_us) / 10 / window_ms;
+    uint64_t base_us = all->window_busy_us + l->spin.spent_us; /* spinning is no work */
+    uint64_t percent = is_burst || busy_us < base_us ? 0 : (busy_us - base_us) / 10 / window_ms;
+    l->spin.spent_us = 0;
     if (!all->is_busy) {
         all->on_trial = is_burst ? &all->burst_backoff : &all->backoff;
         all->is_busy =

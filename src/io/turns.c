@@ -61,13 +61,20 @@ length_of(struct turn_times *t)
     return took < wall ? took : wall;
 }
 
-void
+uint64_t
 turns_next(struct turn_times *t)
 {
     uint64_t took = length_of(t);
     durations_add(&t->length, took, 1);
     if (took > t->longest_us)
         t->longest_us = took;
+    return took;
+}
+
+void
+turns_exclude(struct turn_times *t, uint32_t us)
+{
+    t->spent_us += us;
 }
 
 bool

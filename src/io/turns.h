@@ -47,8 +47,10 @@ void turns_wake(struct turn_times *t);
  * Reading the processor time takes a system call.  So for a turn below 250 microseconds, the length
  * is simply the time on the monotonic clock since turns_wake().  For a longer turn, it is the
  * processor time that the turn has used.  The processor time is also read after 16 short turns in a
- * row, or after short turns that total 500 microseconds. */
-void turns_next(struct turn_times *t);
+ * row, or after short turns that total 500 microseconds.  Returns the length, in microseconds. */
+uint64_t turns_next(struct turn_times *t);
+/* Keeps processor time that the thread has spent between two turns out of the next turn. */
+void turns_exclude(struct turn_times *t, uint32_t us);
 
 /* The time allowed for one kind of work in one turn.  It starts to run at the first call of
  * budget_is_spent(). */

@@ -2,12 +2,11 @@
 
 #include "base/check.h"
 #include "base/mem.h"
+#include "io/loop_private.h"
 
 #include <pthread.h>
 #include <signal.h>
-#include <stdatomic.h>
 #include <string.h>
-#include <time.h>
 
 enum {
     SHARE_US = 300, /* of a turn, for jobs that are done */
@@ -28,7 +27,6 @@ struct worker {
     bool                 stop; /* under the lock, as are the next two */
     struct jobs          waiting;
     struct jobs          finished;
-    atomic_bool          has_given; /* a hint for who lingers: something was given, or stop */
     struct loop_waker   *waker;
     struct jobs          staged;    /* the loop's: see worker_stage() */
     struct jobs          returning; /* the loop's, like `finished` emptied */
@@ -61,36 +59,6 @@ swap(struct jobs *a, struct jobs *b)
     struct jobs t = *a;
     *a            = *b;
     *b            = t;
-}
-
-static uint64_t
-now_us(void)
-{
-    struct timespec t;
-    clock_gettime(CLOCK_MONOTONIC, &t);
-    return (uint64_t)t.tv_sec * 1000000 + (uint64_t)t.tv_nsec / 1000;
-}
-
-static void
-pause_briefly(void)
-{
-#if defined(__x86_64__) || defined(__i386__)
-    __builtin_ia32_pause();
-#elif defined(__aarch64__)
-    __asm__ volatile("yield");
-#endif
-}
-
-/* Not sched_yield(): who yields may be passed over for as long as others are busy, and the
- * next job is there long before that. */
-static void
-linger(struct worker *w)
-{
-    if (w->config.linger_us == 0)
-        return;
-    uint64_t until = now_us() + w->config.linger_us;
-    while (!atomic_load_explicit(&w->has_given, memory_order_relaxed) && now_us() < until)
-        pause_briefly();
 }
 
 /* Jobs before a slow one do not wait for it. */
@@ -178,12 +146,10 @@ work(void *arg)
         if (w->waiting.count == 0)
             break;
         swap(&taken, &w->waiting);
-        atomic_store_explicit(&w->has_given, false, memory_order_relaxed);
         pthread_mutex_unlock(&w->lock);
 
         run_jobs(w, &taken);
         taken.count = 0;
-        linger(w);
         pthread_mutex_lock(&w->lock);
     }
     pthread_mutex_unlock(&w->lock);
@@ -201,6 +167,7 @@ take_finished(struct worker *w)
     pthread_mutex_lock(&w->lock);
     swap(&w->returning, &w->finished);
     pthread_mutex_unlock(&w->lock);
+    loop_spin_on_jobs_returned(&w->config.loop->spin, w->returning.count);
 }
 
 static void
@@ -291,11 +258,12 @@ worker_offer(struct worker *w, void *job, uint32_t waiting_max)
     enum err e = ERR_BUSY;
     pthread_mutex_lock(&w->lock);
     if (w->waiting.count < waiting_max) {
+        loop_spin_on_jobs_given(&w->config.loop->spin, w->staged.count + 1,
+                                w->config.is_small && w->config.is_small(job));
         if (w->staged.count > 0)
             add(&w->waiting, w->staged.at, w->staged.count);
         w->staged.count = 0;
         add(&w->waiting, &job, 1);
-        atomic_store_explicit(&w->has_given, true, memory_order_relaxed);
         e = ERR_OK;
     }
     pthread_mutex_unlock(&w->lock);
@@ -309,7 +277,6 @@ worker_stop(struct worker *w)
 {
     pthread_mutex_lock(&w->lock);
     w->stop = true;
-    atomic_store_explicit(&w->has_given, true, memory_order_relaxed);
     pthread_cond_signal(&w->given);
     pthread_mutex_unlock(&w->lock);
     pthread_join(w->thread, NULL);

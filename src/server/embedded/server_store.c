@@ -13,8 +13,8 @@ enum {
     READ_JOBS_MAX = READS_MAX + TAKE_READS_MAX + 2 * LINKS_MAX + 4 + RETAINED_MSG_JOBS_MAX +
                     BACKGROUND_READS_MAX + RANGES_RUNNING_MAX,
     /* The reader's other jobs have no limit of their own, so they get extra room in its queue. */
-    OTHER_JOBS_MAX  = 1024,
-    STORE_LINGER_US = 30,
+    OTHER_JOBS_MAX   = 1024,
+    SMALL_BODY_BYTES = 16 << 10,
 };
 
 struct store_job *
@@ -192,6 +192,14 @@ run_reads(void *ctx, void *const *job, uint32_t count)
 }
 
 /* ---- on the loop's thread ---- */
+
+static bool
+is_single_message(const void *job)
+{
+    const struct store_job *j = job;
+    const struct batch     *b = j->kind == JOB_COMMIT ? j->commit.commit.batch : NULL;
+    return b && b->count == 1 && b->msg[0].body.n <= SMALL_BODY_BYTES;
+}
 
 /* Queues a job that is no read.  Returns false if too many jobs wait. */
 static bool
@@ -372,7 +380,7 @@ server_start_workers(struct server *s)
         .loop          = s->loop,
         .name          = "store",
         .jobs_max      = STORE_JOBS_MAX,
-        .linger_us     = STORE_LINGER_US,
+        .is_small      = is_single_message,
         .run           = run_store,
         .done          = on_store_job_done,
         .is_slow       = is_slow_job,

@@ -301,6 +301,19 @@ uv_now(const uv_loop_t *loop)
     return loop_of(loop)->now_ms;
 }
 
+/* Waking costs no virtual time.  This answer keeps the loop from spinning (io/loop_spin.h). */
+int
+uv_backend_timeout(const uv_loop_t *loop)
+{
+    return 0;
+}
+
+int
+uv_backend_fd(const uv_loop_t *loop)
+{
+    return -1;
+}
+
 void
 uv_walk(uv_loop_t *loop, uv_walk_cb visit, void *ctx)
 {

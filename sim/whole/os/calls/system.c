@@ -27,7 +27,7 @@ clock_gettime(clockid_t clock, struct timespec *t)
 {
     struct thread        *thread = thread_running();
     const struct machine *m      = thread->process->machine;
-    /* A worker spins on the clock while it lingers, which would never end if that took no time. */
+    /* Workers read the clock around their jobs, so this is where their work takes time. */
     if (clock == CLOCK_MONOTONIC && !thread->is_main)
         thread_work(CLOCK_READ_US);
     uint64_t us = os_uptime_us(m);
