@@ -321,6 +321,19 @@ may_be_refused(const struct timeline *t, const struct attempt *a)
                 a->disks);
 }
 
+/* A fault between a client and its broker delays the publish, which can spread only from the time
+ * at which it is stored.  Did another fault then keep it from the broker of the `second` publish?
+ */
+static bool
+was_held_up_twice(const struct judge *j, const struct attempt *first, const struct attempt *second)
+{
+    const struct copy *copy = first->message->copies;
+    return copy && copy->origin == first->broker && copy->stored_at > first->sent_at &&
+           judge_was_disturbed(j, first->connection, first->sent_at, first->sent_at + LATENCY_MS) &&
+           timeline_spread(j->timeline, first->broker, copy->stored_at, second->broker,
+                           second->sent_at, BOUND_publisher_moved_in_fault) == SPREAD_HELD_UP;
+}
+
 /* The client got `late`, although it had got `overtaker`, which was published after it. */
 static void
 check_overtaking(struct judge *j, const struct delivery *late, const struct message *overtaker)
@@ -347,6 +360,7 @@ check_overtaking(struct judge *j, const struct delivery *late, const struct mess
                 is_held_up |= timeline_spread(t, first->broker, first->sent_at, second->broker,
                                               second->sent_at,
                                               BOUND_publisher_moved_in_fault) == SPREAD_HELD_UP ||
+                              was_held_up_twice(j, first, second) ||
                               timeline_lasted(t, DISK_TROUBLES, 1u << first->broker, first->sent_at,
                                               second->sent_at);
             }
