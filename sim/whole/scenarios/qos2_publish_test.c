@@ -507,11 +507,10 @@ SCENARIO(a_handover_does_not_vouch_for_a_publish_that_fails)
     expect_text(stored(B, "t"), "x");
 }
 
-/* The next broker would acknowledge and drop the repeat of a message that has not reached it, even
- * though the only disk with that message is gone. */
-SCENARIO(a_handover_does_not_vouch_for_a_publish_that_never_arrives)
+/* A client leaves A without a PUBREC, and dials B, whose full disk has not taken the message. */
+static struct actor *
+move_ahead_of_publish(void)
 {
-    start_cluster(2);
     struct actor *meter = connects(A, "client=meter expiry=3600");
     publishes(meter, "topic=u payload=y qos=2");
     disk_set_full(B, true);
@@ -519,7 +518,15 @@ SCENARIO(a_handover_does_not_vouch_for_a_publish_that_never_arrives)
     sends(meter, "PUBLISH topic=t payload=x qos=2 id=7");
     world_run_for(3000);
     closes(meter);
-    meter = dials(B, "client=meter expiry=3600");
+    return dials(B, "client=meter expiry=3600");
+}
+
+/* The next broker would acknowledge and drop the repeat of a message that has not reached it, even
+ * though the only disk with that message is gone. */
+SCENARIO(a_handover_does_not_vouch_for_a_publish_that_never_arrives)
+{
+    start_cluster(2);
+    struct actor *meter = move_ahead_of_publish();
     world_run_for(500);
     machine_kill(A);
     disk_set_full(B, false);
@@ -528,6 +535,33 @@ SCENARIO(a_handover_does_not_vouch_for_a_publish_that_never_arrives)
     sends(meter, "PUBLISH topic=t payload=x qos=2 id=7 dup=1");
     receives(meter, "PUBREC id=7 reason=0");
     expect_text(stored(B, "t"), "x");
+}
+
+/* B gets the session without its publish.  The client repeats that after it has reached B too. */
+static void
+repeat_after_late_arrival(uint32_t broker)
+{
+    start_cluster(2);
+    struct actor *meter = move_ahead_of_publish();
+    world_run_for(5000);
+    disk_set_full(B, false);
+    world_run_for(10000);
+    receives(meter, "CONNACK present=1");
+    closes(meter);
+    repeats_publish(meter, broker, "present=1");
+    world_run_for(1000);
+    expect_text(stored(B, "t"), "x");
+}
+
+/* A publish that arrives after its session would be stored again when the client repeats it. */
+SCENARIO(a_publish_that_arrives_after_its_session_is_stored_once)
+{
+    repeat_after_late_arrival(B);
+}
+
+SCENARIO(a_session_that_returns_knows_its_late_publish)
+{
+    repeat_after_late_arrival(A);
 }
 
 SCENARIOS_MAIN

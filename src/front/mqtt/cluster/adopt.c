@@ -409,10 +409,13 @@ unpack_last_fields(struct mqtt_session *s, struct str *body, const struct taken 
     bool has_messages = after.stream == 0 || vector_has(server_visible_vector(s->server), after);
     s->dedup_stamp    = mqtt_field_get(body);
     mqtt_field_get_text(body); /* the owner */
-    mqtt_dedup_get_digests(s, body, has_messages);
+    if (is_sure && !has_messages)
+        mqtt_dedup_get_missing(s, body);
+    else
+        mqtt_dedup_get_digests(s, body, has_messages);
     if (!s->is_dedup_inherited)
         s->dedup_stamp = taken->stamp;
-    if (!is_sure || !has_messages)
+    if (!is_sure)
         mqtt_dedup_free_unknown_ids(s);
     else
         mqtt_dedup_get_fetched(s, body);

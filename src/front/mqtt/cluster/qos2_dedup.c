@@ -138,6 +138,7 @@ struct stored_publish {
     uint16_t    id;
     /* This broker has accepted the message, but does not know it to be stored. */
     bool is_only_accepted;
+    bool is_missing; /* only a handover has told of the message; `digest` is 0 if it had none */
     bool is_fetched; /* `in` is a link in mqtt_dedup.fetched */
 };
 
@@ -176,7 +177,7 @@ static const struct stored_publish *
 find_on_disk(const struct mqtt_session *s, uint16_t id)
 {
     const struct stored_publish *p = find_stored(server_mqtt(s->server), s->hash, id);
-    return p && !p->is_only_accepted ? p : NULL;
+    return p && !p->is_only_accepted && !p->is_missing ? p : NULL;
 }
 
 bool
@@ -252,6 +253,10 @@ mqtt_server_on_qos2_stored(struct mqtt_server *mqtt, const struct msg *m, uint64
                                            .lamport = lamport,
                                            .digest  = digest_of(m->topic, m->body),
                                            .id      = meta.id};
+    /* Earlier publishes with the identifier may arrive before the missing one. */
+    if (s && old && old->is_missing && old->digest != 0 && old->digest != stored.digest &&
+        lamport <= s->dedup_stamp)
+        return;
     /* After a network cut, an earlier publish may arrive late, and with a higher stamp.  It must
      * not replace the publish of the client's current connection. */
     if (old && old->is_only_accepted && old->digest == stored.digest)
@@ -331,7 +336,7 @@ mqtt_dedup_is_repeat(struct mqtt_conn *m, const struct mqtt_packet *p, struct st
     const struct stored_publish *first = find_stored(server_mqtt(s->server), s->hash, p->id);
     s->is_dedup_inherited              = false;
     if (mqtt_is_awaiting_pubrel(s, p->id)) {
-        if (!is_reused_id(m, p, topic, first))
+        if (!(first && first->is_missing) && !is_reused_id(m, p, topic, first))
             return true;
         mqtt_set_awaiting_pubrel(s, p->id, false);
         m->incoming_in_flight -= m->incoming_in_flight > 0;
@@ -417,7 +422,7 @@ mqtt_dedup_put_digests(struct buf *b, struct mqtt_session *s)
         hide_unanswered(s, true, true);
         for (uint32_t i = 0; i < s->awaiting_pubrel_count && i < DIGESTS_MAX; i++) {
             const struct stored_publish *p = find_stored(mqtt, s->hash, id = next_awaiting(s, id));
-            if (!p)
+            if (!p || (p->is_missing && p->digest == 0))
                 continue;
             mqtt_field_put(b, id);
             mqtt_field_put(b, p->digest);
@@ -443,6 +448,29 @@ mqtt_dedup_get_digests(struct mqtt_session *s, struct str *from, bool is_stored)
             remember_stored(mqtt,
                             (struct stored_publish){
                                 .client = s->hash, .lamport = lamport, .digest = digest, .id = id});
+    }
+}
+
+static void
+remember_missing(struct mqtt_session *s, uint16_t id, uint64_t digest)
+{
+    remember_stored(
+        server_mqtt(s->server),
+        (struct stored_publish){.client = s->hash, .digest = digest, .id = id, .is_missing = true});
+}
+
+void
+mqtt_dedup_get_missing(struct mqtt_session *s, struct str *from)
+{
+    for (uint16_t id = 0; (id = next_awaiting(s, id)) != 0;)
+        if (!find_on_disk(s, id))
+            remember_missing(s, id, 0);
+    for (uint16_t id; (id = (uint16_t)mqtt_field_get(from)) != 0;) {
+        uint64_t                     digest = mqtt_field_get(from);
+        const struct stored_publish *known  = find_on_disk(s, id);
+        if (mqtt_is_awaiting_pubrel(s, id) &&
+            (!known || (known->digest != digest && known->lamport <= s->dedup_stamp)))
+            remember_missing(s, id, digest);
     }
 }
 

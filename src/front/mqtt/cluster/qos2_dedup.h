@@ -135,6 +135,9 @@ void mqtt_dedup_put_digests(struct buf *b, struct mqtt_session *s);
 /* Reads what mqtt_dedup_put_digests() wrote, and advances *from past it.  The digests are
  * remembered only with `is_stored`, which says that their messages are safe. */
 void mqtt_dedup_get_digests(struct mqtt_session *s, struct str *from, bool is_stored);
+/* Like mqtt_dedup_get_digests(), for a handover whose messages have not all arrived.  Until such a
+ * "missing" message arrives, its repeat is stored as a new message. */
+void mqtt_dedup_get_missing(struct mqtt_session *s, struct str *from);
 /* Appends the identifier, digest and stamp of each fetched publish that the client may still
  * repeat, and then a zero. */
 void mqtt_dedup_put_fetched(struct buf *b, const struct mqtt_session *s);
@@ -149,9 +152,8 @@ void mqtt_dedup_on_late_takeover(struct mqtt_session *s);
 uint64_t mqtt_dedup_stamp_limit(const struct mqtt_session *s);
 /* Applies that limit to the new session, which may be NULL too. */
 void mqtt_dedup_limit_stamp(struct mqtt_session *s, uint64_t limit);
-/* For a session that came from a copy, or whose messages did not arrive in time: frees each
- * identifier whose message this broker does not know, so that the message is stored if the client
- * sends it again. */
+/* For a session that came from a copy: frees each identifier whose message this broker does not
+ * know, so that the message is stored if the client sends it again. */
 void mqtt_dedup_free_unknown_ids(struct mqtt_session *s);
 
 #endif
