@@ -905,4 +905,24 @@ SCENARIO(a_starting_broker_asks_the_peer_that_it_meets_last)
     expect_text(stored(C, "state"), "online offline");
 }
 
+/* A device would stay online for ever if its last connection had no birth, and an earlier one had
+ * the higher stamp: the broker would take the earlier one for a return within the will's delay. */
+SCENARIO(an_earlier_connection_does_not_cancel_a_delayed_will)
+{
+    start_cluster(2);
+    disconnects(connects(B, "client=lamp expiry=3600"));
+    world_run_for(2000);
+    net_isolate(1 << A);
+    world_run_for(15000);
+    for (int i = 0; i < 50; i++)
+        expect_http(201, A, "POST /topics/other", "raises the stamp of A");
+    disconnects(lamp_connects(A, "expiry=3600 will_delay=3"));
+    world_run_for(2000);
+    struct actor *lamp = connects(B, LAMP " expiry=3600 will_delay=3");
+    heal_and_settle();
+    resets(lamp);
+    world_run_for(15000);
+    expect_state("offline");
+}
+
 SCENARIOS_MAIN

@@ -407,8 +407,9 @@ mqtt_last_state_hold_will(struct mqtt_session *s)
     struct mqtt_server *mqtt = server_mqtt(s->server);
     if (s->will->rank == 0 || s->will->is_outranked || !s->has_will_record)
         return;
-    if (s->will->delay_s > 0 &&
-        !s->birth) /* no state is at stake, and the client is back in time */
+    /* No state is at stake, and the client is back in time.  But if it came here during a
+     * partition, its other connection may be the earlier one. */
+    if (s->will->delay_s > 0 && !s->birth && !s->connected_in_partition)
         return;
     const struct stored_will will  = will_message(s->will);
     struct last_state       *state = add_state(mqtt, s->client, &will);
