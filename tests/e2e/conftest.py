@@ -49,6 +49,9 @@ def pytest_collection_modifyitems(config, items):
     if harness.JETSTREAM and not nats.IS_INSTALLED:
         for item in items:
             item.add_marker(pytest.mark.skip(reason=nats.MISSING))
+    if harness.EMULATED:
+        native = read_list("not_emulated.txt")
+        select(config, items, lambda name: name not in native)
     if short := os.environ.get("E2E_SHORT"):
         long = read_list("long.txt")
         select(config, items, lambda name: (name in long) != (short == "1"))
