@@ -234,6 +234,12 @@ loop_now(const struct loop *l)
 }
 
 void
+loop_update_now(struct loop *l)
+{
+    uv_update_time(&l->uv);
+}
+
+void
 loop_run(struct loop *l)
 {
     turns_begin(&l->turns);

@@ -27,6 +27,8 @@ void loop_step(struct loop *l);
 
 /* Refreshed once a turn. */
 struct mono loop_now(const struct loop *l);
+/* Reads the clock for loop_now().  Call it after slow work before the loop runs. */
+void loop_update_now(struct loop *l);
 
 typedef void loop_hook(void *ctx);
 /* At the end of a turn, before anything is sent; where that would take long, of the next one. */

@@ -717,6 +717,7 @@ server_open(struct server **out, struct config *config, const struct endpoint *s
     /* The port first: a port in use shall leave no folder, nor be told as a lock. */
     if (e == ERR_OK)
         e = server_listen(s, files, problem);
+    loop_update_now(s->loop); /* or core would take a slow password hash for a stall */
     if (e == ERR_OK)
         e = s->engine->open(s, problem);
     if (e != ERR_OK) {

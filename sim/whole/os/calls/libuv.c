@@ -301,6 +301,12 @@ uv_now(const uv_loop_t *loop)
     return loop_of(loop)->now_ms;
 }
 
+void
+uv_update_time(uv_loop_t *loop)
+{
+    loop_of(loop)->now_ms = os_uptime_us(process_running()->machine) / 1000;
+}
+
 /* Waking costs no virtual time.  This answer keeps the loop from spinning (io/loop_spin.h). */
 int
 uv_backend_timeout(const uv_loop_t *loop)
