@@ -21,8 +21,7 @@ struct worker_config {
     struct loop *loop;
     const char  *name;     /* of the thread, at most 15 bytes */
     uint32_t     jobs_max; /* given and not yet taken by the thread */
-    /* Called on the loop's thread; may be NULL.  The loop may spin for a small job (loop_spin.h).
-     */
+    /* May the loop spin for this job (loop_spin.h)?  Called on the loop's thread; may be NULL. */
     bool (*is_small)(const void *job);
     void (*run)(void *ctx, void *const *job, uint32_t count); /* on the worker's thread */
     void (*done)(void *ctx, void *job);                       /* on the loop's thread */

@@ -394,6 +394,16 @@ timeline_were_apart(const struct timeline *t, int64_t from, int64_t to)
 }
 
 bool
+timeline_stayed_parted(const struct timeline *t, uint32_t broker, uint32_t other, int64_t from,
+                       int64_t to)
+{
+    EACH_STEP(s, t, from, to)
+        if (!(s->parted[broker] >> other & 1))
+            return false;
+    return from <= to;
+}
+
+bool
 timeline_was_isolated(const struct timeline *t, uint32_t broker, int64_t from, int64_t to)
 {
     EACH_STEP(s, t, from + STEP_MS, to > from + STEP_MS ? to : from + STEP_MS)

@@ -51,6 +51,10 @@ bool timeline_lasted(const struct timeline *t, uint32_t kinds, uint32_t brokers,
 bool timeline_has_changed(const struct timeline *t, int64_t from, int64_t to);
 /* Were two running brokers apart, as rules.def defines it, at some time in the span? */
 bool timeline_were_apart(const struct timeline *t, int64_t from, int64_t to);
+/* Did faults part these two brokers during the whole span?  Others may have relayed between them.
+ */
+bool timeline_stayed_parted(const struct timeline *t, uint32_t broker, uint32_t other, int64_t from,
+                            int64_t to);
 /* Did the broker have peers, but no contact with any of them during the whole span? */
 bool timeline_was_isolated(const struct timeline *t, uint32_t broker, int64_t from, int64_t to);
 /* Returns the lowest number of peers with which the broker was in contact during the span. */
