@@ -11,6 +11,7 @@ CREATE TABLE meta (
     value
 ) WITHOUT ROWID;
 
+-- The head in a row may lag behind the batches: read it from the view heads.
 CREATE TABLE streams (
     stream      INTEGER PRIMARY KEY,
     origin      TEXT    NOT NULL,   -- host:port of the broker that wrote it; part of batch 1

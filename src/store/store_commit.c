@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "core/types/types_retained.h"
 #include "base/trace.h"
+#include "store/store_lagging_heads.h"
 #include "store/store_marks.h"
 #include "store/wal/store_room.h"
 #include "store/retention/store_step.h"
@@ -312,7 +313,7 @@ write_one(struct store *s, const struct commit *c, struct wall received)
         return e == ERR_OK ? record_table_merge(s, c->records) : e;
     case COMMIT_LATEST:
     case COMMIT_REPAIR:
-        e = pack_flush(s);
+        e = streams_write(s);
         return e == ERR_OK ? write_supplied(s, c, received) : e;
     case COMMIT_WHOLE:
         return sql_meta_put(s, "whole", c->lsn);
@@ -341,8 +342,10 @@ commit_end(struct store *s, enum err e)
 {
     if (e == ERR_OK)
         e = room_hold(s);
-    if (e == ERR_OK)
+    if (e == ERR_OK) {
+        lagging_heads_publish(s);
         e = sql_run(s->db, s->sql[SQL_COMMIT]);
+    }
     gather_end(&s->gather);
     if (e == ERR_OK)
         return ERR_OK;
@@ -491,7 +494,7 @@ transact(struct store *s, const struct commit *commit, uint32_t count, struct wa
         e                   = write_one(s, &commit[i], received);
     }
     if (e == ERR_OK)
-        e = streams_write(s);
+        e = lagging_heads_write_if_needed(s);
     if (e == ERR_OK)
         e = tend_within_commit(s, s->lsn - before);
     if (e == ERR_OK)

@@ -60,7 +60,10 @@ take_head(struct store *s, sqlite3_stmt *q)
     st->floor_stamp   = sql_u64(q, 8);
     st->is_retired    = sql_u64(q, 10) & STREAM_RETIRED;
     st->is_frozen     = sql_u64(q, 10) & STREAM_FROZEN;
+    st->written_lsn   = sql_u64(q, 11);
     s->streams.retired += st->is_retired;
+    if (st->written_lsn != st->lsn)
+        streams_mark_dirty(&s->streams, st);
     if (st->lsn > s->lsn)
         s->lsn = st->lsn;
     if (!sql_hash(q, 2, &st->chain) || st->floor > st->head ||
@@ -156,7 +159,7 @@ load_numbers(struct store *s)
     uint64_t last = 0, in_segments = 0, first = 0, forgotten = 0;
     enum err e = each_row(s,
                           "SELECT stream, head, head_chain, head_stamp, head_lsn, head_ms, floor,"
-                          " floor_chain, floor_stamp, floor_deps, flags FROM streams",
+                          " floor_chain, floor_stamp, floor_deps, flags, written_lsn FROM heads",
                           0, take_head);
     if (e == ERR_OK)
         e = one_number(s, "SELECT value FROM meta WHERE name = 'stamp'", &s->stamp);

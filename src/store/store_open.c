@@ -9,6 +9,7 @@
 #include "store/store_pack.h"
 #include "store/store_erase_hooks.h"
 #include "store/store_tombstones.h"
+#include "store/store_lagging_heads.h"
 #include "store/store_turns.h"
 
 #include <errno.h>
@@ -215,6 +216,7 @@ free_store(struct store *s)
     pthread_mutex_destroy(&s->turns->turnstile);
     pthread_rwlock_destroy(&s->turns->lock);
     mem_free(s->turns);
+    lagging_heads_free(s->lagging_heads);
     load_forget(s);
     load_recovered_fini(s);
     eraser_free(s->eraser);
@@ -245,6 +247,7 @@ store_open(struct store **store, const struct store_config *config,
     store_set_reserve(s, config->reserve_bytes);
     s->disk.has_room = true;
     s->turns         = turns_new();
+    s->lagging_heads = lagging_heads_new();
     s->eraser        = eraser_new();
     wal_sync_init(&s->sync);
     buf_init(&s->scratch, 0);

@@ -73,6 +73,7 @@ write_pack(struct store *s, struct draft *d)
     memcpy(d->image + IMAGE_PACK_AT, parity.b, PACK_HASH_BYTES);
     size_t end = IMAGE_PACK_AT + PACK_HASH_BYTES + d->bytes;
     be_put(d->image + end, hash64((struct str){d->image, end}), PACK_SUM_BYTES);
+    streams_find(&s->streams, d->stream)->written_lsn = 0; /* no head is derived from a pack */
     sql_bind_blob(q, 1 + COLUMN_PREV, first->prev.b, PACK_HASH_BYTES);
     sql_bind_blob(q, 1 + COLUMN_CHAIN, last->chain.b, PACK_HASH_BYTES);
     sql_bind_blob(q, 1 + COLUMN_DEPS, no_marks, sizeof no_marks);

@@ -158,6 +158,7 @@ struct segment_row {
 
 struct stream {
     uint64_t          stream, head, stamp, lsn, floor, floor_stamp, floor_expired;
+    uint64_t          written_lsn; /* head_lsn in its row; 0: the row must not lag */
     struct hash128    chain, floor_chain;
     struct mark_list *floor_owed; /* one reference, or NULL */
     struct wall       received;
@@ -234,6 +235,8 @@ struct store {
     struct eraser   *eraser; /* erase/eraser.h */
 
     struct topics_queue parts; /* of listings of topics */
+
+    struct lagging_heads *lagging_heads; /* shared with the readers */
 };
 
 /* ---- store_sql.c ---- */
@@ -289,10 +292,17 @@ void           streams_fini(struct streams *all);
 /* When something of the log's end came, by the clock of now. */
 int64_t streams_moved(const struct store *s);
 void    streams_forget(struct streams *all, uint64_t stream);
-/* `b` was appended and ends at s->lsn.  Written by streams_write(), in this transaction. */
-void     streams_append(struct store *s, struct stream *st, const struct batch *b,
-                        struct wall received);
+/* `b` was appended and ends at s->lsn.  Makes the row of the stream dirty. */
+void streams_append(struct store *s, struct stream *st, const struct batch *b,
+                    struct wall received);
+/* Brings all rows up to date. */
 enum err streams_write(struct store *s);
+/* These are the two halves of streams_write(), for a caller that may undo the first half without
+ * loading the store's memory anew. */
+enum err streams_write_rows(struct store *s);
+void     streams_mark_written(struct streams *all);
+/* Notes that the row of the stream is out of date. */
+void     streams_mark_dirty(struct streams *all, struct stream *st);
 enum err streams_write_floor(struct store *s, const struct stream_floor *f);
 enum err streams_write_flags(struct store *s, uint64_t stream, uint32_t set, uint32_t clear);
 enum err streams_waive(struct store *s, struct mark mark, struct wall received);

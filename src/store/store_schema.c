@@ -213,8 +213,8 @@ migrate(struct store *s, int64_t from, struct str cluster)
 }
 
 /* An earlier release of this version may have made others. */
-static const char views_text[] = "SELECT count(*) = 3 FROM sqlite_schema WHERE type = 'view'"
-                                 " AND name IN ('log', 'latest', 'lag')"
+static const char views_text[] = "SELECT count(*) = 4 FROM sqlite_schema WHERE type = 'view'"
+                                 " AND name IN ('log', 'latest', 'heads', 'lag')"
                                  " AND instr(?1, sql || ';') > 0";
 
 static enum err

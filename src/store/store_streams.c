@@ -1,4 +1,5 @@
-/* store_streams.c - the rows of streams, and what memory knows of them. */
+/* store_streams.c - the rows of streams, and what memory knows of them.  A row is dirty from an
+ * append until it is written, which may be several commits later (store_lagging_heads.h). */
 #include "store/store_private.h"
 
 #include "base/blob.h"
@@ -88,8 +89,8 @@ marks_read(struct str blob, struct mark_list **out)
     return marks_decode(blob, (*out)->at, &count);
 }
 
-static void
-touch(struct streams *all, struct stream *st)
+void
+streams_mark_dirty(struct streams *all, struct stream *st)
 {
     if (st->is_dirty)
         return;
@@ -128,7 +129,9 @@ streams_append(struct store *s, struct stream *st, const struct batch *b, struct
     st->received = received;
     if (batch_is_gap(b) && b->age_ms < INT64_MAX / 4) /* its stream was quiet before */
         st->received.ms -= (int64_t)b->age_ms;
-    touch(&s->streams, st);
+    if (batch_is_gap(b) || b->origin.n > 0 || st->is_retired)
+        st->written_lsn = 0;
+    streams_mark_dirty(&s->streams, st);
 }
 
 static enum err
@@ -164,27 +167,48 @@ streams_write_floor(struct store *s, const struct stream_floor *f)
     return e == ERR_OK && f->expired > 0 ? expired_write(s, f) : e;
 }
 
+static enum err
+write_row(struct store *s, const struct stream *st)
+{
+    enum err e = write_head(s, st);
+    if (e == ERR_OK && st->floor_is_dirty)
+        e = streams_write_floor(s, &(struct stream_floor){st->stream, st->floor, st->floor_chain,
+                                                          st->floor_stamp, st->floor_owed,
+                                                          st->floor_expired});
+    if (e == ERR_OK && st->is_retired)
+        e = streams_write_flags(s, st->stream, 0, STREAM_RETIRED);
+    return e;
+}
+
 enum err
-streams_write(struct store *s)
+streams_write_rows(struct store *s)
 {
     enum err e = pack_flush(s);
-    for (uint32_t i = 0; i < s->streams.dirty_count && e == ERR_OK; i++) {
-        struct stream *st = s->streams.dirty[i];
+    for (uint32_t i = 0; i < s->streams.dirty_count && e == ERR_OK; i++)
+        e = write_row(s, s->streams.dirty[i]);
+    return e;
+}
 
-        e = write_head(s, st);
-        if (e == ERR_OK && st->floor_is_dirty)
-            e = streams_write_floor(s, &(struct stream_floor){st->stream, st->floor,
-                                                              st->floor_chain, st->floor_stamp,
-                                                              st->floor_owed, st->floor_expired});
-        if (e == ERR_OK && st->is_retired)
-            e = streams_write_flags(s, st->stream, 0, STREAM_RETIRED);
+void
+streams_mark_written(struct streams *all)
+{
+    for (uint32_t i = 0; i < all->dirty_count; i++) {
+        struct stream *st  = all->dirty[i];
+        st->written_lsn    = st->lsn;
         st->origin         = (struct str){0};
         st->floor_is_dirty = false;
-        s->streams.retired -= st->is_retired;
+        all->retired -= st->is_retired;
         st->is_retired = false;
         st->is_dirty   = false;
     }
-    s->streams.dirty_count = 0;
+    all->dirty_count = 0;
+}
+
+enum err
+streams_write(struct store *s)
+{
+    enum err e = streams_write_rows(s);
+    streams_mark_written(&s->streams);
     return e;
 }
 

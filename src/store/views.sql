@@ -58,6 +58,23 @@ LEFT JOIN streams s ON s.stream = r.stream
 WHERE r.place = 1 AND coalesce(m.flags, k.flags, 0) & 8 = 0 AND t.name <> '$hearsay/records'
 ORDER BY t.name;
 
+-- The table streams, with heads that are up to date: see store_lagging_heads.h.
+DROP VIEW IF EXISTS heads;
+CREATE VIEW heads AS
+SELECT s.stream, s.origin,
+       ifnull(b.last, s.head)                                   AS head,
+       ifnull(b.chain, s.head_chain)                            AS head_chain,
+       ifnull(b.lamport_first + b.last - b.first, s.head_stamp) AS head_stamp,
+       ifnull(b.lsn + b.last - b.first, s.head_lsn)             AS head_lsn,
+       ifnull(b.received_ms, s.head_ms)                         AS head_ms,
+       s.floor, s.floor_chain, s.floor_stamp, s.floor_deps, s.flags, s.waived,
+       s.head_lsn                                               AS written_lsn
+FROM streams s
+LEFT JOIN batches b ON b.stream = s.stream
+ AND b.first = CASE WHEN s.head_lsn > (SELECT value FROM meta WHERE name = 'topics_lsn') THEN
+     (SELECT max(first) FROM batches WHERE stream = s.stream AND first > s.head) END
+ AND b.last >= b.first AND b.lsn > s.head_lsn;
+
 DROP VIEW IF EXISTS lag;
 CREATE VIEW lag AS
 SELECT p.addr                            AS peer,
@@ -67,7 +84,7 @@ SELECT p.addr                            AS peer,
        coalesce(v.seq, 0)                AS has,
        max(0, s.head - coalesce(v.seq, 0)) AS behind
 FROM peers p
-JOIN streams s ON s.head > 0 AND s.flags & 2 = 0
+JOIN heads s ON s.head > 0 AND s.flags & 2 = 0
 LEFT JOIN vectors v ON v.addr = p.addr AND v.stream = s.stream
 WHERE p.flags & 1 = 0 AND EXISTS (SELECT 1 FROM vectors w WHERE w.addr = p.addr)
 ORDER BY p.addr, s.stream;

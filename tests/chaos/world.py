@@ -247,9 +247,9 @@ def heads_of(db, is_live, spare):
         path = os.path.join(spare, "broker.db")
     c = sqlite3.connect(f"file:{path}?mode={'ro' if is_live else 'rw'}", uri=True, timeout=20)
     try:
-        if not c.execute("select 1 from sqlite_master where name = 'streams'").fetchone():
+        if not c.execute("select 1 from sqlite_master where name = 'heads'").fetchone():
             return {}  # its broker had just begun
-        return dict(c.execute("select stream, head from streams where head > 0"))
+        return dict(c.execute("select stream, head from heads where head > 0"))
     finally:
         c.close()
         shutil.rmtree(spare, ignore_errors=True)

@@ -1,6 +1,6 @@
 /* deferral.h - decides which batches may be deferred, and when they are committed.
  *
- * A commit writes at least 12 KB and syncs, however small its message is.  At 30 messages a second,
+ * A commit writes at least 8 KB and syncs, however small its message is.  At 30 messages a second,
  * that wears out an SD card, although a publisher with QoS 0 never waits for the disk.  So such
  * messages are delivered at once, and wait in memory for a common commit (commits.h).
  *

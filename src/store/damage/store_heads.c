@@ -14,7 +14,7 @@
 #define COLUMNS "SELECT first, last, lsn, lamport_first, wall_ms, flags, prev, chain, deps FROM "
 
 static const char all_streams[] = "SELECT stream, head, head_chain, head_stamp, head_lsn, floor,"
-                                  " floor_chain, flags FROM streams ORDER BY stream";
+                                  " floor_chain, flags FROM heads ORDER BY stream";
 static const char last_batch[]  = COLUMNS "batch_at(?1, 0x7fffffffffffffff)";
 static const char front_batch[] = COLUMNS "batch_at(?1, (SELECT min(first) FROM batches"
                                           " WHERE stream = ?1 AND first > ?2))";
@@ -33,8 +33,8 @@ static const char has_stream[]  = "SELECT 1 FROM streams WHERE stream = ?1";
 static const char back_down[] =
     "UPDATE OR IGNORE messages SET lsn = (SELECT b.lsn + messages.seq - b.first"
     " FROM batch_at(messages.stream, messages.seq) b)"
-    " WHERE lsn > (SELECT max(head_lsn) FROM streams) AND (SELECT count(*) FROM messages m"
-    " WHERE m.lsn > (SELECT max(head_lsn) FROM streams)) <= 16";
+    " WHERE lsn > (SELECT max(head_lsn) FROM heads) AND (SELECT count(*) FROM messages m"
+    " WHERE m.lsn > (SELECT max(head_lsn) FROM heads)) <= 16";
 static const char put_stream[] = "UPDATE streams SET stream = ?2 WHERE stream = ?1";
 
 enum query { ALL, LAST, FRONT, DIGESTS, ORIGIN, NEXT, HAS, HEAD_ROW, QUERY_COUNT };

@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "base/trace.h"
 #include "store/retention/store_expired.h"
+#include "store/store_lagging_heads.h"
 #include "store/store_marks.h"
 #include "store/store_pack.h"
 #include "store/store_tombstones.h"
@@ -18,10 +19,15 @@
 /* Selects the rows with a time in the range that are neither gaps nor erased. */
 #define IN_WALK " FROM messages WHERE wall_ms >= ?1 AND wall_ms < ?2 AND flags & 12 = 0"
 
+#define HEAD LAGGING_HEAD("head")
+#define HEAD_CHAIN LAGGING_HEAD("head_chain")
+#define HEAD_STAMP LAGGING_HEAD("head_stamp")
+#define HEAD_LSN LAGGING_HEAD("head_lsn")
+
 static const char *const text_of[READING_COUNT] = {
     [READ_BEGIN]     = "BEGIN",
     [READ_END]       = "COMMIT",
-    [READ_STREAMS]   = "SELECT stream, head, head_lsn FROM streams"
+    [READ_STREAMS]   = "SELECT stream, " HEAD ", " HEAD_LSN " FROM heads"
                        " WHERE head > 0 AND flags & 2 = 0 ORDER BY stream",
     [READ_FLOORS]    = "SELECT stream, floor, floor_stamp, origin FROM streams"
                        " WHERE floor > 0 AND flags & 2 = 0 ORDER BY stream",
@@ -81,8 +87,8 @@ static const char *const text_of[READING_COUNT] = {
     [READ_NEXT_BATCH] = "SELECT first, prev, lsn, lamport_first FROM batch_behind(?1, ?2)"
                         " UNION ALL SELECT first, prev, lsn, lamport_first FROM batches"
                         " WHERE stream = ?1 AND first > ?2 ORDER BY first",
-    [READ_HEAD]       = "SELECT head, head_chain, head_stamp, floor, floor_chain, floor_stamp"
-                        " FROM streams WHERE stream = ?1",
+    [READ_HEAD]       = "SELECT " HEAD ", " HEAD_CHAIN ", " HEAD_STAMP ","
+                        " floor, floor_chain, floor_stamp FROM heads WHERE stream = ?1",
     [READ_FRONT]      = "SELECT min(b.lsn), b.stream, b.first, b.last, b.flags FROM streams s"
                         " JOIN batch_at(s.stream, s.floor + 1) b ON b.first = s.floor + 1"
                         " WHERE s.flags & 2 = 0 AND b.lsn < ?1 AND b.lsn > 0"
@@ -126,6 +132,8 @@ store_reader_open(struct store_reader **reader, const struct store *s)
     int rc = sqlite3_open_v2(s->path, &r->db, SQLITE_OPEN_READONLY | SQLITE_OPEN_NOMUTEX, NULL);
     if (rc == SQLITE_OK && !unpack_register(r->db))
         rc = SQLITE_NOMEM;
+    if (rc == SQLITE_OK)
+        rc = lagging_heads_register(s->lagging_heads, r->db);
     enum err e = rc == SQLITE_OK ? ERR_OK : sql_failed(r->db, rc, "open for reading");
     if (e == ERR_OK) {
         sqlite3_extended_result_codes(r->db, 1);

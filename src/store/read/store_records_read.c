@@ -17,14 +17,14 @@ static const char rows[] =
 static const char seen[] =
     "SELECT s.stream, ifnull((SELECT min(first) - 1 FROM promised"
     " WHERE stream = s.stream AND first > 0), max(s.head, ifnull((SELECT last FROM promised"
-    " WHERE stream = s.stream AND first = 0), 0))) FROM streams s"
+    " WHERE stream = s.stream AND first = 0), 0))) FROM heads s"
     " UNION ALL SELECT stream, last FROM promised WHERE first = 0"
     " AND stream NOT IN (SELECT stream FROM streams) LIMIT ?1";
 /* Selects the messages between each missed range and the next one, or the stream's head. */
 static const char runs[] =
     "SELECT p.stream, p.last + 1, ifnull((SELECT min(first) - 1 FROM promised"
     " WHERE stream = p.stream AND first > p.first), s.head) AS upto"
-    " FROM promised p JOIN streams s ON s.stream = p.stream"
+    " FROM promised p JOIN heads s ON s.stream = p.stream"
     " WHERE p.first > 0 AND upto > p.last ORDER BY p.stream, p.first LIMIT ?1";
 
 struct cursor {

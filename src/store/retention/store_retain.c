@@ -294,7 +294,7 @@ begin(struct step *t)
         return ERR_OK;
     enum err e   = sql_run(t->s->db, t->s->sql[t->is_carried ? SQL_SAVE : SQL_BEGIN]);
     t->has_begun = e == ERR_OK;
-    return e;
+    return e == ERR_OK ? streams_write_rows(t->s) : e; /* heads are derived from batches that go */
 }
 
 /* After some errors SQLite has rolled all back by itself. */
@@ -630,6 +630,8 @@ static void
 follow(struct step *t)
 {
     struct store *s = t->s;
+    if (t->has_begun)
+        streams_mark_written(&s->streams);
     for (uint32_t i = 0; i < t->floors; i++) {
         struct stream       *st = t->floor[i].of;
         struct stream_floor *to = &t->floor[i].to;

@@ -204,7 +204,9 @@ topics_write_row(struct store *s, struct topic *t)
 enum err
 topics_mark_written(struct store *s, struct tally_point upto)
 {
-    enum err e = sql_meta_put(s, "topics_lsn", upto.lsn);
+    enum err e = streams_write(s); /* no row of streams may lag from below topics_lsn */
+    if (e == ERR_OK)
+        e = sql_meta_put(s, "topics_lsn", upto.lsn);
     if (e == ERR_OK)
         e = retained_msgs_save_progress(s);
     if (e == ERR_OK)

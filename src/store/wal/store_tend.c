@@ -293,6 +293,15 @@ tend_within_commit(struct store *s, uint64_t messages)
     return tally_step(s, messages);
 }
 
+static void
+write_counts(struct store *s)
+{
+    enum err e      = topics_snapshot(s);
+    s->tends_waited = 0;
+    if (e != ERR_OK)
+        tracef(TRACE_WARN, "store: topic counts were not written: %s", err_text(e));
+}
+
 /* A commit after a pause takes the counts along at once, since no other commit may follow it. */
 static void
 tend_counts(struct store *s, bool has_grown)
@@ -304,10 +313,7 @@ tend_counts(struct store *s, bool has_grown)
     s->counts_are_due = true;
     if (is_saving_writes(s) && (has_grown || s->tends_waited < s->join_tends))
         return;
-    enum err e      = topics_snapshot(s);
-    s->tends_waited = 0;
-    if (e != ERR_OK)
-        tracef(TRACE_WARN, "store: topic counts were not written: %s", err_text(e));
+    write_counts(s);
 }
 
 static void
@@ -335,6 +341,9 @@ store_tend(struct store *s, bool idle)
     retained_msgs_tick(s);
     record_table_tick(s);
     if (is_idle && wants_truncation(s)) {
+        /* Outside the WAL, no checksum protects a lagging head (store_lagging_heads.h). */
+        if (s->streams.dirty_count > 0 && has_unsaved_counts(s))
+            write_counts(s);
         checkpoint(s, SQLITE_CHECKPOINT_TRUNCATE);
     } else if (copier_has_copied(s)) {
         checkpoint(s, mode_of(s));

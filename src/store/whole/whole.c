@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "base/utf8.h"
+#include "store/store_lagging_heads.h"
 #include "store/store_private.h"
 #include "store/whole/whole_private.h"
 
@@ -346,6 +347,25 @@ on_copied(void *ctx)
     return 0;
 }
 
+/* A copy of a running broker's file may have lagging heads, and has no WAL that protects them. */
+static enum err
+write_lagging_heads(const char *path, struct buf *problem)
+{
+    struct whole copy = {0};
+    int rc = sqlite3_open_v2(path, &copy.db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX, NULL);
+    if (rc == SQLITE_OK && whole_has_heads(&copy))
+        rc = sqlite3_exec(copy.db, LAGGING_HEADS_WRITE_SQL, NULL, NULL, NULL);
+    enum err e = rc == SQLITE_OK ? ERR_OK : whole_failed(&copy, problem);
+    sqlite3_close(copy.db);
+    return e;
+}
+
+bool
+whole_has_heads(const struct whole *w)
+{
+    return whole_query_int(w, "SELECT count(*) FROM sqlite_master WHERE name = 'heads'") > 0;
+}
+
 enum err
 whole_copy(struct whole *w, const char *to, const struct whole_observer *watch, struct buf *problem)
 {
@@ -364,7 +384,7 @@ whole_copy(struct whole *w, const char *to, const struct whole_observer *watch, 
     enum err e = rc == SQLITE_DONE ? ERR_OK : whole_failed(w, problem);
     sqlite3_finalize(q);
     sqlite3_progress_handler(w->db, 0, NULL, NULL);
-    return e;
+    return e == ERR_OK ? write_lagging_heads(to, problem) : e;
 }
 
 /* ---- checking ---- */

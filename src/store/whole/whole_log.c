@@ -88,16 +88,20 @@ add_stream(struct walk *k, uint64_t stream)
 
 /* ---- what the file says of streams ---- */
 
+#define STREAM_COLUMNS                                                                             \
+    "SELECT stream, head, head_chain, head_stamp, head_lsn, floor, floor_chain, floor_stamp, "     \
+    "flags"
+
 /* Each stream starts at its floor, where retention has left it. */
 static bool
 read_streams(struct walk *k)
 {
-    static const char with[]    = "SELECT stream, head, head_chain, head_stamp, head_lsn, floor,"
-                                  " floor_chain, floor_stamp, flags, waived FROM streams";
-    static const char without[] = "SELECT stream, head, head_chain, head_stamp, head_lsn, floor,"
-                                  " floor_chain, floor_stamp, flags, 0 FROM streams";
-    sqlite3_stmt     *q         = NULL;
-    int rc = sqlite3_prepare_v2(k->w->db, k->w->schema > 1 ? with : without, -1, &q, NULL);
+    const char *text = STREAM_COLUMNS ", waived FROM heads";
+    if (!whole_has_heads(k->w))
+        text = k->w->schema > 1 ? STREAM_COLUMNS ", waived FROM streams"
+                                : STREAM_COLUMNS ", 0 FROM streams";
+    sqlite3_stmt *q  = NULL;
+    int           rc = sqlite3_prepare_v2(k->w->db, text, -1, &q, NULL);
     while (rc == SQLITE_OK || rc == SQLITE_ROW) {
         rc = sqlite3_step(q);
         if (rc != SQLITE_ROW)

@@ -23,6 +23,8 @@ enum err whole_failed(const struct whole *w, struct buf *problem);
 /* Runs `sql` and returns the first column of its first row, or 0 if there is no row or the query
  * fails. */
 int64_t whole_query_int(const struct whole *w, const char *sql);
+/* Returns false for an older file, which lacks the view `heads` and has no lagging rows. */
+bool whole_has_heads(const struct whole *w);
 
 /* The context of one whole_check().  Both pointers are borrowed from its caller. */
 struct check {
