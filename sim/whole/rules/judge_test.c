@@ -203,6 +203,19 @@ restart_during_stop(void)
     add_fault(INCIDENT_STOP, B, T - 340, T - 290);
 }
 
+/* The broker is back before its last packet has reached the client, at T + 500. */
+static void
+crash_within_latency(void)
+{
+    add_fault(INCIDENT_KILL, A, T + 480, T + 495);
+}
+
+static void
+stop_peer_for_long(void)
+{
+    add_fault(INCIDENT_STOP, B, T - 1000, T + 19500);
+}
+
 static void
 restart_earlier(void)
 {
@@ -662,6 +675,18 @@ will_follows_old_birth(void)
     send_will(c, B, T + 21000);
 }
 
+/* B sends the will just after its start, and again when it has fetched an older will from A. */
+static void
+will_follows_fetched_state(void)
+{
+    struct connection *old = end_at(add_device(), ENDING_DROPPED, T);
+    struct connection *c   = connect_at(old->client, B, T + 19600);
+    c->will                = history_add_message(h, MESSAGE_WILL, c->client, LANE_OF_STATES, 1);
+    send_will(old, A, T + 1);
+    send_will(end_at(c, ENDING_DROPPED, T + 20300), B, T + 20301);
+    send_will(c, B, T + 20800);
+}
+
 static void
 states_differ(void)
 {
@@ -962,6 +987,7 @@ static const struct damage damages[] = {
     NOT_EXCUSED(share_repeats_old_message, share_delivers_once, stop),
     EXCUSED(will_is_lost, will_is_sent, crash, will_not_saved),
     EXCUSED(will_is_skipped, will_is_sent, crash, will_dropped_on_return),
+    EXCUSED(will_is_skipped, will_is_sent, crash_within_latency, will_dropped_on_return),
     NOT_EXCUSED(will_is_skipped, will_is_sent, restart_both_earlier),
     NOT_EXCUSED(will_is_skipped, will_is_sent, restart_earlier),
     EXCUSED(will_is_late, will_is_prompt, crash, will_waits_for_cluster),
@@ -974,6 +1000,7 @@ static const struct damage damages[] = {
     EXCUSED(will_comes_twice, will_is_sent_once, stop_both, will_sent_by_two),
     EXCUSED(will_comes_twice, will_is_sent_once, restart_during_stop, will_sent_by_two),
     EXCUSED(will_follows_old_birth, will_is_sent_once, cut, will_repairs_state),
+    EXCUSED(will_follows_fetched_state, will_is_sent_once, stop_peer_for_long, will_repairs_state),
     NOT_EXCUSED(states_differ, states_are_equal, flip_bit_with_retention),
     NOT_EXCUSED(old_state_is_missing, states_are_equal, flip_bit),
     NOT_EXCUSED(old_state_is_missing, states_are_equal, flip_bit_with_retention),

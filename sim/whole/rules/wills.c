@@ -54,8 +54,9 @@ check_is_sent(struct judge *j, const struct connection *c)
         return;
     const struct connection *next = judge_next_accepted(c);
     int64_t                  back = next ? next->accepted_at : c->next ? c->next->ended_at : NEVER;
-    bool                     is_dropped =
-        c->next && (judge_was_disturbed(j, c, c->heard_at, earlier_of(back, due + PROMPT_MS)) ||
+    int64_t sent_at = c->heard_at - LATENCY_MS; /* the last packet may outlive its broker */
+    bool    is_dropped =
+        c->next && (judge_was_disturbed(j, c, sent_at, earlier_of(back, due + PROMPT_MS)) ||
                     timeline_were_apart(t, c->heard_at, earlier_of(back, due + PROMPT_MS)));
     if (!judge_excuses(j, EXCEPTION_removed_by_retention, j->history->has_retention) &&
         !judge_excuses(j, EXCEPTION_will_not_saved, was_never_saved(j, c)) &&
@@ -157,6 +158,17 @@ check_is_not_early(struct judge *j, const struct connection *c, const struct cop
                       LETTER(c->broker), SECONDS(c->accepted_at), SECONDS(c->ended_at));
 }
 
+/* Had a fault kept the message from the broker until the time `at`?  A start compares only the
+ * records, so the messages that a broker has missed take up to PROMPT_MS longer to arrive. */
+static bool
+was_held_up(const struct timeline *t, const struct copy *message, uint32_t broker, int64_t at)
+{
+    uint32_t origin  = message->origin;
+    int64_t  made_at = message->stored_at;
+    return timeline_spread(t, origin, made_at, broker, at, PROMPT_MS) == SPREAD_HELD_UP ||
+           timeline_spread(t, origin, made_at, broker, at - PROMPT_MS, PROMPT_MS) == SPREAD_HELD_UP;
+}
+
 /* Had a fault kept another state of the device from the sender of `second` until after `first`? */
 static bool
 repairs_state(const struct judge *j, const struct copy *first, const struct copy *second)
@@ -181,8 +193,7 @@ repairs_state(const struct judge *j, const struct copy *first, const struct copy
             !timeline_was_calm(t, from, second->stored_at) &&
             second->stored_at <= timeline_quiet_at(t, other->stored_at, BOUND_will_repairs_state) &&
             (other->stored_at >= first->stored_at || is_returned ||
-             timeline_spread(t, other->origin, other->stored_at, second->origin, first->stored_at,
-                             PROMPT_MS) == SPREAD_HELD_UP))
+             was_held_up(t, other, second->origin, first->stored_at)))
             return true;
     }
     return false;
