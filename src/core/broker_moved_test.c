@@ -125,6 +125,33 @@ an_old_address_is_forgotten_although_another_broker_has_it(void **state)
     close_desk(&d);
 }
 
+/* Broken when a peer counts the disk of a broker that moved twice, because the roster of that
+ * broker has no room for its old address. */
+static void
+an_old_address_is_forgotten_although_the_roster_is_full(void **state)
+{
+    (void)state;
+    struct desk              d;
+    struct member_info       old  = {at_port(OLD), STR("pod"), 1, 900, 0};
+    const struct member_info gone = {old.addr, STR(""), 1, NONCE_LEFT, MEMBER_FORGOTTEN};
+    open_moved_desk(&d);
+    link_up(&d, 1, PEER, 7);
+    for (uint16_t port = 5000; roster_count(broker_roster(d.b)) < MEMBERS_MAX; port++)
+        get_member(&d, 1, &(struct member_info){at_port(port), STR("other"), 0, port, 0});
+    get_member(&d, 1, &gone);
+    get_member(&d, 1, &old); /* the tombstone is newer, and reaches the peer anyway */
+    assert_null(forgets(&d, 1));
+    old.version = 2;
+    get_member(&d, 1, &old);
+    const struct frame_forget *f = forgets(&d, 1);
+    assert_non_null(f);
+    assert_int_equal(addr_cmp(&f->addr, &old.addr), 0);
+    assert_int_equal(f->version, 3);
+    get_member(&d, 1, &old);
+    assert_null(forgets(&d, 1));
+    close_desk(&d);
+}
+
 /* Broken when a broker that runs is out for good, since its address was somebody else's before, or
  * its data folder was copied; or when nobody can tell from its log why. */
 static void
@@ -240,6 +267,7 @@ main(void)
         cmocka_unit_test(all_are_told_to_forget_what_we_were),
         cmocka_unit_test(who_moved_tells_what_it_has_once_its_old_address_is_forgotten),
         cmocka_unit_test(an_old_address_is_forgotten_although_another_broker_has_it),
+        cmocka_unit_test(an_old_address_is_forgotten_although_the_roster_is_full),
         cmocka_unit_test(who_was_forgotten_and_runs_tells_all),
         cmocka_unit_test(a_link_with_a_forgotten_address_begins_anew),
         cmocka_unit_test(a_link_with_a_superseded_instance_is_closed),

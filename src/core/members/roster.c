@@ -174,15 +174,22 @@ bury(struct roster *r, uint32_t slot, uint64_t version, uint64_t nonce)
 }
 
 uint64_t
-bury_left(struct roster *r, uint32_t slot)
+roster_left_version(const struct roster *r, uint64_t member_version)
 {
-    uint64_t version = next_version(r->slot[slot].version);
+    uint64_t version = next_version(member_version);
     for (uint32_t i = 0; i < r->tombstone_count; i++) {
         const struct member_info *t = &r->tombstone[i];
         /* Nonsense of one is not to use up the versions of all. */
         if (t->nonce == NONCE_LEFT && t->version >= version && t->version < VERSION_MAX / 2)
             version = t->version + 1;
     }
+    return version;
+}
+
+uint64_t
+bury_left(struct roster *r, uint32_t slot)
+{
+    uint64_t version = roster_left_version(r, r->slot[slot].version);
     bury(r, slot, version, NONCE_LEFT);
     return version;
 }

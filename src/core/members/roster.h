@@ -160,8 +160,9 @@ struct frame_members roster_frame(const struct roster *r, struct mono now, uint3
  * what FORGET says to others.  After each frame and each tick, until it is false. */
 bool roster_left_next(struct roster *r, struct mono now, struct member_info *left);
 /* The same for an entry of a peer's MEMBERS that names an earlier instance of ours, while our
- * roster has another instance at that address.  The peer may still be linked with the earlier one,
- * and would count our disk twice.  A broker that runs at the address becomes a member again. */
+ * roster has another instance at that address, or no room for it.  The peer may still be linked
+ * with the earlier one, and would count our disk twice.  A broker that runs at the address becomes
+ * a member again. */
 bool roster_left_at_peer(struct roster *r, struct mono now, const struct member_info *listed,
                          struct member_info *left);
 /* Was an instance of ours at another address, which was not forgotten yet? */

@@ -178,17 +178,21 @@ is_replaced_by_us(const struct roster *r, struct mono now, const struct roster_m
     return mono_reached(now, mono_after((struct mono){since}, ROSTER_REPLACED_MS));
 }
 
-/* Forgets the member in `slot`, at whose address the instance `nonce` of this broker ran. */
+/* Forgets the address of `old`, at which this broker ran with that nonce.  The address need not be
+ * in the roster. */
 static struct member_info
-leave_address(struct roster *r, struct mono now, uint32_t slot, uint64_t nonce)
+leave_address(struct roster *r, struct mono now, struct member_info old)
 {
-    struct addr addr = r->slot[slot].addr;
-    roster_history_drop(r, &addr, nonce);
-    uint64_t version = bury_left(r, slot);
-    enum err e       = call_add(r, now, &addr, roster_host(&r->slot[ROSTER_SELF]), CALL_LEFT);
+    const struct member_info left = {.addr    = old.addr,
+                                     .version = roster_left_version(r, old.version),
+                                     .nonce   = NONCE_LEFT,
+                                     .flags   = MEMBER_FORGOTTEN};
+    roster_history_drop(r, &old.addr, old.nonce);
+    enum err e = roster_merge(r, now, &left);
+    (void)e; /* the peers need the tombstone even if this roster has no room for it */
+    e = call_add(r, now, &old.addr, roster_host(&r->slot[ROSTER_SELF]), CALL_LEFT);
     (void)e; /* cannot fail: for CALL_LEFT, the oldest call makes room */
-    return (struct member_info){
-        .addr = addr, .version = version, .nonce = NONCE_LEFT, .flags = MEMBER_FORGOTTEN};
+    return left;
 }
 
 bool
@@ -201,7 +205,8 @@ roster_left_next(struct roster *r, struct mono now, struct member_info *left)
         bool was = roster_is_own_instance(r, &m->addr, m->nonce);
         if (!was && !is_replaced_by_us(r, now, m))
             continue;
-        *left = leave_address(r, now, i, m->nonce);
+        struct member_info old = {.addr = m->addr, .version = m->version, .nonce = m->nonce};
+        *left                  = leave_address(r, now, old);
         return true;
     }
     return false;
@@ -214,9 +219,15 @@ roster_left_at_peer(struct roster *r, struct mono now, const struct member_info 
     if (listed->flags & MEMBER_FORGOTTEN ||
         !roster_is_own_instance(r, &listed->addr, listed->nonce))
         return false;
-    int slot = roster_find(r, &listed->addr);
-    if (slot <= ROSTER_SELF || r->slot[slot].nonce == listed->nonce)
-        return false;
-    *left = leave_address(r, now, (uint32_t)slot, listed->nonce);
+    int                       slot      = roster_find(r, &listed->addr);
+    const struct member_info *tombstone = roster_tombstone(r, &listed->addr);
+    struct member_info        old       = *listed;
+    if (slot >= 0 && r->slot[slot].nonce == listed->nonce)
+        return false; /* roster_left_next() finds it */
+    if (tombstone && tombstone->version >= listed->version)
+        return false; /* our MEMBERS tell the peer */
+    if (slot >= 0)
+        old.version = r->slot[slot].version;
+    *left = leave_address(r, now, old);
     return true;
 }

@@ -34,6 +34,8 @@ void bury(struct roster *r, uint32_t slot, uint64_t version, uint64_t nonce);
  * VERSION_MAX / 2 or more are left out of this comparison, so that one faulty value cannot use up
  * the versions of all later tombstones. */
 uint64_t bury_left(struct roster *r, uint32_t slot);
+/* Returns the version that bury_left() would give the tombstone of a member with this version. */
+uint64_t roster_left_version(const struct roster *r, uint64_t member_version);
 
 /* ---- roster_call.c ---- */
 
