@@ -248,7 +248,7 @@ merge_tombstone(struct roster *r, const struct member_info *info)
         const struct roster_member *m = &r->slot[slot];
         if (info->version < m->version)
             return ERR_STALE;
-        bury(r, (uint32_t)slot, info->version, info->nonce ? info->nonce : m->nonce);
+        bury(r, (uint32_t)slot, info->version, info->nonce);
         return ERR_OK;
     }
     if (at < 0)

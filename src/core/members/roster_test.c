@@ -118,9 +118,10 @@ a_forgotten_instance_is_refused_and_a_new_one_readded(void **state)
     slot = hello(&r, 1, 12);
     assert_int_equal(roster_member(&r, slot)->version, 2);
     assert_null(roster_tombstone(&r, &a));
-    /* Who forgot it elsewhere need not have met it: we have. */
+    /* A tombstone that names no instance may be older than the one that we have met. */
     assert_int_equal(merge(&r, 1, 2, MEMBER_FORGOTTEN, 0), ERR_OK);
-    assert_int_equal(roster_tombstone(&r, &a)->nonce, 12);
+    assert_int_equal(roster_tombstone(&r, &a)->nonce, 0);
+    assert_int_equal(roster_member(&r, hello(&r, 1, 12))->version, 3);
     a = addr_of(0);
     assert_int_equal(roster_forget(&r, &a), ERR_INVALID);
     a = addr_of(7);
