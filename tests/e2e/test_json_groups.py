@@ -26,6 +26,15 @@ class Worker(Raw):
         assert answer["type"] == "taken", answer
         return answer["messages"]
 
+    def take_all(self, count, **members):
+        """Takes until it has `count` messages or more. On a slow machine, one take may get only some of them."""
+        messages = []
+        while len(messages) < count:
+            more = self.take(**members)
+            assert more, f"only {len(messages)} of {count} messages came"
+            messages += more
+        return messages
+
 
 @pytest.fixture
 def worker(broker):
@@ -219,7 +228,7 @@ def test_options_for_each_worker_and_for_the_start(broker, worker):
         assert "per_worker must be" in worker.ask("group", per_worker=wrong)["error"]
     worker.ask("group", per_worker=2, **{"max-deliver": 3})
     assert [worker.ask("group")[name] for name in ("per_worker", "attempts")] == [2, 3]
-    first = worker.take(limit=10)
+    first = worker.take_all(2, limit=10)
     assert len(first) == 2 and worker.take(wait=0) == []
     worker.tell("take", limit=10)  # it waits for room
     assert call(broker, "g/done", id=first[0]["id"]).status == 200
@@ -227,4 +236,4 @@ def test_options_for_each_worker_and_for_the_start(broker, worker):
     assert "start must be" in worker.ask("group", group="local", topic="t/#", start="2020-01-01T00:00")["error"]
     assert "lies ahead" in worker.ask("group", group="future", topic="t/#", start="2200-01-01T00:00:00Z")["error"]
     assert worker.ask("group", group="past", topic="t/#", start="2020-01-01T01:00:00+01:00")["new"]
-    assert len(worker.take(group="past", limit=10)) == 5
+    assert len(worker.take_all(5, group="past", limit=10)) == 5
