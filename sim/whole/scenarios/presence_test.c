@@ -247,6 +247,34 @@ SCENARIO(a_session_that_moves_and_ends_leaves_no_subscription)
     receives_nothing(lamp, 2000);
 }
 
+/* A session that was resumed with an expiry interval of 0 would survive the crash of its broker,
+ * which would rebuild it from its records. */
+SCENARIO(a_session_that_ends_with_its_connection_does_not_survive_a_crash)
+{
+    start_cluster(2);
+    disconnects(lamp_at(A));
+    connects(A, "client=lamp expiry=0");
+    world_run_for(2000);
+    machine_kill(A);
+    start_broker(A);
+    await_cluster();
+    receives(dials(A, "client=lamp expiry=3600"), "CONNACK present=0");
+}
+
+/* Such a session would continue at another broker after its own had died. */
+SCENARIO(a_session_that_ends_with_its_connection_does_not_survive_elsewhere)
+{
+    start_cluster(2);
+    disconnects(lamp_at(A));
+    struct actor *lamp = connects(A, "client=lamp expiry=0");
+    acknowledges(lamp, true);
+    world_run_for(2000);
+    expect_subscription(lamp, B);
+    machine_kill(A);
+    world_run_for(1000);
+    receives(dials(B, "client=lamp expiry=3600"), "CONNACK present=0");
+}
+
 /* A broker that had not caught up would keep a clean start to itself, and the session's broker
  * would start and resume the session. */
 SCENARIO(a_clean_start_counts_before_its_broker_has_caught_up)

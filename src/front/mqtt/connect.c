@@ -532,9 +532,12 @@ mqtt_connect(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
     }
     if (!s->claim)
         mqtt_save_later(s);
-    /* The session now ends with this conn, so a restart must not restore it.  A session that has
-     * just come from another broker has no main row yet, but the rows of its subscriptions. */
+    /* The session now ends with this conn, so after a crash, no broker may restore it from its
+     * records or its rows.  A session that has just come from another broker has no main row yet,
+     * but the rows of its subscriptions. */
     if (s->expiry_s == 0 && is_present) {
+        mqtt_records_end_session(s);
+        mqtt_records_start_over(s);
         s->is_saved = true;
         mqtt_save_drop_session(s);
         s->is_saved = false;

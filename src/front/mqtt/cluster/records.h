@@ -103,7 +103,8 @@ void mqtt_records_drop_subscription(struct mqtt_session *s, struct str filter);
  * records are deleted all the same. */
 void mqtt_records_mark_outdated(struct mqtt_session *s);
 /* Cancels the session's scheduled records and, if the cluster may hold a record of the session,
- * schedules the end of that record.  Call it before the session is freed. */
+ * schedules the end of that record.  Call it before the session is freed, or when its expiry
+ * interval has become 0. */
 void mqtt_records_end_session(struct mqtt_session *s);
 /* Cancels the session's scheduled records and forgets those that were published, so that
  * mqtt_records_end_session() leaves its records alone.  Call it when another broker, or another
