@@ -207,9 +207,11 @@ spare_frame(struct broker *b, uint32_t link, const struct frame *f)
     struct qos2_replica      *old = map_find(&t->replica_by_key, s->key, has_key, &s->key);
     if (s->flags & SPARE_KEPT) {
         /* Acknowledgements can overtake each other, because an older replica may have waited
-         * for its message. */
-        if (s->bytes > t->replica_flow[link].kept)
-            t->replica_flow[link].kept = s->bytes;
+         * for its message.  It may even have come over an earlier link, which counted its own
+         * bytes. */
+        struct replica_flow *flow = &t->replica_flow[link];
+        if (s->bytes > flow->kept && s->bytes <= flow->sent)
+            flow->kept = s->bytes;
         out_add(&b->out, &(struct effect){.kind = EFFECT_SPARED, .spared = {s->key, s->serial}});
         return;
     }

@@ -193,6 +193,21 @@ a_peer_that_keeps_up_is_told_all(void **state)
     close_desk(&d);
 }
 
+/* Broken when a peer gets no more replicas after a link has been replaced.  The peer may then still
+ * acknowledge a replica of the old link, with that link's count of bytes. */
+static void
+an_acknowledgement_for_an_earlier_link_stops_no_replica(void **state)
+{
+    (void)state;
+    struct desk           d;
+    const struct handover it = session_of(NULL, 0);
+    open_linked(&d);
+    get(&d, 0, &(struct frame){.kind = FRAME_SPARE, .spare = {SPARE_KEPT, KEY, 1, 5000, {0}}});
+    assert_int_equal(spare(&d, 2, &it), ERR_OK);
+    assert_non_null(spare_sent(&d, 0));
+    close_desk(&d);
+}
+
 /* Broken when a client is told that its message is safe though a second broker could still lose it.
  */
 static void
@@ -487,6 +502,7 @@ main(void)
         cmocka_unit_test(only_what_lies_behind_the_place_is_said),
         cmocka_unit_test(a_peer_that_lags_is_told_no_more),
         cmocka_unit_test(a_peer_that_keeps_up_is_told_all),
+        cmocka_unit_test(an_acknowledgement_for_an_earlier_link_stops_no_replica),
         cmocka_unit_test(the_answer_waits_for_the_message),
         cmocka_unit_test(what_was_retired_is_not_waited_for),
         cmocka_unit_test(who_asks_gets_the_spare),
