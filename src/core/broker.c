@@ -609,6 +609,8 @@ on_retained(struct broker *b, const struct fact *f)
     uint32_t at = 0;
     for (uint64_t stream; (stream = journal_retire_postponed(&b->journal, &at)) != 0;)
         sessions_retired(&b->sessions, &b->journal, stream);
+    if (roster_count(&b->roster) > 1)
+        gossip_before_retention(&b->gossip, &b->journal, r, b->now);
     journal_retain(&b->journal, r);
     records_retained(b, r);
     for (uint32_t i = 0; i < r->retired_count; i++)

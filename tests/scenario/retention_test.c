@@ -274,6 +274,33 @@ what_did_not_fit_comes_after_a_restart(void **state)
     story_ends(s, "did_not_fit");
 }
 
+/* A broker would keep an outdated picture for ever if it had no room for the newer one, and
+ * retention removed that one's digest.  The peer keeps its log for longer here, so that the two
+ * pictures leave it at different times. */
+static void
+a_digest_that_retention_removes_is_fetched_later(void **state)
+{
+    (void)state;
+    struct sim *s = sim_new(&(struct sim_config){
+        .seed = 1, .brokers = 2, .retention = {.age_ms = 60000}, .long_bytes = 8});
+    sim_retention(s, 0, (struct retention){.age_ms = 180000});
+    sim_start_all(s);
+    story_settle(s, 20000);
+    sim_publish(s, 0, "cam/2", "old");
+    sim_run(s, 100000);
+    sim_room_for_small(s, 1);
+    sim_publish(s, 0, "cam/1", "picture-1");
+    sim_run(s, 30000);
+    sim_publish(s, 0, "cam/2", "picture-2");
+    sim_run(s, 90000);
+    sim_room(s, 1, true);
+    sim_run(s, 180000);
+    oracle_newest(s, "cam/1", "picture-1");
+    oracle_newest(s, "cam/2", "picture-2");
+    oracle_check(s);
+    sim_free(s);
+}
+
 /* Retained pictures of old publishers would be missing at a new broker for ever: it was killed
  * while they came, and lacks nothing else at its next start. */
 static void
@@ -400,6 +427,7 @@ main(void)
         cmocka_unit_test(retention_overtakes_a_stopped_broker),
         cmocka_unit_test(a_spare_brings_no_old_alarm_back),
         cmocka_unit_test(what_did_not_fit_comes_after_a_restart),
+        cmocka_unit_test(a_digest_that_retention_removes_is_fetched_later),
         cmocka_unit_test(a_spare_gets_what_is_kept),
         cmocka_unit_test(a_joiner_that_is_killed_asks_again),
         cmocka_unit_test(a_stream_that_nobody_had_is_not_skipped_in_silence),

@@ -128,6 +128,10 @@ struct mono repair_hope(const struct intake *in, const struct damage *d);
 void gossip_persisted(struct gossip *g, const struct pending *p, bool failed, struct mono now);
 /* A peer's batch is on disk at this lsn. */
 void gossip_stored(struct gossip *g, const struct batch *b, uint64_t lsn, struct mono now);
+/* Call this before the journal learns of the step `r` of retention.  If that step has removed
+ * digest-only messages, the peers are later asked for those that are the newest of their topics. */
+void gossip_before_retention(struct gossip *g, const struct journal *j, const struct retained *r,
+                             struct mono now);
 /* What an earlier process did not get all of; NULL: there was none. */
 void gossip_recover(struct gossip *g, struct journal *j, const struct recovered *was);
 /* From this lsn on some messages may be digests alone; 0: none is. */

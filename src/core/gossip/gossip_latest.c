@@ -128,6 +128,23 @@ latest_repair(struct gossip *g, struct mark damaged, struct mono now)
 }
 
 void
+gossip_before_retention(struct gossip *g, const struct journal *j, const struct retained *r,
+                        struct mono now)
+{
+    if (r->lsn_first <= g->bares.whole + 1)
+        return;
+    for (uint32_t i = 0; i < r->count; i++) {
+        const struct stream *s = journal_find(j, r->floor[i].stream);
+        if (!s || s->bare <= s->floor || r->floor[i].floor <= s->floor)
+            continue;
+        latest_leave_out(g, (struct mark){s->id, s->floor + 1}, 0, now);
+        struct left_out *e = find(&g->left_out, s->id);
+        if (e)
+            e->upto = s->bare < r->floor[i].floor ? s->bare : r->floor[i].floor;
+    }
+}
+
+void
 gossip_recover(struct gossip *g, struct journal *j, const struct recovered *was)
 {
     const struct mark_list *list = was ? was->left_out : NULL;
@@ -229,7 +246,8 @@ latest_turn(struct gossip *g)
 static bool
 is_in_gap(const struct gossip_link *l, const struct stream *s, const struct left_out *e)
 {
-    return s && s->known[l->member] > 0 && s->known_floor[l->member] >= e->from.seq;
+    return s && s->known[l->member] > 0 && s->known_floor[l->member] >= e->from.seq &&
+           s->known_floor[l->member] >= e->upto;
 }
 
 /* No linked member has it in its vector: it is retired there. */
