@@ -925,4 +925,27 @@ SCENARIO(an_earlier_connection_does_not_cancel_a_delayed_will)
     expect_state("offline");
 }
 
+/* A member that an operator has forgotten would return with an old will, and that will would
+ * replace the state of a later connection to the last broker. */
+SCENARIO(the_will_of_a_forgotten_member_replaces_no_later_state)
+{
+    start_cluster(2);
+    lamp_connects(B, "clean");
+    world_run_for(2500);
+    machine_kill(A);
+    machine_kill(B);
+    disk_erase(A);
+    start_broker(A);
+    world_run_for(5000);
+    expect_http(200, A, text_of("DELETE /cluster/%s:%d", machine_name(B), WORLD_PORT), "");
+    struct actor *lamp = lamp_connects(A, "clean");
+    publishes(lamp, "topic=state payload=asleep qos=1 retain");
+    disconnects(lamp);
+    stop_broker(A);
+    start_broker(A);
+    start_broker(B);
+    heal_and_settle();
+    expect_state("asleep");
+}
+
 SCENARIOS_MAIN

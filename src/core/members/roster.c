@@ -47,6 +47,15 @@ roster_tombstone(const struct roster *r, const struct addr *addr)
     return at < 0 ? NULL : &r->tombstone[at];
 }
 
+bool
+roster_has_forgotten_member(const struct roster *r)
+{
+    for (uint32_t i = 0; i < r->tombstone_count; i++)
+        if (r->tombstone[i].nonce != NONCE_LEFT)
+            return true;
+    return false;
+}
+
 static void
 drop_tombstone(struct roster *r, uint32_t at)
 {

@@ -98,6 +98,9 @@ MUST_USE enum err roster_merge(struct roster *r, struct mono now, const struct m
 MUST_USE enum err roster_forget(struct roster *r, const struct addr *addr);
 /* NULL: none for this address.  Valid until the roster changes. */
 const struct member_info *roster_tombstone(const struct roster *r, const struct addr *addr);
+/* Has an operator forgotten a member that has not returned?  A mere change of address does not
+ * count. */
+bool roster_has_forgotten_member(const struct roster *r);
 
 struct roster_instance {
     struct addr addr; /* announced */

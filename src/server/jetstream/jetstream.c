@@ -823,6 +823,7 @@ const struct engine engine_jetstream = {
     .read_records   = js_read_records,
     .may_promise    = has_records,
     .has_others     = answer_false,
+    .may_have_peers = answer_false,
     .leads          = js_leads,
     .is_lost        = js_is_lost,
     .link_ups       = count_link_ups,

@@ -124,6 +124,12 @@ embedded_has_others(const struct server *s)
            (s->peers->has_displaced_peer && embedded_link_ups(s) == 0);
 }
 
+bool
+embedded_may_have_peers(const struct server *s)
+{
+    return embedded_has_others(s) || roster_has_forgotten_member(broker_roster(server_broker(s)));
+}
+
 uint32_t
 server_member_rank(const struct server *s)
 {

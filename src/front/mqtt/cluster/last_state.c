@@ -261,7 +261,7 @@ set_repair(struct mqtt_server *mqtt, struct last_state *state, enum repair repai
     if (repair != REPAIR_NONE)
         activate_state(mqtt, state);
     /* A broker without peers spares its disk, and saves only a message that it still owes. */
-    if (server_has_others(mqtt->server) || repair != REPAIR_NONE || state->is_saved)
+    if (server_may_have_peers(mqtt->server) || repair != REPAIR_NONE || state->is_saved)
         save_state(mqtt, state);
 }
 
@@ -363,7 +363,7 @@ mqtt_birth_publish(struct conn *c, const struct publish_args *args, const struct
     struct mqtt_server  *mqtt   = mqtt_server_of(c);
     struct mqtt_session *s      = ((struct mqtt_conn *)conn_state(c))->session;
     struct publish_args  ranked = *args;
-    uint64_t             rank   = server_has_others(s->server) ? s->will->rank : 0;
+    uint64_t             rank   = server_may_have_peers(s->server) ? s->will->rank : 0;
     ranked.headers              = add_rank(mqtt, args->headers, s->hash, rank);
     /* A crash between the first birth and the will's record or row would leave "online" for ever.
      */

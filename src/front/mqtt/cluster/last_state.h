@@ -36,8 +36,9 @@
  * reachable for a minute.  Beyond mqtt_limits.clients of these, or 32 MiB, it forgets the oldest.
  * A will that the disk has refused waits in the same place.
  *
- * A broker without peers ranks its connections too, because it may meet one.  But it leaves the
- * line out of births, and saves only those last states that it has yet to publish. */
+ * A broker without peers ranks its connections too, because it may meet one.  But unless it has
+ * forgotten a member, it leaves the line out of births, and saves only those last states that it
+ * has yet to publish. */
 #ifndef FRONT_MQTT_CLUSTER_LAST_STATE_H
 #define FRONT_MQTT_CLUSTER_LAST_STATE_H
 
