@@ -153,6 +153,17 @@ check_attempts(struct judge *j, const struct message *m)
                       is_dead_twice ? " and two dead letters" : "");
 }
 
+/* Had the broker lost its disk, and not yet met a broker that knew the group?  It then serves an
+ * MQTT worker as a member of a plain shared subscription. */
+static bool
+was_group_unknown(const struct judge *j, const struct lease *l)
+{
+    int64_t made_at = j->history->prepared_at - 2 * BOUND_lost_with_disk;
+    return timeline_began(j->timeline, DISK_LOSSES, 1u << l->broker, made_at, l->taken_at) &&
+           timeline_spread(j->timeline, 0, made_at, l->broker, l->taken_at, BOUND_lost_with_disk) ==
+               SPREAD_HELD_UP;
+}
+
 /* `before` and `m` have the same ordering key, and were published in this order at one broker. */
 static void
 check_order(struct judge *j, const struct message *before, const struct message *m)
@@ -163,7 +174,8 @@ check_order(struct judge *j, const struct message *before, const struct message 
         !judge_excuses(j, EXCEPTION_removed_by_retention, j->history->has_retention) &&
         !judge_excuses(j, EXCEPTION_lost_with_disk,
                        timeline_began(j->timeline, DISK_LOSSES, 1u << before->copies->origin,
-                                      before->attempts->sent_at, m->attempts->sent_at)))
+                                      before->attempts->sent_at, m->attempts->sent_at) ||
+                           was_group_unknown(j, first)))
         judge_violate(j, RULE_jobs_keep_order, "%s took %s at %c at %.3f, before %s was done",
                       first->worker->name, m->text, LETTER(first->broker), SECONDS(first->taken_at),
                       before->text);

@@ -259,6 +259,34 @@ lose_disk(void)
 }
 
 static void
+lose_disk_earlier(void)
+{
+    restart_earlier();
+    add_fault(INCIDENT_EMPTY_DISK, A, T - 2500, T - 2500);
+}
+
+static void
+lose_disk_without_peer(void)
+{
+    lose_disk_earlier();
+    add_fault(INCIDENT_STOP, B, T - 4000, T + 5000);
+}
+
+static void
+lose_disk_later(void)
+{
+    add_fault(INCIDENT_STOP, A, T + 8000, T + 9000);
+    add_fault(INCIDENT_EMPTY_DISK, A, T + 8500, T + 8500);
+}
+
+static void
+lose_disk_later_without_peer(void)
+{
+    lose_disk_later();
+    add_fault(INCIDENT_STOP, B, T - 6000, T + 10000);
+}
+
+static void
 fill_disk(void)
 {
     add_fault(INCIDENT_FULL_DISK, A, T - 100, T + 400);
@@ -618,6 +646,13 @@ will_is_skipped(void)
 {
     struct connection *c = move_at(add_device(), T + 500);
     c->birth             = publish_by(c->client, MESSAGE_BIRTH, 1, T + 600);
+}
+
+static void
+will_is_missing_after_return(void)
+{
+    struct connection *c                       = end_at(add_device(), ENDING_DROPPED, T);
+    connect_at(c->client, B, T + 15000)->birth = publish_by(c->client, MESSAGE_BIRTH, 1, T + 15100);
 }
 
 static void
@@ -988,6 +1023,9 @@ static const struct damage damages[] = {
     EXCUSED(will_is_lost, will_is_sent, crash, will_not_saved),
     EXCUSED(will_is_skipped, will_is_sent, crash, will_dropped_on_return),
     EXCUSED(will_is_skipped, will_is_sent, crash_within_latency, will_dropped_on_return),
+    EXCUSED(will_is_missing_after_return, will_is_sent, lose_disk_later_without_peer,
+            will_not_saved),
+    NOT_EXCUSED(will_is_missing_after_return, will_is_sent, lose_disk_later),
     NOT_EXCUSED(will_is_skipped, will_is_sent, restart_both_earlier),
     NOT_EXCUSED(will_is_skipped, will_is_sent, restart_earlier),
     EXCUSED(will_is_late, will_is_prompt, crash, will_waits_for_cluster),
@@ -1015,6 +1053,8 @@ static const struct damage damages[] = {
     NOT_EXCUSED(done_job_comes_again, done_job_stays_done, stop),
     EXCUSED(job_has_two_workers, job_has_one_worker, cut, two_workers_while_apart),
     FORBIDDEN(job_overtakes, jobs_keep_order),
+    EXCUSED(job_overtakes, jobs_keep_order, lose_disk_without_peer, lost_with_disk),
+    NOT_EXCUSED(job_overtakes, jobs_keep_order, lose_disk_earlier),
     EXCUSED(key_has_two_workers, jobs_keep_order, cut, two_workers_while_apart),
     EXCUSED(late_result_ends_next_lease, jobs_keep_order, crash, late_call_after_crash),
     NOT_EXCUSED(late_result_ends_next_lease, jobs_keep_order, stop),

@@ -58,8 +58,11 @@ check_is_sent(struct judge *j, const struct connection *c)
     bool    is_dropped =
         c->next && (judge_was_disturbed(j, c, sent_at, earlier_of(back, due + PROMPT_MS)) ||
                     timeline_were_apart(t, c->heard_at, earlier_of(back, due + PROMPT_MS)));
+    /* If the will's message was lost with the only disk that had it, another broker would send the
+     * will again from its record, unless the client returns first. */
+    bool is_lost = c->next && timeline_is_lost(t, c->broker, due, BOUND_will_not_saved);
     if (!judge_excuses(j, EXCEPTION_removed_by_retention, j->history->has_retention) &&
-        !judge_excuses(j, EXCEPTION_will_not_saved, was_never_saved(j, c)) &&
+        !judge_excuses(j, EXCEPTION_will_not_saved, was_never_saved(j, c) || is_lost) &&
         !judge_excuses(j, EXCEPTION_will_dropped_on_return, is_dropped) &&
         !judge_excuses(j, EXCEPTION_clocks_order_connections, judge_may_seem_earlier(j, c)))
         judge_violate(j, RULE_will_is_sent,
