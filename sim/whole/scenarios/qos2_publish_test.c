@@ -412,6 +412,31 @@ SCENARIO(a_publish_is_stored_once_after_a_stale_session_has_won)
     expect_text(stored(A, "t"), "x");
 }
 
+/* The same would happen if the client had left its connection open, so that the broker yields the
+ * session only when the client returns. */
+SCENARIO(a_publish_is_stored_once_after_an_open_connection_was_outranked)
+{
+    start_cluster(2);
+    struct actor *meter = connects(A, "client=meter expiry=3600");
+    subscribes(meter, "filter=u qos=1");
+    world_run_for(2000);
+    stop_broker(A);
+    advance_stamps(B);
+    reconnects(meter, B, "present=1");
+    publishes(meter, "topic=other payload=y qos=2");
+    stop_broker(B);
+    start_broker(A);
+    reconnects(meter, A, "present=1");
+    line_hold(line_of(meter), false, true);
+    sends(meter, "PUBLISH topic=t payload=x qos=2 id=7");
+    expect_within(PATIENCE_MS, is_text(stored(A, "t"), "x"));
+    vanishes(meter);
+    start_broker(B);
+    await_cluster();
+    repeats_publish(meter, A, "present=1");
+    expect_text(stored(A, "t"), "x");
+}
+
 /* A session may take a higher stamp while a late takeover closes its connection.  The broker would
  * then forget that the winner does not know of its publishes.  That needs a packet between the
  * rival's record and its TAKE, so this test makes the calls itself. */

@@ -139,6 +139,8 @@ mqtt_rival_on_disconnect(struct mqtt_session *s)
 {
     if (has_spoken(s) || mqtt_rival_ended_unawares(s))
         reclaim_session(s, false);
+    else if (s->rival == RIVAL_NEWER && s->connected_in_partition) /* as in mqtt_rival_note() */
+        mqtt_dedup_on_late_takeover(s);
 }
 
 /* ---- the end of a cut ---- */
