@@ -259,6 +259,13 @@ lose_disk(void)
 }
 
 static void
+lose_disk_before_peer_stops(void)
+{
+    lose_disk();
+    add_slow_stop(B, T + 5500, T + 8000);
+}
+
+static void
 lose_disk_earlier(void)
 {
     restart_earlier();
@@ -993,6 +1000,9 @@ static const struct damage damages[] = {
     NOT_EXCUSED(qos1_comes_again, delivered_once, stop),
     EXCUSED(qos2_comes_again, delivered_once, cut, qos2_repeated_without_replica),
     NOT_EXCUSED(qos2_comes_again, delivered_once, crash),
+    NOT_EXCUSED(qos2_comes_again, delivered_once, lose_disk),
+    EXCUSED(qos2_comes_again, delivered_once, lose_disk_before_peer_stops,
+            qos2_repeated_without_replica),
     EXCUSED(old_qos2_comes_again, delivered_once, crash_while_peer_is_down,
             qos2_repeated_without_replica),
     NOT_EXCUSED(old_qos2_comes_again, delivered_once, crash_both),

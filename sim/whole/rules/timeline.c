@@ -446,7 +446,7 @@ timeline_were_two_down(const struct timeline *t, int64_t from, int64_t to)
         uint32_t absent = members & (s->starting | ~(uint32_t)s->running);
         if (__builtin_popcount(absent) >= 2)
             return true;
-        went_down |= absent;
+        went_down |= absent | s->stopping;
         lost_disks |= s->disk_lost;
     }
     return lost_disks != 0 && (__builtin_popcount(went_down) >= 2 || members == lost_disks);
