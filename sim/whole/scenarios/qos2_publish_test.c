@@ -437,6 +437,32 @@ SCENARIO(a_publish_is_stored_once_after_an_open_connection_was_outranked)
     expect_text(stored(A, "t"), "x");
 }
 
+/* A broker with a copy of its peer's disk would hand its session over as if that knew of all
+ * publishes in the log, including those that the client has made since the copy. */
+SCENARIO(a_cloned_session_does_not_hide_a_later_publish)
+{
+    start_cluster(3);
+    struct actor *meter = connects(B, "client=meter expiry=3600");
+    subscribes(meter, "filter=u qos=1");
+    publishes(meter, "topic=other payload=y qos=2");
+    stop_broker(A);
+    world_run_for(2000);
+    disk_back_up(B);
+    disk_restore(A, B);
+    net_cut(A, B);
+    net_cut(B, A);
+    start_broker(A);
+    line_hold(line_of(meter), false, true);
+    sends(meter, "PUBLISH topic=t payload=x qos=2 id=7");
+    expect_within(PATIENCE_MS, is_text(stored(C, "t"), "x"));
+    machine_kill(B);
+    net_heal_all();
+    world_run_for(2000);
+    start_broker(B);
+    repeats_publish(meter, C, "present=1");
+    expect_text(stored(C, "t"), "x");
+}
+
 /* A session may take a higher stamp while a late takeover closes its connection.  The broker would
  * then forget that the winner does not know of its publishes.  That needs a packet between the
  * rival's record and its TAKE, so this test makes the calls itself. */

@@ -96,7 +96,7 @@ mqtt_session_pack(struct mqtt_server *mqtt, struct mqtt_session *s, struct hando
     mqtt_field_put(b, s->flights.id_last);
     mqtt_field_put(b, (s->has_no_local ? SESSION_NO_LOCAL : 0u) |
                           (has_record ? SESSION_HAS_RECORD : 0u) |
-                          (s->is_dedup_inherited ? SESSION_DEDUP_INHERITED : 0u) |
+                          (s->is_dedup_inherited || s->is_restored ? SESSION_DEDUP_INHERITED : 0u) |
                           (s->is_forked ? SESSION_FORKED : 0u));
     mqtt_dedup_put_ids(b, s);
     reply->what.sent_count = put_flights(b, s, sent);

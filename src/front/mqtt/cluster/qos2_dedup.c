@@ -512,7 +512,10 @@ mqtt_dedup_known_stamp(const struct mqtt_session *s)
     if (s->is_dedup_inherited)
         return s->dedup_stamp;
     /* A lent copy knows nothing of the client's later connections. */
-    return s->is_lent ? s->stamp : server_stamp(s->server);
+    if (s->is_lent)
+        return s->stamp;
+    /* The disk may be a copy of another broker's, at which the connection went on. */
+    return s->is_restored ? server_mqtt(s->server)->wills.start_stamp : server_stamp(s->server);
 }
 
 void

@@ -21,6 +21,7 @@
  * A session that came from a copy or from records may lack identifiers until its client has
  * repeated its publishes, and the client may leave before that.  So until the client's first QoS 2
  * PUBLISH or PUBREL, the session's dedup_stamp is "inherited": a handover passes it on unchanged.
+ * A session that was restored from disk is handed over with the stamp of that disk.
  *
  * The client returns to a broker whose copy of the session is stale.  An identifier that waits for
  * PUBREL there may have been released at another broker, and may now belong to a new message.  So
