@@ -199,6 +199,8 @@ is_worth_waiting(struct broker *b, const struct damage *d, uint64_t lsn)
 {
     const struct intake in          = broker_intake(b);
     bool                is_borrowed = b->sessions.borrowed.lsn == lsn;
+    uint32_t            linked      = roster_linked(&b->roster) | 1u << ROSTER_SELF;
+    b->gossip.has_absent_member     = (roster_members(&b->roster) & ~linked) != 0;
     struct mono end = is_borrowed ? mono_after(b->now, REPAIR_WAIT_MS) : repair_hope(&in, d);
     if (mono_reached(b->now, end))
         return false;

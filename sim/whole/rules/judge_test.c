@@ -369,6 +369,20 @@ flip_bit(void)
 }
 
 static void
+flip_bit_while_peer_restarts(void)
+{
+    add_fault(INCIDENT_FLIPPED_BIT, A, T + 1, T + 1);
+    add_fault(INCIDENT_STOP, B, T - 1000, T + 3000);
+}
+
+static void
+flip_bit_while_peer_is_down(void)
+{
+    add_fault(INCIDENT_FLIPPED_BIT, A, T + 1, T + 1);
+    stop_peer_for_long();
+}
+
+static void
 flip_bit_with_retention(void)
 {
     flip_bit();
@@ -995,6 +1009,9 @@ static const struct damage damages[] = {
     NOT_EXCUSED(session_is_lost, session_is_kept, stop),
     EXCUSED(session_comes_back, ended_session_is_gone, cut, session_change_not_replicated),
     NOT_EXCUSED(session_misses_message, session_misses_nothing, cut),
+    NOT_EXCUSED(session_misses_message, session_misses_nothing, flip_bit_while_peer_restarts),
+    EXCUSED(session_misses_message, session_misses_nothing, flip_bit_while_peer_is_down,
+            damaged_without_peer),
     NOT_EXCUSED(packet_id_is_reused, packet_id_is_free, cut),
     EXCUSED(qos1_comes_again, delivered_once, crash, qos1_repeated_after_fault),
     NOT_EXCUSED(qos1_comes_again, delivered_once, stop),

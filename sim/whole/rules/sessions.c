@@ -116,6 +116,24 @@ check_presence(struct judge *j, const struct connection *c)
 
 /* ---- losses ---- */
 
+/* May the client have reached a damaged copy of the message while no peer could repair that? */
+static bool
+was_damaged_without_peer(const struct judge *j, const struct client *client,
+                         const struct message *m)
+{
+    const struct timeline *t = j->timeline;
+    for (const struct connection *c = client->last; c; c = c->previous) {
+        int64_t flipped_at =
+            timeline_next(t, 1 << INCIDENT_FLIPPED_BIT, 1u << c->broker, m->attempts->sent_at);
+        if (flipped_at == NEVER || c->accepted_at == NEVER || flipped_at > c->ended_at)
+            continue;
+        int64_t from = flipped_at > c->accepted_at ? flipped_at : c->accepted_at;
+        if (timeline_was_isolated(t, c->broker, from, from + BOUND_damaged_without_peer))
+            return true;
+    }
+    return false;
+}
+
 static void
 check_misses_nothing(struct judge *j, const struct interest *i)
 {
@@ -143,7 +161,9 @@ check_misses_nothing(struct judge *j, const struct interest *i)
         else if (!judge_excuses(j, EXCEPTION_removed_by_retention, j->history->has_retention) &&
                  !judge_excuses(j, EXCEPTION_session_change_not_replicated,
                                 judge_left_interest_behind(j, i)) &&
-                 !is_interest_not_saved(j, i))
+                 !is_interest_not_saved(j, i) &&
+                 !judge_excuses(j, EXCEPTION_damaged_without_peer,
+                                was_damaged_without_peer(j, client, m)))
             judge_violate(j, RULE_session_misses_nothing,
                           "%s subscribed at %.3f, and never got %s, stored by %c at %.3f",
                           client->name, SECONDS(i->granted_at), m->text, LETTER(m->copies->origin),

@@ -193,4 +193,30 @@ SCENARIO(a_carrier_that_is_cut_off_is_replaced)
     }
 }
 
+/* A session would skip a damaged message at once, although the broker with the intact copy is only
+ * being restarted. */
+SCENARIO(a_damaged_message_waits_for_a_peer_that_restarts)
+{
+    start_cluster(2);
+    struct actor *lamp = connects(A, "client=lamp expiry=3600");
+    subscribes(lamp, "filter=t qos=1");
+    acknowledges(lamp, true);
+    disconnects(lamp);
+    for (int i = 0; i < 20; i++)
+        expect_http(201, B, "POST /topics/t", "on");
+    world_run_for(2000);
+    stop_broker(A);
+    disk_flip_bit(A);
+    expect_that(strstr(stored(A, "t"), "oo"));
+    start_broker(A);
+    await_cluster();
+    stop_broker(B);
+    reconnects(lamp, A, "present=1");
+    world_run_for(3000);
+    start_broker(B);
+    await_cluster();
+    world_run_for(3000);
+    expect_text(payloads(lamp), stored(B, "t"));
+}
+
 SCENARIOS_MAIN

@@ -262,6 +262,7 @@ struct bares {
 struct gossip {
     struct deferral   *deferral;       /* set by the broker */
     uint32_t           silent_members; /* likewise, while there is a carrier: a bit for each slot */
+    bool               has_absent_member; /* likewise, for repair_hope(): some member has no link */
     struct gossip_link link[LINKS_MAX];
     uint64_t           up; /* a bit for each link that is */
     struct cuts        cuts[MEMBERS_MAX];

@@ -367,7 +367,8 @@ repair_hope(const struct intake *in, const struct damage *d)
     }
     bool has_source = r->state == REPAIR_ASKED || r->state == REPAIR_STORING ||
                       holder_of(g, in->j, r, &link) || awaits_heads(g, in->j, r, in->now);
-    bool is_delayed = comes_later(g, in->j, r) || (r->is_bare && !has_room_for(g, r));
+    bool is_delayed =
+        comes_later(g, in->j, r) || (r->is_bare ? !has_room_for(g, r) : g->has_absent_member);
     if (!is_delayed && (r->hopeless || !has_source))
         return none;
     if (is_in_background(r))

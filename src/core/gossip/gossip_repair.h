@@ -14,8 +14,9 @@
  * A subscriber that reaches such a message waits while a linked member that may have it has not
  * been asked yet, but no longer than `causal-wait`.  It also waits for a message that is known to
  * exist and cannot be fetched now, because a peer sends it later, or because the disk had no room
- * and no peer shows it.  After one such wait has timed out, subscribers skip these waits until a
- * text arrives or a member offers more, so that a hundred messages cost one wait.
+ * and no peer shows it.  And it waits at a damaged message while some member has no link, because
+ * that member may be restarting.  After one such wait has timed out, subscribers skip these waits
+ * until a text arrives or a member offers more, so that a hundred messages cost one wait.
  *
  * If the disk has no room for the text, the broker fetches it only for a subscriber that waits, and
  * delivers it from memory: the batch is "borrowed".
