@@ -64,7 +64,9 @@ def test_a_flipped_message(pair):
     # though the other broker has it.
     cluster, a, b = pair
     flip_in(a.db, b"the message 017", seen_by=BODIES)
+    a.args += ["--causal-wait", "1s"]
     a.start()
+    wait_for(lambda: page_of(a)[1], 15, "readers to stop waiting for the broker that is down")
     bodies, gaps = page_of(a)
     assert sorted(bodies) == ALL[:17] + ALL[18:]
     assert len(gaps) == 1 and gaps[0]["from"] == gaps[0]["to"], gaps
