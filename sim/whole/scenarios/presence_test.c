@@ -58,6 +58,26 @@ SCENARIO(a_delayed_takeover_spares_a_client_that_has_returned)
     receives_nothing(lamp, 10000);
 }
 
+/* Such a CONNECT would count as a return within the delay of a later connection's will. */
+SCENARIO(a_delayed_takeover_spares_the_will_of_a_later_connection)
+{
+    start_cluster(2);
+    disconnects(lamp_at(B));
+    cut_off_busy_a();
+    connects(B, "client=other expiry=3600"); /* B stops waiting for A */
+    struct actor *attempt = dials(A, "client=lamp expiry=3600");
+    world_run_for(20);
+    closes(attempt);
+    struct actor *lamp =
+        connects(B, "client=lamp expiry=3600 will_topic=state will_payload=offline "
+                    "will_qos=1 will_retain will_delay=5");
+    publishes(lamp, "topic=state payload=online qos=1 retain");
+    closes(lamp);
+    net_heal_all();
+    world_run_for(20000);
+    expect_text(stored(A, "state"), "online offline");
+}
+
 /* A clean start from before a short cut's end would end the session that the client made later. */
 SCENARIO(a_delayed_clean_start_spares_a_later_session)
 {

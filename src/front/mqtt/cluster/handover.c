@@ -220,14 +220,14 @@ deny_handover(struct mqtt_session *s, struct handover_reply *reply)
 
 /* Could the client have connected here after the other broker had sent its request?  That would be
  * known if every broker had answered when the client connected.  The question matters if the
- * request would close a connection or end a session. */
+ * request would close a connection, end a session or discard a will. */
 static bool
 may_be_outdated(const struct mqtt_session *s, const struct handover_request *d)
 {
     if (s->is_lent || d->confirmed_against == s->stamp)
         return false;
     return s->conn ? ((const struct mqtt_conn *)conn_state(s->conn))->is_in_doubt
-                   : d->is_clean && s->connected_in_partition;
+                   : (d->is_clean || s->will) && s->connected_in_partition;
 }
 
 static enum err
