@@ -19,6 +19,7 @@ enum {
     IPV4_WORDS   = 1,
     IPV6_WORDS   = 4,
     COLUMNS_READ = 10,
+    SEARCHES_MAX = 20,
 };
 
 /* The columns of /proc/locks and of /proc/net/tcp. */
@@ -118,8 +119,8 @@ search_sockets(const char *path, size_t words, const struct wanted_socket *wante
 
 /* Locks are compared by inode alone: on btrfs and overlayfs, stat() and /proc/locks disagree about
  * the device. */
-bool
-lock_holder_find(const char *lock_path, uid_t owner, uint16_t port, struct lock_holder *out)
+static bool
+search_locks(const char *lock_path, uid_t owner, uint16_t port, struct lock_holder *out)
 {
     struct stat lock;
     struct row  row;
@@ -137,4 +138,15 @@ lock_holder_find(const char *lock_path, uid_t owner, uint16_t port, struct lock_
     }
     (void)fclose(table);
     return out->ip[0] != '\0';
+}
+
+/* The kernel returns its tables in pieces.  If another program releases a lock or closes a socket
+ * between two pieces, the following rows move up, and the reader misses some of them. */
+bool
+lock_holder_find(const char *lock_path, uid_t owner, uint16_t port, struct lock_holder *out)
+{
+    for (int i = 0; i < SEARCHES_MAX; i++)
+        if (search_locks(lock_path, owner, port, out))
+            return true;
+    return false;
 }

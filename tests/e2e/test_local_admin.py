@@ -2,6 +2,8 @@
 
 Each story runs in a network namespace that has nothing but loopback."""
 
+import contextlib
+import fcntl
 import os
 import pathlib
 import select
@@ -10,6 +12,7 @@ import stat
 import subprocess
 import sys
 import tempfile
+import threading
 
 import pytest
 
@@ -135,6 +138,31 @@ def a_folder_that_cannot_hold_the_socket(cluster):
     administer(broker.start(), "bob")
 
 
+def other_programs_take_and_release_locks(cluster):
+    # Broken if the command overlooks the broker's lock because /proc/locks changes while it is read.
+    broker = LocalBroker(cluster)
+    os.makedirs(broker.socket)
+    broker.start()
+    is_over = threading.Event()
+
+    def churn():
+        with contextlib.ExitStack() as stack:
+            files = [stack.enter_context(tempfile.TemporaryFile()) for _ in range(40)]
+            while not is_over.is_set():
+                for operation in fcntl.LOCK_EX, fcntl.LOCK_UN:
+                    for file in files:
+                        fcntl.flock(file, operation)
+
+    thread = threading.Thread(target=churn)
+    thread.start()
+    try:
+        for _ in range(40):
+            works("user", "list", "--data", broker.data)
+    finally:
+        is_over.set()
+        thread.join()
+
+
 def an_earlier_broker(cluster, earlier):
     # Broken if the command cannot administer a broker without a socket, or looks for it at localhost.
     newer = LocalBroker(cluster).start()
@@ -168,7 +196,7 @@ def run_in_namespace(story, *args):
 
 @pytest.mark.parametrize("story", [a_broker_at_an_address, the_socket_gives_no_right_by_itself, a_long_path_and_restarts,
                                    all_connections_are_taken, a_broker_that_waits_for_its_cluster,
-                                   a_folder_that_cannot_hold_the_socket])
+                                   a_folder_that_cannot_hold_the_socket, other_programs_take_and_release_locks])
 def test_local_admin(story):
     run_in_namespace(story)
 
