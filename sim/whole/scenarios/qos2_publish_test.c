@@ -437,6 +437,34 @@ SCENARIO(a_publish_is_stored_once_after_an_open_connection_was_outranked)
     expect_text(stored(A, "t"), "x");
 }
 
+/* The stale session still waits for PUBREL with the same identifier.  Its digest would replace that
+ * of the later publish. */
+SCENARIO(a_stale_session_that_wins_does_not_hide_a_reused_identifier)
+{
+    start_cluster(2);
+    struct actor *meter = connects(A, "client=meter expiry=3600");
+    subscribes(meter, "filter=u qos=1");
+    world_run_for(2000);
+    stop_broker(A);
+    advance_stamps(B);
+    reconnects(meter, B, "present=1");
+    sends(meter, "PUBLISH topic=other payload=y qos=2 id=7");
+    receives(meter, "PUBREC id=7");
+    stop_broker(B);
+    start_broker(A);
+    reconnects(meter, A, "present=1");
+    sends(meter, "PUBREL id=7");
+    receives(meter, "PUBCOMP id=7");
+    line_hold(line_of(meter), false, true);
+    sends(meter, "PUBLISH topic=t payload=x qos=2 id=7");
+    expect_within(PATIENCE_MS, is_text(stored(A, "t"), "x"));
+    closes(meter);
+    start_broker(B);
+    await_cluster();
+    repeats_publish(meter, A, "present=1");
+    expect_text(stored(A, "t"), "x");
+}
+
 /* A broker with a copy of its peer's disk would hand its session over as if that knew of all
  * publishes in the log, including those that the client has made since the copy. */
 SCENARIO(a_cloned_session_does_not_hide_a_later_publish)

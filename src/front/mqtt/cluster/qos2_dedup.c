@@ -132,6 +132,9 @@ mqtt_server_on_late_answer(struct mqtt_server *mqtt, uint64_t ref, enum err err)
 
 struct stored_publish {
     uint64_t client, lamport, digest;
+    /* The digest of this broker's unfinished publish with the same identifier, if the stamps cannot
+     * tell which of the two came later because of a network cut; otherwise 0. */
+    uint64_t rival_digest;
     /* The stamp of the connection on which this broker accepted the publish; 0 if it did not. */
     uint64_t    conn_stamp;
     struct list in;
@@ -147,6 +150,12 @@ digest_of(struct str topic, struct str payload)
 {
     const uint64_t of[] = {hash64(topic), hash64(str_cut(payload, 0, PAYLOAD_BYTES)), payload.n};
     return hash64((struct str){(const uint8_t *)of, sizeof of});
+}
+
+static bool
+has_digest(const struct stored_publish *p, uint64_t digest)
+{
+    return p->digest == digest || p->rival_digest == digest;
 }
 
 static uint64_t
@@ -227,6 +236,8 @@ static struct stored_publish *
 remember_stored(struct mqtt_server *mqtt, struct stored_publish what)
 {
     struct stored_publish *p = find_stored(mqtt, what.client, what.id);
+    if (p && p->digest == what.digest && what.rival_digest == 0 && !what.is_only_accepted)
+        what.rival_digest = p->rival_digest;
     if (p)
         forget_stored(mqtt, p);
     if (!(p = pool_take(&mqtt->dedup.pool))) {
@@ -263,6 +274,9 @@ mqtt_server_on_qos2_stored(struct mqtt_server *mqtt, const struct msg *m, uint64
         stored.conn_stamp = old->conn_stamp;
     else if (old && (old->lamport > lamport || (s && s->conn && old->conn_stamp == s->stamp)))
         return;
+    /* If that connection has ended, either publish may be the one that the client will repeat. */
+    else if (old && s && s->connected_in_partition && !old->is_only_accepted)
+        stored.rival_digest = old->conn_stamp == s->stamp ? old->digest : old->rival_digest;
     remember_stored(mqtt, stored);
 }
 
@@ -326,7 +340,7 @@ is_reused_id(const struct mqtt_conn *m, const struct mqtt_packet *p, struct str 
         return false;
     /* A repeat must have the DUP flag (MQTT-3.3.1-1), but some clients leave it out. */
     return (!p->publish.dup && m->is_in_doubt) ||
-           first->digest != digest_of(topic, p->publish.payload);
+           !has_digest(first, digest_of(topic, p->publish.payload));
 }
 
 bool
@@ -341,7 +355,7 @@ mqtt_dedup_is_repeat(struct mqtt_conn *m, const struct mqtt_packet *p, struct st
         mqtt_set_awaiting_pubrel(s, p->id, false);
         m->incoming_in_flight -= m->incoming_in_flight > 0;
     } else if (first && p->publish.dup && first->lamport > s->dedup_stamp &&
-               first->digest == digest_of(topic, p->publish.payload)) {
+               has_digest(first, digest_of(topic, p->publish.payload))) {
         mqtt_set_awaiting_pubrel(s, p->id, true);
         m->incoming_in_flight++;
         return true;
