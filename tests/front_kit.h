@@ -371,6 +371,12 @@ server_has_others(const struct server *s)
     return lab.brokers > 1 && !lab.is_alone;
 }
 
+bool
+server_may_have_peers(const struct server *s)
+{
+    return server_has_others(s);
+}
+
 uint32_t
 server_member_rank(const struct server *s)
 {
