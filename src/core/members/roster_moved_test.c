@@ -285,6 +285,7 @@ a_tombstone_of_an_address_refuses_nobody(void **state)
     slot = link(&r, OLD, "other", 55);
     assert_int_equal(merge(&r, OLD, "", 3, NONCE_LEFT, MEMBER_FORGOTTEN), ERR_OK);
     assert_false(has(&r, OLD));
+    assert_false(roster_has_forgotten_member(&r));
     assert_int_equal(hello(&r, OLD, "other", 55, &slot), ERR_OK); /* the very same process */
     assert_int_equal(roster_member(&r, slot)->version, 4);
     assert_null(grave(&r, OLD));

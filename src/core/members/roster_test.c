@@ -108,7 +108,9 @@ a_forgotten_instance_is_refused_and_a_new_one_readded(void **state)
     struct addr   a = addr_of(1);
     init(&r, 0);
     (void)hello(&r, 1, 11);
+    assert_false(roster_has_forgotten_member(&r));
     assert_int_equal(roster_forget(&r, &a), ERR_OK);
+    assert_true(roster_has_forgotten_member(&r));
     assert_int_equal(roster_tombstone(&r, &a)->nonce, 11);
     assert_int_equal(roster_tombstone(&r, &a)->version, 1);
     assert_int_equal(roster_forget(&r, &a), ERR_OK);
