@@ -93,6 +93,7 @@ static struct {
     bool spares; /* a peer is linked, and answers when the test calls mqtt_server_on_replicated() */
     struct client_replica spare; /* the last one, without what it points to */
     uint32_t              spares_sent;
+    uint32_t              new_links;   /* links that have replaced the first one */
     bool                  has_older;   /* brokers, which do not know records */
     bool                  is_behind;   /* brokers still lack messages of their peers */
     bool                  is_stale;    /* brokers that start now do not catch up yet */
@@ -648,7 +649,7 @@ uint64_t
 server_link_ups(const struct server *s)
 {
     (void)s;
-    return lab.spares;
+    return lab.spares + lab.new_links;
 }
 
 static int

@@ -59,10 +59,18 @@ on_due(void *ctx)
             server_timer(mqtt->server, &mqtt->replicas.timer, s->replica.until);
             return;
         }
-        mqtt->replicas.is_silent = true;
-        mqtt->replicas.probed_at = now;
+        mqtt->replicas.is_silent       = true;
+        mqtt->replicas.probed_at       = now;
+        mqtt->replicas.silent_link_ups = s->replica.link_ups;
         mqtt_save_on_replica_done(s);
     }
+}
+
+static void
+end_silence_after_new_link(struct mqtt_server *mqtt)
+{
+    if (mqtt->replicas.is_silent && mqtt->replicas.silent_link_ups != server_link_ups(mqtt->server))
+        mqtt->replicas.is_silent = false;
 }
 
 void
@@ -83,6 +91,7 @@ mqtt_replica_send(struct mqtt_session *s)
     struct mqtt_server   *mqtt = server_mqtt(s->server);
     struct mqtt_replicas *all  = &mqtt->replicas;
     struct mono           now  = server_now(mqtt->server);
+    end_silence_after_new_link(mqtt);
     if (!s->replica.is_outdated || !server_has_others(mqtt->server) ||
         (all->is_silent && !mono_reached(now, mono_after(all->probed_at, REPLICA_WAIT_MS))))
         return;
@@ -101,6 +110,7 @@ mqtt_replica_tick(struct mqtt_session *s)
     struct mqtt_replicas *all = &server_mqtt(s->server)->replicas;
     if (!s->replica.is_used || all->left == 0)
         return;
+    end_silence_after_new_link(server_mqtt(s->server));
     bool is_new  = s->replica.link_ups != server_link_ups(s->server);
     bool is_free = s->replica.serial == 0 && !all->is_silent;
     if (!is_free || !(s->replica.is_outdated || is_new))

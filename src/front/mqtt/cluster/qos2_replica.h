@@ -12,8 +12,9 @@
  *
  * If no peer answers within REPLICA_WAIT_MS, the broker releases the waiting clients and regards
  * the peers as silent.  While they are silent, clients do not wait for replicas, so a peer that
- * hangs causes only one delay.  The next acknowledgement from a peer ends the silence.  While the
- * peers are silent or none is linked, the handshakes may exist only at this broker. */
+ * hangs causes only one delay.  The next acknowledgement from a peer ends the silence, and so does
+ * a new link.  While the peers are silent or none is linked, the handshakes may exist only at this
+ * broker. */
 #ifndef FRONT_MQTT_CLUSTER_QOS2_REPLICA_H
 #define FRONT_MQTT_CLUSTER_QOS2_REPLICA_H
 
@@ -48,6 +49,8 @@ struct mqtt_replicas {
     uint32_t left;
     /* While is_silent: when the last replica was sent to probe the peers. */
     struct mono probed_at;
+    /* While is_silent: server_link_ups() when the unanswered replica was sent. */
+    uint64_t silent_link_ups;
     /* The peers are silent: none answered in time, so waiting for replicas is switched off. */
     bool              is_silent;
     struct loop_timer timer;

@@ -118,6 +118,25 @@ a_peer_that_hangs_delays_once(void **state)
     lab_shut();
 }
 
+/* Broken if a peer that has restarted got no replicas, because its former link did not answer. */
+static void
+a_new_link_ends_the_silence(void **state)
+{
+    (void)state;
+    lab_open(2);
+    struct conn *c = dial(lab.broker[0]);
+    lab.spares     = true;
+    lab_send(c, PUBLISH_7);
+    lab.new_links++;
+    lab.now.ms += REPLICA_WAIT_MS;
+    assert_int_equal(first_of_next(c), 0x50);
+    uint32_t sent = lab.spares_sent;
+    lab_send(c, PUBREL_7);
+    assert_int_equal(first_of_next(c), 0);
+    assert_true(lab.spares_sent > sent);
+    lab_shut();
+}
+
 /* Broken if a client got a message twice because it had reconnected to its broker before that
  * broker died: a peer that is asked for a client drops its replica. */
 static void
@@ -214,6 +233,7 @@ main(void)
         cmocka_unit_test(a_client_waits_for_a_second_broker),
         cmocka_unit_test(a_live_message_does_not_hide_a_stored_one),
         cmocka_unit_test(a_peer_that_hangs_delays_once),
+        cmocka_unit_test(a_new_link_ends_the_silence),
         cmocka_unit_test(who_connects_again_is_told_of_again),
         cmocka_unit_test(a_publish_comes_once_more_elsewhere),
         cmocka_unit_test(old_publishes_are_forgotten),
