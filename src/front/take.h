@@ -169,7 +169,7 @@ struct str server_origin(const struct server *s);
 uint64_t server_nonce(const struct server *s);
 /* Does the cluster have other brokers, reachable or not, that could take over clients? */
 bool server_has_others(const struct server *s);
-/* The same, but a forgotten broker counts too, because it becomes a member again if it starts. */
+/* As server_has_others(), but also counts a forgotten broker, which rejoins when it starts. */
 bool server_may_have_peers(const struct server *s);
 /* Returns the number of members, reachable or not, whose address is lower than this broker's.
  * Brokers that know the same members have different ranks, which are below MEMBERS_MAX. */

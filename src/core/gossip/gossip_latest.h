@@ -12,8 +12,8 @@
  * stream and `lacks_retired` are saved on disk, and survive a restart.
  *
  * A stream is also noted when retention removes a message of which this broker has only the digest
- * (gossip_digest_only.c), because that message may be the newest of its topic.  It arrives once a
- * peer's retention has removed it, too.
+ * (gossip_digest_only.c), because that message may be the newest of its topic.  A peer sends the
+ * message once the peer's own retention has removed it from the log.
  *
  * A PULL is the frame with which a broker asks a peer for the messages that it lacks.  It is "open"
  * from when it is sent until its COMPLETE arrives or the broker gives it up.  A link is given by

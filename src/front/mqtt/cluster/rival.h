@@ -46,7 +46,7 @@ bool mqtt_rival_ended_unawares(const struct mqtt_session *s);
 void mqtt_rival_settle(struct mqtt_session *s);
 /* Call this when the connection ends, while s->conn is still set.  It reclaims the session if the
  * client has sent a packet since the rival record arrived, or if the exception above applies.
- * Otherwise it sees to it that the rival does not hide the QoS 2 publishes of this connection. */
+ * Otherwise, repeats of this connection's QoS 2 publishes stay recognisable if the rival wins. */
 void mqtt_rival_on_disconnect(struct mqtt_session *s);
 
 enum cluster_contact {
