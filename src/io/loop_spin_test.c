@@ -14,7 +14,9 @@ loop_fixture(uint32_t thread_count, const struct sock *source)
 {
     struct loop *l = loop_new();
     threads_open(l, thread_count, false);
-    uv_run(&l->uv, UV_RUN_NOWAIT);
+    do /* on a slow machine, the first turn leaves its work to a second one */
+        uv_run(&l->uv, UV_RUN_NOWAIT);
+    while (l->leaves);
     loop_spin_on_send(&l->spin, &client);
     loop_spin_on_input(&l->spin, source);
     return l;
