@@ -232,4 +232,33 @@ SCENARIO(the_cursor_of_a_lagging_client_keeps_finished_streams)
     expect_text(payloads(lamp), "old one two three");
 }
 
+/* The retained message closes the client's window.  The broker would read on all the same, step
+ * back, and forget the client's position in the streams that it does not read again. */
+SCENARIO(a_retained_message_does_not_spoil_the_position_of_a_moved_session)
+{
+    start_cluster(2);
+    expect_http(201, A, "POST /topics/state\nHearsay-Retain: 1", "on");
+    struct actor *board = connects(A, "client=board expiry=3600 receive_maximum=1");
+    subscribes(board, "filter=news qos=1");
+    expect_http(201, B, "POST /topics/news", "1");
+    accepts(board, "payload=1");
+    disconnects(board);
+    world_run_for(2000);
+    for (int i = 2; i <= 5; i++)
+        expect_http(201, A, "POST /topics/news", text_of("%d", i));
+    world_run_for(2000);
+
+    reconnects(board, B, "present=1");
+    uint16_t id = receives(board, "PUBLISH payload=2");
+    subscribes(board, "filter=state qos=1");
+    sends(board, "PUBACK id=%u", id);
+    accepts(board, "payload=on retain=1");
+    receives(board, "PUBLISH payload=3");
+    forgets_payloads(board);
+    reconnects(board, A, "present=1");
+    acknowledges(board, true);
+    world_run_for(2000);
+    expect_text(payloads(board), "3 4 5");
+}
+
 SCENARIOS_MAIN

@@ -651,6 +651,15 @@ deliver_from_cache(struct conn *c, struct mqtt_conn *m)
 
 /* ---- the delivery loop ---- */
 
+/* Sends the retained messages and the history that precede the new messages.  Returns true if none
+ * are left, and the last of them has not closed the window. */
+static bool
+send_earlier_messages(struct conn *c, struct mqtt_conn *m)
+{
+    return mqtt_last_resolve(c, m) && mqtt_retained_send(c, m) && mqtt_history_send(c, m) &&
+           mqtt_may_send(c, m);
+}
+
 void
 mqtt_deliver(struct conn *c, struct mqtt_conn *m)
 {
@@ -664,8 +673,7 @@ mqtt_deliver(struct conn *c, struct mqtt_conn *m)
     while (m->sub && !m->resubscribe && ((m->resend.at && m->quota > 0) || mqtt_may_send(c, m))) {
         if (m->resend.at && (m->resend.last == 0 || sub_lsn(m->sub) > m->resend.last))
             advance_resend(c, m, UINT64_MAX);
-        else if ((!m->resend.at && (!mqtt_last_resolve(c, m) || !mqtt_retained_send(c, m) ||
-                                    !mqtt_history_send(c, m) || deliver_from_cache(c, m))) ||
+        else if ((!m->resend.at && (!send_earlier_messages(c, m) || deliver_from_cache(c, m))) ||
                  !server_pull(c, m->sub, &e))
             break;
         else if (mqtt_may_send(c, m) || is_in_resend_range(m, &e))
