@@ -3,6 +3,7 @@
 #include "base/blob.h"
 #include "base/check.h"
 #include "base/mem.h"
+#include "core/types/vector.h"
 #include "front/deletions.h"
 #include "front/mqtt/mqtt.h"
 
@@ -27,6 +28,7 @@ struct retained_sender {
     uint8_t              repair_tries;
     uint64_t             serial; /* the request whose answer is awaited, or 0 */
     struct loop_timer    timer;
+    struct vector        settled; /* these messages are skipped; see mqtt_retained_repeat() */
 
     /* Only the sender of a resend uses these. */
     struct flight *sought; /* copies of the flights that are not found yet, sorted by mark */
@@ -77,7 +79,18 @@ new_sender(struct mqtt_session *s)
     buf_init(&r->filter, 0);
     buf_init(&r->from, 0);
     buf_init(&r->filters, 0);
+    vector_init(&r->settled);
     return r;
+}
+
+static void
+schedule_subscription(struct mqtt_session *s, struct subscription *subscription, uint64_t upto)
+{
+    if (str_eq(buf_str(&s->retained->filter), subscription->filter)) { /* start again */
+        drop_page(s->retained);
+        buf_reset(&s->retained->filter);
+    }
+    subscriptions_set_retained(&s->subscriptions, subscription, upto);
 }
 
 void
@@ -85,11 +98,37 @@ mqtt_retained_request(struct mqtt_session *s, struct subscription *subscription,
 {
     if (!s->retained)
         s->retained = new_sender(s);
-    if (str_eq(buf_str(&s->retained->filter), subscription->filter)) { /* start again */
-        drop_page(s->retained);
-        buf_reset(&s->retained->filter);
+    vector_reset(&s->retained->settled);
+    schedule_subscription(s, subscription, upto);
+}
+
+void
+mqtt_retained_repeat(struct mqtt_session *s, const struct vector *settled)
+{
+    const struct mqtt_conn *m        = s->conn ? conn_state(s->conn) : NULL;
+    uint64_t                position = !m ? s->lsn : m->sub ? sub_lsn(m->sub) : 0;
+    if (s->retained) {
+        vector_lower(&s->retained->settled, settled);
+    } else {
+        s->retained = new_sender(s);
+        if (vector_copy(&s->retained->settled, settled) != ERR_OK)
+            vector_reset(&s->retained->settled);
     }
-    subscriptions_set_retained(&s->subscriptions, subscription, upto);
+    if (position == 0 || s->resumes_by_vector)
+        position = server_lsn(s->server);
+    for (uint32_t i = 0; i < s->subscriptions.count; i++) {
+        struct subscription *subscription = s->subscriptions.at[i];
+        uint64_t             upto = subscription->lsn > position ? subscription->lsn : position;
+        if (subscription->refuses_retained)
+            continue;
+        schedule_subscription(s, subscription,
+                              subscription->retained_upto > upto ? subscription->retained_upto
+                                                                 : upto);
+        mqtt_save_subscription(s, subscription);
+    }
+    mqtt_save_later(s);
+    if (s->conn)
+        conn_again(s->conn);
 }
 
 void
@@ -112,6 +151,7 @@ mqtt_retained_free(struct retained_sender *r)
     buf_fini(&r->filter);
     buf_fini(&r->from);
     buf_fini(&r->filters);
+    vector_fini(&r->settled);
     mem_free(r->sought);
     mem_free(r);
 }
@@ -157,7 +197,8 @@ send_page(struct conn *c, struct mqtt_conn *m, struct retained_sender *r,
             e->lsn < subscription->retained_upto
                 ? e->live == 0 && mqtt_history_covers(conn_server(c), subscription, e)
                 : !server_was_relayed(conn_server(c), e);
-        if (!comes_from_log && !server_is_deleted(conn_server(c), e))
+        bool is_settled = r->settled.count > 0 && e->live == 0 && vector_has(&r->settled, e->mark);
+        if (!comes_from_log && !is_settled && !server_is_deleted(conn_server(c), e))
             mqtt_send_retained(c, m, e, subscription);
     }
     return true;

@@ -34,6 +34,12 @@ struct retained_sender;
 void mqtt_retained_request(struct mqtt_session *s, struct subscription *subscription,
                            uint64_t upto);
 
+/* Schedules the retained messages once more, for a client that may have got older messages after
+ * them (cluster/rival.h).  Subscriptions with Retain Handling 2 are left out.  So are the messages
+ * that `settled` covers, unless the client subscribes, the session moves, or the broker restarts
+ * before all are sent.  The client may be offline. */
+void mqtt_retained_repeat(struct mqtt_session *s, const struct vector *settled);
+
 /* Sends as many pending retained messages as the client can take, and returns true if none are
  * left, or if they have to follow the backlog (absence.h).  mqtt_deliver() calls this function, and
  * sends nothing newer while it returns false.  The caller need not arrange a retry: mqtt_deliver()

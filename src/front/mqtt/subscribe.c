@@ -137,6 +137,7 @@ apply_options(struct mqtt_conn *m, struct subscription *subscription, const stru
     subscription->qos                 = f->qos;
     subscription->no_local            = f->no_local || m->is_bridge;
     subscription->retain_as_published = f->retain_as_published || m->is_bridge;
+    subscription->refuses_retained    = f->retain_handling == 2;
     m->session->has_no_local |= subscription->no_local;
 }
 

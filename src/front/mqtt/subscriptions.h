@@ -36,6 +36,7 @@ struct subscription {
 
     /* Two subscription options of MQTT 5.0, and whether the filter has a wildcard. */
     bool no_local, retain_as_published, is_wild;
+    bool refuses_retained;   /* the subscription has Retain Handling 2 */
     bool is_reading_history; /* the history is being read now */
     bool is_history_sent;    /* the history is sent, but not all of it is acknowledged */
     bool has_record;         /* the subscription has a record (cluster/records.h) */

@@ -69,6 +69,7 @@ add_subscription(struct conn *c, struct mqtt_session *s, const struct record *r,
         w->qos                 = (uint8_t)qos;
         w->no_local            = is_member_true(&m, STR("no_local"));
         w->retain_as_published = is_member_true(&m, STR("retain_as_published"));
+        w->refuses_retained    = is_member_true(&m, STR("refuses_retained"));
         w->id                  = id;
         w->has_record          = is_own;
         /* The history resumes where the record says, and ends here; newer messages are delivered
@@ -128,6 +129,15 @@ find_position(const struct server *s, const struct record *r, const struct json_
     if (!has_since || checkpoint_stamp > *stamp)
         *stamp = checkpoint_stamp;
     return true;
+}
+
+bool
+mqtt_record_position(const struct server *s, const struct record *r, struct vector *seen)
+{
+    struct json_members m;
+    uint64_t            stamp;
+    const char         *why;
+    return json_parse(r->body, &m, &why) == ERR_OK && find_position(s, r, &m, seen, &stamp);
 }
 
 static bool
@@ -251,7 +261,8 @@ unpack_wanted_retained(struct mqtt_session *s, struct str *body)
     for (uint64_t left = mqtt_field_get(body); left > 0 && body->n > 0; left--) {
         struct str text = mqtt_field_get_text(body);
         for (uint32_t i = 0; text.n == 0 && i < s->subscriptions.count; i++)
-            mqtt_retained_request(s, s->subscriptions.at[i], s->lsn);
+            if (!s->subscriptions.at[i]->refuses_retained)
+                mqtt_retained_request(s, s->subscriptions.at[i], s->lsn);
         struct subscription *w = subscriptions_find(&s->subscriptions, text);
         if (w)
             mqtt_retained_request(s, w, s->lsn);

@@ -26,6 +26,10 @@ MUST_USE bool mqtt_adopt_session(struct conn *c, struct str client, const struct
  * did not answer.  `own` and `records` may be NULL. */
 void mqtt_end_other_sessions(struct mqtt_server *mqtt, const struct mqtt_session *own,
                              const struct record_set *records);
+/* Fills `seen`, an initialised vector, with the position at which the session with the record `r`
+ * would resume.  Returns false if that position is unknown. */
+MUST_USE bool mqtt_record_position(const struct server *s, const struct record *r,
+                                   struct vector *seen);
 /* Looks in a handover of the session `s` for a QoS 2 flight with this message, which is not a
  * share's and has no PUBREC.  Returns its packet id, or 0. */
 uint16_t mqtt_handover_find_flight(const struct handover *handover, const struct mqtt_session *s,

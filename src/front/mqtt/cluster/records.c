@@ -233,6 +233,8 @@ publish_subscription(struct mqtt_server *mqtt, struct mqtt_session *s, struct su
         render(body, STR(",\"no_local\":true"));
     if (w->retain_as_published)
         render(body, STR(",\"retain_as_published\":true"));
+    if (w->refuses_retained)
+        render(body, STR(",\"refuses_retained\":true"));
     if (w->id > 0) {
         render(body, STR(",\"id\":"));
         render_u64(body, w->id);

@@ -1,6 +1,8 @@
 #include "front/mqtt/cluster/rival.h"
 
+#include "core/types/vector.h"
 #include "front/cluster.h"
+#include "front/mqtt/cluster/adopt.h"
 #include "front/mqtt/cluster/old_disk.h"
 #include "front/mqtt/mqtt.h"
 
@@ -47,16 +49,35 @@ mqtt_rival_note(struct mqtt_session *s, const struct record *r)
         ((struct mqtt_conn *)conn_state(s->conn))->rival_at = server_now(s->server);
 }
 
+/* The client has been served on the other side of a cut as well, if one of the two copies is a
+ * fork.  That side may have repeated old states, and lacked the newer ones. */
+static void
+repair_states(struct mqtt_session *s, const struct record *r)
+{
+    struct session_record theirs;
+    struct vector         settled;
+    if (r->ended || s->is_lent || !(s->connected_in_partition || s->is_restored) ||
+        !mqtt_record_parse(r, &theirs) || !(s->is_forked || theirs.is_forked))
+        return;
+    vector_init(&settled);
+    if (!mqtt_record_position(s->server, r, &settled))
+        vector_reset(&settled);
+    mqtt_retained_repeat(s, &settled);
+    vector_fini(&settled);
+}
+
 void
 mqtt_server_on_session_record(struct mqtt_server *mqtt, const struct record *r)
 {
     struct mqtt_session *s          = mqtt_records_find_session(mqtt, r->key);
     bool                 is_foreign = !str_eq(r->origin, server_origin(mqtt->server));
     mqtt->records.has_foreign_sessions |= is_foreign;
-    if (s && is_foreign)
+    if (s && is_foreign) {
         mqtt_rival_note(s, r);
-    else if (s)
+        repair_states(s, r);
+    } else if (s) {
         mqtt_old_disk_on_record(s, r);
+    }
 }
 
 /* ---- acting on it ---- */

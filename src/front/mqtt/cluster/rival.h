@@ -21,7 +21,11 @@
  * came here, or only because its stale copy expired.  So a session whose client last resumed it
  * here during a cut is reclaimed, not ended, unless the client is connected to another broker.
  * The exception ends when all brokers have been in touch for 10 s, and this one lacks none of their
- * messages: an end that arrives after that is later than the connection. */
+ * messages: an end that arrives after that is later than the connection.
+ *
+ * A rival's record also shows that the client has crossed a cut.  Suppose that it got the states 1
+ * and 2 here, and then got 1 again on the other side, which lacked 2.  The copy here has nothing
+ * new for it.  So the client gets the retained messages that lie after the rival's position. */
 #ifndef FRONT_MQTT_CLUSTER_RIVAL_H
 #define FRONT_MQTT_CLUSTER_RIVAL_H
 

@@ -113,6 +113,7 @@ restore_subscription(struct mqtt_session *s, struct str filter, struct str row)
     w->qos                     = flags & FILTER_QOS;
     w->no_local                = flags & FILTER_NO_LOCAL;
     w->retain_as_published     = flags & FILTER_RETAIN_AS_PUBLISHED;
+    w->refuses_retained        = flags & FILTER_REFUSES_RETAINED;
     w->id                      = (uint32_t)mqtt_field_get(&row);
     w->lsn                     = mqtt_field_get(&row);
     if (!is_shared) {
@@ -124,7 +125,7 @@ restore_subscription(struct mqtt_session *s, struct str filter, struct str row)
     if (is_shared)
         mqtt_share_rejoin(s, filter);
     else if (flags & FILTER_WANTS_RETAINED && s->resends_retained)
-        mqtt_retained_request(s, w, w->lsn);
+        mqtt_retained_request(s, w, w->lsn > s->lsn ? w->lsn : s->lsn);
 }
 
 void

@@ -370,6 +370,7 @@ mqtt_save_subscription(struct mqtt_session *s, const struct subscription *w)
     buf_reset(b);
     mqtt_field_put(b, w->qos | (w->no_local ? FILTER_NO_LOCAL : 0u) |
                           (w->retain_as_published ? FILTER_RETAIN_AS_PUBLISHED : 0u) |
+                          (w->refuses_retained ? FILTER_REFUSES_RETAINED : 0u) |
                           (w->retained_upto > 0 ? FILTER_WANTS_RETAINED : 0u));
     mqtt_field_put(b, w->id);
     mqtt_field_put(b, w->lsn);

@@ -92,6 +92,7 @@ enum {
     FILTER_NO_LOCAL            = 4,
     FILTER_RETAIN_AS_PUBLISHED = 8,
     FILTER_WANTS_RETAINED      = 16,
+    FILTER_REFUSES_RETAINED    = 32,
 };
 
 /* Flags of a message in flight.  A session's row stores the flags and the message's share in one

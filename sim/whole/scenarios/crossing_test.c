@@ -1,0 +1,111 @@
+/* A subscriber that crosses a network cut and returns ends with the true state of each topic. */
+#include "sim/whole/scenarios/kit.h"
+
+/* The board gets "online" and then "asleep" from A, which is cut off in between.  It visits B,
+ * which repeats "online".  Then it returns to A, which has nothing new for it. */
+static struct actor *
+visit_other_side(const char *subscription)
+{
+    start_cluster(2);
+    struct actor *lamp  = connects(A, "client=lamp clean");
+    struct actor *board = connects(A, "client=board expiry=3600");
+    publishes(lamp, "topic=state/door payload=shut qos=1 retain");
+    subscribes(board, "filter=state/# qos=1 %s", subscription);
+    acknowledges(board, true);
+    world_run_for(3000);
+    disconnects(board);
+    publishes(lamp, "topic=state/lamp payload=online qos=1 retain");
+    world_run_for(3000);
+
+    net_isolate(1 << A);
+    forgets_payloads(board);
+    reconnects(board, A, "present=1");
+    publishes(lamp, "topic=state/lamp payload=asleep qos=1 retain");
+    world_run_for(1000);
+    expect_text(payloads(board), "online asleep");
+    reconnects(board, B, "present=1");
+    expect_within(5000, is_text(payloads(board), "online asleep online"));
+    reconnects(board, A, "present=1");
+    world_run_for(3000);
+    expect_text(payloads(board), "online asleep online");
+    forgets_payloads(board);
+    return board;
+}
+
+/* The board would show "online" for ever.  The door's state is not in doubt, so it is not sent. */
+SCENARIO(a_subscriber_that_has_returned_gets_the_true_state)
+{
+    struct actor *board = visit_other_side("");
+    acknowledges(board, false);
+    net_heal_all();
+    accepts(board, "topic=state/lamp payload=asleep retain=1");
+    receives_nothing(board, 20000);
+}
+
+SCENARIO(a_subscriber_that_is_away_when_the_cut_ends_gets_the_true_state)
+{
+    struct actor *board = visit_other_side("");
+    disconnects(board);
+    net_heal_all();
+    await_cluster();
+    world_run_for(3000);
+    reconnects(board, A, "present=1");
+    expect_within(5000, is_text(payloads(board), "asleep"));
+}
+
+SCENARIO(a_restart_does_not_cancel_the_true_state)
+{
+    struct actor *board = visit_other_side("");
+    disconnects(board);
+    net_heal_all();
+    await_cluster();
+    world_run_for(3000);
+    stop_broker(A);
+    start_broker(A);
+    reconnects(board, A, "present=1");
+    expect_within(5000, is_text(payloads(board), "shut asleep"));
+}
+
+/* Only the broker that has noticed the crossing knows which states are in doubt. */
+SCENARIO(a_subscriber_that_moves_on_after_the_cut_gets_all_states)
+{
+    struct actor *board = visit_other_side("");
+    disconnects(board);
+    net_heal_all();
+    await_cluster();
+    world_run_for(3000);
+    reconnects(board, B, "present=1");
+    expect_within(5000, is_text(payloads(board), "shut asleep"));
+}
+
+/* Such a client may take each message for a command, and must not get old ones. */
+SCENARIO(a_subscriber_that_wants_no_retained_messages_gets_none)
+{
+    struct actor *board = visit_other_side("retain_handling=2");
+    disconnects(board);
+    stop_broker(A);
+    start_broker(A);
+    net_heal_all();
+    await_cluster();
+    world_run_for(3000);
+    reconnects(board, B, "present=1");
+    world_run_for(5000);
+    expect_text(payloads(board), "");
+}
+
+/* A client that stays on its side has missed nothing, and has seen nothing twice. */
+SCENARIO(a_subscriber_that_stays_on_its_side_gets_no_state_again)
+{
+    start_cluster(2);
+    struct actor *board = connects(A, "client=board expiry=3600");
+    subscribes(board, "filter=state/# qos=1");
+    world_run_for(3000);
+    net_isolate(1 << A);
+    reconnects(board, A, "present=1");
+    expect_http(201, A, "POST /topics/state/lamp\nHearsay-Retain: 1", "asleep");
+    accepts(board, "payload=asleep");
+    net_heal_all();
+    receives_nothing(board, 20000);
+}
+
+SCENARIOS_MAIN
