@@ -126,6 +126,15 @@ uint64_t mqtt_server_scan_from(const struct mqtt_server *mqtt, struct str *text)
  * id already. */
 void mqtt_server_restore_publish(void *mqtt, uint64_t lsn, const struct msg *m, uint64_t lamport);
 
+/* The previous process may have stored a state message of another broker, and ended before it had
+ * compared that message with its own (front/mqtt/cluster/last_state.h).  Returns the lsn from which
+ * the server scans the log for such messages, or 0 if no scan is needed. */
+uint64_t mqtt_server_scan_states_from(const struct mqtt_server *mqtt);
+
+/* Called for each message of that scan that comes from another broker, and whose headers contain
+ * MQTT_STATE_LINE.  `mqtt` is the struct mqtt_server. */
+void mqtt_server_recall_state(void *mqtt, uint64_t lsn, const struct msg *m, uint64_t lamport);
+
 /* The key prefix of the records of sessions and their subscriptions. */
 #define MQTT_RECORDS "mqtt/"
 

@@ -559,6 +559,11 @@ recall_sessions(struct server *s)
     search.lsn                  = mqtt_server_scan_from(s->mqtt, &search.text);
     if (e == ERR_OK && search.lsn > 0)
         e = store_find_headers(s->embedded->store, &search, mqtt_server_restore_publish, s->mqtt);
+    search.lsn          = mqtt_server_scan_states_from(s->mqtt);
+    search.text         = STR(MQTT_STATE_LINE);
+    search.wants_others = true;
+    if (e == ERR_OK && search.lsn > 0)
+        e = store_find_headers(s->embedded->store, &search, mqtt_server_recall_state, s->mqtt);
     if (e == ERR_OK)
         e = store_promises_audit(s->embedded->store, STR(MQTT_RECORDS), recall_record, s);
     if (e == ERR_OK)

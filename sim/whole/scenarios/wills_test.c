@@ -199,6 +199,31 @@ SCENARIO(a_crash_just_after_a_repair_sends_the_will_once)
     expect_text(stored(B, "state"), "online offline online offline");
 }
 
+/* A goes down when it has stored an outdated state, and before it has noted that a repair is due.
+ * Its readers would be left with that state. */
+SCENARIO(a_crash_just_before_a_repair_does_not_cancel_it)
+{
+    start_cluster(2);
+    net_isolate(1u << A);
+    disconnects(lamp_connects(B, "clean"));
+    struct actor *lamp = lamp_connects(A, "clean");
+    publishes(lamp, "topic=state payload=asleep qos=1 retain");
+    disconnects(lamp);
+    world_run_for(2000);
+    disk_set_slow(A, 0, 200);
+    net_heal_all();
+    expect_within(PATIENCE_MS, is_text(stored(A, "state"), "online asleep online"));
+    machine_kill(A);
+    disk_set_slow(A, 0, 0);
+    start_broker(A);
+    expect_within(PATIENCE_MS, is_text(stored(A, "state"), "online asleep online asleep"));
+    world_run_for(2000);
+    stop_broker(A);
+    start_broker(A);
+    world_run_for(15000);
+    expect_text(stored(A, "state"), "online asleep online asleep");
+}
+
 /* A coordinator that wakes up would take the other brokers for dead, and send their wills. */
 SCENARIO(a_paused_coordinator_sends_no_false_will)
 {
@@ -678,6 +703,23 @@ SCENARIO(a_delayed_will_is_saved_with_its_session)
     expect_text(stored(A, "state"), "");
 }
 
+/* The saved session would still have the time at which the client had left before, and the delay
+ * would count from then. */
+SCENARIO(the_delay_of_a_will_does_not_count_from_an_earlier_connection)
+{
+    start_cluster(1);
+    struct actor *lamp = connects(A, LAMP " expiry=3600 will_delay=60");
+    resets(lamp);
+    world_run_for(50000);
+    reconnects(lamp, A, "present=1");
+    subscribes(connects(A, "client=other expiry=3600"), "filter=other qos=1");
+    machine_kill(A);
+    start_broker(A);
+    world_run_for(55000);
+    expect_text(stored(A, "state"), "");
+    expect_within(10000, is_text(stored(A, "state"), "offline"));
+}
+
 /* A new broker begins with low stamps, so an old will would win against a birth there. */
 SCENARIO(a_will_of_a_lone_broker_yields_to_a_birth_at_a_new_one)
 {
@@ -802,6 +844,41 @@ SCENARIO(a_will_that_outlasts_a_full_disk_and_a_stop_is_sent_once)
     lamp_connects(A, "clean");
     world_run_for(15000);
     expect_text(stored(A, "state"), "online offline online");
+}
+
+/* When the disk works again, the broker goes on refusing messages for a moment. */
+static void
+lose_lamp_while_disk_fails(void)
+{
+    start_cluster(2);
+    struct actor *lamp = lamp_connects(A, "clean");
+    world_run_for(1000);
+    disk_set_failing(A, 100);
+    expect_http(503, A, "POST /topics/other", "x");
+    resets(lamp);
+    world_run_for(3000);
+    disk_set_failing(A, 0);
+}
+
+/* The stop would delete the will's record, and leave the will only on the broker's own disk. */
+SCENARIO(a_will_that_waits_for_the_disk_survives_its_loss)
+{
+    lose_lamp_while_disk_fails();
+    stop_broker(A);
+    disk_erase(A);
+    start_broker(A);
+    expect_within(30000, is_text(stored(B, "state"), "online offline"));
+}
+
+/* A record that stayed would make the client's next broker send the will again. */
+SCENARIO(a_will_that_has_waited_for_the_disk_loses_its_record)
+{
+    lose_lamp_while_disk_fails();
+    expect_within(30000, is_text(stored(B, "state"), "online offline"));
+    world_run_for(500);
+    lamp_connects(B, "clean");
+    world_run_for(15000);
+    expect_text(stored(B, "state"), "online offline online");
 }
 
 /* A takeover would send a will from a backup again, before the broker has checked its record.  The

@@ -222,6 +222,7 @@ mqtt_session_on_will_sent(struct mqtt_session *s, enum err err)
 {
     if (!s->claim || err != ERR_OK) /* a claim sees to it that an accepted will is stored */
         mqtt_last_state_on_will(server_mqtt(s->server), s->client, s->will, err);
+    mqtt_last_state_adopt_will_record(s);
     mqtt_will_delete_record(s, err == ERR_OK);
     mqtt_last_state_adopt_will_row(s);
     mqtt_save_drop_will(s, err == ERR_OK);

@@ -28,6 +28,8 @@ enum {
     /* A last state is kept until all brokers have been reachable for this long. */
     KEEP_MS        = 60000,
     KEPT_BYTES_MAX = 32 << 20,
+    /* The start scans so many messages at most.  It is looking for those of the last second. */
+    SCAN_MESSAGES_MAX = 100000,
 };
 
 /* Higher ranks come from absurd clocks.  They are ignored, so that no rank overflows. */
@@ -43,10 +45,13 @@ enum repair {
 
 /* The last state message of a connection that has ended. */
 struct last_state {
-    uint64_t            hash;    /* of the client id */
-    struct str          client;  /* in the same allocation */
-    struct stored_will *message; /* a will or a birth; its `rank` is that of the message itself */
-    uint64_t            will_id; /* of a will that is held; otherwise 0 */
+    uint64_t            hash;      /* of the client id */
+    struct str          client;    /* in the same allocation */
+    struct stored_will *message;   /* a will or a birth; its `rank` is that of the message itself */
+    uint64_t            will_id;   /* of a will that is held; otherwise 0 */
+    uint64_t            record_id; /* see mqtt_last_state_adopt_will_record(); otherwise 0 */
+    /* Of a restored state: the messages before this lsn have been compared with it; 0: unknown. */
+    uint64_t compared_lsn;
     /* The message's number in struct own_publishes while the state is in the list `storing`. */
     uint64_t    publish_count;
     enum repair repair;
@@ -187,8 +192,17 @@ release_will_row(struct mqtt_server *mqtt, struct last_state *state)
 }
 
 static void
+release_will_record(struct mqtt_server *mqtt, struct last_state *state, bool is_sent)
+{
+    if (state->record_id != 0)
+        mqtt_wills_delete_record(mqtt, state->hash, state->record_id, is_sent);
+    state->record_id = 0;
+}
+
+static void
 forget_state(struct mqtt_server *mqtt, struct last_state *state)
 {
+    release_will_record(mqtt, state, false);
     release_will_row(mqtt, state);
     if (state->is_saved)
         mqtt_save_last_state(mqtt, state->client, STR(""));
@@ -240,6 +254,7 @@ save_state(struct mqtt_server *mqtt, struct last_state *state)
     mqtt_field_put_text(&row, m->headers);
     mqtt_field_put_text(&row, m->body);
     mqtt_field_put_text(&row, m->user);
+    mqtt_field_put(&row, server_lsn(mqtt->server));
     mqtt_save_last_state(mqtt, state->client, buf_str(&row));
     buf_fini(&row);
     state->is_saved = true;
@@ -286,6 +301,7 @@ mqtt_last_state_restore(struct mqtt_server *mqtt, struct str client, struct str 
     struct last_state *state = add_state(mqtt, client, &m);
     state->is_saved          = true;
     state->will_id           = will_id;
+    state->compared_lsn      = mqtt_field_get(&row); /* missing in rows of older releases */
     mqtt_rank_observe(mqtt, m.rank);
     if (repair != REPAIR_NONE)
         set_repair(mqtt, state, repair == REPAIR_HELD ? REPAIR_HELD : REPAIR_DUE);
@@ -431,6 +447,7 @@ mqtt_last_state_will_args(struct mqtt_server *mqtt, uint64_t client, const struc
 static void
 on_published(struct mqtt_server *mqtt, struct last_state *state)
 {
+    release_will_record(mqtt, state, true);
     state->will_id       = 0;
     state->publish_count = server_own_publishes(mqtt->server).taken;
     state->repair        = REPAIR_NONE;
@@ -452,6 +469,24 @@ mqtt_last_states_save_stored(struct mqtt_server *mqtt)
         set_repair(mqtt, state, is_lost ? REPAIR_DUE : state->repair);
         release_will_row(mqtt, state);
     }
+}
+
+void
+mqtt_last_state_adopt_will_record(struct mqtt_session *s)
+{
+    struct last_state *state = find_state(server_mqtt(s->server), s->hash);
+    if (!state || !s->has_will_record || state->repair != REPAIR_DUE ||
+        !mqtt_ranks_are_of_one_connection(state->message->rank, s->will->rank))
+        return;
+    state->record_id   = s->will_id;
+    s->has_will_record = false;
+}
+
+bool
+mqtt_last_state_has_will_record(const struct mqtt_server *mqtt, uint64_t client, uint64_t will_id)
+{
+    const struct last_state *state = find_state(mqtt, client);
+    return state && will_id != 0 && state->record_id == will_id;
 }
 
 void
@@ -600,6 +635,32 @@ mqtt_server_on_state_message(struct mqtt_server *mqtt, struct str topic, struct 
         compare_with_state(mqtt, state, rank);
 }
 
+uint64_t
+mqtt_server_scan_states_from(const struct mqtt_server *mqtt)
+{
+    const struct list *all  = &mqtt->last_states.all;
+    uint64_t           head = server_lsn(mqtt->server), from = UINT64_MAX;
+    for (struct list *at = all->next; at != all; at = at->next) {
+        uint64_t lsn = LIST_OF(at, struct last_state, in_all)->compared_lsn;
+        from         = lsn > 0 && lsn < from ? lsn : from;
+    }
+    if (from == UINT64_MAX)
+        return 0;
+    return from + SCAN_MESSAGES_MAX < head ? head - SCAN_MESSAGES_MAX : from;
+}
+
+void
+mqtt_server_recall_state(void *mqtt, uint64_t lsn, const struct msg *m, uint64_t lamport)
+{
+    uint64_t           client, rank = read_state_line(m->headers, &client);
+    struct last_state *state = rank != 0 ? find_state_on_topic(mqtt, client, m->topic) : NULL;
+    (void)lamport;
+    if (!state || state->compared_lsn == 0 || lsn < state->compared_lsn)
+        return;
+    mqtt_rank_observe(mqtt, rank);
+    compare_with_state(mqtt, state, rank);
+}
+
 bool
 mqtt_last_state_is_known(const struct mqtt_server *mqtt, uint64_t client)
 {
@@ -623,7 +684,7 @@ void
 mqtt_last_state_on_will_resolved(struct mqtt_server *mqtt, uint64_t client, uint64_t will_id)
 {
     struct last_state *state = find_state(mqtt, client);
-    if (state && state->will_id == will_id)
+    if (state && (state->will_id == will_id || state->record_id == will_id))
         forget_state(mqtt, state);
 }
 

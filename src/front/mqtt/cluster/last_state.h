@@ -34,7 +34,8 @@
  * While a client is connected, its state is the birth in its session.  Afterwards the broker keeps
  * the last state message in a struct last_state and on its disk, until all brokers have been
  * reachable for a minute.  Beyond mqtt_limits.clients of these, or 32 MiB, it forgets the oldest.
- * A will that the disk has refused waits in the same place.
+ * A will that the disk has refused waits in the same place.  At its start, the broker compares
+ * these states with the messages that its previous process has stored last.
  *
  * A broker without peers ranks its connections too, because it may meet one.  But unless it has
  * forgotten a member, it leaves the line out of births, and saves only those last states that it
@@ -124,6 +125,13 @@ struct publish_args mqtt_last_state_will_args(struct mqtt_server *mqtt, uint64_t
  * commit fails, the broker publishes the will later. */
 void mqtt_last_state_on_will(struct mqtt_server *mqtt, struct str client,
                              const struct stored_will *will, enum err err);
+/* Call this after mqtt_last_state_on_will() for a session.  If the will has yet to be published,
+ * its record passes to the last state, which deletes it afterwards.  So the will survives the loss
+ * of a disk that had no room for it. */
+void mqtt_last_state_adopt_will_record(struct mqtt_session *s);
+/* Returns true if the client's last state holds the record of the will with this id. */
+bool mqtt_last_state_has_will_record(const struct mqtt_server *mqtt, uint64_t client,
+                                     uint64_t will_id);
 /* Call this when the session's will was published.  A row can reach the disk before a message that
  * was published earlier, so the last state deletes the will's row only when the message is stored.
  */

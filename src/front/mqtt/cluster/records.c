@@ -381,13 +381,7 @@ mqtt_records_drop_subscription(struct mqtt_session *s, struct str filter)
 }
 
 void
-mqtt_records_remember_deletion(const struct mqtt_session *s, uint64_t id)
-{
-    mqtt_records_remember_deletion_of(server_mqtt(s->server), s->hash, id);
-}
-
-void
-mqtt_records_remember_deletion_of(struct mqtt_server *mqtt, uint64_t client, uint64_t id)
+mqtt_records_remember_deletion(struct mqtt_server *mqtt, uint64_t client, uint64_t id)
 {
     struct mqtt_records *p                       = &mqtt->records;
     p->end_is_recent_until[client % RECENT_ENDS] = mono_after(server_now(mqtt->server), RECENT_MS);
@@ -426,7 +420,7 @@ mqtt_records_end_session(struct mqtt_session *s)
         return;
     size_t from = mqtt->records.deletions.n;
     write_line(&mqtt->records.deletions, STR(RECORD_ENDS_LINE), s, STR(""));
-    mqtt_records_remember_deletion(s, s->id);
+    mqtt_records_remember_deletion(mqtt, s->hash, s->id);
     save_deletion(mqtt, from);
 }
 
@@ -526,7 +520,7 @@ mqtt_records_delete_session(struct mqtt_server *mqtt, struct str key)
     render(&mqtt->records.deletions, STR(RECORD_ENDS_LINE));
     render(&mqtt->records.deletions, key);
     render(&mqtt->records.deletions, STR("\n"));
-    mqtt_records_remember_deletion_of(mqtt, parse_hex(key, STR(MQTT_RECORDS).n), parse_id(key));
+    mqtt_records_remember_deletion(mqtt, parse_hex(key, STR(MQTT_RECORDS).n), parse_id(key));
     save_deletion(mqtt, from);
 }
 

@@ -139,12 +139,10 @@ void mqtt_records_delete(struct mqtt_server *mqtt, struct str key);
 /* Publishes all scheduled deletions at once, regardless of the rate limit and of older releases.
  * Returns false if the log did not take all of them; the rest stay scheduled. */
 bool mqtt_records_flush_deletions(struct mqtt_server *mqtt);
-/* Remembers that the record of this session, or of its will, is being deleted, for
- * mqtt_records_is_being_deleted() and mqtt_records_has_recent_deletion().  `id` is the ID in that
- * record's key.  The function itself deletes nothing. */
-void mqtt_records_remember_deletion(const struct mqtt_session *s, uint64_t id);
-/* The same for a client that may have no session here; `client` is the hash of its id. */
-void mqtt_records_remember_deletion_of(struct mqtt_server *mqtt, uint64_t client, uint64_t id);
+/* Remembers that the record of a session or will is being deleted, for
+ * mqtt_records_is_being_deleted() and mqtt_records_has_recent_deletion().  `client` and `id` are
+ * the CLIENT and the ID in that record's key.  The function itself deletes nothing. */
+void mqtt_records_remember_deletion(struct mqtt_server *mqtt, uint64_t client, uint64_t id);
 /* Does `key` belong to a will or session whose ID was passed to mqtt_records_remember_deletion()?
  * A read may still find the record until the deletion is on disk.  An ID is remembered until a
  * later one displaces it from its table entry; the function then returns false for it. */

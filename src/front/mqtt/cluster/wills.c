@@ -32,12 +32,12 @@ enum {
 /* ---- records ---- */
 
 static void
-write_line(struct buf *out, const struct mqtt_session *s)
+write_line(struct buf *out, uint64_t client, uint64_t id)
 {
     render(out, STR(RECORD_LINE MQTT_WILLS));
-    mqtt_render_id(out, s->hash);
+    mqtt_render_id(out, client);
     render(out, STR("/"));
-    mqtt_render_id(out, s->will_id);
+    mqtt_render_id(out, id);
     render(out, STR("\n"));
 }
 
@@ -92,7 +92,7 @@ publish_will_record(struct mqtt_server *mqtt, struct mqtt_session *s)
     struct stored_will *w = s->will;
     buf_reset(line);
     buf_reset(body);
-    write_line(line, s);
+    write_line(line, s->hash, s->will_id);
     render(body, STR(RANK_MEMBER));
     mqtt_render_id(body, w->rank);
     render(body, STR("\",\"by\":\""));
@@ -140,17 +140,21 @@ mqtt_will_flush_record(struct mqtt_session *s)
 }
 
 void
+mqtt_wills_delete_record(struct mqtt_server *mqtt, uint64_t client, uint64_t id, bool is_sent)
+{
+    write_line(&mqtt->records.deletions, client, id);
+    if (is_sent)
+        render(&mqtt->records.deletions, STR(WILL_SENT_LINE));
+    mqtt_records_remember_deletion(mqtt, client, id);
+    mqtt_records_schedule(mqtt);
+}
+
+void
 mqtt_will_delete_record(struct mqtt_session *s, bool is_sent)
 {
-    struct mqtt_server *mqtt = server_mqtt(s->server);
     list_remove(&s->will_link);
-    if (s->has_will_record) {
-        write_line(&mqtt->records.deletions, s);
-        if (is_sent)
-            render(&mqtt->records.deletions, STR(WILL_SENT_LINE));
-        mqtt_records_remember_deletion(s, s->will_id);
-        mqtt_records_schedule(mqtt);
-    }
+    if (s->has_will_record)
+        mqtt_wills_delete_record(server_mqtt(s->server), s->hash, s->will_id, is_sent);
     s->will_id         = 0;
     s->has_will_record = false;
 }
@@ -355,7 +359,7 @@ delete_record(struct mqtt_server *mqtt, const struct record *r, bool is_sent)
     mqtt_records_delete(mqtt, r->key);
     if (is_sent)
         render(&mqtt->records.deletions, STR(WILL_SENT_LINE));
-    mqtt_records_remember_deletion_of(mqtt, client, id);
+    mqtt_records_remember_deletion(mqtt, client, id);
 }
 
 /* Publishes the will, if its user still may, and deletes its record.  Returns false if the log
@@ -386,11 +390,19 @@ is_will(const struct record *r)
     return str_starts(r->key, STR(MQTT_WILLS));
 }
 
-/* Returns true if a session here holds the record's will, or has just sent or discarded it. */
+/* Returns true if a session or a last state here holds the record's will. */
+static bool
+is_held_here(const struct mqtt_server *mqtt, const struct record *r)
+{
+    uint64_t client, id = read_key(r->key, &client);
+    return find_session_of_will(mqtt, r->key) || mqtt_last_state_has_will_record(mqtt, client, id);
+}
+
+/* Returns true if this broker holds the record's will, or has just sent or discarded it. */
 static bool
 is_handled_here(const struct mqtt_server *mqtt, const struct record *r)
 {
-    return find_session_of_will(mqtt, r->key) || mqtt_records_is_being_deleted(mqtt, r->key);
+    return is_held_here(mqtt, r) || mqtt_records_is_being_deleted(mqtt, r->key);
 }
 
 /* Like read_will(), but also returns false if this process has written the record.  Its session
@@ -518,7 +530,7 @@ send_due_wills(struct mqtt_server *mqtt, const struct record_set *records)
         const struct record *r      = &records->row[i];
         bool                 is_own = str_eq(r->origin, server_origin(mqtt->server));
         struct parsed_will   f      = {0};
-        if (is_own ? find_session_of_will(mqtt, r->key) != NULL
+        if (is_own ? is_held_here(mqtt, r)
                    : !leads || !server_is_lost(mqtt->server, r->origin, LOST_MS))
             continue;
         bool is_resolved = !read_unresolved_will(mqtt, r, &f) || is_handled_here(mqtt, r);
@@ -548,7 +560,7 @@ find_missing_records(struct mqtt_server *mqtt, const struct record_set *records)
             s->will->record_publish_count > mqtt->wills.answered_at_scan)
             continue;
         buf_reset(line);
-        write_line(line, s);
+        write_line(line, s->hash, s->will_id);
         if (record_set_find(records, str_cut(buf_str(line), STR(RECORD_LINE).n, line->n - 1)))
             continue;
         uint64_t count = s->will->record_publish_count;

@@ -84,6 +84,8 @@ bool mqtt_will_flush_record(struct mqtt_session *s);
  * session without a will.  `is_sent` tells the other brokers that the will was published, and not
  * just discarded. */
 void mqtt_will_delete_record(struct mqtt_session *s, bool is_sent);
+/* Schedules the deletion of the record of the will with this id; `client` is the client's hash. */
+void mqtt_wills_delete_record(struct mqtt_server *mqtt, uint64_t client, uint64_t id, bool is_sent);
 /* Returns the earliest time at which this broker may send a will; usually that time has passed.
  * mqtt_wills_tick() calls the function each second, so a longer pause between two calls shows that
  * this process has stalled.  If the previous call was more than 2.5 s ago and the cluster has other

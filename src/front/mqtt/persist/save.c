@@ -411,8 +411,9 @@ mqtt_save_will(struct mqtt_session *s)
     add_row(mqtt, LOCAL_STATE_PUT, make_key(&mqtt->saver, SAVED_WILL, s->client, STR("")),
             buf_str(b));
     s->has_saved_will = true;
-    /* Without its session, a restored will would be due at once (MQTT-3.1.2-8). */
-    if (w->delay_s > 0 && !s->is_saved)
+    /* Without its session, a restored will would be due at once (MQTT-3.1.2-8).  With an older row
+     * of the session, the delay would count from the end of an earlier connection. */
+    if (w->delay_s > 0)
         mqtt_save_now(s);
 }
 
