@@ -300,6 +300,13 @@ fill_disk(void)
 }
 
 static void
+stop_with_full_disk(void)
+{
+    fill_disk();
+    stop();
+}
+
+static void
 crash_with_failing_disk(void)
 {
     add_fault(INCIDENT_FAILING_DISK, A, T - 100, T + 400);
@@ -357,6 +364,14 @@ cut_with_wrong_clock(void)
 }
 
 static void
+lose_disk_after_cut_with_wrong_clock(void)
+{
+    cut_with_wrong_clock();
+    add_fault(INCIDENT_STOP, A, T + 20200, T + 21000);
+    add_fault(INCIDENT_EMPTY_DISK, A, T + 20500, T + 20500);
+}
+
+static void
 set_retention(void)
 {
     h->has_retention = true;
@@ -380,6 +395,13 @@ flip_bit_while_peer_is_down(void)
 {
     add_fault(INCIDENT_FLIPPED_BIT, A, T + 1, T + 1);
     stop_peer_for_long();
+}
+
+static void
+cut_with_retention(void)
+{
+    cut();
+    set_retention();
 }
 
 static void
@@ -697,11 +719,27 @@ will_ignores_delay(void)
 }
 
 static void
+will_ignores_delay_after_start(void)
+{
+    struct connection *c = end_at(add_device(), ENDING_DROPPED, T);
+    c->will_delay_ms     = 30000;
+    send_will(c, A, T + 21000);
+}
+
+static void
 will_comes_twice(void)
 {
     struct connection *c = end_at(add_device(), ENDING_DROPPED, T);
     send_will(c, A, T + 1);
     send_will(c, B, T + 11000);
+}
+
+static void
+will_is_repeated_by_its_broker(void)
+{
+    struct connection *c = end_at(add_device(), ENDING_DROPPED, T);
+    send_will(c, A, T + 1);
+    send_will(c, A, T + 11000);
 }
 
 static void
@@ -794,6 +832,16 @@ watcher_gets_old_state(void)
     send_will(c, A, T + 1);
     deliver(c->will, watcher, T + 2);
     deliver(c->birth, move_at(watcher, T + 500), T + 3000);
+}
+
+static void
+watcher_gets_state_of_earlier_connection(void)
+{
+    struct connection *old = add_device(), *c = move_at(old, T + 100);
+    send_will(old, A, T + 101);
+    c->birth               = publish_by(c->client, MESSAGE_BIRTH, 1, T + 200);
+    c->client->state_at[A] = c->client->state_at[B] = c->birth;
+    deliver(old->will, subscribe_as(ROLE_WATCHER, B), T + 20100);
 }
 
 static void
@@ -1060,11 +1108,16 @@ static const struct damage damages[] = {
     EXCUSED(will_follows_disconnect, will_is_not_early, crash, false_will),
     EXCUSED(will_crosses_disconnect, will_is_not_early, crash_peer_with_acks, false_will),
     EXCUSED(will_ignores_delay, will_is_not_early, stop, will_at_stop),
+    EXCUSED(will_ignores_delay_after_start, will_is_not_early, stop_with_full_disk, will_at_stop),
+    NOT_EXCUSED(will_ignores_delay_after_start, will_is_not_early, stop),
     EXCUSED(will_comes_twice, will_is_sent_once, crash, will_sent_by_two),
     NOT_EXCUSED(will_comes_twice, will_is_sent_once, stop),
     EXCUSED(will_comes_twice, will_is_sent_once, stop_both, will_sent_by_two),
     EXCUSED(will_comes_twice, will_is_sent_once, restart_during_stop, will_sent_by_two),
     EXCUSED(will_follows_old_birth, will_is_sent_once, cut, will_repairs_state),
+    EXCUSED(will_is_repeated_by_its_broker, will_is_sent_once, cut_with_retention,
+            will_repairs_state),
+    NOT_EXCUSED(will_is_repeated_by_its_broker, will_is_sent_once, set_retention),
     EXCUSED(will_follows_fetched_state, will_is_sent_once, stop_peer_for_long, will_repairs_state),
     NOT_EXCUSED(states_differ, states_are_equal, flip_bit_with_retention),
     NOT_EXCUSED(old_state_is_missing, states_are_equal, flip_bit),
@@ -1074,7 +1127,10 @@ static const struct damage damages[] = {
     NOT_EXCUSED(old_will_replaces_birth, state_is_true, set_clock),
     NOT_EXCUSED(state_is_hidden, newcomer_sees_state, crash),
     NOT_EXCUSED(watcher_misses_will, watcher_sees_state, cut),
-    EXCUSED(watcher_gets_old_state, watcher_sees_state, crash, repeat_hides_state),
+    NOT_EXCUSED(watcher_gets_old_state, watcher_sees_state, crash),
+    EXCUSED(watcher_gets_state_of_earlier_connection, watcher_sees_state,
+            lose_disk_after_cut_with_wrong_clock, lost_with_disk),
+    NOT_EXCUSED(watcher_gets_state_of_earlier_connection, watcher_sees_state, cut_with_wrong_clock),
     FORBIDDEN(job_is_forgotten, job_is_finished),
     EXCUSED(done_job_comes_again, done_job_stays_done, crash, done_not_replicated),
     NOT_EXCUSED(done_job_comes_again, done_job_stays_done, stop),

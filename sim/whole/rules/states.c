@@ -53,23 +53,13 @@ has_lost_interest(const struct judge *j, const struct client *watcher)
     return false;
 }
 
-/* Did the watcher get `state` before `last`, whose broker could not know that state? */
+/* Was the watcher's last state lost with a disk, or the repair that should have followed it?  With
+ * wrong clocks, only the broker of an earlier connection may think that a repair is due. */
 static bool
-is_hidden_by_repeat(const struct judge *j, const struct message *state, const struct delivery *last)
+is_lost_with_disk(const struct judge *j, const struct client *device, const struct delivery *last)
 {
-    bool had_state = false;
-    if (!state || !last)
-        return false;
-    EACH_LINKED(delivery, d, state->deliveries)
-        had_state |=
-            d->connection->client == last->connection->client &&
-            d->connection != last->connection &&
-            timeline_spread(j->timeline, d->connection->broker, d->at, last->connection->broker,
-                            last->at, BOUND_repeat_hides_state) == SPREAD_HELD_UP;
-    EACH_LINKED(copy, c, state->copies)
-        if (c->origin == last->connection->broker && c->stored_at <= last->at)
-            return false;
-    return had_state;
+    return last && timeline_began(j->timeline, DISK_LOSSES, ANY_BROKER, last->at, NEVER) &&
+           (!last->message->copies || judge_may_seem_earlier(j, device->last));
 }
 
 static void
@@ -88,11 +78,7 @@ check_is_seen(struct judge *j, const struct client *device, const struct client 
                       device->name, text_or_none(state), LETTER(watcher->last->broker),
                       text_or_none(seen));
     else if (!judge_excuses(j, EXCEPTION_removed_by_retention, j->history->has_retention) &&
-             !judge_excuses(
-                 j, EXCEPTION_lost_with_disk,
-                 seen && !seen->copies &&
-                     timeline_began(j->timeline, DISK_LOSSES, ANY_BROKER, last->at, NEVER)) &&
-             !judge_excuses(j, EXCEPTION_repeat_hides_state, is_hidden_by_repeat(j, state, last)) &&
+             !judge_excuses(j, EXCEPTION_lost_with_disk, is_lost_with_disk(j, device, last)) &&
              !judge_excuses(j, EXCEPTION_session_change_not_replicated,
                             has_lost_interest(j, watcher)))
         judge_violate(j, RULE_watcher_sees_state, "%s has %s, but %s last got %s, from %c at %.3f",

@@ -153,6 +153,11 @@ check_is_not_early(struct judge *j, const struct connection *c, const struct cop
     bool        is_at_stop = sent->origin == c->broker &&
                       timeline_lasted(j->timeline, STOPS, 1u << c->broker, at, at) &&
                       (c->ending != ENDING_DISCONNECT || c->ended_at + LATENCY_MS > at);
+    /* A disk without room holds such a will back until a later process can publish it. */
+    is_at_stop |=
+        sent->origin == c->broker && c->ending != ENDING_DISCONNECT &&
+        timeline_lasted(j->timeline, STOPS, 1u << c->broker, c->ended_at, c->ended_at) &&
+        timeline_lasted(j->timeline, DISK_TROUBLES, 1u << c->broker, c->ended_at, c->ended_at);
     if (objection && !judge_excuses(j, EXCEPTION_will_at_stop, is_at_stop) &&
         !judge_excuses(j, EXCEPTION_false_will, is_unaware))
         judge_violate(j, RULE_will_is_not_early,
@@ -179,6 +184,10 @@ repairs_state(const struct judge *j, const struct copy *first, const struct copy
     const struct timeline *t = j->timeline;
     if (!judge_has_true_time(j, first) || !judge_has_true_time(j, second))
         return judge_was_unaware(j, first, second, 0);
+    /* Retention may have removed the other state, which is older than the will. */
+    if (j->history->has_retention && first->origin == second->origin &&
+        timeline_were_apart(t, first->stored_at, second->stored_at))
+        return true;
     EACH_ROW(copy, other, j->history, copies) {
         if (!other->message || other->message == first->message ||
             other->message->publisher != first->message->publisher)
