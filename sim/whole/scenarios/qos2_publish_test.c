@@ -386,35 +386,9 @@ SCENARIO(an_equal_publish_is_new_after_an_unsaved_pubrel)
     reuse_id_after_power_cut(100);
 }
 
-/* A stale session with a higher stamp would replace the one that knows of the publish. */
-SCENARIO(a_publish_is_stored_once_after_a_stale_session_has_won)
-{
-    start_cluster(2);
-    struct actor *meter = connects(A, "client=meter expiry=3600");
-    subscribes(meter, "filter=u qos=1");
-    world_run_for(2000);
-    stop_broker(A);
-    for (int i = 0; i < 30; i++)
-        expect_http(201, B, "POST /topics/other", "advances the clock of B");
-    reconnects(meter, B, "present=1");
-    publishes(meter, "topic=other payload=y qos=2");
-    stop_broker(B);
-    start_broker(A);
-    reconnects(meter, A, "present=1");
-    line_hold(line_of(meter), false, true);
-    sends(meter, "PUBLISH topic=t payload=x qos=2 id=7");
-    expect_within(PATIENCE_MS, is_text(stored(A, "t"), "x"));
-    stop_broker(A);
-    start_broker(A);
-    start_broker(B);
-    await_cluster();
-    repeats_publish(meter, A, "present=1");
-    expect_text(stored(A, "t"), "x");
-}
-
-/* The same would happen if the client had left its connection open, so that the broker yields the
- * session only when the client returns. */
-SCENARIO(a_publish_is_stored_once_after_an_open_connection_was_outranked)
+/* Gives the meter a session at B whose stamp is higher than any that A will use. */
+static struct actor *
+move_to_b_while_a_is_down(void)
 {
     start_cluster(2);
     struct actor *meter = connects(A, "client=meter expiry=3600");
@@ -423,13 +397,92 @@ SCENARIO(a_publish_is_stored_once_after_an_open_connection_was_outranked)
     stop_broker(A);
     advance_stamps(B);
     reconnects(meter, B, "present=1");
-    publishes(meter, "topic=other payload=y qos=2");
+    return meter;
+}
+
+static void
+return_to_a_while_b_is_down(struct actor *meter)
+{
     stop_broker(B);
     start_broker(A);
     reconnects(meter, A, "present=1");
+}
+
+/* A stores the publish, but its PUBREC does not reach the meter. */
+static void
+publish_without_answer(struct actor *meter)
+{
     line_hold(line_of(meter), false, true);
     sends(meter, "PUBLISH topic=t payload=x qos=2 id=7");
     expect_within(PATIENCE_MS, is_text(stored(A, "t"), "x"));
+}
+
+/* Afterwards only the disk of A knows of the publish, but the session at B has the higher stamp. */
+static struct actor *
+let_stale_session_win(void)
+{
+    struct actor *meter = move_to_b_while_a_is_down();
+    publishes(meter, "topic=other payload=y qos=2");
+    return_to_a_while_b_is_down(meter);
+    publish_without_answer(meter);
+    stop_broker(A);
+    start_broker(A);
+    start_broker(B);
+    await_cluster();
+    return meter;
+}
+
+/* A stale session with a higher stamp would replace the one that knows of the publish. */
+SCENARIO(a_publish_is_stored_once_after_a_stale_session_has_won)
+{
+    repeats_publish(let_stale_session_win(), A, "present=1");
+    expect_text(stored(A, "t"), "x");
+}
+
+/* Once the stale session has replaced the saved one, the broker would know of the publish only in
+ * memory. */
+SCENARIO(a_publish_is_stored_once_after_a_stale_session_has_won_and_a_restart)
+{
+    struct actor *meter = let_stale_session_win();
+    reconnects(meter, A, "present=1");
+    world_run_for(70000);
+    machine_kill(A);
+    start_broker(A);
+    repeats_publish(meter, A, "present=1");
+    expect_text(stored(A, "t"), "x");
+}
+
+/* The first repeat would make the broker forget the other publishes, although the connection ends
+ * before the client has repeated those. */
+SCENARIO(a_publish_is_stored_once_after_a_stale_session_has_won_and_another_repeat)
+{
+    struct actor *meter = move_to_b_while_a_is_down();
+    return_to_a_while_b_is_down(meter);
+    line_hold(line_of(meter), false, true);
+    sends(meter, "PUBLISH topic=other payload=y qos=2 id=6");
+    publish_without_answer(meter);
+    stop_broker(A);
+    start_broker(A);
+    start_broker(B);
+    await_cluster();
+    reconnects(meter, A, "present=1");
+    sends(meter, "PUBLISH topic=other payload=y qos=2 id=6 dup=1");
+    receives(meter, "PUBREC id=6");
+    world_run_for(70000);
+    machine_kill(A);
+    start_broker(A);
+    repeats_publish(meter, A, "present=1");
+    expect_text(stored(A, "t"), "x");
+}
+
+/* The stale session would also win if the client had left its connection open, so that the broker
+ * yields the session only when the client returns. */
+SCENARIO(a_publish_is_stored_once_after_an_open_connection_was_outranked)
+{
+    struct actor *meter = move_to_b_while_a_is_down();
+    publishes(meter, "topic=other payload=y qos=2");
+    return_to_a_while_b_is_down(meter);
+    publish_without_answer(meter);
     vanishes(meter);
     start_broker(B);
     await_cluster();
@@ -441,23 +494,13 @@ SCENARIO(a_publish_is_stored_once_after_an_open_connection_was_outranked)
  * of the later publish. */
 SCENARIO(a_stale_session_that_wins_does_not_hide_a_reused_identifier)
 {
-    start_cluster(2);
-    struct actor *meter = connects(A, "client=meter expiry=3600");
-    subscribes(meter, "filter=u qos=1");
-    world_run_for(2000);
-    stop_broker(A);
-    advance_stamps(B);
-    reconnects(meter, B, "present=1");
+    struct actor *meter = move_to_b_while_a_is_down();
     sends(meter, "PUBLISH topic=other payload=y qos=2 id=7");
     receives(meter, "PUBREC id=7");
-    stop_broker(B);
-    start_broker(A);
-    reconnects(meter, A, "present=1");
+    return_to_a_while_b_is_down(meter);
     sends(meter, "PUBREL id=7");
     receives(meter, "PUBCOMP id=7");
-    line_hold(line_of(meter), false, true);
-    sends(meter, "PUBLISH topic=t payload=x qos=2 id=7");
-    expect_within(PATIENCE_MS, is_text(stored(A, "t"), "x"));
+    publish_without_answer(meter);
     closes(meter);
     start_broker(B);
     await_cluster();

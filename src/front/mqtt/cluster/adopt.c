@@ -622,6 +622,16 @@ merge_other_sessions(struct conn *c, struct mqtt_session *own, const struct reco
     mqtt_save_now(own);
 }
 
+/* Makes room for another copy of the session.  `own` may be NULL. */
+static void
+discard_copy(struct mqtt_session *own)
+{
+    if (!own)
+        return;
+    mqtt_dedup_on_replaced(own);
+    mqtt_session_forget(own);
+}
+
 bool
 mqtt_adopt_session(struct conn *c, struct str client, const struct taken *taken, bool is_complete)
 {
@@ -634,8 +644,7 @@ mqtt_adopt_session(struct conn *c, struct str client, const struct taken *taken,
         uint64_t limit   = mqtt_dedup_stamp_limit(own);
         /* A copy does not know which QoS 0 messages the client got here just before a crash. */
         uint64_t qos0_from_lsn = own ? own->qos0_from_lsn : 0;
-        if (own)
-            mqtt_session_forget(own);
+        discard_copy(own);
         unpack_session(c, client, taken, is_sure);
         struct mqtt_session *s = mqtt_session_find(mqtt, client);
         mqtt_dedup_limit_stamp(s, limit);
@@ -649,8 +658,7 @@ mqtt_adopt_session(struct conn *c, struct str client, const struct taken *taken,
         return own->is_restored && !is_complete;
     }
     if (!own || !revive_lent(c, own, taken)) {
-        if (own)
-            mqtt_session_forget(own);
+        discard_copy(own);
         rebuild_from_records(c, client, taken);
     }
     return mqtt_session_find(mqtt, client);

@@ -348,7 +348,6 @@ mqtt_dedup_is_repeat(struct mqtt_conn *m, const struct mqtt_packet *p, struct st
 {
     struct mqtt_session         *s     = m->session;
     const struct stored_publish *first = find_stored(server_mqtt(s->server), s->hash, p->id);
-    s->is_dedup_inherited              = false;
     if (mqtt_is_awaiting_pubrel(s, p->id)) {
         if (!(first && first->is_missing) && !is_reused_id(m, p, topic, first))
             return true;
@@ -360,6 +359,7 @@ mqtt_dedup_is_repeat(struct mqtt_conn *m, const struct mqtt_packet *p, struct st
         m->incoming_in_flight++;
         return true;
     }
+    s->is_dedup_inherited = false;
     if (first)
         mqtt_dedup_release(s, p->id);
     return false;
@@ -486,6 +486,15 @@ mqtt_dedup_get_missing(struct mqtt_session *s, struct str *from)
             (!known || (known->digest != digest && known->lamport <= s->dedup_stamp)))
             remember_missing(s, id, digest);
     }
+}
+
+void
+mqtt_dedup_on_replaced(const struct mqtt_session *s)
+{
+    struct mqtt_server *mqtt = server_mqtt(s->server);
+    for (uint16_t id = 0; (id = next_awaiting(s, id)) != 0;)
+        if (find_on_disk(s, id))
+            add_fetched(&mqtt->dedup, find_stored(mqtt, s->hash, id));
 }
 
 void

@@ -19,9 +19,9 @@
  * (publish_args.may_be_repeat).  In doubt the message is stored: a duplicate is better than a loss.
  *
  * A session that came from a copy or from records may lack identifiers until its client has
- * repeated its publishes, and the client may leave before that.  So until the client's first QoS 2
- * PUBLISH or PUBREL, the session's dedup_stamp is "inherited": a handover passes it on unchanged.
- * A session that was restored from disk is handed over with the stamp of that disk.
+ * repeated its publishes, and the client may leave before that.  So until the client's first new
+ * QoS 2 PUBLISH or its first PUBREL, the session's dedup_stamp is "inherited": a handover passes it
+ * on unchanged.  A session that was restored from disk is handed over with the stamp of that disk.
  *
  * The client returns to a broker whose copy of the session is stale.  An identifier that waits for
  * PUBREL there may have been released at another broker, and may now belong to a new message.  So
@@ -139,6 +139,9 @@ void mqtt_dedup_get_digests(struct mqtt_session *s, struct str *from, bool is_st
 /* Like mqtt_dedup_get_digests(), for a handover whose messages have not all arrived.  Until such a
  * "missing" message arrives, its repeat is stored as a new message. */
 void mqtt_dedup_get_missing(struct mqtt_session *s, struct str *from);
+/* Call this before another copy of the session replaces `s`.  That copy may not know of the
+ * publishes that wait for PUBREL here, so they count as fetched, and a restart keeps them. */
+void mqtt_dedup_on_replaced(const struct mqtt_session *s);
 /* Appends the identifier, digest and stamp of each fetched publish that the client may still
  * repeat, and then a zero. */
 void mqtt_dedup_put_fetched(struct buf *b, const struct mqtt_session *s);
