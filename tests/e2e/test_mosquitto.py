@@ -1,13 +1,15 @@
 """A real Mosquitto beside the broker: bridges, and moving away from it."""
+import concurrent.futures
 import glob
 import os
 import shutil
+import socket
 import subprocess
 
 import pytest
 
 import cluster as harness
-from mqtt import V311, Client, properties
+from mqtt import V311, Client, packet, properties, text
 
 HOME = f"{harness.ROOT}/build/mosquitto/usr"  # where `tools/setup --tests` unpacks it
 PROGRAM = shutil.which("mosquitto", path=f"{HOME}/sbin:{os.environ['PATH']}:/usr/sbin")
@@ -70,6 +72,29 @@ def test_retained_messages_are_imported(broker, tmp_path):
         assert run_import(broker, "--from", url, "-t", "door", "--replace")[0] == 0
         assert broker.http("GET", "/latest/door").body == b"open"
         assert "without DISCONNECT" not in broker.stderr()
+
+
+def serve_busy_target(listener):
+    """Follows the first PUBACK with a long message, and returns the bytes that the client sends after that."""
+    conn, _ = listener.accept()
+    with conn:
+        conn.settimeout(30)
+        conn.recv(4096)
+        conn.sendall(packet(0x20, b"\0\0\0"))
+        packet_id = conn.recv(4096).split(text(b"door"))[1][:2]
+        conn.sendall(packet(0x40, packet_id) + packet(0x30, text(b"news") + b"\0" + b"x" * 1_000_000))
+        return conn.recv(4096)
+
+
+def test_an_import_says_goodbye_while_messages_arrive(broker):
+    # Broken if the target logs a lost connection because the import still had something to read.
+    broker.publish("door", "open", headers={"Hearsay-Retain": "1"})
+    with socket.create_server(("127.0.0.1", 0)) as listener, concurrent.futures.ThreadPoolExecutor(1) as pool:
+        listener.settimeout(30)
+        last_bytes = pool.submit(serve_busy_target, listener)
+        done = harness.hearsay("import", "--host", "127.0.0.1", "--port", str(listener.getsockname()[1]),
+                               "--from", f"mqtt://{broker.ip}:{broker.port}", "--replace")
+        assert (done.returncode, last_bytes.result()) == (0, packet(0xE0)), done.stderr
 
 
 def test_an_import_that_fails_says_why(broker, tmp_path):

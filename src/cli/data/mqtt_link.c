@@ -11,7 +11,7 @@
 enum {
     IN_BYTES_MAX = MQTT_PACKET_BYTES_MAX + (1 << 16),
     QUIET_MS     = 1000, /* wait for more retained messages after the PINGRESP */
-    GOODBYE_MS   = 100,
+    GOODBYE_MS   = 1000,
     LENGTH_BYTES = 4,
     FIRST_ID     = 1,
 };
@@ -164,8 +164,13 @@ mqtt_link_close(struct mqtt_link *l)
         struct mqtt_writer w;
         mqtt_begin(&w, &l->out, l->version, MQTT_DISCONNECT, 0);
         mqtt_end(&w);
-        enum err e = dial_move(&l->dial, &l->out, &l->in, true, mono_after(mono_now(), GOODBYE_MS));
-        (void)e; /* then the broker only logs that the connection broke */
+        /* Closing a socket with unread input resets the connection, and the broker may then miss
+         * the DISCONNECT.  So read on until the broker closes. */
+        struct mono deadline = mono_after(mono_now(), GOODBYE_MS);
+        do
+            buf_reset(&l->in);
+        while (dial_move(&l->dial, &l->out, &l->in, false, deadline) == ERR_OK &&
+               !mono_reached(mono_now(), deadline));
     }
     dial_close(&l->dial);
     tls_trust_free(l->trust);

@@ -39,8 +39,8 @@ struct mqtt_link {
  * address asks for TLS, the system's certificates are trusted. */
 bool mqtt_link_open(struct mqtt_link *l, const struct broker_address *address,
                     const char *authority, const struct credentials *login, uint64_t ms);
-/* Closes the connection and frees the link's buffers.  It sends DISCONNECT if l->out is empty, and
- * otherwise discards those bytes. */
+/* Closes the connection and frees the link's buffers.  If l->out is empty, it sends DISCONNECT and
+ * waits up to a second for the broker to close.  Otherwise it discards those bytes. */
 void mqtt_link_close(struct mqtt_link *l);
 
 /* A received packet.  The slices are valid until the next call on the link. */
