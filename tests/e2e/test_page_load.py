@@ -1,6 +1,7 @@
 """What the page costs while 10,000 messages a second are published.
 
-`make page-load T=300` is the long run: 3 million messages."""
+`make page-load T=300` is the benchmark, with 3 million messages. Only that run judges the broker's
+processor time, which varies by more than the page's share while other tests run."""
 import json
 import os
 import threading
@@ -12,7 +13,9 @@ from browser_page import Page
 from cluster import SLOW, pause
 
 SECONDS = int(os.environ.get("PAGE_SECONDS", "12"))
+IS_BENCHMARK = "PAGE_SECONDS" in os.environ
 A_SECOND = 10000
+BODY_BYTES = 50
 HEAP_GROWS = 1 << 20
 COSTS = 0.01  # of a core
 
@@ -23,7 +26,7 @@ class Load(threading.Thread):
     def __init__(self, broker):
         super().__init__(daemon=True)
         self.broker, self.over, self.sent = broker, threading.Event(), 0
-        line = json.dumps({"topic": "load/%d", "body": "x" * 50})
+        line = json.dumps({"topic": "load/%d", "body": "x" * BODY_BYTES})
         self.batch = "\n".join(line % (i % 100) for i in range(A_SECOND // 10)).encode()
         self.start()
 
@@ -65,6 +68,12 @@ const {usedSize} = await cdp.send('Runtime.getHeapUsage');
 await cdp.detach();
 return usedSize"""
 
+COUNT_RECEIVED = """const cdp = await context.newCDPSession(page);
+globalThis.receivedBytes = 0;
+cdp.on('Network.dataReceived', event => { globalThis.receivedBytes += event.dataLength; });
+await cdp.send('Network.enable');
+return 0"""
+
 
 @pytest.mark.skipif(SLOW, reason="a sanitized broker costs more")
 def test_a_page_that_is_open_for_long(broker):
@@ -82,16 +91,19 @@ def test_a_page_that_is_open_for_long(broker):
             setInterval(() => { window.most = Math.max(window.most, now); now = 0; }, 1000);
             return 0""".replace("const rows", "await page.evaluate(() => { const rows").replace("return 0", "}); return 0"))
         assert most == 0
+        page(COUNT_RECEIVED)
         both = share(broker, SECONDS)
+        received = page("return globalThis.receivedBytes")
         grown, passed = page(HEAP) - heap, load.sent - sent
         most = page("return page.evaluate(() => window.most)")
         shown = int(page.text("#tail-count").split()[0].replace(",", ""))
         took = time.monotonic() - began
     load.end()
     print(f"{passed} messages in {took:.0f} s: heap {grown / 1024:+.0f} KiB, {both - alone:+.2%} of a core, "
-          f"at most {most} rows a second, {shown} counted")
+          f"at most {most} rows a second, {shown} counted, {received / 1024:.0f} KiB received")
     assert passed > 0.8 * A_SECOND * SECONDS
     assert grown < HEAP_GROWS
-    assert both - alone < COSTS
+    assert 0 < received < passed * BODY_BYTES / 4
+    assert not IS_BENCHMARK or both - alone < COSTS
     assert 0 < most <= 100  # 50 in each of two seconds that this second overlaps
     assert shown > 0.8 * passed
