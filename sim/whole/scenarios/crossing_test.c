@@ -32,6 +32,14 @@ visit_other_side(const char *subscription)
     return board;
 }
 
+static void
+heal_and_settle(void)
+{
+    net_heal_all();
+    await_cluster();
+    world_run_for(3000);
+}
+
 /* The board would show "online" for ever.  The door's state is not in doubt, so it is not sent. */
 SCENARIO(a_subscriber_that_has_returned_gets_the_true_state)
 {
@@ -46,9 +54,7 @@ SCENARIO(a_subscriber_that_is_away_when_the_cut_ends_gets_the_true_state)
 {
     struct actor *board = visit_other_side("");
     disconnects(board);
-    net_heal_all();
-    await_cluster();
-    world_run_for(3000);
+    heal_and_settle();
     reconnects(board, A, "present=1");
     expect_within(5000, is_text(payloads(board), "asleep"));
 }
@@ -57,9 +63,7 @@ SCENARIO(a_restart_does_not_cancel_the_true_state)
 {
     struct actor *board = visit_other_side("");
     disconnects(board);
-    net_heal_all();
-    await_cluster();
-    world_run_for(3000);
+    heal_and_settle();
     stop_broker(A);
     start_broker(A);
     reconnects(board, A, "present=1");
@@ -71,9 +75,7 @@ SCENARIO(a_subscriber_that_moves_on_after_the_cut_gets_all_states)
 {
     struct actor *board = visit_other_side("");
     disconnects(board);
-    net_heal_all();
-    await_cluster();
-    world_run_for(3000);
+    heal_and_settle();
     reconnects(board, B, "present=1");
     expect_within(5000, is_text(payloads(board), "shut asleep"));
 }
@@ -85,9 +87,7 @@ SCENARIO(a_subscriber_that_wants_no_retained_messages_gets_none)
     disconnects(board);
     stop_broker(A);
     start_broker(A);
-    net_heal_all();
-    await_cluster();
-    world_run_for(3000);
+    heal_and_settle();
     reconnects(board, B, "present=1");
     world_run_for(5000);
     expect_text(payloads(board), "");

@@ -35,9 +35,9 @@ void mqtt_retained_request(struct mqtt_session *s, struct subscription *subscrip
                            uint64_t upto);
 
 /* Schedules the retained messages once more, for a client that may have got older messages after
- * them (cluster/rival.h).  Subscriptions with Retain Handling 2 are left out.  So are the messages
- * that `settled` covers, unless the client subscribes, the session moves, or the broker restarts
- * before all are sent.  The client may be offline. */
+ * them (cluster/rival.h).  The client may be offline.  The function leaves out subscriptions with
+ * Retain Handling 2, and the messages that `settled` covers.  The broker forgets `settled` when the
+ * client subscribes, the session moves or the broker restarts, and then sends those as well. */
 void mqtt_retained_repeat(struct mqtt_session *s, const struct vector *settled);
 
 /* Sends as many pending retained messages as the client can take, and returns true if none are

@@ -28,7 +28,7 @@ enum {
     /* A last state is kept until all brokers have been reachable for this long. */
     KEEP_MS        = 60000,
     KEPT_BYTES_MAX = 32 << 20,
-    /* The start scans so many messages at most.  It is looking for those of the last second. */
+    /* Limits the scan at the start, which needs only the last second of the log. */
     SCAN_MESSAGES_MAX = 100000,
 };
 
@@ -50,7 +50,7 @@ struct last_state {
     struct stored_will *message;   /* a will or a birth; its `rank` is that of the message itself */
     uint64_t            will_id;   /* of a will that is held; otherwise 0 */
     uint64_t            record_id; /* see mqtt_last_state_adopt_will_record(); otherwise 0 */
-    /* Of a restored state: the messages before this lsn have been compared with it; 0: unknown. */
+    /* The previous process compared the state with all messages before this lsn; 0 if unknown. */
     uint64_t compared_lsn;
     /* The message's number in struct own_publishes while the state is in the list `storing`. */
     uint64_t    publish_count;

@@ -49,8 +49,8 @@ mqtt_rival_note(struct mqtt_session *s, const struct record *r)
         ((struct mqtt_conn *)conn_state(s->conn))->rival_at = server_now(s->server);
 }
 
-/* The client has been served on the other side of a cut as well, if one of the two copies is a
- * fork.  That side may have repeated old states, and lacked the newer ones. */
+/* If either copy of the session is a fork, the other broker has served the client too.  That broker
+ * may have repeated old states without having the newer ones, so the client gets those again. */
 static void
 repair_states(struct mqtt_session *s, const struct record *r)
 {
