@@ -78,45 +78,69 @@ verify_find(struct store_reader *r, uint64_t lsn)
     return e != ERR_OK ? e : hit ? ERR_OK : ERR_NOTFOUND;
 }
 
-/* How many more rows of messages agree with it than say otherwise. */
-static enum err
-count_votes(struct store_reader *r, const struct batch_row *row, int *votes)
+static bool
+is_checked(const struct batch_check *check, const struct batch_row *row)
 {
-    sqlite3_stmt *q = r->sql[READ_ROWS];
-    enum err      e = ERR_OK;
-    *votes          = 0;
+    return check->stream != 0 && check->stream == row->stream && check->first == row->first &&
+           check->last == row->last && check->lsn == row->lsn;
+}
+
+static enum err
+keep_result(struct batch_check *check, const struct batch_row *row, enum err result)
+{
+    *check = (struct batch_check){row->stream, row->first, row->last, row->lsn, result};
+    return result;
+}
+
+/* Returns NOTFOUND unless more rows of messages agree with the batch than contradict it. */
+static enum err
+count_votes(struct store_reader *r, const struct batch_row *row)
+{
+    sqlite3_stmt *q     = r->sql[READ_ROWS];
+    enum err      e     = ERR_OK;
+    int           votes = 0;
+    if (is_checked(&r->vote_check, row))
+        return r->vote_check.result;
     sql_bind_u64(q, 1, row->lsn);
     sql_bind_u64(q, 2, row->lsn + row_lsns(row) - 1);
     while (sql_next(r->db, q, &e)) {
         struct mark mark  = row_mark(row, sql_u64(q, 6));
         bool        agree = sql_u64(q, 7) == mark.stream && sql_u64(q, 0) == mark.seq;
-        *votes += agree ? 1 : -1;
+        votes += agree ? 1 : -1;
     }
-    return e;
+    return keep_result(&r->vote_check, row, e == ERR_OK && votes <= 0 ? ERR_NOTFOUND : e);
+}
+
+enum err
+verify_seal(struct store_reader *r, const struct batch_row *row)
+{
+    struct batch *b       = NULL;
+    bool          damaged = false;
+    r->work += WORK_BATCH;
+    if (is_checked(&r->seal_check, row))
+        return r->seal_check.result;
+    enum err e = rebuild_batch(r, row, &b, &damaged);
+    blob_drop(b);
+    return keep_result(&r->seal_check, row, e);
 }
 
 enum err
 verify_claim(struct store_reader *r, uint64_t lsn, struct mark said)
 {
     struct batch_row row;
-    struct mark      mark    = row_mark(&r->now, lsn);
-    struct batch    *b       = NULL;
-    bool             damaged = false;
-    int              votes;
+    struct mark      mark = row_mark(&r->now, lsn);
     if (r->now.is_gap)
         return ERR_NOTFOUND;
     if (mark.stream == said.stream && mark.seq == said.seq)
         return ERR_OK;
-    enum err e = count_votes(r, &r->now, &votes);
-    if (e != ERR_OK || votes > 0)
+    enum err e = count_votes(r, &r->now);
+    if (e != ERR_NOTFOUND)
         return e;
     e = read_batch_row(r, mark, &row); /* for its deps */
     if (e == ERR_OK && (row.lsn != r->now.lsn || row.first != r->now.first))
         return ERR_NOTFOUND; /* its own key does not lead to it */
     if (e == ERR_OK)
-        e = rebuild_batch(r, &row, &b, &damaged);
-    blob_drop(b);
-    r->work += WORK_BATCH;
+        e = verify_seal(r, &row);
     return e == ERR_CORRUPT ? ERR_NOTFOUND : e;
 }
 
@@ -205,11 +229,9 @@ enum err
 verify_gap_begin(struct store_reader *r, const struct batch_row *gap, uint64_t *first)
 {
     struct batch_row below;
-    struct batch    *b       = NULL;
-    bool             damaged = false;
-    uint64_t         floor   = 0;
-    *first                   = gap->first;
-    enum err e = read_batch_row(r, (struct mark){gap->stream, gap->first - 1}, &below);
+    uint64_t         floor = 0;
+    *first                 = gap->first;
+    enum err e             = read_batch_row(r, (struct mark){gap->stream, gap->first - 1}, &below);
     if (e == ERR_NOTFOUND) {
         e = read_floor(r, gap->stream, &floor);
         if (e == ERR_OK && floor < gap->last)
@@ -218,9 +240,7 @@ verify_gap_begin(struct store_reader *r, const struct batch_row *gap, uint64_t *
     }
     if (e != ERR_OK || below.last + 1 == gap->first || below.last >= gap->last)
         return e == ERR_CORRUPT ? ERR_OK : e;
-    e = rebuild_batch(r, &below, &b, &damaged);
-    r->work += WORK_BATCH;
-    blob_drop(b);
+    e = verify_seal(r, &below);
     if (e == ERR_OK)
         *first = below.last + 1;
     return e == ERR_CORRUPT ? ERR_OK : e;

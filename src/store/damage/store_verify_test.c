@@ -1,6 +1,8 @@
 /* Gaps, which no digest covers, and rows that strayed to the front of the log. */
 #include "store/store.h"
 
+#include "store/read/store_reader.h"
+
 #include "tests/store_kit.h"
 
 enum { STREAM = 0x1111, BEFORE = 2, GAP_LAST = 6, AFTER = 3 };
@@ -216,6 +218,36 @@ a_stream_that_never_was_is_not_delivered(void **state)
     }
 }
 
+/* Broken when the reader goes through a whole batch again for each of its messages: one damaged row
+ * then holds up all reads for seconds. */
+static void
+a_doubtful_batch_is_judged_once_in_a_read(void **state)
+{
+    enum { COUNT = 500, PASSES_MAX = 6 }; /* two passes over each of the three batches */
+    static const char *const wound[] = {
+        "UPDATE batches SET lsn = lsn + 64 WHERE first = 501",
+        "UPDATE messages SET seq = seq + 4096 WHERE lsn BETWEEN 501 AND 700",
+        "DELETE FROM streams",
+    };
+    (void)state;
+    for (size_t i = 0; i < sizeof wound / sizeof *wound; i++) {
+        struct writer w = kit_writer(STREAM);
+        struct disk   d;
+        disk_open(&d, false);
+        for (int k = 0; k < 3; k++)
+            disk_put(&d, kit_batch(&w, COUNT, "t"), 1000);
+        assert_true(disk_execute(&d, wound[i]) > 0);
+        struct read  read = {.lsn = 1, .lsn_last = UINT64_C(3) * COUNT, .bytes_max = 1 << 20};
+        struct page *p    = disk_read(&d, &read);
+        assert_int_equal(p->scanned_count, 1);
+        assert_true(p->scanned[0].seq >= UINT64_C(2) * COUNT);
+        int passes = sqlite3_stmt_status(d.r->sql[READ_ROWS], SQLITE_STMTSTATUS_RUN, 0);
+        assert_in_range(passes, 1, PASSES_MAX);
+        page_drop(p);
+        disk_close(&d);
+    }
+}
+
 int
 main(void)
 {
@@ -226,6 +258,7 @@ main(void)
         cmocka_unit_test(a_batch_whose_key_is_no_whole_number_claims_nothing),
         cmocka_unit_test(a_stream_that_never_was_is_not_delivered),
         cmocka_unit_test(a_batch_does_not_lie_before_the_log_while_its_messages_are_in_it),
+        cmocka_unit_test(a_doubtful_batch_is_judged_once_in_a_read),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

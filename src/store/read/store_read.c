@@ -578,6 +578,7 @@ read_begin(struct store_reader *r)
 {
     r->work       = 0;
     r->now.stream = 0;
+    r->vote_check = r->seal_check = (struct batch_check){0};
     store_turns_begin_read(r->turns);
     return atomic_load(&r->has_ended) ? ERR_BUSY : sql_run(r->db, r->sql[READ_BEGIN]);
 }

@@ -121,6 +121,13 @@ struct batch_row {
     struct str     origin; /* of batch 1; empty: as its stream says */
 };
 
+/* The result of a check that reads all messages of a batch.  A read keeps the last result, because
+ * it would otherwise repeat the check for each of those messages. */
+struct batch_check {
+    uint64_t stream, first, last, lsn; /* as the batch's row says; stream 0: there is no result */
+    enum err result;
+};
+
 struct store_reader {
     sqlite3            *db;
     struct store_turns *turns;     /* the store's */
@@ -137,6 +144,7 @@ struct store_reader {
     struct name_known   name[NAMES_CACHED];
     struct index_run    run;
     struct batch_row    now; /* the batch that was verified last; stream 0: none */
+    struct batch_check  vote_check, seal_check;
     bool     is_bare; /* of the batch that was rebuilt last nothing is damaged, but digests came */
     uint64_t id[FILTERS_MAX]; /* of topics that literal filters want */
     uint32_t id_count;
@@ -198,6 +206,9 @@ uint64_t    row_lamport(const struct batch_row *row, uint64_t lsn);
 enum err verify_place(struct store_reader *r, const struct entry *e, bool is_gap);
 /* The batch that has the lsn by its own row alone: r->now.  NOTFOUND: none has it. */
 enum err verify_find(struct store_reader *r, uint64_t lsn);
+/* Checks the batch and its messages against its chain; r->deps must hold the deps of `row`.
+ * CORRUPT: the batch is not what its origin sealed. */
+enum err verify_seal(struct store_reader *r, const struct batch_row *row);
 /* r->now has the lsn, but the row of messages there says something else.  NOTFOUND: then that
  * is right. */
 enum err verify_claim(struct store_reader *r, uint64_t lsn, struct mark said);

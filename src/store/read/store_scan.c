@@ -164,13 +164,9 @@ static enum err
 check_stream(struct scan *s, struct mark mark, bool *fits)
 {
     struct batch_row row;
-    struct batch    *b       = NULL;
-    bool             damaged = false;
-    enum err         err     = read_batch_row(s->r, mark, &row);
+    enum err         err = read_batch_row(s->r, mark, &row);
     if (err == ERR_OK)
-        err = rebuild_batch(s->r, &row, &b, &damaged);
-    s->r->work += WORK_BATCH;
-    blob_drop(b);
+        err = verify_seal(s->r, &row);
     *fits = err == ERR_OK;
     return err == ERR_CORRUPT || err == ERR_NOTFOUND ? ERR_OK : err;
 }
