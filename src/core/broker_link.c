@@ -174,6 +174,7 @@ accept(struct broker *b, uint32_t i)
     enter(l, LINK_UP, mono_after(b->now, LINK_SILENT_MS));
     roster_link_up(&b->roster, b->now, slot);
     roster_heard(&b->roster, b->now, slot);
+    gossip_member_process(&b->gossip, slot, l->nonce);
     gossip_link_up(&b->gossip, &b->journal, i, slot, b->now);
     gossip_link_peer(&b->gossip, i, (struct gossip_peer){who.host, l->addr.port, l->capabilities});
     /* Who moved may still be linked with the peer at its old address.  Its disk is one copy: the

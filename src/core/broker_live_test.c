@@ -255,6 +255,34 @@ what_came_before_is_dropped(void **state)
     close_desk(&d);
 }
 
+/* Broken when a delayed connection replaces a later one of the same process and delivers its older
+ * messages, or when the messages of a restarted peer are dropped because its stamps are lower. */
+static void
+live_order_outlasts_the_link_but_not_the_process(void **state)
+{
+    (void)state;
+    struct desk  d;
+    struct entry e;
+    open_ruled(&d, NULL);
+    link_up(&d, 0, A, 7);
+    settle(&d);
+    subscribe(&d, "#");
+    get_live(&d, 0, foreign("t", 1, 50));
+    assert_int_equal(pull_all(&d, &e), 1);
+
+    link_up(&d, 1, A, 7);
+    get_live(&d, 1, foreign("t", 1, 40));
+    assert_int_equal(pull_all(&d, &e), 0);
+    get_live(&d, 1, foreign("t", 1, 51));
+    assert_int_equal(pull_all(&d, &e), 1);
+
+    close_link(&d, 1);
+    link_up(&d, 2, A, 9);
+    get_live(&d, 2, foreign("t", 1, 40));
+    assert_int_equal(pull_all(&d, &e), 1);
+    close_desk(&d);
+}
+
 /* Broken when a peer can have something delivered that no client may publish. */
 static void
 what_is_not_valid_ends_the_link(void **state)
@@ -599,6 +627,7 @@ main(void)
         cmocka_unit_test(the_disk_does_not_matter),
         cmocka_unit_test(the_origin_decides),
         cmocka_unit_test(what_came_before_is_dropped),
+        cmocka_unit_test(live_order_outlasts_the_link_but_not_the_process),
         cmocka_unit_test(what_is_not_valid_ends_the_link),
         cmocka_unit_test(only_what_is_live_is_valid),
         cmocka_unit_test(the_next_poll_has_what_waits),

@@ -84,6 +84,8 @@ struct gossip_peer {
     uint32_t   capabilities;
 };
 void gossip_link_peer(struct gossip *g, uint32_t link, struct gossip_peer peer);
+/* Tells which process of the member has sent a HELLO.  Live stamps rise only within one process. */
+void gossip_member_process(struct gossip *g, uint32_t member, uint64_t nonce);
 /* The peer hears nothing of what we have until this is taken back. */
 void gossip_hold_heads(struct gossip *g, uint32_t link, bool hold);
 void gossip_link_down(struct gossip *g, struct journal *j, uint32_t link, struct mono now);
@@ -235,7 +237,6 @@ struct gossip_link {
     struct mono patience; /* it offered a gap that may be taken until then */
     /* counters */
     uint64_t pushes_out, duplicates;
-    uint64_t live_stamp; /* the last of what came live: they rise */
 
     struct mark long_out;  /* the largest message on its way, if that is long */
     size_t      long_cost; /* ... of its batch; 0: none is */
@@ -259,12 +260,18 @@ struct bares {
     bool        has_said;
     uint64_t    whole; /* up to this lsn there are none, and the store knows it */
 };
+/* The stamp of the last live message from a member's process.  It is kept across links, because a
+ * connection that was delayed in the network may replace a later one and bring older messages. */
+struct live_origin {
+    uint64_t nonce, stamp;
+};
 struct gossip {
     struct deferral   *deferral;       /* set by the broker */
     uint32_t           silent_members; /* likewise, while there is a carrier: a bit for each slot */
     bool               has_absent_member; /* likewise, for repair_hope(): some member has no link */
     struct gossip_link link[LINKS_MAX];
     uint64_t           up; /* a bit for each link that is */
+    struct live_origin live_origin[MEMBERS_MAX];
     struct cuts        cuts[MEMBERS_MAX];
     uint32_t           offers_cut[MEMBERS_MAX]; /* links that broke before an offer was complete */
     struct pool        held_back, offers;

@@ -86,6 +86,13 @@ gossip_push_live(struct gossip *g, struct out *out, struct batch *b)
     }
 }
 
+void
+gossip_member_process(struct gossip *g, uint32_t member, uint64_t nonce)
+{
+    if (g->live_origin[member].nonce != nonce)
+        g->live_origin[member] = (struct live_origin){.nonce = nonce};
+}
+
 enum err
 gossip_on_live(struct gossip *g, uint32_t link, const struct batch *b)
 {
@@ -95,11 +102,11 @@ gossip_on_live(struct gossip *g, uint32_t link, const struct batch *b)
         g->refused++;
         return ERR_PROTO;
     }
-    if (b->lamport_first <= l->live_stamp) {
+    if (b->lamport_first <= g->live_origin[l->member].stamp) {
         l->duplicates++;
         return ERR_NOTFOUND;
     }
-    l->live_stamp = batch_stamp(b);
+    g->live_origin[l->member].stamp = batch_stamp(b);
     g->live_in += b->count;
     return ERR_OK;
 }
