@@ -291,8 +291,9 @@ merge_member(struct roster *r, struct mono now, const struct member_info *info)
         if (m->nonce == 0)
             m->nonce = info->nonce; /* until we meet it: what a forget would speak of */
         /* Of two names that were met there at one time all keep the same one. */
-        bool other = info->version == m->version && !m->linked && m->nonce != 0 &&
-                     is_above(info->host, roster_host(m));
+        bool other = info->version == m->version && !m->linked &&
+                     (m->nonce != 0 ? is_above(info->host, roster_host(m))
+                                    : roster_is_named_after_us(r, m, info->host));
         if (info->version < m->version || (info->version == m->version && !other))
             return ERR_STALE;
         m->version = info->version;

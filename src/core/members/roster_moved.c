@@ -120,6 +120,12 @@ roster_namesake(const struct roster *r)
     return at < 0 ? NULL : &r->slot[at].addr;
 }
 
+bool
+roster_is_named_after_us(const struct roster *r, const struct roster_member *m, struct str host)
+{
+    return has_name(&r->slot[ROSTER_SELF], host, m->addr.port) && !has_name(m, host, m->addr.port);
+}
+
 static bool
 is_loopback(const struct addr *a)
 {

@@ -510,6 +510,27 @@ addresses_that_were_left_make_room(void **state)
     assert_non_null(grave(&r, 10));
 }
 
+/* Broken when an address that two names led to stays a member for ever, because each of the two
+ * brokers knows it only by the other's name. */
+static void
+an_unmet_address_is_left_if_a_peer_knows_it_by_our_name(void **state)
+{
+    (void)state;
+    struct roster r;
+    init(&r, US, "pod", 5, NULL);
+    (void)link(&r, PEER, "peer", 9);
+    assert_int_equal(merge(&r, OLD, "other", 0, 0, 0), ERR_OK);
+    assert_int_equal(merge(&r, NEW, "other", 0, 0, 0), ERR_OK);
+    assert_int_equal(merge(&r, NEW, "third", 0, 0, 0), ERR_STALE);
+    assert_int_equal(merge(&r, OLD, "pod", 0, 0, 0), ERR_OK);
+    assert_int_equal(merge(&r, OLD, "pod", 0, 0, 0), ERR_STALE);
+    assert_int_equal(merge(&r, OLD, "other", 0, 0, 0), ERR_STALE);
+    assert_none_left(&r);
+    now = mono_after(now, UINT64_C(2) * ROSTER_REPLACED_MS);
+    assert_left(&r, OLD);
+    assert_none_left(&r);
+}
+
 int
 main(void)
 {
@@ -528,6 +549,7 @@ main(void)
         cmocka_unit_test(addresses_have_a_limit),
         cmocka_unit_test(a_full_roster_has_room_for_who_moved),
         cmocka_unit_test(addresses_that_were_left_make_room),
+        cmocka_unit_test(an_unmet_address_is_left_if_a_peer_knows_it_by_our_name),
     };
     return cmocka_run_group_tests_name("roster_moved", test, NULL, NULL);
 }

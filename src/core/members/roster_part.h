@@ -98,4 +98,10 @@ int roster_find_name(const struct roster *r, struct str host, const struct addr 
  * met. */
 void roster_replace_namesake(struct roster *r, struct mono now, const struct roster_instance *who);
 
+/* Returns true if `host`, a peer's name for the member, is this broker's name and is new for that
+ * member.  A member that nobody has met then takes this name.  Only the broker with that name can
+ * find out that it has left the address, and two brokers may each know it by the other's name. */
+bool roster_is_named_after_us(const struct roster *r, const struct roster_member *m,
+                              struct str host);
+
 #endif
