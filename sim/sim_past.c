@@ -376,6 +376,7 @@ past_commit(struct sim *s, uint32_t i, const struct commit *c)
     case COMMIT_CEILING:
     case COMMIT_WHOLE:
     case COMMIT_LEFT_OUT:
+    case COMMIT_BACKFILL:
         return;
     }
 }

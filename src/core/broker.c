@@ -378,6 +378,7 @@ on_persisted(struct broker *b, const struct fact *f)
     case COMMIT_RECORDS:
     case COMMIT_WHOLE:
     case COMMIT_LEFT_OUT:
+    case COMMIT_BACKFILL:
         break;
     case COMMIT_PROBE:
         probed(b, err);

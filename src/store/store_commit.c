@@ -321,7 +321,9 @@ write_one(struct store *s, const struct commit *c, struct wall received)
         e = sql_meta_put(s, "ceiling", c->ceiling.stamp);
         return e == ERR_OK ? sql_meta_put(s, "ceiling_is_open", c->ceiling.is_open) : e;
     case COMMIT_LEFT_OUT:
-        return latest_write_left_out(s, c->left_out);
+        return latest_write_marks(s, STR("left_out"), c->left_out);
+    case COMMIT_BACKFILL:
+        return latest_write_marks(s, STR("backfill"), c->backfill);
     }
     return ERR_INVALID;
 }

@@ -383,7 +383,10 @@ take_meta(struct store *s, sqlite3_stmt *q)
                    "clock was set since they arrived");
     } else if (str_eq(name, STR("left_out"))) {
         blob_drop((void *)(uintptr_t)r->left_out);
-        r->left_out = latest_read_left_out(sql_bytes(q, 1));
+        r->left_out = latest_read_marks(name, sql_bytes(q, 1));
+    } else if (str_eq(name, STR("backfill"))) {
+        blob_drop((void *)(uintptr_t)r->backfill);
+        r->backfill = latest_read_marks(name, sql_bytes(q, 1));
     } else if (str_eq(name, STR("token_ip"))) {
         ip = sql_bytes(q, 1);
         if (ip.n != sizeof r->token.addr.ip)
@@ -432,6 +435,7 @@ load_recovered_fini(struct store *s)
     mem_free(member_at(r, 0));
     mem_free((void *)(uintptr_t)r->ended);
     blob_drop((void *)(uintptr_t)r->left_out);
+    blob_drop((void *)(uintptr_t)r->backfill);
     buf_reset(&s->texts);
     *r               = (struct recovered){0};
     s->retired_count = 0;

@@ -132,11 +132,35 @@ what_is_left_out_is_known_after_a_restart(void **state)
     disk_close(&d);
 }
 
+/* Broken if a restart forgets the ranges of removed digests, or if one list replaces the other. */
+static void
+the_backfill_list_is_saved_separately(void **state)
+{
+    (void)state;
+    struct disk d;
+    disk_open(&d, false);
+    struct mark_list *list = blob_new(sizeof *list + sizeof *list->at);
+    list->count            = 1;
+    list->at[0]            = (struct mark){7, 2};
+    struct commit        c = {.kind = COMMIT_BACKFILL, .backfill = list};
+    struct commit_result r;
+    disk_commit(&d, &c, 1, 7777, &r);
+    assert_int_equal(r.err, ERR_OK);
+    leave_out(&d, NULL, 0);
+    disk_restart(&d);
+    assert_null(d.found->left_out);
+    assert_int_equal(d.found->backfill->count, 1);
+    assert_memory_equal(d.found->backfill->at, list->at, sizeof *list->at);
+    blob_drop(list);
+    disk_close(&d);
+}
+
 int
 main(void)
 {
     const struct CMUnitTest test[] = {
         cmocka_unit_test(what_is_left_out_is_known_after_a_restart),
+        cmocka_unit_test(the_backfill_list_is_saved_separately),
         cmocka_unit_test(the_newest_is_one_that_can_be_read),
         cmocka_unit_test(what_is_kept_is_dropped_or_mended),
     };

@@ -47,7 +47,7 @@ CLEAR = (
     "a connection could not be accepted", "a peer sent no HELLO in time", "no address for the peer", "stopping with answers",
     "a peer sends requests but does not read", "ready without",
     "publishes refused: the Lamport clock", "batch dropped: this broker knows", "store: meta.ages is damaged",
-    "store: meta.left_out is damaged", "stream frozen at", "systemd was not told",
+    "store: meta.... is damaged", "stream frozen at", "systemd was not told",
     "store: ... transactions at the end of ... cannot be read",
 )
 GUIDE = "docs/guides/{}.md".format

@@ -274,16 +274,14 @@ what_did_not_fit_comes_after_a_restart(void **state)
     story_ends(s, "did_not_fit");
 }
 
-/* A broker would keep an outdated picture for ever if it had no room for the newer one, and
- * retention removed that one's digest.  The peer keeps its log for longer here, so that the two
- * pictures leave it at different times. */
-static void
-a_digest_that_retention_removes_is_fetched_later(void **state)
+/* Broker 1 keeps its log for a minute, and has no room for two pictures that broker 0 publishes
+ * half a minute apart.  The run ends just before retention removes the first digest. */
+static struct sim *
+miss_two_pictures(struct retention of_peer)
 {
-    (void)state;
     struct sim *s = sim_new(&(struct sim_config){
         .seed = 1, .brokers = 2, .retention = {.age_ms = 60000}, .long_bytes = 8});
-    sim_retention(s, 0, (struct retention){.age_ms = 180000});
+    sim_retention(s, 0, of_peer);
     sim_start_all(s);
     story_settle(s, 20000);
     sim_publish(s, 0, "cam/2", "old");
@@ -291,14 +289,54 @@ a_digest_that_retention_removes_is_fetched_later(void **state)
     sim_room_for_small(s, 1);
     sim_publish(s, 0, "cam/1", "picture-1");
     sim_run(s, 30000);
+    sim_publish(s, 0, "door", "open");
     sim_publish(s, 0, "cam/2", "picture-2");
-    sim_run(s, 90000);
+    sim_run(s, 29000);
+    return s;
+}
+
+static void
+expect_both_pictures(struct sim *s)
+{
     sim_room(s, 1, true);
     sim_run(s, 180000);
     oracle_newest(s, "cam/1", "picture-1");
     oracle_newest(s, "cam/2", "picture-2");
     oracle_check(s);
     sim_free(s);
+}
+
+/* A broker would keep an outdated picture for ever if it had no room for the newer one, and
+ * retention removed that one's digest.  The peer removes the pictures at the same time, later, or
+ * never. */
+static void
+a_digest_that_retention_removes_is_fetched_later(void **state)
+{
+    static const uint64_t age_ms[] = {60000, 180000, 0};
+    (void)state;
+    for (size_t i = 0; i < sizeof age_ms / sizeof *age_ms; i++) {
+        struct sim *s = miss_two_pictures((struct retention){.age_ms = age_ms[i]});
+        sim_run(s, 61000);
+        expect_both_pictures(s);
+    }
+}
+
+/* The same would happen if the broker crashed before it had saved which digests were removed, or
+ * if it forgot in the crash that the peer has not removed the second picture yet. */
+static void
+a_removed_digest_is_fetched_after_a_crash(void **state)
+{
+    (void)state;
+    for (uint64_t crash_ms = 0; crash_ms <= 60000; crash_ms += 2500) {
+        struct sim *s = miss_two_pictures((struct retention){.age_ms = 180000});
+        sim_slow_disk(s, 1, 3000);
+        sim_run(s, crash_ms);
+        sim_crash(s, 1);
+        sim_slow_disk(s, 1, 1);
+        sim_run(s, 61000 - crash_ms);
+        sim_start(s, 1);
+        expect_both_pictures(s);
+    }
 }
 
 /* Retained pictures of old publishers would be missing at a new broker for ever: it was killed
@@ -428,6 +466,7 @@ main(void)
         cmocka_unit_test(a_spare_brings_no_old_alarm_back),
         cmocka_unit_test(what_did_not_fit_comes_after_a_restart),
         cmocka_unit_test(a_digest_that_retention_removes_is_fetched_later),
+        cmocka_unit_test(a_removed_digest_is_fetched_after_a_crash),
         cmocka_unit_test(a_spare_gets_what_is_kept),
         cmocka_unit_test(a_joiner_that_is_killed_asks_again),
         cmocka_unit_test(a_stream_that_nobody_had_is_not_skipped_in_silence),

@@ -18,6 +18,8 @@ gossip_init(struct gossip *g)
                                    .causal_wait_ms = CAUSAL_WAIT_MS};
     g->pull_idle = g->carrier = g->left_out.over = g->left_out.link = LINKS_MAX;
     g->offers_at = g->offers_since = g->left_out.next = MONO_NEVER;
+
+    g->backfill.link = LINKS_MAX;
     pool_init(&g->held_back, sizeof(struct held_back), HELD_BACK_MAX);
     pool_init(&g->offers, sizeof(struct offer), OFFERS_MAX);
     list_init(&g->lacking);
@@ -109,6 +111,7 @@ gossip_link_down(struct gossip *g, struct journal *j, uint32_t link, struct mono
     held_back_drop_all(g, j, l, now);
     offers_link_down(g, l);
     latest_replaced(g, link);
+    backfill_on_pull_ended(g, link, now);
     serve_stop(l);
     vector_fini(&l->have);
     vector_fini(&l->kept_have);
@@ -319,9 +322,11 @@ gossip_persisted(struct gossip *g, const struct pending *p, bool failed, struct 
     if (p->own)
         return;
     struct gossip_link *l = &g->link[p->link];
-    if (latest && failed)
+    if (latest && failed) {
         latest_leave_out(g, (struct mark){p->batch->stream, p->batch->first}, 0,
                          mono_after(now, LEFT_OUT_MS));
+        backfill_on_disk_failure(g, now);
+    }
     if (!l->up || l->id != p->link_id)
         return;
     l->has_lost |= latest && failed;
@@ -340,6 +345,7 @@ gossip_disk(struct gossip *g, struct journal *j, bool works, struct mono now)
     g->disk_works = works;
     g->pulling    = false;
     latest_disk(g, now);
+    backfill_on_disk_failure(g, now);
     for (uint32_t i = 0; i < LINKS_MAX; i++) {
         g->link[i].heads_now = true;
         held_back_drop_all(g, j, &g->link[i], now);
@@ -585,7 +591,7 @@ pick_holder(const struct gossip *g, const struct stream *s, uint32_t but, uint32
 }
 
 /* By Shell's method: they may be thousands. */
-static void
+void
 sort_marks(struct mark *mark, uint32_t count)
 {
     for (uint32_t gap = count / 2; gap > 0; gap /= 2)
@@ -624,7 +630,8 @@ send_pull(struct gossip *g, struct journal *j, struct out *out, uint32_t link, s
 {
     struct gossip_link *l     = &g->link[link];
     struct mark        *mark  = arena_take(&out->arena, STREAMS_MAX * sizeof *mark);
-    uint32_t            n     = latest_marks(g, j, link, mark, pull_marks(j, mark), now);
+    uint32_t            count = backfill_marks(g, link, mark, pull_marks(j, mark), now);
+    uint32_t            n     = latest_marks(g, j, link, mark, count, now);
     const struct frame  frame = {
          .kind = FRAME_PULL,
          .pull = {.have = {.at = mark, .count = n, .cap = n}, .credit = CREDIT_BYTES},
@@ -688,7 +695,7 @@ ask(struct gossip *g, struct journal *j, struct out *out, struct mono now)
     /* Who did not answer is asked again only when there is nobody else for anything. */
     if (pick(g, now, g->pull_idle, &link) ||
         (g->pull_idle < LINKS_MAX && pick(g, now, LINKS_MAX, &link)) || retired_pick(g, j, &link) ||
-        latest_pick(g, j, now, &link))
+        latest_pick(g, j, now, &link) || backfill_pick(g, j, now, &link))
         send_pull(g, j, out, link, now);
 }
 
@@ -748,6 +755,7 @@ gossip_turn(const struct intake *in, const struct gossip_side *side)
     tell(g, in->j, in->out, in->now, &side->accepted);
     ask(g, in->j, in->out, in->now);
     latest_note(in); /* before any of what was asked for comes */
+    backfill_save(in);
     grant(g, in->out);
     long_turn(g, in->j, in->now);
     repair_turn(g, in->j, in->out, in->now);
@@ -774,7 +782,7 @@ gossip_deadline(const struct gossip *g)
     at = mono_min(at, mono_min(repair_deadline(g), bare_deadline(g)));
     if (g->pulling)
         return mono_min(at, mono_after(g->pull_progress, retry_ms(g)));
-    at = mono_min(at, latest_deadline(g));
+    at = mono_min(at, mono_min(latest_deadline(g), backfill_deadline(g)));
     LIST_EACH(node, &g->lacking)
     {
         const struct stream *s   = LIST_OF(node, struct stream, lacking);

@@ -20,6 +20,7 @@
 
 #include "core/log/commits.h"
 #include "core/log/deferral.h"
+#include "core/gossip/gossip_backfill.h"
 #include "core/gossip/gossip_latest.h"
 #include "core/gossip/gossip_repair.h"
 #include "core/log/journal.h"
@@ -130,8 +131,8 @@ struct mono repair_hope(const struct intake *in, const struct damage *d);
 void gossip_persisted(struct gossip *g, const struct pending *p, bool failed, struct mono now);
 /* A peer's batch is on disk at this lsn. */
 void gossip_stored(struct gossip *g, const struct batch *b, uint64_t lsn, struct mono now);
-/* Call this before the journal learns of the step `r` of retention.  If that step has removed
- * digest-only messages, the peers are later asked for those that are the newest of their topics. */
+/* Call this before the journal learns of the step `r` of retention, which may have removed
+ * digest-only messages: see gossip_backfill.h. */
 void gossip_before_retention(struct gossip *g, const struct journal *j, const struct retained *r,
                              struct mono now);
 /* What an earlier process did not get all of; NULL: there was none. */
@@ -301,6 +302,7 @@ struct gossip {
     uint64_t         gaps;                 /* taken */
     uint64_t         live_in, live_missed; /* messages: came; not sent to a slow peer */
     struct left_outs left_out;
+    struct backfill  backfill;
     struct repairs   repairs;
     struct bares     bares;
     uint64_t         own;          /* the stream of what is published here; 0: nothing was */

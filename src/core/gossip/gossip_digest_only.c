@@ -125,6 +125,8 @@ bare_arrival(const struct intake *in, const struct arrival *it)
     if (batch_is_whole(b))
         return b;
     s->bare = batch_last(b);
+    if (b->count == 1) /* a large message is alone in its batch */
+        backfill_add(in->g, s, b->first, b->first);
     (void)repair_note_bare(in->g, &d, but, too_large, in->now);
     return b;
 }
@@ -138,6 +140,7 @@ gossip_room(struct gossip *g, size_t too_large, struct mono now)
         return;
     repair_room(g, now);
     latest_room(g, now);
+    backfill_on_room(g, now);
     bare_link_up(g, now);
 }
 
@@ -214,6 +217,7 @@ lower_digest_only_marks(struct gossip *g, struct journal *j, struct mono now)
         if (upto >= s->bare)
             continue;
         s->bare = upto;
+        backfill_trim(g, s);
         if (s->visible == 0)
             continue;
         journal_note_change(j, s);

@@ -347,7 +347,7 @@ gossip_on_push(const struct intake *in, uint32_t link, const struct frame_push *
     }
     if (pulled && g->pulling && g->pull_link == link)
         g->pull_progress = in->now;
-    if (repair_take(in, &it))
+    if (backfill_take(in, &it) || repair_take(in, &it))
         return ERR_OK;
     take_in(in, &it);
     release(in);

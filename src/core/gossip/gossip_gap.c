@@ -141,6 +141,7 @@ gossip_on_gap(const struct intake *in, uint32_t link, const struct frame_gap *ga
     if (g->pulling && g->pull_link == link)
         g->pull_progress = now;
     repair_on_gone(g, link, (struct mark){gap->stream, gap->from}, gap->to, now);
+    backfill_on_gap(g, link, gap);
     struct stream *s   = journal_stream(in->j, gap->stream);
     struct offer fresh = {.gap = batch_gap(gap, gap->from, gap->came), .link = link, .since = now};
     /* What it told before we took the link was not heard; a gap builds on the floors in it. */
@@ -178,6 +179,7 @@ gossip_on_complete(struct gossip *g, uint32_t link, struct mono now)
     if (!list_is_empty(&l->offers))
         judge_soon(g, now);
     latest_complete(g, link);
+    backfill_on_complete(g, link, now);
 }
 
 /* ---- which of them may be taken ---- */

@@ -128,23 +128,6 @@ latest_repair(struct gossip *g, struct mark damaged, struct mono now)
 }
 
 void
-gossip_before_retention(struct gossip *g, const struct journal *j, const struct retained *r,
-                        struct mono now)
-{
-    if (r->lsn_first <= g->bares.whole + 1)
-        return;
-    for (uint32_t i = 0; i < r->count; i++) {
-        const struct stream *s = journal_find(j, r->floor[i].stream);
-        if (!s || s->bare <= s->floor || r->floor[i].floor <= s->floor)
-            continue;
-        latest_leave_out(g, (struct mark){s->id, s->floor + 1}, 0, now);
-        struct left_out *e = find(&g->left_out, s->id);
-        if (e)
-            e->upto = s->bare < r->floor[i].floor ? s->bare : r->floor[i].floor;
-    }
-}
-
-void
 gossip_recover(struct gossip *g, struct journal *j, const struct recovered *was)
 {
     const struct mark_list *list = was ? was->left_out : NULL;
@@ -156,6 +139,7 @@ gossip_recover(struct gossip *g, struct journal *j, const struct recovered *was)
             latest_leave_out(g, list->at[i], 0, (struct mono){0});
     g->left_out.is_noted = g->left_out.count > 0 || g->left_out.lacks_retired;
     g->left_out.is_news  = false;
+    backfill_recover(g, j, was ? was->backfill : NULL);
 }
 
 void
@@ -246,8 +230,7 @@ latest_turn(struct gossip *g)
 static bool
 is_in_gap(const struct gossip_link *l, const struct stream *s, const struct left_out *e)
 {
-    return s && s->known[l->member] > 0 && s->known_floor[l->member] >= e->from.seq &&
-           s->known_floor[l->member] >= e->upto;
+    return s && s->known[l->member] > 0 && s->known_floor[l->member] >= e->from.seq;
 }
 
 /* No linked member has it in its vector: it is retired there. */
@@ -431,6 +414,25 @@ batch_of(const struct journal *j, const struct frame_latest *f, uint32_t link)
                                             .uncopied_count = is_long});
 }
 
+bool
+latest_is_backlogged(const struct intake *in)
+{
+    return in->c->bytes > COMMITS_BYTES_MAX || in->c->count >= 2 * COMMITS_MAX;
+}
+
+void
+latest_store(const struct intake *in, uint32_t link, struct batch *b)
+{
+    in->g->link[link].storing++;
+    in->g->latest_storing++;
+    commits_add(in->c, in->out,
+                &(struct pending){.commit  = {.kind = COMMIT_LATEST},
+                                  .batch   = b,
+                                  .pulled  = true,
+                                  .link    = link,
+                                  .link_id = in->g->link[link].id});
+}
+
 enum err
 gossip_on_latest(const struct intake *in, uint32_t link, const struct frame_latest *latest)
 {
@@ -447,7 +449,7 @@ gossip_on_latest(const struct intake *in, uint32_t link, const struct frame_late
     g->latest_until = mono_after(in->now, OFFER_QUIET_MS);
     /* Its credit bounds how many of them are on their way; who ignores it loses its gaps
      * too, and is pulled from again. */
-    bool full = in->c->bytes > COMMITS_BYTES_MAX || in->c->count >= 2 * COMMITS_MAX;
+    bool full = latest_is_backlogged(in);
     if (full)
         offers_drop(g, l);
     bool is_too_large = body_is_large(latest->msg.body.n) && latest->msg.body.n >= g->too_large;
@@ -460,13 +462,6 @@ gossip_on_latest(const struct intake *in, uint32_t link, const struct frame_late
         l->credit_due += latest_cost(&latest->msg);
         return ERR_OK;
     }
-    l->storing++;
-    g->latest_storing++;
-    commits_add(in->c, in->out,
-                &(struct pending){.commit  = {.kind = COMMIT_LATEST},
-                                  .batch   = batch_of(in->j, latest, link),
-                                  .pulled  = true,
-                                  .link    = link,
-                                  .link_id = l->id});
+    latest_store(in, link, batch_of(in->j, latest, link));
     return ERR_OK;
 }

@@ -11,10 +11,6 @@
  * message on, so that the peer sends the gap and its kept messages again.  The `from` of each
  * stream and `lacks_retired` are saved on disk, and survive a restart.
  *
- * A stream is also noted when retention removes a message of which this broker has only the digest
- * (gossip_digest_only.c), because that message may be the newest of its topic.  A peer sends the
- * message once the peer's own retention has removed it from the log.
- *
  * A PULL is the frame with which a broker asks a peer for the messages that it lacks.  It is "open"
  * from when it is sent until its COMPLETE arrives or the broker gives it up.  A link is given by
  * its index in gossip.link.
@@ -39,7 +35,6 @@ enum {
 /* One stream with missing LATEST messages. */
 struct left_out {
     struct mark from;      /* messages from this one on may be missing */
-    uint64_t    upto;      /* a peer is asked only once its gap reaches this seq; not saved */
     size_t      too_large; /* bytes of the largest message that did not fit on the disk; 0: none */
     struct mono at;        /* when a PULL is due; one sent for another reason may ask earlier */
     bool        is_asked;  /* the last PULL over left_outs.link asked for this stream */

@@ -152,6 +152,36 @@ uint32_t latest_marks(struct gossip *g, const struct journal *j, uint32_t link, 
 /* The disk failed, perhaps for some that came. */
 void        latest_disk(struct gossip *g, struct mono now);
 struct mono latest_deadline(const struct gossip *g);
+/* Are so many commits waiting that a LATEST must be dropped? */
+bool latest_is_backlogged(const struct intake *in);
+/* Passes the one message of `b`, which was pulled over `link`, to the store as a candidate for the
+ * newest message of its topic.  Takes over the reference. */
+void latest_store(const struct intake *in, uint32_t link, struct batch *b);
+
+/* ---- gossip_backfill.c ---- */
+
+/* Widens the range of `s`, because the messages `from` to `upto` may be only digests. */
+void backfill_add(struct gossip *g, struct stream *s, uint64_t from, uint64_t upto);
+/* Narrows or drops the range of `s`.  Call this after s->bare has fallen. */
+void backfill_trim(struct gossip *g, struct stream *s);
+/* Restores the ranges, after gossip_look_for_bare().  `saved` may be NULL. */
+void backfill_recover(struct gossip *g, struct journal *j, const struct mark_list *saved);
+/* Commits the starts of the ranges if they have changed. */
+void backfill_save(const struct intake *in);
+/* Returns true if a PULL for a round is due over *link.  The caller must send it at once. */
+bool backfill_pick(struct gossip *g, struct journal *j, struct mono now, uint32_t *link);
+/* Adjusts the marks of a PULL that is about to be sent, and returns how many are left. */
+uint32_t backfill_marks(struct gossip *g, uint32_t link, struct mark *mark, uint32_t count,
+                        struct mono now);
+/* The link has closed, or another PULL has replaced the one that was open on it. */
+void backfill_on_pull_ended(struct gossip *g, uint32_t link, struct mono now);
+void backfill_on_gap(struct gossip *g, uint32_t link, const struct frame_gap *gap);
+void backfill_on_complete(struct gossip *g, uint32_t link, struct mono now);
+/* Sees each batch that arrives.  Returns true if it has taken over the reference. */
+bool        backfill_take(const struct intake *in, const struct arrival *it);
+void        backfill_on_disk_failure(struct gossip *g, struct mono now);
+void        backfill_on_room(struct gossip *g, struct mono now);
+struct mono backfill_deadline(const struct gossip *g);
 
 /* ---- gossip.c ---- */
 
@@ -165,6 +195,8 @@ next_up(const struct gossip *g, uint32_t i)
 
 /* What a pull says that we have: at most STREAMS_MAX marks. */
 uint32_t pull_marks(const struct journal *j, struct mark *mark);
+/* Sorts by stream. */
+void sort_marks(struct mark *mark, uint32_t count);
 
 /* ---- gossip_repair.c ---- */
 
@@ -174,6 +206,8 @@ void        repair_turn(struct gossip *g, struct journal *j, struct out *out, st
 struct mono repair_deadline(const struct gossip *g);
 /* May some linked member that was not asked yet have it as it was? */
 bool repair_is_hopeful(const struct gossip *g, const struct journal *j, const struct damage *d);
+/* The lowest seq of `s` in the log whose text the list of repairs waits for, or UINT64_MAX. */
+uint64_t repair_first_digest(const struct repairs *all, const struct stream *s);
 /* The page that was read for one of them came, and gossip_damaged() has seen it. */
 void repair_on_page(struct gossip *g, struct mono now);
 /* True: it mends something, and its reference was taken over. */

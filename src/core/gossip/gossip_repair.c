@@ -246,6 +246,19 @@ repair_upto(const struct repairs *all, uint64_t stream)
     return upto;
 }
 
+uint64_t
+repair_first_digest(const struct repairs *all, const struct stream *s)
+{
+    uint64_t first = UINT64_MAX;
+    for (uint32_t i = 0; i < all->count; i++) {
+        const struct repair *r = &all->at[i];
+        if (r->what.stream == s->id && r->is_bare && r->state != REPAIR_MENDED &&
+            r->what.first > s->floor && r->what.first < first)
+            first = r->what.first;
+    }
+    return first;
+}
+
 /* Each linked member may be asked anew, soon. */
 void
 repair_link_up(struct gossip *g, uint32_t member, struct mono now)
@@ -425,6 +438,7 @@ ask_for(struct gossip *g, struct journal *j, struct out *out, uint32_t i, struct
         return;
     }
     send_pull(g, j, out, link, &r->what);
+    backfill_on_pull_ended(g, link, now);
     enter(r, REPAIR_ASKED, mono_after(now, REPAIR_WAIT_MS));
     g->repairs.asked    = i;
     g->repairs.link     = link;

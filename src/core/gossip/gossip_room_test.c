@@ -152,6 +152,7 @@ a_text_that_was_refused_comes_again(void **state)
     (void)state;
     lab_open(&l);
     begin_with_digest(&l);
+    commit_all(&l.d);
     assert_int_equal(texts_stored(&l, again(l.b[LARGE])), 1);
     struct pending p = commits_take(&l.d.c, l.d.commit_next++);
     gossip_persisted(&l.d.g, &p, true, l.d.now);

@@ -55,4 +55,5 @@ commit_drop(const struct commit *c)
     blob_drop(c->notes);
     blob_drop(c->records);
     blob_drop(c->left_out);
+    blob_drop(c->backfill);
 }

@@ -77,6 +77,7 @@ struct recovered {
     uint64_t                   stamp;     /* highest stored */
     uint64_t                   bare_from; /* from here on some may be digests alone; 0: none is */
     const struct mark_list    *left_out;  /* as COMMIT_LEFT_OUT says; NULL: none is */
+    const struct mark_list    *backfill;  /* the list of the last COMMIT_BACKFILL, or NULL */
     struct stamp_ceiling       ceiling;
 };
 
@@ -100,6 +101,7 @@ enum commit_kind {
     COMMIT_LEFT_OUT, /* of these streams not all newest messages came, from a seq on: the list,
                         whole */
     COMMIT_CEILING,  /* `ceiling` replaces the stored one */
+    COMMIT_BACKFILL, /* `backfill` replaces the stored list: core/gossip/gossip_backfill.h */
 };
 
 /* The roster as it is to be stored; a blob (hosts lie in the same blob). */
@@ -146,6 +148,7 @@ struct commit {
     struct local_state_list *notes;       /* NOTES, and BATCH or NULL: likewise */
     struct record_set       *records;     /* RECORDS: one reference, passed along */
     struct mark_list        *left_out;    /* LEFT_OUT: likewise */
+    struct mark_list        *backfill;    /* BACKFILL: likewise */
     struct stamp_ceiling     ceiling;     /* CEILING */
     bool                     is_followed; /* another commit follows in the same step */
 };

@@ -38,6 +38,7 @@ store_mem_wipe(struct store_mem *m)
     mem_records_fini(m);
     blob_drop(m->members);
     blob_drop(m->left_out);
+    blob_drop(m->backfill);
     mem_free(m->ended);
     mem_free(m->at);
     mem_free(m->stream);
@@ -89,6 +90,7 @@ store_mem_copy(const struct store_mem *m)
     c->lsn                          = m->lsn;
     c->ages_row                     = m->ages_row;
     c->left_out                     = m->left_out;
+    c->backfill                     = m->backfill;
     for (uint32_t i = 0; i < c->count; i++)
         blob_keep(c->at[i].batch);
     for (uint32_t i = 0; i < c->stream_count; i++) {
@@ -98,6 +100,7 @@ store_mem_copy(const struct store_mem *m)
     }
     keep(c->members);
     keep(c->left_out);
+    keep(c->backfill);
     mem_topics_copy(c, m);
     mem_records_copy(c, m);
     return c;
@@ -180,6 +183,7 @@ store_mem_recover(struct store_mem *m)
                                 .lsn          = m->lsn,
                                 .lsn_first    = m->count > 0 ? m->at[0].lsn : m->lsn + 1,
                                 .left_out     = m->left_out,
+                                .backfill     = m->backfill,
     };
     for (uint32_t i = 0; i < m->count; i++)
         if (m->at[i].lsn > m->whole && batch_unreplaced_digest_count(m->at[i].batch) > 0)
@@ -392,6 +396,12 @@ apply(struct store_mem *m, const struct commit *c, struct wall received)
         m->recovered.left_out = NULL;
         blob_drop(m->left_out);
         m->left_out = c->left_out;
+        return;
+    case COMMIT_BACKFILL:
+        blob_keep(c->backfill);
+        m->recovered.backfill = NULL;
+        blob_drop(m->backfill);
+        m->backfill = c->backfill;
         return;
     case COMMIT_PROBE:
     case COMMIT_KNOWN: /* for a view that nobody looks at here */

@@ -61,6 +61,7 @@ struct store_mem {
     uint64_t             whole; /* COMMIT_WHOLE */
     struct stamp_ceiling ceiling;
     struct mark_list    *left_out; /* one reference, or NULL */
+    struct mark_list    *backfill; /* likewise */
     struct ages          ages_row; /* as the last commit wrote it */
 
     /* Of the process, not of the disk. */

@@ -257,25 +257,38 @@ latest_take(struct store *s, const struct batch *b)
 
 enum { HASH_BYTES = 8 };
 
+static enum err
+delete_row(struct store *s, struct str name)
+{
+    sqlite3_stmt *q = NULL;
+    enum err      e = sql_prepare(s->db, "DELETE FROM meta WHERE name = ?1", &q);
+    if (e != ERR_OK)
+        return e;
+    sql_bind_text(q, 1, name);
+    e = sql_run(s->db, q);
+    sqlite3_finalize(q);
+    return e;
+}
+
 enum err
-latest_write_left_out(struct store *s, const struct mark_list *list)
+latest_write_marks(struct store *s, struct str name, const struct mark_list *list)
 {
     uint8_t       hash[HASH_BYTES] = {0};
     sqlite3_stmt *q                = s->sql[SQL_META];
     if (list->count == 0)
-        return sql_exec(s->db, "DELETE FROM meta WHERE name = 'left_out'");
+        return delete_row(s, name);
     buf_reset(&s->scratch);
     CHECK(buf_add(&s->scratch, (struct str){hash, sizeof hash}) == ERR_OK);
     marks_encode(&s->scratch, list->at, list->count);
     struct str row = buf_str(&s->scratch);
     be_put((uint8_t *)(uintptr_t)row.p, hash64(str_cut(row, HASH_BYTES, row.n)), HASH_BYTES);
-    sql_bind_text(q, 1, STR("left_out"));
+    sql_bind_text(q, 1, name);
     sql_bind_blob(q, 2, row.p, row.n);
     return sql_run(s->db, q);
 }
 
 struct mark_list *
-latest_read_left_out(struct str row)
+latest_read_marks(struct str name, struct str row)
 {
     struct mark_list *list  = NULL;
     struct str        marks = str_cut(row, HASH_BYTES, row.n);
@@ -283,7 +296,9 @@ latest_read_left_out(struct str row)
         marks_read(marks, &list) == ERR_OK)
         return list;
     blob_drop(list);
-    tracef(TRACE_WARN, "store: meta.left_out is damaged: some retained messages from before this "
-                       "broker joined may be missing here. Check the disk");
+    tracef(TRACE_WARN,
+           "store: meta.%.*s is damaged: some retained messages may be missing or outdated here. "
+           "Check the disk",
+           STR_ARG(name));
     return NULL;
 }

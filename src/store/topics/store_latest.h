@@ -26,15 +26,16 @@ enum err latest_keep(struct store *s, uint64_t lsn);
  * retained message.  Returns OK even if the message is not used. */
 enum err latest_take(struct store *s, const struct batch *b);
 
-/* Saves the list of the streams whose LATEST messages have not all arrived, so that core can ask
- * for them again after a restart (gossip_latest.h).  Core sends the whole list in a commit of the
- * kind COMMIT_LEFT_OUT.  Each mark names a stream, and the seq from which messages may be missing.
+/* Saves a list of streams that may lack the newest messages of some topics, so that core can ask
+ * for them again after a restart.  Core sends the whole list in a commit of the kind
+ * COMMIT_LEFT_OUT (gossip_latest.h) or COMMIT_BACKFILL (gossip_backfill.h).  Each mark names a
+ * stream, and the seq from which messages may be missing.
  *
- * The row `left_out` of `meta` holds a checksum of the encoded marks, followed by the marks.  An
- * empty list deletes the row. */
-enum err latest_write_left_out(struct store *s, const struct mark_list *list);
+ * The row `name` of `meta` holds a checksum of the encoded marks, followed by the marks.  An empty
+ * list deletes the row. */
+enum err latest_write_marks(struct store *s, struct str name, const struct mark_list *list);
 /* Decodes that row into a list, of which the caller gets one reference.  If the row is damaged,
  * logs a warning and returns NULL. */
-struct mark_list *latest_read_left_out(struct str row);
+struct mark_list *latest_read_marks(struct str name, struct str row);
 
 #endif
