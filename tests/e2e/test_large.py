@@ -625,6 +625,35 @@ def test_a_joiner_that_has_no_room_yet_for_what_is_kept(cluster, small, killed):
     assert b.stderr().count("the disk works again") == 1, b.stderr()
 
 
+@runs_as_root
+def test_a_picture_whose_digest_was_removed_comes_from_the_log_of_a_peer(cluster, small):
+    # Broken if a broker that had no room for a retained message keeps the previous one for ever,
+    # because its own retention has removed the digest and the peer's retention removes nothing.
+    ports = free_ports(2)
+    cluster.write_peers(ports)
+    a = cluster.add(ports[0]).start(ready=False)
+    b = small(ports[1], 100 * MiB, "--disk-reserve", "4M", "--retention-bytes", "1M")
+    b.start(ready=False)
+    a.wait_ready(30)
+    b.wait_ready(30)
+    a.publish("cam", "old", headers={"Hearsay-Retain": "1"})
+    b.disk.eat(leave=24 * MiB)
+    a.publish("cam", picture(MOST), headers={"Hearsay-Retain": "1"})
+    a.publish("y", "behind the picture")
+    wait_for(lambda: b.http("GET", "/latest/y").status == 200, 30, "what follows the picture")
+    for _ in range(15):
+        a.publish("x", "1" * 100000)
+    wait_for(lambda: b.read_all("y") == [], 60, "retention")
+    assert b.http("GET", "/latest/cam").body == b"old"
+    b.kill()
+    b.disk.give_back()
+    b.start(ready=False)
+    b.wait_ready(30)
+    wait_for(lambda: has_picture(b), 30, "the picture")
+    here, there = (broker.http("GET", "/latest/cam").headers for broker in (b, a))
+    assert here["Hearsay-Origin"] == there["Hearsay-Origin"]
+
+
 def test_a_joiner_that_is_killed_while_it_gets_what_is_kept(cluster):
     # Broken if retained messages of publishers that ended long ago are missing for ever at a broker
     # that was killed while it got them, and lacks nothing else.

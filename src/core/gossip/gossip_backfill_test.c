@@ -137,8 +137,8 @@ each_member_is_asked(void **state)
     gossip_on_complete(&l.d.g, 1, l.d.now);
     assert_int_equal(send_log(&l, 1, 3, 5), 1);
     turn(&l.d);
-    wait_ms(&l.d, BACKFILL_STEP_MS);
     gossip_link_down(&l.d.g, &l.d.j, 1, l.d.now);
+    wait_ms(&l.d, BACKFILL_STEP_MS);
     turn(&l.d);
     assert_null(saved_list(&l));
     assert_int_equal(pull_after(&l, 0, BACKFILL_STEP_MS), NO_PULL);
@@ -289,16 +289,65 @@ static void
 retention_adds_digests_that_are_in_no_range(void **state)
 {
     (void)state;
-    for (int is_scanning = 0; is_scanning <= 1; is_scanning++) {
+    static const struct {
+        uint64_t scan_at;    /* the next lsn of the scan, or 0 if the scan is complete */
+        bool     is_partial; /* the list of repairs has lost some of what the scan found */
+        uint64_t from;
+    } cases[] = {{0, false, 2}, {3, false, 2}, {2, false, 1}, {0, true, 1}};
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         struct lab l;
         lab_open(&l, 1);
         stream_of(&l)->backfill_from = stream_of(&l)->backfill_upto = 0;
-        if (is_scanning)
-            gossip_look_for_bare(&l.d.g, &l.d.j, 1);
+        l.d.g.bares.from                                            = cases[i].scan_at;
+        l.d.g.bares.is_partial                                      = cases[i].is_partial;
         remove_upto(&l, 2);
-        assert_int_equal(stream_of(&l)->backfill_from, is_scanning ? 1 : 2);
+        assert_int_equal(stream_of(&l)->backfill_from, cases[i].from);
         lab_close(&l);
     }
+}
+
+/* Broken if a range begins at a message that has its text, was removed before, or belongs to
+ * another stream. */
+static void
+the_first_digest_is_found_among_other_repairs(void **state)
+{
+    (void)state;
+    const struct stream  s   = {.id = STREAM, .floor = 1};
+    const struct repairs all = {
+        .count = 6,
+        .at    = {{.what = {.stream = STREAM, .first = 1}, .is_bare = true},
+                  {.what = {.stream = STREAM + 1, .first = 2}, .is_bare = true},
+                  {.what = {.stream = STREAM, .first = 3}},
+                  {.what = {.stream = STREAM, .first = 4}, .is_bare = true, .state = REPAIR_MENDED},
+                  {.what = {.stream = STREAM, .first = 5}, .is_bare = true},
+                  {.what = {.stream = STREAM, .first = 6}, .is_bare = true}}};
+    assert_int_equal(repair_first_digest(&all, &s), 5);
+}
+
+/* Broken if a round replaces a PULL that is open for another reason, or asks for other streams. */
+static void
+a_round_leaves_other_pulls_and_streams_alone(void **state)
+{
+    (void)state;
+    struct lab l;
+    uint32_t   link;
+    lab_open(&l, 1);
+    remove_upto(&l, MESSAGES);
+    l.d.g.repairs.asked = 0;
+    assert_false(backfill_pick(&l.d.g, &l.d.j, l.d.now, &link));
+    l.d.g.repairs.asked = REPAIRS_MAX;
+    l.d.g.left_out.link = 0;
+    wait_ms(&l.d, BACKFILL_STEP_MS);
+    assert_false(backfill_pick(&l.d.g, &l.d.j, l.d.now, &link));
+    l.d.g.left_out.link = LINKS_MAX;
+    wait_ms(&l.d, BACKFILL_STEP_MS);
+    assert_true(backfill_pick(&l.d.g, &l.d.j, l.d.now, &link));
+
+    struct mark have[] = {{STREAM, MESSAGES}, {STREAM + 1, 9}};
+    assert_int_equal(backfill_marks(&l.d.g, link, have, 2, l.d.now), 2);
+    assert_int_equal(have[0].seq, 1);
+    assert_int_equal(have[1].seq, 9);
+    lab_close(&l);
 }
 
 /* Broken if a round that began above a digest counts for that digest too. */
@@ -355,6 +404,8 @@ main(void)
         cmocka_unit_test(a_failed_round_is_repeated),
         cmocka_unit_test(a_round_waits_for_retention_and_a_source),
         cmocka_unit_test(retention_adds_digests_that_are_in_no_range),
+        cmocka_unit_test(the_first_digest_is_found_among_other_repairs),
+        cmocka_unit_test(a_round_leaves_other_pulls_and_streams_alone),
         cmocka_unit_test(a_wider_range_restarts_the_round),
         cmocka_unit_test(a_retired_stream_is_left_out),
     };

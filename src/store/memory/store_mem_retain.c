@@ -123,7 +123,11 @@ mem_keep(struct store_mem *m, struct batch *b)
     if (!is_newer(b->lamport_first, mark, t))
         return;
     mem_topic_count(t, b->lamport_first, mark);
-    blob_keep(b);
+    const struct mem_stream *st = b->origin.n == 0 ? mem_stream_find(m, b->stream) : NULL;
+    if (st)
+        b = alone(b, 0, st->state.origin);
+    else
+        blob_keep(b);
     blob_drop(t->kept);
     t->kept = b;
 }
