@@ -75,7 +75,8 @@ static const char *const text_of[SQL_COUNT] = {
                  " JOIN streams s ON s.stream = m.stream WHERE m.lsn = ?1",
     [SQL_KEPT_PUT]    = "INSERT OR REPLACE INTO kept(topic, stream, seq, lamport, wall_ms, flags,"
                         " origin, digest, headers, body)"
-                        " VALUES (?1, ?2, ?3, ?4, ?5, 0, ?6, ?7, ?8, ?9)",
+                        " VALUES (?1, ?2, ?3, ?4, ?5, 0, coalesce(nullif(?6, ''),"
+                        " (SELECT origin FROM streams WHERE stream = ?2), ''), ?7, ?8, ?9)",
     [SQL_KEPT_DROP]   = "DELETE FROM kept WHERE topic = ?1",
     [SQL_HEADERS]     = "SELECT headers, flags FROM messages WHERE lsn = ?1",
     [SQL_LATEST_LOG]  = "SELECT m.lsn, m.stream, m.seq, m.lamport, m.wall_ms, m.flags, s.origin,"

@@ -46,8 +46,8 @@ CLEAR = (
     "not all MQTT sessions could be read", "store: ... notes on MQTT sessions are damaged", "no link with the broker at",
     "a connection could not be accepted", "a peer sent no HELLO in time", "no address for the peer", "stopping with answers",
     "a peer sends requests but does not read", "ready without",
-    "publishes refused: the Lamport clock", "batch dropped: this broker knows", "store: meta.ages is damaged",
-    "store: meta.... is damaged", "stream frozen at", "systemd was not told",
+    "publishes refused: the Lamport clock", "batch dropped: this broker knows", "store: meta... is damaged",
+    "stream frozen at", "systemd was not told",
     "store: ... transactions at the end of ... cannot be read",
 )
 GUIDE = "docs/guides/{}.md".format

@@ -45,14 +45,12 @@ put(struct store *s, const struct topic *t, const struct batch *b)
 {
     sqlite3_stmt     *q = s->sql[SQL_KEPT_PUT];
     const struct msg *m = &b->msg[0];
-    /* A batch from a peer's log names its origin only if it is the first of its stream. */
-    const struct stream *st = b->origin.n == 0 ? streams_find(&s->streams, b->stream) : NULL;
     sql_bind_u64(q, 1, t->id);
     sql_bind_u64(q, 2, b->stream);
     sql_bind_u64(q, 3, b->first);
     sql_bind_u64(q, 4, b->lamport_first);
     sql_bind_u64(q, 5, (uint64_t)b->wall.ms);
-    sql_bind_text(q, 6, st ? st->origin : b->origin);
+    sql_bind_text(q, 6, b->origin);
     sql_bind_blob(q, 7, m->digest.b, sizeof m->digest.b);
     if (m->headers.n > 0)
         sql_bind_text(q, 8, m->headers);
