@@ -70,18 +70,18 @@ struct stream {
     uint64_t    gap;                       /* end of the highest that is durable; 0: none */
     uint64_t    bare;                      /* gossip: up to here messages may lack their text */
     uint64_t    backfill_from;             /* gossip: see gossip_backfill.h; 0: no range */
-    uint64_t    backfill_upto;
-    uint64_t    changed;         /* journal.changes when one of its ends last moved */
-    struct list by_change;       /* journal.by_change: oldest change first */
-    struct list deps_dirty;      /* moved since the last own batch was sealed */
-    struct list waiting;         /* held-back batches that want more of it, by seq */
-    bool        wanted_by_stamp; /* some of them would do with knowing its next stamp */
-    struct list released;        /* gossip: held moved, look at `waiting` */
-    struct list offers;          /* gossip: gaps of it that links offer */
-    uint64_t    floor_told;      /* gossip: to peers; see floors_settle() */
-    struct mono progress;        /* gossip: when something of it last came */
-    uint64_t    asked_upto;      /* gossip: whom we pull from had so much of it then */
-    struct mono lost;            /* gossip: when who knew most of it went */
+    uint64_t    backfill_upto;             /* gossip: the end of that range */
+    uint64_t    changed;                   /* journal.changes when one of its ends last moved */
+    struct list by_change;                 /* journal.by_change: oldest change first */
+    struct list deps_dirty;                /* moved since the last own batch was sealed */
+    struct list waiting;                   /* held-back batches that want more of it, by seq */
+    bool        wanted_by_stamp;           /* some of them would do with knowing its next stamp */
+    struct list released;                  /* gossip: held moved, look at `waiting` */
+    struct list offers;                    /* gossip: gaps of it that links offer */
+    uint64_t    floor_told;                /* gossip: to peers; see floors_settle() */
+    struct mono progress;                  /* gossip: when something of it last came */
+    uint64_t    asked_upto;                /* gossip: whom we pull from had so much of it then */
+    struct mono lost;                      /* gossip: when who knew most of it went */
 };
 
 struct journal;
