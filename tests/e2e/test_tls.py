@@ -522,6 +522,19 @@ def test_brokers_with_the_same_key(cluster):
         assert any(says in b.stderr() for b in brokers), says
 
 
+def test_a_paused_peer_is_not_said_to_lack_the_key(cluster):
+    # Broken if the operator is told to replace a correct key because a broker did not answer.
+    a, b = cluster.make(2, args=["--cluster-key", make_key(cluster, "one")])
+    linked([a, b])
+    b.stop()
+    a.pause()
+    b.start(ready=False)
+    wait_for(lambda: "no link with the broker at" in b.stderr(), 20, what="the warning")
+    assert "does not have the key" not in b.stderr()
+    a.resume()
+    linked([a, b])
+
+
 def test_a_link_without_the_key_gets_one_frame(cluster):
     # Broken if somebody who knows the cluster's name reads a byte of its data.
     broker = cluster.add(free_ports(1)[0], args=["--cluster-key", make_key(cluster, "one")]).start()
