@@ -41,6 +41,10 @@ static struct {
     uint32_t    disk_losses;
     const char *login;
     struct {
+        struct line *line; /* NULL once it is answered */
+        uint32_t     broker;
+    } forget_request;
+    struct {
         action  *change;    /* happens before its next start */
         uint32_t other;     /* for `change` */
         uint32_t waits_for; /* these brokers have to go down first; a bit for each */
@@ -143,6 +147,12 @@ start_when_free(uint32_t broker, uint32_t unused)
     for (uint32_t i = 0; i < faults.broker_count; i++)
         faults.next_start[i].waits_for &= ~(1u << broker);
     faults.next_start[broker].waits_for = 0;
+    /* A broker that has just started holds requests until it has met a peer.  The operator gives up
+     * this one, because it would otherwise remove the broker that runs again. */
+    if (faults.forget_request.line && faults.forget_request.broker == broker) {
+        line_reset(faults.forget_request.line);
+        faults.forget_request.line = NULL;
+    }
     machine_start(broker);
 }
 
@@ -564,11 +574,13 @@ static void
 trace_answer(void *ctx, struct str bytes)
 {
     world_trace("== the operator reads: %.*s", STR_ARG(str_cut(bytes, 0, str_index(bytes, '\r'))));
+    faults.forget_request.line = NULL;
 }
 
 static void
-ignore_end(void *ctx, enum line_end why)
+on_request_end(void *ctx, enum line_end why)
 {
+    faults.forget_request.line = NULL;
 }
 
 /* Only once, and only a broker that is down: one that runs would stay out until its next start, and
@@ -576,7 +588,7 @@ ignore_end(void *ctx, enum line_end why)
 static bool
 inject_forget(uint32_t broker, uint32_t other)
 {
-    static const struct line_events events = {.bytes = trace_answer, .closed = ignore_end};
+    static const struct line_events events = {.bytes = trace_answer, .closed = on_request_end};
     char                            request[512];
     if (faults.has_forgotten || other >= faults.plan.world.brokers ||
         machine_state(broker) != MACHINE_DOWN || !machine_is_listening(other))
@@ -584,7 +596,9 @@ inject_forget(uint32_t broker, uint32_t other)
     snprintf(request, sizeof request,
              "DELETE /cluster/%s:%d HTTP/1.1\r\nHost: %s\r\nConnection: close\r\n%s\r\n",
              machine_name(broker), WORLD_PORT, machine_name(other), faults.login);
-    line_send(line_open(other, other, &events, NULL), str_of(request));
+    faults.forget_request.line   = line_open(other, other, &events, NULL);
+    faults.forget_request.broker = broker;
+    line_send(faults.forget_request.line, str_of(request));
     incident_begin(INCIDENT_FORGET, broker, other, 0);
     /* It stays down until the request has surely arrived. */
     LIST_EACH(node, &faults.calendar)
