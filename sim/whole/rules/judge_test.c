@@ -752,11 +752,24 @@ will_follows_disconnect(void)
 
 /* The client sends DISCONNECT while its last publish has no answer. */
 static void
-will_crosses_disconnect(void)
+send_will_after_crossing(int64_t at)
 {
     struct connection *c = add_device();
     send_to(history_add_message(h, MESSAGE_DATA, c->client, 0, 1), A, T - 20)->answer = ANSWER_NONE;
-    send_will(end_at(c, ENDING_DISCONNECT, T), A, T - 1);
+    send_will(end_at(c, ENDING_DISCONNECT, T), A, at);
+}
+
+static void
+will_crosses_disconnect(void)
+{
+    send_will_after_crossing(T - 1);
+}
+
+/* A broker that has just started holds the will back until it has looked for its peers. */
+static void
+held_will_crosses_disconnect(void)
+{
+    send_will_after_crossing(T + 900);
 }
 
 static void
@@ -1107,6 +1120,7 @@ static const struct damage damages[] = {
     EXCUSED(will_is_false, will_is_not_early, cut, false_will),
     EXCUSED(will_follows_disconnect, will_is_not_early, crash, false_will),
     EXCUSED(will_crosses_disconnect, will_is_not_early, crash_peer_with_acks, false_will),
+    EXCUSED(held_will_crosses_disconnect, will_is_not_early, crash_peer_with_acks, false_will),
     EXCUSED(will_ignores_delay, will_is_not_early, stop, will_at_stop),
     EXCUSED(will_ignores_delay_after_start, will_is_not_early, stop_with_full_disk, will_at_stop),
     NOT_EXCUSED(will_ignores_delay_after_start, will_is_not_early, stop),

@@ -102,12 +102,14 @@ had_not_heard(const struct judge *j, const struct copy *sent, const struct conne
 }
 
 /* With mqtt-acks, a broker closes the connection of a publish for which it gets too few copies.
- * Did the client's DISCONNECT cross that close? */
+ * Did the client's DISCONNECT cross that close?  The will is then due, and may wait for the cluster
+ * like any other. */
 static bool
 was_closed_first(const struct judge *j, const struct connection *c, const struct copy *sent)
 {
+    int64_t wait_ms = BOUND_will_waits_for_cluster + c->will_delay_ms;
     if (!j->history->has_mqtt_acks || sent->origin != c->broker ||
-        sent->stored_at > c->ended_at + LATENCY_MS)
+        sent->stored_at > timeline_quiet_at(j->timeline, c->ended_at, wait_ms))
         return false;
     EACH_ROW(attempt, a, j->history, attempts)
         if (a->connection == c && a->message->qos > 0 && a->answer == ANSWER_NONE &&
