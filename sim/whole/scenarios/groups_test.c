@@ -209,6 +209,30 @@ SCENARIO(a_report_waits_for_its_results)
     expect_number(status_of(second), 204);
 }
 
+/* No group would hand out a job any more after a broker had got a record from a comparison, and the
+ * only log with that record was lost.  The backlog lets the comparison overtake the log. */
+SCENARIO(a_record_whose_message_is_lost_stops_no_group)
+{
+    start_cluster(2);
+    make_group("");
+    stop_broker(B);
+    struct actor *camera = connects(A, "client=camera");
+    for (int i = 0; i < 12; i++)
+        publishes(camera, "topic=other payload=x pad=500000 qos=1");
+    expect_http(200, A, "POST /groups/late?topic=late", "");
+    disk_set_slow(B, 50, 0);
+    start_broker(B);
+    expect_within(5000, is_text(query(B, "SELECT count(*) FROM records WHERE CAST(body AS TEXT) "
+                                         "LIKE '%%late%%'"),
+                                "1"));
+    machine_cut_power(A);
+    disk_erase(A);
+    start_broker(A);
+    await_cluster();
+    add_job(B, "one");
+    takes(A, "one");
+}
+
 /* A job that was finished on one side of a cut would be open again because the other side's
  * snapshot lists it. */
 SCENARIO(a_job_that_is_done_on_one_side_of_a_cut_stays_done)

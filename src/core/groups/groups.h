@@ -75,8 +75,8 @@ struct group_options {
 
 /* ---- the groups of a broker ---- */
 
-/* A callback that returns true if message `m` is on this broker's disk, or its stream is
- * retired. */
+/* A callback that returns true if message `m` is on this broker's disk, or will never
+ * arrive. */
 typedef bool groups_has(const void *ctx, struct mark m);
 /* Creates the state of all groups on this broker; the caller frees it with groups_free().  `self`
  * is the broker's address, which is copied, and `nonce` identifies this process.  `writer` is a

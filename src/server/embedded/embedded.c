@@ -38,6 +38,7 @@ embedded_new(struct server *s)
     buf_init(&e->live_answers, 0);
     list_init(&e->order_waits);
     vector_init(&e->keys_given_up);
+    lost_records_init(&e->lost_records);
     buf_init(&e->deleting.obsolete, 0);
     return e;
 }
@@ -52,6 +53,7 @@ embedded_free(struct embedded *e)
     mem_free(e->live_askers.at);
     buf_fini(&e->live_answers);
     vector_fini(&e->keys_given_up);
+    lost_records_fini(&e->lost_records);
     mem_free(e);
 }
 

@@ -13,6 +13,7 @@
 
 #include "server/core_access.h"
 #include "server/embedded/deleting.h"
+#include "server/embedded/lost_records.h"
 #include "server/server_private.h"
 #include "store/store_erase.h"
 
@@ -84,6 +85,8 @@ struct embedded {
 
     /* The announced heads that were missing at the last timeout in key_wait.c. */
     struct vector keys_given_up;
+
+    struct lost_records lost_records;
 
     struct deleting deleting;
 

@@ -4,6 +4,7 @@
 #include "core/members/bully.h"
 #include "core/members/roster.h"
 #include "server/core_access.h"
+#include "server/embedded/embedded.h"
 #include "server/server_private.h"
 #include "server/services.h"
 
@@ -108,6 +109,14 @@ has_removed(const struct server *s, struct mark m)
     return stream ? stream->floor >= m.seq : journal_retired(j, m.stream) != NULL;
 }
 
+static bool
+has_record(const struct server *s, struct mark m)
+{
+    return embedded_has(s, m) ||
+           lost_records_ask(&s->embedded->lost_records, broker_journal(server_broker(s)), m,
+                            server_now(s));
+}
+
 const struct services embedded_services = {
     .has_batches   = true,
     .open_session  = open_session,
@@ -119,6 +128,6 @@ const struct services embedded_services = {
     .coordination  = get_coordination,
     .find_process  = find_process,
     .can_store     = can_store,
-    .has_record    = embedded_has,
+    .has_record    = has_record,
     .has_removed   = has_removed,
 };
