@@ -604,6 +604,18 @@ qos2_comes_again_here(void)
     deliver(m, connect_at(end_at(c, ENDING_DROPPED, T + 500)->client, A, T + 21000), T + 21010);
 }
 
+/* A slow client reads the message only long after its broker has crashed. */
+static void
+unread_qos2_comes_again_here(void)
+{
+    struct connection *c = subscribe_as(ROLE_SUBSCRIBER, A);
+    struct message    *m = publish(MESSAGE_DATA, 2, T - 2);
+    struct delivery   *d = deliver(m, c, T + 5000);
+    d->unread_ms         = 5000;
+    d->finished_at       = NEVER;
+    deliver(m, connect_at(end_at(c, ENDING_DROPPED, T + 5000)->client, A, T + 21000), T + 21010);
+}
+
 /* The client moves from B to A, and stays there. */
 static void
 qos2_comes_again_after_move(void)
@@ -1089,6 +1101,8 @@ static const struct damage damages[] = {
     NOT_EXCUSED(old_qos2_comes_again, delivered_once, restore_peer),
     NOT_EXCUSED(old_qos2_comes_again, delivered_once, restore_peer_before_full_disk),
     EXCUSED(qos2_comes_again_here, delivered_once, crash_with_failing_disk, session_not_saved),
+    EXCUSED(unread_qos2_comes_again_here, delivered_once, crash_with_failing_disk,
+            session_not_saved),
     EXCUSED(qos2_comes_again_here, delivered_once, fail_disk_during_stop, session_not_saved),
     NOT_EXCUSED(qos2_comes_again_here, delivered_once, crash_after_failing_disk),
     NOT_EXCUSED(qos2_comes_again_here, delivered_once, cut),

@@ -275,10 +275,13 @@ may_repeat(struct judge *j, const struct delivery *first, const struct delivery 
                         : judge_excuses(j, EXCEPTION_qos1_repeated_after_fault,
                                         lacks_replica || timeline_crashed(t, ANY_BROKER, from, to)))
         return true;
+    /* A slow reader notices the end of its connection only long after the broker has crashed. */
+    const struct connection *c = first->connection;
+    int64_t                  ended_at =
+        earlier_of(c->ended_at, timeline_next(t, CRASHES, 1u << c->broker, c->accepted_at));
     return judge_excuses(
         j, EXCEPTION_session_not_saved,
-        judge_was_not_saved(j, first->connection->broker,
-                            earlier_of(first->finished_at, first->connection->ended_at)));
+        judge_was_not_saved(j, c->broker, earlier_of(first->finished_at, ended_at)));
 }
 
 static bool
