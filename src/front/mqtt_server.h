@@ -194,8 +194,9 @@ void mqtt_server_on_will_record(struct mqtt_server *mqtt, const struct record *r
 
 /* Reports that such a message is on disk, unless this process has published it.  The MQTT server
  * compares it with the state that it has published itself (front/mqtt/cluster/last_state.h).  The
- * function publishes nothing. */
-void mqtt_server_on_state_message(struct mqtt_server *mqtt, struct str topic, struct str headers);
+ * function publishes nothing.  `is_own` says that an earlier process of this broker is the origin.
+ */
+void mqtt_server_on_state_message(struct mqtt_server *mqtt, const struct msg *m, bool is_own);
 
 /* The key prefix of the records of shared subscriptions (front/mqtt/share/membership_records.h). */
 #define MQTT_SHARES "mqtt-share/"

@@ -901,6 +901,79 @@ SCENARIO(a_takeover_waits_until_restored_wills_are_checked)
     expect_text(stored(B, "state"), "online offline online");
 }
 
+/* The will of an old connection would stay the state of a device if its broker sent the will from a
+ * backup, and so had forgotten the farewell of a later connection. */
+SCENARIO(a_farewell_that_the_backup_lacks_follows_its_will)
+{
+    start_cluster(2);
+    struct actor *lamp = lamp_connects(A, "clean");
+    world_run_for(1000);
+    disk_back_up(A);
+    disconnects(lamp);
+    lamp = lamp_connects(A, "clean");
+    publishes(lamp, "topic=state payload=asleep qos=2 retain");
+    disconnects(lamp);
+    stop_broker(A);
+    disk_restore(A, A);
+    net_isolate(1u << A);
+    start_broker(A);
+    expect_within(PATIENCE_MS, is_text(stored(A, "state"), "online offline"));
+    heal_and_settle();
+    expect_state("asleep");
+}
+
+/* The same would happen if the broker did not remember that it had sent the will. */
+SCENARIO(a_farewell_follows_a_will_that_its_sender_has_forgotten)
+{
+    start_cluster(3);
+    struct actor *lamp = lamp_connects(A, "expiry=3600");
+    world_run_for(1000);
+    stop_broker(C);
+    disk_back_up(A);
+    disconnects(lamp);
+    lamp = lamp_connects(A, "expiry=3600");
+    publishes(lamp, "topic=state payload=asleep qos=1 retain");
+    disconnects(lamp);
+    stop_broker(A);
+    net_isolate(1u << B);
+    disk_restore(A, A);
+    start_broker(A);
+    start_broker(C);
+    expect_within(PATIENCE_MS, is_text(stored(C, "state"), "online offline"));
+    stop_broker(A);
+    disk_restore(A, A);
+    net_heal_all();
+    net_isolate(1u << C);
+    start_broker(A);
+    world_run_for(100);
+    heal_and_settle();
+    expect_state("asleep");
+}
+
+/* Subscribers would be left with an old will that arrives late, if the broker with the true state
+ * had crashed, and the device had connected again without publishing a state. */
+SCENARIO(a_late_will_is_corrected_for_a_silent_connection)
+{
+    start_cluster(3);
+    struct actor *board = board_connects(A);
+    lamp_connects(C, "expiry=3600 will_delay=5");
+    world_run_for(1000);
+    net_isolate(1u << C);
+    stop_broker(C);
+    struct actor *lamp = lamp_connects(B, "expiry=3600 will_delay=5");
+    for (int i = 0; i < 10; i++) /* the retained message has the higher Lamport time */
+        publishes(lamp, "topic=state payload=online qos=1 retain");
+    world_run_for(1000);
+    machine_kill(B);
+    connects(A, LAMP " expiry=3600 will_delay=5");
+    start_broker(B);
+    start_broker(C);
+    heal_and_settle();
+    expect_that(strstr(payloads(board), "offline"));
+    expect_text(last_word(payloads(board)), "online");
+    expect_state("online");
+}
+
 /* ---- a broker that starts while another one is down ---- */
 
 /* Starts A after a crash of all three brokers.  A has the session of a meter, and may lack deferred

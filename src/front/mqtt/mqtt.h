@@ -84,6 +84,10 @@ struct stored_will {
     uint64_t    rank;     /* the rank of the connection's births; 0 if an older release saved it */
     uint64_t birth_stamp; /* a lower bound of the last birth's Lamport time; 0 before the first */
     uint64_t record_publish_count; /* the number of the record in struct own_publishes */
+    /* The rank of the last state message of an earlier connection that has arrived before the first
+     * birth, or 0.  At `arrival_check_at`, the broker compares it with the retained message. */
+    uint64_t    arrived_rank;
+    struct mono arrival_check_at;
 };
 
 struct mqtt_session {

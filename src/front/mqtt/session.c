@@ -197,6 +197,7 @@ mqtt_session_abandon_will(struct mqtt_session *s)
     if (s->will && s->will->is_restored) {
         server_mqtt(s->server)->wills.has_orphans |= s->has_will_record;
         s->has_will_record = false;
+        mqtt_last_state_doubt_will(s);
     } else if (s->will) {
         mqtt_last_state_hold_will(s);
     }

@@ -314,13 +314,14 @@ server_dispatch_records(struct server *s, const struct commit *c, struct str ind
         struct record r = {0};
         memcpy(&i, indexes.p + at, sizeof i);
         if (!topic_is_internal(b->msg[i].topic)) {
+            bool is_own = st && !st->live && str_eq(st->origin, broker_origin(server_broker(s)));
             if (is_qos2_publish(&b->msg[i])) {
                 mqtt_server_on_qos2_stored(s->mqtt, &b->msg[i], b->lamport_first + i);
-                if (st && !st->live && str_eq(st->origin, broker_origin(server_broker(s))))
+                if (is_own)
                     mqtt_server_on_qos2_fetched(s->mqtt, &b->msg[i], b->lamport_first + i);
             }
             if (is_state_message(&b->msg[i]) && !(st && st->live))
-                mqtt_server_on_state_message(s->mqtt, b->msg[i].topic, b->msg[i].headers);
+                mqtt_server_on_state_message(s->mqtt, &b->msg[i], is_own);
             continue;
         }
         r.ended   = record_of(b->msg[i].headers, &r.key) == RECORD_ENDS;

@@ -7,6 +7,7 @@
  * messages of a client in a row, and a later one often shows that no repair is needed. */
 #include "front/mqtt/cluster/last_state.h"
 
+#include "base/blob.h"
 #include "base/digits.h"
 #include "base/hash.h"
 #include "base/mem.h"
@@ -25,6 +26,9 @@ enum {
     REPAIRS_AT_ONCE = 2000,
     /* The time that another broker gets to show that it has the client's latest connection. */
     HOLD_MS = 5000,
+    /* The time for a birth, or for a repair by another broker, to follow a late state message. */
+    ARRIVAL_WAIT_MS    = 2000,
+    RETAINED_READS_MAX = 2,
     /* A last state is kept until all brokers have been reachable for this long. */
     KEEP_MS        = 60000,
     KEPT_BYTES_MAX = 32 << 20,
@@ -57,6 +61,11 @@ struct last_state {
     enum repair repair;
     bool        is_saved;
     bool        owns_will_row; /* see mqtt_last_state_adopt_will_row() */
+    /* The message came back from a peer after a restore.  Its connection may not have ended, so the
+     * state resolves no will, and is not saved. */
+    bool is_recovered;
+    /* The old will is not known to be in the log, so only a birth is repeated, and no alarm. */
+    bool        repeats_no_will;
     struct mono due_at, kept_since;
     struct list in_all, in_active, in_storing;
 };
@@ -173,6 +182,14 @@ find_state(const struct mqtt_server *mqtt, uint64_t client)
     return map_find(&mqtt->last_states.by_client, client, has_hash, &client);
 }
 
+/* Such a state comes from mqtt_last_state_doubt_will().  It only waits for a later birth, and is
+ * never published itself. */
+static bool
+is_placeholder(const struct last_state *state)
+{
+    return state->repeats_no_will && is_will_rank(state->message->rank);
+}
+
 static size_t
 bytes_of(const struct last_state *state)
 {
@@ -275,6 +292,8 @@ set_repair(struct mqtt_server *mqtt, struct last_state *state, enum repair repai
     state->due_at = mono_after(server_now(mqtt->server), repair == REPAIR_HELD ? HOLD_MS : 0);
     if (repair != REPAIR_NONE)
         activate_state(mqtt, state);
+    if (state->is_recovered)
+        return;
     /* A broker without peers spares its disk, and saves only a message that it still owes. */
     if (server_may_have_peers(mqtt->server) || repair != REPAIR_NONE || state->is_saved)
         save_state(mqtt, state);
@@ -433,6 +452,17 @@ mqtt_last_state_hold_will(struct mqtt_session *s)
     set_repair(mqtt, state, REPAIR_HELD);
 }
 
+void
+mqtt_last_state_doubt_will(struct mqtt_session *s)
+{
+    struct mqtt_server *mqtt = server_mqtt(s->server);
+    if (!s->will->is_restored || s->will->rank == 0 || find_state(mqtt, s->hash))
+        return;
+    const struct stored_will will  = will_message(s->will);
+    struct last_state       *state = add_state(mqtt, s->client, &will);
+    state->is_recovered = state->repeats_no_will = true;
+}
+
 /* ---- wills ---- */
 
 struct publish_args
@@ -511,8 +541,8 @@ mqtt_last_state_on_will(struct mqtt_server *mqtt, struct str client, const struc
     const struct stored_will message = will_message(will);
     struct last_state       *state   = find_state(mqtt, hash64(client));
     mqtt_rank_observe(mqtt, message.rank);
-    if (state && message.rank != 0 && state->message->rank > message.rank &&
-        str_eq(state->message->topic, message.topic)) {
+    if (state && !is_placeholder(state) && message.rank != 0 &&
+        state->message->rank > message.rank && str_eq(state->message->topic, message.topic)) {
         set_repair(mqtt, state, REPAIR_DUE);
         return;
     }
@@ -527,7 +557,7 @@ bool
 mqtt_last_state_is_published(const struct mqtt_server *mqtt, uint64_t client, uint64_t rank)
 {
     const struct last_state *state = find_state(mqtt, client);
-    return state && state->repair == REPAIR_NONE &&
+    return state && !state->is_recovered && state->repair == REPAIR_NONE &&
            mqtt_ranks_are_of_one_connection(rank, state->message->rank);
 }
 
@@ -536,6 +566,8 @@ mqtt_last_state_is_over(const struct mqtt_server *mqtt, uint64_t client, uint64_
 {
     const struct last_state   *state = find_state(mqtt, client);
     const struct mqtt_session *s     = mqtt_session_find_by_hash(mqtt, client);
+    if (state && state->is_recovered)
+        state = NULL;
     return rank != 0 && ((state && connection_of(state->message->rank) >= connection_of(rank)) ||
                          (s && s->will && s->will->rank > rank));
 }
@@ -620,19 +652,85 @@ mqtt_state_is_later(struct str headers, uint64_t client, uint64_t rank)
            (is_its_will || connection_of(its_rank) > connection_of(rank));
 }
 
-void
-mqtt_server_on_state_message(struct mqtt_server *mqtt, struct str topic, struct str headers)
+/* Returns a copy of a state message from the log, to be published in the name of `user`, or NULL if
+ * it is too large.  The copy has no packet id, as in keep_birth().  The caller frees it. */
+static struct stored_will *
+copy_from_log(const struct msg *m, struct str user)
 {
-    uint64_t client, rank = read_state_line(headers, &client);
+    uint64_t           client;
+    struct mqtt_meta   meta;
+    struct buf         room, rewritten;
+    struct stored_will message = {
+        .topic   = m->topic,
+        .headers = str_cut(m->headers, str_index(m->headers, '\n') + 1, m->headers.n),
+        .body    = m->body,
+        .user    = user,
+        .rank    = read_state_line(m->headers, &client)};
+    bool fits = message.headers.n + message.body.n <= BIRTH_BYTES_MAX;
+    buf_init(&room, 0);
+    buf_init(&rewritten, 0);
+    headers_read(message.headers, &room, &meta);
+    if (meta.id != 0) {
+        meta.id = 0;
+        fits &= headers_write(&rewritten, &meta) == ERR_OK;
+        message.headers = buf_str(&rewritten);
+    }
+    struct stored_will *copy = fits ? mqtt_will_new(&message) : NULL;
+    buf_fini(&room);
+    buf_fini(&rewritten);
+    return copy;
+}
+
+/* Replaces `state` with the later state `m`, which this broker had lost with its disk. */
+static void
+recover_state(struct mqtt_server *mqtt, struct last_state *state, const struct msg *m)
+{
+    bool                repeats_no_will = state->repeats_no_will;
+    struct stored_will *message         = copy_from_log(m, state->message->user);
+    uint8_t            *room = mem_new(state->client.n + 1), *at = room;
+    const struct str    client = str_copy(&at, state->client);
+    forget_state(mqtt, state);
+    if (message && !(repeats_no_will && is_will_rank(message->rank))) {
+        state                  = add_state(mqtt, client, message);
+        state->repeats_no_will = repeats_no_will;
+        state->is_recovered    = true;
+        set_repair(mqtt, state, REPAIR_DUE);
+    }
+    mem_free(message);
+    mem_free(room);
+}
+
+void
+mqtt_server_on_state_message(struct mqtt_server *mqtt, const struct msg *m, bool is_own)
+{
+    uint64_t client, rank = read_state_line(m->headers, &client);
     if (rank == 0)
         return;
     mqtt_rank_observe(mqtt, rank);
-    struct mqtt_session *s     = find_session_on_topic(mqtt, client, topic);
-    struct last_state   *state = find_state_on_topic(mqtt, client, topic);
+    struct mqtt_session *s = find_session_on_topic(mqtt, client, m->topic);
+    if (s && rank > s->will->rank)
+        mqtt_last_state_doubt_will(s);
+    struct last_state *state = find_state_on_topic(mqtt, client, m->topic);
+    if (s && s->conn && (!state || state->is_recovered) && s->will->birth_stamp == 0) {
+        s->will->arrived_rank     = connection_of(rank) < connection_of(s->will->rank) ? rank : 0;
+        s->will->arrival_check_at = mono_after(server_now(mqtt->server), ARRIVAL_WAIT_MS);
+    }
     if (s)
         compare_with_session(s, rank);
-    if (state)
+    if (!state)
+        return;
+    uint64_t own      = state->message->rank;
+    bool     is_later = state->is_recovered && !is_placeholder(state)
+                            ? rank >= own
+                            : connection_of(rank) > connection_of(own);
+    if (is_own && is_later && (state->is_recovered || state->repair == REPAIR_NONE))
+        recover_state(mqtt, state, m);
+    else if (!state->is_recovered)
         compare_with_state(mqtt, state, rank);
+    else if (is_later)
+        forget_state(mqtt, state);
+    else if (connection_of(rank) < connection_of(own) && !is_placeholder(state))
+        set_repair(mqtt, state, REPAIR_DUE);
 }
 
 uint64_t
@@ -674,8 +772,10 @@ mqtt_last_state_on_connection(struct mqtt_server *mqtt, uint64_t client, struct 
 {
     struct mqtt_session *s     = find_session_on_topic(mqtt, client, topic);
     struct last_state   *state = find_state_on_topic(mqtt, client, topic);
-    if (s && connection_of(rank) > connection_of(s->will->rank))
+    if (s && connection_of(rank) > connection_of(s->will->rank)) {
+        mqtt_last_state_doubt_will(s);
         compare_with_session(s, rank);
+    }
     if (state && (rank == 0 || (rank > state->message->rank && !outlives_connect(state))))
         forget_state(mqtt, state);
 }
@@ -733,6 +833,51 @@ repair_session(struct mqtt_server *mqtt, struct mqtt_session *s)
     return true;
 }
 
+/* `blob` holds the hash of the client id. */
+static void
+on_retained_read(struct server *server, const void *blob, const struct entry *retained)
+{
+    struct mqtt_server  *mqtt = server_mqtt(server);
+    uint64_t             hash = *(const uint64_t *)blob, client = 0;
+    struct mqtt_session *s = mqtt_session_find_by_hash(mqtt, hash);
+    mqtt->last_states.retained_reads--;
+    /* The time is MONO_NEVER unless another state message has arrived during the read. */
+    if (!s || !s->conn || !s->will || s->will->arrival_check_at.ms != MONO_NEVER.ms)
+        return;
+    struct stored_will *will = s->will;
+    uint64_t            rank = retained ? read_state_line(retained->headers, &client) : 0;
+    bool is_true = client == hash && connection_of(rank) > connection_of(will->arrived_rank) &&
+                   connection_of(rank) < connection_of(will->rank);
+    struct stored_will *message = NULL;
+    if (is_true && will->birth_stamp == 0 && !will->is_outranked)
+        message = copy_from_log(&(struct msg){.topic   = will->topic,
+                                              .headers = retained->headers,
+                                              .body    = retained->body},
+                                will->user);
+    if (message && !publish_again(mqtt, s->client, message))
+        will->arrival_check_at = mono_after(server_now(server), ARRIVAL_WAIT_MS);
+    else
+        will->arrived_rank = 0;
+    mem_free(message);
+}
+
+/* Finds out whether the state message that has arrived last is older than the retained one. */
+static void
+check_arrival(struct mqtt_server *mqtt, struct mqtt_session *s)
+{
+    if (s->will->birth_stamp != 0)
+        s->will->arrived_rank = 0;
+    if (s->will->arrived_rank == 0 || mqtt->last_states.retained_reads == RETAINED_READS_MAX ||
+        !mono_reached(server_now(mqtt->server), s->will->arrival_check_at))
+        return;
+    uint64_t *hash            = blob_new(sizeof *hash);
+    *hash                     = s->hash;
+    s->will->arrival_check_at = MONO_NEVER;
+    mqtt->last_states.retained_reads++;
+    server_read_retained(mqtt->server, s->will->topic, on_retained_read, hash);
+    blob_drop(hash);
+}
+
 /* Returns true if some connected client still needs attention afterwards. */
 static bool
 repair_sessions(struct mqtt_server *mqtt, uint32_t *budget)
@@ -751,7 +896,8 @@ repair_sessions(struct mqtt_server *mqtt, uint32_t *budget)
         }
         if (will->needs_repair && !will->is_outranked && *budget > 0)
             *budget = repair_session(mqtt, s) ? *budget - 1 : 0;
-        has_more |= will->needs_repair || will->is_outranked;
+        check_arrival(mqtt, s);
+        has_more |= will->needs_repair || will->is_outranked || will->arrived_rank != 0;
     }
     return has_more;
 }

@@ -37,6 +37,13 @@
  * A will that the disk has refused waits in the same place.  At its start, the broker compares
  * these states with the messages that its previous process has stored last.
  *
+ * The broker that has published the true state may have lost it, so two cases use the log instead:
+ *
+ *   - A broker has started from a backup, and has published an old will.  When a peer returns the
+ *     state of a later connection that this broker had served, it publishes that state again.
+ *   - A client has moved here after a crash, and has published no birth yet.  If a state message
+ *     arrives that ranks below the retained one, this broker publishes the retained one again.
+ *
  * A broker without peers ranks its connections too, because it may meet one.  But unless it has
  * forgotten a member, it leaves the line out of births, and saves only those last states that it
  * has yet to publish. */
@@ -67,9 +74,10 @@ struct mqtt_last_states {
     size_t      bytes;     /* the size of all of them */
     /* Some connected client needs a repair, or its connection is outranked. */
     bool              has_active_sessions;
-    struct mono       incomplete_at; /* the last time at which some broker was unreachable */
-    struct loop_timer timer;         /* publishes the repairs */
-    struct buf        headers;       /* scratch memory for headers with a rank */
+    uint32_t          retained_reads; /* reads that compare an arrival with the retained message */
+    struct mono       incomplete_at;  /* the last time at which some broker was unreachable */
+    struct loop_timer timer;          /* publishes the repairs */
+    struct buf        headers;        /* scratch memory for headers with a rank */
 };
 
 /* Initialises mqtt->last_states, which must be zeroed. */
@@ -113,6 +121,10 @@ void mqtt_last_state_keep_birth(struct mqtt_session *s);
  * That connection may be the older one, and already dead.  So the broker publishes the will after
  * 5 s, unless it learns of a later connection, or that another broker has resolved the will. */
 void mqtt_last_state_hold_will(struct mqtt_session *s);
+/* Call this before a will is discarded as outdated.  If it was read from the disk, an earlier
+ * process may have published it without saving that.  So if a peer returns the birth of a later
+ * connection that this broker has lost, the broker publishes that birth again. */
+void mqtt_last_state_doubt_will(struct mqtt_session *s);
 
 /* ---- wills ---- */
 

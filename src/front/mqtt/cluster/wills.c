@@ -252,6 +252,7 @@ static void
 on_record_gone(struct mqtt_session *s, bool is_sent)
 {
     s->has_will_record = false;
+    mqtt_last_state_doubt_will(s);
     if (s->conn)
         mqtt_birth_repair(s, is_sent);
     else
