@@ -37,7 +37,9 @@ lab_tell_records(struct server *s)
                 s->mqtt, &(struct msg){.topic = e->topic, .headers = e->headers, .body = e->body},
                 e->lamport);
         if (str_starts(e->headers, STR(MQTT_STATE_LINE)) && e->mark.stream != s->stream)
-            mqtt_server_on_state_message(s->mqtt, e->topic, e->headers);
+            mqtt_server_on_state_message(
+                s->mqtt, &(struct msg){.topic = e->topic, .headers = e->headers, .body = e->body},
+                false);
         if (!topic_is_internal(e->topic) || record_of(e->headers, &r.key) != RECORD_PUT)
             continue;
         if (str_starts(r.key, STR(MQTT_SHARES)))
