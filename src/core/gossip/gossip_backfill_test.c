@@ -291,7 +291,7 @@ retention_adds_digests_that_are_in_no_range(void **state)
     (void)state;
     static const struct {
         uint64_t scan_at;    /* the next lsn of the scan, or 0 if the scan is complete */
-        bool     is_partial; /* the list of repairs has lost some of what the scan found */
+        bool     is_partial; /* some scanned digests did not fit into the list of repairs */
         uint64_t from;
     } cases[] = {{0, false, 2}, {3, false, 2}, {2, false, 1}, {0, true, 1}};
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
