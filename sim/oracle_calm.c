@@ -388,7 +388,7 @@ is_fetching(const struct sim *s)
     for (uint32_t i = 0; i < s->config.brokers; i++) {
         const struct gossip *g = s->node[i].broker ? broker_gossip(s->node[i].broker) : NULL;
         if (g && (g->bares.from > 0 || !repair_is_over(&g->repairs) || g->left_out.count > 0 ||
-                  g->backfill.has_ranges))
+                  g->backfill.count > 0))
             return true;
     }
     return false;

@@ -62,10 +62,12 @@ turn(struct desk *d)
     gossip_turn(IN(d), &side);
 }
 
+/* The peer counts as having the kept messages, so the answer to its PULL begins with the log. */
 static inline void
 link_up(struct desk *d, uint32_t link)
 {
     gossip_link_up(&d->g, &d->j, link, link + 1, d->now);
+    d->g.link[link].kept_all = true;
 }
 
 /* Links 0..n-1 to members 1..n, the first full HEADS said. */

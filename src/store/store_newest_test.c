@@ -91,6 +91,29 @@ what_is_kept_is_dropped_or_mended(void **state)
     }
 }
 
+/* Broken if the store takes only the first message of a batch from a backfill, or takes a digest
+ * for a message. */
+static void
+each_message_of_a_backfill_counts(void **state)
+{
+    (void)state;
+    struct disk   d;
+    struct writer w = kit_writer(7);
+    disk_open(&d, false);
+    struct batch    *whole = kit_batch(&w, 3, "t");
+    const struct msg msg[] = {
+        whole->msg[0], whole->msg[1], {.flags = MSG_DIGEST_ONLY, .digest = whole->msg[2].digest}};
+    struct batch *partial = batch_with_messages(whole, msg);
+    commit(&d, COMMIT_LATEST, partial);
+    assert_newest(&d, 2, "a batch that ends with a digest");
+    commit(&d, COMMIT_LATEST, whole);
+    disk_restart(&d);
+    assert_newest(&d, 3, "the whole batch");
+    blob_drop(partial);
+    blob_drop(whole);
+    disk_close(&d);
+}
+
 static void
 leave_out(struct disk *d, const struct mark *mark, uint32_t count)
 {
@@ -163,6 +186,7 @@ main(void)
         cmocka_unit_test(the_backfill_list_is_saved_separately),
         cmocka_unit_test(the_newest_is_one_that_can_be_read),
         cmocka_unit_test(what_is_kept_is_dropped_or_mended),
+        cmocka_unit_test(each_message_of_a_backfill_counts),
     };
     kit_quiet();
     return cmocka_run_group_tests_name("newest", test, NULL, NULL);

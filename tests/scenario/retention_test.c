@@ -279,8 +279,8 @@ what_did_not_fit_comes_after_a_restart(void **state)
 static struct sim *
 miss_two_pictures(struct retention of_peer)
 {
-    struct sim *s = sim_new(&(struct sim_config){
-        .seed = 1, .brokers = 2, .retention = {.age_ms = 60000}, .long_bytes = 8});
+    struct sim *s = sim_new(
+        &(struct sim_config){.seed = 1, .brokers = 2, .retention = minute, .long_bytes = 8});
     sim_retention(s, 0, of_peer);
     sim_start_all(s);
     story_settle(s, 20000);
@@ -337,6 +337,53 @@ a_removed_digest_is_fetched_after_a_crash(void **state)
         sim_start(s, 1);
         expect_both_pictures(s);
     }
+}
+
+/* The same would happen if the stream retired before the disk had room, and the peer had the
+ * pictures only in its log. */
+static void
+a_removed_digest_of_a_retired_stream_is_fetched(void **state)
+{
+    (void)state;
+    for (int is_restarted = 0; is_restarted <= 1; is_restarted++) {
+        struct sim *s = miss_two_pictures((struct retention){0});
+        sim_crash(s, 0); /* this ends the stream */
+        sim_start(s, 0);
+        sim_run(s, 300000);
+        assert_int_equal(broker_vector(sim_broker(s, 1))->count, 0);
+        if (is_restarted) {
+            sim_crash(s, 1);
+            sim_start(s, 1);
+        }
+        expect_both_pictures(s);
+    }
+}
+
+/* The same would happen if the broker was content with the answer of a member that had no room
+ * either, while the only member with the picture was down. */
+static void
+a_removed_digest_is_fetched_from_a_member_that_returns(void **state)
+{
+    (void)state;
+    struct sim *s = sim_new(&(struct sim_config){
+        .seed = 1, .brokers = 3, .retention = {.age_ms = 60000}, .long_bytes = 8});
+    sim_retention(s, 0, (struct retention){0});
+    sim_start_all(s);
+    story_settle(s, 20000);
+    sim_room_for_small(s, 1);
+    sim_room_for_small(s, 2);
+    sim_publish(s, 0, "cam", "picture-1");
+    sim_run(s, 5000);
+    sim_crash(s, 0);
+    sim_run(s, 90000);
+    sim_room(s, 1, true);
+    sim_room(s, 2, true);
+    sim_run(s, 30000);
+    sim_start(s, 0);
+    sim_run(s, 60000);
+    oracle_newest(s, "cam", "picture-1");
+    oracle_check(s);
+    sim_free(s);
 }
 
 /* Retained pictures of old publishers would be missing at a new broker for ever: it was killed
@@ -467,6 +514,8 @@ main(void)
         cmocka_unit_test(what_did_not_fit_comes_after_a_restart),
         cmocka_unit_test(a_digest_that_retention_removes_is_fetched_later),
         cmocka_unit_test(a_removed_digest_is_fetched_after_a_crash),
+        cmocka_unit_test(a_removed_digest_of_a_retired_stream_is_fetched),
+        cmocka_unit_test(a_removed_digest_is_fetched_from_a_member_that_returns),
         cmocka_unit_test(a_spare_gets_what_is_kept),
         cmocka_unit_test(a_joiner_that_is_killed_asks_again),
         cmocka_unit_test(a_stream_that_nobody_had_is_not_skipped_in_silence),

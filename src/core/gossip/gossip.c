@@ -52,6 +52,7 @@ gossip_fini(struct gossip *g)
     pool_fini(&g->held_back);
     pool_fini(&g->offers);
     mem_free(g->left_out.at);
+    mem_free(g->backfill.range);
     blob_drop(g->repairs.borrowed.batch);
 }
 
@@ -141,8 +142,8 @@ gossip_judge_lack(struct gossip *g, struct stream *s, struct mono now)
     }
 }
 
-static bool
-lists(const struct frame_heads *heads, uint64_t stream)
+const struct head *
+heads_find(const struct frame_heads *heads, uint64_t stream)
 {
     uint32_t low = 0, high = heads->count;
     while (low < high) {
@@ -152,7 +153,7 @@ lists(const struct frame_heads *heads, uint64_t stream)
         else
             high = mid;
     }
-    return low < heads->count && heads->head[low].stream == stream;
+    return low < heads->count && heads->head[low].stream == stream ? &heads->head[low] : NULL;
 }
 
 /* All that the peer has is listed: what it showed before, and we lack, was retired there.  Its
@@ -163,7 +164,7 @@ forget_retired(struct gossip *g, uint32_t member, const struct frame_heads *head
     LIST_EACH(node, &g->lacking)
     {
         struct stream *s = LIST_OF(node, struct stream, lacking);
-        if (s->known[member] == 0 || lists(heads, s->id))
+        if (s->known[member] == 0 || heads_find(heads, s->id))
             continue;
         wait_lost(g, s, member, now);
         gossip_judge_lack(g, s, now);
@@ -202,8 +203,10 @@ gossip_on_heads(struct gossip *g, struct journal *j, uint32_t link, const struct
             s->known_gap[l->member] = heads->head[i].gap;
         gossip_judge_lack(g, s, now);
     }
-    if (heads->flags & HEADS_FULL)
+    if (heads->flags & HEADS_FULL) {
         forget_retired(g, l->member, heads, now);
+        backfill_on_full_heads(g, j, link, heads, now);
+    }
 }
 
 static uint32_t
@@ -677,7 +680,7 @@ pick(struct gossip *g, struct mono now, uint32_t but, uint32_t *link)
 }
 
 static void
-ask(struct gossip *g, struct journal *j, struct out *out, struct mono now)
+ask(struct gossip *g, struct journal *j, struct out *out, bool all_linked, struct mono now)
 {
     uint32_t link;
     g->asked = now;
@@ -695,7 +698,7 @@ ask(struct gossip *g, struct journal *j, struct out *out, struct mono now)
     /* Who did not answer is asked again only when there is nobody else for anything. */
     if (pick(g, now, g->pull_idle, &link) ||
         (g->pull_idle < LINKS_MAX && pick(g, now, LINKS_MAX, &link)) || retired_pick(g, j, &link) ||
-        latest_pick(g, j, now, &link) || backfill_pick(g, j, now, &link))
+        latest_pick(g, j, now, &link) || backfill_pick(g, j, all_linked, now, &link))
         send_pull(g, j, out, link, now);
 }
 
@@ -753,7 +756,7 @@ gossip_turn(const struct intake *in, const struct gossip_side *side)
     retired_turn(g, side);
     latest_turn(g);
     tell(g, in->j, in->out, in->now, &side->accepted);
-    ask(g, in->j, in->out, in->now);
+    ask(g, in->j, in->out, side->all_linked, in->now);
     latest_note(in); /* before any of what was asked for comes */
     backfill_save(in);
     grant(g, in->out);

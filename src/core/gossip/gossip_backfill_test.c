@@ -1,4 +1,4 @@
-/* Tests of gossip_backfill.c: a large message is fetched although retention has removed its
+/* Tests of gossip_backfill.c: a message is fetched although retention has removed its
  * digest.  tests/scenario/retention_test.c has the same with real peers and crashes. */
 #include "base/trace.h"
 #include "core/gossip/gossip_part.h"
@@ -65,10 +65,10 @@ lab_close(struct lab *l)
     large_above_bytes = BATCH_BODY_BYTES_MAX;
 }
 
-static struct stream *
-stream_of(struct lab *l)
+static struct backfill_range *
+range_of(const struct lab *l)
 {
-    return journal_find(&l->d.j, STREAM);
+    return backfill_find(&l->d.g, STREAM);
 }
 
 static void
@@ -297,11 +297,12 @@ retention_adds_digests_that_are_in_no_range(void **state)
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         struct lab l;
         lab_open(&l, 1);
-        stream_of(&l)->backfill_from = stream_of(&l)->backfill_upto = 0;
-        l.d.g.bares.from                                            = cases[i].scan_at;
-        l.d.g.bares.is_partial                                      = cases[i].is_partial;
+        l.d.g.backfill.count   = 0;
+        l.d.g.bares.from       = cases[i].scan_at;
+        l.d.g.bares.is_partial = cases[i].is_partial;
         remove_upto(&l, 2);
-        assert_int_equal(stream_of(&l)->backfill_from, cases[i].from);
+        assert_int_equal(range_of(&l)->from, cases[i].from);
+        assert_true(range_of(&l)->has_small);
         lab_close(&l);
     }
 }
@@ -334,14 +335,15 @@ a_round_leaves_other_pulls_and_streams_alone(void **state)
     lab_open(&l, 1);
     remove_upto(&l, MESSAGES);
     l.d.g.repairs.asked = 0;
-    assert_false(backfill_pick(&l.d.g, &l.d.j, l.d.now, &link));
+    wait_ms(&l.d, BACKFILL_PAUSE_MS);
+    assert_false(backfill_pick(&l.d.g, &l.d.j, true, l.d.now, &link));
     l.d.g.repairs.asked = REPAIRS_MAX;
     l.d.g.left_out.link = 0;
     wait_ms(&l.d, BACKFILL_STEP_MS);
-    assert_false(backfill_pick(&l.d.g, &l.d.j, l.d.now, &link));
+    assert_false(backfill_pick(&l.d.g, &l.d.j, true, l.d.now, &link));
     l.d.g.left_out.link = LINKS_MAX;
     wait_ms(&l.d, BACKFILL_STEP_MS);
-    assert_true(backfill_pick(&l.d.g, &l.d.j, l.d.now, &link));
+    assert_true(backfill_pick(&l.d.g, &l.d.j, true, l.d.now, &link));
 
     struct mark have[] = {{STREAM, MESSAGES}, {STREAM + 1, 9}};
     assert_int_equal(backfill_marks(&l.d.g, link, have, 2, l.d.now), 2);
@@ -357,41 +359,185 @@ a_wider_range_restarts_the_round(void **state)
     (void)state;
     struct lab l;
     lab_open_round(&l, 1);
-    backfill_add(&l.d.g, stream_of(&l), 1, 1);
+    backfill_add(&l.d.g, (struct mark){STREAM, 1}, 1, false);
     assert_int_equal(pull_after(&l, 0, 0), MESSAGES);
     assert_int_equal(pull_after(&l, 0, BACKFILL_PAUSE_MS), NO_PULL);
     assert_int_equal(pull_after(&l, 0, BACKFILL_PAUSE_MS), 0);
     lab_close(&l);
 }
 
-/* Broken if the range vanishes with its stream, whether the broker learns of the retirement from
- * retention or at its next start. */
+/* Lets time pass in steps until a round begins, and returns what its PULL claims to have. */
+static int64_t
+await_round(struct lab *l, uint32_t link)
+{
+    for (int step = 0; step < 3; step++) {
+        int64_t have = pull_after(l, link, BACKFILL_PAUSE_MS);
+        if (l->d.g.backfill.link == link)
+            return have;
+    }
+    return NO_PULL;
+}
+
+/* Broken if the broker forgets the range while a member is down, or keeps asking the others. */
 static void
-a_retired_stream_is_left_out(void **state)
+a_member_that_was_down_is_asked_too(void **state)
+{
+    (void)state;
+    struct lab l;
+    lab_open_round(&l, 1);
+    l.d.scattered = true;
+    assert_int_equal(send_log(&l, 0, 2, 5), 2);
+    assert_int_equal(await_round(&l, 0), NO_PULL);
+
+    l.d.scattered = false;
+    link_up(&l.d, 1); /* its HEADS have not come yet */
+    assert_int_equal(await_round(&l, 0), NO_PULL);
+    assert_int_equal(range_of(&l)->from, 2);
+    gossip_link_down(&l.d.g, &l.d.j, 1, l.d.now);
+    link_peer(&l, 1, CAPABILITIES, MESSAGES);
+    for (uint32_t link = 0; link <= 1; link++) {
+        assert_int_equal(await_round(&l, link), 1);
+        assert_int_equal(send_log(&l, link, 2, 5), 2);
+    }
+    assert_int_equal(await_round(&l, 0), NO_PULL);
+    assert_null(range_of(&l));
+    lab_close(&l);
+}
+
+/* Broken if the broker waits for a member that has retired the stream, or takes its silence for an
+ * answer although it may keep the message. */
+static void
+a_member_that_has_retired_the_stream_is_passed_over(void **state)
+{
+    (void)state;
+    struct lab l;
+    lab_open_round(&l, 2);
+    get_heads(&l.d, 1, HEADS_FULL, STREAM, MESSAGES);
+    assert_int_equal(l.d.g.backfill.link, 0);
+    get_heads(&l.d, 0, HEADS_FULL, 0, 0);
+    assert_int_equal(await_round(&l, 1), 1);
+    assert_int_equal(send_log(&l, 1, 2, 5), 2);
+    assert_int_equal(await_round(&l, 1), NO_PULL);
+    assert_int_equal(range_of(&l)->from, 2);
+    lab_close(&l);
+}
+
+static void
+retire_stream(struct lab *l, bool is_noticed)
 {
     static const uint64_t retired[] = {STREAM, STREAM + 1};
+    const struct retained step      = {
+             .lsn_first = MESSAGES + 1, .retired_count = 2, .retired = retired};
+    remove_upto(l, MESSAGES);
+    if (is_noticed)
+        gossip_before_retention(&l->d.g, &l->d.j, &step, l->d.now);
+    journal_retain(&l->d.j, &step);
+    gossip_room(&l->d.g, SIZE_MAX, l->d.now);
+}
+
+/* Restores the ranges as a start does. */
+static void
+recover(struct lab *l, const struct mark *mark, uint32_t count)
+{
+    struct mark_list *saved = blob_new(sizeof *saved + count * sizeof *mark);
+    for (saved->count = 0; saved->count < count; saved->count++)
+        saved->at[saved->count] = mark[saved->count];
+    l->d.g.backfill.count = 0;
+    backfill_recover(&l->d.g, &l->d.j, saved);
+    blob_drop(saved);
+}
+
+/* Broken if the range vanishes with its stream, whether the broker learns of the retirement from
+ * retention or at its next start.  Of the peers, only the last one still has the messages. */
+static void
+a_retired_stream_is_fetched_from_a_log(void **state)
+{
+    /* The batch of the second stream was never stored. */
+    static const struct mark saved[] = {{STREAM, 2}, {STREAM + 2, 1}};
+    (void)state;
+    for (int is_restarted = 0; is_restarted <= 1; is_restarted++) {
+        struct lab l;
+        lab_open(&l, 3);
+        retire_stream(&l, !is_restarted);
+        if (is_restarted)
+            recover(&l, saved, 2);
+        assert_int_equal(l.d.g.backfill.count, 1);
+        assert_int_equal(l.d.g.left_out.count, 1); /* for the messages that peers keep */
+        assert_int_equal(l.d.g.left_out.at[0].from.seq, 2);
+        get_heads(&l.d, 0, HEADS_FULL, 0, 0);
+        get_heads(&l.d, 1, HEADS_FULL, STREAM, 3);
+        assert_int_equal(await_round(&l, 2), 0);
+        assert_int_equal(send_log(&l, 2, 1, 5), 2);
+        assert_int_equal(await_round(&l, 2), NO_PULL);
+        assert_null(range_of(&l));
+        lab_close(&l);
+    }
+}
+
+/* Broken if the range of a stream that no peer has any more stays for ever. */
+static void
+a_range_without_a_source_ends(void **state)
+{
+    static const uint64_t forgotten[] = {STREAM};
+    (void)state;
+    for (int is_member_down = 0; is_member_down <= 1; is_member_down++) {
+        struct lab l;
+        lab_open(&l, 1);
+        retire_stream(&l, true);
+        l.d.scattered = is_member_down;
+        get_heads(&l.d, 0, HEADS_FULL, 0, 0);
+        assert_int_equal(await_round(&l, 0), NO_PULL);
+        assert_int_equal(l.d.g.backfill.count, is_member_down);
+        journal_retain(&l.d.j, &(struct retained){.forgotten_count = 1, .forgotten = forgotten});
+        assert_int_equal(await_round(&l, 0), NO_PULL);
+        assert_null(range_of(&l));
+        lab_close(&l);
+    }
+}
+
+/* Broken if a small message that came only as a digest is not taken from a peer's log, before or
+ * after a restart. */
+static void
+small_messages_are_taken_if_a_peer_has_sent_digests(void **state)
+{
     (void)state;
     for (int is_restarted = 0; is_restarted <= 1; is_restarted++) {
         struct lab l;
         lab_open(&l, 1);
-        remove_upto(&l, MESSAGES);
-        const struct retained step = {
-            .lsn_first = MESSAGES + 1, .retired_count = 2, .retired = retired};
-        if (!is_restarted)
-            gossip_before_retention(&l.d.g, &l.d.j, &step, l.d.now);
-        journal_retain(&l.d.j, &step);
-        struct mark_list *saved = blob_new(sizeof *saved + 2 * sizeof *saved->at);
-        saved->count            = 2;
-        saved->at[0]            = (struct mark){STREAM, 2};
-        saved->at[1]            = (struct mark){STREAM + 2, 1}; /* its batch was never stored */
-        backfill_recover(&l.d.g, &l.d.j, is_restarted ? saved : NULL);
-        blob_drop(saved);
-        assert_int_equal(l.d.g.left_out.count, 1);
-        assert_int_equal(l.d.g.left_out.at[0].from.seq, 2);
+        struct writer    w      = l.after[MESSAGES];
+        struct batch    *whole  = write_batch(&w, (struct writing){.body_n = SMALL_BYTES});
+        const struct msg digest = {.flags = MSG_DIGEST_ONLY, .digest = whole->msg->digest};
+        assert_int_equal(get(&l.d, 0, batch_with_messages(whole, &digest), 0), ERR_OK);
         turn(&l.d);
-        assert_int_equal(saved_list(&l)->count, 0);
+        const struct mark saved[] = {saved_list(&l)->at[0], saved_list(&l)->at[1]};
+        commit_all(&l.d);
+        if (is_restarted)
+            recover(&l, saved, 2);
+        get_heads(&l.d, 0, HEADS_FULL, STREAM, MESSAGES + 1);
+        remove_upto(&l, MESSAGES + 1);
+        gossip_room(&l.d.g, SIZE_MAX, l.d.now);
+        assert_int_equal(await_round(&l, 0), 1);
+        assert_int_equal(send_log(&l, 0, 2, 5), 4);
+        clear(&l.d);
+        assert_int_equal(get(&l.d, 0, whole, PUSH_PULLED), ERR_OK);
+        assert_int_equal(count_persists(&l.d), 1);
         lab_close(&l);
     }
+}
+
+/* Broken if the saved list gets longer than a start can read. */
+static void
+the_saved_list_is_bounded(void **state)
+{
+    (void)state;
+    struct lab l;
+    lab_open(&l, 1);
+    for (uint64_t i = 1; i <= STREAMS_MAX; i++)
+        backfill_add(&l.d.g, (struct mark){STREAM + i, 1}, 1, true);
+    clear(&l.d);
+    backfill_save(IN(&l.d));
+    assert_int_equal(saved_list(&l)->count, STREAMS_MAX);
+    lab_close(&l);
 }
 
 int
@@ -407,7 +553,12 @@ main(void)
         cmocka_unit_test(the_first_digest_is_found_among_other_repairs),
         cmocka_unit_test(a_round_leaves_other_pulls_and_streams_alone),
         cmocka_unit_test(a_wider_range_restarts_the_round),
-        cmocka_unit_test(a_retired_stream_is_left_out),
+        cmocka_unit_test(a_member_that_was_down_is_asked_too),
+        cmocka_unit_test(a_member_that_has_retired_the_stream_is_passed_over),
+        cmocka_unit_test(a_retired_stream_is_fetched_from_a_log),
+        cmocka_unit_test(a_range_without_a_source_ends),
+        cmocka_unit_test(small_messages_are_taken_if_a_peer_has_sent_digests),
+        cmocka_unit_test(the_saved_list_is_bounded),
     };
     trace_set_sink(trace_drop, NULL);
     return cmocka_run_group_tests(test, NULL, NULL);

@@ -125,8 +125,7 @@ bare_arrival(const struct intake *in, const struct arrival *it)
     if (batch_is_whole(b))
         return b;
     s->bare = batch_last(b);
-    if (b->count == 1) /* a large message is alone in its batch */
-        backfill_add(in->g, s, b->first, b->first);
+    backfill_add(in->g, (struct mark){s->id, b->first}, batch_last(b), too_large == 0);
     (void)repair_note_bare(in->g, &d, but, too_large, in->now);
     return b;
 }

@@ -27,6 +27,9 @@ struct held_back {
     uint64_t       debt; /* or when nothing of it that is stamped before is missing; 0: not then */
 };
 
+/* Returns the entry of the stream, or NULL. */
+const struct head *heads_find(const struct frame_heads *heads, uint64_t stream);
+
 /* Does the peer take bodies of more than BATCH_BODY_BYTES_MAX? */
 bool link_takes_long(const struct gossip_link *l);
 /* Returns the flag with which a batch goes to this peer: PUSH_DEFERRED or 0. */
@@ -160,21 +163,27 @@ void latest_store(const struct intake *in, uint32_t link, struct batch *b);
 
 /* ---- gossip_backfill.c ---- */
 
-/* Widens the range of `s`, because the messages `from` to `upto` may be only digests. */
-void backfill_add(struct gossip *g, struct stream *s, uint64_t from, uint64_t upto);
+/* Returns the range of the stream, or NULL.  The pointer is valid until a range is added or
+ * dropped. */
+struct backfill_range *backfill_find(const struct gossip *g, uint64_t stream);
+/* Widens the range of the stream, because the messages `from` to `upto` may be only digests. */
+void backfill_add(struct gossip *g, struct mark from, uint64_t upto, bool may_be_small);
 /* Narrows or drops the range of `s`.  Call this after s->bare has fallen. */
-void backfill_trim(struct gossip *g, struct stream *s);
+void backfill_trim(struct gossip *g, const struct stream *s);
 /* Restores the ranges, after gossip_look_for_bare().  `saved` may be NULL. */
 void backfill_recover(struct gossip *g, struct journal *j, const struct mark_list *saved);
 /* Commits the starts of the ranges if they have changed. */
 void backfill_save(const struct intake *in);
 /* Returns true if a PULL for a round is due over *link.  The caller must send it at once. */
-bool backfill_pick(struct gossip *g, struct journal *j, struct mono now, uint32_t *link);
+bool backfill_pick(struct gossip *g, const struct journal *j, bool all_linked, struct mono now,
+                   uint32_t *link);
 /* Adjusts the marks of a PULL that is about to be sent, and returns how many are left. */
 uint32_t backfill_marks(struct gossip *g, uint32_t link, struct mark *mark, uint32_t count,
                         struct mono now);
 /* The link has closed, or another PULL has replaced the one that was open on it. */
 void backfill_on_pull_ended(struct gossip *g, uint32_t link, struct mono now);
+void backfill_on_full_heads(struct gossip *g, const struct journal *j, uint32_t link,
+                            const struct frame_heads *heads, struct mono now);
 void backfill_on_gap(struct gossip *g, uint32_t link, const struct frame_gap *gap);
 void backfill_on_complete(struct gossip *g, uint32_t link, struct mono now);
 /* Sees each batch that arrives.  Returns true if it has taken over the reference. */

@@ -281,13 +281,14 @@ serve_floors(struct serving *v)
 
 /* Of streams that are retired nobody is sent a gap; who joins, or was away for as long as that
  * takes, lacks what is kept of them all the same.  Who that is cannot be told from its vector,
- * so it goes to everybody, once; but not in the place of the batch that a repair asks for. */
+ * so it goes to everybody, once; but not in the place of the batch that a repair asks for.  A
+ * broker without retention may keep such messages too, from its peers or from an earlier setting.
+ */
 static bool
 serve_retired(struct serving *v)
 {
     const struct gossip_link *l = v->l;
-    return l->credit == REPAIR_CREDIT || l->kept || l->kept_all || v->j->retire_ms == 0 ||
-           keep_have(v);
+    return l->credit == REPAIR_CREDIT || l->kept || l->kept_all || keep_have(v);
 }
 
 /* ---- messages ---- */

@@ -454,7 +454,7 @@ kept_messages_of_retired_streams_go_once(void **state)
     struct desk   d;
     struct writer b = writer_of(7);
     open_with(&d, 1);
-    d.j.retire_ms = 1000;
+    d.g.link[0].kept_all = false; /* this broker has no retention, but may keep such messages */
     journal_put(&d.j, write_one(&b));
     get_pull(&d, 0, &nothing, CREDIT_BYTES);
     turn(&d);
@@ -483,7 +483,7 @@ a_repair_gets_its_batch_before_kept_messages(void **state)
     struct desk   d;
     struct writer b = writer_of(7);
     open_with(&d, 1);
-    d.j.retire_ms = 1000;
+    d.g.link[0].kept_all = false;
     journal_put(&d.j, write_one(&b));
     get_pull(&d, 0, &nothing, REPAIR_CREDIT);
     turn(&d);

@@ -69,8 +69,6 @@ struct stream {
                                             * by journal.passed */
     uint64_t    gap;                       /* end of the highest that is durable; 0: none */
     uint64_t    bare;                      /* gossip: up to here messages may lack their text */
-    uint64_t    backfill_from;             /* gossip: see gossip_backfill.h; 0: no range */
-    uint64_t    backfill_upto;             /* gossip: the end of that range */
     uint64_t    changed;                   /* journal.changes when one of its ends last moved */
     struct list by_change;                 /* journal.by_change: oldest change first */
     struct list deps_dirty;                /* moved since the last own batch was sealed */

@@ -91,7 +91,7 @@ enum commit_kind {
     COMMIT_FROZEN,   /* the stream is refused from now on */
     COMMIT_PROBE,    /* nothing but: does the disk take a write again? */
     COMMIT_WAIVED,   /* `mark` counts as held for deps from now on */
-    COMMIT_LATEST,   /* `batch` is one message: kept when it is the newest of its topic */
+    COMMIT_LATEST,   /* each message of `batch` is kept if it is the newest of its topic */
     COMMIT_REPAIR,   /* `batch` is stored, and damaged: its rows are written anew */
     COMMIT_KNOWN,    /* what a peer has on disk, for the view `lag` */
     COMMIT_ENDED,    /* streams that a peer retired */

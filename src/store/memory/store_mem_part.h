@@ -97,7 +97,7 @@ struct mem_topic *mem_topic_of(struct store_mem *m, struct str name, struct batc
 void mem_topic_count(struct mem_topic *t, uint64_t lamport, struct mark mark);
 /* Message i of the batch stands for its topic when its headers say so and it is the newest. */
 void mem_stand(struct store_mem *m, struct batch *b, uint32_t i, bool in_log);
-/* The one message of `b` is kept when it is the newest of its topic. */
+/* Each message of `b` is kept when it is the newest of its topic. */
 void mem_keep(struct store_mem *m, struct batch *b);
 /* A gap's floor jump. */
 void mem_floor_jump(struct mem_stream *st, const struct batch *gap);

@@ -111,25 +111,27 @@ mem_stand(struct store_mem *m, struct batch *b, uint32_t i, bool in_log)
     t->stands        = alone(b, i, b->origin.n > 0 || !st ? b->origin : st->state.origin);
 }
 
+static void
+keep_message(struct store_mem *m, struct batch *b, uint32_t i)
+{
+    if (b->msg[i].flags & MSG_DIGEST_ONLY || str_eq(b->msg[i].topic, STR(RECORD_TOPIC)))
+        return;
+    mem_stand(m, b, i, false);
+    struct mem_topic *t    = mem_topic_of(m, b->msg[i].topic, b);
+    struct mark       mark = {b->stream, b->first + i};
+    if (!is_newer(b->lamport_first + i, mark, t))
+        return;
+    mem_topic_count(t, b->lamport_first + i, mark);
+    const struct mem_stream *st = b->origin.n == 0 ? mem_stream_find(m, b->stream) : NULL;
+    blob_drop(t->kept);
+    t->kept = alone(b, i, st ? st->state.origin : b->origin);
+}
+
 void
 mem_keep(struct store_mem *m, struct batch *b)
 {
-    CHECK(b->count == 1);
-    if (str_eq(b->msg[0].topic, STR(RECORD_TOPIC)))
-        return;
-    mem_stand(m, b, 0, false);
-    struct mem_topic *t    = mem_topic_of(m, b->msg[0].topic, b);
-    struct mark       mark = {b->stream, b->first};
-    if (!is_newer(b->lamport_first, mark, t))
-        return;
-    mem_topic_count(t, b->lamport_first, mark);
-    const struct mem_stream *st = b->origin.n == 0 ? mem_stream_find(m, b->stream) : NULL;
-    if (st)
-        b = alone(b, 0, st->state.origin);
-    else
-        blob_keep(b);
-    blob_drop(t->kept);
-    t->kept = b;
+    for (uint32_t i = 0; i < b->count; i++)
+        keep_message(m, b, i);
 }
 
 void

@@ -220,18 +220,18 @@ is_lost(struct store *s, const struct topic *t, struct str topic, bool *lost)
     return *lost || e == ERR_STALE ? ERR_OK : e;
 }
 
-enum err
-latest_take(struct store *s, const struct batch *b)
+/* `b` has one message. */
+static enum err
+take_message(struct store *s, const struct batch *b)
 {
     struct mark    mark  = {b->stream, b->first};
     struct entry   e     = {.mark = mark, .lamport = b->lamport_first};
     struct topic  *topic = NULL;
     bool           lost  = false;
     struct hash128 key;
-    CHECK(b->count == 1);
     if (tombstone_parse(b->msg->topic, &key))
         return tombstones_put(s, key, &e);
-    if (b->msg->flags & MSG_DELETED)
+    if (b->msg->flags & MSG_DIGEST_ONLY)
         return ERR_OK;
     enum err err = topics_of(s, b->msg[0].topic, &topic);
     if (err == ERR_OK && topic->is_internal) /* from an older release */
@@ -251,6 +251,21 @@ latest_take(struct store *s, const struct batch *b)
     if (err == ERR_OK && topic->count == topic->removed)
         err = silent_unlist_if_cleared(s, topic);
     return err == ERR_OK ? topics_write_newest(s, topic) : err;
+}
+
+enum err
+latest_take(struct store *s, const struct batch *b)
+{
+    enum err e = ERR_OK;
+    for (uint32_t i = 0; e == ERR_OK && i < b->count; i++) {
+        struct batch one = *b;
+        one.first += i;
+        one.lamport_first += i;
+        one.msg   = &b->msg[i];
+        one.count = 1;
+        e         = take_message(s, &one);
+    }
+    return e;
 }
 
 /* ---- what did not come from a peer ---- */

@@ -16,11 +16,11 @@
 /* Copies the message at `lsn` to `kept`.  Retention calls it before removing a topic's newest
  * message. */
 enum err latest_keep(struct store *s, uint64_t lsn);
-/* Stores a message that a peer sent in a LATEST frame, without adding it to the log.  `b` must hold
- * exactly that one message, which core has validated.  The topic is created if necessary.  For a
- * tombstone or a deleted message, only the tombstone is written.
+/* Stores the messages that a peer sent in a LATEST frame or for a backfill, without adding them to
+ * the log.  Core has validated `b`.  Topics are created if necessary.  For a tombstone or a deleted
+ * message, only the tombstone is written, and other digests are skipped.
  *
- * The message goes into `kept` and becomes the topic's newest if it is newer than the present one,
+ * Each message goes into `kept` and becomes the topic's newest if it is newer than the present one,
  * or if it is the same message and this broker's copy is lost or damaged.  Independently of that,
  * it becomes the topic's retained message if it has the header "retain: 1" and there is no newer
  * retained message.  Returns OK even if the message is not used. */
