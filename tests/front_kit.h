@@ -712,8 +712,10 @@ server_standing(struct conn *c, struct str filter, struct str from, size_t bytes
 }
 
 void
-server_read_retained(struct server *s, struct str topic, retained_found *found, void *blob)
+server_read_message(struct server *s, struct str topic, uint64_t lsn, message_found *found,
+                    void *blob)
 {
+    (void)lsn;
     (void)topic;
     found(s, blob, NULL);
 }

@@ -10,7 +10,7 @@
  * All functions run on the loop's thread.  The comments describe the engine `embedded`.  With the
  * engine `jetstream`, server_has_others() is always false and sessions move through
  * session_store.h: server_take() only tells the other brokers to close the client's old connection,
- * and returns NOTFOUND. Do not call server_read_retained() there, nor the functions that send or
+ * and returns NOTFOUND. Do not call server_read_message() there, nor the functions that send or
  * find checkpoints and replicas. */
 #ifndef FRONT_TAKE_H
 #define FRONT_TAKE_H
@@ -135,12 +135,14 @@ typedef void records_found(void *ctx, const struct record_set *records);
  * A read cannot be cancelled, so `ctx` must stay valid until `found` is called or the server has
  * closed. */
 void server_read_records(struct server *s, struct str prefixes, records_found *found, void *ctx);
-/* Receives the result of server_read_retained().  `message` is borrowed.  It is NULL if the topic
- * has no retained message, or if the read failed. */
-typedef void retained_found(struct server *s, const void *blob, const struct entry *message);
-/* Reads the retained message of `topic`, which is copied, in the same way.  The server keeps a
- * reference to `blob` (base/blob.h) during the read, and passes it to `found`. */
-void server_read_retained(struct server *s, struct str topic, retained_found *found, void *blob);
+/* Receives the result of server_read_message().  `message` is borrowed.  It is NULL if there is no
+ * such message, or if the read failed. */
+typedef void message_found(struct server *s, const void *blob, const struct entry *message);
+/* Reads the message of `topic` at `lsn`, which must be on disk, in the same way.  If `lsn` is 0 or
+ * that message is gone, it reads the topic's retained message instead.  `topic` is copied.  The
+ * server keeps a reference to `blob` (base/blob.h) during the read, and passes it to `found`. */
+void server_read_message(struct server *s, struct str topic, uint64_t lsn, message_found *found,
+                         void *blob);
 /* Is this broker the coordinator? */
 bool server_leads(const struct server *s);
 /* Returns true if the member with this origin ("host:port") is unreachable now, and has not been

@@ -974,6 +974,97 @@ SCENARIO(a_late_will_is_corrected_for_a_silent_connection)
     expect_state("online");
 }
 
+/* The lamp leaves C during a cut, and reports at B that it is online.  B crashes.  The lamp returns
+ * at `broker` within the will's delay, and leaves in good order without a word.  So no session and
+ * no last state has its birth.  C, which is still cut off, has published the old will. */
+static void
+lose_the_birth_in_a_crash(uint32_t broker, const char *birth_fields)
+{
+    struct actor *old = lamp_connects(C, "expiry=3600 will_delay=5");
+    world_run_for(1000);
+    net_isolate(1u << C);
+    struct actor *lamp = connects(B, LAMP " expiry=3600 will_delay=5");
+    publishes(lamp, "topic=state payload=online qos=1 %s", birth_fields);
+    world_run_for(1000);
+    machine_kill(B);
+    start_broker(B);
+    disconnects(connects(broker, LAMP " expiry=3600 will_delay=5"));
+    for (int i = 0; i < 30; i++) /* the old will gets the higher Lamport time */
+        publishes(old, "topic=other payload=x qos=1");
+    closes(old);
+    expect_within(PATIENCE_MS, is_text(stored(C, "state"), "online offline"));
+}
+
+/* An old will would stay the state of a device whose later birth was lost from memory. */
+SCENARIO(a_late_will_is_corrected_after_the_device_has_left)
+{
+    start_cluster(3);
+    struct actor *board = board_connects(A);
+    lose_the_birth_in_a_crash(A, "retain");
+    heal_and_settle();
+    expect_text(last_word(payloads(board)), "online");
+    expect_state("online");
+}
+
+/* The same would happen if the brokers that have stored the birth forgot it in a restart. */
+SCENARIO(a_late_will_is_corrected_after_a_restart_of_all_witnesses)
+{
+    start_cluster(3);
+    world_run_for(2000);
+    lose_the_birth_in_a_crash(B, "");
+    world_run_for(90000);
+    for (uint32_t broker = A; broker <= B; broker++) {
+        machine_kill(broker);
+        start_broker(broker);
+    }
+    heal_and_settle();
+    expect_text(last_word(stored(A, "state")), "online");
+    expect_text(last_word(stored(C, "state")), "online");
+}
+
+/* The same would happen if the broker with the true state had lost its disk. */
+SCENARIO(a_late_will_is_corrected_without_the_last_broker)
+{
+    start_cluster(3);
+    struct actor *old = lamp_connects(C, "clean");
+    world_run_for(1000);
+    net_isolate(1u << C);
+    struct actor *lamp = connects(B, LAMP " clean");
+    publishes(lamp, "topic=state payload=asleep qos=1 retain");
+    disconnects(lamp);
+    stop_broker(B);
+    disk_erase(B);
+    start_broker(B);
+    closes(old);
+    heal_and_settle();
+    expect_state("asleep");
+}
+
+/* The same would happen if a backup had an old will, and the other broker had long forgotten the
+ * farewell. */
+SCENARIO(a_will_from_an_old_backup_is_corrected_with_the_retained_message)
+{
+    start_cluster(2);
+    struct actor *board = board_connects(B);
+    struct actor *lamp  = lamp_connects(A, "clean");
+    world_run_for(1000);
+    disk_back_up(A);
+    disconnects(lamp);
+    lamp = connects(B, LAMP " clean");
+    for (int i = 0; i < 30; i++) /* the retained message has the higher Lamport time */
+        publishes(lamp, "topic=state payload=asleep qos=1 retain");
+    disconnects(lamp);
+    world_run_for(90000);
+    stop_broker(A);
+    disk_restore(A, A);
+    net_isolate(1u << A);
+    start_broker(A);
+    expect_within(PATIENCE_MS, is_text(stored(A, "state"), "online offline"));
+    heal_and_settle();
+    expect_text(last_word(payloads(board)), "asleep");
+    expect_state("asleep");
+}
+
 /* ---- a broker that starts while another one is down ---- */
 
 /* Starts A after a crash of all three brokers.  A has the session of a meter, and may lack deferred

@@ -55,6 +55,7 @@
 #include "front/mqtt/share/membership_records.h"
 #include "front/mqtt/cluster/qos2_dedup.h"
 #include "front/mqtt/cluster/wills.h"
+#include "front/mqtt/cluster/witness.h"
 #include "front/mqtt/subscriptions.h"
 #include "front/mqtt/visits.h"
 #include "front/take.h"
@@ -84,10 +85,6 @@ struct stored_will {
     uint64_t    rank;     /* the rank of the connection's births; 0 if an older release saved it */
     uint64_t birth_stamp; /* a lower bound of the last birth's Lamport time; 0 before the first */
     uint64_t record_publish_count; /* the number of the record in struct own_publishes */
-    /* The rank of the last state message of an earlier connection that has arrived before the first
-     * birth, or 0.  At `arrival_check_at`, the broker compares it with the retained message. */
-    uint64_t    arrived_rank;
-    struct mono arrival_check_at;
 };
 
 struct mqtt_session {
@@ -499,6 +496,7 @@ struct mqtt_server {
     struct mqtt_checkpoint  checkpoint;
     struct mqtt_wills       wills;
     struct mqtt_last_states last_states;
+    struct mqtt_witnesses   witnesses;
     struct mqtt_memberships memberships;
     struct mqtt_replicas    replicas;
     struct mqtt_dedup       dedup;

@@ -36,6 +36,7 @@ mqtt_server_new(struct server *s)
     mqtt_restart_init(mqtt);
     mqtt_wills_init(mqtt);
     mqtt_last_states_init(mqtt);
+    mqtt_witnesses_init(mqtt);
     mqtt_memberships_init(mqtt);
     mqtt_replicas_init(mqtt);
     mqtt_dedup_init(mqtt);
@@ -91,6 +92,7 @@ mqtt_server_free(struct mqtt_server *mqtt)
     mqtt_records_fini(mqtt);
     mqtt_memberships_fini(mqtt);
     mqtt_last_states_fini(mqtt);
+    mqtt_witnesses_fini(mqtt);
     mqtt_checkpoint_fini(mqtt);
     mqtt_dedup_fini(mqtt);
     mqtt_events_fini(mqtt);

@@ -165,7 +165,7 @@ on_commit_done(struct server *s, struct commit_job *j)
     if (!is_from_deleting)
         report_commit(s, j);
     if (!is_from_deleting && j->result.err == ERR_OK && s->life != LIFE_CLOSED)
-        server_dispatch_records(s, &j->commit, buf_str(&j->records));
+        server_dispatch_records(s, &j->commit, j->result.lsn_first, buf_str(&j->records));
     buf_fini(&j->records);
     if (j->has_retention_step)
         on_retain_carried(s, j->retained);

@@ -302,7 +302,7 @@ dispatch_record(struct server *s, const struct record *r, struct str headers)
 }
 
 void
-server_dispatch_records(struct server *s, const struct commit *c, struct str indexes)
+server_dispatch_records(struct server *s, const struct commit *c, uint64_t lsn, struct str indexes)
 {
     const struct batch  *b = c->batch;
     const struct stream *st =
@@ -320,6 +320,8 @@ server_dispatch_records(struct server *s, const struct commit *c, struct str ind
                 if (is_own)
                     mqtt_server_on_qos2_fetched(s->mqtt, &b->msg[i], b->lamport_first + i);
             }
+            if (is_state_message(&b->msg[i]))
+                mqtt_server_witness_state(s->mqtt, lsn + i, &b->msg[i], b->lamport_first + i);
             if (is_state_message(&b->msg[i]) && !(st && st->live))
                 mqtt_server_on_state_message(s->mqtt, &b->msg[i], is_own);
             continue;
@@ -379,12 +381,14 @@ embedded_read_records(struct server *s, struct str prefixes, records_found *foun
     server_start_background_read(s, &j->work);
 }
 
-struct retained_job {
+struct message_job {
     struct background_work work;
     struct server         *server;
     struct str             topic; /* in the same allocation */
+    uint64_t               lsn;
     struct page           *page;
-    retained_found        *found;
+    const struct entry    *entry; /* in `page`, or NULL */
+    message_found         *found;
     void                  *blob;
 };
 
@@ -396,39 +400,59 @@ want_one_topic(const void *topic, struct str name, struct buf *from)
 }
 
 static void
-run_retained(struct background_work *w)
+read_from_log(struct message_job *j)
 {
-    struct retained_job       *j    = (struct retained_job *)w;
+    const struct read read = {
+        .start = READ_AT_LSN, .lsn = j->lsn, .lsn_last = j->lsn, .bytes_max = SIZE_MAX};
+    if (store_read(server_store_reader(j->server), &read, &j->page) != ERR_OK)
+        j->page = NULL;
+    for (uint32_t i = 0; j->page && i < j->page->count; i++)
+        if (j->page->entry[i].gap_to == 0 && str_eq(j->page->entry[i].topic, j->topic))
+            j->entry = &j->page->entry[i];
+}
+
+static void
+run_message(struct background_work *w)
+{
+    struct message_job *j = (struct message_job *)w;
+    if (j->lsn > 0)
+        read_from_log(j);
+    if (j->entry)
+        return;
+    page_drop(j->page);
     const struct standing_read read = {.from = j->topic, .want = want_one_topic, .ctx = &j->topic};
     struct buf                 next;
     buf_init(&next, 0);
     if (store_standing(server_store_reader(j->server), &read, &j->page, &next) != ERR_OK)
         j->page = NULL;
+    j->entry = j->page && j->page->count > 0 ? j->page->entry : NULL;
     buf_fini(&next);
 }
 
 static void
-on_retained(struct background_work *w)
+on_message(struct background_work *w)
 {
-    struct retained_job *j = (struct retained_job *)w;
-    bool is_found = j->page && j->page->count > 0 && !server_is_deleted(j->server, j->page->entry);
+    struct message_job *j        = (struct message_job *)w;
+    bool                is_found = j->entry && !server_is_deleted(j->server, j->entry);
     if (j->server->life != LIFE_CLOSED)
-        j->found(j->server, j->blob, is_found ? j->page->entry : NULL);
+        j->found(j->server, j->blob, is_found ? j->entry : NULL);
     page_drop(j->page);
     blob_drop(j->blob);
     mem_free(j);
 }
 
 void
-server_read_retained(struct server *s, struct str topic, retained_found *found, void *blob)
+server_read_message(struct server *s, struct str topic, uint64_t lsn, message_found *found,
+                    void *blob)
 {
-    struct retained_job *j    = mem_new(sizeof *j + topic.n);
-    uint8_t             *text = (uint8_t *)(j + 1);
-    j->work                   = (struct background_work){run_retained, on_retained};
-    j->server                 = s;
-    j->topic                  = str_copy(&text, topic);
-    j->found                  = found;
-    j->blob                   = blob;
+    struct message_job *j    = mem_new(sizeof *j + topic.n);
+    uint8_t            *text = (uint8_t *)(j + 1);
+    j->work                  = (struct background_work){run_message, on_message};
+    j->server                = s;
+    j->topic                 = str_copy(&text, topic);
+    j->lsn                   = lsn;
+    j->found                 = found;
+    j->blob                  = blob;
     blob_keep(blob);
     server_start_background_read(s, &j->work);
 }

@@ -42,7 +42,9 @@ bool server_is_own_qos2_commit(const struct server *s, const struct commit *c);
 /* Passes the watched messages of the commit `c` to their modules, in order, once the commit is on
  * disk.  `indexes` holds the bytes that records_find_watched() appended for the same commit.  A
  * commit of kind COMMIT_RECORDS holds records copied from a peer and has no indexes; each of its
- * records of a watched kind is passed on.  MQTT also learns the age of each batch. */
-void server_dispatch_records(struct server *s, const struct commit *c, struct str indexes);
+ * records of a watched kind is passed on.  MQTT also learns the age of each batch.  `lsn` is that
+ * of the batch's first message. */
+void server_dispatch_records(struct server *s, const struct commit *c, uint64_t lsn,
+                             struct str indexes);
 
 #endif

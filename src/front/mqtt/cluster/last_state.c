@@ -7,7 +7,6 @@
  * messages of a client in a row, and a later one often shows that no repair is needed. */
 #include "front/mqtt/cluster/last_state.h"
 
-#include "base/blob.h"
 #include "base/digits.h"
 #include "base/hash.h"
 #include "base/mem.h"
@@ -25,14 +24,9 @@ enum {
     REPAIR_MS       = 500,
     REPAIRS_AT_ONCE = 2000,
     /* The time that another broker gets to show that it has the client's latest connection. */
-    HOLD_MS = 5000,
-    /* The time for a birth, or for a repair by another broker, to follow a late state message. */
-    ARRIVAL_WAIT_MS    = 2000,
-    RETAINED_READS_MAX = 2,
-    /* A last state is kept until all brokers have been reachable for this long. */
-    KEEP_MS        = 60000,
+    HOLD_MS        = 5000,
     KEPT_BYTES_MAX = 32 << 20,
-    /* Limits the scan at the start, which needs only the last second of the log. */
+    /* Limits the scans at the start. */
     SCAN_MESSAGES_MAX = 100000,
 };
 
@@ -105,8 +99,8 @@ mqtt_ranks_are_of_one_connection(uint64_t a, uint64_t b)
     return a != 0 && connection_of(a) == connection_of(b);
 }
 
-static bool
-is_will_rank(uint64_t rank)
+bool
+mqtt_rank_is_will(uint64_t rank)
 {
     return rank & 1;
 }
@@ -187,7 +181,7 @@ find_state(const struct mqtt_server *mqtt, uint64_t client)
 static bool
 is_placeholder(const struct last_state *state)
 {
-    return state->repeats_no_will && is_will_rank(state->message->rank);
+    return state->repeats_no_will && mqtt_rank_is_will(state->message->rank);
 }
 
 static size_t
@@ -326,6 +320,13 @@ mqtt_last_state_restore(struct mqtt_server *mqtt, struct str client, struct str 
         set_repair(mqtt, state, repair == REPAIR_HELD ? REPAIR_HELD : REPAIR_DUE);
 }
 
+bool
+mqtt_states_are_settled(const struct mqtt_server *mqtt)
+{
+    return mono_since(server_now(mqtt->server), mqtt->last_states.incomplete_at) >=
+           MQTT_STATE_KEEP_MS;
+}
+
 void
 mqtt_last_states_tick(struct mqtt_server *mqtt)
 {
@@ -334,12 +335,12 @@ mqtt_last_states_tick(struct mqtt_server *mqtt)
     if (server_is_lost(mqtt->server, STR(""), 0) || !server_readiness(mqtt->server).has_caught_up ||
         !mono_reached(now, mqtt->wills.not_before))
         table->incomplete_at = now;
-    if (mono_since(now, table->incomplete_at) < KEEP_MS)
+    if (!mqtt_states_are_settled(mqtt))
         return;
     LIST_EACH(at, &table->all)
     {
         struct last_state *state = LIST_OF(at, struct last_state, in_all);
-        if (mono_since(now, state->kept_since) < KEEP_MS)
+        if (mono_since(now, state->kept_since) < MQTT_STATE_KEEP_MS)
             return;
         if (list_is_empty(&state->in_active))
             forget_state(mqtt, state);
@@ -579,7 +580,8 @@ compare_with_session(struct mqtt_session *s, uint64_t rank)
 {
     struct stored_will *will = s->will;
     if (connection_of(rank) <= connection_of(will->rank)) {
-        bool is_own_will = connection_of(rank) == connection_of(will->rank) && is_will_rank(rank);
+        bool is_own_will =
+            connection_of(rank) == connection_of(will->rank) && mqtt_rank_is_will(rank);
         if (is_own_will && rank > will->rank)
             will->rank = rank + 1;
         if (s->conn) /* otherwise the will follows soon, or the client returns */
@@ -603,7 +605,7 @@ compare_with_state(struct mqtt_server *mqtt, struct last_state *state, uint64_t 
 {
     uint64_t own                = state->message->rank;
     bool     is_same_connection = connection_of(rank) == connection_of(own);
-    if (is_same_connection && !is_will_rank(own)) { /* the client has sent DISCONNECT here */
+    if (is_same_connection && !mqtt_rank_is_will(own)) { /* the client has sent DISCONNECT here */
         state->message->rank = rank > own ? (rank | 1) + 1 : own;
         set_repair(mqtt, state, REPAIR_DUE);
     } else if (rank > own) {
@@ -633,9 +635,8 @@ find_state_on_topic(const struct mqtt_server *mqtt, uint64_t client, struct str 
     return state && str_eq(state->message->topic, topic) ? state : NULL;
 }
 
-/* Returns the rank of a state message, and sets *client.  Returns 0 if there is no valid rank. */
-static uint64_t
-read_state_line(struct str headers, uint64_t *client)
+uint64_t
+mqtt_state_rank(struct str headers, uint64_t *client)
 {
     struct str line = str_cut(headers, STR(MQTT_STATE_LINE).n, headers.n);
     uint64_t   rank = mqtt_read_id(str_cut(line, DIGITS_HEX64 + 1, line.n));
@@ -646,7 +647,7 @@ read_state_line(struct str headers, uint64_t *client)
 bool
 mqtt_state_is_later(struct str headers, uint64_t client, uint64_t rank)
 {
-    uint64_t its_client, its_rank = read_state_line(headers, &its_client);
+    uint64_t its_client, its_rank = mqtt_state_rank(headers, &its_client);
     bool     is_its_will = its_rank == rank + 1;
     return rank != 0 && its_client == client &&
            (is_its_will || connection_of(its_rank) > connection_of(rank));
@@ -665,7 +666,7 @@ copy_from_log(const struct msg *m, struct str user)
         .headers = str_cut(m->headers, str_index(m->headers, '\n') + 1, m->headers.n),
         .body    = m->body,
         .user    = user,
-        .rank    = read_state_line(m->headers, &client)};
+        .rank    = mqtt_state_rank(m->headers, &client)};
     bool fits = message.headers.n + message.body.n <= BIRTH_BYTES_MAX;
     buf_init(&room, 0);
     buf_init(&rewritten, 0);
@@ -690,7 +691,7 @@ recover_state(struct mqtt_server *mqtt, struct last_state *state, const struct m
     uint8_t            *room = mem_new(state->client.n + 1), *at = room;
     const struct str    client = str_copy(&at, state->client);
     forget_state(mqtt, state);
-    if (message && !(repeats_no_will && is_will_rank(message->rank))) {
+    if (message && !(repeats_no_will && mqtt_rank_is_will(message->rank))) {
         state                  = add_state(mqtt, client, message);
         state->repeats_no_will = repeats_no_will;
         state->is_recovered    = true;
@@ -703,7 +704,7 @@ recover_state(struct mqtt_server *mqtt, struct last_state *state, const struct m
 void
 mqtt_server_on_state_message(struct mqtt_server *mqtt, const struct msg *m, bool is_own)
 {
-    uint64_t client, rank = read_state_line(m->headers, &client);
+    uint64_t client, rank = mqtt_state_rank(m->headers, &client);
     if (rank == 0)
         return;
     mqtt_rank_observe(mqtt, rank);
@@ -711,10 +712,6 @@ mqtt_server_on_state_message(struct mqtt_server *mqtt, const struct msg *m, bool
     if (s && rank > s->will->rank)
         mqtt_last_state_doubt_will(s);
     struct last_state *state = find_state_on_topic(mqtt, client, m->topic);
-    if (s && s->conn && (!state || state->is_recovered) && s->will->birth_stamp == 0) {
-        s->will->arrived_rank     = connection_of(rank) < connection_of(s->will->rank) ? rank : 0;
-        s->will->arrival_check_at = mono_after(server_now(mqtt->server), ARRIVAL_WAIT_MS);
-    }
     if (s)
         compare_with_session(s, rank);
     if (!state)
@@ -734,23 +731,28 @@ mqtt_server_on_state_message(struct mqtt_server *mqtt, const struct msg *m, bool
 }
 
 uint64_t
+mqtt_state_scan_start(const struct mqtt_server *mqtt, uint64_t lsn)
+{
+    uint64_t head = server_lsn(mqtt->server);
+    return lsn > 0 && lsn + SCAN_MESSAGES_MAX < head ? head - SCAN_MESSAGES_MAX : lsn;
+}
+
+uint64_t
 mqtt_server_scan_states_from(const struct mqtt_server *mqtt)
 {
     const struct list *all  = &mqtt->last_states.all;
-    uint64_t           head = server_lsn(mqtt->server), from = UINT64_MAX;
+    uint64_t           from = UINT64_MAX;
     for (struct list *at = all->next; at != all; at = at->next) {
         uint64_t lsn = LIST_OF(at, struct last_state, in_all)->compared_lsn;
         from         = lsn > 0 && lsn < from ? lsn : from;
     }
-    if (from == UINT64_MAX)
-        return 0;
-    return from + SCAN_MESSAGES_MAX < head ? head - SCAN_MESSAGES_MAX : from;
+    return from == UINT64_MAX ? 0 : mqtt_state_scan_start(mqtt, from);
 }
 
 void
 mqtt_server_recall_state(void *mqtt, uint64_t lsn, const struct msg *m, uint64_t lamport)
 {
-    uint64_t           client, rank = read_state_line(m->headers, &client);
+    uint64_t           client, rank = mqtt_state_rank(m->headers, &client);
     struct last_state *state = rank != 0 ? find_state_on_topic(mqtt, client, m->topic) : NULL;
     (void)lamport;
     if (!state || state->compared_lsn == 0 || lsn < state->compared_lsn)
@@ -833,49 +835,23 @@ repair_session(struct mqtt_server *mqtt, struct mqtt_session *s)
     return true;
 }
 
-/* `blob` holds the hash of the client id. */
-static void
-on_retained_read(struct server *server, const void *blob, const struct entry *retained)
+bool
+mqtt_state_try_repeat(struct mqtt_server *mqtt, const struct entry *e)
 {
-    struct mqtt_server  *mqtt = server_mqtt(server);
-    uint64_t             hash = *(const uint64_t *)blob, client = 0;
-    struct mqtt_session *s = mqtt_session_find_by_hash(mqtt, hash);
-    mqtt->last_states.retained_reads--;
-    /* The time is MONO_NEVER unless another state message has arrived during the read. */
-    if (!s || !s->conn || !s->will || s->will->arrival_check_at.ms != MONO_NEVER.ms)
-        return;
-    struct stored_will *will = s->will;
-    uint64_t            rank = retained ? read_state_line(retained->headers, &client) : 0;
-    bool is_true = client == hash && connection_of(rank) > connection_of(will->arrived_rank) &&
-                   connection_of(rank) < connection_of(will->rank);
-    struct stored_will *message = NULL;
-    if (is_true && will->birth_stamp == 0 && !will->is_outranked)
-        message = copy_from_log(&(struct msg){.topic   = will->topic,
-                                              .headers = retained->headers,
-                                              .body    = retained->body},
-                                will->user);
-    if (message && !publish_again(mqtt, s->client, message))
-        will->arrival_check_at = mono_after(server_now(server), ARRIVAL_WAIT_MS);
-    else
-        will->arrived_rank = 0;
+    uint64_t                   client, rank = mqtt_state_rank(e->headers, &client);
+    const struct mqtt_session *s     = find_session_on_topic(mqtt, client, e->topic);
+    const struct last_state   *state = find_state_on_topic(mqtt, client, e->topic);
+    if ((s && s->will->birth_stamp != 0) ||
+        (state && !state->is_recovered && state->message->rank >= rank))
+        return false;
+    struct stored_will *message = copy_from_log(
+        &(struct msg){.topic = e->topic, .headers = e->headers, .body = e->body}, STR(""));
+    if (!message)
+        return false;
+    const struct publish_args args = args_of(mqtt, client, message);
+    enum err                  err  = server_publish_own(mqtt->server, &args);
     mem_free(message);
-}
-
-/* Finds out whether the state message that has arrived last is older than the retained one. */
-static void
-check_arrival(struct mqtt_server *mqtt, struct mqtt_session *s)
-{
-    if (s->will->birth_stamp != 0)
-        s->will->arrived_rank = 0;
-    if (s->will->arrived_rank == 0 || mqtt->last_states.retained_reads == RETAINED_READS_MAX ||
-        !mono_reached(server_now(mqtt->server), s->will->arrival_check_at))
-        return;
-    uint64_t *hash            = blob_new(sizeof *hash);
-    *hash                     = s->hash;
-    s->will->arrival_check_at = MONO_NEVER;
-    mqtt->last_states.retained_reads++;
-    server_read_retained(mqtt->server, s->will->topic, on_retained_read, hash);
-    blob_drop(hash);
+    return err != ERR_LIMIT;
 }
 
 /* Returns true if some connected client still needs attention afterwards. */
@@ -896,8 +872,7 @@ repair_sessions(struct mqtt_server *mqtt, uint32_t *budget)
         }
         if (will->needs_repair && !will->is_outranked && *budget > 0)
             *budget = repair_session(mqtt, s) ? *budget - 1 : 0;
-        check_arrival(mqtt, s);
-        has_more |= will->needs_repair || will->is_outranked || will->arrived_rank != 0;
+        has_more |= will->needs_repair || will->is_outranked;
     }
     return has_more;
 }

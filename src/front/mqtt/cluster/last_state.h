@@ -37,12 +37,9 @@
  * A will that the disk has refused waits in the same place.  At its start, the broker compares
  * these states with the messages that its previous process has stored last.
  *
- * The broker that has published the true state may have lost it, so two cases use the log instead:
- *
- *   - A broker has started from a backup, and has published an old will.  When a peer returns the
- *     state of a later connection that this broker had served, it publishes that state again.
- *   - A client has moved here after a crash, and has published no birth yet.  If a state message
- *     arrives that ranks below the retained one, this broker publishes the retained one again.
+ * The broker that has published the true state may have lost it.  If that broker has started from a
+ * backup and has published an old will, a peer returns the state of the later connection, and the
+ * broker publishes that state again.  In all other cases, the repair is left to witness.h.
  *
  * A broker without peers ranks its connections too, because it may meet one.  But unless it has
  * forgotten a member, it leaves the line out of births, and saves only those last states that it
@@ -59,6 +56,9 @@ struct mqtt_server;
 struct mqtt_session;
 struct stored_will;
 
+/* A state is kept until all brokers have been reachable for this long. */
+enum { MQTT_STATE_KEEP_MS = 60000 };
+
 /* The last message that a connected client has published on the topic of its will.  The strings are
  * in the same allocation as the struct. */
 struct stored_birth {
@@ -74,10 +74,9 @@ struct mqtt_last_states {
     size_t      bytes;     /* the size of all of them */
     /* Some connected client needs a repair, or its connection is outranked. */
     bool              has_active_sessions;
-    uint32_t          retained_reads; /* reads that compare an arrival with the retained message */
-    struct mono       incomplete_at;  /* the last time at which some broker was unreachable */
-    struct loop_timer timer;          /* publishes the repairs */
-    struct buf        headers;        /* scratch memory for headers with a rank */
+    struct mono       incomplete_at; /* the last time at which some broker was unreachable */
+    struct loop_timer timer;         /* publishes the repairs */
+    struct buf        headers;       /* scratch memory for headers with a rank */
 };
 
 /* Initialises mqtt->last_states, which must be zeroed. */
@@ -86,6 +85,8 @@ void mqtt_last_states_init(struct mqtt_server *mqtt);
 void mqtt_last_states_fini(struct mqtt_server *mqtt);
 /* Called each second.  Forgets the last states that no broker can contradict any more. */
 void mqtt_last_states_tick(struct mqtt_server *mqtt);
+/* Returns true if all brokers have been reachable for MQTT_STATE_KEEP_MS. */
+bool mqtt_states_are_settled(const struct mqtt_server *mqtt);
 /* During the start: restores a last state from the row that mqtt_save_last_state() has written. */
 void mqtt_last_state_restore(struct mqtt_server *mqtt, struct str client, struct str row);
 
@@ -95,6 +96,7 @@ void mqtt_last_state_restore(struct mqtt_server *mqtt, struct str client, struct
 uint64_t mqtt_rank_next(struct mqtt_server *mqtt);
 /* Do both ranks belong to the same connection?  The rank 0 belongs to none. */
 bool mqtt_ranks_are_of_one_connection(uint64_t a, uint64_t b);
+bool mqtt_rank_is_will(uint64_t rank);
 /* Makes sure that later connections to this broker rank above `rank`. */
 void mqtt_rank_observe(struct mqtt_server *mqtt, uint64_t rank);
 
@@ -156,6 +158,17 @@ bool mqtt_last_state_is_published(const struct mqtt_server *mqtt, uint64_t clien
 /* Returns true if this broker knows that the connection with this rank was followed by another
  * one, or has seen it end and has dealt with its will. */
 bool mqtt_last_state_is_over(const struct mqtt_server *mqtt, uint64_t client, uint64_t rank);
+
+/* ---- state messages in the log ---- */
+
+/* Returns the rank in the headers of a state message, and sets *client to the hash of the client
+ * id.  Returns 0 if there is no valid rank. */
+uint64_t mqtt_state_rank(struct str headers, uint64_t *client);
+/* Returns where a scan at the start begins that should begin at `lsn`, which may be 0 for none. */
+uint64_t mqtt_state_scan_start(const struct mqtt_server *mqtt, uint64_t lsn);
+/* Publishes a state message from the log again, if the log can take it now.  Returns false if there
+ * is no use in trying: the message is too large, or this broker has its own state of the client. */
+bool mqtt_state_try_repeat(struct mqtt_server *mqtt, const struct entry *e);
 /* Returns true if a message with these headers is a state message of the client, from a later
  * connection than the one with this rank, or the will that belongs to this rank. */
 bool mqtt_state_is_later(struct str headers, uint64_t client, uint64_t rank);

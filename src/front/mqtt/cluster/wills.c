@@ -516,7 +516,7 @@ read_state_and_send(struct mqtt_server *mqtt, const struct record *r, struct str
 {
     struct record_set *copy = record_set_copy(&(struct record_set){.row = r, .rows = 1});
     mqtt->wills.state_reads++;
-    server_read_retained(mqtt->server, topic, on_retained_state, copy);
+    server_read_message(mqtt->server, topic, 0, on_retained_state, copy);
     blob_drop(copy);
 }
 
