@@ -136,8 +136,8 @@ uint64_t mqtt_server_scan_states_from(const struct mqtt_server *mqtt);
 void mqtt_server_recall_state(void *mqtt, uint64_t lsn, const struct msg *m, uint64_t lamport);
 
 /* Returns the lsn from which the server passes the state messages in the log, of all origins, to
- * mqtt_server_witness_state(), or 0 if no scan is needed. */
-uint64_t mqtt_server_scan_witnesses_from(const struct mqtt_server *mqtt);
+ * mqtt_server_note_state(), or 0 if no scan is needed. */
+uint64_t mqtt_server_scan_sightings_from(const struct mqtt_server *mqtt);
 
 /* The key prefix of the records of sessions and their subscriptions. */
 #define MQTT_RECORDS "mqtt/"
@@ -202,8 +202,8 @@ void mqtt_server_on_will_record(struct mqtt_server *mqtt, const struct record *r
  */
 void mqtt_server_on_state_message(struct mqtt_server *mqtt, const struct msg *m, bool is_own);
 /* Reports each such message, in the order of the log, even if this process has published it
- * (front/mqtt/cluster/witness.h).  `mqtt` is the struct mqtt_server.  It publishes nothing. */
-void mqtt_server_witness_state(void *mqtt, uint64_t lsn, const struct msg *m, uint64_t lamport);
+ * (front/mqtt/cluster/sightings.h).  `mqtt` is the struct mqtt_server.  It publishes nothing. */
+void mqtt_server_note_state(void *mqtt, uint64_t lsn, const struct msg *m, uint64_t lamport);
 
 /* The key prefix of the records of shared subscriptions (front/mqtt/share/membership_records.h). */
 #define MQTT_SHARES "mqtt-share/"

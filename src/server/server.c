@@ -564,10 +564,10 @@ recall_sessions(struct server *s)
     search.wants_others = true;
     if (e == ERR_OK && search.lsn > 0)
         e = store_find_headers(s->embedded->store, &search, mqtt_server_recall_state, s->mqtt);
-    search.lsn    = mqtt_server_scan_witnesses_from(s->mqtt);
+    search.lsn    = mqtt_server_scan_sightings_from(s->mqtt);
     search.origin = STR(""); /* no broker has this origin, so all are searched */
     if (e == ERR_OK && search.lsn > 0)
-        e = store_find_headers(s->embedded->store, &search, mqtt_server_witness_state, s->mqtt);
+        e = store_find_headers(s->embedded->store, &search, mqtt_server_note_state, s->mqtt);
     if (e == ERR_OK)
         e = store_promises_audit(s->embedded->store, STR(MQTT_RECORDS), recall_record, s);
     if (e == ERR_OK)

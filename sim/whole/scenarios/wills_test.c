@@ -1007,7 +1007,7 @@ SCENARIO(a_late_will_is_corrected_after_the_device_has_left)
 }
 
 /* The same would happen if the brokers that have stored the birth forgot it in a restart. */
-SCENARIO(a_late_will_is_corrected_after_a_restart_of_all_witnesses)
+SCENARIO(a_late_will_is_corrected_after_all_other_brokers_restart)
 {
     start_cluster(3);
     world_run_for(2000);
@@ -1063,6 +1063,43 @@ SCENARIO(a_will_from_an_old_backup_is_corrected_with_the_retained_message)
     heal_and_settle();
     expect_text(last_word(payloads(board)), "asleep");
     expect_state("asleep");
+}
+
+/* B withholds the will from its subscribers, because the lamp's connection still seems open.  They
+ * would never get it if B then closed that connection, and the new one published no state. */
+SCENARIO(a_withheld_will_is_repeated_if_it_turns_out_true)
+{
+    start_cluster(3);
+    struct actor *board = board_connects(B);
+    struct actor *old   = lamp_connects(B, "expiry=3600");
+    world_run_for(1000);
+    net_isolate(1u << B);
+    vanishes(old);
+    connects(C, LAMP " expiry=3600");
+    world_run_for(1000);
+    net_heal(A, B); /* the will arrives through A, and the news of the takeover only later */
+    net_heal(B, A);
+    expect_within(PATIENCE_MS, is_text(stored(B, "state"), "online offline"));
+    heal_and_settle();
+    expect_text(last_word(payloads(board)), "offline");
+    expect_state("offline");
+}
+
+/* A false will would stay the retained message of a device without a birth, if the device left in
+ * good order before its broker had removed that message. */
+SCENARIO(a_false_will_is_removed_after_a_disconnect)
+{
+    start_cluster(2);
+    struct actor *lamp = connects(A, LAMP " clean");
+    world_run_for(1000);
+    net_isolate(1u << A);
+    expect_within(30000, is_text(stored(B, "state"), "offline"));
+    net_heal_all();
+    expect_within(30000, is_text(stored(A, "state"), "offline"));
+    disconnects(lamp);
+    heal_and_settle();
+    for (uint32_t broker = A; broker <= B; broker++)
+        expect_text(query(broker, "SELECT count(*) FROM standing WHERE length(body) > 0"), "0");
 }
 
 /* ---- a broker that starts while another one is down ---- */

@@ -55,7 +55,7 @@
 #include "front/mqtt/share/membership_records.h"
 #include "front/mqtt/cluster/qos2_dedup.h"
 #include "front/mqtt/cluster/wills.h"
-#include "front/mqtt/cluster/witness.h"
+#include "front/mqtt/cluster/sightings.h"
 #include "front/mqtt/subscriptions.h"
 #include "front/mqtt/visits.h"
 #include "front/take.h"
@@ -496,7 +496,7 @@ struct mqtt_server {
     struct mqtt_checkpoint  checkpoint;
     struct mqtt_wills       wills;
     struct mqtt_last_states last_states;
-    struct mqtt_witnesses   witnesses;
+    struct mqtt_sightings   sightings;
     struct mqtt_memberships memberships;
     struct mqtt_replicas    replicas;
     struct mqtt_dedup       dedup;

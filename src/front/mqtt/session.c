@@ -36,7 +36,7 @@ mqtt_server_new(struct server *s)
     mqtt_restart_init(mqtt);
     mqtt_wills_init(mqtt);
     mqtt_last_states_init(mqtt);
-    mqtt_witnesses_init(mqtt);
+    mqtt_sightings_init(mqtt);
     mqtt_memberships_init(mqtt);
     mqtt_replicas_init(mqtt);
     mqtt_dedup_init(mqtt);
@@ -92,7 +92,7 @@ mqtt_server_free(struct mqtt_server *mqtt)
     mqtt_records_fini(mqtt);
     mqtt_memberships_fini(mqtt);
     mqtt_last_states_fini(mqtt);
-    mqtt_witnesses_fini(mqtt);
+    mqtt_sightings_fini(mqtt);
     mqtt_checkpoint_fini(mqtt);
     mqtt_dedup_fini(mqtt);
     mqtt_events_fini(mqtt);
@@ -185,6 +185,7 @@ mqtt_will_new(const struct stored_will *of)
 void
 mqtt_session_drop_will(struct mqtt_session *s)
 {
+    mqtt_sighting_on_will_dropped(s);
     mqtt_will_delete_record(s, false);
     mqtt_save_drop_will(s, false);
     mem_free(s->will);

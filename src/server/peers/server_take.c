@@ -321,7 +321,7 @@ server_dispatch_records(struct server *s, const struct commit *c, uint64_t lsn, 
                     mqtt_server_on_qos2_fetched(s->mqtt, &b->msg[i], b->lamport_first + i);
             }
             if (is_state_message(&b->msg[i]))
-                mqtt_server_witness_state(s->mqtt, lsn + i, &b->msg[i], b->lamport_first + i);
+                mqtt_server_note_state(s->mqtt, lsn + i, &b->msg[i], b->lamport_first + i);
             if (is_state_message(&b->msg[i]) && !(st && st->live))
                 mqtt_server_on_state_message(s->mqtt, &b->msg[i], is_own);
             continue;

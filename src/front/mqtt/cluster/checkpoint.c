@@ -502,7 +502,7 @@ mqtt_server_tick(struct mqtt_server *mqtt)
     bool                    is_needed = !list_is_empty(&p->due);
     mqtt->replicas.left               = REPLICAS_PER_TICK;
     mqtt_wills_tick(mqtt);
-    mqtt_witnesses_tick(mqtt);
+    mqtt_sightings_tick(mqtt);
     mqtt_memberships_tick(mqtt);
     mqtt_records_tick(mqtt);
     if (server_has_others(mqtt->server)) {

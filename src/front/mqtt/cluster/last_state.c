@@ -162,6 +162,24 @@ birth_message(const struct mqtt_session *s)
     return message;
 }
 
+/* Returns true if a false will is the retained message, and the birth would not replace it. */
+static bool
+needs_removal(const struct mqtt_session *s)
+{
+    return s->will->was_sent_falsely && headers_have_retain(s->will->headers) &&
+           !(s->birth && headers_have_retain(s->birth->headers));
+}
+
+/* Returns the message that removes the retained message of the will's topic. */
+static struct stored_will
+removal_message(const struct stored_will *will)
+{
+    struct stored_will message = *will;
+    message.headers            = STR(RETAIN_HEADER);
+    message.body               = STR("");
+    return message;
+}
+
 /* ---- the table of last states ---- */
 
 static bool
@@ -430,10 +448,14 @@ void
 mqtt_last_state_keep_birth(struct mqtt_session *s)
 {
     struct mqtt_server *mqtt = server_mqtt(s->server);
-    if (!s->will || !s->birth || s->will->rank == 0 || s->will->is_outranked)
+    if (!s->will || s->will->rank == 0 || s->will->is_outranked)
         return;
-    const struct stored_will birth = birth_message(s);
-    set_repair(mqtt, add_state(mqtt, s->client, &birth),
+    bool is_removal           = needs_removal(s);
+    s->will->was_sent_falsely = false;
+    if (!s->birth && !is_removal)
+        return;
+    const struct stored_will state = is_removal ? removal_message(s->will) : birth_message(s);
+    set_repair(mqtt, add_state(mqtt, s->client, &state),
                s->will->needs_repair ? REPAIR_DUE : REPAIR_NONE);
 }
 
@@ -815,11 +837,8 @@ repair_session(struct mqtt_server *mqtt, struct mqtt_session *s)
         s->will_id = 0;
     mqtt_will_replicate(s); /* the record may be gone, or have an earlier rank */
     mqtt_will_flush_record(s);
-    if (will->was_sent_falsely && headers_have_retain(will->headers) &&
-        !(s->birth && headers_have_retain(s->birth->headers))) {
-        struct stored_will removal = *will;
-        removal.headers            = STR(RETAIN_HEADER);
-        removal.body               = STR("");
+    if (needs_removal(s)) {
+        const struct stored_will removal = removal_message(will);
         if (!publish_again(mqtt, s->client, &removal))
             return false;
     }

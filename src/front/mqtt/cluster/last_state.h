@@ -39,7 +39,7 @@
  *
  * The broker that has published the true state may have lost it.  If that broker has started from a
  * backup and has published an old will, a peer returns the state of the later connection, and the
- * broker publishes that state again.  In all other cases, the repair is left to witness.h.
+ * broker publishes that state again.  In all other cases, the repair is left to sightings.h.
  *
  * A broker without peers ranks its connections too, because it may meet one.  But unless it has
  * forgotten a member, it leaves the line out of births, and saves only those last states that it
@@ -117,7 +117,8 @@ MUST_USE enum err mqtt_birth_publish(struct conn *c, const struct publish_args *
  * retained and the birth is not, the broker then also removes the retained message. */
 void mqtt_birth_repair(struct mqtt_session *s, bool was_will_sent);
 /* Call this before a will is discarded because the client has sent DISCONNECT, or has returned
- * within the will's delay.  The birth message, if any, becomes the client's last state. */
+ * within the will's delay.  The birth message, if any, becomes the client's last state.  If a
+ * false will has yet to be removed, the message that removes it takes the birth's place. */
 void mqtt_last_state_keep_birth(struct mqtt_session *s);
 /* Call this before a will is discarded because the client seems to be connected to another broker.
  * That connection may be the older one, and already dead.  So the broker publishes the will after

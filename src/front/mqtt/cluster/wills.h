@@ -105,8 +105,8 @@ void mqtt_will_on_late_takeover(struct mqtt_session *s, uint64_t stamp);
 /* Returns true if the message is a will that another broker has published for a connection that is
  * still open at this broker.  The broker does not pass it on to its MQTT subscribers as a new
  * message, to spare them a false alarm.  No state depends on that: the birth or the true will
- * follows in any case.  `meta` is what headers_read() (front/mqtt/headers.h) found in the
- * message. */
+ * follows, or the broker repeats this will (sightings.h).  `meta` is what headers_read()
+ * (front/mqtt/headers.h) found in the message. */
 bool mqtt_will_is_false(const struct mqtt_server *mqtt, const struct mqtt_meta *meta);
 /* During a takeover, resolves the wills that the client's earlier brokers have left behind.
  * `records` holds the client's records, or is NULL for none.  A will is published if it has no

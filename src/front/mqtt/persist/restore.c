@@ -189,8 +189,8 @@ mqtt_server_restore_state(void *home, struct str key, struct str body)
         mqtt_save_drop_membership(mqtt, name);
     if (kind == SAVED_SEARCH_LSN)
         mqtt->saver.received_lsn = mqtt_field_get(&body);
-    if (kind == SAVED_WITNESS_LSN)
-        mqtt->witnesses.saved_lsn = mqtt_field_get(&body);
+    if (kind == SAVED_SIGHTING_LSN)
+        mqtt->sightings.saved_lsn = mqtt_field_get(&body);
     if (kind == SAVED_CHECKPOINT)
         mqtt_checkpoints_restore(mqtt, name, body);
     if (kind == SAVED_DELETION)

@@ -445,11 +445,11 @@ mqtt_save_last_state(struct mqtt_server *mqtt, struct str client, struct str row
 }
 
 void
-mqtt_save_witness_lsn(struct mqtt_server *mqtt, uint64_t lsn)
+mqtt_save_sighting_lsn(struct mqtt_server *mqtt, uint64_t lsn)
 {
     buf_reset(&mqtt->saver.body);
     mqtt_field_put(&mqtt->saver.body, lsn);
-    add_row(mqtt, LOCAL_STATE_PUT, make_key(&mqtt->saver, SAVED_WITNESS_LSN, STR(""), STR("")),
+    add_row(mqtt, LOCAL_STATE_PUT, make_key(&mqtt->saver, SAVED_SIGHTING_LSN, STR(""), STR("")),
             buf_str(&mqtt->saver.body));
 }
 

@@ -56,16 +56,16 @@ enum {
  * a subscription is that of its session, followed by the filter.  The comment on each kind says
  * what its name is, and then what the row holds. */
 enum {
-    SAVED_SESSION     = 'm', /* client id: a session, or one of its subscriptions */
-    SAVED_WILL        = 'w', /* client id: its will */
-    SAVED_LAST_STATE  = 'l', /* client id: its last birth or will, after the connection ended */
-    SAVED_SHARE       = 'g', /* $share/NAME/FILTER: the share's position */
-    SAVED_SEEN        = 'v', /* client id: its position as a vector, after a takeover */
-    SAVED_MEMBERSHIP  = 't', /* $share/NAME/FILTER: only older releases write and read it */
-    SAVED_SEARCH_LSN  = 'q', /* no name: where the scan for QoS 2 publishes begins */
-    SAVED_WITNESS_LSN = 'n', /* no name: where the scan for state messages begins */
-    SAVED_DELETION    = 'o', /* the `line` of mqtt_save_deletion(): nothing; the body is empty */
-    SAVED_CHECKPOINT  = 'c', /* a slot: a peer's checkpoint (cluster/saved_checkpoints.h) */
+    SAVED_SESSION      = 'm', /* client id: a session, or one of its subscriptions */
+    SAVED_WILL         = 'w', /* client id: its will */
+    SAVED_LAST_STATE   = 'l', /* client id: its last birth or will, after the connection ended */
+    SAVED_SHARE        = 'g', /* $share/NAME/FILTER: the share's position */
+    SAVED_SEEN         = 'v', /* client id: its position as a vector, after a takeover */
+    SAVED_MEMBERSHIP   = 't', /* $share/NAME/FILTER: only older releases write and read it */
+    SAVED_SEARCH_LSN   = 'q', /* no name: where the scan for QoS 2 publishes begins */
+    SAVED_SIGHTING_LSN = 'n', /* no name: where the scan for state messages begins */
+    SAVED_DELETION     = 'o', /* the `line` of mqtt_save_deletion(): nothing; the body is empty */
+    SAVED_CHECKPOINT   = 'c', /* a slot: a peer's checkpoint (cluster/saved_checkpoints.h) */
 };
 
 /* Flags in the main row of a session, and in a handover. */
@@ -200,8 +200,8 @@ void mqtt_save_drop_will_of(struct mqtt_server *mqtt, struct str client);
 /* Schedules the row of a client's last state (front/mqtt/cluster/last_state.h) to be written soon,
  * or to be deleted if `row` is empty.  Both strings are copied. */
 void mqtt_save_last_state(struct mqtt_server *mqtt, struct str client, struct str row);
-/* Schedules the row SAVED_WITNESS_LSN (front/mqtt/cluster/witness.h) to be written soon. */
-void mqtt_save_witness_lsn(struct mqtt_server *mqtt, uint64_t lsn);
+/* Schedules the row SAVED_SIGHTING_LSN (front/mqtt/cluster/sightings.h) to be written soon. */
+void mqtt_save_sighting_lsn(struct mqtt_server *mqtt, uint64_t lsn);
 /* Cancels the session's scheduled main row.  If the session has any rows, they are deleted
  * at once, except for that of its will.  Call it before the session is freed, or when its expiry
  * interval has become 0.  No client waits, unless the caller adds mqtt_save_await_commit().
