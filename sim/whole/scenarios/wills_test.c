@@ -53,6 +53,15 @@ expect_state(const char *state)
     }
 }
 
+/* Expects that `outdated` arrives at the broker, and that the publisher of `state` repeats it
+ * before any sighting would. */
+static void
+expect_repair_by_publisher(uint32_t broker, const char *outdated, const char *state)
+{
+    expect_within(PATIENCE_MS, is_text(last_word(stored(broker, "state")), outdated));
+    expect_within(6500, is_text(last_word(stored(broker, "state")), state));
+}
+
 /* ---- each will once ---- */
 
 /* The old broker and the new one would both publish the will. */
@@ -539,6 +548,7 @@ SCENARIO(a_will_outlives_a_connection_without_a_birth)
     disconnects(connects(B, LAMP " clean"));
     net_heal_all();
     start_broker(A);
+    expect_repair_by_publisher(B, "online", "offline");
     heal_and_settle();
     expect_state("offline");
     expect_text(last_word(payloads(far)), "offline");
@@ -605,6 +615,7 @@ SCENARIO(a_birth_from_before_a_crash_does_not_follow_the_will)
     expect_within(PATIENCE_MS, is_text(payloads(far), "offline"));
     net_heal_all();
     start_broker(A);
+    expect_repair_by_publisher(B, "online", "offline");
     heal_and_settle();
     expect_state("offline");
     expect_text(last_word(payloads(far)), "offline");
@@ -922,6 +933,29 @@ SCENARIO(a_farewell_that_the_backup_lacks_follows_its_will)
     expect_state("asleep");
 }
 
+/* The same would happen if the farewell was not retained, and so old that the peer has no sighting
+ * of it. */
+SCENARIO(an_old_farewell_that_is_not_retained_follows_its_will)
+{
+    start_cluster(2);
+    struct actor *lamp = lamp_connects(A, "clean");
+    world_run_for(1000);
+    disk_back_up(A);
+    disconnects(lamp);
+    lamp = connects(A, LAMP " clean");
+    for (int i = 0; i < 30; i++) /* the farewell has the higher Lamport time */
+        publishes(lamp, "topic=state payload=asleep qos=1");
+    disconnects(lamp);
+    world_run_for(90000);
+    stop_broker(A);
+    disk_restore(A, A);
+    net_isolate(1u << A);
+    start_broker(A);
+    expect_within(PATIENCE_MS, is_text(stored(A, "state"), "online offline"));
+    heal_and_settle();
+    expect_text(last_word(stored(B, "state")), "asleep");
+}
+
 /* The same would happen if the broker did not remember that it had sent the will. */
 SCENARIO(a_farewell_follows_a_will_that_its_sender_has_forgotten)
 {
@@ -976,21 +1010,22 @@ SCENARIO(a_late_will_is_corrected_for_a_silent_connection)
 
 /* The lamp leaves C during a cut, and reports at B that it is online.  B crashes.  The lamp returns
  * at `broker` within the will's delay, and leaves in good order without a word.  So no session and
- * no last state has its birth.  C, which is still cut off, has published the old will. */
+ * no last state has its birth.  C, which is still cut off, has published the old will.
+ * That will has the higher Lamport time if the birth is retained, and otherwise the lower one. */
 static void
-lose_the_birth_in_a_crash(uint32_t broker, const char *birth_fields)
+lose_the_birth_in_a_crash(uint32_t broker, bool is_retained)
 {
     struct actor *old = lamp_connects(C, "expiry=3600 will_delay=5");
     world_run_for(1000);
     net_isolate(1u << C);
     struct actor *lamp = connects(B, LAMP " expiry=3600 will_delay=5");
-    publishes(lamp, "topic=state payload=online qos=1 %s", birth_fields);
+    for (int i = 0; i < 30; i++)
+        publishes(is_retained ? old : lamp, "topic=other payload=x qos=1");
+    publishes(lamp, "topic=state payload=online qos=1 %s", is_retained ? "retain" : "");
     world_run_for(1000);
     machine_kill(B);
     start_broker(B);
     disconnects(connects(broker, LAMP " expiry=3600 will_delay=5"));
-    for (int i = 0; i < 30; i++) /* the old will gets the higher Lamport time */
-        publishes(old, "topic=other payload=x qos=1");
     closes(old);
     expect_within(PATIENCE_MS, is_text(stored(C, "state"), "online offline"));
 }
@@ -1000,7 +1035,7 @@ SCENARIO(a_late_will_is_corrected_after_the_device_has_left)
 {
     start_cluster(3);
     struct actor *board = board_connects(A);
-    lose_the_birth_in_a_crash(A, "retain");
+    lose_the_birth_in_a_crash(A, true);
     heal_and_settle();
     expect_text(last_word(payloads(board)), "online");
     expect_state("online");
@@ -1011,7 +1046,7 @@ SCENARIO(a_late_will_is_corrected_after_all_other_brokers_restart)
 {
     start_cluster(3);
     world_run_for(2000);
-    lose_the_birth_in_a_crash(B, "");
+    lose_the_birth_in_a_crash(B, false);
     world_run_for(90000);
     for (uint32_t broker = A; broker <= B; broker++) {
         machine_kill(broker);
@@ -1100,6 +1135,26 @@ SCENARIO(a_false_will_is_removed_after_a_disconnect)
     heal_and_settle();
     for (uint32_t broker = A; broker <= B; broker++)
         expect_text(query(broker, "SELECT count(*) FROM standing WHERE length(body) > 0"), "0");
+}
+
+/* The coordinator would publish the will of a dead broker's client after the farewell of a later
+ * connection, of which it knows only from the retained message. */
+SCENARIO(the_coordinator_drops_a_will_that_a_farewell_has_followed)
+{
+    start_cluster(3);
+    net_isolate(1u << B);
+    lamp_connects(A, "clean");
+    world_run_for(1000);
+    machine_kill(A);
+    struct actor *lamp = connects(B, LAMP " clean");
+    for (int i = 0; i < 10; i++) /* the farewell has a higher Lamport time than the will's record */
+        publishes(lamp, "topic=state payload=asleep qos=1 retain");
+    disconnects(lamp);
+    net_heal_all();
+    world_run_for(30000);
+    expect_text(retained(C, "state"), "asleep");
+    expect_that(!strstr(stored(C, "state"), "offline"));
+    expect_text(query(C, "SELECT key FROM records WHERE key LIKE 'mqtt-will/%%'"), "");
 }
 
 /* ---- a broker that starts while another one is down ---- */
