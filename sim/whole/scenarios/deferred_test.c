@@ -203,6 +203,9 @@ SCENARIO(a_recovering_broker_hands_over_in_time)
     machine_cut_power(C);
     machine_kill(A);
     start_broker(A);
+    uint64_t start_ms = world_now_ms();
+    expect_http(201, A, "POST /topics/other", "x");
+    expect_that(world_now_ms() - start_ms < 1000); /* a TAKE waits no longer */
     reconnects(sensor, A, "present=0");
     publish_at_most_once(sensor, "topic=t payload=on");
     reconnects(sensor, B, "present=0");

@@ -29,7 +29,7 @@ SCENARIO(a_stop_with_a_busy_log_still_waits_for_the_peers)
     start_cluster(2);
     struct actor *meter = connects(A, "client=meter");
     publishes(meter, "topic=t payload=1 qos=1");
-    world_run_for(100);
+    world_run_for(2000); /* the election would add a commit */
     disk_set_slow(A, 1200, 0);
     net_delay(A, B, 1500);
     sends(meter, "PUBLISH topic=t payload=2 qos=1");

@@ -408,6 +408,9 @@ SCENARIO(a_broker_that_has_not_caught_up_leaves_no_will_behind)
     world_run_for(2000);
     disconnects(lamp_connects(A, "clean"));
     world_run_for(2000);
+    expect_text(
+        query(A, "SELECT key FROM records WHERE key LIKE 'mqtt-will/%%' AND body LIKE '%%lamp%%'"),
+        "");
     machine_kill(A);
     net_heal_all();
     start_broker(A);

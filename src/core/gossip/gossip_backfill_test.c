@@ -307,6 +307,20 @@ retention_adds_digests_that_are_in_no_range(void **state)
     }
 }
 
+/* Broken if such a digest lies below the range of later ones, and is not added to it. */
+static void
+retention_widens_a_range(void **state)
+{
+    (void)state;
+    struct lab l;
+    lab_open(&l, 1);
+    range_of(&l)->from = 4;
+    remove_upto(&l, 2);
+    assert_int_equal(range_of(&l)->from, 2);
+    assert_true(range_of(&l)->has_small);
+    lab_close(&l);
+}
+
 /* Broken if a range begins at a message that has its text, was removed before, or belongs to
  * another stream. */
 static void
@@ -370,7 +384,7 @@ a_wider_range_restarts_the_round(void **state)
 static int64_t
 await_round(struct lab *l, uint32_t link)
 {
-    for (int step = 0; step < 3; step++) {
+    for (int step = 0; step < 4; step++) {
         int64_t have = pull_after(l, link, BACKFILL_PAUSE_MS);
         if (l->d.g.backfill.link == link)
             return have;
@@ -474,6 +488,24 @@ a_retired_stream_is_fetched_from_a_log(void **state)
     }
 }
 
+/* Broken if a round that began before the retirement counts for the rest of the range too. */
+static void
+a_stream_retires_during_a_round(void **state)
+{
+    (void)state;
+    struct lab l;
+    lab_open(&l, 1);
+    remove_upto(&l, 3);
+    gossip_room(&l.d.g, SIZE_MAX, l.d.now);
+    l.d.g.repairs.count = 0; /* the fourth message is not fetched in the ordinary way */
+    assert_int_equal(await_round(&l, 0), 1);
+    retire_stream(&l, true);
+    assert_int_equal(send_log(&l, 0, 2, 3), 1);
+    assert_int_equal(await_round(&l, 0), 0);
+    assert_int_equal(range_of(&l)->from, 4);
+    lab_close(&l);
+}
+
 /* Broken if the range of a stream that no peer has any more stays for ever. */
 static void
 a_range_without_a_source_ends(void **state)
@@ -559,6 +591,8 @@ main(void)
         cmocka_unit_test(a_range_without_a_source_ends),
         cmocka_unit_test(small_messages_are_taken_if_a_peer_has_sent_digests),
         cmocka_unit_test(the_saved_list_is_bounded),
+        cmocka_unit_test(retention_widens_a_range),
+        cmocka_unit_test(a_stream_retires_during_a_round),
     };
     trace_set_sink(trace_drop, NULL);
     return cmocka_run_group_tests(test, NULL, NULL);
