@@ -153,15 +153,17 @@ check_attempts(struct judge *j, const struct message *m)
                       is_dead_twice ? " and two dead letters" : "");
 }
 
-/* Had the broker lost its disk, and not yet met a broker that knew the group?  It then serves an
- * MQTT worker as a member of a plain shared subscription. */
+/* Had the broker joined or lost its disk, and not yet met a broker that knew the group?  It then
+ * serves an MQTT worker as a member of a plain shared subscription. */
 static bool
 was_group_unknown(const struct judge *j, const struct lease *l)
 {
     int64_t made_at = j->history->prepared_at - 2 * BOUND_lost_with_disk;
-    return timeline_began(j->timeline, DISK_LOSSES, 1u << l->broker, made_at, l->taken_at) &&
-           timeline_spread(j->timeline, 0, made_at, l->broker, l->taken_at, BOUND_lost_with_disk) ==
-               SPREAD_HELD_UP;
+    bool    began_empty =
+        j->history->started_at[l->broker] > j->history->prepared_at ||
+        timeline_began(j->timeline, DISK_LOSSES, 1u << l->broker, made_at, l->taken_at);
+    return began_empty && timeline_spread(j->timeline, 0, made_at, l->broker, l->taken_at,
+                                          BOUND_lost_with_disk) == SPREAD_HELD_UP;
 }
 
 /* `before` and `m` have the same ordering key, and were published in this order at one broker. */

@@ -112,6 +112,8 @@ judge_find_repeat(struct judge *j, const struct delivery *first,
                   bool (*may_repeat)(struct judge *j, const struct delivery *earlier,
                                      const struct delivery *again),
                   const struct delivery **previous);
+/* Did the client visit another broker after `from`, up to its later connection `to`? */
+bool judge_has_changed_brokers(const struct connection *from, const struct connection *to);
 /* Did the broker's disk refuse writes from about `at` until the broker went down?  A change of a
  * session at that time was then in memory only. */
 bool judge_was_not_saved(const struct judge *j, uint32_t broker, int64_t at);

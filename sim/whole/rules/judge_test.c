@@ -350,6 +350,20 @@ start_empty_alone(void)
 }
 
 static void
+join_while_peer_is_down(void)
+{
+    h->started_at[B] = T - 2000;
+    add_fault(INCIDENT_KILL, A, T - 4000, T + 5000);
+}
+
+static void
+crash_during_short_cut(void)
+{
+    add_fault(INCIDENT_CUT, A, T - 100, T + 600);
+    crash();
+}
+
+static void
 set_clock(void)
 {
     add_fault(INCIDENT_CLOCK_STEP, B, T + 10, T + 10);
@@ -626,6 +640,28 @@ qos2_comes_again_after_move(void)
     deliver(m, connect_at(end_at(c, ENDING_DROPPED, T + 21000)->client, A, T + 21010), T + 21020);
 }
 
+/* The client reads its message only after A has crashed, and gets it again at B. */
+static void
+qos2_comes_again_after_late_read(void)
+{
+    struct connection *c = subscribe_as(ROLE_SUBSCRIBER, A);
+    struct message    *m = publish(MESSAGE_DATA, 2, T);
+    deliver(m, c, T + 15000);
+    deliver(m, move_at(c, T + 15010), T + 15030);
+}
+
+/* The member finishes its message at B, and A resends it after the member's return. */
+static void
+share_resends_after_return(void)
+{
+    struct connection *c = subscribe_as(ROLE_MEMBER, A);
+    struct message    *m = publish(MESSAGE_DATA, 2, T - 5000);
+    struct delivery   *d = deliver(m, c, T - 4998);
+    d->finished_on       = move_at(c, T - 4900);
+    d->finished_at       = T - 4800;
+    deliver(m, move_at(d->finished_on, T + 21000), T + 21020)->has_dup_flag = true;
+}
+
 static void
 share_repeats(void)
 {
@@ -899,6 +935,13 @@ job_overtakes(void)
 }
 
 static void
+job_overtakes_at_peer(void)
+{
+    lease(publish(MESSAGE_ORDERED_JOB, 1, T - 6000), B, T + 500, T + 510, JOB_DONE);
+    lease(publish(MESSAGE_ORDERED_JOB, 1, T - 5990), B, T + 20, T + 30, JOB_DONE);
+}
+
+static void
 key_has_two_workers(void)
 {
     struct message *m = publish(MESSAGE_ORDERED_JOB, 1, T - 5000);
@@ -1107,6 +1150,9 @@ static const struct damage damages[] = {
     NOT_EXCUSED(qos2_comes_again_here, delivered_once, crash_after_failing_disk),
     NOT_EXCUSED(qos2_comes_again_here, delivered_once, cut),
     EXCUSED(qos2_comes_again_after_move, delivered_once, cut, qos2_repeated_without_replica),
+    EXCUSED(qos2_comes_again_after_late_read, delivered_once, crash_during_short_cut,
+            qos2_repeated_without_replica),
+    NOT_EXCUSED(qos2_comes_again_after_late_read, delivered_once, crash),
     EXCUSED(later_message_overtakes, delivered_in_order, cut, publisher_moved_in_fault),
     EXCUSED(share_misses_message, share_misses_nothing, lose_member, lost_with_member_session),
     NOT_EXCUSED(share_misses_message, share_misses_nothing, stop),
@@ -1114,6 +1160,9 @@ static const struct damage damages[] = {
     EXCUSED(share_repeats, share_delivers_once, cut, share_repeats_while_apart),
     EXCUSED(share_repeats_resent_message, share_delivers_once, crash, share_repeats_after_crash),
     NOT_EXCUSED(share_repeats_resent_message, share_delivers_once, stop),
+    EXCUSED(share_resends_after_return, share_delivers_once, stop_both,
+            qos2_repeated_without_replica),
+    NOT_EXCUSED(share_resends_after_return, share_delivers_once, stop),
     NOT_EXCUSED(share_repeats_removed_message, share_delivers_once, set_retention),
     NOT_EXCUSED(share_repeats, share_delivers_once, set_retention),
     EXCUSED(share_repeat_overtakes, share_delivers_once, crash, share_repeats_after_crash),
@@ -1166,6 +1215,8 @@ static const struct damage damages[] = {
     FORBIDDEN(job_overtakes, jobs_keep_order),
     EXCUSED(job_overtakes, jobs_keep_order, lose_disk_without_peer, lost_with_disk),
     NOT_EXCUSED(job_overtakes, jobs_keep_order, lose_disk_earlier),
+    EXCUSED(job_overtakes_at_peer, jobs_keep_order, join_while_peer_is_down, lost_with_disk),
+    NOT_EXCUSED(job_overtakes_at_peer, jobs_keep_order, stop),
     EXCUSED(key_has_two_workers, jobs_keep_order, cut, two_workers_while_apart),
     EXCUSED(late_result_ends_next_lease, jobs_keep_order, crash, late_call_after_crash),
     NOT_EXCUSED(late_result_ends_next_lease, jobs_keep_order, stop),

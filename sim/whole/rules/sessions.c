@@ -173,15 +173,6 @@ check_misses_nothing(struct judge *j, const struct interest *i)
 
 /* ---- repeats ---- */
 
-static bool
-has_changed_brokers(const struct connection *from, const struct connection *to)
-{
-    for (const struct connection *c = from; c != to; c = c->next)
-        if (c->next->broker != from->broker)
-            return true;
-    return false;
-}
-
 /* Returns when the client left a broker that, because of a fault, still took the session for its
  * own at the time of the delivery, or NEVER.  If that broker's state wins, the session changes
  * brokers although the client need not. */
@@ -260,11 +251,15 @@ may_repeat(struct judge *j, const struct delivery *first, const struct delivery 
 
     int64_t bound =
         first->qos < 2 ? BOUND_qos1_repeated_after_fault : BOUND_qos2_repeated_without_replica;
-    int64_t from      = first->at - first->unread_ms - LATENCY_MS;
-    int64_t to        = earlier_of(settled_at + bound, again->at);
-    int64_t rival_at  = rival_since(j, first);
-    bool    has_moved = timeline_began(t, DISK_LOSSES, ANY_BROKER, from, again->at) ||
-                     has_changed_brokers(first->connection, again->connection) || rival_at != NEVER;
+    /* A slow reader gets the last packets of its connection long after the broker has crashed. */
+    const struct connection *c = first->connection;
+    int64_t crashed_at         = timeline_next(t, CRASHES, 1u << c->broker, c->accepted_at);
+    int64_t from               = earlier_of(first->at - first->unread_ms, crashed_at) - LATENCY_MS;
+    int64_t to                 = earlier_of(settled_at + bound, again->at);
+    int64_t rival_at           = rival_since(j, first);
+    bool    has_moved          = timeline_began(t, DISK_LOSSES, ANY_BROKER, from, again->at) ||
+                     judge_has_changed_brokers(first->connection, again->connection) ||
+                     rival_at != NEVER;
     /* A broker that is down learns nothing.  So a fault begins when the first broker went down, and
      * lasts until the client's former broker has heard of its move. */
     int64_t known_at   = earlier_of(all_running_at(j->history, to), again->at);
@@ -275,10 +270,7 @@ may_repeat(struct judge *j, const struct delivery *first, const struct delivery 
                         : judge_excuses(j, EXCEPTION_qos1_repeated_after_fault,
                                         lacks_replica || timeline_crashed(t, ANY_BROKER, from, to)))
         return true;
-    /* A slow reader notices the end of its connection only long after the broker has crashed. */
-    const struct connection *c = first->connection;
-    int64_t                  ended_at =
-        earlier_of(c->ended_at, timeline_next(t, CRASHES, 1u << c->broker, c->accepted_at));
+    int64_t ended_at = earlier_of(c->ended_at, crashed_at);
     return judge_excuses(
         j, EXCEPTION_session_not_saved,
         judge_was_not_saved(j, c->broker, earlier_of(first->finished_at, ended_at)));
@@ -449,4 +441,13 @@ judge_sessions(struct judge *j)
     EACH_ROW(client, c, j->history, clients)
         if (c->role == ROLE_SUBSCRIBER)
             check_deliveries(j, c);
+}
+
+bool
+judge_has_changed_brokers(const struct connection *from, const struct connection *to)
+{
+    for (const struct connection *c = from; c != to && c->next; c = c->next)
+        if (c->next->broker != from->broker)
+            return true;
+    return false;
 }

@@ -158,7 +158,7 @@ may_repeat(struct judge *j, const struct delivery *first, const struct delivery 
     if (judge_excuses(j, EXCEPTION_qos2_repeated_without_replica,
                       again->qos == 2 && again->has_dup_flag &&
                           again->connection->client == first->connection->client &&
-                          again->connection->broker != first->connection->broker &&
+                          judge_has_changed_brokers(first->connection, again->connection) &&
                           timeline_were_two_down(t, first->at, again->at)))
         return true;
 
