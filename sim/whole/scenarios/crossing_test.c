@@ -1,6 +1,8 @@
 /* A subscriber that crosses a network cut and returns ends with the true state of each topic. */
 #include "sim/whole/scenarios/kit.h"
 
+#include <string.h>
+
 /* The board gets "online" and then "asleep" from A, which is cut off in between.  It visits B,
  * which repeats "online".  Then it returns to A, which has nothing new for it. */
 static struct actor *
@@ -68,6 +70,24 @@ SCENARIO(a_restart_does_not_cancel_the_true_state)
     start_broker(A);
     reconnects(board, A, "present=1");
     expect_within(5000, is_text(payloads(board), "shut asleep"));
+}
+
+/* The copy at A has sent "asleep", but loses against the copy at B, which has sent "online" last.
+ * During a second cut, the client would continue from the lent copy, which has nothing new. */
+SCENARIO(a_subscriber_that_continues_from_a_lent_copy_gets_the_true_state)
+{
+    struct actor *board = visit_other_side("");
+    struct actor *noise = connects(B, "client=noise clean");
+    for (int i = 0; i < 50; i++) /* the next connection at B has the higher stamp */
+        publishes(noise, "topic=noise payload=n qos=1");
+    reconnects(board, B, "present=1");
+    disconnects(board);
+    heal_and_settle();
+    net_isolate(1 << A);
+    forgets_payloads(board);
+    reconnects(board, A, "present=1");
+    heal_and_settle();
+    expect_that(strstr(payloads(board), "asleep"));
 }
 
 /* Only the broker that has noticed the crossing knows which states are in doubt. */

@@ -445,6 +445,19 @@ settle_in(struct mqtt_session *s, const struct taken *taken)
     mqtt_save_now(s);
 }
 
+/* A lent copy of a forked session may have lost against a rival, which may have repeated old states
+ * since (rival.h).  So the client gets the retained messages after the position in the record. */
+static void
+repeat_states_of_lent_copy(struct mqtt_session *s, const struct record_set *records)
+{
+    const struct record *r = s->is_forked ? find_session_record(records, s->id) : NULL;
+    struct vector        settled;
+    vector_init(&settled);
+    if (r && mqtt_record_position(s->server, r, &settled) && !vector_covers(&settled, &s->seen))
+        mqtt_retained_repeat(s, &settled);
+    vector_fini(&settled);
+}
+
 /* Creates the session from a handover.  Does nothing if the limit of sessions is reached, or if the
  * handover has an unknown format or is for another client id with the same hash. */
 static void
@@ -486,6 +499,8 @@ unpack_session(struct conn *c, struct str client, const struct taken *taken, boo
     mqtt_awaited_on_arrival(s);
     unpack_wanted_retained(s, &body);
     unpack_last_fields(s, &body, taken, is_sure);
+    if (handover->kind == HANDOVER_LENT)
+        repeat_states_of_lent_copy(s, taken->records);
     settle_in(s, taken);
 }
 
@@ -511,6 +526,7 @@ revive_lent(struct conn *c, struct mqtt_session *own, const struct taken *taken)
     own->is_first_fork      = false;
     advance_copy(own, taken->records);
     add_subscriptions(c, own, taken->records);
+    repeat_states_of_lent_copy(own, taken->records);
     settle_in(own, taken);
     return true;
 }
