@@ -650,6 +650,18 @@ qos2_comes_again_after_late_read(void)
     deliver(m, move_at(c, T + 15010), T + 15030);
 }
 
+/* The member leaves its message unfinished at A, and another member gets it much later. */
+static void
+share_repeats_unfinished_message(void)
+{
+    struct connection *c = subscribe_as(ROLE_MEMBER, A);
+    struct message    *m = publish(MESSAGE_DATA, 2, T);
+    struct delivery   *d = deliver(m, c, T + 2);
+    d->finished_on       = move_at(c, T + 12000);
+    d->finished_at       = T + 12100;
+    deliver(m, subscribe_as(ROLE_MEMBER, B), T + 10000);
+}
+
 /* The member finishes its message at B, and A resends it after the member's return. */
 static void
 share_resends_after_return(void)
@@ -1163,6 +1175,8 @@ static const struct damage damages[] = {
     EXCUSED(share_resends_after_return, share_delivers_once, stop_both,
             qos2_repeated_without_replica),
     NOT_EXCUSED(share_resends_after_return, share_delivers_once, stop),
+    EXCUSED(share_repeats_unfinished_message, share_delivers_once, lose_disk_later,
+            share_repeats_after_crash),
     NOT_EXCUSED(share_repeats_removed_message, share_delivers_once, set_retention),
     NOT_EXCUSED(share_repeats, share_delivers_once, set_retention),
     EXCUSED(share_repeat_overtakes, share_delivers_once, crash, share_repeats_after_crash),

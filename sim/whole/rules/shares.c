@@ -114,13 +114,16 @@ was_returned(const struct judge *j, const struct delivery *d, int64_t at)
             judge_was_disturbed(j, d->connection, d->at - d->unread_ms, at));
 }
 
-/* Did a broker crash with this delivery in flight or just finished, before the time `at`? */
+/* Did a broker crash with this delivery in flight or just finished, before the time `at`?  The loss
+ * of its disk counts too while the delivery is in flight. */
 static bool
 was_hit_by_crash(const struct judge *j, const struct delivery *d, int64_t at)
 {
-    int64_t from = in_flight_from(d), until = earlier_of(in_flight_until(j, d), at);
-    return timeline_crashed(j->timeline, in_flight_at(d, from, until), from,
-                            until + BOUND_share_repeats_after_crash);
+    int64_t  from = in_flight_from(d), until = earlier_of(in_flight_until(j, d), at);
+    uint32_t brokers = in_flight_at(d, from, until);
+    return timeline_crashed(j->timeline, brokers, from, until + BOUND_share_repeats_after_crash) ||
+           timeline_began(j->timeline, 1 << INCIDENT_EMPTY_DISK | 1 << INCIDENT_OLD_DISK, brokers,
+                          from, until);
 }
 
 /* Had the broker started empty, and not yet met a broker that knew the share?  Such a broker
