@@ -529,6 +529,29 @@ SCENARIO(an_mqtt_worker_finishes_its_job_at_a_stopping_broker)
     expect_http(204, B, "POST /groups/g/take?wait=10", "");
 }
 
+/* A broker that starts empty and alone takes a worker for a member of an ordinary share.  When its
+ * peer returned, it would send that worker all old jobs, and each new one beside the group. */
+SCENARIO(a_share_joins_the_group_that_its_broker_has_missed)
+{
+    start_cluster(2);
+    stop_broker(A);
+    expect_http(200, B, "POST /groups/g?topic=job/%23", "");
+    add_job(B, "old");
+    finishes(B, "old");
+    add_job(B, "new");
+    stop_broker(B);
+    disk_erase(A);
+    start_broker(A);
+    struct actor *worker = connects(A, "client=worker");
+    subscribes(worker, "filter=$share/g/job/# qos=2");
+    acknowledges(worker, true);
+    start_broker(B);
+    await_cluster();
+    world_run_for(5000);
+    expect_text(payloads(worker), "new");
+    expect_http(204, B, "POST /groups/g/take?wait=10", "");
+}
+
 /* A rolling restart would publish a delayed message twice, or not at all. */
 SCENARIO(a_rolling_restart_publishes_each_delayed_message_once)
 {

@@ -210,6 +210,12 @@ share_deliver(struct mqtt_share *s)
     struct mqtt_session *to;
     struct entry         e;
     uint32_t             next = 0;
+    if (s->group_doubt_ticks > 0 && mqtt_work_has_group(s)) {
+        s->group_doubt_ticks = 0;
+        s->is_work           = true;
+        share_close_reader(s);
+        claims_update(s);
+    }
     if (s->is_work) {
         for (uint32_t i = 0; i < s->count; i++)
             mqtt_work_request(s->member[i], s->name);

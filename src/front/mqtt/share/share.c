@@ -227,7 +227,7 @@ add_member(struct mqtt_session *member, struct str name)
     if (!s)
         s = make_share(mqtt, name);
     if (s->count == 0)
-        s->is_work = mqtt_work_has_group(s);
+        mqtt_work_on_first_member(s);
     if (s->count == s->cap) {
         s->cap    = s->cap > 0 ? 2 * s->cap : 4;
         s->member = mem_resize(s->member, s->cap * sizeof(void *));

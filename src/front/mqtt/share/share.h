@@ -81,6 +81,9 @@ struct mqtt_share {
     /* A work group supplies the messages of the local members (workers.h), so this broker claims no
      * slots. */
     bool is_work;
+    /* The share has begun while this broker may have missed its work group.  Such a group still
+     * takes over, until all brokers have been in touch for this many seconds. */
+    uint8_t group_doubt_ticks;
 };
 
 /* Sets *name to the NAME and *filter to the FILTER of "$share/NAME/FILTER", and returns true.  Both

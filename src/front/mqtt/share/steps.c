@@ -177,6 +177,7 @@ mqtt_memberships_tick(struct mqtt_server *mqtt)
         }
         if (s->is_work)
             check_work_group(s);
+        mqtt_work_tick(s);
         if (server_partners(s->server))
             share_stored_tick(s);
         else

@@ -4,11 +4,35 @@
 #include "front/groups.h"
 #include "front/mqtt/mqtt.h"
 
+enum { GROUP_DOUBT_TICKS = 10 }; /* time for the brokers to compare their records */
+
 bool
 mqtt_work_has_group(const struct mqtt_share *s)
 {
     struct str name, filter;
     return mqtt_share_split(s->name, &name, &filter) && server_has_group(s->server, name, filter);
+}
+
+static bool
+may_miss_group(struct server *server)
+{
+    return server_has_others(server) &&
+           (!server_has_caught_up(server) || mqtt_rival_contact(server) == CONTACT_PARTIAL);
+}
+
+void
+mqtt_work_on_first_member(struct mqtt_share *s)
+{
+    s->is_work           = mqtt_work_has_group(s);
+    s->group_doubt_ticks = !s->is_work && may_miss_group(s->server) ? GROUP_DOUBT_TICKS : 0;
+}
+
+void
+mqtt_work_tick(struct mqtt_share *s)
+{
+    if (s->group_doubt_ticks > 0)
+        s->group_doubt_ticks =
+            may_miss_group(s->server) ? GROUP_DOUBT_TICKS : s->group_doubt_ticks - 1;
 }
 
 static uint64_t

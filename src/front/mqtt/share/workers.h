@@ -8,7 +8,9 @@
  * failed if the PUBACK has an error code or the connection ends, and the group then decides about a
  * retry; no message waits for the client to reconnect.
  *
- * A share that existed before the group was created stays an ordinary share until it ends. */
+ * A share that existed before the group was created stays an ordinary share until it ends.  The
+ * exception is a share that began while some broker was out of reach, because the group may be the
+ * older one. */
 #ifndef FRONT_MQTT_SHARE_WORKERS_H
 #define FRONT_MQTT_SHARE_WORKERS_H
 
@@ -19,6 +21,10 @@ struct flight;
 /* Is there a work group now with the name and the filter of this share?  This looks the group up,
  * whereas s->is_work says whether the share uses one. */
 bool mqtt_work_has_group(const struct mqtt_share *s);
+/* Decides whether a work group supplies the share.  Call it before the first local member joins. */
+void mqtt_work_on_first_member(struct mqtt_share *s);
+/* Call this each second.  It counts s->group_doubt_ticks down. */
+void mqtt_work_tick(struct mqtt_share *s);
 /* Asks the group for messages for `member`.  `share` is the full text, "$share/GROUP/FILTER".  A
  * client holds one unacknowledged message of the group at a time, or up to its Receive Maximum if
  * it has set one below 65535.  The request waits until the group grants at least one message, and
