@@ -67,6 +67,8 @@ static bool
 has_late_record(const struct broker *b, const struct pending *p)
 {
     const struct batch *it = p->batch;
+    if (p->commit.kind == COMMIT_LATEST) /* the store skips its records */
+        return false;
     /* A repair counts too, since it applies the records of which the broker had only digests. */
     return it && (p->pulled || it->lamport_first <= b->gone_stamp) && has_record(it);
 }

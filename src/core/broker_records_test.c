@@ -1,5 +1,6 @@
 /* Tests of when brokers write and compare records. */
 #include "core/broker.h"
+#include "core/broker_part.h"
 #include "core/gossip/compare.h"
 #include "tests/broker_kit.h"
 
@@ -100,6 +101,30 @@ a_record_that_was_pulled_is_compared(void **state)
         assert_int_equal(count_seen(&d, EFFECT_READ), is_record);
         close_desk(&d);
     }
+}
+
+/* Broken if each batch of a backfill starts a comparison, although its records are not applied. */
+static void
+a_record_of_a_backfill_is_not_compared(void **state)
+{
+    (void)state;
+    struct desk      d;
+    const struct msg m = {.topic = STR(RECORD_TOPIC), .body = STR("x")};
+    open_desk(&d);
+    struct batch *b = batch_make(
+        &(struct batch_parts){.stream = 9, .first = 2, .lamport_first = 2, .msg = &m, .count = 1});
+    settle(&d);
+    link_of_release(&d, 0, 3000, 7, CAN_RECORDS);
+    turn(&d);
+    step(&d, &(struct fact){.kind = FACT_PAGE, .page = {seen_nth(&d, EFFECT_READ, 0)->a, NULL}});
+    forget_seen(&d);
+    records_persisted(
+        d.b, &(struct pending){.commit = {.kind = COMMIT_LATEST}, .batch = b, .pulled = true},
+        ERR_OK);
+    pass(&d, COMPARE_SOON_MS);
+    assert_int_equal(count_seen(&d, EFFECT_READ), 0);
+    blob_drop(b);
+    close_desk(&d);
 }
 
 /* Broken when a record is back for good: it was on its way while retention took the message that
@@ -216,6 +241,7 @@ main(void)
         cmocka_unit_test(none_are_written_beside_an_older_release),
         cmocka_unit_test(malformed_comparisons_end_the_link),
         cmocka_unit_test(a_record_that_was_pulled_is_compared),
+        cmocka_unit_test(a_record_of_a_backfill_is_not_compared),
         cmocka_unit_test(a_record_older_than_what_is_gone_is_compared),
         cmocka_unit_test(a_digest_and_its_late_text_are_compared),
         cmocka_unit_test(a_record_behind_an_offered_gap_is_compared),
