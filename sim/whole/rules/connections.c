@@ -51,6 +51,16 @@ check_is_closed(struct judge *j, const struct connection *old)
     }
 }
 
+/* Has the broker of `old` joined lately, and had the broker of `c` only just started?  The latter
+ * may not have heard of the former yet, and so asks nobody about the client. */
+static bool
+is_stranger_to(const struct judge *j, const struct connection *old, const struct connection *c)
+{
+    return j->history->started_at[old->broker] > j->history->prepared_at &&
+           timeline_lasted(j->timeline, CRASHES | STOPS, 1u << c->broker,
+                           c->accepted_at - PROMPT_MS, c->accepted_at);
+}
+
 /* Could another broker still take an earlier connection for open, which `c` has not replaced? */
 static bool
 has_older_rival(const struct judge *j, const struct connection *c)
@@ -60,9 +70,10 @@ has_older_rival(const struct judge *j, const struct connection *c)
             old->ending != ENDING_VANISHED && old->ending != ENDING_LEFT_OPEN &&
             !timeline_lasted(j->timeline, 1 << INCIDENT_CUT | 1 << INCIDENT_DELAY,
                              1u << old->client->site, old->ended_at, old->ended_at + LATENCY_MS);
-        if (old->broker != c->broker && !was_told &&
-            closed_at(j, old) >= c->ended_at - LATENCY_MS &&
-            timeline_were_apart(j->timeline, old->opened_at, c->accepted_at))
+        if (old->broker == c->broker || closed_at(j, old) < c->ended_at - LATENCY_MS)
+            continue;
+        if (was_told ? is_stranger_to(j, old, c)
+                     : timeline_were_apart(j->timeline, old->opened_at, c->accepted_at))
             return true;
     }
     return false;

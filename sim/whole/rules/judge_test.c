@@ -650,6 +650,19 @@ qos2_comes_again_after_late_read(void)
     deliver(m, move_at(c, T + 15010), T + 15030);
 }
 
+/* The client finishes its message only on a later connection, at T. */
+static void
+late_finished_qos2_comes_again(void)
+{
+    struct connection *c = subscribe_as(ROLE_SUBSCRIBER, A);
+    struct message    *m = publish(MESSAGE_DATA, 2, T - 20000);
+    struct delivery   *d = deliver(m, c, T - 19998);
+    d->finished_on       = connect_at(end_at(c, ENDING_DROPPED, T - 19000)->client, A, T - 10);
+    d->finished_at       = T + 2;
+    deliver(m, connect_at(end_at(d->finished_on, ENDING_DROPPED, T + 500)->client, A, T + 21000),
+            T + 21010);
+}
+
 /* The member leaves its message unfinished at A, and another member gets it much later. */
 static void
 share_repeats_unfinished_message(void)
@@ -1158,6 +1171,9 @@ static const struct damage damages[] = {
     EXCUSED(qos2_comes_again_here, delivered_once, crash_with_failing_disk, session_not_saved),
     EXCUSED(unread_qos2_comes_again_here, delivered_once, crash_with_failing_disk,
             session_not_saved),
+    EXCUSED(late_finished_qos2_comes_again, delivered_once, crash_with_failing_disk,
+            session_not_saved),
+    NOT_EXCUSED(late_finished_qos2_comes_again, delivered_once, crash),
     EXCUSED(qos2_comes_again_here, delivered_once, fail_disk_during_stop, session_not_saved),
     NOT_EXCUSED(qos2_comes_again_here, delivered_once, crash_after_failing_disk),
     NOT_EXCUSED(qos2_comes_again_here, delivered_once, cut),

@@ -239,6 +239,22 @@ is_from_second_session(const struct judge *j, const struct delivery *d)
     return false;
 }
 
+/* May the client have answered `first` at a broker that could not save that answer?  It may have
+ * done so on any connection before that of `again`. */
+static bool
+was_answer_not_saved(const struct judge *j, const struct delivery *first,
+                     const struct delivery *again)
+{
+    for (const struct connection *c                                           = first->connection;
+         c && c != again->connection && c->opened_at <= first->finished_at; c = c->next) {
+        int64_t crashed_at = timeline_next(j->timeline, CRASHES, 1u << c->broker, c->accepted_at);
+        int64_t at         = earlier_of(first->finished_at, earlier_of(c->ended_at, crashed_at));
+        if (c->accepted_at != NEVER && judge_was_not_saved(j, c->broker, at))
+            return true;
+    }
+    return false;
+}
+
 static bool
 may_repeat(struct judge *j, const struct delivery *first, const struct delivery *again)
 {
@@ -270,10 +286,7 @@ may_repeat(struct judge *j, const struct delivery *first, const struct delivery 
                         : judge_excuses(j, EXCEPTION_qos1_repeated_after_fault,
                                         lacks_replica || timeline_crashed(t, ANY_BROKER, from, to)))
         return true;
-    int64_t ended_at = earlier_of(c->ended_at, crashed_at);
-    return judge_excuses(
-        j, EXCEPTION_session_not_saved,
-        judge_was_not_saved(j, c->broker, earlier_of(first->finished_at, ended_at)));
+    return judge_excuses(j, EXCEPTION_session_not_saved, was_answer_not_saved(j, first, again));
 }
 
 static bool

@@ -58,6 +58,11 @@ check_is_sent(struct judge *j, const struct connection *c)
     bool    is_dropped =
         c->next && (judge_was_disturbed(j, c, sent_at, earlier_of(back, due + PROMPT_MS)) ||
                     timeline_were_apart(t, c->heard_at, earlier_of(back, due + PROMPT_MS)));
+    /* A crash before the will's commit restores the will, and the client's return discards it. */
+    int64_t published_at = earlier_of(back, due);
+    is_dropped |= next && next->next &&
+                  timeline_began(t, CRASHES, 1u << c->broker, published_at,
+                                 published_at + BOUND_will_not_saved);
     /* If the will's message was lost with the only disk that had it, another broker would send the
      * will again from its record, unless the client returns first. */
     bool is_lost = c->next && timeline_is_lost(t, c->broker, due, BOUND_will_not_saved);
