@@ -385,7 +385,7 @@ struct message_job {
     struct background_work work;
     struct server         *server;
     struct str             topic; /* in the same allocation */
-    uint64_t               lsn;
+    uint64_t               lsn, lsn_last;
     struct page           *page;
     const struct entry    *entry; /* in `page`, or NULL */
     message_found         *found;
@@ -411,10 +411,45 @@ read_from_log(struct message_job *j)
             j->entry = &j->page->entry[i];
 }
 
+static bool
+want_no_other_topic(const void *ctx, struct str topic)
+{
+    (void)ctx;
+    (void)topic;
+    return false;
+}
+
+/* Returns true if the topic has a message after j->lsn that is no state message. */
+static bool
+is_overwritten(const struct message_job *j)
+{
+    enum { PAGE_BYTES = 64 << 10 };
+    struct read  read     = {.start         = READ_AT_LSN,
+                             .lsn           = j->lsn + 1,
+                             .lsn_last      = j->lsn_last,
+                             .want          = want_no_other_topic,
+                             .literal       = &j->topic,
+                             .literal_count = 1,
+                             .bytes_max     = PAGE_BYTES};
+    bool         is_found = false;
+    struct page *page;
+    while (!is_found && read.lsn <= read.lsn_last &&
+           store_read(server_store_reader(j->server), &read, &page) == ERR_OK) {
+        for (uint32_t i = 0; i < page->count; i++)
+            is_found |= page->entry[i].gap_to == 0 &&
+                        !str_starts(page->entry[i].headers, STR(MQTT_STATE_LINE));
+        read.lsn = page->lsn_next > read.lsn ? page->lsn_next : UINT64_MAX;
+        page_drop(page);
+    }
+    return is_found;
+}
+
 static void
 run_message(struct background_work *w)
 {
     struct message_job *j = (struct message_job *)w;
+    if (j->lsn > 0 && is_overwritten(j))
+        return;
     if (j->lsn > 0)
         read_from_log(j);
     if (j->entry)
@@ -451,6 +486,7 @@ server_read_message(struct server *s, struct str topic, uint64_t lsn, message_fo
     j->server                = s;
     j->topic                 = str_copy(&text, topic);
     j->lsn                   = lsn;
+    j->lsn_last              = broker_journal(server_broker(s))->durable_lsn;
     j->found                 = found;
     j->blob                  = blob;
     blob_keep(blob);

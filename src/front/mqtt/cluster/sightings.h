@@ -12,7 +12,8 @@
  *     lsn 741   "online"    rank 8   from this broker, 7 s later
  *
  * The delay lets the publisher go first; its repair ends the contradiction at all brokers.  Several
- * brokers may repeat the same message, but none answers a message of the same rank.
+ * brokers may repeat the same message, but none answers a message of the same rank.  A state is not
+ * repeated after an ordinary message on its topic, such as one from a connection without a will.
  *
  * A sighting lasts until all brokers have been reachable for a minute.  Beyond 32 MiB, the broker
  * forgets the oldest.  A will from a backup may be older than that, so during a fault, a will that
