@@ -263,8 +263,9 @@ def test_handshakes_leave_room_for_others(cluster):
     begun = [socket.create_connection((broker.ip, broker.port), timeout=10) for _ in range(150)]
     for conn in begun:
         conn.sendall(b"\x16\x03\x01")
-    wait_for(lambda: broker.metric("conns_over_limit_total") > 0, what="one too many")
+    wait_for(lambda: broker.metric("tls_conns_total") + broker.metric("conns_over_limit_total") >= 150, what="all handshakes counted")
     refused = int(broker.metric("conns_over_limit_total"))
+    assert refused > 0
     assert broker.metric("tls_conns_total") == 150 - refused > 50
     assert broker.http("GET", "/healthz").status == 200
     for conn in begun:
