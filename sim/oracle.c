@@ -151,6 +151,16 @@ oracle_answer(struct sim *s, uint32_t i, struct sim_publish *p)
 /* A link to who has lost its disk may look alive for so long. */
 enum { HALF_OPEN_MS = 15000 };
 
+/* May broker i still trust a link to a broker that lost its disk at `lost_ms`?  A paused broker
+ * notices nothing, so the time counts from the end of its pause. */
+static bool
+may_look_alive(const struct sim *s, uint32_t i, uint64_t lost_ms)
+{
+    const struct sim_node *n = &s->node[i];
+    bool has_missed_it       = n->resumed_ms > lost_ms && n->paused_ms < lost_ms + HALF_OPEN_MS;
+    return lost_ms > 0 && s->now_ms - (has_missed_it ? n->resumed_ms : lost_ms) < HALF_OPEN_MS;
+}
+
 void
 oracle_copies(struct sim *s, uint32_t i, struct mark m, uint32_t copies)
 {
@@ -161,7 +171,7 @@ oracle_copies(struct sim *s, uint32_t i, struct mark m, uint32_t copies)
         uint64_t               lost = s->node[k].lost_ms;
         bool                   has  = it->had >> k & 1 && held->head >= m.seq;
         has                         = has && (s->damaged || !past_is_bare(s, k, m));
-        n += has || s->node[k].other_disk || (lost > 0 && s->now_ms - lost < HALF_OPEN_MS);
+        n += has || s->node[k].other_disk || may_look_alive(s, i, lost);
     }
     sim_must_where(s, copies > 1, n >= copies, "S6: fewer disks have it than was said", i);
 }

@@ -471,7 +471,8 @@ sim_pause(struct sim *s, uint32_t i)
 {
     sim_tell(s, "%s is paused", s->node[i].host);
     reach_node(s, i, false);
-    s->node[i].paused = true;
+    s->node[i].paused    = true;
+    s->node[i].paused_ms = s->now_ms;
 }
 
 void
@@ -479,7 +480,8 @@ sim_resume(struct sim *s, uint32_t i)
 {
     struct sim_node *n = &s->node[i];
     sim_tell(s, "%s goes on", n->host);
-    n->paused = false;
+    n->paused     = false;
+    n->resumed_ms = s->now_ms;
     reach_node(s, i, true);
     while (!list_is_empty(&n->inbox)) {
         struct event *e = LIST_OF(n->inbox.next, struct event, in_inbox);

@@ -97,6 +97,8 @@ struct sim_node {
     bool                  other_disk;  /* not the one that the last process left */
     bool                  is_replaced; /* some time it was not */
     bool                  is_old_copy; /* ... the one it is now is, and not empty */
+    uint64_t              resumed_ms;  /* when its last pause ended; 0: never */
+    uint64_t              paused_ms;   /* when that pause began */
     uint64_t              lost_ms;     /* when it last began with such a one; 0: never */
     uint64_t              undated_ms;  /* messages stored until then have no known age */
     struct sim_uplink     uplink;
