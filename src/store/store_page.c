@@ -123,7 +123,8 @@ void
 page_damage(struct page_maker *m, const struct damage *d)
 {
     for (uint32_t i = 0; i < m->damage_count; i++)
-        if (m->damage[i].stream == d->stream && m->damage[i].first == d->first) {
+        if (m->damage[i].stream == d->stream && m->damage[i].first == d->first &&
+            (m->damage[i].last == 0) == (d->last == 0)) {
             m->damage[i].is_bare &= d->is_bare;
             return;
         }

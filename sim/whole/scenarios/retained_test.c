@@ -45,6 +45,20 @@ SCENARIO(a_retained_message_is_repaired_without_its_original)
     expect_text(retained(A, "state"), "online");
 }
 
+/* The damage would stay while the damaged original is in the log here, if the peer has removed that
+ * batch and keeps only the message. */
+SCENARIO(a_retained_message_is_repaired_from_a_peer_with_a_shorter_retention)
+{
+    open_cluster(2, false);
+    machine_set_option(B, "retention", "15s");
+    damage_retained_message(2);
+    expect_within(120000, (world_run_for(1000), is_text(stored(B, "state"), "")));
+    expect_text(retained(A, "state"), "onlind");
+    struct actor *board = connects(A, "client=board clean");
+    subscribes(board, "filter=state qos=0");
+    receives(board, "PUBLISH payload=online retain=1");
+}
+
 /* A peer with a longer retention would be of no help.  The message is not the first of its batch.
  */
 SCENARIO(a_retained_message_is_repaired_from_the_log_of_a_peer)

@@ -10,14 +10,15 @@ enum { NAMES_MAX = 65536 }; /* names examined in one call, including unwanted on
 
 /* Adds the message in the current row of `q`.  If that copy is damaged, the function takes the
  * original from the log, or adds nothing if the log no longer has it intact.  The page then names
- * the original's batch as damaged, so that core can repair it.  Without an original, the page names
- * the message itself, and core fetches a peer's copy. */
+ * the original's batch as damaged, so that core can repair it.  Without an intact original, the
+ * page also names the message itself, because the peers may keep only that message and not its
+ * batch. */
 static enum err
 add_message(struct store_reader *r, struct page_maker *page, sqlite3_stmt *q)
 {
-    sqlite3_stmt *original  = r->sql[READ_RETAINED_LOG];
-    enum err      e         = ERR_OK;
-    bool          is_in_log = false;
+    sqlite3_stmt *original = r->sql[READ_RETAINED_LOG];
+    enum err      e        = ERR_OK;
+    bool          is_added = false;
     if (kept_is_whole(q)) {
         kept_put(page, q, sql_u64(q, 10));
         return ERR_OK;
@@ -25,8 +26,8 @@ add_message(struct store_reader *r, struct page_maker *page, sqlite3_stmt *q)
     sql_bind_u64(original, 1, sql_u64(q, 0));
     while (sql_next(r->db, original, &e)) {
         struct batch_row row;
-        is_in_log = true;
-        if (kept_is_whole(original))
+        is_added = kept_is_whole(original);
+        if (is_added)
             kept_put(page, original, sql_u64(original, 10));
         else if (verify_batch_at(r, sql_u64(original, 10), &row) == ERR_OK)
             page_damage(page, &(struct damage){.stream = row.stream,
@@ -36,7 +37,7 @@ add_message(struct store_reader *r, struct page_maker *page, sqlite3_stmt *q)
                                                .lsn    = row.lsn});
     }
     struct damage copy = {.stream = sql_u64(q, 1), .first = sql_u64(q, 2)};
-    if (!is_in_log && copy.stream > 0 && copy.first > 0)
+    if (!is_added && copy.stream > 0 && copy.first > 0)
         page_damage(page, &copy);
     return e;
 }
