@@ -663,7 +663,8 @@ late_finished_qos2_comes_again(void)
             T + 21010);
 }
 
-/* The member leaves its message unfinished at A, and another member gets it much later. */
+/* A member gets a message from A without finishing it.  B later sends that message to another
+ * member. */
 static void
 share_repeats_unfinished_message(void)
 {
