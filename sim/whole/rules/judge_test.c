@@ -357,6 +357,13 @@ join_while_peer_is_down(void)
 }
 
 static void
+join_during_restart(void)
+{
+    h->started_at[B] = T - 2500;
+    restart_earlier();
+}
+
+static void
 crash_during_short_cut(void)
 {
     add_fault(INCIDENT_CUT, A, T - 100, T + 600);
@@ -549,6 +556,14 @@ new_connection_is_closed(void)
     struct connection *c                                       = subscribe_as(ROLE_SUBSCRIBER, A);
     end_at(move_at(c, T), ENDING_BY_BROKER, T + 21000)->reason = 0x8E;
     c->ending                                                  = ENDING_VANISHED;
+}
+
+/* The client leaves B in good order and connects to A, which later closes the new connection. */
+static void
+closed_connection_wins(void)
+{
+    struct connection *c = connect_at(add_client(ROLE_SUBSCRIBER), B, T - 1900);
+    end_at(move_at(c, T - 1800), ENDING_BY_BROKER, T + 21000)->reason = 0x8E;
 }
 
 static void
@@ -763,6 +778,15 @@ will_is_skipped(void)
 {
     struct connection *c = move_at(add_device(), T + 500);
     c->birth             = publish_by(c->client, MESSAGE_BIRTH, 1, T + 600);
+}
+
+/* The device returns to A twice, just before and long after T + 500, and its will is never sent. */
+static void
+will_is_skipped_at_two_returns(void)
+{
+    struct connection *c = end_at(add_device(), ENDING_DROPPED, T + 100);
+    c                    = end_at(connect_at(c->client, A, T + 110), ENDING_DISCONNECT, T + 120);
+    connect_at(c->client, A, T + 21000)->birth = publish_by(c->client, MESSAGE_BIRTH, 1, T + 21100);
 }
 
 static void
@@ -1147,6 +1171,8 @@ static const struct damage damages[] = {
     FORBIDDEN(client_is_stuck, client_is_served),
     EXCUSED(old_connection_stays, one_connection, cut, two_connections_while_apart),
     EXCUSED(new_connection_is_closed, connection_stays, cut, older_connection_wins),
+    EXCUSED(closed_connection_wins, connection_stays, join_during_restart, older_connection_wins),
+    NOT_EXCUSED(closed_connection_wins, connection_stays, restart_earlier),
     EXCUSED(session_is_lost, session_is_kept, crash, session_change_not_replicated),
     NOT_EXCUSED(session_is_lost, session_is_kept, stop),
     EXCUSED(session_comes_back, ended_session_is_gone, cut, session_change_not_replicated),
@@ -1205,6 +1231,8 @@ static const struct damage damages[] = {
     EXCUSED(will_is_lost, will_is_sent, crash, will_not_saved),
     EXCUSED(will_is_skipped, will_is_sent, crash, will_dropped_on_return),
     EXCUSED(will_is_skipped, will_is_sent, crash_within_latency, will_dropped_on_return),
+    EXCUSED(will_is_skipped_at_two_returns, will_is_sent, crash, will_dropped_on_return),
+    NOT_EXCUSED(will_is_skipped_at_two_returns, will_is_sent, restart_earlier),
     EXCUSED(will_is_missing_after_return, will_is_sent, lose_disk_later_without_peer,
             will_not_saved),
     NOT_EXCUSED(will_is_missing_after_return, will_is_sent, lose_disk_later),
