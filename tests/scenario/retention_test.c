@@ -427,12 +427,11 @@ a_joiner_that_is_killed_asks_again(void **state)
     story_ends(s, "killed_joiner");
 }
 
-/* A spare broker that was off for long would never get a retained picture from that time, since all
- * that was published then is retired. */
-static void
-a_spare_gets_what_is_kept(void **state)
+/* The second broker is off until the stream of a retained picture has retired.  It returns with the
+ * given retention, and has to get the picture. */
+static struct sim *
+return_after_retirement(struct retention of_spare)
 {
-    (void)state;
     struct sim *s = cluster(2, minute);
     store_mem_scale(sim_disk(s, 1), 0, RETIRED_MAX); /* the time that it is off counts late */
     sim_publish(s, 0, "t", "a");
@@ -444,11 +443,31 @@ a_spare_gets_what_is_kept(void **state)
     sim_crash(s, 0);
     sim_start(s, 0);
     sim_run(s, 700000); /* expired, and retired */
+    sim_retention(s, 1, of_spare);
     sim_start(s, 1);
     story_settle(s, 20000);
     sim_run(s, 10000);
     oracle_newest(s, "cam", "a picture");
-    story_ends(s, "spare_gets_kept");
+    return s;
+}
+
+/* A spare broker that was off for long would never get a retained picture from that time, since all
+ * that was published then is retired. */
+static void
+a_spare_gets_what_is_kept(void **state)
+{
+    (void)state;
+    story_ends(return_after_retirement(minute), "spare_gets_kept");
+}
+
+/* The same would happen if the spare kept streams for ever, or for longer than its peer, and so
+ * ignored that they are retired there. */
+static void
+a_spare_that_keeps_longer_gets_what_is_kept(void **state)
+{
+    (void)state;
+    sim_free(return_after_retirement((struct retention){0}));
+    sim_free(return_after_retirement((struct retention){.age_ms = 3600000, .retire_ms = 7200000}));
 }
 
 /* A broker that returns after a long time would skip its messages without a gap, for a client whose
@@ -517,6 +536,7 @@ main(void)
         cmocka_unit_test(a_removed_digest_of_a_retired_stream_is_fetched),
         cmocka_unit_test(a_removed_digest_is_fetched_from_a_member_that_returns),
         cmocka_unit_test(a_spare_gets_what_is_kept),
+        cmocka_unit_test(a_spare_that_keeps_longer_gets_what_is_kept),
         cmocka_unit_test(a_joiner_that_is_killed_asks_again),
         cmocka_unit_test(a_stream_that_nobody_had_is_not_skipped_in_silence),
         cmocka_unit_test(an_old_copy_keeps_its_own_ages),

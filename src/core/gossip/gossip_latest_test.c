@@ -532,6 +532,7 @@ no_more_is_noted_than_there_are_streams(void **state)
     assert_int_equal(d.g.left_out.count, STREAMS_MAX);
     get_floor(&d, 2, 7, 45, 45); /* more is gone there than we have */
     d.g.left_out.lacks_retired = true;
+    d.g.link[0].asked = d.g.link[2].asked = true; /* so the flag causes no PULL of its own */
     for (int i = 0; i < 2; i++) {
         turn(&d);
         assert_true(noted(&d)->count <= STREAMS_MAX); /* the store would refuse it */

@@ -34,13 +34,28 @@ set_lacks_retired(struct gossip *g)
     g->left_out.lacks_retired = true;
 }
 
-/* If this broker keeps streams longer than the sender does, it ignores the frame and retires them
- * in its own time. */
+/* Returns true if the frame names a stream that this broker does not hold in full. */
+static bool
+names_incomplete_stream(const struct journal *j, const struct frame_retired *retired)
+{
+    for (uint32_t i = 0; i < retired->count; i++) {
+        const struct stream *s = journal_find(j, retired->at[i].id);
+        if (!s || s->held < retired->at[i].head)
+            return true;
+    }
+    return false;
+}
+
+/* If this broker keeps streams longer than the sender does, it retires them in its own time.  The
+ * frame then only shows whether the sender may keep messages that this broker lacks. */
 void
 gossip_on_retired(const struct intake *in, const struct frame_retired *retired)
 {
-    if (in->j->retire_ms == 0 || retired->quiet_ms < in->j->retire_ms)
+    if (in->j->retire_ms == 0 || retired->quiet_ms < in->j->retire_ms) {
+        if (names_incomplete_stream(in->j, retired))
+            set_lacks_retired(in->g);
         return;
+    }
     struct ended_list *news = blob_new(sizeof *news + retired->count * sizeof(struct ended));
     for (uint32_t i = 0; i < retired->count; i++) {
         const struct retired *r     = &retired->at[i];
@@ -129,12 +144,12 @@ is_joiner(const struct journal *j)
 bool
 retired_pick(struct gossip *g, const struct journal *j, uint32_t *link)
 {
-    for (uint32_t i = next_up(g, 0); j->retire_ms > 0 && i < LINKS_MAX; i = next_up(g, i + 1)) {
+    for (uint32_t i = next_up(g, 0); i < LINKS_MAX; i = next_up(g, i + 1)) {
         const struct gossip_link *l = &g->link[i];
         if (!l->told_all || l->asked)
             continue;
         *link = i;
-        if (!g->left_out.lacks_retired && is_joiner(j))
+        if (!g->left_out.lacks_retired && j->retire_ms > 0 && is_joiner(j))
             set_lacks_retired(g);
         return g->left_out.lacks_retired;
     }

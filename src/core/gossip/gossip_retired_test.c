@@ -303,6 +303,25 @@ what_a_peer_lists_no_more_is_not_lacked(void **state)
     close_desk(&d);
 }
 
+/* Broken when a broker without retention never asks for the retained messages of a stream that it
+ * has missed, or asks although it has the whole stream. */
+static void
+a_broker_without_retention_pulls_only_what_it_has_missed(void **state)
+{
+    (void)state;
+    struct desk   d;
+    struct writer w = writer_of(S);
+    open_linked(&d, 0);
+    push(&d, &w);
+    for (uint64_t head = 1; head <= 2; head++) {
+        get_retired(&d, RETIRE_MS, (struct retired){.id = S, .head = head});
+        get_all_heads(&d, 0, 0, 0);
+        turn(&d);
+        assert_int_equal(count_sent(&d, 0, FRAME_PULL), head - 1);
+    }
+    close_desk(&d);
+}
+
 int
 main(void)
 {
@@ -314,6 +333,7 @@ main(void)
         cmocka_unit_test(what_was_told_outlives_the_process),
         cmocka_unit_test(a_full_disk_forgets_nothing_while_it_runs),
         cmocka_unit_test(what_a_peer_lists_no_more_is_not_lacked),
+        cmocka_unit_test(a_broker_without_retention_pulls_only_what_it_has_missed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
