@@ -427,10 +427,9 @@ a_joiner_that_is_killed_asks_again(void **state)
     story_ends(s, "killed_joiner");
 }
 
-/* The second broker is off until the stream of a retained picture has retired.  It returns with the
- * given retention, and has to get the picture. */
+/* The second broker is a spare, which is off until the stream of a retained picture has retired. */
 static struct sim *
-return_after_retirement(struct retention of_spare)
+retire_while_spare_is_off(void)
 {
     struct sim *s = cluster(2, minute);
     store_mem_scale(sim_disk(s, 1), 0, RETIRED_MAX); /* the time that it is off counts late */
@@ -443,12 +442,16 @@ return_after_retirement(struct retention of_spare)
     sim_crash(s, 0);
     sim_start(s, 0);
     sim_run(s, 700000); /* expired, and retired */
-    sim_retention(s, 1, of_spare);
+    return s;
+}
+
+static void
+expect_picture_at_spare(struct sim *s)
+{
     sim_start(s, 1);
     story_settle(s, 20000);
     sim_run(s, 10000);
     oracle_newest(s, "cam", "a picture");
-    return s;
 }
 
 /* A spare broker that was off for long would never get a retained picture from that time, since all
@@ -457,7 +460,9 @@ static void
 a_spare_gets_what_is_kept(void **state)
 {
     (void)state;
-    story_ends(return_after_retirement(minute), "spare_gets_kept");
+    struct sim *s = retire_while_spare_is_off();
+    expect_picture_at_spare(s);
+    story_ends(s, "spare_gets_kept");
 }
 
 /* The same would happen if the spare kept streams for ever, or for longer than its peer, and so
@@ -466,8 +471,26 @@ static void
 a_spare_that_keeps_longer_gets_what_is_kept(void **state)
 {
     (void)state;
-    sim_free(return_after_retirement((struct retention){0}));
-    sim_free(return_after_retirement((struct retention){.age_ms = 3600000, .retire_ms = 7200000}));
+    const struct retention longer[] = {{0}, {.age_ms = 3600000, .retire_ms = 7200000}};
+    for (size_t i = 0; i < sizeof longer / sizeof *longer; i++) {
+        struct sim *s = retire_while_spare_is_off();
+        sim_retention(s, 1, longer[i]);
+        expect_picture_at_spare(s);
+        sim_free(s);
+    }
+}
+
+/* The same would happen if the peer's retention was switched off after the stream had retired. */
+static void
+a_spare_gets_what_is_kept_from_an_earlier_setting(void **state)
+{
+    (void)state;
+    struct sim *s = retire_while_spare_is_off();
+    sim_crash(s, 0);
+    sim_retention(s, 0, (struct retention){0});
+    sim_start(s, 0);
+    expect_picture_at_spare(s);
+    sim_free(s);
 }
 
 /* A broker that returns after a long time would skip its messages without a gap, for a client whose
@@ -537,6 +560,7 @@ main(void)
         cmocka_unit_test(a_removed_digest_is_fetched_from_a_member_that_returns),
         cmocka_unit_test(a_spare_gets_what_is_kept),
         cmocka_unit_test(a_spare_that_keeps_longer_gets_what_is_kept),
+        cmocka_unit_test(a_spare_gets_what_is_kept_from_an_earlier_setting),
         cmocka_unit_test(a_joiner_that_is_killed_asks_again),
         cmocka_unit_test(a_stream_that_nobody_had_is_not_skipped_in_silence),
         cmocka_unit_test(an_old_copy_keeps_its_own_ages),

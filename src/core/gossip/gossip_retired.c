@@ -103,7 +103,7 @@ retired_tell(struct gossip_link *l, struct journal *j, struct out *out, uint32_t
     struct retired       *slice = NULL;
     const struct retired *r     = NULL;
     uint32_t              n = 0, slices = 0;
-    if (j->retire_ms == 0 || l->retired_told == j->retirements)
+    if (l->retired_told == j->retirements)
         return;
     if (l->retired_at == 0)
         l->retired_upto = j->retirements;
