@@ -188,15 +188,7 @@ kit_same(const struct batch *a, const struct batch *b)
     return true;
 }
 
-/* ---- a folder, a clock ---- */
-
-static inline double
-kit_seconds(void) /* of processor time: the machine may be busy */
-{
-    struct timespec t;
-    clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &t);
-    return (double)t.tv_sec + (double)t.tv_nsec * 1e-9;
-}
+/* ---- a folder ---- */
 
 static inline int
 kit_remove(const char *path, const struct stat *st, int kind, struct FTW *where)

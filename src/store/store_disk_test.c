@@ -246,7 +246,18 @@ a_crash_loses_nothing_that_was_committed(void **state)
     disk_close(&d);
 }
 
-/* Without it a large journal keeps a broker from coming back at once. */
+static _Atomic uint64_t bytes_read;
+
+/* Takes the place of the C library's function, through which SQLite reads its files. */
+ssize_t
+pread64(int fd, void *p, size_t n, off64_t at)
+{
+    bytes_read += n;
+    return preadv(fd, &(struct iovec){p, n}, 1, at);
+}
+
+/* If this failed, a large log would keep a broker from coming back at once.  A start reads the WAL
+ * and the end of the log, a few times at most, but never the whole log. */
 static void
 a_million_messages_open_at_once_after_a_crash(void **state)
 {
@@ -258,20 +269,18 @@ a_million_messages_open_at_once_after_a_crash(void **state)
     disk_stop(&d);
     die_after(&d, &a, MANY, 1024, "t");
     assert_true(disk_bytes(&d, "-wal") > 100000);
-    double before = kit_seconds();
+    bytes_read = 0;
     disk_start(&d);
     struct read  read   = {.lsn_last = MANY, .bytes_max = 1};
     struct page *oldest = disk_read(&d, &read);
     read.lsn            = MANY;
     struct page *newest = disk_read(&d, &read);
-    double       took   = kit_seconds() - before;
+    assert_in_range(bytes_read, 1, 96 * MIB);
     assert_int_equal(d.found->lsn, MANY);
     assert_int_equal(oldest->entry[0].mark.seq, 1);
     assert_int_equal(newest->entry[0].mark.seq, MANY);
     store_topics(d.s, count_topic, &c);
     assert_int_equal(c.messages, MANY);
-    if (took > 0.5)
-        fail_msg("%.3f s of processor time", took);
     page_drop(oldest);
     page_drop(newest);
     disk_close(&d);
