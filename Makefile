@@ -31,7 +31,7 @@ ifneq ($(SAN),)
 ALLFLAGS := $(filter-out -D_FORTIFY_SOURCE=2,$(ALLFLAGS)) -fsanitize=address,undefined \
             -fno-sanitize-recover=all -fno-omit-frame-pointer
 LDFLAGS  += -fsanitize=address,undefined
-# tools/run-tests takes a program for hung after this time.  Sanitizers slow it down several times.
+# Sanitizers make tests several times slower, so tools/run-tests waits longer for each program.
 export TEST_SECONDS ?= 900
 endif
 ifneq ($(TSAN),)

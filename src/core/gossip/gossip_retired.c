@@ -46,8 +46,8 @@ names_incomplete_stream(const struct journal *j, const struct frame_retired *ret
     return false;
 }
 
-/* If this broker keeps streams longer than the sender does, it retires them in its own time.  The
- * frame then only shows whether the sender may keep messages that this broker lacks. */
+/* A broker with a longer retention than the sender's, or with none, does not retire the listed
+ * streams.  Such a broker only checks whether the sender may keep messages that are missing. */
 void
 gossip_on_retired(const struct intake *in, const struct frame_retired *retired)
 {
