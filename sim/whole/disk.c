@@ -1,6 +1,7 @@
 /* disk.c - the faults of disks, and the checker's look at a database. */
 #include "sim/whole/world_private.h"
 
+#include "core/types/types_record.h"
 #include "sim/whole/os/fs.h"
 #include "sim/whole/os/os.h"
 
@@ -146,4 +147,51 @@ disk_flip_bit(uint32_t broker)
     }
     sqlite3_finalize(rows);
     sqlite3_close(db);
+}
+
+static void
+rewrite_record(uint32_t broker, const char *text, const char *body, bool has_valid_hash)
+{
+    static const char find[] = "SELECT key, stream, seq, lamport, wall_ms FROM promises"
+                               " WHERE instr(CAST(body AS TEXT), ?1)";
+    static const char put[]  = "UPDATE promises SET body = ?2, hash = ?3"
+                               " WHERE instr(CAST(body AS TEXT), ?1)";
+    struct machine   *m      = os_machine(broker);
+    sqlite3          *db     = disk_open_database(broker);
+    sqlite3_stmt     *q;
+    CHECK(!m->process && db && sqlite3_prepare_v2(db, find, -1, &q, NULL) == SQLITE_OK);
+    sqlite3_bind_text(q, 1, text, -1, SQLITE_STATIC);
+    CHECK(sqlite3_step(q) == SQLITE_ROW);
+    const struct record r = {
+        .key     = str_of((const char *)sqlite3_column_text(q, 0)),
+        .mark    = {(uint64_t)sqlite3_column_int64(q, 1), (uint64_t)sqlite3_column_int64(q, 2)},
+        .lamport = (uint64_t)sqlite3_column_int64(q, 3),
+        .wall    = {sqlite3_column_int64(q, 4)},
+        .body    = str_of(body)};
+    uint64_t hash = has_valid_hash ? record_hash(&r) : 0;
+    sqlite3_finalize(q);
+
+    CHECK(sqlite3_prepare_v2(db, put, -1, &q, NULL) == SQLITE_OK);
+    sqlite3_bind_text(q, 1, text, -1, SQLITE_STATIC);
+    sqlite3_bind_blob(q, 2, body, (int)r.body.n, SQLITE_STATIC);
+    sqlite3_bind_int64(q, 3, (int64_t)hash);
+    CHECK(sqlite3_step(q) == SQLITE_DONE && sqlite3_changes(db) == 1);
+    sqlite3_finalize(q);
+    CHECK(sqlite3_exec(db, "PRAGMA wal_checkpoint(TRUNCATE)", NULL, NULL, NULL) == SQLITE_OK);
+    const struct fs_file *copy = fs_find(fs_current(), sqlite3_db_filename(db, "main"));
+    fs_put(m->fs, DATABASE, buf_str(&copy->bytes));
+    fs_put(m->fs, DATABASE "-wal", STR(""));
+    sqlite3_close(db);
+}
+
+void
+disk_forge_record(uint32_t broker, const char *text, const char *body)
+{
+    rewrite_record(broker, text, body, true);
+}
+
+void
+disk_damage_record(uint32_t broker, const char *text)
+{
+    rewrite_record(broker, text, "damaged", false);
 }

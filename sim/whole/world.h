@@ -182,6 +182,11 @@ const char *machine_name(uint32_t broker);
 void disk_erase(uint32_t broker);
 void disk_restore(uint32_t broker, uint32_t from_backup_of);
 void disk_flip_bit(uint32_t broker); /* in the body of a stored message, if there is one */
+/* Gives a new body to the one record that contains the text, as if a faulty broker had written it.
+ * The broker must be down.  A peer that has the true record may repair it. */
+void disk_forge_record(uint32_t broker, const char *text, const char *body);
+/* Likewise overwrites the body of a record, but so that its checksum is wrong. */
+void disk_damage_record(uint32_t broker, const char *text);
 /* Copies the files as a snapshot of the file system would, at any time. */
 void disk_back_up(uint32_t broker);
 void disk_set_full(uint32_t broker, bool is_full);

@@ -1,7 +1,6 @@
 /* Messages with QoS 0 reach subscribers before the disk, and a crash loses no more than it may. */
 #include "sim/whole/scenarios/kit.h"
 
-#include "codec/wire.h"
 #include "core/log/deferral.h"
 
 enum { INTERVAL_MS = 10000, DELIVERY_MS = 20 };
@@ -497,48 +496,15 @@ SCENARIO(a_session_moves_at_the_visible_end)
     expect_text(payloads(lamp), "1 2");
 }
 
-static void
-ignore_bytes(void *ctx, struct str bytes)
-{
-    (void)ctx;
-    (void)bytes;
-}
-
-static void
-fail_on_close(void *ctx, enum line_end why)
-{
-    (void)ctx;
-    kit_fail("the broker has closed the link of the older release (%d)", why);
-}
-
-/* An older broker, which hears only of durable messages, would take deferred ones for lost.  The
- * end-to-end tests run the real older program; this peer only says its HELLO. */
+/* An older broker, which hears only of durable messages, would take deferred ones for lost. */
 SCENARIO(nothing_is_deferred_beside_an_older_release)
 {
-    static const struct line_events events = {.bytes = ignore_bytes, .closed = fail_on_close};
-    const struct frame              hello  = {
-                      .kind  = FRAME_HELLO,
-                      .hello = {.version_min = PROTOCOL_VERSION,
-                                .version_max = PROTOCOL_VERSION,
-                                .cluster     = STR("hearsay"),
-                                .addr  = {.family = 4, .ip = {192, 0, 2, 1}, .port = WORLD_PORT},
-                                .host  = STR("older"),
-                                .nonce = 7,
-                                .capabilities = CAN_PART}};
-    struct buf bytes;
     start_cluster(1);
-    struct actor *sensor = connect_busy_sensor(A);
-    buf_init(&bytes, 0);
-    buf_sayf(
-        &bytes,
-        "GET /peer HTTP/1.1\r\nHost: %s\r\nConnection: Upgrade\r\nUpgrade: hearsay-peer/1\r\n\r\n",
-        machine_name(A));
-    expect_number(wire_encode(&bytes, &hello), ERR_OK);
-    line_send(line_open(SITE_OUTSIDE, A, &events, NULL), buf_str(&bytes));
-    buf_fini(&bytes);
-    world_run_for(500);
+    struct actor        *sensor = connect_busy_sensor(A);
+    struct older_broker *older  = older_broker_links(A, STR(""));
     publish_at_most_once(sensor, "topic=t payload=1");
     expect_text(stored(A, "t"), "1");
+    expect_that(older_broker_is_linked(older));
 }
 
 /* An operator who frees space and restarts the broker would lose the messages in its memory. */

@@ -2,22 +2,8 @@
 #include "sim/whole/scenarios/kit.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 enum { INTERVAL_MS = 10000, SETTLE_MS = 3 * INTERVAL_MS, MIB = 1 << 20 };
-
-static int64_t
-read_metric(uint32_t broker, const char *name)
-{
-    struct request *r    = expect_http(200, broker, "GET /metrics", "");
-    const char     *key  = text_of("\nhearsay_%s ", name);
-    const char     *line = strstr(body_of(r), key);
-    if (!line)
-        kit_fail("there is no metric %s", name);
-    int64_t value = strtoll(line + strlen(key), NULL, 10);
-    hang_up(r);
-    return value;
-}
 
 /* Returns the number of syncs that no commit of the server has caused. */
 static int64_t

@@ -334,3 +334,16 @@ retained(uint32_t broker, const char *topic)
 {
     return query(broker, "SELECT rtrim(body, '.') FROM retained WHERE topic = '%s'", topic);
 }
+
+int64_t
+read_metric(uint32_t broker, const char *name)
+{
+    struct request *r    = kit_expect_http(200, broker, "GET /metrics", "");
+    const char     *key  = text_of("\nhearsay_%s ", name);
+    const char     *line = strstr(body_of(r), key);
+    if (!line)
+        kit_fail("there is no metric %s", name);
+    int64_t value = strtoll(line + strlen(key), NULL, 10);
+    hang_up(r);
+    return value;
+}

@@ -88,6 +88,22 @@ const char *retained(uint32_t broker, const char *topic);
 /* Returns the first column of each row of the query's result, with blanks between them. */
 const char *query(uint32_t broker, const char *sql_format, ...) KIT_FORMAT(2);
 
+/* Returns the value of a metric, whose name is given without "hearsay_". */
+int64_t read_metric(uint32_t broker, const char *name);
+
+/* ---- a broker of an older release ----
+ *
+ * The end-to-end tests run the real older program.  This peer says its HELLO and little else, so
+ * the broker drops the link after some seconds. */
+
+struct older_broker;
+
+/* Links the peer to a broker, and waits for half a second.  If `session` is empty, the peer knows
+ * no records, so the broker postpones its own.  Otherwise the peer answers each TAKE with a
+ * handover that has this body. */
+struct older_broker *older_broker_links(uint32_t broker, struct str session);
+bool                 older_broker_is_linked(const struct older_broker *o);
+
 /* ---- MQTT clients ----
  *
  * An actor does only what the script says: it acknowledges nothing and sends no PINGREQ.  The
