@@ -284,6 +284,8 @@ void route_answer_passed(struct broker *b, const struct addr *to);
 
 /* Asks the sender of the give's TAKE whether the client is still connected there. */
 void confirm_ask(struct broker *b, struct give *g, uint64_t doubted_stamp);
+/* Repeats the unanswered questions to the peer of a link that has just come up. */
+void confirm_ask_again(struct broker *b, uint32_t link);
 /* Handles a GIVE that answers such a question.  Returns false for any other GIVE. */
 bool confirm_on_give(struct broker *b, const struct frame_give *answer);
 void confirm_tick(struct broker *b);

@@ -155,6 +155,25 @@ SCENARIO(the_older_connection_is_closed_after_a_cut)
     receives_nothing(lamp, 5000);
 }
 
+/* Both connections would stay open for ever if the brokers dial each other at once after the cut,
+ * and replace the link on which one of them has asked whether the client is still connected. */
+SCENARIO(the_older_connection_is_closed_when_two_dials_cross)
+{
+    start_cluster(2);
+    for (uint32_t round = 0; round < 4; round++) {
+        net_isolate(1 << B);
+        world_run_for(10000 + 1000 * round);
+        struct actor *old = connects(A, "client=lamp%u", round);
+        for (int i = 0; i < 30; i++) /* the connection at B gets the higher stamp */
+            post(B, "noise");
+        struct actor *lamp = connects(B, "client=lamp%u", round);
+        world_run_for(1000);
+        net_heal_all();
+        expect_within(15000, !is_connected(old));
+        receives_nothing(lamp, 10000);
+    }
+}
+
 /* A client with hundreds of filters would lose its latest changes together with its broker. */
 SCENARIO(changes_among_many_filters_reach_the_other_brokers)
 {

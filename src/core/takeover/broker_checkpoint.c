@@ -125,6 +125,7 @@ takeover_link_up(struct broker *b, uint32_t link)
     for (uint32_t at = 0; (t = pool_next(&b->takeover.takes, &at));)
         t->sent_to &= ~slot;
     takeover_ask_again(b, b->link[link].member);
+    confirm_ask_again(b, link);
     b->takeover.announcing[link] = (struct announcing){.is_new = true};
     send_checkpoint(b, link, b->takeover.own_checkpoint);
     if (b->link[link].capabilities & CAN_RELAY)

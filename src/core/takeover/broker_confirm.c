@@ -23,7 +23,7 @@
 
 #include "core/log/batch.h"
 
-/* Longer than a link can stall.  If the link has closed, the next one announces the client. */
+/* Longer than a link can stall.  If the link has closed, the next one repeats the question. */
 enum { CONFIRM_MS = 60000 };
 
 /* Distinguishes the id of a question from the handles of takes, which never have this bit. */
@@ -41,8 +41,9 @@ dismiss_give(struct broker *b, struct give *g)
     list_push_back(&b->takeover.publishing, &g->in);
 }
 
-void
-confirm_ask(struct broker *b, struct give *g, uint64_t doubted_stamp)
+/* Returns false if there is no route to the sender of the TAKE. */
+static bool
+send_question(struct broker *b, const struct give *g)
 {
     const struct frame question = {
         .kind = FRAME_TAKE,
@@ -51,12 +52,31 @@ confirm_ask(struct broker *b, struct give *g, uint64_t doubted_stamp)
                  .key   = g->key,
                  .user  = g->user,
                  .flags = TAKE_LATE}};
+    return route_reply(b, g->link, &g->to, &question);
+}
+
+void
+confirm_ask(struct broker *b, struct give *g, uint64_t doubted_stamp)
+{
     g->state         = GIVE_DOUBTED;
     g->doubted_stamp = doubted_stamp;
     g->until         = mono_after(b->now, CONFIRM_MS);
     list_push_back(&b->takeover.doubted, &g->in);
-    if (!route_reply(b, g->link, &g->to, &question))
+    if (!send_question(b, g))
         dismiss_give(b, g);
+}
+
+/* The question or its answer may have been lost with the previous link, as when two dials cross.
+ * The announcement on the new link does not help, because it merges with the TAKE that waits. */
+void
+confirm_ask_again(struct broker *b, uint32_t link)
+{
+    LIST_EACH(at, &b->takeover.doubted)
+    {
+        const struct give *g = LIST_OF(at, struct give, in);
+        if (addr_cmp(&g->to, &b->link[link].addr) == 0)
+            send_question(b, g);
+    }
 }
 
 bool

@@ -210,6 +210,29 @@ a_doubted_take_ends_without_an_answer(void **state)
     }
 }
 
+/* Broken when a client keeps two connections because the question about it was lost with a link, or
+ * when that question goes to another broker. */
+static void
+a_new_link_repeats_the_question(void **state)
+{
+    (void)state;
+    for (int is_same = 0; is_same < 2; is_same++) {
+        struct desk  d;
+        struct heard h           = {0};
+        struct frame hello       = is_same ? hello_of(OTHER, 7) : hello_of(OTHER + 1, 8);
+        hello.hello.capabilities = CAN_RECORDS | CAN_TAKE | CAN_OWNER;
+        open_asked(&d, &h);
+        doubt_take(&d, &h);
+        uint64_t question = h.take.id;
+        h.take.id         = 0;
+        close_link(&d, 0);
+        open_link(&d, 1, 0);
+        tell(&d, &h, &(struct fact){.kind = FACT_FRAME, .frame = {.link = 1, .frame = &hello}});
+        assert_int_equal(h.take.id, is_same ? question : 0);
+        close_desk(&d);
+    }
+}
+
 int
 main(void)
 {
@@ -219,6 +242,7 @@ main(void)
         cmocka_unit_test(an_unknown_user_competes_with_everybody),
         cmocka_unit_test(a_doubted_take_counts_only_if_its_sender_confirms_it),
         cmocka_unit_test(a_doubted_take_ends_without_an_answer),
+        cmocka_unit_test(a_new_link_repeats_the_question),
     };
     return cmocka_run_group_tests_name("broker_owner", tests, NULL, NULL);
 }
