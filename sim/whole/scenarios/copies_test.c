@@ -156,4 +156,20 @@ SCENARIO(a_will_does_not_wait_for_the_copies_of_its_client)
     expect_within(500, is_text(stored(A, "state"), "early late"));
 }
 
+/* The broker would crash, or acknowledge a message, when a connection fails while hundreds of its
+ * acknowledgements wait for copies. */
+SCENARIO(a_failed_connection_drops_a_long_queue_of_acknowledgements)
+{
+    start_with_majority();
+    struct actor *meter = connects(A, "client=meter");
+    delay_links_from_a(5500);
+    for (int i = 0; i < 600; i++)
+        sends(meter, "PUBLISH topic=t payload=x qos=1");
+    is_disconnected(meter);
+    net_heal_all();
+    world_run_for(2000);
+    await_cluster();
+    publishes(connects(A, "client=meter"), "topic=t payload=x qos=1");
+}
+
 SCENARIOS_MAIN

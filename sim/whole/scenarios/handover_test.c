@@ -261,4 +261,76 @@ SCENARIO(a_retained_message_does_not_spoil_the_position_of_a_moved_session)
     expect_text(payloads(board), "3 4 5");
 }
 
+/* A broker that has lost its disk would get the records of its sessions back, and end them at its
+ * next start because it has no such sessions. */
+SCENARIO(a_restart_after_the_loss_of_a_disk_ends_no_session)
+{
+    start_cluster(2);
+    struct actor *lamp = lamp_at(A, 1);
+    world_run_for(2000);
+    machine_kill(A);
+    disk_erase(A);
+    start_broker(A);
+    await_cluster();
+    restart(A);
+    post(B, "meanwhile");
+    world_run_for(30000);
+    reconnects(lamp, B, "present=1");
+    accepts(lamp, "payload=meanwhile");
+}
+
+/* A client that has moved would lose the messages in flight at its new broker, if that dies. */
+SCENARIO(the_cursor_of_a_moved_session_stays_before_its_messages_in_flight)
+{
+    start_cluster(2);
+    struct actor *lamp = connects(A, "client=lamp expiry=3600 receive_maximum=2");
+    subscribes(lamp, "filter=t qos=1");
+    disconnects(lamp);
+    for (int i = 1; i <= 5; i++)
+        post(B, text_of("%d", i));
+    reconnects(lamp, B, "present=1");
+    accepts(lamp, "payload=1");
+    receives(lamp, "PUBLISH payload=2");
+    receives(lamp, "PUBLISH payload=3");
+    closes(lamp);
+    world_run_for(1000);
+    machine_kill(B);
+    reconnects(lamp, A, "present=1");
+    acknowledges(lamp, true);
+    world_run_for(1000);
+    expect_text(payloads(lamp), "1 2 3 4 5");
+}
+
+static void
+resume_without_a_checkpoint(uint32_t brokers_at_first)
+{
+    start_cluster(brokers_at_first);
+    post(A, "old");
+    struct actor *lamp = lamp_at(A, 1);
+    if (brokers_at_first == 1)
+        start_broker(B);
+    expect_within(PATIENCE_MS,
+                  *query(B, "SELECT key FROM records WHERE key LIKE 'mqtt/%%/%%/%%'") != '\0');
+    machine_kill(A);
+    machine_kill(B);
+    start_broker(B);
+    post(B, "meanwhile");
+    reconnects(lamp, B, "present=1");
+    accepts(lamp, "payload=meanwhile");
+    receives_nothing(lamp, 1000);
+}
+
+/* The client of a dead broker would lose its session at a broker that has restarted since, and had
+ * saved no checkpoint. */
+SCENARIO(a_session_resumes_at_a_broker_without_a_checkpoint)
+{
+    resume_without_a_checkpoint(2);
+}
+
+/* The same would happen to a session that began while its broker had no peers. */
+SCENARIO(a_session_of_a_lone_broker_resumes_without_a_checkpoint)
+{
+    resume_without_a_checkpoint(1);
+}
+
 SCENARIOS_MAIN

@@ -686,4 +686,48 @@ SCENARIO(a_session_that_returns_knows_its_late_publish)
     repeat_after_late_arrival(A);
 }
 
+/* Returns a client that has got no PUBREC from its dead broker, although B has the message. */
+static struct actor *
+lose_pubrec_with_broker(void)
+{
+    start_cluster(2);
+    struct actor *meter = connects(A, "client=meter expiry=3600");
+    publishes(meter, "topic=u payload=y qos=2");
+    world_run_for(1000);
+    disk_set_slow(A, 400, 0);
+    sends(meter, "PUBLISH topic=t payload=x qos=2 id=7");
+    expect_within(300, is_text(stored(B, "t"), "x"));
+    machine_kill(A);
+    return meter;
+}
+
+/* A broker would store the repeat of a message that it has only by replication. */
+SCENARIO(a_publish_of_a_dead_broker_is_stored_once)
+{
+    repeats_publish(lose_pubrec_with_broker(), B, "present=1");
+    expect_text(stored(B, "t"), "x");
+}
+
+/* A new message would be dropped because it has the id of a dead broker's message, or because it
+ * equals that message although the client has used the id since. */
+SCENARIO(a_publish_of_a_dead_broker_swallows_no_other)
+{
+    struct actor *meter = lose_pubrec_with_broker();
+    reconnects(meter, B, "present=1");
+    publishes(meter, "topic=t payload=other qos=2 id=7 dup");
+    publishes(meter, "topic=t payload=x qos=2 id=7 dup");
+    expect_text(stored(B, "t"), "x other x");
+}
+
+/* A new message would be dropped because it equals one that the client has finished at its former
+ * broker. */
+SCENARIO(an_equal_publish_is_new_after_a_move)
+{
+    start_cluster(2);
+    struct actor *meter = connects(A, "client=meter expiry=3600");
+    publishes(meter, "topic=t payload=x qos=2 id=7");
+    repeats_publish(meter, B, "present=1");
+    expect_text(stored(B, "t"), "x x");
+}
+
 SCENARIOS_MAIN

@@ -54,6 +54,66 @@ expect_each_job_once(void)
 
 /* ---- without faults ---- */
 
+/* Members at three brokers would do the same work, or one of them would get far too little. */
+SCENARIO(three_brokers_divide_the_messages)
+{
+    enum { JOBS = 90 };
+    struct actor *sources[3];
+    start_cluster(3);
+    for (uint32_t broker = A; broker <= C; broker++) {
+        joins(broker, 0, 1, true);
+        sources[broker] = connects(broker, "client=source%u", broker);
+    }
+    world_run_for(1000);
+    for (uint32_t i = 0; i < JOBS; i++)
+        publish_jobs(sources[i % 3], 1, 0);
+    world_run_for(100);
+    expect_jobs(0, 0, 0);
+    for (uint32_t i = 0; i < member_count; i++) {
+        uint32_t taken = 1;
+        for (const char *at = payloads(members[i]); *at != '\0'; at++)
+            taken += *at == ' ';
+        expect_that(taken >= JOBS / 6 && taken <= JOBS / 2);
+    }
+}
+
+/* A new share would miss what is published right behind its SUBSCRIBE, or begin with older
+ * messages. */
+SCENARIO(a_share_begins_with_its_subscribe)
+{
+    start_cluster(2);
+    expect_http(201, A, "POST /topics/jobs", "old");
+    struct actor *member = connects(A, "client=member");
+    sends(member, "SUBSCRIBE filter=$share/g/jobs qos=1");
+    sends(member, "PUBLISH topic=jobs payload=own qos=1");
+    receives(member, "SUBACK reason=1");
+    acknowledges(member, true);
+    receives(member, "PUBACK reason=0");
+    expect_http(201, B, "POST /topics/jobs", "later");
+    world_run_for(1000);
+    expect_text(payloads(member), "own later");
+}
+
+/* A share would lose the messages that no member has acknowledged, or those that were published
+ * while it had no connected member.  Or it would deliver finished messages again. */
+SCENARIO(a_share_continues_at_another_broker)
+{
+    start_cluster(3);
+    struct actor *source = connects(A, "client=source");
+    publish_jobs(source, 1, 10);
+    struct actor *first = joins(A, 3600, 1, false);
+    publish_jobs(source, 2, 10);
+    accepts(first, "payload=1");
+    receives(first, "PUBLISH payload=2");
+    closes(first);
+    publish_jobs(connects(C, "client=other"), 1, 10);
+    publish_jobs(source, 1, 10);
+    struct actor *second = joins(B, 0, 1, true);
+    expect_within(1000, is_text(payloads(second), "2 3 4"));
+    publish_jobs(source, 1, 1000);
+    expect_text(payloads(second), "2 3 4 5");
+}
+
 /* Two brokers would deliver the same messages while the news of a member is on its way. */
 SCENARIO(a_member_joins_at_another_broker)
 {
@@ -265,6 +325,59 @@ SCENARIO(a_stop_returns_the_messages_of_a_passing_member)
 }
 
 /* ---- crashes, cuts and lost disks ---- */
+
+/* The messages for the members of a dead broker would wait for ever. */
+SCENARIO(the_members_of_other_brokers_replace_those_of_a_dead_one)
+{
+    start_cluster(3);
+    struct actor *source = connects(C, "client=source");
+    joins(A, 0, 1, true);
+    joins(B, 0, 1, true);
+    publish_jobs(source, 20, 10);
+    machine_cut_power(A);
+    publish_jobs(source, 20, 0);
+    world_run_for(10000);
+    expect_jobs(0, 0, 20);
+}
+
+/* A message would be lost when members leave with unfinished work while brokers stand still or
+ * crash.  Or several members would do the same work after the cluster has calmed down. */
+SCENARIO(no_work_is_lost_while_members_come_and_go)
+{
+    start_cluster(3);
+    for (uint32_t round = 0; round < 6; round++) {
+        uint32_t      faulty = round % 3, healthy = (round + 1) % 3;
+        struct actor *source   = connects(healthy, "client=source%u", round);
+        struct actor *idle     = joins(faulty, round % 2 * 3600, 1, false);
+        struct actor *diligent = joins(healthy, 0, 1, true);
+        publish_jobs(source, 10, 10);
+        if (round < 3)
+            machine_pause(faulty);
+        else
+            machine_kill(faulty);
+        resets(idle);
+        acknowledges(diligent, false);
+        publish_jobs(source, 10, round % 2 == 0 ? 10 : 800);
+        resets(diligent);
+        if (round < 3)
+            machine_resume(faulty);
+        else
+            start_broker(faulty);
+        await_cluster();
+    }
+    joins(B, 0, 1, true);
+    world_run_for(6000);
+    uint32_t calm_from = published;
+    expect_jobs(0, 0, calm_from);
+
+    joins(A, 0, 1, true);
+    joins(C, 0, 1, true);
+    world_run_for(3000);
+    for (uint32_t broker = A; broker <= C; broker++)
+        publish_jobs(connects(broker, "client=calm%u", broker), 20, 1);
+    world_run_for(100);
+    expect_jobs(0, 0, calm_from);
+}
 
 /* A crash would repeat more than the last second, in some shares or in all. */
 SCENARIO(a_crash_repeats_one_second_of_each_share)

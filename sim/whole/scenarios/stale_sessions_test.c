@@ -311,4 +311,28 @@ SCENARIO(a_cloned_session_that_has_moved_does_not_outrank_its_replica)
     resume_at_clone(A);
 }
 
+/* A restarted broker would keep its copy of a session because its Lamport clock was ahead, although
+ * the client is connected to another broker.  The client would later get messages again. */
+SCENARIO(a_restored_session_yields_to_a_connection_with_a_lower_stamp)
+{
+    start_cluster(2);
+    struct actor *lamp = lamp_at(A, 3600);
+    net_isolate(1 << A);
+    for (int i = 0; i < 50; i++) { /* each connection advances the clock, but stores nothing */
+        vanishes(lamp);
+        reconnects(lamp, A, "present=1");
+    }
+    world_run_for(2000);
+    machine_cut_power(A);
+    reconnects(lamp, B, "present=1");
+    post(B, "meanwhile");
+    net_heal_all();
+    start_broker(A);
+    await_cluster();
+    world_run_for(2000);
+    reconnects(lamp, A, "present=1");
+    post(B, "later");
+    expect_text(payloads(lamp), "meanwhile later");
+}
+
 SCENARIOS_MAIN

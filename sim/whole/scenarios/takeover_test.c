@@ -235,4 +235,50 @@ SCENARIO(a_session_moves_while_two_dials_cross)
     }
 }
 
+/* The member of a share would lose its session if it leaves a broker that has just started, and
+ * that has yet to tell its peers about the share. */
+SCENARIO(a_member_leaves_a_broker_that_has_just_started)
+{
+    start_cluster(2);
+    struct actor *member = connects(A, "client=member expiry=3600");
+    subscribes(member, "filter=$share/g/t qos=1");
+    for (uint32_t after_ms = 0; after_ms <= 1000; after_ms = 3 * after_ms + 10) {
+        world_run_for(2000);
+        machine_kill(A);
+        start_broker(A);
+        world_run_for(after_ms);
+        reconnects(member, B, "present=1");
+        post(B, "job");
+        accepts(member, "payload=job");
+        world_run_for(100);
+        reconnects(member, A, "present=1");
+    }
+}
+
+/* A broker that has just started would give a client a new session, which misses messages, although
+ * it cannot know yet whether the client has one.  Or it would refuse the other clients too. */
+SCENARIO(a_broker_that_is_catching_up_makes_no_lasting_session)
+{
+    start_cluster(2);
+    struct actor *known = connects(B, "client=known version=4");
+    subscribes(known, "filter=t qos=1");
+    stop_broker(B);
+    struct actor *writer = connects(A, "client=writer clean");
+    for (int i = 0; i < 30; i++)
+        publishes(writer, "topic=backlog payload=x pad=200000 qos=1");
+    net_delay(A, B, 300);
+    start_broker(B);
+
+    struct actor *unknown = dials(B, "client=unknown version=4");
+    struct actor *clean   = dials(B, "client=clean version=4 clean");
+    reconnects(known, B, NULL);
+    receives(unknown, "CONNACK reason=3");
+    is_disconnected(unknown);
+    receives(clean, "CONNACK present=0 reason=0");
+    receives(known, "CONNACK present=1 reason=0");
+    expect_http(503, B, "GET /readyz", "");
+    await_cluster();
+    reconnects(unknown, B, "present=0");
+}
+
 SCENARIOS_MAIN

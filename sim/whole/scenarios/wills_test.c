@@ -473,6 +473,43 @@ cut_until_the_false_will(void)
     expect_within(PATIENCE_MS, is_text(retained(B, "state"), "offline"));
 }
 
+/* A device that has died while its broker was unreachable would have no will, or its broker would
+ * send the will again when it is back. */
+SCENARIO(a_broker_that_was_taken_for_dead_does_not_repeat_a_will)
+{
+    start_cluster(3);
+    struct actor *board = board_connects(C);
+    struct actor *lamp  = connects(A, LAMP " clean");
+    world_run_for(2000);
+    machine_pause(A);
+    world_run_for(20000);
+    expect_text(payloads(board), "offline");
+    closes(lamp);
+    machine_resume(A);
+    world_run_for(20000);
+    expect_text(payloads(board), "offline");
+}
+
+/* A device that has crossed a cut would stay "offline" there, because its former broker has sent
+ * the will of the old connection. */
+SCENARIO(the_will_of_an_older_connection_is_corrected)
+{
+    start_cluster(2);
+    struct actor *board = board_connects(B);
+    struct actor *old   = lamp_connects(A, "clean");
+    world_run_for(2000);
+    net_isolate(1u << A);
+    publishes(connects(B, LAMP " clean"), "topic=state payload=back qos=1 retain");
+    closes(old);
+    world_run_for(2000);
+    forgets_payloads(board);
+    net_heal_all();
+    expect_within(PATIENCE_MS, is_text(last_word(stored(B, "state")), "back") && *payloads(board));
+    world_run_for(2000);
+    expect_text(payloads(board), "offline back");
+    expect_state("back");
+}
+
 /* A device that was connected all the time would stay "offline" after a cut, or raise an alarm at
  * its own broker. */
 SCENARIO(the_birth_follows_a_false_will)

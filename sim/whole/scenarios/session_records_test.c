@@ -1,0 +1,335 @@
+/* The records of sessions reach the other brokers in time, and a broker trusts none blindly. */
+#include "sim/whole/scenarios/kit.h"
+
+#include "base/limits.h"
+
+#include <time.h>
+
+static struct actor *
+lamp_at_a(void)
+{
+    struct actor *lamp = connects(A, "client=lamp expiry=3600");
+    subscribes(lamp, "filter=t qos=1");
+    world_run_for(2000);
+    return lamp;
+}
+
+static void
+post(uint32_t broker, const char *topic)
+{
+    expect_http(201, broker, text_of("POST /topics/%s", topic), topic);
+}
+
+static void
+crash_and_restart_a(void)
+{
+    machine_kill(A);
+    start_broker(A);
+}
+
+/* Kills A, so that B has only the records and the checkpoint from which to resume the session. */
+static void
+expect_at_b_after_crash(struct actor *lamp, const char *expected)
+{
+    machine_kill(A);
+    forgets_payloads(lamp);
+    reconnects(lamp, B, "present=1");
+    acknowledges(lamp, true);
+    world_run_for(1000);
+    expect_text(payloads(lamp), expected);
+}
+
+/* ---- records that are late ---- */
+
+/* A subscription that its client has dropped would return at another broker, because its broker
+ * crashed before it could publish that.  Or one that the client has made again would be lost. */
+SCENARIO(a_dropped_subscription_is_published_after_a_crash)
+{
+    start_cluster(2);
+    struct actor *lamp = lamp_at_a();
+    subscribes(lamp, "filter=u qos=1");
+    older_broker_links(A, STR(""));
+    sends(lamp, "UNSUBSCRIBE filter=t filter=u");
+    receives(lamp, "UNSUBACK");
+    subscribes(lamp, "filter=u qos=1");
+    world_run_for(1000);
+    expect_text(query(B, "SELECT count(*) FROM records WHERE key LIKE 'mqtt/%%/%%/%%'"), "2");
+    crash_and_restart_a();
+    world_run_for(30000);
+    post(B, "t");
+    post(B, "u");
+    expect_at_b_after_crash(lamp, "u");
+}
+
+/* A session that its client has ended would return at another broker for the same reason, or each
+ * later start would publish its end again. */
+SCENARIO(the_end_of_a_session_is_published_once_after_a_crash)
+{
+    static const char ends[] =
+        "SELECT count(*) FROM messages WHERE headers LIKE 'record-ends: mqtt/%%'";
+    start_cluster(2);
+    struct actor *lamp = lamp_at_a();
+    older_broker_links(A, STR(""));
+    connects(A, "client=lamp clean");
+    world_run_for(1000);
+    expect_text(query(B, ends), "0");
+    crash_and_restart_a();
+    world_run_for(30000);
+    crash_and_restart_a();
+    world_run_for(10000);
+    expect_text(query(B, ends), "1");
+    machine_kill(A);
+    reconnects(lamp, B, "present=0");
+}
+
+/* A client would miss messages because its broker crashed before it could publish where the client
+ * had left, and announced later checkpoints after its restart.  Its session would never expire. */
+SCENARIO(a_start_publishes_where_clients_have_left)
+{
+    start_cluster(2);
+    struct actor *brief = connects(A, "client=brief expiry=20");
+    subscribes(brief, "filter=t qos=1");
+    struct actor *lamp = lamp_at_a();
+    older_broker_links(A, STR(""));
+    disconnects(lamp);
+    disconnects(brief);
+    post(A, "t");
+    world_run_for(2000);
+    crash_and_restart_a();
+    subscribes(connects(A, "client=other clean expiry=3600"), "filter=u qos=1");
+    world_run_for(10000);
+    expect_at_b_after_crash(lamp, "t");
+    world_run_for(21000);
+    reconnects(brief, B, "present=0");
+}
+
+/* A client that lags would miss messages because its broker restarted, and announced a checkpoint
+ * before it had published the client's cursor. */
+SCENARIO(a_start_announces_no_checkpoint_beyond_a_lagging_client)
+{
+    start_cluster(2);
+    for (uint32_t lifetime_ms = 0; lifetime_ms < 5000; lifetime_ms = 10 * lifetime_ms + 4) {
+        struct actor *lamp = connects(A, "client=lamp%u expiry=3600", lifetime_ms);
+        subscribes(lamp, "filter=t qos=1");
+        world_run_for(2000);
+        post(A, "t");
+        receives(lamp, "PUBLISH payload=t");
+        crash_and_restart_a();
+        subscribes(connects(A, "client=other clean expiry=3600"), "filter=u qos=1");
+        world_run_for(lifetime_ms);
+        expect_at_b_after_crash(lamp, "t");
+        start_broker(A);
+        await_cluster();
+    }
+}
+
+/* A client that has left would miss a message, because the checkpoint has passed its position while
+ * the record with its cursor was postponed. */
+SCENARIO(the_checkpoint_waits_for_the_cursor_of_a_client_that_has_left)
+{
+    start_cluster(2);
+    struct actor *lamp = lamp_at_a();
+    subscribes(connects(A, "client=other expiry=3600"), "filter=u qos=1");
+    older_broker_links(A, STR(""));
+    disconnects(lamp);
+    post(A, "t");
+    world_run_for(3000);
+    expect_at_b_after_crash(lamp, "t");
+}
+
+static void
+leave_a_slow_disk(bool moves)
+{
+    start_cluster(3);
+    struct actor *lamp = lamp_at_a();
+    subscribes(connects(A, "client=other expiry=3600"), "filter=u qos=1");
+    post(A, "t");
+    receives(lamp, "PUBLISH payload=t");
+    disk_set_slow(A, 20000, 0);
+    for (int i = 0; i < 8; i++) { /* these fill the batches that may be in flight */
+        http_begin(A, "POST /topics/noise", "keeps the disk of A busy");
+        world_run_for(3);
+    }
+    if (moves) {
+        reconnects(lamp, C, NULL);
+        world_run_for(10);
+        machine_kill(C);
+    }
+    resets(lamp);
+    world_run_for(5000);
+    expect_at_b_after_crash(lamp, "t");
+}
+
+/* A client that has left would miss a message, because the checkpoint has passed its position while
+ * the record with its cursor waited for a slow disk. */
+SCENARIO(the_checkpoint_waits_for_a_slow_disk)
+{
+    leave_a_slow_disk(false);
+}
+
+/* The same would happen to a client that has moved to a broker that dies too. */
+SCENARIO(the_checkpoint_waits_for_a_slow_disk_after_a_move)
+{
+    leave_a_slow_disk(true);
+}
+
+/* A client would lack a new subscription at another broker, or keep a dropped one, because the disk
+ * of its broker was full for a moment. */
+SCENARIO(records_that_a_full_disk_has_refused_are_written_again)
+{
+    start_cluster(2);
+    struct actor *lamp = lamp_at_a();
+    post(A, "u");
+    disk_set_full(A, true);
+    sends(lamp, "SUBSCRIBE filter=u qos=1");
+    sends(lamp, "UNSUBSCRIBE filter=t");
+    world_run_for(100);
+    resets(lamp);
+    world_run_for(100);
+    disk_set_full(A, false);
+    world_run_for(2000);
+    post(B, "t");
+    post(B, "u");
+    world_run_for(100);
+    expect_at_b_after_crash(lamp, "u");
+}
+
+/* ---- many records at once ---- */
+
+enum { CROWD = 500 };
+
+/* Lets a crowd of clients leave at the same moment, so that each needs a new record. */
+static void
+crowd_leaves(void)
+{
+    static struct actor *crowd[CROWD];
+    for (int i = 0; i < CROWD; i++)
+        crowd[i] = dials(A, "client=crowd%d expiry=3600", i);
+    world_run_for(1000);
+    for (int i = 0; i < CROWD; i++) {
+        receives(crowd[i], "CONNACK reason=0");
+        resets(crowd[i]);
+    }
+}
+
+/* Publishes would wait for the records of all clients that arrive or leave at once. */
+SCENARIO(records_are_published_in_small_groups)
+{
+    start_cluster(2);
+    crowd_leaves();
+    world_run_for(100);
+    expect_text(query(A, "SELECT count(*) FROM records WHERE body LIKE '%%\"cursor\"%%'"),
+                text_of("%d", CROWD));
+    expect_text(query(A, "SELECT max(n) <= 128 FROM (SELECT count(*) AS n FROM promises AS a,"
+                         " promises AS b WHERE b.wall_ms - a.wall_ms BETWEEN 0 AND 7"
+                         " GROUP BY a.key)"),
+                "1");
+}
+
+/* SUBACK would run far ahead of its record while the records of a crowd wait.  If the broker dies
+ * then, the next one knows nothing of a session that its client relies on. */
+SCENARIO(a_new_subscription_does_not_wait_behind_other_records)
+{
+    start_cluster(2);
+    crowd_leaves();
+    world_run_for(1);
+    struct actor *lamp = connects(A, "client=lamp expiry=3600");
+    subscribes(lamp, "filter=t qos=1");
+    world_run_for(3);
+    machine_kill(A);
+    post(B, "t");
+    expect_at_b_after_crash(lamp, "t");
+}
+
+/* A broker would need minutes to start after thousands of its clients have moved, or would publish
+ * records for their sessions.  A start that is linear costs a small part of the moves. */
+SCENARIO(sessions_that_have_moved_cost_a_start_little)
+{
+    enum { WAVES = 4 };
+    static const char    newest[] = "SELECT max(lamport) FROM promises WHERE key LIKE 'mqtt/%%'";
+    static struct actor *crowd[CROWD];
+    start_cluster(2);
+    disconnects(lamp_at_a());
+    clock_t began = clock();
+    for (int wave = 0; wave < WAVES; wave++) {
+        for (int i = 0; i < CROWD; i++) {
+            crowd[i] = dials(A, "client=crowd%d expiry=3600", wave * CROWD + i);
+            sends(crowd[i], "SUBSCRIBE filter=a filter=b filter=c filter=d filter=e qos=1");
+        }
+        world_run_for(500);
+        for (int i = 0; i < CROWD; i++)
+            reconnects(crowd[i], B, NULL);
+        world_run_for(500);
+        for (int i = 0; i < CROWD; i++) {
+            receives(crowd[i], "CONNACK present=1");
+            resets(crowd[i]);
+        }
+    }
+    world_run_for(3000);
+    clock_t     moves  = clock() - began;
+    const char *before = query(B, newest);
+
+    began = clock();
+    crash_and_restart_a();
+    await_cluster();
+    expect_that(clock() - began < moves / 4);
+    world_run_for(2000);
+    expect_text(query(B, newest), before);
+}
+
+/* ---- records that make no sense ---- */
+
+/* An invalid record would make the broker access memory beyond a filter or a packet, or would give
+ * a client the brokers' own topics. */
+SCENARIO(senseless_filters_are_left_out)
+{
+    const char *deep = "";
+    for (int i = 0; i < 40; i++)
+        deep = text_of("%s+/", deep);
+    const char *const bodies[] = {"{\"filter\":\"a/#/b\"}",
+                                  "{\"filter\":\"$share/g\"}",
+                                  "{\"filter\":\"$share/+/a\"}",
+                                  "{\"filter\":\"$hearsay/records\"}",
+                                  "{\"filter\":\"b\",\"id\":4294967295,\"qos\":3}",
+                                  text_of("{\"filter\":\"%s\"}", deep),
+                                  "{\"filter\":\"a\",\"id\":268435455,\"qos\":2}"};
+    start_cluster(2);
+    struct actor *lamp = connects(A, "client=lamp expiry=3600");
+    for (size_t i = 0; i < sizeof bodies / sizeof *bodies; i++)
+        subscribes(lamp, "filter=forged%zu qos=1", i);
+    world_run_for(1000);
+    machine_kill(A);
+    stop_broker(B);
+    for (size_t i = 0; i < sizeof bodies / sizeof *bodies; i++)
+        disk_forge_record(B, text_of("forged%zu", i), bodies[i]);
+    start_broker(B);
+
+    reconnects(lamp, B, "present=1");
+    struct request *r = expect_http(200, B, "GET /sessions?client=lamp", "");
+    expect_text(member_of(r, "sessions.0.first_filters"), "[\"a\"]");
+    publishes(connects(B, "clean"), "topic=a payload=x qos=2");
+    accepts(lamp, "payload=x qos=2 subscription_id=268435455");
+}
+
+/* An invalid will in the record of a dead broker would crash each broker that tries to send it. */
+SCENARIO(a_senseless_will_is_not_sent)
+{
+    const char *const headers[] = {"a\\u0001b\\n", text_of("%0*d", HEADERS_BYTES_MAX + 1, 0),
+                                   "meta-a: b\\n"};
+    start_cluster(2);
+    for (int i = 0; i < 3; i++)
+        connects(A, "client=forged%d will_topic=will will_payload=true", i);
+    world_run_for(1000);
+    machine_kill(A);
+    stop_broker(B);
+    for (int i = 0; i < 3; i++)
+        disk_forge_record(
+            B, text_of("forged%d", i),
+            text_of("{\"client\":\"x\",\"topic\":\"will\",\"headers\":\"%s\",\"body\":\"YQ==\"}",
+                    headers[i]));
+    start_broker(B);
+    world_run_for(30000);
+    expect_text(stored(B, "will"), "a");
+}
+
+SCENARIOS_MAIN
