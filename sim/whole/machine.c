@@ -27,6 +27,8 @@ static struct broker_life {
     uint32_t start_count;
     bool     is_stopping, is_listening;
     bool     cuts_power; /* at its kill point */
+
+    struct server *server; /* valid while it listens */
 } lives[WORLD_BROKERS_MAX];
 
 static uint32_t address_count;
@@ -136,6 +138,7 @@ run_broker(void *ctx)
         tracef(TRACE_ERROR, "%.*s", STR_ARG(buf_str(&problem)));
         process_exit(EXIT_FAILURE);
     }
+    lives[m->number].server       = server;
     lives[m->number].is_listening = true;
     tracef(TRACE_INFO, "listening on 10.0.0.%u", m->address - BROKER_NETWORK);
     for (enum incident_kind kind = INCIDENT_STOP; kind <= INCIDENT_POWER_CUT; kind++)
@@ -361,6 +364,13 @@ bool
 machine_is_listening(uint32_t broker)
 {
     return machine_state(broker) == MACHINE_RUNNING && lives[broker].is_listening;
+}
+
+struct server *
+machine_server(uint32_t broker)
+{
+    CHECK(machine_is_listening(broker));
+    return lives[broker].server;
 }
 
 uint32_t

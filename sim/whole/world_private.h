@@ -36,6 +36,8 @@ void machines_open(void);
 /* `on_down` is called when the process of a broker has ended.  It must not start the broker. */
 void machines_watch(void (*on_down)(uint32_t broker));
 bool machine_is_listening(uint32_t broker);
+/* For a scenario that needs a state which would cost too much to reach.  The broker must listen. */
+struct server *machine_server(uint32_t broker);
 
 /* ---- incident.c ---- */
 

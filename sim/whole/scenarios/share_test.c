@@ -1,6 +1,9 @@
 /* Shared subscriptions while their members and brokers come and go. */
 #include "sim/whole/scenarios/kit.h"
 
+#include "front/mqtt/mqtt.h"
+#include "sim/whole/world_private.h"
+
 #include <stdlib.h>
 #include <string.h>
 
@@ -730,6 +733,29 @@ SCENARIO(a_former_member_leaves_with_a_qos1_message_in_flight)
     acknowledges(former, true);
     world_run_for(2000);
     expect_text(payloads(former), "");
+}
+
+/* Shares that outlive their members would fill the broker's memory.  Or the limit would keep a
+ * client from a share that exists, or from a new one when there is room again. */
+SCENARIO(a_share_beyond_the_limit_is_refused)
+{
+    start_cluster(2);
+    struct map   *shares = &server_mqtt(machine_server(A))->shares;
+    struct actor *member = connects(A, "client=member");
+    subscribes(member, "filter=$share/old/t qos=1");
+    sends(member, "UNSUBSCRIBE filter=$share/old/t");
+    receives(member, "UNSUBACK reason=0");
+    expect_number(shares->count, 1);
+
+    shares->count = SUBSCRIBED_FILTERS_MAX; /* so many real shares would need too much memory */
+    sends(member, "SUBSCRIBE filter=$share/new/t qos=1");
+    receives(member, "SUBACK reason=0x97");
+    sends(member, "SUBSCRIBE filter=$share/old/t qos=1");
+    receives(member, "SUBACK reason=1");
+
+    shares->count = 1;
+    sends(member, "SUBSCRIBE filter=$share/new/t qos=1");
+    receives(member, "SUBACK reason=1");
 }
 
 SCENARIOS_MAIN
