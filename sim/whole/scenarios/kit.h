@@ -103,6 +103,9 @@ struct older_broker;
  * handover that has this body. */
 struct older_broker *older_broker_links(uint32_t broker, struct str session);
 bool                 older_broker_is_linked(const struct older_broker *o);
+/* Returns how many messages, records included, the broker's checkpoints have passed so far.  Only a
+ * peer with a `session` gets checkpoints. */
+uint64_t older_broker_checkpoint(const struct older_broker *o);
 
 /* ---- MQTT clients ----
  *

@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "codec/wire.h"
+#include "core/types/vector.h"
 
 struct older_broker {
     struct line        *line;
@@ -10,6 +11,7 @@ struct older_broker {
     struct wire_scratch scratch;
     bool                has_read_http;
     struct str          session; /* the body of its handover; empty if it answers no TAKE */
+    struct vector       checkpoint;
 };
 
 static void
@@ -38,6 +40,8 @@ on_bytes(void *older, struct str bytes)
                                           .give = {.route = {f.take.route.from, f.take.route.to, 0},
                                                    .id    = f.take.id,
                                                    .what  = what}});
+        for (uint32_t i = 0; f.kind == FRAME_PLACE && f.place.nonce == 0 && i < f.place.count; i++)
+            CHECK(vector_raise(&o->checkpoint, f.place.seen[i]) == ERR_OK);
         buf_consume(&o->input, used);
     }
 }
@@ -62,6 +66,7 @@ older_broker_links(uint32_t broker, struct str session)
     f.hello.nonce        = 7;
     f.hello.capabilities = CAN_PART | CAN_USERS | (session.n > 0 ? CAN_RECORDS | CAN_TAKE : 0);
     buf_init(&o->input, 0);
+    vector_init(&o->checkpoint);
     o->session = session;
     o->line    = line_open(SITE_OUTSIDE, broker, &events, o);
     line_send(o->line, str_of(text_of("GET /peer HTTP/1.1\r\nHost: %s\r\nConnection: Upgrade\r\n"
@@ -76,4 +81,13 @@ bool
 older_broker_is_linked(const struct older_broker *o)
 {
     return o->line != NULL;
+}
+
+uint64_t
+older_broker_checkpoint(const struct older_broker *o)
+{
+    uint64_t count = 0;
+    for (uint32_t i = 0; i < o->checkpoint.count; i++)
+        count += o->checkpoint.at[i].seq;
+    return count;
 }

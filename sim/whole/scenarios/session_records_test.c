@@ -3,6 +3,7 @@
 
 #include "base/limits.h"
 
+#include <stdlib.h>
 #include <time.h>
 
 static struct actor *
@@ -121,6 +122,27 @@ SCENARIO(a_start_announces_no_checkpoint_beyond_a_lagging_client)
         start_broker(A);
         await_cluster();
     }
+}
+
+/* A peer would get such a checkpoint.  The scenario above cannot notice that, because the client's
+ * record names the former process, whose checkpoints alone apply to it. */
+SCENARIO(a_start_sends_no_checkpoint_ahead_of_the_cursors)
+{
+    start_cluster(2);
+    struct actor *lamp = lamp_at_a();
+    uint64_t      read = strtoull(query(A, "SELECT count(*) FROM messages"), NULL, 10);
+    post(A, "t");
+    receives(lamp, "PUBLISH payload=t");
+    machine_pause(B); /* A publishes no cursor while it waits for B */
+    crash_and_restart_a();
+    struct older_broker *peer = older_broker_links(A, STR("unused"));
+    world_run_for(1000);
+    expect_text(query(A, "SELECT count(*) FROM records WHERE body LIKE '%%\"cursor\"%%'"), "0");
+    expect_that(older_broker_checkpoint(peer) <= read);
+
+    machine_resume(B);
+    expect_within(PATIENCE_MS, older_broker_checkpoint(peer) > read);
+    expect_text(query(A, "SELECT count(*) FROM records WHERE body LIKE '%%\"cursor\"%%'"), "1");
 }
 
 /* A client that has left would miss a message, because the checkpoint has passed its position while
