@@ -4,6 +4,9 @@ import base64
 import hashlib
 import json
 
+import pytest
+
+import nats
 from browser_page import Page
 from cluster import hearsay, wait_for
 from terminal import Terminal
@@ -51,11 +54,16 @@ def test_import_admits_strangers_only_when_asked(broker, tmp_path):
     assert rights() == [[], ["news/%c"]]
 
 
-def test_a_client_id_rule_is_warned_of(broker, tmp_path):
+def test_a_client_id_rule_is_warned_of(broker):
     # Broken if an operator believes that %c keeps the devices of one user apart.
     assert CLIENT_ID_WARNING in works("user", "add", "lamp", "--subscribe", "lamps/%c", *admin(broker)).stderr
     assert CLIENT_ID_WARNING in works("user", "set", "lamp", "--publish", "lamps/%c", *admin(broker)).stderr
     assert CLIENT_ID_WARNING not in works("user", "set", "lamp", "--subscribe", "lamps/%u", *admin(broker)).stderr
+
+
+@pytest.mark.skipif(not nats.IS_INSTALLED, reason=nats.MISSING)
+def test_a_client_id_rule_in_the_file_is_warned_of(tmp_path):
+    # Broken if only the command warns of %c. The engine jetstream also has users in its file.
     for rule, warns in (("%c", True), ("%u", False)):
         (tmp_path / "conf").write_text(f'engine = jetstream\nnats = nats://127.0.0.1:1\n[user "lamp"]\nsubscribe = lamps/{rule}\n')
         done = hearsay("broker", "--check-config", "--config", "conf", cwd=tmp_path)
