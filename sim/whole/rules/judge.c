@@ -89,7 +89,8 @@ judge_has_true_time(const struct judge *j, const struct copy *c)
     return !timeline_began(j->timeline, CLOCK_STEPS, 1u << c->origin, 0, NEVER);
 }
 
-/* Did the broker crash before it had run for `bound_ms` from `from` on?  A pause does not count. */
+/* Did the broker crash before it had run for `bound_ms` from `from` on?  A pause does not count.
+ * A backup is the disk that a crash would have left, so restoring it is a crash at its time. */
 static bool
 crashed_within(const struct judge *j, uint32_t broker, int64_t from, int64_t bound_ms)
 {
@@ -98,6 +99,10 @@ crashed_within(const struct judge *j, uint32_t broker, int64_t from, int64_t bou
         if (i->kind == INCIDENT_PAUSE && i->broker == broker && i->ended_ms != WORLD_NEVER &&
             (int64_t)i->began_ms >= from && (int64_t)i->began_ms <= to)
             to += (int64_t)(i->ended_ms - i->began_ms);
+    EACH_ROW(incident, i, j->history, incidents)
+        if (i->kind == INCIDENT_OLD_DISK && i->other == broker && i->amount >= from &&
+            i->amount <= to)
+            return true;
     return timeline_began(j->timeline, CRASHES, 1u << broker, from, to);
 }
 

@@ -287,6 +287,31 @@ lose_disk_later(void)
 }
 
 static void
+restore_backup(int64_t made_at)
+{
+    add_fault(INCIDENT_STOP, A, T + 8000, T + 9000);
+    history_add_incident(h, &(struct incident){.kind     = INCIDENT_OLD_DISK,
+                                               .broker   = A,
+                                               .other    = A,
+                                               .amount   = made_at,
+                                               .began_ms = T + 8500,
+                                               .ended_ms = T + 8500,
+                                               .down_ms  = T + 8500});
+}
+
+static void
+restore_backup_of_that_moment(void)
+{
+    restore_backup(T + 20);
+}
+
+static void
+restore_later_backup(void)
+{
+    restore_backup(T + 3000);
+}
+
+static void
 lose_disk_later_without_peer(void)
 {
     lose_disk_later();
@@ -1254,6 +1279,9 @@ static const struct damage damages[] = {
     EXCUSED(will_is_repeated_by_its_broker, will_is_sent_once, cut_with_retention,
             will_repairs_state),
     NOT_EXCUSED(will_is_repeated_by_its_broker, will_is_sent_once, set_retention),
+    EXCUSED(will_is_repeated_by_its_broker, will_is_sent_once, restore_backup_of_that_moment,
+            will_sent_by_two),
+    NOT_EXCUSED(will_is_repeated_by_its_broker, will_is_sent_once, restore_later_backup),
     EXCUSED(will_follows_fetched_state, will_is_sent_once, stop_peer_for_long, will_repairs_state),
     NOT_EXCUSED(states_differ, states_are_equal, flip_bit_with_retention),
     NOT_EXCUSED(old_state_is_missing, states_are_equal, flip_bit),
