@@ -395,7 +395,7 @@ def test_a_will_is_of_the_user_who_left_it(broker):
                properties=properties("CONNECT", SessionExpiryInterval=100)).drop()
     leave("writer", SECRET["writer"], "of writer")
     Client(broker, "same", login=("admin", SECRET["admin"])).close()
-    wait_for(lambda: is_stored(broker, "a/will", "of writer"), 3)
+    wait_for(lambda: is_stored(broker, "a/will", "of writer"))
     leave("guest", "guest", "of guest")
     assert change(broker, "guest", publish=[]).status == 200
     Client(broker, "same", login=("admin", SECRET["admin"])).close()
@@ -687,7 +687,7 @@ def test_changes_on_both_sides_of_a_cut(cluster):
     one, two = cluster.make(2)
     cluster.wait_linked()
     add_users(one)
-    wait_for(lambda: may_read(two, "reader"), 1)
+    wait_for(lambda: may_read(two, "reader"))
     two.stop()
     assert change(one, "reader", subscribe=["b/#"]).status == 200
     assert change(one, "all", "DELETE").status == 200

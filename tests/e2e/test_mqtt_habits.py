@@ -101,7 +101,7 @@ def test_which_ends_send_the_will(broker, end, is_sent):
         while got[-1] != "last":
             got.append(reader.next().topic)
         if is_sent and got == ["last"]:
-            got.append(reader.next(2).topic)
+            got.append(reader.next().topic)
         assert ("state" in got) == is_sent
 
 

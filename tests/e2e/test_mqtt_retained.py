@@ -6,18 +6,18 @@ import pytest
 from paho.mqtt.subscribeoptions import SubscribeOptions
 
 from cluster import wait_for
-from mqtt import V5, V311, Client, Wire, packet, properties, subscribe, text
+from mqtt import V5, V311, WAIT, Client, Wire, packet, properties, subscribe, text
 from test_retained import RETAIN, retained
 
 QUIET_S = 0.3
 
 
-def all_got(client, timeout=QUIET_S):
-    """What came by now, and until nothing comes: (topic, payload, retain)."""
+def all_got(client, count=0, timeout=QUIET_S):
+    """Waits for `count` messages, and reads on until nothing comes: (topic, payload, retain)."""
     got = []
     while True:
         try:
-            m = client.next(timeout)
+            m = client.next(WAIT if len(got) < count else timeout)
         except queue.Empty:
             return got
         got.append((m.topic, m.payload.decode(), m.retain))
@@ -34,12 +34,12 @@ def test_who_comes_later_is_told_the_state(broker, version):
         device.publish("home/lamp", "plain")
         broker.publish("home/web", "yes", headers=RETAIN)
         want = [("home/lamp", "on"), ("home/door", "open"), ("home/door", ""), ("home/lamp", "plain"), ("home/web", "yes")]
-        assert all_got(early) == [(*m, False) for m in want]
+        assert all_got(early, len(want)) == [(*m, False) for m in want]
         with Client(broker, version=version) as late:
             late.subscribe("home/#", 1)
-            assert all_got(late) == [("home/lamp", "on", True), ("home/web", "yes", True)]
+            assert all_got(late, 2) == [("home/lamp", "on", True), ("home/web", "yes", True)]
             device.publish("home/lamp", "off", retain=True)
-            assert all_got(late) == [("home/lamp", "off", False)]
+            assert all_got(late, 1) == [("home/lamp", "off", False)]
     assert retained(broker) == {"home/lamp": "off", "home/web": "yes"}
 
 
@@ -51,12 +51,12 @@ def test_retain_handling_and_as_published(broker):
         state = [("t", "state", True)]
         for handling, want in ((2, []), (0, state), (1, []), (0, state)):
             c.paho.subscribe("t", options=options[handling])
-            assert all_got(c) == want, handling
+            assert all_got(c, len(want)) == want, handling
         c.paho.unsubscribe("t")
         c.paho.subscribe("t", options=options[1])
-        assert all_got(c) == state
+        assert all_got(c, 1) == state
         c.publish("t", "new", retain=True)
-        assert all_got(c) == [("t", "new", True)]
+        assert all_got(c, 1) == [("t", "new", True)]
 
 
 def test_identifiers_expiry_and_qos(broker):
@@ -73,10 +73,10 @@ def test_identifiers_expiry_and_qos(broker):
         assert 90 <= b.properties.MessageExpiryInterval <= 100
 
 
-def is_sent(broker, topic):
+def is_sent(broker, topic, count=0):
     with Client(broker) as c:
         c.subscribe(topic)
-        return all_got(c, 0.1)
+        return all_got(c, count, 0.1)
 
 
 def test_a_state_never_comes_behind_a_later_one(broker):
@@ -94,7 +94,7 @@ def test_a_state_never_comes_behind_a_later_one(broker):
     while thread.is_alive():
         with Client(broker) as c:
             c.subscribe("state", 1)
-            numbers = [int(m[1]) for m in all_got(c, 0.02)]
+            numbers = [int(m[1]) for m in all_got(c, timeout=0.02)]
             assert numbers == sorted(set(numbers))
     thread.join()
     assert last
@@ -154,7 +154,7 @@ def test_each_broker_of_a_cluster_and_after_a_kill(cluster):
     a.kill()
     a.start()
     for broker in (a, b):
-        assert is_sent(broker, "#") == [("lamp", "on", True)]
+        assert is_sent(broker, "#", 1) == [("lamp", "on", True)]
 
 
 def test_a_will_is_retained_even_where_nothing_is_stored(cluster):
