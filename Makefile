@@ -41,11 +41,12 @@ LDFLAGS  += -fsanitize=thread
 endif
 ifneq ($(COVER),)
 ALLFLAGS := $(filter-out -O2 -D_FORTIFY_SOURCE=2,$(ALLFLAGS)) -O0 --coverage
-LDFLAGS  += --coverage
+# sim/whole/verdict.c calls this function, if the program has it.
+LDFLAGS  += --coverage -Wl,--undefined=__gcov_dump
 endif
 
 # Not optimized, tests are compiled in a fifth of the time.
-$(BUILD)/%_test.o: ALLFLAGS := $(filter-out -O2 -D_FORTIFY_SOURCE=2,$(ALLFLAGS))
+$(BUILD)/%_test.o: ALLFLAGS := $(filter-out -O2 -D_FORTIFY_SOURCE=2,$(ALLFLAGS)) -include tests/unit_file.h
 
 # At -Og, gcc cannot inline the functions that xxhash.h marks always_inline.
 ifneq ($(filter -Og,$(CFLAGS)),)
@@ -60,7 +61,10 @@ src_of    = $(filter-out %_test.c,$(foreach f,$(call parts_of,$(1)),$(call files
 obj_of    = $(patsubst %.c,$(BUILD)/%.o,$(call src_of,$(1)))
 FOLDERS   = base core codec store io server client load cli
 ARCHIVES  = $(patsubst %,$(BUILD)/lib%.a,base core codec store io server client load llhttp)
-TESTS     = $(patsubst %.c,$(BUILD)/%,$(foreach d,src sim tests/scenario tests/crash,$(call files_in,$(d),*_test.c)))
+# Each folder that has _test.c files gets one test program, such as build/src/core/log/tests.
+TEST_SOURCES := $(foreach d,src sim tests/scenario tests/crash bench,$(call files_in,$(d),*_test.c))
+programs_in   = $(patsubst %,$(BUILD)/%tests,$(filter $(1)/%,$(sort $(dir $(TEST_SOURCES)))))
+TESTS        := $(foreach d,sim tests src bench,$(call programs_in,$(d)))
 
 .DELETE_ON_ERROR:
 .PHONY: all help check golden test sim mutants tidy format bench fuzz clean
@@ -72,10 +76,7 @@ help:
 
 #: make                     build/hearsay and the archives
 #: make check               unit tests and the rules of the source tree
-#: make test                unit tests and golden scenarios
-#: make test-short          those that tests/long-units.txt does not name
-#: make test-scenarios      of the others, the simulated scenarios and the crash test
-#: make test-third THIRD=2  the short ones, and the first, second or last third of the others
+#: make test                unit tests and scenarios; ONLY='core/log|wills' selects them by a pattern
 #: make tidy                the rules of the source tree, and linters for new files
 #: make format              clang-format, in place
 #: make golden              rewrites the golden scenarios: read the difference before you commit it
@@ -83,7 +84,7 @@ help:
 #: make mutants             breaks the product in one place at a time; the simulator has to notice
 #: make mqtt-mutants        breaks statements of MQTT 5.0, one at a time; their tests have to notice
 #: make page-load T=300     what the page for browsers costs while 10,000 messages a second are published
-#: make fresh               ./run and ./test quick in a new Debian (root)
+#: make fresh               ./run and ./test in a new Debian (root)
 #: make clean               removes build/
 check: test tidy
 
@@ -154,46 +155,34 @@ $(BUILD)/libsim.a: $(patsubst %.c,$(BUILD)/%.o,$(filter-out %_test.c sim/main.c,
                      tests/scenario/story.c)
 	rm -f $@ && $(AR) rcs $@ $^
 
+$(foreach t,$(TESTS),$(eval $(t): $(patsubst %.c,$(BUILD)/%.o,$(wildcard $(t:$(BUILD)/%tests=%)*_test.c))))
+$(TESTS): $(BUILD)/tests/unit_main.o
+	$(CC) $(LDFLAGS) -o $@.new $(filter %.o,$^) $(TEST_LINK) $(TEST_WRAP:%=-Wl,--wrap=%) $(TEST_LIBS) && mv -f $@.new $@
+TEST_LINK = $(filter %.a,$^) $(LIBS)
+
 # A test links what its folder may know, and nothing else.
 lib_of = $(patsubst %,$(BUILD)/lib%.a,$(1))
-define tests_of
-$(patsubst %.c,$(BUILD)/%,$(filter-out sim/whole/%,$(call files_in,$(1),*_test.c))): %: %.o $(call lib_of,$(2))
-	$$(CC) $$(LDFLAGS) -o $$@ $$^ $$(LIBS) $$(TEST_LIBS)
-endef
-$(eval $(call tests_of,src/base,base))
-$(eval $(call tests_of,src/core,core base))
-$(eval $(call tests_of,src/codec,codec llhttp core base))
-$(eval $(call tests_of,src/store,store core base))
-$(eval $(call tests_of,src/io,io base))
-$(BUILD)/src/io/sock_test: TEST_LIBS += -Wl,--wrap=budget_is_spent
-$(eval $(call tests_of,src/server,server store io codec llhttp core base))
-$(eval $(call tests_of,src/front,server store io codec llhttp core base))
-$(eval $(call tests_of,src/client,client io codec llhttp base))
+$(call programs_in,src/base): $(call lib_of,base)
+$(call programs_in,src/core): $(call lib_of,core base)
+$(call programs_in,src/codec): $(call lib_of,codec llhttp core base)
+$(call programs_in,src/store): $(BUILD)/tests/store_kit.o $(call lib_of,store core base)
+$(call programs_in,src/io): $(call lib_of,io base)
+$(call programs_in,src/io): TEST_WRAP = budget_is_spent
+$(call programs_in,src/server) $(call programs_in,src/front): $(call lib_of,server store io codec llhttp core base)
+$(call programs_in,src/client): $(call lib_of,client io codec llhttp base)
+$(call programs_in,src/cli): $(call lib_of,cli client load io codec llhttp core base)
+$(BUILD)/sim/tests $(BUILD)/tests/scenario/tests: $(call lib_of,sim store codec llhttp core base)
 # The commands without main(), for their tests; the broker's needs the whole house.
 $(BUILD)/libcli.a: $(filter-out %/main.o %/broker.o,$(call obj_of,cli))
 	rm -f $@ && $(AR) rcs $@ $^
-$(eval $(call tests_of,src/cli,cli client load io codec llhttp core base))
-$(eval $(call tests_of,sim,sim store codec llhttp core base))
-$(eval $(call tests_of,tests/scenario,sim store codec llhttp core base))
 
-# The long ones begin first, so that no core is idle while the last of them runs.
-LONG_NAMES := $(shell grep -v '^\#' tests/long-units.txt)
-LONG_TESTS  = $(foreach name,$(LONG_NAMES),$(filter $(BUILD)/$(name),$(TESTS)))
-SHORT_TESTS = $(filter-out $(LONG_TESTS),$(TESTS))
+# LENGTH=short or long runs only the tests that tests/long-units.txt leaves out or names.
 test: $(TESTS)
-	tools/run-tests $(LONG_TESTS) $(SHORT_TESTS)
-
-test-short: $(SHORT_TESTS)
-	tools/run-tests $^
-# These are the long tests without those that sweep the store with faults or fill large files.
-test-scenarios: $(filter-out $(BUILD)/src/store/% %/failing_test,$(LONG_TESTS))
-	tools/run-tests $^
-test-third: $(TESTS)
-	tools/run-tests $$(printf '%s\n' $(LONG_TESTS) | sed -n '$(or $(THIRD),1)~3p') $(SHORT_TESTS)
+	tools/run-tests $(LENGTH:%=--%) $(if $(ONLY),--only '$(ONLY)') $^
 test-programs: $(TESTS)
-.PHONY: test-short test-scenarios test-third test-programs
+.PHONY: test-programs
 
-# ./run and ./test quick in a new Debian of its own, as root and as a user.
+# ./run and ./test in a new Debian of its own.
 fresh:
 	tests/fresh/run
 .PHONY: fresh
@@ -205,8 +194,7 @@ page-load: $(BUILD)/hearsay
 .PHONY: page-load
 
 # With TSAN=1: those of the folders that have threads.
-THREADED = $(filter $(BUILD)/src/io/% $(BUILD)/src/server/% $(BUILD)/src/front/% $(BUILD)/src/client/%,$(TESTS))
-threads: $(THREADED)
+threads: $(foreach f,io server front client,$(call programs_in,src/$(f)))
 	tools/run-tests $^
 .PHONY: threads
 
@@ -228,9 +216,8 @@ mqtt-mutants:
 .PHONY: mqtt-mutants
 
 # Rewrites the golden stories; read the difference before you commit it.
-GOLDEN_TESTS = $(patsubst %.c,$(BUILD)/%,$(shell grep -l story_ends tests/scenario/*_test.c))
-golden: $(GOLDEN_TESTS)
-	set -e; for t in $^; do GOLDEN=1 $$t; done
+golden: $(BUILD)/tests/scenario/tests
+	GOLDEN=1 tools/run-tests $<
 
 tidy: $(BUILD)/libbase.a $(BUILD)/libcore.a $(BUILD)/libcodec.a
 	tools/tidy $(BUILD)
@@ -244,4 +231,4 @@ format:
 clean:
 	rm -rf build
 
--include $(shell find $(BUILD) -type f -name '*.d' 2>/dev/null)
+-include $(shell find $(addprefix $(BUILD)/,src sim tests bench pic) $(ARM) $(FUZZ) -type f -name '*.d' 2>/dev/null)

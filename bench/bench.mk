@@ -13,11 +13,7 @@ $(addprefix $(BUILD)/bench/,bare lagging mqtt_load sink): %: %.o $(BUILD)/libloa
 DRIVERS = $(patsubst %.c,$(BUILD)/%.o,$(wildcard bench/driver*.c)) $(BUILD)/libload.a
 $(BUILD)/bench/generator: $(BUILD)/bench/generator.o $(DRIVERS)
 	$(CC) $(LDFLAGS) -o $@ $^ -lm
-# Run by make test, with the others.
-$(BUILD)/bench/generator_test: $(BUILD)/bench/generator_test.o $(DRIVERS)
-	$(CC) $(LDFLAGS) -o $@ $^ -lm -lcmocka
-TESTS += $(BUILD)/bench/generator_test
-test test-third test-programs: $(BUILD)/bench/generator_test
+$(BUILD)/bench/tests: $(DRIVERS)
 $(BUILD)/bench/append: $(BUILD)/bench/append.o $(BUILD)/libload.a
 	$(CC) $(LDFLAGS) -o $@ $^ -lm
 $(BUILD)/bench/workers: $(BUILD)/bench/workers.o $(BUILD)/libload.a
@@ -75,7 +71,7 @@ bench-hooks: $(BUILD)/hearsay
 .PHONY: bench-hooks
 
 #   make bench-groups          the memory that a long backlog and a stuck message take
-bench-groups: $(BUILD)/hearsay $(BUILD)/src/core/groups/groups_busy_test
+bench-groups: $(BUILD)/hearsay $(BUILD)/src/core/groups/tests
 	bench/groups --build $(BUILD)
 
 #   make bench-jetstream       brokers on NATS JetStream, beside clients of its own (tools/setup --nats)

@@ -1,6 +1,5 @@
 /* store_kit.h - what the tests of the store share: batches, a folder, and one face for
- * store_sqlite and store_mem.  It takes the place of pwrite64() and fdatasync(), so
- * include it in one file of a program. */
+ * store_sqlite and store_mem.  A program that includes it links store_kit.c. */
 #ifndef TESTS_STORE_KIT_H
 #define TESTS_STORE_KIT_H
 
@@ -29,36 +28,11 @@
 
 /* ---- the disk fails when told ---- */
 
-static int kit_writes_left = -1; /* writes that succeed before all fail; -1: none fails */
-static int kit_fsync_errno;      /* 0: it works */
-static int kit_fsyncs;
-static bool (*kit_refuses)(int fd, size_t n, off64_t at); /* that write: the disk is full */
-static int kit_dies_in; /* the process is killed at that write from now on; 0: it is not */
-
-ssize_t
-pwrite64(int fd, const void *p, size_t n, off64_t at)
-{
-    if (kit_dies_in > 0 && --kit_dies_in == 0)
-        kill(getpid(), SIGKILL);
-    if (kit_writes_left == 0 || (kit_refuses && kit_refuses(fd, n, at))) {
-        errno = ENOSPC;
-        return -1;
-    }
-    if (kit_writes_left > 0)
-        kit_writes_left--;
-    return pwritev(fd, &(struct iovec){(void *)(uintptr_t)p, n}, 1, at);
-}
-
-int
-fdatasync(int fd)
-{
-    kit_fsyncs++;
-    if (kit_fsync_errno != 0) {
-        errno = kit_fsync_errno;
-        return -1;
-    }
-    return (int)syscall(SYS_fdatasync, fd);
-}
+extern int kit_writes_left; /* writes that succeed before all fail; -1: none fails */
+extern int kit_fsync_errno; /* 0: it works */
+extern int kit_fsyncs;
+extern bool (*kit_refuses)(int fd, size_t n, off64_t at); /* that write: the disk is full */
+extern int kit_dies_in; /* the process is killed at that write from now on; 0: it is not */
 
 /* ---- what it says is not for whoever reads the outcome ---- */
 

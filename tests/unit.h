@@ -9,4 +9,8 @@
 
 #include <cmocka.h>
 
+/* Takes the place of cmocka's function that runs a group of tests; see unit_file.h. */
+int unit_run_group(const char *group, const struct CMUnitTest *tests, size_t count,
+                   CMFixtureFunction set_up, CMFixtureFunction tear_down);
+
 #endif

@@ -2,8 +2,7 @@
 # and char has no sign.  -Wconversion is an error here, so a 64-bit size that is cut down to 32 bits
 # fails.  No code is made, so the headers of this machine's libraries are enough.
 #
-# Without the compiler the check is skipped, unless MUST=1 is set.  PRODUCT_ONLY=1 leaves out the
-# tests, simulators, examples and benchmarks.
+# Without the compiler the check is skipped, unless MUST=1 is set.
 ARM_CC      ?= arm-linux-gnueabihf-gcc
 ARM          = $(BUILD)/arm32
 # OpenSSL keeps two of its headers in the folder of this machine's architecture.
@@ -11,10 +10,7 @@ HOST_ARCH   := $(shell $(CC) -print-multiarch 2>/dev/null)
 ARM_FLAGS    = $(LANGUAGE) $(INCLUDES) $(WARN) -Werror -fsyntax-only -DHAS_LIBNATS=$(NATS) \
                $(LLHTTP_CFLAGS) -idirafter /usr/include -idirafter /usr/include/$(HOST_ARCH)
 ARM_SOURCES  = $(call files_in,src,*.c) $(call files_in,sim,*.c) \
-               $(wildcard bench/*.c examples/*.c tests/scenario/*.c tests/crash/*.c tests/fuzz/*.c)
-ifneq ($(PRODUCT_ONLY),)
-ARM_SOURCES := $(filter-out %_test.c,$(filter src/%,$(ARM_SOURCES)))
-endif
+               $(wildcard bench/*.c examples/*.c tests/*.c tests/scenario/*.c tests/crash/*.c tests/fuzz/*.c)
 ARM_STAMPS   = $(ARM_SOURCES:%.c=$(ARM)/%.ok)
 
 $(ARM)/src/store/store_schema.ok: $(SCHEMA)
@@ -31,8 +27,8 @@ check-32: $(ARM_STAMPS)
 	@echo "1 passed, 0 failed"
 else
 check-32:
-	@echo "check-32: $(ARM_CC) is not installed; run tools/setup --tests, or set ARM_CC"
-	@echo "$(if $(filter 1,$(MUST)),0 passed$(comma) 1 failed,0 passed$(comma) 0 failed$(comma) 1 skipped)"
+	@echo "check-32: $(ARM_CC) is not installed; run tools/setup --ci, or set ARM_CC"
+	@echo "0 passed, $(if $(filter 1,$(MUST)),1,0) failed, $(if $(filter 1,$(MUST)),0,1) skipped"
 	@[ "$(MUST)" != 1 ]
 endif
 .PHONY: check-32

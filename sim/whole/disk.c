@@ -1,6 +1,7 @@
 /* disk.c - the faults of disks, and the checker's look at a database. */
 #include "sim/whole/world_private.h"
 
+#include "base/hash.h"
 #include "core/types/types_record.h"
 #include "sim/whole/os/fs.h"
 #include "sim/whole/os/os.h"
@@ -100,6 +101,14 @@ disk_open_database(uint32_t broker)
     CHECK(sqlite3_open_v2(path, &db, SQLITE_OPEN_READWRITE, NULL) == SQLITE_OK);
     sqlite3_exec(db, "PRAGMA temp_store = MEMORY", NULL, NULL, NULL);
     return db;
+}
+
+uint64_t
+disk_checksum(uint32_t broker)
+{
+    const struct fs_file *file = fs_find(os_machine(broker)->fs, DATABASE);
+    const struct fs_file *wal  = fs_find(os_machine(broker)->fs, DATABASE "-wal");
+    return (file ? hash64(buf_str(&file->bytes)) : 0) ^ (wal ? hash64(buf_str(&wal->bytes)) : 0);
 }
 
 bool

@@ -7,7 +7,7 @@ WHOLE    = $(BUILD)/sim/whole
 WHOLE_SOURCES := $(filter-out %_test.c sim/whole/main.c,$(call files_in,sim/whole,*.c))
 WHOLE_CALLS    = $(patsubst %.c,$(BUILD)/%.o,$(filter sim/whole/os/calls/%,$(WHOLE_SOURCES)))
 WHOLE_OBJECTS  = $(filter-out $(WHOLE_CALLS),$(WHOLE_SOURCES:%.c=$(BUILD)/%.o))
-WHOLE_TESTS    = $(filter $(WHOLE)/%,$(TESTS))
+WHOLE_TESTS    = $(call programs_in,sim/whole)
 WHOLE_RENAMED  = $(patsubst %,$(WHOLE)/renamed/lib%.a,server store io calls)
 WHOLE_LINK     = $(BUILD)/libwhole.a $(WHOLE_RENAMED) $(call lib_of,codec llhttp core base)
 # The simulator starts the product, which calls the simulator.  libuv is left out on purpose.
@@ -28,10 +28,10 @@ $(WHOLE_RENAMED): $(WHOLE)/renamed/%: $(BUILD)/% $(WHOLE)/renamed/symbols
 
 $(BUILD)/whole-simulator: $(WHOLE)/main.o $(WHOLE_LINK)
 	$(CC) $(LDFLAGS) -o $@.new $< $(WHOLE_LIBS) && mv -f $@.new $@
-$(WHOLE_TESTS): %: %.o $(WHOLE_LINK)
-	$(CC) $(LDFLAGS) -o $@ $< $(WHOLE_LIBS) $(WHOLE_WRAP) -lcmocka
-# This test counts the memory of the brokers.
-$(WHOLE)/scenarios/levelling_test: WHOLE_WRAP = -Wl,--wrap=malloc,--wrap=calloc,--wrap=realloc,--wrap=free
+$(WHOLE_TESTS): $(WHOLE_LINK)
+$(WHOLE_TESTS): TEST_LINK = $(WHOLE_LIBS)
+# levelling_test.c counts the memory of the brokers.
+$(WHOLE)/scenarios/tests: TEST_WRAP = malloc calloc realloc free
 
 WHOLE_SEEDS = $(if $(filter command environment,$(firstword $(origin SEEDS))),$(SEEDS),100)
 sim-whole: $(BUILD)/whole-simulator

@@ -197,6 +197,8 @@ void disk_set_slow(uint32_t broker, uint32_t before_ms, uint32_t after_ms);
 
 /* Returns true if the text is anywhere in broker.db or its WAL, even in unused space. */
 bool disk_has_text(uint32_t broker, const char *text);
+/* Returns a number that changes whenever broker.db or its WAL does. */
+uint64_t disk_checksum(uint32_t broker);
 /* Opens a private copy of the broker's broker.db with its WAL, at any time.  Returns NULL if there
  * is none.  The caller closes it with sqlite3_close(). */
 struct sqlite3;

@@ -19,14 +19,15 @@ enum { CLOCK_GETTIME = SYS_clock_gettime64 };
 enum { CLOCK_GETTIME = SYS_clock_gettime };
 #endif
 
-static int looks, stop_behind; /* after so many looks a minute passes at once */
+static int looks, stop_behind = INT32_MAX; /* after so many looks a minute passes at once */
 
 int clock_gettime(clockid_t id, struct timespec *t);
 int
 clock_gettime(clockid_t id, struct timespec *t)
 {
     int failed = (int)syscall(CLOCK_GETTIME, id, t);
-    t->tv_sec += looks++ >= stop_behind ? 60 : 0;
+    if (stop_behind < INT32_MAX && looks++ >= stop_behind)
+        t->tv_sec += 60;
     return failed;
 }
 
@@ -42,7 +43,6 @@ static void
 a_stop_between_two_looks_is_no_jump(void **state)
 {
     (void)state;
-    stop_behind    = INT32_MAX;
     int64_t before = wall_before_boot();
     for (int k = 0; k < 6; k++) {
         looks       = 0;

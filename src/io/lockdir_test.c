@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "tests/unit.h"
@@ -17,6 +18,8 @@ fsync(int fd)
 {
     char    link[64], path[256];
     ssize_t n;
+    if (!root[0])
+        return (int)syscall(SYS_fsync, fd);
     snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
     n = readlink(link, path, sizeof path - 1);
     assert_true(n > 0);

@@ -32,6 +32,7 @@ FUZZ_LLHTTP   = $(LLHTTP_PARTS:%=$(FUZZ)/llhttp/%.o)
 fuzz: $(FUZZ_TARGETS)
 	@echo "$(words $(FUZZ_TARGETS)) passed, 0 failed"
 
+$(FUZZ)/rows_fuzz: $(FUZZ)/tests/store_kit.o
 $(FUZZ)/rows_fuzz: FUZZ_LIBS += -lcmocka # of tests/store_kit.h
 
 corpus_of = $(wildcard tests/fuzz/seeds/$(1) tests/fuzz/corpus/$(1))
@@ -57,7 +58,7 @@ $(FUZZ)/%.o: %.c tests/fuzz/fuzz.mk
 	@mkdir -p $(@D)
 	$(FUZZ_CC) $(FUZZ_FLAGS) -fsanitize=fuzzer-no-link -c -o $@ $<
 $(FUZZ)/%_fuzz: $(FUZZ)/tests/fuzz/%_fuzz.o $(FUZZ)/libfuzzed.a
-	$(FUZZ_CC) -fsanitize=fuzzer $(FUZZ_WATCH) -o $@ $(filter %.o %.a,$^) $(FUZZ_LIBS) $(LIBS)
+	$(FUZZ_CC) -fsanitize=fuzzer $(FUZZ_WATCH) -o $@ $(filter %.o,$^) $(filter %.a,$^) $(FUZZ_LIBS) $(LIBS)
 $(FUZZ)/libfuzzed.a: $(FUZZ_OBJECTS)
 	rm -f $@ && ar rcs $@ $^
 

@@ -3,17 +3,15 @@
 
 #include "base/mem.h"
 #include "sim/whole/clients/inspect.h"
+#include "tests/unit.h"
 
-#include <setjmp.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-#include <cmocka.h>
-
-enum { SCENARIOS_MAX = 256, WORDS_MAX = 4096, REQUEST_MS = 90000 };
+enum { SCENARIOS_MAX = 4096, WORDS_MAX = 4096, REQUEST_MS = 90000 };
 
 struct scenario {
-    const char *name;
+    const char *file, *name;
     void (*run)(void);
 };
 
@@ -30,10 +28,10 @@ static bool            is_world_open;
 /* ---- running scenarios ---- */
 
 void
-kit_add(const char *name, void (*run)(void))
+kit_add(const char *file, const char *name, void (*run)(void))
 {
     CHECK(scenario_count < SCENARIOS_MAX);
-    scenarios[scenario_count++] = (struct scenario){name, run};
+    scenarios[scenario_count++] = (struct scenario){file, name, run};
 }
 
 static void
@@ -49,15 +47,15 @@ run_scenario(void **state)
 }
 
 int
-kit_main(int argc, char **argv)
+kit_main(const char *file)
 {
     static struct CMUnitTest tests[SCENARIOS_MAX];
-    for (size_t i = 0; i < scenario_count; i++)
-        tests[i] = (struct CMUnitTest){
-            .name = scenarios[i].name, .test_func = run_scenario, .initial_state = &scenarios[i]};
-    if (argc > 1)
-        cmocka_set_test_filter(argv[1]);
-    return _cmocka_run_group_tests("scenarios", tests, scenario_count, NULL, NULL);
+    size_t                   count = 0;
+    for (struct scenario *s = scenarios; s < scenarios + scenario_count; s++)
+        if (is_text(s->file, file))
+            tests[count++] =
+                (struct CMUnitTest){.name = s->name, .test_func = run_scenario, .initial_state = s};
+    return unit_run_group("scenarios", tests, count, NULL, NULL);
 }
 
 /* ---- checks ---- */
@@ -308,19 +306,29 @@ kit_coordinator_at(uint32_t broker)
     return coordinator;
 }
 
+/* expect_within() asks a hundred times a second, and each question would copy the database.  So the
+ * last answer is repeated while the files stay the same. */
 const char *
 query(uint32_t broker, const char *sql_format, ...)
 {
+    static struct answer {
+        uint64_t    checksum;
+        const char *sql, *text;
+    } last[WORLD_BROKERS_MAX];
     char       sql[1024];
     struct buf words;
     va_list    args;
     va_start(args, sql_format);
     vsnprintf(sql, sizeof sql, sql_format, args);
     va_end(args);
+    uint64_t checksum = disk_checksum(broker);
+    if (last[broker].sql && is_text(last[broker].sql, sql) && last[broker].checksum == checksum)
+        return last[broker].text;
     buf_init(&words, 0);
     if (!inspect_file(broker, sql, append_word, &words))
         kit_fail("this query fails at %s: %s", machine_name(broker), sql);
-    return finish_text(&words);
+    last[broker] = (struct answer){checksum, text_of("%s", sql), finish_text(&words)};
+    return last[broker].text;
 }
 
 const char *

@@ -18,7 +18,8 @@
  * world_run_for() and so on.  Time passes only while a function waits for something.
  *
  * Each scenario runs in a process of its own, so it frees nothing, and it must not use cmocka's
- * assertions.  `TRACE=1 PROGRAM NAME` runs one scenario and shows all packets and log lines. */
+ * assertions.  `TRACE=1 build/sim/whole/scenarios/tests FILE NAME` runs one scenario and shows all
+ * packets and log lines. */
 #ifndef SIM_WHOLE_SCENARIOS_KIT_H
 #define SIM_WHOLE_SCENARIOS_KIT_H
 
@@ -29,19 +30,19 @@ enum { A, B, C, D, E };
 /* The longest wait for a packet, an answer or a state that a scenario expects. */
 enum { PATIENCE_MS = 30000 };
 
-/* Defines a scenario and adds it to the program, whose main() is SCENARIOS_MAIN. */
+/* Defines a scenario and adds it to its file, whose main() is SCENARIOS_MAIN. */
 #define SCENARIO(name)                                                                             \
     static void                              name(void);                                           \
     __attribute__((constructor)) static void add_##name(void)                                      \
     {                                                                                              \
-        kit_add(#name, name);                                                                      \
+        kit_add(__FILE__, #name, name);                                                            \
     }                                                                                              \
     static void name(void)
 
 #define SCENARIOS_MAIN                                                                             \
-    int main(int argc, char **argv)                                                                \
+    int main(void)                                                                                 \
     {                                                                                              \
-        return kit_main(argc, argv);                                                               \
+        return kit_main(__FILE__);                                                                 \
     }
 
 /* Calls a function of the kit, so that a failure names the scenario's line. */
@@ -191,8 +192,8 @@ const char *member_of(struct request *r, const char *path);
 
 /* ---- for the macros above ---- */
 
-void           kit_add(const char *name, void (*run)(void));
-int            kit_main(int argc, char **argv);
+void           kit_add(const char *file, const char *name, void (*run)(void));
+int            kit_main(const char *file);
 void           kit_set_line(const char *file, int line);
 _Noreturn void kit_fail(const char *format, ...) KIT_FORMAT(1);
 void           kit_expect_that(bool condition, const char *source);

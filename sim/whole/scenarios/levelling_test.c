@@ -40,7 +40,7 @@ struct block {
 
 static struct map blocks;
 static int64_t    heap_bytes;
-static bool       is_counting; /* `blocks` allocates, too */
+static bool is_watching; /* false in the scenarios of other files, and while `blocks` allocates */
 
 static uint64_t
 hash_pointer(const void *p)
@@ -75,13 +75,13 @@ is_loop_thread(void)
 static void *
 add_block(void *p, size_t bytes)
 {
-    if (is_counting || !process_running() || (!is_loop_thread() && bytes >= PAGE_BYTES))
+    if (!is_watching || !process_running() || (!is_loop_thread() && bytes >= PAGE_BYTES))
         return p;
     struct block *b = real_calloc(1, sizeof *b);
     *b              = (struct block){p, bytes};
-    is_counting     = true;
+    is_watching     = false;
     map_add(&blocks, hash_pointer(p), b);
-    is_counting = false;
+    is_watching = true;
     heap_bytes += (int64_t)bytes;
     return p;
 }
@@ -89,12 +89,12 @@ add_block(void *p, size_t bytes)
 static void
 remove_block(void *p)
 {
-    struct block *b = is_counting ? NULL : map_find(&blocks, hash_pointer(p), is_block_at, p);
+    struct block *b = is_watching ? map_find(&blocks, hash_pointer(p), is_block_at, p) : NULL;
     if (!b)
         return;
-    is_counting = true;
+    is_watching = false;
     map_remove(&blocks, hash_pointer(p), b);
-    is_counting = false;
+    is_watching = true;
     heap_bytes -= (int64_t)b->bytes;
     real_free(b);
 }
@@ -159,6 +159,7 @@ expect_growth(const char *what, int64_t growth, int64_t per_cycle, int64_t noise
 static void
 start_brokers(void)
 {
+    is_watching = true;
     open_cluster(BROKERS, false);
     machine_set_option(ALL_BROKERS, "retention", "30s");
     machine_set_option(ALL_BROKERS, "topic-retention", "30s");

@@ -437,7 +437,7 @@ test_the_example_is_of_the_table(void **state)
     fclose(f);
     if (!writes && !str_eq(str_of(text), buf_str(&want)))
         fail_msg("%s is not what config.def says: GOLDEN=1 %s writes it", name,
-                 "build/src/server/config/config_test");
+                 "build/src/server/config/tests config_test");
     buf_fini(&want);
     assert_int_equal(LOAD("--config", "hearsay.conf.example"), CONFIG_RUN);
 }

@@ -1,5 +1,8 @@
-/* Tests the headers of dead letters, without a server. */
-#include "server/dispatch/dispatch.h"
+/* Tests the headers of dead letters, without a server.  delays_test.c has stand-ins for the same
+ * functions, so this file compiles the unit with other names for them. */
+#define server_services dead_letter_test_services
+#define server_publish_own dead_letter_test_publish_own
+#include "server/dispatch/dead_letter.c" /* NOLINT(bugprone-suspicious-include) */
 
 #include "tests/unit.h"
 

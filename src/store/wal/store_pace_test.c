@@ -14,7 +14,8 @@ enum { KIB = 1 << 10, MIB = 1 << 20, PIECES_MAX = 1024 };
 static struct {
     int64_t end[PIECES_MAX]; /* of the file, after each piece */
     int     count, pauses;
-    int     error;   /* of each call; 0: the real one is made */
+    int     error; /* of each call; 0: the real one is made */
+    bool    is_watched;
     bool    is_held; /* the first call posts `reached` and waits for `goes_on` */
     sem_t   reached, goes_on;
 } pieces;
@@ -25,6 +26,8 @@ sync_file_range(int fd, off64_t offset, off64_t count, unsigned flags)
     int (*real)(int, off64_t, off64_t, unsigned);
     struct stat st;
     *(void **)&real = dlsym(RTLD_NEXT, "sync_file_range");
+    if (!pieces.is_watched)
+        return real(fd, offset, count, flags);
     CHECK(fstat(fd, &st) == 0 && pieces.count < PIECES_MAX);
     pieces.end[pieces.count++] = st.st_size;
     if (pieces.is_held && pieces.count == 1) {
@@ -128,5 +131,6 @@ main(void)
         cmocka_unit_test(pieces_grow_with_the_wal),
         cmocka_unit_test(a_system_may_forbid_the_call),
     };
+    pieces.is_watched = true;
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

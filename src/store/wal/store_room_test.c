@@ -4,6 +4,7 @@
 #include "tests/store_kit.h"
 
 #include <dirent.h>
+#include <dlfcn.h>
 #include <sqlite3.h>
 #include <sys/statvfs.h>
 
@@ -43,7 +44,10 @@ small_refuses(int fd, size_t n, off64_t at)
 int
 statvfs(const char *path, struct statvfs *v)
 {
-    (void)path;
+    int (*real)(const char *, struct statvfs *);
+    *(void **)&real = dlsym(RTLD_NEXT, "statvfs64");
+    if (!small_dir)
+        return real(path, v);
     uint64_t used = small_used();
     *v            = (struct statvfs){.f_frsize = BLOCK, .f_bsize = BLOCK};
     v->f_bavail   = used < small_bytes ? (small_bytes - used) / BLOCK : 0;
