@@ -1,15 +1,20 @@
-# make cover: how much of core and codec the unit tests and the golden stories run (not the
-# simulator: what it happens to run is asked by nobody).
-# Reads nothing but what gcc and gcov leave in build/cover; tools/cover says what is left out.
-COVER_TESTS = $(filter $(BUILD)/src/core/% $(BUILD)/src/codec/% $(BUILD)/tests/scenario/%,$(TESTS))
+# make cover: how much of each folder the tests run, beside the floors of tests/coverage.txt.
+#
+# Core and codec have to reach theirs with their own unit tests and the golden stories.  For the
+# other folders, the scenarios count, too.  Random seeds never count, because no test asks for what
+# they happen to run.
+COVER_PURE  = src/core src/codec
+COVER_FIRST = $(foreach f,$(COVER_PURE) tests/scenario,$(call programs_in,$(f)))
 
 .PHONY: cover covered
 cover:
-	$(MAKE) COVER=1 covered
+	$(MAKE) COVER=1 CFLAGS= covered
 
-# Counts of an earlier run would be added to.
-covered: $(COVER_TESTS)
+# gcov would add the counts to those of an earlier run.
+covered: $(BUILD)/hearsay $(TESTS)
 	find $(BUILD) -name '*.gcda' -delete
-	tools/run-tests $^
-	tools/cover $(BUILD) tests/uncovered.txt
-#: make cover               lines of core and codec that no test runs
+	tools/run-tests $(COVER_FIRST)
+	tools/cover $(BUILD) $(COVER_PURE)
+	tools/run-tests --short $(filter-out $(COVER_FIRST),$(TESTS))
+	tools/cover $(BUILD) $(filter-out $(COVER_PURE),$(addprefix src/,$(FOLDERS) front))
+#: make cover               how much of each folder the tests run; a folder below its floor fails

@@ -19,6 +19,9 @@ static struct verdict *verdict; /* of this process, if it is a child */
 
 /* ---- in the child ---- */
 
+/* Only the build of `make cover` has this function, which writes the counts as exit() would. */
+void dump_coverage(void) __asm__("__gcov_dump") __attribute__((weak));
+
 static _Noreturn void
 end_run(void)
 {
@@ -26,6 +29,8 @@ end_run(void)
     verdict->hash        = world_hash();
     verdict->virtual_ms  = world_now_ms();
     fflush(NULL);
+    if (dump_coverage)
+        dump_coverage();
     _exit(0); /* not exit(): the leak checker would report the memory of killed brokers */
 }
 
