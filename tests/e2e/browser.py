@@ -12,6 +12,7 @@ import threading
 import urllib.parse
 import urllib.request
 
+import levels
 from cluster import clean_env, free_ports, wait_for
 
 # Nothing is asked of its maker's hosts, or of any but this one.
@@ -28,6 +29,7 @@ class Files(http.server.SimpleHTTPRequestHandler):
 
 class Browser:
     def __init__(self, folder, *options):
+        levels.require("ci", "the browser")
         self.lines = collections.defaultdict(list)  # by that name
         self.profile = tempfile.mkdtemp(prefix="hearsay-chromium.")
         port, self.port = free_ports(2)

@@ -6,6 +6,7 @@ import os
 import shutil
 import subprocess
 
+import levels
 import npm
 from cluster import SLOW, clean_env
 
@@ -26,6 +27,7 @@ class Page:
     """An empty profile each time.  Options are those of Playwright's newContext."""
 
     def __init__(self, url, **options):
+        levels.require("ci", "the browser")
         self.process = browser()
         self._ask(options)
         self(f"context.setDefaultTimeout({60000 if SLOW else 20000})")

@@ -9,6 +9,7 @@ sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 import cluster as harness  # noqa: E402
 import described  # noqa: E402
 import isolation  # noqa: E402
+import levels  # noqa: E402
 import nats  # noqa: E402
 
 # Whoever starts the tests in the background leaves Ctrl-C ignored, and a program that finds it
@@ -19,42 +20,47 @@ signal.signal(signal.SIGINT, signal.default_int_handler)
 def pytest_configure(config):
     config.addinivalue_line("markers", "loopback_only: runs in a network namespace of its own; see isolation.py")
     config.addinivalue_line("markers", "order_across_topics: with engine = jetstream, needs a single stream")
+    for level in levels.LEVELS:
+        config.addinivalue_line("markers", f"{level}: a level of levels.py")
 
 
 def pytest_report_header(config):
     return f"hearsay: {harness.BIN}"
 
 
-def read_list(name):
-    with open(os.path.join(os.path.dirname(os.path.abspath(__file__)), name)) as f:
-        return {line.split("#")[0].strip() for line in f}
-
-
 def select(config, items, is_wanted):
     """Keeps the items whose name, in the form `file.py::test`, is wanted."""
-    left = {i for i in items if not is_wanted(i.nodeid.split("[")[0].split("/")[-1])}
+    left = {i for i in items if not is_wanted(levels.name_of(i))}
     config.hook.pytest_deselected(items=list(left))
     items[:] = [i for i in items if i not in left]
 
 
+def shares_a_fixture(item):
+    return any(definitions[-1].scope == "module" for definitions in item._fixtureinfo.name2fixturedefs.values())
+
+
+@pytest.hookimpl(tryfirst=True)  # `-m` and `--dist loadgroup` read the markers in the same hook
 def pytest_collection_modifyitems(config, items):
-    """`./test` leaves the tests that take long to `./test all`: long.txt names them. E2E_SHORT is 1
-    for all others, 0 for them alone. With E2E_ENGINE=jetstream, only the tests of both_engines.txt run,
-    unless E2E_UNLISTED is set."""
+    """With E2E_ENGINE=jetstream, only the tests of both_engines.txt run, unless E2E_UNLISTED is set."""
     if os.geteuid() != 0:
         items[:] = [isolation.in_user_namespace(i) if i.get_closest_marker("loopback_only") else i for i in items]
     if harness.JETSTREAM and not os.environ.get("E2E_UNLISTED"):
-        both = read_list("both_engines.txt")
-        select(config, items, lambda name: (name in both or name.split("::")[0] in both) and "-" + name not in both)
-    if harness.JETSTREAM and not nats.IS_INSTALLED:
-        for item in items:
-            item.add_marker(pytest.mark.skip(reason=nats.MISSING))
+        select(config, items, lambda name: levels.is_listed(name, "both_engines.txt"))
     if harness.EMULATED:
-        native = read_list("not_emulated.txt")
-        select(config, items, lambda name: name not in native)
-    if short := os.environ.get("E2E_SHORT"):
-        long = read_list("long.txt")
-        select(config, items, lambda name: (name in long) != (short == "1"))
+        select(config, items, lambda name: not levels.is_listed(name, "not_emulated.txt"))
+    for item in items:
+        if harness.JETSTREAM and not nats.IS_INSTALLED:
+            item.add_marker(pytest.mark.skip(reason=nats.MISSING))
+        item.add_marker(levels.level_of(item))
+        # Any worker takes the next test, except that the fixtures of a module are made by only one worker.
+        if shares_a_fixture(item):
+            item.add_marker(pytest.mark.xdist_group(item.path.stem))
+    # These groups take longest, so they begin first.
+    items.sort(key=lambda item: not item.get_closest_marker("xdist_group"))
+
+
+def pytest_runtest_setup(item):
+    levels.current = "long" if harness.JETSTREAM else levels.level_of(item)
 
 
 @pytest.fixture(scope="session")

@@ -6,6 +6,7 @@ import signal
 import socket
 import subprocess
 
+import levels
 from cluster import JETSTREAM, ROOT, Cluster, free_ports, wait_for
 
 SERVER = os.environ.get("NATS_SERVER", os.path.join(ROOT, "build", "nats-server", "usr", "sbin", "nats-server"))
@@ -33,6 +34,7 @@ class Server:
             f.write(text)
 
     def start(self):
+        levels.require("long", "a NATS server")
         with open(self.base + ".log", "ab") as log:
             self.process = subprocess.Popen([SERVER, "-c", self.base + ".conf"], stdin=subprocess.DEVNULL, stdout=log, stderr=log)
         return self

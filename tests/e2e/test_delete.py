@@ -7,9 +7,10 @@ import time
 
 from cluster import free_ports, hearsay, wait_for
 from disk import MiB, SmallDisk, runs_as_root
+from releases import build
 from terminal import Terminal
 from test_clear import RETAIN, publish_lines
-from test_versions import Versioned, build
+from test_versions import Versioned
 
 MARK = "marked-4f1c9e7b"
 

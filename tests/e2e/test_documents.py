@@ -87,7 +87,7 @@ def test_the_guide_for_javascript(node_modules, tmp_path):
 
 @pytest.mark.loopback_only
 @pytest.mark.skipif(not shutil.which("go") or not os.path.isdir(f"{GO_PACKAGES}/src/github.com/eclipse"),
-                    reason="Go or its Paho is missing: tools/setup --packages")
+                    reason="Go or its Paho is missing: tools/setup --long")
 def test_the_guide_for_go(tmp_path):
     # Broken if a program of the guide does not compile or work.
     env = {"GO111MODULE": "off", "GOPATH": GO_PACKAGES, "GOCACHE": f"{ROOT}/build/go", "GOTMPDIR": str(tmp_path)}

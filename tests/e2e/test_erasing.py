@@ -6,8 +6,9 @@ import sqlite3
 from contextlib import closing
 
 from cluster import BIN, free_ports, hearsay, wait_for
+from releases import build
 from test_live import ruled
-from test_versions import build, group
+from test_versions import group
 
 QUICK = ["--sync-interval", "0", "--tail-bytes", "0"]  # a round each second; peers are served from the file
 RETAIN = {"Hearsay-Retain": "1"}

@@ -86,7 +86,7 @@ def test_a_sensor_without_a_broker(cluster, tmp_path):
 def test_a_sketch_is_compiled(tmp_path):
     # Broken if the Arduino's compiler refuses the lamp.
     if not shutil.which("avr-g++") or not os.path.exists(ARDUINO):
-        pytest.skip("no compiler for Arduino: tools/setup --packages")
+        pytest.skip("no compiler for Arduino: tools/setup --long")
     done = subprocess.run(
         ["avr-g++", "-mmcu=atmega328p", "-DF_CPU=16000000L", "-DARDUINO=10819", "-Os", "-std=gnu++11", "-Wall", "-Werror",
          f"-I{ARDUINO}/cores/arduino", f"-I{ARDUINO}/variants/standard", f"-I{ROOT}/tests/e2e/arduino",

@@ -18,8 +18,9 @@ import peer
 import test_disk
 from cluster import BIN, JsonSocket, clean_env, free_ports, hearsay, pause, wait_for
 from disk import runs_as_root
+from releases import build
 from test_slow_links import parts
-from test_versions import build, group
+from test_versions import group
 
 small = test_disk.small  # the fixture
 LARGE = 2 | 32  # capabilities: it takes PART, and bodies of more than 1 MiB

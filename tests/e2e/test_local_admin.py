@@ -18,8 +18,8 @@ import pytest
 
 from cluster import BIN, Broker, Cluster, hearsay, wait_for
 from disk import cannot
+from releases import build
 from test_users_cli import refused, run, works
-from test_versions import build
 
 PORT = 3000
 ADDRESS = "192.0.2.7"  # given to the loopback device of the namespace

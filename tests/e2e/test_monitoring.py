@@ -12,7 +12,7 @@ import yaml
 from cluster import ROOT, SLOW, Http, clean_env, free_ports, wait_for
 
 PROMETHEUS = os.path.join(ROOT, "build", "prometheus", "usr", "bin")
-needs_prometheus = pytest.mark.skipif(not os.path.exists(PROMETHEUS), reason="no Prometheus: tools/setup --packages")
+needs_prometheus = pytest.mark.skipif(not os.path.exists(PROMETHEUS), reason="no Prometheus: tools/setup --long")
 
 # Each alarm with a row that sets it off, as `promtool test rules` has them: start+step x times.
 OFF = {

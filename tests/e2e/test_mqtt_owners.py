@@ -6,8 +6,9 @@ import pytest
 import cluster as harness
 from cluster import free_ports, wait_for
 from mqtt import Wire, packet, subscribe, text
+from releases import build
 from test_access import add, change, digest, token
-from test_versions import Versioned, build
+from test_versions import Versioned
 
 PING, PONG = packet(0xC0), (0xD0, b"")
 RESUMED, NEW, REFUSED = (1, 0), (0, 0), (0, 5)

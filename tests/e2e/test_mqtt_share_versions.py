@@ -3,8 +3,9 @@ import pytest
 
 from cluster import BIN, free_ports, wait_for
 from mqtt import Client, Wire, packet, subscribe
+from releases import build
 from test_mqtt_teams import SHARE, wait_known
-from test_versions import Versioned, build, group
+from test_versions import Versioned, group
 
 OLDER = "6bad1acc"
 

@@ -3,8 +3,9 @@ import pytest
 
 from cluster import BIN, free_ports
 from mqtt import packet, text
+from releases import build
 from test_mqtt_owners import ANONYMOUS, Device, stored, visit
-from test_versions import Versioned, build
+from test_versions import Versioned
 
 CLIENTS = {"clean": True, "persistent": False}
 

@@ -40,7 +40,7 @@ class Proxy:
 
 
 def program(name):
-    """Also where `tools/setup --tests` unpacks it."""
+    """Also where `tools/setup --ci` unpacks it."""
     path = shutil.which(name, path=f"{ROOT}/build/nginx/usr/sbin:{os.environ['PATH']}:/usr/sbin")
     if not path and os.environ.get("MUST"):
         pytest.fail(f"{name} is missing")

@@ -8,9 +8,10 @@ from cluster import BIN, free_ports, wait_for
 from mqtt import Client
 from peer import Peer, Stream, message
 from raw import Raw, request
+from releases import build
 from test_gaps import SHORT
 from test_http import post_lines
-from test_versions import build, group, Versioned
+from test_versions import group, Versioned
 
 TOPIC = "$hearsay/records"
 CAN_RECORDS = 16

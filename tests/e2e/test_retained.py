@@ -8,8 +8,9 @@ import pytest
 
 from cluster import BIN, clean_env, free_ports, wait_for
 from raw import Raw, request
+from releases import build
 from test_gaps import SHORT, wait_expired
-from test_versions import build, Versioned
+from test_versions import Versioned
 
 RETAIN = {"Hearsay-Retain": "1"}
 

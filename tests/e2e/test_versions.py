@@ -1,59 +1,22 @@
 """Earlier brokers, their files and their commands beside those of now: docs/operation/CLUSTER.md, Upgrade."""
 
 import contextlib
-import fcntl
 import json
 import os
 import sqlite3
 import subprocess
-import tempfile
 
 import pytest
 
 from clocks import DAY, HOUR, LOOKS_OFTEN, Machine, kept_without
-from cluster import BIN, ROOT, Broker, clean_env, free_ports, hearsay, wait_for
+from cluster import BIN, Broker, clean_env, free_ports, hearsay, wait_for
 from mqtt import V311, Client
+from releases import PROGRAMS, SCHEMAS, build
 from test_access import basic
 from test_groups import done, make, show, take
 
-KEPT = os.path.join(ROOT, "build", "earlier")
-
-
-def read_list():
-    with open(os.path.join(ROOT, "tests", "earlier")) as f:
-        return [line.split() for line in f if line.strip() and not line.startswith("#")]
-
-
-SCHEMAS = {commit: int(schema) for commit, schema, _ in read_list()}
-PROGRAMS = [commit for commit, _, tried in read_list() if tried == "program"]
 WITHOUT_USERS = ["c33cfb6", "6f0c75f"]
-
-
-def build(commit):
-    """The program of that commit, built once and kept below build/.
-
-    A fresh clone has to build them all, so they are not optimized, which takes a third of the time."""
-    binary = os.path.join(KEPT, commit, "build", "hearsay")
-    if os.path.exists(binary):
-        return binary
-    known = subprocess.run(["git", "-C", ROOT, "cat-file", "-e", commit + "^{commit}"],
-                           capture_output=True)
-    if known.returncode != 0:
-        pytest.skip(f"the history that is here lacks {commit}: git fetch --unshallow")
-    os.makedirs(KEPT, exist_ok=True)
-    with open(os.path.join(KEPT, commit + ".lock"), "w") as lock, tempfile.TemporaryDirectory(dir=KEPT) as folder:
-        fcntl.flock(lock, fcntl.LOCK_EX)  # tests that run side by side may want the same program
-        if os.path.exists(binary):
-            return binary
-        tree = subprocess.run(["git", "-C", ROOT, "archive", commit], capture_output=True,
-                              check=True).stdout
-        subprocess.run(["tar", "x", "-C", folder], input=tree, check=True)
-        made = subprocess.run(["make", "-s", "-j2", "CFLAGS=-O0 -w", "build/hearsay"], cwd=folder,
-                              timeout=300, env=clean_env(), capture_output=True, text=True)
-        assert made.returncode == 0, made.stdout + made.stderr
-        os.makedirs(os.path.dirname(binary), exist_ok=True)
-        os.replace(os.path.join(folder, "build", "hearsay"), binary)
-    return binary
+WITHOUT_RANGES = [*WITHOUT_USERS, "6bad1acc"]
 
 
 @pytest.fixture(scope="module", params=PROGRAMS)
@@ -435,9 +398,10 @@ def test_deny_rules_beside_an_earlier_broker(cluster):
     wait_for(lambda: [user["subscribe"] for user in old.http("GET", "/users").json()["users"]] == [["#"]], 20, "the user")
 
 
-def test_commands_say_that_an_earlier_broker_has_no_ranges(cluster, earlier):
+@pytest.mark.parametrize("commit", WITHOUT_RANGES)
+def test_commands_say_that_an_earlier_broker_has_no_ranges(cluster, commit):
     # Broken if a broker that ignores `last` and `until` makes a command print the wrong messages.
-    broker, = group(cluster, earlier)
+    broker, = group(cluster, build(commit))
     broker.publish("n", "1")
     for command in "subscribe --last 1", "export --until yesterday", "history":
         done = broker.cli(*command.split(), "--topic", "n")
