@@ -238,7 +238,7 @@ def test_records_are_read_as_they_were_written(tmp_path):
 
 
 def test_every_kind_of_fault_has_a_turn():
-    # Broken if the half minute that `./test` runs leaves out a kind of fault.
+    # Broken if the half minute that `./test all` runs leaves out a kind of fault.
     assert {f.kind for f in plan.make(SEED, 28, 3)} == set(plan.KINDS)
 
 
