@@ -46,7 +46,7 @@ LDFLAGS  += --coverage -Wl,--undefined=__gcov_dump
 endif
 
 # Not optimized, tests are compiled in a fifth of the time.
-$(BUILD)/%_test.o: ALLFLAGS := $(filter-out -O2 -D_FORTIFY_SOURCE=2,$(ALLFLAGS)) -include tests/unit_file.h
+$(BUILD)/%_test.o: ALLFLAGS := $(filter-out -O% -D_FORTIFY_SOURCE=2,$(ALLFLAGS)) -include tests/unit_file.h
 
 # At -Og, gcc cannot inline the functions that xxhash.h marks always_inline.
 ifneq ($(filter -Og,$(CFLAGS)),)
