@@ -17,7 +17,7 @@ from cluster import BIN, EMULATED, SLOW, clean_env, wait_for
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 CLONE_NEWNS = 0x00020000
-MS_REC, MS_PRIVATE = 0x4000, 1 << 18
+MS_RDONLY, MS_REMOUNT, MS_REC, MS_PRIVATE = 1, 32, 0x4000, 1 << 18
 libc = ctypes.CDLL(None, use_errno=True)
 MiB = 1 << 20
 
@@ -100,6 +100,11 @@ class SmallDisk:
 
     def give_back(self):
         os.unlink(self.hog)
+
+    def set_read_only(self, is_read_only):
+        """The command `mount` would repeat the owner's id as an option, which a user namespace refuses."""
+        flags = MS_REMOUNT | (MS_RDONLY if is_read_only else 0)
+        check(libc.mount(None, os.fsencode(self.path), None, flags, None), "mount -o remount")
 
     def close(self):
         unmount(self.path)

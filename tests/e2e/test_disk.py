@@ -7,7 +7,6 @@ import json
 import os
 import signal
 import sqlite3
-import subprocess
 
 import pytest
 
@@ -524,10 +523,10 @@ def test_a_start_on_a_read_only_disk(cluster, small):
     a = small(free_ports(1)[0], 8 * MiB, "--disk-reserve", "1M").start()
     a.publish("x", "kept")
     assert a.stop() == 0
-    subprocess.run(["mount", "-o", "remount,ro", a.disk.path], check=True)
+    a.disk.set_read_only(True)
     said = refuses_to_start(a)
     assert "read-only" in said and "--data" in said and a.data in said, said
-    subprocess.run(["mount", "-o", "remount,rw", a.disk.path], check=True)
+    a.disk.set_read_only(False)
     a.start()
     assert [m["body"] for m in a.read_all()] == ["kept"]
 

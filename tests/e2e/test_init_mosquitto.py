@@ -71,7 +71,7 @@ def run_mosquitto(conf):
         process = subprocess.Popen([PROGRAM, "-c", copy], stdin=subprocess.DEVNULL, stdout=out, stderr=out,
                                    env=LIBRARIES)
     try:
-        wait_for(lambda: b" running" in log.read_bytes() or process.poll() is not None, what="Mosquitto")
+        wait_for(lambda: b" running\n" in log.read_bytes() or process.poll() is not None, what="Mosquitto")
         assert process.poll() is None, log.read_text()
         yield
     finally:
