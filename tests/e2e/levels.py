@@ -15,7 +15,7 @@ import os
 import pytest
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-LEVELS = ["quick", "ci", "long", "timed"]  # of several lists that name a test, the last one counts
+LEVELS = ["quick", "ci", "long", "timed"]  # if several lists name a test, the last level counts
 
 # The level of the running test. Programs that only borrow the helpers may use everything.
 current = LEVELS[-1]

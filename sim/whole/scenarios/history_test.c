@@ -68,7 +68,7 @@ SCENARIO(a_wrong_start_of_history_is_refused)
     receives_nothing(reader, 1000);
 }
 
-/* A client that loses its connection would miss the rest of its history, or get all of it again. */
+/* Broken if a reconnect makes a client miss the rest of the history, or read all of it again. */
 SCENARIO(history_continues_after_a_reconnect)
 {
     start_cluster(1);
@@ -157,8 +157,8 @@ read_in_order(struct actor *reader, uint32_t count, uint32_t ignored_percent)
     }
 }
 
-/* A client that adds filters, reconnects and loses its broker while it reads history would miss
- * some of it, or get it out of order. */
+/* While a client reads history, it adds filters, reconnects and loses its broker.  Broken if the
+ * client then misses a message, or gets messages out of order. */
 SCENARIO(no_history_is_lost_in_many_interruptions)
 {
     start_cluster(1);

@@ -1,4 +1,4 @@
-/* What a broker accepts from a peer of an older release, and what it publishes for such a peer. */
+/* These scenarios link a broker with a peer of an older release, and check what they exchange. */
 #include "sim/whole/scenarios/kit.h"
 
 /* Format, client, id 7, expiry, last packet identifier, flags, and four empty lists. */

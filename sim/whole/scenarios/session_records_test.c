@@ -42,8 +42,8 @@ expect_at_b_after_crash(struct actor *lamp, const char *expected)
 
 /* ---- records that are late ---- */
 
-/* A subscription that its client has dropped would return at another broker, because its broker
- * crashed before it could publish that.  Or one that the client has made again would be lost. */
+/* A broker crashes before it has published a client's UNSUBSCRIBE.  Broken if the subscription
+ * returns at another broker, or if a subscription that the client has made again is lost. */
 SCENARIO(a_dropped_subscription_is_published_after_a_crash)
 {
     start_cluster(2);
