@@ -27,18 +27,28 @@ utf8_decode(struct str s, uint32_t *code_point)
     return n;
 }
 
+/* Returns true if so many words at `at` have only ASCII, as most bodies do. */
+static bool
+are_ascii(const uint8_t *at, size_t word_count)
+{
+    uint64_t all = 0, word;
+    for (size_t i = 0; i < word_count; i++)
+        all |= *(uint64_t *)memcpy(&word, at + i * sizeof word, sizeof word);
+    return (all & UINT64_C(0x8080808080808080)) == 0;
+}
+
 bool
 utf8_is_valid(struct str s)
 {
     size_t i = 0;
+    while (s.n - i >= 32 && are_ascii(s.p + i, 4))
+        i += 32;
+    if (s.n >= 32 && s.n - i < 32 && are_ascii(s.p + s.n - 32, 4))
+        return true;
     while (i < s.n) {
-        uint64_t word; /* eight ASCII bytes at once: most bodies are ASCII */
-        if (s.n - i >= sizeof word) {
-            memcpy(&word, s.p + i, sizeof word);
-            if ((word & UINT64_C(0x8080808080808080)) == 0) {
-                i += sizeof word;
-                continue;
-            }
+        if (s.n - i >= 8 && are_ascii(s.p + i, 1)) {
+            i += 8;
+            continue;
         }
         if (s.p[i] < 0x80) {
             i++;

@@ -125,6 +125,21 @@ knows_good_from_bad(void **state)
     assert_true(utf8_is_valid((struct str){NULL, 0}));
 }
 
+/* Broken if the checks of many bytes at a time skip a position. */
+static void
+finds_an_invalid_byte_anywhere(void **state)
+{
+    (void)state;
+    uint8_t text[100];
+    for (size_t n = 1; n <= sizeof text; n++)
+        for (size_t at = 0; at < n; at++) {
+            memset(text, 'a', n);
+            assert_true(utf8_is_valid((struct str){text, n}));
+            text[at] = 0x80;
+            assert_false(utf8_is_valid((struct str){text, n}));
+        }
+}
+
 /* Broken if the check of eight bytes at a time misjudges any value at any position. */
 static void
 finds_each_byte_out_of_range(void **state)
@@ -148,6 +163,7 @@ main(void)
     const struct CMUnitTest test[] = {
         cmocka_unit_test(every_code_point_comes_back),
         cmocka_unit_test(agrees_with_the_definition),
+        cmocka_unit_test(finds_an_invalid_byte_anywhere),
         cmocka_unit_test(knows_good_from_bad),
         cmocka_unit_test(finds_each_byte_out_of_range),
     };

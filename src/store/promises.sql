@@ -17,15 +17,6 @@ CREATE TABLE IF NOT EXISTS promises (
 ) WITHOUT ROWID;
 CREATE INDEX IF NOT EXISTS promises_over ON promises(lsn) WHERE length(body) = 0 AND ended = 0;
 
-CREATE VIEW IF NOT EXISTS records AS
-SELECT key                                                            AS key,
-       origin                                                         AS origin,
-       printf('%016x-%d', stream, seq)                                AS id,
-       lamport                                                        AS lamport,
-       strftime('%Y-%m-%dT%H:%M:%fZ', wall_ms / 1000.0, 'unixepoch')  AS time,
-       CAST(body AS TEXT)                                             AS body
-FROM promises WHERE length(body) > 0 ORDER BY key;
-
 -- The table `promises` reflects the messages in the log, except for the ranges in this table
 -- (core/types/types_missed.h).
 CREATE TABLE IF NOT EXISTS promised (

@@ -16,13 +16,3 @@ CREATE TABLE IF NOT EXISTS standing (
     body    BLOB    NOT NULL        -- empty: none stands, and what is older does not either
 );
 CREATE INDEX IF NOT EXISTS standing_name ON standing(name) WHERE length(body) > 0;
-
-CREATE VIEW IF NOT EXISTS retained AS
-SELECT name                                                           AS topic,
-       origin                                                         AS origin,
-       printf('%016x-%d', stream, seq)                                AS id,
-       lamport                                                        AS lamport,
-       strftime('%Y-%m-%dT%H:%M:%fZ', wall_ms / 1000.0, 'unixepoch')  AS time,
-       rtrim(headers, char(10))                                       AS headers,
-       CAST(body AS TEXT)                                             AS body
-FROM standing WHERE length(body) > 0 ORDER BY name;

@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "core/types/types_retained.h"
 #include "base/trace.h"
+#include "base/utf8.h"
 #include "store/store_lagging_heads.h"
 #include "store/store_marks.h"
 #include "store/wal/store_room.h"
@@ -81,6 +82,14 @@ struct waiting {
     const struct topic *topic[SQL_MESSAGES_ROWS];
 };
 
+static uint64_t
+text_flag_of(const struct msg *m)
+{
+    bool is_text =
+        m->body.n > 0 && utf8_is_valid(m->body) && (m->headers.n == 0 || utf8_is_valid(m->headers));
+    return is_text ? ROW_IS_TEXT : 0;
+}
+
 static enum err
 insert_one(struct store *s, const struct waiting *w, uint32_t row)
 {
@@ -90,7 +99,7 @@ insert_one(struct store *s, const struct waiting *w, uint32_t row)
     sql_bind_u64(q, 1, w->lsn + row);
     sql_bind_u64(q, 3, b->first + w->first + row);
     sql_bind_u64(q, 4, b->lamport_first + w->first + row);
-    sql_bind_u64(q, 7, w->flags | row_flags_of(m));
+    sql_bind_u64(q, 7, w->flags | row_flags_of(m) | text_flag_of(m));
     commit_bind_text(q, m, w->topic[row]);
     return sql_run(s->db, q);
 }
@@ -98,15 +107,18 @@ insert_one(struct store *s, const struct waiting *w, uint32_t row)
 static enum err
 insert_all(struct store *s, const struct waiting *w)
 {
-    const struct batch *b  = w->batch;
-    sqlite3_stmt       *q  = s->sql[SQL_MESSAGES];
-    int                 at = 1;
+    const struct batch *b         = w->batch;
+    sqlite3_stmt       *q         = s->sql[SQL_MESSAGES];
+    int                 at        = 1;
+    uint64_t            text_flag = ROW_IS_TEXT; /* the rows share their flags */
+    for (uint32_t row = 0; row < w->count && text_flag; row++)
+        text_flag = text_flag_of(&b->msg[w->first + row]);
     sql_bind_u64(q, at++, w->lsn);
     sql_bind_u64(q, at++, b->stream);
     sql_bind_u64(q, at++, b->first + w->first);
     sql_bind_u64(q, at++, b->lamport_first + w->first);
     sql_bind_u64(q, at++, (uint64_t)b->wall.ms);
-    sql_bind_u64(q, at++, w->flags);
+    sql_bind_u64(q, at++, w->flags | text_flag);
     for (uint32_t row = 0; row < w->count; row++) {
         const struct msg *m = &b->msg[w->first + row];
         sql_bind_u64(q, at++, w->topic[row]->id);
@@ -335,7 +347,7 @@ commit_begin(struct store *s)
 {
     enum err e = sql_run(s->db, s->sql[SQL_BEGIN]);
     if (e == ERR_OK)
-        gather_begin(&s->gather, s->db);
+        gather_begin(&s->gather);
     return e;
 }
 
@@ -351,13 +363,14 @@ commit_end(struct store *s, enum err e)
     gather_end(&s->gather);
     if (e == ERR_OK)
         return ERR_OK;
-    if (e == ERR_CORRUPT)
-        s->disk.is_corrupt = true;
     /* After some errors SQLite has rolled back by itself. */
     if (!sqlite3_get_autocommit(s->db)) {
         enum err undone = sql_run(s->db, s->sql[SQL_ROLLBACK]);
         CHECK(undone == ERR_OK || sqlite3_get_autocommit(s->db));
     }
+    s->may_retry = e == ERR_CORRUPT && foreign_clear_obstacle(s);
+    if (e == ERR_CORRUPT && !s->may_retry)
+        s->disk.is_corrupt = true;
     s->is_refusing   = true;
     s->is_loaded     = false; /* memory holds what was undone */
     s->ages.is_dirty = true;
@@ -549,6 +562,10 @@ commit_all(struct store *s, const struct commit *commit, uint32_t count, struct 
         return;
     bool     is_harmless = are_unknown_to_core(commit + i, count - i);
     enum err e           = transact(s, commit + i, count - i, received, result + i, rider);
+    while (e == ERR_IO && s->may_retry && load_state(s) == ERR_OK) {
+        s->is_refusing = false;
+        e              = transact(s, commit + i, count - i, received, result + i, NULL);
+    }
     for (; i < count; i++)
         result[i].err = e;
     s->commits++;

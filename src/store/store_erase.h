@@ -12,12 +12,15 @@
 
 /* The operator's rules for topics.  A zeroed struct stands for no rules. */
 struct store_rules {
-    const void *ctx;     /* an immutable blob, or NULL; the store keeps a reference */
-    uint64_t    version; /* a hash of the rules; 0: none has `keep` or `retention` */
+    const void              *ctx;     /* an immutable blob, or NULL; the store keeps a reference */
+    uint64_t                 version; /* a hash of the rules; 0: none has `keep` or `retention` */
+    const struct topic_rule *all;     /* within ctx */
+    uint32_t                 count;
     /* Returns the rule of a topic, or NULL. */
     const struct topic_rule *(*find)(const void *ctx, struct str topic);
 };
-/* Replaces the rules.  They also hold for the messages that are already stored. */
+/* Replaces the rules.  They also hold for the messages that are already stored, except for those
+ * that an upgrade spares (erase/erase_spared.c). */
 void store_set_rules(struct store *s, const struct store_rules *rules);
 
 /* All deletions that the broker knows.  A zeroed struct stands for none. */
@@ -65,8 +68,9 @@ bool store_erase(struct store *s, struct wall now);
 
 /* ---- counting, on the reader's thread ---- */
 
+enum census_table { CENSUS_LOG, CENSUS_NEWEST, CENSUS_RETAINED };
 struct census_cursor {
-    uint32_t table;
+    uint32_t table; /* enum census_table */
     uint64_t row;
     bool     is_done;
 };
@@ -74,7 +78,8 @@ struct census_cursor {
  * set for the second copy of a retained message. */
 typedef void store_census_visitor(void *ctx, const struct entry *e, uint64_t bytes, bool is_copy);
 /* Visits the next few thousand of the messages that are stored whole: in the log, as the newest of
- * their topic, or as retained messages.  Begin with a zeroed cursor, and repeat until `is_done`. */
+ * their topic, or as retained messages.  Begin with a zeroed cursor, or with a later table, and
+ * repeat until `is_done`. */
 MUST_USE enum err store_census(struct store_reader *r, struct census_cursor *at,
                                store_census_visitor *visit, void *ctx);
 

@@ -24,12 +24,14 @@
 /* On an existing file, setting auto_vacuum would be a write. */
 static const char new_pragmas[] = "PRAGMA page_size = 4096; PRAGMA auto_vacuum = INCREMENTAL";
 
+/* trusted_schema stays on: without it, SQLite 3.40 calls a file malformed that has a user's index
+ * on a JSON function. */
 static const char pragmas[] = "PRAGMA page_size = 4096;"
                               "PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL;"
                               "PRAGMA wal_autocheckpoint = 0; PRAGMA locking_mode = NORMAL;"
                               "PRAGMA cache_size = -2000; PRAGMA mmap_size = 0;"
                               "PRAGMA temp_store = MEMORY; PRAGMA secure_delete = FAST;"
-                              "PRAGMA foreign_keys = OFF; PRAGMA trusted_schema = OFF";
+                              "PRAGMA foreign_keys = OFF";
 
 static char *
 text_of(const char *format, ...)
@@ -138,7 +140,7 @@ close_db(struct store *s)
 static enum err
 open_db(struct store *s, struct buf *problem)
 {
-    int rc = sqlite3_open_v2(s->path, &s->db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX, NULL);
+    int rc = vfs_open(s->path, &s->db);
     if (rc != SQLITE_OK)
         return sql_failed(s->db, rc, s->path);
     sqlite3_extended_result_codes(s->db, 1);
@@ -146,6 +148,7 @@ open_db(struct store *s, struct buf *problem)
     if (!s->unpacker)
         return sql_failed(s->db, SQLITE_NOMEM, "open");
     sqlite3_db_config(s->db, SQLITE_DBCONFIG_DEFENSIVE, 1, NULL);
+    sqlite3_db_config(s->db, SQLITE_DBCONFIG_ENABLE_TRIGGER, !s->ignores_triggers, NULL);
     if (sqlite3_db_readonly(s->db, "main") == 1) {
         explain(s, "", ERR_IO, EACCES, problem);
         return ERR_IO;
@@ -197,6 +200,30 @@ attempt(struct store *s, const struct store_config *config, struct buf *problem)
     if (e != ERR_OK && e != ERR_CORRUPT)
         explain(s, "", e, s->db ? sqlite3_system_errno(s->db) : errno, problem);
     return e;
+}
+
+/* A file that the store cannot use may still be sound, because another program has changed it.  An
+ * empty file in its place would hide all of its messages. */
+static enum err
+recover_file(struct store *s, const struct store_config *config, struct buf *problem)
+{
+    enum err e = ERR_CORRUPT;
+    while (e == ERR_CORRUPT && s->db && foreign_clear_obstacle(s)) {
+        close_db(s);
+        load_recovered_fini(s);
+        e = attempt(s, config, problem);
+    }
+    if (e != ERR_CORRUPT)
+        return e;
+    close_db(s);
+    load_recovered_fini(s);
+    e = aside_check_file(s, problem);
+    if (e == ERR_CORRUPT)
+        e = aside_put(s, problem);
+    if (e != ERR_OK)
+        return e;
+    s->was_corrupt = true;
+    return attempt(s, config, problem);
 }
 
 static struct store_turns *
@@ -254,21 +281,15 @@ store_open(struct store **store, const struct store_config *config,
     buf_init(&s->texts, 0);
 
     enum err e = attempt(s, config, problem);
-    if (e == ERR_CORRUPT) {
-        close_db(s);
-        e = aside_put(s, problem);
-        if (e == ERR_OK) {
-            s->was_corrupt = true;
-            e              = attempt(s, config, problem);
-        }
-    }
+    if (e == ERR_CORRUPT)
+        e = recover_file(s, config, problem);
     if (e != ERR_OK) {
         explain(s, "", e, 0, problem);
         free_store(s);
         return e;
     }
-    meter_attach(&s->meter, s->db, &s->files);
-    wal_sync_attach(&s->sync, s->db, &s->files.wal);
+    vfs_attach(s->db,
+               &(struct vfs_helpers){.meter = &s->meter, .gather = &s->gather, .sync = &s->sync});
     store_look(s);
     *store     = s;
     *recovered = &s->recovered;

@@ -16,7 +16,7 @@
 #include "core/types/types_erased.h"
 #include "store/retention/ages.h"
 #include "store/store.h"
-#include "store/wal/store_gather.h"
+#include "store/wal/store_vfs.h"
 #include "store/store_page.h"
 #include "store/store_survey.h"
 #include "store/topics/store_list.h"
@@ -28,6 +28,8 @@ enum { ROW_DIGEST_ONLY = 1, ROW_LATE = 2, ROW_GAP = 4, ROW_REPLACED = 8 };
 /* Only with ROW_REPLACED: the flags of core/types/types_erased.h, and the slack of erase/eraser.h.
  */
 enum { ROW_EXPIRED = 16, ROW_DELETED = 32, ROW_WAS_RETAINED = 64 };
+/* The headers and the body are valid UTF-8.  It only saves the views the work of finding out. */
+enum { ROW_IS_TEXT = 128 };
 enum { ROW_FINAL = ROW_EXPIRED | ROW_DELETED, ROW_SLACK_SHIFT = 8, ROW_SLACK_UNIT = 32 };
 enum { ROW_REASON_SHIFT = 2, ROW_REASON = ROW_REPLACED | ROW_FINAL | ROW_WAS_RETAINED };
 _Static_assert((MSG_REPLACED | MSG_FINAL | MSG_WAS_RETAINED) << ROW_REASON_SHIFT == ROW_REASON,
@@ -187,7 +189,9 @@ struct store {
 
     struct store_disk disk; /* as it was when it was looked at last */
     bool              was_corrupt, is_refusing, is_loaded;
-    bool              wants_reload; /* memory is to be loaded anew after this commit */
+    bool              ignores_triggers; /* of other programs; see damage/store_foreign.c */
+    bool              may_retry;        /* what made the last transaction fail has been removed */
+    bool              wants_reload;     /* memory is to be loaded anew after this commit */
 
     uint64_t       lsn;        /* last in use */
     uint64_t       lsn_first;  /* oldest that is left; lsn + 1: none */
@@ -221,10 +225,9 @@ struct store {
     uint32_t time_waited;    /* calls of store_tend() since the record of the clock changed */
     bool     counts_are_due; /* the next commit of messages is to write the counts of topics */
 
-    struct meter         meter; /* shared with the copier */
-    struct metered_files files;
-    struct wal_sync      sync;
-    bool                 postpones_syncs;
+    struct meter    meter; /* shared with the copier */
+    struct wal_sync sync;
+    bool            postpones_syncs;
 
     uint32_t         retired_count;
     struct recovered recovered;
@@ -333,6 +336,17 @@ void     commit_bind_text(sqlite3_stmt *q, const struct msg *m, const struct top
 enum err commit_begin(struct store *s);
 /* COMMIT, or ROLLBACK when e is not OK or the COMMIT fails; the outcome. */
 enum err commit_end(struct store *s, enum err e);
+
+/* ---- store_foreign.c ---- */
+
+/* Call it outside a transaction, after one has failed with CORRUPT.  Returns true if it has put
+ * something of another program out of the way, so that another attempt may succeed. */
+bool foreign_clear_obstacle(struct store *s);
+
+/* ---- store_schema.c ---- */
+
+/* Returns the statements that make all tables and indexes. */
+const char *schema_text(void);
 
 /* ---- store_repair.c ---- */
 

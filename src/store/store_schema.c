@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/hash.h"
+#include "base/trace.h"
 
 #include <stdio.h>
 
@@ -12,8 +13,11 @@
 static const char all_tables[] =
 #include "schema.inc"
     ;
-static const char all_views[] =
+static const char views_template[] =
 #include "views.inc"
+    ;
+static const char text_or_blob[] =
+#include "text_or_blob.inc"
     ;
 
 /* Tables that are made wherever they are missing. */
@@ -24,6 +28,19 @@ static const char later_tables[] =
 #include "ended.inc"
 #include "tombstones.inc"
     ;
+
+const char *
+schema_text(void)
+{
+    return
+#include "schema.inc"
+#include "standing.inc"
+#include "promises.inc"
+#include "notes.inc"
+#include "ended.inc"
+#include "tombstones.inc"
+        ;
+}
 
 /* Of the index nothing is carried over but where the segments lie. */
 #define NEW_INDEX                                                                                  \
@@ -53,10 +70,12 @@ static const char to_4[] = "ALTER TABLE batches ADD COLUMN pack BLOB;";
 
 /* Version 5 has the table `tombstones` and more flags.  A release that ignored them would bring
  * older retained messages back.  A file without the table `standing` is older than expiry, so its
- * messages were not meant to expire: they are hidden, but not erased. */
+ * messages were not meant to expire: they are hidden, but not erased.  No earlier release erased
+ * old messages for `keep` or expiry; erase/erase_spared.c leaves those to retention. */
 static const char to_5[] =
     "INSERT OR IGNORE INTO meta SELECT 'expiry_lsn', (SELECT max(head_lsn) + 1"
-    " FROM streams) WHERE 'standing' NOT IN (SELECT name FROM sqlite_schema);";
+    " FROM streams) WHERE 'standing' NOT IN (SELECT name FROM sqlite_schema);"
+    "INSERT OR IGNORE INTO meta SELECT 'spared_lsn', lsn FROM messages ORDER BY lsn DESC LIMIT 1;";
 
 /* step[i] brings a file from version i to i + 1, but for its views. */
 static const char *const step[] = {NULL, to_2, to_3, to_4, to_5};
@@ -147,6 +166,55 @@ sign_tables(struct store *s)
     return e;
 }
 
+/* Appends a description of the table's columns, in their order. */
+static enum err
+describe_columns(sqlite3 *db, struct str table, struct buf *out)
+{
+    static const char columns[] = "SELECT printf('%Q %Q %d %Q %d,', name, type, \"notnull\","
+                                  " dflt_value, pk) FROM pragma_table_xinfo(?1)";
+    sqlite3_stmt     *q         = NULL;
+    enum err          e         = sql_prepare(db, columns, &q);
+    if (e == ERR_OK)
+        sql_bind_text(q, 1, table);
+    while (e == ERR_OK && sql_next(db, q, &e))
+        buf_sayf(out, "%.*s", STR_ARG(sql_bytes(q, 0)));
+    sqlite3_finalize(q);
+    return e;
+}
+
+/* A user may have added columns.  Each table has to begin with those that a new file would have. */
+static enum err
+check_columns(struct store *s)
+{
+    sqlite3      *model = NULL;
+    sqlite3_stmt *q     = NULL;
+    struct buf    wanted, found;
+    buf_init(&wanted, 0);
+    buf_init(&found, 0);
+    int      rc = sqlite3_open_v2(":memory:", &model, SQLITE_OPEN_READWRITE, NULL);
+    enum err e  = rc == SQLITE_OK ? sql_exec(model, all_tables) : sql_failed(model, rc, "open");
+    if (e == ERR_OK)
+        e = sql_prepare(model, "SELECT name FROM sqlite_schema WHERE type = 'table'", &q);
+    while (e == ERR_OK && sql_next(model, q, &e)) {
+        buf_reset(&wanted);
+        buf_reset(&found);
+        e = describe_columns(model, sql_bytes(q, 0), &wanted);
+        if (e == ERR_OK)
+            e = describe_columns(s->db, sql_bytes(q, 0), &found);
+        if (e != ERR_OK || str_starts(buf_str(&found), buf_str(&wanted)))
+            continue;
+        tracef(TRACE_ERROR,
+               "store: %s contradicts itself: the table %.*s lacks some of its columns", s->path,
+               STR_ARG(sql_bytes(q, 0)));
+        e = ERR_CORRUPT;
+    }
+    sqlite3_finalize(q);
+    sqlite3_close(model);
+    buf_fini(&wanted);
+    buf_fini(&found);
+    return e;
+}
+
 /* A letter that was flipped may still make a table, with other columns. */
 static enum err
 check_tables(struct store *s)
@@ -155,7 +223,41 @@ check_tables(struct store *s)
     enum err e = hash_tables(s, &hash);
     if (e == ERR_OK)
         e = pragma_number(s->db, "SELECT value FROM meta WHERE name = 'tables'", &signature);
-    return e == ERR_OK && hash != signature ? ERR_CORRUPT : e;
+    return e == ERR_OK && hash != signature ? check_columns(s) : e;
+}
+
+/* ---- views ---- */
+
+/* Appends text_or_blob.sql, with the two arguments in their places.  It leaves out the comment and
+ * the indentation, so that each view fits into one page of the schema. */
+static void
+write_text_or_blob(struct str bytes, struct str is_text, struct buf *out)
+{
+    for (const char *at = strstr(text_or_blob, "\n(") + 1; at[1] != '\0'; at++) {
+        if (*at == ' ' && (at[-1] == ' ' || at[-1] == '\n'))
+            continue;
+        if (*at != '?')
+            buf_sayf(out, "%c", *at);
+        else if (*++at == '1')
+            buf_sayf(out, "%.*s", STR_ARG(bytes));
+        else
+            buf_sayf(out, "%.*s", STR_ARG(is_text));
+    }
+}
+
+/* Appends the statements that make the views, and a zero byte.  Each {A; B} is expanded. */
+static void
+write_views(struct buf *out)
+{
+    struct str rest = str_of(strstr(views_template, "\nDROP"));
+    for (size_t at; (at = str_index(rest, '{')) < rest.n;) {
+        struct str inside = str_cut(rest, at + 1, str_index(rest, '}'));
+        size_t     middle = str_index(inside, ';');
+        buf_sayf(out, "%.*s", STR_ARG(str_cut(rest, 0, at)));
+        write_text_or_blob(str_cut(inside, 0, middle), str_cut(inside, middle + 2, inside.n), out);
+        rest = str_cut(rest, at + inside.n + 2, rest.n);
+    }
+    buf_sayf(out, "%.*s%c", STR_ARG(rest), '\0');
 }
 
 /* ---- making, migrating ---- */
@@ -176,7 +278,7 @@ finish_2(struct store *s)
 }
 
 static enum err
-migrate(struct store *s, int64_t from, struct str cluster)
+migrate(struct store *s, int64_t from, struct str cluster, const char *all_views)
 {
     char pragmas[96];
     snprintf(pragmas, sizeof pragmas, "PRAGMA application_id = %d; PRAGMA user_version = %d",
@@ -213,12 +315,13 @@ migrate(struct store *s, int64_t from, struct str cluster)
 }
 
 /* An earlier release of this version may have made others. */
-static const char views_text[] = "SELECT count(*) = 4 FROM sqlite_schema WHERE type = 'view'"
-                                 " AND name IN ('log', 'latest', 'heads', 'lag')"
-                                 " AND instr(?1, sql || ';') > 0";
+static const char views_text[] =
+    "SELECT count(*) = 6 FROM sqlite_schema WHERE type = 'view'"
+    " AND name IN ('log', 'latest', 'heads', 'lag', 'retained', 'records')"
+    " AND instr(?1, sql || ';') > 0";
 
 static enum err
-renew_views(struct store *s)
+renew_views(struct store *s, const char *all_views)
 {
     sqlite3_stmt *q    = NULL;
     uint64_t      same = 0;
@@ -272,14 +375,18 @@ check_cluster(struct store *s, struct str cluster, struct buf *problem)
 enum err
 schema_ready(struct store *s, struct str cluster, struct buf *problem)
 {
-    int64_t  version = 0;
-    enum err e       = identify(s, &version, problem);
+    int64_t    version = 0;
+    struct buf views;
+    buf_init(&views, 0);
+    write_views(&views);
+    enum err e = identify(s, &version, problem);
     if (e == ERR_OK && version < SCHEMA_VERSION)
-        e = migrate(s, version, cluster);
+        e = migrate(s, version, cluster, (const char *)buf_str(&views).p);
     if (e == ERR_OK)
         e = sql_exec(s->db, later_tables);
     if (e == ERR_OK)
-        e = renew_views(s);
+        e = renew_views(s, (const char *)buf_str(&views).p);
+    buf_fini(&views);
     if (e == ERR_OK)
         e = check_tables(s);
     if (e == ERR_OK)

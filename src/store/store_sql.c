@@ -128,7 +128,7 @@ static const char *const text_of[SQL_COUNT] = {
     [SQL_TOMBSTONES_TRIM] = "DELETE FROM tombstones"
                             " WHERE id <= (SELECT max(id) FROM tombstones) - ?1",
     [SQL_TEXT]            = "SELECT headers, body, digest FROM messages WHERE lsn = ?1",
-    [SQL_ERASE]           = "UPDATE messages SET flags = flags | ?2 | (" SLACK " << 8),"
+    [SQL_ERASE]           = "UPDATE messages SET flags = (flags & ~128) | ?2 | (" SLACK " << 8),"
                             " topic = iif(?2 & 32, NULL, topic), headers = ?3, body = NULL"
                             " WHERE lsn = ?1",
     [SQL_RANGE]           = "SELECT lsn, stream, seq, lamport, topic, wall_ms, flags, headers,"

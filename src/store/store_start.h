@@ -18,6 +18,9 @@ bool write_whole(int fd, const void *p, size_t n);
 /* Sets *is_due if the file was found broken while it was in use, or if its WAL lies there alone.
  * IO: a file cannot be examined, so nothing may be moved; errno says why, and *suffix which. */
 enum err aside_check_due(const struct store *s, bool *is_due, const char **suffix);
+/* Runs SQLite's own check on a file that the store cannot use, and has closed.  Returns CORRUPT if
+ * the check fails.  Otherwise it returns another error, and appends advice to `problem`. */
+enum err aside_check_file(const struct store *s, struct buf *problem);
 enum err aside_put(struct store *s, struct buf *problem);
 /* Behind the first read of a file that was just opened, and before anything is written. */
 void     aside_check_wal(struct store *s);

@@ -1,6 +1,7 @@
 -- views.sql - the views of broker.db, for people who query it.  The broker recreates them when it
--- upgrades a file, or finds that the file's views differ.  The views `records` and `retained` are
--- in promises.sql and standing.sql.
+-- upgrades a file, or finds that the file's views differ.
+--
+-- Braces around two expressions stand for text_or_blob.sql, with these as its arguments.
 
 DROP VIEW IF EXISTS log;
 CREATE VIEW log AS
@@ -20,8 +21,9 @@ SELECT m.lsn                                                               AS ls
             WHEN m.flags & 1 THEN 'removed'
             WHEN m.flags & 2 THEN 'late'
             ELSE 'message' END                                             AS kind,
-       CASE WHEN m.flags & 1 = 0 THEN rtrim(m.headers, char(10)) END       AS headers,
-       CAST(m.body AS TEXT)                                                AS body
+       CASE WHEN m.flags & 1 = 0 THEN {CAST(rtrim(m.headers, char(10)) AS BLOB); m.flags & 128}
+       END                                                                 AS headers,
+       {m.body; m.flags & 128}                                             AS body
 FROM messages m
 LEFT JOIN topics t ON t.id = m.topic
 LEFT JOIN streams s ON s.stream = m.stream
@@ -42,14 +44,13 @@ WITH candidate(topic, lsn, lamport, stream, seq) AS (
                                  ORDER BY lamport DESC, stream DESC, seq DESC, lsn DESC) AS place
     FROM candidate
 )
-SELECT t.name                                                              AS topic,
-       coalesce(nullif(s.origin, ''), k.origin)                            AS origin,
-       printf('%016x-%d', r.stream, r.seq)                                 AS id,
-       r.lamport                                                           AS lamport,
-       strftime('%Y-%m-%dT%H:%M:%fZ', coalesce(m.wall_ms, k.wall_ms) / 1000.0, 'unixepoch')
-                                                                           AS time,
-       rtrim(CASE WHEN m.lsn IS NULL THEN k.headers ELSE m.headers END, char(10)) AS headers,
-       CAST(CASE WHEN m.lsn IS NULL THEN k.body ELSE m.body END AS TEXT)   AS body
+SELECT t.name AS topic,
+       coalesce(nullif(s.origin, ''), k.origin) AS origin,
+       printf('%016x-%d', r.stream, r.seq) AS id,
+       r.lamport AS lamport,
+       strftime('%Y-%m-%dT%H:%M:%fZ', coalesce(m.wall_ms, k.wall_ms) / 1000.0, 'unixepoch') AS time,
+       {CAST(rtrim(CASE WHEN m.lsn IS NULL THEN k.headers ELSE m.headers END, char(10)) AS BLOB); coalesce(m.flags, k.flags) & 128} AS headers,
+       {CASE WHEN m.lsn IS NULL THEN k.body ELSE m.body END; coalesce(m.flags, k.flags) & 128} AS body
 FROM ranked r
 JOIN topics t ON t.id = r.topic
 LEFT JOIN messages m ON m.lsn = r.lsn
@@ -57,6 +58,27 @@ LEFT JOIN kept k ON k.topic = r.topic AND k.stream = r.stream AND k.seq = r.seq
 LEFT JOIN streams s ON s.stream = r.stream
 WHERE r.place = 1 AND coalesce(m.flags, k.flags, 0) & 8 = 0 AND t.name <> '$hearsay/records'
 ORDER BY t.name;
+
+DROP VIEW IF EXISTS retained;
+CREATE VIEW retained AS
+SELECT name                                                           AS topic,
+       origin                                                         AS origin,
+       printf('%016x-%d', stream, seq)                                AS id,
+       lamport                                                        AS lamport,
+       strftime('%Y-%m-%dT%H:%M:%fZ', wall_ms / 1000.0, 'unixepoch')  AS time,
+       {CAST(rtrim(headers, char(10)) AS BLOB); 0}                    AS headers,
+       {standing.body; 0}                                             AS body
+FROM standing WHERE length(body) > 0 ORDER BY name;
+
+DROP VIEW IF EXISTS records;
+CREATE VIEW records AS
+SELECT key                                                            AS key,
+       origin                                                         AS origin,
+       printf('%016x-%d', stream, seq)                                AS id,
+       lamport                                                        AS lamport,
+       strftime('%Y-%m-%dT%H:%M:%fZ', wall_ms / 1000.0, 'unixepoch')  AS time,
+       {promises.body; 0}                                             AS body
+FROM promises WHERE length(body) > 0 ORDER BY key;
 
 -- The table streams, with heads that are up to date: see store_lagging_heads.h.
 DROP VIEW IF EXISTS heads;

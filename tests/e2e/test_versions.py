@@ -3,6 +3,7 @@
 import contextlib
 import json
 import os
+import pathlib
 import sqlite3
 import subprocess
 
@@ -406,3 +407,30 @@ def test_commands_say_that_an_earlier_broker_has_no_ranges(cluster, commit):
     for command in "subscribe --last 1", "export --until yesterday", "history":
         done = broker.cli(*command.split(), "--topic", "n")
         assert (done.returncode, done.stdout) == (5, "") and "runs an older release" in done.stderr, done.stderr
+
+
+def test_an_upgrade_leaves_old_bodies_to_retention(cluster):
+    # Broken if installing a new version erases history, or if later messages and later rules are spared, too.
+    def kept():
+        return dict(line.split("|") for line in broker.sqlite("SELECT topic, count(body) FROM log GROUP BY topic"))
+
+    def fill():
+        for i in range(5):
+            broker.publish("state", str(i))
+            broker.publish("later", str(i))
+            broker.publish("meter", str(i), headers={"Hearsay-Expire": "1h"})
+
+    machine, config = Machine(cluster.folder), pathlib.Path(cluster.folder, "conf")
+    [broker] = cluster.make(1, program=build("6bad1acc"))
+    fill()
+    broker.stop()
+    config.write_text('[topic "state"]\nkeep = 1\n')
+    broker.program, broker.args, broker.env = BIN, ["--config", "conf"], machine.env
+    broker.start()
+    fill()
+    machine.sleep(2 * HOUR)
+    wait_for(lambda: kept() == {"state": "6", "later": "10", "meter": "5"}, 40, "the new messages to go")
+    config.write_text(config.read_text() + '[topic "later"]\nkeep = 1\n')
+    broker.restart()
+    wait_for(lambda: kept() == {"state": "6", "later": "1", "meter": "5"}, 40, "the later rule to act")
+    assert "leave its old messages to retention" in broker.stderr()

@@ -55,7 +55,7 @@ copy_rules(const struct config_topics *t)
         if (version != 0 || rule->keep > 0 || rule->retention_ms > 0)
             version = hash64((struct str){(const uint8_t *)part, sizeof part}) >> 1 | 1;
     }
-    return (struct store_rules){rules, version, find_rule};
+    return (struct store_rules){rules, version, rules->at, rules->count, find_rule};
 }
 
 /* ---- on the store's thread ---- */

@@ -190,6 +190,48 @@ move_all(const struct store *s, const char *to)
     return e;
 }
 
+/* Returns true if SQLite cannot parse an object that is not the store's.  A newer SQLite may have
+ * made it. */
+static bool
+is_about_foreign_object(const char *error)
+{
+    const struct str lead = STR("malformed database schema (");
+    char             name[80];
+    if (!str_starts(str_of(error), lead))
+        return false;
+    snprintf(name, sizeof name, " %.*s ", (int)strcspn(error + lead.n, ")"), error + lead.n);
+    return strcmp(name, " ? ") != 0 && !strstr(schema_text(), name);
+}
+
+enum err
+aside_check_file(const struct store *s, struct buf *problem)
+{
+    sqlite3      *db = NULL;
+    sqlite3_stmt *q  = NULL;
+    tracef(TRACE_INFO, "store: %s cannot be used as it is; SQLite is checking all of it", s->path);
+    int rc = sqlite3_open_v2(s->path, &db, SQLITE_OPEN_READONLY | SQLITE_OPEN_NOMUTEX, NULL);
+    if (rc == SQLITE_OK)
+        rc = sqlite3_prepare_v2(db, "PRAGMA integrity_check(1)", -1, &q, NULL);
+    if (rc == SQLITE_OK)
+        rc = sqlite3_step(q);
+    bool is_checked = rc == SQLITE_ROW;
+    bool is_corrupt =
+        is_checked
+            ? !str_eq(sql_bytes(q, 0), STR("ok"))
+            : (rc == SQLITE_CORRUPT && !is_about_foreign_object(sqlite3_errmsg(db))) ||
+                  rc == SQLITE_NOTADB || strstr(sqlite3_errmsg(db), "unsupported file format");
+    if (!is_corrupt)
+        buf_sayf(
+            problem,
+            "%s is not as the broker left it, although SQLite finds no damage (%s). If another "
+            "program has changed its tables, undo that, or restore a backup. To put the file "
+            "aside and fetch the messages from the other brokers, create %s%s",
+            s->path, is_checked ? "integrity_check: ok" : sqlite3_errmsg(db), s->path, broken);
+    sqlite3_finalize(q);
+    sqlite3_close(db);
+    return is_corrupt ? ERR_CORRUPT : ERR_INVALID;
+}
+
 /* The folder keeps every such copy: they may be all that there is of what was acknowledged. */
 enum err
 aside_put(struct store *s, struct buf *problem)

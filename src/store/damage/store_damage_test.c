@@ -699,9 +699,10 @@ flip(struct log *l, uint64_t seed)
     close(fd);
 }
 
-/* False: the header says that it is another program's, or a newer version's. */
+/* False: the header says that it is another program's, or a newer version's; or the file is left
+ * to the operator, because SQLite's own check has passed, which sets *is_sound. */
 static bool
-starts(struct log *l)
+starts(struct log *l, bool *is_sound)
 {
     struct store_config config = {.dir = l->d.dir, .cluster = STR("hearsay")};
     struct buf          problem;
@@ -711,6 +712,7 @@ starts(struct log *l)
         e = store_reader_open(&l->d.r, l->d.s);
     else if (e != ERR_INVALID && e != ERR_STALE)
         fail_msg("%d: %.*s", e, STR_ARG(buf_str(&problem)));
+    *is_sound = str_holds(buf_str(&problem), STR("integrity_check: ok"));
     buf_fini(&problem);
     return e == ERR_OK;
 }
@@ -721,7 +723,7 @@ static void
 no_flipped_bit_is_believed(void **state)
 {
     enum { ROUNDS = 600 };
-    uint32_t mended = 0, aside = 0, failed = 0, hurt = 0, refused = 0;
+    uint32_t mended = 0, aside = 0, failed = 0, hurt = 0, refused = 0, sound = 0;
     (void)state;
     struct log l;
     char       path[128], copy[160], command[512];
@@ -735,8 +737,10 @@ no_flipped_bit_is_believed(void **state)
         snprintf(command, sizeof command, "rm -f %s*; cp %s %s", path, copy, path);
         assert_int_equal(system(command), 0);
         flip(&l, seed);
-        if (!starts(&l)) {
-            refused++;
+        bool is_sound;
+        if (!starts(&l, &is_sound)) {
+            refused += !is_sound;
+            sound += is_sound;
             continue;
         }
         if (store_was_corrupt(l.d.s)) {
@@ -758,10 +762,11 @@ no_flipped_bit_is_believed(void **state)
         }
         disk_stop(&l.d);
     }
-    print_message("%u flips: %u refused, %u put the file aside, %u made it unreadable, %u hurt "
+    print_message("%u flips: %u refused, %u refused as sound, %u put the file aside, %u made it "
+                  "unreadable, %u hurt "
                   "rows, of which %u were mended\n",
-                  ROUNDS, refused, aside, failed, hurt, mended);
-    assert_true(refused <= 1 && aside > 0 && hurt > 10 && mended * 10 >= hurt * 6);
+                  ROUNDS, refused, sound, aside, failed, hurt, mended);
+    assert_true(refused <= 1 && sound < aside && aside > 0 && hurt > 10 && mended * 10 >= hurt * 6);
     log_close(&l);
 }
 

@@ -107,7 +107,7 @@ judge_by_rules(struct visit *v, const struct entry *m, struct due_row *row, bool
         erase_rank(s, row->topic, m);
     int64_t now_ms       = s->eraser->now.ms;
     int64_t expiry_ms    = erase_expiry_due(s, m, (struct wall){v->batch.since});
-    int64_t due_ms       = erase_rule_due(row->topic, m, (struct wall){v->batch.since});
+    int64_t due_ms       = erase_rule_due(s, row->topic, m, (struct wall){v->batch.since});
     bool    is_protected = false;
     if (due_ms <= now_ms && row->reason & MSG_WAS_RETAINED)
         e = is_retained_msg(s, row->topic, m->mark, &is_protected);
@@ -176,7 +176,7 @@ eraser_replace(struct store *s, const struct topic *topic, struct located older)
 {
     bool     is_protected;
     enum err e = is_retained_msg(s, topic, older.mark, &is_protected);
-    if (e != ERR_OK || is_protected)
+    if (e != ERR_OK || is_protected || (topic->spares_old && erase_is_spared(s, older.lsn)))
         return e;
     return write_erased(s, older.lsn, &(struct msg){.flags = MSG_ERASED});
 }

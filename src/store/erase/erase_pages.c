@@ -125,19 +125,43 @@ wipe_in_place(struct window *w, uint64_t number, uint64_t pages_max)
     return rc;
 }
 
-enum err
-erase_wipe_pages(struct store *s, const struct page_counts *pages, uint64_t *next)
+/* Returns BUSY if another program has written to the WAL since it was emptied. */
+static enum err
+wipe_window(struct store *s, uint64_t *next)
 {
-    struct window w = {.first = *next};
+    struct window      w   = {.first = *next};
+    sqlite3_file      *wal = NULL;
+    sqlite3_int64      wal_bytes;
+    struct page_counts pages;
+    enum err           e = erase_count_pages(s, &pages);
+    if (e != ERR_OK)
+        return e;
     for (int i = 0; i < WINDOW_PAGES; i++)
         w.used_bytes[i] = IN_USE;
+    CHECK(sqlite3_file_control(s->db, "main", SQLITE_FCNTL_FILE_POINTER, &w.file) == SQLITE_OK &&
+          sqlite3_file_control(s->db, "main", SQLITE_FCNTL_JOURNAL_POINTER, &wal) == SQLITE_OK);
     errno  = 0;
-    int rc = sqlite3_file_control(s->db, "main", SQLITE_FCNTL_FILE_POINTER, &w.file);
+    int rc = wal->pMethods->xFileSize(wal, &wal_bytes);
+    if (rc == SQLITE_OK && wal_bytes > 0)
+        return ERR_BUSY;
     if (rc == SQLITE_OK)
-        rc = find_free_pages(&w, pages);
-    for (; rc == SQLITE_OK && *next <= pages->all && *next < w.first + WINDOW_PAGES; ++*next)
-        rc = wipe_in_place(&w, *next, pages->all + 1);
+        rc = find_free_pages(&w, &pages);
+    for (; rc == SQLITE_OK && *next <= pages.all && *next < w.first + WINDOW_PAGES; ++*next)
+        rc = wipe_in_place(&w, *next, pages.all + 1);
     if (rc == SQLITE_OK && w.is_changed)
         rc = w.file->pMethods->xSync(w.file, SQLITE_SYNC_NORMAL);
     return sql_failed(s->db, rc, "overwrite free pages");
+}
+
+/* The transaction writes nothing.  Its lock keeps other programs from using a free page. */
+enum err
+erase_wipe_pages(struct store *s, uint64_t *next)
+{
+    enum err e = sql_run(s->db, s->sql[SQL_BEGIN]);
+    if (e != ERR_OK)
+        return e;
+    e = wipe_window(s, next);
+    if (!sqlite3_get_autocommit(s->db))
+        CHECK(sql_run(s->db, s->sql[SQL_ROLLBACK]) == ERR_OK || sqlite3_get_autocommit(s->db));
+    return e;
 }

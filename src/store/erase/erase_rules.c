@@ -40,6 +40,7 @@ eraser_on_topic(struct store *s, struct topic *topic)
         rule = x->rules.find(x->rules.ctx, name);
     topic->has_rule     = rule && (rule->keep > 0 || rule->retention_ms > 0);
     topic->keeps_newest = rule && rule->keep == 1;
+    topic->spares_old   = rule && erase_rule_spares(x, rule);
     topic->may_be_deleted =
         x->deletions.version != 0 && x->deletions.concerns(x->deletions.ctx, name);
     if (!rule || !topic->has_rule)
@@ -76,6 +77,8 @@ store_set_rules(struct store *s, const struct store_rules *rules)
         blob_keep((void *)(uintptr_t)rules->ctx);
     blob_drop((void *)(uintptr_t)s->eraser->rules.ctx);
     s->eraser->rules = *rules;
+    enum err e       = erase_load_spared(s);
+    (void)e; /* the next load of the store tries again */
     erase_adopt_rules(s);
 }
 
@@ -142,14 +145,15 @@ add_ms(struct wall at, uint64_t ms)
 }
 
 int64_t
-erase_rule_due(const struct topic *topic, const struct entry *e, struct wall since)
+erase_rule_due(const struct store *s, const struct topic *topic, const struct entry *e,
+               struct wall since)
 {
     const struct topic_watch *w = topic->watch;
     if (!topic->has_rule)
         return AGENDA_NEVER;
     if (topic->mark.stream == e->mark.stream && topic->mark.seq == e->mark.seq)
         return AGENDA_WAITING;
-    if (w->keep > 0 && w->count == w->keep &&
+    if (w->keep > 0 && w->count == w->keep && !(topic->spares_old && erase_is_spared(s, e->lsn)) &&
         is_older(&(struct rank){e->lamport, e->mark.stream, e->lsn}, w->heap))
         return AGENDA_NOW;
     return w->retention_ms > 0 ? add_ms(since, w->retention_ms) : AGENDA_WAITING;
@@ -159,7 +163,8 @@ int64_t
 erase_expiry_due(const struct store *s, const struct entry *e, struct wall since)
 {
     uint32_t seconds;
-    if (!expiry_find(e->headers, &seconds) || (e->lsn > 0 && e->lsn < s->eraser->expiry_lsn))
+    if (!expiry_find(e->headers, &seconds) || (e->lsn > 0 && e->lsn < s->eraser->expiry_lsn) ||
+        erase_is_spared(s, e->lsn))
         return AGENDA_NEVER;
     return add_ms(since.ms > e->wall.ms ? since : e->wall, seconds * UINT64_C(1000));
 }

@@ -74,6 +74,8 @@ eraser_load(struct store *s)
         x->expiry_lsn      = sql_u64(q, 2);
     }
     sqlite3_finalize(q);
+    if (e == ERR_OK)
+        e = erase_load_spared(s);
     erase_adopt_rules(s);
     return e;
 }

@@ -24,7 +24,9 @@ enum {
 struct eraser *
 eraser_new(void)
 {
-    return mem_new(sizeof(struct eraser));
+    struct eraser *x = mem_new(sizeof *x);
+    buf_init(&x->spared_rules, 0);
+    return x;
 }
 
 void
@@ -34,6 +36,7 @@ eraser_free(struct eraser *x)
     blob_drop((void *)(uintptr_t)x->deletions.ctx);
     agenda_reset(&x->log, 0);
     agenda_reset(&x->copies, 0);
+    buf_fini(&x->spared_rules);
     mem_free(x);
 }
 
@@ -181,7 +184,7 @@ clear_free_pages(struct store *s)
     if (e != ERR_OK)
         return e;
     if (!pages.can_shrink && s->eraser->pass.next <= pages.all) {
-        e = erase_wipe_pages(s, &pages, &s->eraser->pass.next);
+        e = erase_wipe_pages(s, &s->eraser->pass.next);
         s->disk.is_corrupt |= e == ERR_CORRUPT;
         if (e != ERR_OK || s->eraser->pass.next <= pages.all)
             return e;

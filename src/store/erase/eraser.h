@@ -16,7 +16,7 @@
  *   eraser.c         steps, rounds and passes     erase_rules.c    when a message is due
  *   erase_log.c      a visit to the log           erase_copies.c   a visit to the copies
  *   erase_arrival.c  messages that are written    erase_saved.c    the state in the table `meta`
- *   erase_pages.c    free pages
+ *   erase_pages.c    free pages                   erase_spared.c   what an upgrade does not erase
  *
  * Functions that return an error pass on SQLite's errors.  After a rollback, the store loads its
  * state again, and with it the agendas. */
@@ -51,6 +51,8 @@ struct eraser {
     uint64_t      agenda_version; /* of the rules for which `log` was made */
     uint64_t      unseen_lsn;     /* messages above it were ranked when they were committed */
     uint64_t      expiry_lsn;     /* earlier messages come from a release without expiry */
+    uint64_t      spared_lsn;     /* the end of the log when the file was converted, or 0 */
+    struct buf    spared_rules;   /* the hashes of the rules that spare the messages up to there */
     /* The state of ages.h that the times in the agendas refer to. */
     int64_t ahead_ms, downtime_ms;
     int64_t loaded_ms; /* steady time of the first step after loading; INT64_MAX: none yet */
@@ -78,7 +80,8 @@ struct eraser {
 int64_t erase_expiry_due(const struct store *s, const struct entry *e, struct wall since);
 /* Returns the time at which the topic's rule erases `e`, or one of the agenda's other values.  It
  * does not check whether `e` is the retained message. */
-int64_t erase_rule_due(const struct topic *topic, const struct entry *e, struct wall since);
+int64_t erase_rule_due(const struct store *s, const struct topic *topic, const struct entry *e,
+                       struct wall since);
 /* Counts `e` among the newest messages of a topic with `keep`, and has the next round look at the
  * message that drops out.  Call it at most once for each message. */
 void erase_rank(struct store *s, struct topic *topic, const struct entry *e);
@@ -89,6 +92,15 @@ struct wall erase_copy_since(const struct store *s, const struct topic *topic,
                              const struct entry *e);
 /* Brings the topics and the agenda in line with the rules. */
 void erase_adopt_rules(struct store *s);
+
+/* ---- erase_spared.c ---- */
+
+/* Reads the state, and brings it in line with the rules if these have been set. */
+enum err erase_load_spared(struct store *s);
+/* Returns true if `keep` of this rule leaves the messages from before the upgrade alone. */
+bool erase_rule_spares(const struct eraser *x, const struct topic_rule *rule);
+/* Returns true if the message at this position is from before the upgrade, and still in the log. */
+bool erase_is_spared(const struct store *s, uint64_t lsn);
 
 /* ---- erase_log.c and erase_copies.c; call them inside a transaction ---- */
 
@@ -110,7 +122,7 @@ enum err erase_count_pages(struct store *s, struct page_counts *pages);
 /* Returns up to `count` free pages to the file system.  Call it inside a transaction. */
 enum err erase_release_pages(struct store *s, uint64_t count);
 /* For a file that cannot shrink: zeroes the free pages and the unused bytes among some pages from
- * *next on, and moves *next past them.  The WAL must be empty. */
-enum err erase_wipe_pages(struct store *s, const struct page_counts *pages, uint64_t *next);
+ * *next on, and moves *next past them.  Returns BUSY unless the WAL is empty. */
+enum err erase_wipe_pages(struct store *s, uint64_t *next);
 
 #endif

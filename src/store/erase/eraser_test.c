@@ -135,7 +135,7 @@ set_rule(const char *filter, uint32_t keep, uint64_t retention_ms)
 {
     rule =
         (struct topic_rule){.filter = str_of(filter), .keep = keep, .retention_ms = retention_ms};
-    store_set_rules(d.s, &(struct store_rules){NULL, keep + retention_ms, find_rule});
+    store_set_rules(d.s, &(struct store_rules){.version = keep + retention_ms, .find = find_rule});
 }
 
 static bool

@@ -139,8 +139,7 @@ store_reader_open(struct store_reader **reader, const struct store *s)
         sqlite3_extended_result_codes(r->db, 1);
         sqlite3_busy_timeout(r->db, 1000);
         e = sql_exec(r->db, "PRAGMA query_only = ON; PRAGMA cache_size = -1000;"
-                            "PRAGMA mmap_size = 0; PRAGMA temp_store = MEMORY;"
-                            "PRAGMA trusted_schema = OFF");
+                            "PRAGMA mmap_size = 0; PRAGMA temp_store = MEMORY");
     }
     for (int i = 0; i < READING_COUNT && e == ERR_OK; i++)
         e = sql_prepare(r->db, text_of[i], &r->sql[i]);

@@ -44,7 +44,7 @@ check_walk(struct disk *d, int64_t second, bool is_backward)
     } while (walk.low < walk.high);
     snprintf(sql, sizeof sql,
              "SELECT ifnull(sum(lsn), 0) FROM messages"
-             " WHERE flags = 0 AND wall_ms >= %lld AND wall_ms < %lld",
+             " WHERE flags & 127 = 0 AND wall_ms >= %lld AND wall_ms < %lld",
              (long long)walk.since.ms, (long long)walk.until.ms);
     assert_int_equal(sum, disk_number(d, sql));
     assert_int_equal(walk.unreadable, 0);

@@ -37,6 +37,7 @@ struct topic {
     bool     is_dirty, is_internal;
     bool     keeps_newest;   /* older messages are erased at once: `keep = 1` */
     bool     has_rule;       /* `keep` or `retention` holds for it */
+    bool     spares_old;     /* `keep` leaves its messages from before an upgrade alone */
     bool     may_be_deleted; /* a deletion may cover some of its messages */
     bool     is_ending;      /* the topic ends if the current step of retention succeeds */
     uint16_t name_bytes;

@@ -14,16 +14,11 @@
  * first round began, the larger the pieces are, because under a heavy load the copier has to finish
  * before the WAL is full.  It makes no pauses while the store's thread waits for it.
  *
- * The copier must never start a round while the whole WAL is already copied: if a commit restarts
- * the WAL at that moment, SQLite before 3.51.3 may lose commits (sqlite.org/wal.html#walresetbug).
- * So the store's thread asks for a round only when many pages were committed that the last
- * checkpoint of either thread did not cover.  After a start, the store's thread makes the first
- * checkpoint. */
+ * After a start, the store's thread makes the first checkpoint. */
 #include "store/wal/store_room.h"
 
 #include "base/check.h"
 #include "base/mem.h"
-#include "store/wal/store_pace.h"
 
 #include <fcntl.h>
 #include <signal.h>
@@ -38,16 +33,15 @@ enum {
 enum copier_state { COPIER_IDLE, COPIER_COPYING, COPIER_COPIED, COPIER_STOPPING };
 
 struct copier {
-    pthread_t            thread;
-    pthread_mutex_t      lock;
-    pthread_cond_t       changed;
-    _Atomic int          state; /* enum copier_state; changed under the lock */
-    sqlite3             *db;
-    struct metered_files files;
-    struct pace          pace;
-    uint32_t             rounds; /* since the copier was last idle */
-    uint32_t             began;  /* frames in the WAL when the first round began */
-    uint32_t             seen;   /* COPIED: frames in the WAL during the last round */
+    pthread_t       thread;
+    pthread_mutex_t lock;
+    pthread_cond_t  changed;
+    _Atomic int     state; /* enum copier_state; changed under the lock */
+    sqlite3        *db;
+    struct pace     pace;
+    uint32_t        rounds; /* since the copier was last idle */
+    uint32_t        began;  /* frames in the WAL when the first round began */
+    uint32_t        seen;   /* COPIED: frames in the WAL during the last round */
 };
 
 static void
@@ -133,26 +127,26 @@ start_thread(struct copier *c)
 void
 store_copy_beside(struct store *s, store_sleep *sleep_us)
 {
-    struct copier *c = mem_new(sizeof *c);
-    int rc = sqlite3_open_v2(s->path, &c->db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX, NULL);
-    enum err e = rc == SQLITE_OK ? ERR_OK : sql_failed(c->db, rc, "open for copying");
+    struct copier *c  = mem_new(sizeof *c);
+    int            rc = vfs_open(s->path, &c->db);
+    enum err       e  = rc == SQLITE_OK ? ERR_OK : sql_failed(c->db, rc, "open for copying");
     if (e == ERR_OK) {
         sqlite3_extended_result_codes(c->db, 1);
         /* The last PRAGMA reads the file; until then, the connection does not know of the WAL. */
         e = sql_exec(c->db, "PRAGMA synchronous = FULL; PRAGMA wal_autocheckpoint = 0;"
                             "PRAGMA mmap_size = 0; PRAGMA cache_size = 0;"
-                            "PRAGMA trusted_schema = OFF; PRAGMA schema_version");
+                            "PRAGMA schema_version");
     }
     if (e != ERR_OK) { /* without a copier, the store's thread makes all checkpoints */
         sqlite3_close(c->db);
         mem_free(c);
         return;
     }
-    meter_attach(&s->meter, c->db, &c->files);
     /* Closing any descriptor of the file drops SQLite's locks, so close_db() closes it last. */
     s->file_fd = open(s->path, O_RDONLY | O_CLOEXEC);
-    if (s->file_fd > 0)
-        pace_begin(&c->pace, c->db, s->file_fd, sleep_us);
+    c->pace = (struct pace){.fd = s->file_fd, .sleep_us = sleep_us, .piece_bytes = PACE_NO_PAUSE};
+    vfs_attach(c->db,
+               &(struct vfs_helpers){.meter = &s->meter, .pace = s->file_fd > 0 ? &c->pace : NULL});
     pthread_mutex_init(&c->lock, NULL);
     pthread_cond_init(&c->changed, NULL);
     c->state = COPIER_COPIED;

@@ -1,9 +1,9 @@
 /* store_gather.h - combines SQLite's small writes to the WAL into large ones.
  *
  * SQLite writes each page of a transaction with two system calls, one for the frame's header and
- * one for the page.  Between gather_begin() and gather_end(), this module replaces the I/O methods
- * of the WAL file, and gathers consecutive writes in a buffer.  It writes the buffer when the next
- * write does not fit or goes to another offset, and before the file is read, truncated, measured or
+ * one for the page.  Between gather_begin() and gather_end(), this module gathers consecutive
+ * writes in a buffer.  It writes the buffer when the next write does not fit or goes to another
+ * offset.  The VFS (store_vfs.h) also flushes it before the file is read, truncated, measured or
  * synced, and thus before the sync of the COMMIT.  Other connections see the frames only after
  * that.
  *
@@ -14,18 +14,15 @@
 #define STORE_WAL_STORE_GATHER_H
 
 #include "base/buf.h"
-#include "store/wal/store_meter.h"
 
 #include <sqlite3.h>
 
 /* A zeroed struct is ready for gather_begin(). */
 struct gather {
-    /* The methods that replace `real`.  This member is first, so that they can find the struct. */
-    struct metered_methods    methods;
-    const sqlite3_io_methods *real;
-    sqlite3_file             *wal;
-    sqlite3_int64             offset; /* of `bytes` in the file */
-    struct buf                bytes;
+    sqlite3_file *wal; /* below the VFS, which sets it */
+    bool          is_on;
+    sqlite3_int64 offset; /* of `bytes` in the file */
+    struct buf    bytes;
     /* SQLite's result and the errno of a failed write.  The module repeats them to SQLite, so
      * callers see an ordinary SQLite error and need not read these fields. */
     int failure, reason;
@@ -37,13 +34,8 @@ struct gather {
 };
 
 /* Starts gathering, in a buffer of up to 124 KiB.  Call it after BEGIN IMMEDIATE, on a connection
- * with synchronous = FULL; the function checks neither condition.  Until gather_end(), *g must not
- * move, and a second call fails a CHECK if the first has started gathering.
- *
- * The function does nothing if the connection has no WAL.  It also does nothing if the database
- * file lacks SQLITE_IOCAP_POWERSAFE_OVERWRITE.  SQLite then writes padding after the commit's sync,
- * and that padding would stay in the buffer until gather_end() dropped it. */
-void gather_begin(struct gather *g, sqlite3 *db);
+ * with synchronous = FULL; the function checks neither condition. */
+void gather_begin(struct gather *g);
 /* Stops gathering, and forgets a failed write.  Call it at the end of each transaction that called
  * gather_begin(): after the COMMIT, if there is one, whether or not that succeeded, and before a
  * ROLLBACK of the whole transaction.  It is harmless if gathering has not started.  Bytes that are
@@ -53,5 +45,12 @@ void gather_end(struct gather *g);
 /* Frees the buffer, which gather_end() keeps for the next transaction; *g remains usable.  Call it
  * only between transactions: when the store is idle, and before *g is discarded. */
 void gather_trim(struct gather *g);
+
+/* ---- for the VFS; results are those of SQLite ---- */
+
+int gather_write(struct gather *g, const void *bytes, int count, sqlite3_int64 offset);
+int gather_flush(struct gather *g);
+/* Returns true if the sync that follows may be left to another thread. */
+bool gather_postpones_sync(const struct gather *g);
 
 #endif

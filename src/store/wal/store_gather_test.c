@@ -45,8 +45,7 @@ a_lost_write_fails_the_whole_transaction(void **state)
     kit_refuses   = count_write;
     assert_int_equal(sql_exec(d.s->db, "INSERT INTO filler VALUES (zeroblob(80000))"), ERR_OK);
     assert_true(writes == 0 && d.s->gather.bytes.n > 0); /* pages were spilled, and wait here */
-    sqlite3_int64 size;
-    assert_int_equal(d.s->gather.wal->pMethods->xFileSize(d.s->gather.wal, &size), SQLITE_FULL);
+    assert_int_equal(gather_flush(&d.s->gather), SQLITE_FULL);
     assert_int_equal(commit_end(d.s, ERR_OK), ERR_FULL); /* though the disk works again */
     kit_refuses = NULL;
     disk_restart(&d);

@@ -1,10 +1,7 @@
 #include "store/wal/store_pace.h"
 
-#include "base/check.h"
-
 #include <errno.h>
 #include <fcntl.h>
-#include <stdbool.h>
 
 enum { PAUSE_US = 500 }; /* enough for a fast disk to write a small piece and a commit or two */
 
@@ -17,30 +14,15 @@ start_writing(int fd)
            errno == ENOSYS || errno == EPERM || errno == EINVAL || errno == EOPNOTSUPP;
 }
 
-static int
-on_write(sqlite3_file *file, const void *bytes, int count, sqlite3_int64 offset)
+bool
+pace_admit(struct pace *p, uint64_t bytes)
 {
-    struct pace *p = (struct pace *)(uintptr_t)file->pMethods;
     if (p->written >= p->piece_bytes) {
         p->written = 0;
         if (!start_writing(p->fd))
-            return SQLITE_IOERR_FSYNC;
+            return false;
         p->sleep_us(PAUSE_US);
     }
-    p->written += (uint64_t)count;
-    return p->real->xWrite(file, bytes, count, offset);
-}
-
-void
-pace_begin(struct pace *p, sqlite3 *db, int fd, store_sleep *sleep_us)
-{
-    sqlite3_file *file = NULL;
-    CHECK(sqlite3_file_control(db, "main", SQLITE_FCNTL_FILE_POINTER, &file) == SQLITE_OK);
-    p->real              = file->pMethods;
-    p->methods           = meter_copy_methods(file);
-    p->methods.io.xWrite = on_write;
-    p->fd                = fd;
-    p->sleep_us          = sleep_us;
-    p->piece_bytes       = PACE_NO_PAUSE;
-    file->pMethods       = &p->methods.io;
+    p->written += bytes;
+    return true;
 }

@@ -15,6 +15,7 @@
 #include "io/portable.h"
 
 #include <fcntl.h>
+#include <errno.h>
 #include <stdio.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
@@ -152,6 +153,8 @@ room_hold(struct store *s)
         return ERR_OK;
     sqlite3_int64 end = 0, pages = (sqlite3_int64)pragma(s, SQL_PAGES) * STORE_PAGE_BYTES;
     copier_wait(s); /* it would cut the file to what it knows of */
+    if (!vfs_try_lock(s->db, VFS_CHECKPOINT_LOCK))
+        return ERR_OK; /* the zeros could replace pages that another program is copying */
     int rc = sqlite3_file_control(s->db, "main", SQLITE_FCNTL_FILE_POINTER, &file);
     if (rc == SQLITE_OK)
         rc = file->pMethods->xFileSize(file, &end);
@@ -160,6 +163,9 @@ room_hold(struct store *s)
         rc    = file->pMethods->xWrite(file, zero, n, end);
         end += n;
     }
+    int error = errno;
+    vfs_unlock(s->db, VFS_CHECKPOINT_LOCK);
+    errno = error;
     if (rc != SQLITE_OK)
         tracef(TRACE_WARN, "store: broker.db cannot grow: %s", sqlite3_errstr(rc));
     return sql_err(s->db, rc);

@@ -12,11 +12,10 @@ wal_sync_init(struct wal_sync *w)
 }
 
 void
-wal_sync_attach(struct wal_sync *w, sqlite3 *db, struct metered_methods *methods)
+wal_sync_attach(struct wal_sync *w, sqlite3_file *wal, _Atomic uint64_t *count)
 {
-    CHECK(sqlite3_file_control(db, "main", SQLITE_FCNTL_JOURNAL_POINTER, &w->wal) == SQLITE_OK);
-    w->methods    = methods;
-    methods->sync = w;
+    w->wal   = wal;
+    w->count = count;
 }
 
 void
@@ -26,14 +25,13 @@ wal_sync_fini(struct wal_sync *w)
     pthread_cond_destroy(&w->has_ended);
 }
 
-/* The store's thread keeps replacing wal->pMethods, so this function must not read them. */
 static void
 sync_or_exit(struct wal_sync *w)
 {
     errno = 0;
-    if (w->methods->uncounted->xSync(w->wal, SQLITE_SYNC_NORMAL) != SQLITE_OK)
+    if (w->wal->pMethods->xSync(w->wal, SQLITE_SYNC_NORMAL) != SQLITE_OK)
         sql_exit_after_failed_sync(errno);
-    w->methods->meter->syncs++;
+    ++*w->count;
 }
 
 static void

@@ -21,23 +21,20 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-struct metered_methods;
-
 struct wal_sync {
-    sqlite3_file                 *wal;
-    const struct metered_methods *methods;
-    _Atomic uint64_t              requested, covered; /* numbers of requests */
-    _Atomic uint64_t              postponed; /* the number of the last request that did not wait */
-    pthread_mutex_t               lock;
-    pthread_cond_t                has_ended;
-    bool                          is_running; /* under the lock */
+    sqlite3_file     *wal;
+    _Atomic uint64_t *count;              /* of the syncs that were made */
+    _Atomic uint64_t  requested, covered; /* numbers of requests */
+    _Atomic uint64_t  postponed;          /* the number of the last request that did not wait */
+    pthread_mutex_t   lock;
+    pthread_cond_t    has_ended;
+    bool              is_running; /* under the lock */
 };
 
 /* Initialises *w, which must be zeroed and must not move afterwards. */
 void wal_sync_init(struct wal_sync *w);
-/* Routes the syncs of the connection's WAL through *w.  `methods` are those that meter_attach() has
- * given to that file. */
-void wal_sync_attach(struct wal_sync *w, sqlite3 *db, struct metered_methods *methods);
+/* For the VFS (store_vfs.h), which passes the file below it. */
+void wal_sync_attach(struct wal_sync *w, sqlite3_file *wal, _Atomic uint64_t *count);
 /* Call this after the connection is closed. */
 void wal_sync_fini(struct wal_sync *w);
 /* Requests a sync of the writes so far, and leaves it to store_sync(). */

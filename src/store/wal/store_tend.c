@@ -195,15 +195,17 @@ grow_wal(struct store *s)
     if (used < GROW_FROM || next > GROW_MAX / 2 || used + next <= s->wal_bytes ||
         !room_takes(s, GROW_ROOM))
         return;
+    /* Without the lock, the zeros could replace frames that another program has just appended. */
     if (sqlite3_file_control(s->db, "main", SQLITE_FCNTL_JOURNAL_POINTER, &wal) != SQLITE_OK ||
-        !wal || !wal->pMethods || wal->pMethods->xFileSize(wal, &end) != SQLITE_OK)
+        !wal || !wal->pMethods || !vfs_try_lock(s->db, VFS_WRITER_LOCK))
         return;
+    int rc = wal->pMethods->xFileSize(wal, &end);
     if (end < used)
         end = used;
     s->wal_bytes = end > used + ahead(s) ? end : used + ahead(s);
-    for (; end < s->wal_bytes; end += GROW_STEP)
-        if (wal->pMethods->xWrite(wal, zero, GROW_STEP, end) != SQLITE_OK)
-            return; /* no room: the commit that needs it will say so */
+    for (; rc == SQLITE_OK && end < s->wal_bytes; end += GROW_STEP)
+        rc = wal->pMethods->xWrite(wal, zero, GROW_STEP, end); /* a commit will report a failure */
+    vfs_unlock(s->db, VFS_WRITER_LOCK);
 }
 
 /* Where room is scarce the WAL does not stay as long as it once was. */

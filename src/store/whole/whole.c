@@ -93,7 +93,7 @@ open_db(struct whole *w, bool is_immutable)
     sqlite3_extended_result_codes(w->db, 1);
     sqlite3_busy_timeout(w->db, BUSY_MS);
     return sqlite3_exec(w->db,
-                        "PRAGMA trusted_schema = OFF; PRAGMA cache_size = -8000;"
+                        "PRAGMA cache_size = -8000;"
                         "SELECT count(*) FROM sqlite_schema",
                         NULL, NULL, NULL);
 }

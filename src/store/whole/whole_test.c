@@ -139,6 +139,11 @@ each_damage_is_told_with_its_place(void **state)
         assert_true(check(path).faults > 0);
         if (!strstr(said, damage[i].says))
             fail_msg("%s:\n%s does not say\n%s", damage[i].sql, said, damage[i].says);
+        if (strstr(damage[i].says, "the table topics")) {
+            disk_refuses(&d, STR("hearsay"), ERR_INVALID, "SQLite finds no damage");
+            kit_folder_gone(d.dir);
+            continue;
+        }
         disk_start(&d);
         disk_close(&d);
     }
