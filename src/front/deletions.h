@@ -7,9 +7,13 @@
 
 enum {
     DELETE_IDS_MAX = 256, /* in one request */
-    /* Deletions stay for ever, so a new one is refused if they would grow beyond these limits. */
-    DELETIONS_MAX       = 4096,
-    DELETIONS_BYTES_MAX = 16 << 20,
+    /* A broker that returns from an old backup needs the deletions, so they stay until they exceed
+     * one of these limits.  Then the oldest are retired (core/topics/deletions.h). */
+    DELETIONS_KEPT       = 16384,
+    DELETIONS_KEPT_BYTES = 16 << 20,
+    /* A member that is away prevents that.  Beyond these limits, a new deletion is refused. */
+    DELETIONS_MAX       = 4 * DELETIONS_KEPT,
+    DELETIONS_BYTES_MAX = 4 * DELETIONS_KEPT_BYTES,
 };
 
 struct delete_request {
@@ -30,6 +34,8 @@ struct delete_result {
     enum err err;
     bool     is_dry_run;
     uint64_t messages, delayed, bytes; /* what a dry run has found at this broker */
+    /* The retained messages that the deletion covers.  The engine jetstream does not count them. */
+    uint64_t retained;
 };
 typedef void delete_done(struct conn *c, const struct delete_result *result);
 

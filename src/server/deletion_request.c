@@ -2,7 +2,9 @@
 #include "server/deletion_request.h"
 
 #include "base/blob.h"
+#include "base/mem.h"
 #include "front/users.h"
+#include "io/entropy.h"
 #include "server/server_private.h"
 
 uint32_t
@@ -25,13 +27,39 @@ bool
 deletion_fits(const struct deletions *set, const struct record *r)
 {
     struct buf replaced;
+    if (!set || (set->count < DELETIONS_MAX && blob_bytes(set) < DELETIONS_BYTES_MAX))
+        return true;
     buf_init(&replaced, 0);
     struct deletions *grown = deletions_add(set, r, 1, &replaced);
-    bool              fits  = !set || grown->count <= set->count ||
-                (grown->count <= DELETIONS_MAX && blob_bytes(grown) <= DELETIONS_BYTES_MAX);
+    bool              fits  = grown->count <= set->count;
     blob_drop(grown);
     buf_fini(&replaced);
     return fits;
+}
+
+bool
+deletion_make_retirement(const struct server *s, uint32_t kept, char key[DELETION_KEY_BYTES],
+                         struct buf *body, struct record *out)
+{
+    const struct deletions *set = server_deletions(s);
+    if (!set || (set->count <= kept && blob_bytes(set) <= DELETIONS_KEPT_BYTES))
+        return false;
+    struct mark    *marks = mem_new(set->count * sizeof *marks);
+    struct deletion d     = {.id     = entropy_u64() >> 1 | 1,
+                             .made   = server_wall(s),
+                             .before = DELETION_ANY_TIME,
+                             .filter = STR(DELETION_RETIREMENT),
+                             .marks  = marks};
+    /* Each retirement makes the brokers read their logs, so it leaves room for many deletions. */
+    d.mark_count =
+        deletions_choose_retired(set, kept / 8 * 7, (size_t)DELETIONS_KEPT_BYTES / 8 * 7, marks);
+    *out        = deletion_record(&d, key, body);
+    out->origin = server_origin(s);
+    tracef(TRACE_INFO,
+           "the %u oldest deletions are retired, since all brokers have erased their messages",
+           d.mark_count);
+    mem_free(marks);
+    return true;
 }
 
 void

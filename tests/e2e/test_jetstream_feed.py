@@ -277,3 +277,23 @@ def test_a_deletion_covers_a_delayed_message_that_its_broker_has_missed(cluster)
     assert b"car" in a.http("GET", "/delayed/%23").body
     assert b.http("DELETE", "/topics/car").status == 200
     wait_for(lambda: b"car" not in a.http("GET", "/delayed/%23").body, what="the delayed message to go")
+
+
+def test_old_deletions_are_retired_and_no_message_returns(cluster):
+    def deletions():
+        return a.http("GET", "/deletions").json()["deletions"]
+
+    servers = serve(cluster, 1)
+    a = ruled(cluster, free_ports(1)[0], "", *servers.options(1)).start()
+    a.publish("car", MARK, headers=RETAIN)
+    a.publish("news", "stays")
+    delete(a, "--topic", "car")
+    with nats.Direct(servers[0]) as direct:  # the coordinator would need minutes to finish so many
+        prefix = direct.api("STREAM.INFO.hearsay-hearsay-records")["config"]["subjects"][0].removesuffix(">")
+        for i in range(1, 2049):
+            assert "seq" in direct.request(f"{prefix}deleted.done.{i:016x}", b"1")
+            assert "seq" in direct.request(f"{prefix}delete.{i:016x}", f"cars/{i}\n\n{1:016x}-1".encode())
+    wait_for(lambda: "oldest deletions are retired" in a.stderr() and len(deletions()) < 2048, 60, "the retirement")
+    a.restart()
+    assert len(deletions()) < 2048 and "car" not in [d.get("filter") for d in deletions()]
+    assert [m["body"] for m in a.read_all()] == ["stays"] and a.http("GET", "/retained/car").json()["messages"] == []

@@ -1,6 +1,10 @@
 /* A deleted message never returns, and a deletion hits no other message. */
 #include "sim/whole/scenarios/kit.h"
 
+#include "server/embedded/embedded.h"
+#include "sim/whole/world_private.h"
+
+#include <stdlib.h>
 #include <string.h>
 
 #define SECRET "hunter2hunter2"
@@ -278,18 +282,66 @@ SCENARIO(deletions_by_id_share_a_record)
     }
 }
 
-/* Deletions would grow without a limit, or the limit would also block the way out of it. */
-SCENARIO(a_wider_filter_passes_the_limit_of_deletions)
+/* The command could not say that subscribers go on showing a retained message. */
+SCENARIO(the_answer_counts_retained_messages)
 {
     start_cluster(1);
-    post(A, "cars/last", SECRET);
+    post(A, "t/1" RETAIN, SECRET);
+    post(A, "t/2", SECRET);
+    post(A, "u" RETAIN, "other");
+    expect_text(member_of(expect_http(200, A, "DELETE /topics/t/%23", ""), "retained"), "1");
+    expect_text(member_of(expect_http(200, A, "DELETE /topics/t/%23", ""), "retained"), "");
+}
+
+static int64_t
+count_deletions(uint32_t broker)
+{
+    return strtoll(query(broker, "SELECT count(*) FROM records WHERE key LIKE 'delete/%%'"), NULL,
+                   10);
+}
+
+/* A cleaner that deletes one topic after the other would use up the cluster's deletions. */
+SCENARIO(thousands_of_deletions_leave_room_for_the_next)
+{
+    start_cluster(1);
+    post(A, "t", SECRET);
     for (uint32_t i = 0; i < 4096; i++)
         hang_up(expect_http(200, A, text_of("DELETE /topics/cars/%u", i), ""));
-    expect_that(strstr(body_of(expect_http(507, A, "DELETE /topics/cars/last", "")), "too_many"));
-    expect_text(history(A), SECRET);
-    expect_http(200, A, "DELETE /topics/cars/%23", "");
-    expect_erased(A, "");
     expect_http(200, A, "DELETE /topics/t", "");
+    expect_text(history(A), "");
+}
+
+/* Deletions would grow for ever, or be refused at a limit.  Or they would be retired while a broker
+ * that is away still has their messages. */
+SCENARIO(deletions_are_retired_once_all_members_have_erased)
+{
+    enum { COUNT = 64 };
+    start_cluster(2);
+    machine_server(B)->embedded->deleting.kept_count = COUNT;
+    post(A, "t?acks=all" RETAIN, SECRET);
+    post(A, "u?acks=all", "other");
+    stop_broker(A);
+    await_cluster();
+    expect_http(200, B, "DELETE /topics/t", "");
+    for (uint32_t i = 0; i < COUNT; i++)
+        hang_up(expect_http(200, B, text_of("DELETE /topics/cars/%u", i), ""));
+    world_run_for(10000);
+    expect_number(count_deletions(B), COUNT + 1);
+    start_broker(A);
+    await_cluster();
+    expect_within(10 * PATIENCE_MS, (world_run_for(2000), count_deletions(B) < COUNT));
+    world_run_for(10000);
+    expect_number(count_deletions(A), count_deletions(B));
+    for (uint32_t broker = A; broker <= B; broker++) {
+        stop_broker(broker);
+        start_broker(broker);
+        await_cluster();
+        expect_that(!disk_has_text(broker, SECRET));
+        expect_text(history(broker), "other");
+        expect_text(bodies(broker, "/retained/t"), "");
+    }
+    expect_http(200, A, "DELETE /topics/u", "");
+    expect_text(history(A), "");
 }
 
 SCENARIOS_MAIN

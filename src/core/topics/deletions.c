@@ -45,9 +45,9 @@ deletion_sort_marks(struct mark *marks, uint32_t count, bool are_heads)
     return kept;
 }
 
-/* Returns the lowest seq in the list that is of the stream of `m` and not below it, or 0. */
-static uint64_t
-find_seq_from(const struct mark *marks, uint32_t count, struct mark m)
+/* Returns the index of the first mark that is not below `m`, or `count`. */
+static uint32_t
+find_mark(const struct mark *marks, uint32_t count, struct mark m)
 {
     uint32_t low = 0, high = count;
     while (low < high) {
@@ -57,14 +57,15 @@ find_seq_from(const struct mark *marks, uint32_t count, struct mark m)
         else
             high = middle;
     }
-    return low < count && marks[low].stream == m.stream ? marks[low].seq : 0;
+    return low;
 }
 
 static bool
 has_mark(const struct deletion *d, struct mark m)
 {
-    uint64_t seq = find_seq_from(d->marks, d->mark_count, m);
-    return d->filter.n > 0 ? seq > 0 : seq == m.seq;
+    uint32_t at = find_mark(d->marks, d->mark_count, m);
+    return at < d->mark_count && d->marks[at].stream == m.stream &&
+           (d->filter.n > 0 || d->marks[at].seq == m.seq);
 }
 
 /* ---- records ---- */
@@ -117,6 +118,13 @@ hash_prefix(struct str filter)
     return hash64(prefix) | 1;
 }
 
+/* Returns where the level ends that follows the position `end`, or a position beyond the text. */
+static size_t
+next_level_end(struct str levels, size_t end)
+{
+    return end + 1 + str_index(str_cut(levels, end + 1, levels.n), '/');
+}
+
 static bool
 parse_record(const struct record *r, struct arena *arena, struct deletion *d)
 {
@@ -125,7 +133,8 @@ parse_record(const struct record *r, struct arena *arena, struct deletion *d)
     uint64_t   before_ms = INT64_MAX;
     uint32_t   count     = 0;
     if (!str_eq(r->key, write_key(r->mark.stream, key)) ||
-        (filter.n > 0 && client_filter_problem(filter)) ||
+        (filter.n > 0 && client_filter_problem(filter) &&
+         !str_eq(filter, STR(DELETION_RETIREMENT))) ||
         (before.n > 0 && (filter.n == 0 || !str_to_u64(before, &before_ms))))
         return false;
     struct mark *marks = arena_take(arena, (rest.n / DIGITS_HEX64 + 1) * sizeof *marks);
@@ -172,31 +181,45 @@ note_replaced(struct buf *replaced, const struct deletion *d)
     buf_sayf(replaced, "%.*s\n", STR_ARG(key));
 }
 
-/* Inserts `d` into the sorted list, which has room for it.  Returns the list's new length. */
-static uint32_t
-insert_deletion(struct deletion *list, uint32_t count, const struct deletion *d,
-                struct buf *replaced)
+/* The deletions of a set, followed by the new ones. */
+struct candidates {
+    struct deletion *at;
+    uint32_t         count, old_count;
+    struct mark     *order; /* the prefix's hash and the index of each, sorted */
+};
+
+enum verdict { STAYS, IS_REPLACED, IS_REPEATED };
+
+/* Compares a deletion with those that have this prefix.  Two old ones were compared earlier. */
+static enum verdict
+judge_by_prefix(const struct candidates *all, uint32_t index, uint64_t hash)
 {
-    uint32_t kept = 0;
-    for (uint32_t i = 0; i < count; i++) {
-        if (list[i].id == d->id)
-            return count;
-        if (replaces(&list[i], d)) {
-            note_replaced(replaced, d);
-            return count;
-        }
+    const struct deletion *d     = &all->at[index];
+    const struct mark      first = {hash, index < all->old_count ? all->old_count : 0};
+    for (uint32_t i = find_mark(all->order, all->count, first);
+         i < all->count && all->order[i].stream == hash; i++) {
+        const struct deletion *other = &all->at[all->order[i].seq];
+        if (other->id == d->id && other < d)
+            return IS_REPEATED;
+        if (other->id != d->id &&
+            (replaces(other, d) ||
+             (deletion_is_retirement(other) && has_mark(other, (struct mark){d->id, 1}))))
+            return IS_REPLACED;
     }
-    for (uint32_t i = 0; i < count; i++) {
-        if (replaces(d, &list[i]))
-            note_replaced(replaced, &list[i]);
-        else
-            list[kept++] = list[i];
-    }
-    uint32_t at = kept;
-    for (; at > 0 && list[at - 1].prefix_hash > d->prefix_hash; at--)
-        list[at] = list[at - 1];
-    list[at] = *d;
-    return kept + 1;
+    return STAYS;
+}
+
+/* A filter can be covered only by one whose prefix consists of its first levels. */
+static enum verdict
+judge(const struct candidates *all, uint32_t index, uint64_t retirement_hash)
+{
+    const struct str filter  = all->at[index].filter;
+    enum verdict     verdict = judge_by_prefix(all, index, retirement_hash);
+    if (verdict == STAYS && filter.n == 0)
+        return judge_by_prefix(all, index, 0);
+    for (size_t end = 0; verdict == STAYS && end <= filter.n; end = next_level_end(filter, end))
+        verdict = judge_by_prefix(all, index, hash64(str_cut(filter, 0, end)) | 1);
+    return verdict;
 }
 
 static struct deletions *
@@ -233,17 +256,32 @@ struct deletions *
 deletions_add(const struct deletions *set, const struct record *rows, uint32_t row_count,
               struct buf *replaced)
 {
-    struct arena    arena;
-    struct deletion d;
-    uint32_t        count = set ? set->count : 0;
+    struct arena      arena;
+    struct candidates all  = {.old_count = set ? set->count : 0};
+    const size_t      most = all.old_count + row_count + 1;
     arena_init(&arena);
-    struct deletion *list = arena_take(&arena, (count + row_count + 1) * sizeof *list);
-    for (uint32_t i = 0; i < count; i++)
-        list[i] = set->at[i];
+    all.at    = arena_take(&arena, most * sizeof *all.at);
+    all.order = arena_take(&arena, most * sizeof *all.order);
+    for (; all.count < all.old_count; all.count++)
+        all.at[all.count] = set->at[all.count];
     for (uint32_t i = 0; i < row_count; i++)
-        if (parse_record(&rows[i], &arena, &d))
-            count = insert_deletion(list, count, &d, replaced);
-    struct deletions *made = count > 0 ? copy_into_blob(list, count) : NULL;
+        all.count += parse_record(&rows[i], &arena, &all.at[all.count]);
+    for (uint32_t i = 0; i < all.count; i++)
+        all.order[i] = (struct mark){all.at[i].prefix_hash, i};
+    deletion_sort_marks(all.order, all.count, false);
+
+    const uint64_t   retirement_hash = hash_prefix(STR(DELETION_RETIREMENT));
+    struct deletion *left            = arena_take(&arena, most * sizeof *left);
+    uint32_t         count           = 0;
+    for (uint32_t i = 0; i < all.count; i++) {
+        uint32_t     index   = (uint32_t)all.order[i].seq;
+        enum verdict verdict = judge(&all, index, retirement_hash);
+        if (verdict == STAYS)
+            left[count++] = all.at[index];
+        else if (verdict == IS_REPLACED)
+            note_replaced(replaced, &all.at[index]);
+    }
+    struct deletions *made = count > 0 ? copy_into_blob(left, count) : NULL;
     arena_fini(&arena);
     return made;
 }
@@ -255,6 +293,61 @@ deletions_have(const struct deletions *set, uint64_t id)
         if (set->at[i].id == id)
             return true;
     return false;
+}
+
+static uint32_t
+find_first_with_prefix(const struct deletions *set, uint64_t hash)
+{
+    uint32_t low = 0, high = set->count;
+    while (low < high) {
+        uint32_t middle = low + (high - low) / 2;
+        if (set->at[middle].prefix_hash < hash)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
+}
+
+bool
+deletions_include(const struct deletions *set, const struct deletion *d)
+{
+    for (uint32_t i = set ? find_first_with_prefix(set, d->prefix_hash) : 0;
+         set && i < set->count && set->at[i].prefix_hash == d->prefix_hash; i++)
+        if (set->at[i].id == d->id)
+            return true;
+    return false;
+}
+
+/* ---- retiring ---- */
+
+bool
+deletion_is_retirement(const struct deletion *d)
+{
+    return str_eq(d->filter, STR(DELETION_RETIREMENT));
+}
+
+uint32_t
+deletions_choose_retired(const struct deletions *set, uint32_t count_max, size_t bytes_max,
+                         struct mark *marks)
+{
+    size_t   bytes = blob_bytes(set);
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < set->count; i++) { /* by age, with earlier retirements first */
+        const struct deletion *d        = &set->at[i];
+        bool                   is_first = deletion_is_retirement(d) || d->made.ms < 0;
+        marks[i]                        = (struct mark){is_first ? 0 : (uint64_t)d->made.ms, i};
+    }
+    deletion_sort_marks(marks, set->count, false);
+    for (; count < set->count && count < DELETION_MARKS_MAX &&
+           (set->count - count > count_max || bytes > bytes_max);
+         count++) {
+        const struct deletion *d = &set->at[marks[count].seq];
+        bytes -=
+            sizeof *d + d->filter.n + (d->filter.n > 0 ? 1 : 2) * sizeof *d->marks * d->mark_count;
+        marks[count] = (struct mark){d->id, 1};
+    }
+    return deletion_sort_marks(marks, count, false);
 }
 
 /* ---- judging a message ---- */
@@ -296,27 +389,12 @@ has_id(const struct deletion *d, const struct entry *e)
            (is_dead_letter(e->topic) && has_id_of_header(d, e->headers, STR("meta-dead-id: ")));
 }
 
-static uint32_t
-find_first_with_prefix(const struct deletions *set, uint64_t hash)
-{
-    uint32_t low = 0, high = set->count;
-    while (low < high) {
-        uint32_t middle = low + (high - low) / 2;
-        if (set->at[middle].prefix_hash < hash)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
-}
-
 /* Returns true if a deletion's filter matches `topic`, and if that deletion covers the time and id
  * of `e`, unless `e` is NULL.  Only the filters that begin with levels of the topic are tried. */
 static bool
 covers_by_filter(const struct deletions *set, struct str topic, const struct entry *e)
 {
-    for (size_t end = 0; end <= topic.n;
-         end += 1 + str_index(str_cut(topic, end + 1, topic.n), '/')) {
+    for (size_t end = 0; end <= topic.n; end = next_level_end(topic, end)) {
         uint64_t hash = hash64(str_cut(topic, 0, end)) | 1;
         for (uint32_t i = find_first_with_prefix(set, hash);
              i < set->count && set->at[i].prefix_hash == hash; i++) {

@@ -17,7 +17,12 @@
  *
  * A deletion never changes.  If another one covers all that it covers, it is *replaced*, and every
  * broker drops it by itself.  So brokers with the same records have the same set, in whatever order
- * the records have arrived. */
+ * the records have arrived.
+ *
+ * Deletions of ever new topics replace nothing.  Once there are very many, and all members have
+ * erased their messages, a broker writes a *retirement*: a record of the same form, whose filter is
+ * DELETION_RETIREMENT, and whose last line has "ID-1" for each of the oldest deletions.  It covers
+ * no message, and replaces these deletions.  The next retirement lists it, too. */
 #ifndef CORE_TOPICS_DELETIONS_H
 #define CORE_TOPICS_DELETIONS_H
 
@@ -28,6 +33,7 @@ enum {
     DELETION_MARKS_MAX = 24576, /* so many fit into a record of 1 MiB */
     DELETION_KEY_BYTES = sizeof DELETION_RECORDS + 16,
 };
+#define DELETION_RETIREMENT "$hearsay/retired"
 #define DELETION_ANY_TIME ((struct wall){INT64_MAX})
 
 struct deletion {
@@ -62,6 +68,14 @@ struct record deletion_record(const struct deletion *d, char key[DELETION_KEY_BY
 struct deletions *deletions_add(const struct deletions *set, const struct record *rows,
                                 uint32_t row_count, struct buf *replaced);
 bool              deletions_have(const struct deletions *set, uint64_t id);
+/* Does the same for a deletion of another set, without looking at all deletions. */
+bool deletions_include(const struct deletions *set, const struct deletion *d);
+
+bool deletion_is_retirement(const struct deletion *d);
+/* Writes the marks of a retirement that leaves the newest deletions within both limits, and returns
+ * their number.  `marks` has room for set->count of them. */
+uint32_t deletions_choose_retired(const struct deletions *set, uint32_t count_max, size_t bytes_max,
+                                  struct mark *marks);
 
 /* Returns false if the set covers no message of this topic. */
 bool deletions_concern(const struct deletions *set, struct str topic);

@@ -157,6 +157,28 @@ a_record_lists_its_heads_in_order(void **state)
     buf_fini(&body);
 }
 
+/* Broken if a retirement drops a newer deletion, covers a message, or lets a retired one return. */
+static void
+a_retirement_replaces_the_deletions_that_it_lists(void **state)
+{
+    struct deletions *set = NULL;
+    struct mark       oldest[3];
+    (void)state;
+    add(&set, 1, "a\n\n" S1 "5");
+    add(&set, 2, "\n\n" S2 "5");
+    add(&set, 3, "b\n\n" S1 "5");
+    assert_int_equal(deletions_choose_retired(set, 3, SIZE_MAX, oldest), 0);
+    assert_int_equal(deletions_choose_retired(set, 1, SIZE_MAX, oldest), 2);
+    assert_int_equal(deletions_choose_retired(set, 3, blob_bytes(set) - 1, oldest), 1);
+    assert_int_equal(add(&set, 9, DELETION_RETIREMENT "\n\n" S1 "1," S2 "1"), 2);
+    assert_int_equal(add(&set, 1, "a\n\n" S1 "5"), 1);
+    assert_true(set->count == 2 && deletions_have(set, 3) && set->id_count == 0);
+    assert_false(deletions_cover(set, &(struct entry){.mark = {1, 1}, .topic = STR("a")}));
+    assert_int_equal(add(&set, 10, DELETION_RETIREMENT "\n\n0000000000000009-1"), 1);
+    assert_true(deletions_cover(set, &(struct entry){.mark = {1, 1}, .topic = STR("b")}));
+    blob_drop(set);
+}
+
 int
 main(void)
 {
@@ -165,6 +187,7 @@ main(void)
         cmocka_unit_test(malformed_records_are_skipped),
         cmocka_unit_test(only_covered_deletions_are_replaced),
         cmocka_unit_test(a_record_lists_its_heads_in_order),
+        cmocka_unit_test(a_retirement_replaces_the_deletions_that_it_lists),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -54,8 +54,9 @@ problem_of(enum err err)
     if (err == ERR_LIMIT)
         return (struct http_problem){
             507, "too_many",
-            "the deletions have reached a limit (4096 of them, 16 MiB, or 24,576 streams in one): "
-            "use a wider filter, which replaces the deletions that it covers"};
+            "the deletions have reached a limit (65,536 of them, 64 MiB, or 24,576 streams in "
+            "one), because a broker has not erased their messages: 'hearsay delete --status' names "
+            "it; start it, upgrade it or forget it"};
     if (err == ERR_FULL)
         return (struct http_problem){507, "disk_full",
                                      "the disk does not even take the record of the deletion: free "
@@ -82,6 +83,8 @@ on_delete_done(struct conn *c, const struct delete_result *result)
                  (unsigned long long)result->delayed);
     else
         render(&h->text, STR("{\"deleted\":true,"));
+    if (result->retained > 0)
+        buf_sayf(&h->text, "\"retained\":%llu,", (unsigned long long)result->retained);
     reply_with_brokers(c, h);
 }
 
@@ -174,8 +177,10 @@ http_deletions(struct conn *c, struct http_conn *h, const struct http_ask *ask)
     (void)ask;
     buf_reset(&h->text);
     render(&h->text, STR("{\"deletions\":["));
-    for (uint32_t i = 0; set && i < set->count; i++) {
-        render(&h->text, i > 0 ? STR(",") : STR(""));
+    for (uint32_t i = 0, shown = 0; set && i < set->count; i++) {
+        if (deletion_is_retirement(&set->at[i]))
+            continue;
+        render(&h->text, shown++ > 0 ? STR(",") : STR(""));
         render_deletion(&h->text, &set->at[i]);
     }
     render(&h->text, STR("],"));

@@ -3,7 +3,9 @@
  *
  * The heads are taken when the request arrives.  But a retained or newest message can outlive all
  * knowledge of its stream, so the reader's thread first looks for such messages, page by page, and
- * adds their marks to the heads.  Then the deletion is stored.  A dry run counts instead. */
+ * adds their marks to the heads.  It also counts the retained messages that the deletion covers,
+ * because their subscribers are not told.  Then the deletion is stored.  A dry run counts all
+ * messages instead. */
 #include "server/embedded/deleting.h"
 
 #include "base/blob.h"
@@ -33,7 +35,10 @@ struct delete_job {
     struct vector          visible;   /* with the heads that peers have announced */
     struct buf             heads;     /* an array of struct mark, which run_search() sorts */
     uint64_t               next_page; /* of the messages outside the log; 0 after the last */
-    struct deletions      *counted, *earlier; /* a dry run's own deletion, and the broker's */
+    struct deletions      *counted, *earlier; /* the request's own deletion, and the broker's */
+    struct buf             body;              /* of `record` */
+    struct record          record;
+    char                   key[DELETION_KEY_BYTES];
     struct census_cursor   census;
     uint8_t                filter[TOPIC_BYTES_MAX];
 };
@@ -54,6 +59,7 @@ finish_job(struct delete_job *j, enum err err)
     *j->slot = NULL;
     vector_fini(&j->visible);
     buf_fini(&j->heads);
+    buf_fini(&j->body);
     blob_drop(j->counted);
     blob_drop(j->earlier);
     mem_free(j);
@@ -75,11 +81,12 @@ static void
 count_message(void *ctx, const struct entry *e, uint64_t bytes, bool is_copy)
 {
     struct delete_job *j = ctx;
-    if (is_copy || topic_is_internal(e->topic) || !deletions_cover(j->counted, e) ||
+    if (topic_is_internal(e->topic) || !deletions_cover(j->counted, e) ||
         deletions_cover(j->earlier, e))
         return;
-    j->result.messages++;
-    j->result.bytes += bytes;
+    j->result.retained += j->census.table == CENSUS_RETAINED && bytes > e->headers.n;
+    j->result.messages += !is_copy;
+    j->result.bytes += is_copy ? 0 : bytes;
 }
 
 static void
@@ -90,20 +97,34 @@ run_count(struct background_work *w)
 }
 
 static void
+store_deletion(struct delete_job *j)
+{
+    if (!deletion_fits(server_deletions(j->server), &j->record)) {
+        finish_job(j, ERR_LIMIT);
+        return;
+    }
+    deletion_log(conn_of(j), &j->record);
+    deleting_store_rows(j->server, &j->record, 1);
+}
+
+static void
 on_counted(struct background_work *w)
 {
     struct delete_job *j = (struct delete_job *)w;
     if (j->result.err == ERR_OK && !j->census.is_done && conn_of(j))
         server_start_background_read(j->server, w);
-    else
+    else if (j->request.is_dry_run || !conn_of(j))
         finish_job(j, j->result.err == ERR_OK ? ERR_OK : ERR_IO);
+    else /* also after an error, since the count is only for the answer */
+        store_deletion(j);
 }
 
 static void
 start_count(struct delete_job *j)
 {
     const struct delayed_message *m;
-    for (size_t at = 0; (m = server_next_delayed(j->server, &at));)
+    j->census.table = j->request.is_dry_run ? CENSUS_LOG : CENSUS_RETAINED;
+    for (size_t at = 0; j->request.is_dry_run && (m = server_next_delayed(j->server, &at));)
         j->result.delayed += deletions_cover(
             j->counted, &(struct entry){.mark = m->id, .wall = m->accepted, .topic = m->topic});
     j->earlier = (struct deletions *)(uintptr_t)server_deletions(j->server);
@@ -151,22 +172,12 @@ make_deletion(struct delete_job *j)
         finish_job(j, d.mark_count == 0 ? ERR_OK : ERR_LIMIT);
         return;
     }
-    char       key[DELETION_KEY_BYTES];
-    struct buf body, replaced;
-    buf_init(&body, 0);
+    struct buf replaced;
     buf_init(&replaced, 0);
-    struct record record = deletion_record(&d, key, &body);
-    record.origin        = server_origin(j->server);
-    if (r->is_dry_run) {
-        j->counted = deletions_add(NULL, &record, 1, &replaced);
-        start_count(j);
-    } else if (deletion_fits(server_deletions(j->server), &record)) {
-        deletion_log(conn_of(j), &record);
-        deleting_store_rows(j->server, &record, 1);
-    } else {
-        finish_job(j, ERR_LIMIT);
-    }
-    buf_fini(&body);
+    j->record        = deletion_record(&d, j->key, &j->body);
+    j->record.origin = server_origin(j->server);
+    j->counted       = deletions_add(NULL, &j->record, 1, &replaced);
+    start_count(j);
     buf_fini(&replaced);
 }
 
@@ -266,6 +277,7 @@ embedded_start_deletion(struct conn *c, const struct delete_request *request, de
     j->request.filter = str_copy(&text, request->filter);
     vector_init(&j->visible);
     buf_init(&j->heads, 0);
+    buf_init(&j->body, 0);
     add_known_heads(j);
 
     /* Deferred messages can be counted, and can leave the memory, only once they are on disk. */

@@ -152,9 +152,24 @@ deleting_on_rows(struct server *s, const struct commit *c, enum err err)
     }
 }
 
+static void
+retire_old_deletions(struct server *s)
+{
+    char          key[DELETION_KEY_BYTES];
+    struct buf    body;
+    struct record record;
+    buf_init(&body, 0);
+    if (server_deletions(s) && server_leads(s) && server_has_caught_up(s) &&
+        deleting_may_retire(s) &&
+        deletion_make_retirement(s, s->embedded->deleting.kept_count, key, &body, &record))
+        deleting_store_rows(s, &record, 1);
+    buf_fini(&body);
+}
+
 void
 deleting_tick(struct server *s)
 {
+    retire_old_deletions(s);
     continue_erasing(s);
     deleting_report(s);
 }
@@ -181,6 +196,7 @@ enum err
 deleting_open(struct server *s, struct buf *problem)
 {
     struct loaded_rows loaded;
+    s->embedded->deleting.kept_count = DELETIONS_KEPT;
     arena_init(&loaded.texts);
     buf_init(&loaded.rows, 0);
     enum err e =

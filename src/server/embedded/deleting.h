@@ -21,12 +21,13 @@
 
 #include "server/deletion_request.h"
 
-/* A report is a GROUP frame with the text "! VERSION STATE PERCENT". */
+/* A report is a GROUP frame with the text "! VERSION STATE PERCENT 1".  Releases that do not know
+ * retirements send no fourth number. */
 #define DELETING_FRAME "! "
 
 struct erasure_report {
     uint64_t nonce; /* of the process that has sent it */
-    uint64_t version, state, percent;
+    uint64_t version, state, percent, can_retire;
 };
 
 struct deleting {
@@ -35,6 +36,7 @@ struct deleting {
     struct buf obsolete;      /* the keys of the rows that are to be emptied, each with a newline */
     size_t     storing_bytes; /* the front of `obsolete` that is on its way to the disk */
     uint64_t   store_version; /* as last passed to the store */
+    uint32_t   kept_count;    /* DELETIONS_KEPT, unless a test has lowered it */
 
     struct erasure_report sent, received[MEMBERS_MAX]; /* the latter by slot in the roster */
     struct mono           repeat_at;
@@ -46,7 +48,8 @@ struct deleting {
 /* Loads the deletions.  Call it after delays_open(), before the store's thread starts.  A broker
  * must not serve after an error, because it would show deleted messages. */
 MUST_USE enum err deleting_open(struct server *s, struct buf *problem);
-/* Retries a failed write, and calls deleting_report().  Call it once a second. */
+/* Retries a failed write, retires old deletions, and calls deleting_report().  Call it once a
+ * second. */
 void deleting_tick(struct server *s);
 /* Queues a commit of these rows, which has the id 0 because core does not know of it. */
 void deleting_store_rows(struct server *s, const struct record *rows, uint32_t count);
@@ -59,6 +62,8 @@ void deleting_on_rows(struct server *s, const struct commit *c, enum err err);
 
 /* Sends this broker's report if it has changed, or is due again.  Do not call it from an effect. */
 void deleting_report(struct server *s);
+/* Returns true if all members have erased the messages of all deletions, and know retirements. */
+bool deleting_may_retire(const struct server *s);
 void deleting_on_frame(struct server *s, const struct addr *from, struct str text);
 
 /* ---- delete_request.c ---- */

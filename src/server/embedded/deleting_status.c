@@ -50,7 +50,7 @@ deleting_report(struct server *s)
     x->sent      = r;
     x->link_ups  = server_link_ups(s);
     x->repeat_at = mono_after(server_now(s), REPEAT_MS);
-    snprintf(text, sizeof text, DELETING_FRAME "%llu %u %u", (unsigned long long)r.version,
+    snprintf(text, sizeof text, DELETING_FRAME "%llu %u %u 1", (unsigned long long)r.version,
              (unsigned)r.state, (unsigned)r.percent);
     uint32_t reachable = reachable_slots(s);
     for (uint32_t slot = ROSTER_SELF + 1; slot < MEMBERS_MAX; slot++) {
@@ -77,6 +77,8 @@ deleting_on_frame(struct server *s, const struct addr *from, struct str text)
     if (!read_number(&text, INT64_MAX, &r.version) ||
         !read_number(&text, ERASURE_DAMAGED, &r.state) || !read_number(&text, 100, &r.percent))
         return;
+    if (!read_number(&text, 1, &r.can_retire))
+        r.can_retire = 0;
     for (uint32_t slot = ROSTER_SELF + 1; slot < MEMBERS_MAX; slot++) {
         const struct roster_member *m =
             roster_member(broker_roster(server_broker(s)), (uint8_t)slot);
@@ -113,4 +115,18 @@ embedded_erasures(const struct server *s, struct erasure at[MEMBERS_MAX])
         at[count++] = e;
     }
     return count;
+}
+
+bool
+deleting_may_retire(const struct server *s)
+{
+    struct erasure member[MEMBERS_MAX];
+    for (uint32_t i = embedded_erasures(s, member); i-- > 0;)
+        if (member[i].state != ERASURE_DONE && member[i].state != ERASURE_WIPING)
+            return false;
+    for (uint32_t slot = ROSTER_SELF + 1; slot < MEMBERS_MAX; slot++)
+        if (roster_member(broker_roster(server_broker(s)), (uint8_t)slot) &&
+            !s->embedded->deleting.received[slot].can_retire)
+            return false;
+    return true;
 }

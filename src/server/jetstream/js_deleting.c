@@ -13,6 +13,8 @@
 
 #define DONE_RECORDS "deleted/done/"
 enum { KEY_BYTES = 64, REWRITE_MS = 500 };
+/* Fewer than with the embedded engine, because no broker has messages of its own to bring back. */
+enum { KEPT = 2048 };
 
 const struct deletions *
 js_deletions(const struct server *s)
@@ -123,7 +125,8 @@ find_unerased(const struct jetstream *js)
 {
     char key[KEY_BYTES];
     for (uint32_t i = 0; js->deletions && i < js->deletions->count; i++)
-        if (!js_record(js, done_key(js->deletions->at[i].id, key)))
+        if (!deletion_is_retirement(&js->deletions->at[i]) &&
+            !js_record(js, done_key(js->deletions->at[i].id, key)))
             return &js->deletions->at[i];
     return NULL;
 }
@@ -161,6 +164,18 @@ on_erased(void *ctx)
     js_deleting_reset(js);
 }
 
+static void
+retire_old_deletions(struct jetstream *js)
+{
+    char          key[DELETION_KEY_BYTES];
+    struct buf    body;
+    struct record record;
+    buf_init(&body, 0);
+    if (deletion_make_retirement(js->server, KEPT, key, &body, &record))
+        write_and_pause(js, record.key, record.body);
+    buf_fini(&body);
+}
+
 void
 js_deleting_reset(struct jetstream *js)
 {
@@ -187,6 +202,8 @@ js_deleting_tick(struct jetstream *js)
     js->erasing.has_work     = d;
     if (d)
         js->erasing.walk = deletion_walk_new(js, d, true, on_erased, js);
+    else
+        retire_old_deletions(js);
 }
 
 /* The brokers share one copy of the messages, so all have the same state. */
