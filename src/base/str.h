@@ -69,8 +69,5 @@ struct str str_trim(struct str s);
 bool str_next_item(struct str *list, struct str *item);
 /* Decimal digits only, no sign, no blank, no overflow; false otherwise. */
 bool str_to_u64(struct str s, uint64_t *value);
-/* A time with its unit, 500ms, 5s, 1m, 2h or 30d, as milliseconds.  False: it is none, or too long.
- * People write more forms: text_to_ms(). */
-bool str_to_ms(struct str s, uint64_t *ms);
 
 #endif

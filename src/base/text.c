@@ -96,6 +96,15 @@ text_next_item(struct str *list, struct str *item)
     return false;
 }
 
+bool
+text_looks_like_list(struct str s)
+{
+    bool have_slashes = str_holds(s, STR(","));
+    for (struct str rest = s; rest.n > 0; rest = str_cut(rest, str_index(rest, ',') + 1, rest.n))
+        have_slashes &= str_index(rest, '/') < str_index(rest, ',');
+    return have_slashes || str_holds(s, STR(", "));
+}
+
 /* ---- values with units ---- */
 
 struct unit {
@@ -171,9 +180,13 @@ bool
 text_to_ms(struct str s, uint64_t *ms)
 {
     static const struct unit table[] = {
-        {"w week weeks", 604800000},         {"d day days", 86400000},
-        {"h hr hrs hour hours", 3600000},    {"m min mins minute minutes", 60000},
-        {"s sec secs second seconds", 1000}, {"ms msec msecs millisecond milliseconds", 1},
+        {"y yr yrs year years", 31536000000},
+        {"w week weeks", 604800000},
+        {"d day days", 86400000},
+        {"h hr hrs hour hours", 3600000},
+        {"m min mins minute minutes", 60000},
+        {"s sec secs second seconds", 1000},
+        {"ms msec msecs millisecond milliseconds", 1},
     };
     unsigned before = 0, unit;
     uint64_t one, sum = 0;

@@ -108,7 +108,9 @@ times_have_units(void **state)
                                        {"30 days", UINT64_C(2592000000)},
                                        {"30 Days", UINT64_C(2592000000)},
                                        {"10min", 600000},
-                                       {"2w", 1209600000}};
+                                       {"2w", 1209600000},
+                                       {"1.5 years", UINT64_C(47304000000)},
+                                       {"10y", UINT64_C(315360000000)}};
     static const char *const none[] = {"",
                                        "5",
                                        "ms",

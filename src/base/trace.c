@@ -103,6 +103,22 @@ trace_set_sink(trace_sink *s, void *ctx)
     sink_ctx = ctx;
 }
 
+static _Thread_local trace_sink *thread_listener;
+static _Thread_local void       *thread_listener_ctx;
+
+void
+trace_listen(trace_sink *listener, void *ctx)
+{
+    thread_listener     = listener;
+    thread_listener_ctx = ctx;
+}
+
+const char *
+trace_level_name(enum trace_level level)
+{
+    return level_name[level];
+}
+
 void
 trace_drop(void *ctx, enum trace_level level, const char *line)
 {
@@ -190,12 +206,17 @@ trace_line(enum trace_level level, enum trace_module module, const char *format,
 {
     char    said[LINE_BYTES], line[LINE_BYTES];
     va_list ap;
-    if (!trace_shows(level, module))
+    bool    is_heard = level != TRACE_DEBUG && thread_listener;
+    if (!is_heard && !trace_shows(level, module))
         return;
     va_start(ap, format);
     vsnprintf(said, sizeof said, format, ap);
     va_end(ap);
     make_harmless(said, line);
+    if (is_heard)
+        thread_listener(thread_listener_ctx, level, line);
+    if (!trace_shows(level, module))
+        return;
     if (sink)
         sink(sink_ctx, level, line);
     else if (atomic_load_explicit(&format_is, memory_order_relaxed) == TRACE_JSON)

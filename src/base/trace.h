@@ -27,6 +27,9 @@ enum trace_module {
 };
 extern const char *const trace_module_name[TRACE_MODULES];
 
+/* Returns "error", "warning", "info" or "debug". */
+const char *trace_level_name(enum trace_level level);
+
 struct trace_levels {
     uint8_t of[TRACE_MODULES]; /* enum trace_level */
 };
@@ -34,6 +37,9 @@ struct trace_levels {
 typedef void trace_sink(void *ctx, enum trace_level level, const char *line);
 
 void trace_set_sink(trace_sink *sink, void *ctx);
+/* Also passes this thread's lines of all levels but TRACE_DEBUG to `listener`, whatever levels are
+ * set.  NULL ends that. */
+void trace_listen(trace_sink *listener, void *ctx);
 /* A sink for whoever wants no lines. */
 trace_sink trace_drop;
 /* Lines above its level are dropped; TRACE_INFO for all at the start.  At any time. */

@@ -1,5 +1,7 @@
 #include "base/when.h"
 
+#include "base/text.h"
+
 #include <time.h>
 
 enum { MS = 1000 };
@@ -41,7 +43,18 @@ take_date(struct str *at, struct tm *day)
     return timegm(&same) != -1 && same.tm_mon == day->tm_mon && same.tm_mday == day->tm_mday;
 }
 
-/* 14:30, 14:30:05, 14:30:05.678 */
+/* Drops what is less than a millisecond. */
+static bool
+take_fraction(struct str *at, int *ms)
+{
+    size_t digits = 0;
+    for (int unit = 100; digits < at->n && at->p[digits] >= '0' && at->p[digits] <= '9'; unit /= 10)
+        *ms += unit * (at->p[digits++] - '0');
+    *at = str_cut(*at, digits, at->n);
+    return digits > 0;
+}
+
+/* 14:30, 14:30:05, 14:30:05.678.  A leap second counts as the first second of the next minute. */
 static bool
 take_time(struct str *at, struct tm *day, int *ms)
 {
@@ -50,13 +63,13 @@ take_time(struct str *at, struct tm *day, int *ms)
         return false;
     if (!take_word(at, STR(":")))
         return true;
-    if (!take_number(at, 2, 59, &day->tm_sec))
+    if (!take_number(at, 2, 60, &day->tm_sec))
         return false;
-    return !take_word(at, STR(".")) || take_number(at, 3, 999, ms);
+    return !take_word(at, STR(".")) || take_fraction(at, ms);
 }
 
 /* Parses Z or an offset such as +01:00.  An offset is stored in *offset_s, as seconds ahead of
- * UTC. */
+ * UTC.  A blank stands for the '+', because the query of a URL turns it into one. */
 static bool
 take_zone(struct str *at, int *offset_s)
 {
@@ -64,7 +77,8 @@ take_zone(struct str *at, int *offset_s)
     bool west = at->n > 0 && at->p[0] == '-';
     if (take_word(at, STR("Z")))
         return true;
-    if (!take_word(at, west ? STR("-") : STR("+")) || !take_number(at, 2, 14, &hours))
+    if (!(west ? take_word(at, STR("-")) : take_word(at, STR("+")) || take_word(at, STR(" "))) ||
+        !take_number(at, 2, 23, &hours))
         return false;
     take_word(at, STR(":"));
     if (!take_number(at, 2, 59, &minutes))
@@ -79,6 +93,10 @@ when_parse(struct str s, struct wall now, struct wall *when)
     time_t    seconds = (time_t)(now.ms / MS);
     int       ms = 0, offset_s = 0;
     struct tm day;
+    if (when_is_now(s)) {
+        *when = now;
+        return true;
+    }
     localtime_r(&seconds, &day);
     day.tm_hour = day.tm_min = day.tm_sec = 0;
     day.tm_isdst                          = -1;
@@ -111,6 +129,22 @@ when_has_zone(struct str text)
 {
     bool has_zone = text.n > 0 && (text.p[text.n - 1] | 0x20) == 'z';
     for (size_t i = sizeof "2026-01-02T"; i < text.n; i++)
-        has_zone = has_zone || text.p[i] == '+' || text.p[i] == '-';
-    return has_zone && text.n > 10 && text.p[4] == '-';
+        has_zone = has_zone || text.p[i] == '+' || text.p[i] == '-' || text.p[i] == ' ';
+    return when_is_now(text) || (has_zone && text.n > 10 && text.p[4] == '-');
+}
+
+bool
+when_is_now(struct str text)
+{
+    return str_eq_nocase(text, STR("now"));
+}
+
+bool
+when_parse_past(struct str s, struct wall now, struct wall *when)
+{
+    uint64_t ago_ms;
+    if (!text_to_ms(s, &ago_ms))
+        return when_parse(s, now, when);
+    when->ms = ago_ms < (uint64_t)now.ms ? now.ms - (int64_t)ago_ms : 0;
+    return true;
 }

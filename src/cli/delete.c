@@ -71,9 +71,7 @@ read_before(const char *given, char text[WALL_TEXT_BYTES])
     struct wall now = {(int64_t)t.tv_sec * 1000 + t.tv_nsec / 1000000}, before;
     if (str_to_u64(text_clean_value(str_of(given)), &age_ms))
         return false; /* 2025 may be a year, and 30 may be days */
-    if (text_to_ms(str_of(given), &age_ms))
-        before.ms = age_ms < (uint64_t)now.ms ? now.ms - (int64_t)age_ms : 0;
-    else if (!when_parse(str_of(given), now, &before))
+    if (!when_parse_past(str_of(given), now, &before))
         return false;
     wall_text(before, text);
     return true;
@@ -236,6 +234,22 @@ print_count(FILE *to, const struct request *r, const struct view *answer, const 
                         "the topics, and a filter such as 'home/#' includes subtopics\n");
 }
 
+/* A subscriber that shows the retained message of a topic goes on showing it. */
+static void
+warn_of_retained(const struct request *r, const struct view *answer, bool is_done)
+{
+    unsigned long long count = number_of(answer, "retained");
+    if (r->is_retained || count == 0)
+        return;
+    fflush(stdout);
+    fprintf(stderr,
+            "hearsay " NAME ": this %s %llu retained message%s without telling subscribers. %s\n",
+            is_done ? "removes" : "would remove", count, count == 1 ? "" : "s",
+            is_done ? "To tell them, publish an empty retained message to each topic: hearsay "
+                      "publish --topic TOPIC --retain ''"
+                    : "To tell them, first run 'hearsay delete --retained --topic FILTER'");
+}
+
 static bool
 is_confirmed(void)
 {
@@ -261,6 +275,7 @@ run_request(struct hearsay *h, const struct options *o, struct request *r)
             return code;
         print_count(is_dry_run ? stdout : stderr, r, &answer,
                     r->is_retained ? "would be cleared" : "would be deleted");
+        warn_of_retained(r, &answer, false);
         if (is_dry_run)
             return cli_finish(NAME);
         if (!is_confirmed())
@@ -269,6 +284,7 @@ run_request(struct hearsay *h, const struct options *o, struct request *r)
     code = send_request(h, r, false, &answer);
     if (code >= 0)
         return code;
+    warn_of_retained(r, &answer, true);
     if (!r->is_retained)
         return await_brokers(h, (uint64_t)options_ms(o, "timeout"));
     print_count(stdout, r, &answer, "cleared");

@@ -121,6 +121,19 @@ lines_peek(struct lines *l, size_t bytes, struct str *text)
     return ERR_OK;
 }
 
+enum err
+lines_peek_on(struct lines *l, size_t used, size_t bytes, struct str *text)
+{
+    buf_consume(&l->in, used);
+    while (l->in.n < bytes && !l->ended) {
+        enum err e = fill(l, LINES_WAIT);
+        if (e == ERR_IO || (e == ERR_MORE && stop_signal() > 0))
+            return e;
+    }
+    *text = l->in.n > 0 ? buf_str(&l->in) : STR("");
+    return ERR_OK;
+}
+
 /* The rest of a line that is too long.  OK: its newline, or the end, was passed. */
 static enum err
 skip_line(struct lines *l)

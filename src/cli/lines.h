@@ -31,5 +31,7 @@ MUST_USE enum err lines_next(struct lines *l, enum lines_wait wait, struct str *
  * consuming any.  Call it only before the first line.  If the input turns out to be UTF-16, it
  * sets `is_utf16` and converts the text.  Returns OK, IO, or MORE after a signal. */
 MUST_USE enum err lines_peek(struct lines *l, size_t bytes, struct str *text);
+/* After lines_peek(): consumes `used` bytes, and then does the same for the rest. */
+MUST_USE enum err lines_peek_on(struct lines *l, size_t used, size_t bytes, struct str *text);
 
 #endif

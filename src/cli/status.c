@@ -156,10 +156,21 @@ put_engine(const struct view *engine)
 static void
 put_warning(const struct view *all)
 {
-    if (!view_get(all, "warning"))
-        return;
-    printf("%swarning%s      ", colour_escape(COLOUR_BAD), colour_escape(COLOUR_RESET));
-    put("%.*s\n", view_get(all, "warning"));
+    const struct json_value *refused = view_get(all, "refused_reload");
+    struct view              reload;
+    if (view_get(all, "warning")) {
+        printf("%swarning%s      ", colour_escape(COLOUR_BAD), colour_escape(COLOUR_RESET));
+        put("%.*s\n", view_get(all, "warning"));
+    }
+    if (refused && view_open(&reload, refused->raw)) {
+        printf("%sreload%s       ", colour_escape(COLOUR_BAD), colour_escape(COLOUR_RESET));
+        put("refused at %.*s", view_get(&reload, "time"));
+        put(": %.*s\n", view_get(&reload, "problem"));
+    }
+    if (has_some(all, "kept_settings"))
+        put("reload       removed settings that reload-guard keeps until a restart: %.*s (see "
+            "'hearsay config')\n",
+            view_get(all, "kept_settings"));
 }
 
 static void

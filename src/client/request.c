@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/limits.h"
 #include "base/publish_member.h"
+#include "base/text.h"
 #include "base/utf8.h"
 #include "codec/base64.h"
 #include "codec/http_url.h"
@@ -501,7 +502,7 @@ bool
 request_is_time(const char *from)
 {
     uint64_t ms;
-    return str_to_ms(str_of(from), &ms);
+    return text_to_ms(str_of(from), &ms);
 }
 
 bool

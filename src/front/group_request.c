@@ -2,6 +2,7 @@
 
 #include "base/digits.h"
 #include "base/mem.h"
+#include "base/text.h"
 #include "base/when.h"
 #include "core/topics/filter.h"
 #include "core/groups/groups_owner.h"
@@ -90,7 +91,7 @@ is_given(const struct group_request *request, enum group_parameter p)
 static bool
 read_ms(const struct group_request *request, enum group_parameter p, uint64_t *ms)
 {
-    return !is_given(request, p) || (str_to_ms(request->given[p], ms) && *ms <= DAY_MS);
+    return !is_given(request, p) || (text_to_ms(request->given[p], ms) && *ms <= DAY_MS);
 }
 
 static bool
@@ -245,7 +246,7 @@ read_start(const struct server *s, const struct group_request *request,
     made->start = &nothing;
     if (str_eq(start, STR("latest")))
         made->start = server_visible_vector(s);
-    else if (str_to_ms(start, &ms) && ms <= UINT64_C(100000) * DAY_MS)
+    else if (text_to_ms(start, &ms) && ms <= UINT64_C(100000) * DAY_MS)
         made->since.ms = server_wall(s).ms - (int64_t)ms;
     else if (!str_eq(start, STR("earliest")) &&
              !(when_has_zone(start) && when_parse(start, server_wall(s), &made->since)))
@@ -305,6 +306,10 @@ read_definition(const struct conn *c, const struct group_request *request, const
     if (!group_name_is_valid(request->name))
         return set_refusal(w, 400, "bad_group",
                            "the name of a group has 1 to 64 letters, digits, '-', '_' and '.'");
+    if (!g && str_starts(request->name, STR(HOOK_SPARE_PREFIX)))
+        return set_refusal(w, 400, "bad_group",
+                           "names that begin with " HOOK_SPARE_PREFIX
+                           " are for hooks: choose another one");
     if (g && group_belongs_to_hook(g))
         return conn_may_read_all(c, group_filter(g)) ? refuse_hook_group(w) : refuse_forbidden(w);
     if (!server_may_group(s))

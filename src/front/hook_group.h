@@ -4,13 +4,17 @@
  * group, but not use or change it.  The name cannot be the mark of such a group: clients may have
  * made groups with any valid name, and a coordinator of an older release ignores all other names.
  * So the mark is a lease of ten years, whereas a client can ask for one day at most.  A hook needs
- * no shorter lease, because it settles each message itself, or dies together with its broker. */
+ * no shorter lease, because it settles each message itself, or dies together with its broker.
+ *
+ * If a client's group has the name already, the hook uses the spare name "hook_.door" from then on.
+ * Clients cannot make groups with such names. */
 #ifndef FRONT_HOOK_GROUP_H
 #define FRONT_HOOK_GROUP_H
 
 #include "core/groups/groups.h"
 
 #define HOOK_GROUP_PREFIX "hook."
+#define HOOK_SPARE_PREFIX "hook_."
 #define HOOK_LEASE_MS (UINT64_C(3650) * 24 * 3600 * 1000)
 
 struct server;

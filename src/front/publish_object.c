@@ -1,11 +1,15 @@
 #include "front/publish_object.h"
 
+#include "base/text.h"
 #include "core/types/types_expiry.h"
 #include "front/render.h"
 
 enum { ESCAPED_NAME_BYTES_MAX = 128 }; /* enough for each name with every letter as \u0061 */
 
 #define BIT(member) (UINT32_C(1) << (member))
+/* The members that sockets had in version 0.1.0, which has always refused a wrong one. */
+#define FIRST_MEMBERS                                                                              \
+    (BIT(PUBLISH_RETAIN) | BIT(PUBLISH_EXPIRE) | BIT(PUBLISH_AFTER) | BIT(PUBLISH_LAMPORT))
 _Static_assert(PUBLISH_MEMBER_COUNT <= 32, "struct publish_object has a bit for each member");
 
 /* Returns the member with this name, or PUBLISH_MEMBER_COUNT if there is none. */
@@ -24,8 +28,10 @@ void
 publish_object_find(struct publish_object *object, const struct json_members *m,
                     enum publish_path path)
 {
-    object->path  = path;
-    object->given = 0;
+    object->path          = path;
+    object->given         = 0;
+    object->newer         = 0;
+    object->is_unanswered = false;
     for (uint32_t i = 0; i < m->count; i++) {
         const struct json_member *one = &m->at[i];
         uint8_t                   room[ESCAPED_NAME_BYTES_MAX];
@@ -40,6 +46,9 @@ publish_object_find(struct publish_object *object, const struct json_members *m,
             continue;
         object->given |= BIT(member);
         object->value[member] = &one->value;
+        bool is_old =
+            BIT(member) & FIRST_MEMBERS && str_eq(name, publish_member_name(member, path));
+        object->newer = is_old ? object->newer & ~BIT(member) : object->newer | BIT(member);
     }
 }
 
@@ -128,7 +137,7 @@ static bool
 is_zero_time(const struct json_value *v)
 {
     uint64_t ms;
-    return str_eq(v->raw, STR("0")) || (str_to_ms(v->raw, &ms) && ms == 0);
+    return str_eq(v->raw, STR("0")) || (text_to_ms(v->raw, &ms) && ms == 0);
 }
 
 static bool
@@ -137,19 +146,25 @@ read_member(const struct publish_object *object, enum publish_member member, uin
 {
     const struct json_value *v = object->value[member];
     struct str               text;
-    if (member == PUBLISH_TYPE)
-        return add_header(headers, STR("content-"), STR("type"), v, *room);
-    if (member == PUBLISH_ENCODING)
-        return add_header(headers, STR("content-"), STR("encoding"), v, *room);
-    if (member == PUBLISH_META)
-        return add_meta(headers, v, object->path, *room);
+    bool                     may_ignore = object->is_unanswered && object->newer & BIT(member);
+    if (member == PUBLISH_TYPE || member == PUBLISH_ENCODING)
+        return (may_ignore && v->kind != JSON_KIND_STRING) ||
+               add_header(headers, STR("content-"),
+                          member == PUBLISH_TYPE ? STR("type") : STR("encoding"), v, *room);
+    if (member == PUBLISH_META) {
+        size_t before = headers->n;
+        if (add_meta(headers, v, object->path, *room))
+            return true;
+        headers->n = before;
+        return may_ignore;
+    }
     if (member == PUBLISH_DELAY && is_zero_time(v)) /* a delay of 0 means no delay */
         return true;
     /* A timeout limits the wait for copies.  Without that wait it changes nothing, and a program
      * may mean something else by this common word. */
     if (member == PUBLISH_TIMEOUT && o->copies == 1)
         return true;
-    return read_text(member, v, room, &text) && publish_options_read(o, member, text);
+    return read_text(member, v, room, &text) ? publish_options_read(o, member, text) : may_ignore;
 }
 
 const char *

@@ -19,6 +19,11 @@
 struct publish_object {
     enum publish_path path;  /* a line or a socket */
     uint32_t          given; /* a bit for each enum publish_member */
+    /* The caller sets this if the client waits for no answer, and so may never see an error.
+     * Version 0.1.0 promised to ignore unknown members, and devices use such names for data of
+     * their own.  So a member that came later is ignored if it has the wrong JSON type. */
+    bool     is_unanswered;
+    uint32_t newer; /* the bits of these members */
     /* Valid only where the bit in `given` is set. */
     const struct json_value *value[PUBLISH_MEMBER_COUNT];
 };

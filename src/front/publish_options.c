@@ -2,6 +2,7 @@
  * connection threads can call it.  The checks that do need one are in publish_problem.c. */
 #include "front/publish_options.h"
 
+#include "base/text.h"
 #include "base/when.h"
 #include "core/types/types_copies.h"
 
@@ -18,9 +19,9 @@ publish_options_read(struct publish_options *o, enum publish_member member, stru
     case PUBLISH_EXPIRE:
         return expiry_read(value, &o->expire_s);
     case PUBLISH_DELAY:
-        return str_to_ms(value, &o->delay_ms) && o->delay_ms > 0 && o->delay_ms <= DELAY_MS_MAX;
+        return text_to_ms(value, &o->delay_ms) && o->delay_ms > 0 && o->delay_ms <= DELAY_MS_MAX;
     case PUBLISH_AT: /* the value has a date and an offset, so the current time is not needed */
-        o->has_at = true;
+        o->has_at = !when_is_now(value);
         return when_has_zone(value) && when_parse(value, (struct wall){0}, &o->at);
     case PUBLISH_KEY:
         o->key = value;
@@ -35,7 +36,7 @@ publish_options_read(struct publish_options *o, enum publish_member member, stru
         o->is_deferred = str_eq(value, STR("0"));
         return copies_parse(o->is_deferred ? STR("1") : value, &o->copies);
     case PUBLISH_TIMEOUT:
-        if (!str_to_ms(value, &ms) || ms > TIMEOUT_MS_MAX)
+        if (!text_to_ms(value, &ms) || ms > TIMEOUT_MS_MAX)
             return false;
         o->timeout_ms = (uint32_t)ms;
         return true;

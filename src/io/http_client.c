@@ -42,9 +42,11 @@ http_client_send(struct http_client *client, const struct http_client_request *r
 
 #include "base/mem.h"
 #include "io/loop_private.h"
+#include "io/resolve.h"
 
 #include <curl/curl.h>
 #include <dlfcn.h>
+#include <openssl/ssl.h>
 #include <stdio.h>
 
 enum {
@@ -58,7 +60,7 @@ static struct {
 #include "io/libcurl.def"
 #undef FUNCTION
     bool is_loaded;
-    bool has_ca_folder;
+    bool has_our_openssl;
 } curl;
 
 struct http_client {
@@ -72,7 +74,8 @@ struct transfer {
     struct list        link;
     CURL              *easy;
     struct curl_slist *headers;
-    struct buf         body; /* of the answer */
+    X509_STORE        *authorities; /* a reference, or NULL */
+    struct buf         body;        /* of the answer */
     size_t             body_bytes_max, header_bytes;
     uint32_t           timeout_ms;
     int                status;
@@ -110,8 +113,10 @@ http_client_load(void)
     const curl_version_info_data *version = curl.version_info(CURLVERSION_NOW);
     if (version->version_num < OLDEST_VERSION)
         return missing;
-    curl.has_ca_folder = version->capath;
-    curl.is_loaded     = true;
+    curl.has_our_openssl =
+        version->ssl_version && str_starts(str_of(version->ssl_version),
+                                           STR("OpenSSL/" OPENSSL_MSTR(OPENSSL_VERSION_MAJOR) "."));
+    curl.is_loaded = true;
     return NULL;
 }
 
@@ -167,6 +172,60 @@ make_header_list(struct str lines)
     return list;
 }
 
+static CURLcode
+on_tls_context(CURL *easy, void *context, void *authorities)
+{
+    (void)easy;
+    return SSL_CTX_set1_verify_cert_store(context, authorities) == 1 ? CURLE_OK
+                                                                     : CURLE_SSL_CERTPROBLEM;
+}
+
+/* libcurl has defaults of its own, and would either parse them for each connection or remember them
+ * across a reload.  A resumed TLS session would not be verified at all. */
+static void
+set_authorities(struct transfer *t, const struct http_client_request *request)
+{
+    curl.easy_setopt(t->easy, CURLOPT_SSL_SESSIONID_CACHE, 0L);
+    curl.easy_setopt(t->easy, CURLOPT_CA_CACHE_TIMEOUT, 0L);
+    if (!request->authorities)
+        return;
+    if (curl.has_our_openssl) {
+        t->authorities = request->authorities;
+        CHECK(X509_STORE_up_ref(t->authorities) == 1 &&
+              curl.easy_setopt(t->easy, CURLOPT_SSL_CTX_FUNCTION, on_tls_context) == CURLE_OK);
+        curl.easy_setopt(t->easy, CURLOPT_SSL_CTX_DATA, t->authorities);
+        curl.easy_setopt(t->easy, CURLOPT_CAINFO, NULL);
+        curl.easy_setopt(t->easy, CURLOPT_CAPATH, NULL);
+    } else if (*request->ca_file != '\0') {
+        curl.easy_setopt(t->easy, CURLOPT_CAINFO, request->ca_file);
+        curl.easy_setopt(t->easy, CURLOPT_CAPATH, NULL);
+    }
+}
+
+/* A proxy would reach its own machine instead, and could forge what a local server answers. */
+static bool
+is_loopback_url(const char *url)
+{
+    CURLU *parts       = curl.url();
+    char  *name        = NULL;
+    bool   is_loopback = false;
+    if (parts && curl.url_set(parts, CURLUPART_URL, url, 0) == CURLUE_OK &&
+        curl.url_get(parts, CURLUPART_HOST, &name, 0) == CURLUE_OK) {
+        struct endpoint address;
+        struct str      host = str_of(name);
+        host.n -= host.n > 0 && host.p[host.n - 1] == '.';
+        size_t label = host.n;
+        while (label > 0 && host.p[label - 1] != '.')
+            label--;
+        is_loopback =
+            str_eq_nocase(str_cut(host, label, host.n), STR("localhost")) || /* RFC 6761 */
+            (endpoint_parse(host, 0, &address) == ERR_OK && endpoint_is_loopback(&address));
+    }
+    curl.free(name);
+    curl.url_cleanup(parts);
+    return is_loopback;
+}
+
 void
 http_client_send(struct http_client *client, const struct http_client_request *request)
 {
@@ -202,14 +261,9 @@ http_client_send(struct http_client *client, const struct http_client_request *r
     curl.easy_setopt(easy, CURLOPT_HEADERDATA, t);
     curl.easy_setopt(easy, CURLOPT_WRITEFUNCTION, on_body);
     curl.easy_setopt(easy, CURLOPT_WRITEDATA, t);
-    if (request->ca_file && *request->ca_file != '\0') {
-        curl.easy_setopt(easy, CURLOPT_CAINFO, request->ca_file);
-        curl.easy_setopt(easy, CURLOPT_CAPATH, NULL);
-    } else if (curl.has_ca_folder) {
-        /* The folder is searched for one certificate, whereas the system's bundle would be parsed
-         * whole, on the loop, for each connection. */
-        curl.easy_setopt(easy, CURLOPT_CAINFO, NULL);
-    }
+    set_authorities(t, request);
+    if (is_loopback_url(request->url))
+        curl.easy_setopt(easy, CURLOPT_PROXY, "");
     if (request->is_post) {
         const char *body = request->body.n > 0 ? (const char *)request->body.p : "";
         curl.easy_setopt(easy, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)request->body.n);
@@ -224,6 +278,7 @@ free_transfer(struct http_client *client, struct transfer *t)
     curl.multi_remove_handle(client->multi, t->easy);
     curl.easy_cleanup(t->easy);
     curl.slist_free_all(t->headers);
+    X509_STORE_free(t->authorities);
     list_remove(&t->link);
     buf_fini(&t->body);
     mem_free(t);
@@ -256,6 +311,11 @@ describe_failure(struct transfer *t, CURLcode code)
         return "the answer is not HTTP";
     else if (code == CURLE_COULDNT_CONNECT) /* libcurl's text has a duration, but not the cause */
         describe_connect_failure(t);
+    else if (code == CURLE_COULDNT_RESOLVE_PROXY)
+        return "the proxy cannot be found: check the variables https_proxy and http_proxy";
+    if (strchr(t->error, '@') || strstr(t->error, "://")) /* it quotes a URL, perhaps the proxy's */
+        snprintf(t->error, sizeof t->error, "%s: check the URL, and https_proxy and http_proxy",
+                 curl.easy_strerror(code));
     return t->error[0] != '\0' ? t->error : curl.easy_strerror(code);
 }
 

@@ -6,8 +6,9 @@
  *
  * A client keeps its connections open between requests.  It verifies certificates, follows no
  * redirect, speaks no other protocol, and honours the variables http_proxy, https_proxy and
- * no_proxy.  Each request has a limit on its time and on the size of its answer; the caller limits
- * the number of requests.  All functions and callbacks run on the loop's thread. */
+ * no_proxy, except for a server on this machine.  Each request has a limit on its time and on the
+ * size of its answer; the caller limits the number of requests.  All functions and callbacks run on
+ * the loop's thread. */
 #ifndef IO_HTTP_CLIENT_H
 #define IO_HTTP_CLIENT_H
 
@@ -15,10 +16,11 @@
 #include "io/loop.h"
 
 struct http_client;
+struct x509_store_st;
 
 struct http_client_answer {
     /* NULL if a whole answer has arrived, whatever its status.  Otherwise the reason for people,
-     * which may name the host, but no other part of the URL. */
+     * which may name the host, but no other part of the URL, and nothing of the proxy's. */
     const char *error;
     /* 0 unless all headers have arrived.  A body that is too long or too slow gives both a status
      * and an error. */
@@ -33,9 +35,12 @@ struct http_client_request {
     bool        is_post; /* otherwise GET */
     struct str  headers; /* lines of "Name: value", each followed by '\n' */
     struct str  body;
-    const char *ca_file;          /* NULL or "": the system's certificates are trusted */
-    uint32_t    timeout_ms;       /* for the whole request, from the name lookup on */
-    size_t      answer_bytes_max; /* of the answer's body */
+    /* For https: whom to trust (tls_authorities.h).  `ca_file` is the file that they came from, or
+     * "", for a libcurl that does not use our OpenSSL. */
+    struct x509_store_st *authorities;
+    const char           *ca_file;
+    uint32_t              timeout_ms;       /* for the whole request, from the name lookup on */
+    size_t                answer_bytes_max; /* of the answer's body */
     /* Called once, and never from within http_client_send().  The answer is valid during the call.
      * The callback may send further requests, but must not free the client. */
     void (*on_answer)(void *ctx, const struct http_client_answer *answer);

@@ -282,16 +282,8 @@ tls_keys_load(struct tls_keys **out, const struct tls_files *files, struct buf *
 }
 
 static enum err
-load_client_files(SSL_CTX *ctx, const char *ca, const char *cert, const char *key,
-                  struct buf *problem)
+load_client_files(SSL_CTX *ctx, const char *cert, const char *key, struct buf *problem)
 {
-    if (ca[0] == '\0') {
-        SSL_CTX_set_default_verify_paths(ctx);
-    } else if (SSL_CTX_load_verify_file(ctx, ca) != 1) {
-        if (find_file("ca-file", ca, problem) == ERR_OK)
-            buf_sayf(problem, "ca-file: '%s' holds no certificate in PEM format", ca);
-        return ERR_INVALID;
-    }
     if (cert[0] == '\0')
         return ERR_OK;
     if (SSL_CTX_use_certificate_chain_file(ctx, cert) != 1) {
@@ -313,8 +305,8 @@ load_client_files(SSL_CTX *ctx, const char *ca, const char *cert, const char *ke
 }
 
 enum err
-tls_keys_load_client(struct tls_keys **out, const char *ca, const char *cert, const char *key,
-                     struct buf *problem)
+tls_keys_load_client(struct tls_keys **out, X509_STORE *authorities, const char *cert,
+                     const char *key, struct buf *problem)
 {
     struct tls_keys *k = mem_new(sizeof *k);
     k->ctx             = SSL_CTX_new(TLS_client_method());
@@ -323,7 +315,8 @@ tls_keys_load_client(struct tls_keys **out, const char *ca, const char *cert, co
     SSL_CTX_set_options(k->ctx, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_COMPRESSION);
     SSL_CTX_set_verify(k->ctx, SSL_VERIFY_PEER, NULL);
     SSL_CTX_set_default_passwd_cb(k->ctx, no_passphrase);
-    enum err e = load_client_files(k->ctx, ca, cert, key[0] != '\0' ? key : cert, problem);
+    SSL_CTX_set1_cert_store(k->ctx, authorities);
+    enum err e = load_client_files(k->ctx, cert, key[0] != '\0' ? key : cert, problem);
     ERR_clear_error();
     if (e == ERR_OK)
         *out = k;

@@ -11,6 +11,7 @@
 #define IO_TLS_H
 
 #include "base/buf.h"
+#include "io/tls_authorities.h"
 
 enum { TLS_TEXT_BYTES_MAX = 16 << 10 }; /* plaintext in one TLS record */
 
@@ -55,11 +56,11 @@ struct tls *tls_new(const struct tls_keys *k);
 /* Creates the TLS state for dialling another broker; `k` must have a cluster key.  To start the
  * handshake, call tls_receive() with no bytes. */
 struct tls *tls_new_link(const struct tls_keys *k);
-/* Loads what a bridge needs to dial a server: the authorities in the PEM file `ca`, or the system's
- * if that is empty, and a client certificate unless `cert` is empty.  Errors are those of
+/* Loads what a bridge needs to dial a server: a further reference to `authorities`
+ * (tls_authorities.h), and a client certificate unless `cert` is empty.  Errors are those of
  * tls_keys_load().  The result serves only tls_new_client(). */
-MUST_USE enum err tls_keys_load_client(struct tls_keys **out, const char *ca, const char *cert,
-                                       const char *key, struct buf *problem);
+MUST_USE enum err tls_keys_load_client(struct tls_keys **out, struct x509_store_st *authorities,
+                                       const char *cert, const char *key, struct buf *problem);
 /* Like tls_new_link(), for a server whose certificate must be valid for `host`, a name or an IP
  * address.  `alpn` is empty, or a protocol name of at most 255 bytes. */
 struct tls *tls_new_client(const struct tls_keys *k, const char *host, const char *alpn);

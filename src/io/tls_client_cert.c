@@ -35,7 +35,7 @@ verify_chain(X509_STORE_CTX *check, const struct tls_crls *lists)
         const X509 *issuer   = sk_X509_value(chain, i < root ? i + 1 : root);
         int64_t     expire_s = tls_time_s(X509_get0_notAfter(cert));
         int         verdict  = tls_crls_check(lists, cert, issuer, wall_now_s(), &until_s);
-        if (i == 0 && tls_crls_is_missing(lists, issuer))
+        if (i == 0 && tls_crls_is_missing(lists, cert, issuer))
             verdict = X509_V_ERR_UNABLE_TO_GET_CRL;
         if (verdict != X509_V_OK) {
             X509_STORE_CTX_set_error(check, verdict);

@@ -2,16 +2,20 @@
 
 #include "base/check.h"
 #include "base/mem.h"
+#include "base/trace.h"
 
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
 #include <time.h>
 
 enum { LISTS_MAX = 256, NAME_BYTES = 200 };
+enum { REASON_BITS = 9, ALL_REASONS = (1 << REASON_BITS) - 2 }; /* bit 0 is unused */
 
 struct list_entry {
     X509_CRL             *crl;
     X509                 *authority;
+    ISSUING_DIST_POINT   *scope;   /* NULL: all certificates of the authority */
+    unsigned              reasons; /* for which the list has all revocations in its scope */
     struct tls_crl_period period;
 };
 
@@ -78,13 +82,37 @@ find_signer(X509_CRL *crl, const STACK_OF(X509_INFO) * authorities)
 }
 
 static bool
-is_indirect(const X509_CRL *crl)
+has_unknown_critical(const STACK_OF(X509_EXTENSION) * extensions)
 {
-    ISSUING_DIST_POINT *scope =
-        X509_CRL_get_ext_d2i(crl, NID_issuing_distribution_point, NULL, NULL);
-    bool is_set = scope && scope->indirectCRL > 0;
-    ISSUING_DIST_POINT_free(scope);
-    return is_set;
+    for (int i = 0; i < sk_X509_EXTENSION_num(extensions); i++) {
+        X509_EXTENSION *one = sk_X509_EXTENSION_value(extensions, i);
+        int             id  = OBJ_obj2nid(X509_EXTENSION_get_object(one));
+        if (X509_EXTENSION_get_critical(one) && id != NID_issuing_distribution_point &&
+            id != NID_authority_key_identifier && id != NID_certificate_issuer)
+            return true;
+    }
+    return false;
+}
+
+/* A delta list is complete for no reason, and neither is one that we do not fully understand (RFC
+ * 5280, sections 5.2 and 5.3). */
+static unsigned
+find_reasons(X509_CRL *crl, const ISSUING_DIST_POINT *scope)
+{
+    const STACK_OF(X509_REVOKED) *entries = X509_CRL_get_REVOKED(crl);
+    if (X509_CRL_get_ext_by_NID(crl, NID_delta_crl, -1) >= 0 ||
+        (!scope && X509_CRL_get_ext_by_NID(crl, NID_issuing_distribution_point, -1) >= 0) ||
+        has_unknown_critical(X509_CRL_get0_extensions(crl)))
+        return 0;
+    for (int i = 0; i < sk_X509_REVOKED_num(entries); i++)
+        if (has_unknown_critical(X509_REVOKED_get0_extensions(sk_X509_REVOKED_value(entries, i))))
+            return 0;
+    unsigned reasons = 0;
+    for (int bit = 1; bit < REASON_BITS; bit++)
+        if (!scope || !scope->onlysomereasons ||
+            ASN1_BIT_STRING_get_bit(scope->onlysomereasons, bit))
+            reasons |= 1U << bit;
+    return reasons;
 }
 
 static enum err
@@ -105,7 +133,12 @@ add_list(struct tls_crls *lists, X509_CRL *crl, const struct list_source *from)
         return refuse_list(crl, from,
                            "is not signed by any authority in tls-client-ca; add the certificate "
                            "of its authority to that file, or remove the list");
-    if (is_indirect(crl))
+    ISSUING_DIST_POINT *scope =
+        X509_CRL_get_ext_d2i(crl, NID_issuing_distribution_point, NULL, NULL);
+    bool is_indirect = scope && scope->indirectCRL > 0;
+    if (is_indirect || lists->count == LISTS_MAX)
+        ISSUING_DIST_POINT_free(scope);
+    if (is_indirect)
         return refuse_list(crl, from,
                            "is an indirect list, which speaks for other authorities; use a list "
                            "that each authority has signed itself");
@@ -119,6 +152,8 @@ add_list(struct tls_crls *lists, X509_CRL *crl, const struct list_source *from)
     lists->at[lists->count++] = (struct list_entry){
         .crl       = crl,
         .authority = authority,
+        .scope     = scope,
+        .reasons   = find_reasons(crl, scope),
         .period    = {.begin_s         = tls_time_s(X509_CRL_get0_lastUpdate(crl)),
                       .end_s           = tls_time_s(X509_CRL_get0_nextUpdate(crl)),
                       .is_in_client_ca = from->is_in_client_ca},
@@ -155,6 +190,36 @@ add_crl_file(struct tls_crls *lists, const struct list_source *from)
     return ERR_INVALID;
 }
 
+/* An authority may have several certificates, with one name and one key. */
+static bool
+is_same_authority(const X509 *a, const X509 *b)
+{
+    return X509_subject_name_cmp(a, b) == 0 &&
+           EVP_PKEY_eq(X509_get0_pubkey(a), X509_get0_pubkey(b)) == 1;
+}
+
+/* Without tls-crl-required, nothing else would show that the wrong list was installed. */
+static void
+warn_of_partial_lists(const struct tls_crls *lists)
+{
+    for (const struct list_entry *list = lists->at; list < lists->at + lists->count; list++) {
+        unsigned reasons = 0;
+        char     issuer[NAME_BYTES];
+        for (const struct list_entry *other = lists->at; other < lists->at + lists->count; other++)
+            if (is_same_authority(other->authority, list->authority) &&
+                !(other->scope && (other->scope->onlyCA > 0 || other->scope->onlyattr > 0)))
+                reasons |= other->reasons;
+        if (reasons == ALL_REASONS)
+            continue;
+        X509_NAME_oneline(X509_CRL_get_issuer(list->crl), issuer, sizeof issuer);
+        tracef(TRACE_WARN,
+               "the revocation list of '%s' is partial: it may lack revoked certificates of "
+               "clients. If that authority signs any, add its full list",
+               issuer);
+        return;
+    }
+}
+
 enum err
 tls_crls_load(struct tls_crls **out, const struct tls_files *files, struct buf *problem)
 {
@@ -174,6 +239,8 @@ tls_crls_load(struct tls_crls **out, const struct tls_files *files, struct buf *
         e = add_crl_file(lists, &in_own);
     sk_X509_INFO_pop_free(authorities, X509_INFO_free);
     if (e == ERR_OK)
+        warn_of_partial_lists(lists);
+    if (e == ERR_OK)
         *out = lists;
     else
         tls_crls_free(lists);
@@ -186,19 +253,12 @@ tls_crls_free(struct tls_crls *lists)
     for (uint32_t i = 0; lists && i < lists->count; i++) {
         X509_CRL_free(lists->at[i].crl);
         X509_free(lists->at[i].authority);
+        ISSUING_DIST_POINT_free(lists->at[i].scope);
     }
     mem_free(lists);
 }
 
 /* ---- checking ---- */
-
-/* An authority may have several certificates, with one name and one key. */
-static bool
-is_same_authority(const X509 *a, const X509 *b)
-{
-    return X509_subject_name_cmp(a, b) == 0 &&
-           EVP_PKEY_eq(X509_get0_pubkey(a), X509_get0_pubkey(b)) == 1;
-}
 
 int
 tls_crls_check(const struct tls_crls *lists, X509 *cert, const X509 *issuer, int64_t now_s,
@@ -220,13 +280,51 @@ tls_crls_check(const struct tls_crls *lists, X509 *cert, const X509 *issuer, int
     return verdict;
 }
 
-bool
-tls_crls_is_missing(const struct tls_crls *lists, const X509 *issuer)
+static bool
+has_name(const GENERAL_NAMES *names, GENERAL_NAME *name)
 {
+    for (int i = 0; i < sk_GENERAL_NAME_num(names); i++)
+        if (GENERAL_NAME_cmp(sk_GENERAL_NAME_value(names, i), name) == 0)
+            return true;
+    return false;
+}
+
+/* An authority may divide its certificates among several lists.  Each certificate then names the
+ * place of its own list.  Only the full names of places are compared. */
+static bool
+names_place(const X509 *cert, const DIST_POINT_NAME *place)
+{
+    CRL_DIST_POINTS *points   = X509_get_ext_d2i(cert, NID_crl_distribution_points, NULL, NULL);
+    bool             is_named = false;
+    for (int i = 0; place->type == 0 && i < sk_DIST_POINT_num(points); i++) {
+        const DIST_POINT_NAME *own = sk_DIST_POINT_value(points, i)->distpoint;
+        for (int k = 0; own && own->type == 0 && k < sk_GENERAL_NAME_num(own->name.fullname); k++)
+            is_named |=
+                has_name(place->name.fullname, sk_GENERAL_NAME_value(own->name.fullname, k));
+    }
+    CRL_DIST_POINTS_free(points);
+    return is_named;
+}
+
+/* RFC 5280, section 6.3.3 (b) */
+static bool
+is_in_scope(X509 *cert, const ISSUING_DIST_POINT *scope)
+{
+    bool is_authority = X509_get_extension_flags(cert) & EXFLAG_CA;
+    return !scope ||
+           (scope->onlyattr <= 0 && (is_authority ? scope->onlyuser : scope->onlyCA) <= 0 &&
+            (!scope->distpoint || names_place(cert, scope->distpoint)));
+}
+
+bool
+tls_crls_is_missing(const struct tls_crls *lists, X509 *cert, const X509 *issuer)
+{
+    unsigned reasons = 0;
     for (uint32_t i = 0; lists->is_required && i < lists->count; i++)
-        if (is_same_authority(lists->at[i].authority, issuer))
-            return false;
-    return lists->is_required;
+        if (is_same_authority(lists->at[i].authority, issuer) &&
+            is_in_scope(cert, lists->at[i].scope))
+            reasons |= lists->at[i].reasons;
+    return lists->is_required && reasons != ALL_REASONS;
 }
 
 struct tls_crl_period

@@ -11,7 +11,7 @@
  * A list is outdated from the second of its nextUpdate time on, and never if it has no such time.
  * The start of its validity is not checked, so a list from the future applies at once.  A delta
  * list counts as a list of its own: it can revoke certificates, but cannot cancel a revocation in
- * another list.
+ * another list.  Like any partial list, it does not satisfy requires_crl.
  *
  * Loaded lists never change, so several threads may check certificates at the same time. */
 #ifndef IO_TLS_CRL_H
@@ -47,8 +47,9 @@ void tls_crls_free(struct tls_crls *lists);
  * Times are in seconds since 1970. */
 int tls_crls_check(const struct tls_crls *lists, X509 *cert, const X509 *issuer, int64_t now_s,
                    int64_t *until_s);
-/* Returns true if the lists were loaded with requires_crl, and `issuer` has none. */
-bool tls_crls_is_missing(const struct tls_crls *lists, const X509 *issuer);
+/* Returns true if the lists were loaded with requires_crl, and those of `issuer` need not have all
+ * revocations of `cert`: there are none, or they are partial. */
+bool tls_crls_is_missing(const struct tls_crls *lists, X509 *cert, const X509 *issuer);
 /* Returns the period of validity of the list that becomes outdated first, which may already have
  * ended.  The result's end_s is INT64_MAX if `lists` is NULL or empty, or if no list has an end. */
 struct tls_crl_period tls_crls_first_period(const struct tls_crls *lists);

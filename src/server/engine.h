@@ -46,8 +46,8 @@ struct engine {
      * The server calls it just before the loop starts, and with `is_reload` after each SIGHUP, even
      * if the new options were refused. */
     void (*discover)(struct server *s, bool is_reload);
-    /* Applies the options that can change while the broker runs. The server calls it after a SIGHUP
-     * whose options it has accepted, but not at the start. */
+    /* Applies the options that can change while the broker runs. The server calls it at a reload,
+     * but not at the start. */
     void (*options)(struct server *s);
     /* Processes the requests of this turn. Any code that leaves work for this call sets
      * server.dirty, as server_step() does when it passes a fact to core. After reading the input of

@@ -12,6 +12,8 @@
 #include "io/portable.h"
 #include "server/access/gate.h"
 #include "server/bridge/bridges.h"
+#include "server/config/config_advice.h"
+#include "server/config/config_marker.h"
 #include "server/embedded/embedded.h"
 #include "server/hooks/hooks.h"
 #include "server/keys.h"
@@ -312,10 +314,11 @@ trace_as(const struct config *c)
 
 #define LOG_FILE_REMEDY "create its folder, and let the broker's user write there"
 
-static void
-reopen_log_file(const struct config *c)
+void
+server_reopen_log_file(const struct server *s)
 {
-    int error = trace_open_file(c->log_file);
+    const struct config *c     = s->config;
+    int                  error = trace_open_file(c->log_file);
     if (error != 0)
         tracef(
             TRACE_ERROR,
@@ -381,9 +384,8 @@ embedded_options(struct server *s)
     server_watch(s); /* --accept-empty may end what it waits for */
 }
 
-/* Checks what the configuration reader cannot, before a start and before a reload. */
-static enum err
-check_options(struct server *s, struct buf *problem)
+enum err
+server_check_options(struct server *s, struct buf *problem)
 {
     enum err e = s->engine->check(s, problem);
     if (e == ERR_OK)
@@ -397,8 +399,8 @@ check_options(struct server *s, struct buf *problem)
     return e;
 }
 
-static void
-take_options(struct server *s)
+void
+server_apply_options(struct server *s)
 {
     uint32_t at = 0;
     trace_as(s->config);
@@ -414,48 +416,11 @@ take_options(struct server *s)
     bridges_apply(s);
 }
 
-/* What can change while we run does; with any fault in it nothing does. */
-static void
-read_options(struct server *s)
-{
-    struct config was;
-    struct buf    later, problem;
-    buf_init(&later, 0);
-    buf_init(&problem, 0);
-    enum err e = config_reload(s->config, &was, &later, &problem);
-    if (e == ERR_OK &&
-        (check_options(s, &problem) != ERR_OK || server_load_tls(s, &problem) != ERR_OK)) {
-        config_restore(s->config, &was);
-        e = ERR_INVALID;
-    }
-    reopen_log_file(s->config); /* a mistake in the options must not stop the log's rotation */
-    if (e != ERR_OK) {
-        tracef(TRACE_ERROR, "%.*s; the options stay as they are", STR_ARG(buf_str(&problem)));
-    } else {
-        take_options(s);
-        tracef(TRACE_INFO, "the options were reloaded");
-        if (later.n > 0)
-            tracef(TRACE_WARN, "restart the broker to change %.*s", STR_ARG(buf_str(&later)));
-    }
-    config_free(&was);
-    buf_fini(&later);
-    buf_fini(&problem);
-}
-
-static void
-reload(struct server *s)
-{
-    notify_supervisor(NOTICE_RELOADING);
-    read_options(s);
-    s->engine->discover(s, true);
-    notify_supervisor(NOTICE_READY);
-}
-
 static void
 on_signal(void *ctx, int signum)
 {
     if (signum == SIGHUP)
-        reload(ctx);
+        server_reload(ctx);
     else
         server_stop(ctx);
 }
@@ -463,6 +428,7 @@ on_signal(void *ctx, int signum)
 void
 server_run(struct server *s)
 {
+    config_advise(s->config);
     s->engine->discover(s, false);
     s->engine->turn(s); /* in which a broker without peers finds that it has caught up */
     lifecycle_check_caught_up(s);
@@ -656,6 +622,7 @@ embedded_open(struct server *s, struct buf *problem)
         e = recover(s, problem);
     if (e != ERR_OK)
         return e;
+    config_marker_save(s->config, s->data_dir, true);
     struct store_disk seen =
         *store_disk(s->embedded->store); /* from here on it is the store's thread's */
     server_listen_local(s);
@@ -679,6 +646,7 @@ make(struct config *config)
     s->facts.started = server_now(s);
     s->deadline      = (struct loop_timer){.fire = on_broker_deadline, .ctx = s};
     lifecycle_init(s);
+    reloads_init(s);
     list_init(&s->connectors);
     s->embedded = embedded_new(s);
     s->peers    = peers_new(s);
@@ -716,7 +684,9 @@ server_open(struct server **out, struct config *config, const struct endpoint *s
     }
     notify_supervisor(NOTICE_OPENING);
     struct server *s = make(config);
-    enum err       e = check_options(s, problem);
+    enum err       e = config_marker_check(config, problem);
+    if (e == ERR_OK)
+        e = server_check_options(s, problem);
     if (e == ERR_OK)
         e = admin_password_load(s, problem);
     if (e == ERR_OK)
@@ -747,7 +717,9 @@ enum err
 server_check(struct config *config, struct buf *problem)
 {
     struct server *s = make(config);
-    enum err       e = check_options(s, problem);
+    enum err       e = config_marker_check(config, problem);
+    if (e == ERR_OK)
+        e = server_check_options(s, problem);
     if (e == ERR_OK)
         e = admin_password_load(s, problem);
     if (e == ERR_OK)
@@ -756,6 +728,8 @@ server_check(struct config *config, struct buf *problem)
         e = server_check_listen(config, problem);
     if (e == ERR_OK)
         e = server_load_tls(s, problem);
+    if (e == ERR_OK)
+        config_advise(config);
     server_free(s);
     return e;
 }
@@ -783,6 +757,7 @@ server_free(struct server *s)
     access_free(s->access);
     peers_free(s->peers);
     connections_fini(&s->conns);
+    reloads_fini(&s->reloads);
     mem_free(s);
 }
 

@@ -66,6 +66,10 @@ use_key(struct conn *c, struct publish_args *args, struct key *key)
                                     .is_repeated = true};
     if (e == ERR_BUSY && args->is_bridged && args->is_deferred)
         return ERR_STALE; /* the commit of the first message may be seconds away */
+    if (e == ERR_INVALID && args->may_reuse_key) {
+        args->key.n = 0;
+        return ERR_OK;
+    }
     if (e != ERR_NOTFOUND)
         return e == ERR_OK ? ERR_STALE : e;
     if (args->headers.n + KEY_LINE_BYTES > HEADERS_BYTES_MAX)
@@ -108,7 +112,7 @@ embedded_publish(struct server *s, struct conn *c, const struct publish_args *ar
         a = publish(s, c, &keyed, *who);
     if (e == ERR_OK)
         e = a.err;
-    if (e == ERR_OK && args->key.n > 0 && !a.live)
+    if (e == ERR_OK && keyed.key.n > 0 && !a.live)
         keys_begin(s->keys, &key, a.id);
     if (e == ERR_OK)
         c->serial = a.live ? c->serial : a.id;

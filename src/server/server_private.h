@@ -15,6 +15,7 @@
 #include "server/life.h"
 #include "server/lifecycle.h"
 #include "server/rates.h"
+#include "server/reload.h"
 #include "server/server.h"
 
 struct server_counters {
@@ -57,6 +58,7 @@ struct server {
     struct keys           *keys; /* of publishes */
     struct server_counters counters;
     struct rates           rates;
+    struct reloads         reloads;
     struct list            connectors; /* of struct connector */
     struct memory_budget   memory;
     struct server_facts    facts;

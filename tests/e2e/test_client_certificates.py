@@ -41,6 +41,18 @@ subjectKeyIdentifier = hash
 basicConstraints = critical,CA:TRUE
 [indirect]
 issuingDistributionPoint = critical,indirectCRL:TRUE
+[only_authorities]
+issuingDistributionPoint = critical,onlyCA:TRUE
+[only_clients]
+issuingDistributionPoint = critical,onlyuser:TRUE
+[one_reason]
+issuingDistributionPoint = critical,onlysomereasons:keyCompromise
+[other_place]
+issuingDistributionPoint = critical,fullname:URI:http://ca.invalid/2.crl
+[delta]
+2.5.29.27 = critical,DER:02:01:01
+[unknown]
+1.2.3.4 = critical,DER:05:00
 """
 NEW_KEY = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes"]
 
@@ -360,3 +372,16 @@ def test_a_bad_list_changes_nothing(site):
     for text, says in ((crl[:100], "tls-client-ca: a certificate or revocation list"), (foreign, "tls-client-ca: the revocation list")):
         site.ca_file.write_text(authority + text)
         assert_refused(says)
+
+
+def test_a_partial_list_does_not_count_as_a_whole_one(site):
+    # Broken if tls-crl-required admits a certificate about which the list says nothing.
+    device = Device(site, site.authority.issue())
+    site.use_crl(site.authority.crl())
+    site.config.write_text(site.config.read_text() + "tls-crl-required = yes\n")
+    site.start()
+    for kind in ("only_authorities", "one_reason", "other_place", "delta", "unknown", "only_clients"):
+        site.crl_file.write_text(site.authority.crl(options=["-crlexts", kind]))
+        site.reload()
+        assert device.log_in() == (200 if kind == "only_clients" else REFUSED), kind
+    site.wait_for_line("is partial: it may lack revoked certificates")

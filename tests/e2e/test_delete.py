@@ -1,7 +1,9 @@
 """`hearsay delete` and DELETE /topics."""
+import contextlib
 import datetime
 import os
 import pathlib
+import shlex
 import sqlite3
 import time
 
@@ -79,6 +81,17 @@ def test_ids_and_times_narrow_a_deletion(broker):
     broker.publish("t", "4")
     broker.restart()
     assert bodies(broker) == ["4"]
+
+
+def test_the_command_says_how_to_tell_the_subscribers_of_retained_messages(broker):
+    broker.publish("t/1", "on", headers=RETAIN)
+    broker.publish("t/2", "on")
+    assert "would remove 1 retained message without" in broker.cli("delete", "--topic", "t/#", "--dry-run").stderr
+    assert "retained" not in broker.cli("delete", "--topic", "t/2", "--yes").stderr
+    with contextlib.closing(broker.subscribe("t/1")) as subscriber:
+        advice = broker.cli("delete", "--topic", "t/#", "--yes").stderr.partition("to each topic: hearsay ")[2].splitlines()[0]
+        assert broker.cli(*shlex.split(advice.replace("TOPIC", "t/1"))).returncode == 0
+        wait_for(lambda: subscriber.bodies() == [""])
 
 
 def test_a_mistake_deletes_nothing(broker):

@@ -48,6 +48,10 @@ CLEAR = (
     "a peer sends requests but does not read", "ready without",
     "publishes refused: the Lamport clock", "batch dropped: this broker knows", "store: meta... is damaged",
     "stream frozen at", "systemd was not told",
+    "this broker has last run with", "... cannot work: ", "[topic ...] is one filter with a comma",
+    "... is one value with a comma", "a token of ... gives no rights", "store: a write to ... has failed",
+    "store: the broker has dropped what its SQLite cannot parse",
+    "the revocation list of ... is partial",
     "store: ... transactions at the end of ... cannot be read",
 )
 GUIDE = "docs/guides/{}.md".format

@@ -8,10 +8,11 @@ import re
 import signal
 import subprocess
 
-from cluster import BIN, Broker, clean_env, free_ports, hearsay, wait_for
+from cluster import BIN, SLOW, Broker, clean_env, free_ports, hearsay, wait_for
 from terminal import Terminal
 
 OWN = ("id", "lamport", "origin", "time")  # of each broker
+PEAK = "import os, sys; print(os.wait4(os.spawnv(os.P_NOWAIT, sys.argv[1], sys.argv[1:]), 0)[2].ru_maxrss)"  # in KiB
 
 
 def export(broker, *args):
@@ -132,6 +133,21 @@ def test_a_table_that_a_spreadsheet_has_saved(broker, tmp_path):
         table.write_bytes(b"topic;body\nt;fine\n" + row)
         done = broker.cli("import", str(table))
         assert done.returncode == 1 and re.fullmatch(f".*row 3: .*{cause}.*\n0 published, 0 failed\n", done.stderr)
+
+
+def test_a_table_need_not_fit_into_memory(broker, tmp_path):
+    table, rows = tmp_path / "table.csv", 1000
+    table.write_text("topic,body\n" + f't,"{"x" * 30_000}\n{"y" * 30_000}"\n' * rows)
+    for words in (f"{table}", f"< <(cat {table})"):
+        command = f"/usr/bin/env python3 -c '{PEAK}' {BIN} import --port {broker.port} --skip {rows - 1} {words}"
+        done = subprocess.run(["bash", "-c", command], capture_output=True, text=True, timeout=60, env=clean_env())
+        assert done.stderr == "2 published, 0 failed\n" and (SLOW or int(done.stdout) * 1024 < table.stat().st_size / 2)
+
+
+def test_a_missing_column_is_named(broker):
+    for header, column in (("time,topic,value", "body"), ("subject;body", "topic")):
+        done = broker.cli("import", stdin=header + "\n")
+        assert done.returncode == 1 and f"lacks the column '{column}'" in done.stderr
 
 
 def test_a_table_has_no_formula(broker, tmp_path):

@@ -191,7 +191,7 @@ def test_only_an_administrator_removes_the_group_of_a_former_hook(cluster):
         client.send({"type": "take", "group": "hook.h"})
         assert client.read()["code"] == "hook_group"
     assert broker.http("DELETE", "/groups/hook.h").status == 409
-    reload(broker)
+    reload(broker, "# no hooks\n")
     assert not reports(broker)
     add_user(broker, "boss", role="admin")
     add_user(broker, "reader", subscribe=["#"])

@@ -44,6 +44,8 @@ ASKED = {
     "DELETE /sessions/{id}": ("/sessions/nobody", "", None, 404),
     "GET /refusals": ("/refusals?search=nobody-at-all", "", None, 200),
     "GET /sizes": ("/sizes", "", None, 200),
+    "GET /config": ("/config", "", None, 200),
+    "POST /reload": ("/reload", "", "", 200),
     "GET /users": ("/users", "", None, 200),
     "GET /users/{name}": ("/users/nobody?publish=a", "", None, 200),
     "POST /users/{name}": ("/users/nobody", "", "{}", 404),

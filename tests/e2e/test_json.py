@@ -247,3 +247,18 @@ def test_good_behind_bad(broker, good):
                 answer = raw.json_line()
             assert answer["ref"] == "good", (text, answer)
     assert request(broker, "GET", "/readyz")[0] == 200
+
+
+def test_a_socket_without_acks_loses_no_message_to_its_own_members(broker):
+    # Broken if a device that worked with 0.1.0 loses messages because a later release gave its members a meaning.
+    own = [{"key": "celsius"}, {"key": "celsius"}, {"at": 1700000000}, {"key": {"a": 1}}, {"meta": [1]}, {"content_type": 5}, {"delay": True}]
+    conn = harness.JsonSocket(broker.port)
+    conn.send(*({"type": "publish", "topic": "t", "message": str(i)} | members for i, members in enumerate(own)))
+    conn.send({"type": "publish", "topic": "t", "message": "0", "key": "celsius"})  # a true repeat
+    for members in own[1:4]:
+        conn.send({"type": "publish", "topic": "t", "message": "with ack", "ack": True} | members)
+        assert conn.read()["type"] == "error"
+    conn.send({"type": "publish", "topic": "end", "message": "", "ack": True})
+    assert conn.read()["type"] == "ack"
+    assert [m["body"] for m in broker.read_all("t")] == [str(i) for i in range(len(own))]
+    conn.close()

@@ -353,6 +353,7 @@ def remove_group(scene):
 @row("HTTP GET /metrics", MONITOR, path="/metrics", sign="hearsay_")
 @row("HTTP GET /rates", MONITOR, path="/rates", sign='"intervals"')
 @row("HTTP GET /sizes", ADMIN, path="/sizes", sign='"sizes"')
+@row("HTTP GET /config", ADMIN, path="/config", sign='"options"')
 @row("HTTP GET /users", ADMIN, path="/users", sign='"users"')
 @row("HTTP GET /users/{name}", ADMIN, path="/users/anonymous?publish=a", sign='"allowed"')
 @row("HTTP GET /healthz", NOTHING, path="/healthz", sign="ok")
@@ -373,6 +374,13 @@ def forget_member(scene):
     client = scene.http()
     yield
     return b"no such member" in client.call("DELETE", "/cluster/127.0.0.1:1")[1]
+
+
+@row("HTTP POST /reload", ADMIN)
+def reload_options(scene):
+    client = scene.http()
+    yield
+    return b"were reloaded" in client.call("POST", "/reload", "")[1]
 
 
 @row("HTTP DELETE /sessions/{id}", ADMIN)

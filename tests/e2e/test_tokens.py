@@ -84,6 +84,7 @@ def test_every_algorithm_with_keys_as_editors_save_them(cluster, issuer):
     forms = {"plain": lambda key: key["text"], "jwk": lambda key: "\ufeff" + json.dumps(key["jwk"]),
              "windows": lambda key: "\ufeff" + "".join(f"  {line} \r\n" for line in key["text"].splitlines()) + "\r\n"}
     cases, config = [(kid, form) for kid in ("HS256", "RS256", "ES256", "EdDSA") for form in forms], ""
+    cases += [("RS384", "plain"), ("RS512", "jwk"), ("PS256", "plain"), ("ES384", "jwk")]
     for kid, form in cases:
         Path(cluster.folder, kid + form).write_text(forms[form](issuer.keys[kid]), encoding="utf-8")
         option = "secret-file" if kid == "HS256" and form != "jwk" else "key"
@@ -145,6 +146,18 @@ def test_bad_tokens_are_refused_with_their_reason(cluster, issuer, keys):
     assert publish(broker, issuer.sign(sub="+")).status == 403
     wait_for_line(broker, "the token is unsigned")
     assert "eyJ" not in broker.stderr()
+
+
+def test_the_log_names_a_claim_that_has_none_of_the_lists(cluster, issuer, keys):
+    broker = start(cluster, BY_CLAIM)
+    assert publish(broker, issuer.sign(rights={})).status == 403 and "gives no rights" not in broker.stderr()
+    assert publish(broker, issuer.sign(rights={"pub": ["#"]})).status == 403
+    wait_for_line(broker, "its claim 'rights' has none of the lists")
+
+
+def test_a_key_serves_only_the_algorithm_that_it_names(cluster, issuer, keys):
+    keys.write_text(json.dumps(issuer.keys["PS256"]["jwk"] | {"alg": "RS256"}))
+    assert publish(start(cluster, BY_CLAIM), issuer.sign("PS256")).status == 401
 
 
 def test_a_claim_chooses_only_among_the_listed_roles(cluster, issuer, keys):

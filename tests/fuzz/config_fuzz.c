@@ -68,8 +68,8 @@ check_values(const struct config *c)
     CHECK(c->port > 0 && c->causal_wait >= 100);
     CHECK((c->tail_bytes == CONFIG_AUTO || c->tail_bytes <= UINT64_MAX >> 20) &&
           config_quota_bytes(c->retention_bytes, 1 << 30) <= UINT64_MAX >> 20);
-    CHECK(c->given.host || strcmp(c->host, "localhost") == 0);
-    CHECK(c->given.port || c->port == 3000);
+    CHECK(c->given.host.source || strcmp(c->host, "localhost") == 0);
+    CHECK(c->given.port.source || c->port == 3000);
     CHECK(c->topics.count <= TOPIC_RULES_MAX);
     for (uint32_t i = 0; i < c->topics.count; i++)
         CHECK(!filter_problem(c->topics.rule[i].filter));

@@ -25,7 +25,7 @@ check_token(struct str text, const struct jwt_keys *keys)
     CHECK(jwt_check_times(&token, 1000, &expires_s) || expires_s > 1000);
     (void)jwt_claim_has(&token, "a.b", "c");
     if (jwt_verify(&token, keys, &key) == ERR_OK)
-        CHECK(key->algorithm == token.algorithm && jwt_keys_have(keys, key->fingerprint));
+        CHECK(key->algorithms >> token.algorithm & 1 && jwt_keys_have(keys, key->fingerprint));
 }
 
 int

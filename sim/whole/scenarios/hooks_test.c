@@ -3,6 +3,7 @@
 #include "sim/whole/web.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 enum { MINUTE_MS = 60000 };
 
@@ -271,16 +272,25 @@ SCENARIO(a_new_topic_does_not_wait_for_messages_of_the_old_one)
     expect_within(3000, is_text(reported(A, "backlog"), "0"));
 }
 
-SCENARIO(a_hook_waits_for_a_clients_group_of_its_name)
+/* Any client with the right to read could keep an administrator's hook from ever posting. */
+SCENARIO(a_clients_group_of_its_name_does_not_stop_a_hook)
 {
     start_cluster(1);
     web_set_handler(serve);
     expect_http(200, A, "POST /groups/hook.h?topic=other", "");
+    expect_http(400, A, "POST /groups/hook_.h?topic=other", "");
     reload_with(A, section("t/#", ""));
     publish(A, "1");
-    expect_within(PATIENCE_MS, is_text(reported(A, "state"), "paused"));
-    expect_http(200, A, "DELETE /groups/hook.h", "");
     expect_accepted("1");
+    expect_http(201, A, "POST /topics/other", "job");
+    expect_that(strstr(body_of(expect_http(200, A, "POST /groups/hook.h/take", "")), "job"));
+    expect_http(200, A, "DELETE /groups/hook.h", "");
+    answer.status = 503;
+    publish(A, "2");
+    stop_broker(A);
+    answer.status = 200;
+    start_broker(A);
+    expect_accepted("1 2");
 }
 
 SCENARIO(no_client_touches_the_group_while_any_broker_has_the_section)

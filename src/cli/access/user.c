@@ -15,8 +15,7 @@
 
 static const struct option_row rows[] = {
     CLI_BROKER_ROWS,
-    {"data", OPTION_TEXT, NULL, "DIR",
-     "log in as administrator of the broker on this machine, whose --data is DIR"},
+    USER_DATA_ROW,
     {"publish", OPTION_SET, NULL, "FILTER",
      "topics to which the user may publish; repeatable; '' for none"},
     {"subscribe", OPTION_SET, NULL, "FILTER",

@@ -17,6 +17,13 @@
 #define USER_COMMAND "user"
 #define USER_ANONYMOUS "anonymous" /* the user whose rights apply to clients without a login */
 
+/* The option that user_open() needs besides CLI_BROKER_ROWS. */
+#define USER_DATA_ROW                                                                              \
+    {                                                                                              \
+        "data", OPTION_TEXT, NULL, "DIR",                                                          \
+            "log in as administrator of the broker on this machine, whose --data is DIR"           \
+    }
+
 enum { USER_NAME_BYTES_MAX = 64, USER_FILTERS_MAX = 1000 };
 
 /* Each user has lists of topic filters that allow publishing and subscribing, and that deny them.

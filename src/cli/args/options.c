@@ -346,6 +346,11 @@ take_option(struct options *o, const struct command_line *c, int argc, char **ar
         v->count = 0;
     if (v->count == (r->kind == OPTION_SET ? OPTION_SET_MAX : OPTION_VALUES_MAX))
         return say_wrong(c, "--%s may be given at most %u times", r->name, v->count);
+    if (strcmp(r->shape, "FILTER") == 0 && text_looks_like_list(str_of(text)))
+        fprintf(
+            stderr,
+            "hearsay %s: --%s is one filter with a comma in it; for several, repeat the option\n",
+            c->name, r->name);
     v->text[v->count++] = text;
     v->flags++;
     return -1;

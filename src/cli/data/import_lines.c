@@ -10,8 +10,10 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <signal.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -19,9 +21,9 @@
 #define NAME "import"
 
 enum {
-    OBJECT_BYTES_MAX = 32 << 20,  /* the broker's limit for one line */
-    HEAD_BYTES       = 64 << 10,  /* the part of a file from which its kind is judged */
-    TABLE_BYTES_MAX  = 500 << 20, /* a table is read into memory; a larger one is refused */
+    OBJECT_BYTES_MAX = 32 << 20, /* the broker's limit for one line */
+    HEAD_BYTES       = 64 << 10, /* the part of a file from which its kind is judged */
+    ROW_BYTES_MAX    = 40 << 20, /* of a table: the longest body, if all its bytes are quotes */
 };
 
 /* ---- progress ---- */
@@ -32,6 +34,7 @@ struct import {
     /* `number` is the current line, and `skip` the value of --skip.  `bytes` of `total` have been
      * imported; `total` is 0 if the size of the input is unknown. */
     uint64_t number, skip, bytes, total;
+    off_t    start; /* where the input begins in its file; -1 if it cannot be read twice */
 };
 
 static void
@@ -90,31 +93,112 @@ import_objects(struct import *i, struct lines *in)
 
 /* ---- tables ---- */
 
+/* Reads a table piece by piece. */
+struct table_reader {
+    struct lines       *in;
+    struct import_table table;
+    FILE               *copy; /* gets the text that was read, unless it is NULL */
+    struct buf          object;
+};
+
+/* Returns OK with the next row in r->object, or NOTFOUND at the end and after a signal.  After any
+ * other result, the reason was printed. */
+static enum err
+next_row(struct table_reader *r)
+{
+    struct import_table *t   = &r->table;
+    const char          *why = NULL;
+    enum err             e;
+    while ((e = import_table_next(t, &r->object, &why)) == ERR_MORE) {
+        size_t used = r->in->in.n - t->rest.n, wanted = t->rest.n + t->rest.n / 2 + HEAD_BYTES;
+        if (t->rest.n > ROW_BYTES_MAX) {
+            why = "it is longer than 40 MiB; look for a cell that begins with a quote but does not "
+                  "end with one";
+            t->row++;
+            e = ERR_INVALID;
+            break;
+        }
+        if (r->copy)
+            fwrite(buf_str(&r->in->in).p, 1, used, r->copy);
+        e           = lines_peek_on(r->in, used, wanted, &t->rest);
+        t->is_whole = r->in->ended;
+        if (e != ERR_OK)
+            break;
+    }
+    if (e == ERR_INVALID)
+        fprintf(stderr, "hearsay " NAME ": row %llu: %s\n", (unsigned long long)t->row, why);
+    if (e == ERR_IO)
+        fprintf(stderr, "hearsay " NAME ": cannot read the file: %s\n", strerror(errno));
+    return e == ERR_MORE || (e == ERR_OK && stop_signal() > 0) ? ERR_NOTFOUND : e;
+}
+
+/* Returns a file that no name leads to, or NULL. */
+static FILE *
+open_scratch_file(void)
+{
+    const char *folder = getenv("TMPDIR");
+    char        path[PATH_MAX];
+    snprintf(path, sizeof path, "%s/hearsay-import.XXXXXX", folder && *folder ? folder : "/tmp");
+    int fd = mkstemp(path);
+    if (fd < 0)
+        return NULL;
+    unlink(path);
+    return fdopen(fd, "w+");
+}
+
+/* Reads all rows, and then goes back to the first.  `start` is where the input began in its file,
+ * or -1 for a pipe, which is copied into a scratch file meanwhile. */
+static bool
+check_rows(struct table_reader *r, off_t start)
+{
+    enum err   e = ERR_OK;
+    struct str text;
+    r->copy = start < 0 ? open_scratch_file() : NULL;
+    while (e == ERR_OK && (start >= 0 || r->copy))
+        e = next_row(r);
+    if (e != ERR_OK && (e != ERR_NOTFOUND || stop_signal() > 0))
+        return false;
+    if (r->copy)
+        fwrite(buf_str(&r->in->in).p, 1, r->in->in.n, r->copy);
+    if (start < 0 && (!r->copy || fflush(r->copy) != 0 || ferror(r->copy))) {
+        fprintf(stderr,
+                "hearsay " NAME
+                ": a table from a pipe needs room in $TMPDIR or /tmp (%s); name its file instead\n",
+                strerror(errno));
+        return false;
+    }
+    int fd = r->copy ? fileno(r->copy) : r->in->fd;
+    lines_fini(r->in);
+    lines_init(r->in, fd);
+    if (lseek(fd, r->copy ? 0 : start, SEEK_SET) >= 0 &&
+        lines_peek(r->in, HEAD_BYTES, &text) == ERR_OK && import_table_open(&r->table, text))
+        return true;
+    fprintf(stderr, "hearsay " NAME ": the file has changed while it was read; try again\n");
+    return false;
+}
+
 /* Checks all rows before it publishes the first, because one stray quote garbles all later rows. */
 static int
-import_rows(struct import *i, struct import_table *table)
+import_rows(struct import *i, struct lines *in, const struct import_table *table)
 {
-    struct import_table trial = *table;
-    struct buf          object;
-    const char         *why = NULL;
-    enum err            e   = ERR_OK;
-    buf_init(&object, 0);
-    while (e == ERR_OK && stop_signal() == 0)
-        e = import_table_next(&trial, &object, &why);
-    if (e == ERR_INVALID)
-        fprintf(stderr, "hearsay " NAME ": row %llu: %s\n", (unsigned long long)trial.row, why);
-    int code   = e == ERR_INVALID ? EXIT_ERROR : EXIT_OK;
-    i->to.noun = "row";
-    i->total   = table->rest.n;
-    while (code == EXIT_OK && stop_signal() == 0 &&
-           import_table_next(table, &object, &why) == ERR_OK) {
-        if (table->row > i->skip)
-            code = target_put(&i->to, table->row, buf_str(&object));
-        i->bytes = i->total - table->rest.n;
+    struct table_reader r = {.in = in, .table = *table};
+    buf_init(&r.object, 0);
+    int      code = check_rows(&r, i->start) ? EXIT_OK : EXIT_ERROR;
+    FILE    *copy = r.copy;
+    enum err e    = ERR_OK;
+    r.copy        = NULL;
+    i->to.noun    = "row";
+    while (code == EXIT_OK && (e = next_row(&r)) == ERR_OK) {
+        if (r.table.row > i->skip)
+            code = target_put(&i->to, r.table.row, buf_str(&r.object));
+        i->bytes = (uint64_t)lseek(in->fd, 0, SEEK_CUR);
         show_progress(i);
     }
-    buf_fini(&object);
-    return code == EXIT_OK ? target_flush(&i->to) : code;
+    if (copy)
+        fclose(copy);
+    buf_fini(&r.object);
+    code = code == EXIT_OK ? target_flush(&i->to) : code;
+    return code == EXIT_OK && e != ERR_NOTFOUND ? EXIT_ERROR : code;
 }
 
 /* ---- the kind of the input ---- */
@@ -159,17 +243,20 @@ import_input(struct import *i, struct lines *in)
     /* A pipe may bring its messages slowly, so the first one has to be enough. */
     while (e == ERR_OK && !in->ended && text.n < HEAD_BYTES && !has_object_line(text))
         e = lines_peek(in, text.n + 1, &text);
-    bool is_table = e == ERR_OK && !str_starts(text, STR("{")) && import_table_open(&table, text);
-    if (is_table)
-        e = lines_peek(in, TABLE_BYTES_MAX, &text);
     if (e == ERR_IO)
         fprintf(stderr, "hearsay " NAME ": cannot read the file: %s\n", strerror(errno));
     if (e != ERR_OK)
         return EXIT_ERROR;
-    if (is_table && in->ended && import_table_open(&table, text))
-        return import_rows(i, &table);
-    const char *wrong =
-        is_table ? "the table is larger than 500 MiB: export without --csv" : wrong_file_hint(text);
+    if (!str_starts(text, STR("{")) && import_table_open(&table, text))
+        return import_rows(i, in, &table);
+    const char *wrong = wrong_file_hint(text), *column = import_table_missing_column(text);
+    if (wrong && column) {
+        fprintf(stderr,
+                "hearsay " NAME
+                ": the table lacks the column '%s': give one of its columns that title\n",
+                column);
+        return EXIT_ERROR;
+    }
     if (!wrong)
         return import_objects(i, in);
     fprintf(stderr, "hearsay " NAME ": %s\n", wrong);
@@ -190,6 +277,7 @@ open_input(const struct options *o, struct import *i, int *fd)
         return false;
     }
     i->total = S_ISREG(st.st_mode) ? (uint64_t)st.st_size : 0;
+    i->start = S_ISREG(st.st_mode) ? lseek(*fd, 0, SEEK_CUR) : -1;
     return true;
 }
 

@@ -42,7 +42,8 @@ next_cell(struct str *rest, uint8_t separator)
     return c;
 }
 
-static bool
+/* Returns how many of the two necessary columns the line has. */
+static int
 read_header(struct import_table *t, struct str line)
 {
     for (struct cell c = {0}; !c.ends_row;) {
@@ -54,22 +55,38 @@ read_header(struct import_table *t, struct str line)
                 str_eq_nocase(text_clean_value(c.text), str_of(column_name[i])))
                 t->position[i] = t->width;
     }
-    return t->position[COLUMN_TOPIC] > 0 &&
-           t->position[COLUMN_BODY] + t->position[COLUMN_BASE64] > 0;
+    return (t->position[COLUMN_TOPIC] > 0) +
+           (t->position[COLUMN_BODY] + t->position[COLUMN_BASE64] > 0);
 }
 
-bool
-import_table_open(struct import_table *t, struct str text)
+/* Finds the first row that has at least so many of the two necessary columns. */
+static bool
+find_header(struct import_table *t, struct str text, int columns)
 {
     struct str line;
     (void)text_skip_bom(&text);
     for (uint64_t row = 1; row <= TITLE_ROWS_MAX && text_next_line(&text, &line); row++)
         for (const char *separator = ",;\t"; *separator != '\0'; separator++) {
             *t = (struct import_table){.rest = text, .row = row, .separator = (uint8_t)*separator};
-            if (read_header(t, line))
+            if (read_header(t, line) >= columns)
                 return true;
         }
     return false;
+}
+
+bool
+import_table_open(struct import_table *t, struct str text)
+{
+    return find_header(t, text, 2);
+}
+
+const char *
+import_table_missing_column(struct str text)
+{
+    struct import_table t;
+    if (!find_header(&t, text, 1))
+        return NULL;
+    return column_name[t.position[COLUMN_TOPIC] > 0 ? COLUMN_BODY : COLUMN_TOPIC];
 }
 
 /* The export puts an apostrophe before each part of a cell that a spreadsheet would run as a
@@ -150,9 +167,15 @@ enum err
 import_table_next(struct import_table *t, struct buf *object, const char **why)
 {
     while (t->rest.n > 0) {
-        struct cell cell[IMPORT_COLUMNS] = {0};
-        bool        is_empty;
-        if ((*why = read_row(t, cell, &is_empty)))
+        struct cell               cell[IMPORT_COLUMNS] = {0};
+        bool                      is_empty;
+        const struct import_table before = *t;
+        *why                             = read_row(t, cell, &is_empty);
+        if (t->rest.n == 0 && !t->is_whole) {
+            *t = before;
+            return ERR_MORE;
+        }
+        if (*why)
             return ERR_INVALID;
         bool is_header = str_eq(cell[COLUMN_TOPIC].text, STR("topic")) &&
                          str_eq(cell[COLUMN_BASE64].text, STR("body_base64"));
@@ -163,5 +186,5 @@ import_table_next(struct import_table *t, struct buf *object, const char **why)
         *why = "it is not UTF-8; save the table as \"CSV UTF-8\"";
         return ERR_INVALID;
     }
-    return ERR_NOTFOUND;
+    return t->is_whole ? ERR_NOTFOUND : ERR_MORE;
 }

@@ -11,10 +11,11 @@
 
 enum import_column { COLUMN_TOPIC, COLUMN_TYPE, COLUMN_BODY, COLUMN_BASE64, IMPORT_COLUMNS };
 
-/* A position in a table.  It owns no memory, so a copy can read the same rows again. */
+/* A position in a table.  It owns no memory. */
 struct import_table {
-    struct str rest;
-    uint64_t   row; /* the number of the row that was read last, as a spreadsheet shows it */
+    struct str rest;     /* the caller may replace it with a longer text that begins alike */
+    bool       is_whole; /* `rest` reaches to the end of the table */
+    uint64_t   row;      /* the number of the row that was read last, as a spreadsheet shows it */
     uint8_t    separator;
     bool       is_padded;                /* the header has a blank after its separators */
     size_t     width;                    /* cells in the header */
@@ -23,8 +24,11 @@ struct import_table {
 
 /* Moves behind the header of `text`, which stays borrowed.  Returns false if there is none. */
 bool import_table_open(struct import_table *t, struct str text);
+/* For a text without a header: returns the column that its most likely header lacks, or NULL. */
+const char *import_table_missing_column(struct str text);
 /* Replaces the content of `object` with the next row as a JSON message, and skips empty rows.
- * Returns NOTFOUND at the end.  Returns INVALID with a static text in *why if the row is damaged.
+ * Returns MORE if the row may go on behind t->rest, and NOTFOUND at the end.  Returns INVALID with
+ * a static text in *why if the row is damaged.
  */
 MUST_USE enum err import_table_next(struct import_table *t, struct buf *object, const char **why);
 

@@ -42,7 +42,9 @@ write_config(struct setup *s)
         "require-login = yes\n"
         "cluster-key = " INIT_KEY "\n\n"
         "# The oldest messages are removed when they take more of the file system than this.\n"
-        "retention-bytes = 25%%\n\n",
+        "retention-bytes = 25%%\n\n"
+        "# If one of these lines is lost, a reload does not open the broker or erase messages.\n"
+        "reload-guard = yes\n\n",
         c->host, c->port);
     if (s->translation) {
         buf_sayf(out, "# The rest is translated from Mosquitto's configuration.\n%.*s%.*s",

@@ -65,6 +65,8 @@ read_at(struct publish_members *m, const struct options *o, const char *at)
         cli_sayf(o, "give --delay or --at, not both\n");
         return false;
     }
+    if (when_is_now(str_of(at)))
+        return true;
     clock_gettime(CLOCK_REALTIME, &t);
     const struct wall now = {(int64_t)t.tv_sec * MS_PER_S + t.tv_nsec / NS_PER_MS};
     if (!when_parse(str_of(at), now, &when) || when.ms < now.ms) {

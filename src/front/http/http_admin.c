@@ -6,6 +6,7 @@
 #include "front/access.h"
 #include "front/connectors.h"
 #include "front/rates.h"
+#include "front/reload.h"
 #include "front/render.h"
 
 #include <stdio.h>
@@ -191,6 +192,22 @@ render_connectors(struct buf *out, const struct server *s)
         render(out, STR("]"));
 }
 
+static void
+render_reload(struct buf *out, const struct server *s)
+{
+    struct reload_result last = server_last_reload(s);
+    char                 time[WALL_TEXT_BYTES];
+    if (server_count_kept_settings(s) > 0)
+        number(out, "kept_settings", server_count_kept_settings(s));
+    if (last.problem[0] == '\0')
+        return;
+    wall_text(last.time, time);
+    render(out, STR(",\"refused_reload\":{\"time\":"));
+    render_text(out, str_of(time));
+    text_or_null(out, "problem", str_of(last.problem));
+    render(out, STR("}"));
+}
+
 enum err
 http_cluster(struct conn *c, struct http_conn *h, const struct http_ask *ask)
 {
@@ -226,6 +243,7 @@ http_cluster(struct conn *c, struct http_conn *h, const struct http_ask *ask)
         field(out, "warning");
         render_text(out, str_of(server_open_warning(s)));
     }
+    render_reload(out, s);
     if (v.engine.n > 0) {
         field(out, "engine");
         render(out, v.engine);

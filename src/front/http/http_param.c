@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "base/mem.h"
 #include "base/nearest.h"
+#include "base/text.h"
 #include "codec/http_url.h"
 #include "core/types/types_text.h"
 #include "front/http/hosts.h"
@@ -18,7 +19,7 @@ bool
 http_duration_ms(struct str text, uint64_t *ms)
 {
     uint64_t all;
-    if (!str_to_ms(text, &all) || all > UINT64_C(100000) * 86400000)
+    if (!text_to_ms(text, &all) || all > UINT64_C(100000) * 86400000)
         return false;
     *ms = all;
     return true;

@@ -26,10 +26,10 @@ durations(void **state)
         {"5", false, 0},
         {"s", false, 0},
         {"-5s", false, 0},
-        {"5 s", false, 0},
         {"5S", false, 0},
-        {"5sec", false, 0},
-        {"1.5s", false, 0},
+        {"5sec", true, 5000},
+        {"1.5s", true, 1500},
+        {"2y", true, UINT64_C(63072000000)},
     };
     for (size_t i = 0; i < sizeof row / sizeof *row; i++) {
         uint64_t ms = 0;

@@ -50,7 +50,7 @@ choose_step(const struct series_request *r, uint64_t points)
     struct round_step        step;
     for (size_t i = 0; i < sizeof steps / sizeof *steps; i++) {
         snprintf(step.text, sizeof step.text, "%s", steps[i]);
-        if (str_to_ms(str_of(steps[i]), &step.ms) && step.ms >= least_ms)
+        if (text_to_ms(str_of(steps[i]), &step.ms) && step.ms >= least_ms)
             return step;
     }
     uint64_t days = (least_ms + DAY_MS - 1) / DAY_MS;

@@ -105,11 +105,13 @@ refuse_publish(struct conn *c, struct json_conn *j, const char *why, const struc
 enum err
 json_publish(struct conn *c, struct json_conn *j, const struct json_request *r)
 {
-    const struct publish_options *o     = &r->options;
-    const struct server          *s     = conn_server(c);
-    const struct server_facts    *facts = server_facts(s);
+    struct publish_options     options = r->options, *o = &options;
+    const struct server       *s     = conn_server(c);
+    const struct server_facts *facts = server_facts(s);
     struct json_pending item = {.kind = PENDING_PUBLISH, .request = j->requests + 1, .ack = r->ack};
     const char         *why  = r->message.n > facts->message_bytes ? facts->message_long : NULL;
+    if (o->key.n > 0 && !r->ack && !o->retain && !server_stores(s, r->topic[0]))
+        o->key.n = 0; /* it may be the device's own member, and could prevent no repeat here */
     if (!why && publish_options_can_fail(o))
         why = publish_options_problem(s, o, PUBLISH_BY_SOCKET, r->topic[0], r->message.n,
                                       &item.publish_at)
@@ -129,12 +131,13 @@ json_publish(struct conn *c, struct json_conn *j, const struct json_request *r)
     if (j->cursor.n > HEADERS_BYTES_MAX)
         return refuse_publish(c, j, JSON_HEADERS_TOO_LONG, r);
     struct outcome      first;
-    struct publish_args args = {.topic   = r->topic[0],
-                                .headers = buf_str(&j->cursor),
-                                .body    = r->message,
-                                .memory  = memory_of(j, r->message),
-                                .stamp   = o->stamp,
-                                .first   = &first};
+    struct publish_args args = {.topic         = r->topic[0],
+                                .headers       = buf_str(&j->cursor),
+                                .body          = r->message,
+                                .memory        = memory_of(j, r->message),
+                                .stamp         = o->stamp,
+                                .may_reuse_key = !r->ack,
+                                .first         = &first};
     enum err            e = publish_options_submit(c, o, &args, item.publish_at, j->pending_next);
     if (e == ERR_BUSY || (e == ERR_STALE && json_pending_count(j) > 0))
         return ERR_BUSY; /* a duplicate is answered at once, so it waits for earlier answers */

@@ -193,6 +193,7 @@ json_request_decode(struct str object, struct buf *room, struct json_request *r,
     *why = read_ref(&m, r);
     if (!*why)
         *why = read_common(&m, r, &at);
+    members.is_unanswered = !r->ack;
     if (!*why && r->verb == JSON_VERB_PUBLISH)
         *why = read_publish(&m, &members, r, at);
     if (!*why && r->verb == JSON_VERB_SUBSCRIBE)

@@ -10,6 +10,8 @@
 #include "front/mqtt/history.h"
 
 #include "base/mem.h"
+#include "base/text.h"
+#include "base/when.h"
 #include "codec/cursor.h"
 #include "core/types/vector.h"
 #include "front/mqtt/last.h"
@@ -65,19 +67,25 @@ is_cursor(const struct server *s, struct str text)
 bool
 mqtt_history_parse_from(const struct server *s, struct str from, struct buf *history)
 {
-    uint64_t ms;
+    uint64_t    ms;
+    struct wall time;
     buf_reset(history);
-    if (str_eq(from, STR("latest")))
+    if (str_eq(from, STR("latest")) || when_is_now(from))
         return true;
     if (mqtt_last_parse(from) > 0)
         return cursor_encode(history, cluster_tag(s), server_visible_stamp(s),
                              server_visible_vector(s)) == ERR_OK;
-    if (str_to_ms(from, &ms)) {
+    if (!str_holds(from, STR(" ")) && text_to_ms(from, &ms)) {
         if (ms > SINCE_MS_MAX)
             return false;
         int64_t since = server_wall(s).ms - (int64_t)ms;
         render(history, STR("@"));
         render_u64(history, since > 0 ? ((uint64_t)since / SINCE_STEP_MS + 1) * SINCE_STEP_MS : 0);
+        return true;
+    }
+    if (when_has_zone(from) && when_parse(from, server_wall(s), &time)) {
+        render(history, STR("@"));
+        render_u64(history, time.ms > 0 ? (uint64_t)time.ms : 0);
         return true;
     }
     if (!str_eq(from, STR("earliest")) && !is_cursor(s, from))

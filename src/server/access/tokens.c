@@ -12,6 +12,7 @@
 #include <stdio.h>
 
 enum { CLOCK_CHECK_MS = 60000 }; /* a jump of the wall clock is noticed within this time */
+enum { CLAIM_WARNING_MS = 60000 };
 
 /* ---- the user of a token ---- */
 
@@ -76,6 +77,29 @@ read_rights(struct json_value claim, struct token_login *t)
                "with lists of filters: publish, subscribe, deny_publish, deny_subscribe";
     t->user->role = ROLE_NONE;
     return NULL;
+}
+
+/* Such a token logs in, since a claim without lists is valid.  But most likely its issuer writes
+ * the lists under other names, such as "pub" and "sub". */
+static void
+warn_of_foreign_claim(const struct server *s, struct issuer *issuer, const struct jwt *jwt)
+{
+    const struct json_value claim = jwt_claim(jwt, issuer->options.rights_claim);
+    struct json_members     members;
+    const char             *syntax;
+    if (!mono_reached(server_now(s), issuer->next_claim_warning_at) ||
+        claim.kind != JSON_KIND_OBJECT || json_parse(claim.raw, &members, &syntax) != ERR_OK ||
+        members.count == 0)
+        return;
+    for (int list = 0; list < USER_LISTS; list++)
+        if (json_member(&members, user_member_name((enum user_member)(USER_PUBLISH + list))))
+            return;
+    issuer->next_claim_warning_at = mono_after(server_now(s), CLAIM_WARNING_MS);
+    tracef(TRACE_WARN,
+           "a token of [jwt \"%s\"] gives no rights: its claim '%s' has none of the lists publish, "
+           "subscribe, deny_publish and deny_subscribe. Have the issuer write them, or correct "
+           "rights-claim",
+           issuer->section->name, issuer->options.rights_claim);
 }
 
 static const char *
@@ -193,7 +217,7 @@ refuse_token(struct conn *c, const struct login *l, const char *code, const char
 }
 
 /* Returns NULL and sets *why if no section is for this token. */
-static const struct issuer *
+static struct issuer *
 choose_issuer(const struct issuers *all, const struct jwt *jwt, const char **why)
 {
     const struct json_value named = jwt_claim(jwt, "iss");
@@ -222,7 +246,7 @@ token_check(struct conn *c, const struct login *l, struct token_login **out)
     const char           *why = jwt_decode(l->secret, &jwt);
     if (why)
         return refuse_token(c, l, "token_malformed", why);
-    const struct issuer *issuer = choose_issuer(&s->access->issuers, &jwt, &why);
+    struct issuer *issuer = choose_issuer(&s->access->issuers, &jwt, &why);
     if (!issuer)
         return refuse_token(c, l, "token_issuer", why);
     if ((why = jwt_check_times(&jwt, now_ms / 1000, &expires_s)))
@@ -251,6 +275,8 @@ token_check(struct conn *c, const struct login *l, struct token_login **out)
         token_free(s, t);
         return refuse_token(c, l, "token_claims", why);
     }
+    if (!t->role)
+        warn_of_foreign_claim(s, issuer, &jwt);
     schedule_check(s, t);
     *out = t;
     return ERR_OK;

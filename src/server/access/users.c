@@ -247,6 +247,12 @@ render_filters(const struct filters *f, struct buf *out)
     append_text(out, STR("]"));
 }
 
+const char *
+user_role_name(enum user_role role)
+{
+    return role_name[role];
+}
+
 void
 user_render(const struct user *u, enum user_member m, struct buf *out)
 {

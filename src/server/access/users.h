@@ -76,6 +76,8 @@ bool user_is_same(const struct user *a, const struct user *b);
 bool user_has_extended_rules(const struct user *u);
 /* Returns true if one of the user's rules has the placeholder %c. */
 bool user_has_client_id_rule(const struct user *u);
+/* Returns "admin", "monitor", or "" for no role. */
+const char *user_role_name(enum user_role role);
 /* Returns a static error message if the user is an administrator with deny rules, or else NULL.
  * Such rules would protect nothing, since an administrator can remove them. */
 const char *user_role_problem(const struct user *u);

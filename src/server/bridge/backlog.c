@@ -8,6 +8,7 @@
  * too, would put a topic's newest state before its older ones. */
 #include "server/bridge/bridge.h"
 
+#include "base/when.h"
 #include "base/mem.h"
 #include "core/types/types_expiry.h"
 #include "core/types/vector.h"
@@ -189,7 +190,7 @@ open_reader(struct bridge *b)
         .from = FROM_CURSOR, .cursor = b->position.cursor, .cursor_stamp = b->position.stamp};
     if (!b->position.has_cursor) {
         bool is_time =
-            bridge_start_time(str_of(b->settings->start), server_wall(b->server), &args.since);
+            when_parse_past(str_of(b->settings->start), server_wall(b->server), &args.since);
         args.from = is_time ? FROM_SINCE : FROM_EARLIEST;
     }
     b->backlog.reader = open_session(b, (struct own_session){.args = args});

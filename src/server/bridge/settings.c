@@ -98,22 +98,12 @@ check_in(struct str value)
     return problem;
 }
 
-bool
-bridge_start_time(struct str start, struct wall now, struct wall *time)
-{
-    uint64_t age_ms;
-    if (!text_to_ms(start, &age_ms))
-        return when_parse(start, now, time);
-    time->ms = age_ms < (uint64_t)now.ms ? now.ms - (int64_t)age_ms : 0;
-    return true;
-}
-
 static const char *
 check_start(struct str value)
 {
     struct wall time;
     bool        is_valid = str_eq(value, STR("latest")) || str_eq(value, STR("earliest")) ||
-                    bridge_start_time(value, (struct wall){0}, &time);
+                    when_parse_past(value, (struct wall){0}, &time);
     return is_valid
                ? NULL
                : "write latest, earliest, an age such as 24h, or a time such as 2026-01-02T03:00Z";
@@ -143,7 +133,7 @@ check_client_id(struct str value)
 static const char *
 check_tls_name(struct str value)
 {
-    return value.n <= UINT8_MAX && is_visible_ascii(value)
+    return value.n <= UINT8_MAX && is_visible_ascii(value) && !str_holds(value, STR(","))
                ? NULL
                : "write one name of at most 255 ASCII characters";
 }
@@ -162,8 +152,8 @@ struct written {
 static const struct section_option options[] = {
     {"url", SECTION_REPEATED, AT(url), .is_required = true},
     {"credentials", SECTION_FILE, AT(credentials)},
-    {"out", SECTION_REPEATED, AT(out), .check = check_out},
-    {"in", SECTION_REPEATED, AT(in), .check = check_in},
+    {"out", SECTION_REPEATED, AT(out), .check = check_out, .refuses_list = true},
+    {"in", SECTION_REPEATED, AT(in), .check = check_in, .refuses_list = true},
     {"start", SECTION_TEXT, AT(settings.start), .fallback = "latest", .check = check_start},
     {"qos", SECTION_TEXT, AT(qos), .fallback = "keep", .check = check_qos},
     {"client-id", SECTION_TEXT, AT(settings.client_id), .check = check_client_id},
@@ -260,9 +250,14 @@ load_tls(struct bridge_settings *s, const struct written *w, struct buf *problem
     if (!is_needed)
         return ERR_OK;
     buf_init(&why, 0);
-    enum err e = tls_keys_load_client(&s->tls, w->ca_file, w->cert_file, w->key_file, &why);
+    struct x509_store_st *authorities = tls_authorities_load(w->ca_file, &why);
+    enum err              e           = ERR_INVALID;
+    if (authorities)
+        e = tls_keys_load_client(&s->tls, authorities, w->cert_file, w->key_file, &why);
     if (e != ERR_OK)
-        config_section_refuse(s->section, NULL, problem, "%.*s", STR_ARG(buf_str(&why)));
+        config_section_refuse(s->section, authorities ? NULL : "ca-file", problem, "%.*s",
+                              STR_ARG(buf_str(&why)));
+    tls_authorities_drop(authorities);
     buf_fini(&why);
     return e;
 }

@@ -51,8 +51,6 @@ void                    bridge_settings_free(struct bridge_settings *settings);
 /* Can a connection that was made with `a` stay open under `b`? */
 bool bridge_settings_are_same(const struct bridge_settings *a, const struct bridge_settings *b);
 
-/* Parses a `start` that is a time, or an age such as 24h. */
-bool bridge_start_time(struct str start, struct wall now, struct wall *time);
 /* Returns the first rule that matches the topic, or NULL. */
 const struct bridge_rule *bridge_rules_match(const struct bridge_rules *rules, struct str topic);
 

@@ -32,15 +32,6 @@ static void __attribute__((format(printf, 2, 3))) say(struct buf *problem, const
         buf_sayf(problem, "%s", line);
 }
 
-static const struct config_row *
-find(const char *name)
-{
-    for (unsigned i = 0; i < CONFIG_ROWS; i++)
-        if (strcmp(row[i].name, name) == 0)
-            return &row[i];
-    return NULL;
-}
-
 /* "; did you mean port?", or nothing.  Only a command line has flags that set no option. */
 static const char *
 guess(const char *name, const char *before, bool is_flag, char *to, size_t bytes)
@@ -61,21 +52,20 @@ guess(const char *name, const char *before, bool is_flag, char *to, size_t bytes
 
 /* The highest source that gives an option counts; what it overrules is not looked at, as platforms
  * and old files may have anything there. */
-enum rank { OF_FILE, OF_ENVIRONMENT, OF_FLAG };
-
 struct sources {
-    enum rank highest[CONFIG_ROWS];
-    int       last_flag[CONFIG_ROWS]; /* where in argv it stands */
+    enum config_source highest[CONFIG_ROWS];
+    int                last_flag[CONFIG_ROWS]; /* where in argv it stands */
 };
 
 /* Within one source a list gathers; a higher source begins it anew. */
 struct source {
     struct config        *config;
     const struct sources *all;
-    enum rank             rank;
+    enum config_source    rank;
     struct buf           *problem;
     bool                  seen[CONFIG_ROWS];
     struct config_problem why;
+    int                   line; /* of the file */
 };
 
 static bool
@@ -145,8 +135,8 @@ take(struct source *s, const struct config_row *r, const char *text, const char 
     if (!wrong)
         keep_literal(s->config, r, written, value);
     mem_free(clean);
-    s->seen[index]                            = true;
-    *((bool *)((char *)s->config + r->given)) = true;
+    s->seen[index] = true;
+    config_set_given(s->config, r, (struct config_given){s->rank, s->line});
     return wrong;
 }
 
@@ -248,7 +238,7 @@ find_as_written(const char *name)
                   : name[i] >= 'A' && name[i] <= 'Z' ? (char)(name[i] | 0x20)
                                                      : name[i];
     /* The same file may set variables for a service. */
-    return find(strncmp(text, "hearsay-", 8) == 0 ? text + 8 : text);
+    return config_row_named(strncmp(text, "hearsay-", 8) == 0 ? text + 8 : text);
 }
 
 /* Without a comment behind it; inih takes those that begin with ';'.  *why: a quote stays open. */
@@ -320,8 +310,9 @@ take_line(struct source *s, const char *section, const char *name, const char *v
 static int
 on_ini_line(void *ctx, const char *section, const char *name, const char *value)
 {
-    struct reading *r    = ctx;
-    int             fine = take_line(&r->source, section, name, value);
+    struct reading *r = ctx;
+    r->source.line    = r->line;
+    int fine          = take_line(&r->source, section, name, value);
     if (!fine && r->said == 0)
         r->said = r->line;
     return fine;
@@ -329,18 +320,22 @@ on_ini_line(void *ctx, const char *section, const char *name, const char *value)
 
 /* The file with a '\n' behind each line and a zero at its end.  NULL, or what is wrong with it. */
 static const char *
-read_file(const char *path, struct buf *text)
+read_file(struct config *c, struct buf *text)
 {
     const char *why = "it is too large";
     struct buf  file;
     struct str  rest, line;
     buf_init(&file, FILE_BYTES_MAX);
-    enum err e = file_read(path, &file, &why);
+    enum err e = file_read(c->config, &file, &why);
     rest       = buf_str(&file);
     if (e == ERR_OK)
         why = text_skip_bom(&rest);
     if (!why && str_index(rest, 0) < rest.n)
         why = "it contains a zero byte, so it is not a text file";
+    if (!why) {
+        c->file_text = mem_new(rest.n + 1);
+        str_copy(&(uint8_t *){(uint8_t *)c->file_text}, rest);
+    }
     while (!why && text_next_line(&rest, &line))
         if (buf_add(text, line) != ERR_OK || buf_add(text, STR("\n")) != ERR_OK)
             why = "it is too large";
@@ -354,14 +349,15 @@ static bool
 load_file(struct config *c, const struct sources *all, struct buf *problem)
 {
     struct buf     text, wrong; /* in a line */
-    struct reading r    = {.source = {.config = c, .all = all, .rank = OF_FILE, .problem = &wrong}};
-    const char    *why  = NULL;
-    int            line = 0;
+    struct reading r = {
+        .source = {.config = c, .all = all, .rank = CONFIG_BY_FILE, .problem = &wrong}};
+    const char *why  = NULL;
+    int         line = 0;
     if (c->config[0] == '\0')
         return true;
     buf_init(&wrong, 0);
     buf_init(&text, FILE_BYTES_MAX + 2);
-    why                = read_file(c->config, &text);
+    why                = read_file(c, &text);
     const char *advice = why ? NULL : foreign_file_advice(foreign_file_kind(buf_str(&text)));
     if (why)
         say(problem, "config file '%s': %s", c->config, why);
@@ -436,7 +432,7 @@ static bool
 load_env(struct config *c, const struct sources *all, char *(*env)(const char *), bool only_config,
          struct buf *problem)
 {
-    struct source s = {.config = c, .all = all, .rank = OF_ENVIRONMENT, .problem = problem};
+    struct source s = {.config = c, .all = all, .rank = CONFIG_BY_ENVIRONMENT, .problem = problem};
     for (unsigned i = 0; i < CONFIG_ROWS; i++) {
         char        name[64];
         const char *text  = (strcmp(row[i].name, "config") == 0) == only_config
@@ -476,7 +472,7 @@ config_strangers(char *const *variable, struct buf *out)
             name[i] = b == '_' ? '-' : b >= 'A' && b <= 'Z' ? (char)(b - 'A' + 'a') : b;
         }
         name[n - prefix]              = '\0';
-        const struct config_row *r    = find(name);
+        const struct config_row *r    = config_row_named(name);
         const char              *text = *variable + n + ((*variable)[n] == '=');
         struct config_problem    why;
         const char              *wrong =
@@ -499,10 +495,10 @@ row_of(const char *word)
 {
     char name[64] = "";
     if (strcmp(word, "-h") == 0 || strcmp(word, "-p") == 0)
-        return find(word[1] == 'h' ? "host" : "port");
+        return config_row_named(word[1] == 'h' ? "host" : "port");
     if (strncmp(word, "--", 2) == 0)
         snprintf(name, sizeof name, "%.*s", (int)strcspn(word + 2, "="), word + 2);
-    return find(name);
+    return config_row_named(name);
 }
 
 /* -h alone; with a word behind it, it is the host. */
@@ -578,7 +574,7 @@ read_flags(struct sources *all, int argc, char *const *argv, struct buf *problem
         }
         if (!read_flag(argc, argv, &at, &r, &text, problem))
             return CONFIG_USAGE;
-        all->highest[r - row]   = OF_FLAG;
+        all->highest[r - row]   = CONFIG_BY_FLAG;
         all->last_flag[r - row] = first;
     }
     return what;
@@ -587,7 +583,7 @@ read_flags(struct sources *all, int argc, char *const *argv, struct buf *problem
 static bool
 load_flags(struct config *c, const struct sources *all, bool only_config, struct buf *problem)
 {
-    struct source s = {.config = c, .all = all, .rank = OF_FLAG, .problem = problem};
+    struct source s = {.config = c, .all = all, .rank = CONFIG_BY_FLAG, .problem = problem};
     for (int at = 1; at < c->argc; at++) {
         const struct config_row *r;
         const char              *text;
@@ -617,14 +613,16 @@ config_load(struct config *c, int argc, char *const *argv, char *(*env)(const ch
     struct sources        all = {0};
     char                  name[64];
     *c = (struct config){.version = "", .argc = argc, .argv = argv, .env = env};
-    for (unsigned i = 0; i < CONFIG_ROWS; i++)
+    for (unsigned i = 0; i < CONFIG_ROWS; i++) {
         CHECK(!config_value_set(c, &row[i], false, row[i].fallback, &why));
+        all.highest[i] = CONFIG_BY_FILE;
+    }
     enum config_do what = read_flags(&all, argc, argv, problem);
     if (what != CONFIG_RUN && what != CONFIG_CHECK)
         return what;
     for (unsigned i = 0; i < CONFIG_ROWS; i++)
-        if (all.highest[i] == OF_FILE && read_env(env, &row[i], name))
-            all.highest[i] = OF_ENVIRONMENT;
+        if (all.highest[i] == CONFIG_BY_FILE && read_env(env, &row[i], name))
+            all.highest[i] = CONFIG_BY_ENVIRONMENT;
     /* First which file: it ranks below what names it. */
     if (!load_env(c, &all, env, true, problem) || !load_flags(c, &all, true, problem))
         return CONFIG_USAGE;
@@ -647,109 +645,9 @@ config_free(struct config *c)
     }
     mem_free(c->literal_data);
     mem_free(c->literal_cluster);
-    c->literal_data = c->literal_cluster = NULL;
+    mem_free(c->file_text);
+    c->literal_data = c->literal_cluster = c->file_text = NULL;
     config_topics_free(&c->topics);
     config_users_free(&c->users);
     config_sections_free(&c->sections);
-}
-
-/* ---- once more ---- */
-
-static bool
-is_literal(const struct config *c, const struct config_row *r, const char *text)
-{
-    const char *literal = strcmp(r->name, "data") == 0      ? c->literal_data
-                          : strcmp(r->name, "cluster") == 0 ? c->literal_cluster
-                                                            : NULL;
-    return literal && strcmp(literal, text) == 0;
-}
-
-static bool
-is_same(const struct config *a, const struct config *b, const struct config_row *r)
-{
-    const void *x = (const char *)a + r->value, *y = (const char *)b + r->value;
-    switch (r->kind) {
-    case TEXT:
-    case LIST:
-        return strcmp(*(char *const *)x, *(char *const *)y) == 0 ||
-               is_literal(b, r, *(char *const *)x);
-    case PORT:
-        return memcmp(x, y, sizeof(config_PORT)) == 0;
-    case SIZE:
-    case QUOTA:
-    case COUNT:
-    case TIME:
-        return memcmp(x, y, sizeof(uint64_t)) == 0;
-    case LEVELS:
-        return memcmp(x, y, sizeof(config_LEVELS)) == 0;
-    case FORMAT:
-        return memcmp(x, y, sizeof(config_FORMAT)) == 0;
-    case FLAG:
-        return memcmp(x, y, sizeof(config_FLAG)) == 0;
-    case COPIES:
-        return memcmp(x, y, sizeof(config_COPIES)) == 0;
-    }
-    return true;
-}
-
-/* What `fresh` says of it; that gets what it was, to be freed. */
-static void
-take_over(struct config *c, struct config *fresh, const struct config_row *r)
-{
-    static const size_t bytes[] = {
-        [TEXT] = sizeof(config_TEXT),     [LIST] = sizeof(config_LIST),
-        [PORT] = sizeof(config_PORT),     [SIZE] = sizeof(config_SIZE),
-        [LEVELS] = sizeof(config_LEVELS), [FORMAT] = sizeof(config_FORMAT),
-        [TIME] = sizeof(config_TIME),     [FLAG] = sizeof(config_FLAG),
-        [COUNT] = sizeof(config_COUNT),   [COPIES] = sizeof(config_COPIES),
-        [QUOTA] = sizeof(config_QUOTA),
-    };
-    uint8_t kept[sizeof(uint64_t)];
-    CHECK(bytes[r->kind] <= sizeof kept);
-    char *mine = (char *)c + r->value, *its = (char *)fresh + r->value;
-    memcpy(kept, mine, bytes[r->kind]);
-    memcpy(mine, its, bytes[r->kind]);
-    memcpy(its, kept, bytes[r->kind]);
-    *((bool *)((char *)c + r->given)) = *((bool *)((char *)fresh + r->given));
-}
-
-static void
-swap_sections(struct config *a, struct config *b)
-{
-    struct config_topics topics = a->topics;
-    a->topics                   = b->topics;
-    b->topics                   = topics;
-    struct config_users users   = a->users;
-    a->users                    = b->users;
-    b->users                    = users;
-
-    struct config_sections named = a->sections;
-    a->sections                  = b->sections;
-    b->sections                  = named;
-}
-
-enum err
-config_reload(struct config *c, struct config *was, struct buf *later, struct buf *problem)
-{
-    enum config_do what = config_load(was, c->argc, c->argv, c->env, problem);
-    if (what != CONFIG_RUN)
-        return ERR_INVALID;
-    for (unsigned i = 0; i < CONFIG_ROWS; i++) {
-        if (row[i].when == AT_SIGHUP) {
-            take_over(c, was, &row[i]);
-        } else if (!is_same(c, was, &row[i])) {
-            buf_sayf(later, "%s--%s", later->n > 0 ? ", " : "", row[i].name);
-        }
-    }
-    swap_sections(c, was);
-    return ERR_OK;
-}
-
-void
-config_restore(struct config *c, struct config *was)
-{
-    for (unsigned i = 0; i < CONFIG_ROWS; i++)
-        if (row[i].when == AT_SIGHUP)
-            take_over(c, was, &row[i]);
-    swap_sections(c, was);
 }

@@ -37,21 +37,37 @@ config_quota_bytes(config_QUOTA quota, uint64_t total_bytes)
     return quota & CONFIG_PERCENT ? total_bytes / 100 * (quota - CONFIG_PERCENT) : quota;
 }
 
+/* Where the value of an option comes from. */
+enum config_source {
+    CONFIG_BY_DEFAULT,
+    CONFIG_BY_FILE,
+    CONFIG_BY_ENVIRONMENT,
+    CONFIG_BY_FLAG,
+    CONFIG_BY_GUARD, /* its line was removed from the file, and reload-guard keeps the value */
+};
+
+struct config_given {
+    enum config_source source;
+    int                line; /* in the file, or 0 */
+};
+
 struct config {
 #define OPTION(field, kind, name, fallback, least, most, when, shape, help) config_##kind field;
 #include "server/config/config.def"
 #undef OPTION
     struct {
-#define OPTION(field, kind, name, fallback, least, most, when, shape, help) bool field;
+#define OPTION(field, kind, name, fallback, least, most, when, shape, help)                        \
+    struct config_given field;
 #include "server/config/config.def"
 #undef OPTION
-    } given; /* not by default */
+    } given;
     /* `data` and `cluster` with the quotes or the comment that were left out of them, or NULL: a
      * folder or a log may have that name. */
     char                  *literal_data, *literal_cluster;
-    struct config_topics   topics;   /* of the file alone */
-    struct config_users    users;    /* likewise */
-    struct config_sections sections; /* likewise */
+    struct config_topics   topics;    /* of the file alone */
+    struct config_users    users;     /* likewise */
+    struct config_sections sections;  /* likewise */
+    char                  *file_text; /* the file as it was read, or NULL if none is named */
     const char            *version;
     int                    argc; /* where it is from, to be read again; borrowed */
     char *const           *argv;
@@ -82,14 +98,6 @@ bool config_swap_cluster(struct config *c);
 /* Appends which variables of an environment look like options and are none.  Others with that
  * prefix belong to somebody else. */
 void config_strangers(char *const *variable, struct buf *out);
-/* The same sources once more, while `c` is in use.  OK: what can change without a new start is of
- * now, and `later` names what else is different, as "--port, --data", or stays empty.  Else nothing
- * has changed, and `problem` says what is wrong.  *was gets what has no use for `c` any more: free
- * it whatever comes back, once nobody has borrowed from it. */
-MUST_USE enum err config_reload(struct config *c, struct config *was, struct buf *later,
-                                struct buf *problem);
-/* What config_reload() did is undone: `c` is as it was; free *was as before. */
-void config_restore(struct config *c, struct config *was);
 
 /* ---- config_text.c: the table as text ---- */
 

@@ -161,7 +161,7 @@ platforms_set_variables(void **state)
     assert_int_equal(config.port, 3000);
     assert_string_equal(config.cluster, "hearsay");
     assert_string_equal(config.peers, "globalState.csv");
-    assert_false(config.given.peers || config.given.port);
+    assert_false(config.given.peers.source || config.given.port.source);
     /* --env-file keeps quotes, secrets end in a newline, and YAML makes true of yes. */
     ENV("HEARSAY_PORT", "3001\r", "HEARSAY_CLUSTER", "\"shop\"", "HEARSAY_DATA", "/srv/x\n",
         "HEARSAY_ACCEPT_EMPTY", "True", "HEARSAY_JOIN", "");

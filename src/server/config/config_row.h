@@ -1,4 +1,4 @@
-/* config_row.h - config.def as a table, for config.c and config_text.c. */
+/* config_row.h - config.def as a table, for the files of this folder. */
 #ifndef SERVER_CONFIG_CONFIG_ROW_H
 #define SERVER_CONFIG_CONFIG_ROW_H
 
@@ -32,5 +32,27 @@ static const struct config_row row[] = {
 #undef OPTION
 };
 enum { CONFIG_ROWS = sizeof row / sizeof *row };
+
+static inline struct config_given
+config_given_of(const struct config *c, const struct config_row *r)
+{
+    return *(const struct config_given *)(const void *)((const char *)c + r->given);
+}
+
+static inline void
+config_set_given(struct config *c, const struct config_row *r, struct config_given given)
+{
+    *(struct config_given *)(void *)((char *)c + r->given) = given;
+}
+
+/* Returns the row of that option, or NULL. */
+static inline const struct config_row *
+config_row_named(const char *name)
+{
+    for (unsigned i = 0; i < CONFIG_ROWS; i++)
+        if (strcmp(row[i].name, name) == 0)
+            return &row[i];
+    return NULL;
+}
 
 #endif

@@ -22,6 +22,20 @@ copy_text(struct str text)
     return copy;
 }
 
+static void
+append_section(struct config_sections *all, struct config_section *section)
+{
+    all->at               = mem_resize(all->at, (all->count + 1) * sizeof(struct config_section *));
+    all->at[all->count++] = config_section_hold(section);
+}
+
+static void
+append_setting(struct config_section *section, struct config_setting setting)
+{
+    section->setting = mem_resize(section->setting, (section->setting_count + 1) * sizeof setting);
+    section->setting[section->setting_count++] = setting;
+}
+
 static bool
 is_name(struct str name)
 {
@@ -77,8 +91,7 @@ config_sections_add_header(struct config_sections *all, struct str line, const c
     section->file                  = copy_text(str_of(file));
     section->line                  = number;
     memcpy(section->name, name.p, name.n);
-    all->at               = mem_resize(all->at, (all->count + 1) * sizeof(struct config_section *));
-    all->at[all->count++] = config_section_hold(section);
+    append_section(all, section);
     return NULL;
 }
 
@@ -126,7 +139,8 @@ config_sections_add_setting(struct config_sections *all, struct str line, int nu
         return "write name = value";
     if (str_starts(value, STR("\"")) && !str_holds(str_cut(value, 1, value.n), STR("\"")))
         return "the quote is not closed";
-    value = text_clean_value(value);
+    bool is_quoted = text_clean_value(value).p != value.p;
+    value          = text_clean_value(value);
     if (value.n > SECTION_VALUE_BYTES_MAX)
         return "the value is longer than 4096 bytes";
     for (size_t i = 0; i < value.n; i++)
@@ -134,13 +148,28 @@ config_sections_add_setting(struct config_sections *all, struct str line, int nu
             return "the value contains a control character";
 
     struct config_section *section = all->at[all->count - 1];
-    struct config_setting  setting = {copy_text(name), copy_text(value),
-                                      make_path(section->file, value, env), number};
+    struct config_setting  setting = {
+         copy_text(name), copy_text(value), make_path(section->file, value, env),
+         number,          is_quoted,        false};
     for (char *at = setting.name; *at != '\0'; at++)
         *at = (char)(*at == '_' ? '-' : tolower(*at));
-    section->setting = mem_resize(section->setting, (section->setting_count + 1) * sizeof setting);
-    section->setting[section->setting_count++] = setting;
+    append_setting(section, setting);
     return NULL;
+}
+
+void
+config_sections_keep(struct config_sections *all, struct config_section *section)
+{
+    append_section(all, section);
+    all->kept_count++;
+}
+
+void
+config_section_keep_setting(struct config_section *section, const struct config_setting *old)
+{
+    append_setting(section, (struct config_setting){
+                                copy_text(str_of(old->name)), copy_text(str_of(old->value)),
+                                copy_text(str_of(old->path)), section->line, old->is_quoted, true});
 }
 
 void
@@ -209,8 +238,8 @@ config_section_is_same(const struct config_section *a, const struct config_secti
 
 /* ---- reading a section by a table ---- */
 
-static const struct config_setting *
-find_setting(const struct config_section *section, const char *name)
+const struct config_setting *
+config_section_setting(const struct config_section *section, const char *name)
 {
     for (uint32_t i = 0; i < section->setting_count; i++)
         if (strcmp(section->setting[i].name, name) == 0)
@@ -231,7 +260,7 @@ enum err
 config_section_refuse(const struct config_section *section, const char *option, struct buf *problem,
                       const char *format, ...)
 {
-    const struct config_setting *setting = option ? find_setting(section, option) : NULL;
+    const struct config_setting *setting = option ? config_section_setting(section, option) : NULL;
     char                         text[1024];
     va_list                      arguments;
     va_start(arguments, format);
@@ -320,10 +349,17 @@ config_section_read(const struct config_section *section, const struct section_o
             return refuse_unknown(section, options, setting->name, problem);
         const char *text  = option->kind == SECTION_FILE ? setting->path : setting->value;
         const char *wrong = NULL;
-        if (option->kind != SECTION_REPEATED && find_setting(section, option->name) != setting)
+        if (option->kind != SECTION_REPEATED &&
+            config_section_setting(section, option->name) != setting)
             wrong = "it is given twice: remove one of them";
         else if (option->is_required && *text == '\0')
             wrong = "it needs a value";
+        else if (option->refuses_list && !setting->is_quoted && text_looks_like_list(str_of(text)))
+            wrong = option->kind == SECTION_REPEATED
+                        ? "write each value on a line of its own; if the comma is part of the "
+                          "value, put quotes around that"
+                        : "it takes one value, and no list; if the comma is part of the value, put "
+                          "quotes around that";
         else if (option->check)
             wrong = option->check(str_of(text));
         if (!wrong)
@@ -332,7 +368,7 @@ config_section_read(const struct config_section *section, const struct section_o
             return refuse_line(section, setting->line, option->name, wrong, problem);
     }
     for (option = options; option->name; option++) {
-        if (find_setting(section, option->name))
+        if (config_section_setting(section, option->name))
             continue;
         if (option->is_required)
             return config_section_refuse(section, NULL, problem, "add the line %s = ...",

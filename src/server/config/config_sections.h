@@ -32,6 +32,8 @@ struct config_setting {
     char *value; /* without quotes and comment */
     char *path;  /* the value as a path: below ~, or relative to the configuration file */
     int   line;
+    bool  is_quoted;
+    bool  is_kept; /* the file no longer has the line, and reload-guard keeps it */
 };
 
 /* A section is immutable once the file has been read, and is reference-counted. */
@@ -48,6 +50,7 @@ struct config_section {
 struct config_sections {
     struct config_section **at;
     uint32_t                count;
+    uint32_t kept_count; /* the last sections, which reload-guard keeps from an earlier file */
 };
 
 /* ---- for the modules ---- */
@@ -58,6 +61,10 @@ struct config_section *config_sections_next(const struct config_sections *all, c
 /* Returns the section of that kind and name, or NULL. */
 struct config_section *config_sections_find(const struct config_sections *all, const char *kind,
                                             struct str name);
+
+/* Returns the first setting of that name, or NULL. */
+const struct config_setting *config_section_setting(const struct config_section *section,
+                                                    const char                  *name);
 
 /* SIGHUP replaces all sections.  A module that keeps a section, or texts that it has read from one,
  * holds a reference.  config_section_hold() returns its argument; dropping NULL does nothing. */
@@ -89,6 +96,7 @@ struct section_option {
     const char        *fallback;     /* the default as a user writes it; NULL: "", false or 0 */
     const char        *least, *most; /* every number needs both bounds */
     bool               is_required;
+    bool               refuses_list; /* a value that looks like a list needs quotes (base/text.h) */
     /* Optional.  Returns NULL, or a static text that says what is wrong with one value. */
     const char *(*check)(struct str value);
 };
@@ -114,6 +122,10 @@ const char *config_sections_add_header(struct config_sections *all, struct str l
 /* Adds a setting to the last section.  `env` is getenv, or a test's replacement. */
 const char *config_sections_add_setting(struct config_sections *all, struct str line, int number,
                                         char *(*env)(const char *));
-void        config_sections_free(struct config_sections *all);
+/* These two add a section or a setting of an earlier file, for reload-guard.  The section that gets
+ * a setting must not be in use yet. */
+void config_sections_keep(struct config_sections *all, struct config_section *section);
+void config_section_keep_setting(struct config_section *section, const struct config_setting *old);
+void config_sections_free(struct config_sections *all);
 
 #endif

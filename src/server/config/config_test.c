@@ -1,6 +1,7 @@
 #include "server/config/config.h"
 
 #include "base/limits.h"
+#include "server/config/config_reload.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -83,7 +84,7 @@ test_defaults(void **state)
     assert_string_equal(config.host, "localhost");
     assert_int_equal(config.port, 3000);
     assert_string_equal(config.peers, "globalState.csv");
-    assert_false(config.given.peers);
+    assert_false(config.given.peers.source);
     assert_string_equal(config.cluster, "hearsay");
     assert_int_equal(config.tail_bytes, CONFIG_AUTO);
     assert_int_equal(config.trace.of[TRACE_OF_STORE], TRACE_INFO);
@@ -306,7 +307,11 @@ reload(void)
     struct buf    wrong, later;
     buf_init(&wrong, 0);
     buf_init(&later, 0);
-    enum err e = config_reload(&config, &was, &later, &wrong);
+    enum err e = config_read_again(&config, &was, &wrong);
+    if (e == ERR_OK) {
+        config_swap(&config, &was);
+        config_name_pending(&config, &was, &later);
+    }
     config_free(&was);
     buf_reset(&problem);
     assert_int_equal(buf_add(&problem, buf_str(e == ERR_OK ? &later : &wrong)), ERR_OK);

@@ -85,12 +85,14 @@ config_topics_heads(struct config_topics *t, struct buf *text, const char **why)
     uint8_t *to = t->text = mem_new(text->n);
     t->rule               = mem_new(TOPIC_RULES_MAX * sizeof *t->rule);
     t->said               = mem_new(TOPIC_RULES_MAX * sizeof *t->said);
+    t->line               = mem_new(TOPIC_RULES_MAX * sizeof *t->line);
     for (uint32_t number = 1; *line; number++) {
         if (is_head(line)) {
             *why = read_head(t, line, &to);
             if (*why)
                 return number;
-            line = shorten(line, t->count - 1);
+            t->line[t->count - 1] = (int)number;
+            line                  = shorten(line, t->count - 1);
         }
         line += strcspn(line, "\n");
         line += *line == '\n';
@@ -142,9 +144,29 @@ config_topics_settle(struct config_topics *t)
     for (uint32_t i = 0; i < t->count; i++) {
         if (!t->said[i])
             continue;
+        t->line[n]   = t->line[i];
         t->rule[n++] = t->rule[i];
     }
     t->count = n;
+}
+
+void
+config_topics_keep(struct config_topics *t, uint32_t index, const struct topic_rule *rule)
+{
+    CHECK(index <= t->count && t->count < TOPIC_RULES_MAX);
+    memmove(t->rule + index + 1, t->rule + index, (t->count - index) * sizeof *t->rule);
+    memmove(t->line + index + 1, t->line + index, (t->count - index) * sizeof *t->line);
+    t->rule[index] = *rule;
+    t->line[index] = 0;
+    t->count++;
+    size_t bytes = 0;
+    for (uint32_t i = 0; i < t->count; i++)
+        bytes += t->rule[i].filter.n;
+    uint8_t *text = mem_new(bytes), *end = text;
+    for (uint32_t i = 0; i < t->count; i++)
+        t->rule[i].filter = str_copy(&end, t->rule[i].filter);
+    mem_free(t->text);
+    t->text = text;
 }
 
 void
@@ -152,6 +174,7 @@ config_topics_free(struct config_topics *t)
 {
     mem_free(t->rule);
     mem_free(t->said);
+    mem_free(t->line);
     mem_free(t->text);
     *t = (struct config_topics){0};
 }

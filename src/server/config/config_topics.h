@@ -14,6 +14,7 @@
 struct config_topics {
     struct topic_rule *rule; /* one for each section */
     bool              *said; /* something, of each */
+    int               *line; /* of each section's head; 0: reload-guard keeps the rule */
     uint32_t           count;
     uint8_t           *text; /* the filters */
 };
@@ -28,6 +29,8 @@ const char *config_topics_line(struct config_topics *t, uint32_t number, const c
                                const char *value);
 /* Sections that say nothing are no rules. */
 void config_topics_settle(struct config_topics *t);
+/* Inserts a copy of the rule at `index`.  There must be fewer than TOPIC_RULES_MAX. */
+void config_topics_keep(struct config_topics *t, uint32_t index, const struct topic_rule *rule);
 void config_topics_free(struct config_topics *t);
 
 #endif

@@ -78,10 +78,51 @@ config_users_add_line(struct config_users *u, struct str name, struct str value)
         if (member == USER_HASH && secret_kind_of(text_clean_value(value)) == SECRET_NONE)
             return "write sha256: and the SHA-256 of a random secret in hex, or what "
                    "mosquitto_passwd writes behind the name";
+        if (member >= USER_PUBLISH && text_clean_value(value).p == value.p &&
+            text_looks_like_list(value))
+            return "write each filter on a line of its own; if the comma is part of the filter, "
+                   "put quotes around that";
         return set_member(u->at[u->count - 1], (enum user_member)member, text_clean_value(value));
     }
     return "the settings of a user are hash, role, publish, subscribe, deny-publish and "
            "deny-subscribe";
+}
+
+void
+config_users_keep(struct config_users *u, struct user *user)
+{
+    user_keep(user);
+    u->at             = mem_resize(u->at, (u->count + 1) * sizeof(struct user *));
+    u->at[u->count++] = user;
+    u->kept_count++;
+}
+
+struct user *
+config_users_anonymous(const struct config_users *u)
+{
+    for (uint32_t i = 0; i < u->count; i++)
+        if (strcmp(u->at[i]->name, USER_ANONYMOUS) == 0)
+            return u->at[i];
+    return NULL;
+}
+
+struct str
+config_users_name(const struct config_users *u, uint32_t index)
+{
+    return str_of(u->at[index]->name);
+}
+
+void
+config_users_list(const struct config_users *u, uint32_t                           index,
+                  void (*add)(void *ctx, struct str name, struct str value), void *ctx)
+{
+    const struct user *user = u->at[index];
+    add(ctx, user_member_word(USER_ROLE), str_of(user_role_name(user->role)));
+    add(ctx, user_member_word(USER_HASH), str_of(user->hash));
+    for (int list = 0; list < USER_LISTS; list++)
+        for (uint32_t i = 0; user->may[list] && i < user->may[list]->count; i++)
+            add(ctx, user_member_word((enum user_member)(USER_PUBLISH + list)),
+                user->may[list]->at[i]);
 }
 
 void

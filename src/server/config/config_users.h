@@ -28,6 +28,7 @@ struct user;
 struct config_users {
     struct user **at; /* holds one reference to each user; a user's id is the hash of its name */
     uint32_t      count;
+    uint32_t      kept_count; /* the last users, which reload-guard keeps from an earlier file */
 };
 
 /* Returns whether the line begins with "[user", in lower case, followed by a space, a tab, a double
@@ -49,6 +50,14 @@ const char *config_users_begin_section(struct config_users *u, struct str line);
  * invalid, or `u` has no user yet. A header that was refused adds no user, so its lines go to the
  * previous user; the caller must reject the whole file after any error. */
 const char *config_users_add_line(struct config_users *u, struct str name, struct str value);
+/* Adds a user of an earlier file, for reload-guard. */
+void config_users_keep(struct config_users *u, struct user *user);
+/* Returns the user "anonymous", or NULL. */
+struct user *config_users_anonymous(const struct config_users *u);
+struct str   config_users_name(const struct config_users *u, uint32_t index);
+/* Calls add() for the role, the hash and each filter of one user, with their names in the file. */
+void config_users_list(const struct config_users *u, uint32_t                           index,
+                       void (*add)(void *ctx, struct str name, struct str value), void *ctx);
 /* Drops all users and leaves `u` empty. */
 void config_users_free(struct config_users *u);
 /* Logs one warning if any user has a filter with %c, the placeholder for the MQTT client id. A

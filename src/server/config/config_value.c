@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "core/types/types_copies.h"
+#include "core/types/types_request.h"
 #include "io/resolve.h"
 #include "front/http/hosts.h"
 #include "front/http/origin.h"
@@ -223,7 +224,7 @@ config_number_set(const struct config_row *r, const char *text, uint64_t *n,
         [COUNT] = "it must be a number",
         [SIZE]  = "a size must be a number of bytes, or end in K, M or G",
         [QUOTA] = "a size must be a number of bytes, or end in K, M or G, or be a share like 25%",
-        [TIME]  = "a time must be 0, or a number with ms, s, m, h or d",
+        [TIME]  = "a time must be 0, or a number with ms, s, m, h, d or y",
     };
     uint64_t least, most;
     bool     has_least = parse_number(r->kind, r->least, &least);
@@ -296,4 +297,89 @@ config_value_set(struct config *c, const struct config_row *r, bool append, cons
         return why->text;
     }
     return "impossible";
+}
+
+/* ---- values as text ---- */
+
+struct unit {
+    const char *name;
+    uint64_t    size;
+};
+
+/* Uses the largest unit that gives a whole number.  The last unit has the size 1. */
+static void
+write_quantity(uint64_t n, const struct unit *unit, struct buf *out)
+{
+    while (n % unit->size != 0)
+        unit++;
+    if (n == CONFIG_AUTO)
+        buf_sayf(out, "auto");
+    else
+        buf_sayf(out, "%llu%s", (unsigned long long)(n / unit->size), n > 0 ? unit->name : "");
+}
+
+void
+config_time_text(uint64_t ms, struct buf *out)
+{
+    static const struct unit units[] = {
+        {"d", 86400000}, {"h", 3600000}, {"m", 60000}, {"s", 1000}, {"ms", 1}};
+    write_quantity(ms, units, out);
+}
+
+static void
+write_levels(const struct trace_levels *levels, struct buf *out)
+{
+    uint8_t usual = levels->of[TRACE_OF_OTHERS];
+    buf_sayf(out, "%s", trace_level_name((enum trace_level)usual));
+    for (unsigned i = 0; i < TRACE_MODULES; i++)
+        if (levels->of[i] != usual)
+            buf_sayf(out, ",%s=%s", trace_module_name[i],
+                     trace_level_name((enum trace_level)levels->of[i]));
+}
+
+void
+config_value_text(const struct config *c, const struct config_row *r, struct buf *out)
+{
+    static const struct unit sizes[] = {{"G", 1 << 30}, {"M", 1 << 20}, {"K", 1 << 10}, {"", 1}};
+    const void              *value   = (const char *)c + r->value;
+    const uint64_t          *number  = r->kind == QUOTA ? value : NULL;
+    switch (r->kind) {
+    case TEXT:
+    case LIST:
+        buf_sayf(out, "%s", *(char *const *)value);
+        break;
+    case PORT:
+        buf_sayf(out, "%u", *(const config_PORT *)value);
+        break;
+    case QUOTA:
+    case SIZE:
+        if (number && (*number & CONFIG_PERCENT))
+            buf_sayf(out, "%u%%", (unsigned)(*number - CONFIG_PERCENT));
+        else
+            write_quantity(*(const config_SIZE *)value, sizes, out);
+        break;
+    case COUNT:
+        write_quantity(*(const config_COUNT *)value, &(struct unit){"", 1}, out);
+        break;
+    case TIME:
+        config_time_text(*(const config_TIME *)value, out);
+        break;
+    case LEVELS:
+        write_levels(value, out);
+        break;
+    case FORMAT:
+        buf_sayf(out, *(const config_FORMAT *)value == TRACE_JSON ? "json" : "text");
+        break;
+    case FLAG:
+        buf_sayf(out, *(const config_FLAG *)value ? "yes" : "no");
+        break;
+    case COPIES: {
+        int copies = *(const config_COPIES *)value;
+        if (copies == COPIES_MAJORITY || copies == COPIES_ALL)
+            buf_sayf(out, copies == COPIES_ALL ? "all" : "majority");
+        else
+            buf_sayf(out, "%d", copies);
+        break;
+    }
+    }
 }

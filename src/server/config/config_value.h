@@ -34,6 +34,11 @@ struct config_problem {
  * value. */
 const char *config_value_set(struct config *c, const struct config_row *r, bool append,
                              const char *text, struct config_problem *why);
+/* Appends the value of the option in a form that config_value_set() reads.  Equal values have equal
+ * texts. */
+void config_value_text(const struct config *c, const struct config_row *r, struct buf *out);
+/* Appends a time such as 30d or 90m. */
+void config_time_text(uint64_t ms, struct buf *out);
 /* Replaces the string *value with a copy of `text`, and frees the old string, which must be NULL or
  * come from mem_new(). `text` may point into the old string. If `append` is true and the old string
  * is neither NULL nor empty, the new string is the old one, a comma and `text`.

@@ -239,7 +239,7 @@ open_default_listener(struct server *s, struct listener_plan *plan)
 {
     const struct config *c = s->config;
     struct buf           problem;
-    if (c->default_listen == 0 || c->given.listen)
+    if (c->default_listen == 0 || c->given.listen.source)
         return;
     for (uint32_t i = 0; i < plan->count; i++)
         if (plan->at[i].config.at.port == c->default_listen)

@@ -46,7 +46,7 @@ static enum err
 read_section(struct config_section *section, struct listener_policy *p, struct buf *problem)
 {
     const struct section_option options[] = {
-        {"address", SECTION_TEXT, FIELD(policy.address), .is_required = true},
+        {"address", SECTION_TEXT, FIELD(policy.address), .is_required = true, .refuses_list = true},
         {"tls-required", SECTION_FLAG, FIELD(policy.requires_tls),
          .fallback = flag_text(p->requires_tls)},
         {"tls-client-required", SECTION_FLAG, FIELD(policy.requires_certificate),

@@ -98,8 +98,6 @@ discover_peers(struct server *s, bool is_reload)
 {
     struct buf problem;
     buf_init(&problem, 0);
-    if (!is_reload && *s->config->nats)
-        tracef(TRACE_WARN, "the option nats is ignored: add engine = jetstream to use it");
     if (!is_reload) {
         server_tell_peers_file(s);
     } else if (server_load_seeds(s, &problem) == ERR_OK) {

@@ -6,10 +6,11 @@
 #include "codec/base64.h"
 #include "core/topics/filter.h"
 #include "io/file.h"
+#include "io/tls_authorities.h"
 
 #include <ctype.h>
 
-enum { KEY_BYTES_MIN = 16, FILE_BYTES_MAX = 16 << 10, CA_FILE_BYTES_MAX = 4 << 20 };
+enum { KEY_BYTES_MIN = 16, FILE_BYTES_MAX = 16 << 10 };
 
 #define KEY_PREFIX "whsec_"
 #define KEY_REMEDY "make one with: echo whsec_$(head -c 32 /dev/urandom | base64)"
@@ -20,10 +21,7 @@ static bool
 parse_start_time(struct str text, struct wall now, struct wall *since)
 {
     uint64_t ago_ms;
-    if (!text_to_ms(text, &ago_ms))
-        return when_has_zone(text) && when_parse(text, now, since);
-    since->ms = ago_ms < (uint64_t)now.ms ? now.ms - (int64_t)ago_ms : 0;
-    return true;
+    return (text_to_ms(text, &ago_ms) || when_has_zone(text)) && when_parse_past(text, now, since);
 }
 
 static const char *
@@ -166,26 +164,25 @@ read_lines(struct hook_options *o, const char *option, const char *path,
 }
 
 static enum err
-check_ca_file(const struct hook_options *o, struct buf *problem)
+load_authorities(struct hook_options *o, struct buf *problem)
 {
-    struct buf text;
-    if (*o->ca_file == '\0')
+    struct buf why;
+    if (*o->ca_file == '\0' && !starts_nocase(str_of(o->url), "https:"))
         return ERR_OK;
-    buf_init(&text, CA_FILE_BYTES_MAX);
-    enum err e = read_file(o, "ca-file", o->ca_file, &text, problem);
-    if (e == ERR_OK && !str_holds(buf_str(&text), STR("CERTIFICATE-----")))
-        e = config_section_refuse(o->section, "ca-file", problem,
-                                  "'%s' has no certificate: give a file in the PEM format",
-                                  o->ca_file);
-    buf_fini(&text);
-    return e;
+    buf_init(&why, 0);
+    o->authorities = tls_authorities_load(o->ca_file, &why);
+    if (!o->authorities)
+        config_section_refuse(o->section, "ca-file", problem, "%.*s", STR_ARG(buf_str(&why)));
+    buf_fini(&why);
+    return o->authorities ? ERR_OK : ERR_INVALID;
 }
 
 /* ---- the section ---- */
 
 #define AT(field) .offset = offsetof(struct hook_options, field)
 static const struct section_option options[] = {
-    {"topic", SECTION_TEXT, AT(topic), .is_required = true, .check = client_filter_problem},
+    {"topic", SECTION_TEXT, AT(topic), .is_required = true, .check = client_filter_problem,
+     .refuses_list = true},
     {"url", SECTION_TEXT, AT(url), .is_required = true, .check = hook_url_problem},
     {"secret-file", SECTION_FILE, AT(secret_file)},
     {"header", SECTION_REPEATED, AT(header), .check = check_header},
@@ -219,7 +216,7 @@ hook_options_read(struct config_section *section, struct buf *problem)
     if (e == ERR_OK)
         e = read_lines(o, "header-file", o->header_file, add_header, problem);
     if (e == ERR_OK)
-        e = check_ca_file(o, problem);
+        e = load_authorities(o, problem);
     if (e != ERR_OK) {
         hook_options_free(o);
         return NULL;
@@ -237,6 +234,7 @@ hook_options_free(struct hook_options *o)
         return;
     config_section_drop(o->section);
     buf_fini(&o->headers);
+    tls_authorities_drop(o->authorities);
     explicit_bzero(o->key, sizeof o->key);
     mem_free(o);
 }

@@ -22,11 +22,12 @@ struct hook_options {
     uint64_t              parallel, ordered_by, attempts, timeout_ms, retry_ms;
     uint64_t              batch; /* 0: each request has the body of one message */
 
-    char            target[HOOK_TARGET_BYTES];
-    struct buf      headers; /* those of `header` and `header_file`, each followed by '\n' */
-    bool            has_content_type;
-    struct hook_key key[HOOK_KEYS_MAX];
-    uint32_t        key_count;
+    char                  target[HOOK_TARGET_BYTES];
+    struct buf            headers; /* those of `header` and `header_file`, each followed by '\n' */
+    struct x509_store_st *authorities; /* NULL for an endpoint without TLS */
+    bool                  has_content_type;
+    struct hook_key       key[HOOK_KEYS_MAX];
+    uint32_t              key_count;
 };
 
 /* Returns new options, or NULL after appending a message without secrets to `problem`. */

@@ -1,9 +1,9 @@
 #include "server/hooks/hook_sender.h"
 
+#include "base/hash.h"
 #include "base/mem.h"
 #include "core/types/types_expiry.h"
 #include "core/types/types_text.h"
-#include "front/hook_group.h"
 #include "io/clock.h"
 #include "io/http_client.h"
 #include "server/hooks/hook_cache.h"
@@ -38,6 +38,7 @@ struct hook_sender {
     struct own_worker          worker;
     struct hook_queue          queue;
     struct hook_cache          cache;
+    const char                *group; /* its name */
     struct http_client        *client;
     struct loop_timer          timer;
     struct list                fetching, sent; /* of requests */
@@ -162,9 +163,8 @@ settle_job(struct hook_sender *h, struct hook_job *job, struct group_ending how)
     if (how.end == GROUP_FAILED && job->lease.attempt >= h->options->attempts) {
         h->dead++;
         if (may_warn(h, &h->dead_warning_at))
-            tracef(TRACE_WARN,
-                   "hook %s: a message goes to $dead/" HOOK_GROUP_PREFIX "%s/, because %s", name,
-                   name, how.reason);
+            tracef(TRACE_WARN, "hook %s: a message goes to $dead/%s/, because %s", name, h->group,
+                   how.reason);
     }
     own_worker_settle(&h->worker, job->lease, how);
     hook_cache_drop(&h->cache, job);
@@ -308,10 +308,10 @@ begin_request(struct hook_sender *h)
 static bool
 is_own_dead_letter(const struct hook_sender *h, struct str topic)
 {
-    const struct str prefix = STR("$dead/" HOOK_GROUP_PREFIX);
+    const struct str prefix = STR("$dead/");
     struct str       rest   = str_cut(topic, prefix.n, topic.n);
     return str_starts(topic, prefix) &&
-           str_eq(str_cut(rest, 0, str_index(rest, '/')), str_of(h->options->section->name));
+           str_eq(str_cut(rest, 0, str_index(rest, '/')), str_of(h->group));
 }
 
 /* Reduces a fetched request to at most `most` messages.  The request ends before the first message
@@ -358,6 +358,7 @@ send_request(struct hook_sender *h, struct request *r)
             .headers          = buf_str(&post.headers),
             .body             = buf_str(&post.body),
             .ca_file          = h->options->ca_file,
+            .authorities      = h->options->authorities,
             .timeout_ms       = (uint32_t)h->options->timeout_ms,
             .answer_bytes_max = ANSWER_BYTES_MAX,
             .on_answer        = on_answer,
@@ -429,13 +430,14 @@ on_timer(void *loop)
 }
 
 struct hook_sender *
-hook_sender_new(struct server *s, uint64_t group, const struct hook_options *options)
+hook_sender_new(struct server *s, const char *group, const struct hook_options *options)
 {
     struct hook_sender *h = mem_new(sizeof *h);
     h->server             = s;
+    h->group              = group;
     h->client             = http_client_new(s->loop);
     h->timer              = (struct loop_timer){.fire = on_timer, .ctx = s->loop};
-    h->worker             = (struct own_worker){.group       = group,
+    h->worker             = (struct own_worker){.group       = hash64(str_of(group)),
                                                 .on_lease    = on_lease,
                                                 .on_fetched  = on_fetched,
                                                 .on_deletion = on_deletion,

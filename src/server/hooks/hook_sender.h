@@ -10,8 +10,9 @@
 
 struct hook_sender;
 
-/* `options` is borrowed until hook_sender_configure() or hook_sender_free(). */
-struct hook_sender *hook_sender_new(struct server *s, uint64_t group,
+/* `group` is borrowed until hook_sender_free(), and `options` until that or
+ * hook_sender_configure(). */
+struct hook_sender *hook_sender_new(struct server *s, const char *group,
                                     const struct hook_options *options);
 /* Abandons the open requests, and gives all messages back to the group. */
 void hook_sender_free(struct hook_sender *h);

@@ -74,6 +74,9 @@ hook_url_problem(struct str url)
         if (c == '%' && (i + 2 >= url.n || !isxdigit(url.p[i + 1]) || !isxdigit(url.p[i + 2])))
             return "two hex digits must follow each '%': write the sign itself as %25";
     }
+    struct str path = str_cut(url, 0, str_index(url, '?'));
+    if (str_holds(path, STR(",http://")) || str_holds(path, STR(",https://")))
+        return "a hook has one URL: write a section for each endpoint";
     if (str_holds(parts.authority, STR("{")))
         return "a placeholder is allowed only in the path or the query, after a '/' or '?'";
     if (!is_address(parts.address))

@@ -1,6 +1,5 @@
 #include "server/hooks/hooks.h"
 
-#include "base/hash.h"
 #include "base/mem.h"
 #include "core/types/vector.h"
 #include "front/hook_group.h"
@@ -61,6 +60,30 @@ find_group(const struct hook *h)
 
 /* ---- the group ---- */
 
+/* Returns true if the hook's group now has another name than before. */
+static bool
+choose_group_name(struct hook *h)
+{
+    const struct group *g = h->group_name[0] != '\0' ? find_group(h) : NULL;
+    char                usual[sizeof h->group_name], spare[sizeof h->group_name];
+    if (g && group_belongs_to_hook(g))
+        return false;
+    snprintf(usual, sizeof usual, HOOK_GROUP_PREFIX "%s", h->options->section->name);
+    snprintf(spare, sizeof spare, HOOK_SPARE_PREFIX "%s", h->options->section->name);
+    const struct group *usual_group = groups_find(server_groups(h->server), str_of(usual));
+    const struct group *spare_group = groups_find(server_groups(h->server), str_of(spare));
+    bool                is_spare    = spare_group && group_belongs_to_hook(spare_group);
+    if (usual_group)
+        is_spare = !group_belongs_to_hook(usual_group);
+    if (strcmp(h->group_name, is_spare ? spare : usual) == 0)
+        return false;
+    memcpy(h->group_name, is_spare ? spare : usual, sizeof h->group_name);
+    if (is_spare)
+        tracef(TRACE_INFO, "hook %s: its work group is %s, because a client has made %s",
+               h->options->section->name, spare, usual);
+    return true;
+}
+
 /* The sender limits its own leases, so `in_flight` only has to be large enough. */
 static struct group_options
 make_group_options(const struct hook_options *o)
@@ -113,8 +136,8 @@ static const char *
 find_obstacle(const struct server *s, const struct group *g)
 {
     if (g && !group_belongs_to_hook(g))
-        return "a client's work group has the name that it needs, hook.NAME: remove that group, or "
-               "rename the hook";
+        return "clients' work groups have both names that it can use, hook.NAME and hook_.NAME: "
+               "remove one, or rename the hook";
     if (!g && groups_count(server_groups(s)) >= GROUPS_MAX)
         return "it needs a work group, and there are 1000 already: remove some";
     if (!server_may_group(s))
@@ -189,7 +212,11 @@ hooks_turn(struct server *s)
     LIST_EACH(node, &s->hooks->all)
     {
         struct hook *h = HOOK_OF(node);
-        h->duty        = prepare_group(h);
+        if (choose_group_name(h)) {
+            hook_sender_free(h->sender);
+            h->sender = hook_sender_new(s, h->group_name, h->options);
+        }
+        h->duty = prepare_group(h);
         hook_sender_turn(h->sender, h->duty);
     }
 }
@@ -197,7 +224,7 @@ hooks_turn(struct server *s)
 bool
 server_has_hook_of(struct server *s, const struct group *g)
 {
-    struct str name = str_cut(group_name(g), sizeof HOOK_GROUP_PREFIX - 1, SIZE_MAX);
+    struct str name = str_cut(group_name(g), str_index(group_name(g), '.') + 1, SIZE_MAX);
     return config_sections_find(&s->config->sections, KIND, name) ||
            runner_has_other_candidate(s, KIND, name);
 }
@@ -256,11 +283,11 @@ static void
 add_hook(struct server *s, struct hook_options *options)
 {
     struct hook *h = mem_new(sizeof *h);
-    snprintf(h->group_name, sizeof h->group_name, HOOK_GROUP_PREFIX "%s", options->section->name);
-    h->server       = s;
-    h->options      = options;
-    h->duty         = DUTY_GIVE_UP;
-    h->sender       = hook_sender_new(s, hash64(str_of(h->group_name)), options);
+    h->server      = s;
+    h->options     = options;
+    h->duty        = DUTY_GIVE_UP;
+    choose_group_name(h);
+    h->sender       = hook_sender_new(s, h->group_name, options);
     h->runner       = runner_new(s, KIND, options->section->name, on_runner_changed, h);
     h->connector    = (struct connector){.report = report_hook, .ctx = h};
     h->define_timer = (struct loop_timer){.fire = on_define_timer, .ctx = s->loop};

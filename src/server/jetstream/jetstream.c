@@ -208,7 +208,8 @@ static void
 warn_of_ignored_options(struct server *s, bool is_reload)
 {
     const struct config *c = s->config;
-    if (!is_reload && (c->given.data || c->given.join || c->given.peers || c->given.cluster_key))
+    if (!is_reload && (c->given.data.source || c->given.join.source || c->given.peers.source ||
+                       c->given.cluster_key.source))
         tracef(TRACE_INFO, "jetstream: this engine ignores the options data, join, peers and "
                            "cluster-key; users of an earlier broker.db do not count");
 }

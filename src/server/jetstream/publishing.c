@@ -627,7 +627,12 @@ write_message(struct publish *p, const struct conn *c, const struct publish_args
         subject_put(t, args->topic);
     }
     end[0] = t->n;
-    put_id(t, js, c, args->key);
+    if (args->may_reuse_key && args->key.n > 0) { /* the servers would refuse it only afterwards */
+        const struct key both = key_of(STR(""), args->key, args->topic, args->body);
+        put_id(t, js, c, (struct str){(const uint8_t *)&both, sizeof both});
+    } else {
+        put_id(t, js, c, args->key);
+    }
     end[1] = t->n;
     put_number(t, p->outcome.lamport, STR(" "));
     put_number(t, p->time_us, STR(" "));

@@ -29,16 +29,16 @@ check_url(struct str url)
 
 static const struct section_option options[] = {
     {"issuer", SECTION_TEXT, FIELD(issuer), .is_required = true},
-    {"audience", SECTION_TEXT, FIELD(audience), .is_required = true},
+    {"audience", SECTION_TEXT, FIELD(audience), .is_required = true, .refuses_list = true},
     {"key", SECTION_FILE, FIELD(key_file)},
     {"secret-file", SECTION_FILE, FIELD(secret_file)},
-    {"keys-url", SECTION_TEXT, FIELD(keys_url), .check = check_url},
+    {"keys-url", SECTION_TEXT, FIELD(keys_url), .check = check_url, .refuses_list = true},
     {"ca-file", SECTION_FILE, FIELD(ca_file)},
     {"refresh", SECTION_TIME, FIELD(refresh_ms), .fallback = "15m", .least = "1s", .most = "1d"},
-    {"user-claim", SECTION_TEXT, FIELD(user_claim), .fallback = "sub"},
-    {"rights-claim", SECTION_TEXT, FIELD(rights_claim)},
-    {"role", SECTION_REPEATED, FIELD(roles), .check = user_name_problem},
-    {"role-claim", SECTION_TEXT, FIELD(role_claim)},
+    {"user-claim", SECTION_TEXT, FIELD(user_claim), .fallback = "sub", .refuses_list = true},
+    {"rights-claim", SECTION_TEXT, FIELD(rights_claim), .refuses_list = true},
+    {"role", SECTION_REPEATED, FIELD(roles), .check = user_name_problem, .refuses_list = true},
+    {"role-claim", SECTION_TEXT, FIELD(role_claim), .refuses_list = true},
     {0},
 };
 

@@ -25,6 +25,7 @@ struct issuer {
     struct config_section *section;
     struct issuer_options  options;
     struct jwt_keys        keys;
+    struct mono            next_claim_warning_at;
     struct key_fetch      *fetch; /* NULL unless the keys come from a URL */
 };
 

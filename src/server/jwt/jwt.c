@@ -43,8 +43,8 @@ jwt_decode(struct str text, struct jwt *out)
                "client sends all of it, without a line ending";
     if (!jwt_algorithm_parse(json_given(&header, STR("alg")), &out->algorithm) ||
         out->signature.n == 0)
-        return "the token is unsigned, or has an unsupported algorithm; have it signed with HS256, "
-               "RS256, ES256 or EdDSA";
+        return "the token is unsigned, or has an unsupported algorithm; have it signed "
+               "with " JWT_ALGORITHM_NAMES;
     if (json_member(&header, STR("crit")))
         return "the token demands extensions (crit); have it issued without them";
     out->key_id      = jwt_key_id(&header);
@@ -93,12 +93,12 @@ jwt_verify(const struct jwt *token, const struct jwt_keys *keys, const struct jw
     uint32_t tries = 0;
     for (uint32_t i = 0; i < keys->count && tries < JWT_TRIES_MAX; i++) {
         const struct jwt_key *k = &keys->at[i];
-        if (k->algorithm != token->algorithm ||
+        if (!(k->algorithms >> token->algorithm & 1) ||
             (k->id != 0 && token->key_id != 0 && k->id != token->key_id))
             continue;
         tries++;
         *key = k;
-        if (jwt_key_verifies(k, token->signed_part, token->signature))
+        if (jwt_key_verifies(k, token->algorithm, token->signed_part, token->signature))
             return ERR_OK;
     }
     return tries > 0 ? ERR_REFUSED : ERR_NOTFOUND;

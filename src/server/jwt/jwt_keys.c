@@ -9,6 +9,7 @@
 #include <openssl/core_names.h>
 #include <openssl/err.h>
 #include <openssl/param_build.h>
+#include <openssl/rsa.h>
 #include <openssl/x509.h>
 
 enum {
@@ -18,6 +19,7 @@ enum {
     RSA_BITS_MAX     = 8192,
     NUMBER_BYTES_MAX = RSA_BITS_MAX / 8 + 1, /* some issuers write a leading zero */
     P256_BYTES       = 32,
+    P384_BYTES       = 48,
 };
 
 #define IS_PRIVATE                                                                                 \
@@ -25,8 +27,8 @@ enum {
     "pkey -pubout)"
 #define IS_DAMAGED "a key in it is incomplete or damaged; copy it again"
 #define IS_UNSUPPORTED                                                                             \
-    "the key is of another kind; use RSA with 2048 to 8192 bits (RS256), P-256 (ES256), or "       \
-    "Ed25519 (EdDSA)"
+    "the key is of another kind; use RSA with 2048 to 8192 bits, P-256, P-384 or Ed25519, "        \
+    "for " JWT_ALGORITHM_NAMES
 #define TOO_MANY "it has more than 64 keys; remove the old ones"
 
 /* ---- the set ---- */
@@ -51,8 +53,9 @@ jwt_algorithm_parse(const struct json_value *name, enum jwt_algorithm *out)
         const char        *name;
         enum jwt_algorithm algorithm;
     } known[] = {
-        {"HS256", JWT_HS256}, {"RS256", JWT_RS256},   {"ES256", JWT_ES256},
-        {"EdDSA", JWT_EDDSA}, {"Ed25519", JWT_EDDSA},
+        {"HS256", JWT_HS256}, {"RS256", JWT_RS256}, {"RS384", JWT_RS384},
+        {"RS512", JWT_RS512}, {"PS256", JWT_PS256}, {"ES256", JWT_ES256},
+        {"ES384", JWT_ES384}, {"EdDSA", JWT_EDDSA}, {"Ed25519", JWT_EDDSA},
     };
     for (size_t i = 0; name && i < sizeof known / sizeof *known; i++)
         if (json_text_is(name, str_of(known[i].name))) {
@@ -78,8 +81,8 @@ add_key(struct jwt_keys *keys, struct jwt_key key)
 static const char *
 add_public_key(struct jwt_keys *keys, EVP_PKEY *pkey)
 {
-    struct jwt_key key = {.pkey = pkey};
-    char           curve[32];
+    struct jwt_key key       = {.pkey = pkey};
+    char           curve[32] = "";
     uint8_t       *der       = NULL;
     int            der_bytes = pkey ? i2d_PUBKEY(pkey, &der) : 0;
     if (der_bytes <= 0) {
@@ -90,12 +93,14 @@ add_public_key(struct jwt_keys *keys, EVP_PKEY *pkey)
     OPENSSL_free(der);
     int bits = EVP_PKEY_get_bits(pkey);
     if (EVP_PKEY_is_a(pkey, "RSA") && bits >= RSA_BITS_MIN && bits <= RSA_BITS_MAX) {
-        key.algorithm = JWT_RS256;
+        key.algorithms = 1U << JWT_RS256 | 1U << JWT_RS384 | 1U << JWT_RS512 | 1U << JWT_PS256;
     } else if (EVP_PKEY_is_a(pkey, "ED25519")) {
-        key.algorithm = JWT_EDDSA;
+        key.algorithms = 1U << JWT_EDDSA;
     } else if (EVP_PKEY_get_group_name(pkey, curve, sizeof curve, NULL) == 1 &&
                strcmp(curve, SN_X9_62_prime256v1) == 0) {
-        key.algorithm = JWT_ES256;
+        key.algorithms = 1U << JWT_ES256;
+    } else if (strcmp(curve, SN_secp384r1) == 0) {
+        key.algorithms = 1U << JWT_ES384;
     } else {
         EVP_PKEY_free(pkey);
         return IS_UNSUPPORTED;
@@ -109,7 +114,8 @@ add_secret(struct jwt_keys *keys, struct str secret)
     if (secret.n < SECRET_BYTES_MIN || secret.n > SECRET_BYTES_MAX)
         return "a secret needs 32 to 1024 bytes; make one with 'openssl rand -hex 32'";
     EVP_PKEY *pkey = EVP_PKEY_new_raw_private_key(EVP_PKEY_HMAC, NULL, secret.p, secret.n);
-    return pkey ? add_key(keys, (struct jwt_key){pkey, JWT_HS256, 0, hash64(secret)}) : IS_DAMAGED;
+    return pkey ? add_key(keys, (struct jwt_key){pkey, 1U << JWT_HS256, 0, hash64(secret)})
+                : IS_DAMAGED;
 }
 
 void
@@ -186,16 +192,16 @@ read_rsa_key(const struct json_members *m)
 }
 
 static EVP_PKEY *
-read_p256_key(const struct json_members *m)
+read_curve_key(const struct json_members *m, const char *curve, size_t bytes)
 {
-    uint8_t point[1 + 2 * P256_BYTES] = {POINT_CONVERSION_UNCOMPRESSED};
-    if (decode_member(m, "x", point + 1, P256_BYTES).n != P256_BYTES ||
-        decode_member(m, "y", point + 1 + P256_BYTES, P256_BYTES).n != P256_BYTES)
+    uint8_t point[1 + 2 * P384_BYTES] = {POINT_CONVERSION_UNCOMPRESSED};
+    if (decode_member(m, "x", point + 1, bytes).n != bytes ||
+        decode_member(m, "y", point + 1 + bytes, bytes).n != bytes)
         return NULL;
     OSSL_PARAM_BLD *builder = OSSL_PARAM_BLD_new();
     CHECK(builder);
-    OSSL_PARAM_BLD_push_utf8_string(builder, OSSL_PKEY_PARAM_GROUP_NAME, SN_X9_62_prime256v1, 0);
-    OSSL_PARAM_BLD_push_octet_string(builder, OSSL_PKEY_PARAM_PUB_KEY, point, sizeof point);
+    OSSL_PARAM_BLD_push_utf8_string(builder, OSSL_PKEY_PARAM_GROUP_NAME, curve, 0);
+    OSSL_PARAM_BLD_push_octet_string(builder, OSSL_PKEY_PARAM_PUB_KEY, point, 1 + 2 * bytes);
     return build_key("EC", builder);
 }
 
@@ -211,7 +217,9 @@ add_jwk(struct jwt_keys *keys, enum jwt_keys_format format, const struct json_me
     if (member_is(m, "kty", "RSA")) {
         why = add_public_key(keys, read_rsa_key(m));
     } else if (member_is(m, "kty", "EC") && member_is(m, "crv", "P-256")) {
-        why = add_public_key(keys, read_p256_key(m));
+        why = add_public_key(keys, read_curve_key(m, SN_X9_62_prime256v1, P256_BYTES));
+    } else if (member_is(m, "kty", "EC") && member_is(m, "crv", "P-384")) {
+        why = add_public_key(keys, read_curve_key(m, SN_secp384r1, P384_BYTES));
     } else if (member_is(m, "kty", "OKP") && member_is(m, "crv", "Ed25519")) {
         struct str x = decode_member(m, "x", room, sizeof room);
         why = add_public_key(keys, EVP_PKEY_new_raw_public_key(EVP_PKEY_ED25519, NULL, x.p, x.n));
@@ -227,7 +235,9 @@ add_jwk(struct jwt_keys *keys, enum jwt_keys_format format, const struct json_me
     const struct json_value *name = json_given(m, STR("alg"));
     enum jwt_algorithm       meant;
     key->id = jwt_key_id(m);
-    if (!name || (jwt_algorithm_parse(name, &meant) && meant == key->algorithm))
+    if (name)
+        key->algorithms &= jwt_algorithm_parse(name, &meant) ? 1U << meant : 0;
+    if (key->algorithms != 0)
         return NULL;
     EVP_PKEY_free(keys->at[--keys->count].pkey);
     return IS_UNSUPPORTED;
@@ -309,8 +319,9 @@ parse_pem(struct jwt_keys *keys, struct str text)
 static const char *
 parse_secret(struct jwt_keys *keys, struct str text)
 {
-    static const char *const public_forms[] = {"-----BEGIN", "\"kty\"", "NBgkqhkiG9w0BAQEFAA",
-                                               "MFkwEwYHKoZIzj0CAQ", "MCowBQYDK2VwAyEA"};
+    static const char *const public_forms[] = {"-----BEGIN",          "\"kty\"",
+                                               "NBgkqhkiG9w0BAQEFAA", "MFkwEwYHKoZIzj0CAQ",
+                                               "MHYwEAYHKoZIzj0CAQ",  "MCowBQYDK2VwAyEA"};
     for (size_t i = 0; i < sizeof public_forms / sizeof *public_forms; i++)
         if (str_holds(text, str_of(public_forms[i])))
             return "it holds a public key or a JWK, and no plain secret; name it with the option "
@@ -355,33 +366,47 @@ verify_mac(EVP_MD_CTX *context, EVP_PKEY *pkey, struct str message, struct str s
 /* A token has the two numbers of an ECDSA signature side by side, and OpenSSL wants them in DER.
  * The caller frees *der. */
 static struct str
-encode_ecdsa(struct str signature, uint8_t **der)
+encode_ecdsa(struct str signature, int number_bytes, uint8_t **der)
 {
-    if (signature.n != 2 * (size_t)P256_BYTES)
+    if (signature.n != 2 * (size_t)number_bytes)
         return STR("");
     ECDSA_SIG *pair = ECDSA_SIG_new();
-    BIGNUM    *r    = BN_bin2bn(signature.p, P256_BYTES, NULL);
-    BIGNUM    *s    = BN_bin2bn(signature.p + P256_BYTES, P256_BYTES, NULL);
+    BIGNUM    *r    = BN_bin2bn(signature.p, number_bytes, NULL);
+    BIGNUM    *s    = BN_bin2bn(signature.p + number_bytes, number_bytes, NULL);
     CHECK(pair && ECDSA_SIG_set0(pair, r, s) == 1);
     int bytes = i2d_ECDSA_SIG(pair, der);
     ECDSA_SIG_free(pair);
     return bytes > 0 ? (struct str){*der, (size_t)bytes} : STR("");
 }
 
-bool
-jwt_key_verifies(const struct jwt_key *key, struct str message, struct str signature)
+static bool
+begin_verifying(EVP_MD_CTX *context, EVP_PKEY *pkey, enum jwt_algorithm algorithm)
 {
-    const EVP_MD *digest  = key->algorithm == JWT_EDDSA ? NULL : EVP_sha256();
-    EVP_MD_CTX   *context = EVP_MD_CTX_new();
-    uint8_t      *der     = NULL;
-    bool          is_right;
-    CHECK(context);
-    if (key->algorithm == JWT_ES256)
-        signature = encode_ecdsa(signature, &der);
-    if (key->algorithm == JWT_HS256)
+    EVP_PKEY_CTX *options = NULL;
+    const EVP_MD *digest  = algorithm == JWT_EDDSA                             ? NULL
+                            : algorithm == JWT_RS512                           ? EVP_sha512()
+                            : algorithm == JWT_RS384 || algorithm == JWT_ES384 ? EVP_sha384()
+                                                                               : EVP_sha256();
+    return EVP_DigestVerifyInit(context, &options, digest, NULL, pkey) == 1 &&
+           (algorithm != JWT_PS256 ||
+            (EVP_PKEY_CTX_set_rsa_padding(options, RSA_PKCS1_PSS_PADDING) == 1 &&
+             EVP_PKEY_CTX_set_rsa_pss_saltlen(options, RSA_PSS_SALTLEN_DIGEST) == 1));
+}
+
+bool
+jwt_key_verifies(const struct jwt_key *key, enum jwt_algorithm algorithm, struct str message,
+                 struct str signature)
+{
+    EVP_MD_CTX *context = EVP_MD_CTX_new();
+    uint8_t    *der     = NULL;
+    bool        is_right;
+    CHECK(context && key->algorithms >> algorithm & 1);
+    if (algorithm == JWT_ES256 || algorithm == JWT_ES384)
+        signature = encode_ecdsa(signature, algorithm == JWT_ES256 ? P256_BYTES : P384_BYTES, &der);
+    if (algorithm == JWT_HS256)
         is_right = verify_mac(context, key->pkey, message, signature);
     else
-        is_right = EVP_DigestVerifyInit(context, NULL, digest, NULL, key->pkey) == 1 &&
+        is_right = begin_verifying(context, key->pkey, algorithm) &&
                    EVP_DigestVerify(context, signature.p, signature.n, message.p, message.n) == 1;
     OPENSSL_free(der);
     EVP_MD_CTX_free(context);

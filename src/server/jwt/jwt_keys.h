@@ -1,10 +1,12 @@
 /* jwt_keys.h - the keys that verify the signatures of tokens, with OpenSSL.
  *
- * The kind of a key decides its one algorithm (RFC 7518, RFC 8037).  A token can therefore not have
- * a public key used as a shared secret.
+ * The kind of a key decides its algorithms (RFC 7518, RFC 8037), and a JWK may name one of them.  A
+ * token can therefore not have a public key used as a shared secret.
  *
- *     HS256   a secret of 32 to 1024 bytes      ES256   the curve P-256
- *     RS256   RSA with 2048 to 8192 bits        EdDSA   Ed25519 */
+ *     HS256                        a secret of 32 to 1024 bytes
+ *     RS256, RS384, RS512, PS256   RSA with 2048 to 8192 bits
+ *     ES256, ES384                 the curves P-256 and P-384
+ *     EdDSA                        Ed25519 */
 #ifndef SERVER_JWT_JWT_KEYS_H
 #define SERVER_JWT_JWT_KEYS_H
 
@@ -12,11 +14,21 @@
 
 enum { JWT_KEYS_MAX = 64, JWT_KEYS_BYTES_MAX = 256 << 10 };
 
-enum jwt_algorithm { JWT_HS256, JWT_RS256, JWT_ES256, JWT_EDDSA };
+enum jwt_algorithm {
+    JWT_HS256,
+    JWT_RS256,
+    JWT_RS384,
+    JWT_RS512,
+    JWT_PS256,
+    JWT_ES256,
+    JWT_ES384,
+    JWT_EDDSA
+};
+#define JWT_ALGORITHM_NAMES "HS256, RS256, RS384, RS512, PS256, ES256, ES384 or EdDSA"
 
 struct jwt_key {
     struct evp_pkey_st *pkey;
-    enum jwt_algorithm  algorithm;
+    uint32_t            algorithms;  /* a bit for each enum jwt_algorithm */
     uint64_t            id;          /* from jwt_key_id() */
     uint64_t            fingerprint; /* a hash that recognises the key after a reload */
 };
@@ -47,6 +59,8 @@ uint64_t jwt_key_id(const struct json_members *object);
 /* Reads the value of a member "alg".  Returns false for NULL, and for any other algorithm. */
 bool jwt_algorithm_parse(const struct json_value *name, enum jwt_algorithm *out);
 
-bool jwt_key_verifies(const struct jwt_key *key, struct str message, struct str signature);
+/* `algorithm` must be one of the key's. */
+bool jwt_key_verifies(const struct jwt_key *key, enum jwt_algorithm algorithm, struct str message,
+                      struct str signature);
 
 #endif

@@ -14,6 +14,7 @@
 #include "io/http_client.h"
 #include "io/marker.h"
 #include "io/secret.h"
+#include "io/tls_authorities.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -27,13 +28,14 @@ enum {
 };
 
 struct key_fetch {
-    struct issuer      *issuer;
-    struct http_client *client;
-    struct loop_timer   timer;
-    struct mono         began_at, next_demand_at, next_warning_at;
-    bool                is_running;
-    char                file[sizeof "jwt-.keys" + SECTION_NAME_BYTES_MAX];
-    char                saved_digest[SECRET_HASH_BYTES]; /* of the copy on disk, or empty */
+    struct issuer        *issuer;
+    struct http_client   *client;
+    struct x509_store_st *authorities; /* NULL until the next fetch loads them */
+    struct loop_timer     timer;
+    struct mono           began_at, next_demand_at, next_warning_at;
+    bool                  is_running;
+    char                  file[sizeof "jwt-.keys" + SECTION_NAME_BYTES_MAX];
+    char                  saved_digest[SECRET_HASH_BYTES]; /* of the copy on disk, or empty */
 };
 
 /* ---- the copy on disk ---- */
@@ -125,7 +127,7 @@ on_answer(void *ctx, const struct http_client_answer *answer)
         if (all->data_dir[0] != '\0')
             save_copy(f, all->data_dir, answer->body);
         all->on_keys_changed(all->ctx);
-        why = keys.count == 0 ? "the set has no public key for RS256, ES256 or EdDSA" : NULL;
+        why = keys.count == 0 ? "the set has no public key for a supported algorithm" : NULL;
     }
     if (why)
         warn_of_failure(f, now, why);
@@ -137,15 +139,33 @@ on_answer(void *ctx, const struct http_client_answer *answer)
                    mono_after(now, why && wait_ms > RETRY_MS ? RETRY_MS : wait_ms));
 }
 
+/* An unreadable ca-file is a failed fetch, so the broker still starts with its saved keys. */
+static bool
+load_authorities(struct key_fetch *f)
+{
+    struct buf why;
+    if (f->authorities || !str_starts(str_of(f->issuer->options.keys_url), STR("https:")))
+        return true;
+    buf_init(&why, 0);
+    buf_sayf(&why, "ca-file: ");
+    f->authorities = tls_authorities_load(f->issuer->options.ca_file, &why);
+    buf_sayf(&why, "%c", '\0');
+    if (!f->authorities)
+        on_answer(f, &(struct http_client_answer){.error = (const char *)buf_str(&why).p});
+    buf_fini(&why);
+    return f->authorities;
+}
+
 static void
 begin_fetch(void *ctx)
 {
     struct key_fetch *f = ctx;
-    if (f->is_running)
+    if (f->is_running || !load_authorities(f))
         return;
     const struct http_client_request request = {
         .url              = f->issuer->options.keys_url,
         .ca_file          = f->issuer->options.ca_file,
+        .authorities      = f->authorities,
         .timeout_ms       = TIMEOUT_MS,
         .answer_bytes_max = JWT_KEYS_BYTES_MAX,
         .on_answer        = on_answer,
@@ -161,6 +181,8 @@ key_fetch_refresh(struct key_fetch *f)
 {
     struct loop *loop  = f->issuer->all->loop;
     f->next_warning_at = loop_now(loop);
+    tls_authorities_drop(f->authorities);
+    f->authorities = NULL;
     loop_timer_set(loop, &f->timer, loop_now(loop));
 }
 
@@ -195,5 +217,6 @@ key_fetch_free(struct key_fetch *f)
         return;
     loop_timer_stop(f->issuer->all->loop, &f->timer);
     http_client_free(f->client);
+    tls_authorities_drop(f->authorities);
     mem_free(f);
 }

@@ -86,7 +86,7 @@ load_file(struct server *s, struct buf *problem)
     s->peers->has_peers_file = false;
     buf_init(&text, PEERS_FILE_BYTES_MAX);
     enum err e = file_read(path, &text, &why);
-    if (e == ERR_NOTFOUND && (!s->config->given.peers || strcmp(path, "/dev/null") == 0)) {
+    if (e == ERR_NOTFOUND && (!s->config->given.peers.source || strcmp(path, "/dev/null") == 0)) {
         e = ERR_OK; /* nobody asked for peers; an empty root folder lacks even /dev/null */
     } else if (e == ERR_NOTFOUND && s->config->join[0] != '\0') {
         tracef(TRACE_WARN, "peers file '%s': %s; the broker uses only the addresses of --join",

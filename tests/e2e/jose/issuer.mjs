@@ -7,7 +7,8 @@ const secret = "a shared secret of more than 32 bytes";
 const signers = {HS256: {alg: "HS256", key: bytesOf(secret)}};
 const published = {HS256: {text: secret, jwk: {...await exportJWK(bytesOf(secret)), kid: "HS256"}}};
 
-for (const [kid, alg] of Object.entries({RS256: "RS256", ES256: "ES256", EdDSA: "EdDSA", next: "ES256"})) {
+for (const kid of ["RS256", "RS384", "RS512", "PS256", "ES256", "ES384", "EdDSA", "next"]) {
+  const alg = kid === "next" ? "ES256" : kid;
   const {publicKey, privateKey} = await generateKeyPair(alg);
   signers[kid] = {alg, key: privateKey};
   published[kid] = {text: await exportSPKI(publicKey), jwk: {...await exportJWK(publicKey), kid}};

@@ -472,6 +472,16 @@ const struct api_operation api_operations[] = {
         .answers = JSON_ANSWER("the sums", "SizeList"),
     },
     {
+        .route   = "GET /config",
+        .id      = "listOptions",
+        .answers = JSON_ANSWER("the options, without secrets", "OptionList"),
+    },
+    {
+        .route   = "POST /reload",
+        .id      = "reload",
+        .answers = JSON_ANSWER("the broker has accepted all files", "Reloaded"),
+    },
+    {
         .route   = "GET /users",
         .id      = "listUsers",
         .answers = JSON_ANSWER("the users", "UserList"),

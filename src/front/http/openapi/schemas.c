@@ -172,6 +172,7 @@ static const struct api_field deleted[] = {
     {"messages?", "integer", "in a dry run: the messages that would be deleted"},
     {"bytes?", "integer", "in a dry run: their size"},
     {"delayed?", "integer", "in a dry run: the delayed messages that would be deleted"},
+    {"retained?", "integer", "the retained messages among them; subscribers are not told"},
     {"brokers", "Erasure[]", ""},
     {0},
 };
@@ -370,7 +371,40 @@ static const struct api_field cluster[] = {
     {"mqtt", "MqttCounts", ""},
     {"connectors?", "Connector[]", "the bridges and hooks of this broker, if it has any"},
     {"warning?", "string", "present if the broker is open and listens beyond loopback"},
+    {"refused_reload?", "RefusedReload", "present if the last reload was refused"},
+    {"kept_settings?", "integer", "removed settings that reload-guard keeps in force"},
     {"engine?", "Engine", "present with JetStream"},
+    {0},
+};
+
+static const struct api_field refused_reload[] = {
+    {"time", "time", ""},
+    {"problem", "string", ""},
+    {0},
+};
+
+static const struct api_field option[] = {
+    {"section?", "string", "the header of its section"},
+    {"name", "string", ""},
+    {"value", "string", "with (hidden) in the place of what may be a secret"},
+    {"source", "'default'|'file'|'environment'|'flag'|'reload-guard'", ""},
+    {"line?", "integer", "of the configuration file"},
+    {0},
+};
+
+static const struct api_field option_list[] = {
+    {"options", "Option[]", ""},
+    {0},
+};
+
+static const struct api_field log_line[] = {
+    {"level", "'warning'|'info'", ""},
+    {"text", "string", ""},
+    {0},
+};
+
+static const struct api_field reloaded[] = {
+    {"log", "LogLine[]", "what the reload has logged, such as each option that has changed"},
     {0},
 };
 
@@ -545,6 +579,11 @@ const struct api_schema api_schemas[] = {
     {"EngineStream", engine_stream},
     {"Engine", engine},
     {"Cluster", cluster},
+    {"RefusedReload", refused_reload},
+    {"Option", option},
+    {"OptionList", option_list},
+    {"LogLine", log_line},
+    {"Reloaded", reloaded},
     {"Forgotten", forgotten},
     {"RateInterval", rate_interval},
     {"Rates", rates},

@@ -1,0 +1,106 @@
+#include "server/config/config_advice.h"
+
+#include "base/text.h"
+#include "core/topics/filter_cover.h"
+#include "server/config/config_value.h"
+
+/* Returns the index of the last rule that matches any topic of the filter, or t->count. */
+static uint32_t
+find_last_overlap(const struct config_topics *t, struct str filter)
+{
+    for (uint32_t i = t->count; i-- > 0;)
+        if (filter_overlaps(t->rule[i].filter, filter))
+            return i;
+    return t->count;
+}
+
+static void
+advise_on_retention(const struct config *c, const struct topic_rule *rule)
+{
+    struct buf own, limit;
+    buf_init(&own, 0);
+    buf_init(&limit, 0);
+    config_time_text(rule->retention_ms, &own);
+    config_time_text(c->retention, &limit);
+    tracef(TRACE_WARN,
+           "[topic \"%.*s\"] cannot work: its retention is %.*s, but the log removes all messages "
+           "after %.*s. Raise the broker's retention, and give the other topics a shorter one",
+           STR_ARG(rule->filter), STR_ARG(buf_str(&own)), STR_ARG(buf_str(&limit)));
+    buf_fini(&own);
+    buf_fini(&limit);
+}
+
+static void
+advise_on_rule(const struct config *c, uint32_t index)
+{
+    const struct topic_rule *rule = &c->topics.rule[index];
+    if (text_looks_like_list(rule->filter))
+        tracef(TRACE_WARN,
+               "[topic \"%.*s\"] is one filter with a comma in it. If you mean a list, write a "
+               "section for each filter",
+               STR_ARG(rule->filter));
+    for (uint32_t later = index + 1; later < c->topics.count; later++) {
+        if (!filter_covers(c->topics.rule[later].filter, rule->filter))
+            continue;
+        tracef(TRACE_WARN,
+               "[topic \"%.*s\"] cannot work: only the last section that matches a topic counts, "
+               "and [topic \"%.*s\"] matches all of its topics. Move it below that section",
+               STR_ARG(rule->filter), STR_ARG(c->topics.rule[later].filter));
+        return;
+    }
+    if (!rule->store && (rule->keep > 0 || rule->retention_ms > 0))
+        tracef(TRACE_WARN,
+               "[topic \"%.*s\"] cannot work: with store = no, there are no new messages for keep "
+               "or retention. Remove one of these lines",
+               STR_ARG(rule->filter));
+    else if (c->retention > 0 && rule->retention_ms > c->retention)
+        advise_on_retention(c, rule);
+}
+
+static void
+advise_on_hook(const struct config *c, const struct config_section *hook)
+{
+    struct str filter = str_of(config_section_setting(hook, "topic")->value);
+    uint32_t   last   = find_last_overlap(&c->topics, filter);
+    if (last < c->topics.count && !c->topics.rule[last].store &&
+        filter_covers(c->topics.rule[last].filter, filter))
+        tracef(TRACE_WARN,
+               "[hook \"%s\"] cannot work: a hook posts only stored messages, and [topic \"%.*s\"] "
+               "has store = no. Store these topics, or remove the hook",
+               hook->name, STR_ARG(c->topics.rule[last].filter));
+}
+
+/* config_section_read() has refused the values that are clearly lists. */
+static void
+advise_on_commas(const struct config_section *section)
+{
+    static const char *const single[] = {"topic", "out", "in", "audience", "role"};
+    for (const struct config_setting *s = section->setting;
+         s < section->setting + section->setting_count; s++)
+        for (size_t i = 0; i < sizeof single / sizeof *single; i++)
+            if (strcmp(s->name, single[i]) == 0 && !s->is_quoted && strchr(s->value, ','))
+                tracef(TRACE_WARN,
+                       "[%s \"%s\"]: %s = %s is one value with a comma in it, and no list. If you "
+                       "mean that, put quotes around it",
+                       section->kind, section->name, s->name, s->value);
+}
+
+void
+config_advise(const struct config *c)
+{
+    const struct config_section *hook;
+    for (uint32_t i = 0; i < c->topics.count; i++)
+        advise_on_rule(c, i);
+    for (uint32_t at = 0; (hook = config_sections_next(&c->sections, "hook", &at));)
+        advise_on_hook(c, hook);
+    for (uint32_t i = 0; i < c->sections.count; i++)
+        advise_on_commas(c->sections.at[i]);
+    if (c->topic_retention > 0 && c->retention == 0 && c->retention_bytes == 0)
+        tracef(TRACE_WARN, "topic-retention cannot work: a topic ends only when the log has none "
+                           "of its messages. Set retention or retention-bytes, too");
+    if (c->tls_crl_required && c->tls_client_ca[0] == '\0')
+        tracef(TRACE_WARN, "tls-crl-required cannot work: without tls-client-ca, the broker "
+                           "verifies no certificates of clients. Name their authority with it");
+    if (c->nats[0] != '\0' && strcmp(c->engine, "embedded") == 0)
+        tracef(TRACE_WARN, "the option nats is ignored: add engine = jetstream to use it");
+}
