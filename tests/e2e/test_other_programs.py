@@ -2,13 +2,17 @@
 
 import contextlib
 import glob
+import os
 import random
 import sqlite3
+import subprocess
 import threading
 
 import pytest
 
-from cluster import hearsay, wait_for
+from cluster import ROOT, hearsay, wait_for
+
+LITESTREAM = os.path.join(ROOT, "build", "litestream", "bin", "litestream")
 
 
 def connect(broker, **options):
@@ -123,3 +127,33 @@ def test_an_object_of_a_newer_sqlite_costs_no_message(broker, kind):
     else:
         assert "malformed database schema (mine)" in hearsay(*broker.command()[1:], cwd=broker.folder).stderr
     assert not glob.glob(broker.db + ".*corrupt*")
+
+
+@pytest.mark.loopback_only
+@pytest.mark.skipif(not os.path.exists(LITESTREAM), reason="litestream is not here: tools/setup --long, with micromamba")
+def test_litestream_restores_every_message_after_kills_of_both(broker, tmp_path):
+    replica, copy, sent = f"file://{tmp_path}/replica", tmp_path / "copy.db", []
+
+    def is_restored():
+        copy.unlink(missing_ok=True)
+        if subprocess.run([LITESTREAM, "restore", "-o", copy, replica], capture_output=True, timeout=60).returncode != 0:
+            return False
+        with contextlib.closing(sqlite3.connect(copy)) as db:
+            return [body for body, in db.execute("SELECT body FROM log WHERE topic = 't'")] == sent
+
+    for is_last in (False, False, True):
+        with subprocess.Popen([LITESTREAM, "replicate", broker.db, replica], stdout=subprocess.DEVNULL) as litestream:
+            try:
+                wait_for(is_restored, 30, "the replica to catch up")
+                for _ in range(300):
+                    sent.append(f"{len(sent):30000}")
+                    broker.publish("t", sent[-1])
+                if is_last:
+                    wait_for(is_restored, 30, "the replica to be complete")
+                broker.kill()
+                broker.start()
+            finally:
+                litestream.kill()
+    assert bodies(broker) == sent
+    for file in (broker.db, copy):
+        assert hearsay("verify", str(file)).returncode == 0
