@@ -43,6 +43,11 @@ groups:
     expr: increase(hearsay_late_total[5m]) > 0 or increase(hearsay_waived_total[5m]) > 0
     labels: {severity: warning}
     annotations: {summary: "{{ $labels.instance }} delivered a message without an earlier one that it depends on"}
+  - alert: HearsayReloadRefused
+    expr: hearsay_reload_refused == 1
+    for: 5m
+    labels: {severity: warning}
+    annotations: {summary: "{{ $labels.instance }} has refused its configuration: hearsay status says why"}
   - alert: HearsayCopyOfABroker
     expr: hearsay_streams_frozen > 0
     labels: {severity: critical}
