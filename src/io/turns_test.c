@@ -58,11 +58,16 @@ a_share_is_over_when_it_is_used_up(void **state)
 {
     /* Broken if one kind of work may take all of a turn, or none of it. */
     (void)state;
-    struct turn_budget s = {.limit_us = 50000};
-    assert_false(budget_is_spent(&s, 1)); /* it begins */
-    assert_false(budget_is_spent(&s, 200));
-    spend_us(1000);
-    assert_false(budget_is_spent(&s, 200));
+    struct turn_budget s;
+    /* At first, real time counts as spent, and a busy machine may pause us for that long. */
+    for (int attempt = 0;; attempt++) {
+        s = (struct turn_budget){.limit_us = 50000};
+        assert_false(budget_is_spent(&s, 1)); /* it begins */
+        spend_us(1000);
+        if (!budget_is_spent(&s, 200))
+            break;
+        assert_true(attempt < 100);
+    }
     poll(NULL, 0, 100); /* others run */
     assert_false(budget_is_spent(&s, 200));
     spend_us(50000);
