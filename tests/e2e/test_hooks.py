@@ -46,7 +46,7 @@ def start(cluster, *sections, brokers=1):
 
 def reload(broker, *sections, says="the options were reloaded"):
     before = broker.stderr().count(says)
-    write(broker, "hearsay.conf", "".join(sections))
+    write(broker, "hearsay.conf", "".join(sections) or "# A reload refuses an empty file.\n")
     broker.signal(signal.SIGHUP)
     wait_for(lambda: broker.stderr().count(says) > before, what=says)
 
@@ -191,7 +191,7 @@ def test_only_an_administrator_removes_the_group_of_a_former_hook(cluster):
         client.send({"type": "take", "group": "hook.h"})
         assert client.read()["code"] == "hook_group"
     assert broker.http("DELETE", "/groups/hook.h").status == 409
-    reload(broker, "# no hooks\n")
+    reload(broker)
     assert not reports(broker)
     add_user(broker, "boss", role="admin")
     add_user(broker, "reader", subscribe=["#"])

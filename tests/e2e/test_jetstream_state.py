@@ -427,7 +427,7 @@ def test_a_user_of_the_file_hides_a_stored_one_only_while_it_is_there(cluster, t
     config.write_text(f'[user "anonymous"]\npublish = #\n[user "boss"]\nhash = {digest("another")}\n')
     b = broker_of(cluster, *servers.options(), "--config", "hearsay.conf")
     assert statuses(b) == [201, 401]
-    config.write_text("")
+    config.write_text("# no users\n")
     b.process.send_signal(signal.SIGHUP)
     wait_for(lambda: statuses(b) == [401, 201])
 
