@@ -180,8 +180,8 @@ on_tls_context(CURL *easy, void *context, void *authorities)
                                                                      : CURLE_SSL_CERTPROBLEM;
 }
 
-/* libcurl has defaults of its own, and would either parse them for each connection or remember them
- * across a reload.  A resumed TLS session would not be verified at all. */
+/* Gives libcurl our authorities, because it would parse its own for each connection, or keep them
+ * after a reload.  TLS sessions are not resumed, since that would skip the verification. */
 static void
 set_authorities(struct transfer *t, const struct http_client_request *request)
 {

@@ -190,7 +190,7 @@ struct store {
     struct store_disk disk; /* as it was when it was looked at last */
     bool              was_corrupt, is_refusing, is_loaded;
     bool              ignores_triggers; /* of other programs; see damage/store_foreign.c */
-    bool              may_retry;        /* what made the last transaction fail has been removed */
+    bool              may_retry;        /* the store has removed the cause of its last failure */
     bool              wants_reload;     /* memory is to be loaded anew after this commit */
 
     uint64_t       lsn;        /* last in use */

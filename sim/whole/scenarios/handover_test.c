@@ -261,8 +261,8 @@ SCENARIO(a_retained_message_does_not_spoil_the_position_of_a_moved_session)
     expect_text(payloads(board), "3 4 5");
 }
 
-/* After the loss of its disk, a broker gets the records of its sessions back from its peers.
- * Broken if its next start ends those sessions, because its new disk has no rows for them. */
+/* A broker with a new disk fetches its sessions from its peers, but has no notes on them yet.
+ * Broken if the broker therefore ends these sessions at its next start. */
 SCENARIO(a_restart_after_the_loss_of_a_disk_ends_no_session)
 {
     start_cluster(2);

@@ -163,7 +163,7 @@ static const struct {
     {"proxy-protocol", true, false, "clients can connect without a proxy"},
 };
 
-/* An open port goes by its address, whatever its section is called (server/conn/listen.c). */
+/* Finds the section by its address, because a reload may rename the section of an open port. */
 static struct config_section *
 find_listener(const struct config_sections *all, const struct config_section *old)
 {

@@ -1,4 +1,4 @@
-/* store_foreign.c - deals with what other programs have added to the store's tables.
+/* store_foreign.c - removes the indexes, triggers and views of users that make the store fail.
  *
  * A user's index, trigger or column is welcome as long as the store can write.  But a unique index
  * may refuse a row, an index on json_extract() fails for a body that is no JSON, and a function may

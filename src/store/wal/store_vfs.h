@@ -9,8 +9,8 @@
  *     sync     lets another thread wait for a sync of the WAL (store_sync.h)
  *     pace     slows a checkpoint down (store_pace.h)
  *
- * Other programs may write to the file and make checkpoints, as Litestream does.  So whoever writes
- * to a file past SQLite has to hold the lock that SQLite would hold: see vfs_try_lock().
+ * Other programs may write to the file and make checkpoints, as Litestream does.  So code that
+ * bypasses SQLite to write to a file needs the lock that SQLite would take: see vfs_try_lock().
  *
  * The VFS also closes a race in SQLite before 3.51.3 (sqlite.org/wal.html#walresetbug), which loses
  * commits if one connection restarts the WAL just when another begins a checkpoint.  Our commits do
@@ -46,8 +46,8 @@ int vfs_open(const char *path, sqlite3 **db);
  * after the connection's first read, which opens the WAL. */
 void vfs_attach(sqlite3 *db, const struct vfs_helpers *helpers);
 
-/* The locks of "WAL-mode File Format", section 2.3.  Whoever appends to the WAL holds the first,
- * and whoever writes to the database file the second. */
+/* The locks of "WAL-mode File Format", section 2.3.  Appending to the WAL needs the writer's lock.
+ * Writing to the database file needs the checkpoint lock. */
 enum vfs_lock { VFS_WRITER_LOCK, VFS_CHECKPOINT_LOCK };
 
 /* Takes a lock that the connection does not hold.  Returns false if another connection has it. */

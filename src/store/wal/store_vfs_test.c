@@ -54,7 +54,7 @@ the_wal_grows_only_under_the_write_lock(void **state)
     assert_int_equal(count_growth(true), 0);
 }
 
-/* Broken if a checkpoint of another program can mistake new frames for those that it has copied. */
+/* Broken if we restart the WAL while another program's checkpoint runs, which loses commits. */
 static void
 no_commit_restarts_the_wal_during_a_checkpoint(void **state)
 {
