@@ -308,7 +308,7 @@ on_push(struct broker *b, uint32_t i, const struct frame *f)
         relayed = f->push.batch;
         blob_keep(relayed);
     }
-    records_on_push(b, f->push.batch);
+    records_on_push(b, i, f->push.batch);
     if (gossip_on_push(&in, i, &f->push) != ERR_OK)
         link_refuse(b, i, REFUSE_PROTOCOL);
     else if (relayed)

@@ -255,7 +255,7 @@ void cluster_goodbye(struct broker *b);
 bool broker_may_defer(const struct broker *b, struct mono now); /* all in reach know CAN_DEFER */
 /* Call this for each batch of a peer.  The log may wait for seconds until it takes a gap, and a
  * removed user must not stay that long, so a comparison fetches the records meanwhile. */
-void records_on_push(struct broker *b, const struct batch *batch);
+void records_on_push(struct broker *b, uint32_t link, const struct batch *batch);
 void records_link_up(struct broker *b, uint32_t link);
 void records_retained(struct broker *b, const struct retained *r);
 void records_frame(struct broker *b, uint32_t link, const struct frame *f); /* SUMS, RECORDS */

@@ -40,10 +40,10 @@ has_record(const struct batch *b)
 }
 
 void
-records_on_push(struct broker *b, const struct batch *batch)
+records_on_push(struct broker *b, uint32_t link, const struct batch *batch)
 {
     if (gossip_has_offers(&b->gossip) && has_record(batch))
-        compare_repeat(&b->compare, mono_after(b->now, COMPARE_HELD_MS));
+        compare_on_held_record(&b->compare, link, b->now);
 }
 
 static void

@@ -134,6 +134,32 @@ SCENARIO(a_removal_does_not_wait_behind_a_gap)
     expect_http(401, B, "GET /users", "");
 }
 
+/* The same, while a peer hangs and does not answer the comparison that an earlier record has
+ * started. */
+SCENARIO(a_removal_does_not_wait_for_a_peer_that_hangs)
+{
+    open_cluster(4, false);
+    machine_set_option(ALL_BROKERS, "retention", "10s");
+    start_closed_cluster(4);
+    for (int i = 0; i < 15; i++) {
+        expect_http(201, A, "POST /topics/t", "x");
+        world_run_for(1000);
+    }
+    stop_broker(B);
+    disk_erase(B);
+    net_cut(B, C);
+    net_cut(C, B);
+    start_broker(B);
+    world_run_for(1000);
+    machine_pause(D);
+    expect_http(200, A, "POST /users/other", new_user("secret-of-the-other-0123456789abcdef", ""));
+    world_run_for(700);
+    expect_http(200, A, "DELETE /users/guest", "");
+    world_run_for(1000);
+    log_in(GUEST);
+    expect_http(401, B, "GET /users", "");
+}
+
 /* Only one wrong password is checked in 8 s, so the others would wait until they filled the table
  * of connections.  Unlike a CONNECT that waits for the start, they have a time limit. */
 SCENARIO(connects_with_wrong_passwords_do_not_pile_up)

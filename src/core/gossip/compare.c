@@ -9,7 +9,7 @@
 void
 compare_init(struct compare *c)
 {
-    *c = (struct compare){.until = MONO_NEVER};
+    *c = (struct compare){.held_at = MONO_NEVER};
     for (uint32_t i = 0; i < LINKS_MAX; i++)
         c->at[i].due = MONO_NEVER;
 }
@@ -36,7 +36,6 @@ enter_idle(struct compare *c)
     blob_drop(c->first);
     c->first = NULL;
     c->state = COMPARE_IDLE;
-    c->until = MONO_NEVER;
 }
 
 void
@@ -65,6 +64,8 @@ compare_link_down(struct compare *c, uint32_t link)
 {
     drop_question(&c->at[link]);
     c->at[link] = (struct compare_link){.due = MONO_NEVER};
+    if (c->held_link == link)
+        c->held_at = MONO_NEVER;
     if (c->link == link)
         c->is_on_same_link = false;
     if (c->link == link && c->state == COMPARE_ASKED)
@@ -93,17 +94,38 @@ compare_repeat(struct compare *c, struct mono at)
 }
 
 void
+compare_on_held_record(struct compare *c, uint32_t link, struct mono now)
+{
+    if (c->held_at.ms != MONO_NEVER.ms || !c->at[link].is_introduced)
+        return;
+    c->held_link = link;
+    c->held_at   = mono_after(now, COMPARE_HELD_MS);
+}
+
+void
 compare_fetch_deletions(struct compare *c)
 {
     for (uint32_t i = 0; i < LINKS_MAX; i++)
         c->at[i].wants_short = c->at[i].is_introduced;
 }
 
+/* Returns the time at which the broker stops waiting for the answer to its question. */
+static struct mono
+answer_deadline(const struct compare *c)
+{
+    struct mono yields_at = mono_after(c->asked_at, COMPARE_HELD_MS);
+    if (c->link == c->held_link || c->held_at.ms == MONO_NEVER.ms)
+        return mono_after(c->asked_at, COMPARE_ANSWER_MS);
+    return c->held_at.ms > yields_at.ms ? c->held_at : yields_at;
+}
+
 struct mono
 compare_deadline(const struct compare *c)
 {
-    struct mono at = c->until;
-    for (uint32_t i = 0; i < c->link_end && c->state == COMPARE_IDLE; i++)
+    if (c->state != COMPARE_IDLE)
+        return c->state == COMPARE_ASKED ? answer_deadline(c) : MONO_NEVER;
+    struct mono at = c->held_at;
+    for (uint32_t i = 0; i < c->link_end; i++)
         at = c->at[i].wants_short ? (struct mono){0} : mono_min(at, c->at[i].due);
     return at;
 }
@@ -160,9 +182,15 @@ end_comparison(struct compare *c, struct mono now, bool again)
 void
 compare_turn(struct compare *c, const struct intake *in)
 {
-    if (c->state == COMPARE_ASKED && mono_reached(in->now, c->until))
+    if (c->state == COMPARE_ASKED && mono_reached(in->now, answer_deadline(c)))
         end_comparison(c, in->now, true);
-    for (uint32_t i = 0; i < c->link_end && c->state == COMPARE_IDLE; i++) {
+    uint32_t first = 0;
+    if (c->state == COMPARE_IDLE && mono_reached(in->now, c->held_at)) {
+        first            = c->held_link;
+        c->at[first].due = in->now;
+        c->held_at       = MONO_NEVER;
+    }
+    for (uint32_t i = first; i < c->link_end && c->state == COMPARE_IDLE; i++) {
         struct compare_link *l      = &c->at[i];
         bool                 is_due = mono_reached(in->now, l->due);
         if (!is_due && !l->wants_short)
@@ -187,8 +215,8 @@ send_question(struct compare *c, const struct intake *in, const struct page *pag
         end_comparison(c, in->now, true);
         return;
     }
-    c->state = COMPARE_ASKED;
-    c->until = mono_after(in->now, COMPARE_ANSWER_MS);
+    c->state    = COMPARE_ASKED;
+    c->asked_at = in->now;
     out_send(in->out, c->link, &(struct frame){.kind = FRAME_SUMS, .records = *page->records});
 }
 
@@ -196,7 +224,6 @@ static void
 store_answer(struct compare *c, const struct intake *in, struct record_set *set)
 {
     c->state = COMPARE_STORING;
-    c->until = MONO_NEVER;
     commits_add(in->c, in->out,
                 &(struct pending){.commit = {.kind = COMMIT_RECORDS, .records = set}});
 }

@@ -73,7 +73,10 @@ struct compare {
     uint64_t           reader, readers; /* id of the read of our checksums; counter for such ids */
     /* Reads under way: one for our question, at most LINKS_MAX for answers. */
     uint32_t    reads;
-    struct mono until; /* in ASKED: when the wait for the answer times out */
+    struct mono asked_at; /* in ASKED: when the question was sent */
+    /* The peer of compare_on_held_record(), and when it is asked; MONO_NEVER if there is none. */
+    uint32_t    held_link;
+    struct mono held_at;
     /* A record set that holds only the vector `seen` of the peer's first answer.  Once the last
      * answer is stored, our rows reflect every message that this vector covers, so the vector is
      * stored then. */
@@ -105,6 +108,10 @@ void compare_link_down(struct compare *c, uint32_t link);
 void compare_schedule_soon(struct compare *c, struct mono now);
 /* Schedules a comparison with every peer for `at`, unless one is under way or due by then. */
 void compare_repeat(struct compare *c, struct mono at);
+/* Reports that the peer has pushed a record which may be held up behind a gap.  That peer has the
+ * record, so it is asked after COMPARE_HELD_MS, ahead of all others.  A question that another peer
+ * has left unanswered for that long is then given up, because that peer may hang. */
+void compare_on_held_record(struct compare *c, uint32_t link, struct mono now);
 /* Schedules a short comparison with every peer, for now. */
 void compare_fetch_deletions(struct compare *c);
 
