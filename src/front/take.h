@@ -152,6 +152,9 @@ bool server_leads(const struct server *s);
  * that belongs to no member counts as silent since this process started.  With an empty origin, the
  * function returns true if any member is lost in this sense. */
 bool server_is_lost(const struct server *s, struct str origin, uint64_t ms);
+/* Returns the nonce of the process that runs at the member with this origin.  Returns 0 if there is
+ * no such member, if it is unreachable, or if it is this broker. */
+uint64_t server_process_at(const struct server *s, struct str origin);
 
 /* Progress of the stored messages that server_publish_own() has accepted since the start, which are
  * numbered from 1.  Refused publishes and live messages get no number. */

@@ -1321,4 +1321,22 @@ SCENARIO(the_will_of_a_forgotten_member_replaces_no_later_state)
     expect_state("asleep");
 }
 
+/* The restarted broker sends the will when the TAKE arrives.  If its answer is late, the client's
+ * new broker must not send the same will from the record. */
+SCENARIO(a_will_is_left_to_its_restarted_broker)
+{
+    start_cluster(2);
+    struct actor *lamp =
+        connects(A, "client=lamp will_topic=state will_payload=offline will_qos=1");
+    world_run_for(1000);
+    machine_kill(A);
+    start_broker(A);
+    await_cluster();
+    net_delay(A, B, 1100);
+    reconnects(lamp, B, "present=0");
+    net_heal_all();
+    world_run_for(15000);
+    expect_text(stored(B, "state"), "offline");
+}
+
 SCENARIOS_MAIN

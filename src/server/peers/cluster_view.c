@@ -173,6 +173,19 @@ is_origin_of(const struct roster_member *m, struct str origin)
 /* For a broker that is no longer a member, or was never heard from, the silence is counted from
  * this broker's start.  Several members have the same origin if the roster still lists a former
  * address of a broker; that broker is lost only if all of them are. */
+uint64_t
+server_process_at(const struct server *s, struct str origin)
+{
+    const struct roster *r    = broker_roster(server_broker(s));
+    uint32_t             near = roster_reachable(r, server_now(s)) | roster_linked(r);
+    for (uint32_t i = ROSTER_SELF + 1; i < MEMBERS_MAX; i++) {
+        const struct roster_member *m = roster_member(r, (uint8_t)i);
+        if (m && near >> i & 1 && is_origin_of(m, origin))
+            return m->nonce;
+    }
+    return 0;
+}
+
 bool
 embedded_is_lost(const struct server *s, struct str origin, uint64_t ms)
 {

@@ -329,7 +329,7 @@ mqtt_takeover_run(struct conn *c, struct mqtt_conn *m, const struct mqtt_connect
         return ERR_OK;
     if (own && own->is_lent && mqtt_owner_verdict(own, mqtt_caller_of(c)) != OWNER_RESUME)
         mqtt_session_forget(own);
-    if (mqtt_wills_resolve_old(mqtt, a->taken.records, *is_clean) == ERR_BUSY) {
+    if (mqtt_wills_resolve_old(mqtt, &a->taken, *is_clean) == ERR_BUSY) {
         retry_soon(mqtt, a);
         return ERR_BUSY;
     }

@@ -418,21 +418,29 @@ read_unresolved_will(const struct mqtt_server *mqtt, const struct record *r, str
            !mqtt_last_state_is_published(mqtt, client, read_rank(r));
 }
 
-enum err
-mqtt_wills_resolve_old(struct mqtt_server *mqtt, const struct record_set *records, bool is_clean)
+/* Does a later process run at the broker that wrote the record?  That process has the will on its
+ * disk, and sends it when the TAKE arrives. */
+static bool
+has_successor(const struct mqtt_server *mqtt, const struct record *r, const struct parsed_will *f)
 {
-    if (!has_records(mqtt))
-        return ERR_OK;
+    uint64_t nonce = server_process_at(mqtt->server, r->origin);
+    return nonce != 0 && f->nonce != 0 && nonce != f->nonce;
+}
+
+enum err
+mqtt_wills_resolve_old(struct mqtt_server *mqtt, const struct taken *taken, bool is_clean)
+{
+    const struct record_set *records = has_records(mqtt) ? taken->records : NULL;
     for (uint32_t i = 0; records && i < records->rows; i++) {
         const struct record *r       = &records->row[i];
         struct parsed_will   f       = {0};
         bool                 is_done = true;
         if (!is_will(r) || is_handled_here(mqtt, r))
             continue;
-        if (read_unresolved_will(mqtt, r, &f) && (is_clean || f.will.delay_s == 0))
-            is_done = send_from_record(mqtt, r, &f);
-        else
+        if (!read_unresolved_will(mqtt, r, &f) || (!is_clean && f.will.delay_s > 0))
             delete_record(mqtt, r, false);
+        else if (!taken->is_alone || !has_successor(mqtt, r, &f))
+            is_done = send_from_record(mqtt, r, &f);
         mem_free(f.room);
         if (!is_done)
             return ERR_BUSY;

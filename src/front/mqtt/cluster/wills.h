@@ -40,6 +40,7 @@
 struct mqtt_server;
 struct mqtt_session;
 struct mqtt_meta;
+struct taken;
 
 struct mqtt_wills {
     struct list due;         /* sessions whose will records are to be written */
@@ -109,15 +110,16 @@ void mqtt_will_on_late_takeover(struct mqtt_session *s, uint64_t stamp);
  * (front/mqtt/headers.h) found in the message. */
 bool mqtt_will_is_false(const struct mqtt_server *mqtt, const struct mqtt_meta *meta);
 /* During a takeover, resolves the wills that the client's earlier brokers have left behind.
- * `records` holds the client's records, or is NULL for none.  A will is published if it has no
+ * They are among the records in `taken`.  A will is published if it has no
  * delay or if `is_clean` ends the session, provided that its user may still publish to its topic;
  * otherwise it is discarded (MQTT-3.1.3-9).  Either way, the deletion of its record is scheduled.
  * The function skips the will of a local session, and one that this broker is deleting already.  A
- * broker that has not caught up skips all of them; a later scan deletes their records.
+ * broker that has not caught up skips all of them; a later scan deletes their records.  If an
+ * answer is missing, the function also leaves a will to its broker if that has restarted since.
  *
  * Returns OK, or BUSY if the log cannot take a will now.  The caller then calls the function again
  * soon. */
-MUST_USE enum err mqtt_wills_resolve_old(struct mqtt_server *mqtt, const struct record_set *records,
+MUST_USE enum err mqtt_wills_resolve_old(struct mqtt_server *mqtt, const struct taken *taken,
                                          bool is_clean);
 /* For the timer of records.h: publishes up to *left of the scheduled will records, and subtracts
  * their number from *left.  Returns true if none remains.  Returns false if *left ran out or the
