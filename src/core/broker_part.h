@@ -326,7 +326,7 @@ void     spares_link_closed(struct broker *b, uint32_t link);
 void     spares_tick(struct broker *b);
 /* Returns one reference to the replica of a client that has connected elsewhere, or NULL.  A
  * replica with the stamp `stamp` or a higher one does not count.  The replica is then kept for
- * another REPLICA_TAKEN_MS, or not at all with `is_clean`. */
+ * another SESSION_COPY_KEEP_MS, or not at all with `is_clean`. */
 struct handover *spare_take(struct broker *b, uint64_t key, uint64_t stamp, bool is_clean);
 
 /* ---- broker_ready.c ---- */

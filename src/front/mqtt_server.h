@@ -127,7 +127,7 @@ uint64_t mqtt_server_scan_from(const struct mqtt_server *mqtt, struct str *text)
 void mqtt_server_restore_publish(void *mqtt, uint64_t lsn, const struct msg *m, uint64_t lamport);
 
 /* The previous process may have stored a state message of another broker, and ended before it had
- * compared that message with its own (front/mqtt/cluster/last_state.h).  Returns the lsn from which
+ * compared that message with its own (front/mqtt/wills/last_state.h).  Returns the lsn from which
  * the server scans the log for such messages, or 0 if no scan is needed. */
 uint64_t mqtt_server_scan_states_from(const struct mqtt_server *mqtt);
 
@@ -173,12 +173,12 @@ void mqtt_server_join_commit(struct mqtt_server *mqtt);
 void mqtt_server_save_all(struct mqtt_server *mqtt);
 
 /* Reports that the record of a session was written or has ended, so that the MQTT server notices a
- * stale copy of that session (front/mqtt/cluster/rival.h). */
+ * stale copy of that session (front/mqtt/control/rival.h). */
 void mqtt_server_on_session_record(struct mqtt_server *mqtt, const struct record *r);
 
 /* Reports that a will's record was written or, if its body is empty, deleted.  The MQTT server thus
  * learns of later connections of its clients, and of wills that other brokers have resolved
- * (front/mqtt/cluster/wills.h).  The server calls this for each such record that it stores,
+ * (front/mqtt/wills/wills.h).  The server calls this for each such record that it stores,
  * including this broker's own, and at startup for the records of other brokers.  `headers` are
  * those of the message that carried the record.  They are empty if there is no such message: at
  * startup, and for a record that a peer has sent as a row of its table.  The function publishes
@@ -197,12 +197,12 @@ void mqtt_server_on_will_record(struct mqtt_server *mqtt, const struct record *r
 #define MQTT_STATE_LINE "mqtt-state: "
 
 /* Reports that such a message is on disk, unless this process has published it.  The MQTT server
- * compares it with the state that it has published itself (front/mqtt/cluster/last_state.h).  The
+ * compares it with the state that it has published itself (front/mqtt/wills/last_state.h).  The
  * function publishes nothing.  `is_own` says that an earlier process of this broker is the origin.
  */
 void mqtt_server_on_state_message(struct mqtt_server *mqtt, const struct msg *m, bool is_own);
 /* Reports each such message, in the order of the log, even if this process has published it
- * (front/mqtt/cluster/sightings.h).  `mqtt` is the struct mqtt_server.  It publishes nothing. */
+ * (front/mqtt/wills/sightings.h).  `mqtt` is the struct mqtt_server.  It publishes nothing. */
 void mqtt_server_note_state(void *mqtt, uint64_t lsn, const struct msg *m, uint64_t lamport);
 
 /* The key prefix of the records of shared subscriptions (front/mqtt/share/membership_records.h). */
@@ -244,8 +244,8 @@ void mqtt_server_on_qos2_fetched(struct mqtt_server *mqtt, const struct msg *m, 
  * clock of the broker at which they were published. */
 void mqtt_server_on_batch_stored(struct mqtt_server *mqtt, struct wall published_at);
 
-/* Sends the acknowledgements whose messages have reached other brokers (front/mqtt/copies.h), and
- * deletes the rows of wills that are stored.  The server calls this in each turn, after the
+/* Sends the acknowledgements whose messages have reached other brokers (front/mqtt/entry/copies.h),
+ * and deletes the rows of wills that are stored.  The server calls this in each turn, after the
  * engine's turn. */
 void mqtt_server_turn(struct mqtt_server *mqtt);
 

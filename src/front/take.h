@@ -24,7 +24,7 @@ struct frame_place;
 struct mqtt_server;
 struct server;
 
-/* ---- a client has connected here: front/mqtt/cluster/takeover.c ---- */
+/* ---- a client has connected here: front/mqtt/control/takeover.c ---- */
 
 struct take_args {
     uint64_t key; /* hash64() of the client id */
@@ -81,7 +81,7 @@ struct taken {
  * asks for the conn to be resumed; it starts no other work. */
 void mqtt_taken(struct conn *c, enum err err, const struct taken *taken);
 
-/* ---- a client has connected to another broker: front/mqtt/cluster/handover.c ---- */
+/* ---- a client has connected to another broker: front/mqtt/control/handover.c ---- */
 
 struct handover_request {
     /* `key` is the hash of the client id, and `stamp` is the Lamport time of the new connection.

@@ -84,7 +84,7 @@ check_is_gone(struct judge *j, const struct connection *last, const struct conne
                       timeline_spread(t, last->broker, ended_at, c->broker, c->opened_at, bound) ==
                           SPREAD_HELD_UP;
     /* A broker that has been cut off from `last` since the client resumed there cannot tell which
-     * connection came later, and keeps the session (front/mqtt/cluster/rival.h). */
+     * connection came later, and keeps the session (front/mqtt/control/rival.h). */
     for (const struct connection *old = last->previous; old; old = old->previous)
         is_held_up |=
             old->keeps_session && old->has_session &&

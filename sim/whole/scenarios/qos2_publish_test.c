@@ -1,6 +1,7 @@
 /* A QoS 2 publish that its client repeats after a crash of the broker is stored once. */
 #include "sim/whole/scenarios/kit.h"
 
+#include "front/mqtt/cluster/qos2_dedup.h"
 #include "front/mqtt/mqtt.h"
 
 static void
@@ -539,10 +540,10 @@ SCENARIO(a_cloned_session_does_not_hide_a_later_publish)
  * rival's record and its TAKE, so this test makes the calls itself. */
 SCENARIO(a_higher_stamp_does_not_undo_a_late_takeover)
 {
-    struct mqtt_session session = {.stamp = 5, .awaiting_pubrel_count = 1};
+    struct mqtt_session session = {.ownership = {.stamp = 5}, .awaiting_pubrel_count = 1};
     start_cluster(1);
     mqtt_dedup_on_late_takeover(&session);
-    session.stamp = 9;
+    session.ownership.stamp = 9;
     expect_that(mqtt_dedup_stamp_limit(&session) == 5);
 }
 

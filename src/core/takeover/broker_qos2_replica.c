@@ -256,7 +256,7 @@ spares_tick(struct broker *b)
 }
 
 /* Returns the replica of a connection before the one with this stamp, or NULL.  The client has left
- * that connection, so the replica is freed after REPLICA_TAKEN_MS. */
+ * that connection, so the replica is freed after SESSION_COPY_KEEP_MS. */
 static struct qos2_replica *
 find_superseded(struct broker *b, uint64_t key, uint64_t stamp)
 {
@@ -265,7 +265,7 @@ find_superseded(struct broker *b, uint64_t key, uint64_t stamp)
     if (!s || s->what->stamp >= stamp)
         return NULL;
     if (list_is_empty(&s->taken)) {
-        s->ends = mono_after(b->now, REPLICA_TAKEN_MS);
+        s->ends = mono_after(b->now, SESSION_COPY_KEEP_MS);
         list_push_back(&t->taken_replicas, &s->taken);
     }
     return s;

@@ -359,7 +359,7 @@ a_replica_outlives_a_take_by_a_minute(void **state)
         blob_drop(got);
         turn(&d);
     }
-    d.now.ms += REPLICA_TAKEN_MS;
+    d.now.ms += SESSION_COPY_KEEP_MS;
     turn(&d);
     assert_null(spare_take(d.b, KEY, 51, false));
     close_desk(&d);
@@ -488,7 +488,7 @@ an_earlier_replica_can_be_read_for_a_while(void **state)
     get_spare(&d, 0, 1, &what);
     assert_null(broker_earlier_replica(d.b, KEY, what.stamp));
     assert_true(str_eq(broker_earlier_replica(d.b, KEY, what.stamp + 1)->body, what.body));
-    pass(&d, REPLICA_TAKEN_MS);
+    pass(&d, SESSION_COPY_KEEP_MS);
     assert_null(broker_earlier_replica(d.b, KEY, what.stamp + 1));
     close_desk(&d);
 }

@@ -265,15 +265,10 @@ takeover_ask_again(struct broker *b, uint8_t slot)
     }
 }
 
-/* Is the handover `a` preferable to `than`? A session outranks a denial, because its broker has
- * given the session up, and it would be lost otherwise. */
 static bool
 is_better(const struct handover *a, const struct handover *than)
 {
-    static const uint8_t rank[HANDOVER_KIND_COUNT] = {
-        [HANDOVER_LENT] = 1, [HANDOVER_DENIED] = 2, [HANDOVER_SESSION] = 3, [HANDOVER_NEWER] = 4};
-    return !than || rank[a->kind] > rank[than->kind] ||
-           (a->kind == than->kind && a->stamp > than->stamp);
+    return !than || session_copy_compare(session_copy_of(a), session_copy_of(than)) > 0;
 }
 
 /* The member claims that the client connected to it later.  But the client is here now, whatever

@@ -47,8 +47,8 @@
  * broker dies, the next take gets that replica instead of the session, so that messages with QoS 2
  * are still delivered exactly once.  The broker answers the client when one peer has acknowledged
  * the replica, but does not wait for peers that are absent or hang
- * (front/mqtt/cluster/qos2_replica.h).  A replica outlives a take by REPLICA_TAKEN_MS, because the
- * client may lose its new connection before its new broker has sent a replica of its own.
+ * (front/mqtt/cluster/qos2_replica.h).  A replica outlives a take by SESSION_COPY_KEEP_MS, because
+ * the client may lose its new connection before its new broker has sent a replica of its own.
  *
  * Conflicts are decided by stamps: the Lamport times at which the connections began.
  *
@@ -85,7 +85,7 @@
 #include "base/pool.h"
 #include "core/gossip/gossip.h"
 #include "core/takeover/overdue.h"
-#include "core/types/types_take.h"
+#include "core/types/session_copy.h"
 
 enum {
     TAKE_MS = 1000, /* longest time in TAKE_ASKS, including retries */
@@ -98,10 +98,9 @@ enum {
     TAKES_MAX = 100000,
     /* After this process has stalled for more than TAKE_MS, gives wait this long before they ask
      * the front, because unread frames may say that their TAKEs are late. */
-    TAKE_STALL_MS    = 100,
-    REPLICA_TAKEN_MS = 60000,
-    TAKE_AGAIN_MAX   = 3,  /* most retries with a higher stamp */
-    TAKE_READS_MAX   = 32, /* most reads of the store at a time, for takes and gives together */
+    TAKE_STALL_MS  = 100,
+    TAKE_AGAIN_MAX = 3,  /* most retries with a higher stamp */
+    TAKE_READS_MAX = 32, /* most reads of the store at a time, for takes and gives together */
 };
 
 /* The reader id of each of this module's reads from the store has both of these bits set. */

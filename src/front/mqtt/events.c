@@ -7,8 +7,6 @@
 
 enum {
     QUEUE_BYTES_MAX  = 4 << 20,
-    RETRY_MS         = 20,
-    WARN_EVERY_MS    = 60000,
     TOPIC_CUT_BYTES  = 400, /* the hash of the client id replaces the rest of a longer topic */
     CLIENT_CUT_BYTES = 400, /* in the body, since a client needs no right to cause an event */
 };
@@ -19,7 +17,7 @@ warn_of_loss(struct mqtt_server *mqtt)
     struct mono now = server_now(mqtt->server);
     if (!mono_reached(now, mqtt->events.warning_at))
         return;
-    mqtt->events.warning_at = mono_after(now, WARN_EVERY_MS);
+    mqtt->events.warning_at = mono_after(now, MQTT_WARN_EVERY_MS);
     tracef(
         TRACE_WARN,
         "client events are lost, because the broker cannot store them now; see 'hearsay status'");
@@ -38,7 +36,7 @@ publish_queued(void *ctx)
         enum err e               = server_publish_own(mqtt->server, &args);
         if (e == ERR_BUSY) {
             server_timer(mqtt->server, &mqtt->events.retry,
-                         mono_after(server_now(mqtt->server), RETRY_MS));
+                         mono_after(server_now(mqtt->server), MQTT_RETRY_MS));
             return;
         }
         if (e != ERR_OK)
@@ -82,7 +80,7 @@ write_body(struct buf *out, const struct mqtt_session *s, const char *left_code)
     render(out, STR(",\"client\":"));
     render_text(out, str_of(client));
     render(out, STR(",\"user\":"));
-    render_text(out, mqtt_owner_name(&s->owner));
+    render_text(out, mqtt_owner_name(&s->ownership.owner));
     buf_sayf(out, ",\"address\":\"%s\"}", s->visit.address);
 }
 

@@ -47,7 +47,7 @@ struct flights {
     struct flight *at;            /* the slots */
     uint32_t       cap, count;    /* number of slots, and of flights */
     uint32_t       history_count; /* flights with is_history */
-    /* Flights for which flight_is_awaited() was true when cluster/awaited.c last counted. */
+    /* Flights for which flight_is_awaited() was true when deliver/awaited.c last counted. */
     uint32_t awaited_count;
     uint64_t sent;    /* `order` of the newest flight */
     uint16_t id_last; /* the packet id that flight_add() chose last */
@@ -73,7 +73,7 @@ flights_have_id(const struct flights *f)
            (f->awaited_count > 0 && flights_find_free_id(f) != 0);
 }
 
-/* Does this QoS 2 flight wait for its message to reach the broker (cluster/awaited.h)? */
+/* Does this QoS 2 flight wait for its message to reach the broker (deliver/awaited.h)? */
 static inline bool
 flight_is_awaited(const struct flight *f)
 {

@@ -49,7 +49,7 @@ struct mqtt_meta {
     uint64_t publisher;
 
     /* If a broker published this message from the replicated record of a will, this is the will's
-     * id: the random number in that record's key (cluster/wills.h).  Otherwise it is 0. */
+     * id: the random number in that record's key (wills/wills.h).  Otherwise it is 0. */
     uint64_t will;
 
     /* Packet id of a QoS 2 publish whose session outlives its connection; otherwise 0. */

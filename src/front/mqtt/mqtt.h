@@ -1,5 +1,5 @@
-/* mqtt.h - the state of the MQTT server, shared by the files of this folder. docs/reference/MQTT.md
- * describes the behaviour that clients see.
+/* mqtt.h - the state of the MQTT server.  docs/reference/MQTT.md describes the behaviour that
+ * clients see, and docs/internals/MQTT-STATE.md the layers of this folder.
  *
  * An MQTT client may disconnect and later continue where it stopped, so the state is divided by how
  * long it lives:
@@ -33,30 +33,13 @@
 #include "front/access.h"
 #include "front/front.h"
 #include "front/mqtt/absence.h"
-#include "front/mqtt/copies.h"
-#include "front/mqtt/deliver.h"
 #include "front/mqtt/events.h"
-#include "front/mqtt/flight.h"
 #include "front/mqtt/headers.h"
-#include "front/mqtt/persist/save.h"
+#include "front/mqtt/image/fields.h"
+#include "front/mqtt/image/ownership.h"
 #include "front/mqtt/owner.h"
-#include "front/mqtt/history.h"
-#include "front/mqtt/cluster/checkpoint.h"
-#include "front/mqtt/cluster/packet_ids.h"
-#include "front/mqtt/cluster/records.h"
-#include "front/mqtt/cluster/restart.h"
-#include "front/mqtt/cluster/rival.h"
-#include "front/mqtt/remote/claim.h"
-#include "front/mqtt/retained.h"
-#include "front/mqtt/share/share.h"
-#include "front/mqtt/cluster/qos2_replica.h"
-#include "front/mqtt/subscribe.h"
-#include "front/mqtt/sys.h"
-#include "front/mqtt/share/membership_records.h"
-#include "front/mqtt/cluster/qos2_dedup.h"
-#include "front/mqtt/cluster/sightings.h"
-#include "front/mqtt/cluster/wills.h"
 #include "front/mqtt/subscriptions.h"
+#include "front/mqtt/timing.h"
 #include "front/mqtt/visits.h"
 #include "front/take.h"
 
@@ -65,26 +48,51 @@ enum {
     MQTT_ALIASES_MAX = 32,
 };
 
-/* The Session Expiry Interval of a session that never expires. */
-#define MQTT_NEVER_ENDS UINT32_MAX
-
 /* ---- a session ---- */
 
-/* A will message, ready to be published.  The strings are in the same allocation as the struct. */
-struct stored_will {
-    /* `user` is the user in whose name the broker publishes the will. */
-    struct str topic, headers, body, user;
-    uint32_t   delay_s; /* Will Delay Interval */
+/* A session's progress in its current pass over its history (deliver/history.h).  Each struct
+ * subscription holds its own start and state. */
+struct mqtt_history {
+    struct sub *sub;   /* the reader; NULL if the client is offline or no pass is running */
+    uint64_t    lsn;   /* where an interrupted pass continues; 0 for the requested start */
+    uint64_t    until; /* the pass ends here, because normal delivery covers the rest */
 
-    /* The other members serve cluster/last_state.h and cluster/wills.h. */
-    bool        is_restored;  /* the will was read from the disk at startup */
-    bool        is_outranked; /* since outranked_at, a later connection of the client is known */
-    bool        needs_repair; /* the birth and the will's record are to be published again */
-    bool        was_sent_falsely; /* ... because another broker has published this will */
-    struct mono outranked_at;
-    uint64_t    rank;     /* the rank of the connection's births; 0 if an older release saved it */
-    uint64_t birth_stamp; /* a lower bound of the last birth's Lamport time; 0 before the first */
-    uint64_t record_publish_count; /* the number of the record in struct own_publishes */
+    /* Copies of the flights at the time of the reconnect, in log order.  The resend covers these
+     * messages, so the pass skips them. */
+    struct flight *flight;
+    uint32_t       next, count; /* index of the next copy, and number of copies */
+};
+
+enum position_state { POSITION_FOLLOWS, POSITION_DUE, POSITION_WRITTEN, POSITION_PINNED };
+
+/* The state of one session's position, as the other brokers know it (cluster/checkpoint.h). */
+struct mqtt_position {
+    enum position_state state;
+    /* The client has connected since the session was last pinned, so the record's stamp is old. */
+    bool has_old_stamp;
+    /* The lsn at which the session was last pinned, or 0 if the session was pinned at a vector.  It
+     * is unused in FOLLOWS. */
+    uint64_t lsn;
+    /* In WRITTEN, the record lies before this lsn.  It is 0 until a tick finds the record on
+     * disk. */
+    uint64_t    record_end_lsn;
+    char       *cursor; /* the encoded cursor of the record, owned; NULL in FOLLOWS */
+    struct list in;     /* DUE and WRITTEN: link in mqtt_checkpoint.due */
+};
+
+/* The state of one session's QoS 2 replica (cluster/qos2_replica.h). */
+struct mqtt_replica {
+    uint64_t    serial; /* serial of the replica that the client waits for; 0: none */
+    struct mono until;  /* when that wait times out */
+    /* The client's last QoS 2 publish.  A peer acknowledges the replica only when it has this
+     * message on disk. */
+    struct mark after;
+    /* The number of links that had opened when the last replica was sent (server_link_ups()).  If
+     * the number has risen since, a peer may lack the replica. */
+    uint64_t link_ups;
+    bool     is_used;     /* the client uses QoS 2 */
+    bool     is_outdated; /* a handshake has advanced since the last replica */
+    bool     is_sent;     /* peers may have a replica */
 };
 
 struct mqtt_session {
@@ -96,6 +104,8 @@ struct mqtt_session {
     uint64_t     id;
     struct conn *conn; /* NULL while the client is offline */
 
+    /* The session's state, stamp and user.  Only ownership_step() changes them. */
+    struct ownership ownership;
     /* NULL unless the session is kept in a session store (remote/claim.h). */
     struct client_claim *claim;
 
@@ -133,9 +143,6 @@ struct mqtt_session {
      * with their publisher. */
     bool has_no_local;
 
-    /* An enum rival: another broker has continued or ended the session (cluster/rival.h). */
-    uint8_t rival;
-
     /* Another broker may have a different state of the session.  With `is_first_fork`, no broker
      * had used its own range of packet ids for the session before (cluster/packet_ids.h). */
     bool is_forked, is_first_fork;
@@ -149,15 +156,12 @@ struct mqtt_session {
     struct vector seen;
     uint64_t      seen_stamp;
 
-    /* Normally empty.  The ordinary subscriptions skip these messages (cluster/awaited.h). */
+    /* Normally empty.  The ordinary subscriptions skip these messages (deliver/awaited.h). */
     struct vector finished;
-
-    /* Lamport time at which the client connected; 0 if unknown. */
-    uint64_t stamp;
 
     /* The will, and the "birth": the client's last message to the will's topic, such as "online".
      * The broker publishes the birth again if an outdated state follows it
-     * (cluster/last_state.h).  Either may be NULL. */
+     * (wills/last_state.h).  Either may be NULL. */
     struct stored_will  *will;
     struct stored_birth *birth;
 
@@ -240,36 +244,14 @@ struct mqtt_session {
      * Brokers order their logs differently, so this is the case after a takeover. */
     bool resumes_by_vector;
 
-    /* The session was restored at startup, and its client has not reconnected since. */
-    bool is_restored;
-
-    /* Another broker has taken the session over.  This copy remains for a while, in case that
-     * broker dies. */
-    bool is_lent;
-
-    /* The session has been at more than one broker, so its record has its stamp. */
-    bool has_moved;
-
-    /* This broker is stopping, and has written the session's last record (cluster/restart.h). */
+    /* This broker is stopping, and has written the session's last record (control/restart.h). */
     bool is_handed_over;
 
     /* Used at startup: the saved session had not yet received all of its retained messages. */
     bool resends_retained;
 
-    /* Some broker may not know of the client's latest connection (cluster/rival.h). */
-    bool connected_in_partition;
-
-    /* While that flag is set: for how many ticks in a row all brokers have been in touch. */
-    uint8_t healed_tick_count;
-
     /* mqtt_dedup_on_late_takeover() has set dedup_stamp since the client's latest connection. */
     bool limits_dedup_stamp;
-
-    /* The session had its id before the client's latest connection. */
-    bool has_older_id;
-
-    /* The user to whom the session belongs. */
-    struct mqtt_owner owner;
 
     /* The current or last connection, as operators see it. */
     struct mqtt_visit visit;
@@ -329,6 +311,38 @@ struct cache_eligibility {
     bool is_known, is_eligible;
 };
 
+/* A release of ids that waits for its last PUBCOMP (cluster/packet_ids.h). */
+struct id_release {
+    uint16_t last_id;  /* the id of that PUBCOMP; 0: no release is running */
+    uint16_t id_count; /* the size of the window afterwards */
+    uint8_t  ticks;    /* seconds since the release began */
+};
+
+/* The wait for the replica of the client's former broker (cluster/packet_ids.h). */
+struct id_pause {
+    bool    is_on; /* the next tick has to continue the delivery */
+    uint8_t ticks; /* seconds that the connection has waited in all */
+};
+
+/* The PUBCOMPs of a connection that wait until the release of their identifiers is on disk. */
+struct owed_pubcomps {
+    struct buf queue;        /* items of struct owed_pubcomp (persist/save.c), the oldest first */
+    uint64_t   passed_bytes; /* all held output that the connection has released so far */
+    uint32_t   saving_count; /* how many of them the current commit releases */
+    /* While this equals mqtt_saver.batch_count, neither a row nor a stored message has any of the
+     * identifiers that wait for PUBREL.  So QoS 2 on live topics goes on without a disk. */
+    uint64_t diskless_batch;
+};
+
+/* The filters that have yet to be registered with the server.  No message is pulled until all are
+ * registered, so each filter applies from `lsn` on.  Until then, output to the client is held and
+ * its packets wait, so the filters cannot change. */
+struct resubscribe {
+    uint64_t   lsn; /* 0 if the session resumes from its cursor instead */
+    uint32_t   next, count;
+    struct str text[];
+};
+
 struct mqtt_conn {
     /* NULL before CONNECT, and while the conn closes. */
     struct mqtt_session *session;
@@ -367,7 +381,7 @@ struct mqtt_conn {
      * take over the memory; otherwise NULL. */
     struct buf *large_in;
 
-    /* State of a CONNECT that asks other brokers for its session (cluster/takeover.c). */
+    /* State of a CONNECT that asks other brokers for its session (control/takeover.c). */
     struct mqtt_takeover *takeover;
 
     /* While CONNECT waits for the session store: the link in claim.waiters, and the conn. */
@@ -402,7 +416,7 @@ struct mqtt_conn {
     /* When the client last sent bytes. */
     struct mono last_input_at;
 
-    /* When a record arrived which says that another broker has the session (cluster/rival.h). */
+    /* When a record arrived which says that another broker has the session (control/rival.h). */
     struct mono rival_at;
 
     /* Longest silence of the client before the broker disconnects it; 0 for no limit. */
@@ -490,22 +504,25 @@ struct mqtt_server {
     struct buf        text, payload, own_properties;
     struct mqtt_match match;
 
-    /* The state of the modules in persist/, cluster/ and share/, and of others in this folder. */
-    struct mqtt_saver       saver;
-    struct mqtt_records     records;
-    struct mqtt_checkpoint  checkpoint;
-    struct mqtt_wills       wills;
-    struct mqtt_last_states last_states;
-    struct mqtt_sightings   sightings;
-    struct mqtt_memberships memberships;
-    struct mqtt_replicas    replicas;
-    struct mqtt_dedup       dedup;
-    struct mqtt_restart     restart;
-    struct mqtt_sys         sys;
-    struct mqtt_events      events;
-    struct ended_visits    *ended_visits;
-    struct mqtt_copies      copies;
-    struct mqtt_claims     *claims;
+    uint64_t start_stamp; /* the highest Lamport time in the log when this process started */
+
+    struct mqtt_events   events;
+    struct ended_visits *ended_visits;
+
+    /* The state of the modules in the other folders, whose headers define these structs. */
+    struct mqtt_saver       *saver;
+    struct mqtt_records     *records;
+    struct mqtt_checkpoint  *checkpoint;
+    struct mqtt_wills       *wills;
+    struct mqtt_last_states *last_states;
+    struct mqtt_sightings   *sightings;
+    struct mqtt_memberships *memberships;
+    struct mqtt_replicas    *replicas;
+    struct mqtt_dedup       *dedup;
+    struct mqtt_restart     *restart;
+    struct mqtt_sys         *sys;
+    struct mqtt_copies      *copies;
+    struct mqtt_claims      *claims;
 };
 
 /* Returns the MQTT server of the conn's broker. */
@@ -532,46 +549,17 @@ mqtt_flights_max(const struct conn *c)
     return limit < FLIGHTS_MAX ? limit : FLIGHTS_MAX;
 }
 
-/* ---- mqtt.c ---- */
+static inline bool
+mqtt_is_lent(const struct mqtt_session *s)
+{
+    return s->ownership.state == OWNED_LENT;
+}
 
-/* Ends the connection because of an error.  If the conn has a session, this logs the reason, sends
- * DISCONNECT (MQTT 5.0 only), and calls mqtt_session_detach() so that the will is published.  The
- * session may then be freed.  Always returns PROTO.  The function does not close the conn: the
- * caller passes the result on to the server, or calls conn_finish(). */
-MUST_USE enum err mqtt_fail(struct conn *c, struct mqtt_conn *m, uint8_t reason);
-
-/* Like mqtt_fail(), but logs `why` as the cause and remedy (explain.h). */
-MUST_USE enum err mqtt_fail_with_text(struct conn *c, struct mqtt_conn *m, uint8_t reason,
-                                      const char *why);
-
-/* Handles the next bytes of the client's MQTT stream, and copies those that cannot be handled yet
- * to m->in.  If a packet has to wait, this pauses the conn and still returns OK; resume() continues
- * with that packet.  On any result but OK, the server closes the conn:
- *
- *     PROTO     a packet is malformed, not allowed, or longer than the limit
- *     REFUSED   the broker refused CONNECT, or the client sent DISCONNECT
- *     LIMIT     m->in is full, because input kept arriving while the conn was paused */
-MUST_USE enum err mqtt_receive(struct conn *c, struct str s);
-
-/* The finishing() callback of struct front, called before the conn closes.  If the broker is
- * shutting down and the conn has a session, this sends DISCONNECT (MQTT 5.0 only) and detaches the
- * session, keeping its will.  Otherwise it does nothing. */
-void mqtt_on_finishing(struct conn *c);
-
-/* ---- web.c: callbacks of struct front for MQTT over WebSocket (MQTT 5.0, section 6) ---- */
-
-/* Unwraps the WebSocket frames in `s`, passes their payload to mqtt_receive(), and answers control
- * frames.  Returns the error of mqtt_receive() if there is one, and otherwise the result of
- * websocket_receive().  On any result but OK, the server closes the conn. */
-MUST_USE enum err mqtt_web_receive(struct conn *c, struct str s);
-
-/* The leaving() callback, called just before the conn's output is sent.  Wraps each packet in
- * conn_out() in a frame, except for packets that must be held (persist/save.h).  `out` is not
- * used. */
-void mqtt_web_on_flush(struct conn *c, struct buf *out);
-
-/* Calls mqtt_on_finishing(), frames the remaining output, and ends the WebSocket. */
-void mqtt_web_on_finishing(struct conn *c);
+static inline bool
+mqtt_is_restored(const struct mqtt_session *s)
+{
+    return s->ownership.state == OWNED_RESTORED;
+}
 
 /* ---- session.c ---- */
 
@@ -592,110 +580,12 @@ struct mqtt_session *mqtt_session_find_by_hash(const struct mqtt_server *mqtt, u
  * the broker already has mqtt_limits.clients sessions. */
 struct mqtt_session *mqtt_session_new(struct mqtt_server *mqtt, struct str client);
 
-/* Detaches the conn from its session; does nothing if it has none.  The session remembers the
- * client's position in the log, and the conn loses its subscriptions at the server and its held
- * output.  The conn is not closed.
- *
- * If `sends_will` is false, the will is discarded.  The function then sets the deadlines of the
- * will and of the session, and calls mqtt_session_run_timers().  So before it returns, a will
- * without a delay may be published, and a session with an expiry of 0 may be freed. */
-void mqtt_session_detach(struct conn *c, struct mqtt_conn *m, bool sends_will);
-
-/* For the session of an offline client: publishes the will and ends the session if they are due,
- * and otherwise sets the timer that calls this function again.  A session that ends publishes its
- * will first, even if the will's delay is not over.  If the log is too busy for the will, the timer
- * retries after 20 ms.  Returns false if the session was freed. */
-bool mqtt_session_run_timers(struct mqtt_session *s);
-
-/* Frees the will and the birth without publishing them, and schedules the deletion of the saved
- * will and of the will's record.  The session need not have a will. */
-void mqtt_session_drop_will(struct mqtt_session *s);
-
-/* Like mqtt_session_drop_will(), for a will that another broker has probably resolved.  If that
- * turns out to be wrong, and no later connection of the client is known, this broker still
- * publishes the will later: a restored will from its record, and any other as a last state. */
-void mqtt_session_abandon_will(struct mqtt_session *s);
-
-/* Publishes the session's will, which must not be NULL, calls mqtt_session_drop_will(), and returns
- * true.  The client may be connected or offline.  Returns false only if the log is busy: the will
- * stays, and the caller must retry.  The function does not wait for the disk; if the disk refuses
- * the will, the broker publishes it later (cluster/last_state.h).
- *
- * In three cases the result is true although nothing is published.  The will is lost with a warning
- * if its user may no longer publish to the topic.  It is dropped if a later connection of the
- * client is known.  It is abandoned if it was restored and the broker has not caught up yet. */
-bool mqtt_session_send_will(struct mqtt_session *s);
-
-/* Returns true if mqtt_session_send_will() would publish the session's will. */
-bool mqtt_session_may_send_will(const struct mqtt_session *s);
-
-/* Call this after publishing the session's will with any result but BUSY.  Frees the will. */
-void mqtt_session_on_will_sent(struct mqtt_session *s, enum err err);
+/* Adds the filter to the session's resend_filters, unless it is there already. */
+void mqtt_keep_resend_filter(struct mqtt_session *s, struct str filter);
 
 /* Returns a copy of a will and its strings in one allocation, which the caller frees with
  * mem_free(). */
 struct stored_will *mqtt_will_new(const struct stored_will *of);
-
-/* Frees the memory that the members of a session own, for a copy that is in no table or list. */
-void mqtt_session_fini(struct mqtt_session *s);
-
-/* Frees a session that has no conn, and schedules the deletion of its saved state.  The will and
- * the will's record are discarded, as by mqtt_session_drop_will().  The records of the session and
- * its subscriptions stay, so it ends at this broker only. */
-void mqtt_session_forget(struct mqtt_session *s);
-
-/* For a connected session with resumes_by_vector: advances `seen` to the client's current position.
- * Clears resumes_by_vector once the client has reached the end of the log and the log contains
- * everything in `seen`, because an lsn then suffices.  Does nothing for any other session, or while
- * the conn still has flights to resend or filters in `resubscribe`. */
-void mqtt_session_update_seen(struct mqtt_session *s);
-
-/* ---- persist/restore.c ---- */
-
-/* Returns when a session that was restored at startup expires: expiry_s after left_at, by the wall
- * clock as it is now.  Returns the current time if that has passed.  Returns MONO_NEVER if the
- * session never expires, and until the broker has caught up, because the client may have moved. */
-struct mono mqtt_restored_session_end(const struct mqtt_session *s);
-
-/* Sets the timer of a restored session whose expiry has waited until the broker has caught up.
- * Does nothing for any other session. */
-void mqtt_restored_session_on_caught_up(struct mqtt_session *s);
-
-/* ---- cluster/handover.c ---- */
-
-/* Turns the session of an offline client into a lent copy, which ends after `keep_ms`, but not
- * before the next turn.  The copy has no subscriptions, and leaves the session's records alone. */
-void mqtt_session_lend(struct mqtt_session *s, uint32_t keep_ms);
-
-/* ---- cluster/adopt.c ---- */
-
-/* Returns the owner's name from a session that another broker has handed over.  The name points
- * into h->body, and is empty if that broker did not include it. */
-struct str mqtt_handover_owner(const struct handover *h);
-
-/* Returns true if `r` is the record of a pinned session (cluster/checkpoint.h), as that of an
- * offline client is, and was written longer ago than the session's expiry.  Returns false for all
- * other records, including malformed ones. */
-bool mqtt_record_has_expired(const struct server *s, const struct record *r);
-
-/* ---- connect.c ---- */
-
-/* Handles a CONNECT packet.  The conn must not have a session.  This may close an older connection
- * of the same client, and publish its will.
- *
- *     OK        The conn is attached to its session, and CONNACK is written.
- *     BUSY      The packet has to wait for the login, for other brokers or for the log.  The
- *               caller leaves it in the input, and calls again from resume().
- *     REFUSED   The conn must close.  A CONNACK with the reason is written, unless the reason is
- *               that CONNACK exceeds the client's Maximum Packet Size. */
-MUST_USE enum err mqtt_connect(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p);
-
-/* Counts a refused CONNECT, and writes a CONNACK with this reason, or with the closest return code
- * before MQTT 5.0.  Writes nothing if `version` is 0, which means unknown.  The caller closes the
- * conn. */
-void mqtt_refuse_connect(struct conn *c, uint8_t version, uint8_t reason);
-
-/* ---- publish.c ---- */
 
 /* Returns true if the client's QoS 2 publish with this packet id awaits its PUBREL. */
 bool mqtt_is_awaiting_pubrel(const struct mqtt_session *s, uint16_t id);
@@ -708,35 +598,6 @@ void mqtt_set_awaiting_pubrel(struct mqtt_session *s, uint16_t id, bool on);
  * is MQTT_TOPIC_INVALID if topic_problem() rejects the topic, and MQTT_NOT_AUTHORIZED below $SYS/
  * and $hearsay/.  The user's rights are not checked. */
 uint8_t mqtt_topic_refusal(struct str topic);
-
-/* Handles a PUBLISH packet: passes the message to the server, and queues its acknowledgement, which
- * is sent once its own outcome and all earlier ones are known.  The conn must have a session.
- *
- *     OK      The packet is handled.  This includes a refused message, a repeated one with
- *             QoS 2, which is acknowledged but not stored again, and one that is ignored because
- *             the broker is stopping or is about to close the conn.
- *     BUSY    The server applies back-pressure, or 16384 acknowledgements are queued.  The caller
- *             leaves the packet in the input, and calls again from resume().
- *     PROTO   The topic alias is invalid, or a client of MQTT 5.0 has exceeded the broker's
- *             Receive Maximum.  mqtt_fail() was called, and the conn must close. */
-MUST_USE enum err mqtt_publish(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p);
-
-/* Handles a PUBREL packet: frees the packet id, and answers with PUBCOMP.  If the session outlives
- * its connection, PUBCOMP is held until the session is saved.  An unknown id is answered with
- * MQTT_PACKET_ID_UNKNOWN.  The conn must have a session. */
-void mqtt_pubrel(struct conn *c, struct mqtt_conn *m, uint16_t id);
-
-/* The answer() callback of struct front.  `ref` is the number of the publish's queued
- * acknowledgement.  Sends all acknowledgements that no longer wait for an earlier one.  Before MQTT
- * 5.0, an acknowledgement cannot report an error, so a failed publish with QoS 1 or 2 makes a
- * later resume() close the conn instead. */
-void mqtt_on_publish_outcome(struct conn *c, uint64_t ref, const struct outcome *o);
-
-/* Appends an acknowledgement to the queue, and sends nothing.  It gets the number m->ack_next,
- * which then rises by one.  So pass m->ack_next as the `ref` of server_publish(), and call this
- * afterwards.  Every publish of the conn needs an acknowledgement in the queue, even a will or a
- * publish with QoS 0, for which no packet is sent. */
-void mqtt_queue_ack(struct mqtt_conn *m, struct queued_ack ack);
 
 /* Returns the number of queued acknowledgements. */
 static inline uint32_t

@@ -272,3 +272,18 @@ subscriptions_match_history(const struct subscriptions *table, struct str topic,
 {
     match_offer(table, topic, (struct offer){lsn, is_own, true}, match);
 }
+
+struct image_subscription
+subscription_image(const struct subscription *w)
+{
+    return (struct image_subscription){
+        .filter  = w->filter,
+        .history = w->history ? str_of(w->history) : STR(""),
+        .lsn     = w->lsn,
+        .flags   = w->qos | (w->no_local ? FILTER_NO_LOCAL : 0u) |
+                 (w->retain_as_published ? FILTER_RETAIN_AS_PUBLISHED : 0u) |
+                 (w->refuses_retained ? FILTER_REFUSES_RETAINED : 0u) |
+                 (w->retained_upto > 0 ? FILTER_WANTS_RETAINED : 0u),
+        .id           = w->id,
+        .history_last = w->history_last};
+}

@@ -16,6 +16,7 @@
 
 #include "base/map.h"
 #include "core/topics/shape.h"
+#include "front/mqtt/image/image.h"
 
 struct subscription {
     struct str filter;        /* in the same allocation as the struct */
@@ -150,5 +151,8 @@ void subscriptions_match(const struct subscriptions *table, struct str topic, ui
  * is_reading_history and the message's `lsn` is before its own.  An `lsn` of 0 matches nothing. */
 void subscriptions_match_history(const struct subscriptions *table, struct str topic, uint64_t lsn,
                                  bool is_own, struct mqtt_match *match);
+
+/* Returns the subscription as a value for an encoder, which borrows its texts. */
+struct image_subscription subscription_image(const struct subscription *w);
 
 #endif

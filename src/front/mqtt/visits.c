@@ -31,7 +31,7 @@ mqtt_visit_keep(const struct mqtt_session *s)
     ended->serial[i] = ++ended->last_serial;
     ended->hash[i]   = s->hash;
     ended->at[i]     = (struct ended_visit){
-            .visit = s->visit, .owner = s->owner, .client_bytes = (uint8_t)s->client.n};
+            .visit = s->visit, .owner = s->ownership.owner, .client_bytes = (uint8_t)s->client.n};
     memcpy(ended->at[i].client, s->client.p, s->client.n);
 }
 
@@ -66,7 +66,7 @@ mqtt_visit_begin(struct mqtt_session *s, bool has_assigned_id)
     if (mqtt_limits_of(s->conn)->logs_connections)
         tracef(TRACE_INFO, "client %s of %s connected from %s: MQTT %s%s, keep alive %u s",
                printable_quote(s->client, client),
-               printable_quote(mqtt_owner_name(&s->owner), user), v->address,
+               printable_quote(mqtt_owner_name(&s->ownership.owner), user), v->address,
                version_name(v->version), v->is_websocket ? " over WebSocket" : "", v->keep_alive_s);
     mqtt_events_add(s, NULL);
 }
@@ -84,7 +84,8 @@ mqtt_visit_end(struct mqtt_session *s)
         struct trace_about before = conn_about(s->conn, 0);
         tracef(TRACE_INFO, "client %s of %s disconnected from %s: %s",
                printable_quote(s->client, client),
-               printable_quote(mqtt_owner_name(&s->owner), user), v->address, v->left_code);
+               printable_quote(mqtt_owner_name(&s->ownership.owner), user), v->address,
+               v->left_code);
         trace_about(before);
     }
     mqtt_events_add(s, v->left_code);

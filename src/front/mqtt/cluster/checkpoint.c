@@ -11,26 +11,42 @@
 #include "codec/cursor.h"
 #include "core/types/vector.h"
 #include "front/cluster.h"
-#include "front/mqtt/cluster/awaited.h"
-#include "front/mqtt/cluster/old_disk.h"
+#include "front/mqtt/cluster/records.h"
 #include "front/mqtt/cluster/saved_checkpoints.h"
-#include "front/mqtt/mqtt.h"
+#include "front/mqtt/remote/claim.h"
 
 #include <string.h>
 
 enum {
     /* Seconds between new cursors for a connected client that lags.  After a crash, the client gets
      * the messages of so many seconds again. */
-    RENEW_TICKS   = POSITION_LAG_TICKS,
-    HISTORY_TICKS = 30, /* the same for the position in a client's history */
+    RENEW_TICKS = POSITION_LAG_TICKS,
+    RAISE_TICKS = 10, /* see mqtt_checkpoint_raise_stamp() */
 };
 
 /* ---- the position of a session ---- */
 
+void
+mqtt_session_update_seen(struct mqtt_session *s)
+{
+    const struct mqtt_conn *m = s->conn ? conn_state(s->conn) : NULL;
+    if (s->claim)
+        mqtt_held_update_position(s);
+    if (s->claim || !s->resumes_by_vector || !m || m->resend.at || m->resubscribe)
+        return;
+    bool is_at_end = !m->sub || sub_lsn(m->sub) >= server_lsn(s->server);
+    if (is_at_end && vector_covers(server_visible_vector(s->server), &s->seen)) {
+        vector_fini(&s->seen);
+        s->resumes_by_vector = false;
+    } else if (m->sub && !server_cursor(s->conn, m->sub, &s->seen, &s->seen_stamp)) {
+        CHECK(!"mqtt: a place without a cursor");
+    }
+}
+
 static bool
 has_record(const struct mqtt_session *s)
 {
-    return s->expiry_s > 0 && !s->is_lent && !s->claim &&
+    return s->expiry_s > 0 && !mqtt_is_lent(s) && !s->claim &&
            (s->subscriptions.count + s->shared.count > 0 || server_has_others(s->server));
 }
 
@@ -59,7 +75,7 @@ resume_lsn(const struct mqtt_session *s)
     if (s->resumes_by_vector)
         return 0;
     if (m && m->resubscribe)
-        lsn = mqtt_resubscribe_lsn(m);
+        lsn = m->resubscribe->lsn;
     else if (m)
         lsn = m->sub ? sub_lsn(m->sub) : server_lsn(s->server);
     if (m && (lsn < m->resend.until || m->resend.rewinds))
@@ -154,7 +170,7 @@ static bool
 find_read_position(const struct mqtt_session *s, struct sub *sub, struct vector *seen,
                    uint64_t *stamp)
 {
-    struct str    newest   = buf_str(&server_mqtt(s->server)->checkpoint.cursor);
+    struct str    newest   = buf_str(&server_mqtt(s->server)->checkpoint->cursor);
     struct str    text     = s->position.cursor ? str_of(s->position.cursor) : newest;
     uint32_t      tag      = cursor_cluster_tag(server_facts(s->server)->cluster);
     bool          is_found = server_cursor(s->conn, sub, seen, stamp);
@@ -242,10 +258,29 @@ remember_sent(struct mqtt_session *s)
     vector_fini(&sent);
 }
 
+bool
+mqtt_record_position(const struct server *s, const struct record *r,
+                     const struct session_image *image, struct vector *seen, uint64_t *stamp)
+{
+    struct str  text = image->cursor.p ? image->cursor : image->since;
+    uint32_t    tag  = cursor_cluster_tag(server_facts(s)->cluster);
+    const char *why;
+    uint64_t    checkpoint_stamp = 0;
+    bool        is_known         = text.p && cursor_decode(text, tag, seen, stamp, &why) == ERR_OK;
+    if (!is_known)
+        vector_reset(seen);
+    /* The last checkpoint that has reached this broker may be older than the record. */
+    if (image->cursor.p || !server_find_checkpoint(s, r, image->process, seen, &checkpoint_stamp))
+        return is_known;
+    if (!is_known || checkpoint_stamp > *stamp)
+        *stamp = checkpoint_stamp;
+    return true;
+}
+
 struct str
 mqtt_position_since(const struct mqtt_session *s)
 {
-    struct mqtt_checkpoint *p = &server_mqtt(s->server)->checkpoint;
+    struct mqtt_checkpoint *p = server_mqtt(s->server)->checkpoint;
     if (p->cursor.n > 0)
         return buf_str(&p->cursor);
     write_position(s, resume_lsn(s), &p->since);
@@ -272,7 +307,7 @@ make_cursor(struct mqtt_session *s)
     if (out->n > 0)
         set_cursor(s, buf_str(out));
     else if (!s->position.cursor)
-        set_cursor(s, buf_str(&mqtt->checkpoint.cursor));
+        set_cursor(s, buf_str(&mqtt->checkpoint->cursor));
 }
 
 /* ---- states ---- */
@@ -299,7 +334,7 @@ pin_at(struct mqtt_session *s, uint64_t lsn)
     s->position.has_old_stamp = false;
     make_cursor(s);
     if (list_is_empty(&s->position.in))
-        list_push_back(&mqtt->checkpoint.due, &s->position.in);
+        list_push_back(&mqtt->checkpoint->due, &s->position.in);
     if (server_has_others(s->server))
         mqtt_records_mark_outdated(s);
 }
@@ -370,23 +405,20 @@ mqtt_position_fini(struct mqtt_session *s)
 
 /* ---- each second ---- */
 
-/* Spreads the renewals over `period` seconds, because thousands of clients may lag. */
-static bool
-is_renewed_now(const struct mqtt_checkpoint *p, const struct mqtt_session *s, uint32_t period)
+bool
+mqtt_is_renewed_now(const struct mqtt_session *s, uint32_t period)
 {
-    return (p->ticks + s->hash) % period == 0;
+    return (server_mqtt(s->server)->checkpoint->ticks + s->hash) % period == 0;
 }
 
-/* Pins or unpins a connected session as needed.  Returns `limit`, lowered to the session's position
- * if the session follows. */
-static uint64_t
-check_connected(struct mqtt_session *s, uint64_t limit)
+uint64_t
+mqtt_position_tick(struct mqtt_session *s, uint64_t limit)
 {
-    const struct mqtt_checkpoint *p = &server_mqtt(s->server)->checkpoint;
+    const struct mqtt_checkpoint *p = server_mqtt(s->server)->checkpoint;
     uint64_t lsn = resume_lsn(s), old = p->head_ring[p->ticks % POSITION_LAG_TICKS];
     bool     follows = s->position.state == POSITION_FOLLOWS,
          stays       = s->position.state == POSITION_PINNED;
-    bool is_new      = stays && lsn > s->position.lsn && is_renewed_now(p, s, RENEW_TICKS);
+    bool is_new      = stays && lsn > s->position.lsn && mqtt_is_renewed_now(s, RENEW_TICKS);
     if (stays && p->announced > 0 && lsn >= p->announced && lsn >= old && !s->is_handed_over) {
         enter(s, POSITION_FOLLOWS);
         mem_free(s->position.cursor);
@@ -407,10 +439,10 @@ static uint64_t
 check_due(struct mqtt_server *mqtt, uint64_t limit)
 {
     uint64_t stored = server_own_publishes(mqtt->server).answered;
-    LIST_EACH(at, &mqtt->checkpoint.due)
+    LIST_EACH(at, &mqtt->checkpoint->due)
     {
         struct mqtt_session *s = LIST_OF(at, struct mqtt_session, position.in);
-        if (s->position.state == POSITION_DUE && !s->is_lent)
+        if (s->position.state == POSITION_DUE && !mqtt_is_lent(s))
             mqtt_records_mark_outdated(s); /* it was pinned while the cluster had no other broker */
         if (s->position.state == POSITION_WRITTEN && s->position.record_end_lsn == 0 &&
             stored >= s->record_publish_count)
@@ -422,7 +454,7 @@ check_due(struct mqtt_server *mqtt, uint64_t limit)
         } else if (s->position.lsn > 0) {
             limit = min_u64(limit, s->position.lsn);
         } else {
-            limit = min_u64(limit, mqtt->checkpoint.announced);
+            limit = min_u64(limit, mqtt->checkpoint->announced);
         }
     }
     return limit;
@@ -431,7 +463,7 @@ check_due(struct mqtt_server *mqtt, uint64_t limit)
 static void
 announce_checkpoint(struct mqtt_server *mqtt, uint64_t lsn)
 {
-    struct mqtt_checkpoint *p = &mqtt->checkpoint;
+    struct mqtt_checkpoint *p = mqtt->checkpoint;
     struct vector           v;
     uint64_t                stamp;
     vector_init(&v);
@@ -448,7 +480,7 @@ announce_checkpoint(struct mqtt_server *mqtt, uint64_t lsn)
 void
 mqtt_checkpoint_begin(struct mqtt_server *mqtt)
 {
-    struct mqtt_checkpoint *p     = &mqtt->checkpoint;
+    struct mqtt_checkpoint *p     = mqtt->checkpoint;
     uint64_t                limit = server_lsn(mqtt->server);
     size_t                  at    = 0;
     if (p->has_begun || p->announced > 0 || !list_is_empty(&p->due) ||
@@ -462,72 +494,11 @@ mqtt_checkpoint_begin(struct mqtt_server *mqtt)
     announce_checkpoint(mqtt, limit);
 }
 
-enum { PREFETCH_COUNT = 32 };
-
-/* Fills `s` with the next sessions, and returns their count.  Thousands of sessions are scattered
- * in memory, and each points to further structures.  Prefetching a batch of them is faster than
- * waiting for each cache miss in turn. */
-static uint32_t
-prefetch_sessions(const struct mqtt_server *mqtt, size_t *at,
-                  struct mqtt_session *s[PREFETCH_COUNT])
-{
-    const struct mqtt_conn *m[PREFETCH_COUNT];
-    uint32_t                count = 0, conns = 0;
-    while (count < PREFETCH_COUNT && (s[count] = map_next(&mqtt->sessions, at))) {
-        __builtin_prefetch(&s[count]->conn);
-        __builtin_prefetch(&s[count]->flights);
-        __builtin_prefetch(&s[count]->lsn);
-        __builtin_prefetch(&s[count]->replica);
-        __builtin_prefetch(&s[count++]->position);
-    }
-    for (uint32_t i = 0; i < count; i++)
-        if (s[i]->conn && has_record(s[i]) && !s[i]->resumes_by_vector)
-            m[conns++] = conn_state(s[i]->conn);
-    for (uint32_t i = 0; i < conns; i++) {
-        __builtin_prefetch(&m[i]->sub);
-        __builtin_prefetch(&m[i]->resend);
-    }
-    for (uint32_t i = 0; i < conns; i++)
-        if (m[i]->sub)
-            sub_lsn(m[i]->sub); /* called only to load its data into the cache */
-    return count;
-}
-
 void
-mqtt_server_tick(struct mqtt_server *mqtt)
+mqtt_checkpoint_tick(struct mqtt_server *mqtt, uint64_t head, uint64_t limit, bool is_needed)
 {
-    struct mqtt_checkpoint *p    = &mqtt->checkpoint;
-    uint64_t                head = server_lsn(mqtt->server), limit = head;
-    size_t                  at        = 0;
-    bool                    is_needed = !list_is_empty(&p->due);
-    mqtt->replicas.left               = REPLICAS_PER_TICK;
-    mqtt_wills_tick(mqtt);
-    mqtt_sightings_tick(mqtt);
-    mqtt_memberships_tick(mqtt);
-    mqtt_records_tick(mqtt);
+    struct mqtt_checkpoint *p = mqtt->checkpoint;
     if (server_has_others(mqtt->server)) {
-        struct mqtt_session *some[PREFETCH_COUNT];
-        enum cluster_contact contact       = mqtt_rival_contact(mqtt->server);
-        bool                 has_caught_up = server_has_caught_up(mqtt->server);
-        for (uint32_t count; (count = prefetch_sessions(mqtt, &at, some)) > 0;) {
-            for (uint32_t i = 0; i < count; i++) {
-                struct mqtt_session *s = some[i];
-                mqtt_rival_tick(s, contact);
-                if (s->is_lent || s->expiry_s == 0)
-                    continue;
-                if (has_caught_up)
-                    mqtt_replica_tick(s);
-                if (!s->conn)
-                    continue;
-                limit = check_connected(s, limit);
-                if (is_renewed_now(p, s, HISTORY_TICKS))
-                    mqtt_history_save_progress(s);
-                mqtt_packet_ids_tick(s);
-                mqtt_awaited_tick(s);
-                mqtt_old_disk_tick(s);
-                is_needed = true;
-            }
-        }
         limit = check_due(mqtt, limit);
         if (is_needed)
             announce_checkpoint(mqtt, limit);
@@ -537,16 +508,29 @@ mqtt_server_tick(struct mqtt_server *mqtt)
 }
 
 void
+mqtt_checkpoint_raise_stamp(struct mqtt_session *s)
+{
+    struct mqtt_checkpoint *p = server_mqtt(s->server)->checkpoint;
+    if (p->pubrec_stamp == 0 || p->ticks < p->next_raise_tick)
+        return;
+    if (p->pubrec_stamp == server_stamp(s->server)) {
+        mqtt_records_mark_outdated(s);
+        p->next_raise_tick = p->ticks + RAISE_TICKS;
+    }
+    p->pubrec_stamp = 0;
+}
+
+void
 mqtt_checkpoint_init(struct mqtt_server *mqtt)
 {
-    list_init(&mqtt->checkpoint.due);
-    buf_init(&mqtt->checkpoint.cursor, 0);
-    buf_init(&mqtt->checkpoint.since, 0);
+    list_init(&mqtt->checkpoint->due);
+    buf_init(&mqtt->checkpoint->cursor, 0);
+    buf_init(&mqtt->checkpoint->since, 0);
 }
 
 void
 mqtt_checkpoint_fini(struct mqtt_server *mqtt)
 {
-    buf_fini(&mqtt->checkpoint.cursor);
-    buf_fini(&mqtt->checkpoint.since);
+    buf_fini(&mqtt->checkpoint->cursor);
+    buf_fini(&mqtt->checkpoint->since);
 }

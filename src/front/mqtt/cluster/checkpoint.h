@@ -51,29 +51,10 @@
 #include "base/buf.h"
 #include "base/limits.h"
 #include "base/list.h"
-#include "front/front.h"
-
-struct mqtt_server;
-struct mqtt_session;
-
-enum position_state { POSITION_FOLLOWS, POSITION_DUE, POSITION_WRITTEN, POSITION_PINNED };
+#include "front/mqtt/mqtt.h"
 
 enum { POSITION_LAG_TICKS = 10 };
 
-/* The state of one session's position, as the other brokers know it. */
-struct mqtt_position {
-    enum position_state state;
-    /* The client has connected since the session was last pinned, so the record's stamp is old. */
-    bool has_old_stamp;
-    /* The lsn at which the session was last pinned, or 0 if the session was pinned at a vector.  It
-     * is unused in FOLLOWS. */
-    uint64_t lsn;
-    /* In WRITTEN, the record lies before this lsn.  It is 0 until a tick finds the record on
-     * disk. */
-    uint64_t    record_end_lsn;
-    char       *cursor; /* the encoded cursor of the record, owned; NULL in FOLLOWS */
-    struct list in;     /* DUE and WRITTEN: link in mqtt_checkpoint.due */
-};
 /* Says which checkpoint of a peer a row on the disk holds (saved_checkpoints.h). */
 struct checkpoint_slot {
     uint64_t nonce, stamp, message_count;
@@ -91,8 +72,8 @@ struct mqtt_checkpoint {
     struct buf cursor;    /* the last checkpoint as a cursor; empty if none, or if too long */
     struct buf since;     /* the result of mqtt_position_since() while `cursor` is empty */
 
-    /* For old_disk.c: the highest stamp on the disk at the last PUBREC, and the first tick at which
-     * a record may be written only to raise that stamp. */
+    /* For mqtt_checkpoint_raise_stamp(): the highest stamp on the disk at the last PUBREC, and the
+     * first tick at which a record may be written only to raise that stamp. */
     uint64_t pubrec_stamp;
     uint32_t next_raise_tick;
 
@@ -156,5 +137,39 @@ void mqtt_position_history_cursor(const struct mqtt_session *s, struct vector *s
 /* Frees the session's cursor and removes the session from mqtt_checkpoint.due.  Call it, in any
  * state, before the session is freed.  It does not touch the session's record. */
 void mqtt_position_fini(struct mqtt_session *s);
+
+/* For a connected session with resumes_by_vector: advances `seen` to the client's current position.
+ * Clears resumes_by_vector once the client has reached the end of the log and the log contains
+ * everything in `seen`, because an lsn then suffices.  Does nothing for any other session, or while
+ * the conn still has flights to resend or filters in `resubscribe`. */
+void mqtt_session_update_seen(struct mqtt_session *s);
+
+/* Fills `seen`, an initialised vector, with the position at which a session resumes from its record
+ * `r`, whose image is `image`: the cursor, or else "since" merged with the checkpoint of the
+ * process that wrote the record.  Returns false, and empties `seen`, if that position is unknown.
+ */
+MUST_USE bool mqtt_record_position(const struct server *s, const struct record *r,
+                                   const struct session_image *image, struct vector *seen,
+                                   uint64_t *stamp);
+
+/* ---- each second ---- */
+
+/* Is it this session's turn, in a job that is due every `period` seconds?  Thousands of clients may
+ * lag, so their turns are spread over the period. */
+bool mqtt_is_renewed_now(const struct mqtt_session *s, uint32_t period);
+
+/* Pins or unpins a connected session as needed.  Returns `limit`, lowered to the session's position
+ * if the session follows the checkpoint. */
+uint64_t mqtt_position_tick(struct mqtt_session *s, uint64_t limit);
+
+/* Call this after the function above has lowered `limit` from `head`, the end of the log, for all
+ * sessions.  `is_needed` says that some session depends on the checkpoint. */
+void mqtt_checkpoint_tick(struct mqtt_server *mqtt, uint64_t head, uint64_t limit, bool is_needed);
+
+/* Call this for each connected session that has a record.  Acknowledgements do not raise the stamp
+ * of the disk, so a backup from before a PUBREC would look current (control/rival.h), and would
+ * repeat the message.  If nothing has been stored since a PUBREC, the function therefore writes the
+ * session's record again, at most once in 10 s. */
+void mqtt_checkpoint_raise_stamp(struct mqtt_session *s);
 
 #endif

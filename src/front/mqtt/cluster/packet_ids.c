@@ -1,6 +1,6 @@
 #include "front/mqtt/cluster/packet_ids.h"
 
-#include "front/mqtt/cluster/adopt.h"
+#include "front/mqtt/cluster/qos2_replica.h"
 #include "front/mqtt/mqtt.h"
 
 enum {
@@ -9,8 +9,9 @@ enum {
     WINDOW_FIRST  = 64,
     WINDOW_MAX    = OWN_IDS / 2, /* the other half is room for the random offset */
     RELEASE_TICKS = 5,
-    DELAYED_MS = 500, /* a message that is this old when it is stored may have waited for a cut */
-    PAUSE_MS   = 500,
+    /* A message that is this old when it is stored may have waited for a cut.  The replica that has
+     * waited with it gets as long to follow. */
+    DELAYED_MS      = 500,
     PAUSE_TICKS_MAX = 3, /* a peer whose clock is behind must not slow a client down for good */
 };
 
@@ -117,15 +118,15 @@ void
 mqtt_server_on_batch_stored(struct mqtt_server *mqtt, struct wall published_at)
 {
     if (server_wall(mqtt->server).ms - published_at.ms >= DELAYED_MS)
-        mqtt->replicas.awaited_until = mono_after(server_now(mqtt->server), PAUSE_MS);
+        mqtt->replicas->awaited_until = mono_after(server_now(mqtt->server), DELAYED_MS);
 }
 
 bool
 mqtt_packet_ids_must_wait(struct mqtt_session *s)
 {
     struct id_pause *pause     = &((struct mqtt_conn *)conn_state(s->conn))->pause;
-    struct mono      until     = server_mqtt(s->server)->replicas.awaited_until;
-    bool             must_wait = uses_own_range(s) && s->connected_in_partition &&
+    struct mono      until     = server_mqtt(s->server)->replicas->awaited_until;
+    bool             must_wait = uses_own_range(s) && s->ownership.in_partition &&
                      pause->ticks < PAUSE_TICKS_MAX && !mono_reached(server_now(s->server), until);
     pause->is_on |= must_wait;
     return must_wait;
@@ -135,27 +136,35 @@ uint16_t
 mqtt_packet_ids_former(struct mqtt_session *s, struct mark message)
 {
     const struct handover *replica =
-        uses_own_range(s) ? server_earlier_replica(s->server, s->hash, s->stamp) : NULL;
-    uint16_t id = replica ? mqtt_handover_find_flight(replica, s, message) : 0;
+        uses_own_range(s) && message.stream != 0
+            ? server_earlier_replica(s->server, s->hash, s->ownership.stamp)
+            : NULL;
+    struct session_image image;
+    uint16_t             id = 0;
+    if (!replica)
+        return 0;
+    if (image_get_handover(replica, &image) && str_eq(image.client, s->client) && image.id == s->id)
+        IMAGE_EACH (struct flight, f, image.flights)
+            if (id == 0 && f->wants_pubrec && !f->has_pubrec && !f->is_retained && f->share == 0 &&
+                f->mark.stream == message.stream && f->mark.seq == message.seq)
+                id = f->id;
+    image_fini(&image);
     return flight_find(&s->flights, id) ? 0 : id;
 }
 
-void
+bool
 mqtt_packet_ids_tick(struct mqtt_session *s)
 {
     struct mqtt_conn *m = conn_state(s->conn);
     if (conn_is_closing(s->conn))
-        return;
+        return false;
     /* Another broker's record may have revealed a fork since the client connected. */
     if (s->is_forked && s->replica.is_used && !uses_own_range(s) && receives_qos2(s))
         mqtt_packet_ids_on_qos2(s);
-    if (m->pause.is_on) {
+    bool was_paused = m->pause.is_on;
+    if (was_paused)
         m->pause = (struct id_pause){.ticks = (uint8_t)(m->pause.ticks + 1)};
-        mqtt_deliver(s->conn, m);
-    }
     if (m->release.last_id == 0 || ++m->release.ticks <= RELEASE_TICKS)
-        return;
-    mqtt_packet_ids_on_pubcomp(s, m->release.last_id);
-    mqtt_deliver(s->conn, m);
-    mqtt_shares_deliver(s);
+        return was_paused;
+    return mqtt_packet_ids_on_pubcomp(s, m->release.last_id);
 }

@@ -29,22 +29,10 @@
 #ifndef FRONT_MQTT_CLUSTER_PACKET_IDS_H
 #define FRONT_MQTT_CLUSTER_PACKET_IDS_H
 
+#include "base/err.h"
 #include "core/types/types.h"
 
 struct mqtt_session;
-
-/* A release of ids that waits for its last PUBCOMP.  It belongs to one connection. */
-struct id_release {
-    uint16_t last_id;  /* the id of that PUBCOMP; 0: no release is running */
-    uint16_t id_count; /* the size of the window afterwards */
-    uint8_t  ticks;    /* seconds since the release began */
-};
-
-/* The wait for the replica of the client's former broker.  It belongs to one connection. */
-struct id_pause {
-    bool    is_on; /* the next tick has to continue the delivery */
-    uint8_t ticks; /* seconds that the connection has waited in all */
-};
 
 /* Chooses the session's ids when its client has connected.  `forks` says that this broker cannot be
  * sure to have the latest state of the session, and `is_complete` that every other broker has
@@ -61,13 +49,14 @@ void mqtt_packet_ids_release(struct mqtt_session *s);
 /* Call this for each PUBCOMP whose id has no flight.  Returns true if the window has grown. */
 bool mqtt_packet_ids_on_pubcomp(struct mqtt_session *s, uint16_t id);
 /* Returns true if the connected client must get no message now, because a cut may just have healed.
- * mqtt_packet_ids_tick() continues the delivery. */
+ * The wait ends with a tick. */
 bool mqtt_packet_ids_must_wait(struct mqtt_session *s);
 /* Returns the id with which the client's former broker has sent this QoS 2 message, if that broker
  * got no PUBREC and the id is free here.  Otherwise it returns 0. */
 uint16_t mqtt_packet_ids_former(struct mqtt_session *s, struct mark message);
 /* Call this each second while the client is connected.  Some clients ignore a PUBREL for an id that
- * they do not hold, so a release counts as finished after five seconds. */
-void mqtt_packet_ids_tick(struct mqtt_session *s);
+ * they do not hold, so a release counts as finished after five seconds.  Returns true if the caller
+ * has to continue the delivery. */
+MUST_USE bool mqtt_packet_ids_tick(struct mqtt_session *s);
 
 #endif

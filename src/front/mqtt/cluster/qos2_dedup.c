@@ -3,10 +3,11 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "front/mqtt/mqtt.h"
+#include "front/mqtt/persist/save.h"
+#include "front/mqtt/remote/claim.h"
 
 enum {
     PAYLOAD_BYTES  = 64 << 10, /* of a larger payload, only these and the length are compared */
-    DIGESTS_MAX    = 4096,     /* in one row or handover */
     FETCHED_MAX    = 1024,     /* in all rows together; older ones are kept in memory only */
     EVICTION_TRIES = 8,
     BITS           = 8,
@@ -28,7 +29,7 @@ mqtt_dedup_first_ref(struct mqtt_server *mqtt)
 {
     enum { CONNS = 1 << 22, REF_BITS = 40 };
     const uint64_t is_mqtt = UINT64_C(1) << 62; /* no other protocol sets this bit in its refs */
-    return is_mqtt | (++mqtt->dedup.refs % CONNS) << REF_BITS;
+    return is_mqtt | (++mqtt->dedup->refs % CONNS) << REF_BITS;
 }
 
 static bool
@@ -46,7 +47,7 @@ hash_ref(uint64_t ref)
 static void
 forget_pending(struct pending_publish *l)
 {
-    map_remove(&l->home->dedup.pending, hash_ref(l->ref), l);
+    map_remove(&l->home->dedup->pending, hash_ref(l->ref), l);
     list_remove(&l->in);
     mem_free(l);
 }
@@ -67,7 +68,7 @@ mqtt_dedup_keep_pending(struct mqtt_session *s, const struct mqtt_conn *m)
         *l = (struct pending_publish){.home = mqtt, .session = s, .ref = i, .id = a->id};
         list_init(&l->in);
         list_push_back(&s->unanswered, &l->in);
-        map_add(&mqtt->dedup.pending, hash_ref(i), l);
+        map_add(&mqtt->dedup->pending, hash_ref(i), l);
     }
 }
 
@@ -112,20 +113,18 @@ mqtt_dedup_on_outcome(struct mqtt_session *s, uint16_t id, enum err err)
     mqtt_save_later(s);
 }
 
-void
-mqtt_server_on_late_answer(struct mqtt_server *mqtt, uint64_t ref, enum err err)
+struct mqtt_session *
+mqtt_dedup_end_pending(struct mqtt_server *mqtt, uint64_t ref, uint16_t *id)
 {
-    struct pending_publish *l = mqtt->dedup.pending.count > 0
-                                    ? map_find(&mqtt->dedup.pending, hash_ref(ref), has_ref, &ref)
+    struct pending_publish *l = mqtt->dedup->pending.count > 0
+                                    ? map_find(&mqtt->dedup->pending, hash_ref(ref), has_ref, &ref)
                                     : NULL;
     if (!l)
-        return;
-    struct mqtt_session *s  = l->session;
-    uint16_t             id = l->id;
+        return NULL;
+    struct mqtt_session *s = l->session;
+    *id                    = l->id;
     forget_pending(l);
-    mqtt_dedup_on_outcome(s, id, err);
-    if (s->conn)
-        mqtt_answer_repeated(s->conn, id, err);
+    return s;
 }
 
 /* ---- repeats at another broker ---- */
@@ -176,9 +175,9 @@ static struct stored_publish *
 find_stored(const struct mqtt_server *mqtt, uint64_t client, uint16_t id)
 {
     const struct stored_publish key = {.client = client, .id = id};
-    if (mqtt->dedup.by_id.count == 0)
+    if (mqtt->dedup->by_id.count == 0)
         return NULL;
-    return map_find(&mqtt->dedup.by_id, hash_of(client, id), has_client_and_id, &key);
+    return map_find(&mqtt->dedup->by_id, hash_of(client, id), has_client_and_id, &key);
 }
 
 /* As find_stored(), but only for a message that is known to be on disk. */
@@ -203,10 +202,10 @@ mqtt_dedup_awaits_disk(const struct mqtt_session *s)
 static void
 forget_stored(struct mqtt_server *mqtt, struct stored_publish *p)
 {
-    mqtt->dedup.fetched_count -= p->is_fetched;
+    mqtt->dedup->fetched_count -= p->is_fetched;
     list_remove(&p->in);
-    map_remove(&mqtt->dedup.by_id, hash_of(p->client, p->id), p);
-    pool_give(&mqtt->dedup.pool, p);
+    map_remove(&mqtt->dedup->by_id, hash_of(p->client, p->id), p);
+    pool_give(&mqtt->dedup->pool, p);
 }
 
 /* Returns the session at this broker that waits for PUBREL with this identifier, or NULL. */
@@ -222,13 +221,13 @@ static void
 evict_stored(struct mqtt_server *mqtt)
 {
     for (int tries = 1;; tries++) {
-        struct stored_publish *p = LIST_OF(mqtt->dedup.oldest.next, struct stored_publish, in);
+        struct stored_publish *p = LIST_OF(mqtt->dedup->oldest.next, struct stored_publish, in);
         if (tries == EVICTION_TRIES || !find_awaiting(mqtt, p->client, p->id)) {
             forget_stored(mqtt, p);
             return;
         }
         list_remove(&p->in);
-        list_push_back(&mqtt->dedup.oldest, &p->in);
+        list_push_back(&mqtt->dedup->oldest, &p->in);
     }
 }
 
@@ -240,14 +239,14 @@ remember_stored(struct mqtt_server *mqtt, struct stored_publish what)
         what.rival_digest = p->rival_digest;
     if (p)
         forget_stored(mqtt, p);
-    if (!(p = pool_take(&mqtt->dedup.pool))) {
+    if (!(p = pool_take(&mqtt->dedup->pool))) {
         evict_stored(mqtt);
-        p = pool_take(&mqtt->dedup.pool);
+        p = pool_take(&mqtt->dedup->pool);
     }
     *p = what;
     list_init(&p->in);
-    list_push_back(&mqtt->dedup.oldest, &p->in);
-    map_add(&mqtt->dedup.by_id, hash_of(p->client, p->id), p);
+    list_push_back(&mqtt->dedup->oldest, &p->in);
+    map_add(&mqtt->dedup->by_id, hash_of(p->client, p->id), p);
     return p;
 }
 
@@ -272,11 +271,13 @@ mqtt_server_on_qos2_stored(struct mqtt_server *mqtt, const struct msg *m, uint64
      * not replace the publish of the client's current connection. */
     if (old && old->is_only_accepted && old->digest == stored.digest)
         stored.conn_stamp = old->conn_stamp;
-    else if (old && (old->lamport > lamport || (s && s->conn && old->conn_stamp == s->stamp)))
+    else if (old &&
+             (old->lamport > lamport || (s && s->conn && old->conn_stamp == s->ownership.stamp)))
         return;
     /* If that connection has ended, either publish may be the one that the client will repeat. */
-    else if (old && s && s->connected_in_partition && !old->is_only_accepted)
-        stored.rival_digest = old->conn_stamp == s->stamp ? old->digest : old->rival_digest;
+    else if (old && s && s->ownership.in_partition && !old->is_only_accepted)
+        stored.rival_digest =
+            old->conn_stamp == s->ownership.stamp ? old->digest : old->rival_digest;
     remember_stored(mqtt, stored);
 }
 
@@ -305,13 +306,14 @@ mqtt_server_on_qos2_fetched(struct mqtt_server *mqtt, const struct msg *m, uint6
     headers_read(m->headers, &mqtt->text, &meta);
     struct stored_publish *p = find_stored(mqtt, meta.publisher, meta.id);
     struct mqtt_session   *s = mqtt_session_find_by_hash(mqtt, meta.publisher);
-    if (!p || p->lamport != lamport || !s || !s->is_restored)
+    if (!p || p->lamport != lamport || !s || !mqtt_is_restored(s))
         return;
-    add_fetched(&mqtt->dedup, p);
+    add_fetched(mqtt->dedup, p);
     /* The session lacks this identifier, so its next broker has to look in the log.  The stamp
      * avoids that of the connection, which has a meaning for mqtt_dedup_stamp_limit(). */
     if (!s->is_dedup_inherited) {
-        s->dedup_stamp        = lamport > 1 && lamport - 1 == s->stamp ? lamport - 2 : lamport - 1;
+        s->dedup_stamp =
+            lamport > 1 && lamport - 1 == s->ownership.stamp ? lamport - 2 : lamport - 1;
         s->is_dedup_inherited = true;
     }
     mqtt_save_later(s);
@@ -324,7 +326,7 @@ mqtt_dedup_keep_digest(struct mqtt_session *s, uint16_t id, struct str topic, st
         remember_stored(server_mqtt(s->server),
                         (struct stored_publish){.client           = s->hash,
                                                 .digest           = digest_of(topic, payload),
-                                                .conn_stamp       = s->stamp,
+                                                .conn_stamp       = s->ownership.stamp,
                                                 .id               = id,
                                                 .is_only_accepted = true});
 }
@@ -336,7 +338,7 @@ is_reused_id(const struct mqtt_conn *m, const struct mqtt_packet *p, struct str 
              const struct stored_publish *first)
 {
     if (!first || (first->is_only_accepted && !server_has_others(m->session->server)) ||
-        (first->conn_stamp != 0 && first->conn_stamp == m->session->stamp))
+        (first->conn_stamp != 0 && first->conn_stamp == m->session->ownership.stamp))
         return false;
     /* A repeat must have the DUP flag (MQTT-3.3.1-1), but some clients leave it out. */
     return (!p->publish.dup && m->is_in_doubt) ||
@@ -393,98 +395,70 @@ next_awaiting(const struct mqtt_session *s, uint16_t id)
     return 0;
 }
 
-/* Hides or shows the identifiers of the publishes whose outcome is unknown.  A publish that waits
- * for its copies is on the local disk already; it is left alone unless `hides_stored` is set. */
+/* The outcome of this publish is not known, so a later connection cannot rely on its digest.  If it
+ * only waits for its copies, it is on the local disk already. */
 static void
-hide_unanswered(struct mqtt_session *s, bool on, bool hides_stored)
+mark_unanswered(const struct mqtt_session *s, struct session_image *image, uint16_t id)
 {
-    const struct mqtt_conn *m = s->conn ? conn_state(s->conn) : NULL;
-    LIST_EACH(at, &s->unanswered)
-    {
-        uint16_t id = LIST_OF(at, struct pending_publish, in)->id;
-        if (hides_stored || !find_on_disk(s, id))
-            mqtt_set_awaiting_pubrel(s, id, !on);
-    }
-    for (uint64_t i = m ? m->ack_first : 0; m && i < m->ack_next; i++) {
-        const struct queued_ack *a = &m->acks[i % m->ack_cap];
-        if (a->type == MQTT_PUBREC && !a->is_known && (hides_stored || !find_on_disk(s, a->id)))
-            mqtt_set_awaiting_pubrel(s, a->id, !on);
-    }
+    struct image_receipt *r = image_find_receipt(image, id);
+    if (r)
+        *r = (struct image_receipt){.id = id, .is_unstored = !find_on_disk(s, id)};
 }
 
 void
-mqtt_dedup_hide_unstored(struct mqtt_session *s, bool on)
-{
-    hide_unanswered(s, on, false);
-}
-
-void
-mqtt_dedup_put_ids(struct buf *b, const struct mqtt_session *s)
-{
-    uint16_t id = 0;
-    mqtt_field_put(b, s->awaiting_pubrel_count);
-    for (uint32_t i = 0; i < s->awaiting_pubrel_count; i++)
-        mqtt_field_put(b, id = next_awaiting(s, id));
-}
-
-void
-mqtt_dedup_put_digests(struct buf *b, struct mqtt_session *s)
+mqtt_dedup_list(const struct mqtt_session *s, struct session_image *image)
 {
     const struct mqtt_server *mqtt = server_mqtt(s->server);
-    uint16_t                  id   = 0;
-    if (mqtt->dedup.by_id.count > 0) {
-        hide_unanswered(s, true, true);
-        for (uint32_t i = 0; i < s->awaiting_pubrel_count && i < DIGESTS_MAX; i++) {
-            const struct stored_publish *p = find_stored(mqtt, s->hash, id = next_awaiting(s, id));
-            if (!p || (p->is_missing && p->digest == 0))
-                continue;
-            mqtt_field_put(b, id);
-            mqtt_field_put(b, p->digest);
-        }
-        hide_unanswered(s, false, true);
+    const struct mqtt_conn   *m    = s->conn ? conn_state(s->conn) : NULL;
+    struct image_receipt      r    = {0};
+    for (uint32_t i = 0; i < s->awaiting_pubrel_count; i++) {
+        const struct stored_publish *p = find_stored(mqtt, s->hash, r.id = next_awaiting(s, r.id));
+        r.digest                       = p ? p->digest : 0;
+        IMAGE_ADD(image->receipts, r);
     }
-    mqtt_field_put(b, 0);
+    LIST_EACH(at, &s->unanswered)
+    {
+        mark_unanswered(s, image, LIST_OF(at, struct pending_publish, in)->id);
+    }
+    for (uint64_t i = m ? m->ack_first : 0; m && i < m->ack_next; i++)
+        if (m->acks[i % m->ack_cap].type == MQTT_PUBREC && !m->acks[i % m->ack_cap].is_known)
+            mark_unanswered(s, image, m->acks[i % m->ack_cap].id);
+    if (!mqtt_is_restored(s) && !s->is_dedup_inherited)
+        return;
+    LIST_EACH(at, &mqtt->dedup->fetched)
+    {
+        const struct stored_publish *p = LIST_OF(at, struct stored_publish, in);
+        r = (struct image_receipt){.digest = p->digest, .lamport = p->lamport, .id = p->id};
+        if (p->client == s->hash && p->lamport > s->dedup_stamp)
+            IMAGE_ADD(image->fetched, r);
+    }
 }
 
 void
-mqtt_dedup_get_digests(struct mqtt_session *s, struct str *from, bool is_stored)
+mqtt_dedup_load_digests(struct mqtt_session *s, const struct session_image *image, uint64_t lamport)
 {
     struct mqtt_server *mqtt = server_mqtt(s->server);
-    /* The list has no stamps.  A publish in this broker's own row may be newer than the replica
-     * from which another broker has continued the session. */
-    uint64_t lamport = s->is_restored ? server_stamp(s->server) : s->stamp;
-    for (uint16_t id; (id = (uint16_t)mqtt_field_get(from)) != 0;) {
-        uint64_t                     digest = mqtt_field_get(from);
-        const struct stored_publish *known  = find_stored(mqtt, s->hash, id);
+    IMAGE_EACH (struct image_receipt, r, image->receipts) {
+        const struct stored_publish *known = find_stored(mqtt, s->hash, r->id);
         /* A publish that is newer than the copy of the session has reused the identifier. */
-        bool is_reused = known && known->lamport > s->dedup_stamp;
-        if (is_stored && !is_reused && mqtt_is_awaiting_pubrel(s, id))
-            remember_stored(mqtt,
-                            (struct stored_publish){
-                                .client = s->hash, .lamport = lamport, .digest = digest, .id = id});
+        if (r->digest != 0 && !(known && known->lamport > image->dedup_stamp))
+            remember_stored(
+                mqtt, (struct stored_publish){
+                          .client = s->hash, .lamport = lamport, .digest = r->digest, .id = r->id});
     }
 }
 
-static void
-remember_missing(struct mqtt_session *s, uint16_t id, uint64_t digest)
-{
-    remember_stored(
-        server_mqtt(s->server),
-        (struct stored_publish){.client = s->hash, .digest = digest, .id = id, .is_missing = true});
-}
-
 void
-mqtt_dedup_get_missing(struct mqtt_session *s, struct str *from)
+mqtt_dedup_load_missing(struct mqtt_session *s, const struct session_image *image)
 {
-    for (uint16_t id = 0; (id = next_awaiting(s, id)) != 0;)
-        if (!find_on_disk(s, id))
-            remember_missing(s, id, 0);
-    for (uint16_t id; (id = (uint16_t)mqtt_field_get(from)) != 0;) {
-        uint64_t                     digest = mqtt_field_get(from);
-        const struct stored_publish *known  = find_on_disk(s, id);
-        if (mqtt_is_awaiting_pubrel(s, id) &&
-            (!known || (known->digest != digest && known->lamport <= s->dedup_stamp)))
-            remember_missing(s, id, digest);
+    IMAGE_EACH (struct image_receipt, r, image->receipts) {
+        const struct stored_publish *known = find_on_disk(s, r->id);
+        if (!known ||
+            (r->digest != 0 && known->digest != r->digest && known->lamport <= image->dedup_stamp))
+            remember_stored(server_mqtt(s->server), (struct stored_publish){.client     = s->hash,
+                                                                            .digest     = r->digest,
+                                                                            .id         = r->id,
+                                                                            .is_missing = true});
     }
 }
 
@@ -494,38 +468,20 @@ mqtt_dedup_on_replaced(const struct mqtt_session *s)
     struct mqtt_server *mqtt = server_mqtt(s->server);
     for (uint16_t id = 0; (id = next_awaiting(s, id)) != 0;)
         if (find_on_disk(s, id))
-            add_fetched(&mqtt->dedup, find_stored(mqtt, s->hash, id));
+            add_fetched(mqtt->dedup, find_stored(mqtt, s->hash, id));
 }
 
 void
-mqtt_dedup_put_fetched(struct buf *b, const struct mqtt_session *s)
+mqtt_dedup_load_fetched(struct mqtt_session *s, const struct session_image *image, bool is_own)
 {
-    if (s->is_restored || s->is_dedup_inherited) {
-        LIST_EACH(at, &server_mqtt(s->server)->dedup.fetched)
-        {
-            const struct stored_publish *p = LIST_OF(at, struct stored_publish, in);
-            if (p->client != s->hash || p->lamport <= s->dedup_stamp)
-                continue;
-            mqtt_field_put(b, p->id);
-            mqtt_field_put(b, p->digest);
-            mqtt_field_put(b, p->lamport);
-        }
-    }
-    mqtt_field_put(b, 0);
-}
-
-void
-mqtt_dedup_get_fetched(struct mqtt_session *s, struct str *from)
-{
-    struct mqtt_server   *mqtt = server_mqtt(s->server);
-    struct stored_publish what = {.client = s->hash};
-    while ((what.id = (uint16_t)mqtt_field_get(from)) != 0) {
-        what.digest                        = mqtt_field_get(from);
-        what.lamport                       = mqtt_field_get(from);
-        const struct stored_publish *known = find_stored(mqtt, s->hash, what.id);
+    struct mqtt_server *mqtt = server_mqtt(s->server);
+    IMAGE_EACH (struct image_receipt, r, image->fetched) {
+        const struct stored_publish *known = find_stored(mqtt, s->hash, r->id);
+        const struct stored_publish  what  = {
+              .client = s->hash, .lamport = r->lamport, .digest = r->digest, .id = r->id};
         /* After a handover, this broker may know of a later publish with the identifier. */
-        if (s->is_restored || !known || known->lamport <= what.lamport)
-            add_fetched(&mqtt->dedup, remember_stored(mqtt, what));
+        if (is_own || !known || known->lamport <= r->lamport)
+            add_fetched(mqtt->dedup, remember_stored(mqtt, what));
     }
 }
 
@@ -535,18 +491,18 @@ mqtt_dedup_known_stamp(const struct mqtt_session *s)
     if (s->is_dedup_inherited)
         return s->dedup_stamp;
     /* A lent copy knows nothing of the client's later connections. */
-    if (s->is_lent)
-        return s->stamp;
+    if (mqtt_is_lent(s))
+        return s->ownership.stamp;
     /* The disk may be a copy of another broker's, at which the connection went on. */
-    return s->is_restored ? server_mqtt(s->server)->wills.start_stamp : server_stamp(s->server);
+    return mqtt_is_restored(s) ? server_mqtt(s->server)->start_stamp : server_stamp(s->server);
 }
 
 void
 mqtt_dedup_on_late_takeover(struct mqtt_session *s)
 {
-    if (s->is_lent || s->awaiting_pubrel_count == 0)
+    if (mqtt_is_lent(s) || s->awaiting_pubrel_count == 0)
         return;
-    s->dedup_stamp        = s->stamp;
+    s->dedup_stamp        = s->ownership.stamp;
     s->is_dedup_inherited = true;
     s->limits_dedup_stamp = true;
 }
@@ -558,7 +514,8 @@ mqtt_dedup_stamp_limit(const struct mqtt_session *s)
 {
     if (!s || !s->is_dedup_inherited)
         return UINT64_MAX;
-    return s->limits_dedup_stamp || s->dedup_stamp == s->stamp ? s->dedup_stamp : UINT64_MAX;
+    return s->limits_dedup_stamp || s->dedup_stamp == s->ownership.stamp ? s->dedup_stamp
+                                                                         : UINT64_MAX;
 }
 
 void
@@ -583,17 +540,17 @@ mqtt_dedup_free_unknown_ids(struct mqtt_session *s)
 void
 mqtt_dedup_init(struct mqtt_server *mqtt)
 {
-    map_init(&mqtt->dedup.pending);
-    pool_init(&mqtt->dedup.pool, sizeof(struct stored_publish), DEDUP_PUBLISHES_MAX);
-    map_init(&mqtt->dedup.by_id);
-    list_init(&mqtt->dedup.oldest);
-    list_init(&mqtt->dedup.fetched);
+    map_init(&mqtt->dedup->pending);
+    pool_init(&mqtt->dedup->pool, sizeof(struct stored_publish), DEDUP_PUBLISHES_MAX);
+    map_init(&mqtt->dedup->by_id);
+    list_init(&mqtt->dedup->oldest);
+    list_init(&mqtt->dedup->fetched);
 }
 
 void
 mqtt_dedup_fini(struct mqtt_server *mqtt)
 {
-    map_fini(&mqtt->dedup.pending);
-    pool_fini(&mqtt->dedup.pool);
-    map_fini(&mqtt->dedup.by_id);
+    map_fini(&mqtt->dedup->pending);
+    pool_fini(&mqtt->dedup->pool);
+    map_fini(&mqtt->dedup->by_id);
 }

@@ -51,6 +51,7 @@ struct mqtt_conn;
 struct mqtt_packet;
 struct mqtt_server;
 struct mqtt_session;
+struct session_image;
 
 enum { DEDUP_PUBLISHES_MAX = 65536 };
 
@@ -88,23 +89,18 @@ void mqtt_dedup_keep_pending(struct mqtt_session *s, const struct mqtt_conn *m);
  * frees the identifier of a publish that has failed.  It also schedules the session's row, which
  * must have the identifier before the scan of the next start may skip the message. */
 void mqtt_dedup_on_outcome(struct mqtt_session *s, uint16_t id, enum err err);
+/* Forgets the pending publish with this ref, whose answer has arrived.  Returns its session and
+ * sets *id, or returns NULL if there is no such publish. */
+struct mqtt_session *mqtt_dedup_end_pending(struct mqtt_server *mqtt, uint64_t ref, uint16_t *id);
+
 /* Is a publish with this identifier, from an earlier connection, still on its way to the disk? */
 bool mqtt_dedup_is_pending(const struct mqtt_session *s, uint16_t id);
 /* Could the disk still refuse a pending publish?  A handover has to wait for that outcome, because
  * the next broker drops the repeat of every publish whose identifier it is given. */
 bool mqtt_dedup_awaits_disk(const struct mqtt_session *s);
-/* If `on` is true, removes the identifiers of publishes that are not on disk yet from the session's
- * set of identifiers that wait for PUBREL.  If `on` is false, adds them to that set.  Call it with
- * true before encoding the session's main row, and with false right afterwards. */
-void mqtt_dedup_hide_unstored(struct mqtt_session *s, bool on);
 /* Frees the session's pending publishes; call it before the session is freed.  The messages
  * themselves are still stored, but their answers are ignored. */
 void mqtt_dedup_forget_pending(struct mqtt_session *s);
-/* Answers the repeats that the client has sent on `c`, its current connection, of the pending
- * publish `id`.  `err` is OK if that publish was stored, and otherwise the reason why it failed.
- * The acknowledgements keep the order of the client's publishes, and none is written if `c` is
- * closing.  The function is in publish.c. */
-void mqtt_answer_repeated(struct conn *c, uint16_t id, enum err err);
 
 /* Returns true if the QoS 2 publish `p`, whose topic is `topic`, repeats one that this broker or
  * another has accepted.  Its identifier then waits for PUBREL here.  Returns false for a new
@@ -127,26 +123,25 @@ void mqtt_dedup_keep_digest(struct mqtt_session *s, uint16_t id, struct str topi
  * session's identifiers that wait for PUBREL. */
 bool mqtt_dedup_release(struct mqtt_session *s, uint16_t id);
 
-/* Appends the number of identifiers that wait for PUBREL, and then the identifiers, as fields of a
- * row or a handover (front/mqtt/persist/save.h). */
-void mqtt_dedup_put_ids(struct buf *b, const struct mqtt_session *s);
-/* Appends up to 4096 of those identifiers with the digests of their messages, and then a zero.  It
- * leaves out the publishes whose outcome is not known yet. */
-void mqtt_dedup_put_digests(struct buf *b, struct mqtt_session *s);
-/* Reads what mqtt_dedup_put_digests() wrote, and advances *from past it.  The digests are
- * remembered only with `is_stored`, which says that their messages are safe. */
-void mqtt_dedup_get_digests(struct mqtt_session *s, struct str *from, bool is_stored);
-/* Like mqtt_dedup_get_digests(), for a handover whose messages have not all arrived.  Until such a
- * "missing" message arrives, its repeat is stored as a new message. */
-void mqtt_dedup_get_missing(struct mqtt_session *s, struct str *from);
+/* Fills the lists `receipts` and `fetched` of the session's image (image/image.h). */
+void mqtt_dedup_list(const struct mqtt_session *s, struct session_image *image);
+
+/* Remembers the digests of the image's receipts, whose messages must be on this broker's disk.  The
+ * receipts have no Lamport times, so they all count as published at `lamport`. */
+void mqtt_dedup_load_digests(struct mqtt_session *s, const struct session_image *image,
+                             uint64_t lamport);
+
+/* The same for a handover whose messages have not all arrived.  Until such a "missing" message
+ * arrives, its repeat is stored as a new message. */
+void mqtt_dedup_load_missing(struct mqtt_session *s, const struct session_image *image);
+
+/* Remembers the image's fetched publishes.  `is_own` says that it is this broker's row. */
+void mqtt_dedup_load_fetched(struct mqtt_session *s, const struct session_image *image,
+                             bool is_own);
+
 /* Call this before another copy of the session replaces `s`.  That copy may not know of the
  * publishes that wait for PUBREL here, so they count as fetched, and a restart keeps them. */
 void mqtt_dedup_on_replaced(const struct mqtt_session *s);
-/* Appends the identifier, digest and stamp of each fetched publish that the client may still
- * repeat, and then a zero. */
-void mqtt_dedup_put_fetched(struct buf *b, const struct mqtt_session *s);
-/* Reads what mqtt_dedup_put_fetched() wrote, and advances *from past it.  *from may be empty. */
-void mqtt_dedup_get_fetched(struct mqtt_session *s, struct str *from);
 /* Returns the dedup_stamp that another broker may assume if it continues the session. */
 uint64_t mqtt_dedup_known_stamp(const struct mqtt_session *s);
 /* Call this when a late TAKE or record wins against the session.  The winning connection may be an

@@ -1,4 +1,5 @@
 /* Tests the limit on the stored QoS 2 publishes that a broker remembers. */
+#include "front/mqtt/cluster/qos2_dedup.h"
 #include "front/mqtt/mqtt.h"
 #include "tests/unit.h"
 
@@ -7,7 +8,8 @@ static void
 old_publishes_are_forgotten(void **state)
 {
     (void)state;
-    static struct mqtt_server mqtt;
+    static struct mqtt_dedup  dedup;
+    static struct mqtt_server mqtt = {.dedup = &dedup};
     struct buf                headers;
     buf_init(&headers, 0);
     buf_init(&mqtt.text, 0);
@@ -19,7 +21,7 @@ old_publishes_are_forgotten(void **state)
         assert_int_equal(headers_write(&headers, &meta), ERR_OK);
         mqtt_server_on_qos2_stored(&mqtt, &(struct msg){.headers = buf_str(&headers)}, 1 + i);
     }
-    assert_int_equal(mqtt.dedup.by_id.count, DEDUP_PUBLISHES_MAX);
+    assert_int_equal(dedup.by_id.count, DEDUP_PUBLISHES_MAX);
     mqtt_dedup_fini(&mqtt);
     map_fini(&mqtt.sessions);
     buf_fini(&mqtt.text);

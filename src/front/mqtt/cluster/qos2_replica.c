@@ -1,7 +1,9 @@
 #include "front/mqtt/cluster/qos2_replica.h"
 
 #include "core/types/vector.h"
-#include "front/mqtt/mqtt.h"
+#include "front/mqtt/cluster/checkpoint.h"
+#include "front/mqtt/cluster/snapshot.h"
+#include "front/mqtt/persist/save.h"
 
 /* ---- building a replica ---- */
 
@@ -26,10 +28,10 @@ send_replica(struct mqtt_session *s)
     struct vector         seen;
     vector_init(&seen);
     if (has_marks(&s->flights) && mqtt_position_sent(s, &seen, &reply.what.seen_stamp)) {
-        const struct client_replica spare = {s->hash, ++mqtt->replicas.serial, &reply.what};
+        const struct client_replica spare = {s->hash, ++mqtt->replicas->serial, &reply.what};
         mqtt_session_pack(mqtt, s, &reply);
         reply.what.kind       = HANDOVER_LENT;
-        reply.what.stamp      = s->stamp;
+        reply.what.stamp      = s->ownership.stamp;
         reply.what.after      = s->replica.after;
         reply.what.seen       = seen.at;
         reply.what.seen_count = seen.count;
@@ -44,24 +46,24 @@ send_replica(struct mqtt_session *s)
 
 /* ---- waiting for a peer ---- */
 
-/* Releases the clients that have waited REPLICA_WAIT_MS for a peer. */
+/* Releases the clients that have waited MQTT_PEER_WAIT_MS for a peer. */
 static void
 on_due(void *ctx)
 {
     struct mqtt_server *mqtt = ctx;
     struct mono         now  = server_now(mqtt->server);
-    LIST_EACH(at, &mqtt->saver.writing)
+    LIST_EACH(at, &mqtt->saver->writing)
     {
         struct mqtt_session *s = LIST_OF(at, struct mqtt_session, commit_link);
         if (s->replica.serial == 0)
             continue;
         if (!mono_reached(now, s->replica.until)) {
-            server_timer(mqtt->server, &mqtt->replicas.timer, s->replica.until);
+            server_timer(mqtt->server, &mqtt->replicas->timer, s->replica.until);
             return;
         }
-        mqtt->replicas.is_silent       = true;
-        mqtt->replicas.probed_at       = now;
-        mqtt->replicas.silent_link_ups = s->replica.link_ups;
+        mqtt->replicas->is_silent       = true;
+        mqtt->replicas->probed_at       = now;
+        mqtt->replicas->silent_link_ups = s->replica.link_ups;
         mqtt_save_on_replica_done(s);
     }
 }
@@ -69,14 +71,15 @@ on_due(void *ctx)
 static void
 end_silence_after_new_link(struct mqtt_server *mqtt)
 {
-    if (mqtt->replicas.is_silent && mqtt->replicas.silent_link_ups != server_link_ups(mqtt->server))
-        mqtt->replicas.is_silent = false;
+    if (mqtt->replicas->is_silent &&
+        mqtt->replicas->silent_link_ups != server_link_ups(mqtt->server))
+        mqtt->replicas->is_silent = false;
 }
 
 void
 mqtt_replicas_init(struct mqtt_server *mqtt)
 {
-    mqtt->replicas.timer = (struct loop_timer){.fire = on_due, .ctx = mqtt};
+    mqtt->replicas->timer = (struct loop_timer){.fire = on_due, .ctx = mqtt};
 }
 
 void
@@ -89,17 +92,17 @@ void
 mqtt_replica_send(struct mqtt_session *s)
 {
     struct mqtt_server   *mqtt = server_mqtt(s->server);
-    struct mqtt_replicas *all  = &mqtt->replicas;
+    struct mqtt_replicas *all  = mqtt->replicas;
     struct mono           now  = server_now(mqtt->server);
     end_silence_after_new_link(mqtt);
     if (!s->replica.is_outdated || !server_has_others(mqtt->server) ||
-        (all->is_silent && !mono_reached(now, mono_after(all->probed_at, REPLICA_WAIT_MS))))
+        (all->is_silent && !mono_reached(now, mono_after(all->probed_at, MQTT_PEER_WAIT_MS))))
         return;
     all->probed_at = now;
     if (!send_replica(s) || all->is_silent)
         return;
     s->replica.serial = all->serial;
-    s->replica.until  = mono_after(now, REPLICA_WAIT_MS);
+    s->replica.until  = mono_after(now, MQTT_PEER_WAIT_MS);
     if (all->timer.slot == 0)
         server_timer(mqtt->server, &all->timer, s->replica.until);
 }
@@ -107,7 +110,7 @@ mqtt_replica_send(struct mqtt_session *s)
 void
 mqtt_replica_tick(struct mqtt_session *s)
 {
-    struct mqtt_replicas *all = &server_mqtt(s->server)->replicas;
+    struct mqtt_replicas *all = server_mqtt(s->server)->replicas;
     if (!s->replica.is_used || all->left == 0)
         return;
     end_silence_after_new_link(server_mqtt(s->server));
@@ -148,8 +151,8 @@ mqtt_replica_send_last(struct mqtt_session *s)
 void
 mqtt_replica_end(struct mqtt_session *s)
 {
-    const struct handover none = {.kind = HANDOVER_NOTHING, .stamp = s->stamp};
-    if (s->replica.is_sent && !s->is_lent)
+    const struct handover none = {.kind = HANDOVER_NOTHING, .stamp = s->ownership.stamp};
+    if (s->replica.is_sent && !mqtt_is_lent(s))
         s->replica.is_sent =
             server_send_qos2_replica(s->server, &(struct client_replica){s->hash, 0, &none});
 }
@@ -158,14 +161,14 @@ void
 mqtt_server_on_replicated(struct mqtt_server *mqtt, uint64_t client, uint64_t serial)
 {
     struct mqtt_session *s = client != 0 ? mqtt_session_find_by_hash(mqtt, client) : NULL;
-    mqtt->replicas.is_silent &= client == 0;
-    if (serial > mqtt->replicas.acked_serial)
-        mqtt->replicas.acked_serial = serial;
+    mqtt->replicas->is_silent &= client == 0;
+    if (serial > mqtt->replicas->acked_serial)
+        mqtt->replicas->acked_serial = serial;
     if (s && serial != 0 && s->replica.serial == serial)
         mqtt_save_on_replica_done(s);
     if (client != 0)
         return;
-    LIST_EACH(at, &mqtt->saver.writing)
+    LIST_EACH(at, &mqtt->saver->writing)
     {
         mqtt_save_on_replica_done(LIST_OF(at, struct mqtt_session, commit_link));
     }

@@ -10,7 +10,7 @@
  * the local disk, and mqtt_replica_mark_outdated(), which extends that wait to the replica.  Both
  * only schedule the work, so their order does not matter.
  *
- * If no peer answers within REPLICA_WAIT_MS, the broker releases the waiting clients and regards
+ * If no peer answers within MQTT_PEER_WAIT_MS, the broker releases the waiting clients and regards
  * the peers as silent.  While they are silent, clients do not wait for replicas, so a peer that
  * hangs causes only one delay.  The next acknowledgement from a peer ends the silence, and so does
  * a new link.  While the peers are silent or none is linked, the handshakes may exist only at this
@@ -25,22 +25,8 @@ struct mqtt_server;
 struct mqtt_session;
 struct handover_reply;
 
-enum { REPLICA_WAIT_MS = 1000, REPLICAS_PER_TICK = 1000 };
+enum { REPLICAS_PER_TICK = 1000 };
 
-/* The state of one session's replica. */
-struct mqtt_replica {
-    uint64_t    serial; /* serial of the replica that the client waits for; 0: none */
-    struct mono until;  /* when that wait times out */
-    /* The client's last QoS 2 publish.  A peer acknowledges the replica only when it has this
-     * message on disk. */
-    struct mark after;
-    /* The number of links that had opened when the last replica was sent (server_link_ups()).  If
-     * the number has risen since, a peer may lack the replica. */
-    uint64_t link_ups;
-    bool     is_used;     /* the client uses QoS 2 */
-    bool     is_outdated; /* a handshake has advanced since the last replica */
-    bool     is_sent;     /* peers may have a replica */
-};
 /* The state that the replicas of all sessions share. */
 struct mqtt_replicas {
     uint64_t serial;       /* numbers the replicas; a peer's acknowledgement repeats the number */
@@ -58,23 +44,13 @@ struct mqtt_replicas {
     struct mono awaited_until;
 };
 
-/* Encodes the session for a handover or a replica.  It sets reply->what.body, and lists the lsns
- * and marks of the session's messages in flight in reply->what.sent and sent_count.  The caller
- * sets all other fields, including the client's position in the log: either reply->lsn or
- * reply->what.seen.
- *
- * The body and the list are in scratch memory that any other call into the MQTT front may
- * overwrite, so send or copy them at once.  The function is in handover.c. */
-void mqtt_session_pack(struct mqtt_server *mqtt, struct mqtt_session *s,
-                       struct handover_reply *reply);
-
 void mqtt_replicas_init(struct mqtt_server *mqtt);
 /* Records that a QoS 2 handshake has advanced, so that the save that mqtt_save_now() schedules also
  * sends a replica.  It has no effect on a session that ends with its connection. */
 void mqtt_replica_mark_outdated(struct mqtt_session *s);
 /* Sends a replica if the last one is outdated.  If s->replica.serial is not 0 afterwards, the
  * client must wait until mqtt_save_on_replica_done() is called.  While the peers are silent, the
- * broker sends only one replica in REPLICA_WAIT_MS, as a probe. */
+ * broker sends only one replica in MQTT_PEER_WAIT_MS, as a probe. */
 void mqtt_replica_send(struct mqtt_session *s);
 /* Call this each second for each session that is not lent, connected or not.  If its replica is
  * outdated or a new peer has linked, the function sends one for which the client does not wait. */

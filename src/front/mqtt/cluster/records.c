@@ -10,18 +10,18 @@
 #include "base/digits.h"
 #include "base/hash.h"
 #include "base/mem.h"
-#include "codec/json.h"
 #include "core/types/types_record.h"
 #include "front/cluster.h"
-#include "front/mqtt/mqtt.h"
+#include "front/mqtt/cluster/checkpoint.h"
+#include "front/mqtt/cluster/snapshot.h"
+#include "front/mqtt/persist/save.h"
+#include "front/mqtt/remote/claim.h"
 #include "front/render.h"
 
 enum {
-    RETRY_MS        = 1000,
     PUBLISHED_TICKS = 10, /* seconds after which a published record is taken to be on disk */
-    /* Most records in PACE_MS: the publishes of clients wait for their commit. */
+    /* Most records in MQTT_PACE_MS: the publishes of clients wait for their commit. */
     AT_ONCE   = 128,
-    PACE_MS   = 10,
     RECENT_MS = 5000, /* time for a deletion to reach the linked brokers */
     KEY_BYTES = 5 + 3 * (DIGITS_HEX64 + 1),
 };
@@ -57,27 +57,11 @@ write_line(struct buf *out, struct str name, const struct mqtt_session *s, struc
     render(out, STR("\n"));
 }
 
-static uint64_t
-parse_hex(struct str key, size_t from)
-{
-    uint64_t value = 0;
-    for (size_t i = from; i < from + DIGITS_HEX64 && i < key.n; i++)
-        value = value << 4 | (uint64_t)(digits_hex_value(key.p[i]) & 15);
-    return value;
-}
-
-/* Returns the ID in a key that begins with "KIND/CLIENT/ID". */
-static uint64_t
-parse_id(struct str key)
-{
-    return parse_hex(key, str_index(key, '/') + 1 + DIGITS_HEX64 + 1);
-}
-
 /* Returns the local session of the client whose hash is in the key, or NULL. */
 static struct mqtt_session *
 find_client(const struct mqtt_server *mqtt, struct str key)
 {
-    return mqtt_session_find_by_hash(mqtt, parse_hex(key, STR(MQTT_RECORDS).n));
+    return mqtt_session_find_by_hash(mqtt, mqtt_key_client(key));
 }
 
 static bool
@@ -94,36 +78,14 @@ mqtt_records_find_session(const struct mqtt_server *mqtt, struct str key)
     return s && is_key_of(key, s, STR("")) ? s : NULL;
 }
 
-bool
-mqtt_record_parse(const struct record *r, struct session_record *out)
-{
-    struct json_members m;
-    const char         *why;
-    *out = (struct session_record){0};
-    if (json_parse(r->body, &m, &why) != ERR_OK)
-        return false;
-    const struct json_value *stamp  = json_member(&m, STR("stamp"));
-    const struct json_value *forked = json_member(&m, STR("forked"));
-    return (!stamp || json_u64(stamp, &out->stamp)) &&
-           (!forked || json_bool(forked, &out->is_forked));
-}
-
 /* ---- writing ---- */
 
 static void
 set_timer(struct mqtt_server *mqtt, uint64_t ms)
 {
     struct mono at = mono_after(server_now(mqtt->server), ms);
-    if (mqtt->records.timer.slot == 0 || at.ms < mqtt->records.timer.at.ms)
-        server_timer(mqtt->server, &mqtt->records.timer, at);
-}
-
-void
-mqtt_render_id(struct buf *out, uint64_t id)
-{
-    char text[DIGITS_HEX64];
-    digits_hex64(text, id);
-    render(out, (struct str){(const uint8_t *)text, sizeof text});
+    if (mqtt->records->timer.slot == 0 || at.ms < mqtt->records->timer.at.ms)
+        server_timer(mqtt->server, &mqtt->records->timer, at);
 }
 
 bool
@@ -131,8 +93,8 @@ mqtt_records_publish(struct mqtt_server *mqtt, struct str headers, struct str bo
 {
     const struct publish_args args = {
         .topic = STR(RECORD_TOPIC), .headers = headers, .body = body, .keep = true};
-    mqtt->records.last_err = server_publish_own(mqtt->server, &args);
-    return mqtt->records.last_err == ERR_OK;
+    mqtt->records->last_err = server_publish_own(mqtt->server, &args);
+    return mqtt->records->last_err == ERR_OK;
 }
 
 /* Saves the last line of `deletions`, which begins at `from`, as a local row.  The start cannot
@@ -142,7 +104,7 @@ mqtt_records_publish(struct mqtt_server *mqtt, struct str headers, struct str bo
 static void
 save_deletion(struct mqtt_server *mqtt, size_t from)
 {
-    const struct buf *deletions = &mqtt->records.deletions;
+    const struct buf *deletions = &mqtt->records->deletions;
     mqtt_save_deletion(mqtt, str_cut(buf_str(deletions), from, deletions->n - 1), false);
     set_timer(mqtt, 0);
 }
@@ -150,8 +112,8 @@ save_deletion(struct mqtt_server *mqtt, size_t from)
 void
 mqtt_records_restore_deletion(struct mqtt_server *mqtt, struct str line)
 {
-    render(&mqtt->records.deletions, line);
-    render(&mqtt->records.deletions, STR("\n"));
+    render(&mqtt->records->deletions, line);
+    render(&mqtt->records->deletions, STR("\n"));
 }
 
 static void
@@ -159,13 +121,13 @@ remember_published(struct mqtt_server *mqtt, struct str line)
 {
     if (str_starts(line, STR(RECORD_LINE MQTT_RECORDS)) ||
         str_starts(line, STR(RECORD_ENDS_LINE MQTT_RECORDS)))
-        render(&mqtt->records.published, line);
+        render(&mqtt->records->published, line);
 }
 
 static bool
 publish_deletions(struct mqtt_server *mqtt, uint32_t *budget)
 {
-    struct buf *deletions = &mqtt->records.deletions;
+    struct buf *deletions = &mqtt->records->deletions;
     for (; deletions->n > 0 && *budget > 0; (*budget)--) {
         size_t n = str_index(buf_str(deletions), '\n') + 1;
         if (str_starts(str_cut(buf_str(deletions), n, deletions->n), STR(WILL_SENT_LINE)))
@@ -185,32 +147,13 @@ publish_session(struct mqtt_server *mqtt, struct mqtt_session *s)
     buf_reset(line);
     buf_reset(body);
     write_line(line, STR(RECORD_LINE), s, STR(""));
-    render(body, STR("{\"client\":"));
-    render_text(body, s->client);
-    render(body, STR(",\"expiry\":"));
-    render_u64(body, s->expiry_s);
-    if (s->owner.bytes > 0) {
-        render(body, STR(",\"user\":"));
-        render_text(body, mqtt_owner_name(&s->owner));
-    }
-    if (s->has_moved) {
-        render(body, STR(",\"stamp\":"));
-        render_u64(body, s->stamp);
-    }
-    if (s->is_forked)
-        render(body, STR(",\"forked\":true"));
-    if (s->position.cursor) {
-        render(body, STR(",\"cursor\":\""));
-        render(body, str_of(s->position.cursor));
-        render(body, STR("\""));
-    } else { /* "since" is for brokers that have no checkpoint of this process */
-        render(body, STR(",\"by\":\""));
-        render_u64(body, server_nonce(mqtt->server));
-        render(body, STR("\",\"since\":\""));
-        render(body, mqtt_position_since(s));
-        render(body, STR("\""));
-    }
-    render(body, STR("}"));
+    struct session_image image = mqtt_snapshot_head(s);
+    if (s->position.cursor)
+        image.cursor = str_of(s->position.cursor);
+    else /* for brokers that have no checkpoint of this process */
+        image.since = mqtt_position_since(s);
+    image.process = server_nonce(mqtt->server);
+    image_put_record(body, &image);
     s->has_record           = mqtt_records_publish(mqtt, buf_str(line), buf_str(body));
     s->record_publish_count = server_own_publishes(mqtt->server).taken;
     if (s->has_record)
@@ -225,30 +168,8 @@ publish_subscription(struct mqtt_server *mqtt, struct mqtt_session *s, struct su
     buf_reset(line);
     buf_reset(body);
     write_line(line, STR(RECORD_LINE), s, w->filter);
-    render(body, STR("{\"filter\":"));
-    render_text(body, w->filter);
-    render(body, STR(",\"qos\":"));
-    render_u64(body, w->qos);
-    if (w->no_local)
-        render(body, STR(",\"no_local\":true"));
-    if (w->retain_as_published)
-        render(body, STR(",\"retain_as_published\":true"));
-    if (w->refuses_retained)
-        render(body, STR(",\"refuses_retained\":true"));
-    if (w->id > 0) {
-        render(body, STR(",\"id\":"));
-        render_u64(body, w->id);
-    }
-    if (w->history_last > 0) {
-        render(body, STR(",\"last\":"));
-        render_u64(body, w->history_last);
-    }
-    if (w->history) {
-        render(body, STR(",\"from\":\""));
-        render(body, str_of(w->history));
-        render(body, STR("\""));
-    }
-    render(body, STR("}"));
+    const struct image_subscription image = subscription_image(w);
+    image_put_subscription_record(body, &image);
     if (!mqtt_records_publish(mqtt, buf_str(line), buf_str(body)))
         return false;
     s->record_publish_count = server_own_publishes(mqtt->server).taken;
@@ -286,12 +207,12 @@ publish_pending(struct mqtt_server *mqtt, struct mqtt_session *s, uint32_t *budg
 static uint32_t *
 refill_budget(struct mqtt_server *mqtt)
 {
-    struct mqtt_records *p   = &mqtt->records;
+    struct mqtt_records *p   = mqtt->records;
     struct mono          now = server_now(mqtt->server);
     struct own_publishes own = server_own_publishes(mqtt->server);
     if (mono_reached(now, p->refill_at) && own.taken - own.answered < AT_ONCE) {
         p->budget    = AT_ONCE;
-        p->refill_at = mono_after(now, PACE_MS);
+        p->refill_at = mono_after(now, MQTT_PACE_MS);
     }
     return &p->budget;
 }
@@ -306,8 +227,8 @@ may_publish(const struct mqtt_server *mqtt)
 static bool
 publish_due(struct mqtt_server *mqtt, uint32_t *budget)
 {
-    while (!list_is_empty(&mqtt->records.due)) {
-        struct mqtt_session *s = LIST_OF(mqtt->records.due.next, struct mqtt_session, record_link);
+    while (!list_is_empty(&mqtt->records->due)) {
+        struct mqtt_session *s = LIST_OF(mqtt->records->due.next, struct mqtt_session, record_link);
         if (!publish_pending(mqtt, s, budget))
             return false;
         list_remove(&s->record_link);
@@ -321,7 +242,7 @@ publish_due(struct mqtt_server *mqtt, uint32_t *budget)
 static void
 publish_ends(struct mqtt_server *mqtt, uint32_t *budget)
 {
-    struct buf *deletions = &mqtt->records.deletions, rest;
+    struct buf *deletions = &mqtt->records->deletions, rest;
     buf_init(&rest, 0);
     while (deletions->n > 0) {
         struct str line = str_cut(buf_str(deletions), 0, str_index(buf_str(deletions), '\n') + 1);
@@ -338,18 +259,21 @@ publish_ends(struct mqtt_server *mqtt, uint32_t *budget)
     *deletions = rest;
 }
 
-static void
-on_due(void *ctx)
+uint32_t *
+mqtt_records_begin_slice(struct mqtt_server *mqtt)
 {
-    struct mqtt_server *mqtt   = ctx;
-    uint32_t           *budget = refill_budget(mqtt);
+    uint32_t *budget = refill_budget(mqtt);
     if (server_may_promise(mqtt->server) && !server_has_caught_up(mqtt->server))
         publish_ends(mqtt, budget);
-    bool done = may_publish(mqtt) && publish_deletions(mqtt, budget) &&
-                mqtt_wills_write(mqtt, budget) && mqtt_memberships_write(mqtt) &&
-                publish_due(mqtt, budget);
-    if (!done)
-        set_timer(mqtt, *budget == 0 ? PACE_MS : RETRY_MS);
+    return may_publish(mqtt) && publish_deletions(mqtt, budget) ? budget : NULL;
+}
+
+void
+mqtt_records_end_slice(struct mqtt_server *mqtt, bool may_go_on)
+{
+    uint32_t *budget = &mqtt->records->budget;
+    if (!may_go_on || !publish_due(mqtt, budget))
+        set_timer(mqtt, *budget == 0 ? MQTT_PACE_MS : MQTT_DISK_RETRY_MS);
 }
 
 /* ---- changes ---- */
@@ -361,7 +285,7 @@ mqtt_records_update(struct mqtt_session *s)
     if (s->expiry_s == 0 || mqtt->claims)
         return;
     if (list_is_empty(&s->record_link))
-        list_push_back(&mqtt->records.due, &s->record_link);
+        list_push_back(&mqtt->records->due, &s->record_link);
     set_timer(mqtt, 0);
     mqtt_checkpoint_begin(mqtt);
 }
@@ -375,15 +299,15 @@ mqtt_records_drop_subscription(struct mqtt_session *s, struct str filter)
         subscriptions_find(is_shared ? &s->shared : &s->subscriptions, filter);
     if (!w || !w->has_record)
         return;
-    size_t from = mqtt->records.deletions.n;
-    write_line(&mqtt->records.deletions, STR(RECORD_LINE), s, filter);
+    size_t from = mqtt->records->deletions.n;
+    write_line(&mqtt->records->deletions, STR(RECORD_LINE), s, filter);
     save_deletion(mqtt, from);
 }
 
 void
 mqtt_records_remember_deletion(struct mqtt_server *mqtt, uint64_t client, uint64_t id)
 {
-    struct mqtt_records *p                       = &mqtt->records;
+    struct mqtt_records *p                       = mqtt->records;
     p->end_is_recent_until[client % RECENT_ENDS] = mono_after(server_now(mqtt->server), RECENT_MS);
     /* Halved, because the id of a will is always odd. */
     p->ended_id[id / 2 % RECENT_ENDS] = id;
@@ -392,15 +316,15 @@ mqtt_records_remember_deletion(struct mqtt_server *mqtt, uint64_t client, uint64
 bool
 mqtt_records_is_being_deleted(const struct mqtt_server *mqtt, struct str key)
 {
-    uint64_t id = parse_id(key);
-    return id != 0 && mqtt->records.ended_id[id / 2 % RECENT_ENDS] == id;
+    uint64_t id = mqtt_key_id(key);
+    return id != 0 && mqtt->records->ended_id[id / 2 % RECENT_ENDS] == id;
 }
 
 bool
 mqtt_records_has_recent_deletion(const struct mqtt_server *mqtt, uint64_t client)
 {
     return !mono_reached(server_now(mqtt->server),
-                         mqtt->records.end_is_recent_until[client % RECENT_ENDS]);
+                         mqtt->records->end_is_recent_until[client % RECENT_ENDS]);
 }
 
 void
@@ -418,8 +342,8 @@ mqtt_records_end_session(struct mqtt_session *s)
     list_remove(&s->record_link);
     if (!s->has_record && !s->has_outdated_record)
         return;
-    size_t from = mqtt->records.deletions.n;
-    write_line(&mqtt->records.deletions, STR(RECORD_ENDS_LINE), s, STR(""));
+    size_t from = mqtt->records->deletions.n;
+    write_line(&mqtt->records->deletions, STR(RECORD_ENDS_LINE), s, STR(""));
     mqtt_records_remember_deletion(mqtt, s->hash, s->id);
     save_deletion(mqtt, from);
 }
@@ -453,7 +377,8 @@ mqtt_records_start_over(struct mqtt_session *s)
 bool
 mqtt_records_has_deleted(const struct mqtt_server *mqtt, struct str key)
 {
-    const struct str all[] = {buf_str(&mqtt->records.deletions), buf_str(&mqtt->records.published)};
+    const struct str all[] = {buf_str(&mqtt->records->deletions),
+                              buf_str(&mqtt->records->published)};
     for (int i = 0; i < 2; i++)
         if (all[i].n > 0 && memmem(all[i].p, all[i].n, key.p, key.n))
             return true;
@@ -484,7 +409,7 @@ mqtt_records_flush_all(struct mqtt_server *mqtt)
 {
     uint32_t budget = UINT32_MAX;
     return !may_publish(mqtt) || (publish_deletions(mqtt, &budget) && publish_due(mqtt, &budget)) ||
-           mqtt->records.last_err != ERR_BUSY;
+           mqtt->records->last_err != ERR_BUSY;
 }
 
 void
@@ -507,20 +432,20 @@ mqtt_records_schedule(struct mqtt_server *mqtt)
 void
 mqtt_records_delete(struct mqtt_server *mqtt, struct str key)
 {
-    render(&mqtt->records.deletions, STR(RECORD_LINE));
-    render(&mqtt->records.deletions, key);
-    render(&mqtt->records.deletions, STR("\n"));
+    render(&mqtt->records->deletions, STR(RECORD_LINE));
+    render(&mqtt->records->deletions, key);
+    render(&mqtt->records->deletions, STR("\n"));
     set_timer(mqtt, 0);
 }
 
 void
 mqtt_records_delete_session(struct mqtt_server *mqtt, struct str key)
 {
-    size_t from = mqtt->records.deletions.n;
-    render(&mqtt->records.deletions, STR(RECORD_ENDS_LINE));
-    render(&mqtt->records.deletions, key);
-    render(&mqtt->records.deletions, STR("\n"));
-    mqtt_records_remember_deletion(mqtt, parse_hex(key, STR(MQTT_RECORDS).n), parse_id(key));
+    size_t from = mqtt->records->deletions.n;
+    render(&mqtt->records->deletions, STR(RECORD_ENDS_LINE));
+    render(&mqtt->records->deletions, key);
+    render(&mqtt->records->deletions, STR("\n"));
+    mqtt_records_remember_deletion(mqtt, mqtt_key_client(key), mqtt_key_id(key));
     save_deletion(mqtt, from);
 }
 
@@ -535,55 +460,31 @@ is_key(const void *value, const void *key)
     return memcmp(value, k->p, k->n) == 0 && ((const char *)value)[k->n] == '\0';
 }
 
-/* Returns the cursor in the record of a session, or an empty text. */
-static struct str
-cursor_of(struct str body)
-{
-    struct json_members      m;
-    const char              *why;
-    const struct json_value *cursor =
-        json_parse(body, &m, &why) == ERR_OK ? json_member(&m, STR("cursor")) : NULL;
-    return cursor ? cursor->raw : STR("");
-}
-
-/* Notes what a record that was stored before the start says about a restored session.  A foreign
- * record without a stamp says nothing, because this broker may have written it under an earlier
- * address. */
-static void
-note_stored_rival(struct mqtt_server *mqtt, const struct record *r, bool is_own)
-{
-    struct mqtt_session  *s = mqtt_records_find_session(mqtt, r->key);
-    struct session_record theirs;
-    if (s && (r->ended || (!is_own && mqtt_record_parse(r, &theirs) && theirs.stamp > 0)))
-        mqtt_rival_note(s, r);
-}
-
 /* Collects the keys of this broker's records in `found`. A session's record comes before those of
  * its subscriptions, and decides which broker they belong to.  The record's cursor follows the
  * key's terminating zero. */
 void
-mqtt_server_restore_record(struct mqtt_server *mqtt, const struct record *r, bool is_own)
+mqtt_records_restore(struct mqtt_server *mqtt, const struct record *r, struct str cursor,
+                     bool is_own)
 {
     struct str  key         = r->key;
-    struct buf *foreign_key = &mqtt->records.foreign_key;
+    struct buf *foreign_key = &mqtt->records->foreign_key;
     struct str  session     = str_cut(key, 0, SESSION_BYTES);
-    note_stored_rival(mqtt, r, is_own);
     if (r->ended)
         return;
     if (key.n == session.n) {
-        mqtt->records.has_foreign_sessions |= !is_own;
+        mqtt->records->has_foreign_sessions |= !is_own;
         buf_reset(foreign_key);
         CHECK(is_own || buf_add(foreign_key, key) == ERR_OK);
     }
     if (str_eq(buf_str(foreign_key), session) ||
-        (!is_own && !map_find(&mqtt->records.found, hash64(session), is_key, &session)))
+        (!is_own && !map_find(&mqtt->records->found, hash64(session), is_key, &session)))
         return;
-    struct str cursor = key.n == session.n ? cursor_of(r->body) : STR("");
-    uint8_t   *copy = mem_new(key.n + cursor.n + 2), *to = copy;
+    uint8_t *copy = mem_new(key.n + cursor.n + 2), *to = copy;
     str_copy(&to, key);
     to++;
     str_copy(&to, cursor);
-    map_add(&mqtt->records.found, hash64(key), copy);
+    map_add(&mqtt->records->found, hash64(key), copy);
 }
 
 /* Looks for the record of the session, or of one of its filters, in `found`.  Returns NULL if it is
@@ -593,7 +494,7 @@ find_own_record(const struct mqtt_server *mqtt, const struct mqtt_session *s, st
 {
     char        key[KEY_BYTES];
     struct str  text = {(const uint8_t *)key, write_key(key, s, filter)};
-    const char *copy = map_find(&mqtt->records.found, hash64(text), is_key, &text);
+    const char *copy = map_find(&mqtt->records->found, hash64(text), is_key, &text);
     return copy ? copy + text.n + 1 : NULL;
 }
 
@@ -617,7 +518,7 @@ is_wanted_again(const struct mqtt_server *mqtt, struct str line)
     if (!str_starts(line, STR(RECORD_LINE MQTT_RECORDS)))
         return false;
     const struct mqtt_session *s = find_client(mqtt, key);
-    if (!s || s->is_lent)
+    if (!s || mqtt_is_lent(s))
         return true;
     for (int k = 0; k < 2; k++) {
         const struct subscriptions *all = k == 0 ? &s->subscriptions : &s->shared;
@@ -631,7 +532,7 @@ is_wanted_again(const struct mqtt_server *mqtt, struct str line)
 static void
 cancel_stale_deletions(struct mqtt_server *mqtt)
 {
-    struct buf *deletions = &mqtt->records.deletions;
+    struct buf *deletions = &mqtt->records->deletions;
     for (size_t n = deletions->n; n > 0;) {
         struct str line = str_cut(buf_str(deletions), 0, str_index(buf_str(deletions), '\n') + 1);
         n -= line.n;
@@ -651,7 +552,7 @@ cancel_stale_deletions(struct mqtt_server *mqtt)
 static void
 republish_lost(struct mqtt_server *mqtt)
 {
-    struct mqtt_records *p  = &mqtt->records;
+    struct mqtt_records *p  = mqtt->records;
     size_t               at = 0;
     render(&p->deletions, buf_str(&p->published));
     buf_reset(&p->published);
@@ -659,7 +560,7 @@ republish_lost(struct mqtt_server *mqtt)
     cancel_stale_deletions(mqtt);
     set_timer(mqtt, 0);
     for (struct mqtt_session *s; (s = map_next(&mqtt->sessions, &at));) {
-        if (s->is_lent || s->record_publish_count <= p->answered_at_tick)
+        if (mqtt_is_lent(s) || s->record_publish_count <= p->answered_at_tick)
             continue;
         forget_subscription_records(s);
         mqtt_position_on_lost(s);
@@ -670,7 +571,7 @@ republish_lost(struct mqtt_server *mqtt)
 void
 mqtt_records_tick(struct mqtt_server *mqtt)
 {
-    struct mqtt_records *p   = &mqtt->records;
+    struct mqtt_records *p   = mqtt->records;
     struct own_publishes own = server_own_publishes(mqtt->server);
     if (own.lost > p->answered_at_tick)
         republish_lost(mqtt);
@@ -693,7 +594,7 @@ mqtt_records_reconcile(struct mqtt_server *mqtt)
     size_t at = 0;
     cancel_stale_deletions(mqtt);
     for (struct mqtt_session *s; (s = map_next(&mqtt->sessions, &at));) {
-        if (s->is_lent)
+        if (mqtt_is_lent(s))
             continue;
         const char *cursor = find_own_record(mqtt, s, STR(""));
         s->has_record      = cursor;
@@ -703,10 +604,10 @@ mqtt_records_reconcile(struct mqtt_server *mqtt)
         reconcile_subscriptions(mqtt, s, &s->shared);
     }
     at = 0;
-    for (char *key; (key = map_next(&mqtt->records.found, &at));)
+    for (char *key; (key = map_next(&mqtt->records->found, &at));)
         mem_free(key);
-    map_fini(&mqtt->records.found);
-    map_init(&mqtt->records.found);
+    map_fini(&mqtt->records->found);
+    map_init(&mqtt->records->found);
 }
 
 void
@@ -721,19 +622,18 @@ mqtt_records_on_caught_up(struct mqtt_server *mqtt)
 void
 mqtt_records_init(struct mqtt_server *mqtt)
 {
-    list_init(&mqtt->records.due);
-    buf_init(&mqtt->records.deletions, 0);
-    buf_init(&mqtt->records.published, 0);
-    map_init(&mqtt->records.found);
-    buf_init(&mqtt->records.foreign_key, 0);
-    mqtt->records.timer = (struct loop_timer){.fire = on_due, .ctx = mqtt};
+    list_init(&mqtt->records->due);
+    buf_init(&mqtt->records->deletions, 0);
+    buf_init(&mqtt->records->published, 0);
+    map_init(&mqtt->records->found);
+    buf_init(&mqtt->records->foreign_key, 0);
 }
 
 void
 mqtt_records_fini(struct mqtt_server *mqtt)
 {
-    buf_fini(&mqtt->records.deletions);
-    buf_fini(&mqtt->records.published);
-    buf_fini(&mqtt->records.foreign_key);
-    map_fini(&mqtt->records.found);
+    buf_fini(&mqtt->records->deletions);
+    buf_fini(&mqtt->records->published);
+    buf_fini(&mqtt->records->foreign_key);
+    map_fini(&mqtt->records->found);
 }

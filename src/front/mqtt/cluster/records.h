@@ -78,13 +78,7 @@ struct mqtt_records {
     uint64_t ended_id[RECENT_ENDS];
 };
 
-/* The members of a session's record that decide between copies of the session. */
-struct session_record {
-    uint64_t stamp; /* 0 if the record has none */
-    bool     is_forked;
-};
-
-/* Initialises mqtt->records, which must be zeroed. */
+/* Initialises mqtt->records, which must be zeroed.  The caller sets the callback of the timer. */
 void mqtt_records_init(struct mqtt_server *mqtt);
 /* Frees mqtt->records when the server is freed.  It publishes nothing that is still scheduled, and
  * does not cancel the timer, so the loop must not run again. */
@@ -113,8 +107,6 @@ void mqtt_records_disown(struct mqtt_session *s);
 /* Forgets all published records of the session, so that they are written again under its current
  * id when the session is next scheduled. */
 void mqtt_records_start_over(struct mqtt_session *s);
-/* Reads the record of a session into *out.  Returns false if the record is malformed or deleted. */
-MUST_USE bool mqtt_record_parse(const struct record *r, struct session_record *out);
 /* Returns the local session, which may be a lent copy, whose record has this key; or NULL. */
 struct mqtt_session *mqtt_records_find_session(const struct mqtt_server *mqtt, struct str key);
 /* Has this broker deleted the subscription record with this key in the last 10 s or so? */
@@ -124,9 +116,6 @@ bool mqtt_records_has_deleted(const struct mqtt_server *mqtt, struct str key);
  * If it has to stop early, it sets itself again: for 10 ms later at the rate limit, and for 1 s
  * later if the log takes nothing or records are postponed. */
 void mqtt_records_schedule(struct mqtt_server *mqtt);
-/* Appends `id` to `out`, a buffer without a limit, as 16 hexadecimal digits, the form that it has
- * in keys. */
-void mqtt_render_id(struct buf *out, uint64_t id);
 /* Publishes one record at once, regardless of the rate limit and of older releases.  `headers`
  * begins with the line "record: KEY\n" or "record-ends: KEY\n".  `body` is the value, and is empty
  * for a deletion.  Both are copied.  Returns true if the server has accepted the message, which is
@@ -188,5 +177,17 @@ void mqtt_records_on_caught_up(struct mqtt_server *mqtt);
  * `published`, and all records of each session that had a record not yet on disk at the last call.
  * The function also drops the saved rows of deletions, 10 to 20 s after they were published. */
 void mqtt_records_tick(struct mqtt_server *mqtt);
+
+/* During the start: notes which records this broker has.  Call it for the records of sessions and
+ * subscriptions in the order of their keys.  `cursor` is that of a session's record, if any. */
+void mqtt_records_restore(struct mqtt_server *mqtt, const struct record *r, struct str cursor,
+                          bool is_own);
+
+/* The callback of the timer (entry/server.c) calls these two, and between them publishes the
+ * records of wills and shares.  The first publishes deletions.  It returns the number of records
+ * that may follow, which the caller lowers, or NULL if none may.  The second publishes the records
+ * of sessions if `may_go_on`, and sets the timer again if anything is left. */
+uint32_t *mqtt_records_begin_slice(struct mqtt_server *mqtt);
+void      mqtt_records_end_slice(struct mqtt_server *mqtt, bool may_go_on);
 
 #endif

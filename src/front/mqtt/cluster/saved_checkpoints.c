@@ -2,7 +2,8 @@
 
 #include "core/types/types_frame.h"
 #include "core/types/vector.h"
-#include "front/mqtt/mqtt.h"
+#include "front/mqtt/cluster/checkpoint.h"
+#include "front/mqtt/persist/save.h"
 
 /* The name of a row is one letter: this one for the first slot, and the following ones for the
  * others. */
@@ -24,7 +25,7 @@ describe_checkpoint(const struct server *s, const struct frame_place *p)
 static struct checkpoint_slot *
 find_slot(struct mqtt_server *mqtt, uint64_t nonce)
 {
-    struct checkpoint_slot *all = mqtt->checkpoint.slots, *oldest = all;
+    struct checkpoint_slot *all = mqtt->checkpoint->slots, *oldest = all;
     for (uint32_t i = 0; i < MEMBERS_MAX; i++) {
         if (all[i].nonce == nonce)
             return &all[i];
@@ -32,20 +33,6 @@ find_slot(struct mqtt_server *mqtt, uint64_t nonce)
             oldest = &all[i];
     }
     return oldest;
-}
-
-static void
-put_mark(struct buf *row, struct mark mark)
-{
-    mqtt_field_put(row, mark.stream);
-    mqtt_field_put(row, mark.seq);
-}
-
-static struct mark
-get_mark(struct str *row)
-{
-    uint64_t stream = mqtt_field_get(row);
-    return (struct mark){stream, mqtt_field_get(row)};
 }
 
 static void
@@ -65,17 +52,17 @@ save_checkpoint(void *ctx, const struct frame_place *p)
     mqtt_field_put(row, p->nonce);
     mqtt_field_put(row, p->stamp);
     mqtt_field_put_text(row, p->origin);
-    put_mark(row, p->after);
+    mqtt_field_put_mark(row, p->after);
     for (uint32_t i = 0; i < p->count; i++)
-        put_mark(row, p->seen[i]);
-    uint8_t name = (uint8_t)(FIRST_NAME + (slot - mqtt->checkpoint.slots));
+        mqtt_field_put_mark(row, p->seen[i]);
+    uint8_t name = (uint8_t)(FIRST_NAME + (slot - mqtt->checkpoint->slots));
     mqtt_save_checkpoint(mqtt, (struct str){&name, 1}, buf_str(row), is_lazy);
 }
 
 void
 mqtt_checkpoints_save(struct mqtt_server *mqtt)
 {
-    if (!mqtt->saver.has_failed) /* the rows would pile up in memory */
+    if (!mqtt->saver->has_failed) /* the rows would pile up in memory */
         server_visit_checkpoints(mqtt->server, save_checkpoint, mqtt);
 }
 
@@ -88,16 +75,16 @@ mqtt_checkpoints_restore(struct mqtt_server *mqtt, struct str name, struct str r
     p.nonce       = mqtt_field_get(&row);
     p.stamp       = mqtt_field_get(&row);
     p.origin      = mqtt_field_get_text(&row);
-    p.after       = get_mark(&row);
+    p.after       = mqtt_field_get_mark(&row);
     vector_init(&seen);
     while (is_sound && row.n > 0) {
-        struct mark mark = get_mark(&row);
+        struct mark mark = mqtt_field_get_mark(&row);
         is_sound = mark.stream != 0 && (mark.seq == 0 || vector_raise(&seen, mark) == ERR_OK);
     }
     p.seen  = seen.at;
     p.count = seen.count;
     if (is_sound && p.nonce != 0) {
-        mqtt->checkpoint.slots[name.p[0] - FIRST_NAME] = describe_checkpoint(mqtt->server, &p);
+        mqtt->checkpoint->slots[name.p[0] - FIRST_NAME] = describe_checkpoint(mqtt->server, &p);
         server_restore_checkpoint(mqtt->server, &p);
     }
     vector_fini(&seen);

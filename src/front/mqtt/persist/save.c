@@ -18,13 +18,10 @@
 #include "core/types/types_local_state.h"
 #include "front/mqtt/mqtt.h"
 #include "front/mqtt/persist/compact.h"
+#include "front/mqtt/remote/claim.h"
 
 enum {
-    LATER_MS = 250,
-    RETRY_MS = 1000,
-    /* Most sessions in a batch, because all clients' publishes wait for its commit. */
-    NOW_MAX         = 512,
-    LATER_MAX       = 128,     /* most sessions from the list `later` in a batch */
+    LATER_MS        = 250,
     NEXT_BYTES_MAX  = 1 << 20, /* with more bytes queued, the batch is written at once */
     RECEIVED_IDLE_S = 60, /* after so long without a QoS 2 publish, the next start skips the scan */
     DELETION_BYTES_MAX = 16 << 20, /* see mqtt_save_is_full() */
@@ -36,7 +33,7 @@ struct owed_pubcomp {
     uint8_t  reason;
 };
 
-/* ---- keys and fields ---- */
+/* ---- keys ---- */
 
 static struct str
 make_key(struct mqtt_saver *n, char kind, struct str name, struct str filter)
@@ -50,53 +47,14 @@ make_key(struct mqtt_saver *n, char kind, struct str name, struct str filter)
     return buf_str(&n->key);
 }
 
-void
-mqtt_field_put(struct buf *b, uint64_t value)
-{
-    uint8_t text[VARINT_BYTES_MAX];
-    CHECK(buf_add(b, (struct str){text, varint_put(text, value)}) == ERR_OK);
-}
-
-void
-mqtt_field_put_text(struct buf *b, struct str s)
-{
-    mqtt_field_put(b, s.n);
-    CHECK(buf_add(b, s) == ERR_OK);
-}
-
-uint64_t
-mqtt_field_get(struct str *from)
-{
-    uint64_t value;
-    size_t   n = varint_get(*from, &value);
-    *from      = str_cut(*from, n, from->n);
-    return n > 0 ? value : 0;
-}
-
-struct str
-mqtt_field_get_text(struct str *from)
-{
-    size_t     n = (size_t)mqtt_field_get(from);
-    struct str s = str_cut(*from, 0, n);
-    *from        = str_cut(*from, s.n, from->n);
-    return s;
-}
-
 /* ---- scheduling ---- */
 
-static void write_batch(struct mqtt_server *mqtt);
 static void release_all(struct mqtt_saver *n);
-
-static void
-on_due(void *ctx)
-{
-    write_batch(ctx);
-}
 
 static void
 set_timer(struct mqtt_server *mqtt, struct mono at)
 {
-    struct mqtt_saver *n = &mqtt->saver;
+    struct mqtt_saver *n = mqtt->saver;
     if (!n->sent && !n->is_stopping && (n->timer.slot == 0 || at.ms < n->timer.at.ms))
         server_timer(mqtt->server, &n->timer, at);
 }
@@ -105,24 +63,24 @@ static void
 schedule_later(struct mqtt_server *mqtt)
 {
     struct mono now = server_now(mqtt->server);
-    if (mqtt->saver.later_at.ms == MONO_NEVER.ms)
-        mqtt->saver.later_at = mono_after(now, LATER_MS);
-    set_timer(mqtt, mqtt->saver.next.n > NEXT_BYTES_MAX ? now : mqtt->saver.later_at);
+    if (mqtt->saver->later_at.ms == MONO_NEVER.ms)
+        mqtt->saver->later_at = mono_after(now, LATER_MS);
+    set_timer(mqtt, mqtt->saver->next.n > NEXT_BYTES_MAX ? now : mqtt->saver->later_at);
 }
 
 static void
 schedule_lazily(struct mqtt_server *mqtt)
 {
     uint64_t wait_ms = server_facts(mqtt->server)->mqtt.sync_interval_ms + LATER_MS;
-    if (mqtt->saver.lazy_at.ms == MONO_NEVER.ms)
-        mqtt->saver.lazy_at = mono_after(server_now(mqtt->server), wait_ms);
-    set_timer(mqtt, mqtt->saver.lazy_at);
+    if (mqtt->saver->lazy_at.ms == MONO_NEVER.ms)
+        mqtt->saver->lazy_at = mono_after(server_now(mqtt->server), wait_ms);
+    set_timer(mqtt, mqtt->saver->lazy_at);
 }
 
 static void
 add_row(struct mqtt_server *mqtt, enum local_state_kind kind, struct str key, struct str body)
 {
-    struct mqtt_saver *n = &mqtt->saver;
+    struct mqtt_saver *n = mqtt->saver;
     if (mqtt->claims)
         return;
     local_state_add(&n->next, &(struct local_state){kind, key, body});
@@ -137,7 +95,7 @@ add_row(struct mqtt_server *mqtt, enum local_state_kind kind, struct str key, st
 bool
 mqtt_save_is_full(const struct mqtt_server *mqtt)
 {
-    return mqtt->saver.has_failed && mqtt->saver.deletion_bytes > DELETION_BYTES_MAX;
+    return mqtt->saver->has_failed && mqtt->saver->deletion_bytes > DELETION_BYTES_MAX;
 }
 
 void
@@ -150,7 +108,7 @@ mqtt_save_later(struct mqtt_session *s)
         return;
     s->is_save_lazy = false;
     list_remove(&s->save_link);
-    list_push_back(&mqtt->saver.later, &s->save_link);
+    list_push_back(&mqtt->saver->later, &s->save_link);
     schedule_later(mqtt);
 }
 
@@ -163,7 +121,7 @@ mqtt_save_lazily(struct mqtt_session *s)
     if (s->claim || s->expiry_s == 0 || !list_is_empty(&s->save_link))
         return;
     s->is_save_lazy = true;
-    list_push_back(&mqtt->saver.lazy, &s->save_link);
+    list_push_back(&mqtt->saver->lazy, &s->save_link);
     schedule_lazily(mqtt);
 }
 
@@ -171,7 +129,7 @@ void
 mqtt_save_await_commit(struct mqtt_session *s)
 {
     struct mqtt_server *mqtt = server_mqtt(s->server);
-    if (s->is_save_urgent || mqtt->saver.has_failed)
+    if (s->is_save_urgent || mqtt->saver->has_failed)
         return;
     s->is_save_urgent = true;
     s->is_save_lazy   = false;
@@ -180,7 +138,7 @@ mqtt_save_await_commit(struct mqtt_session *s)
         mqtt_claim_save(s->claim, 0);
         return;
     }
-    list_push_back(&mqtt->saver.now, &s->save_link);
+    list_push_back(&mqtt->saver->now, &s->save_link);
     set_timer(mqtt, server_now(mqtt->server));
 }
 
@@ -190,152 +148,6 @@ mqtt_save_now(struct mqtt_session *s)
     mqtt_save_later(s);
     if (s->expiry_s > 0)
         mqtt_save_await_commit(s);
-}
-
-/* ---- the main row of a session ---- */
-
-/* Returns the lsn at which the client resumes.  For a session that resumes by its vector, the lsn
- * is only an upper bound. */
-static uint64_t
-resume_lsn(const struct mqtt_session *s)
-{
-    const struct mqtt_conn *m   = s->conn ? conn_state(s->conn) : NULL;
-    uint64_t                lsn = s->lsn;
-    if (s->resumes_by_vector)
-        return server_lsn(s->server);
-    if (m)
-        lsn = m->sub ? sub_lsn(m->sub) : server_lsn(s->server);
-    return m && (lsn < m->resend.until || m->resend.rewinds) ? m->resend.until : lsn;
-}
-
-/* Writes the identifiers that wait for PUBREL, but only those whose messages are on disk.  If a
- * crash lost one of the other messages, the client's retry must not count as a duplicate. */
-static void
-put_received(struct buf *b, struct mqtt_session *s)
-{
-    mqtt_dedup_hide_unstored(s, true);
-    mqtt_dedup_put_ids(b, s);
-    mqtt_dedup_hide_unstored(s, false);
-}
-
-/* Does this message in flight belong in the session's row?  With QoS 2 it always does, because the
- * client may hold its packet id.  A QoS 1 message that is not stored cannot be sent again.  One of
- * a share is in the share's row, because it goes to another member if the client does not return.
- */
-static bool
-is_flight_saved(const struct flight *f)
-{
-    return f->wants_pubrec || f->is_retained || (f->lsn != 0 && f->share == 0);
-}
-
-static void
-put_flights(struct buf *b, const struct mqtt_session *s)
-{
-    struct flight *f     = flights_sorted(&s->flights);
-    uint32_t       count = 0;
-    for (uint32_t i = 0; i < s->flights.count; i++)
-        count += is_flight_saved(&f[i]);
-    mqtt_field_put(b, count);
-    for (uint32_t i = 0; i < s->flights.count; i++) {
-        if (!is_flight_saved(&f[i]))
-            continue;
-        mqtt_field_put(b, f[i].id);
-        mqtt_field_put(b, f[i].lsn);
-        mqtt_field_put(b, (uint64_t)mqtt_share_index(s, f[i].share) * FLIGHT_FLAGS +
-                              (f[i].has_pubrec ? FLIGHT_RECEIVED : 0) +
-                              (f[i].wants_pubrec ? FLIGHT_WANTS_PUBREC : 0) +
-                              (f[i].is_retained ? FLIGHT_RETAINED : 0));
-    }
-    mem_free(f);
-}
-
-/* Writes the packet id and the mark of each saved flight.  A replica needs all marks.  A broker
- * without peers needs only those of retained messages, which may have left the log. */
-static void
-put_flight_marks(struct buf *b, const struct mqtt_session *s)
-{
-    const struct flights *all = &s->flights;
-    for (uint32_t i = 0; all->count > 0 && i < all->cap; i++) {
-        const struct flight *f = &all->at[i];
-        if (f->id == 0 || !is_flight_saved(f) || !(f->is_retained || server_has_others(s->server)))
-            continue;
-        mqtt_field_put(b, f->id);
-        mqtt_field_put(b, f->mark.stream);
-        mqtt_field_put(b, f->mark.seq);
-    }
-    mqtt_field_put(b, 0);
-}
-
-/* Saves the vector of a session that resumes by its vector, and deletes that row once the lsn in
- * the main row is enough. */
-static void
-save_seen(struct mqtt_server *mqtt, struct mqtt_session *s)
-{
-    struct buf *b = &mqtt->saver.body;
-    mqtt_session_update_seen(s);
-    if (!s->resumes_by_vector && !s->has_saved_seen)
-        return;
-    buf_reset(b);
-    mqtt_field_put(b, s->seen_stamp);
-    for (uint32_t i = 0; i < s->seen.count; i++) {
-        mqtt_field_put(b, s->seen.at[i].stream);
-        mqtt_field_put(b, s->seen.at[i].seq);
-    }
-    s->has_saved_seen = s->resumes_by_vector;
-    local_state_add(&mqtt->saver.next,
-                    &(struct local_state){s->has_saved_seen ? LOCAL_STATE_PUT : LOCAL_STATE_DROP,
-                                          make_key(&mqtt->saver, SAVED_SEEN, s->client, STR("")),
-                                          s->has_saved_seen ? buf_str(b) : STR("")});
-}
-
-static uint32_t
-find_crash_flags(const struct mqtt_session *s)
-{
-    bool skips_repeats = s->crash_repeats != REPEATS_SENT && server_awaits_repeats(s->server);
-    /* The next process cannot tell which of the messages in its log this one has fetched back. */
-    bool skips_qos0 =
-        s->qos0_from_lsn > 0 && (s->is_restored || resume_lsn(s) < s->qos0_from_lsn ||
-                                 skips_repeats || resume_lsn(s) <= server_last_repeat(s->server));
-    return (skips_repeats ? SESSION_SKIPS_REPEATS : 0u) | (skips_qos0 ? SESSION_SKIPS_QOS0 : 0u);
-}
-
-static void
-save_session(struct mqtt_server *mqtt, struct mqtt_session *s)
-{
-    struct buf *b = &mqtt->saver.body;
-    if (s->expiry_s == 0)
-        return;
-    save_seen(mqtt, s);
-    buf_reset(b);
-    mqtt_field_put(b, SAVED_SESSION_FORMAT);
-    mqtt_field_put(b, s->id);
-    mqtt_field_put(b, s->expiry_s);
-    mqtt_field_put(b, s->conn || s->left_at.ms < 0 ? 0 : (uint64_t)s->left_at.ms);
-    mqtt_field_put(b, resume_lsn(s));
-    mqtt_field_put(b, server_lsn(mqtt->server));
-    mqtt_field_put(b, s->flights.id_last);
-    mqtt_field_put(b, (s->has_no_local ? SESSION_NO_LOCAL : 0u) |
-                          (s->subscriptions.retained_count > 0 ? SESSION_RESENDS_RETAINED : 0u) |
-                          (s->is_lent ? SESSION_LENT : 0u) | (s->is_forked ? SESSION_FORKED : 0u) |
-                          (s->has_moved ? SESSION_MOVED : 0u) | find_crash_flags(s) |
-                          (s->is_dedup_inherited ? SESSION_DEDUP_INHERITED : 0u));
-    put_received(b, s);
-    put_flights(b, s);
-    mqtt_field_put(b, s->resend_filters.count);
-    for (uint32_t i = 0; i < s->resend_filters.count; i++)
-        mqtt_field_put_text(b, s->resend_filters.at[i]->filter);
-    mqtt_field_put(b, s->stamp);
-    mqtt_field_put_text(b, mqtt_owner_name(&s->owner));
-    mqtt_dedup_put_digests(b, s);
-    put_flight_marks(b, s);
-    if (s->is_dedup_inherited)
-        mqtt_field_put(b, s->dedup_stamp);
-    mqtt_dedup_put_fetched(b, s);
-    local_state_add(&mqtt->saver.next,
-                    &(struct local_state){LOCAL_STATE_PUT,
-                                          make_key(&mqtt->saver, SAVED_SESSION, s->client, STR("")),
-                                          buf_str(b)});
-    s->is_saved = true;
 }
 
 void
@@ -350,9 +162,9 @@ mqtt_save_drop_session(struct mqtt_session *s)
     if (!s->is_saved && !has_queued_rows)
         return;
     if (s->has_saved_seen)
-        add_row(mqtt, LOCAL_STATE_DROP, make_key(&mqtt->saver, SAVED_SEEN, s->client, STR("")),
+        add_row(mqtt, LOCAL_STATE_DROP, make_key(mqtt->saver, SAVED_SEEN, s->client, STR("")),
                 STR(""));
-    add_row(mqtt, LOCAL_STATE_DROP_ALL, make_key(&mqtt->saver, SAVED_SESSION, s->client, STR("")),
+    add_row(mqtt, LOCAL_STATE_DROP_ALL, make_key(mqtt->saver, SAVED_SESSION, s->client, STR("")),
             STR(""));
     /* At once: the client may have ended the session, and relies on that. */
     set_timer(mqtt, server_now(mqtt->server));
@@ -364,20 +176,13 @@ void
 mqtt_save_subscription(struct mqtt_session *s, const struct subscription *w)
 {
     struct mqtt_server *mqtt = server_mqtt(s->server);
-    struct buf         *b    = &mqtt->saver.body;
+    struct buf         *b    = &mqtt->saver->body;
     if (s->expiry_s == 0)
         return;
     buf_reset(b);
-    mqtt_field_put(b, w->qos | (w->no_local ? FILTER_NO_LOCAL : 0u) |
-                          (w->retain_as_published ? FILTER_RETAIN_AS_PUBLISHED : 0u) |
-                          (w->refuses_retained ? FILTER_REFUSES_RETAINED : 0u) |
-                          (w->retained_upto > 0 ? FILTER_WANTS_RETAINED : 0u));
-    mqtt_field_put(b, w->id);
-    mqtt_field_put(b, w->lsn);
-    mqtt_field_put_text(b, w->history ? str_of(w->history) : STR(""));
-    if (w->history_last > 0)
-        mqtt_field_put(b, w->history_last);
-    add_row(mqtt, LOCAL_STATE_PUT, make_key(&mqtt->saver, SAVED_SESSION, s->client, w->filter),
+    const struct image_subscription image = subscription_image(w);
+    image_put_subscription_row(b, &image);
+    add_row(mqtt, LOCAL_STATE_PUT, make_key(mqtt->saver, SAVED_SESSION, s->client, w->filter),
             buf_str(b));
     mqtt_save_now(s);
 }
@@ -388,7 +193,7 @@ mqtt_save_drop_subscription(struct mqtt_session *s, struct str filter)
     struct mqtt_server *mqtt = server_mqtt(s->server);
     if (s->expiry_s == 0)
         return;
-    add_row(mqtt, LOCAL_STATE_DROP, make_key(&mqtt->saver, SAVED_SESSION, s->client, filter),
+    add_row(mqtt, LOCAL_STATE_DROP, make_key(mqtt->saver, SAVED_SESSION, s->client, filter),
             STR(""));
     mqtt_save_now(s);
 }
@@ -397,18 +202,11 @@ void
 mqtt_save_will(struct mqtt_session *s)
 {
     struct mqtt_server       *mqtt = server_mqtt(s->server);
-    struct buf               *b    = &mqtt->saver.body;
+    struct buf               *b    = &mqtt->saver->body;
     const struct stored_will *w    = s->will;
     buf_reset(b);
-    mqtt_field_put(b, w->delay_s);
-    mqtt_field_put_text(b, w->topic);
-    mqtt_field_put_text(b, w->headers);
-    mqtt_field_put_text(b, w->body);
-    mqtt_field_put_text(b, w->user);
-    mqtt_field_put(b, SAVED_WILL_IS_CURRENT);
-    mqtt_field_put(b, w->rank);
-    mqtt_field_put(b, s->will_id);
-    add_row(mqtt, LOCAL_STATE_PUT, make_key(&mqtt->saver, SAVED_WILL, s->client, STR("")),
+    image_put_will_row(b, w, s->will_id);
+    add_row(mqtt, LOCAL_STATE_PUT, make_key(mqtt->saver, SAVED_WILL, s->client, STR("")),
             buf_str(b));
     s->has_saved_will = true;
     /* Without its session, a restored will would be due at once (MQTT-3.1.2-8).  With an older row
@@ -420,7 +218,7 @@ mqtt_save_will(struct mqtt_session *s)
 void
 mqtt_save_drop_will_of(struct mqtt_server *mqtt, struct str client)
 {
-    add_row(mqtt, LOCAL_STATE_DROP, make_key(&mqtt->saver, SAVED_WILL, client, STR("")), STR(""));
+    add_row(mqtt, LOCAL_STATE_DROP, make_key(mqtt->saver, SAVED_WILL, client, STR("")), STR(""));
 }
 
 void
@@ -441,49 +239,49 @@ void
 mqtt_save_last_state(struct mqtt_server *mqtt, struct str client, struct str row)
 {
     add_row(mqtt, row.n > 0 ? LOCAL_STATE_PUT : LOCAL_STATE_DROP,
-            make_key(&mqtt->saver, SAVED_LAST_STATE, client, STR("")), row);
+            make_key(mqtt->saver, SAVED_LAST_STATE, client, STR("")), row);
 }
 
 void
 mqtt_save_sighting_lsn(struct mqtt_server *mqtt, uint64_t lsn)
 {
-    buf_reset(&mqtt->saver.body);
-    mqtt_field_put(&mqtt->saver.body, lsn);
-    add_row(mqtt, LOCAL_STATE_PUT, make_key(&mqtt->saver, SAVED_SIGHTING_LSN, STR(""), STR("")),
-            buf_str(&mqtt->saver.body));
+    buf_reset(&mqtt->saver->body);
+    mqtt_field_put(&mqtt->saver->body, lsn);
+    add_row(mqtt, LOCAL_STATE_PUT, make_key(mqtt->saver, SAVED_SIGHTING_LSN, STR(""), STR("")),
+            buf_str(&mqtt->saver->body));
 }
 
 void
-mqtt_save_share(struct mqtt_server *mqtt, struct mqtt_share *share)
+mqtt_save_share(struct mqtt_server *mqtt, struct list *save_link)
 {
-    if (!list_is_empty(&share->save_link))
+    if (!list_is_empty(save_link))
         return;
-    list_push_back(&mqtt->saver.shares, &share->save_link);
+    list_push_back(&mqtt->saver->shares, save_link);
     schedule_later(mqtt);
 }
 
 void
 mqtt_save_drop_share(struct mqtt_server *mqtt, struct str name)
 {
-    add_row(mqtt, LOCAL_STATE_DROP, make_key(&mqtt->saver, SAVED_SHARE, name, STR("")), STR(""));
+    add_row(mqtt, LOCAL_STATE_DROP, make_key(mqtt->saver, SAVED_SHARE, name, STR("")), STR(""));
 }
 
 void
 mqtt_save_checkpoint(struct mqtt_server *mqtt, struct str name, struct str row, bool is_lazy)
 {
-    struct str key = make_key(&mqtt->saver, SAVED_CHECKPOINT, name, STR(""));
-    if (!is_lazy || mqtt->saver.next.n > NEXT_BYTES_MAX) {
+    struct str key = make_key(mqtt->saver, SAVED_CHECKPOINT, name, STR(""));
+    if (!is_lazy || mqtt->saver->next.n > NEXT_BYTES_MAX) {
         add_row(mqtt, LOCAL_STATE_PUT, key, row);
         return;
     }
-    local_state_add(&mqtt->saver.next, &(struct local_state){LOCAL_STATE_PUT, key, row});
+    local_state_add(&mqtt->saver->next, &(struct local_state){LOCAL_STATE_PUT, key, row});
     schedule_lazily(mqtt);
 }
 
 void
 mqtt_save_drop_membership(struct mqtt_server *mqtt, struct str share)
 {
-    add_row(mqtt, LOCAL_STATE_DROP, make_key(&mqtt->saver, SAVED_MEMBERSHIP, share, STR("")),
+    add_row(mqtt, LOCAL_STATE_DROP, make_key(mqtt->saver, SAVED_MEMBERSHIP, share, STR("")),
             STR(""));
 }
 
@@ -491,25 +289,7 @@ void
 mqtt_save_deletion(struct mqtt_server *mqtt, struct str line, bool is_published)
 {
     add_row(mqtt, is_published ? LOCAL_STATE_DROP : LOCAL_STATE_PUT,
-            make_key(&mqtt->saver, SAVED_DELETION, line, STR("")), STR(""));
-}
-
-static void
-save_shares(struct mqtt_server *mqtt)
-{
-    LIST_EACH(at, &mqtt->saver.shares)
-    {
-        struct mqtt_share *share = LIST_OF(at, struct mqtt_share, save_link);
-        struct buf        *b     = &mqtt->saver.body;
-        list_remove(at);
-        buf_reset(b);
-        mqtt_share_encode(share, b);
-        share->is_saved = true;
-        local_state_add(&mqtt->saver.next,
-                        &(struct local_state){
-                            LOCAL_STATE_PUT,
-                            make_key(&mqtt->saver, SAVED_SHARE, share->name, STR("")), buf_str(b)});
-    }
+            make_key(mqtt->saver, SAVED_DELETION, line, STR("")), STR(""));
 }
 
 /* ---- the scan for QoS 2 publishes ---- */
@@ -517,13 +297,10 @@ save_shares(struct mqtt_server *mqtt)
 static void
 save_search_lsn(struct mqtt_server *mqtt, uint64_t lsn)
 {
-    buf_reset(&mqtt->saver.body);
-    mqtt_field_put(&mqtt->saver.body, lsn);
-    mqtt->saver.received_lsn = lsn;
-    local_state_add(&mqtt->saver.next,
-                    &(struct local_state){
-                        LOCAL_STATE_PUT, make_key(&mqtt->saver, SAVED_SEARCH_LSN, STR(""), STR("")),
-                        buf_str(&mqtt->saver.body)});
+    buf_reset(&mqtt->saver->body);
+    mqtt_field_put(&mqtt->saver->body, lsn);
+    mqtt->saver->received_lsn = lsn;
+    mqtt_save_add_to_batch(mqtt, SAVED_SEARCH_LSN, STR(""), buf_str(&mqtt->saver->body));
 }
 
 /* The store commits in order, so it is enough that the rows have been handed to it. */
@@ -531,7 +308,7 @@ bool
 mqtt_save_prepare_qos2_publish(struct mqtt_session *s)
 {
     struct mqtt_server *mqtt = server_mqtt(s->server);
-    struct mqtt_saver  *n    = &mqtt->saver;
+    struct mqtt_saver  *n    = mqtt->saver;
     if (s->expiry_s == 0)
         return true;
     n->received_at = server_now(mqtt->server);
@@ -548,10 +325,10 @@ mqtt_save_prepare_qos2_publish(struct mqtt_session *s)
 /* When all sessions are saved, their rows have the identifiers of all earlier publishes, so the
  * scan can begin at the end of the log.  A session may have stayed in `now`, because it still waits
  * for its previous replica.  After RECEIVED_IDLE_S without QoS 2, no scan is needed. */
-static void
-advance_search_lsn(struct mqtt_server *mqtt)
+void
+mqtt_save_advance_search_lsn(struct mqtt_server *mqtt)
 {
-    struct mqtt_saver *n    = &mqtt->saver;
+    struct mqtt_saver *n    = mqtt->saver;
     struct mono        idle = mono_after(n->received_at, RECEIVED_IDLE_S * UINT64_C(1000));
     if (n->received_lsn > 0 && list_is_empty(&n->later) && list_is_empty(&n->now))
         save_search_lsn(
@@ -560,22 +337,10 @@ advance_search_lsn(struct mqtt_server *mqtt)
 
 /* ---- writing a batch ---- */
 
-/* Marks everything written to the client so far as the output that this batch releases. */
-static void
-hold_until_commit(struct mqtt_session *s)
+void
+mqtt_save_make_lazy_due(struct mqtt_server *mqtt)
 {
-    if (!s->conn)
-        return;
-    struct mqtt_conn *m = conn_state(s->conn);
-    mqtt_hold(s->conn, m);
-    m->held_saving_bytes     = m->held.n;
-    m->pubcomps.saving_count = (uint32_t)(m->pubcomps.queue.n / sizeof(struct owed_pubcomp));
-}
-
-static void
-make_lazy_sessions_due(struct mqtt_server *mqtt)
-{
-    struct mqtt_saver *n = &mqtt->saver;
+    struct mqtt_saver *n = mqtt->saver;
     LIST_EACH(at, &n->lazy)
     {
         LIST_OF(at, struct mqtt_session, save_link)->is_save_lazy = false;
@@ -584,49 +349,6 @@ make_lazy_sessions_due(struct mqtt_server *mqtt)
     }
     n->lazy_at  = MONO_NEVER;
     n->later_at = server_now(mqtt->server);
-}
-
-/* Adds the rows of the urgent sessions to `next`, and those of the others if they are due. */
-static void
-gather_batch(struct mqtt_server *mqtt)
-{
-    struct mqtt_saver *n = &mqtt->saver;
-    if (n->is_stopping || mono_reached(server_now(mqtt->server), n->lazy_at))
-        make_lazy_sessions_due(mqtt);
-    bool     is_later = n->is_stopping || mono_reached(server_now(mqtt->server), n->later_at);
-    uint32_t left     = n->is_stopping ? UINT32_MAX : NOW_MAX;
-    save_shares(mqtt); /* a share's row may never be older than the rows of its members */
-    LIST_EACH(at, &n->now)
-    {
-        struct mqtt_session *s = LIST_OF(at, struct mqtt_session, save_link);
-        if (!list_is_empty(
-                &s->commit_link)) /* its last row is on disk, but its replica is not acknowledged */
-            continue;
-        if (left-- == 0)
-            return;
-        hold_until_commit(s);
-        save_session(mqtt, s);
-        list_remove(at);
-        list_push_back(&n->writing, &s->commit_link);
-        s->is_save_urgent = false;
-        s->is_saving      = true;
-        mqtt_replica_send(s);
-    }
-    if (left > LATER_MAX && !n->is_stopping)
-        left = LATER_MAX;
-    LIST_EACH(at, &n->later)
-    {
-        if (!is_later)
-            break;
-        if (left-- == 0)
-            return; /* the rest stays due, and goes into the next batch */
-        list_remove(at);
-        save_session(mqtt, LIST_OF(at, struct mqtt_session, save_link));
-    }
-    if (!is_later)
-        return;
-    advance_search_lsn(mqtt);
-    n->later_at = MONO_NEVER;
 }
 
 static struct local_state_list *
@@ -643,17 +365,24 @@ take_batch(struct mqtt_saver *n)
     return list;
 }
 
-static void
-write_batch(struct mqtt_server *mqtt)
+void
+mqtt_save_add_to_batch(struct mqtt_server *mqtt, char kind, struct str name, struct str body)
 {
-    struct mqtt_saver *n = &mqtt->saver;
+    const struct local_state row = {body.n > 0 ? LOCAL_STATE_PUT : LOCAL_STATE_DROP,
+                                    make_key(mqtt->saver, kind, name, STR("")), body};
+    local_state_add(&mqtt->saver->next, &row);
+}
+
+void
+mqtt_save_write_batch(struct mqtt_server *mqtt)
+{
+    struct mqtt_saver *n = mqtt->saver;
+    if (!n->sent && n->next.n == 0) { /* an earlier batch has written everything */
+        release_all(n);
+        set_timer(mqtt, mono_min(n->lazy_at, n->later_at));
+        return;
+    }
     if (!n->sent) {
-        gather_batch(mqtt);
-        if (n->next.n == 0) { /* an earlier batch has written everything */
-            release_all(n);
-            set_timer(mqtt, mono_min(n->lazy_at, n->later_at));
-            return;
-        }
         n->sent = take_batch(n);
         n->batch_count++;
     }
@@ -662,28 +391,10 @@ write_batch(struct mqtt_server *mqtt)
 }
 
 void
-mqtt_server_join_commit(struct mqtt_server *mqtt)
+mqtt_save_write_last_batch(struct mqtt_server *mqtt)
 {
-    struct mqtt_saver *n = &mqtt->saver;
-    if (n->sent || n->is_stopping || n->lazy_at.ms == MONO_NEVER.ms)
-        return;
-    server_timer(mqtt->server, &n->timer, MONO_NEVER);
-    make_lazy_sessions_due(mqtt);
-    write_batch(mqtt);
-}
-
-void
-mqtt_server_save_all(struct mqtt_server *mqtt)
-{
-    mqtt->saver.is_stopping = true;
-    if (mqtt->saver.has_failed) { /* the timer that would repeat this batch no longer runs */
-        blob_keep(mqtt->saver.sent);
-        server_save_state(mqtt->server, mqtt->saver.sent);
-    }
-    mqtt_last_states_save_stored(mqtt);
-    gather_batch(mqtt);
-    if (mqtt->saver.next.n > 0)
-        server_save_state(mqtt->server, take_batch(&mqtt->saver));
+    if (mqtt->saver->next.n > 0)
+        server_save_state(mqtt->server, take_batch(mqtt->saver));
 }
 
 /* ---- holding back output ---- */
@@ -841,7 +552,12 @@ mqtt_save_begin_write(struct mqtt_session *s, struct list *writing)
 {
     if (!is_waiting(s))
         return;
-    hold_until_commit(s);
+    if (s->conn) { /* this write releases everything that was written to the client so far */
+        struct mqtt_conn *m = conn_state(s->conn);
+        mqtt_hold(s->conn, m);
+        m->held_saving_bytes     = m->held.n;
+        m->pubcomps.saving_count = (uint32_t)(m->pubcomps.queue.n / sizeof(struct owed_pubcomp));
+    }
     list_remove(&s->commit_link);
     list_push_back(writing, &s->commit_link);
     s->is_save_urgent = false;
@@ -906,7 +622,7 @@ save_owed_releases(struct mqtt_server *mqtt)
 void
 mqtt_server_on_saved(struct mqtt_server *mqtt, enum err err)
 {
-    struct mqtt_saver *n   = &mqtt->saver;
+    struct mqtt_saver *n   = mqtt->saver;
     struct mono        now = server_now(mqtt->server);
     if (n->is_stopping)
         return;
@@ -921,7 +637,7 @@ mqtt_server_on_saved(struct mqtt_server *mqtt, enum err err)
     release_all(n);
     if (err != ERR_OK) {
         release_unsaved(n);
-        server_timer(mqtt->server, &n->timer, mono_after(now, RETRY_MS));
+        server_timer(mqtt->server, &n->timer, mono_after(now, MQTT_DISK_RETRY_MS));
         return;
     }
     blob_drop(n->sent);
@@ -942,7 +658,7 @@ mqtt_server_on_saved(struct mqtt_server *mqtt, enum err err)
 void
 mqtt_saver_init(struct mqtt_server *mqtt)
 {
-    struct mqtt_saver *n = &mqtt->saver;
+    struct mqtt_saver *n = mqtt->saver;
     list_init(&n->later);
     list_init(&n->lazy);
     list_init(&n->now);
@@ -952,13 +668,12 @@ mqtt_saver_init(struct mqtt_server *mqtt)
     buf_init(&n->key, 0);
     buf_init(&n->body, 0);
     n->later_at = n->lazy_at = MONO_NEVER;
-    n->timer                 = (struct loop_timer){.fire = on_due, .ctx = mqtt};
 }
 
 void
 mqtt_saver_fini(struct mqtt_server *mqtt)
 {
-    struct mqtt_saver *n = &mqtt->saver;
+    struct mqtt_saver *n = mqtt->saver;
     blob_drop(n->sent);
     buf_fini(&n->next);
     buf_fini(&n->key);

@@ -4,7 +4,8 @@
  * broker saves it as rows of its local state, a key-value table that is not replicated.  The
  * session's main row has its position in the log, the messages in flight to the client, and the QoS
  * 2 packet identifiers that wait for PUBREL.  Each subscription, will and share has a row of its
- * own.  Messages are not copied: they are in the log.  restore.c reads the rows at the next start.
+ * own.  Messages are not copied: they are in the log.  image/row.c has the format of the rows,
+ * control/batch.c gathers them, and control/restore.c reads them at the next start.
  *
  * The rows of many sessions are committed in one batch, and one batch is written at a time.  A
  * change is saved in one of two ways:
@@ -41,15 +42,13 @@
 struct mqtt_server;
 struct mqtt_session;
 struct mqtt_conn;
-struct mqtt_share;
 struct local_state_list;
 struct subscription;
 struct local_state;
 
 enum {
     /* Deliveries to a client pause while more output than this is held. */
-    MQTT_HELD_BYTES      = 256 << 10,
-    SAVED_SESSION_FORMAT = 1, /* version of the layout of a session's main row */
+    MQTT_HELD_BYTES = 256 << 10,
 };
 
 /* The kinds of rows.  A key consists of one of these letters, a name, and a zero byte.  The key of
@@ -66,61 +65,6 @@ enum {
     SAVED_SIGHTING_LSN = 'n', /* no name: where the scan for state messages begins */
     SAVED_DELETION     = 'o', /* the `line` of mqtt_save_deletion(): nothing; the body is empty */
     SAVED_CHECKPOINT   = 'c', /* a slot: a peer's checkpoint (cluster/saved_checkpoints.h) */
-};
-
-/* Flags in the main row of a session, and in a handover. */
-enum {
-    SESSION_NO_LOCAL         = 1,
-    SESSION_RESENDS_RETAINED = 2,
-    SESSION_LENT             = 4,
-    SESSION_HAS_RECORD       = 8, /* only in a handover: the session has a record */
-    SESSION_FORKED           = 16,
-    SESSION_MOVED            = 32,
-    SESSION_DEDUP_INHERITED  = 64, /* a row then has the session's dedup_stamp */
-    /* Before an earlier crash, the client may have got QoS 0 messages that the broker has not
-     * fetched back yet, or that lie beyond the session's position. */
-    SESSION_SKIPS_REPEATS = 128,
-    SESSION_SKIPS_QOS0    = 256,
-};
-
-/* The field after the user in a will's row.  Older releases do not write this field, and they leave
- * the row behind when they send or discard the will. */
-enum { SAVED_WILL_IS_CURRENT = 1 };
-
-/* Flags in the row of a subscription.  The lowest two bits are its QoS. */
-enum {
-    FILTER_QOS                 = 3,
-    FILTER_NO_LOCAL            = 4,
-    FILTER_RETAIN_AS_PUBLISHED = 8,
-    FILTER_WANTS_RETAINED      = 16,
-    FILTER_REFUSES_RETAINED    = 32,
-};
-
-/* Flags of a message in flight.  A session's row stores the flags and the message's share in one
- * number: flags + FLIGHT_FLAGS * mqtt_share_index().  That index is 0 if the message did not come
- * from a share. */
-enum {
-    FLIGHT_RECEIVED     = 1,
-    FLIGHT_WANTS_PUBREC = 2,
-    FLIGHT_RETAINED     = 4,
-    FLIGHT_FLAGS        = 8,
-    FLIGHT_SHARED       = 8, /* only in a handover, which has no index of the share */
-};
-
-/* For handing a session over to another broker.  A handover uses the fields and flags of rows. */
-enum {
-    HANDOVER_FORMAT = 1,
-    LENT_MS         = 60000, /* time for which the old broker keeps its copy of the session */
-};
-
-/* The PUBCOMPs of a connection that wait until the release of their identifiers is on disk. */
-struct owed_pubcomps {
-    struct buf queue;        /* items of struct owed_pubcomp (save.c), the oldest first */
-    uint64_t   passed_bytes; /* all held output that the connection has released so far */
-    uint32_t   saving_count; /* how many of them the current commit releases */
-    /* While this equals mqtt_saver.batch_count, neither a row nor a stored message has any of the
-     * identifiers that wait for PUBREL.  So QoS 2 on live topics goes on without a disk. */
-    uint64_t diskless_batch;
 };
 
 struct mqtt_saver {
@@ -150,7 +94,7 @@ struct mqtt_saver {
     bool follows_orderly_stop;
 };
 
-/* Initialises mqtt->saver, which must be zeroed. */
+/* Initialises mqtt->saver, which must be zeroed.  The caller sets the callback of the timer. */
 void mqtt_saver_init(struct mqtt_server *mqtt);
 /* Frees mqtt->saver when the server is freed.  Rows that are still queued are lost, so a broker
  * that stops calls mqtt_server_save_all() first. */
@@ -178,9 +122,9 @@ void mqtt_save_before_pubcomp(struct conn *c, struct mqtt_conn *m, uint16_t id, 
  * the deletion of the client's previous session.  This works for any expiry interval.  While the
  * disk refuses writes, it does nothing. */
 void mqtt_save_await_commit(struct mqtt_session *s);
-/* Schedules the share's position to be written soon.  The share is not copied: remove
- * share->save_link from its list before freeing the share. */
-void mqtt_save_share(struct mqtt_server *mqtt, struct mqtt_share *share);
+/* Schedules the position of the share with this link to be written soon.  Remove
+ * the link from its list before freeing the share. */
+void mqtt_save_share(struct mqtt_server *mqtt, struct list *save_link);
 /* Queues the row of the new or changed subscription `w`, and calls mqtt_save_now(), so the client
  * waits.  It does nothing if the expiry interval is 0. */
 void mqtt_save_subscription(struct mqtt_session *s, const struct subscription *w);
@@ -197,10 +141,10 @@ void mqtt_save_will(struct mqtt_session *s);
 void mqtt_save_drop_will(struct mqtt_session *s, bool is_sent);
 /* Schedules the will's row of a client to be deleted soon.  The client needs no session. */
 void mqtt_save_drop_will_of(struct mqtt_server *mqtt, struct str client);
-/* Schedules the row of a client's last state (front/mqtt/cluster/last_state.h) to be written soon,
+/* Schedules the row of a client's last state (front/mqtt/wills/last_state.h) to be written soon,
  * or to be deleted if `row` is empty.  Both strings are copied. */
 void mqtt_save_last_state(struct mqtt_server *mqtt, struct str client, struct str row);
-/* Schedules the row SAVED_SIGHTING_LSN (front/mqtt/cluster/sightings.h) to be written soon. */
+/* Schedules the row SAVED_SIGHTING_LSN (front/mqtt/wills/sightings.h) to be written soon. */
 void mqtt_save_sighting_lsn(struct mqtt_server *mqtt, uint64_t lsn);
 /* Cancels the session's scheduled main row.  If the session has any rows, they are deleted
  * at once, except for that of its will.  Call it before the session is freed, or when its expiry
@@ -232,19 +176,6 @@ void mqtt_save_deletion(struct mqtt_server *mqtt, struct str line, bool is_publi
  * waits with an expiry interval of 0, or while the disk refuses writes. */
 bool mqtt_save_prepare_qos2_publish(struct mqtt_session *s);
 
-/* Rows and handovers consist of fields: numbers as varints of up to 64 bits (base/varint.h), and
- * texts with their length in front, also as a varint.  This function appends a number to `b`, which
- * must have no limit. */
-void mqtt_field_put(struct buf *b, uint64_t value);
-/* Appends a text field to `b`, which must have no limit. */
-void mqtt_field_put_text(struct buf *b, struct str s);
-/* Returns the number at the front of *from, and advances *from past it.  If *from is empty or does
- * not begin with a complete varint, it returns 0 and leaves *from as it is. */
-uint64_t mqtt_field_get(struct str *from);
-/* Returns the text at the front of *from as a slice of the same bytes, and advances *from past it.
- * The text is empty if no field is left, and cut short if *from ends inside it. */
-struct str mqtt_field_get_text(struct str *from);
-
 /* If mqtt_is_holding(m), moves the unsent output from conn_out(c) to the end of m->held.  `m` is
  * the state of `c`.  Bytes that are already cleared for sending remain in conn_out(c): those that
  * were held and then released, and those that are already in WebSocket frames.  Writing a packet
@@ -254,7 +185,7 @@ void mqtt_hold(struct conn *c, struct mqtt_conn *m);
  * waits for a batch or a QoS 2 replica, during a resubscribe, and while earlier output is still
  * held.  A connection without a session holds nothing.  A resubscribe registers the session's
  * filters with the server again, as after CONNECT, and may take several turns
- * (front/mqtt/subscribe.h). */
+ * (front/mqtt/deliver/subscribe.h). */
 bool mqtt_is_holding(const struct mqtt_conn *m);
 /* May bytes that are shared between connections (front/shared_output.h) be sent to this one now?
  * They may not while its output is held, nor over WebSocket, where they would need frames. */
@@ -267,7 +198,7 @@ void mqtt_release(struct mqtt_session *s);
  * and sets that serial to 0.  If the session's row is on disk too, it releases the output that
  * waited for both. */
 void mqtt_save_on_replica_done(struct mqtt_session *s);
-/* A session with a claim is written by itself instead of in a batch (remote/claim.h).  The first
+/* Call these around the write of a session, in a batch or by itself (remote/claim.h).  The first
  * function puts the session into `writing` if its client waits.  The second one then releases the
  * output that the write has covered. */
 void mqtt_save_begin_write(struct mqtt_session *s, struct list *writing);
@@ -281,5 +212,22 @@ void mqtt_write_large(struct conn *c, struct mqtt_conn *m, const struct large_bo
  * ones.  Call it when the connection leaves its session, and write DISCONNECT only afterwards.  It
  * does nothing if no output is held. */
 void mqtt_held_drop(struct conn *c, struct mqtt_conn *m);
+
+/* ---- for control/batch.c, which adds the main rows when a batch is due ---- */
+
+/* Moves the sessions of the list `lazy` to `later`, and makes that list due. */
+void mqtt_save_make_lazy_due(struct mqtt_server *mqtt);
+
+/* Adds a row to the next batch, or the deletion of that row if `body` is empty.  Sets no timer. */
+void mqtt_save_add_to_batch(struct mqtt_server *mqtt, char kind, struct str name, struct str body);
+
+/* Call this when the list `later` has been written. */
+void mqtt_save_advance_search_lsn(struct mqtt_server *mqtt);
+
+/* Passes the batch that has failed, or else the next one, to the server. */
+void mqtt_save_write_batch(struct mqtt_server *mqtt);
+
+/* For a broker that stops: passes the next batch to the server, even while one is being written. */
+void mqtt_save_write_last_batch(struct mqtt_server *mqtt);
 
 #endif

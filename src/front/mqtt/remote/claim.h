@@ -11,8 +11,8 @@
  * left and its will is published, the broker writes the value without a holder, and forgets the
  * session.  A client without a will whose session ends with its connection has no value.
  *
- * claim.c has the protocol, and held.c adapts a session to it.  mqtt_server.claims is NULL if the
- * engine has no session store; call the functions for a session only if s->claim is set. */
+ * control/claim.c has the protocol, and held.c adapts a session to it.  mqtt_server.claims is NULL
+ * if the engine has no session store; call the functions for a session only if s->claim is set. */
 #ifndef FRONT_MQTT_REMOTE_CLAIM_H
 #define FRONT_MQTT_REMOTE_CLAIM_H
 
@@ -25,7 +25,6 @@
 
 struct mqtt_conn;
 struct mqtt_session;
-struct value_head;
 
 enum {
     CLAIM_SOON_MS    = 1000,  /* the delay of a write for which no client waits */
@@ -113,33 +112,13 @@ struct mqtt_claims {
     char                        left_code[LEFT_CODES_MAX][LEFT_CODE_BYTES];
 };
 
-/* ---- claim.c ---- */
-
-/* Creates mqtt->claims if the engine, which has to be open, has a session store. */
-void mqtt_claims_init(struct mqtt_server *mqtt);
-void mqtt_claims_fini(struct mqtt_server *mqtt);
-/* Brings the stored session of a connecting client into the table of sessions.  `expiry_s` is the
- * interval that the client asks for.  Returns OK; BUSY until the conn is resumed; DENIED if the
- * session is another user's; STALE if the client has given up; LIMIT; FULL; or UNAVAILABLE. */
-MUST_USE enum err mqtt_claim_acquire(struct conn *c, const struct mqtt_connect *k,
-                                     uint32_t expiry_s);
-/* Call this when a session has got its conn and its will.  It sets s->claim if the client needs a
- * value, or has one that must be removed.  CONNACK then waits for any write that is needed. */
-void mqtt_claim_on_connect(struct mqtt_session *s, bool is_present);
-/* Call this when the session has lost its conn, and again before it is freed. */
-void mqtt_claim_on_departure(struct mqtt_session *s);
 /* Has the value written within `ms`. */
 void mqtt_claim_save(struct client_claim *claim, uint32_t ms);
+
 /* Has the claim's state examined within `ms`. */
 void mqtt_claim_schedule(struct client_claim *claim, uint32_t ms);
-/* Takes the stored session of an absent client, and ends it. */
-void mqtt_claim_end_absent(struct mqtt_server *mqtt, uint64_t key);
 
-/* ---- held.c ---- */
-
-/* Creates the session from its value.  Returns NULL if the broker has too many sessions. */
-struct mqtt_session *mqtt_held_load(struct client_claim *claim, const struct value_head *head);
-void                 mqtt_held_on_connect(struct mqtt_session *s, bool is_present);
+void mqtt_held_on_connect(struct mqtt_session *s, bool is_present);
 /* Brings s->seen and the flights into the form in which any broker can resume them. */
 void mqtt_held_update_position(struct mqtt_session *s);
 /* Counts a new subscription of this size.  Returns false if the value has no room for it. */
@@ -150,11 +129,6 @@ MUST_USE enum err mqtt_held_fetch(struct mqtt_session *s, struct mark mark,
                                   const struct entry **message);
 /* Releases the last message that was fetched. */
 void mqtt_held_end_resend(struct mqtt_session *s);
-/* Publishes the session's will.  The results are those of server_publish_own(). */
-MUST_USE enum err mqtt_held_send_will(struct mqtt_session *s);
-/* Returns true if no will waits to be stored.  Otherwise the function publishes the will again if
- * that has failed, and schedules the claim. */
-bool mqtt_held_settle_will(struct client_claim *claim);
 
 /* Call this first for each QoS 2 publish.  If the log has the message from an earlier connection,
  * its packet id then waits for PUBREL.  Returns false if the publish has to wait until the conn is

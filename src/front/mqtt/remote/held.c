@@ -18,46 +18,32 @@
 #include "base/mem.h"
 #include "core/types/vector.h"
 #include "front/deletions.h"
-#include "front/mqtt/remote/value.h"
+#include "front/mqtt/mqtt.h"
+#include "front/mqtt/persist/save.h"
+#include "front/mqtt/remote/claim.h"
 
 #include <stdio.h>
 
-enum { POLL_MS = 10, ROUND_MS = 10000, SUBSCRIPTION_BYTES = 16 };
+enum { ROUND_MS = 10000, SUBSCRIPTION_BYTES = 16 };
+
+/* ---- scheduling the steps of a claim ---- */
+
+void
+mqtt_claim_schedule(struct client_claim *claim, uint32_t ms)
+{
+    struct mono at = mono_after(server_now(claim->mqtt->server), ms);
+    if (claim->timer.slot == 0 || at.ms < claim->timer.at.ms)
+        server_timer(claim->mqtt->server, &claim->timer, at);
+}
+
+void
+mqtt_claim_save(struct client_claim *claim, uint32_t ms)
+{
+    claim->write_at = mono_min(claim->write_at, mono_after(server_now(claim->mqtt->server), ms));
+    mqtt_claim_schedule(claim, ms);
+}
 
 /* ---- arriving ---- */
-
-static struct mono
-after_disconnect(const struct mqtt_session *s, uint32_t seconds)
-{
-    int64_t away_ms = server_wall(s->server).ms - s->left_at.ms;
-    int64_t left_ms = seconds * INT64_C(1000) - (away_ms > 0 ? away_ms : 0);
-    return mono_after(server_now(s->server), left_ms > 0 ? (uint64_t)left_ms : 0);
-}
-
-struct mqtt_session *
-mqtt_held_load(struct client_claim *claim, const struct value_head *head)
-{
-    struct mqtt_session *s = mqtt_session_new(claim->mqtt, head->client);
-    if (!s)
-        return NULL;
-    mqtt_value_get_session(head, s, &claim->extras);
-    s->claim          = claim;
-    s->has_saved_will = s->will != NULL;
-    s->stamp          = server_stamp(s->server);
-    s->will_at        = s->will ? after_disconnect(s, s->will->delay_s) : MONO_NEVER;
-    s->ends_at = s->expiry_s == MQTT_NEVER_ENDS ? MONO_NEVER : after_disconnect(s, s->expiry_s);
-    if (claim->ends_session)
-        s->ends_at = server_now(s->server);
-    claim->mqtt->counts.filters += s->subscriptions.count + s->shared.count;
-    for (uint32_t i = 0; i < s->subscriptions.count; i++)
-        mqtt_sys_subscribe(s, s->subscriptions.at[i]->filter, false);
-    for (uint32_t i = 0; i < s->shared.count; i++)
-        mqtt_share_rejoin(s, s->shared.at[i]->filter);
-    /* Unless the client connects now, the value has to say since when it is away. */
-    if (head->left_at.ms == 0 || claim->resumed_expiry_s != 0)
-        mqtt_claim_save(claim, CLAIM_SOON_MS);
-    return s;
-}
 
 void
 mqtt_held_on_connect(struct mqtt_session *s, bool is_present)
@@ -138,7 +124,7 @@ mqtt_held_fetch(struct mqtt_session *s, struct mark mark, const struct entry **m
     if (claim->fetch == FETCH_RUNNING)
         return ERR_BUSY;
     if (!conn_has_room(s->conn)) {
-        mqtt_claim_schedule(claim, POLL_MS);
+        mqtt_claim_schedule(claim, MQTT_PACE_MS);
         return ERR_BUSY;
     }
     if (claim->fetch == FETCH_DONE && e->mark.stream == mark.stream && e->mark.seq == mark.seq)
@@ -162,61 +148,6 @@ mqtt_held_end_resend(struct mqtt_session *s)
     blob_drop(s->claim->fetched.blob);
     s->claim->fetched.blob = NULL;
     s->claim->fetch        = FETCH_NONE;
-}
-
-/* ---- wills ---- */
-
-/* The idempotency key is the same at every broker. */
-static enum err
-publish_will(struct client_claim *claim, const struct stored_will *will)
-{
-    struct server      *server = claim->mqtt->server;
-    struct publish_args args   = mqtt_last_state_will_args(claim->mqtt, claim->key, will);
-    char                key[CLAIM_KEY_BYTES];
-    snprintf(key, sizeof key, "will %llx", (unsigned long long)claim->will.connection);
-    args.key               = str_of(key);
-    enum err e             = claim->mqtt->claims->store->publish_will(server, &args);
-    claim->will.lacks_room = e == ERR_FULL;
-    if (e == ERR_OK) {
-        claim->will.number      = server_own_publishes(server).taken;
-        claim->will.needs_retry = false;
-    }
-    return e;
-}
-
-enum err
-mqtt_held_send_will(struct mqtt_session *s)
-{
-    struct client_claim *claim = s->claim;
-    if (claim->will.message)
-        return ERR_BUSY;
-    claim->will.connection = claim->extras.connection;
-    enum err e             = publish_will(claim, s->will);
-    if (e == ERR_OK)
-        claim->will.message = mqtt_will_new(s->will);
-    /* After BUSY, the will stays in the value, where another broker finds it if this one ends. */
-    return e == ERR_REFUSED || e == ERR_FULL ? ERR_BUSY : e;
-}
-
-bool
-mqtt_held_settle_will(struct client_claim *claim)
-{
-    if (!claim->will.message)
-        return true;
-    bool is_too_large =
-        claim->will.needs_retry && publish_will(claim, claim->will.message) == ERR_LIMIT;
-    const struct own_publishes own = server_own_publishes(claim->mqtt->server);
-    if (own.answered < claim->will.number) {
-        mqtt_claim_schedule(claim, POLL_MS);
-    } else if (own.lost >= claim->will.number && !is_too_large) {
-        /* Before each retry, the broker checks that the client has not moved to another one. */
-        claim->will.needs_retry = claim->is_doubted = true;
-        mqtt_claim_schedule(claim, CLAIM_SOON_MS);
-    } else {
-        mem_free(claim->will.message);
-        claim->will.message = NULL;
-    }
-    return !claim->will.message;
 }
 
 /* ---- QoS 2 publishes ---- */

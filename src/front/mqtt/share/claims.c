@@ -20,7 +20,7 @@ enum status_flag {
 static struct share_peers *
 peers_of(const struct mqtt_share *s)
 {
-    return &server_mqtt(s->server)->memberships.peers;
+    return &server_mqtt(s->server)->memberships->peers;
 }
 
 /* Returns the newest status of the current process of a peer.  It is empty if there is none. */
@@ -46,7 +46,7 @@ claim_of(const struct mqtt_share *s, uint32_t peer)
 static void
 next_serial(struct mqtt_share *s)
 {
-    s->claims.own.serial = ++server_mqtt(s->server)->memberships.last_serial;
+    s->claims.own.serial = ++server_mqtt(s->server)->memberships->last_serial;
     s->claims.has_news   = false;
 }
 
@@ -215,7 +215,7 @@ claims_update(struct mqtt_share *s)
 static void
 begin_frame(struct mqtt_server *mqtt, enum frame_type type)
 {
-    struct buf *b = &mqtt->memberships.frame;
+    struct buf *b = &mqtt->memberships->frame;
     buf_reset(b);
     render(b, STR(MQTT_SHARE_FRAME));
     mqtt_field_put(b, type);
@@ -227,7 +227,7 @@ static bool
 send_status(struct mqtt_share *s, uint32_t peer, uint64_t slots, uint32_t flags)
 {
     struct mqtt_server *mqtt = server_mqtt(s->server);
-    struct buf         *b    = &mqtt->memberships.frame;
+    struct buf         *b    = &mqtt->memberships->frame;
     begin_frame(mqtt, TYPE_STATUS);
     mqtt_field_put_text(b, s->name);
     mqtt_field_put(b, flags);
@@ -305,12 +305,12 @@ claims_flush(struct mqtt_share *s)
 void
 claims_say_goodbye(struct mqtt_server *mqtt, uint64_t except)
 {
-    for (uint32_t i = 0; i < mqtt->memberships.peers.count; i++) {
-        struct share_peer *p = &mqtt->memberships.peers.at[i];
+    for (uint32_t i = 0; i < mqtt->memberships->peers.count; i++) {
+        struct share_peer *p = &mqtt->memberships->peers.at[i];
         if (except >> i & 1 || p->has_our_goodbye || !share_peer_can_answer(p))
             continue;
         begin_frame(mqtt, TYPE_GOODBYE);
-        server_send_share_frame(mqtt->server, &p->addr, buf_str(&mqtt->memberships.frame));
+        server_send_share_frame(mqtt->server, &p->addr, buf_str(&mqtt->memberships->frame));
         p->has_our_goodbye = true;
     }
 }
@@ -436,6 +436,6 @@ mqtt_server_on_share_frame(struct mqtt_server *mqtt, const struct addr *from, st
     share_progress_init(&st.progress);
     struct mqtt_share *s = decode_status(&st, text) ? find_share_of(mqtt, &st) : NULL;
     if (s)
-        apply_status(s, (uint32_t)(peer - mqtt->memberships.peers.at), &st);
+        apply_status(s, (uint32_t)(peer - mqtt->memberships->peers.at), &st);
     share_progress_fini(&st.progress);
 }

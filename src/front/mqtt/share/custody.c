@@ -14,7 +14,7 @@ custody_hold(struct mqtt_share *s, const struct mqtt_session *member, const stru
             .state     = is_bound ? PROGRESS_BOUND : PROGRESS_SENT,
             .broker    = share_own_id(s->server),
             .client    = member->hash,
-            .stamp     = member->stamp,
+            .stamp     = member->ownership.stamp,
             .packet_id = f->id,
     };
     share_progress_change(&s->progress, &held);
@@ -57,14 +57,6 @@ take_over(struct mqtt_share *s, const struct mqtt_session *member, struct flight
     share_on_progress(s);
 }
 
-/* The session needs the share's filter to find the message in the log when it sends it again. */
-static void
-keep_resend_filter(const struct mqtt_share *s, struct mqtt_session *member)
-{
-    if (!subscriptions_find(&member->resend_filters, s->filter))
-        subscriptions_add(&member->resend_filters, s->filter);
-}
-
 /* ---- events of a member ---- */
 
 void
@@ -76,7 +68,7 @@ custody_on_connect(struct mqtt_share *s, struct mqtt_session *member)
         if (!m)
             continue;
         take_over(s, member, f);
-        keep_resend_filter(s, member);
+        mqtt_keep_resend_filter(member, s->filter);
     }
 }
 
@@ -88,7 +80,7 @@ custody_on_disconnect(struct mqtt_share *s, struct mqtt_session *member)
         if (f->id == 0 || f->share != s->number)
             continue;
         if (f->wants_pubrec) {
-            keep_resend_filter(s, member);
+            mqtt_keep_resend_filter(member, s->filter);
             continue;
         }
         if (find_held(s, member, f))
@@ -114,9 +106,9 @@ mqtt_shares_on_session_end(struct mqtt_session *member)
     struct mqtt_server *mqtt = server_mqtt(member->server);
     /* In each of these cases the client may yet continue at another broker, or the session ends
      * through no fault of the client. */
-    bool may_continue = member->is_lent || server_stop_phase(member->server) != STOP_NONE ||
-                        (member->is_restored && server_has_others(member->server)) ||
-                        !share_peers_are_in_reach(&mqtt->memberships.peers);
+    bool may_continue = mqtt_is_lent(member) || server_stop_phase(member->server) != STOP_NONE ||
+                        (mqtt_is_restored(member) && server_has_others(member->server)) ||
+                        !share_peers_are_in_reach(&mqtt->memberships->peers);
     for (uint32_t i = 0; i < member->flights.cap && !may_continue; i++) {
         const struct flight        *f = &member->flights.at[i];
         struct mqtt_share          *s = f->id != 0 ? share_find_by_number(mqtt, f->share) : NULL;
@@ -151,7 +143,7 @@ custody_give_up(struct mqtt_share *s, uint64_t client)
 static bool
 is_broker_gone(struct mqtt_server *mqtt, const struct share_message *m)
 {
-    const struct share_peer *p = share_peers_find(&mqtt->memberships.peers, m->broker);
+    const struct share_peer *p = share_peers_find(&mqtt->memberships->peers, m->broker);
     if (!p || m->broker == 0 || !p->knows_shares)
         return true;
     if (m->state == PROGRESS_SENT)
@@ -173,8 +165,9 @@ review_message(struct mqtt_share *s, const struct share_message *m, uint64_t own
         return false; /* the session is stored outside the brokers */
     if (m->broker == own_id)
         return !is_flight_of(f, m);
-    bool has_moved_here = member && !member->is_lent && server_stop_phase(s->server) == STOP_NONE &&
-                          (member->conn || member->stamp > m->stamp);
+    bool has_moved_here = member && !mqtt_is_lent(member) &&
+                          server_stop_phase(s->server) == STOP_NONE &&
+                          (member->conn || member->ownership.stamp > m->stamp);
     if (!has_moved_here)
         return share_progress_slot_of(m->mark) & s->claims.active && is_broker_gone(mqtt, m);
     if (!is_flight_of(f, m))

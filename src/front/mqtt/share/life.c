@@ -1,6 +1,6 @@
 #include "front/mqtt/share/life.h"
 
-#include "front/mqtt/persist/save.h"
+#include "front/mqtt/image/fields.h"
 
 bool
 share_life_is_older(const struct share_life *a, const struct share_life *b)

@@ -6,7 +6,9 @@
 #include "codec/cursor.h"
 #include "codec/json.h"
 #include "core/types/vector.h"
+#include "front/mqtt/cluster/records.h"
 #include "front/mqtt/mqtt.h"
+#include "front/mqtt/persist/save.h"
 #include "front/mqtt/share/share_private.h"
 #include "front/render.h"
 
@@ -35,7 +37,7 @@ is_any(const void *value, const void *key)
 const char *
 mqtt_origin(const struct mqtt_server *mqtt, uint64_t id)
 {
-    return map_find(&mqtt->memberships.origins, id, is_any, NULL);
+    return map_find(&mqtt->memberships->origins, id, is_any, NULL);
 }
 
 uint64_t
@@ -47,7 +49,7 @@ mqtt_remember_origin(struct mqtt_server *mqtt, struct str origin)
     char *copy = mem_new(origin.n + 1);
     if (origin.n > 0)
         memcpy(copy, origin.p, origin.n);
-    map_add(&mqtt->memberships.origins, id, copy);
+    map_add(&mqtt->memberships->origins, id, copy);
     return id;
 }
 
@@ -130,7 +132,7 @@ mqtt_membership_apply_older(struct mqtt_share *s)
         if (s->life.state == SHARE_PROPOSED)
             share_progress_lower(&s->progress, &floor);
         if (share_progress_raise(&s->progress, PROGRESS_ALL_SLOTS, &floor))
-            mqtt_save_share(server_mqtt(s->server), s);
+            mqtt_save_share(server_mqtt(s->server), &s->save_link);
     }
     vector_fini(&floor);
 }
@@ -224,7 +226,7 @@ schedule_unless(struct mqtt_share *s, uint32_t members, uint32_t sessions)
     if ((own.members == members && own.sessions == sessions) || !list_is_empty(&s->records.due) ||
         !server_has_others(s->server) || !server_has_caught_up(s->server))
         return;
-    list_push_back(&mqtt->memberships.due, &s->records.due);
+    list_push_back(&mqtt->memberships->due, &s->records.due);
     mqtt_records_schedule(mqtt);
 }
 
@@ -237,7 +239,7 @@ mqtt_membership_update(struct mqtt_share *s)
 bool
 mqtt_memberships_write(struct mqtt_server *mqtt)
 {
-    LIST_EACH(at, &mqtt->memberships.due)
+    LIST_EACH(at, &mqtt->memberships->due)
     {
         if (!publish_own(LIST_OF(at, struct mqtt_share, records.due), false))
             return false;

@@ -2,6 +2,7 @@
 
 #include "base/hash.h"
 #include "front/mqtt/mqtt.h"
+#include "front/mqtt/share/membership_records.h"
 #include "front/render.h"
 
 #include <string.h>
@@ -68,7 +69,7 @@ member_of_partner(uint64_t nonce)
 static uint64_t
 keep_forgotten_peers(struct mqtt_server *mqtt, const struct cluster_view *view, uint64_t used)
 {
-    struct share_peers *all  = &mqtt->memberships.peers;
+    struct share_peers *all  = &mqtt->memberships->peers;
     struct mono         now  = server_now(mqtt->server);
     uint64_t            kept = 0;
     for (uint32_t k = 0; k < all->count; k++) {
@@ -90,7 +91,7 @@ keep_forgotten_peers(struct mqtt_server *mqtt, const struct cluster_view *view, 
 static void
 read_roster(struct mqtt_server *mqtt)
 {
-    struct share_peers    *all      = &mqtt->memberships.peers;
+    struct share_peers    *all      = &mqtt->memberships->peers;
     struct cluster_view    view     = {0};
     const struct partners *partners = server_partners(mqtt->server);
     uint64_t               used = 0, added = 0; /* bits for the entries, and for the members */
@@ -135,7 +136,7 @@ read_roster(struct mqtt_server *mqtt)
 void
 share_peers_refresh(struct mqtt_server *mqtt)
 {
-    const struct share_peers *all = &mqtt->memberships.peers;
+    const struct share_peers *all = &mqtt->memberships->peers;
     if (all->refreshed_at.ms != server_now(mqtt->server).ms ||
         all->link_ups != share_link_ups(mqtt->server))
         read_roster(mqtt);
@@ -153,10 +154,10 @@ find_process(struct share_peers *all, const struct addr *addr, uint64_t nonce)
 struct share_peer *
 share_peers_find_sender(struct mqtt_server *mqtt, const struct addr *from, uint64_t nonce)
 {
-    const struct share_peer *known = find_process(&mqtt->memberships.peers, from, nonce);
+    const struct share_peer *known = find_process(&mqtt->memberships->peers, from, nonce);
     if (!known || known->is_lost)
         read_roster(mqtt);
-    return find_process(&mqtt->memberships.peers, from, nonce);
+    return find_process(&mqtt->memberships->peers, from, nonce);
 }
 
 bool

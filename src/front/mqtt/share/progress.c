@@ -3,7 +3,7 @@
 #include "base/check.h"
 #include "base/mem.h"
 #include "core/types/vector.h"
-#include "front/mqtt/persist/save.h"
+#include "front/mqtt/image/fields.h"
 
 /* The last field of an encoded progress.  A missing field reads as 0. */
 enum { END_MARKER = 0x7e };

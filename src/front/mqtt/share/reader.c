@@ -14,7 +14,7 @@
  * becomes the owner. */
 #include "base/hash.h"
 #include "core/types/vector.h"
-#include "front/mqtt/mqtt.h"
+#include "front/mqtt/output/send.h"
 #include "front/mqtt/share/custody.h"
 #include "front/mqtt/share/share_private.h"
 #include "front/mqtt/share/workers.h"

@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "core/types/vector.h"
 #include "front/mqtt/mqtt.h"
+#include "front/mqtt/persist/save.h"
 #include "front/mqtt/share/custody.h"
 #include "front/mqtt/share/share_private.h"
 #include "front/mqtt/share/workers.h"
@@ -18,19 +19,6 @@
 enum { SHARES_MAX = SUBSCRIBED_FILTERS_MAX };
 
 /* ---- finding, creating and ending shares ---- */
-
-bool
-mqtt_share_split(struct str text, struct str *name, struct str *filter)
-{
-    const struct str begin = STR("$share/");
-    if (!str_starts(text, begin))
-        return false;
-    struct str rest = str_cut(text, begin.n, text.n);
-    size_t     end  = str_index(rest, '/');
-    *name           = str_cut(rest, 0, end);
-    *filter         = str_cut(rest, end + 1, rest.n);
-    return true;
-}
 
 static bool
 is_named(const void *share, const void *name)
@@ -61,7 +49,7 @@ share_find_by_number(const struct mqtt_server *mqtt, uint32_t number)
 {
     if (number == 0)
         return NULL;
-    return map_find(&mqtt->memberships.by_number, hash_number(number), has_number, &number);
+    return map_find(&mqtt->memberships->by_number, hash_number(number), has_number, &number);
 }
 
 static struct mqtt_share *
@@ -83,7 +71,7 @@ make_share(struct mqtt_server *mqtt, struct str name)
     list_init(&s->records.due);
     list_init(&s->stored.members);
     map_add(&mqtt->shares, s->hash, s);
-    map_add(&mqtt->memberships.by_number, hash_number(s->number), s);
+    map_add(&mqtt->memberships->by_number, hash_number(s->number), s);
     return s;
 }
 
@@ -120,7 +108,7 @@ share_end(struct mqtt_share *s)
     list_remove(&s->step_link);
     list_remove(&s->records.due);
     map_remove(&mqtt->shares, s->hash, s);
-    map_remove(&mqtt->memberships.by_number, hash_number(s->number), s);
+    map_remove(&mqtt->memberships->by_number, hash_number(s->number), s);
     free_share(s);
 }
 
@@ -156,7 +144,7 @@ share_save(struct mqtt_share *s)
     if (server_partners(s->server))
         s->stored.is_outdated = true;
     else
-        mqtt_save_share(server_mqtt(s->server), s);
+        mqtt_save_share(server_mqtt(s->server), &s->save_link);
 }
 
 void

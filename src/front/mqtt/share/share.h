@@ -86,10 +86,6 @@ struct mqtt_share {
     uint8_t group_doubt_ticks;
 };
 
-/* Sets *name to the NAME and *filter to the FILTER of "$share/NAME/FILTER", and returns true.  Both
- * are slices of `text`; they are not validated, and may be empty.  For example, "$share/x" has an
- * empty FILTER.  Returns false and changes neither if `text` does not begin with "$share/". */
-bool mqtt_share_split(struct str text, struct str *name, struct str *filter);
 /* Frees all shares and the map mqtt->shares when the server is freed, after its connections have
  * closed.  The saved rows of the shares stay. */
 void mqtt_shares_free(struct mqtt_server *mqtt);

@@ -5,20 +5,21 @@
  * them while it carries out core's effects, and many events cost one status. */
 #include "base/mem.h"
 #include "core/types/vector.h"
+#include "front/mqtt/explain.h"
 #include "front/mqtt/mqtt.h"
 #include "front/mqtt/share/custody.h"
 #include "front/mqtt/share/share_private.h"
 #include "front/mqtt/share/workers.h"
 
-/* The timer runs at most STEPS_AT_ONCE steps in STEPS_PACE_MS, because each may send frames. */
-enum { STEPS_AT_ONCE = 256, STEPS_PACE_MS = 10 };
+/* The timer runs at most STEPS_AT_ONCE steps in MQTT_PACE_MS, because each may send frames. */
+enum { STEPS_AT_ONCE = 256 };
 
 /* ---- steps ---- */
 
 static void
 set_timer(struct mqtt_server *mqtt, struct mono at)
 {
-    struct loop_timer *t = &mqtt->memberships.timer;
+    struct loop_timer *t = &mqtt->memberships->timer;
     if (t->slot == 0 || at.ms < t->at.ms)
         server_timer(mqtt->server, t, at);
 }
@@ -29,7 +30,7 @@ share_schedule_step(struct mqtt_share *s, uint64_t ms)
     struct mqtt_server *mqtt = server_mqtt(s->server);
     struct mono         at   = mono_after(server_now(s->server), ms);
     if (list_is_empty(&s->step_link)) {
-        list_push_back(&mqtt->memberships.steps, &s->step_link);
+        list_push_back(&mqtt->memberships->steps, &s->step_link);
         s->step_at = at;
     }
     s->step_at = mono_min(s->step_at, at);
@@ -51,7 +52,7 @@ static void
 on_timer(void *ctx)
 {
     struct mqtt_server *mqtt  = ctx;
-    struct list        *steps = &mqtt->memberships.steps;
+    struct list        *steps = &mqtt->memberships->steps;
     struct mono         now   = server_now(mqtt->server);
     uint32_t            left  = STEPS_AT_ONCE;
     struct list         end; /* a share that is scheduled again meanwhile comes after this node */
@@ -70,7 +71,7 @@ on_timer(void *ctx)
         left--;
     }
     if (steps->next != &end)
-        set_timer(mqtt, mono_after(now, STEPS_PACE_MS));
+        set_timer(mqtt, mono_after(now, MQTT_PACE_MS));
     list_remove(&end);
 }
 
@@ -140,24 +141,21 @@ forget_if_idle(struct mqtt_share *s)
 
 /* A broker that is not a partner cannot serve shares.  It may still have members, from resumed
  * sessions or from its time as a partner.  The broker disconnects these clients, so that they can
- * try another broker.  A disconnect may end a share, so the connections are collected first. */
+ * try another broker. */
 static void
 disconnect_members(struct mqtt_server *mqtt, const char *why)
 {
-    struct conn **conn  = NULL;
-    size_t        count = 0, at = 0;
+    size_t at = 0;
     for (const struct mqtt_share *s; (s = map_next(&mqtt->shares, &at));)
         for (uint32_t i = 0; i < s->count; i++) {
-            conn          = mem_resize(conn, (count + 1) * sizeof(struct conn *));
-            conn[count++] = s->member[i]->conn;
+            struct conn      *c = s->member[i]->conn;
+            struct mqtt_conn *m = c && !conn_is_closing(c) ? conn_state(c) : NULL;
+            if (!m || m->fail_reason != 0)
+                continue;
+            m->fail_reason = MQTT_SHARED_NOT_SUPPORTED;
+            mqtt_explain_closing(c, m->fail_reason, why);
+            conn_again(c);
         }
-    for (size_t i = 0; i < count; i++)
-        if (conn[i] && !conn_is_closing(conn[i])) {
-            (void)!mqtt_fail_with_text(conn[i], conn_state(conn[i]), MQTT_SHARED_NOT_SUPPORTED,
-                                       why);
-            conn_finish(conn[i]);
-        }
-    mem_free(conn);
 }
 
 void
@@ -187,8 +185,8 @@ mqtt_memberships_tick(struct mqtt_server *mqtt)
         if (s->must_repeat || s->count > 0 || s->progress.held_count > 0)
             share_schedule_step(s, 0);
     }
-    for (uint32_t i = 0; i < mqtt->memberships.peers.count; i++) {
-        struct share_peer *p = &mqtt->memberships.peers.at[i];
+    for (uint32_t i = 0; i < mqtt->memberships->peers.count; i++) {
+        struct share_peer *p = &mqtt->memberships->peers.at[i];
         p->unanswered_ticks  = unanswered >> i & 1 ? p->unanswered_ticks + 1 : 0;
     }
 }
@@ -238,8 +236,8 @@ hand_over(void *ctx)
     /* Only brokers of older releases need the records, so a full disk does not delay the stop. */
     if (server_may_promise(mqtt->server))
         mqtt_memberships_write(mqtt);
-    for (uint32_t i = 0; i < mqtt->memberships.peers.count; i++)
-        if (unanswered >> i & 1 && mqtt->memberships.peers.at[i].is_reachable)
+    for (uint32_t i = 0; i < mqtt->memberships->peers.count; i++)
+        if (unanswered >> i & 1 && mqtt->memberships->peers.at[i].is_reachable)
             return false;
     return is_stored;
 }
@@ -247,7 +245,7 @@ hand_over(void *ctx)
 void
 mqtt_memberships_init(struct mqtt_server *mqtt)
 {
-    struct mqtt_memberships *all = &mqtt->memberships;
+    struct mqtt_memberships *all = mqtt->memberships;
     map_init(&all->origins);
     map_init(&all->by_number);
     map_init(&all->stored_members);
@@ -265,10 +263,10 @@ void
 mqtt_memberships_fini(struct mqtt_server *mqtt)
 {
     size_t at = 0;
-    for (char *origin; (origin = map_next(&mqtt->memberships.origins, &at));)
+    for (char *origin; (origin = map_next(&mqtt->memberships->origins, &at));)
         mem_free(origin);
-    map_fini(&mqtt->memberships.origins);
-    map_fini(&mqtt->memberships.by_number);
-    map_fini(&mqtt->memberships.stored_members);
-    buf_fini(&mqtt->memberships.frame);
+    map_fini(&mqtt->memberships->origins);
+    map_fini(&mqtt->memberships->by_number);
+    map_fini(&mqtt->memberships->stored_members);
+    buf_fini(&mqtt->memberships->frame);
 }

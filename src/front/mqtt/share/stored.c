@@ -4,6 +4,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "core/types/vector.h"
+#include "front/mqtt/cluster/records.h"
 #include "front/mqtt/mqtt.h"
 #include "front/mqtt/share/custody.h"
 #include "front/mqtt/share/share_private.h"
@@ -33,7 +34,7 @@ struct stored_member {
 static struct map *
 members_of(const struct server *s)
 {
-    return &server_mqtt(s)->memberships.stored_members;
+    return &server_mqtt(s)->memberships->stored_members;
 }
 
 /* Publishes the record of the member `m`, or that of the share if `m` is NULL. */

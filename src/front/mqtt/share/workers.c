@@ -2,7 +2,8 @@
 
 #include "base/hash.h"
 #include "front/groups.h"
-#include "front/mqtt/mqtt.h"
+#include "front/mqtt/cluster/contact.h"
+#include "front/mqtt/output/send.h"
 
 enum { GROUP_DOUBT_TICKS = 10 }; /* time for the brokers to compare their records */
 
@@ -17,7 +18,7 @@ static bool
 may_miss_group(struct server *server)
 {
     return server_has_others(server) &&
-           (!server_has_caught_up(server) || mqtt_rival_contact(server) == CONTACT_PARTIAL);
+           (!server_has_caught_up(server) || mqtt_cluster_contact(server) == CONTACT_PARTIAL);
 }
 
 void

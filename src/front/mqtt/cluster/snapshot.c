@@ -1,0 +1,52 @@
+#include "front/mqtt/cluster/snapshot.h"
+
+#include "front/mqtt/cluster/qos2_dedup.h"
+
+struct session_image
+mqtt_snapshot_head(const struct mqtt_session *s)
+{
+    return (struct session_image){
+        .client      = s->client,
+        .owner       = s->ownership.owner,
+        .id          = s->id,
+        .stamp       = s->ownership.stamp,
+        .dedup_stamp = s->dedup_stamp,
+        .expiry_s    = s->expiry_s,
+        .left_at     = {s->conn || s->left_at.ms < 0 ? 0 : s->left_at.ms},
+        .id_last     = s->flights.id_last,
+        .flags       = (s->has_no_local ? SESSION_NO_LOCAL : 0u) |
+                 (s->subscriptions.retained_count > 0 ? SESSION_RESENDS_RETAINED : 0u) |
+                 (mqtt_is_lent(s) ? SESSION_LENT : 0u) | (s->is_forked ? SESSION_FORKED : 0u) |
+                 (s->ownership.has_moved ? SESSION_MOVED : 0u) |
+                 (s->is_dedup_inherited ? SESSION_DEDUP_INHERITED : 0u)};
+}
+
+struct session_image
+mqtt_snapshot(const struct mqtt_session *s)
+{
+    struct session_image image = mqtt_snapshot_head(s);
+    image.flights.p            = (uint8_t *)flights_sorted(&s->flights);
+    image.flights.n = image.flights.cap = s->flights.count * sizeof(struct flight);
+    for (uint32_t i = 0; i < s->resend_filters.count; i++)
+        IMAGE_ADD(image.resend_filters, s->resend_filters.at[i]->filter);
+    mqtt_dedup_list(s, &image);
+    return image;
+}
+
+void
+mqtt_session_pack(struct mqtt_server *mqtt, struct mqtt_session *s, struct handover_reply *reply)
+{
+    static struct located sent[FLIGHTS_MAX];
+    struct session_image  image = mqtt_snapshot(s);
+    for (uint32_t i = 0; s->subscriptions.retained_count > 0 && i < s->subscriptions.count; i++)
+        if (s->subscriptions.at[i]->retained_upto > 0)
+            IMAGE_ADD(image.retained_filters, s->subscriptions.at[i]->filter);
+    if (s->has_record || s->has_outdated_record || mqtt_is_lent(s))
+        image.flags |= SESSION_HAS_RECORD;
+    if (mqtt_is_restored(s))
+        image.flags |= SESSION_DEDUP_INHERITED;
+    image.dedup_stamp = mqtt_dedup_known_stamp(s);
+    buf_reset(&mqtt->payload);
+    image_put_handover(&mqtt->payload, &image, sent, &reply->what);
+    image_fini(&image);
+}

@@ -1,0 +1,175 @@
+/* handover.c - hands a session over to the broker where its client has just connected
+ * (core/takeover/takeover.h).
+ *
+ * This broker closes the old connection (MQTT-3.1.4-3), and sends or drops its will by the same
+ * rules as if the client had reconnected here.  The handover carries the position in the log and
+ * the unfinished handshakes.  It does not carry the subscriptions, which the other broker reads
+ * from the records.
+ *
+ * The session then stays here as a "lent" copy for a minute.  The copy is used if the
+ * other broker dies and the client connects again within that time. */
+#include "front/mqtt/cluster/qos2_dedup.h"
+#include "front/mqtt/cluster/qos2_replica.h"
+#include "front/mqtt/cluster/records.h"
+#include "front/mqtt/cluster/snapshot.h"
+#include "front/mqtt/control/lifecycle.h"
+#include "front/mqtt/control/takeover.h"
+#include "front/mqtt/wills/will.h"
+#include "front/mqtt/wills/wills.h"
+
+static void
+pack_with_position(struct mqtt_server *mqtt, struct mqtt_session *s, struct handover_reply *reply)
+{
+    mqtt_session_pack(mqtt, s, reply);
+    reply->lsn = s->lsn > 0 ? s->lsn : server_lsn(mqtt->server);
+    if (!s->resumes_by_vector)
+        return;
+    reply->lsn             = 0;
+    reply->what.seen       = s->seen.at;
+    reply->what.seen_count = s->seen.count;
+    reply->what.seen_stamp = s->seen_stamp;
+}
+
+/* Sends or drops the will of a client that is no longer connected here.  Returns BUSY if the log
+ * cannot take the will now. */
+static enum err
+send_or_drop_will(struct mqtt_session *s, const struct handover_request *d, bool is_over)
+{
+    bool is_due = is_over || mono_reached(server_now(s->server), s->will_at);
+    if (!s->will)
+        return ERR_OK;
+    if (!d->is_late && !is_due)
+        mqtt_last_state_keep_birth(s);
+    /* The client is connected, or is back within the delay (MQTT-3.1.3-9). */
+    if (d->is_late || !is_due)
+        mqtt_session_drop_will(s);
+    else if (!mqtt_session_send_will(s))
+        return ERR_BUSY;
+    return ERR_OK;
+}
+
+static void
+close_old_conn(struct mqtt_session *s, const struct handover_request *d)
+{
+    struct conn      *old   = s->conn;
+    struct mqtt_conn *m     = conn_state(old);
+    bool              sends = s->will && !d->is_late && (d->is_clean || s->will->delay_s == 0);
+    mqtt_visit_report_takeover(s, NULL);
+    if (!sends && !d->is_late)
+        mqtt_last_state_keep_birth(s);
+    mqtt_session_detach(old, m, sends);
+    /* After a partition, two live clients may share the id; this reason invites ours to
+     * reconnect. */
+    mqtt_put_disconnect(conn_out(old), m->version,
+                        d->is_late ? MQTT_ADMINISTRATIVE_ACTION : MQTT_SESSION_TAKEN_OVER);
+    /* The connection may linger, and a link that opens meanwhile must not hear of the client. */
+    server_take_drop(old);
+    conn_finish(old);
+}
+
+/* Answers for a client that has no session here.  If the session has just ended, the other broker
+ * must have the deletions of its records before it reads them.  Otherwise it would send a will that
+ * was sent or discarded already. */
+static enum err
+give_nothing(struct mqtt_server *mqtt, const struct handover_request *d,
+             struct handover_reply *reply)
+{
+    if (!mqtt_records_has_recent_deletion(mqtt, d->key))
+        return ERR_OK;
+    mqtt_records_flush_deletions(mqtt); /* if the log takes nothing now, the client does not wait */
+    reply->has_published = true;
+    return ERR_OK;
+}
+
+/* Refuses the handover, and keeps the session.  A lent copy refuses nothing, because its session
+ * may have ended at another broker. */
+static void
+deny_handover(struct mqtt_session *s, struct handover_reply *reply)
+{
+    if (mqtt_is_lent(s))
+        return;
+    reply->what =
+        (struct handover){.kind = HANDOVER_DENIED, .body = mqtt_owner_name(&s->ownership.owner)};
+    /* The brokers that were asked have dropped their replicas: send a new one. */
+    s->replica.link_ups = 0;
+}
+
+static enum err
+hand_over_session(struct mqtt_server *mqtt, struct mqtt_session *s,
+                  const struct handover_request *d, struct handover_reply *reply)
+{
+    const struct mqtt_conn     *m        = s->conn ? conn_state(s->conn) : NULL;
+    const struct ownership_fact take     = {.kind  = ON_TAKE,
+                                            .stamp = d->stamp,
+                                            .take  = {.confirmed_against = d->confirmed_against,
+                                                      .is_in_doubt       = m && m->is_in_doubt,
+                                                      .is_destructive    = d->is_clean || s->will}};
+    enum ownership_decision     decision = mqtt_session_report(s, take);
+    if (decision == DO_REFUSE)
+        reply->what = (struct handover){.kind = HANDOVER_NEWER, .stamp = s->ownership.stamp};
+    if (decision == DO_ASK_BACK)
+        reply->doubted_stamp = s->ownership.stamp;
+    if (decision != DO_HAND_OVER)
+        return ERR_OK;
+    reply->has_published = true;
+    if (d->is_late)
+        mqtt_dedup_on_late_takeover(s);
+    if (s->will && d->is_late)
+        mqtt_will_on_late_takeover(s, d->stamp);
+    if (s->conn) {
+        close_old_conn(s, d);
+        s = mqtt_session_find_by_hash(mqtt, d->key);
+    }
+    if (!s)
+        return give_nothing(mqtt, d, reply);
+    mqtt_session_review(s);
+    bool is_over = d->is_clean || s->expiry_s == 0;
+    if (send_or_drop_will(s, d, is_over) == ERR_BUSY || !mqtt_records_flush_session(s))
+        return ERR_BUSY;
+    if (is_over) {
+        s->ends_at = server_now(mqtt->server);
+        mqtt_session_run_timers(s);
+        return mqtt_records_flush_deletions(mqtt) ? ERR_OK : ERR_BUSY;
+    }
+    if (mqtt_dedup_awaits_disk(s))
+        return ERR_BUSY;
+    if (d->is_late)
+        mqtt_replica_on_late_takeover(s);
+    mqtt_session_quit_shares(s);
+    pack_with_position(mqtt, s, reply);
+    reply->what.kind  = mqtt_is_lent(s) ? HANDOVER_LENT : HANDOVER_SESSION;
+    reply->what.stamp = s->ownership.stamp;
+    mqtt_session_report(s, (struct ownership_fact){.kind = ON_GIVEN});
+    return ERR_OK;
+}
+
+enum err
+mqtt_server_hand_over(struct mqtt_server *mqtt, const struct handover_request *d,
+                      struct handover_reply *reply)
+{
+    struct mqtt_session *s = mqtt_session_find_by_hash(mqtt, d->key);
+    *reply                 = (struct handover_reply){.what = {.kind = HANDOVER_NOTHING}};
+    if (mqtt_takeover_delays_handover(mqtt, d->key))
+        return ERR_MORE;
+    if (d->stamp == 0) { /* the other broker doubts a request of ours */
+        reply->what.kind =
+            mqtt_takeover_has_client(mqtt, d->key) ? HANDOVER_NEWER : HANDOVER_NOTHING;
+        return ERR_OK;
+    }
+    if (!s)
+        return give_nothing(mqtt, d, reply);
+    if (mqtt_is_restored(s) && !server_has_caught_up(mqtt->server))
+        return ERR_MORE;
+    if (s->will && s->will->is_restored && mqtt->wills->is_unverified)
+        return ERR_MORE;
+    if (!s->conn)
+        mqtt_session_review(s);
+    enum owner_verdict verdict = mqtt_owner_verdict(s, d->user);
+    if (verdict == OWNER_DENY) {
+        deny_handover(s, reply);
+        return ERR_OK;
+    }
+    struct handover_request allowed = *d;
+    allowed.is_clean |= verdict == OWNER_REPLACE;
+    return hand_over_session(mqtt, s, &allowed, reply);
+}

@@ -1,0 +1,387 @@
+#include "front/mqtt/deliver/retained.h"
+
+#include "base/blob.h"
+#include "base/check.h"
+#include "base/mem.h"
+#include "core/types/vector.h"
+#include "front/deletions.h"
+#include "front/mqtt/deliver/deliver.h"
+#include "front/mqtt/deliver/history.h"
+#include "front/mqtt/output/send.h"
+#include "front/mqtt/persist/save.h"
+
+#include <stdlib.h>
+
+enum {
+    PAGE_BYTES = 64 << 10,
+    /* So often a sender reads a page again while the broker repairs a damaged message in it. */
+    REPAIR_TRIES_MAX = 50,
+};
+
+/* Progress in sending retained messages.  A session has one only while some are pending. */
+struct retained_sender {
+    struct mqtt_session *session;
+    struct buf           filter; /* the filter being read, or empty */
+    struct buf           from;   /* topic at which the next page begins */
+    struct page         *page;   /* one reference; NULL until the page arrives */
+    uint32_t             next;   /* index of the page's next entry */
+    bool                 is_last, is_requested;
+    uint8_t              repair_tries;
+    uint64_t             serial; /* the request whose answer is awaited, or 0 */
+    struct loop_timer    timer;
+    struct vector        settled; /* these messages are skipped; see mqtt_retained_repeat() */
+
+    /* Only the sender of a resend uses these. */
+    struct flight *sought; /* copies of the flights that are not found yet, sorted by mark */
+    uint32_t       sought_count;
+    struct buf     filters; /* those that have not been read, each with a terminating zero */
+};
+
+static void
+set_text(struct buf *b, struct str text)
+{
+    buf_reset(b);
+    CHECK(buf_add(b, text) == ERR_OK); /* without a limit */
+}
+
+static void
+drop_page(struct retained_sender *r)
+{
+    if (r->page)
+        blob_drop(r->page);
+    r->page         = NULL;
+    r->next         = 0;
+    r->is_requested = false;
+    r->serial       = 0;
+}
+
+static void
+on_retry(void *ctx)
+{
+    struct retained_sender *r = ctx;
+    struct conn            *c = r->session->conn;
+    if (c)
+        mqtt_deliver(c, conn_state(c));
+}
+
+static void
+schedule_retry(struct retained_sender *r)
+{
+    struct server *s = r->session->server;
+    server_timer(s, &r->timer, mono_after(server_now(s), MQTT_RETRY_MS));
+}
+
+static struct retained_sender *
+new_sender(struct mqtt_session *s)
+{
+    struct retained_sender *r = mem_new(sizeof *r);
+    r->session                = s;
+    r->timer                  = (struct loop_timer){.fire = on_retry, .ctx = r};
+    buf_init(&r->filter, 0);
+    buf_init(&r->from, 0);
+    buf_init(&r->filters, 0);
+    vector_init(&r->settled);
+    return r;
+}
+
+static void
+schedule_subscription(struct mqtt_session *s, struct subscription *subscription, uint64_t upto)
+{
+    if (str_eq(buf_str(&s->retained->filter), subscription->filter)) { /* start again */
+        drop_page(s->retained);
+        buf_reset(&s->retained->filter);
+    }
+    subscriptions_set_retained(&s->subscriptions, subscription, upto);
+}
+
+void
+mqtt_retained_request(struct mqtt_session *s, struct subscription *subscription, uint64_t upto)
+{
+    if (!s->retained)
+        s->retained = new_sender(s);
+    vector_reset(&s->retained->settled);
+    schedule_subscription(s, subscription, upto);
+}
+
+void
+mqtt_retained_repeat(struct mqtt_session *s, const struct vector *settled)
+{
+    const struct mqtt_conn *m        = s->conn ? conn_state(s->conn) : NULL;
+    uint64_t                position = !m ? s->lsn : m->sub ? sub_lsn(m->sub) : 0;
+    if (s->retained) {
+        vector_lower(&s->retained->settled, settled);
+    } else {
+        s->retained = new_sender(s);
+        if (vector_copy(&s->retained->settled, settled) != ERR_OK)
+            vector_reset(&s->retained->settled);
+    }
+    if (position == 0 || s->resumes_by_vector)
+        position = server_lsn(s->server);
+    for (uint32_t i = 0; i < s->subscriptions.count; i++) {
+        struct subscription *subscription = s->subscriptions.at[i];
+        uint64_t             upto = subscription->lsn > position ? subscription->lsn : position;
+        if (subscription->refuses_retained)
+            continue;
+        schedule_subscription(s, subscription,
+                              subscription->retained_upto > upto ? subscription->retained_upto
+                                                                 : upto);
+        mqtt_save_subscription(s, subscription);
+    }
+    mqtt_save_later(s);
+    if (s->conn)
+        conn_again(s->conn);
+}
+
+void
+mqtt_retained_on_disconnect(struct retained_sender *r)
+{
+    if (!r)
+        return;
+    if (r->page && r->next < r->page->count)
+        set_text(&r->from, r->page->entry[r->next].topic);
+    drop_page(r);
+    server_timer(r->session->server, &r->timer, MONO_NEVER);
+}
+
+void
+mqtt_retained_free(struct retained_sender *r)
+{
+    if (!r)
+        return;
+    mqtt_retained_on_disconnect(r);
+    buf_fini(&r->filter);
+    buf_fini(&r->from);
+    buf_fini(&r->filters);
+    vector_fini(&r->settled);
+    mem_free(r->sought);
+    mem_free(r);
+}
+
+/* ---- sending ---- */
+
+/* Returns the subscription that is being read, or starts on the next one.  Returns NULL if none is
+ * left. */
+static struct subscription *
+next_subscription(struct retained_sender *r)
+{
+    struct subscriptions *table = &r->session->subscriptions;
+    struct subscription  *subscription =
+        r->filter.n > 0 ? subscriptions_find(table, buf_str(&r->filter)) : NULL;
+    if (subscription && subscription->retained_upto > 0)
+        return subscription;
+    if (r->filter.n > 0)
+        drop_page(r); /* the client has unsubscribed */
+    subscription = subscriptions_next_retained(table);
+    set_text(&r->filter, subscription ? subscription->filter : STR(""));
+    buf_reset(&r->from);
+    return subscription;
+}
+
+static void
+finish_subscription(struct retained_sender *r, struct subscription *subscription)
+{
+    subscriptions_set_retained(&r->session->subscriptions, subscription, 0);
+    drop_page(r);
+    buf_reset(&r->filter);
+}
+
+/* Sends the rest of the current page.  Returns false if the client's window closes first. */
+static bool
+send_page(struct conn *c, struct mqtt_conn *m, struct retained_sender *r,
+          const struct subscription *subscription)
+{
+    for (; r->next < r->page->count; r->next++) {
+        const struct entry *e = &r->page->entry[r->next];
+        if (!mqtt_may_send(c, m))
+            return false; /* until the client acknowledges a message */
+        bool comes_from_log =
+            e->lsn < subscription->retained_upto
+                ? e->live == 0 && mqtt_history_covers(conn_server(c), subscription, e)
+                : !server_was_relayed(conn_server(c), e);
+        bool is_settled = r->settled.count > 0 && e->live == 0 && vector_has(&r->settled, e->mark);
+        if (!comes_from_log && !is_settled && !server_is_deleted(conn_server(c), e))
+            mqtt_send_retained(c, m, e, subscription);
+    }
+    return true;
+}
+
+static void
+request_page(struct conn *c, struct retained_sender *r)
+{
+    /* The serial is unique in the process, so a late answer to an earlier sender is ignored. */
+    r->serial = ++mqtt_server_of(c)->retained_read_count;
+    enum err e =
+        server_standing(c, buf_str(&r->filter), buf_str(&r->from), PAGE_BYTES, true, r->serial);
+    r->is_requested = e == ERR_OK;
+    if (e != ERR_OK)
+        schedule_retry(r);
+}
+
+/* Returns true if a page is ready to be sent.  Otherwise mqtt_deliver() will run again. */
+static bool
+await_page(struct conn *c, struct retained_sender *r)
+{
+    if (r->is_requested || (r->repair_tries > 0 && r->timer.slot != 0))
+        return false;
+    if (!conn_has_room(c)) {
+        schedule_retry(r);
+        return false;
+    }
+    if (!r->page) {
+        request_page(c, r);
+        return false;
+    }
+    return true;
+}
+
+bool
+mqtt_retained_send(struct conn *c, struct mqtt_conn *m)
+{
+    struct retained_sender *r = m->session->retained;
+    struct subscription    *subscription;
+    if (!r)
+        return true;
+    if (mqtt_absence_delays_retained(&m->absence, m->sub)) {
+        schedule_retry(r);
+        return true;
+    }
+    while ((subscription = next_subscription(r))) {
+        if (!await_page(c, r) || !send_page(c, m, r, subscription))
+            return false;
+        bool is_last = r->is_last;
+        drop_page(r);
+        if (is_last)
+            finish_subscription(r, subscription);
+    }
+    mqtt_retained_free(r);
+    m->session->retained = NULL;
+    mqtt_save_later(m->session);
+    return true;
+}
+
+void
+mqtt_retained_on_page(struct conn *c, uint64_t ref, enum err err, const struct page *page,
+                      struct str next)
+{
+    struct mqtt_conn       *m = conn_state(c);
+    struct retained_sender *r = m->resend.retained;
+    if (!r && m->session)
+        r = m->session->retained;
+    if (!r || ref != r->serial)
+        return;
+    r->is_requested = false;
+    if (err != ERR_OK) {
+        m->fail_reason = MQTT_UNSPECIFIED; /* the client may reconnect, here or elsewhere */
+        conn_again(c);
+        return;
+    }
+    if (page->damage_count > 0 && r->repair_tries < REPAIR_TRIES_MAX) {
+        r->repair_tries++;
+        schedule_retry(r);
+        return;
+    }
+    r->page = (struct page *)(uintptr_t)page;
+    blob_keep(r->page);
+    r->is_last = next.n == 0;
+    set_text(&r->from, next);
+    conn_again(c);
+}
+
+/* ---- the resend ---- */
+
+uint32_t
+mqtt_retained_mark_sought(struct mqtt_session *s)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < s->flights.cap; i++) {
+        struct flight *f = &s->flights.at[i];
+        f->is_sought     = f->id != 0 && f->is_retained && !f->has_pubrec && f->mark.seq != 0 &&
+                       server_has_removed(s->server, f->mark);
+        count += f->is_sought;
+    }
+    return count;
+}
+
+static int
+compare_by_mark(const void *left, const void *right)
+{
+    const struct mark a = ((const struct flight *)left)->mark;
+    const struct mark b = ((const struct flight *)right)->mark;
+    if (a.stream != b.stream)
+        return a.stream < b.stream ? -1 : 1;
+    return (a.seq > b.seq) - (a.seq < b.seq);
+}
+
+void
+mqtt_retained_begin_resend(struct mqtt_conn *m)
+{
+    struct mqtt_session *s     = m->session;
+    uint32_t             count = mqtt_retained_mark_sought(s);
+    if (count == 0)
+        return;
+    struct retained_sender *r = m->resend.retained = new_sender(s);
+    for (uint32_t i = 0; i < s->subscriptions.count; i++) {
+        CHECK(buf_add(&r->filters, s->subscriptions.at[i]->filter) == ERR_OK);
+        CHECK(buf_add(&r->filters, STR("\0")) == ERR_OK);
+    }
+    r->sought = mem_new(count * sizeof *r->sought);
+    for (uint32_t i = 0; i < s->flights.cap; i++)
+        if (s->flights.at[i].is_sought)
+            r->sought[r->sought_count++] = s->flights.at[i];
+    qsort(r->sought, count, sizeof *r->sought, compare_by_mark);
+}
+
+/* Resends `e`, which may be NULL, unless the client has acknowledged it during the search. */
+static void
+finish_sought(struct conn *c, struct mqtt_conn *m, struct flight *copy, const struct entry *e)
+{
+    struct retained_sender *r      = m->resend.retained;
+    struct flight          *flight = flight_find(&m->session->flights, copy->id);
+    if (flight && !flight->has_pubrec)
+        mqtt_resend(c, m, flight, e);
+    r->sought_count--;
+    memmove(copy, copy + 1, (size_t)(r->sought + r->sought_count - copy) * sizeof *copy);
+}
+
+/* Resends the sought messages of the current page.  Returns false if the window closes first. */
+static bool
+resend_page(struct conn *c, struct mqtt_conn *m, struct retained_sender *r)
+{
+    while (r->next < r->page->count) {
+        const struct entry *e = &r->page->entry[r->next];
+        struct flight *copy = bsearch(&(struct flight){.mark = e->mark}, r->sought, r->sought_count,
+                                      sizeof *copy, compare_by_mark);
+        if (!copy)
+            r->next++; /* a message may have several flights, so a match does not advance */
+        else if (m->quota == 0)
+            return false;
+        else
+            finish_sought(c, m, copy, server_is_deleted(conn_server(c), e) ? NULL : e);
+    }
+    return true;
+}
+
+bool
+mqtt_retained_resend(struct conn *c, struct mqtt_conn *m)
+{
+    struct retained_sender *r = m->resend.retained;
+    while (r->sought_count > 0 && r->filters.n > 0) {
+        set_text(&r->filter, str_of((const char *)buf_str(&r->filters).p));
+        if (!await_page(c, r) || !resend_page(c, m, r))
+            return false;
+        if (r->is_last)
+            buf_consume(&r->filters, r->filter.n + 1);
+        drop_page(r);
+    }
+    while (r->sought_count > 0)
+        finish_sought(c, m, &r->sought[r->sought_count - 1], NULL);
+    mqtt_retained_end_resend(m);
+    return true;
+}
+
+void
+mqtt_retained_end_resend(struct mqtt_conn *m)
+{
+    mqtt_retained_free(m->resend.retained);
+    m->resend.retained = NULL;
+}

@@ -1,0 +1,80 @@
+#include "front/mqtt/image/fields.h"
+
+#include "base/check.h"
+#include "base/digits.h"
+#include "base/varint.h"
+
+void
+mqtt_field_put(struct buf *b, uint64_t value)
+{
+    uint8_t text[VARINT_BYTES_MAX];
+    CHECK(buf_add(b, (struct str){text, varint_put(text, value)}) == ERR_OK);
+}
+
+void
+mqtt_field_put_text(struct buf *b, struct str s)
+{
+    mqtt_field_put(b, s.n);
+    CHECK(buf_add(b, s) == ERR_OK);
+}
+
+void
+mqtt_field_put_mark(struct buf *b, struct mark m)
+{
+    mqtt_field_put(b, m.stream);
+    mqtt_field_put(b, m.seq);
+}
+
+uint64_t
+mqtt_field_get(struct str *from)
+{
+    uint64_t value;
+    size_t   n = varint_get(*from, &value);
+    *from      = str_cut(*from, n, from->n);
+    return n > 0 ? value : 0;
+}
+
+struct str
+mqtt_field_get_text(struct str *from)
+{
+    size_t     n = (size_t)mqtt_field_get(from);
+    struct str s = str_cut(*from, 0, n);
+    *from        = str_cut(*from, s.n, from->n);
+    return s;
+}
+
+struct mark
+mqtt_field_get_mark(struct str *from)
+{
+    uint64_t stream = mqtt_field_get(from);
+    return (struct mark){stream, mqtt_field_get(from)};
+}
+
+void
+mqtt_render_id(struct buf *out, uint64_t id)
+{
+    char text[DIGITS_HEX64];
+    digits_hex64(text, id);
+    CHECK(buf_add(out, (struct str){(const uint8_t *)text, sizeof text}) == ERR_OK);
+}
+
+uint64_t
+mqtt_read_id(struct str text)
+{
+    uint64_t id = 0;
+    for (size_t i = 0; i < DIGITS_HEX64 && i < text.n; i++)
+        id = id << 4 | (uint64_t)(digits_hex_value(text.p[i]) & 15);
+    return id;
+}
+
+uint64_t
+mqtt_key_client(struct str key)
+{
+    return mqtt_read_id(str_cut(key, str_index(key, '/') + 1, key.n));
+}
+
+uint64_t
+mqtt_key_id(struct str key)
+{
+    return mqtt_read_id(str_cut(key, str_index(key, '/') + 1 + DIGITS_HEX64 + 1, key.n));
+}

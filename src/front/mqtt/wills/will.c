@@ -1,0 +1,137 @@
+#include "front/mqtt/wills/will.h"
+
+#include "base/mem.h"
+#include "front/mqtt/persist/save.h"
+#include "front/mqtt/remote/claim.h"
+#include "front/mqtt/wills/sightings.h"
+#include "front/mqtt/wills/wills.h"
+
+#include <stdio.h>
+
+/* ---- sessions in a session store (remote/claim.h) ---- */
+
+/* The idempotency key is the same at every broker. */
+static enum err
+publish_will(struct client_claim *claim, const struct stored_will *will)
+{
+    struct server      *server = claim->mqtt->server;
+    struct publish_args args   = mqtt_last_state_will_args(claim->mqtt, claim->key, will);
+    char                key[CLAIM_KEY_BYTES];
+    snprintf(key, sizeof key, "will %llx", (unsigned long long)claim->will.connection);
+    args.key               = str_of(key);
+    enum err e             = claim->mqtt->claims->store->publish_will(server, &args);
+    claim->will.lacks_room = e == ERR_FULL;
+    if (e == ERR_OK) {
+        claim->will.number      = server_own_publishes(server).taken;
+        claim->will.needs_retry = false;
+    }
+    return e;
+}
+
+static enum err
+send_held_will(struct mqtt_session *s)
+{
+    struct client_claim *claim = s->claim;
+    if (claim->will.message)
+        return ERR_BUSY;
+    claim->will.connection = claim->extras.connection;
+    enum err e             = publish_will(claim, s->will);
+    if (e == ERR_OK)
+        claim->will.message = mqtt_will_new(s->will);
+    /* After BUSY, the will stays in the value, where another broker finds it if this one ends. */
+    return e == ERR_REFUSED || e == ERR_FULL ? ERR_BUSY : e;
+}
+
+bool
+mqtt_held_settle_will(struct client_claim *claim)
+{
+    if (!claim->will.message)
+        return true;
+    bool is_too_large =
+        claim->will.needs_retry && publish_will(claim, claim->will.message) == ERR_LIMIT;
+    const struct own_publishes own = server_own_publishes(claim->mqtt->server);
+    if (own.answered < claim->will.number) {
+        mqtt_claim_schedule(claim, MQTT_PACE_MS);
+    } else if (own.lost >= claim->will.number && !is_too_large) {
+        /* Before each retry, the broker checks that the client has not moved to another one. */
+        claim->will.needs_retry = claim->is_doubted = true;
+        mqtt_claim_schedule(claim, CLAIM_SOON_MS);
+    } else {
+        mem_free(claim->will.message);
+        claim->will.message = NULL;
+    }
+    return !claim->will.message;
+}
+
+/* ---- all sessions ---- */
+
+void
+mqtt_session_drop_will(struct mqtt_session *s)
+{
+    mqtt_sighting_on_will_dropped(s);
+    mqtt_will_delete_record(s, false);
+    mqtt_save_drop_will(s, false);
+    mem_free(s->will);
+    mem_free(s->birth);
+    s->will  = NULL;
+    s->birth = NULL;
+}
+
+void
+mqtt_session_abandon_will(struct mqtt_session *s)
+{
+    if (s->will && s->will->is_restored) {
+        server_mqtt(s->server)->wills->has_orphans |= s->has_will_record;
+        s->has_will_record = false;
+        mqtt_last_state_doubt_will(s);
+    } else if (s->will) {
+        mqtt_last_state_hold_will(s);
+    }
+    mqtt_session_drop_will(s);
+}
+
+static bool
+may_be_stale(const struct mqtt_session *s)
+{
+    return s->will->is_restored && !server_has_caught_up(s->server);
+}
+
+bool
+mqtt_session_may_send_will(const struct mqtt_session *s)
+{
+    const struct login who = {.user = s->will->user, .client = s->client};
+    return !may_be_stale(s) && !s->will->is_outranked &&
+           server_may_publish_as(s->server, &who, s->will->topic);
+}
+
+void
+mqtt_session_on_will_sent(struct mqtt_session *s, enum err err)
+{
+    if (!s->claim || err != ERR_OK) /* a claim sees to it that an accepted will is stored */
+        mqtt_last_state_on_will(server_mqtt(s->server), s->client, s->will, err);
+    mqtt_last_state_adopt_will_record(s);
+    mqtt_will_delete_record(s, err == ERR_OK);
+    mqtt_last_state_adopt_will_row(s);
+    mqtt_save_drop_will(s, err == ERR_OK);
+    mqtt_session_drop_will(s);
+}
+
+bool
+mqtt_session_send_will(struct mqtt_session *s)
+{
+    if (may_be_stale(s)) {
+        mqtt_session_abandon_will(s);
+        return true;
+    }
+    if (s->will->is_outranked) {
+        mqtt_session_drop_will(s);
+        return true;
+    }
+    struct publish_args args = mqtt_last_state_will_args(server_mqtt(s->server), s->hash, s->will);
+    enum err            e    = ERR_DENIED;
+    if (mqtt_session_may_send_will(s))
+        e = s->claim ? send_held_will(s) : server_publish_own(s->server, &args);
+    if (e != ERR_BUSY)
+        mqtt_session_on_will_sent(s, e);
+    return e != ERR_BUSY;
+}

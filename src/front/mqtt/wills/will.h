@@ -1,0 +1,39 @@
+/* will.h - publishes or discards the will of a session at this broker (MQTT-3.1.2-8).
+ *
+ * control/lifecycle.h decides when a will is due.  The functions here publish it, and remove its
+ * row and its record (wills.h). */
+#ifndef FRONT_MQTT_WILLS_WILL_H
+#define FRONT_MQTT_WILLS_WILL_H
+
+#include "front/mqtt/mqtt.h"
+
+/* Frees the will and the birth without publishing them, and schedules the deletion of the saved
+ * will and of the will's record.  The session need not have a will. */
+void mqtt_session_drop_will(struct mqtt_session *s);
+
+/* Like mqtt_session_drop_will(), for a will that another broker has probably resolved.  If that
+ * turns out to be wrong, and no later connection of the client is known, this broker still
+ * publishes the will later: a restored will from its record, and any other as a last state. */
+void mqtt_session_abandon_will(struct mqtt_session *s);
+
+/* Publishes the session's will, which must not be NULL, calls mqtt_session_drop_will(), and returns
+ * true.  The client may be connected or offline.  Returns false only if the log is busy: the will
+ * stays, and the caller must retry.  The function does not wait for the disk; if the disk refuses
+ * the will, the broker publishes it later (wills/last_state.h).
+ *
+ * In three cases the result is true although nothing is published.  The will is lost with a warning
+ * if its user may no longer publish to the topic.  It is dropped if a later connection of the
+ * client is known.  It is abandoned if it was restored and the broker has not caught up yet. */
+bool mqtt_session_send_will(struct mqtt_session *s);
+
+/* Returns true if mqtt_session_send_will() would publish the session's will. */
+bool mqtt_session_may_send_will(const struct mqtt_session *s);
+
+/* Call this after publishing the session's will with any result but BUSY.  Frees the will. */
+void mqtt_session_on_will_sent(struct mqtt_session *s, enum err err);
+
+/* Returns true if no will waits to be stored.  Otherwise the function publishes the will again if
+ * that has failed, and schedules the claim. */
+bool mqtt_held_settle_will(struct client_claim *claim);
+
+#endif
