@@ -405,7 +405,8 @@ def test_progress_of_a_count(broker):
         broker.publish("x", "2")
         assert run.end() == 0
         steps = [m for m in shown(run, r"(\d) messages, (\d) to go, \d+ messages/s *") if m]
-        assert [m[1] for m in steps] == (["2", "3"] if tty and not extra else [])
+        # The first message is counted aloud only if the command has already run for a while.
+        assert [m[1] for m in steps] in ((["2", "3"], ["1", "2", "3"]) if tty and not extra else ([],))
         assert run.lines() == ["0", "1", "2"]
         assert run.err == "" if extra else run.err.startswith("subscribed to x")
 
