@@ -62,6 +62,7 @@ parse_taken_message(struct hearsay *h, struct hearsay_message *m)
         page_message(&h->given, m, &why) != ERR_OK)
         return handle_say(h, HEARSAY_BROKEN, "%s does not answer like a Hearsay broker: %s",
                           brokers_now(&h->pub.brokers)->text, why);
+    snprintf(h->given_token, sizeof h->given_token, "%.*s", STR_ARG(h->given.lease_token));
     snprintf(h->given_id, sizeof h->given_id, "%s", m->id);
     snprintf(h->given_attempt, sizeof h->given_attempt, "%llu",
              (unsigned long long)h->given.attempt);
@@ -116,7 +117,7 @@ hearsay_settle(struct hearsay *h, const char *group, const char *id, enum hearsa
 {
     static const char *const verb[] = {"/done", "/fail", "/later", "/extend"};
     char                     path[PATH_BYTES], time[24];
-    struct hearsay_pair      param[3] = {{"id", id}};
+    struct hearsay_pair      param[4] = {{"id", id}};
     /* handle_call() sends a request that has a `type` only once.  A retry at another broker would
      * be useless, because that broker does not know this lease. */
     struct request_call what = {.method      = "POST",
@@ -136,10 +137,13 @@ hearsay_settle(struct hearsay *h, const char *group, const char *id, enum hearsa
     if (ms > 0 && how != HEARSAY_DONE)
         param[what.param_count++] =
             (struct hearsay_pair){how == HEARSAY_EXTEND ? "lease" : "delay", time};
-    /* After a lost connection, another worker may have the message.  The number of the attempt
-     * keeps this call from ending or extending that worker's lease.  "done" needs no such guard,
-     * because it counts even when it is late. */
-    if (how != HEARSAY_DONE && strcmp(id, h->given_id) == 0 && strcmp(group, h->given_group) == 0)
+    /* After a lost connection, another worker may have the message.  The token keeps this call from
+     * ending or extending that worker's lease.  A broker of an older release knows only the number
+     * of the attempt, and counts a late "done". */
+    bool is_given = strcmp(id, h->given_id) == 0 && strcmp(group, h->given_group) == 0;
+    if (is_given && h->given_token[0] != '\0')
+        param[what.param_count++] = (struct hearsay_pair){"lease_token", h->given_token};
+    if (is_given && how != HEARSAY_DONE)
         param[what.param_count++] = (struct hearsay_pair){"attempt", h->given_attempt};
     enum hearsay_status status = handle_call(h, &what, &body, &n);
     handle_arm(h);

@@ -282,6 +282,8 @@ page_message(struct page *p, struct hearsay_message *m, const char **why)
 
     const struct json_value *lost    = json_member(&all, STR("lost"));
     const struct json_value *attempt = json_member(&all, STR("attempt"));
+    const struct json_value *token   = json_member(&all, STR("lease_token"));
+    p->lease_token                   = token ? token->raw : STR("");
     p->attempt                       = 0;
     if ((lost && !json_u64(lost, &m->lost)) || (attempt && !json_u64(attempt, &p->attempt)))
         return ERR_PROTO;

@@ -19,6 +19,7 @@ struct page {
     uint64_t            unreadable;     /* messages that a range had to leave out */
     struct buf          room;
     uint64_t            attempt; /* of the last message, as a work group counts; 0: it has none */
+    struct str          lease_token; /* of the last message, from a work group; otherwise empty */
     struct hearsay_pair meta[JSON_MEMBERS_MAX];
 };
 

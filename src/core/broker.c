@@ -161,10 +161,14 @@ on_publish(struct broker *b, const struct fact *f)
     if (stored && b->stream_problem && !f->publish.is_deferred)
         return ERR_FULL;
     struct queue *q = stored ? &b->own.queue : &b->live;
+    if (f->publish.has_sequel && !queue_takes_two(q))
+        return ERR_BUSY;
     enum err e = f->publish.memory ? queue_add_from(q, &m, f->publish.memory, &b->answer.serial)
                                    : queue_add(q, &m, &b->answer.serial);
     if (e != ERR_OK)
         return e;
+    if (f->publish.has_sequel)
+        queue_join_next(q);
     if (stored && (!f->publish.is_deferred || f->publish.keep))
         b->urgent_serial = b->answer.serial;
     stamp_client(&b->clock, f->publish.stamp);
@@ -716,7 +720,7 @@ broker_step(struct broker *b, struct mono now, struct wall wall, const struct fa
     /* Mostly it is as late as at the last fact: a turn has many. */
     if (b->now.ms != now.ms || b->wall.ms != wall.ms || !b->journal.has_time)
         b->wall = journal_time(&b->journal, now, wall);
-    if (mono_since(now, b->now) > TAKE_MS) /* there is something to do each second */
+    if (stall_is_possible(&b->roster.stall, now))
         takeover_stalled(b, now);
     b->now = b->commits.now = now;
     /* Before anything is heard: what was queued while we slept proves nothing about

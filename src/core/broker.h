@@ -79,6 +79,7 @@ struct fact {
             struct str  topic, headers, body; /* valid by filter.h and limits.h */
             uint64_t    stamp;                /* the client's Lamport time; 0: none */
             bool        keep;                 /* stored, whatever the rules say of its topic */
+            bool        has_sequel;           /* the next publish belongs into the same batch */
             struct buf *memory;      /* NULL, or where `body` lies: taken over if that is long */
             bool        is_deferred; /* nobody waits for the disk: see log/commits.h */
             /* These two matter only if the message turns out to be live (broker_live.c).  It gets

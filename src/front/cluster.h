@@ -79,6 +79,10 @@ struct server;
  * server_readiness() tells when it has those, too. */
 bool server_has_caught_up(const struct server *s);
 
+/* Returns true if this process has just stood still, and has not had the time to hear from its
+ * peers since (base/stall.h). */
+bool server_has_stalled(const struct server *s);
+
 /* Both numbers include this broker.  With the engine `jetstream`, both are 1. */
 struct broker_counts {
     uint32_t members, linked;

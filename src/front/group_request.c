@@ -44,6 +44,7 @@ const char *const group_parameter_name[GROUP_PARAMETERS] = {
     [GROUP_WAIT]        = "wait",
     [GROUP_DELAY]       = "delay",
     [GROUP_ATTEMPT]     = "attempt",
+    [GROUP_LEASE_TOKEN] = "lease_token",
 };
 
 /* ---- parameters ---- */
@@ -362,7 +363,33 @@ group_request_read_take(const struct group_request *request, struct group_take *
     return true;
 }
 
+void
+group_request_render_lease(const struct conn *c, uint64_t group, struct mark m, uint32_t attempt,
+                           struct buf *out)
+{
+    char token[DIGITS_HEX64];
+    digits_hex64(token, group_lease_token(groups_by_id(server_groups(conn_server(c)), group), m));
+    render_number_member(out, "attempt", attempt);
+    render(out, STR(",\"lease_token\":\""));
+    render(out, (struct str){(const uint8_t *)token, sizeof token});
+    render(out, STR("\""));
+}
+
 /* ---- settling messages ---- */
+
+/* Leaves *token unchanged if the parameter was not given.  A token names an attempt, so its last
+ * five digits are not all zero. */
+static bool
+read_token(const struct group_request *request, uint64_t *token)
+{
+    struct str text = request->given[GROUP_LEASE_TOKEN];
+    for (size_t i = 0; i < text.n; i++) {
+        if (digits_hex_value(text.p[i]) < 0)
+            return false;
+        *token = *token << 4 | (uint64_t)digits_hex_value(text.p[i]);
+    }
+    return !is_given(request, GROUP_LEASE_TOKEN) || (text.n == DIGITS_HEX64 && *token << 44 != 0);
+}
 
 /* Parses a message id, "STREAM-SEQ".  `before` is the text of the previous id, whose value *m still
  * holds.  Most ids in a list have the same stream, which then need not be parsed again. */
@@ -459,7 +486,7 @@ group_request_settle(const struct conn *c, struct group *g, struct str verb,
     struct mono         now     = server_now(conn_server(c));
     bool                extends = str_eq(verb, STR("extend"));
     struct group_ending how     = {GROUP_DONE, UINT64_MAX, "its worker refused it"};
-    uint64_t            lease = 0, attempt = 0;
+    uint64_t            lease = 0, attempt = 0, token = 0;
     /* "done" counts even if the lease has passed to another worker. */
     uint64_t     worker  = str_eq(verb, STR("done")) ? 0 : server_group_worker(c);
     uint32_t     unknown = 0;
@@ -471,12 +498,17 @@ group_request_settle(const struct conn *c, struct group *g, struct str verb,
         return refuse_parameter(refusal, "delay and lease must be times up to 1d");
     if (!read_number(request, GROUP_ATTEMPT, UINT32_MAX, &attempt))
         return refuse_parameter(refusal, "attempt must be the number that came with the messages");
+    if (!read_token(request, &token))
+        return refuse_parameter(refusal,
+                                "lease_token must be the text that came with the messages");
     size_t count = read_ids(request->ids, &marks);
     for (size_t i = 0; i < count; i++) {
-        struct mark m = marks[i];
-        enum err    e = group_is_taken_over(g, m, attempt, worker) ? ERR_NOTFOUND
-                        : extends                                  ? group_extend(g, m, lease, now)
-                                                                   : group_settle(g, m, &how, now);
+        struct mark m       = marks[i];
+        bool        is_late = group_is_taken_over(g, m, attempt, worker) ||
+                       (token != 0 && group_is_token_outdated(g, m, token));
+        enum err e = is_late   ? ERR_NOTFOUND
+                     : extends ? group_extend(g, m, lease, now)
+                               : group_settle(g, m, &how, now);
         s->done += e == ERR_OK;
         s->already += e == ERR_STALE;
         if (e == ERR_NOTFOUND && unknown++ == 0)

@@ -33,6 +33,7 @@ enum group_parameter {
     GROUP_WAIT,
     GROUP_DELAY,
     GROUP_ATTEMPT,
+    GROUP_LEASE_TOKEN,
     GROUP_PARAMETERS
 };
 
@@ -99,6 +100,11 @@ struct group_take {
 bool group_request_read_take(const struct group_request *request, struct group_take *take,
                              struct group_refusal *refusal);
 
+/* Appends "attempt" and "lease_token" of the leased message `m` to `out` as JSON members, beginning
+ * with a comma.  `group` is the id of the message's group. */
+void group_request_render_lease(const struct conn *c, uint64_t group, struct mark m,
+                                uint32_t attempt, struct buf *out);
+
 /* The result of group_request_settle(). */
 struct group_settled {
     /* Despite its name, `done` counts the messages to which any of the four verbs was applied.
@@ -123,6 +129,7 @@ struct group_settled {
  *
  *   - No worker of this broker holds it.
  *   - The request has the parameter "attempt", and the current lease belongs to another attempt.
+ *   - The request has the parameter "lease_token", and the current lease has another token.
  *   - The verb is not "done", the connection has a worker id (server_group_worker()), and another
  *     worker holds the message in its second or a later attempt.
  *   - The verb is "extend", and the message has been settled already.

@@ -18,6 +18,7 @@
 #include "base/str.h"
 
 struct addr;
+struct entry;
 struct server;
 struct mqtt_server;
 struct local_state_list;
@@ -126,19 +127,6 @@ uint64_t mqtt_server_scan_from(const struct mqtt_server *mqtt, struct str *text)
  * id already. */
 void mqtt_server_restore_publish(void *mqtt, uint64_t lsn, const struct msg *m, uint64_t lamport);
 
-/* The previous process may have stored a state message of another broker, and ended before it had
- * compared that message with its own (front/mqtt/wills/last_state.h).  Returns the lsn from which
- * the server scans the log for such messages, or 0 if no scan is needed. */
-uint64_t mqtt_server_scan_states_from(const struct mqtt_server *mqtt);
-
-/* Called for each message of that scan that comes from another broker, and whose headers contain
- * MQTT_STATE_LINE.  `mqtt` is the struct mqtt_server. */
-void mqtt_server_recall_state(void *mqtt, uint64_t lsn, const struct msg *m, uint64_t lamport);
-
-/* Returns the lsn from which the server passes the state messages in the log, of all origins, to
- * mqtt_server_note_state(), or 0 if no scan is needed. */
-uint64_t mqtt_server_scan_sightings_from(const struct mqtt_server *mqtt);
-
 /* The key prefix of the records of sessions and their subscriptions. */
 #define MQTT_RECORDS "mqtt/"
 
@@ -196,14 +184,17 @@ void mqtt_server_on_will_record(struct mqtt_server *mqtt, const struct record *r
 /* In a cluster, the headers of each birth and will begin with this text. */
 #define MQTT_STATE_LINE "mqtt-state: "
 
-/* Reports that such a message is on disk, unless this process has published it.  The MQTT server
- * compares it with the state that it has published itself (front/mqtt/wills/last_state.h).  The
- * function publishes nothing.  `is_own` says that an earlier process of this broker is the origin.
- */
-void mqtt_server_on_state_message(struct mqtt_server *mqtt, const struct msg *m, bool is_own);
-/* Reports each such message, in the order of the log, even if this process has published it
- * (front/mqtt/wills/sightings.h).  `mqtt` is the struct mqtt_server.  It publishes nothing. */
-void mqtt_server_note_state(void *mqtt, uint64_t lsn, const struct msg *m, uint64_t lamport);
+/* Reports that such a message is about to be handed to the disk (front/mqtt/wills/states.h). e->lsn
+ * is a lower bound.  This and the next two functions publish nothing. */
+void mqtt_server_on_state_storing(struct mqtt_server *mqtt, const struct entry *e);
+
+/* Returns the encoded changes of local state that belong into the same transaction as the next
+ * batch of messages.  The server empties the buffer when it has copied them. */
+struct buf *mqtt_server_state_rows(struct mqtt_server *mqtt);
+
+/* Reports that such a message is on disk. */
+void mqtt_server_on_state_stored(struct mqtt_server *mqtt, const struct msg *m,
+                                 bool is_from_this_process);
 
 /* The key prefix of the records of shared subscriptions (front/mqtt/share/membership_records.h). */
 #define MQTT_SHARES "mqtt-share/"

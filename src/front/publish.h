@@ -66,6 +66,10 @@ struct publish_args {
     /* For a will, the hash of its MQTT client id, or else 0.  The messages of that client's next
      * connection follow the will, even if they are live. */
     uint64_t will_of;
+    /* A short publish follows at once, and is to be stored in the same batch.  The server accepts
+     * this one only if it has room for both.  The engine `jetstream` has no batches, and ignores
+     * this. */
+    bool has_sequel;
     /* An idempotency key of at most PUBLISH_KEY_BYTES_MAX bytes, or empty.  The server stores a
      * message only once if the same user sends it again with the same key.  The embedded engine
      * remembers a key for up to a day (server/keys.h), and `jetstream` for up to 2 minutes. */

@@ -138,12 +138,12 @@ void server_read_records(struct server *s, struct str prefixes, records_found *f
 /* Receives the result of server_read_message().  `message` is borrowed.  It is NULL if there is no
  * such message, or if the read failed. */
 typedef void message_found(struct server *s, const void *blob, const struct entry *message);
-/* Reads the state message of `topic` at `lsn`, which must be on disk, in the same way.  The result
- * is NULL if an ordinary message has followed it on that topic.  If `lsn` is 0 or the state message
- * is gone, the function reads the topic's retained message instead.  `topic` is copied.  The server
- * keeps a reference to `blob` (base/blob.h) during the read, and passes it to `found`. */
-void server_read_message(struct server *s, struct str topic, uint64_t lsn, message_found *found,
-                         void *blob);
+/* Reads the state message of `topic` that has place.mark, and lies at or after place.lsn, in the
+ * same way.  The result is NULL if an ordinary message has followed it on that topic.  If the state
+ * message is gone, the function reads the topic's retained message instead.  `topic` is copied. The
+ * server keeps a reference to `blob` (base/blob.h) during the read, and passes it to `found`. */
+void server_read_message(struct server *s, struct str topic, struct located place,
+                         message_found *found, void *blob);
 /* Is this broker the coordinator? */
 bool server_leads(const struct server *s);
 /* Returns true if the member with this origin ("host:port") is unreachable now, and has not been

@@ -33,7 +33,7 @@ export async function sendBack(name, onSent) {
   for (let wait = WAIT_S; ;) {
     const [letter] = (await call(`/take?wait=${wait}`)).messages;
     if (!letter) return;
-    const lease = `id=${letter.id}&attempt=${letter.attempt}`, putBack = () => call(`/later?${lease}&delay=1ms`);
+    const lease = `id=${letter.id}&lease_token=${letter.lease_token}`, putBack = () => call(`/later?${lease}&delay=1ms`);
     if (letter.lamport > newest.lamport) return putBack();
     try {
       await publishAgain(name, letter);

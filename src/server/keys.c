@@ -326,7 +326,8 @@ rows_of(const struct local_state_list *list)
     struct str         rest = {list->at, list->bytes};
     struct local_state entry;
     CHECK(local_state_next(&rest, &entry));
-    return str_cut(entry.body, HEAD_BYTES, entry.body.n);
+    return entry.key.p[0] == KEY_STATE_PREFIX ? str_cut(entry.body, HEAD_BYTES, entry.body.n)
+                                              : STR("");
 }
 
 void
@@ -383,7 +384,7 @@ keys_on_stored(struct keys *k, const struct local_state_list *list, struct wall 
     struct local_state n;
     forget_old(k, now);
     while (local_state_next(&rest, &n))
-        if (n.kind == LOCAL_STATE_PUT)
+        if (n.kind == LOCAL_STATE_PUT && n.key.p[0] == KEY_STATE_PREFIX)
             load_rows(k, be_get(n.key.p + 1, NUMBER_BYTES), n.body, now);
 }
 

@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "base/mem.h"
 #include "base/trace.h"
+#include "core/members/roster.h"
 #include "io/clock.h"
 #include "io/entropy.h"
 #include "io/lockdir.h"
@@ -525,15 +526,6 @@ recall_sessions(struct server *s)
     search.lsn                  = mqtt_server_scan_from(s->mqtt, &search.text);
     if (e == ERR_OK && search.lsn > 0)
         e = store_find_headers(s->embedded->store, &search, mqtt_server_restore_publish, s->mqtt);
-    search.lsn          = mqtt_server_scan_states_from(s->mqtt);
-    search.text         = STR(MQTT_STATE_LINE);
-    search.wants_others = true;
-    if (e == ERR_OK && search.lsn > 0)
-        e = store_find_headers(s->embedded->store, &search, mqtt_server_recall_state, s->mqtt);
-    search.lsn    = mqtt_server_scan_sightings_from(s->mqtt);
-    search.origin = STR(""); /* no broker has this origin, so all are searched */
-    if (e == ERR_OK && search.lsn > 0)
-        e = store_find_headers(s->embedded->store, &search, mqtt_server_note_state, s->mqtt);
     if (e == ERR_OK)
         e = store_promises_audit(s->embedded->store, STR(MQTT_RECORDS), recall_record, s);
     if (e == ERR_OK)
@@ -593,6 +585,7 @@ recover(struct server *s, struct buf *problem)
         .options     = core_options(s),
     };
     s->embedded->broker = broker_new(&bc, server_now(s));
+    s->stall            = &broker_roster(s->embedded->broker)->stall;
 
     s->peers->has_displaced_peer = has_displaced_peer(s, recovered);
     dispatch_open(s, &s->facts.self, bc.nonce);

@@ -38,6 +38,7 @@ publish(struct server *s, struct conn *c, const struct publish_args *args, struc
     fact.publish.body         = args->body;
     fact.publish.stamp        = args->stamp;
     fact.publish.keep         = args->keep;
+    fact.publish.has_sequel   = args->has_sequel;
     fact.publish.memory       = args->memory;
     fact.publish.is_deferred  = args->is_deferred && (args->key.n == 0 || args->is_bridged);
     fact.publish.after        = c ? order_after(c) : NULL;
@@ -158,6 +159,12 @@ server_publish_own(struct server *s, const struct publish_args *args)
     enum err           e      = s->engine->publish(s, NULL, args, &nobody);
     s->counters.publishes += e == ERR_OK;
     return e;
+}
+
+bool
+server_has_stalled(const struct server *s)
+{
+    return s->stall && stall_is_recent(s->stall, server_now(s));
 }
 
 struct own_publishes

@@ -4,6 +4,7 @@
 #ifndef SERVER_SERVER_PRIVATE_H
 #define SERVER_SERVER_PRIVATE_H
 
+#include "base/stall.h"
 #include "base/durations.h"
 #include "io/resolve.h"
 #include "io/threads.h"
@@ -70,11 +71,12 @@ struct server {
     struct loop_timer deadline, alive;
 
     /* The current turn. */
-    struct wall        wall;       /* when the engine was told the time last */
-    struct turn_budget share;      /* of this turn, for its end */
-    bool               dirty;      /* the engine has news since its last turn() */
-    bool               is_put_off; /* turn() waits for the next turn */
-    bool               answered;   /* publishes were answered since conns.busy was looked at */
+    const struct stall_watch *stall;      /* belongs to the engine */
+    struct wall               wall;       /* when the engine was told the time last */
+    struct turn_budget        share;      /* of this turn, for its end */
+    bool                      dirty;      /* the engine has news since its last turn() */
+    bool                      is_put_off; /* turn() waits for the next turn */
+    bool                      answered; /* publishes were answered since conns.busy was looked at */
     bool     live_is_late; /* time or room ran out before all live messages were delivered */
     uint32_t late_turns;   /* ... in so many turns, one after another */
     uint32_t hastened;     /* deliveries of this turn */

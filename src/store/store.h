@@ -163,7 +163,6 @@ MUST_USE enum err store_notes(struct store *s, store_note_visitor *visit, void *
 struct header_search {
     uint64_t   lsn;
     struct str text, origin;
-    bool       wants_others; /* search the messages of all other origins instead */
 };
 typedef void store_header_visitor(void *ctx, uint64_t lsn, const struct msg *m, uint64_t lamport);
 MUST_USE enum err store_find_headers(struct store *s, const struct header_search *search,

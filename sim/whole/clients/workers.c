@@ -4,6 +4,7 @@
 #include "base/mem.h"
 
 #include <stdio.h>
+#include <string.h>
 
 enum { LEASE_MS = 3000, RETRY_MS = 200, ATTEMPTS = 4, ANSWER_MS = 6000, JOBS_MAX = 4, REPEATS = 3 };
 
@@ -12,7 +13,7 @@ static const char *const group_names[] = {"job", "step"};
 
 struct job {
     struct lease *lease;
-    char          id[48];
+    char          id[48], token[24];
 };
 
 struct worker {
@@ -28,7 +29,7 @@ struct worker {
     uint32_t asked_count;
     bool     is_extending;
     uint32_t repeats_left;
-    char     request[320];
+    char     request[360];
 };
 
 static bool has_groups;
@@ -62,9 +63,11 @@ send_verb(struct worker *w, const char *verb, const char *parameters, uint32_t c
 {
     const struct job *jobs = &w->jobs[w->job_index];
 
-    int length = snprintf(w->request, sizeof w->request,
-                          "POST /groups/%s/%s?attempt=%u%s&id=", group_names[w->is_ordered], verb,
-                          jobs->lease->attempt, parameters);
+    int length =
+        snprintf(w->request, sizeof w->request,
+                 "POST /groups/%s/%s?attempt=%u%s%s%s&id=", group_names[w->is_ordered], verb,
+                 jobs->lease->attempt, jobs->lease->sends_token ? "&lease_token=" : "",
+                 jobs->lease->sends_token ? jobs->token : "", parameters);
     for (uint32_t i = 0; i < count; i++)
         length += snprintf(w->request + length, sizeof w->request - (size_t)length, "%s%s",
                            i > 0 ? "," : "", jobs[i].id);
@@ -82,8 +85,9 @@ settle(struct worker *w)
     if (cast.phase == PHASE_BUSY && world_chance(3)) {
         first->result = JOB_POSTPONED;
         send_verb(w, "later", "&delay=300ms", 1);
-        /* The next lease has the same attempt number, so a repeated call could end that one. */
-        w->repeats_left = 0;
+        /* The next lease has the same attempt number, so without a token, a repeated call could end
+         * that one. */
+        w->repeats_left = first->sends_token ? w->repeats_left : 0;
         return;
     }
     first->result = workers_succeed(first->message) ? JOB_DONE : JOB_FAILED;
@@ -153,6 +157,10 @@ note_jobs(struct worker *w)
         job->lease =
             history_add_lease(cast.history, m, w->client, w->broker, (uint32_t)attempt, cast_now());
         job->lease->ends_with_connection = w->holds;
+        /* Every other worker is a program that knows no tokens. */
+        job->lease->sends_token = w->client->name[strlen(w->client->name) - 1] % 2 == 0;
+        snprintf(job->token, sizeof job->token, "%.*s",
+                 STR_ARG(caller_member(c, "messages.%u.lease_token", i)));
         snprintf(job->id, sizeof job->id, "%.*s", STR_ARG(id));
     }
 }

@@ -167,7 +167,7 @@ struct lease {
     struct lease    *next;
     struct client   *worker;
     struct delivery *delivery; /* for an MQTT worker, whose lease has no further times */
-    bool             ends_with_connection;
+    bool             ends_with_connection, sends_token;
     uint32_t         broker, attempt;
     enum job_result  result;
     int64_t          taken_at, released_at;

@@ -96,8 +96,9 @@ static bool
 has_late_namesake(const struct judge *j, const struct lease *l, int64_t at)
 {
     for (const struct lease *old = l->message->leases; old != l; old = old->next)
-        if (!old->delivery && old->attempt == l->attempt && old->result >= JOB_FAILED &&
-            old->released_at <= at && old->confirmed_at >= l->taken_at &&
+        if (!old->delivery && !old->sends_token && old->attempt == l->attempt &&
+            old->result >= JOB_FAILED && old->released_at <= at &&
+            old->confirmed_at >= l->taken_at &&
             timeline_began(j->timeline, CRASHES, 1u << old->broker, old->taken_at - LATENCY_MS,
                            l->taken_at))
             return true;

@@ -723,4 +723,52 @@ SCENARIO(a_new_term_of_the_same_coordinator_keeps_the_backlog)
     expect_text(member_of(expect_http(200, A, "GET /groups/long", ""), "backlog"), "500");
 }
 
+/* Takes the one job of the group "g", and returns the form that settles it with its token. */
+static const char *
+take_with_token(uint32_t broker)
+{
+    struct request *r = expect_http(200, broker, "POST /groups/g/take?wait=20", "");
+    expect_text(member_of(r, "messages.0.attempt"), "1");
+    return text_of("id=%s&lease_token=%s", member_of(r, "messages.0.id"),
+                   member_of(r, "messages.0.lease_token"));
+}
+
+/* After a crash, and after "later", the next lease has the same number of the attempt. */
+SCENARIO(an_old_token_cannot_end_a_later_lease)
+{
+    start_cluster(1);
+    expect_http(200, A, "POST /groups/g?topic=jobs", "");
+    expect_http(201, A, "POST /topics/jobs", "x");
+    const char *before_crash = take_with_token(A);
+    machine_kill(A);
+    start_broker(A);
+    const char *postponed = take_with_token(A);
+    expect_http(409, A, text_of("POST /groups/g/done?%s", before_crash), "");
+    expect_http(409, A, text_of("POST /groups/g/extend?%s", before_crash), "");
+    expect_http(200, A, text_of("POST /groups/g/later?delay=1ms&%s", postponed), "");
+    const char *current = take_with_token(A);
+    expect_http(409, A, text_of("POST /groups/g/fail?%s", postponed), "");
+    expect_http(400, A, text_of("POST /groups/g/done?%sx", current), "");
+    expect_text(
+        member_of(expect_http(200, A, text_of("POST /groups/g/done?%s", current), ""), "settled"),
+        "1");
+    expect_text(member_of(expect_http(200, A, text_of("POST /groups/g/done?%s", postponed), ""),
+                          "already_done"),
+                "1");
+}
+
+/* The broker that adopts a lease has not made its token. */
+SCENARIO(a_token_outlasts_an_orderly_stop)
+{
+    start_cluster(2);
+    expect_http(200, A, "POST /groups/g?topic=jobs", "");
+    expect_http(201, A, "POST /topics/jobs", "x");
+    const char *form = take_with_token(A);
+    stop_broker(A);
+    expect_http(200, B, text_of("POST /groups/g/extend?%s", form), "");
+    expect_text(
+        member_of(expect_http(200, B, text_of("POST /groups/g/done?%s", form), ""), "settled"),
+        "1");
+}
+
 SCENARIOS_MAIN

@@ -187,16 +187,19 @@ report_result(const struct worker *w, const char *verb, const char *form)
 }
 
 /* Runs the command for one message, and reports the result.  After a lost connection, another
- * worker may hold the message.  "later" and "fail" therefore name the attempt, so that they cannot
- * affect that worker's lease, whereas "done" counts for any attempt. */
+ * worker may hold the message, so each call names the lease.  A broker of an older release gives no
+ * token, and understands only the number of the attempt. */
 static void
-process_message(const struct worker *w, const struct hearsay_message *m, const char *attempt)
+process_message(const struct worker *w, const struct hearsay_message *m, const struct page *page)
 {
-    char       why[EXECUTE_WHY_BYTES], form[80], done[48], id[40];
+    char       why[EXECUTE_WHY_BYTES], form[120], done[80], id[40], attempt[24];
     struct str answer;
     int        status = -1;
     snprintf(id, sizeof id, "%s", m->id);
-    snprintf(done, sizeof done, "id=%s", id);
+    snprintf(attempt, sizeof attempt, "%llu",
+             page->attempt > 0 ? (unsigned long long)page->attempt : 1);
+    snprintf(done, sizeof done, "id=%s%s%.*s", id, page->lease_token.n > 0 ? "&lease_token=" : "",
+             STR_ARG(str_cut(page->lease_token, 0, 16)));
     snprintf(form, sizeof form, "%s&attempt=%s", done, attempt);
     setenv("MESSAGE_ATTEMPT", attempt, 1);
     pid_t pid = execute_start(w->words, m, why);
@@ -258,24 +261,18 @@ handle_take_answer(const struct worker *w, struct str answer)
     struct page            page;
     struct buf             text;
     struct hearsay_message m;
-    struct view            all, one;
-    struct json_value      item;
     const char            *why;
-    char                   attempt[24] = "1";
     page_init(&page);
     buf_init(&text, 0);
     /* The page parser requires a cursor, which this answer lacks, so an empty one is added. */
     CHECK(buf_addf(&text, "%.*s,\"cursor\":\"\"}", (int)answer.n - 2, (const char *)answer.p) ==
           ERR_OK);
-    bool ok = page_start(&page, buf_str(&text), &why) == ERR_OK && view_open(&all, buf_str(&text));
-    struct str items = ok ? view_items(view_get(&all, "messages")) : STR("");
-    if (ok && view_next(&items, &item) && view_open(&one, item.raw) && view_get(&one, "attempt"))
-        snprintf(attempt, sizeof attempt, "%.*s", STR_ARG(view_get(&one, "attempt")->raw));
-    ok = ok && page_message(&page, &m, &why) == ERR_OK;
+    bool ok = page_start(&page, buf_str(&text), &why) == ERR_OK &&
+              page_message(&page, &m, &why) == ERR_OK;
     if (ok && options_flag(w->options, "retry-dead"))
         ok = retry_dead_letter(w, &m);
     else if (ok)
-        process_message(w, &m, attempt);
+        process_message(w, &m, &page);
     buf_fini(&text);
     page_fini(&page);
     return ok;

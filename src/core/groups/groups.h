@@ -314,6 +314,14 @@ MUST_USE enum err group_extend(struct group *g, struct mark m, uint64_t ms, stru
  * - `worker` is not 0, and a different worker holds the message in its second or a later
  *   attempt. */
 bool group_is_taken_over(const struct group *g, struct mark m, uint64_t attempt, uint64_t worker);
+/* Returns the token of the lease of `m`, or 0 if no worker of this broker holds it.  Unlike the
+ * number of the attempt, a token is not used again after GROUP_LATER or after a crash.  The
+ * messages of one grant have the same token if they are in the same attempt. */
+uint64_t group_lease_token(const struct group *g, struct mark m);
+
+/* Like group_is_taken_over(), for a worker that has sent the token of its lease. */
+bool group_is_token_outdated(const struct group *g, struct mark m, uint64_t token);
+
 /* These two tell whether a GROUP_GIVE or GROUP_DEAD_LETTER action still applies.  Ask them after
  * reading the message from the log, because its lease may have ended in the meantime.  The first
  * returns true if the worker holds `m` in this attempt, and the lease is not settled. */

@@ -9,6 +9,11 @@
  * the dispatcher does not hand it out again before it can learn the result. */
 #include "core/groups/groups_part.h"
 
+#include "base/hash.h"
+
+/* The low bits of a token hold the number of the attempt, and the others identify the grant. */
+#define TOKEN_ATTEMPT_MASK ((UINT64_C(1) << 20) - 1)
+
 static bool
 is_leased(const struct group_item *it)
 {
@@ -183,6 +188,7 @@ begin_lease(struct group *g, struct group_item *it, struct group_worker *by, str
     it->by                = by;
     it->since             = g->all->now;
     it->attempt           = it->attempts + 1;
+    it->grant             = 0;
     it->handed_over_until = (struct mono){0};
     it->is_handed_over    = false;
     set_lease_deadline(g, it, until);
@@ -196,6 +202,9 @@ give_message(struct group *g, struct group_item *it, struct group_worker *by, ui
     if (failed > it->attempts)
         it->attempts = failed;
     begin_lease(g, it, by, mono_after(g->all->now, g->options.lease_ms));
+    const uint64_t of[] = {g->all->nonce, g->all->grant_count};
+    it->grant = (hash64((struct str){(const uint8_t *)of, sizeof of}) | UINT64_C(1) << 63) &
+                ~TOKEN_ATTEMPT_MASK;
     struct group_action *act = groups_add_action(g->all, GROUP_GIVE);
     act->group               = g->id;
     act->worker              = by->id;
@@ -237,6 +246,7 @@ leases_on_grant(struct groups *gs, struct str text)
 {
     uint64_t    id, count, failed;
     struct mark m;
+    gs->grant_count++;
     while (group_parse_number(&text, &id) && group_parse_number(&text, &count)) {
         struct group *g     = groups_by_id(gs, id);
         uint32_t      given = 0;
@@ -370,6 +380,23 @@ group_is_taken_over(const struct group *g, struct mark m, uint64_t attempt, uint
     return it && is_leased(it) && !it->done &&
            ((attempt != 0 && attempt != it->attempt) ||
             (worker != 0 && it->worker != 0 && worker != it->worker && it->attempt > 1));
+}
+
+uint64_t
+group_lease_token(const struct group *g, struct mark m)
+{
+    const struct group_item *it = group_item(g, m);
+    return it && is_leased(it) ? it->grant | (it->attempt & TOKEN_ATTEMPT_MASK) : 0;
+}
+
+bool
+group_is_token_outdated(const struct group *g, struct mark m, uint64_t token)
+{
+    const struct group_item *it = group_item(g, m);
+    if (it && is_leased(it) && !it->done && it->grant != 0)
+        return token != group_lease_token(g, m);
+    /* A handover does not tell the grant, but the attempt after it always has a higher number. */
+    return group_is_taken_over(g, m, token & TOKEN_ATTEMPT_MASK, 0);
 }
 
 static void

@@ -107,11 +107,12 @@ struct group_item {
     /* Used on the broker whose worker holds the message. */
     struct list          lease; /* in group.leases while the message is leased */
     uint64_t             worker;
-    struct group_worker *by;             /* NULL: the message is not leased */
-    uint64_t             attempt;        /* number of the current attempt, from 1 */
-    struct mono          since, until;   /* start and expiry of the lease */
-    bool                 is_ending;      /* settled, but the result is not on disk yet */
-    bool                 is_handed_over; /* this process has queued the lease for a record */
+    struct group_worker *by;      /* NULL: the message is not leased */
+    uint64_t             attempt; /* number of the current attempt, from 1 */
+    uint64_t    grant;        /* the random part of the lease's token; 0 if the lease was adopted */
+    struct mono since, until; /* start and expiry of the lease */
+    bool        is_ending;    /* settled, but the result is not on disk yet */
+    bool        is_handed_over; /* this process has queued the lease for a record */
 
     /* In group.ends until the result is written.  An item that is there without `is_ending` is a
      * lease to be handed over, and how.delay_ms is its remaining time. */
@@ -246,6 +247,7 @@ struct group_member {
 struct groups {
     struct addr self;
     uint64_t    nonce, writer;
+    uint64_t    grant_count; /* the grants that this process has received */
     groups_has *has;
     const void *ctx;
     struct map  by_id, tombstones;

@@ -67,7 +67,7 @@ put(struct queue *q, const struct msg *m, struct buf *memory, uint64_t *serial)
     } else {
         str_copy(&room, m->body);
     }
-    *item(q, q->count) = (struct queue_item){(uint16_t)m->topic.n, memory != NULL,
+    *item(q, q->count) = (struct queue_item){(uint16_t)m->topic.n, memory != NULL, false,
                                              (uint32_t)m->headers.n, (uint32_t)m->body.n};
     q->count++;
     q->body_bytes += m->body.n;
@@ -110,6 +110,18 @@ queue_takes(const struct queue *q)
     return q->count < q->count_max &&
            q->short_bytes + TOPIC_BYTES_MAX + HEADERS_BYTES_MAX + BATCH_BODY_BYTES_MAX <=
                QUEUE_BYTES_MAX;
+}
+
+bool
+queue_takes_two(const struct queue *q)
+{
+    return queue_takes(q) && q->count + 1 < q->count_max;
+}
+
+void
+queue_join_next(struct queue *q)
+{
+    item(q, q->count - 1)->has_sequel = true;
 }
 
 bool
@@ -169,7 +181,7 @@ queue_front(struct queue *q, size_t rest, uint32_t *count)
         m->body =
             i->is_uncopied ? (struct str){uncopied++->body, i->body_n} : slice(&at, i->body_n);
     }
-    *count = n;
+    *count = n > 1 && n < q->count && item(q, n - 1)->has_sequel ? n - 1 : n;
     return q->front;
 }
 

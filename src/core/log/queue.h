@@ -55,6 +55,7 @@ void queue_trim(struct queue *q);
 struct queue_item {
     uint16_t topic_n;
     bool     is_uncopied;
+    bool     has_sequel; /* see queue_join_next() */
     uint32_t headers_n, body_n;
 };
 struct queue {
@@ -68,5 +69,11 @@ struct queue {
     uint32_t           long_count;
     uint64_t           serial_next;
 };
+
+/* Is there room for any message that is not large, and for a short one behind it? */
+bool queue_takes_two(const struct queue *q);
+/* Keeps the message that was added last in one batch with the next one, unless the two are too
+ * large for a batch. */
+void queue_join_next(struct queue *q);
 
 #endif

@@ -622,7 +622,7 @@ roster_init(struct roster *r, const struct roster_config *config, struct mono no
     struct roster_member   *self = &r->slot[ROSTER_SELF];
     CHECK(is_valid(&config->self));
     CHECK(config->nonce != 0);
-    *r         = (struct roster){.start = now, .row_due = now, .disk_works = true};
+    *r = (struct roster){.start = now, .stall = {.ran_at = now, .due = now}, .disk_works = true};
     r->prng    = (struct prng){config->seed};
     self->used = true;
     self->addr = config->self;

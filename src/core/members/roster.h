@@ -32,6 +32,7 @@
 #ifndef CORE_MEMBERS_ROSTER_H
 #define CORE_MEMBERS_ROSTER_H
 
+#include "base/stall.h"
 #include "base/err.h"
 #include "base/prng.h"
 #include "core/types/types_frame.h"
@@ -43,7 +44,6 @@ enum {
     ROSTER_HEARD_MS     = 3000,  /* silent for longer: not heard */
     ROSTER_LIFE_MS      = 10000, /* of a row */
     ROSTER_ABLE_MS      = 3000,  /* not able before */
-    ROSTER_STALL_MS     = 1000,  /* own row overdue by more: stalled */
     ROSTER_OLD_MS       = 60000, /* a replaced nonce is ignored for so long */
     ROSTER_DIAL_MIN_MS  = 100,
     ROSTER_DIAL_MAX_MS  = 2000,
@@ -286,8 +286,9 @@ struct roster {
     struct roster_past   past[INSTANCES_MAX]; /* what we were and are, oldest first */
     uint32_t             past_count;
     struct mono          company; /* some link was up ever since, if one is */
-    struct mono          start, row_due;
-    uint32_t             kept;       /* reachable before the stall */
+    struct mono          start;
+    struct stall_watch   stall; /* the watch of the process; it is `due` with the next own row */
+    uint32_t             kept;  /* reachable before the stall */
     struct mono          kept_until; /* ... and believed until then */
     struct mono          complained; /* about a full roster */
     bool                 disk_works, dirty, was_linked;

@@ -164,10 +164,11 @@ roster_view(const struct roster *r, struct mono now, struct roster_view *view)
 bool
 roster_stalled(struct roster *r, struct mono now)
 {
-    uint64_t slept_ms = mono_since(now, r->row_due);
-    if (slept_ms <= ROSTER_STALL_MS)
+    struct mono due      = r->stall.due;
+    uint64_t    slept_ms = stall_notice(&r->stall, now);
+    if (slept_ms == 0)
         return false;
-    r->kept       = roster_reachable(r, r->row_due) & ~BIT(ROSTER_SELF);
+    r->kept       = roster_reachable(r, due) & ~BIT(ROSTER_SELF);
     r->kept_until = mono_after(now, ROSTER_HEARD_MS);
     for (uint32_t i = 1; i < MEMBERS_MAX; i++) {
         struct roster_member *m = &r->slot[i];
@@ -177,7 +178,7 @@ roster_stalled(struct roster *r, struct mono now)
         m->row.until   = mono_after(m->row.until, slept_ms);
         m->row.stale   = true;
     }
-    r->row_due = r->company = now;
+    r->company = now;
     return true;
 }
 
@@ -186,12 +187,12 @@ roster_tick(struct roster *r, struct mono now)
 {
     struct roster_row *row  = &r->slot[ROSTER_SELF].row;
     bool               able = roster_is_able(r, now);
-    if (!mono_reached(now, r->row_due) && able == row->able)
+    if (!mono_reached(now, r->stall.due) && able == row->able)
         return false;
     row->count++;
-    row->able  = able;
-    row->heard = roster_heard_members(r, now);
-    r->row_due = mono_after(now, ROSTER_ROW_MS);
+    row->able    = able;
+    row->heard   = roster_heard_members(r, now);
+    r->stall.due = mono_after(now, ROSTER_ROW_MS);
     return true;
 }
 
@@ -205,7 +206,7 @@ sooner(struct mono best, struct mono now, struct mono t)
 struct mono
 roster_deadline(const struct roster *r, struct mono now)
 {
-    struct mono best = sooner(r->row_due, now, mono_after(r->start, ROSTER_ABLE_MS));
+    struct mono best = sooner(r->stall.due, now, mono_after(r->start, ROSTER_ABLE_MS));
     best             = mono_min(best, roster_call_deadline(r));
     if (r->kept)
         best = sooner(best, now, r->kept_until);

@@ -96,7 +96,7 @@ enum {
      * take, a client connects without the session that another broker may have.  Without a free
      * give, a TAKE gets no answer. */
     TAKES_MAX = 100000,
-    /* After this process has stalled for more than TAKE_MS, gives wait this long before they ask
+    /* After a possible stall of this process (base/stall.h), gives wait this long before they ask
      * the front, because unread frames may say that their TAKEs are late. */
     TAKE_STALL_MS  = 100,
     TAKE_AGAIN_MAX = 3,  /* most retries with a higher stamp */

@@ -300,8 +300,7 @@ on_given(struct conn *c, uint64_t group, const struct entry *e, uint32_t attempt
         render_message(&call->body, e, STR(""));
     }
     call->body.n--; /* reopen the object to add a member */
-    render(&call->body, STR(",\"attempt\":"));
-    render_u64(&call->body, attempt);
+    group_request_render_lease(c, group, e->mark, attempt, &call->body);
     render(&call->body, STR("}"));
     conn_hold(c, call->body.n);
     return !call->large.body.blob && call->body.n < TAKE_BYTES &&

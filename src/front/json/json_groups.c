@@ -297,8 +297,7 @@ on_given(struct conn *c, uint64_t group, const struct entry *e, uint32_t attempt
         render_delivery(&t->text, e, STR(""));
     }
     t->text.n -= sizeof "}\n" - 1; /* reopen the object to add a member */
-    render(&t->text, STR(",\"attempt\":"));
-    render_u64(&t->text, attempt);
+    group_request_render_lease(c, group, e->mark, attempt, &t->text);
     render(&t->text, STR("}"));
     conn_hold(c, t->text.n);
     return !t->large.body.blob && t->text.n < TAKE_BYTES && t->text.n < conn_answer_room(c);

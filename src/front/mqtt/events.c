@@ -14,13 +14,9 @@ enum {
 static void
 warn_of_loss(struct mqtt_server *mqtt)
 {
-    struct mono now = server_now(mqtt->server);
-    if (!mono_reached(now, mqtt->events.warning_at))
-        return;
-    mqtt->events.warning_at = mono_after(now, MQTT_WARN_EVERY_MS);
-    tracef(
-        TRACE_WARN,
-        "client events are lost, because the broker cannot store them now; see 'hearsay status'");
+    if (mqtt_may_warn(mqtt, &mqtt->events.warning_at))
+        tracef(TRACE_WARN, "client events are lost, because the broker cannot store them now; see "
+                           "'hearsay status'");
 }
 
 static void
@@ -35,8 +31,7 @@ publish_queued(void *ctx)
         args.body                = mqtt_field_get_text(&rest);
         enum err e               = server_publish_own(mqtt->server, &args);
         if (e == ERR_BUSY) {
-            server_timer(mqtt->server, &mqtt->events.retry,
-                         mono_after(server_now(mqtt->server), MQTT_RETRY_MS));
+            mqtt_timer_within(mqtt->server, &mqtt->events.retry, MQTT_RETRY_MS);
             return;
         }
         if (e != ERR_OK)
@@ -111,9 +106,8 @@ static bool
 announce_stop(void *ctx)
 {
     struct mqtt_server *mqtt = ctx;
-    size_t              at   = 0;
     if (!mqtt->events.has_announced_stop && server_facts(mqtt->server)->mqtt.publishes_events)
-        for (const struct mqtt_session *s; (s = map_next(&mqtt->sessions, &at));)
+        SESSIONS_EACH (s, mqtt)
             if (s->conn)
                 mqtt_events_add(s, MQTT_BROKER_STOPPED);
     mqtt->events.has_announced_stop = true;

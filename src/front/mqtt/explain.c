@@ -1,7 +1,7 @@
 #include "front/mqtt/explain.h"
 
 #include "core/topics/filter.h"
-#include "front/mqtt/entry/packets.h"
+#include "front/mqtt/mqtt.h"
 
 #define UPDATE_LIBRARY "update the client's MQTT library"
 #define SEE_RULE(verb)                                                                             \

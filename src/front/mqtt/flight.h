@@ -73,6 +73,21 @@ flights_have_id(const struct flights *f)
            (f->awaited_count > 0 && flights_find_free_id(f) != 0);
 }
 
+/* Returns the first flight in the slot `from` or a later one, or NULL. */
+static inline struct flight *
+flights_next(const struct flights *all, size_t from)
+{
+    for (size_t i = from; all->count > 0 && i < all->cap; i++)
+        if (all->at[i].id != 0)
+            return &all->at[i];
+    return NULL;
+}
+
+/* Declares `f`, and visits each flight in no particular order.  The body may end flights. */
+#define FLIGHTS_EACH(f, all)                                                                       \
+    for (struct flight *f = flights_next(all, 0); f;                                               \
+         f                = flights_next(all, (size_t)(f - (all)->at) + 1))
+
 /* Does this QoS 2 flight wait for its message to reach the broker (deliver/awaited.h)? */
 static inline bool
 flight_is_awaited(const struct flight *f)

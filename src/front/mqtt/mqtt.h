@@ -486,6 +486,7 @@ struct mqtt_server {
     /* Sessions by client id, and shares by their whole text. */
     struct map sessions, shares;
     uint32_t   last_share_number;
+    uint64_t   share_member_count; /* of all shares together */
 
     /* Calls of mqtt_random() so far. */
     uint64_t random_count;
@@ -499,12 +500,14 @@ struct mqtt_server {
     /* The earliest time for the next warning that the table of sessions is full. */
     struct mono full_warning_at;
 
-    /* Scratch memory, which any call into this folder may overwrite: three buffers, and room for
+    /* Scratch memory, which any call into this folder may overwrite: four buffers, and room for
      * the result of subscriptions_match(). */
-    struct buf        text, payload, own_properties;
+    struct buf        text, payload, own_properties, ranked_headers;
     struct mqtt_match match;
 
     uint64_t start_stamp; /* the highest Lamport time in the log when this process started */
+
+    uint64_t rank_clock; /* the highest rank that this broker has seen or used (wills/rank.h) */
 
     struct mqtt_events   events;
     struct ended_visits *ended_visits;
@@ -514,8 +517,7 @@ struct mqtt_server {
     struct mqtt_records     *records;
     struct mqtt_checkpoint  *checkpoint;
     struct mqtt_wills       *wills;
-    struct mqtt_last_states *last_states;
-    struct mqtt_sightings   *sightings;
+    struct mqtt_states      *states;
     struct mqtt_memberships *memberships;
     struct mqtt_replicas    *replicas;
     struct mqtt_dedup       *dedup;
@@ -561,6 +563,18 @@ mqtt_is_restored(const struct mqtt_session *s)
     return s->ownership.state == OWNED_RESTORED;
 }
 
+/* Returns the state of the session's connection, or NULL if the client is offline. */
+static inline struct mqtt_conn *
+mqtt_conn_of(const struct mqtt_session *s)
+{
+    return s->conn ? conn_state(s->conn) : NULL;
+}
+
+/* Declares `s`, and visits each session.  The body must neither add nor free sessions. */
+#define SESSIONS_EACH(s, mqtt)                                                                     \
+    for (size_t at_ = 0, once_ = 1; once_; once_ = 0)                                              \
+        for (struct mqtt_session * s; (s = map_next(&(mqtt)->sessions, &at_));)
+
 /* ---- session.c ---- */
 
 /* Returns a number that differs between calls, processes and brokers.  It is a hash of a counter
@@ -579,6 +593,20 @@ struct mqtt_session *mqtt_session_find_by_hash(const struct mqtt_server *mqtt, u
  * not have a session yet.  The new session has no conn, and its timer is not set.  Returns NULL if
  * the broker already has mqtt_limits.clients sessions. */
 struct mqtt_session *mqtt_session_new(struct mqtt_server *mqtt, struct str client);
+
+/* Returns the first lsn that was not sent to the client.  A session that resumes by its vector has
+ * no such lsn. */
+uint64_t mqtt_session_unsent_lsn(const struct mqtt_session *s);
+
+/* Returns true if a warning is due at `*next_at`, and then moves that time a minute ahead. */
+bool mqtt_may_warn(const struct mqtt_server *mqtt, struct mono *next_at);
+
+/* Has the timer fire within `ms` milliseconds, or earlier if it is set already. */
+void mqtt_timer_within(struct server *server, struct loop_timer *timer, uint64_t ms);
+
+/* Returns true if this process has stood still so recently that other brokers may have taken over
+ * its clients without its knowledge (base/stall.h). */
+bool mqtt_has_stalled(const struct mqtt_server *mqtt);
 
 /* Adds the filter to the session's resend_filters, unless it is there already. */
 void mqtt_keep_resend_filter(struct mqtt_session *s, struct str filter);

@@ -1,7 +1,6 @@
 /* session.c - the table of sessions, and the changes of a session that concern no other module. */
 #include "front/mqtt/mqtt.h"
 
-#include "base/check.h"
 #include "base/hash.h"
 #include "base/mem.h"
 #include "core/topics/filter.h"
@@ -39,16 +38,10 @@ mqtt_session_find(const struct mqtt_server *mqtt, struct str client)
     return map_find(&mqtt->sessions, hash64(client), has_client_id, &client);
 }
 
-static bool
-has_hash(const void *session, const void *hash)
-{
-    return ((const struct mqtt_session *)session)->hash == *(const uint64_t *)hash;
-}
-
 struct mqtt_session *
 mqtt_session_find_by_hash(const struct mqtt_server *mqtt, uint64_t hash)
 {
-    return map_find(&mqtt->sessions, hash, has_hash, &hash);
+    return map_find_u64(&mqtt->sessions, hash, offsetof(struct mqtt_session, hash));
 }
 
 struct mqtt_session *
@@ -122,4 +115,41 @@ mqtt_keep_resend_filter(struct mqtt_session *s, struct str filter)
 {
     if (!subscriptions_find(&s->resend_filters, filter))
         subscriptions_add(&s->resend_filters, filter);
+}
+
+uint64_t
+mqtt_session_unsent_lsn(const struct mqtt_session *s)
+{
+    const struct mqtt_conn *m = mqtt_conn_of(s);
+    if (!m)
+        return s->lsn;
+    uint64_t lsn = m->resubscribe ? m->resubscribe->lsn
+                   : m->sub       ? sub_lsn(m->sub)
+                                  : server_lsn(s->server);
+    return lsn < m->resend.until || m->resend.rewinds ? m->resend.until : lsn;
+}
+
+/* ---- time ---- */
+
+bool
+mqtt_may_warn(const struct mqtt_server *mqtt, struct mono *next_at)
+{
+    if (!mono_reached(server_now(mqtt->server), *next_at))
+        return false;
+    *next_at = mono_after(server_now(mqtt->server), MQTT_WARN_EVERY_MS);
+    return true;
+}
+
+void
+mqtt_timer_within(struct server *server, struct loop_timer *timer, uint64_t ms)
+{
+    struct mono at = mono_after(server_now(server), ms);
+    if (timer->slot == 0 || at.ms < timer->at.ms)
+        server_timer(server, timer, at);
+}
+
+bool
+mqtt_has_stalled(const struct mqtt_server *mqtt)
+{
+    return server_has_stalled(mqtt->server) && server_has_others(mqtt->server);
 }

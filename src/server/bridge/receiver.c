@@ -14,7 +14,7 @@
 
 enum {
     ACKS_MAX       = 16384, /* a broker with MQTT 3.1.1 may send any number of messages */
-    STALL_MS       = 5000,
+    STORE_RETRY_MS = 5000,
     RESUBSCRIBE_MS = 30000,
     /* With more, the payload of a packet that dialer.c has shortened might fit into max-message. */
     PROPERTIES_BYTES_MAX = 512 << 10,
@@ -165,7 +165,7 @@ static void
 begin_stall(struct bridge *b)
 {
     b->receiver.is_stalled = true;
-    b->receiver.retry_at   = mono_after(server_now(b->server), STALL_MS);
+    b->receiver.retry_at   = mono_after(server_now(b->server), STORE_RETRY_MS);
     bridge_complain(b, "incoming messages cannot be stored, and wait at the far side; check %s",
                     b->server->jetstream ? "the NATS servers" : "this broker's disk");
 }

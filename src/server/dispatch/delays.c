@@ -14,7 +14,7 @@
  *  - A broker that has just published a delayed message sends the new coordinator no report until
  *    that message is on disk.
  *  - A broker that was the coordinator before a restart or a stall publishes nothing until it has
- *    had the chance to hear of a successor (dispatch.c, stall.h).
+ *    had the chance to hear of a successor (dispatch.c, base/stall.h).
  *  - A stopping broker publishes no further messages, and stays until its peers have the deletions
  *    of the earlier ones (dispatch_stop.c).
  *
@@ -29,6 +29,7 @@
 #include "core/topics/deletions.h"
 #include "core/types/types_text.h"
 #include "front/access.h"
+#include "front/cluster.h"
 #include "front/take.h"
 #include "front/users.h"
 #include "io/entropy.h"
@@ -36,7 +37,6 @@
 #include "server/keys.h"
 #include "server/access/access.h"
 #include "server/dispatch/dispatch.h"
-#include "server/dispatch/stall.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -90,11 +90,10 @@ struct delays {
     uint32_t       publishing_count; /* delays in PUBLISHED or DELETING */
     /* Delays in READING.  These and the publishing ones are near the front of `due`, so the counts
      * spare the searches for them the rest of a long list. */
-    uint32_t           reading_count;
-    bool               may_publish, is_reading;
-    struct stall_watch stall;
-    struct mono        retry_at; /* after a message was not stored, none is published before this */
-    uint64_t           last_id;  /* that this process has made; 0: none */
+    uint32_t    reading_count;
+    bool        may_publish, is_reading;
+    struct mono retry_at; /* after a message was not stored, none is published before this */
+    uint64_t    last_id;  /* that this process has made; 0: none */
 };
 
 /* ---- the heap of waiting delays ---- */
@@ -237,8 +236,6 @@ delays_on_record(struct server *s, const struct record *r)
         drop_delay(all, d);
     if (d || r->body.n == 0 || !delayed_parse(r->body, &due_ms, &m))
         return;
-    if (all->by_id.count == 0) /* no turns run without delays, so this gap is no stall */
-        all->stall.turn_at = server_now(s);
     d             = mem_new(sizeof *d + m.topic.n);
     uint8_t *text = (uint8_t *)(d + 1);
     d->message    = (struct delayed_message){.id         = r->mark,
@@ -553,7 +550,7 @@ on_read(void *ctx, const struct record_set *records)
     struct delays *all = ctx;
     uint64_t       id;
     bool has_progress = false; /* if false, as on a failing disk, the next try waits for the tick */
-    bool leads        = all->may_publish && !stall_is_recent(&all->stall, server_now(all->server));
+    bool leads        = all->may_publish && !server_has_stalled(all->server);
     all->is_reading   = false;
     for (uint32_t i = 0; records && leads && i < records->rows; i++) {
         struct delay *d = read_id(records->row[i].key, &id) ? find_delay(all, id) : NULL;
@@ -610,8 +607,7 @@ delays_turn(struct server *s, bool may_publish)
 {
     struct delays *all = s->dispatch.delays;
     int64_t        now = server_wall(s).ms;
-    stall_on_turn(&all->stall, server_now(s));
-    all->may_publish = may_publish && !stall_is_recent(&all->stall, server_now(s));
+    all->may_publish   = may_publish && !server_has_stalled(s);
     while (all->heap_count > 0 && all->heap[0]->due_ms <= now) {
         struct delay *d = all->heap[0];
         heap_remove(all, d);

@@ -162,7 +162,6 @@ dispatch_open(struct server *s, const struct addr *self, uint64_t nonce)
                                                     .on_caught_up = on_caught_up,
                                                     .is_idle      = dispatch_is_idle,
                                                     .hand_over    = dispatch_hand_over};
-    h->is_unused          = true;
     server_add_hook(s, &h->hook);
     pool_init(&h->readers, sizeof(struct reader), READERS_MAX);
     list_init(&h->all);
@@ -557,8 +556,7 @@ is_token_doubtful(const struct server *s, const struct coordination *cluster)
 {
     if (!server_has_caught_up(s))
         return true;
-    return !cluster->is_alone &&
-           (!cluster->is_confirmed || stall_is_recent(&s->dispatch.groups->stall, server_now(s)));
+    return !cluster->is_alone && (!cluster->is_confirmed || server_has_stalled(s));
 }
 
 static bool
@@ -582,11 +580,8 @@ dispatch_turn(struct server *s)
     h->has_work = false;
     workers_turn(s);
     bool is_asked = delays_are_pending(s) || groups_is_report_owed(h->groups);
-    if (h->is_unused) /* no turns were due, so the gap is no stall */
-        h->stall.turn_at = server_now(s);
-    stall_on_turn(&h->stall, server_now(s));
-    h->is_unused = groups_count(h->groups) == 0 && list_is_empty(&h->all) && !is_asked;
-    if (h->is_unused) {
+
+    if (groups_count(h->groups) == 0 && list_is_empty(&h->all) && !is_asked) {
         run_actions(s); /* tells the workers that waited for the last group */
         return;
     }

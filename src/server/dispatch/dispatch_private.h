@@ -18,7 +18,6 @@
 #include "server/dispatch/dispatch.h"
 #include "server/dispatch/leftovers.h"
 #include "server/dispatch/own_worker.h"
-#include "server/dispatch/stall.h"
 #include "server/dispatch/workers.h"
 
 enum reader_kind { READER_DISPATCH, READER_BACKLOG, READER_GRANT, READER_DEAD_LETTER };
@@ -61,10 +60,8 @@ struct dispatch {
     struct list           all, awake; /* all readers; the readers that may have entries to pull */
     struct loop_timer     tick;
     struct lifecycle_hook hook;
-    struct stall_watch    stall;
     bool                  has_work;
     bool                  has_ticked; /* since the last search for stale readers */
-    bool is_unused; /* the last turn found neither groups nor delayed messages, and set no timer */
     /* dispatch_turn() skipped its last turn, so that core could first seal the workers' settlements
      * and start to write them to disk. It never skips two turns in a row. */
     bool                  has_yielded;

@@ -86,6 +86,8 @@ server_persist(struct server *s, const struct commit *commit)
         j->commit.commit.notes = keys_encode_batch(s->keys, commit->batch, s->wall);
     if (commit->kind == COMMIT_BATCH && j->commit.commit.notes)
         keys_on_storing(s->keys, j->commit.commit.notes);
+    if (commit->kind == COMMIT_BATCH)
+        j->commit.commit.notes = server_add_state_rows(s, commit->batch, j->commit.commit.notes);
     if (commit->kind == COMMIT_RECORDS)
         deleting_strip_rows(s, commit->records);
     buf_init(&j->commit.records, 0);
@@ -165,7 +167,7 @@ on_commit_done(struct server *s, struct commit_job *j)
     if (!is_from_deleting)
         report_commit(s, j);
     if (!is_from_deleting && j->result.err == ERR_OK && s->life != LIFE_CLOSED)
-        server_dispatch_records(s, &j->commit, j->result.lsn_first, buf_str(&j->records));
+        server_dispatch_records(s, &j->commit, buf_str(&j->records));
     buf_fini(&j->records);
     if (j->has_retention_step)
         on_retain_carried(s, j->retained);

@@ -417,6 +417,11 @@ on_tick(void *ctx)
     js_work_tick(js);
     /* A log that is down begins to refuse clients merely because time passes, so waiting
      * sessions must check again. */
+    if (!s->stall) /* the watch begins with the first tick */
+        js->stall.due = server_now(s);
+    s->stall = &js->stall;
+    stall_notice(&js->stall, server_now(s));
+    js->stall.due = mono_after(server_now(s), 1000 / TICKS_PER_S);
     if (++js->ticks % TICKS_PER_WAKE == 0)
         js_sessions_wake(js, UINT64_MAX);
     if (js->ticks % TICKS_PER_S != 0 || life_is_ending(s->life))

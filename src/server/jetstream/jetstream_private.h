@@ -173,8 +173,9 @@ struct jetstream {
     uint64_t          polls; /* the number of polls sent so far, for all logs */
     /* `ticks` counts the ticks.  `activity` is a sum of counters, which stays the same only while
      * the broker is idle. */
-    uint64_t ticks, activity;
-    bool     is_idle; /* `activity` did not change during the last second */
+    uint64_t           ticks, activity;
+    struct stall_watch stall;
+    bool               is_idle; /* `activity` did not change during the last second */
     /* `was_ready` stays true once the engine has been ready. */
     bool   is_connected, was_ready, is_ready;
     size_t payload_bytes_max; /* the server's max_payload; 0 until connected */

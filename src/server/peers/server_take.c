@@ -13,6 +13,7 @@
 #include "core/takeover/checkpoint.h"
 #include "core/takeover/qos2_replica.h"
 #include "core/takeover/takeover.h"
+#include "core/types/types_local_state.h"
 #include "core/types/types_record.h"
 #include "core/types/vector.h"
 #include "front/background_work.h"
@@ -284,6 +285,32 @@ records_find_watched(const struct commit *c, bool is_alone, struct buf *indexes)
     }
 }
 
+struct local_state_list *
+server_add_state_rows(struct server *s, const struct batch *b, struct local_state_list *notes)
+{
+    struct buf *rows      = mqtt_server_state_rows(s->mqtt);
+    uint64_t    lsn       = broker_journal(server_broker(s))->durable_lsn + 1;
+    bool        has_peers = server_has_others(s);
+    for (uint32_t i = 0; has_peers && i < b->count; i++)
+        if (is_state_message(&b->msg[i]) && !topic_is_internal(b->msg[i].topic))
+            mqtt_server_on_state_storing(s->mqtt, &(struct entry){.lsn  = lsn,
+                                                                  .mark = {b->stream, b->first + i},
+                                                                  .lamport = b->lamport_first + i,
+                                                                  .topic   = b->msg[i].topic,
+                                                                  .headers = b->msg[i].headers});
+    if (rows->n == 0)
+        return notes;
+    struct str               first = notes ? (struct str){notes->at, notes->bytes} : STR("");
+    struct local_state_list *all   = blob_new(sizeof *all + first.n + rows->n);
+    uint8_t                 *to    = all->at;
+    all->bytes                     = first.n + rows->n;
+    str_copy(&to, first);
+    str_copy(&to, buf_str(rows));
+    buf_clear_free(rows);
+    blob_drop(notes);
+    return all;
+}
+
 static void
 dispatch_record(struct server *s, const struct record *r, struct str headers)
 {
@@ -302,7 +329,7 @@ dispatch_record(struct server *s, const struct record *r, struct str headers)
 }
 
 void
-server_dispatch_records(struct server *s, const struct commit *c, uint64_t lsn, struct str indexes)
+server_dispatch_records(struct server *s, const struct commit *c, struct str indexes)
 {
     const struct batch  *b = c->batch;
     const struct stream *st =
@@ -321,9 +348,7 @@ server_dispatch_records(struct server *s, const struct commit *c, uint64_t lsn, 
                     mqtt_server_on_qos2_fetched(s->mqtt, &b->msg[i], b->lamport_first + i);
             }
             if (is_state_message(&b->msg[i]))
-                mqtt_server_note_state(s->mqtt, lsn + i, &b->msg[i], b->lamport_first + i);
-            if (is_state_message(&b->msg[i]) && !(st && st->live))
-                mqtt_server_on_state_message(s->mqtt, &b->msg[i], is_own);
+                mqtt_server_on_state_stored(s->mqtt, &b->msg[i], st && st->live);
             continue;
         }
         r.ended   = record_of(b->msg[i].headers, &r.key) == RECORD_ENDS;
@@ -385,7 +410,8 @@ struct message_job {
     struct background_work work;
     struct server         *server;
     struct str             topic; /* in the same allocation */
-    uint64_t               lsn, lsn_last;
+    struct located         place;
+    uint64_t               lsn_last;
     struct page           *page;
     const struct entry    *entry; /* in `page`, or NULL */
     message_found         *found;
@@ -399,18 +425,6 @@ want_one_topic(const void *topic, struct str name, struct buf *from)
     return str_eq(name, *(const struct str *)topic) ? NAMES_WANTED : NAMES_END;
 }
 
-static void
-read_from_log(struct message_job *j)
-{
-    const struct read read = {
-        .start = READ_AT_LSN, .lsn = j->lsn, .lsn_last = j->lsn, .bytes_max = SIZE_MAX};
-    if (store_read(server_store_reader(j->server), &read, &j->page) != ERR_OK)
-        j->page = NULL;
-    for (uint32_t i = 0; j->page && i < j->page->count; i++)
-        if (j->page->entry[i].gap_to == 0 && str_eq(j->page->entry[i].topic, j->topic))
-            j->entry = &j->page->entry[i];
-}
-
 static bool
 want_no_other_topic(const void *ctx, struct str topic)
 {
@@ -419,42 +433,47 @@ want_no_other_topic(const void *ctx, struct str topic)
     return false;
 }
 
-/* Returns true if the topic has a message after j->lsn that is no state message. */
+/* Reads the topic's messages from j->place.lsn on, and keeps the page with the wanted one.  Returns
+ * false if an ordinary message follows that one, or if there is any while that one is missing. */
 static bool
-is_overwritten(const struct message_job *j)
+read_from_log(struct message_job *j)
 {
     enum { PAGE_BYTES = 64 << 10 };
-    struct read  read     = {.start         = READ_AT_LSN,
-                             .lsn           = j->lsn + 1,
-                             .lsn_last      = j->lsn_last,
-                             .want          = want_no_other_topic,
-                             .literal       = &j->topic,
-                             .literal_count = 1,
-                             .bytes_max     = PAGE_BYTES};
-    bool         is_found = false;
+    struct read  read           = {.start         = READ_AT_LSN,
+                                   .lsn           = j->place.lsn,
+                                   .lsn_last      = j->lsn_last,
+                                   .want          = want_no_other_topic,
+                                   .literal       = &j->topic,
+                                   .literal_count = 1,
+                                   .bytes_max     = PAGE_BYTES};
+    bool         is_overwritten = false;
     struct page *page;
-    while (!is_found && read.lsn <= read.lsn_last &&
+    while (!(j->entry && is_overwritten) && read.lsn <= read.lsn_last &&
            store_read(server_store_reader(j->server), &read, &page) == ERR_OK) {
-        for (uint32_t i = 0; i < page->count; i++)
-            is_found |= page->entry[i].gap_to == 0 &&
-                        !str_starts(page->entry[i].headers, STR(MQTT_STATE_LINE));
+        for (const struct entry *e = page->entry; e < page->entry + page->count; e++) {
+            is_overwritten |= e->gap_to == 0 && !str_starts(e->headers, STR(MQTT_STATE_LINE));
+            if (e->gap_to != 0 || e->mark.stream != j->place.mark.stream ||
+                e->mark.seq != j->place.mark.seq)
+                continue;
+            j->entry       = e;
+            j->page        = page;
+            is_overwritten = false;
+        }
         read.lsn = page->lsn_next > read.lsn ? page->lsn_next : UINT64_MAX;
-        page_drop(page);
+        if (page != j->page)
+            page_drop(page);
     }
-    return is_found;
+    if (is_overwritten)
+        j->entry = NULL;
+    return !is_overwritten;
 }
 
 static void
 run_message(struct background_work *w)
 {
     struct message_job *j = (struct message_job *)w;
-    if (j->lsn > 0 && is_overwritten(j))
+    if (!read_from_log(j) || j->entry)
         return;
-    if (j->lsn > 0)
-        read_from_log(j);
-    if (j->entry)
-        return;
-    page_drop(j->page);
     const struct standing_read read = {.from = j->topic, .want = want_one_topic, .ctx = &j->topic};
     struct buf                 next;
     buf_init(&next, 0);
@@ -477,7 +496,7 @@ on_message(struct background_work *w)
 }
 
 void
-server_read_message(struct server *s, struct str topic, uint64_t lsn, message_found *found,
+server_read_message(struct server *s, struct str topic, struct located place, message_found *found,
                     void *blob)
 {
     struct message_job *j    = mem_new(sizeof *j + topic.n);
@@ -485,7 +504,7 @@ server_read_message(struct server *s, struct str topic, uint64_t lsn, message_fo
     j->work                  = (struct background_work){run_message, on_message};
     j->server                = s;
     j->topic                 = str_copy(&text, topic);
-    j->lsn                   = lsn;
+    j->place                 = place;
     j->lsn_last              = broker_journal(server_broker(s))->durable_lsn;
     j->found                 = found;
     j->blob                  = blob;

@@ -39,12 +39,14 @@ void server_answer_asked(struct server *s);
 void records_find_watched(const struct commit *c, bool is_alone, struct buf *indexes);
 /* Is this the commit of a batch that this process has sealed, and that has a QoS 2 publish? */
 bool server_is_own_qos2_commit(const struct server *s, const struct commit *c);
+/* Reports the state messages of a batch that is about to be committed to MQTT.  Returns `notes`,
+ * which may be NULL, or a list in its place that also has MQTT's rows for that commit. */
+struct local_state_list *server_add_state_rows(struct server *s, const struct batch *b,
+                                               struct local_state_list *notes);
 /* Passes the watched messages of the commit `c` to their modules, in order, once the commit is on
  * disk.  `indexes` holds the bytes that records_find_watched() appended for the same commit.  A
  * commit of kind COMMIT_RECORDS holds records copied from a peer and has no indexes; each of its
- * records of a watched kind is passed on.  MQTT also learns the age of each batch.  `lsn` is that
- * of the batch's first message. */
-void server_dispatch_records(struct server *s, const struct commit *c, uint64_t lsn,
-                             struct str indexes);
+ * records of a watched kind is passed on.  MQTT also learns the age of each batch. */
+void server_dispatch_records(struct server *s, const struct commit *c, struct str indexes);
 
 #endif

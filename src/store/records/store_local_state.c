@@ -77,7 +77,7 @@ store_notes(struct store *s, store_note_visitor *visit, void *ctx)
 static const char with_text[] =
     "SELECT m.lsn, m.lamport, t.name, m.headers, m.body FROM messages m"
     " JOIN streams s ON s.stream = m.stream LEFT JOIN topics t ON t.id = m.topic"
-    " WHERE m.lsn >= ?1 AND instr(m.headers, ?2) > 0 AND (s.origin = ?3) != ?4"
+    " WHERE m.lsn >= ?1 AND instr(m.headers, ?2) > 0 AND s.origin = ?3"
     " ORDER BY m.lsn";
 
 enum err
@@ -90,7 +90,6 @@ store_find_headers(struct store *s, const struct header_search *search, store_he
         sql_bind_u64(q, 1, search->lsn);
         sql_bind_text(q, 2, search->text);
         sql_bind_text(q, 3, search->origin);
-        sql_bind_u64(q, 4, search->wants_others);
         while (sql_next(s->db, q, &e)) {
             const struct msg m = {
                 .topic = sql_bytes(q, 2), .headers = sql_bytes(q, 3), .body = sql_bytes(q, 4)};

@@ -142,7 +142,8 @@ static const struct api_field take_query[] = {
 
 static const struct api_field settle_query[] = {
     {"id", "string[]", "the ids of the messages"},
-    {"attempt?", "integer", "keeps a late call from ending the next worker's lease"},
+    {"lease_token?", "string", "keeps a late call from ending any later lease"},
+    {"attempt?", "integer", "keeps a late call from ending a lease with another number"},
     {0},
 };
 

@@ -31,6 +31,7 @@ static const struct api_field message[] = {
     {"lost?", "integer", "how many live messages were dropped before this one"},
     {"cursor?", "string", "in a stream: where to continue after this message"},
     {"attempt?", "integer", "from a work group: the number of this attempt, from 1"},
+    {"lease_token?", "string", "from a work group: to be sent back with the result"},
     {0},
 };
 

@@ -6,11 +6,9 @@
 #include "front/mqtt/cluster/checkpoint.h"
 
 #include "base/check.h"
-#include "base/hash.h"
 #include "base/mem.h"
 #include "codec/cursor.h"
 #include "core/types/vector.h"
-#include "front/cluster.h"
 #include "front/mqtt/cluster/records.h"
 #include "front/mqtt/cluster/saved_checkpoints.h"
 #include "front/mqtt/remote/claim.h"
@@ -29,7 +27,7 @@ enum {
 void
 mqtt_session_update_seen(struct mqtt_session *s)
 {
-    const struct mqtt_conn *m = s->conn ? conn_state(s->conn) : NULL;
+    const struct mqtt_conn *m = mqtt_conn_of(s);
     if (s->claim)
         mqtt_held_update_position(s);
     if (s->claim || !s->resumes_by_vector || !m || m->resend.at || m->resubscribe)
@@ -62,7 +60,7 @@ min_u64(uint64_t a, uint64_t b)
 static bool
 is_unacknowledged(const struct flight *f)
 {
-    return f->id != 0 && f->lsn != 0 && f->share == 0;
+    return f->lsn != 0 && f->share == 0;
 }
 
 /* Returns the lsn of the first message that the client has not received or not acknowledged.
@@ -70,21 +68,12 @@ is_unacknowledged(const struct flight *f)
 static uint64_t
 resume_lsn(const struct mqtt_session *s)
 {
-    const struct mqtt_conn *m   = s->conn ? conn_state(s->conn) : NULL;
-    uint64_t                lsn = s->lsn;
     if (s->resumes_by_vector)
         return 0;
-    if (m && m->resubscribe)
-        lsn = m->resubscribe->lsn;
-    else if (m)
-        lsn = m->sub ? sub_lsn(m->sub) : server_lsn(s->server);
-    if (m && (lsn < m->resend.until || m->resend.rewinds))
-        lsn = m->resend.until;
-    for (uint32_t i = 0; s->flights.count > 0 && i < s->flights.cap; i++) {
-        const struct flight *f = &s->flights.at[i];
+    uint64_t lsn = mqtt_session_unsent_lsn(s);
+    FLIGHTS_EACH (f, &s->flights)
         if (is_unacknowledged(f) && !f->is_history)
             lsn = min_u64(lsn, f->lsn);
-    }
     return lsn;
 }
 
@@ -112,8 +101,7 @@ leave_out_flights(const struct mqtt_session *s, struct vector *seen, bool is_his
 {
     struct vector before;
     uint64_t      first = UINT64_MAX, stamp;
-    for (uint32_t i = 0; s->flights.count > 0 && i < s->flights.cap; i++) {
-        const struct flight *f = &s->flights.at[i];
+    FLIGHTS_EACH (f, &s->flights) {
         if (!is_unacknowledged(f) || f->is_retained || (is_history ? f->has_pubrec : f->is_history))
             continue;
         if (f->mark.stream != 0)
@@ -160,7 +148,7 @@ mqtt_position_history_cursor(const struct mqtt_session *s, struct vector *seen, 
 static const struct mqtt_conn *
 conn_with_cursor(const struct mqtt_session *s)
 {
-    const struct mqtt_conn *m = s->conn ? conn_state(s->conn) : NULL;
+    const struct mqtt_conn *m = mqtt_conn_of(s);
     return m && m->sub && !m->resend.at && !m->resubscribe ? m : NULL;
 }
 
@@ -215,12 +203,10 @@ find_sent_by_cursor(const struct mqtt_session *s, struct vector *seen, uint64_t 
     if (!s->position.cursor ||
         cursor_decode(str_of(s->position.cursor), tag, seen, stamp, &why) != ERR_OK)
         return false;
-    for (uint32_t i = 0; s->flights.count > 0 && i < s->flights.cap; i++) {
-        const struct flight *f = &s->flights.at[i];
+    FLIGHTS_EACH (f, &s->flights)
         if (is_unacknowledged(f) && !f->is_retained && f->mark.stream != 0 &&
             vector_raise(seen, f->mark) != ERR_OK)
             return false;
-    }
     *stamp = s->seen_stamp > *stamp ? s->seen_stamp : *stamp;
     return vector_merge(seen, &s->seen) == ERR_OK;
 }
@@ -228,7 +214,7 @@ find_sent_by_cursor(const struct mqtt_session *s, struct vector *seen, uint64_t 
 bool
 mqtt_position_sent(struct mqtt_session *s, struct vector *seen, uint64_t *stamp)
 {
-    const struct mqtt_conn *m = s->conn ? conn_state(s->conn) : NULL;
+    const struct mqtt_conn *m = mqtt_conn_of(s);
     mqtt_session_update_seen(s);
     *stamp = s->seen_stamp;
     if (s->resumes_by_vector)
@@ -482,13 +468,12 @@ mqtt_checkpoint_begin(struct mqtt_server *mqtt)
 {
     struct mqtt_checkpoint *p     = mqtt->checkpoint;
     uint64_t                limit = server_lsn(mqtt->server);
-    size_t                  at    = 0;
     if (p->has_begun || p->announced > 0 || !list_is_empty(&p->due) ||
         !server_has_others(mqtt->server))
         return;
     p->has_begun = true;
     /* Clients that connected while the broker was alone may lag. */
-    for (struct mqtt_session *s; (s = map_next(&mqtt->sessions, &at));)
+    SESSIONS_EACH (s, mqtt)
         if (s->conn && has_record(s) && s->position.state == POSITION_FOLLOWS)
             limit = min_u64(limit, resume_lsn(s));
     announce_checkpoint(mqtt, limit);

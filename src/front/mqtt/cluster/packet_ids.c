@@ -124,7 +124,7 @@ mqtt_server_on_batch_stored(struct mqtt_server *mqtt, struct wall published_at)
 bool
 mqtt_packet_ids_must_wait(struct mqtt_session *s)
 {
-    struct id_pause *pause     = &((struct mqtt_conn *)conn_state(s->conn))->pause;
+    struct id_pause *pause     = &mqtt_conn_of(s)->pause;
     struct mono      until     = server_mqtt(s->server)->replicas->awaited_until;
     bool             must_wait = uses_own_range(s) && s->ownership.in_partition &&
                      pause->ticks < PAUSE_TICKS_MAX && !mono_reached(server_now(s->server), until);

@@ -409,7 +409,7 @@ void
 mqtt_dedup_list(const struct mqtt_session *s, struct session_image *image)
 {
     const struct mqtt_server *mqtt = server_mqtt(s->server);
-    const struct mqtt_conn   *m    = s->conn ? conn_state(s->conn) : NULL;
+    const struct mqtt_conn   *m    = mqtt_conn_of(s);
     struct image_receipt      r    = {0};
     for (uint32_t i = 0; i < s->awaiting_pubrel_count; i++) {
         const struct stored_publish *p = find_stored(mqtt, s->hash, r.id = next_awaiting(s, r.id));

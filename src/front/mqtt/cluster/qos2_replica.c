@@ -9,11 +9,10 @@
 
 /* Does each message in flight have its mark?  The row of an older release has only its lsn. */
 static bool
-has_marks(const struct flights *f)
+has_marks(const struct flights *all)
 {
-    for (uint32_t i = 0; i < f->cap; i++)
-        if (f->at[i].id != 0 && f->at[i].lsn != 0 && !f->at[i].has_pubrec &&
-            f->at[i].mark.stream == 0)
+    FLIGHTS_EACH (f, all)
+        if (f->lsn != 0 && !f->has_pubrec && f->mark.stream == 0)
             return false;
     return true;
 }
@@ -133,10 +132,8 @@ void
 mqtt_replica_on_late_takeover(struct mqtt_session *s)
 {
     bool is_needed = false;
-    for (uint32_t i = 0; i < s->flights.cap; i++) {
-        const struct flight *f = &s->flights.at[i];
-        is_needed |= f->id != 0 && f->wants_pubrec && !f->has_pubrec;
-    }
+    FLIGHTS_EACH (f, &s->flights)
+        is_needed |= f->wants_pubrec && !f->has_pubrec;
     if (is_needed)
         send_replica(s);
 }

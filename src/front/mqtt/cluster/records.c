@@ -18,6 +18,9 @@
 #include "front/mqtt/remote/claim.h"
 #include "front/render.h"
 
+#include <inttypes.h>
+#include <stdio.h>
+
 enum {
     PUBLISHED_TICKS = 10, /* seconds after which a published record is taken to be on disk */
     /* Most records in MQTT_PACE_MS: the publishes of clients wait for their commit. */
@@ -32,29 +35,16 @@ enum {
 static size_t
 write_key(char key[KEY_BYTES], const struct mqtt_session *s, struct str filter)
 {
-    const struct str begin = STR(MQTT_RECORDS);
-    size_t           n     = begin.n;
-    memcpy(key, begin.p, begin.n);
-    digits_hex64(key + n, s->hash);
-    n += DIGITS_HEX64;
-    key[n++] = '/';
-    digits_hex64(key + n, s->id);
-    n += DIGITS_HEX64;
-    if (filter.n == 0)
-        return n;
-    key[n++] = '/';
-    digits_hex64(key + n, hash64(filter));
-    return n + DIGITS_HEX64;
+    snprintf(key, KEY_BYTES, MQTT_RECORDS "%016" PRIx64 "/%016" PRIx64 "/%016" PRIx64, s->hash,
+             s->id, hash64(filter));
+    return filter.n == 0 ? MQTT_SESSION_KEY_BYTES : KEY_BYTES - 1;
 }
 
 static void
 write_line(struct buf *out, struct str name, const struct mqtt_session *s, struct str filter)
 {
-    char   key[KEY_BYTES];
-    size_t n = write_key(key, s, filter);
-    render(out, name);
-    render(out, (struct str){(const uint8_t *)key, n});
-    render(out, STR("\n"));
+    char key[KEY_BYTES];
+    buf_sayf(out, "%.*s%.*s\n", STR_ARG(name), (int)write_key(key, s, filter), key);
 }
 
 /* Returns the local session of the client whose hash is in the key, or NULL. */
@@ -80,14 +70,6 @@ mqtt_records_find_session(const struct mqtt_server *mqtt, struct str key)
 
 /* ---- writing ---- */
 
-static void
-set_timer(struct mqtt_server *mqtt, uint64_t ms)
-{
-    struct mono at = mono_after(server_now(mqtt->server), ms);
-    if (mqtt->records->timer.slot == 0 || at.ms < mqtt->records->timer.at.ms)
-        server_timer(mqtt->server, &mqtt->records->timer, at);
-}
-
 bool
 mqtt_records_publish(struct mqtt_server *mqtt, struct str headers, struct str body)
 {
@@ -106,14 +88,13 @@ save_deletion(struct mqtt_server *mqtt, size_t from)
 {
     const struct buf *deletions = &mqtt->records->deletions;
     mqtt_save_deletion(mqtt, str_cut(buf_str(deletions), from, deletions->n - 1), false);
-    set_timer(mqtt, 0);
+    mqtt_records_schedule(mqtt);
 }
 
 void
 mqtt_records_restore_deletion(struct mqtt_server *mqtt, struct str line)
 {
-    render(&mqtt->records->deletions, line);
-    render(&mqtt->records->deletions, STR("\n"));
+    buf_sayf(&mqtt->records->deletions, "%.*s\n", STR_ARG(line));
 }
 
 static void
@@ -273,7 +254,8 @@ mqtt_records_end_slice(struct mqtt_server *mqtt, bool may_go_on)
 {
     uint32_t *budget = &mqtt->records->budget;
     if (!may_go_on || !publish_due(mqtt, budget))
-        set_timer(mqtt, *budget == 0 ? MQTT_PACE_MS : MQTT_DISK_RETRY_MS);
+        mqtt_timer_within(mqtt->server, &mqtt->records->timer,
+                          *budget == 0 ? MQTT_PACE_MS : MQTT_DISK_RETRY_MS);
 }
 
 /* ---- changes ---- */
@@ -286,7 +268,7 @@ mqtt_records_update(struct mqtt_session *s)
         return;
     if (list_is_empty(&s->record_link))
         list_push_back(&mqtt->records->due, &s->record_link);
-    set_timer(mqtt, 0);
+    mqtt_records_schedule(mqtt);
     mqtt_checkpoint_begin(mqtt);
 }
 
@@ -426,32 +408,26 @@ mqtt_records_expedite(struct mqtt_session *s)
 void
 mqtt_records_schedule(struct mqtt_server *mqtt)
 {
-    set_timer(mqtt, 0);
+    mqtt_timer_within(mqtt->server, &mqtt->records->timer, 0);
 }
 
 void
 mqtt_records_delete(struct mqtt_server *mqtt, struct str key)
 {
-    render(&mqtt->records->deletions, STR(RECORD_LINE));
-    render(&mqtt->records->deletions, key);
-    render(&mqtt->records->deletions, STR("\n"));
-    set_timer(mqtt, 0);
+    buf_sayf(&mqtt->records->deletions, RECORD_LINE "%.*s\n", STR_ARG(key));
+    mqtt_records_schedule(mqtt);
 }
 
 void
 mqtt_records_delete_session(struct mqtt_server *mqtt, struct str key)
 {
     size_t from = mqtt->records->deletions.n;
-    render(&mqtt->records->deletions, STR(RECORD_ENDS_LINE));
-    render(&mqtt->records->deletions, key);
-    render(&mqtt->records->deletions, STR("\n"));
+    buf_sayf(&mqtt->records->deletions, RECORD_ENDS_LINE "%.*s\n", STR_ARG(key));
     mqtt_records_remember_deletion(mqtt, mqtt_key_client(key), mqtt_key_id(key));
     save_deletion(mqtt, from);
 }
 
 /* ---- the start, and repairs after a full disk ---- */
-
-enum { SESSION_BYTES = KEY_BYTES - DIGITS_HEX64 - 2 }; /* length of "mqtt/CLIENT/ID" */
 
 static bool
 is_key(const void *value, const void *key)
@@ -469,7 +445,7 @@ mqtt_records_restore(struct mqtt_server *mqtt, const struct record *r, struct st
 {
     struct str  key         = r->key;
     struct buf *foreign_key = &mqtt->records->foreign_key;
-    struct str  session     = str_cut(key, 0, SESSION_BYTES);
+    struct str  session     = str_cut(key, 0, MQTT_SESSION_KEY_BYTES);
     if (r->ended)
         return;
     if (key.n == session.n) {
@@ -552,14 +528,13 @@ cancel_stale_deletions(struct mqtt_server *mqtt)
 static void
 republish_lost(struct mqtt_server *mqtt)
 {
-    struct mqtt_records *p  = mqtt->records;
-    size_t               at = 0;
+    struct mqtt_records *p = mqtt->records;
     render(&p->deletions, buf_str(&p->published));
     buf_reset(&p->published);
     p->published_old_bytes = 0;
     cancel_stale_deletions(mqtt);
-    set_timer(mqtt, 0);
-    for (struct mqtt_session *s; (s = map_next(&mqtt->sessions, &at));) {
+    mqtt_records_schedule(mqtt);
+    SESSIONS_EACH (s, mqtt) {
         if (mqtt_is_lent(s) || s->record_publish_count <= p->answered_at_tick)
             continue;
         forget_subscription_records(s);
@@ -614,7 +589,7 @@ void
 mqtt_records_on_caught_up(struct mqtt_server *mqtt)
 {
     cancel_stale_deletions(mqtt);
-    set_timer(mqtt, 0);
+    mqtt_records_schedule(mqtt);
 }
 
 /* ---- setup ---- */

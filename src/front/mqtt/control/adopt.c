@@ -157,12 +157,10 @@ advance_copy(struct mqtt_session *s, const struct found_record *record)
     struct vector done;
     uint64_t      stamp;
     if (find_position(s->server, record, &done, &stamp)) {
-        for (uint32_t i = 0; i < s->flights.cap; i++) {
-            struct flight *f = &s->flights.at[i];
-            if (f->id != 0 && !f->has_pubrec && f->share == 0 && f->mark.stream != 0 &&
+        FLIGHTS_EACH (f, &s->flights)
+            if (!f->has_pubrec && f->share == 0 && f->mark.stream != 0 &&
                 vector_has(&done, f->mark))
                 flight_end(&s->flights, f);
-        }
         s->seen_stamp = stamp > s->seen_stamp ? stamp : s->seen_stamp;
         if (vector_merge(&s->seen, &done) != ERR_OK)
             tracef(TRACE_DEBUG, "mqtt: client '%.*s' may get messages again", STR_ARG(s->client));
@@ -189,8 +187,8 @@ static void
 settle_in(struct mqtt_session *s, const struct taken *taken)
 {
     bool has_shared = false;
-    for (uint32_t i = 0; i < s->flights.cap; i++)
-        has_shared |= s->flights.at[i].id != 0 && s->flights.at[i].share != 0;
+    FLIGHTS_EACH (f, &s->flights)
+        has_shared |= f->share != 0;
     for (uint32_t i = 0; has_shared && i < s->shared.count; i++) {
         struct str name, filter;
         if (mqtt_share_split(s->shared.at[i]->filter, &name, &filter))

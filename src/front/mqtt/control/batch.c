@@ -5,7 +5,7 @@
 #include "front/mqtt/cluster/snapshot.h"
 #include "front/mqtt/persist/save.h"
 #include "front/mqtt/share/share.h"
-#include "front/mqtt/wills/last_state.h"
+#include "front/mqtt/wills/states.h"
 
 enum {
     /* Most sessions in a batch, because all clients' publishes wait for its commit. */
@@ -15,18 +15,11 @@ enum {
 
 /* ---- the main row of a session ---- */
 
-/* Returns the lsn at which the client resumes.  For a session that resumes by its vector, the lsn
- * is only an upper bound. */
+/* For a session that resumes by its vector, the lsn is only an upper bound. */
 static uint64_t
 resume_lsn(const struct mqtt_session *s)
 {
-    const struct mqtt_conn *m   = s->conn ? conn_state(s->conn) : NULL;
-    uint64_t                lsn = s->lsn;
-    if (s->resumes_by_vector)
-        return server_lsn(s->server);
-    if (m)
-        lsn = m->sub ? sub_lsn(m->sub) : server_lsn(s->server);
-    return m && (lsn < m->resend.until || m->resend.rewinds) ? m->resend.until : lsn;
+    return s->resumes_by_vector ? server_lsn(s->server) : mqtt_session_unsent_lsn(s);
 }
 
 static uint32_t
@@ -157,7 +150,7 @@ mqtt_server_save_all(struct mqtt_server *mqtt)
     mqtt->saver->is_stopping = true;
     if (mqtt->saver->has_failed) /* the timer that would repeat this batch no longer runs */
         mqtt_save_write_batch(mqtt);
-    mqtt_last_states_save_stored(mqtt);
+    mqtt_states_turn(mqtt);
     gather_batch(mqtt);
     mqtt_save_write_last_batch(mqtt);
 }

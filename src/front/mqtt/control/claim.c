@@ -25,7 +25,6 @@
 #include "front/mqtt/control/lifecycle.h"
 #include "front/mqtt/deliver/history.h"
 #include "front/mqtt/deliver/retained.h"
-#include "front/mqtt/entry/packets.h"
 #include "front/mqtt/persist/save.h"
 #include "front/mqtt/remote/value.h"
 #include "front/mqtt/share/share.h"
@@ -55,16 +54,10 @@ static void step(void *ctx);
 
 /* ---- the table of claims ---- */
 
-static bool
-has_key(const void *claim, const void *key)
-{
-    return ((const struct client_claim *)claim)->key == *(const uint64_t *)key;
-}
-
 static struct client_claim *
 find_claim(const struct mqtt_server *mqtt, uint64_t key)
 {
-    return map_find(&mqtt->claims->by_key, key, has_key, &key);
+    return map_find_u64(&mqtt->claims->by_key, key, offsetof(struct client_claim, key));
 }
 
 static struct mqtt_session *
@@ -150,17 +143,10 @@ enter(struct client_claim *claim, enum claim_state next)
 /* ---- losing a client ---- */
 
 static void
-close_connection(struct mqtt_session *s, uint8_t reason, bool keeps_will)
+yield_connection(struct mqtt_session *s, bool keeps_will)
 {
-    struct conn      *c = s->conn;
-    struct mqtt_conn *m = conn_state(c);
-    if (reason == MQTT_SESSION_TAKEN_OVER)
-        mqtt_visit_report_takeover(s, NULL);
-    mqtt_session_detach(c, m, keeps_will);
-    if (conn_is_closing(c))
-        return;
-    mqtt_put_disconnect(conn_out(c), m->version, reason);
-    conn_finish(c);
+    mqtt_visit_report_takeover(s, NULL);
+    mqtt_session_close(s, MQTT_SESSION_TAKEN_OVER, keeps_will);
 }
 
 /* Removes the client's session from the memory, without ending it or publishing its will. */
@@ -169,7 +155,7 @@ unload_session(struct client_claim *claim)
 {
     struct mqtt_session *s = mqtt_session_find_by_hash(claim->mqtt, claim->key);
     if (s && s->conn)
-        close_connection(s, MQTT_SESSION_TAKEN_OVER, false);
+        yield_connection(s, false);
     if (!(s = mqtt_session_find_by_hash(claim->mqtt, claim->key)))
         return;
     s->visit.version = 0; /* operators must not see the session as ended */
@@ -488,11 +474,9 @@ needs_value(const struct mqtt_session *s)
 static bool
 has_bound_message(const struct mqtt_session *s)
 {
-    for (uint32_t i = 0; i < s->flights.cap; i++) {
-        const struct flight *f = &s->flights.at[i];
-        if (f->id != 0 && f->share != 0 && f->wants_pubrec && !f->has_pubrec)
+    FLIGHTS_EACH (f, &s->flights)
+        if (f->share != 0 && f->wants_pubrec && !f->has_pubrec)
             return true;
-    }
     return false;
 }
 
@@ -503,7 +487,7 @@ may_release(const struct client_claim *claim, const struct mqtt_session *s)
         return false;
     if (!s)
         return true;
-    const struct mqtt_conn *m = s->conn ? conn_state(s->conn) : NULL;
+    const struct mqtt_conn *m = mqtt_conn_of(s);
     if (m)
         return !needs_value(s) && !mqtt_is_holding(m) && !m->resend.at;
     bool is_stopping = server_stop_phase(s->server) != STOP_NONE;
@@ -534,12 +518,11 @@ step_held(struct client_claim *claim)
     struct mqtt_session *s      = session_of(claim);
     /* The will travels in the value, and the next broker publishes it if it is due. */
     if (s && s->conn && claim->asker_count > 0)
-        close_connection(s, MQTT_SESSION_TAKEN_OVER, true);
+        yield_connection(s, true);
     else if (s && !s->conn)
         mqtt_session_run_timers(s);
     s = session_of(claim);
-    if (s && s->conn && claim->fetch != FETCH_RUNNING &&
-        ((struct mqtt_conn *)conn_state(s->conn))->resend.at)
+    if (s && s->conn && claim->fetch != FETCH_RUNNING && mqtt_conn_of(s)->resend.at)
         conn_again(s->conn);
 
     if (!mqtt_held_settle_will(claim))
@@ -681,7 +664,7 @@ mqtt_claim_on_connect(struct mqtt_session *s, bool is_present)
     struct mqtt_server  *mqtt      = server_mqtt(s->server);
     struct client_claim *claim     = find_claim(mqtt, s->hash);
     bool                 is_broken = mqtt->claims->store->problem(s->server);
-    list_remove(&((struct mqtt_conn *)conn_state(s->conn))->claim_link);
+    list_remove(&mqtt_conn_of(s)->claim_link);
     if (claim)
         mqtt_claim_schedule(claim, 0);
     if (!s->claim && (is_broken || (!needs_value(s) && (!claim || claim->slot == 0))))
@@ -794,7 +777,7 @@ release_all(void *ctx)
     for (struct client_claim *claim; (claim = pool_next(&mqtt->claims->pool, &at));) {
         struct mqtt_session *s = session_of(claim);
         if (s && s->conn && s->expiry_s > 0)
-            close_connection(s, MQTT_SERVER_SHUTTING_DOWN, true);
+            mqtt_session_close(s, MQTT_SERVER_SHUTTING_DOWN, true);
         mqtt_claim_schedule(claim, MQTT_PACE_MS);
     }
     return mqtt->claims->pool.used == 0 || mqtt->claims->store->problem(mqtt->server);

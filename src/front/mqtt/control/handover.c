@@ -9,11 +9,13 @@
  * The session then stays here as a "lent" copy for a minute.  The copy is used if the
  * other broker dies and the client connects again within that time. */
 #include "front/mqtt/cluster/qos2_dedup.h"
+
 #include "front/mqtt/cluster/qos2_replica.h"
 #include "front/mqtt/cluster/records.h"
 #include "front/mqtt/cluster/snapshot.h"
 #include "front/mqtt/control/lifecycle.h"
 #include "front/mqtt/control/takeover.h"
+#include "front/mqtt/wills/births.h"
 #include "front/mqtt/wills/will.h"
 #include "front/mqtt/wills/wills.h"
 
@@ -39,7 +41,7 @@ send_or_drop_will(struct mqtt_session *s, const struct handover_request *d, bool
     if (!s->will)
         return ERR_OK;
     if (!d->is_late && !is_due)
-        mqtt_last_state_keep_birth(s);
+        mqtt_birth_keep(s);
     /* The client is connected, or is back within the delay (MQTT-3.1.3-9). */
     if (d->is_late || !is_due)
         mqtt_session_drop_will(s);
@@ -51,20 +53,15 @@ send_or_drop_will(struct mqtt_session *s, const struct handover_request *d, bool
 static void
 close_old_conn(struct mqtt_session *s, const struct handover_request *d)
 {
-    struct conn      *old   = s->conn;
-    struct mqtt_conn *m     = conn_state(old);
-    bool              sends = s->will && !d->is_late && (d->is_clean || s->will->delay_s == 0);
+    bool sends = s->will && !d->is_late && (d->is_clean || s->will->delay_s == 0);
     mqtt_visit_report_takeover(s, NULL);
     if (!sends && !d->is_late)
-        mqtt_last_state_keep_birth(s);
-    mqtt_session_detach(old, m, sends);
-    /* After a partition, two live clients may share the id; this reason invites ours to
-     * reconnect. */
-    mqtt_put_disconnect(conn_out(old), m->version,
-                        d->is_late ? MQTT_ADMINISTRATIVE_ACTION : MQTT_SESSION_TAKEN_OVER);
+        mqtt_birth_keep(s);
     /* The connection may linger, and a link that opens meanwhile must not hear of the client. */
-    server_take_drop(old);
-    conn_finish(old);
+    server_take_drop(s->conn);
+    /* After a partition, two live clients may share the id; this reason invites ours to reconnect.
+     */
+    mqtt_session_close(s, d->is_late ? MQTT_ADMINISTRATIVE_ACTION : MQTT_SESSION_TAKEN_OVER, sends);
 }
 
 /* Answers for a client that has no session here.  If the session has just ended, the other broker
@@ -98,7 +95,7 @@ static enum err
 hand_over_session(struct mqtt_server *mqtt, struct mqtt_session *s,
                   const struct handover_request *d, struct handover_reply *reply)
 {
-    const struct mqtt_conn     *m        = s->conn ? conn_state(s->conn) : NULL;
+    const struct mqtt_conn     *m        = mqtt_conn_of(s);
     const struct ownership_fact take     = {.kind  = ON_TAKE,
                                             .stamp = d->stamp,
                                             .take  = {.confirmed_against = d->confirmed_against,

@@ -103,7 +103,7 @@ mqtt_session_run_timers(struct mqtt_session *s)
         /* No other broker has resolved the will of a client that connected after the start. */
         bool is_current = mqtt_wills_are_current(mqtt) ||
                           (!s->will->is_restored && mqtt_session_may_send_will(s));
-        is_current &= mono_reached(now, mqtt_wills_earliest_send(mqtt));
+        is_current &= !mqtt_has_stalled(mqtt);
         is_current &= !s->claim || s->claim->is_confirmed;
         if (!is_current || !mqtt_session_send_will(s)) {
             bool     is_full = s->claim && mqtt->claims->store->is_full(s->server);
@@ -182,7 +182,7 @@ take_higher_stamp(struct mqtt_session *s)
 enum ownership_decision
 mqtt_session_report(struct mqtt_session *s, struct ownership_fact fact)
 {
-    struct mqtt_conn *m = s->conn ? conn_state(s->conn) : NULL;
+    struct mqtt_conn *m = mqtt_conn_of(s);
     /* A connection that is closing cannot be announced, so ON_DISCONNECT reclaims its session. */
     fact.has_spoken = m && m->last_input_at.ms > m->rival_at.ms &&
                       (fact.kind == ON_DISCONNECT || !conn_is_closing(s->conn));
@@ -235,14 +235,13 @@ mqtt_session_review(struct mqtt_session *s)
 
 /* Gives up the flights that will never have a position in the log, and so cannot be resent. */
 static void
-drop_live_flights(struct flights *f)
+drop_live_flights(struct flights *all)
 {
-    for (uint32_t i = 0; i < f->cap; i++)
-        if (f->at[i].id != 0 && f->at[i].lsn == 0 && !f->at[i].has_pubrec &&
-            !f->at[i].is_retained && !flight_is_awaited(&f->at[i]))
-            flight_give_up(f, &f->at[i]);
-    if (f->count == 0)
-        flights_free(f);
+    FLIGHTS_EACH (f, all)
+        if (f->lsn == 0 && !f->has_pubrec && !f->is_retained && !flight_is_awaited(f))
+            flight_give_up(all, f);
+    if (all->count == 0)
+        flights_free(all);
 }
 
 void
@@ -256,11 +255,7 @@ mqtt_session_detach(struct conn *c, struct mqtt_conn *m, bool sends_will)
     mqtt_session_update_seen(s);
     mqtt_session_report(s, (struct ownership_fact){.kind = ON_DISCONNECT});
     mqtt_position_pin(s); /* while the subscription can still tell the position */
-    s->lsn = m->resubscribe ? m->resubscribe->lsn
-             : m->sub       ? sub_lsn(m->sub)
-                            : server_lsn(conn_server(c));
-    if (s->lsn < m->resend.until || m->resend.rewinds)
-        s->lsn = m->resend.until;
+    s->lsn     = mqtt_session_unsent_lsn(s);
     s->left_at = server_wall(conn_server(c));
     mqtt_retained_on_disconnect(s->retained);
     mqtt_retained_end_resend(m);
@@ -312,4 +307,16 @@ mqtt_fail_with_text(struct conn *c, struct mqtt_conn *m, uint8_t reason, const c
     mqtt_session_detach(c, m, true);
     mqtt_put_disconnect(conn_out(c), m->version, reason);
     return ERR_PROTO;
+}
+
+void
+mqtt_session_close(struct mqtt_session *s, uint8_t reason, bool sends_will)
+{
+    struct conn      *c = s->conn;
+    struct mqtt_conn *m = conn_state(c);
+    mqtt_session_detach(c, m, sends_will);
+    if (conn_is_closing(c))
+        return;
+    mqtt_put_disconnect(conn_out(c), m->version, reason);
+    conn_finish(c);
 }

@@ -41,6 +41,10 @@ struct mono mqtt_session_after_disconnect(const struct mqtt_session *s, uint32_t
  * without a delay may be published, and a session with an expiry of 0 may be freed. */
 void mqtt_session_detach(struct conn *c, struct mqtt_conn *m, bool sends_will);
 
+/* Calls mqtt_session_detach() for a connected session, which may free it, and closes the connection
+ * with this reason. */
+void mqtt_session_close(struct mqtt_session *s, uint8_t reason, bool sends_will);
+
 /* For the session of an offline client: publishes the will and ends the session if they are due,
  * and otherwise sets the timer that calls this function again.  A session that ends publishes its
  * will first, even if the will's delay is not over.  If the log is too busy for the will, the timer

@@ -25,9 +25,8 @@ static void
 on_caught_up(void *ctx)
 {
     struct mqtt_server *mqtt = ctx;
-    size_t              at   = 0;
     mqtt_rival_on_caught_up(mqtt);
-    for (struct mqtt_session *s; (s = map_next(&mqtt->sessions, &at));) {
+    SESSIONS_EACH (s, mqtt) {
         mqtt_session_review(s);
         if (!mqtt_is_restored(s) || s->ends_at.ms != MONO_NEVER.ms ||
             s->expiry_s == MQTT_NEVER_ENDS)
@@ -46,8 +45,7 @@ on_caught_up(void *ctx)
 static void
 pause_delivery(struct mqtt_server *mqtt)
 {
-    size_t at = 0;
-    for (struct mqtt_session *s; (s = map_next(&mqtt->sessions, &at));) {
+    SESSIONS_EACH (s, mqtt) {
         struct mqtt_conn *m = s->conn && s->expiry_s > 0 ? conn_state(s->conn) : NULL;
         if (m)
             m->quota = m->quota_max = 0;
@@ -59,12 +57,11 @@ static bool
 is_idle(void *ctx)
 {
     struct mqtt_server *mqtt = ctx;
-    size_t              at   = 0;
     if (!server_has_others(mqtt->server) && !mqtt->claims)
         return true;
     if (!mqtt->restart->has_paused_delivery)
         pause_delivery(mqtt);
-    for (struct mqtt_session *s; (s = map_next(&mqtt->sessions, &at));)
+    SESSIONS_EACH (s, mqtt)
         if (s->conn && s->expiry_s > 0 && s->flights.count > 0)
             return false;
     return true;
@@ -75,9 +72,9 @@ is_idle(void *ctx)
 static bool
 hand_over_round(struct mqtt_server *mqtt)
 {
-    struct mqtt_restart *r  = mqtt->restart;
-    size_t               at = 0, bytes = 0;
-    for (struct mqtt_session *s; (s = map_next(&mqtt->sessions, &at));) {
+    struct mqtt_restart *r     = mqtt->restart;
+    size_t               bytes = 0;
+    SESSIONS_EACH (s, mqtt) {
         if (s->is_handed_over || mqtt_is_lent(s) || s->expiry_s == 0)
             continue;
         if (bytes >= ROUND_BYTES)

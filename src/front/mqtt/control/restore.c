@@ -7,6 +7,7 @@
  * All clients are disconnected at that point.  A client that was connected when the last process
  * ended gets MQTT_RETURN_MS to come back before its will is sent or its session expires. */
 #include "front/mqtt/cluster/checkpoint.h"
+
 #include "front/mqtt/cluster/qos2_dedup.h"
 #include "front/mqtt/cluster/qos2_replica.h"
 #include "front/mqtt/cluster/records.h"
@@ -17,8 +18,8 @@
 #include "front/mqtt/deliver/retained.h"
 #include "front/mqtt/persist/save.h"
 #include "front/mqtt/share/share.h"
-#include "front/mqtt/wills/last_state.h"
-#include "front/mqtt/wills/sightings.h"
+#include "front/mqtt/wills/rank.h"
+#include "front/mqtt/wills/states.h"
 
 enum {
     /* The wall clock may be wrong after a start.  So if a session with a longer expiry interval
@@ -90,7 +91,7 @@ restore_will(struct mqtt_session *s, struct str row)
     s->has_saved_will = true;
     if (!image_get_will_row(row, &will, &record_id) &&
         server_mqtt(s->server)->saver->follows_orderly_stop) {
-        mqtt_save_drop_will(s, true);
+        mqtt_save_drop_will(s);
         if (!s->is_saved)
             mqtt_session_forget(s);
         return;
@@ -121,16 +122,16 @@ mqtt_server_restore_state(void *home, struct str key, struct str body)
     struct str          rest = str_cut(key, 1, key.n);
     size_t              end  = str_index(rest, '\0');
     struct str          name = str_cut(rest, 0, end), filter = str_cut(rest, end + 1, rest.n);
-    if (kind == SAVED_LAST_STATE)
-        mqtt_last_state_restore(mqtt, name, body);
+    if (kind == SAVED_LAST_WORD)
+        mqtt_state_restore_word(mqtt, name, body);
+    if (kind == SAVED_BEST_STATE)
+        mqtt_state_restore_best(mqtt, name, body);
     if (kind == SAVED_SHARE)
         mqtt_share_restore(mqtt, name, body);
-    if (kind == SAVED_MEMBERSHIP)
-        mqtt_save_drop_membership(mqtt, name);
+    if (kind == SAVED_MEMBERSHIP || kind == SAVED_SIGHTING_LSN)
+        mqtt_save_row(mqtt, (char)kind, name, STR(""));
     if (kind == SAVED_SEARCH_LSN)
         mqtt->saver->received_lsn = mqtt_field_get(&body);
-    if (kind == SAVED_SIGHTING_LSN)
-        mqtt->sightings->saved_lsn = mqtt_field_get(&body);
     if (kind == SAVED_CHECKPOINT)
         mqtt_checkpoints_restore(mqtt, name, body);
     if (kind == SAVED_DELETION)
@@ -182,10 +183,9 @@ mqtt_server_restore_publish(void *home, uint64_t lsn, const struct msg *m, uint6
 static void
 resolve_flight_shares(struct mqtt_session *s)
 {
-    for (uint32_t i = 0; i < s->flights.cap; i++) {
-        struct flight *f      = &s->flights.at[i];
-        struct str     filter = STR("");
-        if (f->id == 0 || f->share == 0)
+    FLIGHTS_EACH (f, &s->flights) {
+        struct str filter = STR("");
+        if (f->share == 0)
             continue;
         f->share = mqtt_share_at_index(s, f->share, &filter);
         if (filter.n > 0)
@@ -224,8 +224,7 @@ start_session_timers(struct mqtt_session *s)
 void
 mqtt_server_finish_restore(struct mqtt_server *mqtt)
 {
-    size_t at = 0;
-    for (struct mqtt_session *s; (s = map_next(&mqtt->sessions, &at));)
+    SESSIONS_EACH (s, mqtt)
         start_session_timers(s);
     mqtt_claims_init(mqtt);
     mqtt_shares_finish_restore(mqtt);

@@ -12,7 +12,6 @@
 #include "front/mqtt/control/lifecycle.h"
 #include "front/mqtt/control/other_owners.h"
 #include "front/mqtt/control/restart.h"
-#include "front/mqtt/entry/packets.h"
 #include "front/mqtt/wills/wills.h"
 #include "front/render.h"
 
@@ -183,21 +182,13 @@ is_traceless(const struct mqtt_server *mqtt, const struct mqtt_connect *k)
            !mqtt_property_find(k->properties, MQTT_SESSION_EXPIRY, &expiry);
 }
 
-static void
-set_retry_timer(struct mqtt_server *mqtt)
-{
-    struct loop_timer *retry = &mqtt->restart->retry;
-    if (retry->slot == 0)
-        server_timer(mqtt->server, retry, mono_after(server_now(mqtt->server), MQTT_RETRY_MS));
-}
-
 /* Resumes the connection after MQTT_RETRY_MS. */
 static void
 retry_soon(struct mqtt_server *mqtt, struct mqtt_takeover *a)
 {
     list_remove(&a->in);
     list_push_back(&mqtt->restart->waiting, &a->in);
-    set_retry_timer(mqtt);
+    mqtt_timer_within(mqtt->server, &mqtt->restart->retry, MQTT_RETRY_MS);
 }
 
 /* A broker has the records as soon as it has met one peer.  The client's session and will may be at
@@ -239,7 +230,7 @@ begin_takeover(struct conn *c, struct mqtt_conn *m, const struct mqtt_connect *k
     /* The disk has one row for a client's will, which this connection would replace or delete.  The
      * previous will needs that row until the log takes its message. */
     if (server_readiness(mqtt->server).holds_publishes &&
-        mqtt_last_state_is_known(mqtt, hash64(k->client))) {
+        mqtt_will_is_known(mqtt, hash64(k->client))) {
         retry_soon(mqtt, a);
         return ERR_BUSY;
     }
@@ -300,7 +291,9 @@ mqtt_takeover_delays_handover(struct mqtt_server *mqtt, uint64_t key)
         const struct mqtt_takeover *a = LIST_OF(at, struct mqtt_takeover, run_link);
         if (a->key != key || conn_is_closing(a->conn))
             continue;
-        set_retry_timer(mqtt); /* the server repeats the request in each turn of the loop */
+        mqtt_timer_within(
+            mqtt->server, &mqtt->restart->retry,
+            MQTT_RETRY_MS); /* the server repeats the request in each turn of the loop */
         return true;
     }
     return false;

@@ -31,11 +31,9 @@ void
 mqtt_awaited_rewind(struct mqtt_session *s, const struct handover *handover)
 {
     CHECK(vector_copy(&s->finished, &s->seen) == ERR_OK);
-    for (uint32_t i = 0; i < s->flights.cap; i++) {
-        const struct flight *f = &s->flights.at[i];
-        if (f->id != 0 && f->share == 0)
+    FLIGHTS_EACH (f, &s->flights)
+        if (f->share == 0)
             lower_before(&s->finished, f->mark);
-    }
     for (uint32_t i = 0; i < handover->sent_count; i++) {
         const struct located *sent = &handover->sent[i];
         /* A message that retention has removed here will never arrive. */
@@ -50,10 +48,9 @@ void
 mqtt_awaited_on_arrival(struct mqtt_session *s)
 {
     mqtt_retained_mark_sought(s);
-    for (uint32_t i = 0; i < s->flights.cap; i++) {
-        struct flight *f         = &s->flights.at[i];
-        bool           is_coming = flight_is_awaited(f) && !vector_has(&s->seen, f->mark);
-        if (f->id != 0 && f->lsn == 0 && !is_coming && !f->is_sought)
+    FLIGHTS_EACH (f, &s->flights) {
+        bool is_coming = flight_is_awaited(f) && !vector_has(&s->seen, f->mark);
+        if (f->lsn == 0 && !is_coming && !f->is_sought)
             flight_give_up(&s->flights, f);
     }
 }
@@ -88,8 +85,7 @@ static void
 review_flights(struct mqtt_session *s, const struct vector *passed)
 {
     s->flights.awaited_count = 0;
-    for (uint32_t i = 0; i < s->flights.cap; i++) {
-        struct flight *f = &s->flights.at[i];
+    FLIGHTS_EACH (f, &s->flights) {
         if (!flight_is_awaited(f))
             continue;
         if (has_room_for(s, f) && server_can_get(s->server, f->mark) &&

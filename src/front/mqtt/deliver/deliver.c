@@ -18,7 +18,6 @@
  * A session from a session store has no lsns, so its resend fetches each message by its mark. */
 #include "front/mqtt/deliver/deliver.h"
 
-#include "base/check.h"
 #include "base/mem.h"
 #include "core/types/vector.h"
 #include "front/mqtt/cluster/checkpoint.h"
@@ -162,16 +161,15 @@ void
 mqtt_resend(struct conn *c, struct mqtt_conn *m, struct flight *flight, const struct entry *e)
 {
     struct mqtt_server *mqtt = mqtt_server_of(c);
-    struct mqtt_meta    meta;
-    struct sending      s = {.entry = e, .meta = &meta, .match = &mqtt->match};
+    struct sending      s    = {.entry = e, .match = &mqtt->match};
     if (!e) {
         if (flight_give_up(&m->session->flights, flight))
             resend_pubrel(c, m, flight->id);
         return;
     }
-    headers_read(e->headers, &mqtt->text, &meta);
+    headers_read(e->headers, &mqtt->text, &s.meta);
     subscriptions_match(&m->session->subscriptions, e->topic, 0, false, &mqtt->match);
-    mqtt_is_unexpired(mqtt->server, e, &meta, &s.expiry_s);
+    mqtt_is_unexpired(mqtt->server, e, &s.meta, &s.expiry_s);
     resend_flight(c, m, s, flight);
 }
 
@@ -232,16 +230,15 @@ is_finished(const struct mqtt_session *s, const struct entry *e)
 static bool
 send_entry(struct conn *c, struct mqtt_conn *m, const struct entry *e)
 {
-    struct mqtt_server *mqtt = mqtt_server_of(c);
-    struct mqtt_meta    meta;
-    struct sending      s         = {.entry = e, .meta = &meta, .match = &mqtt->match};
+    struct mqtt_server *mqtt      = mqtt_server_of(c);
+    struct sending      s         = {.entry = e, .match = &mqtt->match};
     bool                is_resend = is_in_resend_range(m, e);
     if (e->gap_to != 0)
         return true; /* MQTT cannot report a gap */
-    headers_read(e->headers, &mqtt->text, &meta);
+    headers_read(e->headers, &mqtt->text, &s.meta);
     subscriptions_match(&m->session->subscriptions, e->topic, e->live == 0 ? e->lsn : 0,
-                        meta.publisher == m->session->hash, &mqtt->match);
-    bool is_fresh = mqtt_is_unexpired(mqtt->server, e, &meta, &s.expiry_s);
+                        s.meta.publisher == m->session->hash, &mqtt->match);
+    bool is_fresh = mqtt_is_unexpired(mqtt->server, e, &s.meta, &s.expiry_s);
     if (is_resend) {
         resend_message(c, m, &s);
         return false;
@@ -249,21 +246,21 @@ send_entry(struct conn *c, struct mqtt_conn *m, const struct entry *e)
     if (m->resend.at && !m->resend.rewinds)
         advance_resend(c, m, m->resend.until);
     bool has_awaited = m->session->flights.awaited_count > 0;
-    s.qos            = mqtt_lower_qos(&meta, mqtt->match.qos);
-    bool may_repeat  = meta.qos == 0 && server_may_repeat(mqtt->server, e);
+    s.qos            = mqtt_lower_qos(&s.meta, mqtt->match.qos);
+    bool may_repeat  = s.meta.qos == 0 && server_may_repeat(mqtt->server, e);
     bool is_skipped  = (has_awaited && resend_awaited(c, m, &s, false)) ||
-                      (s.qos == 0 && mqtt_absence_skips(&m->absence, e, meta.retain)) ||
+                      (s.qos == 0 && mqtt_absence_skips(&m->absence, e, s.meta.retain)) ||
                       (s.qos == 0 && e->live == 0 && e->lsn < m->session->qos0_from_lsn) ||
-                      (may_repeat && skips_repeat(m->session, e, &meta)) ||
+                      (may_repeat && skips_repeat(m->session, e, &s.meta)) ||
                       server_was_relayed(mqtt->server, e) || is_finished(m->session, e) ||
-                      mqtt_will_is_false(mqtt, &meta);
+                      mqtt_will_is_false(mqtt, &s.meta);
     bool is_wanted = mqtt->match.is_matched && !is_skipped;
     if (is_wanted && is_fresh)
         mqtt_send_new(c, m, &s);
     mqtt->counts.expired += is_wanted && !is_fresh;
     if (has_awaited)
         resend_awaited(c, m, &s, true);
-    return !is_skipped && !may_repeat && !meta.expires;
+    return !is_skipped && !may_repeat && !s.meta.expires;
 }
 
 /* ---- the cache of encoded output ---- */

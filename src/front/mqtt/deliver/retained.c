@@ -106,7 +106,7 @@ mqtt_retained_request(struct mqtt_session *s, struct subscription *subscription,
 void
 mqtt_retained_repeat(struct mqtt_session *s, const struct vector *settled)
 {
-    const struct mqtt_conn *m        = s->conn ? conn_state(s->conn) : NULL;
+    const struct mqtt_conn *m        = mqtt_conn_of(s);
     uint64_t                position = !m ? s->lsn : m->sub ? sub_lsn(m->sub) : 0;
     if (s->retained) {
         vector_lower(&s->retained->settled, settled);
@@ -293,9 +293,8 @@ uint32_t
 mqtt_retained_mark_sought(struct mqtt_session *s)
 {
     uint32_t count = 0;
-    for (uint32_t i = 0; i < s->flights.cap; i++) {
-        struct flight *f = &s->flights.at[i];
-        f->is_sought     = f->id != 0 && f->is_retained && !f->has_pubrec && f->mark.seq != 0 &&
+    FLIGHTS_EACH (f, &s->flights) {
+        f->is_sought = f->is_retained && !f->has_pubrec && f->mark.seq != 0 &&
                        server_has_removed(s->server, f->mark);
         count += f->is_sought;
     }
@@ -325,9 +324,9 @@ mqtt_retained_begin_resend(struct mqtt_conn *m)
         CHECK(buf_add(&r->filters, STR("\0")) == ERR_OK);
     }
     r->sought = mem_new(count * sizeof *r->sought);
-    for (uint32_t i = 0; i < s->flights.cap; i++)
-        if (s->flights.at[i].is_sought)
-            r->sought[r->sought_count++] = s->flights.at[i];
+    FLIGHTS_EACH (f, &s->flights)
+        if (f->is_sought)
+            r->sought[r->sought_count++] = *f;
     qsort(r->sought, count, sizeof *r->sought, compare_by_mark);
 }
 

@@ -8,7 +8,6 @@
  * and mqtt_connect() later runs again from the top.  So every step before the session is attached
  * must be safe to repeat. */
 #include "base/digits.h"
-#include "base/mem.h"
 #include "core/topics/filter.h"
 #include "front/mqtt/cluster/checkpoint.h"
 #include "front/mqtt/cluster/records.h"
@@ -23,8 +22,8 @@
 #include "front/mqtt/output/sys.h"
 #include "front/mqtt/persist/save.h"
 #include "front/mqtt/share/share.h"
+#include "front/mqtt/wills/births.h"
 #include "front/mqtt/wills/will.h"
-#include "front/mqtt/wills/wills.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -33,9 +32,8 @@ enum { CLIENT_ID_BYTES = 8 + DIGITS_HEX64 };
 
 /* ---- CONNACK ---- */
 
-/* `why` becomes the Reason String, for cases that no reason code explains.  It may be NULL. */
-static void
-refuse_connect(struct conn *c, uint8_t version, uint8_t reason, const char *why)
+void
+mqtt_refuse_connect(struct conn *c, uint8_t version, uint8_t reason, const char *why)
 {
     struct mqtt_writer w;
     mqtt_server_of(c)->counts.refused++;
@@ -49,12 +47,6 @@ refuse_connect(struct conn *c, uint8_t version, uint8_t reason, const char *why)
         mqtt_put_string(&w, MQTT_REASON_STRING, str_of(why));
     mqtt_properties_end(&w);
     mqtt_end(&w);
-}
-
-void
-mqtt_refuse_connect(struct conn *c, uint8_t version, uint8_t reason)
-{
-    refuse_connect(c, version, reason, NULL);
 }
 
 /* Returns the Keep Alive that applies.  Clients before MQTT 5.0 cannot be told of another value
@@ -114,7 +106,7 @@ refuse_with_text(struct conn *c, const struct mqtt_connect *k, uint8_t reason, c
                            property_number(k->properties, MQTT_MAXIMUM_PACKET_SIZE, UINT32_MAX);
     mqtt_explain_connect(c, k, reason, why);
     conn_set_end_code(c, "refused");
-    refuse_connect(c, k->version, reason, fits ? why : NULL);
+    mqtt_refuse_connect(c, k->version, reason, fits ? why : NULL);
 }
 
 /* Section 1.5.4 allows the broker to refuse these.  The decoder has checked that the id is UTF-8.
@@ -286,16 +278,13 @@ copy_will(struct conn *c, const struct mqtt_connect *k)
 /* Closes the client's older connection (MQTT-3.1.4-3).  That connection's will is published, unless
  * the will has a delay and the client resumes the session (MQTT-3.1.3-9). */
 static void
-close_old_connection(struct mqtt_session *s, bool is_clean)
+close_old_connection(struct mqtt_session *s, struct conn *newer, bool is_clean)
 {
-    struct conn      *old   = s->conn;
-    struct mqtt_conn *m     = conn_state(old);
-    bool              sends = s->will && (is_clean || s->will->delay_s == 0);
+    bool sends = s->will && (is_clean || s->will->delay_s == 0);
+    mqtt_visit_report_takeover(s, newer);
     if (!sends)
-        mqtt_last_state_keep_birth(s);
-    mqtt_session_detach(old, m, sends);
-    mqtt_put_disconnect(conn_out(old), m->version, MQTT_SESSION_TAKEN_OVER);
-    conn_finish(old);
+        mqtt_birth_keep(s);
+    mqtt_session_close(s, MQTT_SESSION_TAKEN_OVER, sends);
 }
 
 /* Publishes a will that is due, so that it precedes every publish of the new conn.  The will may
@@ -313,13 +302,11 @@ send_will_first(struct conn *c, struct mqtt_conn *m, struct mqtt_session *s)
             conn_again(c);
         return ERR_BUSY;
     }
-    const struct publish_args args = mqtt_last_state_will_args(mqtt_server_of(c), s->hash, s->will);
-    enum err                  e    = server_publish(c, &args, m->ack_next);
+    enum err e = mqtt_session_publish_will(s, c);
     if (e == ERR_BUSY)
         return e;
     if (e == ERR_OK)
         mqtt_queue_ack(m, (struct queued_ack){.type = MQTT_WILL});
-    mqtt_session_on_will_sent(s, e);
     return ERR_OK;
 }
 
@@ -335,8 +322,7 @@ resume_or_end_session(struct conn *c, struct mqtt_conn *m, struct str client, bo
     *has_ended               = false;
     *s                       = mqtt_session_find(mqtt, client);
     if (*s && (*s)->conn) {
-        mqtt_visit_report_takeover(*s, c);
-        close_old_connection(*s, is_clean);
+        close_old_connection(*s, c, is_clean);
         *s = mqtt_session_find(mqtt, client);
     }
     if (!*s)
@@ -379,7 +365,8 @@ check_owner_here(struct conn *c, struct mqtt_conn *m, struct str client)
 }
 
 /* A client that has left its connection here open may have been at another broker since.  While
- * that connection lasts, the takeover would resume the stale session without asking anybody. */
+ * that connection lasts, the takeover would resume the stale session without asking anybody.  After
+ * a stall, the broker cannot know of such a visit yet, and so asks in any case. */
 static void
 close_outdated_connection(struct conn *c, const struct mqtt_connect *k)
 {
@@ -387,29 +374,25 @@ close_outdated_connection(struct conn *c, const struct mqtt_connect *k)
     if (!s || !s->conn || conn_is_hung_up(c))
         return;
     mqtt_session_review(s);
-    if (s->ownership.rival == RIVAL_NEWER) {
-        mqtt_visit_report_takeover(s, c);
-        close_old_connection(s, k->clean);
-    }
+    if (s->ownership.rival == RIVAL_NEWER || mqtt_has_stalled(mqtt_server_of(c)))
+        close_old_connection(s, c, k->clean);
 }
 
 static void
 refuse_for_sessions(struct conn *c, const struct mqtt_connect *k)
 {
     struct mqtt_server *mqtt = mqtt_server_of(c);
-    struct mono         now  = server_now(mqtt->server);
     mqtt_explain_connect(c, k, MQTT_QUOTA_EXCEEDED,
                          "this broker has reached its limit of sessions; raise mqtt-clients");
     refuse_with_text(c, k, MQTT_QUOTA_EXCEEDED,
                      "this broker has reached its limit of sessions, mqtt-clients");
-    if (!mono_reached(now, mqtt->full_warning_at))
-        return;
-    mqtt->full_warning_at = mono_after(now, MQTT_WARN_EVERY_MS);
-    tracef(TRACE_WARN,
-           "mqtt: new clients are refused: the broker has %u sessions, which is the limit "
-           "mqtt-clients, and %llu of them are connected. Raise mqtt-clients, or let the sessions "
-           "of absent clients expire sooner",
-           mqtt_limits_of(c)->clients, (unsigned long long)mqtt->counts.clients);
+    if (mqtt_may_warn(mqtt, &mqtt->full_warning_at))
+        tracef(
+            TRACE_WARN,
+            "mqtt: new clients are refused: the broker has %u sessions, which is the limit "
+            "mqtt-clients, and %llu of them are connected. Raise mqtt-clients, or let the sessions "
+            "of absent clients expire sooner",
+            mqtt_limits_of(c)->clients, (unsigned long long)mqtt->counts.clients);
 }
 
 /* Brings the client's session to this broker, if the caller may have it.  The results are those of
@@ -508,7 +491,7 @@ mqtt_connect(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
         return ERR_REFUSED;
     }
     server_timer(mqtt->server, &s->timer, MONO_NEVER);
-    mqtt_last_state_keep_birth(s);
+    mqtt_birth_keep(s);
     mqtt_session_drop_will(s);
     if (s->ownership.owner.bytes == 0 && s->is_saved) { /* an older release has saved no owner */
         mqtt_position_rewrite(s);
@@ -537,11 +520,7 @@ mqtt_connect(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
     }
     if (mqtt->claims)
         mqtt_claim_on_connect(s, is_present);
-    mqtt_last_state_on_connect(s);
-    if (s->will) {
-        mqtt_will_replicate(s);
-        mqtt_save_will(s);
-    }
+    mqtt_will_on_connect(s);
     if (!s->claim)
         mqtt_save_later(s);
     /* The session now ends with this conn, so after a crash, no broker may restore it from its

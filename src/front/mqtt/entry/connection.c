@@ -25,7 +25,7 @@
 #include "front/mqtt/persist/save.h"
 #include "front/mqtt/preparse.h"
 #include "front/mqtt/share/share.h"
-#include "front/mqtt/wills/last_state.h"
+#include "front/mqtt/wills/births.h"
 #include "front/websocket.h"
 
 enum {
@@ -61,7 +61,7 @@ handle_disconnect(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet 
                             p->reason, mqtt_reason_text(p->reason));
     conn_set_end_code(c, "disconnected");
     if (p->reason == MQTT_SUCCESS)
-        mqtt_last_state_keep_birth(m->session);
+        mqtt_birth_keep(m->session);
     mqtt_session_detach(c, m, p->reason != MQTT_SUCCESS);
     return ERR_REFUSED; /* closes the conn */
 }
@@ -152,7 +152,7 @@ refuse_packet(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p, 
 {
     mqtt_explain_packet(c, p, bytes_max);
     if (!m->session && p->type == MQTT_CONNECT)
-        mqtt_refuse_connect(c, p->connect.version, p->reason);
+        mqtt_refuse_connect(c, p->connect.version, p->reason, NULL);
     return mqtt_fail(c, m, p->reason);
 }
 
@@ -487,9 +487,7 @@ front_user_changed(struct conn *c)
         return;
     conn_report_closing(c, "user_changed",
                         "its user was changed or removed; the client has to log in again");
-    enum err e = mqtt_fail(c, m, MQTT_NOT_AUTHORIZED);
-    (void)e; /* the conn closes in any case */
-    conn_finish(c);
+    mqtt_session_close(m->session, MQTT_NOT_AUTHORIZED, true);
 }
 
 /* Records the outcome of a publish for a conn that is closing, and can no longer be sent the

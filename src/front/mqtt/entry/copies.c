@@ -21,16 +21,6 @@ mqtt_copies_are_wanted(const struct conn *c, struct str topic, bool is_retained)
     return mqtt_limits_of(c)->copies != 0 && (is_retained || server_stores(conn_server(c), topic));
 }
 
-static bool
-may_warn(struct mqtt_server *mqtt)
-{
-    struct mono now = server_now(mqtt->server);
-    if (!mono_reached(now, mqtt->copies->warn_at))
-        return false;
-    mqtt->copies->warn_at = mono_after(now, MQTT_WARN_EVERY_MS);
-    return true;
-}
-
 bool
 mqtt_copies_are_possible(const struct conn *c)
 {
@@ -39,7 +29,8 @@ mqtt_copies_are_possible(const struct conn *c)
     uint32_t             wanted  = option == COPIES_MAJORITY ? brokers.members / 2 + 1
                                    : option == COPIES_ALL    ? brokers.members
                                                              : (uint32_t)option;
-    if (brokers.linked < wanted && may_warn(mqtt_server_of(c)))
+    if (brokers.linked < wanted &&
+        mqtt_may_warn(mqtt_server_of(c), &mqtt_server_of(c)->copies->warn_at))
         tracef(TRACE_WARN,
                "MQTT publishes with QoS 1 and 2 are refused: mqtt-acks needs %u brokers, and this "
                "one reaches %u, itself included. Start or reconnect the others, or lower mqtt-acks",
@@ -107,7 +98,8 @@ end_waits(struct mqtt_server *mqtt, struct list *queue)
                           server_has_copies(mqtt->server, &w.message, w.wanted, &copies);
         if (!has_copies && !mono_reached(server_now(mqtt->server), w.deadline))
             return w.deadline;
-        if (!has_copies && queue == &mqtt->copies->for_copies && may_warn(mqtt))
+        if (!has_copies && queue == &mqtt->copies->for_copies &&
+            mqtt_may_warn(mqtt, &mqtt->copies->warn_at))
             tracef(TRACE_WARN,
                    "MQTT clients are disconnected: after %d s, their messages have only %u of the "
                    "copies that mqtt-acks needs. Check the other brokers and their disks",

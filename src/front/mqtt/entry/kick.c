@@ -13,13 +13,8 @@ disconnect_client(struct conn *c, const char *admin)
         c, &(struct refusal){.kind = REFUSAL_CLOSED, .code = "kicked"},
         "the administrator %s has disconnected it; to keep it out, change or remove its user",
         admin);
-    if (conn_is_closing(c)) {
-        mqtt_session_detach(c, conn_state(c), true);
-    } else {
-        enum err e = mqtt_fail(c, conn_state(c), MQTT_ADMINISTRATIVE_ACTION);
-        (void)e; /* the conn closes in any case */
-        conn_finish(c);
-    }
+    mqtt_session_close(((struct mqtt_conn *)conn_state(c))->session, MQTT_ADMINISTRATIVE_ACTION,
+                       true);
     /* The connection may linger, and a link that opens meanwhile must not hear of the client. */
     server_take_drop(c);
 }

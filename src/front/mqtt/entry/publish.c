@@ -10,7 +10,6 @@
  * that id is acknowledged but not stored (MQTT-4.3.3-10). */
 #include "base/check.h"
 #include "base/mem.h"
-#include "core/topics/filter.h"
 #include "core/types/types_record.h"
 #include "front/mqtt/cluster/qos2_dedup.h"
 #include "front/mqtt/cluster/qos2_replica.h"
@@ -21,7 +20,7 @@
 #include "front/mqtt/persist/save.h"
 #include "front/mqtt/remote/claim.h"
 #include "front/mqtt/trail.h"
-#include "front/mqtt/wills/last_state.h"
+#include "front/mqtt/wills/births.h"
 
 #include <string.h>
 

@@ -20,7 +20,7 @@
 #include "front/mqtt/output/sys.h"
 #include "front/mqtt/persist/save.h"
 #include "front/mqtt/share/share.h"
-#include "front/mqtt/wills/sightings.h"
+#include "front/mqtt/wills/states.h"
 #include "front/mqtt/wills/wills.h"
 
 enum {
@@ -42,7 +42,7 @@ publish_records(void *ctx)
 void
 mqtt_server_turn(struct mqtt_server *mqtt)
 {
-    mqtt_last_states_save_stored(mqtt);
+    mqtt_states_turn(mqtt);
     mqtt_copies_turn(mqtt);
 }
 
@@ -109,7 +109,7 @@ mqtt_server_tick(struct mqtt_server *mqtt)
     bool     is_needed   = !list_is_empty(&mqtt->checkpoint->due);
     mqtt->replicas->left = REPLICAS_PER_TICK;
     mqtt_wills_tick(mqtt);
-    mqtt_sightings_tick(mqtt);
+    mqtt_states_tick(mqtt);
     mqtt_memberships_tick(mqtt);
     mqtt_records_tick(mqtt);
     if (server_has_others(mqtt->server)) {
@@ -135,8 +135,7 @@ mqtt_server_new(struct server *s)
     mqtt->records            = mem_new(sizeof *mqtt->records);
     mqtt->checkpoint         = mem_new(sizeof *mqtt->checkpoint);
     mqtt->wills              = mem_new(sizeof *mqtt->wills);
-    mqtt->last_states        = mem_new(sizeof *mqtt->last_states);
-    mqtt->sightings          = mem_new(sizeof *mqtt->sightings);
+    mqtt->states             = mem_new(sizeof *mqtt->states);
     mqtt->memberships        = mem_new(sizeof *mqtt->memberships);
     mqtt->replicas           = mem_new(sizeof *mqtt->replicas);
     mqtt->dedup              = mem_new(sizeof *mqtt->dedup);
@@ -153,8 +152,7 @@ mqtt_server_new(struct server *s)
     mqtt_checkpoint_init(mqtt);
     mqtt_restart_init(mqtt);
     mqtt_wills_init(mqtt);
-    mqtt_last_states_init(mqtt);
-    mqtt_sightings_init(mqtt);
+    mqtt_states_init(mqtt);
     mqtt_memberships_init(mqtt);
     mqtt_replicas_init(mqtt);
     mqtt_dedup_init(mqtt);
@@ -164,14 +162,14 @@ mqtt_server_new(struct server *s)
     buf_init(&mqtt->text, 0);
     buf_init(&mqtt->own_properties, 0);
     buf_init(&mqtt->payload, 0);
+    buf_init(&mqtt->ranked_headers, 0);
     return mqtt;
 }
 
 void
 mqtt_server_free(struct mqtt_server *mqtt)
 {
-    size_t at = 0;
-    for (struct mqtt_session *s; (s = map_next(&mqtt->sessions, &at));)
+    SESSIONS_EACH (s, mqtt)
         mqtt_session_free(s);
     map_fini(&mqtt->sessions);
     mqtt_claims_fini(mqtt);
@@ -179,18 +177,18 @@ mqtt_server_free(struct mqtt_server *mqtt)
     mqtt_saver_fini(mqtt);
     mqtt_records_fini(mqtt);
     mqtt_memberships_fini(mqtt);
-    mqtt_last_states_fini(mqtt);
-    mqtt_sightings_fini(mqtt);
+    mqtt_states_fini(mqtt);
     mqtt_checkpoint_fini(mqtt);
     mqtt_dedup_fini(mqtt);
     mqtt_events_fini(mqtt);
     buf_fini(&mqtt->text);
     buf_fini(&mqtt->own_properties);
     buf_fini(&mqtt->payload);
+    buf_fini(&mqtt->ranked_headers);
     void *const parts[] = {
-        mqtt->saver,     mqtt->records,     mqtt->checkpoint,   mqtt->wills,    mqtt->last_states,
-        mqtt->sightings, mqtt->memberships, mqtt->replicas,     mqtt->dedup,    mqtt->restart,
-        mqtt->sys,       mqtt->copies,      mqtt->ended_visits, mqtt->match.id, mqtt};
+        mqtt->saver,       mqtt->records,      mqtt->checkpoint, mqtt->wills,   mqtt->states,
+        mqtt->memberships, mqtt->replicas,     mqtt->dedup,      mqtt->restart, mqtt->sys,
+        mqtt->copies,      mqtt->ended_visits, mqtt->match.id,   mqtt};
     for (size_t i = 0; i < sizeof parts / sizeof *parts; i++)
         mem_free(parts[i]);
 }

@@ -101,7 +101,7 @@ add_absence(struct listing *l, struct wall left_at)
 static uint64_t
 find_position(const struct mqtt_session *s)
 {
-    const struct mqtt_conn *m = s->conn ? conn_state(s->conn) : NULL;
+    const struct mqtt_conn *m = mqtt_conn_of(s);
     if (server_mqtt(s->server)->claims)
         return 0;
     if (s->subscriptions.count == 0)

@@ -111,9 +111,8 @@ image_get_filters(struct str *from, struct buf *filters)
 }
 
 void
-image_put_will(struct buf *out, const struct stored_will *will)
+image_put_message(struct buf *out, const struct stored_will *will)
 {
-    mqtt_field_put(out, will->delay_s);
     mqtt_field_put_text(out, will->topic);
     mqtt_field_put_text(out, will->headers);
     mqtt_field_put_text(out, will->body);
@@ -121,10 +120,9 @@ image_put_will(struct buf *out, const struct stored_will *will)
 }
 
 struct stored_will
-image_get_will(struct str *from)
+image_get_message(struct str *from)
 {
-    struct stored_will will = {.delay_s = (uint32_t)mqtt_field_get(from)};
-    will.topic              = mqtt_field_get_text(from);
+    struct stored_will will = {.topic = mqtt_field_get_text(from)};
     will.headers            = mqtt_field_get_text(from);
     will.body               = mqtt_field_get_text(from);
     will.user               = mqtt_field_get_text(from);

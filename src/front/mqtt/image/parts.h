@@ -28,8 +28,8 @@ void image_get_fetched(struct str *from, struct session_image *image);
 void image_put_filters(struct buf *out, const struct buf *filters);
 void image_get_filters(struct str *from, struct buf *filters);
 
-/* The delay, the topic, the headers, the body and the user. */
-void               image_put_will(struct buf *out, const struct stored_will *will);
-struct stored_will image_get_will(struct str *from);
+/* The topic, the headers, the body and the user of a will or a birth. */
+void               image_put_message(struct buf *out, const struct stored_will *will);
+struct stored_will image_get_message(struct str *from);
 
 #endif

@@ -3,7 +3,6 @@
 #include "front/mqtt/image/image.h"
 
 #include "codec/json.h"
-#include "front/access.h"
 #include "front/mqtt/image/fields.h"
 #include "front/render.h"
 #include "front/users.h"

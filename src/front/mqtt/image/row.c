@@ -180,7 +180,8 @@ image_get_seen_row(struct str row, struct vector *seen)
 void
 image_put_will_row(struct buf *out, const struct stored_will *will, uint64_t record_id)
 {
-    image_put_will(out, will);
+    mqtt_field_put(out, will->delay_s);
+    image_put_message(out, will);
     mqtt_field_put(out, WILL_IS_CURRENT);
     mqtt_field_put(out, will->rank);
     mqtt_field_put(out, record_id);
@@ -189,9 +190,11 @@ image_put_will_row(struct buf *out, const struct stored_will *will, uint64_t rec
 bool
 image_get_will_row(struct str row, struct stored_will *will, uint64_t *record_id)
 {
-    *will           = image_get_will(&row);
-    bool is_current = mqtt_field_get(&row) == WILL_IS_CURRENT;
-    will->rank      = mqtt_field_get(&row);
-    *record_id      = mqtt_field_get(&row);
+    uint32_t delay_s = (uint32_t)mqtt_field_get(&row);
+    *will            = image_get_message(&row);
+    will->delay_s    = delay_s;
+    bool is_current  = mqtt_field_get(&row) == WILL_IS_CURRENT;
+    will->rank       = mqtt_field_get(&row);
+    *record_id       = mqtt_field_get(&row);
     return is_current;
 }

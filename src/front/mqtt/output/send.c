@@ -67,7 +67,7 @@ write_own_properties(struct buf *to, const struct mqtt_conn *m, const struct sen
 {
     struct mqtt_writer writer = {.out = to, .version = MQTT_5};
     buf_reset(to);
-    if (s->meta->expires)
+    if (s->meta.expires)
         mqtt_put_number(&writer, MQTT_MESSAGE_EXPIRY, s->expiry_s);
     if (alias != 0)
         mqtt_put_number(&writer, MQTT_TOPIC_ALIAS, alias);
@@ -89,7 +89,7 @@ write_own_properties(struct buf *to, const struct mqtt_conn *m, const struct sen
         mqtt_put_user(&writer, STR("hearsay-time"), str_of(time));
     }
     if (m->has_trails)
-        trail_extend(to, m->session->server, s->entry, s->meta->properties);
+        trail_extend(to, m->session->server, s->entry, s->meta.properties);
     return buf_str(to);
 }
 
@@ -102,14 +102,14 @@ mqtt_write_publish(struct conn *c, struct mqtt_conn *m, const struct sending *s)
     struct mqtt_outgoing sent   = {
           .qos      = s->qos,
           .dup      = s->is_resend || s->was_sent_elsewhere,
-          .retain   = s->is_retained || (s->meta->retain && s->match->retain_as_published),
+          .retain   = s->is_retained || (s->meta.retain && s->match->retain_as_published),
           .id       = s->id,
           .topic    = alias != 0 && !is_new ? STR("") : s->entry->topic,
           .payload  = s->entry->body,
           .is_large = entry_is_large(s->entry),
     };
     if (m->version == MQTT_5) {
-        sent.properties = m->has_trails ? STR("") : s->meta->properties;
+        sent.properties = m->has_trails ? STR("") : s->meta.properties;
         sent.more       = write_own_properties(&mqtt->own_properties, m, s, alias);
     }
     /* Send the payload from shared memory, except with QoS 2, where the packet is held back until
@@ -216,16 +216,15 @@ mqtt_send_shared(struct conn *c, const struct entry *e, const struct subscriptio
                  uint32_t share)
 {
     struct mqtt_server *mqtt = mqtt_server_of(c);
-    struct mqtt_meta    meta;
-    struct sending      s = {.entry = e, .meta = &meta, .match = &mqtt->match, .share = share};
-    headers_read(e->headers, &mqtt->text, &meta);
+    struct sending      s    = {.entry = e, .match = &mqtt->match, .share = share};
+    headers_read(e->headers, &mqtt->text, &s.meta);
     subscription_match_one(subscription, &mqtt->match);
-    s.qos = mqtt_lower_qos(&meta, subscription->qos);
-    if (mqtt_will_is_false(mqtt, &meta))
+    s.qos = mqtt_lower_qos(&s.meta, subscription->qos);
+    if (mqtt_will_is_false(mqtt, &s.meta))
         return NULL;
-    if (meta.retain && e->live == 0 && headers_have_line(e->headers, STR(BYPASS_HEADER)))
+    if (s.meta.retain && e->live == 0 && headers_have_line(e->headers, STR(BYPASS_HEADER)))
         return NULL; /* the share has had it as a live message */
-    if (!mqtt_is_unexpired(mqtt->server, e, &meta, &s.expiry_s)) {
+    if (!mqtt_is_unexpired(mqtt->server, e, &s.meta, &s.expiry_s)) {
         mqtt->counts.expired++;
         return NULL;
     }
@@ -238,18 +237,17 @@ mqtt_send_work(struct conn *c, const struct entry *e, const struct subscription 
                uint64_t group, uint32_t attempt)
 {
     struct mqtt_server *mqtt = mqtt_server_of(c);
-    struct mqtt_meta    meta;
     struct entry        once = *e;
     struct sending      s    = {.entry   = &once,
-                                .meta    = &meta,
                                 .match   = &mqtt->match,
                                 .qos     = subscription->qos > 0,
                                 .group   = group,
                                 .attempt = attempt};
     once.lsn                 = 0; /* the flight is not resent after a reconnect */
-    headers_read(e->headers, &mqtt->text, &meta);
+    headers_read(e->headers, &mqtt->text, &s.meta);
     subscription_match_one(subscription, &mqtt->match);
-    if (mqtt_will_is_false(mqtt, &meta) || !mqtt_is_unexpired(mqtt->server, e, &meta, &s.expiry_s))
+    if (mqtt_will_is_false(mqtt, &s.meta) ||
+        !mqtt_is_unexpired(mqtt->server, e, &s.meta, &s.expiry_s))
         return ERR_STALE;
     return mqtt_send_new(c, conn_state(c), &s) ? ERR_OK : ERR_LIMIT;
 }
@@ -257,15 +255,13 @@ mqtt_send_work(struct conn *c, const struct entry *e, const struct subscription 
 void
 mqtt_send_sys(struct conn *c, struct str topic, struct str value, bool is_retained)
 {
-    struct mqtt_server    *mqtt  = mqtt_server_of(c);
-    struct mqtt_conn      *m     = conn_state(c);
-    const struct entry     entry = {.topic = topic, .body = value, .live = 1};
-    const struct mqtt_meta meta  = {0};
-    struct sending         s     = {
-                    .entry       = &entry,
-                    .meta        = &meta,
-                    .match       = &mqtt->match,
-                    .is_retained = is_retained,
+    struct mqtt_server *mqtt  = mqtt_server_of(c);
+    struct mqtt_conn   *m     = conn_state(c);
+    const struct entry  entry = {.topic = topic, .body = value, .live = 1};
+    struct sending      s     = {
+                 .entry       = &entry,
+                 .match       = &mqtt->match,
+                 .is_retained = is_retained,
     };
     subscriptions_match(&m->session->subscriptions, topic, 0, false, &mqtt->match);
     if (mqtt->match.is_matched && conn_may_read(c, topic))
@@ -276,14 +272,13 @@ void
 mqtt_send_retained(struct conn *c, struct mqtt_conn *m, const struct entry *e,
                    const struct subscription *subscription)
 {
-    struct mqtt_server *mqtt = mqtt_server_of(c);
-    uint32_t            id   = subscription->id;
-    struct mqtt_meta    meta;
+    struct mqtt_server *mqtt  = mqtt_server_of(c);
+    uint32_t            id    = subscription->id;
     struct mqtt_match   match = {.id = &id, .id_count = id > 0};
-    struct sending      s     = {.entry = e, .meta = &meta, .match = &match, .is_retained = true};
-    headers_read(e->headers, &mqtt->text, &meta);
-    s.qos = mqtt_lower_qos(&meta, subscription->qos);
-    if (mqtt_is_unexpired(mqtt->server, e, &meta, &s.expiry_s))
+    struct sending      s     = {.entry = e, .match = &match, .is_retained = true};
+    headers_read(e->headers, &mqtt->text, &s.meta);
+    s.qos = mqtt_lower_qos(&s.meta, subscription->qos);
+    if (mqtt_is_unexpired(mqtt->server, e, &s.meta, &s.expiry_s))
         mqtt_send_new(c, m, &s);
 }
 
@@ -291,13 +286,12 @@ void
 mqtt_send_history(struct conn *c, struct mqtt_conn *m, const struct entry *e)
 {
     struct mqtt_server *mqtt = mqtt_server_of(c);
-    struct mqtt_meta    meta;
-    struct sending      s = {.entry = e, .meta = &meta, .match = &mqtt->match, .is_history = true};
-    headers_read(e->headers, &mqtt->text, &meta);
+    struct sending      s    = {.entry = e, .match = &mqtt->match, .is_history = true};
+    headers_read(e->headers, &mqtt->text, &s.meta);
     subscriptions_match_history(&m->session->subscriptions, e->topic, e->lsn,
-                                meta.publisher == m->session->hash, &mqtt->match);
-    s.qos = mqtt_lower_qos(&meta, mqtt->match.qos);
-    if (mqtt->match.is_matched && mqtt_is_unexpired(mqtt->server, e, &meta, &s.expiry_s))
+                                s.meta.publisher == m->session->hash, &mqtt->match);
+    s.qos = mqtt_lower_qos(&s.meta, mqtt->match.qos);
+    if (mqtt->match.is_matched && mqtt_is_unexpired(mqtt->server, e, &s.meta, &s.expiry_s))
         mqtt_send_new(c, m, &s);
 }
 

@@ -69,7 +69,7 @@ MUST_USE enum err mqtt_send_work(struct conn *c, const struct entry *e,
 /* Everything that is needed to write one PUBLISH packet. */
 struct sending {
     const struct entry      *entry;
-    const struct mqtt_meta  *meta;
+    struct mqtt_meta         meta;
     const struct mqtt_match *match;
     uint32_t                 expiry_s, share, attempt;
     uint64_t                 group;

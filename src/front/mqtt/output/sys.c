@@ -4,7 +4,6 @@
 #include "base/varint.h"
 #include "core/topics/filter.h"
 #include "front/mqtt/output/send.h"
-#include "front/mqtt/share/share.h"
 
 #include <math.h>
 #include <stdio.h>
@@ -15,55 +14,12 @@ enum { TICK_MS = 10000, TICKS_A_MINUTE = 6, MS_PER_S = 1000 };
 
 /* ---- topics ---- */
 
-enum sys_value {
-    SYS_VERSION,
-    SYS_UPTIME,
-    SYS_CONNECTED,
-    SYS_DISCONNECTED,
-    SYS_TOTAL,
-    SYS_MAXIMUM,
-    SYS_EXPIRED,
-    SYS_MESSAGES_RECEIVED,
-    SYS_MESSAGES_SENT,
-    SYS_MESSAGES_STORED,
-    SYS_PUBLISHES_RECEIVED,
-    SYS_PUBLISHES_SENT,
-    SYS_PUBLISHES_DROPPED,
-    SYS_PUBLISH_BYTES_RECEIVED,
-    SYS_PUBLISH_BYTES_SENT,
-    SYS_BYTES_RECEIVED,
-    SYS_BYTES_SENT,
-    SYS_SUBSCRIPTIONS,
-    SYS_SHARED_SUBSCRIPTIONS,
-    SYS_STORE_COUNT,
-    SYS_STORE_BYTES,
-    SYS_RETAINED,
-    SYS_VALUE_COUNT
-};
+/* The topics are numbered: the version, the uptime, the counters, and then the load averages. */
+enum { SYS_VERSION, SYS_UPTIME, SYS_COUNTER_FIRST, SYS_VALUE_COUNT = SYS_COUNTER_FIRST + 20 };
 
-static const char *const name_of[SYS_VALUE_COUNT] = {
-    [SYS_VERSION]                = "version",
-    [SYS_UPTIME]                 = "uptime",
-    [SYS_CONNECTED]              = "clients/connected",
-    [SYS_DISCONNECTED]           = "clients/disconnected",
-    [SYS_TOTAL]                  = "clients/total",
-    [SYS_MAXIMUM]                = "clients/maximum",
-    [SYS_EXPIRED]                = "clients/expired",
-    [SYS_MESSAGES_RECEIVED]      = "messages/received",
-    [SYS_MESSAGES_SENT]          = "messages/sent",
-    [SYS_MESSAGES_STORED]        = "messages/stored",
-    [SYS_PUBLISHES_RECEIVED]     = "publish/messages/received",
-    [SYS_PUBLISHES_SENT]         = "publish/messages/sent",
-    [SYS_PUBLISHES_DROPPED]      = "publish/messages/dropped",
-    [SYS_PUBLISH_BYTES_RECEIVED] = "publish/bytes/received",
-    [SYS_PUBLISH_BYTES_SENT]     = "publish/bytes/sent",
-    [SYS_BYTES_RECEIVED]         = "bytes/received",
-    [SYS_BYTES_SENT]             = "bytes/sent",
-    [SYS_SUBSCRIPTIONS]          = "subscriptions/count",
-    [SYS_SHARED_SUBSCRIPTIONS]   = "shared_subscriptions/count",
-    [SYS_STORE_COUNT]            = "store/messages/count",
-    [SYS_STORE_BYTES]            = "store/messages/bytes",
-    [SYS_RETAINED]               = "retained messages/count",
+struct counter {
+    const char *name;
+    uint64_t    value;
 };
 
 static const char *const load_name[SYS_LOADS] = {
@@ -74,45 +30,35 @@ static const int minutes[SYS_SPANS] = {1, 5, 15};
 
 _Static_assert(SYS_VALUE_COUNT + SYS_LOADS * SYS_SPANS <= SYS_TOPICS_MAX, "mqtt_sys.said has room");
 
-static uint64_t
-count_shared(const struct mqtt_server *mqtt)
-{
-    uint64_t n  = 0;
-    size_t   at = 0;
-    for (const struct mqtt_share *s; (s = map_next(&mqtt->shares, &at));)
-        n += s->count;
-    return n;
-}
-
-static uint64_t
-counter_value(struct mqtt_server *mqtt, enum sys_value v)
+static struct counter
+read_counter(struct mqtt_server *mqtt, uint32_t index)
 {
     const struct mqtt_traffic *t      = &mqtt->sys->traffic;
     const struct mqtt_counts   n      = mqtt_server_counts(mqtt);
     const struct server_totals stored = server_totals(mqtt->server);
-    const uint64_t             all[]  = {
-                     [SYS_CONNECTED]              = n.clients,
-                     [SYS_DISCONNECTED]           = n.sessions - n.clients,
-                     [SYS_TOTAL]                  = n.sessions,
-                     [SYS_MAXIMUM]                = t->clients_maximum,
-                     [SYS_EXPIRED]                = t->sessions_expired,
-                     [SYS_MESSAGES_RECEIVED]      = t->messages_received,
-                     [SYS_MESSAGES_SENT]          = t->messages_sent,
-                     [SYS_MESSAGES_STORED]        = stored.messages,
-                     [SYS_PUBLISHES_RECEIVED]     = t->publishes_received,
-                     [SYS_PUBLISHES_SENT]         = t->publishes_sent,
-                     [SYS_PUBLISHES_DROPPED]      = n.refused_messages + n.too_long + n.expired,
-                     [SYS_PUBLISH_BYTES_RECEIVED] = t->publish_bytes_received,
-                     [SYS_PUBLISH_BYTES_SENT]     = t->publish_bytes_sent,
-                     [SYS_BYTES_RECEIVED]         = t->bytes_received,
-                     [SYS_BYTES_SENT]             = t->bytes_sent,
-                     [SYS_SUBSCRIPTIONS]          = n.filters,
-                     [SYS_SHARED_SUBSCRIPTIONS]   = count_shared(mqtt),
-                     [SYS_STORE_COUNT]            = stored.messages,
-                     [SYS_STORE_BYTES]            = stored.bytes,
-                     [SYS_RETAINED]               = stored.retained,
+    const struct counter       all[SYS_VALUE_COUNT - SYS_COUNTER_FIRST] = {
+              {"clients/connected", n.clients},
+              {"clients/disconnected", n.sessions - n.clients},
+              {"clients/total", n.sessions},
+              {"clients/maximum", t->clients_maximum},
+              {"clients/expired", t->sessions_expired},
+              {"messages/received", t->messages_received},
+              {"messages/sent", t->messages_sent},
+              {"messages/stored", stored.messages},
+              {"publish/messages/received", t->publishes_received},
+              {"publish/messages/sent", t->publishes_sent},
+              {"publish/messages/dropped", n.refused_messages + n.too_long + n.expired},
+              {"publish/bytes/received", t->publish_bytes_received},
+              {"publish/bytes/sent", t->publish_bytes_sent},
+              {"bytes/received", t->bytes_received},
+              {"bytes/sent", t->bytes_sent},
+              {"subscriptions/count", n.filters},
+              {"shared_subscriptions/count", mqtt->share_member_count},
+              {"store/messages/count", stored.messages},
+              {"store/messages/bytes", stored.bytes},
+              {"retained messages/count", stored.retained},
     };
-    return all[v];
+    return all[index - SYS_COUNTER_FIRST];
 }
 
 /* Writes the name and the current value of the topic with index `i`.  Returns false if `i` is past
@@ -132,15 +78,17 @@ write_topic(struct mqtt_server *mqtt, uint32_t i, char topic[SYS_VALUE_BYTES],
                  mqtt->sys->load[load / SYS_SPANS][load % SYS_SPANS]);
         return true;
     }
-    snprintf(topic, SYS_VALUE_BYTES, ROOT "%s", name_of[i]);
+    const struct counter counter =
+        i >= SYS_COUNTER_FIRST ? read_counter(mqtt, i)
+                               : (struct counter){i == SYS_VERSION ? "version" : "uptime", 0};
+    snprintf(topic, SYS_VALUE_BYTES, ROOT "%s", counter.name);
     if (i == SYS_VERSION)
         snprintf(value, SYS_VALUE_BYTES, "hearsay version %.*s", STR_ARG(f->version));
     else if (i == SYS_UPTIME)
         snprintf(value, SYS_VALUE_BYTES, "%llu seconds",
                  (unsigned long long)(mono_since(server_now(mqtt->server), f->started) / MS_PER_S));
     else
-        snprintf(value, SYS_VALUE_BYTES, "%llu",
-                 (unsigned long long)counter_value(mqtt, (enum sys_value)i));
+        snprintf(value, SYS_VALUE_BYTES, "%llu", (unsigned long long)counter.value);
     return true;
 }
 

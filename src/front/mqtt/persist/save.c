@@ -14,7 +14,6 @@
 #include "front/mqtt/persist/save.h"
 
 #include "base/blob.h"
-#include "base/mem.h"
 #include "core/types/types_local_state.h"
 #include "front/mqtt/mqtt.h"
 #include "front/mqtt/persist/compact.h"
@@ -162,8 +161,7 @@ mqtt_save_drop_session(struct mqtt_session *s)
     if (!s->is_saved && !has_queued_rows)
         return;
     if (s->has_saved_seen)
-        add_row(mqtt, LOCAL_STATE_DROP, make_key(mqtt->saver, SAVED_SEEN, s->client, STR("")),
-                STR(""));
+        mqtt_save_row(mqtt, SAVED_SEEN, s->client, STR(""));
     add_row(mqtt, LOCAL_STATE_DROP_ALL, make_key(mqtt->saver, SAVED_SESSION, s->client, STR("")),
             STR(""));
     /* At once: the client may have ended the session, and relies on that. */
@@ -171,6 +169,13 @@ mqtt_save_drop_session(struct mqtt_session *s)
 }
 
 /* ---- the other rows ---- */
+
+void
+mqtt_save_row(struct mqtt_server *mqtt, char kind, struct str name, struct str body)
+{
+    add_row(mqtt, body.n > 0 ? LOCAL_STATE_PUT : LOCAL_STATE_DROP,
+            make_key(mqtt->saver, kind, name, STR("")), body);
+}
 
 void
 mqtt_save_subscription(struct mqtt_session *s, const struct subscription *w)
@@ -206,8 +211,7 @@ mqtt_save_will(struct mqtt_session *s)
     const struct stored_will *w    = s->will;
     buf_reset(b);
     image_put_will_row(b, w, s->will_id);
-    add_row(mqtt, LOCAL_STATE_PUT, make_key(mqtt->saver, SAVED_WILL, s->client, STR("")),
-            buf_str(b));
+    mqtt_save_row(mqtt, SAVED_WILL, s->client, buf_str(b));
     s->has_saved_will = true;
     /* Without its session, a restored will would be due at once (MQTT-3.1.2-8).  With an older row
      * of the session, the delay would count from the end of an earlier connection. */
@@ -216,13 +220,7 @@ mqtt_save_will(struct mqtt_session *s)
 }
 
 void
-mqtt_save_drop_will_of(struct mqtt_server *mqtt, struct str client)
-{
-    add_row(mqtt, LOCAL_STATE_DROP, make_key(mqtt->saver, SAVED_WILL, client, STR("")), STR(""));
-}
-
-void
-mqtt_save_drop_will(struct mqtt_session *s, bool is_sent)
+mqtt_save_drop_will(struct mqtt_session *s)
 {
     struct mqtt_server *mqtt = server_mqtt(s->server);
     if (!s->has_saved_will)
@@ -230,25 +228,8 @@ mqtt_save_drop_will(struct mqtt_session *s, bool is_sent)
     s->has_saved_will = false;
     if (s->claim)
         mqtt_claim_save(s->claim, 0);
-    mqtt_save_drop_will_of(mqtt, s->client);
-    if (!is_sent)
-        set_timer(mqtt, server_now(mqtt->server));
-}
-
-void
-mqtt_save_last_state(struct mqtt_server *mqtt, struct str client, struct str row)
-{
-    add_row(mqtt, row.n > 0 ? LOCAL_STATE_PUT : LOCAL_STATE_DROP,
-            make_key(mqtt->saver, SAVED_LAST_STATE, client, STR("")), row);
-}
-
-void
-mqtt_save_sighting_lsn(struct mqtt_server *mqtt, uint64_t lsn)
-{
-    buf_reset(&mqtt->saver->body);
-    mqtt_field_put(&mqtt->saver->body, lsn);
-    add_row(mqtt, LOCAL_STATE_PUT, make_key(mqtt->saver, SAVED_SIGHTING_LSN, STR(""), STR("")),
-            buf_str(&mqtt->saver->body));
+    mqtt_save_row(mqtt, SAVED_WILL, s->client, STR(""));
+    set_timer(mqtt, server_now(mqtt->server));
 }
 
 void
@@ -261,12 +242,6 @@ mqtt_save_share(struct mqtt_server *mqtt, struct list *save_link)
 }
 
 void
-mqtt_save_drop_share(struct mqtt_server *mqtt, struct str name)
-{
-    add_row(mqtt, LOCAL_STATE_DROP, make_key(mqtt->saver, SAVED_SHARE, name, STR("")), STR(""));
-}
-
-void
 mqtt_save_checkpoint(struct mqtt_server *mqtt, struct str name, struct str row, bool is_lazy)
 {
     struct str key = make_key(mqtt->saver, SAVED_CHECKPOINT, name, STR(""));
@@ -276,13 +251,6 @@ mqtt_save_checkpoint(struct mqtt_server *mqtt, struct str name, struct str row, 
     }
     local_state_add(&mqtt->saver->next, &(struct local_state){LOCAL_STATE_PUT, key, row});
     schedule_lazily(mqtt);
-}
-
-void
-mqtt_save_drop_membership(struct mqtt_server *mqtt, struct str share)
-{
-    add_row(mqtt, LOCAL_STATE_DROP, make_key(mqtt->saver, SAVED_MEMBERSHIP, share, STR("")),
-            STR(""));
 }
 
 void
@@ -576,7 +544,7 @@ release_all(struct mqtt_saver *n)
     {
         struct mqtt_session *s = LIST_OF(at, struct mqtt_session, commit_link);
         if (n->has_failed && s->is_saving && s->conn)
-            ((struct mqtt_conn *)conn_state(s->conn))->pubcomps.saving_count = 0;
+            mqtt_conn_of(s)->pubcomps.saving_count = 0;
         s->is_saving = false;
         if (s->replica.serial == 0)
             release_output(s);
@@ -613,9 +581,8 @@ release_unsaved(struct mqtt_saver *n)
 static void
 save_owed_releases(struct mqtt_server *mqtt)
 {
-    size_t at = 0;
-    for (struct mqtt_session *s; (s = map_next(&mqtt->sessions, &at));)
-        if (s->conn && ((struct mqtt_conn *)conn_state(s->conn))->pubcomps.queue.n > 0)
+    SESSIONS_EACH (s, mqtt)
+        if (s->conn && mqtt_conn_of(s)->pubcomps.queue.n > 0)
             mqtt_save_now(s);
 }
 

@@ -57,12 +57,13 @@ enum {
 enum {
     SAVED_SESSION      = 'm', /* client id: a session, or one of its subscriptions */
     SAVED_WILL         = 'w', /* client id: its will */
-    SAVED_LAST_STATE   = 'l', /* client id: its last birth or will, after the connection ended */
+    SAVED_LAST_WORD    = 'l', /* client id: its last birth or will, after the connection ended */
     SAVED_SHARE        = 'g', /* $share/NAME/FILTER: the share's position */
     SAVED_SEEN         = 'v', /* client id: its position as a vector, after a takeover */
     SAVED_MEMBERSHIP   = 't', /* $share/NAME/FILTER: only older releases write and read it */
     SAVED_SEARCH_LSN   = 'q', /* no name: where the scan for QoS 2 publishes begins */
-    SAVED_SIGHTING_LSN = 'n', /* no name: where the scan for state messages begins */
+    SAVED_SIGHTING_LSN = 'n', /* no name: only older releases write and read it */
+    SAVED_BEST_STATE   = 's', /* a hash, without the zero byte: a device's state (wills/states.h) */
     SAVED_DELETION     = 'o', /* the `line` of mqtt_save_deletion(): nothing; the body is empty */
     SAVED_CHECKPOINT   = 'c', /* a slot: a peer's checkpoint (cluster/saved_checkpoints.h) */
 };
@@ -135,17 +136,14 @@ void mqtt_save_drop_subscription(struct mqtt_session *s, struct str filter);
  * after a crash.  This works for any expiry interval.  The client waits only if the will has a
  * delay and the session has no row yet. */
 void mqtt_save_will(struct mqtt_session *s);
-/* Schedules the deletion of the will's row, if there is one.  If the will was discarded (`is_sent`
- * is false), the row is deleted at once, because a start after a crash would publish it
- * (MQTT-3.1.2-10).  The row of a will that was sent is deleted soon. */
-void mqtt_save_drop_will(struct mqtt_session *s, bool is_sent);
-/* Schedules the will's row of a client to be deleted soon.  The client needs no session. */
-void mqtt_save_drop_will_of(struct mqtt_server *mqtt, struct str client);
-/* Schedules the row of a client's last state (front/mqtt/wills/last_state.h) to be written soon,
- * or to be deleted if `row` is empty.  Both strings are copied. */
-void mqtt_save_last_state(struct mqtt_server *mqtt, struct str client, struct str row);
-/* Schedules the row SAVED_SIGHTING_LSN (front/mqtt/wills/sightings.h) to be written soon. */
-void mqtt_save_sighting_lsn(struct mqtt_server *mqtt, uint64_t lsn);
+/* Deletes the row of a discarded will at once, if there is one, because a start after a crash would
+ * publish the will (MQTT-3.1.2-10). */
+void mqtt_save_drop_will(struct mqtt_session *s);
+
+/* Schedules a row to be written soon, or to be deleted if `body` is empty.  The texts are copied.
+ */
+void mqtt_save_row(struct mqtt_server *mqtt, char kind, struct str name, struct str body);
+
 /* Cancels the session's scheduled main row.  If the session has any rows, they are deleted
  * at once, except for that of its will.  Call it before the session is freed, or when its expiry
  * interval has become 0.  No client waits, unless the caller adds mqtt_save_await_commit().
@@ -154,14 +152,9 @@ void mqtt_save_sighting_lsn(struct mqtt_server *mqtt, uint64_t lsn);
  * s->commit_link from that list before freeing the session.  If the session lives on, the caller
  * clears s->is_saved, and calls mqtt_save_await_commit(), which releases the output later. */
 void mqtt_save_drop_session(struct mqtt_session *s);
-/* Schedules the row of a share that has ended to be deleted soon.  `name` is
- * "$share/NAME/FILTER". */
-void mqtt_save_drop_share(struct mqtt_server *mqtt, struct str name);
 /* Saves the row of a peer's checkpoint soon.  With `is_lazy`, the checkpoint has passed only
  * deferred messages, and the row waits for their commit. */
 void mqtt_save_checkpoint(struct mqtt_server *mqtt, struct str name, struct str row, bool is_lazy);
-/* Schedules the deletion of the row SAVED_MEMBERSHIP of the share "$share/NAME/FILTER". */
-void mqtt_save_drop_membership(struct mqtt_server *mqtt, struct str share);
 /* Remembers on the local disk that a replicated record has to be deleted
  * (front/mqtt/cluster/records.h), so that a restart does not lose the deletion.  The broker deletes
  * a record by publishing a message with a header such as "record: KEY" or "record-ends: KEY".

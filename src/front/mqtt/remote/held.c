@@ -15,7 +15,6 @@
  * keep that search short, a round lasts for ROUND_MS, and the value says when it began and ends. */
 #include "base/blob.h"
 #include "base/hash.h"
-#include "base/mem.h"
 #include "core/types/vector.h"
 #include "front/deletions.h"
 #include "front/mqtt/mqtt.h"
@@ -31,9 +30,7 @@ enum { ROUND_MS = 10000, SUBSCRIPTION_BYTES = 16 };
 void
 mqtt_claim_schedule(struct client_claim *claim, uint32_t ms)
 {
-    struct mono at = mono_after(server_now(claim->mqtt->server), ms);
-    if (claim->timer.slot == 0 || at.ms < claim->timer.at.ms)
-        server_timer(claim->mqtt->server, &claim->timer, at);
+    mqtt_timer_within(claim->mqtt->server, &claim->timer, ms);
 }
 
 void
@@ -82,16 +79,14 @@ mqtt_held_reserve(struct mqtt_session *s, size_t bytes)
 void
 mqtt_held_update_position(struct mqtt_session *s)
 {
-    const struct mqtt_conn *m = s->conn ? conn_state(s->conn) : NULL;
+    const struct mqtt_conn *m = mqtt_conn_of(s);
     if (m && m->sub)
         CHECK(server_cursor(s->conn, m->sub, &s->seen, &s->seen_stamp));
     else if (m && s->subscriptions.count == 0)
         CHECK(vector_copy(&s->seen, server_vector(s->server)) == ERR_OK);
     s->resumes_by_vector = true;
-    for (uint32_t i = 0; i < s->flights.cap; i++) {
-        struct flight *f = &s->flights.at[i];
-        f->lsn           = f->mark.stream != 0 && f->group == 0 ? FLIGHT_BY_MARK : 0;
-    }
+    FLIGHTS_EACH (f, &s->flights)
+        f->lsn = f->mark.stream != 0 && f->group == 0 ? FLIGHT_BY_MARK : 0;
 }
 
 static void
@@ -217,7 +212,7 @@ mqtt_held_prepare_qos2(struct mqtt_session *s, const struct mqtt_packet *p, stru
         return false; /* `stored_id` must not pass a publish that may still fail */
     if (e == ERR_OK) {
         mqtt_set_awaiting_pubrel(s, p->id, true);
-        ((struct mqtt_conn *)conn_state(s->conn))->incoming_in_flight++;
+        mqtt_conn_of(s)->incoming_in_flight++;
         mqtt_held_on_qos2_outcome(s, p->id, ERR_OK);
     } else if (is_over) { /* a repeat has to keep its key, and therefore its round */
         extend_round(s, now);

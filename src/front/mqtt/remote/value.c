@@ -2,7 +2,6 @@
 
 #include "base/hash.h"
 #include "base/utf8.h"
-#include "core/types/types_record.h"
 #include "core/types/vector.h"
 #include "front/mqtt/image/parts.h"
 #include "front/render.h"
@@ -105,8 +104,10 @@ mqtt_value_put_session(struct buf *out, const struct stored_value *value)
         mqtt_field_put(out, w->history_last);
     }
     mqtt_field_put_text(out, STR(""));
-    if (head.has_will)
-        image_put_will(out, &value->will);
+    if (!head.has_will)
+        return;
+    mqtt_field_put(out, value->will.delay_s);
+    image_put_message(out, &value->will);
 }
 
 /* ---- decoding ---- */
@@ -241,7 +242,9 @@ mqtt_value_get_session(struct mqtt_server *mqtt, const struct value_head *head,
     get_flights(&from, image);
     image_get_ids(&from, image);
     get_subscriptions(&from, image);
-    struct stored_will will = image_get_will(&from);
+    uint32_t           delay_s = (uint32_t)mqtt_field_get(&from);
+    struct stored_will will    = image_get_message(&from);
+    will.delay_s               = delay_s;
     if (will.headers.n > HEADERS_BYTES_MAX || !utf8_is_valid(will.headers))
         will.headers = STR("");
     if (head->has_will && mqtt_topic_refusal(will.topic) == 0)

@@ -62,8 +62,7 @@ take_over(struct mqtt_share *s, const struct mqtt_session *member, struct flight
 void
 custody_on_connect(struct mqtt_share *s, struct mqtt_session *member)
 {
-    for (uint32_t i = 0; i < member->flights.cap; i++) {
-        struct flight              *f = &member->flights.at[i];
+    FLIGHTS_EACH (f, &member->flights) {
         const struct share_message *m = find_held(s, member, f);
         if (!m)
             continue;
@@ -75,9 +74,8 @@ custody_on_connect(struct mqtt_share *s, struct mqtt_session *member)
 void
 custody_on_disconnect(struct mqtt_share *s, struct mqtt_session *member)
 {
-    for (uint32_t i = 0; i < member->flights.cap; i++) {
-        struct flight *f = &member->flights.at[i];
-        if (f->id == 0 || f->share != s->number)
+    FLIGHTS_EACH (f, &member->flights) {
+        if (f->share != s->number)
             continue;
         if (f->wants_pubrec) {
             mqtt_keep_resend_filter(member, s->filter);

@@ -103,7 +103,7 @@ share_end(struct mqtt_share *s)
     struct mqtt_server *mqtt = server_mqtt(s->server);
     CHECK(!s->reader.sub && s->count == 0);
     if (s->is_saved)
-        mqtt_save_drop_share(mqtt, s->name);
+        mqtt_save_row(mqtt, SAVED_SHARE, s->name, STR(""));
     list_remove(&s->save_link);
     list_remove(&s->step_link);
     list_remove(&s->records.due);
@@ -222,6 +222,7 @@ add_member(struct mqtt_session *member, struct str name)
     }
     s->member[s->count++]  = member;
     s->records.knows_local = true;
+    mqtt->share_member_count++;
     note_expiry(s, member);
     /* A session that arrives from another broker was a member already.  If no broker remembers the
      * share, the session's own position is the best that is known. */
@@ -268,6 +269,7 @@ mqtt_share_quit(struct mqtt_session *member, struct str name)
     while (s->member[at] != member)
         at++;
     s->member[at] = s->member[--s->count];
+    server_mqtt(s->server)->share_member_count--;
     if (s->is_work)
         mqtt_work_quit(member, name);
     if (s->reader.owner == member->conn)
@@ -323,9 +325,8 @@ mqtt_shares_on_disconnect(struct conn *c, struct mqtt_session *member)
         share_deliver(s);
     }
     /* The remaining QoS 1 messages are of shares from which the client has unsubscribed. */
-    for (uint32_t i = 0; i < member->flights.cap; i++) {
-        const struct flight *f = &member->flights.at[i];
-        if (f->id == 0 || f->share == 0 || f->wants_pubrec)
+    FLIGHTS_EACH (f, &member->flights) {
+        if (f->share == 0 || f->wants_pubrec)
             continue;
         struct mqtt_share *s = share_find_by_number(server_mqtt(member->server), f->share);
         if (s) {

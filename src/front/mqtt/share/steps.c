@@ -4,7 +4,6 @@
  * Most events only change a share's state in memory and schedule a step.  So the server may report
  * them while it carries out core's effects, and many events cost one status. */
 #include "base/mem.h"
-#include "core/types/vector.h"
 #include "front/mqtt/explain.h"
 #include "front/mqtt/mqtt.h"
 #include "front/mqtt/share/custody.h"
@@ -16,14 +15,6 @@ enum { STEPS_AT_ONCE = 256 };
 
 /* ---- steps ---- */
 
-static void
-set_timer(struct mqtt_server *mqtt, struct mono at)
-{
-    struct loop_timer *t = &mqtt->memberships->timer;
-    if (t->slot == 0 || at.ms < t->at.ms)
-        server_timer(mqtt->server, t, at);
-}
-
 void
 share_schedule_step(struct mqtt_share *s, uint64_t ms)
 {
@@ -34,7 +25,8 @@ share_schedule_step(struct mqtt_share *s, uint64_t ms)
         s->step_at = at;
     }
     s->step_at = mono_min(s->step_at, at);
-    set_timer(mqtt, s->step_at);
+    mqtt_timer_within(mqtt->server, &mqtt->memberships->timer,
+                      mono_since(s->step_at, server_now(mqtt->server)));
 }
 
 static void
@@ -63,7 +55,8 @@ on_timer(void *ctx)
         if (!mono_reached(now, s->step_at)) {
             list_remove(&s->step_link);
             list_push_back(steps, &s->step_link);
-            set_timer(mqtt, s->step_at);
+            mqtt_timer_within(mqtt->server, &mqtt->memberships->timer,
+                              mono_since(s->step_at, server_now(mqtt->server)));
             continue;
         }
         s->must_repeat = false;
@@ -71,17 +64,15 @@ on_timer(void *ctx)
         left--;
     }
     if (steps->next != &end)
-        set_timer(mqtt, mono_after(now, MQTT_PACE_MS));
+        mqtt_timer_within(mqtt->server, &mqtt->memberships->timer, MQTT_PACE_MS);
     list_remove(&end);
 }
 
 void
 mqtt_shares_announce_flights(struct mqtt_session *member)
 {
-    for (uint32_t i = 0; i < member->flights.cap; i++) {
-        const struct flight *f = &member->flights.at[i];
-        struct mqtt_share   *s =
-            f->id != 0 ? share_find_by_number(server_mqtt(member->server), f->share) : NULL;
+    FLIGHTS_EACH (f, &member->flights) {
+        struct mqtt_share *s = share_find_by_number(server_mqtt(member->server), f->share);
         if (s)
             claims_flush(s);
     }

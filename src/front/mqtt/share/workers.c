@@ -57,11 +57,11 @@ find_subscription(const struct mqtt_session *s, uint64_t group)
 /* ---- messages ---- */
 
 static uint32_t
-count_flights(const struct flights *f, uint64_t group)
+count_flights(const struct flights *all, uint64_t group)
 {
     uint32_t count = 0;
-    for (uint32_t i = 0; i < f->cap; i++)
-        count += f->at[i].id != 0 && f->at[i].group == group;
+    FLIGHTS_EACH (f, all)
+        count += f->group == group;
     return count;
 }
 

@@ -3,7 +3,7 @@
 #include "base/mem.h"
 #include "front/mqtt/persist/save.h"
 #include "front/mqtt/remote/claim.h"
-#include "front/mqtt/wills/sightings.h"
+#include "front/mqtt/wills/states.h"
 #include "front/mqtt/wills/wills.h"
 
 #include <stdio.h>
@@ -14,9 +14,10 @@
 static enum err
 publish_will(struct client_claim *claim, const struct stored_will *will)
 {
-    struct server      *server = claim->mqtt->server;
-    struct publish_args args   = mqtt_last_state_will_args(claim->mqtt, claim->key, will);
-    char                key[CLAIM_KEY_BYTES];
+    struct server           *server  = claim->mqtt->server;
+    const struct stored_will message = mqtt_will_message(will);
+    struct publish_args      args    = mqtt_wills_args(claim->mqtt, claim->key, &message);
+    char                     key[CLAIM_KEY_BYTES];
     snprintf(key, sizeof key, "will %llx", (unsigned long long)claim->will.connection);
     args.key               = str_of(key);
     enum err e             = claim->mqtt->claims->store->publish_will(server, &args);
@@ -68,13 +69,26 @@ mqtt_held_settle_will(struct client_claim *claim)
 void
 mqtt_session_drop_will(struct mqtt_session *s)
 {
-    mqtt_sighting_on_will_dropped(s);
+    mqtt_state_on_will_dropped(s);
     mqtt_will_delete_record(s, false);
-    mqtt_save_drop_will(s, false);
+    mqtt_save_drop_will(s);
     mem_free(s->will);
     mem_free(s->birth);
     s->will  = NULL;
     s->birth = NULL;
+}
+
+void
+mqtt_session_hold_will(struct mqtt_session *s)
+{
+    if (s->will->rank == 0 || s->will->is_outranked || !s->has_will_record)
+        return;
+    /* No state is at stake, and the client is back in time.  But if it came here during a
+     * partition, its other connection may be the earlier one. */
+    if (s->will->delay_s > 0 && !s->birth && !s->ownership.in_partition)
+        return;
+    const struct stored_will message = mqtt_will_message(s->will);
+    mqtt_state_keep_word(s, &message, WORD_HELD);
 }
 
 void
@@ -83,9 +97,8 @@ mqtt_session_abandon_will(struct mqtt_session *s)
     if (s->will && s->will->is_restored) {
         server_mqtt(s->server)->wills->has_orphans |= s->has_will_record;
         s->has_will_record = false;
-        mqtt_last_state_doubt_will(s);
     } else if (s->will) {
-        mqtt_last_state_hold_will(s);
+        mqtt_session_hold_will(s);
     }
     mqtt_session_drop_will(s);
 }
@@ -104,34 +117,46 @@ mqtt_session_may_send_will(const struct mqtt_session *s)
            server_may_publish_as(s->server, &who, s->will->topic);
 }
 
-void
-mqtt_session_on_will_sent(struct mqtt_session *s, enum err err)
+enum err
+mqtt_session_publish_will(struct mqtt_session *s, struct conn *c)
 {
-    if (!s->claim || err != ERR_OK) /* a claim sees to it that an accepted will is stored */
-        mqtt_last_state_on_will(server_mqtt(s->server), s->client, s->will, err);
-    mqtt_last_state_adopt_will_record(s);
-    mqtt_will_delete_record(s, err == ERR_OK);
-    mqtt_last_state_adopt_will_row(s);
-    mqtt_save_drop_will(s, err == ERR_OK);
+    struct mqtt_server      *mqtt      = server_mqtt(s->server);
+    const struct stored_will message   = mqtt_will_message(s->will);
+    uint64_t                 record_id = s->has_will_record ? s->will_id : 0;
+    enum err                 e         = ERR_DENIED;
+    if (mqtt_session_may_send_will(s))
+        e = s->claim ? send_held_will(s)
+                     : mqtt_wills_publish(mqtt, c, s->hash, &message, record_id);
+    if (e == ERR_BUSY)
+        return e;
+    if (!s->claim || e != ERR_OK) /* a claim sees to it that an accepted will is stored */
+        mqtt_state_on_will(mqtt, s->client, &message, e, record_id, s->has_saved_will);
+    s->has_will_record = false;
+    s->has_saved_will &= s->claim != NULL;
     mqtt_session_drop_will(s);
+    return e;
 }
 
 bool
 mqtt_session_send_will(struct mqtt_session *s)
 {
-    if (may_be_stale(s)) {
+    if (may_be_stale(s))
         mqtt_session_abandon_will(s);
-        return true;
-    }
-    if (s->will->is_outranked) {
+    else if (s->will->is_outranked)
         mqtt_session_drop_will(s);
-        return true;
-    }
-    struct publish_args args = mqtt_last_state_will_args(server_mqtt(s->server), s->hash, s->will);
-    enum err            e    = ERR_DENIED;
-    if (mqtt_session_may_send_will(s))
-        e = s->claim ? send_held_will(s) : server_publish_own(s->server, &args);
-    if (e != ERR_BUSY)
-        mqtt_session_on_will_sent(s, e);
-    return e != ERR_BUSY;
+    return !s->will || mqtt_session_publish_will(s, NULL) != ERR_BUSY;
+}
+
+void
+mqtt_will_on_connect(struct mqtt_session *s)
+{
+    struct mqtt_server     *mqtt = server_mqtt(s->server);
+    const struct last_word *w    = mqtt_state_find_word(mqtt, s->hash);
+    if (w && !(s->will && str_eq(s->will->topic, w->message->topic)))
+        mqtt_state_forget_word(mqtt, s->hash);
+    if (!s->will)
+        return;
+    mqtt_state_on_connection(mqtt, s->hash, s->will->topic, UINT64_MAX);
+    mqtt_will_replicate(s);
+    mqtt_save_will(s);
 }

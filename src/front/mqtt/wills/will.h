@@ -29,11 +29,23 @@ bool mqtt_session_send_will(struct mqtt_session *s);
 /* Returns true if mqtt_session_send_will() would publish the session's will. */
 bool mqtt_session_may_send_will(const struct mqtt_session *s);
 
-/* Call this after publishing the session's will with any result but BUSY.  Frees the will. */
-void mqtt_session_on_will_sent(struct mqtt_session *s, enum err err);
-
 /* Returns true if no will waits to be stored.  Otherwise the function publishes the will again if
  * that has failed, and schedules the claim. */
 bool mqtt_held_settle_will(struct client_claim *claim);
+
+/* Publishes the will, unless mqtt_session_may_send_will() is false, and returns the result.  It
+ * frees the will after any result but BUSY.  If `c` is not NULL, the will counts as the next
+ * publish of that conn, and the caller queues an acknowledgement for it after OK. */
+enum err mqtt_session_publish_will(struct mqtt_session *s, struct conn *c);
+
+/* Call this before a will is discarded because the client seems to be connected to another broker.
+ * That connection may be the older one, and already dead.  So the broker publishes the will after
+ * 5 s, unless it learns of a later connection, or that another broker has resolved the will. */
+void mqtt_session_hold_will(struct mqtt_session *s);
+
+/* Call this when a client has connected, and s->will is set.  Has the will saved and replicated.
+ * The last word of earlier connections (states.h) is forgotten, unless the new will has the same
+ * topic; the first birth then does that. */
+void mqtt_will_on_connect(struct mqtt_session *s);
 
 #endif

@@ -1,7 +1,5 @@
 #include "front/mqtt/wills/wills.h"
 
-#include "base/blob.h"
-#include "base/digits.h"
 #include "base/mem.h"
 #include "codec/base64.h"
 #include "codec/json.h"
@@ -9,13 +7,16 @@
 #include "core/types/types_record.h"
 #include "front/mqtt/cluster/records.h"
 #include "front/mqtt/persist/save.h"
+#include "front/mqtt/wills/births.h"
+#include "front/mqtt/wills/rank.h"
+#include "front/mqtt/wills/states.h"
 #include "front/mqtt/wills/will.h"
 #include "front/render.h"
 
+#include <inttypes.h>
+
 enum {
-    AT_ONCE    = 50,   /* most wills sent in a second: thousands of devices may be gone */
-    STALL_MS   = 2500, /* so long without a tick means that this process has stalled */
-    STALLED_MS = 3000, /* after a stall, the time to hear from the other brokers */
+    AT_ONCE = 50, /* most wills sent in a second: thousands of devices may be gone */
     /* Seconds between two scans that find nothing to send, while a broker is lost. */
     SCAN_INTERVAL_S = 10,
     /* After the cluster has changed, the records are scanned for so long, every VERIFY_TICKS
@@ -35,11 +36,7 @@ enum {
 static void
 write_line(struct buf *out, uint64_t client, uint64_t id)
 {
-    render(out, STR(RECORD_LINE MQTT_WILLS));
-    mqtt_render_id(out, client);
-    render(out, STR("/"));
-    mqtt_render_id(out, id);
-    render(out, STR("\n"));
+    buf_sayf(out, RECORD_LINE MQTT_WILLS "%016" PRIx64 "/%016" PRIx64 "\n", client, id);
 }
 
 static void
@@ -76,14 +73,11 @@ publish_will_record(struct mqtt_server *mqtt, struct mqtt_session *s)
     buf_reset(line);
     buf_reset(body);
     write_line(line, s->hash, s->will_id);
-    render(body, STR(RANK_MEMBER));
-    mqtt_render_id(body, w->rank);
-    render(body, STR("\",\"by\":\""));
-    render_u64(body, server_nonce(mqtt->server));
+    buf_sayf(body, RANK_MEMBER "%016" PRIx64 "\",\"by\":\"%" PRIu64, w->rank,
+             server_nonce(mqtt->server));
     write_member(body, "\",\"client\":", s->client);
     write_member(body, ",\"topic\":", w->topic);
-    render(body, STR(",\"delay\":"));
-    render_u64(body, w->delay_s);
+    buf_sayf(body, ",\"delay\":%u", w->delay_s);
     write_member(body, ",\"user\":", w->user);
     write_member(body, ",\"headers\":", w->headers);
     render(body, STR(",\"body\":\""));
@@ -132,6 +126,52 @@ mqtt_wills_delete_record(struct mqtt_server *mqtt, uint64_t client, uint64_t id,
     mqtt_records_schedule(mqtt);
 }
 
+struct stored_will
+mqtt_will_message(const struct stored_will *will)
+{
+    struct stored_will message = *will;
+    message.rank += message.rank != 0;
+    return message;
+}
+
+struct publish_args
+mqtt_wills_args(struct mqtt_server *mqtt, uint64_t client, const struct stored_will *message)
+{
+    return (struct publish_args){.topic = message->topic,
+                                 .headers =
+                                     mqtt_rank_add(mqtt, message->headers, client, message->rank),
+                                 .body    = message->body,
+                                 .keep    = true,
+                                 .will_of = client};
+}
+
+enum err
+mqtt_wills_publish(struct mqtt_server *mqtt, struct conn *c, uint64_t client,
+                   const struct stored_will *message, uint64_t record_id)
+{
+    struct publish_args args = mqtt_wills_args(mqtt, client, message);
+    args.has_sequel          = record_id != 0 && server_may_promise(mqtt->server);
+    enum err e = c ? server_publish(c, &args, ((struct mqtt_conn *)conn_state(c))->ack_next)
+                   : server_publish_own(mqtt->server, &args);
+    if (e != ERR_OK || record_id == 0)
+        return e;
+    /* The deletion is the last one in the queue, and leaves it again if the log takes it now. */
+    struct buf *queue = &mqtt->records->deletions;
+    size_t      from  = queue->n;
+    mqtt_wills_delete_record(mqtt, client, record_id, true);
+    if (args.has_sequel &&
+        mqtt_records_publish(mqtt, str_cut(buf_str(queue), from, queue->n), STR("")))
+        queue->n = from;
+    return e;
+}
+
+bool
+mqtt_will_is_known(const struct mqtt_server *mqtt, uint64_t client)
+{
+    const struct mqtt_session *s = mqtt_session_find_by_hash(mqtt, client);
+    return (s && s->will) || mqtt_state_find_word(mqtt, client);
+}
+
 void
 mqtt_will_delete_record(struct mqtt_session *s, bool is_sent)
 {
@@ -173,18 +213,6 @@ mqtt_server_restore_will_record(struct mqtt_server *mqtt, const struct record *r
     s->has_will_record = true;
 }
 
-struct mono
-mqtt_wills_earliest_send(struct mqtt_server *mqtt)
-{
-    struct mqtt_wills *w   = mqtt->wills;
-    struct mono        now = server_now(mqtt->server);
-    if (w->ticked_at.ms > 0 && mono_since(now, w->ticked_at) > STALL_MS &&
-        server_has_others(mqtt->server))
-        w->not_before = mono_after(now, STALLED_MS);
-    w->ticked_at = now;
-    return w->not_before;
-}
-
 /* A newcomer does not know the users yet, so it would take every will for forbidden. */
 static bool
 has_records(const struct mqtt_server *mqtt)
@@ -210,7 +238,7 @@ mqtt_will_on_late_takeover(struct mqtt_session *s, uint64_t stamp)
 {
     uint64_t birth_stamp =
         s->will->birth_stamp > 0 ? s->will->birth_stamp : server_mqtt(s->server)->start_stamp;
-    mqtt_last_state_hold_will(s);
+    mqtt_session_hold_will(s);
     if (birth_stamp > stamp)
         mqtt_will_delete_record(s, true);
 }
@@ -229,7 +257,6 @@ static void
 on_record_gone(struct mqtt_session *s, bool is_sent)
 {
     s->has_will_record = false;
-    mqtt_last_state_doubt_will(s);
     if (s->conn)
         mqtt_birth_repair(s, is_sent);
     else
@@ -244,7 +271,7 @@ on_deletion(struct mqtt_server *mqtt, const struct record *r, bool is_sent)
     if (s && s->will && s->will_id == id) {
         on_record_gone(s, is_sent);
     } else if (!str_eq(r->origin, server_origin(mqtt->server))) {
-        mqtt_last_state_on_will_resolved(mqtt, client, id);
+        mqtt_state_on_will_resolved(mqtt, client, id);
         /* The will of an earlier connection has no rank if an older release has published it. */
         if (is_sent && s && s->conn && s->birth)
             mqtt_birth_repair(s, false);
@@ -311,8 +338,7 @@ mqtt_server_on_will_record(struct mqtt_server *mqtt, const struct record *r, str
         return;
     }
     mqtt_rank_observe(mqtt, read_rank(r));
-    if (is_own ? find_session_of_will(mqtt, r->key) != NULL
-               : !mqtt_last_state_is_known(mqtt, client))
+    if (is_own ? find_session_of_will(mqtt, r->key) != NULL : !mqtt_will_is_known(mqtt, client))
         return;
     struct parsed_will f = {0};
     if (read_will(r, &f) && f.nonce != server_nonce(mqtt->server)) {
@@ -320,7 +346,10 @@ mqtt_server_on_will_record(struct mqtt_server *mqtt, const struct record *r, str
             mqtt->wills->has_orphans = true;
             mqtt->wills->verify_s    = VERIFY_S;
         } else {
-            mqtt_last_state_on_connection(mqtt, client, f.will.topic, f.will.rank);
+            struct mqtt_session *s = mqtt_birth_find_session(mqtt, client, f.will.topic);
+            if (s && mqtt_rank_connection(f.will.rank) > mqtt_rank_connection(s->will->rank))
+                mqtt_birth_compare(s, f.will.rank);
+            mqtt_state_on_connection(mqtt, client, f.will.topic, f.will.rank);
         }
     }
     mem_free(f.room);
@@ -332,11 +361,7 @@ mqtt_server_on_will_record(struct mqtt_server *mqtt, const struct record *r, str
 static void
 delete_record(struct mqtt_server *mqtt, const struct record *r, bool is_sent)
 {
-    uint64_t client = mqtt_key_client(r->key), id = mqtt_key_id(r->key);
-    mqtt_records_delete(mqtt, r->key);
-    if (is_sent)
-        render(&mqtt->records->deletions, STR(WILL_SENT_LINE));
-    mqtt_records_remember_deletion(mqtt, client, id);
+    mqtt_wills_delete_record(mqtt, mqtt_key_client(r->key), mqtt_key_id(r->key), is_sent);
 }
 
 /* Publishes the will, if its user still may, and deletes its record.  Returns false if the log
@@ -345,34 +370,28 @@ static bool
 send_from_record(struct mqtt_server *mqtt, const struct record *r, const struct parsed_will *f)
 {
     uint64_t           client = mqtt_key_client(r->key), id = mqtt_key_id(r->key);
-    struct stored_will will = f->will;
+    struct stored_will will = mqtt_will_message(&f->will);
     const struct login who  = {.user = will.user, .client = f->client};
     buf_reset(&mqtt->text);
     headers_write_will(&mqtt->text, will.headers, client, id);
     will.headers = buf_str(&mqtt->text);
-    if (server_may_publish_as(mqtt->server, &who, will.topic)) {
-        const struct publish_args args = mqtt_last_state_will_args(mqtt, client, &will);
-        enum err                  e    = server_publish_own(mqtt->server, &args);
-        if (e == ERR_BUSY)
-            return false;
-        mqtt_last_state_on_will(mqtt, f->client, &will, e);
+    if (!server_may_publish_as(mqtt->server, &who, will.topic)) {
+        delete_record(mqtt, r, true);
+        return true;
     }
-    delete_record(mqtt, r, true);
-    return true;
+    enum err e = mqtt_wills_publish(mqtt, NULL, client, &will, id);
+    if (e != ERR_BUSY)
+        mqtt_state_on_will(mqtt, f->client, &will, e, id, false);
+    return e != ERR_BUSY;
 }
 
-static bool
-is_will(const struct record *r)
-{
-    return str_starts(r->key, STR(MQTT_WILLS));
-}
-
-/* Returns true if a session or a last state here holds the record's will. */
+/* Returns true if a session or a last word here holds the record's will. */
 static bool
 is_held_here(const struct mqtt_server *mqtt, const struct record *r)
 {
-    uint64_t client = mqtt_key_client(r->key), id = mqtt_key_id(r->key);
-    return find_session_of_will(mqtt, r->key) || mqtt_last_state_has_will_record(mqtt, client, id);
+    const struct last_word *w = mqtt_state_find_word(mqtt, mqtt_key_client(r->key));
+    return find_session_of_will(mqtt, r->key) ||
+           (w && w->record_id != 0 && w->record_id == mqtt_key_id(r->key));
 }
 
 /* Returns true if this broker holds the record's will, or has just sent or discarded it. */
@@ -388,9 +407,10 @@ is_handled_here(const struct mqtt_server *mqtt, const struct record *r)
 static bool
 read_unresolved_will(const struct mqtt_server *mqtt, const struct record *r, struct parsed_will *f)
 {
-    uint64_t client = mqtt_key_client(r->key);
+    const struct last_word *w = mqtt_state_find_word(mqtt, mqtt_key_client(r->key));
     return read_will(r, f) && f->nonce != server_nonce(mqtt->server) &&
-           !mqtt_last_state_is_published(mqtt, client, read_rank(r));
+           !(w && w->state == WORD_SAID &&
+             mqtt_ranks_are_of_one_connection(read_rank(r), w->message->rank));
 }
 
 /* Does a later process run at the broker that wrote the record?  That process has the will on its
@@ -410,7 +430,7 @@ mqtt_wills_resolve_old(struct mqtt_server *mqtt, const struct taken *taken, bool
         const struct record *r       = &records->row[i];
         struct parsed_will   f       = {0};
         bool                 is_done = true;
-        if (!is_will(r) || is_handled_here(mqtt, r))
+        if (!str_starts(r->key, STR(MQTT_WILLS)) || is_handled_here(mqtt, r))
             continue;
         if (!read_unresolved_will(mqtt, r, &f) || (!is_clean && f.will.delay_s > 0))
             delete_record(mqtt, r, false);
@@ -423,20 +443,27 @@ mqtt_wills_resolve_old(struct mqtt_server *mqtt, const struct taken *taken, bool
     return ERR_OK;
 }
 
-/* Returns true if the client of the record `index` has connected again since.  The records are
- * sorted by key, so those of one client are adjacent. */
+/* Returns true if the client of the record `index`, whose will is `will`, has connected again
+ * since, or if the will is in the log already.  The records are sorted by key, so those of one
+ * client are adjacent. */
 static bool
-is_superseded(const struct mqtt_server *mqtt, const struct record_set *records, uint32_t index)
+is_superseded(const struct mqtt_server *mqtt, const struct record_set *records, uint32_t index,
+              const struct stored_will *will)
 {
     const struct record       *r    = &records->row[index];
     uint64_t                   rank = read_rank(r), client = mqtt_key_client(r->key);
-    struct str                 head = str_cut(r->key, 0, STR(MQTT_WILLS).n + DIGITS_HEX64);
+    uint64_t                   best = mqtt_state_best_rank(mqtt, client, will->topic);
     const struct mqtt_session *s    = mqtt_session_find_by_hash(mqtt, client);
-    if ((s && s->conn) || mqtt_last_state_is_over(mqtt, client, rank))
+    const struct last_word    *w    = mqtt_state_find_word(mqtt, client);
+    if ((s && s->conn) || rank == 0)
+        return s && s->conn;
+    if ((s && s->will && s->will->rank > rank) || best == rank + 1 ||
+        mqtt_rank_connection(best) > mqtt_rank_connection(rank) ||
+        (w && mqtt_rank_connection(w->message->rank) >= mqtt_rank_connection(rank)))
         return true;
-    while (index > 0 && str_starts(records->row[index - 1].key, head))
+    while (index > 0 && mqtt_key_client(records->row[index - 1].key) == client)
         index--;
-    for (; rank != 0 && index < records->rows && str_starts(records->row[index].key, head); index++)
+    for (; index < records->rows && mqtt_key_client(records->row[index].key) == client; index++)
         if (read_rank(&records->row[index]) > rank)
             return true;
     return false;
@@ -465,40 +492,9 @@ is_due(struct mqtt_server *mqtt, const struct record *r, uint32_t delay_s)
 static bool
 may_resolve(struct mqtt_server *mqtt)
 {
-    return mono_reached(server_now(mqtt->server), mqtt_wills_earliest_send(mqtt)) &&
-           has_records(mqtt) && server_stop_phase(mqtt->server) == STOP_NONE &&
+    return !mqtt_has_stalled(mqtt) && has_records(mqtt) &&
+           server_stop_phase(mqtt->server) == STOP_NONE &&
            mqtt->records->deletions.n <= DELETIONS_BYTES_MAX;
-}
-
-/* The last step for a will that is due.  `blob` is a set with the will's record, and `state` is the
- * retained message of its topic.  Unlike the memory of this process, that message still shows a
- * later connection after a restart.  Its Lamport time excludes old ranks from a wrong clock. */
-static void
-on_retained_state(struct server *server, const void *blob, const struct entry *state)
-{
-    struct mqtt_server      *mqtt   = server_mqtt(server);
-    const struct record_set *set    = blob;
-    const struct record     *r      = set->row;
-    struct parsed_will       f      = {0};
-    uint64_t                 client = mqtt_key_client(r->key);
-    mqtt->wills->state_reads--;
-    if (is_handled_here(mqtt, r))
-        return;
-    if (is_superseded(mqtt, set, 0) || (state && state->lamport > r->lamport &&
-                                        mqtt_state_is_later(state->headers, client, read_rank(r))))
-        delete_record(mqtt, r, false);
-    else if (!may_resolve(mqtt) || (read_will(r, &f) && !send_from_record(mqtt, r, &f)))
-        mqtt->wills->has_orphans = true;
-    mem_free(f.room);
-}
-
-static void
-read_state_and_send(struct mqtt_server *mqtt, const struct record *r, struct str topic)
-{
-    struct record_set *copy = record_set_copy(&(struct record_set){.row = r, .rows = 1});
-    mqtt->wills->state_reads++;
-    server_read_message(mqtt->server, topic, 0, on_retained_state, copy);
-    blob_drop(copy);
 }
 
 /* Sends the wills that are due: those that an earlier process of this broker has left without a
@@ -518,10 +514,10 @@ send_due_wills(struct mqtt_server *mqtt, const struct record_set *records)
         bool is_resolved = !read_unresolved_will(mqtt, r, &f) || is_handled_here(mqtt, r);
         if (is_resolved || is_due(mqtt, r, f.will.delay_s)) {
             left--;
-            if (is_resolved || is_superseded(mqtt, records, i))
+            if (is_resolved || is_superseded(mqtt, records, i, &f.will))
                 delete_record(mqtt, r, false);
-            else
-                read_state_and_send(mqtt, r, f.will.topic);
+            else if (!send_from_record(mqtt, r, &f))
+                mqtt->wills->has_orphans = true;
         }
         mem_free(f.room);
     }
@@ -536,8 +532,7 @@ static void
 find_missing_records(struct mqtt_server *mqtt, const struct record_set *records)
 {
     struct buf *line = &mqtt->payload;
-    size_t      at   = 0;
-    for (struct mqtt_session *s; (s = map_next(&mqtt->sessions, &at));) {
+    SESSIONS_EACH (s, mqtt) {
         if (!s->will || !s->has_will_record || !list_is_empty(&s->will_link) ||
             s->will->record_publish_count > mqtt->wills->answered_at_scan)
             continue;
@@ -587,8 +582,7 @@ start_scan(struct mqtt_server *mqtt)
 static void
 replicate_all(struct mqtt_server *mqtt)
 {
-    size_t at = 0;
-    for (struct mqtt_session *s; (s = map_next(&mqtt->sessions, &at));) {
+    SESSIONS_EACH (s, mqtt) {
         if (!s->conn || !s->will || s->will_id != 0)
             continue;
         mqtt_will_replicate(s);
@@ -625,15 +619,12 @@ mqtt_wills_tick(struct mqtt_server *mqtt)
 {
     struct mqtt_wills *w          = mqtt->wills;
     bool               has_others = server_has_others(mqtt->server);
-    mqtt_wills_earliest_send(mqtt);
-    mqtt_last_states_tick(mqtt);
     if (has_others && !w->had_others)
         replicate_all(mqtt);
     w->had_others = has_others;
     watch_cluster(mqtt);
     bool is_wanted = w->verify_s > 0 || w->has_orphans || (w->had_lost && w->led);
-    if (is_wanted && w->scan_wait_s == 0 && !w->is_scanning && w->state_reads == 0 &&
-        has_records(mqtt))
+    if (is_wanted && w->scan_wait_s == 0 && !w->is_scanning && has_records(mqtt))
         start_scan(mqtt);
 }
 
@@ -652,10 +643,9 @@ static bool
 send_all_wills(void *ctx)
 {
     struct mqtt_server *mqtt = ctx;
-    size_t              at   = 0;
     if (!mqtt_wills_are_current(mqtt))
         return true;
-    for (struct mqtt_session *s; (s = map_next(&mqtt->sessions, &at));)
+    SESSIONS_EACH (s, mqtt)
         if (s->will && !mqtt_session_send_will(s))
             return false;
     if (mqtt_records_flush_deletions(mqtt))

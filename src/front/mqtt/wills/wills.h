@@ -8,7 +8,7 @@
  *                            "body":"b2Zm"}
  *
  * CLIENT is the hash of the client id, and ID is random for each connection.  "rank" orders the
- * connections of a client (last_state.h), and "by" is the nonce of the process that wrote the
+ * connections of a client (rank.h), and "by" is the nonce of the process that wrote the
  * record.  The client's broker deletes the record when it sends or drops the will.  If that process
  * dies, the first of these three resolves the will:
  *
@@ -18,13 +18,13 @@
  *     will, or the record if its disk has none, for example because the disk was replaced.
  *
  * The last two discard the will if they know of a later connection of the client: from a session,
- * another record, or the retained message of the will's topic.
+ * another record, or the best state of the will's topic (states.h).
  *
  * A broker that has just started publishes no will until it has compared its records with its
  * peers, because one of them may have resolved the will meanwhile.
  *
  * A network partition looks like a death, so the coordinator may publish a "false will" for a
- * client that is still connected.  It stays in the log, and last_state.h describes how the true
+ * client that is still connected.  It stays in the log, and states.h describes how the true
  * state follows it.
  *
  * A cluster of one broker writes no such records.  The timer of records.h publishes the records
@@ -35,23 +35,20 @@
 #include "base/list.h"
 #include "core/types/types_compare.h"
 #include "front/front.h"
-#include "front/mqtt/wills/last_state.h"
 
 struct mqtt_server;
 struct mqtt_session;
 struct mqtt_meta;
+struct stored_will;
 struct taken;
 
 struct mqtt_wills {
-    struct list due;        /* sessions whose will records are to be written */
-    struct mono ticked_at;  /* time of the last tick, to detect a stall of this process */
-    struct mono not_before; /* see mqtt_wills_earliest_send() */
+    struct list due; /* sessions whose will records are to be written */
 
     /* A "scan" reads all will records in the background. */
     bool     is_scanning;
     bool     is_unverified;    /* the disk had records of this broker, and no scan has ended yet */
     bool     has_orphans;      /* some record may be left that a later scan has to resolve */
-    uint32_t state_reads;      /* due wills that wait for the retained message of their topic */
     uint32_t scan_wait_s;      /* seconds until the next scan may begin */
     uint32_t verify_s;         /* seconds for which scans go on after a change in the cluster */
     uint64_t answered_at_scan; /* own_publishes.answered when the last scan began */
@@ -83,12 +80,24 @@ bool mqtt_will_flush_record(struct mqtt_session *s);
 void mqtt_will_delete_record(struct mqtt_session *s, bool is_sent);
 /* Schedules the deletion of the record of the will with this id; `client` is the client's hash. */
 void mqtt_wills_delete_record(struct mqtt_server *mqtt, uint64_t client, uint64_t id, bool is_sent);
-/* Returns the earliest time at which this broker may send a will; usually that time has passed.
- * mqtt_wills_tick() calls the function each second, so a longer pause between two calls shows that
- * this process has stalled.  If the previous call was more than 2.5 s ago and the cluster has other
- * brokers, the time moves to 3 s from now, so that the broker first learns whether its clients have
- * connected elsewhere. */
-struct mono mqtt_wills_earliest_send(struct mqtt_server *mqtt);
+/* Returns a will as a state message.  The `rank` of a session's will is that of its births. */
+struct stored_will mqtt_will_message(const struct stored_will *will);
+
+/* Returns the arguments for publishing a state message of the client with this hash.  Their strings
+ * point into `message` and into scratch memory, which the next call overwrites. */
+struct publish_args mqtt_wills_args(struct mqtt_server *mqtt, uint64_t client,
+                                    const struct stored_will *message);
+
+/* Publishes a state message, as the next publish of `c` unless that is NULL, and returns the
+ * server's result.  Unless `record_id` is 0, the message is a will, and the deletion of its record
+ * follows in the same batch.  So no crash or cut can leave a broker with only one of the two, which
+ * would send the will a second time or not at all. */
+enum err mqtt_wills_publish(struct mqtt_server *mqtt, struct conn *c, uint64_t client,
+                            const struct stored_will *message, uint64_t record_id);
+
+/* Does this broker have a will or a last word (states.h) of the client with this hash? */
+bool mqtt_will_is_known(const struct mqtt_server *mqtt, uint64_t client);
+
 /* Returns false from the start until this broker knows which of its restored wills other brokers
  * have resolved. */
 bool mqtt_wills_are_current(const struct mqtt_server *mqtt);
@@ -99,7 +108,7 @@ void mqtt_will_on_late_takeover(struct mqtt_session *s, uint64_t stamp);
 /* Returns true if the message is a will that another broker has published for a connection that is
  * still open at this broker.  The broker does not pass it on to its MQTT subscribers as a new
  * message, to spare them a false alarm.  No state depends on that: the birth or the true will
- * follows, or the broker repeats this will (sightings.h).  `meta` is what headers_read()
+ * follows, or the broker repeats this will (states.h).  `meta` is what headers_read()
  * (front/mqtt/headers.h) found in the message. */
 bool mqtt_will_is_false(const struct mqtt_server *mqtt, const struct mqtt_meta *meta);
 /* During a takeover, resolves the wills that the client's earlier brokers have left behind.

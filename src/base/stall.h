@@ -1,0 +1,53 @@
+/* stall.h - notices that the process has stood still, for example under SIGSTOP or in a paused VM.
+ *
+ * During a stall, the other brokers take this one for dead.  They elect a new coordinator, take
+ * over its clients, and send their wills.  The process wakes up with its old picture of the
+ * cluster, and must not act on that until it has had the time to hear from its peers.
+ *
+ * A process has one watch, which belongs to its engine.  The engine says when it is next due to
+ * run, and calls stall_notice() whenever it does run.  All other modules only ask the watch. */
+#ifndef BASE_STALL_H
+#define BASE_STALL_H
+
+#include "base/instant.h"
+
+enum {
+    STALL_MS          = 1000, /* a process that runs later than this has stalled */
+    STALL_RECOVERY_MS = 3000, /* the time in which all peers hear of it again, and say so */
+};
+
+struct stall_watch {
+    struct mono ran_at;       /* the last call of stall_notice() */
+    struct mono due;          /* when the process wants to run; the engine keeps this up to date */
+    struct mono recovered_at; /* the end of the recovery from the last stall */
+};
+
+/* Returns true if the process has not run for longer than STALL_MS.  It may merely have been idle
+ * for a part of that time, but a peer's request may have timed out meanwhile. */
+static inline bool
+stall_is_possible(const struct stall_watch *w, struct mono now)
+{
+    return mono_since(now, w->ran_at) > STALL_MS;
+}
+
+/* Returns how long the process has stalled since the last call, or 0 if it has not. */
+static inline uint64_t
+stall_notice(struct stall_watch *w, struct mono now)
+{
+    uint64_t late_ms = mono_since(now, w->due);
+    w->ran_at        = now;
+    if (late_ms <= STALL_MS)
+        return 0;
+    w->due          = now;
+    w->recovered_at = mono_after(now, STALL_RECOVERY_MS);
+    return late_ms;
+}
+
+/* Returns true during the recovery from a stall, and also before stall_notice() has found it. */
+static inline bool
+stall_is_recent(const struct stall_watch *w, struct mono now)
+{
+    return mono_since(now, w->due) > STALL_MS || !mono_reached(now, w->recovered_at);
+}
+
+#endif
