@@ -12,9 +12,9 @@ enum {
     /* A dead link is found, dialled anew, and a rival waited for. */
     LINKED_MS = LINK_SILENT_MS + 2000 + LINK_RIVAL_MS + 2000,
     /* Two rounds of HEADS, and the transfer. */
-    LEVEL_MS   = 2 * HEADS_IDLE_MS + 2000,
-    STALL_MS   = 60000, /* longer than any stall */
-    ROUNDS_MAX = 3,
+    LEVEL_MS      = 2 * HEADS_IDLE_MS + 2000,
+    LAST_STALL_MS = 60000, /* longer than any stall */
+    ROUNDS_MAX    = 3,
     /* What died with a disk is waited for, and gaps for who may be in reach. */
     LOST_MS = CAUSAL_WAIT_MS + OFFER_WAIT_MS,
     /* Able again, canvassed, deferred to one in vain, outbid. */
@@ -168,7 +168,7 @@ nothing_stalls(struct sim *s)
 void
 oracle_settles(struct sim *s)
 {
-    bool flows = sim_until(s, nothing_stalls, STALL_MS);
+    bool flows = sim_until(s, nothing_stalls, LAST_STALL_MS);
     CHECK(flows);
     sim_must(s, sim_until(s, disks_work, PROBE_MAX_MS + 1000), "L3: a disk works, unnoticed", 0);
     sim_must(s, sim_until(s, are_linked, LINKED_MS), "L1: who can talk does not", 0);

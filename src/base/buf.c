@@ -27,6 +27,8 @@ buf_clear_free(struct buf *b)
 enum err
 buf_make_room(struct buf *b, size_t bytes, uint8_t **room)
 {
+    if (b->limit == 0)
+        b->limit = SIZE_MAX / 2;
     if (bytes > b->limit || b->n > b->limit - bytes)
         return ERR_LIMIT;
     if (b->start + b->n + bytes > b->cap && b->start > 0) {

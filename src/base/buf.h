@@ -12,6 +12,7 @@
 #include <stdarg.h>
 #include <string.h>
 
+/* A zeroed struct is an empty buffer without a limit. */
 struct buf {
     uint8_t *p;     /* the whole allocation */
     size_t   start; /* first byte not yet consumed */

@@ -126,13 +126,23 @@ fits_its_bytes(void **state)
     buf_fini(&b);
 }
 
+static void
+a_zeroed_one_has_no_limit(void **state)
+{
+    (void)state;
+    struct buf b = {0};
+    assert_int_equal(buf_add(&b, STR("abc")), ERR_OK);
+    assert_true(str_eq(buf_str(&b), STR("abc")));
+    buf_fini(&b);
+}
+
 int
 main(void)
 {
     const struct CMUnitTest test[] = {
         cmocka_unit_test(is_a_stream_of_bytes),     cmocka_unit_test(keeps_its_limit),
         cmocka_unit_test(gives_room_to_write_into), cmocka_unit_test(formats_short_and_long_texts),
-        cmocka_unit_test(fits_its_bytes),
+        cmocka_unit_test(fits_its_bytes),           cmocka_unit_test(a_zeroed_one_has_no_limit),
     };
     return cmocka_run_group_tests_name("buf", test, NULL, NULL);
 }

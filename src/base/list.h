@@ -47,4 +47,12 @@ list_remove(struct list *node)
     list_init(node);
 }
 
+/* Moves the node to the end of this list, from any list or from none. */
+static inline void
+list_move_back(struct list *head, struct list *node)
+{
+    list_remove(node);
+    list_push_back(head, node);
+}
+
 #endif

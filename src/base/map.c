@@ -209,20 +209,8 @@ map_next(const struct map *m, size_t *at)
     return NULL;
 }
 
-struct number_at {
-    uint64_t number;
-    size_t   offset;
-};
-
-static bool
-has_number(const void *value, const void *key)
-{
-    const struct number_at *k = key;
-    return *(const uint64_t *)(const void *)((const uint8_t *)value + k->offset) == k->number;
-}
-
 void *
-map_find_u64(const struct map *m, uint64_t key, size_t offset)
+map_get(const struct map *m, uint64_t hash)
 {
-    return map_find(m, key, has_number, &(struct number_at){key, offset});
+    return map_find(m, hash, is_any, NULL);
 }

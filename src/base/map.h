@@ -16,6 +16,7 @@ struct map_table {
     struct map_slot *slot;
     size_t           cap; /* a power of two, or 0 */
 };
+/* A zeroed struct is an empty map. */
 struct map {
     struct map_table table;
     size_t           count;
@@ -29,9 +30,8 @@ void map_init(struct map *m);
 void map_fini(struct map *m);
 /* NULL: no such value. */
 void *map_find(const struct map *m, uint64_t hash, map_same *same, const void *key);
-/* The same for values that are structs with a uint64_t `offset` bytes in, which is their hash and
- * their key. */
-void *map_find_u64(const struct map *m, uint64_t key, size_t offset);
+/* The same for a map whose keys are the hashes themselves. */
+void *map_get(const struct map *m, uint64_t hash);
 /* After growing, values move to the new table only while others are added, and until then a lookup
  * may read both tables.  This moves more, at about the cost of `lookups`.  Not during a walk. */
 void map_move_on(struct map *m, size_t lookups);

@@ -144,6 +144,20 @@ a_table_moves_on_without_new_values(void **state)
     map_fini(&m);
 }
 
+static void
+finds_by_the_hash_alone(void **state)
+{
+    (void)state;
+    struct map m = {0};
+    assert_null(map_get(&m, 1));
+    map_add(&m, 1, &item[0]);
+    map_add(&m, 1 + (UINT64_C(1) << 40), &item[1]); /* the same slot */
+    assert_ptr_equal(map_get(&m, 1), &item[0]);
+    assert_ptr_equal(map_get(&m, 1 + (UINT64_C(1) << 40)), &item[1]);
+    assert_null(map_get(&m, 2));
+    map_fini(&m);
+}
+
 int
 main(void)
 {
@@ -152,6 +166,7 @@ main(void)
         cmocka_unit_test(large_ones_move_little_by_little),
         cmocka_unit_test(empty_ones_hold_nothing),
         cmocka_unit_test(a_table_moves_on_without_new_values),
+        cmocka_unit_test(finds_by_the_hash_alone),
     };
     return cmocka_run_group_tests_name("map", test, NULL, NULL);
 }

@@ -800,6 +800,26 @@ works_for_a_group(void **state)
     assert_non_null(strstr(b.heard[0], "POST /groups/g/later?id=s-2 HTTP/1.1\r\n"));
 }
 
+/* Broken if a late "done" could finish the attempt of another worker. */
+static void
+sends_the_token_of_its_lease(void **state)
+{
+    (void)state;
+    const char *const answers[] = {
+        "200 {\"messages\":[{\"id\":\"s-1\",\"topic\":\"t\",\"lamport\":1,\"body\":\"x\","
+        "\"attempt\":1,\"lease_token\":\"8000000000100001\"}]}",
+        "200 {\"settled\":1}"};
+    struct hearsay_message m;
+    struct paper           a;
+    begin(&a, answers, 2);
+    struct hearsay *h = open_two(&a, &a);
+    assert_int_equal(hearsay_take(h, "g", 0, &m, NULL), HEARSAY_OK);
+    assert_int_equal(hearsay_settle(h, "g", "s-1", HEARSAY_DONE, 0), HEARSAY_OK);
+    hearsay_close(h);
+    pthread_join(a.thread, NULL);
+    assert_non_null(strstr(a.heard[1], "POST /groups/g/done?id=s-1&lease_token=8000000000100001 "));
+}
+
 int
 main(void)
 {
@@ -824,6 +844,7 @@ main(void)
         cmocka_unit_test(a_refused_login_is_tried_once),
         cmocka_unit_test(sends_a_body_once),
         cmocka_unit_test(works_for_a_group),
+        cmocka_unit_test(sends_the_token_of_its_lease),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

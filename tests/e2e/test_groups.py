@@ -455,6 +455,26 @@ def test_a_late_refusal_leaves_the_next_attempt_alone(broker):
     assert call(broker, "g/fail", id=sent, attempt=1).json() == {"settled": 0, "already_done": 1}
 
 
+def test_a_command_from_before_a_crash_cannot_finish_the_next_attempt(broker, tmp_path):
+    # Broken if `hearsay work` did not name its lease: after the crash, both attempts have the number 1.
+    out, go = tmp_path / "out", tmp_path / "go"
+    os.mkfifo(go)
+    make(broker)
+    worker = Client("work", "--port", str(broker.port), "--group", "g", "--", "sh", "-c",
+                    f'echo started >> {out}; read -r _ < {go}')
+    broker.publish("t/a", "x")
+    harness.wait_for(out.exists, what="the command")
+    broker.kill()
+    broker.start()
+    current, = take(broker)
+    go.write_text("\n")
+    worker.wait_err("has ended")
+    answer = call(broker, "g/done", id=current["id"], lease_token=current["lease_token"])
+    assert answer.json() == {"settled": 1, "already_done": 0}
+    worker.signal(15)
+    assert worker.end() == 0
+
+
 def records_of(broker):
     return broker.sqlite("SELECT key FROM promises WHERE key LIKE 'group/%/%' AND length(body) > 0")
 

@@ -105,6 +105,14 @@ has_late_namesake(const struct judge *j, const struct lease *l, int64_t at)
     return false;
 }
 
+/* A broker that stops while its disk refuses writes cannot record its leases, as in a crash. */
+static bool
+has_stopped_without_disk(const struct timeline *t, uint32_t broker, int64_t from, int64_t to)
+{
+    int64_t at = timeline_next(t, STOPS, 1u << broker, from);
+    return at <= to && timeline_lasted(t, 1 << INCIDENT_FULL_DISK, 1u << broker, at, at);
+}
+
 /* Was `second` handed out while `first` was held, although nothing had ended that lease? */
 static bool
 overlaps(struct judge *j, const struct lease *first, const struct lease *second)
@@ -115,6 +123,7 @@ overlaps(struct judge *j, const struct lease *first, const struct lease *second)
     /* A fault may have ended the lease, or have delayed the answer with which it began. */
     int64_t from = first->taken_at - LATENCY_MS;
     if (timeline_began(t, CRASHES, 1u << first->broker, from, second->taken_at) ||
+        has_stopped_without_disk(t, first->broker, from, second->taken_at) ||
         timeline_was_disturbed(t, first->broker, first->worker->site, from,
                                first->ends_with_connection ? second->taken_at : first->taken_at))
         return false;

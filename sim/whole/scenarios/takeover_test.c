@@ -131,6 +131,28 @@ SCENARIO(a_paused_owner_delays_a_client_by_a_second)
     expect_text(stored(A, "state"), "offline online");
 }
 
+/* A broker that wakes up would take the client's old connection for the latest, and resume a stale
+ * session, which repeats the messages that the client has got elsewhere. */
+SCENARIO(a_broker_asks_its_peers_after_a_pause)
+{
+    start_cluster(2);
+    struct actor *old = connects(A, "client=lamp expiry=3600");
+    subscribes(old, "filter=t qos=1");
+    world_run_for(1000);
+    machine_pause(A);
+    struct actor *away = connects(B, "client=lamp expiry=3600");
+    expect_http(201, B, "POST /topics/t", "seen");
+    accepts(away, "payload=seen");
+    disconnects(away);
+    net_delay(B, A, 200);
+    struct actor *back = dials(A, "client=lamp expiry=3600");
+    world_run_for(2000);
+
+    machine_resume(A);
+    receives(back, "CONNACK present=1");
+    receives_nothing(back, 5000);
+}
+
 /* A client that connects to two brokers at once would have two connections, or none. */
 SCENARIO(of_two_connects_at_once_one_stays)
 {

@@ -54,7 +54,7 @@ expect_state(const char *state)
 }
 
 /* Expects that `outdated` arrives at the broker, and that the publisher of `state` repeats it
- * before any sighting would. */
+ * before any other broker would. */
 static void
 expect_repair_by_publisher(uint32_t broker, const char *outdated, const char *state)
 {
@@ -76,6 +76,23 @@ SCENARIO(a_takeover_stores_the_will_once)
     world_run_for(30000);
     expect_text(stored(A, "state"), "online offline online");
     expect_text(stored(B, "state"), "online offline online");
+}
+
+/* A crash between the will and the deletion of its record would have the peer send the will again.
+ */
+SCENARIO(a_will_is_stored_with_the_deletion_of_its_record)
+{
+    start_cluster(2);
+    struct actor *lamp = lamp_connects(A, "clean");
+    world_run_for(5000);
+    disk_set_slow(A, 100, 0);
+    resets(lamp);
+    expect_within(PATIENCE_MS, is_text(stored(A, "state"), "online offline"));
+    expect_text(query(A, "SELECT count(*) FROM records WHERE key LIKE 'mqtt-will/%%'"), "0");
+    expect_text(
+        query(A, "SELECT count(*) FROM batches b, messages m WHERE b.stream = m.stream AND "
+                 "b.first = m.seq AND m.lsn > (SELECT max(lsn) FROM log WHERE topic = 'state')"),
+        "0");
 }
 
 /* A client that leaves a stopping broker would find its will's record, but not the deletion. */
@@ -328,7 +345,7 @@ SCENARIO(a_will_in_a_record_does_not_yield_to_a_wrong_clock)
     resets(lamp_connects(A, "clean"));
     world_run_for(1000);
     machine_step_clock(A, -3600000);
-    world_run_for(70000); /* A forgets the last state, and with the restart its rank */
+    world_run_for(70000); /* A forgets the last word, and with the restart its rank */
     stop_broker(A);
     start_broker(A);
     await_cluster();
@@ -973,8 +990,8 @@ SCENARIO(a_farewell_that_the_backup_lacks_follows_its_will)
     expect_state("asleep");
 }
 
-/* The same would happen if the farewell was not retained, and so old that the peer has no sighting
- * of it. */
+/* The same would happen if the farewell was not retained, and so old that the peer has forgotten
+ * its rank. */
 SCENARIO(an_old_farewell_that_is_not_retained_follows_its_will)
 {
     start_cluster(2);
@@ -1050,7 +1067,7 @@ SCENARIO(a_late_will_is_corrected_for_a_silent_connection)
 
 /* The lamp leaves C during a cut, and reports at B that it is online.  B crashes.  The lamp returns
  * at `broker` within the will's delay, and leaves in good order without a word.  So no session and
- * no last state has its birth.  C, which is still cut off, has published the old will.
+ * no last word has its birth.  C, which is still cut off, has published the old will.
  * That will has the higher Lamport time if the birth is retained, and otherwise the lower one. */
 static void
 lose_the_birth_in_a_crash(uint32_t broker, bool is_retained)

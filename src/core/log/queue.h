@@ -35,6 +35,11 @@ MUST_USE enum err queue_add_from(struct queue *q, const struct msg *m, struct bu
                                  uint64_t *serial);
 /* Any message fits. */
 bool queue_takes(const struct queue *q);
+/* Is there room for any message that is not large, and for a short one behind it? */
+bool queue_takes_two(const struct queue *q);
+/* Keeps the message that was added last in one batch with the next one, unless the two are too
+ * large for a batch. */
+void queue_join_next(struct queue *q);
 /* As many messages wait as a batch takes. */
 bool queue_has_full_batch(const struct queue *q);
 /* The longest front that the protocol allows in one batch, beside so many bytes of deps and
@@ -69,11 +74,5 @@ struct queue {
     uint32_t           long_count;
     uint64_t           serial_next;
 };
-
-/* Is there room for any message that is not large, and for a short one behind it? */
-bool queue_takes_two(const struct queue *q);
-/* Keeps the message that was added last in one batch with the next one, unless the two are too
- * large for a batch. */
-void queue_join_next(struct queue *q);
 
 #endif

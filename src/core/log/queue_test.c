@@ -295,6 +295,28 @@ a_batch_takes_over_full_buffers(void **state)
     queue_fini(&q);
 }
 
+/* Broken if a batch could end between a will and the deletion of its record. */
+static void
+joined_messages_share_a_batch(void **state)
+{
+    (void)state;
+    struct queue q;
+    uint32_t     count = 0;
+    queue_init(&q);
+    for (; !queue_has_full_batch(&q); count++)
+        add(&q, 0, 1);
+    queue_join_next(&q);
+    add(&q, 0, 1);
+    assert_int_equal(cut(&q, 0), count - 1);
+    assert_int_equal(cut(&q, 0), 2);
+
+    while (queue_takes_two(&q))
+        add(&q, 0, 1);
+    assert_false(is_full(&q));
+    assert_true(is_full(&q));
+    queue_fini(&q);
+}
+
 int
 main(void)
 {
@@ -305,6 +327,7 @@ main(void)
         cmocka_unit_test(a_long_message_has_its_own_batch),
         cmocka_unit_test(a_batch_takes_over_full_buffers),
         cmocka_unit_test(long_messages_are_counted_too),
+        cmocka_unit_test(joined_messages_share_a_batch),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -93,7 +93,7 @@ NOTHING(server_find_workers, UNUSED struct conn *c, UNUSED const struct group *g
 
 const char *const group_parameter_name[GROUP_PARAMETERS] = {
     "topic",      "start",      "lease", "retry", "attempts", "max-deliver", "in_flight",
-    "per_worker", "ordered_by", "limit", "wait",  "delay",    "attempt",
+    "per_worker", "ordered_by", "limit", "wait",  "delay",    "attempt",     "lease_token",
 };
 
 static max_align_t some_group;
@@ -111,6 +111,8 @@ ALWAYS(bool, group_request_settle, true, UNUSED const struct conn *c, UNUSED str
 ALWAYS(bool, group_request_has_unleased, false, UNUSED const struct group *g,
        UNUSED const struct group_request *ask)
 NOTHING(group_request_render_group, UNUSED const struct group *g, UNUSED struct buf *out)
+NOTHING(group_request_render_lease, UNUSED const struct conn *c, UNUSED uint64_t group,
+        UNUSED struct mark m, UNUSED uint32_t attempt, UNUSED struct buf *out)
 NOTHING(group_request_render_workers, UNUSED const struct group_workers *crew,
         UNUSED struct buf *out)
 NOTHING(group_request_name_holder, UNUSED const struct group_workers *crew,

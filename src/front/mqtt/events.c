@@ -82,8 +82,8 @@ write_body(struct buf *out, const struct mqtt_session *s, const char *left_code)
 void
 mqtt_events_add(const struct mqtt_session *s, const char *left_code)
 {
-    struct mqtt_server *mqtt       = server_mqtt(s->server);
-    struct buf         *queue      = &mqtt->events.queue, text;
+    struct mqtt_server *mqtt  = server_mqtt(s->server);
+    struct buf         *queue = &mqtt->events.queue, text = {0};
     bool                is_waiting = queue->n > 0;
     if (!server_facts(s->server)->mqtt.publishes_events || mqtt->events.has_announced_stop)
         return;
@@ -91,7 +91,6 @@ mqtt_events_add(const struct mqtt_session *s, const char *left_code)
         warn_of_loss(mqtt);
         return;
     }
-    buf_init(&text, 0);
     write_topic(&text, s);
     mqtt_field_put_text(queue, buf_str(&text));
     buf_reset(&text);
@@ -117,14 +116,7 @@ announce_stop(void *ctx)
 void
 mqtt_events_init(struct mqtt_server *mqtt)
 {
-    buf_init(&mqtt->events.queue, 0);
     mqtt->events.retry = (struct loop_timer){.fire = publish_queued, .ctx = mqtt};
     mqtt->events.hook  = (struct lifecycle_hook){.ctx = mqtt, .hand_over = announce_stop};
     server_add_hook(mqtt->server, &mqtt->events.hook);
-}
-
-void
-mqtt_events_fini(struct mqtt_server *mqtt)
-{
-    buf_fini(&mqtt->events.queue);
 }

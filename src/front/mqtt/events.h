@@ -24,7 +24,6 @@ struct mqtt_events {
 };
 
 void mqtt_events_init(struct mqtt_server *mqtt);
-void mqtt_events_fini(struct mqtt_server *mqtt);
 
 /* Publishes that the client has left with this end code, or has connected if `left_code` is NULL.
  * Does nothing without the option.  Do not call it while core's effects are being carried out. */

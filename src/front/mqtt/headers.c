@@ -177,9 +177,8 @@ headers_write(struct buf *out, const struct mqtt_meta *meta)
     size_t               begin = out->n;
     struct str           rest = meta->properties, before = rest;
     struct mqtt_property p;
-    struct buf           hidden;
-    buf_init(&hidden, 0);
-    bool is_trail = rest.n > 0 && write_lone_trail(out, rest);
+    struct buf           hidden   = {0};
+    bool                 is_trail = rest.n > 0 && write_lone_trail(out, rest);
     while (!is_trail && mqtt_property_next(&rest, &p)) {
         bool is_message = p.id != MQTT_TOPIC_ALIAS && p.id != MQTT_WILL_DELAY;
         if (is_message && !write_visible(out, &p))

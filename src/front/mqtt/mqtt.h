@@ -161,7 +161,7 @@ struct mqtt_session {
 
     /* The will, and the "birth": the client's last message to the will's topic, such as "online".
      * The broker publishes the birth again if an outdated state follows it
-     * (wills/last_state.h).  Either may be NULL. */
+     * (wills/births.h).  Either may be NULL. */
     struct stored_will  *will;
     struct stored_birth *birth;
 
@@ -570,6 +570,20 @@ mqtt_conn_of(const struct mqtt_session *s)
     return s->conn ? conn_state(s->conn) : NULL;
 }
 
+/* These two number the session's ordinary subscriptions first, and then its shared ones. */
+static inline uint32_t
+mqtt_filter_count(const struct mqtt_session *s)
+{
+    return s->subscriptions.count + s->shared.count;
+}
+
+static inline struct subscription *
+mqtt_filter_at(const struct mqtt_session *s, uint32_t index)
+{
+    uint32_t count = s->subscriptions.count;
+    return index < count ? s->subscriptions.at[index] : s->shared.at[index - count];
+}
+
 /* Declares `s`, and visits each session.  The body must neither add nor free sessions. */
 #define SESSIONS_EACH(s, mqtt)                                                                     \
     for (size_t at_ = 0, once_ = 1; once_; once_ = 0)                                              \
@@ -607,6 +621,16 @@ void mqtt_timer_within(struct server *server, struct loop_timer *timer, uint64_t
 /* Returns true if this process has stood still so recently that other brokers may have taken over
  * its clients without its knowledge (base/stall.h). */
 bool mqtt_has_stalled(const struct mqtt_server *mqtt);
+
+/* Tells whether this broker can have missed something that another one has done. */
+enum cluster_contact mqtt_cluster_contact(struct server *server);
+
+/* Returns the tag that the cursors of this cluster carry. */
+uint32_t mqtt_cluster_tag(const struct server *server);
+/* Decodes a cursor into `seen`, which is initialised.  Returns false if the text is not a cursor of
+ * this cluster. */
+bool mqtt_read_cursor(const struct server *server, struct str text, struct vector *seen,
+                      uint64_t *stamp);
 
 /* Adds the filter to the session's resend_filters, unless it is there already. */
 void mqtt_keep_resend_filter(struct mqtt_session *s, struct str filter);

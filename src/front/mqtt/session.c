@@ -4,10 +4,15 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "core/topics/filter.h"
+#include "codec/cursor.h"
+#include "front/cluster.h"
 
 #include <string.h>
 
-enum { ID_BITMAP_BYTES = (UINT16_MAX + 1) / 8 };
+enum {
+    ID_BITMAP_BYTES = (UINT16_MAX + 1) / 8,
+    HEARD_MS        = 3000, /* a longer silence of a broker may be a cut that is not noticed yet */
+};
 
 /* ---- the table of sessions ---- */
 
@@ -41,7 +46,7 @@ mqtt_session_find(const struct mqtt_server *mqtt, struct str client)
 struct mqtt_session *
 mqtt_session_find_by_hash(const struct mqtt_server *mqtt, uint64_t hash)
 {
-    return map_find_u64(&mqtt->sessions, hash, offsetof(struct mqtt_session, hash));
+    return map_get(&mqtt->sessions, hash);
 }
 
 struct mqtt_session *
@@ -129,7 +134,7 @@ mqtt_session_unsent_lsn(const struct mqtt_session *s)
     return lsn < m->resend.until || m->resend.rewinds ? m->resend.until : lsn;
 }
 
-/* ---- time ---- */
+/* ---- time, and the other brokers ---- */
 
 bool
 mqtt_may_warn(const struct mqtt_server *mqtt, struct mono *next_at)
@@ -152,4 +157,32 @@ bool
 mqtt_has_stalled(const struct mqtt_server *mqtt)
 {
     return server_has_stalled(mqtt->server) && server_has_others(mqtt->server);
+}
+
+enum cluster_contact
+mqtt_cluster_contact(struct server *server)
+{
+    struct cluster_view view;
+    server_cluster(server, &view);
+    for (uint32_t i = 0; i < view.member_count; i++) {
+        const struct cluster_member *member = &view.member[i];
+        if (!member->able || (!member->self && (!member->reachable || member->heard_ms > HEARD_MS)))
+            return CONTACT_PARTIAL;
+    }
+    return view.lack > 0 ? CONTACT_LAGGING : CONTACT_CURRENT;
+}
+
+/* ---- cursors ---- */
+
+uint32_t
+mqtt_cluster_tag(const struct server *server)
+{
+    return cursor_cluster_tag(server_facts(server)->cluster);
+}
+
+bool
+mqtt_read_cursor(const struct server *server, struct str text, struct vector *seen, uint64_t *stamp)
+{
+    const char *why;
+    return cursor_decode(text, mqtt_cluster_tag(server), seen, stamp, &why) == ERR_OK;
 }

@@ -10,6 +10,7 @@
 #include "server/access/access.h"
 #include "server/dispatch/delays.h"
 #include "server/dispatch/dispatch.h"
+#include "front/cluster.h"
 #include "tests/unit.h"
 
 #include <stdio.h>
@@ -49,6 +50,12 @@ server_services(const struct server *s)
 {
     (void)s;
     return &lab.services;
+}
+
+bool
+server_has_stalled(UNUSED const struct server *s)
+{
+    return false;
 }
 
 bool

@@ -45,7 +45,7 @@ static bool
 has_record(const struct mqtt_session *s)
 {
     return s->expiry_s > 0 && !mqtt_is_lent(s) && !s->claim &&
-           (s->subscriptions.count + s->shared.count > 0 || server_has_others(s->server));
+           (mqtt_filter_count(s) > 0 || server_has_others(s->server));
 }
 
 static uint64_t
@@ -81,7 +81,7 @@ static void
 write_cursor(const struct server *s, struct buf *out, const struct vector *seen, uint64_t stamp)
 {
     buf_reset(out);
-    if (cursor_encode(out, cursor_cluster_tag(server_facts(s)->cluster), stamp, seen) != ERR_OK)
+    if (cursor_encode(out, mqtt_cluster_tag(s), stamp, seen) != ERR_OK)
         buf_reset(out); /* too many streams: the client will resume at the checkpoint */
 }
 
@@ -99,8 +99,8 @@ lower_stream(struct vector *v, uint64_t stream, uint64_t seq)
 static void
 leave_out_flights(const struct mqtt_session *s, struct vector *seen, bool is_history)
 {
-    struct vector before;
-    uint64_t      first = UINT64_MAX, stamp;
+    struct vector before = {0};
+    uint64_t      first  = UINT64_MAX, stamp;
     FLIGHTS_EACH (f, &s->flights) {
         if (!is_unacknowledged(f) || f->is_retained || (is_history ? f->has_pubrec : f->is_history))
             continue;
@@ -109,7 +109,6 @@ leave_out_flights(const struct mqtt_session *s, struct vector *seen, bool is_his
         else
             first = min_u64(first, f->lsn);
     }
-    vector_init(&before);
     if (first != UINT64_MAX && server_vector_at(s->server, first, &before, &stamp))
         for (uint32_t i = seen->count; i-- > 0;)
             lower_stream(seen, seen->at[i].stream, vector_seq(&before, seen->at[i].stream));
@@ -119,8 +118,7 @@ leave_out_flights(const struct mqtt_session *s, struct vector *seen, bool is_his
 static void
 write_seen(const struct mqtt_session *s, struct buf *out)
 {
-    struct vector all;
-    vector_init(&all);
+    struct vector all = {0};
     CHECK(vector_copy(&all, &s->seen) == ERR_OK);
     leave_out_flights(s, &all, false);
     write_cursor(s->server, out, &all, s->seen_stamp);
@@ -160,13 +158,10 @@ find_read_position(const struct mqtt_session *s, struct sub *sub, struct vector 
 {
     struct str    newest   = buf_str(&server_mqtt(s->server)->checkpoint->cursor);
     struct str    text     = s->position.cursor ? str_of(s->position.cursor) : newest;
-    uint32_t      tag      = cursor_cluster_tag(server_facts(s->server)->cluster);
     bool          is_found = server_cursor(s->conn, sub, seen, stamp);
-    struct vector earlier;
+    struct vector earlier  = {0};
     uint64_t      earlier_stamp;
-    const char   *why;
-    vector_init(&earlier);
-    if (is_found && cursor_decode(text, tag, &earlier, &earlier_stamp, &why) == ERR_OK)
+    if (is_found && mqtt_read_cursor(s->server, text, &earlier, &earlier_stamp))
         is_found = vector_merge(seen, &earlier) == ERR_OK;
     vector_fini(&earlier);
     return is_found;
@@ -176,9 +171,8 @@ static void
 write_position(const struct mqtt_session *s, uint64_t lsn, struct buf *out)
 {
     uint64_t                stamp;
-    struct vector           v;
+    struct vector           v = {0};
     const struct mqtt_conn *m = conn_with_cursor(s);
-    vector_init(&v);
     buf_reset(out);
     if (s->resumes_by_vector) {
         write_seen(s, out);
@@ -198,10 +192,8 @@ write_position(const struct mqtt_session *s, uint64_t lsn, struct buf *out)
 static bool
 find_sent_by_cursor(const struct mqtt_session *s, struct vector *seen, uint64_t *stamp)
 {
-    const char *why;
-    uint32_t    tag = cursor_cluster_tag(server_facts(s->server)->cluster);
     if (!s->position.cursor ||
-        cursor_decode(str_of(s->position.cursor), tag, seen, stamp, &why) != ERR_OK)
+        !mqtt_read_cursor(s->server, str_of(s->position.cursor), seen, stamp))
         return false;
     FLIGHTS_EACH (f, &s->flights)
         if (is_unacknowledged(f) && !f->is_retained && f->mark.stream != 0 &&
@@ -232,12 +224,11 @@ mqtt_position_sent(struct mqtt_session *s, struct vector *seen, uint64_t *stamp)
 static void
 remember_sent(struct mqtt_session *s)
 {
-    struct vector sent;
+    struct vector sent = {0};
     uint64_t      stamp;
     if (s->resumes_by_vector || s->flights.count == 0 || !has_record(s) ||
         !server_has_others(s->server))
         return;
-    vector_init(&sent);
     if (mqtt_position_sent(s, &sent, &stamp) && !s->resumes_by_vector &&
         vector_copy(&s->seen, &sent) == ERR_OK)
         s->seen_stamp = stamp;
@@ -248,11 +239,9 @@ bool
 mqtt_record_position(const struct server *s, const struct record *r,
                      const struct session_image *image, struct vector *seen, uint64_t *stamp)
 {
-    struct str  text = image->cursor.p ? image->cursor : image->since;
-    uint32_t    tag  = cursor_cluster_tag(server_facts(s)->cluster);
-    const char *why;
-    uint64_t    checkpoint_stamp = 0;
-    bool        is_known         = text.p && cursor_decode(text, tag, seen, stamp, &why) == ERR_OK;
+    struct str text             = image->cursor.p ? image->cursor : image->since;
+    uint64_t   checkpoint_stamp = 0;
+    bool       is_known         = text.p && mqtt_read_cursor(s, text, seen, stamp);
     if (!is_known)
         vector_reset(seen);
     /* The last checkpoint that has reached this broker may be older than the record. */
@@ -381,14 +370,6 @@ mqtt_position_abandon(struct mqtt_session *s)
         s->position.state = POSITION_PINNED;
 }
 
-void
-mqtt_position_fini(struct mqtt_session *s)
-{
-    list_remove(&s->position.in);
-    mem_free(s->position.cursor);
-    s->position.cursor = NULL;
-}
-
 /* ---- each second ---- */
 
 bool
@@ -450,9 +431,8 @@ static void
 announce_checkpoint(struct mqtt_server *mqtt, uint64_t lsn)
 {
     struct mqtt_checkpoint *p = mqtt->checkpoint;
-    struct vector           v;
+    struct vector           v = {0};
     uint64_t                stamp;
-    vector_init(&v);
     if (lsn > p->announced && server_vector_at(mqtt->server, lsn, &v, &stamp) &&
         server_announce_checkpoint(mqtt->server, lsn)) {
         p->announced = lsn;
@@ -503,14 +483,6 @@ mqtt_checkpoint_raise_stamp(struct mqtt_session *s)
         p->next_raise_tick = p->ticks + RAISE_TICKS;
     }
     p->pubrec_stamp = 0;
-}
-
-void
-mqtt_checkpoint_init(struct mqtt_server *mqtt)
-{
-    list_init(&mqtt->checkpoint->due);
-    buf_init(&mqtt->checkpoint->cursor, 0);
-    buf_init(&mqtt->checkpoint->since, 0);
 }
 
 void

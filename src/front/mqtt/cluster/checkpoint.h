@@ -80,8 +80,6 @@ struct mqtt_checkpoint {
     struct checkpoint_slot slots[MEMBERS_MAX];
 };
 
-/* Initialises mqtt->checkpoint, which must be zeroed. */
-void mqtt_checkpoint_init(struct mqtt_server *mqtt);
 /* Frees the buffers of mqtt->checkpoint.  mqtt_server_free() calls it after freeing the
  * sessions. */
 void mqtt_checkpoint_fini(struct mqtt_server *mqtt);
@@ -134,9 +132,6 @@ struct str mqtt_position_since(const struct mqtt_session *s);
  * except those of shares.  `out` is left empty if the vector has too many streams for a cursor. */
 void mqtt_position_history_cursor(const struct mqtt_session *s, struct vector *seen, uint64_t stamp,
                                   struct buf *out);
-/* Frees the session's cursor and removes the session from mqtt_checkpoint.due.  Call it, in any
- * state, before the session is freed.  It does not touch the session's record. */
-void mqtt_position_fini(struct mqtt_session *s);
 
 /* For a connected session with resumes_by_vector: advances `seen` to the client's current position.
  * Clears resumes_by_vector once the client has reached the end of the log and the log contains

@@ -32,16 +32,11 @@ mqtt_dedup_first_ref(struct mqtt_server *mqtt)
     return is_mqtt | (++mqtt->dedup->refs % CONNS) << REF_BITS;
 }
 
-static bool
-has_ref(const void *late, const void *ref)
-{
-    return ((const struct pending_publish *)late)->ref == *(const uint64_t *)ref;
-}
-
+/* Different refs have different hashes. */
 static uint64_t
 hash_ref(uint64_t ref)
 {
-    return hash64((struct str){(const uint8_t *)&ref, sizeof ref});
+    return (ref ^ ref >> 32) * UINT64_C(0x9e3779b97f4a7c15);
 }
 
 static void
@@ -116,9 +111,7 @@ mqtt_dedup_on_outcome(struct mqtt_session *s, uint16_t id, enum err err)
 struct mqtt_session *
 mqtt_dedup_end_pending(struct mqtt_server *mqtt, uint64_t ref, uint16_t *id)
 {
-    struct pending_publish *l = mqtt->dedup->pending.count > 0
-                                    ? map_find(&mqtt->dedup->pending, hash_ref(ref), has_ref, &ref)
-                                    : NULL;
+    struct pending_publish *l = map_get(&mqtt->dedup->pending, hash_ref(ref));
     if (!l)
         return NULL;
     struct mqtt_session *s = l->session;
@@ -226,8 +219,7 @@ evict_stored(struct mqtt_server *mqtt)
             forget_stored(mqtt, p);
             return;
         }
-        list_remove(&p->in);
-        list_push_back(&mqtt->dedup->oldest, &p->in);
+        list_move_back(&mqtt->dedup->oldest, &p->in);
     }
 }
 
@@ -287,8 +279,7 @@ set_fetched(struct mqtt_dedup *dedup, struct stored_publish *p, bool on)
     dedup->fetched_count -= p->is_fetched;
     dedup->fetched_count += on;
     p->is_fetched = on;
-    list_remove(&p->in);
-    list_push_back(on ? &dedup->fetched : &dedup->oldest, &p->in);
+    list_move_back(on ? &dedup->fetched : &dedup->oldest, &p->in);
 }
 
 static void
@@ -540,9 +531,7 @@ mqtt_dedup_free_unknown_ids(struct mqtt_session *s)
 void
 mqtt_dedup_init(struct mqtt_server *mqtt)
 {
-    map_init(&mqtt->dedup->pending);
     pool_init(&mqtt->dedup->pool, sizeof(struct stored_publish), DEDUP_PUBLISHES_MAX);
-    map_init(&mqtt->dedup->by_id);
     list_init(&mqtt->dedup->oldest);
     list_init(&mqtt->dedup->fetched);
 }

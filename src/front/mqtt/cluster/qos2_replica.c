@@ -24,8 +24,7 @@ send_replica(struct mqtt_session *s)
     struct mqtt_server   *mqtt    = server_mqtt(s->server);
     bool                  is_kept = false;
     struct handover_reply reply   = {0};
-    struct vector         seen;
-    vector_init(&seen);
+    struct vector         seen    = {0};
     if (has_marks(&s->flights) && mqtt_position_sent(s, &seen, &reply.what.seen_stamp)) {
         const struct client_replica spare = {s->hash, ++mqtt->replicas->serial, &reply.what};
         mqtt_session_pack(mqtt, s, &reply);
@@ -76,12 +75,6 @@ end_silence_after_new_link(struct mqtt_server *mqtt)
 }
 
 void
-mqtt_replicas_init(struct mqtt_server *mqtt)
-{
-    mqtt->replicas->timer = (struct loop_timer){.fire = on_due, .ctx = mqtt};
-}
-
-void
 mqtt_replica_mark_outdated(struct mqtt_session *s)
 {
     s->replica.is_outdated = s->replica.is_used = s->expiry_s > 0;
@@ -102,6 +95,8 @@ mqtt_replica_send(struct mqtt_session *s)
         return;
     s->replica.serial = all->serial;
     s->replica.until  = mono_after(now, MQTT_PEER_WAIT_MS);
+    all->timer.fire   = on_due;
+    all->timer.ctx    = mqtt;
     if (all->timer.slot == 0)
         server_timer(mqtt->server, &all->timer, s->replica.until);
 }

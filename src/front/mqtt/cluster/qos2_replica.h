@@ -44,7 +44,6 @@ struct mqtt_replicas {
     struct mono awaited_until;
 };
 
-void mqtt_replicas_init(struct mqtt_server *mqtt);
 /* Records that a QoS 2 handshake has advanced, so that the save that mqtt_save_now() schedules also
  * sends a replica.  It has no effect on a session that ends with its connection. */
 void mqtt_replica_mark_outdated(struct mqtt_session *s);

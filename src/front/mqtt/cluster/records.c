@@ -223,8 +223,7 @@ publish_due(struct mqtt_server *mqtt, uint32_t *budget)
 static void
 publish_ends(struct mqtt_server *mqtt, uint32_t *budget)
 {
-    struct buf *deletions = &mqtt->records->deletions, rest;
-    buf_init(&rest, 0);
+    struct buf *deletions = &mqtt->records->deletions, rest = {0};
     while (deletions->n > 0) {
         struct str line = str_cut(buf_str(deletions), 0, str_index(buf_str(deletions), '\n') + 1);
         if (*budget > 0 && str_starts(line, STR(RECORD_ENDS_LINE MQTT_RECORDS)) &&
@@ -343,10 +342,8 @@ forget_subscription_records(struct mqtt_session *s)
 {
     subscriptions_set_recorded(&s->subscriptions, false);
     subscriptions_set_recorded(&s->shared, false);
-    for (uint32_t i = 0; i < s->subscriptions.count; i++)
-        s->subscriptions.at[i]->has_record = false;
-    for (uint32_t i = 0; i < s->shared.count; i++)
-        s->shared.at[i]->has_record = false;
+    for (uint32_t i = 0; i < mqtt_filter_count(s); i++)
+        mqtt_filter_at(s, i)->has_record = false;
 }
 
 void
@@ -399,7 +396,7 @@ mqtt_records_expedite(struct mqtt_session *s)
 {
     struct mqtt_server *mqtt   = server_mqtt(s->server);
     uint32_t            budget = AT_ONCE;
-    if (!list_is_empty(&s->record_link) && s->subscriptions.count + s->shared.count < AT_ONCE &&
+    if (!list_is_empty(&s->record_link) && mqtt_filter_count(s) < AT_ONCE &&
         server_has_others(mqtt->server) && may_publish(mqtt) && publish_deletions(mqtt, &budget) &&
         publish_pending(mqtt, s, &budget))
         list_remove(&s->record_link);
@@ -474,17 +471,6 @@ find_own_record(const struct mqtt_server *mqtt, const struct mqtt_session *s, st
     return copy ? copy + text.n + 1 : NULL;
 }
 
-static void
-reconcile_subscriptions(struct mqtt_server *mqtt, struct mqtt_session *s,
-                        const struct subscriptions *all)
-{
-    for (uint32_t i = 0; i < all->count; i++) {
-        all->at[i]->has_record = find_own_record(mqtt, s, all->at[i]->filter);
-        if (!all->at[i]->has_record)
-            mqtt_records_update(s);
-    }
-}
-
 /* Does this line delete a subscription that the client has made again since, or may have made again
  * at another broker? */
 static bool
@@ -496,12 +482,9 @@ is_wanted_again(const struct mqtt_server *mqtt, struct str line)
     const struct mqtt_session *s = find_client(mqtt, key);
     if (!s || mqtt_is_lent(s))
         return true;
-    for (int k = 0; k < 2; k++) {
-        const struct subscriptions *all = k == 0 ? &s->subscriptions : &s->shared;
-        for (uint32_t i = 0; i < all->count; i++)
-            if (is_key_of(key, s, all->at[i]->filter))
-                return true;
-    }
+    for (uint32_t i = 0; i < mqtt_filter_count(s); i++)
+        if (is_key_of(key, s, mqtt_filter_at(s, i)->filter))
+            return true;
     return false;
 }
 
@@ -568,21 +551,23 @@ mqtt_records_reconcile(struct mqtt_server *mqtt)
 {
     size_t at = 0;
     cancel_stale_deletions(mqtt);
-    for (struct mqtt_session *s; (s = map_next(&mqtt->sessions, &at));) {
+    SESSIONS_EACH (s, mqtt) {
         if (mqtt_is_lent(s))
             continue;
         const char *cursor = find_own_record(mqtt, s, STR(""));
         s->has_record      = cursor;
         if (s->position.state == POSITION_PINNED)
             mqtt_position_restore(s, cursor && cursor[0] != '\0' ? cursor : NULL);
-        reconcile_subscriptions(mqtt, s, &s->subscriptions);
-        reconcile_subscriptions(mqtt, s, &s->shared);
+        for (uint32_t i = 0; i < mqtt_filter_count(s); i++) {
+            struct subscription *w = mqtt_filter_at(s, i);
+            w->has_record          = find_own_record(mqtt, s, w->filter);
+            if (!w->has_record)
+                mqtt_records_update(s);
+        }
     }
-    at = 0;
     for (char *key; (key = map_next(&mqtt->records->found, &at));)
         mem_free(key);
     map_fini(&mqtt->records->found);
-    map_init(&mqtt->records->found);
 }
 
 void
@@ -593,16 +578,6 @@ mqtt_records_on_caught_up(struct mqtt_server *mqtt)
 }
 
 /* ---- setup ---- */
-
-void
-mqtt_records_init(struct mqtt_server *mqtt)
-{
-    list_init(&mqtt->records->due);
-    buf_init(&mqtt->records->deletions, 0);
-    buf_init(&mqtt->records->published, 0);
-    map_init(&mqtt->records->found);
-    buf_init(&mqtt->records->foreign_key, 0);
-}
 
 void
 mqtt_records_fini(struct mqtt_server *mqtt)

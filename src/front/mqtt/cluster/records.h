@@ -78,8 +78,6 @@ struct mqtt_records {
     uint64_t ended_id[RECENT_ENDS];
 };
 
-/* Initialises mqtt->records, which must be zeroed.  The caller sets the callback of the timer. */
-void mqtt_records_init(struct mqtt_server *mqtt);
 /* Frees mqtt->records when the server is freed.  It publishes nothing that is still scheduled, and
  * does not cancel the timer, so the loop must not run again. */
 void mqtt_records_fini(struct mqtt_server *mqtt);

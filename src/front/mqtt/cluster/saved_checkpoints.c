@@ -69,14 +69,13 @@ mqtt_checkpoints_save(struct mqtt_server *mqtt)
 void
 mqtt_checkpoints_restore(struct mqtt_server *mqtt, struct str name, struct str row)
 {
-    struct frame_place p = {0};
-    struct vector      seen;
+    struct frame_place p    = {0};
+    struct vector      seen = {0};
     bool is_sound = name.n == 1 && name.p[0] >= FIRST_NAME && name.p[0] < FIRST_NAME + MEMBERS_MAX;
     p.nonce       = mqtt_field_get(&row);
     p.stamp       = mqtt_field_get(&row);
     p.origin      = mqtt_field_get_text(&row);
     p.after       = mqtt_field_get_mark(&row);
-    vector_init(&seen);
     while (is_sound && row.n > 0) {
         struct mark mark = mqtt_field_get_mark(&row);
         is_sound = mark.stream != 0 && (mark.seq == 0 || vector_raise(&seen, mark) == ERR_OK);

@@ -97,7 +97,7 @@ add_subscription(struct conn *c, struct mqtt_session *s, const struct record *r,
                                          ? mqtt_install_table(s, image.filter)
                                          : NULL;
     if (all && !subscriptions_find(all, image.filter) &&
-        s->subscriptions.count + s->shared.count < mqtt_limits_of(c)->filters &&
+        mqtt_filter_count(s) < mqtt_limits_of(c)->filters &&
         (all != &s->shared || mqtt_share_join(c, s, image.filter) == ERR_OK)) {
         /* The history resumes where the record says, and ends here; newer messages are delivered
          * normally. */

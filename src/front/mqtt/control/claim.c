@@ -57,7 +57,7 @@ static void step(void *ctx);
 static struct client_claim *
 find_claim(const struct mqtt_server *mqtt, uint64_t key)
 {
-    return map_find_u64(&mqtt->claims->by_key, key, offsetof(struct client_claim, key));
+    return map_get(&mqtt->claims->by_key, key);
 }
 
 static struct mqtt_session *
@@ -77,7 +77,6 @@ add_claim(struct mqtt_server *mqtt, uint64_t key)
     claim->id       = mqtt_random(mqtt);
     claim->timer    = (struct loop_timer){.fire = step, .ctx = claim};
     claim->write_at = MONO_NEVER;
-    buf_init(&claim->value, 0);
     list_init(&claim->waiters);
     list_init(&claim->saving);
     list_init(&claim->link);
@@ -247,7 +246,7 @@ load_session(struct client_claim *claim, const struct value_head *head)
     struct stored_value  value;
     if (!s)
         return false;
-    mqtt_value_get_session(claim->mqtt, head, &value);
+    mqtt_value_get_session(claim->mqtt->claims, server_wall(s->server), head, &value);
     mqtt_install_image(s, &value.image);
     mqtt_session_report(s, (struct ownership_fact){.kind  = ON_LOAD,
                                                    .image = &value.image,
@@ -286,18 +285,16 @@ put_session(struct buf *out, const struct mqtt_session *s)
 {
     struct stored_value value = {
         .image = mqtt_snapshot(s), .extras = s->claim->extras, .visit = s->visit};
-    const struct subscriptions *const all[] = {&s->subscriptions, &s->shared};
     value.extras.skips_qos0 |= s->conn != NULL;
     value.image.seen_stamp = s->seen_stamp;
     if (s->will)
         value.will = *s->will;
     if (s->expiry_s > 0)
         CHECK(vector_copy(&value.image.seen, &s->seen) == ERR_OK);
-    for (int k = 0; k < 2 && s->expiry_s > 0; k++)
-        for (uint32_t i = 0; i < all[k]->count; i++) {
-            const struct image_subscription w = subscription_image(all[k]->at[i]);
-            IMAGE_ADD(value.image.subscriptions, w);
-        }
+    for (uint32_t i = 0; s->expiry_s > 0 && i < mqtt_filter_count(s); i++) {
+        const struct image_subscription w = subscription_image(mqtt_filter_at(s, i));
+        IMAGE_ADD(value.image.subscriptions, w);
+    }
     mqtt_value_put_session(out, &value);
     image_fini(&value.image);
 }
@@ -555,8 +552,7 @@ queue_claim(struct client_claim *claim)
 {
     struct list *queue = &claim->mqtt->claims->queue;
     if (claim->state == CLAIM_FOUND || claim->asker_count > 0) {
-        list_remove(&claim->link);
-        list_push_back(queue->next, &claim->link);
+        list_move_back(queue->next, &claim->link);
     } else if (list_is_empty(&claim->link)) {
         list_push_back(queue, &claim->link);
     }
@@ -793,9 +789,7 @@ mqtt_claims_init(struct mqtt_server *mqtt)
     all->store                             = store;
     all->hook = (struct lifecycle_hook){.ctx = mqtt, .hand_over = release_all};
     pool_init(&all->pool, sizeof(struct client_claim), CLAIMS_MAX);
-    map_init(&all->by_key);
     list_init(&all->queue);
-    buf_init(&all->value, 0);
     server_add_hook(mqtt->server, &all->hook);
 }
 

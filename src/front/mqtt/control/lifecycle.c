@@ -52,8 +52,9 @@ mqtt_session_free(struct mqtt_session *s)
     list_remove(&s->sys_link);
     list_remove(&s->record_link);
     list_remove(&s->will_link);
+    list_remove(&s->position.in);
     mqtt_dedup_forget_pending(s);
-    mqtt_position_fini(s);
+    mem_free(s->position.cursor);
     mqtt_retained_free(s->retained);
     subscriptions_free(&s->subscriptions);
     subscriptions_free(&s->shared);
@@ -74,7 +75,7 @@ end_session(struct mqtt_session *s)
     struct mqtt_server *mqtt = server_mqtt(s->server);
     server_timer(s->server, &s->timer, MONO_NEVER);
     map_remove(&mqtt->sessions, s->hash, s);
-    mqtt->counts.filters -= s->subscriptions.count + s->shared.count;
+    mqtt->counts.filters -= mqtt_filter_count(s);
     for (uint32_t i = 0; i < s->shared.count; i++)
         mqtt_share_quit(s, s->shared.at[i]->filter);
     mqtt_records_end_session(s);

@@ -45,11 +45,11 @@ on_caught_up(void *ctx)
 static void
 pause_delivery(struct mqtt_server *mqtt)
 {
-    SESSIONS_EACH (s, mqtt) {
-        struct mqtt_conn *m = s->conn && s->expiry_s > 0 ? conn_state(s->conn) : NULL;
-        if (m)
-            m->quota = m->quota_max = 0;
-    }
+    if (mqtt->restart->has_paused_delivery)
+        return;
+    SESSIONS_EACH (s, mqtt)
+        if (s->conn && s->expiry_s > 0)
+            mqtt_conn_of(s)->quota = mqtt_conn_of(s)->quota_max = 0;
     mqtt->restart->has_paused_delivery = true;
 }
 
@@ -59,8 +59,7 @@ is_idle(void *ctx)
     struct mqtt_server *mqtt = ctx;
     if (!server_has_others(mqtt->server) && !mqtt->claims)
         return true;
-    if (!mqtt->restart->has_paused_delivery)
-        pause_delivery(mqtt);
+    pause_delivery(mqtt);
     SESSIONS_EACH (s, mqtt)
         if (s->conn && s->expiry_s > 0 && s->flights.count > 0)
             return false;
@@ -107,8 +106,7 @@ hand_over(void *ctx)
     struct mqtt_server *mqtt = ctx;
     if (!server_has_others(mqtt->server) || !server_has_caught_up(mqtt->server))
         return true;
-    if (!mqtt->restart->has_paused_delivery)
-        pause_delivery(mqtt);
+    pause_delivery(mqtt);
     bool is_sent    = !awaits_peer(mqtt) && hand_over_round(mqtt);
     bool is_written = mqtt_records_flush_all(mqtt);
     return is_sent && is_written && !awaits_peer(mqtt);

@@ -30,11 +30,10 @@ report_record(struct mqtt_session *s, const struct record *r, const struct sessi
 static void
 repeat_retained(struct mqtt_session *s, const struct record *r, const struct session_image *theirs)
 {
-    struct vector settled;
+    struct vector settled = {0};
     uint64_t      stamp;
     if (!s->is_forked || mqtt_is_lent(s) || !(s->ownership.in_partition || mqtt_is_restored(s)))
         return;
-    vector_init(&settled);
     (void)!mqtt_record_position(s->server, r, theirs, &settled, &stamp);
     mqtt_retained_repeat(s, &settled);
     vector_fini(&settled);

@@ -13,7 +13,8 @@
 #include "front/mqtt/control/other_owners.h"
 #include "front/mqtt/control/restart.h"
 #include "front/mqtt/wills/wills.h"
-#include "front/render.h"
+
+#include <inttypes.h>
 
 enum { LONG_LOGIN_MS = 100 }; /* no client gives up on a login sooner */
 
@@ -37,18 +38,14 @@ ask_other_brokers(struct conn *c, struct mqtt_conn *m, struct str client, bool i
 {
     struct mqtt_server        *mqtt = mqtt_server_of(c);
     const struct mqtt_session *own  = mqtt_session_find(mqtt, client);
-    const char *const          of[] = {MQTT_RECORDS, MQTT_WILLS};
     struct take_args           args = {.key                  = hash64(client),
                                        .is_clean             = is_clean,
                                        .is_here              = own && own->conn,
                                        .user                 = mqtt_caller_of(c),
                                        .has_foreign_sessions = mqtt->records->has_foreign_sessions};
     buf_reset(&mqtt->text);
-    for (int i = 0; i < 2; i++) {
-        render(&mqtt->text, str_of(of[i]));
-        mqtt_render_id(&mqtt->text, args.key);
-        render(&mqtt->text, STR("/\n"));
-    }
+    buf_sayf(&mqtt->text, MQTT_RECORDS "%016" PRIx64 "/\n" MQTT_WILLS "%016" PRIx64 "/\n", args.key,
+             args.key);
     args.is_claimed          = m->is_claimed;
     args.records             = buf_str(&mqtt->text);
     m->takeover->key         = args.key;
@@ -186,8 +183,7 @@ is_traceless(const struct mqtt_server *mqtt, const struct mqtt_connect *k)
 static void
 retry_soon(struct mqtt_server *mqtt, struct mqtt_takeover *a)
 {
-    list_remove(&a->in);
-    list_push_back(&mqtt->restart->waiting, &a->in);
+    list_move_back(&mqtt->restart->waiting, &a->in);
     mqtt_timer_within(mqtt->server, &mqtt->restart->retry, MQTT_RETRY_MS);
 }
 

@@ -110,14 +110,13 @@ mqtt_awaited_on_connect(struct mqtt_session *s)
 void
 mqtt_awaited_tick(struct mqtt_session *s)
 {
-    struct vector passed;
+    struct vector passed = {0};
     uint64_t      stamp;
     /* Ids of two ranges may have made the table very large, which slows each scan down. */
     if (s->flights.count == 0 && s->flights.awaited_count == 0 && s->flights.cap > 2 * FLIGHTS_MAX)
         flights_free(&s->flights);
     if (s->flights.awaited_count == 0 || conn_is_closing(s->conn))
         return;
-    vector_init(&passed);
     if (!mqtt_position_sent(s, &passed, &stamp))
         vector_fini(&passed);
     review_flights(s, &passed);

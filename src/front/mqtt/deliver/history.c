@@ -49,20 +49,12 @@ mqtt_history_split_filter(struct str *filter, struct str *from)
     return true;
 }
 
-static uint32_t
-cluster_tag(const struct server *s)
-{
-    return cursor_cluster_tag(server_facts(s)->cluster);
-}
-
 static bool
 is_cursor(const struct server *s, struct str text)
 {
-    struct vector v;
+    struct vector v = {0};
     uint64_t      stamp;
-    const char   *why;
-    vector_init(&v);
-    bool is_fine = cursor_decode(text, cluster_tag(s), &v, &stamp, &why) == ERR_OK;
+    bool          is_fine = mqtt_read_cursor(s, text, &v, &stamp);
     vector_fini(&v);
     return is_fine;
 }
@@ -76,7 +68,7 @@ mqtt_history_parse_from(const struct server *s, struct str from, struct buf *his
     if (str_eq(from, STR("latest")) || when_is_now(from))
         return true;
     if (mqtt_last_parse(from) > 0)
-        return cursor_encode(history, cluster_tag(s), server_visible_stamp(s),
+        return cursor_encode(history, mqtt_cluster_tag(s), server_visible_stamp(s),
                              server_visible_vector(s)) == ERR_OK;
     if (!str_holds(from, STR(" ")) && text_to_ms(from, &ms)) {
         if (ms > SINCE_MS_MAX)
@@ -109,12 +101,9 @@ parse_since(struct str history, struct wall *since)
 static bool
 lies_after(const struct server *s, struct str cursor, struct mark m)
 {
-    struct vector v;
+    struct vector v = {0};
     uint64_t      stamp;
-    const char   *why;
-    vector_init(&v);
-    bool is_after =
-        cursor_decode(cursor, cluster_tag(s), &v, &stamp, &why) == ERR_OK && !vector_has(&v, m);
+    bool          is_after = mqtt_read_cursor(s, cursor, &v, &stamp) && !vector_has(&v, m);
     vector_fini(&v);
     return is_after;
 }
@@ -165,8 +154,7 @@ choose_filters(struct mqtt_session *s, struct str *filter)
 static enum err
 open_reader(struct conn *c, struct mqtt_history *p, struct str history, struct subscribe_args *args)
 {
-    const char *why;
-    enum err    e = ERR_OK;
+    enum err e = ERR_OK;
     vector_init(&args->cursor);
     args->is_early = true;
     args->lsn      = p->lsn;
@@ -175,9 +163,9 @@ open_reader(struct conn *c, struct mqtt_history *p, struct str history, struct s
         args->from = FROM_SINCE;
     } else if (p->lsn == 0 && !str_eq(history, STR("earliest"))) {
         args->from = FROM_CURSOR;
-        e = cursor_decode(history, cluster_tag(conn_server(c)), &args->cursor, &args->cursor_stamp,
-                          &why);
-        e = e == ERR_OK ? e : ERR_NOTFOUND;
+        e          = mqtt_read_cursor(conn_server(c), history, &args->cursor, &args->cursor_stamp)
+                         ? ERR_OK
+                         : ERR_NOTFOUND;
     }
     if (e == ERR_OK)
         e = server_subscribe(c, args, 0, &p->sub);
@@ -220,9 +208,8 @@ save_cursor(struct mqtt_session *s, struct vector *seen, uint64_t stamp)
 void
 mqtt_history_save_progress(struct mqtt_session *s)
 {
-    struct vector seen;
+    struct vector seen = {0};
     uint64_t      stamp;
-    vector_init(&seen);
     if (s->history.sub && server_cursor(s->conn, s->history.sub, &seen, &stamp))
         save_cursor(s, &seen, stamp);
     vector_fini(&seen);
@@ -244,9 +231,8 @@ static void
 await_acknowledgements(struct mqtt_session *s)
 {
     struct subscriptions *table = &s->subscriptions;
-    struct vector         seen;
+    struct vector         seen  = {0};
     uint64_t              stamp;
-    vector_init(&seen);
     if (server_vector_at(s->server, s->history.until, &seen, &stamp))
         save_cursor(s, &seen, stamp);
     vector_fini(&seen);

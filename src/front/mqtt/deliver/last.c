@@ -64,22 +64,19 @@ static void
 begin_search(struct conn *c, struct mqtt_conn *m, const struct subscription *subscription)
 {
     struct search *search = mem_new(sizeof *search);
-    struct vector  upto;
+    struct vector  upto   = {0};
     uint64_t       stamp;
-    const char    *why;
     search->visitor.done = on_searched;
     search->lsn          = subscription->lsn;
     search->last         = subscription->history_last;
-    search->cluster_tag  = cursor_cluster_tag(server_facts(conn_server(c))->cluster);
-    vector_init(&upto);
+    search->cluster_tag  = mqtt_cluster_tag(conn_server(c));
     /* A cursor from another broker's record may be invalid; the log's end then takes its place. */
-    enum err e =
-        cursor_decode(str_of(subscription->history), search->cluster_tag, &upto, &stamp, &why);
+    bool has_end = mqtt_read_cursor(conn_server(c), str_of(subscription->history), &upto, &stamp);
     const struct range range = {.filter       = &subscription->filter,
                                 .filter_count = 1,
                                 .since        = RANGE_NO_SINCE,
                                 .until        = RANGE_NO_UNTIL,
-                                .upto         = e == ERR_OK ? &upto : NULL,
+                                .upto         = has_end ? &upto : NULL,
                                 .last         = search->last};
     m->is_searching_last     = true;
     if (server_read_range(c, &range, &search->visitor) != ERR_OK) {

@@ -77,9 +77,6 @@ new_sender(struct mqtt_session *s)
     struct retained_sender *r = mem_new(sizeof *r);
     r->session                = s;
     r->timer                  = (struct loop_timer){.fire = on_retry, .ctx = r};
-    buf_init(&r->filter, 0);
-    buf_init(&r->from, 0);
-    buf_init(&r->filters, 0);
     vector_init(&r->settled);
     return r;
 }

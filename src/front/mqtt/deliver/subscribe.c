@@ -153,7 +153,7 @@ apply_options(struct mqtt_conn *m, struct subscription *subscription, const stru
 static bool
 has_room_for_filter(const struct conn *c, const struct mqtt_session *s)
 {
-    return s->subscriptions.count + s->shared.count < mqtt_limits_of(c)->filters &&
+    return mqtt_filter_count(s) < mqtt_limits_of(c)->filters &&
            (s->expiry_s == 0 || !mqtt_save_is_full(mqtt_server_of(c)));
 }
 

@@ -273,9 +273,7 @@ front_open(struct conn *c)
     struct mqtt_conn         *m      = mem_new(sizeof *m);
     const struct mqtt_limits *limits = mqtt_limits_of(c);
     buf_init(&m->in, limits->packet_bytes + limits->connect_bytes + READ_SLACK_BYTES);
-    buf_init(&m->held, 0);
     list_init(&m->claim_link);
-    buf_init(&m->pubcomps.queue, 0);
     m->ack_first = m->ack_next = mqtt_dedup_first_ref(mqtt_server_of(c));
     conn_deadline(c, mono_after(server_now(conn_server(c)), limits->connect_ms));
     conn_set_state(c, m);

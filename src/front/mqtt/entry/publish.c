@@ -309,7 +309,7 @@ store_publish(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p, 
     char key[CLAIM_KEY_BYTES];
     if (records_id && m->session->claim && args.key.n == 0)
         args.key = mqtt_held_qos2_key(m->session, p, topic, key);
-    /* Brokers compare the births and wills on their disks (wills/last_state.h). */
+    /* Brokers compare the births and wills on their disks (wills/states.h). */
     args.keep = is_birth && server_has_others(conn_server(c)) &&
                 (p->publish.retain || server_stores(conn_server(c), topic));
     enum err e = is_birth ? mqtt_birth_publish(c, &args, &meta, m->ack_next)

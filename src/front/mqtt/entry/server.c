@@ -4,7 +4,6 @@
  * those timers are chosen here, because the work concerns several layers. */
 #include "base/mem.h"
 #include "front/mqtt/cluster/checkpoint.h"
-#include "front/mqtt/cluster/contact.h"
 #include "front/mqtt/cluster/packet_ids.h"
 #include "front/mqtt/cluster/qos2_dedup.h"
 #include "front/mqtt/cluster/qos2_replica.h"
@@ -144,25 +143,18 @@ mqtt_server_new(struct server *s)
     mqtt->copies             = mem_new(sizeof *mqtt->copies);
     mqtt->saver->timer       = (struct loop_timer){.fire = mqtt_batch_write, .ctx = mqtt};
     mqtt->records->timer     = (struct loop_timer){.fire = publish_records, .ctx = mqtt};
-    map_init(&mqtt->sessions);
-    map_init(&mqtt->shares);
+    list_init(&mqtt->records->due);
+    list_init(&mqtt->checkpoint->due);
     mqtt_saver_init(mqtt);
     mqtt_sys_init(mqtt);
-    mqtt_records_init(mqtt);
-    mqtt_checkpoint_init(mqtt);
     mqtt_restart_init(mqtt);
     mqtt_wills_init(mqtt);
     mqtt_states_init(mqtt);
     mqtt_memberships_init(mqtt);
-    mqtt_replicas_init(mqtt);
     mqtt_dedup_init(mqtt);
     mqtt_copies_init(mqtt);
     mqtt_events_init(mqtt);
     mqtt->ended_visits = mem_new(sizeof *mqtt->ended_visits);
-    buf_init(&mqtt->text, 0);
-    buf_init(&mqtt->own_properties, 0);
-    buf_init(&mqtt->payload, 0);
-    buf_init(&mqtt->ranked_headers, 0);
     return mqtt;
 }
 
@@ -180,7 +172,7 @@ mqtt_server_free(struct mqtt_server *mqtt)
     mqtt_states_fini(mqtt);
     mqtt_checkpoint_fini(mqtt);
     mqtt_dedup_fini(mqtt);
-    mqtt_events_fini(mqtt);
+    buf_fini(&mqtt->events.queue);
     buf_fini(&mqtt->text);
     buf_fini(&mqtt->own_properties);
     buf_fini(&mqtt->payload);

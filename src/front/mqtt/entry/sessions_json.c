@@ -10,6 +10,8 @@
 #include "front/mqtt/remote/value.h"
 #include "front/render.h"
 
+#include <inttypes.h>
+
 enum {
     SLOTS_MAX     = 1 << 14, /* map slots scanned for one part */
     SESSIONS_SEEN = 2048,    /* sessions that one part compares with a search text */
@@ -28,13 +30,6 @@ struct listing {
 };
 
 /* ---- one row ---- */
-
-static void
-add_number(struct buf *out, struct str name, uint64_t value)
-{
-    render(out, name);
-    render_u64(out, value);
-}
 
 static void
 add_text(struct buf *out, struct str name, struct str text)
@@ -66,9 +61,8 @@ begin_row(struct listing *l, struct str client, struct str user, const struct mq
     add_text(out, STR(",\"user\":"), user);
     if (v->version != 0) {
         add_text(out, STR(",\"address\":"), str_of(v->address));
-        render(out, v->is_websocket ? STR(",\"websocket\":true") : STR(",\"websocket\":false"));
-        add_number(out, STR(",\"version\":"), v->version);
-        add_number(out, STR(",\"keep_alive\":"), v->keep_alive_s);
+        buf_sayf(out, ",\"websocket\":%s,\"version\":%u,\"keep_alive\":%u",
+                 v->is_websocket ? "true" : "false", v->version, v->keep_alive_s);
         add_time(out, STR(",\"connected_at\":"), v->connected_at);
     }
     if (v->left_code) {
@@ -92,8 +86,8 @@ static void
 add_absence(struct listing *l, struct wall left_at)
 {
     int64_t away_ms = server_wall(l->mqtt->server).ms - left_at.ms;
-    add_number(&l->object, STR(",\"connected\":false,\"away\":"),
-               away_ms > 0 ? (uint64_t)away_ms / 1000 : 0);
+    buf_sayf(&l->object, ",\"connected\":false,\"away\":%" PRIu64,
+             away_ms > 0 ? (uint64_t)away_ms / 1000 : 0);
 }
 
 /* Returns the first lsn that was not sent to the client, or 0 if that is unknown.  An engine
@@ -134,7 +128,7 @@ add_backlog(struct listing *l, const struct mqtt_session *s)
         subscriptions_match(&s->subscriptions, topic, first + unseen, false, &l->mqtt->match);
         matches += l->mqtt->match.is_matched;
     }
-    add_number(&l->object, STR(",\"backlog\":"), matches + unseen);
+    buf_sayf(&l->object, ",\"backlog\":%" PRIu64, matches + unseen);
     if (unseen > 0)
         render(&l->object, STR(",\"backlog_at_most\":true"));
 }
@@ -168,10 +162,9 @@ add_session(struct listing *l, const struct mqtt_session *s, uint64_t next)
     if (s->expiry_s == MQTT_NEVER_ENDS)
         render(out, STR(",\"expiry\":null"));
     else
-        add_number(out, STR(",\"expiry\":"), s->expiry_s);
+        buf_sayf(out, ",\"expiry\":%u", s->expiry_s);
     add_backlog(l, s);
-    add_number(out, STR(",\"in_flight\":"), s->flights.count);
-    add_number(out, STR(",\"filters\":"), s->subscriptions.count + s->shared.count);
+    buf_sayf(out, ",\"in_flight\":%u,\"filters\":%u", s->flights.count, mqtt_filter_count(s));
     add_filters(l, &s->subscriptions);
     return end_row(l, next);
 }
@@ -232,9 +225,7 @@ mqtt_answer_sessions(struct server *server, const struct conn *reader, const str
                                  .answer        = a,
                                  .messages_left = MESSAGES_SEEN};
     uint64_t       first_rank = q->from >> 32;
-    buf_init(&l.object, 0);
-    buf_init(&l.filters, 0);
-    a->result = l.mqtt->sessions.count;
+    a->result                 = l.mqtt->sessions.count;
     if (q->flags & INQUIRY_EXACT)
         list_one(&l);
     else if (own_rank >= first_rank)
@@ -263,7 +254,7 @@ mqtt_answer_stored(struct server *server, const struct inquiry *q, const struct 
     if (q->kind != INQUIRY_SESSIONS)
         return ERR_OK;
     /* This session is in no table, and has only the members that a row shows. */
-    mqtt_value_get_session(l.mqtt, &head, &value);
+    mqtt_value_get_session(l.mqtt->claims, server_wall(server), &head, &value);
     struct mqtt_session s = {
         .server    = server,
         .client    = head.client,
@@ -277,8 +268,6 @@ mqtt_answer_stored(struct server *server, const struct inquiry *q, const struct 
         if (all->count < CLIENT_FILTERS_MAX && !subscriptions_find(all, w->filter))
             subscriptions_add(all, w->filter);
     }
-    buf_init(&l.object, 0);
-    buf_init(&l.filters, 0);
     bool fits = add_session(&l, &s, stored->revision);
     buf_fini(&l.object);
     buf_fini(&l.filters);

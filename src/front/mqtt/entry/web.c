@@ -17,9 +17,8 @@
 static void
 frame_output(struct conn *c, struct mqtt_conn *m)
 {
-    struct buf *out = conn_out(c), packets;
+    struct buf *out = conn_out(c), packets = {0};
     mqtt_hold(c, m);
-    buf_init(&packets, 0);
     CHECK(buf_add(&packets, str_cut(buf_str(out), m->web_framed, out->n)) == ERR_OK);
     out->n = m->web_framed;
     mqtt_sys_count_sent(mqtt_server_of(c), m->version, buf_str(&packets));
@@ -41,8 +40,7 @@ static enum err
 receive_frames(struct conn *c, struct str s)
 {
     struct mqtt_conn *m       = conn_state(c);
-    struct buf       *payload = &mqtt_server_of(c)->payload, answers;
-    buf_init(&answers, 0);
+    struct buf       *payload = &mqtt_server_of(c)->payload, answers = {0};
     buf_reset(payload);
     enum err end = websocket_receive(m->web, s, payload, &answers);
     enum err e   = payload->n > 0 ? mqtt_receive(c, buf_str(payload)) : ERR_OK;

@@ -50,14 +50,6 @@ mqtt_field_get_mark(struct str *from)
     return (struct mark){stream, mqtt_field_get(from)};
 }
 
-void
-mqtt_render_id(struct buf *out, uint64_t id)
-{
-    char text[DIGITS_HEX64];
-    digits_hex64(text, id);
-    CHECK(buf_add(out, (struct str){(const uint8_t *)text, sizeof text}) == ERR_OK);
-}
-
 uint64_t
 mqtt_read_id(struct str text)
 {

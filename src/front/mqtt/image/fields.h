@@ -22,8 +22,6 @@ uint64_t mqtt_field_get(struct str *from);
 struct str  mqtt_field_get_text(struct str *from);
 struct mark mqtt_field_get_mark(struct str *from);
 
-/* Appends `id` as 16 hexadecimal digits, the form that it has in keys and header lines. */
-void mqtt_render_id(struct buf *out, uint64_t id);
 /* Reads such an id at the start of `text`.  The result is arbitrary for any other text. */
 uint64_t mqtt_read_id(struct str text);
 /* These return the CLIENT and the ID of a record's key that begins with "KIND/CLIENT/ID". */

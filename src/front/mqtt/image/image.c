@@ -12,8 +12,6 @@ enum { FILTER_ID_MAX = 268435455 }; /* the largest subscription identifier: sect
 void
 image_add(struct buf *list, const void *item, size_t bytes)
 {
-    if (!list->p)
-        buf_init(list, 0);
     CHECK(buf_add(list, (struct str){item, bytes}) == ERR_OK);
 }
 

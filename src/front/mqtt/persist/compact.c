@@ -25,9 +25,7 @@ contains_key(const struct map *changes, struct str key)
 static void
 mark_overridden(struct change *all, size_t count)
 {
-    struct map keys, prefixes; /* of the later changes */
-    map_init(&keys);
-    map_init(&prefixes);
+    struct map keys = {0}, prefixes = {0}; /* of the later changes */
     for (size_t i = count; i-- > 0;) {
         struct str  key    = all[i].row.key;
         struct str  prefix = str_cut(key, 0, str_index(key, '\0') + 1);
@@ -54,8 +52,7 @@ mqtt_rows_compact(struct buf *list)
         all[i].row = row;
     mark_overridden(all, count);
 
-    struct buf kept;
-    buf_init(&kept, 0);
+    struct buf kept = {0};
     for (size_t i = 0; i < count; i++) {
         size_t before = kept.n;
         if (!all[i].is_overridden)

@@ -106,8 +106,7 @@ mqtt_save_later(struct mqtt_session *s)
     if (s->claim || s->expiry_s == 0 || (!list_is_empty(&s->save_link) && !s->is_save_lazy))
         return;
     s->is_save_lazy = false;
-    list_remove(&s->save_link);
-    list_push_back(&mqtt->saver->later, &s->save_link);
+    list_move_back(&mqtt->saver->later, &s->save_link);
     schedule_later(mqtt);
 }
 
@@ -154,8 +153,7 @@ mqtt_save_drop_session(struct mqtt_session *s)
 {
     struct mqtt_server *mqtt = server_mqtt(s->server);
     /* The rows of subscriptions are queued before the session's first main row. */
-    bool has_queued_rows =
-        !list_is_empty(&s->save_link) && s->subscriptions.count + s->shared.count > 0;
+    bool has_queued_rows = !list_is_empty(&s->save_link) && mqtt_filter_count(s) > 0;
     list_remove(&s->save_link);
     s->is_save_urgent = false;
     if (!s->is_saved && !has_queued_rows)
@@ -312,8 +310,7 @@ mqtt_save_make_lazy_due(struct mqtt_server *mqtt)
     LIST_EACH(at, &n->lazy)
     {
         LIST_OF(at, struct mqtt_session, save_link)->is_save_lazy = false;
-        list_remove(at);
-        list_push_back(&n->later, at);
+        list_move_back(&n->later, at);
     }
     n->lazy_at  = MONO_NEVER;
     n->later_at = server_now(mqtt->server);
@@ -489,8 +486,8 @@ write_saved_pubcomps(struct conn *c, struct mqtt_conn *m)
         buf_clear_free(&all->queue);
 }
 
-static void
-release_output(struct mqtt_session *s)
+void
+mqtt_save_end_write(struct mqtt_session *s)
 {
     struct conn      *c = s->conn;
     struct mqtt_conn *m = c ? conn_state(c) : NULL;
@@ -512,7 +509,7 @@ void
 mqtt_release(struct mqtt_session *s)
 {
     if (!is_waiting(s))
-        release_output(s);
+        mqtt_save_end_write(s);
 }
 
 void
@@ -526,15 +523,8 @@ mqtt_save_begin_write(struct mqtt_session *s, struct list *writing)
         m->held_saving_bytes     = m->held.n;
         m->pubcomps.saving_count = (uint32_t)(m->pubcomps.queue.n / sizeof(struct owed_pubcomp));
     }
-    list_remove(&s->commit_link);
-    list_push_back(writing, &s->commit_link);
+    list_move_back(writing, &s->commit_link);
     s->is_save_urgent = false;
-}
-
-void
-mqtt_save_end_write(struct mqtt_session *s)
-{
-    release_output(s);
 }
 
 static void
@@ -547,7 +537,7 @@ release_all(struct mqtt_saver *n)
             mqtt_conn_of(s)->pubcomps.saving_count = 0;
         s->is_saving = false;
         if (s->replica.serial == 0)
-            release_output(s);
+            mqtt_save_end_write(s);
     }
 }
 
@@ -558,7 +548,7 @@ mqtt_save_on_replica_done(struct mqtt_session *s)
     s->replica.serial        = 0;
     if (s->is_saving || list_is_empty(&s->commit_link))
         return;
-    release_output(s);
+    mqtt_save_end_write(s);
     if (s->is_save_urgent)
         set_timer(mqtt, server_now(mqtt->server));
 }
@@ -571,9 +561,8 @@ release_unsaved(struct mqtt_saver *n)
     {
         struct mqtt_session *s = LIST_OF(at, struct mqtt_session, save_link);
         s->is_save_urgent      = false;
-        list_remove(at);
-        list_push_back(&n->later, at);
-        release_output(s);
+        list_move_back(&n->later, at);
+        mqtt_save_end_write(s);
     }
 }
 
@@ -631,9 +620,6 @@ mqtt_saver_init(struct mqtt_server *mqtt)
     list_init(&n->now);
     list_init(&n->writing);
     list_init(&n->shares);
-    buf_init(&n->next, 0);
-    buf_init(&n->key, 0);
-    buf_init(&n->body, 0);
     n->later_at = n->lazy_at = MONO_NEVER;
 }
 

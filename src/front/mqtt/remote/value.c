@@ -215,7 +215,7 @@ get_subscriptions(struct str *from, struct session_image *image)
 }
 
 void
-mqtt_value_get_session(struct mqtt_server *mqtt, const struct value_head *head,
+mqtt_value_get_session(struct mqtt_claims *all, struct wall now, const struct value_head *head,
                        struct stored_value *value)
 {
     struct str            from   = head->rest;
@@ -226,14 +226,14 @@ mqtt_value_get_session(struct mqtt_server *mqtt, const struct value_head *head,
                                                                    .id       = head->id,
                                                                    .expiry_s = head->expiry_s,
                                                                    .flags    = head->flags & SESSION_NO_LOCAL}};
-    image->left_at     = head->left_at.ms != 0 ? head->left_at : server_wall(mqtt->server);
-    extras->skips_qos0 = head->flags & SESSION_SKIPS_QOS0;
-    extras->connection = mqtt_field_get(&from);
-    extras->round      = mqtt_field_get(&from);
-    extras->stored_id  = (uint16_t)mqtt_field_get(&from);
-    extras->span.from  = get_time(&from);
-    extras->span.until = get_time(&from);
-    get_visit(&from, mqtt->claims, &value->visit);
+    image->left_at               = head->left_at.ms != 0 ? head->left_at : now;
+    extras->skips_qos0           = head->flags & SESSION_SKIPS_QOS0;
+    extras->connection           = mqtt_field_get(&from);
+    extras->round                = mqtt_field_get(&from);
+    extras->stored_id            = (uint16_t)mqtt_field_get(&from);
+    extras->span.from            = get_time(&from);
+    extras->span.until           = get_time(&from);
+    get_visit(&from, all, &value->visit);
     uint64_t stamp    = mqtt_field_get(&from);
     image->seen_stamp = stamp <= STAMP_MAX ? stamp : 0;
     for (struct mark m; (m = get_mark(&from)).stream != 0;)

@@ -43,8 +43,9 @@ struct stored_value {
 void mqtt_value_put_session(struct buf *out, const struct stored_value *value);
 
 /* Decodes the fields after the head, and overwrites *value, whose image needs image_fini().  The
- * client of a value counts as away, since now if the value says nothing else. */
-void mqtt_value_get_session(struct mqtt_server *mqtt, const struct value_head *head,
+ * client of a value counts as away, since `now` if the value says nothing else.  `all` keeps the
+ * code of the visit. */
+void mqtt_value_get_session(struct mqtt_claims *all, struct wall now, const struct value_head *head,
                             struct stored_value *value);
 
 #endif

@@ -12,6 +12,7 @@
 #include "front/mqtt/share/share_private.h"
 #include "front/render.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -26,18 +27,10 @@ enum {
 
 /* ---- the table of origins ---- */
 
-static bool
-is_any(const void *value, const void *key)
-{
-    (void)value;
-    (void)key;
-    return true;
-}
-
 const char *
 mqtt_origin(const struct mqtt_server *mqtt, uint64_t id)
 {
-    return map_find(&mqtt->memberships->origins, id, is_any, NULL);
+    return map_get(&mqtt->memberships->origins, id);
 }
 
 uint64_t
@@ -123,8 +116,7 @@ find_older_floor(struct mqtt_share *s, struct vector *floor)
 void
 mqtt_membership_apply_older(struct mqtt_share *s)
 {
-    struct vector floor;
-    vector_init(&floor);
+    struct vector floor = {0};
     if (server_has_others(s->server) && server_has_caught_up(s->server) &&
         find_older_floor(s, &floor)) {
         if (s->life.state == SHARE_UNKNOWN)
@@ -142,11 +134,7 @@ mqtt_membership_apply_older(struct mqtt_share *s)
 static void
 write_key(struct buf *out, const struct mqtt_share *s, uint64_t broker, const char *suffix)
 {
-    render(out, STR(MQTT_SHARES));
-    mqtt_render_id(out, s->hash);
-    render(out, STR("/"));
-    mqtt_render_id(out, broker);
-    render(out, str_of(suffix));
+    buf_sayf(out, MQTT_SHARES "%016" PRIx64 "/%016" PRIx64 "%s", s->hash, broker, suffix);
 }
 
 /* Publishes `r` as the record of the broker `origin`, or only r->finished as its progress record.
@@ -176,8 +164,7 @@ publish_record(const struct mqtt_share *s, struct str origin, const struct share
         render(body, STR(",\"claims\":true"));
     render(body, STR(",\"had\":\""));
     size_t before = body->n;
-    if (cursor_encode(body, cursor_cluster_tag(server_facts(s->server)->cluster), 0,
-                      &r->finished) != ERR_OK)
+    if (cursor_encode(body, mqtt_cluster_tag(s->server), 0, &r->finished) != ERR_OK)
         body->n = before; /* too many streams: an empty cursor claims no finished messages */
     render(body, STR("\"}"));
     return mqtt_records_publish(mqtt, buf_str(line), buf_str(body));
@@ -311,10 +298,8 @@ read_finished(const struct server *s, const struct json_members *m, struct vecto
 {
     const struct json_value *v = json_member(m, STR("had"));
     uint64_t                 stamp;
-    const char              *why;
     vector_init(finished);
-    if (v && cursor_decode(v->raw, cursor_cluster_tag(server_facts(s)->cluster), finished, &stamp,
-                           &why) != ERR_OK)
+    if (v && !mqtt_read_cursor(s, v->raw, finished, &stamp))
         vector_reset(finished);
 }
 
@@ -347,24 +332,15 @@ apply_record(struct mqtt_share *s, uint64_t broker, const struct record *r,
     mqtt_membership_apply_older(s);
 }
 
-static uint64_t
-parse_id(struct str text)
-{
-    uint64_t id = 0;
-    for (size_t i = 0; i < text.n && i < DIGITS_HEX64; i++)
-        id = id << 4 | (uint64_t)(digits_hex_value(text.p[i]) & 15);
-    return id;
-}
-
 /* Forgets the record that `r` deletes.  A deletion has no body, so only its key names the share. */
 static void
 apply_deletion(struct mqtt_server *mqtt, const struct record *r)
 {
     struct str         ids = str_cut(r->key, STR(MQTT_SHARES).n, r->key.n);
     struct mqtt_share *s =
-        ids.n == 2 * DIGITS_HEX64 + 1 ? map_find(&mqtt->shares, parse_id(ids), is_any, NULL) : NULL;
+        ids.n == 2 * DIGITS_HEX64 + 1 ? map_get(&mqtt->shares, mqtt_read_id(ids)) : NULL;
     struct share_record *known =
-        s ? find_record(s, parse_id(str_cut(ids, DIGITS_HEX64 + 1, ids.n))) : NULL;
+        s ? find_record(s, mqtt_read_id(str_cut(ids, DIGITS_HEX64 + 1, ids.n))) : NULL;
     if (!known || r->lamport < known->stamp)
         return;
     vector_fini(&known->finished);

@@ -45,8 +45,7 @@ share_peers_find(const struct share_peers *all, uint64_t id)
 static uint64_t
 remember_member(struct mqtt_server *mqtt, const struct cluster_member *m)
 {
-    struct buf origin;
-    buf_init(&origin, 0);
+    struct buf origin = {0};
     render(&origin, m->host);
     render(&origin, STR(":"));
     render_u64(&origin, m->addr.port);

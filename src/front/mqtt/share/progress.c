@@ -32,7 +32,6 @@ share_progress_init(struct share_progress *p)
     p->part[0].slots = PROGRESS_ALL_SLOTS;
     vector_init(&p->part[0].read);
     list_init(&p->listed);
-    map_init(&p->by_mark);
 }
 
 void
@@ -364,10 +363,9 @@ decode_messages(struct share_progress *p, struct str *text)
 bool
 share_progress_decode(struct share_progress *p, struct str text)
 {
-    struct vector read;
+    struct vector read     = {0};
     uint64_t      decoded  = 0;
     bool          is_valid = decode_messages(p, &text);
-    vector_init(&read);
     for (uint64_t slots; is_valid && (slots = mqtt_field_get(&text)) != 0; decoded |= slots) {
         is_valid = !(slots & decoded);
         vector_reset(&read);

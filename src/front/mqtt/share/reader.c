@@ -49,14 +49,13 @@ finish_missing(struct mqtt_share *s)
 void
 share_update_progress(struct mqtt_share *s)
 {
-    struct share_reader   *r = &s->reader;
-    struct share_progress *p = &s->progress;
-    struct vector          cursor;
+    struct share_reader   *r      = &s->reader;
+    struct share_progress *p      = &s->progress;
+    struct vector          cursor = {0};
     uint64_t               stamp;
     if (!r->sub || r->slots == 0)
         return;
     /* The cursor also covers the messages of other topics, which no reader need scan again. */
-    vector_init(&cursor);
     if (server_cursor(r->owner, r->sub, &cursor, &stamp))
         (void)!vector_merge(&r->read, &cursor);
     vector_fini(&cursor);

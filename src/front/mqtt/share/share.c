@@ -32,12 +32,6 @@ share_find(const struct mqtt_server *mqtt, struct str name)
     return map_find(&mqtt->shares, hash64(name), is_named, &name);
 }
 
-static bool
-has_number(const void *share, const void *number)
-{
-    return ((const struct mqtt_share *)share)->number == *(const uint32_t *)number;
-}
-
 static uint64_t
 hash_number(uint32_t number)
 {
@@ -49,7 +43,7 @@ share_find_by_number(const struct mqtt_server *mqtt, uint32_t number)
 {
     if (number == 0)
         return NULL;
-    return map_find(&mqtt->memberships->by_number, hash_number(number), has_number, &number);
+    return map_get(&mqtt->memberships->by_number, hash_number(number));
 }
 
 static struct mqtt_share *

@@ -53,8 +53,7 @@ on_timer(void *ctx)
         struct mqtt_share *s       = LIST_OF(steps->next, struct mqtt_share, step_link);
         bool               repeats = s->must_repeat;
         if (!mono_reached(now, s->step_at)) {
-            list_remove(&s->step_link);
-            list_push_back(steps, &s->step_link);
+            list_move_back(steps, &s->step_link);
             mqtt_timer_within(mqtt->server, &mqtt->memberships->timer,
                               mono_since(s->step_at, server_now(mqtt->server)));
             continue;
@@ -237,12 +236,8 @@ void
 mqtt_memberships_init(struct mqtt_server *mqtt)
 {
     struct mqtt_memberships *all = mqtt->memberships;
-    map_init(&all->origins);
-    map_init(&all->by_number);
-    map_init(&all->stored_members);
     list_init(&all->due);
     list_init(&all->steps);
-    buf_init(&all->frame, 0);
     all->peers.refreshed_at = MONO_NEVER;
     all->timer              = (struct loop_timer){.fire = on_timer, .ctx = mqtt};
     all->hook =

@@ -110,12 +110,11 @@ share_stored_keep_member(struct mqtt_share *s, const struct mqtt_session *member
     uint64_t              expiry_ms = member->expiry_s * UINT64_C(1000);
     uint64_t              margin_ms = MARGIN_MS + expiry_ms / MARGIN_PART;
     uint64_t              needed_ms = (uint64_t)server_wall(s->server).ms + expiry_ms + margin_ms;
-    struct buf            body;
+    struct buf            body      = {0};
     if (m->until_ms >= needed_ms)
         return true;
     if (!mono_reached(server_now(s->server), m->retry_at))
         return false;
-    buf_init(&body, 0);
     mqtt_field_put_text(&body, s->name);
     mqtt_field_put(&body, needed_ms + margin_ms);
     if (publish_record(s, m, buf_str(&body)))
@@ -178,9 +177,8 @@ static void
 encode_floor(const struct mqtt_share *s, struct buf *body)
 {
     struct share_progress shorter;
-    struct vector         floor;
+    struct vector         floor = {0};
     share_progress_init(&shorter);
-    vector_init(&floor);
     share_progress_floor(&s->progress, PROGRESS_ALL_SLOTS, true, &floor);
     share_progress_raise(&shorter, PROGRESS_ALL_SLOTS, &floor);
     share_progress_encode(&shorter, PROGRESS_ALL_SLOTS, body);
@@ -193,7 +191,7 @@ share_stored_flush(struct mqtt_share *s)
 {
     struct share_stored *stored = &s->stored;
     struct own_publishes own    = server_own_publishes(s->server);
-    struct buf           body;
+    struct buf           body   = {0};
     if (own.answered < stored->number)
         return false;
     stored->is_outdated |= stored->number != 0 && own.lost >= stored->number;
@@ -201,7 +199,6 @@ share_stored_flush(struct mqtt_share *s)
     if (!stored->is_outdated || s->life.state == SHARE_UNKNOWN)
         return true;
     share_update_progress(s);
-    buf_init(&body, 0);
     mqtt_field_put_text(&body, s->name);
     mqtt_field_put(&body, server_nonce(s->server));
     share_life_encode(&s->life, &body);
@@ -287,12 +284,6 @@ apply_progress(struct mqtt_server *mqtt, struct str name, struct str rest)
     share_progress_fini(&progress);
 }
 
-static bool
-has_hash(const void *share, const void *hash)
-{
-    return ((const struct mqtt_share *)share)->hash == *(const uint64_t *)hash;
-}
-
 void
 share_stored_on_record(struct mqtt_server *mqtt, const struct record *r)
 {
@@ -302,7 +293,7 @@ share_stored_on_record(struct mqtt_server *mqtt, const struct record *r)
         ids.n == 2 * DIGITS_HEX64 + 1 && digits_read_hex64(ids.p + DIGITS_HEX64 + 1, &client);
     if ((!is_member && ids.n != DIGITS_HEX64) || !digits_read_hex64(ids.p, &hash))
         return;
-    struct mqtt_share *s = map_find(&mqtt->shares, hash, has_hash, &hash);
+    struct mqtt_share *s = map_get(&mqtt->shares, hash);
     if (r->body.n == 0) {
         if (s && !is_member)
             apply_deletion(s);

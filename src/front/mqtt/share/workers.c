@@ -2,7 +2,6 @@
 
 #include "base/hash.h"
 #include "front/groups.h"
-#include "front/mqtt/cluster/contact.h"
 #include "front/mqtt/output/send.h"
 
 enum { GROUP_DOUBT_TICKS = 10 }; /* time for the brokers to compare their records */

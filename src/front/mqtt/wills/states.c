@@ -64,20 +64,19 @@ key_of(uint64_t client, struct str topic)
 static struct device_state *
 find_holder(const struct mqtt_server *mqtt, const struct device_state *d)
 {
-    return map_find_u64(&mqtt->states->by_topic, d->topic_key,
-                        offsetof(struct device_state, topic_key));
+    return map_get(&mqtt->states->by_topic, d->topic_key);
 }
 
 static struct device_state *
 find_device(const struct mqtt_server *mqtt, uint64_t key)
 {
-    return map_find_u64(&mqtt->states->by_key, key, offsetof(struct device_state, key));
+    return map_get(&mqtt->states->by_key, key);
 }
 
 struct last_word *
 mqtt_state_find_word(const struct mqtt_server *mqtt, uint64_t client)
 {
-    return map_find_u64(&mqtt->states->words, client, offsetof(struct last_word, client));
+    return map_get(&mqtt->states->words, client);
 }
 
 uint64_t
@@ -188,7 +187,6 @@ touch_device(struct mqtt_server *mqtt, uint64_t key, uint64_t client, struct str
     if (!d) {
         d  = mem_new(sizeof *d);
         *d = (struct device_state){.key = key, .client = client, .topic_key = key ^ client};
-        buf_init(&d->topic, 0);
         list_init(&d->in_all);
         list_init(&d->in_due);
         list_init(&d->in_storing);
@@ -197,8 +195,7 @@ touch_device(struct mqtt_server *mqtt, uint64_t key, uint64_t client, struct str
     }
     if (d->topic.n == 0 && topic.n > 0 && buf_add(&d->topic, topic) == ERR_OK)
         all->bytes += d->topic.cap;
-    list_remove(&d->in_all);
-    list_push_back(&all->recent, &d->in_all);
+    list_move_back(&all->recent, &d->in_all);
     d->touched_at = server_now(mqtt->server);
     return d;
 }
@@ -213,8 +210,7 @@ update_holder(struct mqtt_server *mqtt, struct device_state *d)
         return;
     if (old) {
         map_remove(&mqtt->states->by_topic, d->topic_key, old);
-        list_remove(&old->in_all);
-        list_push_back(&mqtt->states->recent, &old->in_all);
+        list_move_back(&mqtt->states->recent, &old->in_all);
     }
     map_add(&mqtt->states->by_topic, d->topic_key, d);
 }
@@ -302,8 +298,7 @@ static void
 await_commit(struct mqtt_server *mqtt, struct device_state *d)
 {
     d->publish_count = server_own_publishes(mqtt->server).taken;
-    list_remove(&d->in_storing);
-    list_push_back(&mqtt->states->storing, &d->in_storing);
+    list_move_back(&mqtt->states->storing, &d->in_storing);
 }
 
 void
@@ -400,8 +395,7 @@ mqtt_states_tick(struct mqtt_server *mqtt)
         if (!list_is_empty(&d->in_due) || !list_is_empty(&d->in_storing))
             continue;
         forget_word(mqtt, d->word);
-        list_remove(at);
-        list_push_back(&all->kept, at);
+        list_move_back(&all->kept, at);
         if (find_holder(mqtt, d) != d)
             forget_device(mqtt, d);
     }
@@ -495,23 +489,17 @@ mqtt_server_on_state_stored(struct mqtt_server *mqtt, const struct msg *m,
 void
 mqtt_state_restore_best(struct mqtt_server *mqtt, struct str name, struct str row)
 {
-    struct device_state saved = {.client = mqtt_field_get(&row)};
-    uint64_t            is_retained;
-    uint64_t *const     numbers[] = {
-            &saved.rank,  &saved.lsn,     &saved.mark.stream,     &saved.mark.seq,
-            &is_retained, &saved.lamport, &saved.outdated_lamport};
-    for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++)
-        *numbers[i] = mqtt_field_get(&row);
-    struct str           topic = mqtt_field_get_text(&row);
-    struct device_state *d     = touch_device(mqtt, mqtt_read_id(name), saved.client, topic);
-    d->rank                    = saved.rank;
-    d->lsn                     = saved.lsn;
-    d->mark                    = saved.mark;
-    d->is_retained             = is_retained != 0;
-    d->lamport                 = saved.lamport;
-    d->outdated_lamport        = saved.outdated_lamport;
-    d->is_contradicted         = topic.n > 0;
-    d->changed_at              = server_now(mqtt->server);
+    struct device_state *d = touch_device(mqtt, mqtt_read_id(name), mqtt_field_get(&row), STR(""));
+    d->rank                = mqtt_field_get(&row);
+    d->lsn                 = mqtt_field_get(&row);
+    d->mark                = mqtt_field_get_mark(&row);
+    d->is_retained         = mqtt_field_get(&row) != 0;
+    d->lamport             = mqtt_field_get(&row);
+    d->outdated_lamport    = mqtt_field_get(&row);
+    struct str topic       = mqtt_field_get_text(&row);
+    d->is_contradicted     = topic.n > 0;
+    touch_device(mqtt, d->key, d->client, topic);
+    d->changed_at = server_now(mqtt->server);
     mqtt_rank_observe(mqtt, d->rank);
     update_holder(mqtt, d);
     if (d->word && d->rank > d->word->message->rank)
@@ -659,14 +647,10 @@ void
 mqtt_states_init(struct mqtt_server *mqtt)
 {
     struct mqtt_states *all = mqtt->states;
-    map_init(&all->by_key);
-    map_init(&all->words);
-    map_init(&all->by_topic);
     list_init(&all->recent);
     list_init(&all->due);
     list_init(&all->kept);
     list_init(&all->storing);
-    buf_init(&all->rows, 0);
     all->timer = (struct loop_timer){.fire = repair_due, .ctx = mqtt};
 }
 

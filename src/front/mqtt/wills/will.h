@@ -13,13 +13,13 @@ void mqtt_session_drop_will(struct mqtt_session *s);
 
 /* Like mqtt_session_drop_will(), for a will that another broker has probably resolved.  If that
  * turns out to be wrong, and no later connection of the client is known, this broker still
- * publishes the will later: a restored will from its record, and any other as a last state. */
+ * publishes the will later: a restored will from its record, and any other as a last word. */
 void mqtt_session_abandon_will(struct mqtt_session *s);
 
 /* Publishes the session's will, which must not be NULL, calls mqtt_session_drop_will(), and returns
  * true.  The client may be connected or offline.  Returns false only if the log is busy: the will
  * stays, and the caller must retry.  The function does not wait for the disk; if the disk refuses
- * the will, the broker publishes it later (wills/last_state.h).
+ * the will, the broker publishes it later (states.h).
  *
  * In three cases the result is true although nothing is published.  The will is lost with a warning
  * if its user may no longer publish to the topic.  It is dropped if a later connection of the
