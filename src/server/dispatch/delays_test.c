@@ -23,7 +23,7 @@ enum { TICK_MS = 200, TEXT_BYTES = 256, ROUNDS = 50 };
 static struct {
     struct server        server;
     struct services      services;
-    struct mono          now;
+    struct mono          now, recovered_at;
     enum err             publishes; /* the result of the server's own publishes */
     bool                 is_slow;   /* no commit ends */
     char                 key[TEXT_BYTES], body[TEXT_BYTES]; /* of the record */
@@ -55,7 +55,7 @@ server_services(const struct server *s)
 bool
 server_has_stalled(UNUSED const struct server *s)
 {
-    return false;
+    return !mono_reached(lab.now, lab.recovered_at);
 }
 
 bool
@@ -355,6 +355,7 @@ who_stood_still_publishes_nothing(void **state)
     delays_turn(&lab.server, true);
     assert_non_null(lab.found);
     lab.now.ms += 5000;
+    lab.recovered_at = mono_after(lab.now, 3000);
     lab.found(lab.ctx, &set);
     lab.found = NULL;
     assert_int_equal(lab.messages, 0);
