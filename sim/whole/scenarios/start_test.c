@@ -174,4 +174,18 @@ SCENARIO(connects_with_wrong_passwords_do_not_pile_up)
     is_disconnected(last);
 }
 
+/* A broker that has just linked would wait for pushes that cannot come.  If its peer crashed in that
+ * time, it would not recognise the QoS 2 publishes that the peer's clients repeat. */
+SCENARIO(a_broker_pulls_as_soon_as_it_has_a_link)
+{
+    start_cluster(2);
+    stop_broker(A);
+    expect_http(201, B, "POST /topics/t", "missed");
+    start_broker(A);
+    expect_within(PATIENCE_MS, read_metric(A, "links_open") == 1);
+    world_run_for(50);
+    machine_kill(B);
+    expect_within(1000, is_text(stored(A, "t"), "missed"));
+}
+
 SCENARIOS_MAIN

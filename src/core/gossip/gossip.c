@@ -181,7 +181,8 @@ gossip_on_heads(struct gossip *g, struct journal *j, uint32_t link, const struct
         repair_link_up(g, l->member, now); /* now they come */
     l->their_flags = heads->flags;
     /* A peer that still had a link to our former process has dropped our frames until now. */
-    l->heads_full |= !l->told_all && heads->flags & HEADS_FULL;
+    bool is_first = !l->told_all && heads->flags & HEADS_FULL;
+    l->heads_full |= is_first;
     l->told_all |= (heads->flags & HEADS_FULL) != 0;
     l->hold_off = heads->hold_off;
     for (uint32_t i = 0; i < heads->count; i++) {
@@ -201,7 +202,9 @@ gossip_on_heads(struct gossip *g, struct journal *j, uint32_t link, const struct
         /* Where messages came without their text, that may have come since. */
         if (heads->head[i].gap > s->known_gap[l->member] || link_takes_long(l))
             s->known_gap[l->member] = heads->head[i].gap;
-        gossip_judge_lack(g, s, now);
+        /* The messages in the first HEADS are older than the link, so no push is worth waiting for.
+         */
+        gossip_judge_lack(g, s, is_first ? (struct mono){0} : now);
     }
     if (heads->flags & HEADS_FULL) {
         forget_retired(g, l->member, heads, now);

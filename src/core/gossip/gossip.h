@@ -8,7 +8,8 @@
  * was told to it, what it is being served under credit, and what of it is held back.
  * One pull of ours is outstanding at a time:
  *
- *   IDLE -> PULLING(link) when a stream lacked for 150 ms without progress
+ *   IDLE -> PULLING(link) when a stream lacked for 150 ms without progress, or when the first HEADS
+ *                         of a link show a lack
  *   PULLING -> IDLE when that link has nothing more for us, or is gone
  *   PULLING -> PULLING(next holder) after 500 ms without progress
  *

@@ -234,7 +234,6 @@ a_narrow_origin_is_asked_last(void **state)
     get_head_held_off(&d, ORIGIN, (struct head){.stream = OTHER, .head = 9}, 2);
     get_heads(&d, CARRIER, 0, OTHER, 2);
     turn_in(&d, 0);
-    turn_in(&d, LACK_MS);
     assert_int_equal(count_sent(&d, CARRIER, FRAME_PULL), 1);
     for (uint64_t ms = 0; ms < CARRIER_MS - PULL_RETRY_MS; ms += PULL_RETRY_MS) {
         turn_in(&d, PULL_RETRY_MS);
@@ -268,9 +267,9 @@ others_are_asked_soon(void **state)
 
     open_with(&d, 2);
     get_heads(&d, CARRIER, 0, ANOTHER, 2);
-    get_head_held_off(&d, ORIGIN, (struct head){.stream = OTHER, .head = 9}, 2);
     turn_in(&d, 0);
     turn_in(&d, LACK_MS);
+    get_head_held_off(&d, ORIGIN, (struct head){.stream = OTHER, .head = 9}, 2);
     assert_int_equal(d.g.pull_link, CARRIER);
     turn_in(&d, PULL_RETRY_MS);
     assert_int_equal(d.g.pull_link, ORIGIN); /* nobody else has any of it */
