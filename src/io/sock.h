@@ -123,6 +123,9 @@ void sock_send_blank(struct sock *s);
 
 /* Has the other side ended its half, even if ended() is still to come? */
 bool sock_is_hung_up(const struct sock *s);
+/* The same, but asks the system if the sock is paused, because the poller does not watch it then.
+ */
+bool sock_has_fin(const struct sock *s);
 /* Finds out within a round trip whether it still listens: doubted() comes at once, and then
  * present() when its system has acknowledged what was sent, or closed(). */
 void sock_probe(struct sock *s);

@@ -41,6 +41,16 @@ sock_is_hung_up(const struct sock *s)
     return s->ended || s->is_hung_up;
 }
 
+bool
+sock_has_fin(const struct sock *s)
+{
+    struct tcp_info info;
+    socklen_t       info_bytes = sizeof info;
+    return sock_is_hung_up(s) ||
+           (s->paused && getsockopt(s->fd, IPPROTO_TCP, TCP_INFO, &info, &info_bytes) == 0 &&
+            info.tcpi_state != TCP_ESTABLISHED);
+}
+
 void
 sock_probe(struct sock *s)
 {

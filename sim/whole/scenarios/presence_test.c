@@ -58,6 +58,23 @@ SCENARIO(a_delayed_takeover_spares_a_client_that_has_returned)
     receives_nothing(lamp, 10000);
 }
 
+/* A broker does not read a connection whose packets wait for the disk.  It would vouch for that
+ * connection, although the client has closed it and has moved on. */
+SCENARIO(a_closed_connection_that_is_not_read_spares_a_later_one)
+{
+    start_cluster(2);
+    cut_off_busy_a();
+    struct actor *old = connects(A, "client=lamp clean");
+    disk_set_slow(A, 4000, 0);
+    sends(old, "PUBLISH topic=t payload=x qos=1");
+    sends(old, "SUBSCRIBE filter=t qos=1");
+    world_run_for(100);
+    closes(old);
+    struct actor *lamp = connects(B, "client=lamp clean");
+    net_heal_all();
+    receives_nothing(lamp, 10000);
+}
+
 /* Such a CONNECT would count as a return within the delay of a later connection's will. */
 SCENARIO(a_delayed_takeover_spares_the_will_of_a_later_connection)
 {

@@ -586,7 +586,7 @@ reuse_id_after_a_pause(uint32_t wait_ms)
     publishes(away, "topic=other payload=old qos=2 id=9 dup");
     resets(away);
     struct actor *back = dials(A, "client=meter expiry=3600");
-    disk_set_slow(A, 100, 0);
+    disk_set_slow(A, 1500, 0); /* A waits a second for B before it answers */
     world_run_for(100);
     machine_resume(A);
     receives(back, "CONNACK present=1");
@@ -604,7 +604,7 @@ SCENARIO(a_reused_id_is_new_while_the_old_publish_is_pending)
 /* The old publish would count as one of the connection that was open when its commit ended. */
 SCENARIO(a_reused_id_is_new_after_the_old_publish_was_stored)
 {
-    reuse_id_after_a_pause(500);
+    reuse_id_after_a_pause(2000);
 }
 
 /* The handover would list the identifier of a publish that the disk refuses afterwards.  The next

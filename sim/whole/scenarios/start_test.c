@@ -174,11 +174,12 @@ SCENARIO(connects_with_wrong_passwords_do_not_pile_up)
     is_disconnected(last);
 }
 
-/* A broker that has just linked would wait for pushes that cannot come.  If its peer crashed in that
- * time, it would not recognise the QoS 2 publishes that the peer's clients repeat. */
+/* A broker that has just linked would wait for pushes that cannot come.  If its peer crashed in
+ * that time, it would not recognise the QoS 2 publishes that the peer's clients repeat. */
 SCENARIO(a_broker_pulls_as_soon_as_it_has_a_link)
 {
     start_cluster(2);
+    expect_http(201, B, "POST /topics/other?acks=2", "x"); /* an empty broker pulls in any case */
     stop_broker(A);
     expect_http(201, B, "POST /topics/t", "missed");
     start_broker(A);

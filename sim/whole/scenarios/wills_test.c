@@ -82,17 +82,20 @@ SCENARIO(a_takeover_stores_the_will_once)
  */
 SCENARIO(a_will_is_stored_with_the_deletion_of_its_record)
 {
+    enum { LAMPS = 200 }; /* more than the records that a broker writes in one turn */
+    struct actor *lamp[LAMPS];
     start_cluster(2);
-    struct actor *lamp = lamp_connects(A, "clean");
+    for (int i = 0; i < LAMPS; i++)
+        lamp[i] = connects(A, "client=lamp%d will_topic=state will_payload=off will_qos=1", i);
     world_run_for(5000);
     disk_set_slow(A, 100, 0);
-    resets(lamp);
-    expect_within(PATIENCE_MS, is_text(stored(A, "state"), "online offline"));
+    for (int i = 0; i < LAMPS; i++)
+        resets(lamp[i]);
+    for (int step = 0; step < 50; step++, world_run_for(20))
+        expect_text(query(A, "SELECT (SELECT count(*) FROM log WHERE topic = 'state') + count(*) "
+                             "FROM records WHERE key LIKE 'mqtt-will/%%'"),
+                    text_of("%d", LAMPS));
     expect_text(query(A, "SELECT count(*) FROM records WHERE key LIKE 'mqtt-will/%%'"), "0");
-    expect_text(
-        query(A, "SELECT count(*) FROM batches b, messages m WHERE b.stream = m.stream AND "
-                 "b.first = m.seq AND m.lsn > (SELECT max(lsn) FROM log WHERE topic = 'state')"),
-        "0");
 }
 
 /* A client that leaves a stopping broker would find its will's record, but not the deletion. */

@@ -591,7 +591,7 @@ conn_has_ended(const struct conn *c)
 bool
 conn_is_hung_up(const struct conn *c)
 {
-    return c->ended || sock_is_hung_up(c->sock);
+    return c->ended || sock_has_fin(c->sock);
 }
 
 /* ---- for the fronts ---- */

@@ -265,7 +265,7 @@ bool
 mqtt_takeover_has_client(struct mqtt_server *mqtt, uint64_t key)
 {
     const struct mqtt_session *s = mqtt_session_find_by_hash(mqtt, key);
-    if (s && s->conn)
+    if (s && s->conn && !conn_is_hung_up(s->conn))
         return true;
     LIST_EACH(at, &mqtt->restart->asking)
     {

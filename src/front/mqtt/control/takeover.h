@@ -48,9 +48,9 @@ MUST_USE enum err mqtt_takeover_run(struct conn *c, struct mqtt_conn *m,
 /* Call this whenever the login of a CONNECT with a client id has to wait.  After a long wait,
  * mqtt_takeover_run() first lets the server read the socket, in case the client has given up. */
 void mqtt_takeover_on_login_wait(struct conn *c, struct mqtt_conn *m);
-/* Is the client with this hash connected here, or does it still wait for the other brokers?
- * If it has abandoned its CONNECT, that will be refused, because the broker that asks keeps the
- * session. */
+/* Is the client with this hash connected here, or does it still wait for the other brokers?  A
+ * client that has hung up does not count.  If it has abandoned its CONNECT, that will be refused,
+ * because the broker that asks keeps the session. */
 bool mqtt_takeover_has_client(struct mqtt_server *mqtt, uint64_t key);
 /* Returns true if a CONNECT of the client with this hash has the answers of the other brokers, but
  * is not accepted yet.  Core no longer speaks for that connection, and its session does not yet. So
