@@ -179,7 +179,8 @@ SCENARIO(connects_with_wrong_passwords_do_not_pile_up)
 SCENARIO(a_broker_pulls_as_soon_as_it_has_a_link)
 {
     start_cluster(2);
-    expect_http(201, B, "POST /topics/other?acks=2", "x"); /* an empty broker pulls in any case */
+    for (uint32_t broker = A; broker <= B; broker++) /* a newcomer pulls in any case */
+        expect_http(201, broker, "POST /topics/other?acks=2", "x");
     stop_broker(A);
     expect_http(201, B, "POST /topics/t", "missed");
     start_broker(A);
