@@ -525,6 +525,8 @@ struct mqtt_server {
     struct mqtt_sys         *sys;
     struct mqtt_copies      *copies;
     struct mqtt_claims      *claims;
+
+    struct located sent[FLIGHTS_MAX]; /* scratch memory for the flights of a handover */
 };
 
 /* Returns the MQTT server of the conn's broker. */

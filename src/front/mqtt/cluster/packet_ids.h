@@ -23,7 +23,7 @@
  * and whose ids the client may still hold.  That broker answers the announcement of the client with
  * a QoS 2 replica, and this one sends such a message with the same id, so that the client takes it
  * only once.  To let the replica arrive first, a session that was resumed in a cut gets no messages
- * for about a second after delayed messages have arrived, and for three seconds at most.
+ * for up to 1.5 s after delayed messages have arrived, and for three seconds at most.
  *
  * A broker of an older release does not keep to these ranges. */
 #ifndef FRONT_MQTT_CLUSTER_PACKET_IDS_H

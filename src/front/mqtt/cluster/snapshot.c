@@ -36,8 +36,7 @@ mqtt_snapshot(const struct mqtt_session *s)
 void
 mqtt_session_pack(struct mqtt_server *mqtt, struct mqtt_session *s, struct handover_reply *reply)
 {
-    static struct located sent[FLIGHTS_MAX];
-    struct session_image  image = mqtt_snapshot(s);
+    struct session_image image = mqtt_snapshot(s);
     for (uint32_t i = 0; s->subscriptions.retained_count > 0 && i < s->subscriptions.count; i++)
         if (s->subscriptions.at[i]->retained_upto > 0)
             IMAGE_ADD(image.retained_filters, s->subscriptions.at[i]->filter);
@@ -47,6 +46,6 @@ mqtt_session_pack(struct mqtt_server *mqtt, struct mqtt_session *s, struct hando
         image.flags |= SESSION_DEDUP_INHERITED;
     image.dedup_stamp = mqtt_dedup_known_stamp(s);
     buf_reset(&mqtt->payload);
-    image_put_handover(&mqtt->payload, &image, sent, &reply->what);
+    image_put_handover(&mqtt->payload, &image, mqtt->sent, &reply->what);
     image_fini(&image);
 }

@@ -1,8 +1,8 @@
 /* ownership.h - the state machine that decides whether this broker, and which user, has a session.
  *
- * ownership_step() takes a fact, changes a struct ownership, and returns a decision.  It calls
- * nothing, and no other code writes to the struct.  The files in front/mqtt/control report the
- * facts and carry out the decisions.  docs/internals/MQTT-STATE.md has the table of transitions.
+ * ownership_step() takes a fact, changes a struct ownership, and returns a decision.  It has no
+ * other effect, and no other code writes to the struct.  The files in front/mqtt/control report
+ * the facts and carry out the decisions.  docs/internals/MQTT-STATE.md has the transitions.
  *
  * Stamps.  A session's stamp is the Lamport time of its client's latest connection.  Of two copies
  * of a session, the one with the higher stamp is the newer one (core/types/session_copy.h).

@@ -221,11 +221,12 @@ mqtt_value_get_session(struct mqtt_claims *all, struct wall now, const struct va
     struct str            from   = head->rest;
     struct session_image *image  = &value->image;
     struct claim_extras  *extras = &value->extras;
-    *value                       = (struct stored_value){.image = {.client   = head->client,
-                                                                   .owner    = mqtt_owner_of(head->owner),
-                                                                   .id       = head->id,
-                                                                   .expiry_s = head->expiry_s,
-                                                                   .flags    = head->flags & SESSION_NO_LOCAL}};
+    *value                       = (struct stored_value){0};
+    image->client                = head->client;
+    image->owner                 = mqtt_owner_of(head->owner);
+    image->id                    = head->id;
+    image->expiry_s              = head->expiry_s;
+    image->flags                 = head->flags & SESSION_NO_LOCAL;
     image->left_at               = head->left_at.ms != 0 ? head->left_at : now;
     extras->skips_qos0           = head->flags & SESSION_SKIPS_QOS0;
     extras->connection           = mqtt_field_get(&from);
