@@ -9,10 +9,9 @@
  * the dispatcher does not hand it out again before it can learn the result. */
 #include "core/groups/groups_part.h"
 
-#include "base/hash.h"
-
 /* The low bits of a token hold the number of the attempt, and the others identify the grant. */
 #define TOKEN_ATTEMPT_MASK ((UINT64_C(1) << 20) - 1)
+#define GRANT_STEP (TOKEN_ATTEMPT_MASK + 1)
 
 static bool
 is_leased(const struct group_item *it)
@@ -202,8 +201,7 @@ give_message(struct group *g, struct group_item *it, struct group_worker *by, ui
     if (failed > it->attempts)
         it->attempts = failed;
     begin_lease(g, it, by, mono_after(g->all->now, g->options.lease_ms));
-    const uint64_t of[] = {g->all->nonce, g->all->grant_count};
-    it->grant = (hash64((struct str){(const uint8_t *)of, sizeof of}) | UINT64_C(1) << 63) &
+    it->grant = ((g->all->nonce + g->all->grant_count * GRANT_STEP) | UINT64_C(1) << 63) &
                 ~TOKEN_ATTEMPT_MASK;
     struct group_action *act = groups_add_action(g->all, GROUP_GIVE);
     act->group               = g->id;
