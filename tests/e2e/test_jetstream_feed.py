@@ -294,6 +294,7 @@ def test_old_deletions_are_retired_and_no_message_returns(cluster):
             assert "seq" in direct.request(f"{prefix}deleted.done.{i:016x}", b"1")
             assert "seq" in direct.request(f"{prefix}delete.{i:016x}", f"cars/{i}\n\n{1:016x}-1".encode())
     wait_for(lambda: "oldest deletions are retired" in a.stderr() and len(deletions()) < 2048, 60, "the retirement")
-    a.restart()
+    assert a.stop() == 0
+    a.start(ready=False).wait_ready(60)  # the start carries out each deletion, which is slow on a busy machine
     assert len(deletions()) < 2048 and "car" not in [d.get("filter") for d in deletions()]
     assert [m["body"] for m in a.read_all()] == ["stays"] and a.http("GET", "/retained/car").json()["messages"] == []
