@@ -216,8 +216,8 @@ SCENARIO(changes_among_many_filters_reach_the_other_brokers)
                 "301 1");
 }
 
-/* A restarted broker would take the late answer about one client for that about another, whose
- * session would be lost. */
+/* A restarted broker would take the late answer about one client for that about another.  It would
+ * rebuild that session from the records, and repeat messages. */
 SCENARIO(an_answer_to_the_previous_process_is_ignored)
 {
     start_cluster(2);
@@ -226,6 +226,9 @@ SCENARIO(an_answer_to_the_previous_process_is_ignored)
     subscribes(gate, "filter=g qos=1");
     subscribes(lamp, "filter=t qos=1");
     world_run_for(3000);
+    expect_http(201, A, "POST /topics/t", "on");
+    accepts(lamp, "payload=on");
+    world_run_for(10);
     disk_set_slow(A, 400, 0);
     dials(B, "client=gate expiry=3600");
     world_run_for(10);
@@ -233,6 +236,7 @@ SCENARIO(an_answer_to_the_previous_process_is_ignored)
     machine_start(B);
     world_run_for(100);
     reconnects(lamp, B, "present=1");
+    receives_nothing(lamp, 5000);
 }
 
 /* The broker would not wait for the session if its TAKE was on a link that another one replaced.
