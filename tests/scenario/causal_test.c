@@ -180,7 +180,7 @@ who_has_it_comes_back_in_time(void **state)
     struct scene x = begin();
     sim_start(x.s, B);
     sim_run(x.s, 5000);
-    sim_start(x.s, A); /* it shows what it has, and is gone before C's pull arrives */
+    sim_start(x.s, A); /* A announces its messages, and is gone before C's pull arrives. */
     sim_run(x.s, 7);
     sim_crash(x.s, A);
     sim_run(x.s, WAIT - 1000);

@@ -84,7 +84,7 @@ find_position(const struct server *s, const struct found_record *r, struct vecto
     return r->row && mqtt_record_position(s, r->row, &r->image, seen, stamp);
 }
 
-/* ---- adding to a session what the records have ---- */
+/* ---- completing a session from its records ---- */
 
 /* Any broker may have written the record, so an invalid one is ignored.  `is_own` says that the
  * record is under this session's id already, and need not be written again. */

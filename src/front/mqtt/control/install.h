@@ -1,5 +1,5 @@
 /* install.h - fills a new session from an image (image/image.h), whichever format that came in. The
- * functions copy what they keep. */
+ * functions copy the texts that they keep. */
 #ifndef FRONT_MQTT_CONTROL_INSTALL_H
 #define FRONT_MQTT_CONTROL_INSTALL_H
 

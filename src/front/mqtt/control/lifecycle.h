@@ -1,4 +1,4 @@
-/* lifecycle.h - carries out what happens to a session: its connection ends, its will becomes due,
+/* lifecycle.h - carries out the events of a session: its connection ends, its will becomes due,
  * it expires, or the state machine of image/ownership.h has made a decision.
  *
  * When a client disconnects, mqtt_session_detach() records its position in the log and computes two

@@ -1,4 +1,4 @@
-/* The four formats of a session: what is written is read again, and any bytes can be read. */
+/* The four formats of a session: each decoder returns the encoded image, and accepts any bytes. */
 #include "base/mem.h"
 #include "base/prng.h"
 #include "core/types/vector.h"
@@ -124,7 +124,7 @@ assert_same_handshakes(const struct session_image *a, const struct session_image
 
 /* Broken if a decoder loses or misreads a member that its encoder has written. */
 static void
-each_format_returns_what_it_was_given(void **state)
+each_format_returns_its_image(void **state)
 {
     (void)state;
     struct prng random = {1};
@@ -238,7 +238,7 @@ int
 main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(each_format_returns_what_it_was_given),
+        cmocka_unit_test(each_format_returns_its_image),
         cmocka_unit_test(any_bytes_can_be_decoded),
         cmocka_unit_test(the_bytes_stay_as_they_are),
     };

@@ -592,7 +592,7 @@ read_best(struct mqtt_server *mqtt, struct device_state *d)
     blob_drop(key);
 }
 
-/* Does what is due for a device.  Returns false if the device has to stay in the list `due`. */
+/* Makes the device's due repair.  Returns false if the device has to stay in the list `due`. */
 static bool
 repair_device(struct mqtt_server *mqtt, struct device_state *d)
 {
