@@ -17,7 +17,8 @@ enum { SESSION_COPY_KEEP_MS = 60000 };
 /* The members are compared in this order. */
 struct session_copy {
     /* A session that its broker still maintains beats a lent copy or a replica, whose session may
-     * have ended.  It also beats a denial, because its broker has given it up for this client. */
+     * have ended.  Such a session also beats a denial, because its broker has agreed to the
+     * handover. */
     enum handover_kind kind;
     uint64_t           stamp; /* the Lamport time of the client's latest connection */
     /* The highest Lamport time in the log of the broker when it made the copy.  This tells two

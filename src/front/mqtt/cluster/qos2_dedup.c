@@ -386,8 +386,8 @@ next_awaiting(const struct mqtt_session *s, uint16_t id)
     return 0;
 }
 
-/* The outcome of this publish is not known, so a later connection cannot rely on its digest.  If it
- * only waits for its copies, it is on the local disk already. */
+/* The outcome of this publish is not known, so a later connection cannot rely on its digest.  A
+ * publish that only waits for the peers' copies is on the local disk already. */
 static void
 mark_unanswered(const struct mqtt_session *s, struct session_image *image, uint16_t id)
 {

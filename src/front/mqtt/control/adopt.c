@@ -181,8 +181,8 @@ repeat_retained(struct mqtt_session *s, const struct found_record *record)
     vector_fini(&settled);
 }
 
-/* Completes a session that has come to this broker.  It keeps the filters of its shares, by which
- * the messages in flight of those shares are found in the log. */
+/* Completes a session that has come to this broker.  The session keeps the filters of its shares,
+ * because a resend needs them to find the shares' messages in the log. */
 static void
 settle_in(struct mqtt_session *s, const struct taken *taken)
 {

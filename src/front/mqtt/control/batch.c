@@ -85,7 +85,8 @@ save_shares(struct mqtt_server *mqtt)
     }
 }
 
-/* Adds the rows of the urgent sessions to the batch, and those of the others if they are due. */
+/* Adds the rows of all urgent sessions to the batch.  The other changed sessions follow when their
+ * delay is over. */
 static void
 gather_batch(struct mqtt_server *mqtt)
 {

@@ -64,9 +64,9 @@ close_old_conn(struct mqtt_session *s, const struct handover_request *d)
     mqtt_session_close(s, d->is_late ? MQTT_ADMINISTRATIVE_ACTION : MQTT_SESSION_TAKEN_OVER, sends);
 }
 
-/* Answers for a client that has no session here.  If the session has just ended, the other broker
- * must have the deletions of its records before it reads them.  Otherwise it would send a will that
- * was sent or discarded already. */
+/* Answers for a client that has no session here.  If the session has just ended, the deletions have
+ * to reach the other broker before that broker reads the client's records.  Otherwise it would send
+ * a will that was sent or discarded already. */
 static enum err
 give_nothing(struct mqtt_server *mqtt, const struct handover_request *d,
              struct handover_reply *reply)

@@ -41,7 +41,7 @@ enum ownership_state {
     OWNED_LENT,      /* another broker has it; this copy remains in case that broker dies */
 };
 
-/* What the records of other brokers say about a session.  A later value overrides an earlier. */
+/* The verdict on a session, from other brokers' records.  A later value overrides an earlier. */
 enum rival { RIVAL_NONE, RIVAL_OLDER, RIVAL_NEWER, RIVAL_ENDED };
 
 /* How well this broker is informed about the others. */

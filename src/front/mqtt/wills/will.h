@@ -1,7 +1,7 @@
 /* will.h - publishes or discards the will of a session at this broker (MQTT-3.1.2-8).
  *
- * control/lifecycle.h decides when a will is due.  The functions here publish it, and remove its
- * row and its record (wills.h). */
+ * control/lifecycle.h decides when a will is due.  The functions here publish the will, and remove
+ * the will's row and record (wills.h). */
 #ifndef FRONT_MQTT_WILLS_WILL_H
 #define FRONT_MQTT_WILLS_WILL_H
 
