@@ -224,10 +224,11 @@ struct sim {
     uint64_t            frames[FRAME_KIND_END];
     struct sim_checks   checks;
     bool                damaged, had_older; /* some message on some disk was; some came bare */
-    uint64_t            repairs;   /* batches that a broker has stored again to repair them */
-    uint64_t            forgotten; /* retired streams, by a disk each */
-    uint64_t            scans;     /* of a disk, so far */
-    uint64_t            stamped;   /* how often a client said what time it is */
+    uint64_t            repairs;         /* batches that a broker has stored again to repair them */
+    uint64_t            forgotten;       /* retired streams, by a disk each */
+    uint64_t            scans;           /* of a disk, so far */
+    uint64_t            stamped;         /* how often a client said what time it is */
+    int64_t             highest_wall_ms; /* that a broker was told at a publish */
     uint32_t            addresses, records; /* so many were given, and published */
     struct wire_scratch scratch;
     struct buf          story;

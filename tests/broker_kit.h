@@ -276,7 +276,8 @@ hello_of(uint16_t port, uint64_t nonce)
                                     .cluster     = STR("hearsay"),
                                     .addr        = at_port(port),
                                     .host        = STR("localhost"),
-                                    .nonce       = nonce}};
+                                    .nonce       = nonce,
+                                    .clocks      = {.stamp = 1}}};
 }
 
 static inline void

@@ -463,6 +463,22 @@ inject_lost_disk(uint32_t broker, uint32_t other)
 }
 
 static void
+erase_disk_and_cut_off(uint32_t broker, uint32_t unused)
+{
+    disk_erase(broker);
+    uint32_t ms = draw(1000, 20000); /* a broker waits 10 s for its peers */
+    for (uint32_t other = 0; faults.is_on && other < faults.broker_count; other++)
+        if (other != broker)
+            cut_pair(broker, other, ms);
+}
+
+static bool
+inject_lost_in_cut(uint32_t broker, uint32_t other)
+{
+    return other != NOBODY && lose_disk(broker, erase_disk_and_cut_off, 0);
+}
+
+static void
 go_back_to_backup(uint32_t broker, uint32_t unused)
 {
     lose_disk(broker, disk_restore, broker);

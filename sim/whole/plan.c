@@ -92,5 +92,7 @@ plan_draw(uint64_t seed)
         plan.faults |= UINT64_C(1) << FAULT_move;
     if (prng_below(&r, 8) == 0)
         plan.faults |= draw_classes(&r, THREADS);
+    /* Most faults of a broker that is behind need a lost or an old disk. */
+    plan.has_flows = prng_below(&r, 100) < (profile->families & DISKS ? 80 : 25);
     return plan;
 }

@@ -19,6 +19,7 @@ struct plan {
     uint64_t            faults;     /* a bit for each class */
     uint32_t            trouble_ms; /* how long the faults should go on */
     uint32_t            gap_ms;     /* the mean time between two faults */
+    bool                has_flows;  /* the run has the clients "flows" besides its others */
     const char         *clients;    /* the option --clients, or NULL */
 };
 

@@ -285,6 +285,11 @@ run_request(struct hearsay *h, const struct options *o, struct request *r)
     if (code >= 0)
         return code;
     warn_of_retained(r, &answer, true);
+    if (view_get(&answer, "behind"))
+        fprintf(stderr,
+                "hearsay " NAME
+                ": this broker has met no other one since its start, so the deletion misses the "
+                "messages that only they have. Repeat the command when they are linked\n");
     if (!r->is_retained)
         return await_brokers(h, (uint64_t)options_ms(o, "timeout"));
     print_count(stdout, r, &answer, "cleared");

@@ -253,6 +253,13 @@ wire_get_hello(struct wire_in *in, struct frame *f)
     h->host         = get_text(in, 1, HOST_BYTES_MAX);
     h->nonce        = get(in, 8);
     h->capabilities = (uint32_t)get(in, 4);
+    h->clocks       = (struct hello_clocks){0};
+    if (left(in) < 2 * sizeof(uint64_t))
+        return;
+    struct wall wall  = {(int64_t)get(in, 8)};
+    uint64_t    stamp = get(in, 8);
+    if (stamp > 0 && stamp <= STAMP_MAX + 1)
+        h->clocks = (struct hello_clocks){wall, stamp};
 }
 
 void

@@ -281,6 +281,9 @@ random_frame(enum frame_kind kind)
                                                    .nonce        = number(UINT64_MAX),
                                                    .capabilities = (uint32_t)number(UINT32_MAX)};
         f.hello.version_min = (uint8_t)positive(f.hello.version_max);
+        if (number(1) == 0)
+            f.hello.clocks =
+                (struct hello_clocks){{(int64_t)number(INT64_MAX)}, positive(STAMP_MAX)};
         f.hello.cluster.n++;
         break;
     case FRAME_REFUSE:

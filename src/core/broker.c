@@ -115,6 +115,9 @@ broker_free(struct broker *b)
     if (!b)
         return;
     ready_fini(&b->ready);
+    past_release(&b->past);
+    vector_fini(&b->latest);
+    retained_table_fini(&b->own_retained);
     awaits_fini(&b->awaits);
     sessions_fini(&b->sessions);
     takeover_fini(&b->takeover);
@@ -172,6 +175,8 @@ on_publish(struct broker *b, const struct fact *f)
     if (stored && (!f->publish.is_deferred || f->publish.keep))
         b->urgent_serial = b->answer.serial;
     stamp_client(&b->clock, f->publish.stamp);
+    if (stored && !b->past.has_caught_up)
+        past_on_publish(b, m.topic);
     if (!stored && f->publish.after)
         followers_add(&b->followers, b->answer.serial, f->publish.after, &b->journal.visible);
     if (stored)
@@ -220,6 +225,7 @@ seal_batches(struct broker *b)
             own_seal(&b->own, &b->journal, &b->clock, b->wall, &sealed) != ERR_OK)
             return false;
         b->sealed = b->now;
+        overtaken_on_sealed(&b->overtaken, &b->journal, sealed.batch);
         /* The first batch of a stream goes out only once it is durable: if its commit
          * failed, nobody would ever have heard of the stream. */
         const struct stream *s           = journal_find(&b->journal, sealed.batch->stream);
@@ -330,6 +336,7 @@ gaps_persisted(struct broker *b, const struct gap_list *gaps, uint64_t lsn)
         if (i == 0) /* it wakes everybody, and the rest lies behind it */
             sessions_wake(&b->sessions, &b->journal, gaps->at[i], lsn);
         stamp_merge(&b->clock, batch_stamp(gaps->at[i]));
+        past_on_visible(b, gaps->at[i]);
     }
 }
 
@@ -355,8 +362,10 @@ on_persisted(struct broker *b, const struct fact *f)
         gossip_persisted(&b->gossip, &p, err != ERR_OK, b->now);
         break;
     case COMMIT_LATEST:
-        if (err == ERR_OK)
+        if (err == ERR_OK) {
             unstored_on_visible(b, p.batch);
+            overruled_on_visible(b, p.batch, false);
+        }
         gossip_persisted(&b->gossip, &p, err != ERR_OK, b->now);
         break;
     case COMMIT_GAPS:
@@ -477,6 +486,7 @@ on_frame(struct broker *b, const struct fact *f)
     link_frame(b, f->frame.link, frame);
     if (is_announced) {
         ready_on_heads(&b->ready, &b->journal, &frame->heads, b->now);
+        past_on_heads(b, b->link[f->frame.link].member, &frame->heads);
         repeats_on_heads(&b->repeats, &b->journal, b->link[f->frame.link].member, &frame->heads);
     }
     log_show_deferred(b);
@@ -579,6 +589,8 @@ on_turn(struct broker *b, const struct fact *f)
     gossip_turn(&in, &side);
     log_show_deferred(b); /* a waiver or a gap may have released some */
     compare_turn(&b->compare, &in);
+    past_tick(b);
+    overruled_tick(b);
     deliver_repaired(b);
     awaits_check(&b->awaits, &view, &b->out, b->now);
     takeover_tick(b);

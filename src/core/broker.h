@@ -299,6 +299,9 @@ const struct roster  *broker_roster(const struct broker *b);
 const struct bully   *broker_bully(const struct broker *b);
 const struct journal *broker_journal(const struct broker *b);
 const struct gossip  *broker_gossip(const struct broker *b);
+/* Returns the further of the visible heads and those that linked peers have announced.  The vector
+ * is valid until the next call or step. */
+const struct vector *broker_latest(struct broker *b);
 /* Its HELLO says that it knows records, or it was never linked with this broker. */
 bool broker_knows_records(const struct broker *b, uint8_t slot);
 bool broker_knows_shares(const struct broker *b, uint8_t slot);    /* the same of CAN_SHARE */
@@ -325,6 +328,9 @@ bool broker_may_repeat(const struct broker *b, const struct entry *e);
 uint64_t broker_last_repeat(const struct broker *b);
 /* May further such messages arrive from the peers? */
 bool broker_awaits_repeats(const struct broker *b);
+/* Has this message returned after a crash, behind a newer one of its topic?  See log/overtaken.h.
+ */
+bool broker_is_superseded(const struct broker *b, const struct entry *e);
 
 /* May clients be sent here?  See ready.h.  A full disk matters only beside an able member. */
 struct readiness broker_readiness(const struct broker *b, struct mono now);

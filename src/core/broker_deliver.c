@@ -7,6 +7,14 @@
 
 /* ---- subscribing ---- */
 
+const struct vector *
+broker_latest(struct broker *b)
+{
+    CHECK(vector_copy(&b->latest, &b->journal.visible) == ERR_OK);
+    gossip_known(&b->journal, &b->latest);
+    return &b->latest;
+}
+
 static enum err
 start(struct broker *b, struct session *s, const struct fact *f)
 {
@@ -22,10 +30,8 @@ start(struct broker *b, struct session *s, const struct fact *f)
                              f->subscribe.cursor_stamp);
         break;
     case FROM_LATEST:
-        e = vector_copy(&from, &b->journal.visible);
-        gossip_known(&b->journal, &from);
-        if (e == ERR_OK)
-            e = session_start_at(&b->sessions, s, &b->journal, &from, b->journal.stamp);
+        s->began = b->now;
+        e = session_start_at(&b->sessions, s, &b->journal, broker_latest(b), b->journal.stamp);
         break;
     case FROM_LSN:
         session_start_lsn(&b->sessions, s, &b->journal, f->subscribe.lsn);
@@ -104,14 +110,28 @@ broker_ready(struct broker *b, uint64_t *session, uint64_t *ref)
     return true;
 }
 
+/* A session from `latest` has seen the announced messages, but may have begun before any link. */
+static bool
+may_skip(const struct broker *b, const struct session *s)
+{
+    return s->began.ms != 0 && s->state != SESSION_HEAD && s->lsn <= b->past.last_lsn;
+}
+
+static bool
+is_hidden(const struct broker *b, const struct session *s, const struct entry *e)
+{
+    return (b->deletions && deletions_cover(b->deletions, e)) ||
+           (s->began.ms != 0 && e->lsn <= b->past.last_lsn &&
+            broker_published_by(b, e) < (int64_t)s->began.ms);
+}
+
 enum err
 broker_pull(struct broker *b, uint64_t session, struct entry *entry)
 {
     struct session *s = sessions_find(&b->sessions, session);
     CHECK(s);
     enum err e = session_pull(&b->sessions, s, &b->journal, entry);
-    if (b->deletions && e == ERR_OK && entry->live == 0 && entry->gap_to == 0 &&
-        deletions_cover(b->deletions, entry)) {
+    if (e == ERR_OK && entry->live == 0 && entry->gap_to == 0 && is_hidden(b, s, entry)) {
         entry->topic = entry->headers = entry->body = (struct str){0};
         entry->gap_to                               = entry->mark.seq;
         entry->gap_expired                          = 1;
@@ -162,7 +182,7 @@ broker_place(struct broker *b, uint64_t session, struct place *p)
 {
     const struct session *s = sessions_find(&b->sessions, session);
     CHECK(s);
-    return place_take(p, &b->sessions, s, &b->journal);
+    return !may_skip(b, s) && place_take(p, &b->sessions, s, &b->journal);
 }
 
 bool
@@ -170,7 +190,7 @@ broker_is_at(const struct broker *b, uint64_t session, const struct place *p)
 {
     const struct session *s = sessions_find(&b->sessions, session);
     CHECK(s);
-    return place_is(p, &b->sessions, s);
+    return !may_skip(b, s) && place_is(p, &b->sessions, s);
 }
 
 uint64_t

@@ -55,7 +55,8 @@ link_opened(struct broker *b, uint32_t i, bool dialled, const struct addr *addr)
                                        .addr         = b->self,
                                        .host         = b->host,
                                        .nonce        = b->nonce,
-                                       .capabilities = CAPABILITIES}});
+                                       .capabilities = CAPABILITIES,
+                                       .clocks       = {b->wall, b->journal.stamp + 1}}});
 }
 
 /* What hangs on a link that was up, or was to come up, ends; its slot does not. */
@@ -181,6 +182,7 @@ accept(struct broker *b, uint32_t i)
      * peer's MEMBERS tell whether there is something to forget first. */
     gossip_hold_heads(&b->gossip, i, roster_has_moved(&b->roster));
     misses_forget(&b->awaits.misses);
+    past_on_link(b, i);
     records_link_up(b, i);
     takeover_link_up(b, i);
     cluster_introduce(b, i);
@@ -233,6 +235,8 @@ on_hello(struct broker *b, uint32_t i, const struct frame *f)
     l->addr         = h->addr;
     l->nonce        = h->nonce;
     l->capabilities = h->capabilities;
+    l->clocks       = h->clocks;
+    l->greeted_at   = b->now;
     l->host_bytes   = (uint8_t)(h->host.n < HOST_BYTES_MAX ? h->host.n : HOST_BYTES_MAX);
     if (l->host_bytes > 0)
         memcpy(l->host, h->host.p, l->host_bytes);

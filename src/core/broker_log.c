@@ -12,7 +12,8 @@
  *
  * After a crash, the peers may have deferred messages that this disk lacks.  The broker seals no
  * batch until it has fetched them, because an older ON would otherwise follow a newer OFF.  It
- * gives up after RECOVERY_MS, since both sides of a network cut have to stay writable. */
+ * gives up after RECOVERY_MS, since both sides of a network cut have to stay writable.  The
+ * messages that return after that are marked (log/overtaken.h). */
 #include "core/broker_part.h"
 
 #include "base/blob.h"
@@ -35,6 +36,7 @@ log_recover(struct broker *b, const struct recovered *was)
     b->repeats.start_lsn = b->journal.lsn;
     if (ceiling.is_open)
         b->repeats.ceiling = b->deferral.ceiling = b->deferral.next_ceiling = ceiling.stamp;
+    overtaken_init(&b->overtaken, &b->journal, b->origin, ceiling.is_open);
 }
 
 bool
@@ -50,6 +52,12 @@ broker_may_repeat(const struct broker *b, const struct entry *e)
     bool is_returned = e->lamport < b->repeats.ceiling && e->lsn > b->repeats.start_lsn &&
                        str_eq(e->origin, b->origin);
     return is_returned || repeats_have(&b->repeats, e);
+}
+
+bool
+broker_is_superseded(const struct broker *b, const struct entry *e)
+{
+    return overtaken_is_superseded(&b->overtaken, &b->journal, e);
 }
 
 uint64_t
@@ -99,10 +107,12 @@ show_batch(struct broker *b, const struct pending *p)
     if (p->batch->lamport_first < b->repeats.ceiling)
         b->repeats.last_lsn = b->journal.lsn;
     unstored_on_visible(b, p->batch);
+    overruled_on_visible(b, p->batch, p->own);
     if (p->whole)
         tail_mend(&b->journal.tail, p->whole);
     if (!p->own) {
         stamp_merge(&b->clock, batch_stamp(p->batch));
+        past_on_visible(b, p->batch);
         gossip_stored(&b->gossip, p->batch, lsn, b->now);
     } else if (!p->pushed) {
         gossip_push(&b->gossip, &b->out, p->batch, p->is_deferred);

@@ -29,7 +29,10 @@
 #include "core/log/live.h"
 #include "core/log/out.h"
 #include "core/newcomer.h"
+#include "core/log/overtaken.h"
 #include "core/log/own.h"
+#include "core/overruled.h"
+#include "core/past.h"
 #include "core/members/ready.h"
 #include "core/members/report.h"
 #include "core/members/roster.h"
@@ -66,19 +69,21 @@ enum {
 enum link_state { LINK_FREE, LINK_HELLO, LINK_RIVAL, LINK_UP, LINK_CLOSING, LINK_STATE_COUNT };
 
 struct link {
-    enum link_state state;
-    bool            dialled;
-    struct addr     dial_addr; /* dialled: where to */
-    struct addr     addr;      /* announced */
-    uint64_t        nonce;
-    uint32_t        capabilities; /* the peer's, enum capability */
-    uint8_t         host_bytes;
-    char            host[HOST_BYTES_MAX];
-    uint8_t         member; /* UP: slot in the roster */
-    struct mono     opened, heard, deadline;
-    bool            answered; /* a ping, since the last tick */
-    uint32_t        rival_of; /* RIVAL: the older link */
-    uint64_t        rival_ping;
+    enum link_state     state;
+    bool                dialled;
+    struct addr         dial_addr; /* dialled: where to */
+    struct addr         addr;      /* announced */
+    uint64_t            nonce;
+    uint32_t            capabilities; /* the peer's, enum capability */
+    struct hello_clocks clocks;       /* the peer's, as they arrived at `greeted_at` */
+    struct mono         greeted_at;
+    uint8_t             host_bytes;
+    char                host[HOST_BYTES_MAX];
+    uint8_t             member; /* UP: slot in the roster */
+    struct mono         opened, heard, deadline;
+    bool                answered; /* a ping, since the last tick */
+    uint32_t            rival_of; /* RIVAL: the older link */
+    uint64_t            rival_ping;
 };
 
 /* What was said of a link: said again only after COMPLAINT_MS, since who is refused
@@ -103,60 +108,64 @@ struct held_queue {
 };
 
 struct broker {
-    struct str        cluster; /* owned, as are host and origin */
-    struct str        host, origin;
-    struct addr       self;
-    uint64_t          nonce;
-    struct mono       now;
-    struct wall       wall;
-    struct stamp      clock;
-    struct journal    journal;
-    struct own        own;
-    struct rules      rules;
-    struct queue      live; /* what is published to topics that are not stored */
-    struct commits    commits;
-    struct deferral   deferral;
-    struct repeats    repeats;
-    struct unstored   unstored;
-    struct mono       recovery_ends; /* no batch is sealed until then; MONO_NEVER: that is over */
-    uint64_t          urgent_serial; /* of the last publish that may not be deferred */
-    struct gossip     gossip;
-    struct compare    compare;
-    struct takeover   takeover;
-    uint64_t          gone_stamp; /* messages up to there may be gone, or lay in a gap */
-    struct sessions   sessions;
-    struct awaits     awaits;
-    struct roster     roster;
-    struct bully      bully;
-    struct ready      ready;
-    struct newcomer   newcomer;
-    struct report     report;
-    struct mono       whole, lost_look; /* since when every member is linked; look again then */
-    uint64_t          whole_links;      /* gossip.link_ups then: no link has opened since */
-    struct link       link[LINKS_MAX];
-    uint32_t          link_end; /* no link from this index on has ever been opened */
-    struct out        out;
-    struct effects    answer; /* the direct part of what the step returns */
-    struct mono       ping_at, probe_at, retry_at, members_at;
-    struct mono       row_at;         /* own row: when it was sent last ... */
-    struct roster_row row_told;       /* ... and what it said */
-    bool              is_trimming;    /* more of the tail is given back in the next turn */
-    struct mono       mended_at;      /* sessions wait for repairs no longer than that */
-    struct mono       known_at;       /* what peers have is written down, if there is news */
-    struct mono       disk_worked;    /* since when, after it had failed */
-    struct mono       sealed;         /* when an own batch last was */
-    const char       *stream_problem; /* as in struct readiness */
-    struct mono       streams_check_at;
-    uint64_t          retire_ms; /* 0: never */
-    uint64_t          probe_ms;
-    uint64_t          pings;
-    bool              disk_works, probing, saving_members, stopping, said_goodbye;
-    bool              made_last_probe;
-    bool              has_room;             /* FACT_ROOM; publishes and batches in want both */
-    bool              is_full;              /* that is why the disk does not work */
-    uint64_t          answered;             /* serial of the last stored publish that was */
-    uint64_t          live_published;       /* messages */
-    struct release    release[MEMBERS_MAX]; /* of the member in this slot */
+    struct str       cluster; /* owned, as are host and origin */
+    struct str       host, origin;
+    struct addr      self;
+    uint64_t         nonce;
+    struct mono      now;
+    struct wall      wall;
+    struct stamp     clock;
+    struct journal   journal;
+    struct own       own;
+    struct rules     rules;
+    struct queue     live; /* what is published to topics that are not stored */
+    struct commits   commits;
+    struct deferral  deferral;
+    struct repeats   repeats;
+    struct overtaken overtaken;
+    struct unstored  unstored;
+    struct mono      recovery_ends; /* no batch is sealed until then; MONO_NEVER: that is over */
+    uint64_t         urgent_serial; /* of the last publish that may not be deferred */
+    struct gossip    gossip;
+    struct compare   compare;
+    struct takeover  takeover;
+    uint64_t         gone_stamp; /* messages up to there may be gone, or lay in a gap */
+    struct sessions  sessions;
+    struct awaits    awaits;
+    struct roster    roster;
+    struct bully     bully;
+    struct ready     ready;
+    struct past      past;
+    struct vector    latest;            /* the last result of broker_latest() */
+    struct retained_table own_retained; /* see overruled.h */
+    struct newcomer       newcomer;
+    struct report         report;
+    struct mono           whole, lost_look; /* since when every member is linked; look again then */
+    uint64_t              whole_links;      /* gossip.link_ups then: no link has opened since */
+    struct link           link[LINKS_MAX];
+    uint32_t              link_end; /* no link from this index on has ever been opened */
+    struct out            out;
+    struct effects        answer; /* the direct part of what the step returns */
+    struct mono           ping_at, probe_at, retry_at, members_at;
+    struct mono           row_at;         /* own row: when it was sent last ... */
+    struct roster_row     row_told;       /* ... and what it said */
+    bool                  is_trimming;    /* more of the tail is given back in the next turn */
+    struct mono           mended_at;      /* sessions wait for repairs no longer than that */
+    struct mono           known_at;       /* what peers have is written down, if there is news */
+    struct mono           disk_worked;    /* since when, after it had failed */
+    struct mono           sealed;         /* when an own batch last was */
+    const char           *stream_problem; /* as in struct readiness */
+    struct mono           streams_check_at;
+    uint64_t              retire_ms; /* 0: never */
+    uint64_t              probe_ms;
+    uint64_t              pings;
+    bool                  disk_works, probing, saving_members, stopping, said_goodbye;
+    bool                  made_last_probe;
+    bool                  has_room;             /* FACT_ROOM; publishes and batches in want both */
+    bool                  is_full;              /* that is why the disk does not work */
+    uint64_t              answered;             /* serial of the last stored publish that was */
+    uint64_t              live_published;       /* messages */
+    struct release        release[MEMBERS_MAX]; /* of the member in this slot */
 
     struct followers  followers;         /* among the publishes in `live` */
     struct held_queue held[MEMBERS_MAX]; /* by slot in the roster */

@@ -3,12 +3,9 @@
 #include "base/trace.h"
 #include "core/broker_part.h"
 #include "core/log/batch.h"
-#include "core/types/types_expiry.h"
 #include "core/types/types_retained.h"
 
 #include <string.h>
-
-enum { MS_PER_S = 1000 };
 
 const struct unstored *
 broker_unstored(const struct broker *b)
@@ -16,16 +13,10 @@ broker_unstored(const struct broker *b)
     return &b->unstored;
 }
 
-static bool
-has_qos_0(struct str headers)
-{
-    return headers_have_line(headers, STR("mqtt: 0")); /* see front/mqtt/headers.h */
-}
-
 bool
 unstored_was_relayed(const struct broker *b, const struct entry *e)
 {
-    return relayed_has(&b->unstored.relayed, e->mark, e->lamport) && has_qos_0(e->headers);
+    return relayed_has(&b->unstored.relayed, e->mark, e->lamport) && headers_have_qos_0(e->headers);
 }
 
 bool
@@ -62,7 +53,7 @@ static bool
 is_replaced_by(const struct retained_item *item, const struct entry *e)
 {
     return !retained_is_older(e, &item->entry) ||
-           (!item->is_own && e->wall.ms > item->entry.wall.ms);
+           (!item->is_due && e->wall.ms > item->entry.wall.ms);
 }
 
 static void
@@ -77,7 +68,7 @@ keep_if_retained(struct unstored *u, const struct batch *batch, uint32_t i, stru
         return;
     e.live       = batch->stream == 0;
     item         = retained_table_put(&u->retained, &e);
-    item->is_own = is_own;
+    item->is_due = is_own;
     u->may_have_due |= is_own;
     if (u->retained.count > UNSTORED_RETAINED_MAX ||
         u->retained.bytes > UNSTORED_RETAINED_BYTES_MAX) {
@@ -155,20 +146,6 @@ unstored_on_disk(struct broker *b)
         u->retained.at[i]->is_queued = false; /* the disk may have refused it */
 }
 
-/* The copy gets a new time, so its expiry is shortened by the time that it has waited. */
-static struct str
-write_copy_headers(struct buf *to, const struct entry *e, struct wall now)
-{
-    uint32_t seconds;
-    buf_reset(to);
-    expiry_drop(to, e->headers);
-    if (expiry_find(e->headers, &seconds)) {
-        int64_t waited_s = now.ms > e->wall.ms ? (now.ms - e->wall.ms) / MS_PER_S : 0;
-        expiry_write(to, waited_s < seconds ? (uint32_t)(seconds - waited_s) : 0);
-    }
-    return buf_str(to);
-}
-
 /* Is every message visible that this broker has accepted or heard of? */
 static bool
 has_caught_up(const struct broker *b)
@@ -186,11 +163,9 @@ unstored_next_due(struct broker *b, uint32_t *index, struct buf *headers, struct
         return false;
     while (*index < u->retained.count) {
         const struct retained_item *item = u->retained.at[(*index)++];
-        if (!item->is_own || item->is_queued)
+        if (!item->is_due || item->is_queued)
             continue;
-        *m = (struct msg){.topic   = item->entry.topic,
-                          .headers = write_copy_headers(headers, &item->entry, b->wall),
-                          .body    = item->entry.body};
+        *m = retained_make_copy(&item->entry, b->wall, headers);
         return true;
     }
     u->may_have_due = !is_first;
@@ -274,7 +249,7 @@ unstored_on_push(struct broker *b, const struct batch *batch)
         return;
     for (uint32_t i = 0; i < batch->count; i++) {
         const struct msg *m = &batch->msg[i];
-        if (!has_qos_0(m->headers))
+        if (!headers_have_qos_0(m->headers))
             continue;
         is_chosen[i] = !is_copy_of(find_rival(u, m), m);
         keep_if_retained(u, batch, i, origin, false);

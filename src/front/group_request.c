@@ -244,8 +244,9 @@ read_start(const struct server *s, const struct group_request *request,
     static const struct vector nothing = {0};
     struct str start = is_given(request, GROUP_START) ? request->given[GROUP_START] : STR("latest");
     uint64_t   ms;
-    made->start = &nothing;
-    if (str_eq(start, STR("latest")))
+    made->start            = &nothing;
+    made->starts_at_latest = str_eq(start, STR("latest"));
+    if (made->starts_at_latest)
         made->start = server_visible_vector(s);
     else if (text_to_ms(start, &ms) && ms <= UINT64_C(100000) * DAY_MS)
         made->since.ms = server_wall(s).ms - (int64_t)ms;

@@ -45,6 +45,9 @@ struct lifecycle_hook {
      * waited for this is resumed.  A broker without peers calls it before it serves a client.  A
      * broker that stops earlier never calls it. */
     void (*on_caught_up)(void *ctx);
+    /* Called when no linked peer has more of the past (front/past.h), and when the broker stops
+     * being behind.  That can happen several times, and before on_caught_up(). */
+    void (*on_past_arrived)(void *ctx);
     /* Called repeatedly in STOP_FINISH.  Returns false while waiting is still worthwhile, for
      * example for the acknowledgements of messages in flight. */
     bool (*is_idle)(void *ctx);

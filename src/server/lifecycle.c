@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "base/trace.h"
 #include "core/members/ready.h"
+#include "front/past.h"
 #include "io/notify.h"
 #include "server/core_access.h"
 #include "server/server_private.h"
@@ -34,9 +35,24 @@ lifecycle_expects_records_soon(const struct server *s)
            mono_since(server_now(s), s->facts.started) < START_BRIEF_WAIT_MS;
 }
 
+static void
+check_past(struct server *s)
+{
+    uint64_t arrivals = server_past(s).arrivals;
+    if (arrivals == s->lifecycle.past_arrivals || life_is_ending(s->life))
+        return;
+    s->lifecycle.past_arrivals = arrivals;
+    LIST_EACH(node, &s->lifecycle.hooks)
+    {
+        if (HOOK_OF(node)->on_past_arrived)
+            HOOK_OF(node)->on_past_arrived(HOOK_OF(node)->ctx);
+    }
+}
+
 void
 lifecycle_check_caught_up(struct server *s)
 {
+    check_past(s);
     if (s->lifecycle.has_caught_up || life_is_ending(s->life) ||
         (server_broker(s) ? !broker_has_records(server_broker(s))
                           : !server_readiness(s).has_caught_up))

@@ -21,7 +21,8 @@ struct cast {
     enum phase         phase;
     /* The administrator with whom ordinary clients log in; NULL if the cluster is open. */
     const char *user, *secret;
-    uint32_t    mqtt_disks; /* that have a message when MQTT acknowledges it */
+    uint32_t    mqtt_disks;   /* that have a message when MQTT acknowledges it */
+    uint32_t    posted_count; /* messages that have reached the hook */
 };
 
 extern struct cast cast;
@@ -32,9 +33,12 @@ void troupe_house(void);
 void troupe_devices(void); /* devices.c */
 void troupe_jobs(void);    /* workers.c */
 void troupe_posts(void);   /* posters.c */
+void troupe_flows(void);   /* flows.c */
 void troupe_logins(void);  /* admins.c */
 void troupe_probes(void);  /* probes.c */
 
+/* Gives the brokers the hook and the rule of troupe_flows(), before they start. */
+void flows_configure(void);
 /* Adds a client for each broker that subscribes to the states of all devices. */
 void devices_add_newcomers(void);
 /* Returns the sum of the groups' backlogs at all brokers; a missing answer counts as 1. */

@@ -10,7 +10,7 @@ enum { ANSWER_MS = 6000 };
 /* The rules do not look at the topics of probes. */
 #define LOG_QUERY                                                                                  \
     "SELECT id, topic, body, origin, "                                                             \
-    "CAST(round((julianday(time) - 2440587.5) * 86400000) AS INTEGER) FROM log "                   \
+    "CAST(round((julianday(time) - 2440587.5) * 86400000) AS INTEGER), lamport, kind FROM log "    \
     "WHERE kind IN ('message', 'late') AND topic NOT LIKE 'probe/%' ORDER BY lsn"
 
 static struct copy *
@@ -34,18 +34,19 @@ has_flipped_bit(uint32_t broker)
 struct file {
     uint32_t broker;
     bool     is_second_pass;
+    uint64_t own_stamp; /* the highest among the broker's own messages so far */
 };
 
 static void
 note_message(void *ctx, const struct str *columns)
 {
-    const struct file *file  = ctx;
-    struct message_id  id    = history_parse_id(columns[0]);
-    struct str         topic = columns[1];
-    struct message    *m     = columns[2].n > 0 ? history_find_message(cast.history, columns[2])
-                                                : history_find_blank(cast.history, topic);
-    struct copy       *copy  = find_copy(id);
-    bool               is_dead_letter = str_starts(topic, STR("$dead/"));
+    struct file      *file  = ctx;
+    struct message_id id    = history_parse_id(columns[0]);
+    struct str        topic = columns[1];
+    struct message   *m     = columns[2].n > 0 ? history_find_message(cast.history, columns[2])
+                                               : history_find_blank(cast.history, topic);
+    struct copy      *copy  = find_copy(id);
+    bool              is_dead_letter = str_starts(topic, STR("$dead/"));
     for (uint32_t level = 0; level < 2 && is_dead_letter; level++)
         topic = str_cut(topic, str_index(topic, '/') + 1, topic.n);
     if (m && !str_eq(topic, str_of(m->topic)))
@@ -64,12 +65,19 @@ note_message(void *ctx, const struct str *columns)
                                 at);
     }
     copy->holders |= 1u << file->broker;
+    uint64_t stamp;
+    if (m && copy->origin == file->broker && str_to_u64(columns[5], &stamp)) {
+        copy->is_misplaced = stamp < file->own_stamp && !str_eq(columns[6], STR("late"));
+        file->own_stamp    = stamp > file->own_stamp ? stamp : file->own_stamp;
+    }
 }
 
 static void
 note_state(void *broker, const struct str *columns)
 {
     struct message *m = history_find_message(cast.history, columns[0]);
+    if (m)
+        m->retained_by |= 1u << *(const uint32_t *)broker;
     if (m && m->publisher->role == ROLE_DEVICE)
         m->publisher->state_at[*(const uint32_t *)broker] = m;
 }
@@ -93,7 +101,7 @@ files_read(struct caller *c)
     for (uint32_t broker = 0; broker < WORLD_BROKERS_MAX; broker++) {
         if (machine_start_count(broker) == 0)
             continue;
-        if (!inspect_file(broker, LOG_QUERY, note_message, &(struct file){broker, false}) ||
+        if (!inspect_file(broker, LOG_QUERY, note_message, &(struct file){broker, false, 0}) ||
             !inspect_file(broker, "SELECT body FROM retained", note_state, &broker))
             world_violation("logs_are_equal", "the file of %s cannot be read",
                             machine_name(broker));
@@ -101,7 +109,7 @@ files_read(struct caller *c)
     /* Only now are the intact copies of all damaged messages known. */
     for (uint32_t broker = 0; broker < WORLD_BROKERS_MAX; broker++)
         if (has_flipped_bit(broker))
-            inspect_file(broker, LOG_QUERY, note_message, &(struct file){broker, true});
+            inspect_file(broker, LOG_QUERY, note_message, &(struct file){broker, true, 0});
     for (uint32_t broker = 0; broker < WORLD_BROKERS_MAX; broker++)
         if (machine_start_count(broker) > 0 && cast.history->accounts_count > 0)
             read_users(c, broker);

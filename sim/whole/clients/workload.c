@@ -27,11 +27,12 @@ struct troupe {
 static const struct troupe troupes[] = {
     {"sessions", troupe_sessions, 5}, {"shares", troupe_shares, 4}, {"devices", troupe_devices, 4},
     {"jobs", troupe_jobs, 3},         {"posts", troupe_posts, 2},   {"logins", troupe_logins, 2},
-    {"probes", troupe_probes, 1},     {"house", troupe_house, 4},
+    {"probes", troupe_probes, 1},     {"house", troupe_house, 4},   {"flows", troupe_flows, 0},
 };
 enum { TROUPE_COUNT = sizeof troupes / sizeof *troupes };
 
-/* Returns a bit for each troupe of the run: those that the plan names, or else one or two. */
+/* Returns a bit for each troupe of the run: those that the plan names, or else one or two, and
+ * perhaps the last one in addition. */
 static uint32_t
 choose_troupes(const struct plan *plan)
 {
@@ -45,7 +46,7 @@ choose_troupes(const struct plan *plan)
         chosen |= 1u << i;
     }
     if (!plan->clients)
-        return chosen;
+        return chosen | (uint32_t)plan->has_flows << (TROUPE_COUNT - 1);
     chosen = 0;
     for (struct str list = str_of(plan->clients), name; str_next_item(&list, &name);) {
         uint32_t i = 0;
@@ -54,7 +55,7 @@ choose_troupes(const struct plan *plan)
         if (i == TROUPE_COUNT)
             world_violation("preparation",
                             "there are no clients \"%.*s\"; use sessions, shares, "
-                            "devices, jobs, posts, logins, probes or house",
+                            "devices, jobs, posts, logins, probes, house or flows",
                             STR_ARG(name));
         chosen |= 1u << i;
     }
@@ -111,6 +112,8 @@ prepare(struct caller *caller)
         cast.mqtt_disks = (cast.plan->world.brokers - plan_has(cast.plan, FAULT_forget)) / 2 + 1;
         cast.history->has_mqtt_acks = true;
     }
+    if (has_troupe(chosen, troupe_flows))
+        flows_configure();
     for (uint32_t broker = 0; broker < cast.plan->world.brokers; broker++)
         machine_start(broker);
     note_first_starts(NULL);
@@ -136,7 +139,8 @@ prepare(struct caller *caller)
 static uint32_t
 count_progress(const struct history *h)
 {
-    return h->deliveries_count + h->leases_count + h->readings_count + h->connections_count;
+    return h->deliveries_count + h->leases_count + h->readings_count + h->connections_count +
+           cast.posted_count;
 }
 
 static void

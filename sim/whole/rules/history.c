@@ -105,7 +105,8 @@ name_message(struct message *m)
     static const char *const words[] = {
         [MESSAGE_DATA] = "data",       [MESSAGE_KEYED] = "keyed",      [MESSAGE_DELAYED] = "later",
         [MESSAGE_JOB] = "job",         [MESSAGE_ORDERED_JOB] = "step", [MESSAGE_BIRTH] = "online",
-        [MESSAGE_FAREWELL] = "asleep", [MESSAGE_WILL] = "offline",     [MESSAGE_BLANK] = "blank"};
+        [MESSAGE_FAREWELL] = "asleep", [MESSAGE_WILL] = "offline",     [MESSAGE_BLANK] = "blank",
+        [MESSAGE_DOOR] = "door",       [MESSAGE_SECRET] = "secret"};
     /* With the check digits, a flipped bit cannot turn one message's text into another's. */
     unsigned check = (unsigned)(prng_next(&(struct prng){m->number}) & 0xFFF);
     snprintf(m->text, sizeof m->text, "%s-%u-%03x", words[m->kind], m->number, check);
@@ -237,6 +238,18 @@ void
 history_add_reading(struct history *h, struct reading row)
 {
     *NEW_ROW(h, readings) = row;
+}
+
+void
+history_add_removal(struct history *h, struct removal row)
+{
+    *NEW_ROW(h, removals) = row;
+}
+
+void
+history_add_sighting(struct history *h, struct sighting row)
+{
+    *NEW_ROW(h, sightings) = row;
 }
 
 void

@@ -28,6 +28,7 @@ enum role {
     ROLE_USER, /* logs in with an account that will be removed */
     ROLE_POSTER,
     ROLE_READER, /* reads all lanes over HTTP */
+    ROLE_GATE,   /* subscribes to a lane with a clean session */
 };
 
 struct client {
@@ -90,6 +91,8 @@ enum message_kind {
     MESSAGE_DELAYED,
     MESSAGE_JOB,
     MESSAGE_ORDERED_JOB, /* its lane is its ordering key */
+    MESSAGE_DOOR,        /* retained, with `keep = 1`; its lane is the number of its door */
+    MESSAGE_SECRET,      /* will be deleted; it has a lane of its own */
     MESSAGE_BIRTH,
     MESSAGE_FAREWELL, /* a device's last state before DISCONNECT */
     MESSAGE_WILL,
@@ -105,6 +108,9 @@ struct message {
     uint32_t          lane;
     uint8_t           qos; /* 1 for HTTP */
     int64_t           delay_ms;
+    bool              is_posted;   /* the endpoint of the hook has accepted it */
+    struct message   *predecessor; /* of a MESSAGE_DOOR: the acknowledged state that it replaces */
+    uint32_t          retained_by; /* a bit for each broker at which it is retained in the end */
     /* The first row of each list; they are linked by `next`. */
     struct attempt  *attempts;
     struct copy     *copies, *dead_letters;
@@ -136,6 +142,8 @@ struct copy {
     struct message_id id;
     uint32_t          origin, holders; /* a broker, and a bit for each broker */
     int64_t           stored_at;       /* by the origin's clock */
+    /* In its origin's log, it follows a newer message of that origin without the mark `late`. */
+    bool is_misplaced;
 };
 
 /* A PUBLISH packet that a client received, unless it repeats a QoS 2 message that it still holds.
@@ -193,6 +201,20 @@ struct reading {
     int64_t           at;
 };
 
+/* A request to delete a message, which the broker had shown before and has confirmed. */
+struct removal {
+    struct message *message;
+    uint32_t        broker;
+    int64_t         sent_at, answered_at;
+};
+
+/* A broker has shown a MESSAGE_SECRET in answer to a request of this time. */
+struct sighting {
+    struct message *message;
+    uint32_t        broker;
+    int64_t         at;
+};
+
 struct account {
     char     name[24];
     uint32_t added_by, removed_by; /* brokers */
@@ -227,6 +249,8 @@ struct probe {
     X(lease, leases)                                                                               \
     X(idle_wait, idle_waits)                                                                       \
     X(reading, readings)                                                                           \
+    X(removal, removals)                                                                           \
+    X(sighting, sightings)                                                                         \
     X(account, accounts)                                                                           \
     X(login, logins)                                                                               \
     X(probe, probes)                                                                               \
@@ -241,7 +265,7 @@ struct history {
     int64_t started_at[WORLD_BROKERS_MAX]; /* first start of each broker */
     int64_t prepared_at;                   /* all brokers have the users, groups and shares */
     int64_t ended_at;
-    bool    has_recovered, has_retention, has_mqtt_acks;
+    bool    has_recovered, has_retention, has_mqtt_acks, has_hook;
     /* The settings of both work groups, and the sum of their backlogs at all brokers in the end. */
     int64_t  lease_ms, retry_ms;
     uint32_t attempts_max, backlog;
@@ -278,6 +302,8 @@ struct account  *history_add_account(struct history *h, const char *name);
 /* These copy their row. */
 void history_add_idle_wait(struct history *h, struct idle_wait row);
 void history_add_reading(struct history *h, struct reading row);
+void history_add_removal(struct history *h, struct removal row);
+void history_add_sighting(struct history *h, struct sighting row);
 void history_add_login(struct history *h, struct login row);
 void history_add_probe(struct history *h, const struct probe *row);
 void history_add_incident(struct history *h, const struct incident *row);

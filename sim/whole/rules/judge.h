@@ -53,6 +53,7 @@ void judge_wills(struct judge *j);
 void judge_states(struct judge *j);
 void judge_jobs(struct judge *j);
 void judge_posts(struct judge *j);
+void judge_flows(struct judge *j);
 void judge_logins(struct judge *j);
 void judge_protocol(struct judge *j);
 
@@ -79,6 +80,8 @@ later_of(int64_t a, int64_t b)
 
 /* Returns the attempt that was acknowledged first, or NULL. */
 const struct attempt *judge_acknowledged(const struct message *m);
+/* May every disk have been lost that had the message of this acknowledged attempt? */
+bool judge_were_disks_lost(const struct judge *j, const struct attempt *a);
 /* Returns how many copies of the message subscribers may have met in the log.  Some of them may be
  * gone from the files. */
 uint32_t judge_copies_met(const struct judge *j, const struct message *m);

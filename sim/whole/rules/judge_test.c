@@ -1156,6 +1156,73 @@ removed_user_is_back(void)
     add_account(T)->holders = 1 << A | 1 << B;
 }
 
+/* ---- a broker that is behind ---- */
+
+static void
+gate_gets_old_command(void)
+{
+    struct message *m = publish(MESSAGE_DATA, 1, T);
+    deliver(m, connect_at(add_client(ROLE_GATE), B, T + 15000), T + 21000);
+}
+
+static void
+old_state_wins(void)
+{
+    struct message *open   = publish(MESSAGE_DOOR, 1, T);
+    struct message *closed = history_add_message(h, MESSAGE_DOOR, open->publisher, 0, 1);
+    send_to(closed, B, T + 15000);
+    closed->predecessor = open;
+    open->retained_by   = 1 << A | 1 << B;
+}
+
+static void
+start_peer_in_cut(void)
+{
+    cut();
+    add_fault(INCIDENT_STOP, B, T + 5000, T + 6000);
+}
+
+static void
+start_peer_with_wrong_clock(void)
+{
+    set_clock();
+    start_peer_in_cut();
+}
+
+static void
+hook_skips(void)
+{
+    h->has_hook = true;
+    publish(MESSAGE_DATA, 1, T);
+}
+
+static void
+older_message_follows_newer(void)
+{
+    publish(MESSAGE_DATA, 1, T)->copies->is_misplaced = true;
+}
+
+static struct message *
+delete_at_a(void)
+{
+    struct message *m = history_add_message(h, MESSAGE_SECRET, add_client(ROLE_POSTER), 0, 1);
+    send_to(m, A, T - 10000);
+    history_add_removal(h, (struct removal){m, A, T, T + 5});
+    return m;
+}
+
+static void
+deleted_message_is_shown(void)
+{
+    history_add_sighting(h, (struct sighting){delete_at_a(), B, T + 10000});
+}
+
+static void
+deleted_message_is_in_file(void)
+{
+    store(delete_at_a(), A, T - 10000);
+}
+
 /* ---- the cases ---- */
 
 struct damage {
@@ -1321,6 +1388,17 @@ static const struct damage damages[] = {
     EXCUSED(qos0_comes_again_after_a_short_connection, crash_repeats_no_qos0, crash,
             connection_not_saved),
     FORBIDDEN(reader_gets_twice, reader_gets_each_once),
+    EXCUSED(gate_gets_old_command, subscription_gets_nothing_older, cut, unknown_across_cut),
+    NOT_EXCUSED(gate_gets_old_command, subscription_gets_nothing_older, start_peer_in_cut),
+    EXCUSED(old_state_wins, newer_state_stays, cut, unknown_across_cut),
+    NOT_EXCUSED(old_state_wins, newer_state_stays, start_peer_in_cut),
+    EXCUSED(old_state_wins, newer_state_stays, start_peer_with_wrong_clock, age_by_wrong_clock),
+    NOT_EXCUSED(hook_skips, hook_gets_each, start_peer_in_cut),
+    NOT_EXCUSED(older_message_follows_newer, broker_keeps_its_order, crash),
+    EXCUSED(older_message_follows_newer, broker_keeps_its_order, lose_disk,
+            returned_after_disk_fault),
+    EXCUSED(deleted_message_is_shown, deleted_stays_deleted, cut, deletion_not_replicated),
+    NOT_EXCUSED(deleted_message_is_in_file, deleted_stays_deleted, cut),
     EXCUSED(user_is_refused, user_is_accepted, cut, user_change_not_replicated),
     EXCUSED(removed_user_logs_in, removed_user_is_refused, cut, user_change_not_replicated),
     FORBIDDEN(removed_user_logs_in_at_start, removed_user_is_refused),

@@ -1,6 +1,13 @@
 /* The rules about the log, and about what becomes of a publish. */
 #include "sim/whole/rules/judge.h"
 
+/* flows.c has the rules for these messages. */
+static bool
+is_erasable(const struct message *m)
+{
+    return m->kind == MESSAGE_DOOR || m->kind == MESSAGE_SECRET;
+}
+
 static void
 check_logs(struct judge *j)
 {
@@ -15,7 +22,7 @@ check_logs(struct judge *j)
         if (!c->message)
             judge_violate(j, RULE_stored_was_published, "nobody has published %016llx-%llu",
                           (unsigned long long)c->id.stream, (unsigned long long)c->id.seq);
-        else if (c->holders != brokers &&
+        else if (c->holders != brokers && !is_erasable(c->message) &&
                  !judge_excuses(j, EXCEPTION_removed_by_retention, h->has_retention))
             judge_violate(j, RULE_logs_are_equal, "%s, stored by %c at %.3f, is missing at %c",
                           c->message->text, LETTER(c->origin), SECONDS(c->stored_at),
@@ -63,8 +70,8 @@ was_last_copy_damaged(const struct judge *j, int64_t from)
     return timeline_began(j->timeline, 1 << INCIDENT_FLIPPED_BIT, ANY_BROKER, from, NEVER);
 }
 
-static bool
-were_disks_lost(const struct judge *j, const struct attempt *a)
+bool
+judge_were_disks_lost(const struct judge *j, const struct attempt *a)
 {
     uint32_t lost = 0;
     for (uint32_t broker = 0; broker < WORLD_BROKERS_MAX; broker++)
@@ -90,7 +97,7 @@ check_is_stored(struct judge *j, const struct message *m)
         (m->kind == MESSAGE_DELAYED &&
          timeline_began(j->timeline, CLOCK_STEPS, ANY_BROKER, 0, NEVER)) ||
         judge_excuses(j, EXCEPTION_removed_by_retention, j->history->has_retention) ||
-        judge_excuses(j, EXCEPTION_lost_with_disk, were_disks_lost(j, a)))
+        judge_excuses(j, EXCEPTION_lost_with_disk, judge_were_disks_lost(j, a)))
         return;
     judge_violate(j, RULE_acknowledged_is_stored, "%s, acknowledged by %c at %.3f, is in no log",
                   m->text, LETTER(a->broker), SECONDS(a->answered_at));
@@ -222,7 +229,7 @@ judge_publishes(struct judge *j)
         check_order(j, a);
     }
     EACH_ROW(message, m, j->history, messages)
-        if (m->kind != MESSAGE_WILL && m->kind != MESSAGE_BLANK) {
+        if (m->kind != MESSAGE_WILL && m->kind != MESSAGE_BLANK && !is_erasable(m)) {
             check_is_stored(j, m);
             check_copies(j, m);
         }

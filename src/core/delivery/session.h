@@ -161,16 +161,17 @@ struct session {
     struct vector gone;       /* heads of retired or overdue streams, yet to be named */
     bool          by_time;    /* by `since`: the place is not known yet */
     struct wall   since;
-    struct page  *page;
-    uint32_t      page_at;
-    uint32_t      missed;   /* scanned since the last that its filters want */
-    bool          counts;   /* as in struct read */
-    bool          is_alone; /* sweeps cannot help it now */
-    bool          is_early;
-    bool          takes_relayed; /* see relayed.h */
-    bool          ignores_gaps;  /* its client is not told of gaps */
-    uint64_t      awaited_lsn;   /* see session_await_commit(); 0: it does not wait */
-    uint64_t      deferred_lsn;  /* of the last matching batch that it may not read yet, or 0 */
+    struct mono  began; /* of a session that skips older messages of the past (core/past.h); or 0 */
+    struct page *page;
+    uint32_t     page_at;
+    uint32_t     missed;   /* scanned since the last that its filters want */
+    bool         counts;   /* as in struct read */
+    bool         is_alone; /* sweeps cannot help it now */
+    bool         is_early;
+    bool         takes_relayed; /* see relayed.h */
+    bool         ignores_gaps;  /* its client is not told of gaps */
+    uint64_t     awaited_lsn;   /* see session_await_commit(); 0: it does not wait */
+    uint64_t     deferred_lsn;  /* of the last matching batch that it may not read yet, or 0 */
     struct sweep_member *sweep_member; /* READING, as a member of a sweep */
     bool                 live_next;    /* live messages and those of the log take turns */
     struct live_runs    *live;         /* live messages that wait for it; NULL: none ever did */

@@ -5,6 +5,7 @@
 #include "base/trace.h"
 #include "core/log/batch.h"
 #include "core/gossip/gossip_part.h"
+#include "core/log/overtaken.h"
 #include "core/types/types_replaced.h"
 
 /* ---- own batches out ---- */
@@ -200,6 +201,7 @@ store(const struct intake *in, const struct arrival *it, bool late)
         out_drop(in->out, whole);
         whole = NULL;
     }
+    late |= overtaken_on_arrival(in->j, b, stream_shown(s));
     journal_hand_over(in->j, b);
     s->progress = in->now;
     l->storing += it->pulled;

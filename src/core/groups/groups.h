@@ -133,7 +133,9 @@ struct group_definition {
     /* Messages published before this time are skipped; 0: none are.  For an existing group, the
      * field is ignored if `start` is NULL. */
     struct wall since;
-    bool        ends; /* delete the group */
+    bool        ends;        /* delete the group */
+    bool        begins_anew; /* drop the group's progress and leases, so that only `start` counts */
+    bool        starts_at_latest; /* `start` is the end of this broker's log, which may be behind */
 };
 /* Appends the headers and the body of the record that creates, changes or deletes a group.  The
  * caller publishes the record on RECORD_TOPIC; the change takes effect in groups_on_record().
@@ -395,6 +397,8 @@ bool group_is_dispatched_here(const struct group *g);
  * start at the time *since, or at the oldest message if that is 0.  The vector is borrowed until
  * the next groups_on_record(). */
 const struct vector *group_start(const struct group *g, struct wall *since);
+/* Overwrites *front with the highest vector that covers only messages that are done. */
+void group_finished_front(const struct group *g, struct vector *front);
 /* Returns how many more messages the caller should pass to group_on_message() now.  Returns 0 if
  * this broker is not the dispatcher, the group does not exist, or GROUP_OPEN_MAX messages are
  * open. */

@@ -116,7 +116,6 @@ what_only_one_knows_to_be_done_is_told(void **state)
     groups_on_record(at[X], &p.record, now);
     groups_on_record(at[X], &q.record, now);
     groups_on_record(at[Y], &q.record, now);
-    groups_on_record(at[Y], &p.record, now); /* too late to count */
     assert_true(group_is_done(group(X), first) && !group_is_done(group(Y), first));
 
     group_wait(group(X), 11, 1);

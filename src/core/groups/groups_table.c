@@ -213,6 +213,18 @@ group_is_done(const struct group *g, struct mark m)
 }
 
 void
+group_finished_front(const struct group *g, struct vector *front)
+{
+    CHECK(vector_copy(front, &g->seen) == ERR_OK);
+    LIST_EACH(at, &g->item)
+    {
+        const struct group_item *it = LIST_OF(at, struct group_item, all);
+        if (!it->done && vector_has(front, it->mark))
+            CHECK(vector_set(front, (struct mark){it->mark.stream, it->mark.seq - 1}) == ERR_OK);
+    }
+}
+
+void
 group_clear(struct group *g)
 {
     LIST_EACH(at, &g->item)
@@ -382,6 +394,24 @@ apply_delta(struct group *g, struct str body, const struct delta_source *from)
 
 /* ---- the definition ---- */
 
+/* Two brokers may each define the group before they hear of each other.  Only one definition stays
+ * in the records, so a snapshot has to keep the other's start. */
+static void
+apply_start(struct group *g)
+{
+    if (!vector_covers(&g->seen, &g->start))
+        dispatcher_restart_reading(g);
+    (void)!vector_merge(&g->seen, &g->start);
+    LIST_EACH(at, &g->item)
+    {
+        struct group_item *it = LIST_OF(at, struct group_item, all);
+        if (!vector_has(&g->start, it->mark))
+            continue;
+        finish_item(g, it);
+        group_item_drop_if_done(g, it);
+    }
+}
+
 /* A definition has the form
  *   "GENERATION EXISTS LEASE RETRY ATTEMPTS IN_FLIGHT SINCE START NAME FILTER".
  * EXISTS is 0 for a deleted group, and otherwise `ordered_by` + 1.  IN_FLIGHT has `per_worker` in
@@ -391,7 +421,9 @@ apply_definition(struct group *g, const struct record *r, struct str body)
 {
     struct group_options o;
     uint64_t             exists, since;
-    if (r->lamport < g->lamport || (r->lamport == g->lamport && r->mark.stream < g->mark.stream))
+    bool                 loses =
+        r->lamport < g->lamport || (r->lamport == g->lamport && r->mark.stream < g->mark.stream);
+    if (loses && !g->exists)
         return;
     if (!group_parse_number(&body, &exists) || !group_parse_number(&body, &o.lease_ms) ||
         !group_parse_number(&body, &o.retry_ms) || !group_parse_number(&body, &o.attempts) ||
@@ -402,6 +434,11 @@ apply_definition(struct group *g, const struct record *r, struct str body)
     struct str name = str_cut(body, 0, end), filter = str_cut(body, end + 1, body.n);
     if (!group_name_is_valid(name) || filter.n == 0)
         return;
+    g->changes += g->exists && r->mark.stream != g->mark.stream;
+    if (loses) {
+        apply_start(g);
+        return;
+    }
     o.per_worker = o.in_flight >> 32;
     o.in_flight &= UINT32_MAX;
     o.ordered_by = exists > 0 ? exists - 1 : 0;
@@ -419,7 +456,7 @@ apply_definition(struct group *g, const struct record *r, struct str body)
     g->all->has_news = true;
     if (g->exists) {
         list_remove(&g->gone);
-        (void)!vector_merge(&g->seen, &g->start);
+        apply_start(g);
         ordering_assign_missing(g);
         leases_requeue_at_limit(g);
     } else { /* a new group of this name may have an earlier start */
@@ -436,7 +473,7 @@ groups_define(struct groups *gs, const struct group_definition *definition, stru
     uint64_t            id   = hash64(definition->name);
     const struct group *g    = groups_by_id(gs, id);
     struct vector       none = {0};
-    uint64_t            gen  = g->generation + (definition->ends && g->exists);
+    uint64_t gen = g->generation + ((definition->ends || definition->begins_anew) && g->exists);
     buf_sayf(headers, RECORD_LINE GROUP_RECORDS "%016llx\n", (unsigned long long)id);
     group_put_number(body, gen);
     group_put_number(body, definition->ends ? 0 : 1 + definition->options.ordered_by);

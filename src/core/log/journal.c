@@ -268,6 +268,13 @@ journal_time(struct journal *j, struct mono now, struct wall wall)
 /* ---- the store rule ---- */
 
 bool
+journal_awaits(const struct journal *j, struct mark m)
+{
+    const struct stream *s = journal_find(j, m.stream);
+    return s && !s->live && !stream_is_closed(s) && s->visible < m.seq;
+}
+
+bool
 journal_covers(const struct journal *j, struct mark m, bool *late)
 {
     const struct stream *s = journal_find(j, m.stream);

@@ -43,8 +43,9 @@ struct stream {
     bool        is_retired_on_disk;  /* see journal_retire_postponed() */
     bool        live;                /* minted by this process: ours alone to append to */
     bool        frozen;
-    struct list lacking; /* gossip: some peer has more than we hold */
-    uint64_t    in_hand; /* gossip: all above held up to here is held back, if above held */
+    bool        has_successor; /* its origin has begun another stream; see overtaken.h */
+    struct list lacking;       /* gossip: some peer has more than we hold */
+    uint64_t    in_hand;       /* gossip: all above held up to here is held back, if above held */
     uint64_t    known[MEMBERS_MAX];       /* gossip: visible at the peer in that slot */
     uint64_t    known_floor[MEMBERS_MAX]; /* ... and what is gone there */
     uint64_t    known_gap[MEMBERS_MAX];   /* ... up to where some of it may be */
@@ -117,6 +118,9 @@ enum verdict journal_judge(struct journal *j, const struct batch *b, struct mark
 bool journal_note_next(struct journal *j, const struct batch *b);
 /* Is nothing of the stream missing that may have been stamped before? */
 bool stream_is_past(const struct stream *s, uint64_t stamp);
+/* Returns true if the message is not visible yet, and the journal would take it.  A stream that the
+ * journal does not know is retired or did not fit, so none of its messages will be stored. */
+bool journal_awaits(const struct journal *j, struct mark m);
 /* Is it held, or does it count as held? */
 bool journal_covers(const struct journal *j, struct mark m, bool *late);
 /* It goes to the store: held moves.  A gap begins right above what is held. */

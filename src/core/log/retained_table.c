@@ -1,10 +1,11 @@
 #include "core/log/retained_table.h"
 
 #include "base/mem.h"
+#include "core/types/types_expiry.h"
 
 #include <string.h>
 
-enum { ITEMS_FIRST = 16 };
+enum { ITEMS_FIRST = 16, MS_PER_S = 1000 };
 
 void
 retained_table_fini(struct retained_table *t)
@@ -86,6 +87,19 @@ size_t
 retained_bytes(const struct entry *e)
 {
     return sizeof(struct retained_item) + e->origin.n + e->topic.n + e->headers.n + e->body.n;
+}
+
+struct msg
+retained_make_copy(const struct entry *e, struct wall now, struct buf *headers)
+{
+    uint32_t seconds;
+    buf_reset(headers);
+    expiry_drop(headers, e->headers);
+    if (expiry_find(e->headers, &seconds)) {
+        int64_t waited_s = now.ms > e->wall.ms ? (now.ms - e->wall.ms) / MS_PER_S : 0;
+        expiry_write(headers, waited_s < seconds ? (uint32_t)(seconds - waited_s) : 0);
+    }
+    return (struct msg){.topic = e->topic, .headers = buf_str(headers), .body = e->body};
 }
 
 bool

@@ -6,14 +6,15 @@
 #ifndef CORE_LOG_RETAINED_TABLE_H
 #define CORE_LOG_RETAINED_TABLE_H
 
+#include "base/buf.h"
 #include "core/types/types.h"
 
 /* The flags belong to the table's owner, and are false in a new item. */
 struct retained_item {
     struct entry entry;
-    bool         is_own;       /* this broker has to store the message */
+    bool         is_due;       /* this broker has to publish the message */
     bool         is_queued;    /* the message, or a newer one, is on its way to the disk */
-    bool         is_overtaken; /* subscribers got an older message of the topic after this one */
+    bool         is_overtaken; /* an older message of the topic has followed this one */
     uint8_t      text[];
 };
 
@@ -34,6 +35,9 @@ void retained_table_remove(struct retained_table *t, struct retained_item *item)
 
 /* Returns what the message adds to a table's `bytes`. */
 size_t retained_bytes(const struct entry *e);
+/* Returns the message for another publish.  That publish gets a new time, so the expiry is
+ * shortened by the message's age.  The headers lie in `headers`, a buffer without a limit. */
+struct msg retained_make_copy(const struct entry *e, struct wall now, struct buf *headers);
 /* Returns true if `a` loses against `b` in the order of core/types/types_retained.h. */
 bool retained_is_older(const struct entry *a, const struct entry *b);
 

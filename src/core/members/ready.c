@@ -57,15 +57,6 @@ ready_stalled(struct ready *r, struct mono now)
     r->gone                                                = MONO_NEVER;
 }
 
-/* Returns true if the broker need not wait for the message.  A stream that the journal does not
- * know is retired or did not fit, so none of its messages will be stored. */
-static bool
-is_here(const struct journal *j, struct mark m)
-{
-    const struct stream *s = journal_find(j, m.stream);
-    return !s || s->live || stream_is_closed(s) || s->visible >= m.seq;
-}
-
 /* Returns true if the log has a stream that this process did not create.  For a broker that started
  * empty, this shows that it has met its peers. */
 static bool
@@ -83,7 +74,7 @@ ready_missing(const struct ready *r, const struct journal *j)
     uint64_t count = 0;
     for (uint32_t i = 0; i < r->missing.count; i++) {
         struct mark m = r->missing.at[i];
-        if (!is_here(j, m))
+        if (journal_awaits(j, m))
             count += m.seq - journal_find(j, m.stream)->visible;
     }
     return count;
@@ -108,7 +99,7 @@ ready_on_heads(struct ready *r, const struct journal *j, const struct frame_head
     bool is_collecting = !r->is_ready || (r->may_fall_back && !has_met_others(j));
     for (uint32_t i = 0; is_collecting && i < heads->count; i++) {
         struct mark m = {heads->head[i].stream, heads->head[i].head};
-        if (is_here(j, m))
+        if (!journal_awaits(j, m))
             continue;
         enum err e = vector_raise(&r->missing, m);
         (void)e; /* ERR_LIMIT: the journal has no room for this stream either */
@@ -136,7 +127,7 @@ patience_ms(const struct ready *r, uint32_t members)
 static void
 drop_arrived_marks(struct ready *r, const struct journal *j)
 {
-    while (r->missing.count > 0 && is_here(j, r->missing.at[r->missing.count - 1]))
+    while (r->missing.count > 0 && !journal_awaits(j, r->missing.at[r->missing.count - 1]))
         r->missing.count--;
 }
 

@@ -37,7 +37,10 @@
  * c. It has been without a link for as long as case 2 requires.
  * d. It has stored no part of a comparison for READY_ALONE_MS, or has run for READY_STUCK_MS.
  * e. Its disk accepts no writes, so that it could not store newer records.
- * f. Case 5 applies. */
+ * f. Case 5 applies.
+ *
+ * A timeout can bring both milestones about, so neither proves that the broker knows the present.
+ * core/past.h has the third one, which no timeout reaches: the broker has caught up with a peer. */
 #ifndef CORE_MEMBERS_READY_H
 #define CORE_MEMBERS_READY_H
 

@@ -86,13 +86,19 @@ enum {
                    CAN_INQUIRY
 };
 
+/* The sender's clocks, for a broker that is behind (core/past.h).  Older releases send none. */
+struct hello_clocks {
+    struct wall wall;  /* 0: none */
+    uint64_t    stamp; /* above the Lamport time of every message in the sender's log; 0: none */
+};
 struct frame_hello {
-    uint8_t     version_min, version_max;
-    struct str  cluster;
-    struct addr addr; /* announced */
-    struct str  host; /* as the operator wrote it; for display and dialling */
-    uint64_t    nonce;
-    uint32_t    capabilities; /* enum capability */
+    uint8_t             version_min, version_max;
+    struct str          cluster;
+    struct addr         addr; /* announced */
+    struct str          host; /* as the operator wrote it; for display and dialling */
+    uint64_t            nonce;
+    uint32_t            capabilities; /* enum capability */
+    struct hello_clocks clocks;
 };
 struct frame_refuse {
     uint8_t    reason; /* enum refuse_reason, or one this version does not know */

@@ -80,6 +80,22 @@ struct readiness {
     bool holds_publishes;
 };
 
+/* What a broker does about the messages that it missed before its start; see core/past.h. */
+enum past_phase {
+    PAST_NONE,      /* no linked peer has more of them */
+    PAST_COMPARING, /* a member's first link is up, but its heads or records have yet to come */
+    PAST_FETCHING,
+};
+struct past_view {
+    enum past_phase      phase;
+    bool                 is_behind; /* the broker has not caught up with any peer */
+    uint64_t             arrivals;  /* rises when the phase returns to NONE, or `is_behind` ends */
+    const struct vector *heads;     /* covers the past; borrowed */
+    uint64_t             last_lsn;  /* the log has no message of the past after this lsn */
+};
+/* Stands for the time of a message that is not part of the past. */
+#define PAST_NOT INT64_MAX
+
 /* Counters of live messages, which are delivered but not stored. */
 struct live_counts {
     /* Messages published at this broker, received from peers, and delivered to sessions. */

@@ -37,6 +37,12 @@ headers_have_retain(struct str headers)
     return headers_have_line(headers, STR(RETAIN_HEADER));
 }
 
+static inline bool
+headers_have_qos_0(struct str headers)
+{
+    return headers_have_line(headers, STR("mqtt: 0")); /* see front/mqtt/headers.h */
+}
+
 /* To find retained messages, the store walks through their topic names in sorted order.  A callback
  * answers for each name with one of these values, which lets the store skip names that cannot
  * match. */

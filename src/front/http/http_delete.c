@@ -4,9 +4,13 @@
 
 #include "base/when.h"
 #include "core/types/types_text.h"
+#include "front/cluster.h"
 #include "front/deletions.h"
 #include "front/http/http_feature.h"
+#include "front/partners.h"
+#include "front/past.h"
 #include "front/render.h"
+#include "front/take.h"
 
 /* Ends the JSON object in h->text with the member "brokers", and sends it. */
 static void
@@ -85,6 +89,9 @@ on_delete_done(struct conn *c, const struct delete_result *result)
         render(&h->text, STR("{\"deleted\":true,"));
     if (result->retained > 0)
         buf_sayf(&h->text, "\"retained\":%llu,", (unsigned long long)result->retained);
+    if (server_past(conn_server(c)).is_behind && server_has_others(conn_server(c)) &&
+        server_past(conn_server(c)).phase != PAST_FETCHING)
+        render(&h->text, STR("\"behind\":true,"));
     reply_with_brokers(c, h);
 }
 
@@ -133,22 +140,32 @@ start_delete(struct conn *c, const struct http_ask *ask, bool has_filter)
     return err == ERR_OK ? p : problem_of(err);
 }
 
-enum err
-http_delete(struct conn *c, struct http_conn *h, const struct http_ask *ask)
+/* A deletion covers the messages that the peers have announced, so it waits for a broker's first
+ * link as long as work groups do. */
+static enum err
+handle_delete(struct conn *c, struct http_conn *h, const struct http_ask *ask, bool has_filter)
 {
-    const struct http_problem p = start_delete(c, ask, true);
+    if (server_past(conn_server(c)).is_behind && !server_has_caught_up(conn_server(c))) {
+        conn_wait_for_engine(c);
+        h->busy = false;
+        return ERR_BUSY;
+    }
+    const struct http_problem p = start_delete(c, ask, has_filter);
     if (p.status != 0)
         http_reply_problem_with(c, h, &p, NULL);
     return ERR_OK;
 }
 
 enum err
+http_delete(struct conn *c, struct http_conn *h, const struct http_ask *ask)
+{
+    return handle_delete(c, h, ask, true);
+}
+
+enum err
 http_delete_ids(struct conn *c, struct http_conn *h, const struct http_ask *ask)
 {
-    const struct http_problem p = start_delete(c, ask, false);
-    if (p.status != 0)
-        http_reply_problem_with(c, h, &p, NULL);
-    return ERR_OK;
+    return handle_delete(c, h, ask, false);
 }
 
 static void

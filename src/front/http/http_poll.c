@@ -15,6 +15,7 @@
 #include "front/http/http_param.h"
 #include "front/http/http_range.h"
 #include "front/render.h"
+#include "front/past.h"
 
 #include <stdio.h>
 
@@ -649,7 +650,7 @@ start_range(struct conn *c, const struct start *s, const struct wish *w,
     if (w->from.from == FROM_CURSOR)
         r->range.after = &w->from.cursor;
     else if (w->from.from == FROM_LATEST && s->by_cursor)
-        r->range.after = server_visible_vector(conn_server(c));
+        r->range.after = server_latest_vector(conn_server(c));
     http_range_begin(c, r);
 }
 

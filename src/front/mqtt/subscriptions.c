@@ -3,6 +3,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "core/topics/filter.h"
+#include "core/types/vector.h"
 
 #include <string.h>
 
@@ -21,13 +22,21 @@ set_slot(struct subscriptions *table, uint32_t index, struct subscription *subsc
     subscription->index = index;
 }
 
+static void
+free_subscription(struct subscription *subscription)
+{
+    if (subscription->wanted_past)
+        vector_fini(&subscription->wanted_past->start);
+    mem_free(subscription->wanted_past);
+    mem_free(subscription->history);
+    mem_free(subscription);
+}
+
 void
 subscriptions_free(struct subscriptions *table)
 {
-    for (uint32_t i = 0; i < table->count; i++) {
-        mem_free(table->at[i]->history);
-        mem_free(table->at[i]);
-    }
+    for (uint32_t i = 0; i < table->count; i++)
+        free_subscription(table->at[i]);
     mem_free(table->at);
     mem_free(table->changed);
     mem_free(table->shapes.at);
@@ -183,7 +192,7 @@ subscriptions_remove(struct subscriptions *table, struct str filter)
     if (subscription->is_wild)
         hole = fill_hole(table, hole, --table->wild_count);
     fill_hole(table, hole, --table->count);
-    mem_free(subscription);
+    free_subscription(subscription);
     drop_stale_shapes(table);
     return true;
 }
@@ -225,16 +234,29 @@ subscription_match_one(const struct subscription *subscription, struct mqtt_matc
 
 /* The facts about a message, besides its topic, that decide whether a subscription accepts it. */
 struct offer {
-    uint64_t lsn;
-    bool     is_own, is_history;
+    uint64_t                   lsn;
+    bool                       is_own, is_history;
+    const struct past_message *past; /* NULL for a message that is not of the past */
 };
+
+bool
+subscription_skips(const struct subscription *subscription, const struct past_message *past)
+{
+    const struct wanted_past *wanted = subscription->wanted_past;
+    if (!subscription->skips_past || past->published_ms >= subscription->began_ms ||
+        (past->clears && subscription->has_got_retained))
+        return false;
+    return !wanted || past->entry->lsn >= wanted->end_lsn ||
+           vector_has(&wanted->start, past->entry->mark);
+}
 
 static bool
 accepts_offer(const struct subscription *subscription, struct offer o)
 {
     bool is_new = o.lsn == 0 || o.lsn >= subscription->lsn;
     return (o.is_history ? subscription->is_reading_history && !is_new : is_new) &&
-           !(o.is_own && subscription->no_local);
+           !(o.is_own && subscription->no_local) &&
+           !(o.past && subscription_skips(subscription, o.past));
 }
 
 static void
@@ -263,14 +285,22 @@ void
 subscriptions_match(const struct subscriptions *table, struct str topic, uint64_t lsn, bool is_own,
                     struct mqtt_match *match)
 {
-    match_offer(table, topic, (struct offer){lsn, is_own, false}, match);
+    match_offer(table, topic, (struct offer){lsn, is_own, false, NULL}, match);
+}
+
+void
+subscriptions_match_past(const struct subscriptions *table, const struct past_message *past,
+                         bool is_own, struct mqtt_match *match)
+{
+    match_offer(table, past->entry->topic, (struct offer){past->entry->lsn, is_own, false, past},
+                match);
 }
 
 void
 subscriptions_match_history(const struct subscriptions *table, struct str topic, uint64_t lsn,
                             bool is_own, struct mqtt_match *match)
 {
-    match_offer(table, topic, (struct offer){lsn, is_own, true}, match);
+    match_offer(table, topic, (struct offer){lsn, is_own, true, NULL}, match);
 }
 
 struct image_subscription

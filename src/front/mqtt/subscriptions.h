@@ -18,10 +18,21 @@
 #include "core/topics/shape.h"
 #include "front/mqtt/image/image.h"
 
+/* The old messages that a subscription with history does not skip (deliver/past.h). */
+struct wanted_past {
+    struct vector start;
+    uint64_t      end_lsn;
+};
+
 struct subscription {
     struct str filter;        /* in the same allocation as the struct */
     uint64_t   lsn;           /* normal delivery covers the messages from this lsn on */
     uint64_t   retained_upto; /* retained messages below this lsn are pending; 0 if none are */
+
+    /* With `skips_past`, it skips the messages of the past from before this time of the monotonic
+     * clock, except those in `wanted_past`, which is owned and may be NULL. */
+    int64_t             began_ms;
+    struct wanted_past *wanted_past;
 
     /* Where the history before `lsn` starts (history.h): "earliest", a cursor, or "@" and
      * milliseconds since 1970.  NULL if the client asked for no history, or once it has received
@@ -37,7 +48,9 @@ struct subscription {
 
     /* Two subscription options of MQTT 5.0, and whether the filter has a wildcard. */
     bool no_local, retain_as_published, is_wild;
-    bool refuses_retained;   /* the subscription has Retain Handling 2 */
+    bool refuses_retained; /* the subscription has Retain Handling 2 */
+    bool skips_past;
+    bool has_got_retained;   /* the client has been sent a retained message for it */
     bool is_reading_history; /* the history is being read now */
     bool is_history_sent;    /* the history is sent, but not all of it is acknowledged */
     bool has_record;         /* the subscription has a record (cluster/records.h) */
@@ -146,6 +159,17 @@ void subscription_match_one(const struct subscription *subscription, struct mqtt
  * second table, which is not used for matching. */
 void subscriptions_match(const struct subscriptions *table, struct str topic, uint64_t lsn,
                          bool is_own, struct mqtt_match *match);
+
+/* A message that its broker has fetched as a part of the past (core/past.h). */
+struct past_message {
+    const struct entry *entry;
+    int64_t             published_ms; /* by the monotonic clock */
+    bool                clears;       /* it is an empty retained message */
+};
+bool subscription_skips(const struct subscription *subscription, const struct past_message *past);
+/* Like subscriptions_match(), without the subscriptions that skip the message. */
+void subscriptions_match_past(const struct subscriptions *table, const struct past_message *past,
+                              bool is_own, struct mqtt_match *match);
 
 /* Like subscriptions_match(), but for a message of history.  A subscription counts only if it has
  * is_reading_history and the message's `lsn` is before its own.  An `lsn` of 0 matches nothing. */

@@ -14,9 +14,12 @@
 #include "core/types/vector.h"
 #include "front/deletions.h"
 #include "front/mqtt/headers.h"
+#include "front/past.h"
 #include "front/take.h"
 #include "server/bridge/bridges.h"
+#include "server/core_access.h"
 #include "server/dispatch/dispatch.h"
+#include "server/sections/start.h"
 
 enum {
     ITEMS_MIN           = 64,      /* with a smaller window, QoS 0 would need a PINGREQ too often */
@@ -113,11 +116,19 @@ static bool
 is_for_far_side(struct bridge *b, const struct entry *e)
 {
     struct mqtt_meta meta = {0};
-    if (e->gap_to != 0 || entry_is_expired(e, b->server->wall))
+    if (e->gap_to != 0 || entry_is_expired(e, b->server->wall) ||
+        server_is_superseded(b->server, e))
         return false;
     if (b->settings->in.count > 0)
         headers_read(e->headers, &b->headers, &meta);
     return meta.publisher != b->publisher;
+}
+
+/* Another broker may have sent the message, and its progress has been merged. */
+static bool
+is_finished(const struct bridge *b, const struct entry *e)
+{
+    return e->live == 0 && server_broker(b->server) && vector_has(&b->position.cursor, e->mark);
 }
 
 static void
@@ -364,6 +375,10 @@ backlog_fill(struct bridge *b)
     struct entry    e;
     if (q->reader == 0 || (!b->position.has_cursor && !find_beginning(b)))
         return;
+    if (start_must_wait(b->server, start_subject_of_bridge(b->position.id))) {
+        b->server->engine->stall(b->server, q->reader);
+        return;
+    }
     count_unread(b);
     if (has_retained_left(b)) {
         request_retained(b);
@@ -374,7 +389,7 @@ backlog_fill(struct bridge *b)
         q->unread_count -= q->counter != 0 && e.gap_to == 0 && e.live == 0;
         if (e.gap_to != 0)
             note_gap(b, &e);
-        else if (is_for_far_side(b, &e))
+        else if (is_for_far_side(b, &e) && !is_finished(b, &e))
             add_item(b, &e, false);
     }
     if (err == ERR_OK)
@@ -405,7 +420,9 @@ apply_checkpoint_if_reached(struct bridge *b)
     if (!q->has_checkpoint || q->last_number - q->count < q->checkpoint_number)
         return;
     q->has_checkpoint = false;
-    p->stamp          = q->checkpoint_stamp;
+    if (!position_raise_cursor(b->server, &q->checkpoint, &p->cursor) ||
+        q->checkpoint_stamp > p->stamp)
+        p->stamp = q->checkpoint_stamp;
     CHECK(vector_copy(&p->cursor, &q->checkpoint) == ERR_OK);
     if (position_set_rules(&p->out, &b->settings->out, 0))
         position_save(p, b->server, true);
@@ -441,6 +458,23 @@ backlog_advance(struct bridge *b)
         free_item(b, item);
         apply_checkpoint_if_reached(b);
     }
+}
+
+void
+backlog_on_merge(struct bridge *b)
+{
+    struct backlog *q = &b->backlog;
+    LIST_EACH(node, &q->items)
+    {
+        struct item *item = ITEM_OF(node);
+        if (item->state == ITEM_WAITING && !item->is_retained_copy && is_finished(b, &item->entry))
+            item_enter(b, item, ITEM_DONE);
+    }
+    if (q->count > 0 || q->reader == 0)
+        return;
+    end_counter(b);
+    backlog_end_session(b, &q->reader); /* the new reader need not scan what is finished */
+    open_reader(b);
 }
 
 void

@@ -116,9 +116,22 @@ bridge_wake(struct bridge *b, uint64_t ms)
         server_timer(b->server, &b->timer, at);
 }
 
+static void
+follow_other_writers(struct bridge *b)
+{
+    char client[sizeof b->position.client];
+    memcpy(client, b->position.client, sizeof client);
+    if (!position_merge(&b->position, b->server))
+        return;
+    backlog_on_merge(b);
+    if (strcmp(client, b->position.client) != 0 && *b->settings->client_id == '\0')
+        dialer_disconnect(b);
+}
+
 void
 bridge_work(struct bridge *b)
 {
+    follow_other_writers(b);
     backlog_advance(b);
     backlog_fill(b);
     if (b->dialer.state == DIALER_UP)

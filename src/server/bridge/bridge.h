@@ -97,6 +97,8 @@ void backlog_advance(struct bridge *b);
 /* Reads items while there is room. */
 void backlog_fill(struct bridge *b);
 void backlog_tick(struct bridge *b);
+/* Call this when another broker's progress has moved the position. */
+void backlog_on_merge(struct bridge *b);
 void backlog_on_retained(struct bridge *b, const struct page *page, struct str next);
 bool backlog_is_full(const struct bridge *b);
 /* Returns the oldest item that is neither dead nor done, or NULL. */

@@ -20,7 +20,7 @@ static void
 fix_beginnings(void *ctx)
 {
     struct server *s = ctx;
-    if (list_is_empty(&s->bridges->all))
+    if (list_is_empty(&s->bridges->all) || !server_has_caught_up(s))
         return;
     server_cluster_id(s);
     LIST_EACH(node, &s->bridges->all)
@@ -69,9 +69,11 @@ enum err
 bridges_check(struct server *s, struct buf *problem)
 {
     if (!s->bridges) {
-        s->bridges = mem_new(sizeof *s->bridges);
-        s->bridges->hook =
-            (struct lifecycle_hook){.ctx = s, .on_caught_up = fix_beginnings, .is_idle = is_idle};
+        s->bridges       = mem_new(sizeof *s->bridges);
+        s->bridges->hook = (struct lifecycle_hook){.ctx             = s,
+                                                   .on_caught_up    = fix_beginnings,
+                                                   .on_past_arrived = fix_beginnings,
+                                                   .is_idle         = is_idle};
         list_init(&s->bridges->all);
         server_add_hook(s, &s->bridges->hook);
     }
@@ -106,8 +108,9 @@ find_bridge(const struct bridges *all, const char *name)
 void
 bridges_apply(struct server *s)
 {
-    struct bridges *all    = s->bridges;
-    s->sections->on_orphan = on_orphan;
+    struct bridges *all          = s->bridges;
+    s->sections->on_orphan       = on_orphan;
+    s->sections->merge_positions = position_merge_records;
     LIST_EACH(node, &all->all)
     {
         struct bridge *b    = BRIDGE_OF(node);
@@ -126,8 +129,11 @@ bridges_apply(struct server *s)
             list_push_back(&all->all, &bridge_new(s, all->checked[i])->link);
     }
     all->checked_count = 0;
-    if (server_has_caught_up(s))
-        fix_beginnings(s);
+    LIST_EACH(node, &all->all)
+    {
+        position_note_start(s, BRIDGE_OF(node)->settings);
+    }
+    fix_beginnings(s);
 }
 
 void

@@ -2,11 +2,15 @@
 
 #include "base/text.h"
 #include "codec/cursor.h"
+#include "core/log/journal.h"
 #include "core/types/vector.h"
 #include "front/front.h"
+#include "front/past.h"
 #include "front/take.h"
 #include "io/entropy.h"
+#include "server/core_access.h"
 #include "server/sections/sections.h"
+#include "server/sections/start.h"
 #include "server/server_private.h"
 
 #include <ctype.h>
@@ -31,10 +35,22 @@ read_line(struct position *p, struct str line)
         snprintf(p->client, sizeof p->client, "%.*s", STR_ARG(value));
     else if (str_eq(name, STR("cursor")))
         p->has_cursor = cursor_decode(value, CURSOR_TAG, &p->cursor, &p->stamp, &problem) == ERR_OK;
+    else if (str_eq(name, STR("provisional")))
+        p->is_provisional = true;
     else if (str_eq(name, STR("out")))
         buf_sayf(&p->out, "%.*s\n", STR_ARG(value));
     else if (str_eq(name, STR("in")))
         buf_sayf(&p->in, "%.*s\n", STR_ARG(value));
+}
+
+static void
+read_record(struct position *p, struct str body)
+{
+    *p = (struct position){0};
+    buf_init(&p->out, 0);
+    buf_init(&p->in, 0);
+    for (struct str line; text_next_line(&body, &line);)
+        read_line(p, line);
 }
 
 /* Returns true if `line` has a well-formed client id of the bridge `name`. */
@@ -69,16 +85,43 @@ salvage_record(struct position *p, const struct server *s, const char *name)
     return is_damaged;
 }
 
+static bool
+starts_at_latest(const struct bridge_settings *settings)
+{
+    return settings->out.count > 0 && strcmp(settings->start, "latest") == 0;
+}
+
+void
+position_note_start(struct server *s, const struct bridge_settings *settings)
+{
+    struct position p;
+    uint64_t        id = hash64(str_of(settings->section->name));
+    read_record(&p, sections_get(s, SECTION_BRIDGE, id));
+    if (starts_at_latest(settings))
+        start_note_section(s, start_subject_of_bridge(id),
+                           p.has_cursor || !list_is_empty(&s->sections->damaged));
+    position_fini(&p);
+}
+
+/* Moves the cursor to the bridge's start, or gives it its first value. */
+static void
+apply_start(struct position *p, const struct server *s)
+{
+    struct start start;
+    start_read(s, start_subject_of_bridge(p->id), !p->has_cursor, &start);
+    (void)!vector_merge(&p->cursor, &start.cursor); /* a stream that does not fit is sent again */
+    p->stamp      = start.stamp > p->stamp ? start.stamp : p->stamp;
+    p->has_cursor = true;
+    vector_fini(&start.cursor);
+}
+
 void
 position_load(struct position *p, struct server *s, const struct bridge_settings *settings)
 {
     const char *name = settings->section->name;
-    *p               = (struct position){.id = hash64(str_of(name))};
-    buf_init(&p->out, 0);
-    buf_init(&p->in, 0);
-    for (struct str rest = sections_get(s, SECTION_BRIDGE, p->id), line;
-         text_next_line(&rest, &line);)
-        read_line(p, line);
+    uint64_t    id = hash64(str_of(name)), subject = start_subject_of_bridge(id);
+    read_record(p, sections_get(s, SECTION_BRIDGE, id));
+    p->id = id;
     if (p->client[0] == '\0' && salvage_record(p, s, name)) {
         bool starts_over = !p->has_cursor && settings->out.count > 0;
         tracef(TRACE_WARN,
@@ -93,15 +136,17 @@ position_load(struct position *p, struct server *s, const struct bridge_settings
             p->has_cursor = true;
         }
     }
-    if (p->client[0] == '\0')
+    if (p->client[0] == '\0') {
         snprintf(p->client, sizeof p->client, "hearsay-%s-%0*llx", name, CLIENT_DIGITS,
                  (unsigned long long)(entropy_u64() >> 16));
-    if (!p->has_cursor && settings->out.count > 0 && strcmp(settings->start, "latest") == 0) {
-        CHECK(vector_copy(&p->cursor, server_visible_vector(s)) == ERR_OK);
-        p->stamp      = server_visible_stamp(s);
-        p->has_cursor = true;
+        p->is_provisional = true;
     }
+    p->is_provisional &= server_past(s).is_behind;
+    if (starts_at_latest(settings) && (!p->has_cursor || start_is_open(s, subject)))
+        apply_start(p, s);
     position_save(p, s, true);
+    if (start_may_settle(s))
+        start_close(s, subject);
 }
 
 void
@@ -120,19 +165,100 @@ write_rules(struct buf *body, const char *name, const struct buf *list)
         buf_sayf(body, "%s %.*s\n", name, STR_ARG(line));
 }
 
+static void
+write_record(const struct position *p, struct buf *body)
+{
+    buf_sayf(body, "client %s\n", p->client);
+    if (p->has_cursor) {
+        buf_sayf(body, "cursor ");
+        CHECK(cursor_encode(body, CURSOR_TAG, p->stamp, &p->cursor) == ERR_OK);
+        buf_sayf(body, "\n");
+    }
+    write_rules(body, "out", &p->out);
+    write_rules(body, "in", &p->in);
+    if (p->is_provisional)
+        buf_sayf(body, "provisional\n");
+}
+
+/* ---- merging ---- */
+
+/* A stream that has retired here, or at a peer, would never leave the cursors again. */
+bool
+position_raise_cursor(const struct server *s, struct vector *cursor, const struct vector *other)
+{
+    bool has_risen = false;
+    for (uint32_t i = 0; server_broker(s) && i < other->count; i++) {
+        struct mark          m      = other->at[i];
+        const struct stream *stream = journal_find(broker_journal(server_broker(s)), m.stream);
+        has_risen |= stream && !stream_is_closed(stream) && !vector_has(cursor, m) &&
+                     vector_raise(cursor, m) == ERR_OK;
+    }
+    return has_risen;
+}
+
+/* Merges the record `body` into *p, and returns true if *p has changed. */
+static bool
+merge_record(struct position *p, const struct server *s, struct str body)
+{
+    struct position other;
+    read_record(&other, body);
+    bool loses = p->is_provisional && !other.is_provisional && other.client[0] != '\0';
+    if (loses && strcmp(p->client, other.client) != 0) {
+        struct buf out = p->out, in = p->in;
+        memcpy(p->client, other.client, sizeof p->client);
+        p->out    = other.out;
+        p->in     = other.in;
+        other.out = out;
+        other.in  = in;
+    }
+    p->is_provisional &= !loses;
+    p->has_cursor |= loses && other.has_cursor;
+    bool has_risen =
+        p->has_cursor && other.has_cursor && position_raise_cursor(s, &p->cursor, &other.cursor);
+    if (has_risen && other.stamp > p->stamp)
+        p->stamp = other.stamp;
+    position_fini(&other);
+    return loses || has_risen;
+}
+
+bool
+position_merge_records(const struct server *s, struct str winner, struct str loser,
+                       struct buf *merged)
+{
+    struct position p;
+    read_record(&p, winner);
+    bool has_changed = merge_record(&p, s, loser);
+    if (has_changed)
+        write_record(&p, merged);
+    position_fini(&p);
+    return has_changed;
+}
+
+bool
+position_merge(struct position *p, const struct server *s)
+{
+    if (p->changes == s->sections->position_changes)
+        return false;
+    p->changes = s->sections->position_changes;
+    return merge_record(p, s, sections_get(s, SECTION_BRIDGE, p->id));
+}
+
+/* ---- saving ---- */
+
 void
 position_save(struct position *p, struct server *s, bool is_urgent)
 {
-    struct buf body;
+    struct buf body, merged;
     buf_init(&body, 0);
-    buf_sayf(&body, "client %s\n", p->client);
-    if (p->has_cursor) {
-        buf_sayf(&body, "cursor ");
-        CHECK(cursor_encode(&body, CURSOR_TAG, p->stamp, &p->cursor) == ERR_OK);
-        buf_sayf(&body, "\n");
+    buf_init(&merged, 0);
+    write_record(p, &body);
+    /* A bridge that stops has not read the latest writes of others. */
+    if (position_merge_records(s, buf_str(&body), sections_get(s, SECTION_BRIDGE, p->id),
+                               &merged)) {
+        buf_reset(&body);
+        CHECK(buf_add(&body, buf_str(&merged)) == ERR_OK);
     }
-    write_rules(&body, "out", &p->out);
-    write_rules(&body, "in", &p->in);
+    buf_fini(&merged);
     sections_put(s, SECTION_BRIDGE, p->id, buf_str(&body), is_urgent);
     CHECK(vector_copy(&p->saved, &p->cursor) == ERR_OK);
     p->saved_hash    = hash64(buf_str(&body));

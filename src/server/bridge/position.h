@@ -6,8 +6,14 @@
  *     cursor AXYZ...                       the far side has acknowledged everything up to here
  *     out sensors/# -> site7/#             the retained messages of this rule have been sent
  *     in site7/commands/#                  the session at the far side has this subscription
+ *     provisional                          a broker that was behind has made up the client id
  *
- * A record that lags only causes repeats, so most writes wait for the next commit. */
+ * A record that lags only causes repeats, so most writes wait for the next commit.
+ *
+ * Several brokers may write the record, on both sides of a cut or after the loss of a disk.  No
+ * cursor covers a message that the far side still needs (server/sections/start.h), so two cursors
+ * are merged by their maximum.  The other lines are those of the later write, but a provisional
+ * record loses against one that is not. */
 #ifndef SERVER_BRIDGE_POSITION_H
 #define SERVER_BRIDGE_POSITION_H
 
@@ -19,7 +25,7 @@ struct server;
 struct position {
     uint64_t      id; /* of the record */
     char          client[SECTION_NAME_BYTES_MAX + sizeof "hearsay--123456789abc"];
-    bool          has_cursor;
+    bool          has_cursor, is_provisional;
     struct vector cursor;
     uint64_t      stamp;
     struct buf    out, in; /* names of rules, each on a line */
@@ -28,16 +34,28 @@ struct position {
     struct vector saved;         /* the cursor of that write */
     uint64_t      saved_hash;    /* ... and the hash of its record */
     struct mono   save_at;
+    uint64_t      changes; /* sections.position_changes when the record was last read */
 };
 
-/* Reads the record, and writes one for a new bridge.  With `start = latest`, that fixes the
- * bridge's beginning at the present end of the log.  A bridge whose cursor is damaged begins at
- * the start of the log instead.  The broker must have caught up. */
+/* Call this when the broker gets the section, before it accepts another message. */
+void position_note_start(struct server *s, const struct bridge_settings *settings);
+/* Reads the record, writes one for a new bridge, and settles the start if that is due.  A bridge
+ * whose cursor is damaged begins at the start of the log.  The broker must have caught up. */
 void position_load(struct position *p, struct server *s, const struct bridge_settings *settings);
 void position_fini(struct position *p);
 void position_save(struct position *p, struct server *s, bool is_urgent);
 /* Writes the record if that is due.  Call it often. */
 void position_save_if_due(struct position *p, struct server *s);
+
+/* Writes the merge of two records to `merged`, and returns true, unless it equals `winner`. */
+bool position_merge_records(const struct server *s, struct str winner, struct str loser,
+                            struct buf *merged);
+/* Merges the record into *p if another writer may have changed it.  Returns true if *p has changed.
+ * The client id is replaced only if it was provisional. */
+bool position_merge(struct position *p, const struct server *s);
+/* Raises *cursor to `other` in the streams that still grow here.  Returns true if it has risen. */
+bool position_raise_cursor(const struct server *s, struct vector *cursor,
+                           const struct vector *other);
 
 /* These two work on `out` and `in`.  The second returns true if the list has changed. */
 bool position_has_rule(const struct buf *list, struct str name);

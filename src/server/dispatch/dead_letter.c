@@ -6,39 +6,19 @@
 #include "core/types/types_expiry.h"
 #include "core/types/types_retained.h"
 #include "core/types/types_text.h"
+#include "server/copied_headers.h"
 #include "server/dispatch/dispatch.h"
-#include "server/keys.h"
-
-#define MQTT_HEADER "mqtt: " /* front/mqtt/headers.h describes it */
-
-/* Copies the QoS and the properties, but not the fields between them, which identify the client's
- * publish or will. */
-static void
-copy_mqtt_header(struct buf *to, struct str line)
-{
-    struct str fields = str_cut(line, sizeof MQTT_HEADER, line.n);
-    size_t     end    = str_index(fields, ' ');
-    buf_sayf(to, "%.*s%.*s", STR_ARG(str_cut(line, 0, sizeof MQTT_HEADER)),
-             STR_ARG(end < fields.n ? str_cut(fields, end, fields.n) : STR("\n")));
-}
 
 /* A dead letter neither expires nor is retained.  Anybody who may read a topic can cause one, and
- * must not be able to store messages that retention never removes.
- *
- * A dead letter is a new message, so it also lacks the idempotency key and the MQTT packet id of
- * the original.  With them, brokers would take it for that client's publish, and would refuse or
- * drop the client's next message with the same key or id. */
+ * must not be able to store messages that retention never removes. */
 static void
 copy_headers(struct buf *to, struct str headers)
 {
-    while (headers.n > 0) {
-        struct str line = str_cut(headers, 0, str_index(headers, '\n') + 1);
-        if (str_starts(line, STR(MQTT_HEADER)))
-            copy_mqtt_header(to, line);
-        else if (!str_eq(line, STR(RETAIN_HEADER)) && !str_starts(line, STR(KEY_HEADER)))
-            expiry_drop(to, line);
-        headers = str_cut(headers, line.n, headers.n);
-    }
+    struct buf copy;
+    buf_init(&copy, 0);
+    copied_headers_write(&copy, headers, STR(RETAIN_HEADER));
+    expiry_drop(to, buf_str(&copy));
+    buf_fini(&copy);
 }
 
 enum err

@@ -158,10 +158,11 @@ dispatch_open(struct server *s, const struct addr *self, uint64_t nonce)
     h->groups             = groups_new(self, nonce, entropy_u64() | 1, has_mark, s);
     h->self               = *self;
     h->tick               = (struct loop_timer){.fire = on_tick, .ctx = s};
-    h->hook               = (struct lifecycle_hook){.ctx          = s,
-                                                    .on_caught_up = on_caught_up,
-                                                    .is_idle      = dispatch_is_idle,
-                                                    .hand_over    = dispatch_hand_over};
+    h->hook               = (struct lifecycle_hook){.ctx             = s,
+                                                    .on_caught_up    = on_caught_up,
+                                                    .on_past_arrived = on_caught_up,
+                                                    .is_idle         = dispatch_is_idle,
+                                                    .hand_over       = dispatch_hand_over};
     server_add_hook(s, &h->hook);
     pool_init(&h->readers, sizeof(struct reader), READERS_MAX);
     list_init(&h->all);
@@ -590,7 +591,7 @@ dispatch_turn(struct server *s)
     server_services(s)->coordination(s, &cluster);
     bool is_passive            = !server_has_caught_up(s) || server_stop_phase(s) != STOP_NONE;
     const struct groups_view v = {.is_asked          = is_asked,
-                                  .is_passive        = is_passive,
+                                  .is_passive        = is_passive || group_starts_settle(s),
                                   .is_token_doubtful = is_token_doubtful(s, &cluster),
                                   .holds_back        = delays_are_publishing(s),
                                   .now               = server_now(s),

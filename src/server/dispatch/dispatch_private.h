@@ -53,10 +53,18 @@ struct reader {
     uint64_t dead_number;
 };
 
+/* The definitions that group_starts.c has published, by their numbers among the server's own
+ * publishes. */
+struct start_corrections {
+    bool     is_published; /* every group with a start record has the definition that it needs */
+    uint64_t first, last;
+};
+
 struct dispatch {
-    struct groups        *groups;
-    struct addr           self; /* this broker's address for frames */
-    struct pool           readers;
+    struct start_corrections starts;
+    struct groups           *groups;
+    struct addr              self; /* this broker's address for frames */
+    struct pool              readers;
     struct list           all, awake; /* all readers; the readers that may have entries to pull */
     struct loop_timer     tick;
     struct lifecycle_hook hook;
@@ -72,6 +80,14 @@ struct dispatch {
     size_t                recent_bytes; /* bytes in the `recent` caches of all readers */
     struct buf damaged; /* the keys and bodies of the records that the start found damaged */
 };
+
+/* ---- group_starts.c ---- */
+
+/* Call this for each record of a group, after it is applied. */
+void group_starts_on_record(struct server *s, const struct record *r);
+/* Settles the starts of groups as far as possible.  Returns true while workers must get no
+ * messages. */
+bool group_starts_settle(struct server *s);
 
 /* ---- dispatch.c ---- */
 

@@ -9,6 +9,7 @@
 #include "front/partners.h"
 #include "server/core_access.h"
 #include "server/dispatch/dispatch_private.h"
+#include "server/sections/start.h"
 
 bool
 server_may_group(const struct server *s)
@@ -37,6 +38,8 @@ dispatch_on_record(struct server *s, const struct record *r)
     groups_on_record(server_groups(s), r, server_now(s));
     groups_read_owner(server_groups(s), r);
     leftovers_on_record(&s->dispatch.groups->leftovers, r);
+    if (server_broker(s))
+        group_starts_on_record(s, r);
     dispatch_wake(s);
 }
 
@@ -169,8 +172,11 @@ server_define_group(struct conn *c, const struct group_definition *made, uint64_
     enum err e = user != 0 ? write_owner(s, made->name, user) : ERR_OK;
     if (e == ERR_BUSY)
         server_wait_busy(c);
+    struct group_definition definition = *made;
+    if (e == ERR_OK && is_new && made->starts_at_latest)
+        definition.start = start_note_group(s, hash64(made->name));
     if (e == ERR_OK)
-        e = write_definition(s, c, made, ref);
+        e = write_definition(s, c, &definition, ref);
     if (e == ERR_OK && is_new)
         groups_reserve(server_groups(s), made->name, user, server_now(s));
     if (e == ERR_OK && made->ends && groups_owner(server_groups(s), made->name) != 0)

@@ -10,7 +10,7 @@
 
 #include "base/blob.h"
 #include "base/mem.h"
-#include "core/gossip/gossip.h"
+#include "core/log/journal.h"
 #include "core/topics/filter_cover.h"
 #include "core/types/page.h"
 #include "core/types/vector.h"
@@ -197,8 +197,7 @@ add_known_heads(struct delete_job *j)
     const struct deletions       *set     = server_deletions(j->server);
     const struct retired         *retired;
     const struct delayed_message *m;
-    CHECK(vector_copy(&j->visible, &journal->visible) == ERR_OK);
-    gossip_known(journal, &j->visible);
+    CHECK(vector_copy(&j->visible, broker_latest(server_broker(j->server))) == ERR_OK);
     for (uint32_t i = 0; i < j->visible.count; i++)
         add_head(j, j->visible.at[i]);
     for (uint32_t at = 0, n = 0;

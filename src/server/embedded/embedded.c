@@ -9,7 +9,10 @@
 #include "core/log/journal.h"
 #include "core/members/roster.h"
 #include "core/types/vector.h"
+#include "core/overruled.h"
+#include "core/types/types_retained.h"
 #include "core/unstored.h"
+#include "server/copied_headers.h"
 #include "io/lockdir.h"
 #include "server/dispatch/delays.h"
 #include "server/dispatch/dispatch.h"
@@ -124,10 +127,31 @@ store_waiting_retained(struct server *s)
     buf_fini(&headers);
 }
 
+/* The MQTT server repairs the states of devices by their ranks (front/mqtt/wills/states.h). */
+static void
+repeat_overruled(struct server *s)
+{
+    struct buf original = {0}, headers = {0};
+    struct msg m;
+    for (uint32_t i = 0; overruled_next_due(s->embedded->broker, &i, &original, &m);) {
+        buf_reset(&headers);
+        copied_headers_write(&headers, m.headers, STR(BYPASS_HEADER));
+        const struct publish_args args = {
+            .topic = m.topic, .headers = buf_str(&headers), .body = m.body};
+        if (!headers_have_line(m.headers, STR(MQTT_STATE_LINE)) &&
+            server_publish_own(s, &args) == ERR_BUSY)
+            break;
+        overruled_on_queued(s->embedded->broker, m.topic);
+    }
+    buf_fini(&headers);
+    buf_fini(&original);
+}
+
 static void
 run_turn(struct server *s)
 {
     store_waiting_retained(s);
+    repeat_overruled(s);
     if (broker_is_commit_due(s->embedded->broker, server_now(s)))
         mqtt_server_join_commit(s->mqtt);
     server_step(s, &(struct fact){.kind = FACT_TURN});

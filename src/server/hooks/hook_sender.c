@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "core/types/types_expiry.h"
 #include "core/types/types_text.h"
+#include "front/past.h"
 #include "io/clock.h"
 #include "io/http_client.h"
 #include "server/hooks/hook_cache.h"
@@ -333,7 +334,7 @@ trim_request(struct hook_sender *h, struct request *r, uint32_t most)
         } else if (entry_is_expired(e, server_wall(h->server)) ||
                    !own_worker_is_open(&h->worker, job->lease)) {
             settle_job(h, job, (struct group_ending){.end = GROUP_GONE});
-        } else if (is_own_dead_letter(h, e->topic)) {
+        } else if (is_own_dead_letter(h, e->topic) || server_is_superseded(h->server, e)) {
             settle_job(h, job, (struct group_ending){.end = GROUP_DONE});
         } else {
             r->job[kept++] = job;

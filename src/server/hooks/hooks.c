@@ -8,6 +8,7 @@
 #include "server/hooks/hook_queue.h"
 #include "server/hooks/hook_sender.h"
 #include "server/sections/runner.h"
+#include "server/sections/start.h"
 
 #include <stdio.h>
 
@@ -56,6 +57,12 @@ static struct group *
 find_group(const struct hook *h)
 {
     return groups_find(server_groups(h->server), str_of(h->group_name));
+}
+
+static uint64_t
+group_id_of(const struct hook *h)
+{
+    return hash64(str_of(h->group_name));
 }
 
 /* ---- the group ---- */
@@ -115,8 +122,12 @@ fix_start(struct hook *h)
         h->since = (struct wall){0};
         return;
     }
-    if (hook_options_starts_at_latest(h->options, server_wall(h->server), &h->since))
-        CHECK(vector_copy(&h->start, server_visible_vector(h->server)) == ERR_OK);
+    if (!hook_options_starts_at_latest(h->options, server_wall(h->server), &h->since))
+        return;
+    struct start start;
+    start_read(h->server, group_id_of(h), true, &start);
+    vector_fini(&h->start);
+    h->start = start.cursor;
 }
 
 static void
@@ -199,7 +210,9 @@ prepare_group(struct hook *h)
     if (g && matches_section(h, g)) {
         loop_timer_stop(s->loop, &h->define_timer);
         count_removed(h, g);
-        return runs_here ? DUTY_SEND : DUTY_GIVE_UP;
+        return !runs_here                           ? DUTY_GIVE_UP
+               : start_must_wait(s, group_id_of(h)) ? DUTY_WAIT
+                                                    : DUTY_SEND;
     }
     if ((!g || runs_here) && h->define_timer.slot == 0)
         define_group(h, !g);
@@ -294,6 +307,9 @@ add_hook(struct server *s, struct hook_options *options)
     vector_init(&h->start);
     server_add_connector(s, &h->connector);
     list_push_back(&s->hooks->all, &h->link);
+    if (hook_options_starts_at_latest(options, server_wall(s), &h->since) &&
+        !dispatch_is_group_damaged(s, h->group_name))
+        start_note_section(s, group_id_of(h), find_group(h));
 }
 
 static void

@@ -4,10 +4,12 @@
 #include "base/mem.h"
 #include "front/cluster_id.h"
 #include "front/partners.h"
+#include "front/past.h"
 #include "front/take.h"
 #include "io/entropy.h"
 #include "server/core_access.h"
 #include "server/sections/runner.h"
+#include "server/sections/start.h"
 #include "server/server_private.h"
 #include "server/services.h"
 
@@ -19,6 +21,7 @@ static const char *const prefix_of[SECTION_RECORD_KINDS] = {
     [SECTION_BROKER]  = SECTION_RECORDS "broker/",
     [SECTION_BRIDGE]  = SECTION_RECORDS "bridge/",
     [SECTION_CLUSTER] = SECTION_RECORDS "cluster/",
+    [SECTION_START]   = SECTION_RECORDS "start/",
 };
 
 #define RECORD_OF(node) LIST_OF(node, struct section_record, link)
@@ -93,37 +96,106 @@ parse_key(struct str key, enum section_record_kind kind, uint64_t *id)
            digits_read_hex64(key.p + prefix.n, id);
 }
 
-void
-sections_on_record(struct server *s, const struct record *stored)
-{
-    for (enum section_record_kind kind = 0; kind < SECTION_RECORD_KINDS; kind++) {
-        uint64_t id;
-        if (!parse_key(stored->key, kind, &id))
-            continue;
-        struct section_record *r = find_or_add_record(s, kind, id);
-        s->sections->foreign_count +=
-            kind == SECTION_BROKER && ((server_partners(s) && id != sections_own_id(s)) ||
-                                       !str_eq(stored->origin, server_origin(s)));
-        if (!list_is_empty(&r->unpublished) || stored->lamport < r->lamport ||
-            (stored->lamport == r->lamport && stored->mark.stream < r->stream))
-            return;
-        r->lamport   = stored->lamport;
-        r->stream    = stored->mark.stream;
-        r->stored_at = server_now(s);
-        set_body(r, stored->body);
-        if (kind == SECTION_BROKER)
-            server_timer(s, &s->sections->election, server_now(s));
-    }
-}
-
-/* ---- writing ---- */
-
 static void
 queue_record(struct server *s, struct section_record *r)
 {
+    r->is_merged = false;
     list_remove(&r->unpublished);
     list_push_back(&s->sections->unpublished, &r->unpublished);
+    server_timer(s, &s->sections->retry, server_now(s));
 }
+
+/* A broker that fetches a month of positions would otherwise publish a merge for each. */
+static void
+publish_merges(struct server *s)
+{
+    if (server_past(s).phase != PAST_NONE)
+        return;
+    LIST_EACH(node, &s->sections->records[SECTION_BRIDGE])
+    {
+        if (!RECORD_OF(node)->is_merged)
+            continue;
+        RECORD_OF(node)->is_urgent = true;
+        queue_record(s, RECORD_OF(node));
+    }
+}
+
+static void
+merge_position(struct server *s, struct section_record *r, struct str loser)
+{
+    struct buf merged;
+    buf_init(&merged, 0);
+    if (s->sections->merge_positions(s, buf_str(&r->body), loser, &merged)) {
+        set_body(r, buf_str(&merged));
+        r->is_merged = true;
+        publish_merges(s);
+    }
+    s->sections->position_changes++;
+    buf_fini(&merged);
+}
+
+/* Returns true if the stored record wins against the one in memory.  *before then takes over the
+ * previous body, and the caller frees it. */
+static bool
+replace_if_newer(struct server *s, struct section_record *r, const struct record *stored,
+                 struct buf *before)
+{
+    if (!list_is_empty(&r->unpublished) || stored->lamport < r->lamport ||
+        (stored->lamport == r->lamport && stored->mark.stream < r->stream))
+        return false;
+    r->lamport   = stored->lamport;
+    r->stream    = stored->mark.stream;
+    r->stored_at = server_now(s);
+    *before      = r->body;
+    buf_init(&r->body, 0);
+    set_body(r, stored->body);
+    return true;
+}
+
+/* Returns the entry for the record's key, or NULL if the key is of no known kind. */
+static struct section_record *
+find_by_key(struct server *s, struct str key)
+{
+    uint64_t id;
+    for (enum section_record_kind kind = 0; kind < SECTION_RECORD_KINDS; kind++)
+        if (parse_key(key, kind, &id))
+            return find_or_add_record(s, kind, id);
+    return NULL;
+}
+
+void
+sections_on_record(struct server *s, const struct record *stored)
+{
+    struct section_record *r      = find_by_key(s, stored->key);
+    struct buf             before = {0};
+    if (!r)
+        return;
+    bool wins = replace_if_newer(s, r, stored, &before);
+    switch (r->kind) {
+    case SECTION_BROKER:
+        s->sections->foreign_count += (server_partners(s) && r->id != sections_own_id(s)) ||
+                                      !str_eq(stored->origin, server_origin(s));
+        if (wins)
+            server_timer(s, &s->sections->election, server_now(s));
+        break;
+    case SECTION_BRIDGE:
+        if (!server_broker(s) || !s->sections->merge_positions)
+            break;
+        merge_position(s, r, wins ? buf_str(&before) : stored->body);
+        start_on_position(s, start_subject_of_bridge(r->id), stored, true);
+        break;
+    case SECTION_START:
+        if (wins)
+            start_on_record(s, stored, buf_str(&before));
+        break;
+    case SECTION_CLUSTER:
+    case SECTION_RECORD_KINDS:
+        break;
+    }
+    buf_fini(&before);
+}
+
+/* ---- writing ---- */
 
 void
 sections_put(struct server *s, enum section_record_kind kind, uint64_t id, struct str body,
@@ -134,8 +206,8 @@ sections_put(struct server *s, enum section_record_kind kind, uint64_t id, struc
     struct section_record *r = find_or_add_record(s, kind, id);
     set_body(r, body);
     r->is_urgent |= is_urgent;
+    s->sections->position_changes += kind == SECTION_BRIDGE;
     queue_record(s, r);
-    server_timer(s, &s->sections->retry, server_now(s));
 }
 
 bool
@@ -235,6 +307,14 @@ on_election(void *ctx)
     runners_elect(ctx);
 }
 
+static void
+on_past_arrived(void *ctx)
+{
+    struct server *s                = ctx;
+    s->sections->has_past_positions = false;
+    publish_merges(s);
+}
+
 static bool
 hand_over(void *ctx)
 {
@@ -277,8 +357,10 @@ sections_open(struct server *s)
     list_init(&all->damaged);
     all->retry    = (struct loop_timer){.fire = on_retry, .ctx = s};
     all->election = (struct loop_timer){.fire = on_election, .ctx = s};
-    all->hook =
-        (struct lifecycle_hook){.ctx = s, .on_caught_up = on_election, .hand_over = hand_over};
+    all->hook     = (struct lifecycle_hook){.ctx             = s,
+                                            .on_caught_up    = on_election,
+                                            .on_past_arrived = on_past_arrived,
+                                            .hand_over       = hand_over};
     server_add_hook(s, &all->hook);
     if (server_store(s) &&
         store_promises_audit(server_store(s), STR(SECTION_RECORDS), on_record_loaded, s) != ERR_OK)

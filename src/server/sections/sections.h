@@ -6,10 +6,14 @@
  *
  *     section/broker/HASH    the sections that a broker has, and those that it runs (runner.h)
  *     section/bridge/HASH    the position of a bridge (server/bridge/position.h)
+ *     section/start/HASH     where a section begins at a broker that is behind (start.h)
  *     section/cluster/ID     a random id of this cluster (front/cluster_id.h)
  *
  * A write takes effect in memory at once.  The module publishes it when the log can take it, in the
- * order of the writes, and again if the commit fails. */
+ * order of the writes, and again if the commit fails.
+ *
+ * The write with the highest Lamport time wins, except that positions are merged.  A broker whose
+ * merge has more than the winning record publishes the result. */
 #ifndef SERVER_SECTIONS_SECTIONS_H
 #define SERVER_SECTIONS_SECTIONS_H
 
@@ -20,7 +24,13 @@
 
 #define SECTION_RECORDS "section/"
 
-enum section_record_kind { SECTION_BROKER, SECTION_BRIDGE, SECTION_CLUSTER, SECTION_RECORD_KINDS };
+enum section_record_kind {
+    SECTION_BROKER,
+    SECTION_BRIDGE,
+    SECTION_CLUSTER,
+    SECTION_START,
+    SECTION_RECORD_KINDS
+};
 
 struct section_record {
     struct list link;        /* in sections.records */
@@ -32,6 +42,8 @@ struct section_record {
     uint64_t    number; /* among the server's own publishes, until that is answered; or 0 */
     struct mono stored_at;
     bool        is_urgent;
+    bool is_merged; /* `body` has more than the stored record, and waits until the past has arrived
+                     */
     enum section_record_kind kind;
 };
 
@@ -49,6 +61,12 @@ struct sections {
     /* Called at the coordinator for a section whose broker has failed, if no other can run it.
      * `label` is "KIND NAME".  May be NULL. */
     void (*on_orphan)(struct server *s, struct str label);
+    /* See position_merge_records().  May be NULL. */
+    bool (*merge_positions)(const struct server *s, struct str winner, struct str loser,
+                            struct buf *merged);
+    uint64_t position_changes; /* counts the writes and arrivals of positions */
+    /* A peer had a position of a bridge or group that this broker lacked, and may have further. */
+    bool has_past_positions;
 };
 
 /* Reads the records from the store.  Call it before the store's thread starts. */

@@ -1,6 +1,7 @@
 #include "front/mqtt/control/restart.h"
 
 #include "front/cluster.h"
+#include "front/mqtt/deliver/retained.h"
 #include "front/mqtt/cluster/checkpoint.h"
 #include "front/mqtt/cluster/qos2_replica.h"
 #include "front/mqtt/cluster/records.h"
@@ -21,12 +22,31 @@ enum {
 
 /* ---- the start ---- */
 
+/* Continues the delivery of a client whose retained or last messages have waited for the past. */
+static void
+wake_waiting_client(const struct mqtt_session *s)
+{
+    if (s->conn && (s->retained || s->subscriptions.history_last_count > 0))
+        conn_again(s->conn);
+}
+
+static void
+on_past_arrived(void *ctx)
+{
+    struct mqtt_server *mqtt = ctx;
+    SESSIONS_EACH (s, mqtt) {
+        mqtt_retained_request_skipped(s);
+        wake_waiting_client(s);
+    }
+}
+
 static void
 on_caught_up(void *ctx)
 {
     struct mqtt_server *mqtt = ctx;
     mqtt_rival_on_caught_up(mqtt);
     SESSIONS_EACH (s, mqtt) {
+        wake_waiting_client(s);
         mqtt_session_review(s);
         if (!mqtt_is_restored(s) || s->ends_at.ms != MONO_NEVER.ms ||
             s->expiry_s == MQTT_NEVER_ENDS)
@@ -125,7 +145,10 @@ mqtt_restart_init(struct mqtt_server *mqtt)
     list_init(&mqtt->restart->asking);
     list_init(&mqtt->restart->answered);
     mqtt->restart->retry = (struct loop_timer){.fire = on_retry, .ctx = mqtt};
-    mqtt->restart->hook  = (struct lifecycle_hook){
-         .ctx = mqtt, .on_caught_up = on_caught_up, .is_idle = is_idle, .hand_over = hand_over};
+    mqtt->restart->hook  = (struct lifecycle_hook){.ctx             = mqtt,
+                                                   .on_caught_up    = on_caught_up,
+                                                   .on_past_arrived = on_past_arrived,
+                                                   .is_idle         = is_idle,
+                                                   .hand_over       = hand_over};
     server_add_hook(mqtt->server, &mqtt->restart->hook);
 }

@@ -26,6 +26,7 @@
 #include "front/mqtt/deliver/awaited.h"
 #include "front/mqtt/deliver/history.h"
 #include "front/mqtt/deliver/last.h"
+#include "front/mqtt/deliver/past.h"
 #include "front/mqtt/deliver/retained.h"
 #include "front/mqtt/deliver/subscribe.h"
 #include "front/mqtt/output/send.h"
@@ -33,6 +34,7 @@
 #include "front/mqtt/remote/claim.h"
 #include "front/mqtt/share/workers.h"
 #include "front/mqtt/wills/wills.h"
+#include "front/past.h"
 
 /* ---- the resend ---- */
 
@@ -236,8 +238,7 @@ send_entry(struct conn *c, struct mqtt_conn *m, const struct entry *e)
     if (e->gap_to != 0)
         return true; /* MQTT cannot report a gap */
     headers_read(e->headers, &mqtt->text, &s.meta);
-    subscriptions_match(&m->session->subscriptions, e->topic, e->live == 0 ? e->lsn : 0,
-                        s.meta.publisher == m->session->hash, &mqtt->match);
+    bool is_past  = mqtt_past_match(m->session, e, &s.meta, &mqtt->match);
     bool is_fresh = mqtt_is_unexpired(mqtt->server, e, &s.meta, &s.expiry_s);
     if (is_resend) {
         resend_message(c, m, &s);
@@ -252,7 +253,8 @@ send_entry(struct conn *c, struct mqtt_conn *m, const struct entry *e)
                       (s.qos == 0 && mqtt_absence_skips(&m->absence, e, s.meta.retain)) ||
                       (s.qos == 0 && e->live == 0 && e->lsn < m->session->qos0_from_lsn) ||
                       (may_repeat && skips_repeat(m->session, e, &s.meta)) ||
-                      server_was_relayed(mqtt->server, e) || is_finished(m->session, e) ||
+                      server_was_relayed(mqtt->server, e) ||
+                      server_is_superseded(mqtt->server, e) || is_finished(m->session, e) ||
                       mqtt_will_is_false(mqtt, &s.meta);
     bool is_wanted = mqtt->match.is_matched && !is_skipped;
     if (is_wanted && is_fresh)
@@ -260,7 +262,7 @@ send_entry(struct conn *c, struct mqtt_conn *m, const struct entry *e)
     mqtt->counts.expired += is_wanted && !is_fresh;
     if (has_awaited)
         resend_awaited(c, m, &s, true);
-    return !is_skipped && !may_repeat && !s.meta.expires;
+    return !is_skipped && !may_repeat && !is_past && !s.meta.expires;
 }
 
 /* ---- the cache of encoded output ---- */

@@ -6,13 +6,16 @@
 #include "core/types/vector.h"
 #include "front/mqtt/deliver/deliver.h"
 #include "front/mqtt/deliver/history.h"
+#include "front/mqtt/deliver/past.h"
 #include "front/mqtt/mqtt.h"
+#include "front/past.h"
 #include "front/range.h"
 
 /* The client may replace the subscription meanwhile; `lsn` and `last` tell whether it has. */
 struct search {
     struct range_visitor visitor; /* first, so that the callback finds the struct */
     uint64_t             lsn;
+    uint64_t             end_lsn; /* the search includes the messages of the past before this lsn */
     uint32_t             last, cluster_tag;
 };
 
@@ -55,6 +58,8 @@ on_searched(struct range_visitor *v, struct conn *c, const struct range_result *
     if (found && found->lsn == search.lsn && found->history_last == search.last) {
         mqtt_history_set_start(m->session, found, buf_str(cursor));
         found->history_lsn = result->lsn;
+        if (search.lsn < search.end_lsn)
+            mqtt_past_want(found, result->position, search.end_lsn);
     }
     m->is_searching_last = false;
     mqtt_deliver(c, m);
@@ -72,6 +77,11 @@ begin_search(struct conn *c, struct mqtt_conn *m, const struct subscription *sub
     search->cluster_tag  = mqtt_cluster_tag(conn_server(c));
     /* A cursor from another broker's record may be invalid; the log's end then takes its place. */
     bool has_end = mqtt_read_cursor(conn_server(c), str_of(subscription->history), &upto, &stamp);
+    struct past_view past = server_past(conn_server(c));
+    if (subscription->skips_past && subscription->lsn <= past.last_lsn) {
+        search->end_lsn = past.last_lsn + 1;
+        (void)!vector_merge(&upto, past.heads); /* a stream that does not fit is not searched */
+    }
     const struct range range = {.filter       = &subscription->filter,
                                 .filter_count = 1,
                                 .since        = RANGE_NO_SINCE,
@@ -92,6 +102,8 @@ mqtt_last_resolve(struct conn *c, struct mqtt_conn *m)
     const struct subscriptions *table = &m->session->subscriptions;
     if (table->history_last_count == 0)
         return true;
+    if (mqtt_past_is_expected(conn_server(c)))
+        return false;
     for (uint32_t i = 0; i < table->count && !m->is_searching_last; i++)
         if (table->at[i]->history_last > 0)
             begin_search(c, m, table->at[i]);

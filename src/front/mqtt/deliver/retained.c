@@ -7,8 +7,10 @@
 #include "front/deletions.h"
 #include "front/mqtt/deliver/deliver.h"
 #include "front/mqtt/deliver/history.h"
+#include "front/mqtt/deliver/past.h"
 #include "front/mqtt/output/send.h"
 #include "front/mqtt/persist/save.h"
+#include "front/past.h"
 
 #include <stdlib.h>
 
@@ -129,6 +131,21 @@ mqtt_retained_repeat(struct mqtt_session *s, const struct vector *settled)
         conn_again(s->conn);
 }
 
+/* Below the lsn 1 lie only the messages that came without the log, since retention had removed them
+ * at the peer. */
+void
+mqtt_retained_request_skipped(struct mqtt_session *s)
+{
+    uint64_t last_lsn = server_past(s->server).last_lsn;
+    for (uint32_t i = 0; i < s->subscriptions.count; i++) {
+        struct subscription *subscription = s->subscriptions.at[i];
+        if (subscription->skips_past && !subscription->refuses_retained &&
+            subscription->lsn <= last_lsn)
+            mqtt_retained_request(
+                s, subscription, subscription->retained_upto > 0 ? subscription->retained_upto : 1);
+    }
+}
+
 void
 mqtt_retained_on_disconnect(struct retained_sender *r)
 {
@@ -185,7 +202,7 @@ finish_subscription(struct retained_sender *r, struct subscription *subscription
 /* Sends the rest of the current page.  Returns false if the client's window closes first. */
 static bool
 send_page(struct conn *c, struct mqtt_conn *m, struct retained_sender *r,
-          const struct subscription *subscription)
+          struct subscription *subscription)
 {
     for (; r->next < r->page->count; r->next++) {
         const struct entry *e = &r->page->entry[r->next];
@@ -194,10 +211,13 @@ send_page(struct conn *c, struct mqtt_conn *m, struct retained_sender *r,
         bool comes_from_log =
             e->lsn < subscription->retained_upto
                 ? e->live == 0 && mqtt_history_covers(conn_server(c), subscription, e)
-                : !server_was_relayed(conn_server(c), e);
+                : !server_was_relayed(conn_server(c), e) &&
+                      !mqtt_past_is_skipped(conn_server(c), subscription, e);
         bool is_settled = r->settled.count > 0 && e->live == 0 && vector_has(&r->settled, e->mark);
-        if (!comes_from_log && !is_settled && !server_is_deleted(conn_server(c), e))
-            mqtt_send_retained(c, m, e, subscription);
+        if (comes_from_log || is_settled || server_is_deleted(conn_server(c), e))
+            continue;
+        subscription->has_got_retained = true;
+        mqtt_send_retained(c, m, e, subscription);
     }
     return true;
 }

@@ -40,6 +40,10 @@ void mqtt_retained_request(struct mqtt_session *s, struct subscription *subscrip
  * client subscribes, the session moves or the broker restarts, and then sends those as well. */
 void mqtt_retained_repeat(struct mqtt_session *s, const struct vector *settled);
 
+/* Schedules the retained messages that subscriptions have skipped for their age (past.h).  Call it
+ * when the past has arrived. */
+void mqtt_retained_request_skipped(struct mqtt_session *s);
+
 /* Sends as many pending retained messages as the client can take, and returns true if none are
  * left, or if they have to follow the backlog (absence.h).  mqtt_deliver() calls this function, and
  * sends nothing newer while it returns false.  The caller need not arrange a retry: mqtt_deliver()

@@ -12,6 +12,7 @@
 #include "front/mqtt/deliver/deliver.h"
 #include "front/mqtt/deliver/history.h"
 #include "front/mqtt/deliver/last.h"
+#include "front/mqtt/deliver/past.h"
 #include "front/mqtt/deliver/retained.h"
 #include "front/mqtt/explain.h"
 #include "front/mqtt/output/send.h"
@@ -276,6 +277,7 @@ apply_filters(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p,
             subscriptions_set_history(&m->session->subscriptions, subscription,
                                       buf_str(&mqtt_server_of(c)->text));
             subscriptions_set_last(all, subscription, mqtt_last_parse(from));
+            mqtt_past_begin(conn_server(c), subscription);
         }
         if (subscription && !is_shared &&
             (f.retain_handling == 0 || (f.retain_handling == 1 && is_new)))

@@ -352,6 +352,8 @@ claims_learn(struct mqtt_share *s, const struct share_life *life,
     case SHARE_LIFE_KEEP:
         return false;
     case SHARE_LIFE_COMBINE:
+        if (life->id != s->life.id)
+            s->proposed_at = (struct mono){0};
         if (share_life_is_older(life, &s->life))
             s->life = *life;
         vector_init(&floor);

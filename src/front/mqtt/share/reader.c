@@ -18,6 +18,7 @@
 #include "front/mqtt/share/custody.h"
 #include "front/mqtt/share/share_private.h"
 #include "front/mqtt/share/workers.h"
+#include "front/past.h"
 
 /* ---- the position ---- */
 
@@ -183,7 +184,10 @@ is_to_send(const struct mqtt_share *s, const struct entry *e)
     if (!(share_progress_slot_of(e->mark) & s->reader.slots))
         return false;
     enum share_message_state state = share_progress_state_of(&s->progress, e->mark);
-    return state == PROGRESS_NEW || state == PROGRESS_RETURNED;
+    bool                     is_older =
+        s->proposed_at.ms != 0 && server_published_by(s->server, e) < (int64_t)s->proposed_at.ms;
+    return (state == PROGRESS_NEW && !is_older && !server_is_superseded(s->server, e)) ||
+           state == PROGRESS_RETURNED;
 }
 
 static void

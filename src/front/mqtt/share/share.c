@@ -10,6 +10,7 @@
 #include "front/mqtt/share/custody.h"
 #include "front/mqtt/share/share_private.h"
 #include "front/mqtt/share/workers.h"
+#include "front/past.h"
 
 #include <string.h>
 
@@ -187,6 +188,7 @@ share_replace_life(struct mqtt_share *s, const struct share_life *life)
     share_progress_fini(&s->progress);
     share_progress_init(&s->progress);
     s->life          = *life;
+    s->proposed_at   = (struct mono){0};
     s->claims.active = s->reader.slots = 0;
 }
 
@@ -221,8 +223,12 @@ add_member(struct mqtt_session *member, struct str name)
     /* A session that arrives from another broker was a member already.  If no broker remembers the
      * share, the session's own position is the best that is known. */
     bool is_arriving = !member->conn && member->resumes_by_vector;
-    if (!s->is_work && s->life.state == SHARE_UNKNOWN)
-        share_propose(s, is_arriving ? &member->seen : server_visible_vector(s->server));
+    if (!s->is_work && s->life.state == SHARE_UNKNOWN) {
+        share_propose(s, is_arriving    ? &member->seen
+                         : member->conn ? server_latest_vector(s->server)
+                                        : server_visible_vector(s->server));
+        s->proposed_at = member->conn ? server_now(s->server) : (struct mono){0};
+    }
     return s;
 }
 

@@ -62,7 +62,10 @@ struct mqtt_share {
     /* The length and capacity of `member`, and the index of the member whose turn is next. */
     uint32_t count, cap, next;
 
-    struct share_life     life;
+    struct share_life life;
+    /* When this broker proposed the life for a new member, or 0.  It skips the older messages that
+     * it fetches afterwards (core/past.h). */
+    struct mono           proposed_at;
     struct share_progress progress;
     struct claims         claims;
     struct share_reader   reader;

@@ -9,6 +9,7 @@
 #include "front/mqtt/share/custody.h"
 #include "front/mqtt/share/share_private.h"
 #include "front/mqtt/share/workers.h"
+#include "front/past.h"
 
 /* The timer runs at most STEPS_AT_ONCE steps in MQTT_PACE_MS, because each may send frames. */
 enum { STEPS_AT_ONCE = 256 };
@@ -98,7 +99,7 @@ check_work_group(struct mqtt_share *s)
     for (uint32_t i = 0; i < s->count && !s->is_work; i++)
         mqtt_work_quit(s->member[i], s->name);
     if (!s->is_work && s->life.state == SHARE_UNKNOWN)
-        share_propose(s, server_visible_vector(s->server));
+        share_propose(s, server_latest_vector(s->server));
 }
 
 /* Ends a share that has had no session at any broker for SHARE_FORGET_TICKS seconds.  Returns true

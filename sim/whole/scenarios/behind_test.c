@@ -1,0 +1,621 @@
+/* A broker that starts empty, from a backup or after a stop does not take the past for the present.
+ */
+#include "sim/whole/scenarios/kit.h"
+#include "sim/whole/web.h"
+
+enum { HUB = C, DAY_MS = 86400000, ALONE_MS = 15000, SETTLE_MS = 20000 };
+
+static const char *posted = ""; /* the bodies that the hook's endpoint has accepted */
+static int         status = 200;
+
+static struct web_answer
+serve(const struct web_request *r)
+{
+    if (status == 200)
+        posted = text_of("%s%s%.*s", posted, *posted != '\0' ? " " : "", STR_ARG(r->body));
+    return (struct web_answer){.status = status, .delay_ms = 5};
+}
+
+static void
+post(uint32_t broker, const char *topic, const char *body)
+{
+    hang_up(expect_http(201, broker, text_of("POST /topics/%s", topic), body));
+}
+
+static void
+retain(uint32_t broker, const char *topic, const char *body)
+{
+    hang_up(expect_http(201, broker, text_of("POST /topics/%s\nHearsay-Retain: 1", topic), body));
+}
+
+static void
+post_old_commands(void)
+{
+    for (int i = 1; i <= 3; i++)
+        post(A, "t", text_of("old%d", i));
+    world_run_for(2000);
+}
+
+/* B comes back with a new disk, and cannot reach A. */
+static void
+replace_disk_in_a_cut(void)
+{
+    machine_kill(B);
+    disk_erase(B);
+    net_isolate(1 << B);
+    start_broker(B);
+}
+
+static void
+meet(void)
+{
+    net_heal_all();
+    await_cluster();
+    world_run_for(SETTLE_MS);
+}
+
+static struct actor *
+subscribe_at_b(const char *filter)
+{
+    struct actor *gate = connects(B, "client=gate clean");
+    subscribes(gate, "filter=%s qos=1", filter);
+    return gate;
+}
+
+/* ---- subscriptions ---- */
+
+/* Returns what a subscription gets that begins between three old commands and a new one. */
+static const char *
+follow_across_the_meeting(const char *filter, int64_t clock_step_ms)
+{
+    start_cluster(2);
+    post_old_commands();
+    machine_step_clock(B, clock_step_ms);
+    replace_disk_in_a_cut();
+    struct actor *gate = subscribe_at_b(filter);
+    acknowledges(gate, true);
+    world_run_for(100);
+    post(A, "t", "new");
+    meet();
+    return payloads(gate);
+}
+
+/* A gate would carry out the commands of 30 days, or miss one that was meant for it. */
+SCENARIO(a_subscription_gets_only_the_younger_part_of_the_past)
+{
+    expect_text(follow_across_the_meeting("t", 0), "new");
+}
+
+/* A machine that boots with the time of its shutdown would take old commands for new ones. */
+SCENARIO(a_clock_that_is_behind_makes_no_message_younger)
+{
+    expect_text(follow_across_the_meeting("t", -DAY_MS), "new");
+}
+
+SCENARIO(a_clock_that_is_ahead_makes_no_message_older)
+{
+    expect_text(follow_across_the_meeting("t", DAY_MS), "new");
+}
+
+SCENARIO(a_new_share_gets_no_old_messages)
+{
+    expect_text(follow_across_the_meeting("$share/g/t", 0), "new");
+}
+
+SCENARIO(history_from_the_start_gets_the_whole_past)
+{
+    expect_text(follow_across_the_meeting("$from/earliest/t", 0), "old1 old2 old3 new");
+}
+
+SCENARIO(history_by_age_gets_its_part_of_the_past)
+{
+    start_cluster(2);
+    post(A, "t", "older");
+    world_run_for(120000);
+    post_old_commands();
+    replace_disk_in_a_cut();
+    struct actor *gate = subscribe_at_b("$from/1m/t");
+    acknowledges(gate, true);
+    meet();
+    expect_text(payloads(gate), "old1 old2 old3");
+}
+
+SCENARIO(history_from_a_cursor_gets_its_part_of_the_past)
+{
+    start_cluster(2);
+    const char *cursor = member_of(expect_http(201, A, "POST /topics/t", "seen"), "cursor");
+    post_old_commands();
+    replace_disk_in_a_cut();
+    struct actor *gate = subscribe_at_b(text_of("$from/%s/t", cursor));
+    acknowledges(gate, true);
+    meet();
+    expect_text(payloads(gate), "old1 old2 old3");
+}
+
+/* The search would find nothing, and then all old messages would follow as new ones. */
+SCENARIO(the_last_messages_are_those_of_the_cluster)
+{
+    start_cluster(2);
+    post_old_commands();
+    replace_disk_in_a_cut();
+    struct actor *gate = subscribe_at_b("$last/2/t");
+    acknowledges(gate, true);
+    meet();
+    expect_text(payloads(gate), "old2 old3");
+}
+
+SCENARIO(the_last_messages_do_not_wait_for_a_peer_that_stays_away)
+{
+    start_cluster(2);
+    post_old_commands();
+    replace_disk_in_a_cut();
+    post(B, "t", "own");
+    struct actor *gate = subscribe_at_b("$last/2/t");
+    accepts(gate, "payload=own");
+    meet();
+    receives_nothing(gate, 1000);
+}
+
+/* The gate would never learn the state, or get each state of the past. */
+SCENARIO(a_skipped_state_comes_once_with_the_flag)
+{
+    start_cluster(2);
+    retain(A, "t/a", "open");
+    retain(A, "t/a", "closed");
+    retain(A, "t/b", "on");
+    retain(A, "t/b", "");
+    world_run_for(2000);
+    replace_disk_in_a_cut();
+    struct actor *gate = subscribe_at_b("t/#");
+    meet();
+    accepts(gate, "topic=t/a payload=closed retain=1");
+    receives_nothing(gate, 5000);
+}
+
+/* The gate would keep a state that was cleared while its broker was down. */
+SCENARIO(a_stale_state_is_cleared)
+{
+    start_cluster(2);
+    retain(A, "t/a", "open");
+    retain(A, "t/b", "on");
+    world_run_for(2000);
+    stop_broker(B);
+    retain(A, "t/a", "");
+    world_run_for(2000);
+    net_isolate(1 << B);
+    start_broker(B);
+    struct actor *gate = subscribe_at_b("t/#");
+    accepts(gate, "topic=t/a payload=open retain=1");
+    accepts(gate, "topic=t/b payload=on retain=1");
+    meet();
+    accepts(gate, "topic=t/a payload=");
+    receives_nothing(gate, 5000);
+}
+
+/* A kept session would lose what was published while its broker was down. */
+SCENARIO(an_earlier_subscription_gets_the_past)
+{
+    start_cluster(2);
+    struct actor *lamp = connects(B, "client=lamp expiry=3600");
+    subscribes(lamp, "filter=t qos=1");
+    acknowledges(lamp, true);
+    stop_broker(B);
+    post_old_commands();
+    net_isolate(1 << B);
+    start_broker(B);
+    reconnects(lamp, B, "present=1");
+    subscribes(lamp, "filter=t qos=1");
+    meet();
+    expect_text(payloads(lamp), "old1 old2 old3");
+}
+
+SCENARIO(an_http_reader_from_latest_gets_no_old_messages)
+{
+    start_cluster(2);
+    post_old_commands();
+    replace_disk_in_a_cut();
+    struct request *poll = http_begin(B, "GET /topics/t?wait=60", "");
+    world_run_for(2000);
+    meet();
+    post(A, "t", "new");
+    expect_text(member_of(poll, "messages.0.body"), "new");
+}
+
+/* ---- retained messages ---- */
+
+static void
+open_the_door(void)
+{
+    machine_set_sections(ALL_BROKERS, "[topic \"door\"]\nkeep = 1\n");
+    start_cluster(2);
+    for (int i = 0; i < 20; i++)
+        post(A, "t", "noise");
+    retain(A, "door", "open");
+    post(A, "note", "old");
+    world_run_for(2000);
+}
+
+static void
+expect_closed_door(void)
+{
+    meet();
+    world_run_for(30000);
+    for (uint32_t broker = A; broker <= B; broker++) {
+        expect_text(retained(broker, "door"), "closed");
+        expect_text(query(broker, "SELECT body FROM log WHERE topic = 'door' AND body > ''"),
+                    "closed");
+    }
+}
+
+/* Last week's state would win, and `keep` would erase the true one. */
+SCENARIO(a_state_of_an_empty_broker_wins_also_after_its_restart)
+{
+    open_cluster(2, false);
+    open_the_door();
+    replace_disk_in_a_cut();
+    retain(B, "door", "closed");
+    post(B, "note", "new");
+    machine_kill(B);
+    start_broker(B);
+    expect_closed_door();
+    expect_text(body_of(expect_http(200, A, "GET /latest/note", "")), "new");
+}
+
+/* A broker that names no peer cannot know that it is behind, so it has to publish again. */
+SCENARIO(an_overruled_state_is_published_again)
+{
+    open_cluster(2, false);
+    machine_set_option(B, "join", NULL);
+    open_the_door();
+    replace_disk_in_a_cut();
+    struct actor *gate = subscribe_at_b("door");
+    acknowledges(gate, true);
+    retain(B, "door", "closed");
+    expect_closed_door();
+    expect_text(payloads(gate), "closed closed");
+}
+
+/* A broker with a stale clock would undo a state that was set after its own. */
+SCENARIO(a_younger_state_is_not_overruled)
+{
+    open_cluster(2, false);
+    machine_set_option(B, "join", NULL);
+    open_the_door();
+    replace_disk_in_a_cut();
+    retain(B, "door", "ajar");
+    world_run_for(1000);
+    retain(A, "door", "closed");
+    expect_closed_door();
+}
+
+/* ---- hooks and bridges ---- */
+
+static const char *
+sections(void)
+{
+    return text_of("[hook \"h\"]\ntopic = t\nurl = http://web/\nparallel = 1\n"
+                   "[bridge \"up\"]\nurl = mqtt://%s:%d\nout = t\n",
+                   machine_name(HUB), WORLD_PORT);
+}
+
+/* Starts a site of A and B with three old messages, and a hub. */
+static void
+start_site(void)
+{
+    open_cluster(2, false);
+    machine_set_option(HUB, "join", NULL);
+    web_set_handler(serve);
+    start_cluster(2);
+    start_broker(HUB);
+    post_old_commands();
+}
+
+static void
+add_sections_everywhere(void)
+{
+    for (uint32_t broker = A; broker <= B; broker++) {
+        machine_set_sections(broker, sections());
+        machine_reload(broker);
+    }
+    world_run_for(5000);
+}
+
+/* B starts empty, and reaches the hub but not A. */
+static void
+replace_disk_beside_hub(void)
+{
+    machine_kill(B);
+    disk_erase(B);
+    net_cut(A, B);
+    net_cut(B, A);
+    start_broker(B);
+}
+
+static void
+expect_sent(const char *bodies)
+{
+    net_heal_all();
+    world_run_for(60000);
+    expect_text(sorted(posted), bodies);
+    expect_text(sorted(stored(HUB, "t")), bodies);
+}
+
+/* Hook and bridge would skip the second message, or send those from before they existed. */
+SCENARIO(an_empty_broker_neither_skips_nor_repeats)
+{
+    start_site();
+    add_sections_everywhere();
+    post(A, "t", "1");
+    world_run_for(2000);
+    replace_disk_beside_hub();
+    post(B, "t", "2");
+    world_run_for(ALONE_MS);
+    expect_text(posted, "1 2");
+    expect_text(stored(HUB, "t"), "1 2");
+    expect_sent("1 2");
+    post(A, "t", "3");
+    expect_sent("1 2 3");
+}
+
+/* The second start would begin after the message that the first process has accepted. */
+SCENARIO(a_crash_does_not_move_the_start)
+{
+    start_site();
+    add_sections_everywhere();
+    replace_disk_beside_hub();
+    post(B, "t", "1");
+    machine_cut_power(B);
+    start_broker(B);
+    world_run_for(ALONE_MS);
+    expect_sent("1");
+}
+
+/* The empty broker's position wins by its stamp, and would take the backlog of A for the past. */
+SCENARIO(a_provisional_position_loses_no_backlog)
+{
+    start_site();
+    add_sections_everywhere();
+    status = WEB_REFUSED;
+    machine_kill(HUB);
+    post(A, "t", "1");
+    stop_broker(A);
+    status = 200;
+    start_broker(HUB);
+    replace_disk_beside_hub();
+    post(B, "t", "2");
+    world_run_for(ALONE_MS);
+    start_broker(A);
+    expect_sent("1 2");
+}
+
+static const char *
+client_at_hub(void)
+{
+    return member_of(expect_http(200, HUB, "GET /sessions", ""), "sessions.0.client");
+}
+
+/* The session at the far side, with the messages that wait in it, would be abandoned. */
+SCENARIO(a_provisional_client_id_loses)
+{
+    start_site();
+    add_sections_everywhere();
+    const char *client = client_at_hub();
+    expect_that(*client != '\0');
+    stop_broker(A);
+    replace_disk_beside_hub();
+    post(B, "t", "1");
+    world_run_for(ALONE_MS);
+    start_broker(A);
+    expect_sent("1");
+    for (uint32_t broker = A; broker <= B; broker++)
+        expect_that(str_holds(
+            str_of(query(broker, "SELECT body FROM promises WHERE key LIKE 'section/bridge/%%'")),
+            str_of(client)));
+}
+
+static void
+expect_new_sections_to_skip_the_past(uint64_t alone_ms)
+{
+    start_site();
+    machine_set_sections(B, sections());
+    replace_disk_beside_hub();
+    post(B, "t", "1");
+    world_run_for(alone_ms);
+    expect_sent("1");
+    post(A, "t", "2");
+    expect_sent("1 2");
+    expect_text(query(B, "SELECT count(*) FROM promises WHERE key LIKE 'section/start/%%' "
+                         "AND length(body) > 0"),
+                "0");
+}
+
+/* A section that is new in the cluster would send the whole log. */
+SCENARIO(new_sections_of_a_new_broker_skip_the_past)
+{
+    expect_new_sections_to_skip_the_past(0);
+}
+
+SCENARIO(new_sections_that_began_alone_skip_the_past)
+{
+    expect_new_sections_to_skip_the_past(ALONE_MS);
+}
+
+/* Each broker would take the message that the other one has accepted for the past. */
+SCENARIO(two_brokers_that_get_a_section_apart_skip_neither_message)
+{
+    start_site();
+    stop_broker(A);
+    stop_broker(B);
+    net_cut(A, B);
+    net_cut(B, A);
+    for (uint32_t broker = A; broker <= B; broker++) {
+        machine_set_sections(broker, sections());
+        start_broker(broker);
+        post(broker, "t", broker == A ? "1" : "2");
+    }
+    expect_sent("1 2");
+}
+
+/* A broker with an old position would send again all that its peer has sent since the backup. */
+SCENARIO(a_restored_broker_merges_its_position)
+{
+    start_site();
+    add_sections_everywhere();
+    disk_back_up(B);
+    post(A, "t", "1");
+    world_run_for(SETTLE_MS);
+    stop_broker(A);
+    machine_kill(B);
+    disk_restore(B, B);
+    start_broker(B);
+    post(B, "t", "2");
+    world_run_for(ALONE_MS);
+    start_broker(A);
+    expect_sent("1 2");
+    struct request *report = expect_http(200, B, "GET /cluster", "");
+    expect_text(member_of(report, "connectors.0.sent"), "1");
+    expect_text(member_of(report, "connectors.1.sent"), "1");
+}
+
+/* ---- work groups and deletions ---- */
+
+static const char *
+take_jobs(uint32_t broker)
+{
+    const char *jobs = "";
+    for (;;) {
+        struct request *r = http_begin(broker, "POST /groups/g/take?limit=1&wait=3", "");
+        if (status_of(r) != 200)
+            return sorted(jobs);
+        jobs = text_of("%s %s", jobs, member_of(r, "messages.0.body"));
+    }
+}
+
+/* Workers would get the jobs of 30 days. */
+SCENARIO(a_new_group_that_began_alone_skips_the_past)
+{
+    start_cluster(2);
+    post_old_commands();
+    replace_disk_in_a_cut();
+    post(B, "t", "before");
+    expect_http(200, B, "POST /groups/g?topic=t", "");
+    post(B, "t", "after");
+    meet();
+    expect_text(take_jobs(A), "after");
+}
+
+/* The job would count as finished, although the cluster's group has waited for it. */
+SCENARIO(a_group_that_is_made_again_loses_no_job)
+{
+    start_cluster(2);
+    post_old_commands();
+    expect_http(200, A, "POST /groups/g?topic=t", "");
+    post(A, "t", "1");
+    world_run_for(2000);
+    replace_disk_in_a_cut();
+    post(B, "t", "2");
+    expect_http(200, B, "POST /groups/g?topic=t", "");
+    meet();
+    expect_text(take_jobs(B), "1 2");
+}
+
+/* The broker would confirm a deletion that covers nothing. */
+SCENARIO(a_deletion_waits_for_the_first_link)
+{
+    start_cluster(2);
+    post_old_commands();
+    replace_disk_in_a_cut();
+    struct request *deletion = http_begin(B, "DELETE /topics/t", "");
+    world_run_for(2000);
+    meet();
+    expect_text(member_of(deletion, "deleted"), "true");
+    expect_text(member_of(deletion, "behind"), "");
+    expect_text(stored(A, "t"), "");
+}
+
+SCENARIO(a_deletion_without_a_link_says_so)
+{
+    start_cluster(2);
+    replace_disk_in_a_cut();
+    expect_text(member_of(expect_http(200, B, "DELETE /topics/t", ""), "behind"), "true");
+}
+
+/* ---- the order after a crash ---- */
+
+/* A crashes when only B has "on" and "reading", and then accepts "off" in a cut. */
+static void
+switch_across_a_crash(void)
+{
+    struct actor *pump = connects(A, "client=pump clean");
+    world_run_for(1000); /* the row of a new session would cause a commit */
+    for (int i = 0; i < 50; i++) {
+        sends(pump, "PUBLISH qos=0 topic=noise payload=n");
+        world_run_for(20);
+    }
+    sends(pump, "PUBLISH qos=0 topic=t payload=on");
+    sends(pump, "PUBLISH qos=0 topic=u payload=reading");
+    world_run_for(100);
+    net_cut(A, B);
+    net_cut(B, A);
+    machine_kill(A);
+    start_broker(A);
+    post(A, "t", "off");
+}
+
+static const char *
+kinds_of_commands(uint32_t broker)
+{
+    return query(broker, "SELECT body || ':' || kind FROM log WHERE topic = 't' ORDER BY lsn");
+}
+
+/* Readers would end with "on", and a client that was away would lose an unrelated reading. */
+SCENARIO(a_message_that_returns_behind_a_newer_one_is_late)
+{
+    start_cluster(2);
+    struct actor *lamp = connects(A, "client=lamp expiry=3600");
+    subscribes(lamp, "filter=t filter=u qos=1");
+    acknowledges(lamp, true);
+    disconnects(lamp);
+    world_run_for(2000);
+    switch_across_a_crash();
+    meet();
+    expect_text(kinds_of_commands(A), "off:message on:late");
+    expect_text(kinds_of_commands(B), "on:message off:message");
+    reconnects(lamp, A, "present=1");
+    world_run_for(1000);
+    expect_text(payloads(lamp), "off reading");
+}
+
+SCENARIO(a_third_broker_marks_the_message_too)
+{
+    start_cluster(3);
+    post(A, "noise", "n");
+    world_run_for(2000);
+    net_cut(B, C);
+    net_cut(C, B);
+    stop_broker(C);
+    switch_across_a_crash();
+    start_broker(C);
+    expect_within(PATIENCE_MS, is_text(stored(C, "t"), "off"));
+    meet();
+    expect_text(kinds_of_commands(C), "off:message on:late");
+}
+
+/* Only the next process has the sections, so that neither has sent "on" before the crash. */
+SCENARIO(a_late_message_is_not_the_last_word_of_a_hook_or_bridge)
+{
+    start_site();
+    machine_set_sections(A, sections());
+    machine_reload(A);
+    world_run_for(5000);
+    machine_set_sections(A, "");
+    machine_reload(A);
+    world_run_for(2000);
+    machine_set_sections(A, sections());
+    switch_across_a_crash();
+    world_run_for(ALONE_MS);
+    expect_sent("off");
+    expect_text(kinds_of_commands(A), "old1:message old2:message old3:message off:message on:late");
+}
+
+SCENARIOS_MAIN

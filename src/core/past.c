@@ -1,0 +1,179 @@
+#include "core/past.h"
+
+#include "core/broker_part.h"
+#include "core/types/types_record.h"
+#include "core/types/vector.h"
+
+/* Both clocks count whole milliseconds, and each is read twice. */
+enum { ROUNDING_MS = 2 };
+
+/* A wall clock beyond the year 2112 is wrong, and must not use up the stamps. */
+#define WALL_MS_MAX ((int64_t)(STAMP_MAX / 2 / PAST_STAMPS_PER_MS))
+
+void
+past_release(struct past *p)
+{
+    for (uint32_t slot = 0; slot < MEMBERS_MAX; slot++)
+        vector_fini(&p->peer[slot].heads);
+    vector_fini(&p->heads);
+    vector_fini(&p->missing);
+}
+
+static bool
+expects_peers(const struct broker *b)
+{
+    return roster_count(&b->roster) > 1 || b->ready.config.seeds > 0 || b->ready.is_nameless;
+}
+
+bool
+past_is_behind(const struct broker *b)
+{
+    return !b->past.has_caught_up && (expects_peers(b) || !b->ready.config.has_log);
+}
+
+struct past_view
+broker_past(const struct broker *b)
+{
+    const struct past *p = &b->past;
+    return (struct past_view){.phase     = p->phase,
+                              .is_behind = past_is_behind(b),
+                              .arrivals  = p->arrivals,
+                              .heads     = &p->heads,
+                              .last_lsn  = p->last_lsn};
+}
+
+/* ---- ages ---- */
+
+static bool
+is_sane(struct wall time)
+{
+    return time.ms > 0 && time.ms < WALL_MS_MAX;
+}
+
+int64_t
+broker_published_by(const struct broker *b, const struct entry *e)
+{
+    const struct past *p = &b->past;
+    if (e->lsn > p->last_lsn || e->live != 0 || !vector_has(&p->heads, e->mark))
+        return PAST_NOT;
+    int64_t announced_ms = PAST_NOT, ahead_ms = INT64_MAX;
+    for (uint32_t slot = 0; slot < MEMBERS_MAX; slot++) {
+        const struct past_peer *peer = &p->peer[slot];
+        if (p->greeted >> slot & 1 && peer->clock_ahead_ms < ahead_ms)
+            ahead_ms = peer->clock_ahead_ms;
+        if (vector_has(&peer->heads, e->mark) && (int64_t)peer->announced_at.ms < announced_ms)
+            announced_ms = (int64_t)peer->announced_at.ms;
+    }
+    int64_t published_ms = is_sane(e->wall) ? e->wall.ms - ahead_ms + ROUNDING_MS : PAST_NOT;
+    return published_ms < announced_ms ? published_ms : announced_ms;
+}
+
+/* ---- events ---- */
+
+void
+past_on_link(struct broker *b, uint32_t link)
+{
+    const struct hello_clocks *clocks = &b->link[link].clocks;
+    uint8_t                    slot   = b->link[link].member;
+    struct past               *p      = &b->past;
+    struct past_peer          *peer   = &p->peer[slot];
+    if (clocks->stamp > 0) {
+        stamp_merge(&b->clock, clocks->stamp - 1);
+        p->has_peer_stamp = true;
+    }
+    if (p->announced >> slot & 1)
+        return;
+    /* An older release does not tell its time, so our own has to do. */
+    peer->clock_ahead_ms = is_sane(clocks->wall)
+                               ? clocks->wall.ms - (int64_t)b->link[link].greeted_at.ms
+                               : b->wall.ms - (int64_t)b->now.ms;
+    peer->awaited_until  = mono_after(b->now, READY_ALONE_MS);
+    p->greeted |= 1u << slot;
+    if (p->phase == PAST_NONE)
+        p->phase = PAST_COMPARING;
+}
+
+void
+past_on_heads(struct broker *b, uint8_t slot, const struct frame_heads *heads)
+{
+    struct past      *p    = &b->past;
+    struct past_peer *peer = &p->peer[slot];
+    if (p->announced >> slot & 1)
+        return;
+    p->announced |= 1u << slot;
+    peer->announced_at = b->now;
+    for (uint32_t i = 0; i < heads->count; i++) {
+        struct mark m = {heads->head[i].stream, heads->head[i].head};
+        if (!journal_awaits(&b->journal, m) || vector_raise(&p->heads, m) != ERR_OK)
+            continue;
+        CHECK(vector_raise(&peer->heads, m) == ERR_OK && vector_raise(&p->missing, m) == ERR_OK);
+    }
+}
+
+void
+past_on_visible(struct broker *b, const struct batch *batch)
+{
+    if (vector_has(&b->past.missing, (struct mark){batch->stream, batch->first}))
+        b->past.last_lsn = b->journal.lsn;
+}
+
+void
+past_on_publish(struct broker *b, struct str topic)
+{
+    const struct past *p = &b->past;
+    if (!p->has_peer_stamp && expects_peers(b) && is_sane(b->wall) && !topic_is_internal(topic))
+        stamp_merge(&b->clock, (uint64_t)b->wall.ms * PAST_STAMPS_PER_MS);
+}
+
+/* ---- phases ---- */
+
+/* Returns true if the link's peer has announced its heads, and its records are compared. */
+static bool
+is_introduced(const struct broker *b, uint32_t link)
+{
+    const struct compare_link *c = &b->compare.at[link];
+    return b->gossip.link[link].told_all &&
+           (c->was_compared || !c->is_up ||
+            mono_reached(b->now, b->past.peer[b->link[link].member].awaited_until));
+}
+
+/* Returns true if a linked peer has messages of the past that are not visible here. */
+static bool
+is_fetching(struct broker *b)
+{
+    struct vector *missing = &b->past.missing;
+    while (missing->count > 0 && !journal_awaits(&b->journal, missing->at[missing->count - 1]))
+        missing->count--;
+    for (uint32_t i = missing->count; i-- > 0;) {
+        const struct stream *s = journal_find(&b->journal, missing->at[i].stream);
+        if (journal_awaits(&b->journal, missing->at[i]) &&
+            (s->held > s->visible || !list_is_empty(&s->lacking)))
+            return true;
+    }
+    return false;
+}
+
+void
+past_tick(struct broker *b)
+{
+    struct past    *p           = &b->past;
+    enum past_phase phase       = PAST_NONE;
+    bool            is_in_touch = false;
+    if (p->phase == PAST_NONE && p->missing.count == 0 && (p->has_caught_up || p->greeted == 0))
+        return;
+    for (uint32_t i = 0; i < b->link_end && broker_disk_works(b); i++) {
+        if (b->link[i].state != LINK_UP)
+            continue;
+        if (is_introduced(b, i))
+            is_in_touch = true;
+        else if (!mono_reached(b->now, p->peer[b->link[i].member].awaited_until))
+            phase = PAST_COMPARING;
+    }
+    if (phase == PAST_NONE && broker_disk_works(b) &&
+        (is_fetching(b) || (is_in_touch && overruled_are_left(b))))
+        phase = PAST_FETCHING;
+    bool catches_up = phase == PAST_NONE && is_in_touch && !p->has_caught_up;
+    p->arrivals += catches_up || (phase == PAST_NONE && p->phase != PAST_NONE);
+    p->has_caught_up |= catches_up;
+    p->phase = phase;
+}

@@ -1,0 +1,84 @@
+/* past.h - keeps a broker that is behind from taking old messages for new ones.
+ *
+ * A broker that starts empty, from a backup or after a stop serves clients at once, although its
+ * log may end 30 days ago.  It then fetches what it has missed, and those messages enter its log
+ * like new ones.  A gate that has just subscribed would carry out every command of a month.
+ *
+ * The rule: until a broker has caught up with a peer, what it fetches is the past, and what it
+ * decides alone is provisional.  ready.h gives up on the peers after a timeout, because clients
+ * have to be served.  This module never does, and holds back no client.
+ *
+ * The *past* consists of the messages that the broker lacks when a member announces its heads for
+ * the first time since this process started.  Messages that arrive after a later network cut are
+ * not part of it.  The broker is *behind* until it has a link to a peer whose records it has
+ * compared, and no linked peer has more of the past.  A broker that starts with a log and knows no
+ * other member is not behind.  A broker that starts empty is, since a peer may yet dial it.
+ *
+ * Ages.  A subscription may begin before there is any link, so a part of the past may be younger
+ * than it.  This broker's wall clock cannot decide that, because a Raspberry Pi boots with the time
+ * of its shutdown.  So each HELLO has the sender's wall clock, by which this module translates the
+ * time of a message to our monotonic clock.  For example, a HELLO says 12:00:00 when this process
+ * has run for 20 s.  A message of 11:59:50 was then published 10 s after our start.  If the peers'
+ * clocks differ, the one by which the message is youngest counts, since a needless message does
+ * less harm than a missing one.
+ *
+ * Stamps.  Among the retained messages of a topic, the highest Lamport time wins, and the clock of
+ * a broker that is behind is too low.  So each HELLO also has the sender's highest stamp.  A broker
+ * that has members and has got no such stamp raises its clock to the microseconds of its wall
+ * clock before it stores a message.  overruled.h repairs the cases in which neither helps.
+ *
+ * Other modules apply the rule to subscriptions (front/mqtt/deliver/past.h), and to bridges,
+ * hooks and work groups (server/sections/start.h). */
+#ifndef CORE_PAST_H
+#define CORE_PAST_H
+
+#include "core/types/types_frame.h"
+#include "core/types/types_request.h"
+
+/* No cluster's stamps rise faster than this.  The 2^20 that a crash adds are then one second. */
+enum { PAST_STAMPS_PER_MS = 1000 };
+
+struct past_peer {
+    struct vector heads; /* of its first announcement, in the streams where this broker lagged */
+    struct mono   announced_at;
+    struct mono   awaited_until;  /* its announcement and its records may take until then */
+    int64_t       clock_ahead_ms; /* its wall clock minus our monotonic clock */
+};
+
+/* A zeroed struct is the initial state. */
+struct past {
+    struct past_peer peer[MEMBERS_MAX];  /* by slot in the roster */
+    uint32_t         greeted, announced; /* a bit for each slot */
+    struct vector    heads;              /* the heads of all peers */
+    struct vector    missing;            /* the same, without some that are visible by now */
+    uint64_t         last_lsn;           /* the log has no message of the past after this lsn */
+    enum past_phase  phase;
+    uint64_t         arrivals; /* counts the ends of phases */
+    bool             has_caught_up, has_peer_stamp;
+};
+
+struct broker;
+
+/* ---- for the server ---- */
+
+struct past_view broker_past(const struct broker *b);
+/* Returns a time of the monotonic clock, in milliseconds, at which the message had already been
+ * published.  It may be negative.  Returns PAST_NOT if the message is not part of the past. */
+int64_t broker_published_by(const struct broker *b, const struct entry *e);
+
+/* ---- for core ---- */
+
+void past_release(struct past *p);
+bool past_is_behind(const struct broker *b);
+/* A link has come up. */
+void past_on_link(struct broker *b, uint32_t link);
+/* Takes the first full HEADS of a link, after gossip has handled the frame. */
+void past_on_heads(struct broker *b, uint8_t slot, const struct frame_heads *heads);
+/* A peer's batch or gap has become visible. */
+void past_on_visible(struct broker *b, const struct batch *batch);
+/* A message to this topic is about to be stored, and `has_caught_up` is not set. */
+void past_on_publish(struct broker *b, struct str topic);
+/* Brings the phase up to date.  Call it in each turn. */
+void past_tick(struct broker *b);
+
+#endif

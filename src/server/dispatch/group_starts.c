@@ -1,0 +1,73 @@
+/* group_starts.c - settles the starts of the groups that this broker made while it was behind; see
+ * server/sections/start.h.
+ *
+ * A new definition moves such a group past the past, and its start record is deleted when that
+ * definition is stored.  A client's group may also have skipped jobs that a rival owes.  Progress
+ * only grows, so that group begins a new generation, in which those jobs are open. */
+#include "base/digits.h"
+#include "core/types/vector.h"
+#include "front/take.h"
+#include "server/dispatch/dispatch_private.h"
+#include "server/sections/start.h"
+
+void
+group_starts_on_record(struct server *s, const struct record *r)
+{
+    struct str path = str_cut(r->key, sizeof GROUP_RECORDS - 1, r->key.n);
+    uint64_t   id;
+    if (path.n < DIGITS_HEX64 || !digits_read_hex64(path.p, &id))
+        return;
+    bool is_definition = path.n == DIGITS_HEX64;
+    start_on_position(s, id, r, is_definition);
+    if (is_definition && start_is_open(s, id) && !start_is_from_past(s, r) &&
+        groups_ended_id(server_groups(s), r) == id)
+        start_close(s, id);
+}
+
+static enum err
+correct_start(struct server *s, const struct group *g)
+{
+    struct start            start;
+    struct group_definition definition = {.name    = group_name(g),
+                                          .filter  = group_filter(g),
+                                          .options = *group_options_of(g),
+                                          .start   = &start.cursor};
+    const struct vector    *seen       = group_start(g, &definition.since);
+    start_read(s, group_id(g), false, &start);
+    definition.begins_anew = start.has_rival && start.skipped_stream != 0;
+    if (definition.begins_anew) {
+        group_finished_front(g, &start.cursor);
+        CHECK(vector_set(&start.cursor, (struct mark){start.skipped_stream, 0}) == ERR_OK);
+    }
+    enum err e = definition.begins_anew || !vector_covers(seen, &start.cursor)
+                     ? dispatch_define_group(s, &definition)
+                     : ERR_OK;
+    vector_fini(&start.cursor);
+    return e;
+}
+
+bool
+group_starts_settle(struct server *s)
+{
+    struct dispatch     *h        = s->dispatch.groups;
+    struct own_publishes own      = server_own_publishes(s);
+    bool                 is_ready = start_may_settle(s) && own.answered >= h->starts.last;
+    bool                 is_done = is_ready && h->starts.is_published && own.lost < h->starts.first;
+    bool                 must_wait = false, is_published = true;
+    size_t               at = 0;
+    if (!start_is_any_open(s))
+        return false;
+    for (const struct group *g; (g = groups_next(h->groups, &at));) {
+        if (!start_is_open(s, group_id(g)))
+            continue;
+        if (is_done)
+            start_close(s, group_id(g));
+        else if (is_ready)
+            is_published &= correct_start(s, g) == ERR_OK;
+        must_wait |= start_must_wait(s, group_id(g));
+    }
+    if (is_ready)
+        h->starts = (struct start_corrections){is_published && must_wait, own.taken + 1,
+                                               server_own_publishes(s).taken};
+    return must_wait;
+}

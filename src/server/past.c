@@ -1,0 +1,36 @@
+/* past.c - answers the questions of front/past.h from core. */
+#include "front/past.h"
+
+#include "core/past.h"
+#include "server/core_access.h"
+#include "server/server_private.h"
+
+struct past_view
+server_past(const struct server *s)
+{
+    static const struct vector none = {0};
+    if (!server_broker(s))
+        return (struct past_view){.heads = &none};
+    struct past_view view = broker_past(server_broker(s));
+    if (view.phase == PAST_NONE && view.arrivals != s->lifecycle.past_arrivals)
+        view.phase = PAST_FETCHING;
+    return view;
+}
+
+int64_t
+server_published_by(const struct server *s, const struct entry *e)
+{
+    return server_broker(s) ? broker_published_by(server_broker(s), e) : PAST_NOT;
+}
+
+const struct vector *
+server_latest_vector(const struct server *s)
+{
+    return server_broker(s) ? broker_latest(server_broker(s)) : server_vector(s);
+}
+
+bool
+server_is_superseded(const struct server *s, const struct entry *e)
+{
+    return e->late && server_broker(s) && broker_is_superseded(server_broker(s), e);
+}
