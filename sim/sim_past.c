@@ -246,6 +246,19 @@ check_owner(struct sim *s, uint32_t i, struct sim_stream *st)
     st->owner = me;
 }
 
+/* Returns true if the broker has another stream of this stream's origin, which may have overtaken
+ * it. */
+static bool
+has_sibling(const struct sim *s, uint32_t i, uint64_t stream)
+{
+    const struct journal *j   = broker_journal(s->node[i].broker);
+    const struct stream  *own = journal_find(j, stream), *other;
+    for (uint32_t at = 0; own && (other = pool_next(&j->streams, &at));)
+        if (other != own && str_eq(other->origin, own->origin))
+            return true;
+    return false;
+}
+
 /* S9.  What its own deps name must be here, or it is `late`.  What its past names besides, by
  * batches that are gone here, may have been waived where it was stored. */
 static void
@@ -269,7 +282,7 @@ check_past(struct sim *s, uint32_t i, const struct sim_batch *it, const struct c
         sim_must(s, state && (state->frozen || state->waived >= m.seq), "S9: late without a waiver",
                  i);
     }
-    sim_must_where(s, c->late, lacks || !c->late,
+    sim_must_where(s, c->late, lacks || !c->late || has_sibling(s, i, c->batch->stream),
                    "S9: flagged late, and all that it depends on is here", i);
 }
 

@@ -118,7 +118,7 @@ struct entry {
     struct str  origin; /* "host:port" of the stream's broker, or ORIGIN_UNKNOWN */
     struct str  topic, headers, body;
     void       *blob;        /* who keeps it keeps these texts; NULL: nobody can */
-    bool        late;        /* stored before something it may depend on */
+    bool        late;        /* stored out of its causal order */
     uint64_t    gap_to;      /* not 0: mark.seq .. gap_to of mark.stream are gone */
     uint64_t    gap_expired; /* so many before and at gap_to had expired; may exceed the gap */
     uint64_t    live;        /* not 0: it is stored nowhere; a number of its own in this process */
