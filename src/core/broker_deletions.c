@@ -38,7 +38,9 @@ broker_deletions(const struct broker *b)
 }
 
 void
-broker_fetch_deletions(struct broker *b)
+broker_fetch_deletions(struct broker *b, const struct addr *from)
 {
-    compare_fetch_deletions(&b->compare);
+    int slot = roster_find(&b->roster, from);
+    compare_fetch_deletions(&b->compare,
+                            slot > ROSTER_SELF ? link_of(b, (uint8_t)slot) : LINKS_MAX);
 }

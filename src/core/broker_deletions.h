@@ -15,8 +15,9 @@ struct broker;
 void broker_set_deletions(struct broker *b, struct deletions *set);
 /* Returns the deletions, or NULL if there are none. */
 const struct deletions *broker_deletions(const struct broker *b);
-/* Makes the next turns compare the records of deletions with each linked peer. */
-void broker_fetch_deletions(struct broker *b);
+/* Makes the next turns compare the records of deletions with the member `from`, or with each linked
+ * peer if that member has no link. */
+void broker_fetch_deletions(struct broker *b, const struct addr *from);
 /* Returns false if the member in this slot of the roster is known to lack CAN_ERASE. */
 bool broker_knows_deletions(const struct broker *b, uint8_t slot);
 

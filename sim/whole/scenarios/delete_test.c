@@ -344,4 +344,21 @@ SCENARIO(deletions_are_retired_once_all_members_have_erased)
     expect_text(history(A), "");
 }
 
+/* A broker would show a deleted message for up to 10 s, while it waits for an answer from a peer
+ * that hangs. */
+SCENARIO(a_deletion_does_not_wait_for_a_peer_that_hangs)
+{
+    start_cluster(3);
+    for (uint32_t i = 0; i < 3; i++)
+        expect_http(201, A, text_of("POST /topics/t/%u", i), "x");
+    world_run_for(1000);
+    /* The first deletion makes C ask B, whose answer never comes. */
+    net_cut(C, B);
+    expect_http(200, B, "DELETE /topics/t/0", "");
+    world_run_for(1000);
+    expect_http(200, A, "DELETE /topics/t/1", "");
+    world_run_for(1000);
+    expect_http(404, C, "GET /latest/t/1", "");
+}
+
 SCENARIOS_MAIN

@@ -103,10 +103,20 @@ compare_on_held_record(struct compare *c, uint32_t link, struct mono now)
 }
 
 void
-compare_fetch_deletions(struct compare *c)
+compare_fetch_deletions(struct compare *c, uint32_t link)
 {
     for (uint32_t i = 0; i < LINKS_MAX; i++)
-        c->at[i].wants_short = c->at[i].is_introduced;
+        c->at[i].wants_short |= c->at[i].is_introduced && (i == link || link == LINKS_MAX);
+}
+
+/* Returns the time from which a peer other than the asked one is known to have urgent records. */
+static struct mono
+other_news_at(const struct compare *c)
+{
+    for (uint32_t i = 0; i < c->link_end; i++)
+        if (i != c->link && c->at[i].wants_short)
+            return (struct mono){0};
+    return c->link == c->held_link ? MONO_NEVER : c->held_at;
 }
 
 /* Returns the time at which the broker stops waiting for the answer to its question. */
@@ -114,9 +124,10 @@ static struct mono
 answer_deadline(const struct compare *c)
 {
     struct mono yields_at = mono_after(c->asked_at, COMPARE_HELD_MS);
-    if (c->link == c->held_link || c->held_at.ms == MONO_NEVER.ms)
+    struct mono news_at   = other_news_at(c);
+    if (news_at.ms == MONO_NEVER.ms)
         return mono_after(c->asked_at, COMPARE_ANSWER_MS);
-    return c->held_at.ms > yields_at.ms ? c->held_at : yields_at;
+    return news_at.ms > yields_at.ms ? news_at : yields_at;
 }
 
 struct mono

@@ -112,8 +112,9 @@ void compare_repeat(struct compare *c, struct mono at);
  * record, so it is asked after COMPARE_HELD_MS, ahead of all others.  A question that another peer
  * has left unanswered for that long is then given up, because that peer may hang. */
 void compare_on_held_record(struct compare *c, uint32_t link, struct mono now);
-/* Schedules a short comparison with every peer, for now. */
-void compare_fetch_deletions(struct compare *c);
+/* Schedules a short comparison for now: with the peer of `link`, or with every peer if that is
+ * LINKS_MAX.  A question to another peer is given up as for compare_on_held_record(). */
+void compare_fetch_deletions(struct compare *c, uint32_t link);
 
 /* Gives up on an overdue answer, and starts a comparison if one is due.  Call it in each turn. */
 void compare_turn(struct compare *c, const struct intake *in);

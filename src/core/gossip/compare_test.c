@@ -273,7 +273,7 @@ deletions_are_fetched_by_a_short_comparison(void **state)
     ask(&d, 0);
     answer(&d, 0, "delete", "", true);
     assert_int_equal(store_all(&d), 0);
-    broker_fetch_deletions(d.b);
+    broker_fetch_deletions(d.b, &(struct addr){0});
     assert_true(mono_reached(d.now, broker_deadline(d.b)));
     ask(&d, 0);
     forget_seen(&d);

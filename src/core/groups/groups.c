@@ -226,10 +226,17 @@ groups_by_id(struct groups *gs, uint64_t id)
 }
 
 struct group *
+groups_find_by_id(const struct groups *gs, uint64_t id)
+{
+    struct group *g = groups_peek(gs, id);
+    return g && g->exists ? g : NULL;
+}
+
+struct group *
 groups_find(const struct groups *gs, struct str name)
 {
-    struct group *g = groups_peek(gs, hash64(name));
-    return g && g->exists && str_eq(str_of(g->name), name) ? g : NULL;
+    struct group *g = groups_find_by_id(gs, hash64(name));
+    return g && str_eq(str_of(g->name), name) ? g : NULL;
 }
 
 struct group *

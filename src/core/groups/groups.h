@@ -110,6 +110,8 @@ uint64_t groups_ended_id(struct groups *gs, const struct record *r);
 
 /* Returns the group with this name, or NULL if none exists. */
 struct group *groups_find(const struct groups *gs, struct str name);
+/* Returns the group with this id, or NULL if none exists. */
+struct group *groups_find_by_id(const struct groups *gs, uint64_t id);
 /* Iterates over the existing groups, in no particular order.  Set *at to 0 before the first call;
  * NULL marks the end.  During the iteration, do not apply records or frames, or pass an unknown id
  * or name to a function that may create a placeholder (see groups_by_id()). */

@@ -420,7 +420,7 @@ apply_checkpoint_if_reached(struct bridge *b)
     if (!q->has_checkpoint || q->last_number - q->count < q->checkpoint_number)
         return;
     q->has_checkpoint = false;
-    if (!position_raise_cursor(b->server, &q->checkpoint, &p->cursor) ||
+    if (!start_raise_cursor(b->server, &q->checkpoint, &p->cursor) ||
         q->checkpoint_stamp > p->stamp)
         p->stamp = q->checkpoint_stamp;
     CHECK(vector_copy(&p->cursor, &q->checkpoint) == ERR_OK);

@@ -2,13 +2,11 @@
 
 #include "base/text.h"
 #include "codec/cursor.h"
-#include "core/log/journal.h"
 #include "core/types/vector.h"
 #include "front/front.h"
 #include "front/past.h"
 #include "front/take.h"
 #include "io/entropy.h"
-#include "server/core_access.h"
 #include "server/sections/sections.h"
 #include "server/sections/start.h"
 #include "server/server_private.h"
@@ -182,20 +180,6 @@ write_record(const struct position *p, struct buf *body)
 
 /* ---- merging ---- */
 
-/* A stream that has retired here, or at a peer, would never leave the cursors again. */
-bool
-position_raise_cursor(const struct server *s, struct vector *cursor, const struct vector *other)
-{
-    bool has_risen = false;
-    for (uint32_t i = 0; server_broker(s) && i < other->count; i++) {
-        struct mark          m      = other->at[i];
-        const struct stream *stream = journal_find(broker_journal(server_broker(s)), m.stream);
-        has_risen |= stream && !stream_is_closed(stream) && !vector_has(cursor, m) &&
-                     vector_raise(cursor, m) == ERR_OK;
-    }
-    return has_risen;
-}
-
 /* Merges the record `body` into *p, and returns true if *p has changed. */
 static bool
 merge_record(struct position *p, const struct server *s, struct str body)
@@ -214,7 +198,7 @@ merge_record(struct position *p, const struct server *s, struct str body)
     p->is_provisional &= !loses;
     p->has_cursor |= loses && other.has_cursor;
     bool has_risen =
-        p->has_cursor && other.has_cursor && position_raise_cursor(s, &p->cursor, &other.cursor);
+        p->has_cursor && other.has_cursor && start_raise_cursor(s, &p->cursor, &other.cursor);
     if (has_risen && other.stamp > p->stamp)
         p->stamp = other.stamp;
     position_fini(&other);

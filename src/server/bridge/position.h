@@ -53,9 +53,6 @@ bool position_merge_records(const struct server *s, struct str winner, struct st
 /* Merges the record into *p if another writer may have changed it.  Returns true if *p has changed.
  * The client id is replaced only if it was provisional. */
 bool position_merge(struct position *p, const struct server *s);
-/* Raises *cursor to `other` in the streams that still grow here.  Returns true if it has risen. */
-bool position_raise_cursor(const struct server *s, struct vector *cursor,
-                           const struct vector *other);
 
 /* These two work on `out` and `in`.  The second returns true if the list has changed. */
 bool position_has_rule(const struct buf *list, struct str name);

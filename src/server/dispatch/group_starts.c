@@ -49,25 +49,24 @@ correct_start(struct server *s, const struct group *g)
 bool
 group_starts_settle(struct server *s)
 {
-    struct dispatch     *h        = s->dispatch.groups;
-    struct own_publishes own      = server_own_publishes(s);
-    bool                 is_ready = start_may_settle(s) && own.answered >= h->starts.last;
-    bool                 is_done = is_ready && h->starts.is_published && own.lost < h->starts.first;
-    bool                 must_wait = false, is_published = true;
-    size_t               at = 0;
-    if (!start_is_any_open(s))
-        return false;
-    for (const struct group *g; (g = groups_next(h->groups, &at));) {
-        if (!start_is_open(s, group_id(g)))
+    struct start_corrections *last      = &s->dispatch.groups->starts;
+    struct own_publishes      own       = server_own_publishes(s);
+    bool                      is_due    = start_may_settle(s) && own.answered >= last->last;
+    bool                      is_stored = last->is_published && own.lost < last->first;
+    bool                      must_wait = false, is_published = true;
+    uint64_t                  id;
+    for (struct list *node = NULL; start_next_open(s, &node, &id);) {
+        const struct group *g = groups_find_by_id(server_groups(s), id);
+        if (!g)
             continue;
-        if (is_done)
-            start_close(s, group_id(g));
-        else if (is_ready)
+        if (is_due && is_stored)
+            start_close(s, id);
+        else if (is_due)
             is_published &= correct_start(s, g) == ERR_OK;
-        must_wait |= start_must_wait(s, group_id(g));
+        must_wait |= start_must_wait(s, id);
     }
-    if (is_ready)
-        h->starts = (struct start_corrections){is_published && must_wait, own.taken + 1,
-                                               server_own_publishes(s).taken};
+    if (is_due)
+        *last = (struct start_corrections){is_published && must_wait, own.taken + 1,
+                                           server_own_publishes(s).taken};
     return must_wait;
 }

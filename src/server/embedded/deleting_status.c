@@ -88,7 +88,7 @@ deleting_on_frame(struct server *s, const struct addr *from, struct str text)
         s->embedded->deleting.received[slot] = r;
     }
     if (r.version != own_report(s).version)
-        broker_fetch_deletions(server_broker(s));
+        broker_fetch_deletions(server_broker(s), from);
 }
 
 uint32_t

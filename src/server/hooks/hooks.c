@@ -370,6 +370,8 @@ hooks_configure(struct server *s)
             continue;
         tracef(TRACE_INFO, "hook %s: removed; the group %s keeps its position", name,
                HOOK_OF(node)->group_name);
+        if (!find_group(HOOK_OF(node)))
+            start_close(s, group_id_of(HOOK_OF(node)));
         free_hook(HOOK_OF(node));
     }
     hooks_turn(s); /* a new hook starts before the next publish */

@@ -168,12 +168,13 @@ start_is_open(const struct server *s, uint64_t subject)
 }
 
 bool
-start_is_any_open(const struct server *s)
+start_next_open(const struct server *s, struct list **node, uint64_t *subject)
 {
-    struct fields f;
-    for (struct list *node = NULL; next_fields(s, &node, &f);)
+    for (struct fields f; next_fields(s, node, &f);) {
+        *subject = f.subject;
         if (str_eq(f.origin, server_origin(s)))
             return true;
+    }
     return false;
 }
 
@@ -227,6 +228,20 @@ start_read(const struct server *s, uint64_t subject, bool is_new, struct start *
         raise_unclaimed(s, subject, &start->cursor, server_past(s).heads);
         start->stamp = server_visible_stamp(s);
     }
+}
+
+/* A stream that has retired here, or at a peer, would never leave the cursors again. */
+bool
+start_raise_cursor(const struct server *s, struct vector *cursor, const struct vector *other)
+{
+    bool has_risen = false;
+    for (uint32_t i = 0; server_broker(s) && i < other->count; i++) {
+        struct mark          m      = other->at[i];
+        const struct stream *stream = journal_find(broker_journal(server_broker(s)), m.stream);
+        has_risen |= stream && !stream_is_closed(stream) && !vector_has(cursor, m) &&
+                     vector_raise(cursor, m) == ERR_OK;
+    }
+    return has_risen;
 }
 
 /* ---- rivals ---- */

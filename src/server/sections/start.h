@@ -24,6 +24,7 @@
 
 #include "core/types/types_record.h"
 
+struct list;
 struct server;
 
 struct start {
@@ -48,9 +49,11 @@ void start_note_section(struct server *s, uint64_t subject, bool has_position);
  * vector is valid until the next call of the server. */
 const struct vector *start_note_group(struct server *s, uint64_t subject);
 
-/* Returns true if this broker has a start record for the subject, or for any. */
+/* Returns true if this broker has a start record for the subject. */
 bool start_is_open(const struct server *s, uint64_t subject);
-bool start_is_any_open(const struct server *s);
+/* Sets *subject to the next one with such a record, or returns false.  Begin with *node at NULL.
+ * The caller may close the records on the way. */
+bool start_next_open(const struct server *s, struct list **node, uint64_t *subject);
 /* Returns true if start records can be settled now. */
 bool start_may_settle(const struct server *s);
 /* Returns true while the section or group must not send messages of the log. */
@@ -62,6 +65,10 @@ bool start_must_wait(const struct server *s, uint64_t subject);
 void start_read(const struct server *s, uint64_t subject, bool is_new, struct start *start);
 /* Deletes this broker's start record for the subject, if it has one. */
 void start_close(struct server *s, uint64_t subject);
+
+/* Merges two positions: raises *cursor to `other` in the streams that still grow here.  Returns
+ * true if the cursor has risen. */
+bool start_raise_cursor(const struct server *s, struct vector *cursor, const struct vector *other);
 
 /* Returns true if a peer had the record before it met this process. */
 bool start_is_from_past(const struct server *s, const struct record *r);

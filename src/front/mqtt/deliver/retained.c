@@ -10,7 +10,6 @@
 #include "front/mqtt/deliver/past.h"
 #include "front/mqtt/output/send.h"
 #include "front/mqtt/persist/save.h"
-#include "front/past.h"
 
 #include <stdlib.h>
 
@@ -134,9 +133,8 @@ mqtt_retained_repeat(struct mqtt_session *s, const struct vector *settled)
 /* Below the lsn 1 lie only the messages that came without the log, since retention had removed them
  * at the peer. */
 void
-mqtt_retained_request_skipped(struct mqtt_session *s)
+mqtt_retained_request_skipped(struct mqtt_session *s, uint64_t last_lsn)
 {
-    uint64_t last_lsn = server_past(s->server).last_lsn;
     for (uint32_t i = 0; i < s->subscriptions.count; i++) {
         struct subscription *subscription = s->subscriptions.at[i];
         if (subscription->skips_past && !subscription->refuses_retained &&
