@@ -276,8 +276,7 @@ hello_of(uint16_t port, uint64_t nonce)
                                     .cluster     = STR("hearsay"),
                                     .addr        = at_port(port),
                                     .host        = STR("localhost"),
-                                    .nonce       = nonce,
-                                    .clocks      = {.stamp = 1}}};
+                                    .nonce       = nonce}};
 }
 
 static inline void
@@ -314,6 +313,7 @@ link_up(struct desk *d, uint32_t link, uint16_t port, uint64_t nonce)
     open_link(d, link, 0);
     get_hello(d, link, port, nonce);
     assert_refused(d, link, 0);
+    get(d, link, &(struct frame){.kind = FRAME_CLOCKS});
     forget_seen(d);
 }
 

@@ -253,13 +253,6 @@ wire_get_hello(struct wire_in *in, struct frame *f)
     h->host         = get_text(in, 1, HOST_BYTES_MAX);
     h->nonce        = get(in, 8);
     h->capabilities = (uint32_t)get(in, 4);
-    h->clocks       = (struct hello_clocks){0};
-    if (left(in) < 2 * sizeof(uint64_t))
-        return;
-    struct wall wall  = {(int64_t)get(in, 8)};
-    uint64_t    stamp = get(in, 8);
-    if (stamp > 0 && stamp <= STAMP_MAX + 1)
-        h->clocks = (struct hello_clocks){wall, stamp};
 }
 
 void
@@ -552,6 +545,13 @@ wire_get_forget(struct wire_in *in, struct frame *f)
     f->forget.addr    = get_addr(in);
     f->forget.version = get(in, 8);
     f->forget.nonce   = get(in, 8);
+}
+
+void
+wire_get_clocks(struct wire_in *in, struct frame *f)
+{
+    f->clocks.wall  = get_wall(in);
+    f->clocks.stamp = get_stamp(in);
 }
 
 void

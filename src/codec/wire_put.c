@@ -148,10 +148,6 @@ wire_put_hello(struct wire_out *o, const struct frame *f)
     put_text(o, h->host, 1, HOST_BYTES_MAX);
     put(o, h->nonce, 8);
     put(o, h->capabilities, 4);
-    if (h->clocks.stamp == 0)
-        return;
-    put(o, (uint64_t)h->clocks.wall.ms, 8);
-    put(o, h->clocks.stamp, 8);
 }
 
 void
@@ -261,6 +257,13 @@ void
 wire_put_credit(struct wire_out *o, const struct frame *f)
 {
     put(o, f->credit.bytes, 8);
+}
+
+void
+wire_put_clocks(struct wire_out *o, const struct frame *f)
+{
+    put(o, (uint64_t)f->clocks.wall.ms, 8);
+    put(o, f->clocks.stamp, 8);
 }
 
 void

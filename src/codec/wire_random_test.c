@@ -281,9 +281,6 @@ random_frame(enum frame_kind kind)
                                                    .nonce        = number(UINT64_MAX),
                                                    .capabilities = (uint32_t)number(UINT32_MAX)};
         f.hello.version_min = (uint8_t)positive(f.hello.version_max);
-        if (number(1) == 0)
-            f.hello.clocks =
-                (struct hello_clocks){{(int64_t)number(INT64_MAX)}, positive(STAMP_MAX)};
         f.hello.cluster.n++;
         break;
     case FRAME_REFUSE:
@@ -327,6 +324,9 @@ random_frame(enum frame_kind kind)
         break;
     case FRAME_GROUP:
         f.group = (struct frame_group){random_route(), words(TEXT_BYTES)};
+        break;
+    case FRAME_CLOCKS:
+        f.clocks = (struct frame_clocks){{(int64_t)number(INT64_MAX)}, number(STAMP_MAX)};
         break;
     case FRAME_PLACE:
         f.place = (struct frame_place){

@@ -74,6 +74,7 @@ static const char *const golden[FRAME_KIND_END] = {
     [FRAME_GROUP] =
         "0000002aee5b7e941a047f0000010bb80620010db80000000000000000000000010bb9010000000672203120"
         "3220",
+    [FRAME_CLOCKS] = "00000015dc41c2ce1b0000018bcfe56800000000000000002a",
 };
 
 static const uint64_t stream1 = 0x0123456789abcdef, stream2 = INT64_MAX;
@@ -114,6 +115,9 @@ sample_peers(struct frame *f)
         break;
     case FRAME_FORGET:
         f->forget = (struct frame_forget){addr6, 5, nonce};
+        break;
+    case FRAME_CLOCKS:
+        f->clocks = (struct frame_clocks){{1700000000000}, 42};
         break;
     }
 }

@@ -55,8 +55,7 @@ link_opened(struct broker *b, uint32_t i, bool dialled, const struct addr *addr)
                                        .addr         = b->self,
                                        .host         = b->host,
                                        .nonce        = b->nonce,
-                                       .capabilities = CAPABILITIES,
-                                       .clocks       = {b->wall, b->journal.stamp + 1}}});
+                                       .capabilities = CAPABILITIES}});
 }
 
 /* What hangs on a link that was up, or was to come up, ends; its slot does not. */
@@ -235,8 +234,6 @@ on_hello(struct broker *b, uint32_t i, const struct frame *f)
     l->addr         = h->addr;
     l->nonce        = h->nonce;
     l->capabilities = h->capabilities;
-    l->clocks       = h->clocks;
-    l->greeted_at   = b->now;
     l->host_bytes   = (uint8_t)(h->host.n < HOST_BYTES_MAX ? h->host.n : HOST_BYTES_MAX);
     if (l->host_bytes > 0)
         memcpy(l->host, h->host.p, l->host_bytes);
@@ -455,6 +452,7 @@ static on_frame *const on[FRAME_KIND_END] = {
     [FRAME_PLACE]       = takeover_on_place,
     [FRAME_SPARE]       = spare_frame,
     [FRAME_GROUP]       = group_frame,
+    [FRAME_CLOCKS]      = past_on_clocks,
 };
 
 /* Any byte will do: over a slow link a frame may take longer than silence may last. */

@@ -87,6 +87,7 @@ link_peer(uint32_t capabilities)
     hello.hello.capabilities = capabilities;
     open_link(d, PEER, 0);
     get(d, PEER, &hello);
+    get(d, PEER, &(struct frame){.kind = FRAME_CLOCKS});
     settle(d);
 }
 

@@ -69,21 +69,19 @@ enum {
 enum link_state { LINK_FREE, LINK_HELLO, LINK_RIVAL, LINK_UP, LINK_CLOSING, LINK_STATE_COUNT };
 
 struct link {
-    enum link_state     state;
-    bool                dialled;
-    struct addr         dial_addr; /* dialled: where to */
-    struct addr         addr;      /* announced */
-    uint64_t            nonce;
-    uint32_t            capabilities; /* the peer's, enum capability */
-    struct hello_clocks clocks;       /* the peer's, as they arrived at `greeted_at` */
-    struct mono         greeted_at;
-    uint8_t             host_bytes;
-    char                host[HOST_BYTES_MAX];
-    uint8_t             member; /* UP: slot in the roster */
-    struct mono         opened, heard, deadline;
-    bool                answered; /* a ping, since the last tick */
-    uint32_t            rival_of; /* RIVAL: the older link */
-    uint64_t            rival_ping;
+    enum link_state state;
+    bool            dialled;
+    struct addr     dial_addr; /* dialled: where to */
+    struct addr     addr;      /* announced */
+    uint64_t        nonce;
+    uint32_t        capabilities; /* the peer's, enum capability */
+    uint8_t         host_bytes;
+    char            host[HOST_BYTES_MAX];
+    uint8_t         member; /* UP: slot in the roster */
+    struct mono     opened, heard, deadline;
+    bool            answered; /* a ping, since the last tick */
+    uint32_t        rival_of; /* RIVAL: the older link */
+    uint64_t        rival_ping;
 };
 
 /* What was said of a link: said again only after COMPLAINT_MS, since who is refused

@@ -7,8 +7,10 @@
 /* Both clocks count whole milliseconds, and each is read twice. */
 enum { ROUNDING_MS = 2 };
 
-/* A wall clock beyond the year 2112 is wrong, and must not use up the stamps. */
-#define WALL_MS_MAX ((int64_t)(STAMP_MAX / 2 / PAST_STAMPS_PER_MS))
+/* Neither a peer's claim nor a wrong wall clock may use up the stamps.  Half of them stay for
+ * events, as in stamp.h.  The wall clock reaches that limit in the year 2112. */
+#define RAISED_STAMP_MAX (STAMP_MAX / 2)
+#define WALL_MS_MAX ((int64_t)(RAISED_STAMP_MAX / PAST_STAMPS_PER_MS))
 
 void
 past_release(struct past *p)
@@ -73,24 +75,33 @@ broker_published_by(const struct broker *b, const struct entry *e)
 void
 past_on_link(struct broker *b, uint32_t link)
 {
-    const struct hello_clocks *clocks = &b->link[link].clocks;
-    uint8_t                    slot   = b->link[link].member;
-    struct past               *p      = &b->past;
-    struct past_peer          *peer   = &p->peer[slot];
-    if (clocks->stamp > 0) {
-        stamp_merge(&b->clock, clocks->stamp - 1);
-        p->has_peer_stamp = true;
-    }
+    uint8_t           slot = b->link[link].member;
+    struct past      *p    = &b->past;
+    struct past_peer *peer = &p->peer[slot];
+    if (b->link[link].capabilities & CAN_CLOCKS)
+        out_send(&b->out, link,
+                 &(struct frame){.kind = FRAME_CLOCKS, .clocks = {b->wall, b->journal.stamp}});
     if (p->announced >> slot & 1)
         return;
     /* An older release does not tell its time, so our own has to do. */
-    peer->clock_ahead_ms = is_sane(clocks->wall)
-                               ? clocks->wall.ms - (int64_t)b->link[link].greeted_at.ms
-                               : b->wall.ms - (int64_t)b->now.ms;
+    peer->clock_ahead_ms = b->wall.ms - (int64_t)b->now.ms;
     peer->awaited_until  = mono_after(b->now, READY_ALONE_MS);
     p->greeted |= 1u << slot;
     if (p->phase == PAST_NONE)
         p->phase = PAST_COMPARING;
+}
+
+void
+past_on_clocks(struct broker *b, uint32_t link, const struct frame *f)
+{
+    uint8_t      slot = b->link[link].member;
+    struct past *p    = &b->past;
+    if (f->clocks.stamp <= RAISED_STAMP_MAX) {
+        stamp_merge(&b->clock, f->clocks.stamp);
+        p->has_peer_stamp = true;
+    }
+    if (!(p->announced >> slot & 1) && is_sane(f->clocks.wall))
+        p->peer[slot].clock_ahead_ms = f->clocks.wall.ms - (int64_t)b->now.ms;
 }
 
 void

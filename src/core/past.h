@@ -16,16 +16,16 @@
  *
  * Ages.  A subscription may begin before there is any link, so a part of the past may be younger
  * than it.  This broker's wall clock cannot decide that, because a Raspberry Pi boots with the time
- * of its shutdown.  So each HELLO has the sender's wall clock, by which this module translates the
- * time of a message to our monotonic clock.  For example, a HELLO says 12:00:00 when this process
- * has run for 20 s.  A message of 11:59:50 was then published 10 s after our start.  If the peers'
+ * of its shutdown.  So a link begins with a CLOCKS frame, by which this module translates the time
+ * of a message to our monotonic clock.  For example, that frame says 12:00:00 when this process has
+ * run for 20 s.  A message of 11:59:50 was then published 10 s after our start.  If the peers'
  * clocks differ, the one by which the message is youngest counts, since a needless message does
  * less harm than a missing one.
  *
  * Stamps.  Among the retained messages of a topic, the highest Lamport time wins, and the clock of
- * a broker that is behind is too low.  So each HELLO also has the sender's highest stamp.  A broker
- * that has members and has got no such stamp raises its clock to the microseconds of its wall
- * clock before it stores a message.  overruled.h repairs the cases in which neither helps.
+ * a broker that is behind is too low.  So CLOCKS also has the sender's highest stamp.  A broker
+ * that has members and has got no such stamp raises its clock to the microseconds of its wall clock
+ * before it stores a message.  overruled.h repairs the cases in which neither helps.
  *
  * Other modules apply the rule to subscriptions (front/mqtt/deliver/past.h), and to bridges,
  * hooks and work groups (server/sections/start.h). */
@@ -70,8 +70,9 @@ int64_t broker_published_by(const struct broker *b, const struct entry *e);
 
 void past_release(struct past *p);
 bool past_is_behind(const struct broker *b);
-/* A link has come up. */
+/* Sends CLOCKS over a link that has come up.  Call it before any HEADS are sent. */
 void past_on_link(struct broker *b, uint32_t link);
+void past_on_clocks(struct broker *b, uint32_t link, const struct frame *f);
 /* Takes the first full HEADS of a link, after gossip has handled the frame. */
 void past_on_heads(struct broker *b, uint8_t slot, const struct frame_heads *heads);
 /* A peer's batch or gap has become visible. */

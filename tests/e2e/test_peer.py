@@ -580,6 +580,7 @@ def test_a_stamp_or_an_epoch_far_ahead_is_not_taken(house):
     before = house.broker.cluster()["lamport"]
     with house.link() as link:
         link.send(election(stamp=STAMP_MAX) + ping(token=((1 << 64) - 1, ADDR, 5)))
+        link.say("CLOCKS", wall=b"\x7f" * 8, stamp=STAMP_MAX)
         link.say_heads({})
         link.settle()
     assert house.broker.cluster()["lamport"] < before + (1 << 32) + 100
@@ -972,7 +973,8 @@ def good_frames(h):
         election(token=token), encode("COORDINATOR", stamp=9, token=token),
         encode("FORGET", addr=("127.0.0.1", 7), version=1, nonce=1),
         live("x", message("y" * 300, headers="meta-a: b\n"), lamport_first=7),
-        encode("REFUSE", reason=3, text="why"), peer.frame(99, b"new"), *of_clients(),
+        encode("REFUSE", reason=3, text="why"), encode("CLOCKS", wall=bytes(8), stamp=7),
+        peer.frame(99, b"new"), *of_clients(),
     ]
 
 

@@ -37,6 +37,7 @@ enum frame_kind {
     FRAME_PLACE,
     FRAME_SPARE,
     FRAME_GROUP,
+    FRAME_CLOCKS,
     FRAME_KIND_END
 };
 
@@ -77,28 +78,23 @@ enum capability {
     CAN_ERASE    = 2097152, /* knows why messages were erased, and tombstones (types_erased.h) */
     CAN_DENY     = 4194304, /* enforces deny rules, and lists of more than 32 rules */
     CAN_INQUIRY  = 1 << 27, /* answers inquiries about its clients (front/inquiry.h) */
+    CAN_CLOCKS   = 1 << 28, /* reads and sends CLOCKS (core/past.h) */
 };
 /* Ours. */
 enum {
     CAPABILITIES = CAN_PART | CAN_HOLD_OFF | CAN_RECORDS | CAN_LONG | CAN_USERS | CAN_COMPLETE |
                    CAN_LATER | CAN_TAKE | CAN_SPARE | CAN_GROUP | CAN_RUNS | CAN_NEWCOMER |
                    CAN_OWNER | CAN_RELAY | CAN_SHARE | CAN_DEFER | CAN_ERASE | CAN_DENY |
-                   CAN_INQUIRY
+                   CAN_INQUIRY | CAN_CLOCKS
 };
 
-/* The sender's clocks, for a broker that is behind (core/past.h).  Older releases send none. */
-struct hello_clocks {
-    struct wall wall;  /* 0: none */
-    uint64_t    stamp; /* above the Lamport time of every message in the sender's log; 0: none */
-};
 struct frame_hello {
-    uint8_t             version_min, version_max;
-    struct str          cluster;
-    struct addr         addr; /* announced */
-    struct str          host; /* as the operator wrote it; for display and dialling */
-    uint64_t            nonce;
-    uint32_t            capabilities; /* enum capability */
-    struct hello_clocks clocks;
+    uint8_t     version_min, version_max;
+    struct str  cluster;
+    struct addr addr; /* announced */
+    struct str  host; /* as the operator wrote it; for display and dialling */
+    uint64_t    nonce;
+    uint32_t    capabilities; /* enum capability */
 };
 struct frame_refuse {
     uint8_t    reason; /* enum refuse_reason, or one this version does not know */
@@ -153,6 +149,10 @@ struct frame_push {
 struct frame_pull {
     struct vector have; /* "all you have above this, in your lsn order" */
     uint64_t      credit;
+};
+struct frame_clocks {
+    struct wall wall;
+    uint64_t    stamp; /* the highest Lamport time in the sender's log */
 };
 struct frame_credit {
     uint64_t bytes;
@@ -293,6 +293,7 @@ struct frame {
         struct frame_push     push;
         struct frame_pull     pull;
         struct frame_credit   credit;
+        struct frame_clocks   clocks;
         struct frame_gap      gap;
         struct frame_latest   latest;
         struct frame_ping     ping;
