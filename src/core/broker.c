@@ -175,8 +175,6 @@ on_publish(struct broker *b, const struct fact *f)
     if (stored && (!f->publish.is_deferred || f->publish.keep))
         b->urgent_serial = b->answer.serial;
     stamp_client(&b->clock, f->publish.stamp);
-    if (stored && !b->past.has_caught_up)
-        past_on_publish(b, m.topic);
     if (!stored && f->publish.after)
         followers_add(&b->followers, b->answer.serial, f->publish.after, &b->journal.visible);
     if (stored)
@@ -221,6 +219,7 @@ seal_batches(struct broker *b)
            (b->commits.own == 0 || queue_has_full_batch(&b->own.queue))) {
         struct sealed sealed;
         readiness_check_streams(b);
+        past_before_seal(b);
         if (b->stream_problem ||
             own_seal(&b->own, &b->journal, &b->clock, b->wall, &sealed) != ERR_OK)
             return false;

@@ -129,11 +129,16 @@ past_on_visible(struct broker *b, const struct batch *batch)
 }
 
 void
-past_on_publish(struct broker *b, struct str topic)
+past_before_seal(struct broker *b)
 {
     const struct past *p = &b->past;
-    if (!p->has_peer_stamp && expects_peers(b) && is_sane(b->wall) && !topic_is_internal(topic))
-        stamp_merge(&b->clock, (uint64_t)b->wall.ms * PAST_STAMPS_PER_MS);
+    if (p->has_caught_up || p->has_peer_stamp || !expects_peers(b) || !is_sane(b->wall))
+        return;
+    uint32_t          count;
+    const struct msg *msg = queue_front(&b->own.queue, 0, &count);
+    for (uint32_t i = 0; i < count; i++)
+        if (!topic_is_internal(msg[i].topic))
+            stamp_merge(&b->clock, (uint64_t)b->wall.ms * PAST_STAMPS_PER_MS);
 }
 
 /* ---- phases ---- */

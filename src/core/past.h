@@ -77,8 +77,8 @@ void past_on_clocks(struct broker *b, uint32_t link, const struct frame *f);
 void past_on_heads(struct broker *b, uint8_t slot, const struct frame_heads *heads);
 /* A peer's batch or gap has become visible. */
 void past_on_visible(struct broker *b, const struct batch *batch);
-/* A message to this topic is about to be stored, and `has_caught_up` is not set. */
-void past_on_publish(struct broker *b, struct str topic);
+/* Raises the clock if the next batch of this broker needs that. */
+void past_before_seal(struct broker *b);
 /* Brings the phase up to date.  Call it in each turn. */
 void past_tick(struct broker *b);
 
