@@ -43,6 +43,7 @@ static const struct property_rule rule[PROPERTY_IDS] = {
 struct reader {
     struct str in;
     uint8_t    error; /* reason code of the first error, or 0 */
+    bool       is_from_broker;
 };
 
 static void
@@ -227,13 +228,15 @@ read_properties(struct reader *r, enum mqtt_type of)
 {
     bool          is_filters = of == MQTT_SUBSCRIBE || of == MQTT_UNSUBSCRIBE;
     struct str    all        = read_bytes(r, read_varint(r));
-    struct reader in         = {all, 0};
+    struct reader in         = {.in = all};
     uint64_t      seen       = 0;
     while (in.in.n > 0) {
         struct mqtt_property        p;
         const struct property_rule *is = read_property(&in, &p);
         if (in.error != 0)
             break;
+        if (p.id == MQTT_SUBSCRIPTION_ID && r->is_from_broker && of == MQTT_PUBLISH)
+            continue;
         if (p.id == MQTT_RESPONSE_TOPIC && (p.text.n == 0 || has_wildcard(p.text)))
             set_error(&in, MQTT_PROTOCOL_ERROR);
         if (!(is->packets & (1u << of)))
@@ -250,7 +253,7 @@ read_properties(struct reader *r, enum mqtt_type of)
 bool
 mqtt_property_next(struct str *properties, struct mqtt_property *p)
 {
-    struct reader r = {*properties, 0};
+    struct reader r = {.in = *properties};
     if (r.in.n == 0)
         return false;
     read_property(&r, p);
@@ -486,7 +489,7 @@ read_filters(struct reader *r, struct mqtt_packet *p, uint8_t version)
 bool
 mqtt_filter_next(const struct mqtt_packet *p, struct str *filters, struct mqtt_filter *f)
 {
-    struct reader r = {*filters, 0};
+    struct reader r = {.in = *filters};
     if (r.in.n == 0)
         return false;
     read_filter(&r, p->type == MQTT_SUBSCRIBE, f);
@@ -579,8 +582,10 @@ find_body(struct str in, size_t bytes_max, struct mqtt_packet *p, size_t *used, 
     return ERR_OK;
 }
 
-enum err
-mqtt_get(struct str in, uint8_t version, size_t bytes_max, struct mqtt_packet *p, size_t *used)
+/* Reads a packet of a type that clients may send. */
+static inline enum err
+get_packet(struct str in, uint8_t version, size_t bytes_max, struct mqtt_packet *p, size_t *used,
+           bool is_from_broker)
 {
     *used = 0;
     *p    = (struct mqtt_packet){0};
@@ -590,12 +595,18 @@ mqtt_get(struct str in, uint8_t version, size_t bytes_max, struct mqtt_packet *p
     uint8_t flags = in.p[0] & 0x0F, problem = header_problem(p->type, flags, version);
     if (problem != 0)
         return refuse_packet(p, problem);
-    struct reader r = {0};
+    struct reader r = {.is_from_broker = is_from_broker};
     enum err      e = find_body(in, bytes_max, p, used, &r);
     if (e != ERR_OK)
         return e;
     read_body(&r, p, flags, version);
     return r.error == 0 ? ERR_OK : refuse_packet(p, r.error);
+}
+
+enum err
+mqtt_get(struct str in, uint8_t version, size_t bytes_max, struct mqtt_packet *p, size_t *used)
+{
+    return get_packet(in, version, bytes_max, p, used, false);
 }
 
 /* ---- the packets of brokers ---- */
@@ -605,7 +616,7 @@ static struct str
 read_any_properties(struct reader *r)
 {
     struct str           all = read_bytes(r, read_varint(r));
-    struct reader        in  = {all, 0};
+    struct reader        in  = {.in = all};
     struct mqtt_property p;
     while (in.in.n > 0)
         read_property(&in, &p);
@@ -653,7 +664,7 @@ mqtt_get_from_broker(struct str in, uint8_t version, size_t bytes_max, struct mq
     const uint32_t of_brokers =
         IN(CONNACK) | IN(SUBACK) | IN(UNSUBACK) | IN(PINGRESP) | IN(DISCONNECT);
     if (in.n == 0 || of_both & 1u << (in.p[0] >> 4))
-        return mqtt_get(in, version, bytes_max, p, used);
+        return get_packet(in, version, bytes_max, p, used, true);
     *used = 0;
     *p    = (struct mqtt_packet){.type = (enum mqtt_type)(in.p[0] >> 4)};
     if (!(of_brokers & 1u << p->type) || in.p[0] & 0x0F)

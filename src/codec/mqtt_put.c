@@ -268,7 +268,11 @@ mqtt_reason_text(uint8_t reason)
         {MQTT_RECEIVE_MAXIMUM_EXCEEDED, "receive maximum exceeded"},
         {MQTT_TOPIC_ALIAS_INVALID, "topic alias invalid"},
         {MQTT_PACKET_TOO_LARGE, "packet too large"},
+        {MQTT_RATE_TOO_HIGH, "message rate too high"},
         {MQTT_QUOTA_EXCEEDED, "quota exceeded"},
+        {MQTT_RETAIN_UNSUPPORTED, "retain not supported"},
+        {MQTT_QOS_UNSUPPORTED, "QoS not supported"},
+        {MQTT_USE_ANOTHER_SERVER, "use another server"},
     };
     for (size_t i = 0; i < sizeof known / sizeof *known; i++)
         if (known[i].reason == reason)

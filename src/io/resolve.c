@@ -120,12 +120,10 @@ host_has_zone(struct str host)
     return str_index(host, '%') < host.n;
 }
 
-/* Which one all brokers agree on; b.family 0 is below none. */
+/* Which one all brokers agree on. */
 static bool
 is_before(const struct endpoint *a, const struct endpoint *b)
 {
-    if (b->family == 0)
-        return true;
     if (a->family != b->family)
         return a->family < b->family;
     if (endpoint_is_loopback(a) != endpoint_is_loopback(b))
@@ -133,10 +131,25 @@ is_before(const struct endpoint *a, const struct endpoint *b)
     return memcmp(a->ip, b->ip, 16) < 0;
 }
 
+/* Keeps the list sorted.  A full list loses its last address. */
 static void
-choose(const struct addrinfo *list, uint16_t port, struct endpoint *best)
+insert_endpoint(struct endpoints *all, const struct endpoint *e)
 {
-    *best = (struct endpoint){.port = port};
+    uint32_t at = 0;
+    while (at < all->count && is_before(&all->at[at], e))
+        at++;
+    if (at == ENDPOINTS_MAX || (at < all->count && !is_before(e, &all->at[at])))
+        return;
+    all->count += all->count < ENDPOINTS_MAX;
+    memmove(all->at + at + 1, all->at + at, (all->count - at - 1) * sizeof *e);
+    all->at[at] = *e;
+}
+
+/* Without an address, the first one has the family 0. */
+static void
+sort_addresses(const struct addrinfo *list, uint16_t port, struct endpoints *all)
+{
+    *all = (struct endpoints){.at = {{.port = port}}};
     for (; list; list = list->ai_next) {
         struct endpoint e = {.port = port};
         if (list->ai_family == AF_INET) {
@@ -150,8 +163,7 @@ choose(const struct addrinfo *list, uint16_t port, struct endpoint *best)
         } else {
             continue;
         }
-        if (is_before(&e, best))
-            *best = e;
+        insert_endpoint(all, &e);
     }
 }
 
@@ -176,7 +188,9 @@ resolve_now(struct str host, uint16_t port, struct endpoint *e, const char **why
         *why = gai_strerror(error);
         return ERR_NOTFOUND;
     }
-    choose(list, port, e);
+    struct endpoints all;
+    sort_addresses(list, port, &all);
+    *e = all.at[0];
     freeaddrinfo(list);
     *why = "it has no IPv4 or IPv6 address";
     return e->family != 0 ? ERR_OK : ERR_NOTFOUND;
@@ -195,40 +209,59 @@ resolve_wait(struct str host, uint16_t port, struct endpoint *e, resolve_failed 
 
 /* ---- without waiting ---- */
 
+/* One of the two callbacks is set. */
 struct question {
-    uv_getaddrinfo_t req;
-    uint16_t         port;
-    resolve_found   *found;
-    void            *ctx;
+    uv_getaddrinfo_t   req;
+    uint16_t           port;
+    resolve_found     *found;
+    resolve_found_all *found_all;
+    void              *ctx;
 };
+
+static void
+answer_question(struct question *q, const struct endpoints *all)
+{
+    if (q->found)
+        q->found(q->ctx, all->at);
+    else
+        q->found_all(q->ctx, all);
+    mem_free(q);
+}
 
 static void
 on_answer(uv_getaddrinfo_t *req, int status, struct addrinfo *list)
 {
     struct question *q = req->data;
-    struct endpoint  e = {.port = q->port};
-    if (status == 0)
-        choose(list, q->port, &e);
+    struct endpoints all;
+    sort_addresses(status == 0 ? list : NULL, q->port, &all);
     uv_freeaddrinfo(list);
-    q->found(q->ctx, &e);
-    mem_free(q);
+    answer_question(q, &all);
+}
+
+static void
+ask_question(struct loop *l, struct str host, struct question question)
+{
+    char             name[NAME_BYTES_MAX + 1];
+    struct addrinfo  hints = {.ai_socktype = SOCK_STREAM};
+    struct endpoints all;
+    struct question *q = mem_new(sizeof *q);
+    *q                 = question;
+    q->req.data        = q;
+    all.count          = endpoint_parse(host, q->port, all.at) == ERR_OK;
+    if (all.count > 0 || host_has_zone(host) || !copy_name(host, name) ||
+        uv_getaddrinfo(&l->uv, &q->req, on_answer, name, NULL, &hints) != 0)
+        answer_question(q, &all);
 }
 
 void
 resolve_start(struct loop *l, struct str host, uint16_t port, resolve_found *found, void *ctx)
 {
-    char            name[NAME_BYTES_MAX + 1];
-    struct endpoint e;
-    if (endpoint_parse(host, port, &e) == ERR_OK || host_has_zone(host) || !copy_name(host, name)) {
-        found(ctx, &e);
-        return;
-    }
-    struct addrinfo  hints = {.ai_socktype = SOCK_STREAM};
-    struct question *q     = mem_new(sizeof *q);
-    *q                     = (struct question){.port = port, .found = found, .ctx = ctx};
-    q->req.data            = q;
-    if (uv_getaddrinfo(&l->uv, &q->req, on_answer, name, NULL, &hints) != 0) {
-        mem_free(q);
-        found(ctx, &e);
-    }
+    ask_question(l, host, (struct question){.port = port, .found = found, .ctx = ctx});
+}
+
+void
+resolve_start_all(struct loop *l, struct str host, uint16_t port, resolve_found_all *found,
+                  void *ctx)
+{
+    ask_question(l, host, (struct question){.port = port, .found_all = found, .ctx = ctx});
 }

@@ -43,4 +43,15 @@ void resolve_wait(struct str host, uint16_t port, struct endpoint *e, resolve_fa
 typedef void resolve_found(void *ctx, const struct endpoint *e);
 void resolve_start(struct loop *l, struct str host, uint16_t port, resolve_found *found, void *ctx);
 
+/* Like resolve_start(), for a caller that tries all addresses.  They are in the order above, and
+ * `count` is 0 if the name did not resolve. */
+enum { ENDPOINTS_MAX = 16 };
+struct endpoints {
+    uint32_t        count;
+    struct endpoint at[ENDPOINTS_MAX];
+};
+typedef void resolve_found_all(void *ctx, const struct endpoints *all);
+void resolve_start_all(struct loop *l, struct str host, uint16_t port, resolve_found_all *found,
+                       void *ctx);
+
 #endif

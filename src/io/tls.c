@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "base/trace.h"
 #include "io/portable.h"
+#include "io/resolve.h"
 #include "io/tls_client_cert.h"
 #include "io/tls_psk.h"
 
@@ -304,6 +305,50 @@ load_client_files(SSL_CTX *ctx, const char *cert, const char *key, struct buf *p
     return ERR_OK;
 }
 
+static bool
+append_name(const ASN1_STRING *text, struct buf *name)
+{
+    unsigned char *utf8 = NULL;
+    int            n    = text ? ASN1_STRING_to_UTF8(&utf8, text) : -1;
+    if (n >= 0)
+        CHECK(buf_add(name, (struct str){utf8, (size_t)n}) == ERR_OK);
+    OPENSSL_free(utf8);
+    return n >= 0;
+}
+
+static bool
+append_common_name(const X509 *cert, struct buf *name)
+{
+    const X509_NAME *subject = X509_get_subject_name(cert);
+    int              at      = X509_NAME_get_index_by_NID(subject, NID_commonName, -1);
+    if (at >= 0)
+        (void)append_name(X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at)), name);
+    return true; /* a missing common name gives an empty name, which matches no user */
+}
+
+/* OpenSSL takes the common name of a certificate without other names for a host name, but never
+ * for an address.  Home-made certificates often have only that. */
+static int
+accept_address_as_common_name(int is_valid, X509_STORE_CTX *ctx)
+{
+    X509 *cert = X509_STORE_CTX_get0_cert(ctx);
+    if (is_valid || X509_STORE_CTX_get_error(ctx) != X509_V_ERR_IP_ADDRESS_MISMATCH ||
+        X509_get_ext_by_NID(cert, NID_subject_alt_name, -1) >= 0)
+        return is_valid;
+    struct buf      name   = {0};
+    char           *wanted = X509_VERIFY_PARAM_get1_ip_asc(X509_STORE_CTX_get0_param(ctx));
+    struct endpoint a, b;
+    is_valid = wanted && append_common_name(cert, &name) &&
+               endpoint_parse(buf_str(&name), 0, &a) == ERR_OK &&
+               endpoint_parse(str_of(wanted), 0, &b) == ERR_OK && a.family == b.family &&
+               memcmp(a.ip, b.ip, sizeof a.ip) == 0;
+    if (is_valid)
+        X509_STORE_CTX_set_error(ctx, X509_V_OK);
+    OPENSSL_free(wanted);
+    buf_fini(&name);
+    return is_valid;
+}
+
 enum err
 tls_keys_load_client(struct tls_keys **out, X509_STORE *authorities, const char *cert,
                      const char *key, struct buf *problem)
@@ -313,7 +358,7 @@ tls_keys_load_client(struct tls_keys **out, X509_STORE *authorities, const char 
     CHECK(k->ctx);
     SSL_CTX_set_min_proto_version(k->ctx, TLS1_2_VERSION);
     SSL_CTX_set_options(k->ctx, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_COMPRESSION);
-    SSL_CTX_set_verify(k->ctx, SSL_VERIFY_PEER, NULL);
+    SSL_CTX_set_verify(k->ctx, SSL_VERIFY_PEER, accept_address_as_common_name);
     SSL_CTX_set_default_passwd_cb(k->ctx, no_passphrase);
     SSL_CTX_set1_cert_store(k->ctx, authorities);
     enum err e = load_client_files(k->ctx, cert, key[0] != '\0' ? key : cert, problem);
@@ -413,27 +458,6 @@ bool
 tls_is_of_cluster(const struct tls *t)
 {
     return tls_psk_is_proven(t->ssl);
-}
-
-static bool
-append_name(const ASN1_STRING *text, struct buf *name)
-{
-    unsigned char *utf8 = NULL;
-    int            n    = text ? ASN1_STRING_to_UTF8(&utf8, text) : -1;
-    if (n >= 0)
-        CHECK(buf_add(name, (struct str){utf8, (size_t)n}) == ERR_OK);
-    OPENSSL_free(utf8);
-    return n >= 0;
-}
-
-static bool
-append_common_name(const X509 *cert, struct buf *name)
-{
-    const X509_NAME *subject = X509_get_subject_name(cert);
-    int              at      = X509_NAME_get_index_by_NID(subject, NID_commonName, -1);
-    if (at >= 0)
-        (void)append_name(X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at)), name);
-    return true; /* a missing common name gives an empty name, which matches no user */
 }
 
 bool

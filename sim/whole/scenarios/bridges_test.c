@@ -561,7 +561,7 @@ SCENARIO(a_bridge_into_its_own_cluster_drops_nothing)
     start_cluster(2);
     post(A, "t", "1");
     world_run_for(10000);
-    expect_text(report_of(A, "state"), "paused");
+    expect_text(report_of(A, "state"), "down");
     expect_text(report_of(A, "backlog"), "1");
 }
 

@@ -1,12 +1,19 @@
-/* Translates each `connection` into a section [bridge "NAME"]. */
+/* Translates each `connection` into a section [bridge "NAME"].
+ *
+ * Mosquitto's defaults differ from ours, so the section also gets lines that the file does not
+ * have: the client id, the status topic with its will, and the treatment of QoS 0. */
+#include "base/limits.h"
+#include "base/text.h"
 #include "cli/mosquitto/files.h"
 #include "cli/mosquitto/translation.h"
 #include "core/topics/filter.h"
 
 #include <ctype.h>
 #include <stdio.h>
+#include <unistd.h>
 
-enum { NAME_BYTES = 56 }; /* leaves room for a number, within the 64 bytes of a section's name */
+enum { NAME_BYTES = 56 };  /* leaves room for a number, within the 64 bytes of a section's name */
+enum { RULES_MAX = 1000 }; /* of each direction */
 
 /* The line "topic PATTERN [DIRECTION [QOS [LOCAL_PREFIX [REMOTE_PREFIX]]]]". */
 struct bridged_topic {
@@ -15,11 +22,41 @@ struct bridged_topic {
     uint64_t    qos;
 };
 
+/* The rules of one direction that have been written. */
+struct written_rules {
+    const char *name; /* of the option */
+    const char *from[RULES_MAX];
+    uint32_t    count;
+};
+
+/* Double quotes keep blanks in an argument. */
 static struct str
 next_argument(struct str *rest)
 {
-    struct str word = str_starts(*rest, STR("#")) ? STR("") : files_next_word(rest);
-    return str_eq(word, STR("\"\"")) ? STR("") : word;
+    struct str inside = str_cut(*rest, 1, rest->n);
+    size_t     end    = str_index(inside, '"');
+    if (str_starts(*rest, STR("\"")) && end < inside.n) {
+        *rest = str_trim(str_cut(inside, end + 1, inside.n));
+        return str_cut(inside, 0, end);
+    }
+    return str_starts(*rest, STR("#")) ? STR("") : files_next_word(rest);
+}
+
+/* Returns NULL, or why a rule cannot have this filter. */
+static const char *
+find_filter_problem(const char *text)
+{
+    struct str  filter = str_of(text);
+    const char *why    = client_filter_problem(filter);
+    if (why)
+        return why;
+    if (str_starts(filter, STR("$share/")))
+        return "a bridge cannot join a shared subscription; leave out $share/ and the group";
+    if (strstr(text, "->") || strstr(text, ", ") || strstr(text, " qos="))
+        return "a rule cannot have '->', ', ' or ' qos=' in a topic; use + for that level";
+    if (strchr(text, '"') || text[0] == '\'' || str_trim(filter).n < filter.n)
+        return "a rule cannot have quotes in a topic, or blanks at its ends; use + for that level";
+    return NULL;
 }
 
 /* Returns NULL, or why the line cannot be taken over. */
@@ -38,55 +75,96 @@ parse_topic(struct findings *f, struct str rest, struct bridged_topic *topic)
         .is_out     = is_both || direction.n == 0 || str_eq_nocase(direction, STR("out")),
         .has_prefix = local.n + remote.n > 0,
     };
-    if ((!topic->is_in && !topic->is_out) ||
-        (qos.n > 0 && (!str_to_u64(qos, &topic->qos) || topic->qos > 2)))
-        return "write the pattern, then in, out or both, and then 0, 1 or 2";
+    if (!topic->is_in && !topic->is_out)
+        return "after the pattern, write in, out or both; put quotes around a pattern with blanks";
+    if (qos.n > 0 && (!str_to_u64(qos, &topic->qos) || topic->qos > 2))
+        return "after the direction, write the QoS 0, 1 or 2";
     if (str_starts(str_of(topic->local), STR("$SYS")))
         return "a bridge cannot use this broker's $SYS/";
-    for (int side = 0; side < 2; side++) {
-        const char *filter = side == 0 ? topic->local : topic->remote;
-        const char *why    = client_filter_problem(str_of(filter));
-        if (why || strstr(filter, "->") || strchr(";\"'", filter[0]))
-            return why ? why : "hearsay.conf cannot express this topic";
-    }
-    return NULL;
+    if (str_index(local, '+') < local.n || str_index(remote, '+') < remote.n ||
+        str_index(local, '#') < local.n || str_index(remote, '#') < remote.n)
+        return "a prefix cannot have wildcards";
+    const char *why = find_filter_problem(topic->local);
+    return why ? why : find_filter_problem(topic->remote);
 }
 
+static bool
+has_rule(const struct written_rules *rules, const char *from)
+{
+    for (uint32_t i = 0; i < rules->count; i++)
+        if (strcmp(rules->from[i], from) == 0)
+            return true;
+    return false;
+}
+
+/* `suffix` has the rule's QoS, or is empty. */
 static void
-write_rule(struct translation *t, struct buf *out, struct directive *d, const char *name,
-           const char *from, const char *to)
+write_rule(struct translation *t, struct buf *out, struct directive *d, struct written_rules *rules,
+           const char *from, const char *to, const char *suffix)
 {
     const char *before = d->note;
-    translation_set(t, out, d, name,
-                    strcmp(from, to) == 0 ? from
-                                          : findings_format(&t->findings, "%s -> %s", from, to));
-    if (before[0] != '\0')
+    if (has_rule(rules, from)) {
+        if (before[0] == '\0')
+            directive_judge(d, VERDICT_NEEDLESS, "an earlier line has the same topics");
+        return;
+    }
+    rules->from[rules->count++] = from;
+    bool        is_same         = strcmp(from, to) == 0;
+    const char *rule = findings_format(&t->findings, "%s%s%s%s", from, is_same ? "" : " -> ",
+                                       is_same ? "" : to, suffix);
+    if (rule[0] == ';' || strstr(rule, " ;") || text_looks_like_list(str_of(rule)))
+        rule = findings_format(&t->findings, "\"%s\"", rule);
+    bool was_taken = before[0] != '\0' && d->verdict == VERDICT_TAKEN;
+    translation_set(t, out, d, rules->name, rule);
+    if (was_taken)
         d->note = findings_format(&t->findings, "%s; %s", before, d->note);
+}
+
+static uint64_t
+find_highest_qos(struct translation *t, const struct directive *section)
+{
+    uint64_t             qos = 0;
+    struct bridged_topic topic;
+    for (const struct directive *d = section->next; d; d = d->next)
+        if (d->section == section && directive_is(d, "topic") &&
+            !parse_topic(&t->findings, str_of(d->value), &topic) && topic.qos > qos)
+            qos = topic.qos;
+    return qos;
 }
 
 /* Mosquitto renames a topic by the first matching line that has a prefix, so those come first. */
 static void
 write_topics(struct translation *t, const struct directive *section, struct buf *out)
 {
-    uint64_t qos = 0;
+    static const char *const suffix_of[] = {" qos=0", " qos=1"};
+    struct written_rules     outgoing = {.name = "out"}, incoming = {.name = "in"};
+    uint64_t                 qos = find_highest_qos(t, section);
     for (int has_prefix = 1; has_prefix >= 0; has_prefix--)
         for (struct directive *d = section->next; d; d = d->next) {
             struct bridged_topic topic;
             if (d->section != section || !directive_is(d, "topic"))
                 continue;
             const char *why = parse_topic(&t->findings, str_of(d->value), &topic);
-            if (why)
-                directive_judge(d, VERDICT_LACKING, why);
-            if (why || topic.has_prefix != has_prefix)
+            if (!why && topic.has_prefix != has_prefix)
                 continue;
+            if (!why && ((topic.is_out && outgoing.count == RULES_MAX) ||
+                         (topic.is_in && incoming.count == RULES_MAX)))
+                why = "a bridge has at most 1000 rules for each direction; use wildcards";
+            if (why) {
+                directive_judge(d, VERDICT_LACKING, why);
+                continue;
+            }
+            const char *suffix = topic.qos < qos ? suffix_of[topic.qos] : "";
             if (topic.is_out)
-                write_rule(t, out, d, "out", topic.local, topic.remote);
+                write_rule(t, out, d, &outgoing, topic.local, topic.remote, suffix);
             if (topic.is_in)
-                write_rule(t, out, d, "in", topic.remote, topic.local);
-            qos = topic.qos > qos ? topic.qos : qos;
+                write_rule(t, out, d, &incoming, topic.remote, topic.local, suffix);
         }
     if (out->n > 0 && qos < 2)
         translation_set(t, out, NULL, "qos", qos == 0 ? "0" : "1");
+    if (outgoing.count > 0 &&
+        !directive_says(conf_find(&t->conf, NULL, "queue_qos0_messages"), "true"))
+        translation_set(t, out, NULL, "queue-qos0", "no");
 }
 
 /* Some directives also have an older name. */
@@ -145,8 +223,56 @@ write_tls(struct translation *t, const struct directive *section, const char *na
     return true;
 }
 
+/* Without remote_clientid, Mosquitto calls itself HOST.NAME. */
+static const char *
+find_client_id(struct findings *f, const struct directive *section, const struct directive *id,
+               const char *safe_name)
+{
+    char       host[HOST_BYTES_MAX + 1] = "";
+    struct str rest = str_of(section->value), name = files_next_word(&rest);
+    if (id)
+        return id->value;
+    if (gethostname(host, sizeof host - 1) != 0)
+        snprintf(host, sizeof host, "localhost");
+    return findings_format(f, "%s.%.*s", host,
+                           STR_ARG(topic_problem(name) ? str_of(safe_name) : name));
+}
+
 static void
-write_connect_options(struct translation *t, const struct directive *section, const char *name)
+write_status(struct translation *t, struct directive *section, const char *client_id)
+{
+    struct directive *is_on    = conf_find(&t->conf, section, "notifications");
+    struct directive *is_local = conf_find(&t->conf, section, "notifications_local_only");
+    struct directive *named    = conf_find(&t->conf, section, "notification_topic");
+    if (directive_says(is_on, "false")) {
+        directive_judge(named, VERDICT_NEEDLESS, "the notifications are off");
+        return;
+    }
+    if (directive_says(is_local, "true"))
+        return;
+    const char *topic =
+        named ? named->value
+              : findings_format(&t->findings, "$SYS/broker/connection/%s/state", client_id);
+    const char *why = topic_problem(str_of(topic));
+    if (why && named)
+        directive_judge(named, VERDICT_LACKING, why);
+    else if (why)
+        findings_add_gap(&t->findings, section->at, "the client id makes no topic for the state");
+    else
+        translation_set(t, &t->sections, named ? named : is_on, "status-topic", topic);
+}
+
+static void
+write_flag(struct translation *t, const struct directive *section, const char *directive,
+           const char *value, const char *option)
+{
+    struct directive *d = conf_find(&t->conf, section, directive);
+    if (directive_says(d, value))
+        translation_set(t, &t->sections, d, option, strcmp(value, "true") == 0 ? "yes" : "no");
+}
+
+static void
+write_connect_options(struct translation *t, struct directive *section, const char *name)
 {
     struct findings  *f          = &t->findings;
     struct directive *id         = find_either(t, section, "remote_clientid", "clientid");
@@ -154,8 +280,11 @@ write_connect_options(struct translation *t, const struct directive *section, co
     struct directive *password   = find_either(t, section, "remote_password", "password");
     struct directive *version    = conf_find(&t->conf, section, "bridge_protocol_version");
     struct directive *keep_alive = conf_find(&t->conf, section, "keepalive_interval");
-    if (id)
-        translation_set(t, &t->sections, id, "client-id", id->value);
+    const char       *client_id  = find_client_id(f, section, id, name);
+    translation_set(t, &t->sections, id, "client-id", client_id);
+    write_status(t, section, client_id);
+    write_flag(t, section, "cleansession", "true", "clean-session");
+    write_flag(t, section, "bridge_outgoing_retain", "false", "retain");
     if (directive_says(version, "mqttv311") || directive_says(version, "mqttv50"))
         translation_set(t, &t->sections, version, "protocol",
                         directive_says(version, "mqttv50") ? "5" : "3.1.1");

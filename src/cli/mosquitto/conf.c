@@ -80,7 +80,7 @@ conf_leave_out(const struct mosquitto_conf *c, struct directive *section, const 
 {
     const char *noun = directive_is(section, "connection") ? "bridge" : "listener";
     for (struct directive *d = c->first; d; d = d->next)
-        if (d->section == section && d->verdict != VERDICT_BLOCKING)
+        if (d->section == section && d->verdict < VERDICT_LACKING)
             directive_judge(d, VERDICT_LACKING,
                             findings_format(c->findings, "its %s is left out", noun));
     section->note = findings_format(c->findings, "left out, because %s", why);

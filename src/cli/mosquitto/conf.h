@@ -68,7 +68,8 @@ struct directive *conf_find_blocking(const struct mosquitto_conf *c,
 /* Returns the absolute path of the file that `d` names (files.h).  Returns NULL if `d` is NULL, and
  * with an error if there is no such file. */
 const char *conf_locate(const struct mosquitto_conf *c, const struct directive *d);
-/* Marks all directives of a listener or bridge as lacking. */
+/* Marks all directives of a listener or bridge as lacking.  Those that are lacking already keep
+ * their own reasons. */
 void conf_leave_out(const struct mosquitto_conf *c, struct directive *section, const char *why);
 
 /* In these three functions, `d` may be NULL. */

@@ -3,6 +3,9 @@
 #include "core/topics/filter.h"
 #include "front/mqtt/mqtt.h"
 
+#define OWN_BRIDGE                                                                                 \
+    "the client is a bridge from this same cluster, or from a copy of its data folder; "           \
+    "change the bridge's url, or start the copy with an empty folder"
 #define UPDATE_LIBRARY "update the client's MQTT library"
 #define SEE_RULE(verb)                                                                             \
     "'hearsay user check NAME " verb " TOPIC' says why, and 'hearsay user set' changes the rights"
@@ -42,6 +45,7 @@ static const struct explanation explanations[] = {
     {MQTT_PACKET_TOO_LARGE, "too_large", "the packet is too long; send less at a time"},
     {MQTT_QUOTA_EXCEEDED, "quota_exceeded",
      "the broker has no room for its messages or its session; see 'hearsay status'"},
+    {MQTT_USE_ANOTHER_SERVER, "not_accepted", OWN_BRIDGE},
     {MQTT_SHARED_NOT_SUPPORTED, "not_supported",
      "this engine has no shared subscriptions; subscribe without $share/"},
     {MQTT_UNSPECIFIED, "storage_failed",
@@ -131,8 +135,7 @@ mqtt_explain_publish(struct conn *c, uint8_t reason, struct str topic, size_t pa
     } else if (reason == MQTT_NOT_AUTHORIZED) {
         why = "the user may not publish to this topic; " SEE_RULE("publish");
     } else if (reason == MQTT_UNSPECIFIED) {
-        why = "the client is a bridge from this same cluster, or from a copy of its data folder; "
-              "change the bridge's url, or start the copy with an empty folder";
+        why = OWN_BRIDGE;
     } else if (reason == MQTT_QUOTA_EXCEEDED) {
         r.code = "too_large";
         why    = payload_bytes > facts->message_bytes ? facts->message_long

@@ -180,7 +180,8 @@ headers_write(struct buf *out, const struct mqtt_meta *meta)
     struct buf           hidden   = {0};
     bool                 is_trail = rest.n > 0 && write_lone_trail(out, rest);
     while (!is_trail && mqtt_property_next(&rest, &p)) {
-        bool is_message = p.id != MQTT_TOPIC_ALIAS && p.id != MQTT_WILL_DELAY;
+        bool is_message =
+            p.id != MQTT_TOPIC_ALIAS && p.id != MQTT_WILL_DELAY && p.id != MQTT_SUBSCRIPTION_ID;
         if (is_message && !write_visible(out, &p))
             render(&hidden, str_cut(before, 0, before.n - rest.n));
         before = rest;

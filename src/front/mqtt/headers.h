@@ -65,8 +65,8 @@ struct mqtt_meta {
  * were in `out` before do not count.  meta->properties must be well-formed, as they are after a
  * successful mqtt_get(); the function silently ignores a malformed property and all that follow it.
  *
- * meta->will is ignored; see headers_write_will().  The properties Topic Alias and Will Delay
- * Interval are left out, because they are not part of the message.
+ * meta->will is ignored; see headers_write_will().  The properties Topic Alias, Will Delay Interval
+ * and Subscription Identifier are left out, because they are not part of the message.
  *
  * The hidden header holds every user property, except for a lone trail, but the meta-* copy is left
  * out if it does not fit, if the property's name contains ':', or if its name or value is not plain

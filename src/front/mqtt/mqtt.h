@@ -469,6 +469,8 @@ struct mqtt_conn {
 
     /* The client is a Hearsay bridge, so messages have a trail in both directions (trail.h). */
     bool has_trails;
+    /* NULL unless a publish of that bridge waits for entry/resent.h. */
+    struct resent_check *resent;
 
     struct id_release release;
     struct id_pause   pause;

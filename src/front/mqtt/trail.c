@@ -29,7 +29,7 @@ split_properties(struct str properties, struct buf *others)
             trail.time = p.text;
         else if (str_eq(p.name, STR(TRAIL_VIA)))
             trail.via = p.text;
-        else if (others)
+        else if (others && !str_eq(p.name, STR(TRAIL_RESENT)))
             CHECK(buf_add(others, str_cut(properties, 0, properties.n - rest.n)) == ERR_OK);
     }
     return trail;
@@ -54,7 +54,7 @@ trail_extend(struct buf *out, struct server *s, const struct entry *e, struct st
         via_bytes = trail.via.n;
         memcpy(via, trail.via.p, via_bytes);
     } else {
-        if (e->live == 0)
+        if (e->live == 0 && e->mark.seq != 0)
             mark_text(e->mark, id);
         wall_text(e->wall, time);
         trail = (struct trail){.id = str_of(id), .time = str_of(e->wall.ms != 0 ? time : "")};
@@ -97,4 +97,47 @@ trail_judge(const struct server *s, struct str properties, struct str topic, str
         digits_hex64(verdict.key + DIGITS_HEX64, be_get(key.b + 8, 8));
     }
     return verdict;
+}
+
+bool
+trail_take_resent(struct str *properties)
+{
+    struct mqtt_property p;
+    struct str           rest = *properties;
+    for (size_t begin = 0; mqtt_property_next(&rest, &p); begin = properties->n - rest.n) {
+        if (rest.n == 0 && str_eq(p.name, STR(TRAIL_RESENT))) {
+            properties->n = begin;
+            return true;
+        }
+    }
+    return false;
+}
+
+static struct str
+last_cluster(const struct trail *trail)
+{
+    return trail->via.n < HOP_BYTES ? STR("")
+                                    : str_cut(trail->via, trail->via.n - HOP_BYTES, trail->via.n);
+}
+
+/* Within one cluster, the Lamport time decides, and its bridge has applied that already. */
+bool
+trail_is_later_elsewhere(struct str properties, struct str other_properties)
+{
+    struct trail a = split_properties(properties, NULL),
+                 b = split_properties(other_properties, NULL);
+    return a.time.n > 0 && a.time.n == b.time.n && memcmp(a.time.p, b.time.p, a.time.n) > 0 &&
+           !str_eq(last_cluster(&a), last_cluster(&b));
+}
+
+bool
+trail_connects_from_here(const struct server *s, struct str properties)
+{
+    struct mqtt_property p;
+    uint64_t             cluster;
+    while (mqtt_property_next(&properties, &p))
+        if (str_eq(p.name, STR(TRAIL_CLUSTER)) && p.text.n == DIGITS_HEX64 &&
+            digits_read_hex64(p.text.p, &cluster) && server_is_own_cluster(s, cluster))
+            return true;
+    return false;
 }

@@ -22,6 +22,10 @@ struct server;
 #define TRAIL_ID TRAIL_PREFIX "id"
 #define TRAIL_TIME TRAIL_PREFIX "time"
 #define TRAIL_VIA TRAIL_PREFIX "via"
+/* The last property of a retained message that a bridge sends again; see entry/resent.h. */
+#define TRAIL_RESENT TRAIL_PREFIX "resent"
+/* A property of CONNECT, with the id of the bridge's cluster in hex. */
+#define TRAIL_CLUSTER TRAIL_PREFIX "cluster"
 
 enum { TRAIL_BRIDGES_MAX = 8 };
 
@@ -38,5 +42,12 @@ struct trail_verdict {
 };
 struct trail_verdict trail_judge(const struct server *s, struct str properties, struct str topic,
                                  struct str body);
+
+/* Returns true, and shortens *properties, if they end with TRAIL_RESENT. */
+bool trail_take_resent(struct str *properties);
+/* Returns true if the first message has a later TRAIL_TIME, and has come from another cluster. */
+bool trail_is_later_elsewhere(struct str properties, struct str other_properties);
+/* Returns true if the properties of a CONNECT are those of a bridge from this cluster. */
+bool trail_connects_from_here(const struct server *s, struct str properties);
 
 #endif

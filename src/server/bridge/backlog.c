@@ -4,16 +4,17 @@
  * reader's cursor is also copied now and then, as a checkpoint, and replaces the position when all
  * items before it are finished.
  *
- * A new rule begins with the retained messages that the log will not supply.  Sending the others,
- * too, would put a topic's newest state before its older ones. */
+ * The reader waits while copies of retained messages are added (retained.h).  Those are the ones
+ * that the log will not supply: any other would put a topic's newest state before its older ones.
+ */
 #include "server/bridge/bridge.h"
 
 #include "base/when.h"
 #include "base/mem.h"
 #include "core/types/types_expiry.h"
+#include "core/types/types_retained.h"
 #include "core/types/vector.h"
 #include "front/deletions.h"
-#include "front/mqtt/headers.h"
 #include "front/past.h"
 #include "front/take.h"
 #include "server/bridge/bridges.h"
@@ -22,14 +23,13 @@
 #include "server/sections/start.h"
 
 enum {
-    ITEMS_MIN           = 64,      /* with a smaller window, QoS 0 would need a PINGREQ too often */
-    ITEM_BYTES_MAX      = 4 << 20, /* of all items; the last one may go beyond it */
-    RETAINED_PAGE_BYTES = 64 << 10,
-    PULLS_MAX           = 4096, /* in one call, so that clients do not wait */
-    COUNT_AFTER_MS      = 1000,
-    DEAD_POLL_MS        = 5,
-    LOG_REMOVED_MS      = 10000,
-    LIVE_GRACE_MS       = 1000,
+    ITEMS_MIN      = 64,      /* with a smaller window, QoS 0 would need a PINGREQ too often */
+    ITEM_BYTES_MAX = 4 << 20, /* of all items; the last one may go beyond it */
+    PULLS_MAX      = 4096,    /* in one call, so that clients do not wait */
+    COUNT_AFTER_MS = 1000,
+    DEAD_POLL_MS   = 5,
+    LOG_REMOVED_MS = 10000,
+    LIVE_GRACE_MS  = 1000,
 };
 
 /* ---- items ---- */
@@ -38,7 +38,7 @@ void
 item_enter(struct bridge *b, struct item *item, enum item_state next)
 {
     static const uint8_t allowed[] = {
-        [ITEM_WAITING]  = 1 << ITEM_SENT | 1 << ITEM_DEAD | 1 << ITEM_DONE,
+        [ITEM_WAITING]  = 1 << ITEM_SENT | 1 << ITEM_RELEASED | 1 << ITEM_DEAD | 1 << ITEM_DONE,
         [ITEM_SENT]     = 1 << ITEM_WAITING | 1 << ITEM_RELEASED | 1 << ITEM_DONE,
         [ITEM_RELEASED] = 1 << ITEM_WAITING | 1 << ITEM_DONE,
         [ITEM_DEAD]     = 1 << ITEM_DONE,
@@ -49,9 +49,16 @@ item_enter(struct bridge *b, struct item *item, enum item_state next)
         b->backlog.open_count--;
     if (item->state == ITEM_DONE)
         b->backlog.open_count++;
-    if (item->state == ITEM_WAITING && next != ITEM_SENT) /* no answer will wake the bridge */
+    bool ends        = item->state < ITEM_DEAD && next >= ITEM_DEAD,
+         is_answered = item->state != ITEM_WAITING;
+    item->state      = next;
+    if (!ends)
+        return;
+    packet_ids_take_back(b, item, is_answered);
+    if (headers_have_retain(item->entry.headers))
+        retained_on_finished(b, item, is_answered);
+    if (!is_answered) /* no answer will wake the bridge */
         bridge_wake(b, 1);
-    item->state = next;
 }
 
 static void
@@ -81,15 +88,26 @@ item_give_up(struct bridge *b, struct item *item, const char *reason)
 
 /* Live messages are not stored, so they do not wait for a connection either. */
 bool
+item_has_missed_link(const struct bridge *b, const struct item *item)
+{
+    const struct entry *e = &item->entry;
+    if (item->is_retained_copy ||
+        (e->live == 0 &&
+         (b->settings->queues_qos0 || (item->rule->qos != 0 && !headers_have_qos_0(e->headers)))))
+        return false;
+    int64_t up_ms = (int64_t)mono_since(server_now(b->server), b->dialer.entered_at);
+    return b->dialer.state != DIALER_UP || e->wall.ms < b->server->wall.ms - up_ms - LIVE_GRACE_MS;
+}
+
+/* A stored retained message waits in any case, since it may be the topic's state. */
+bool
 item_is_gone(const struct bridge *b, const struct item *item)
 {
-    const struct entry *e   = &item->entry;
-    struct wall         now = b->server->wall;
-    if (e->live == 0)
-        return entry_is_expired(e, now) || server_is_deleted(b->server, e);
-    int64_t up_ms = (int64_t)mono_since(server_now(b->server), b->dialer.entered_at);
-    return b->dialer.state != DIALER_UP || e->wall.ms < now.ms - up_ms - LIVE_GRACE_MS ||
-           entry_is_expired(e, now);
+    const struct entry *e = &item->entry;
+    if (entry_is_expired(e, b->server->wall) ||
+        (e->live == 0 && e->mark.seq != 0 && server_is_deleted(b->server, e)))
+        return true;
+    return (e->live != 0 || !headers_have_retain(e->headers)) && item_has_missed_link(b, item);
 }
 
 static size_t
@@ -100,12 +118,15 @@ text_bytes(const struct entry *e)
 
 /* A reference instead of a copy could hold a batch of 1 MiB for each small message. */
 static struct item *
-new_item(const struct entry *e)
+new_item(const struct bridge *b, const struct entry *e)
 {
     struct item *item = mem_resize(NULL, sizeof *item + text_bytes(e));
     uint8_t     *text = (uint8_t *)(item + 1);
-    *item             = (struct item){.entry = {.mark = e->mark, .wall = e->wall, .live = e->live}};
-    item->entry.topic = str_copy(&text, e->topic);
+    *item             = (struct item){
+                    .entry = {.mark = e->mark, .lamport = e->lamport, .wall = e->wall, .live = e->live},
+                    .rule  = bridge_rules_match(&b->settings->out, e->topic),
+                    .fate  = headers_have_retain(e->headers) ? FATE_UNDECIDED : FATE_PLAIN};
+    item->entry.topic   = str_copy(&text, e->topic);
     item->entry.headers = str_copy(&text, e->headers);
     item->entry.body    = str_copy(&text, e->body);
     return item;
@@ -115,13 +136,8 @@ new_item(const struct entry *e)
 static bool
 is_for_far_side(struct bridge *b, const struct entry *e)
 {
-    struct mqtt_meta meta = {0};
-    if (e->gap_to != 0 || entry_is_expired(e, b->server->wall) ||
-        server_is_superseded(b->server, e))
-        return false;
-    if (b->settings->in.count > 0)
-        headers_read(e->headers, &b->headers, &meta);
-    return meta.publisher != b->publisher;
+    return e->gap_to == 0 && !entry_is_expired(e, b->server->wall) &&
+           !server_is_superseded(b->server, e) && !bridge_has_brought(b, e);
 }
 
 /* Another broker may have sent the message, and its progress has been merged. */
@@ -135,16 +151,25 @@ static void
 add_item(struct bridge *b, const struct entry *e, bool is_retained_copy)
 {
     struct backlog *q      = &b->backlog;
-    struct item    *item   = new_item(e);
+    struct item    *item   = new_item(b, e);
     item->number           = ++q->last_number;
     item->is_retained_copy = is_retained_copy;
     list_push_back(&q->items, &item->link);
     q->count++;
     q->open_count++;
     q->bytes += text_bytes(e);
+    if (item->fate == FATE_UNDECIDED)
+        retained_on_read(b, item);
     refusals_on_read(b, item);
-    if (item->state == ITEM_WAITING && e->live != 0 && item_is_gone(b, item))
+    if (item->state == ITEM_WAITING && (e->live != 0 || !b->settings->queues_qos0) &&
+        item_is_gone(b, item))
         item_enter(b, item, ITEM_DONE);
+}
+
+void
+backlog_add_copy(struct bridge *b, const struct entry *e)
+{
+    add_item(b, e, true);
 }
 
 static void
@@ -257,58 +282,8 @@ backlog_scout(struct bridge *b, uint64_t *session)
         *session = fork_reader(b, false);
     for (uint32_t pulls = 0; *session != 0 && pull_entry(b, *session, &e, &pulls) == ERR_OK;)
         if (e.live == 0 && is_for_far_side(b, &e))
-            return new_item(&e);
+            return new_item(b, &e);
     return NULL;
-}
-
-/* ---- retained messages ---- */
-
-static bool
-has_retained_left(const struct bridge *b)
-{
-    return b->backlog.retained_rule < b->settings->out.count;
-}
-
-static void
-skip_known_rules(struct bridge *b)
-{
-    while (has_retained_left(b) &&
-           position_has_rule(&b->position.out, b->settings->out.at[b->backlog.retained_rule].name))
-        b->backlog.retained_rule++;
-}
-
-static void
-request_retained(struct bridge *b)
-{
-    struct backlog *q = &b->backlog;
-    struct conn    *c = b->dialer.conn;
-    if (b->dialer.state != DIALER_UP || q->retained_conn == c->number || backlog_is_full(b))
-        return;
-    if (server_standing(c, b->settings->out.at[q->retained_rule].from, buf_str(&q->retained_from),
-                        RETAINED_PAGE_BYTES, true, 0) == ERR_OK)
-        q->retained_conn = c->number;
-}
-
-void
-backlog_on_retained(struct bridge *b, const struct page *page, struct str next)
-{
-    struct backlog            *q     = &b->backlog;
-    const struct bridge_rules *rules = &b->settings->out;
-    q->retained_conn                 = 0;
-    if (!page) /* the next tick asks again */
-        return;
-    for (uint32_t i = 0; i < page->count; i++) {
-        const struct entry *e = &page->entry[i];
-        if (is_for_far_side(b, e) &&
-            bridge_rules_match(rules, e->topic) == &rules->at[q->retained_rule] &&
-            (vector_has(&b->position.cursor, e->mark) || server_has_removed(b->server, e->mark)))
-            add_item(b, e, true);
-    }
-    buf_reset(&q->retained_from);
-    CHECK(buf_add(&q->retained_from, next) == ERR_OK);
-    q->retained_rule += next.n == 0;
-    skip_known_rules(b);
-    bridge_wake(b, 0);
 }
 
 /* ---- reading ---- */
@@ -363,6 +338,7 @@ note_gap(struct bridge *b, struct entry *gap)
         return;
     b->totals.removed += gap->gap_to - gap->mark.seq + 1;
     b->backlog.unlogged_removed += gap->gap_to - gap->mark.seq + 1;
+    b->backlog.has_gap = true;
     b->position.unsaved_count++;
     end_counter(b); /* it may have counted these messages */
 }
@@ -380,8 +356,9 @@ backlog_fill(struct bridge *b)
         return;
     }
     count_unread(b);
-    if (has_retained_left(b)) {
-        request_retained(b);
+    q->is_at_end = false;
+    if (retained_has_copies_left(b)) {
+        b->server->engine->stall(b->server, q->reader);
         return;
     }
     for (uint32_t pulls = 0;
@@ -391,13 +368,19 @@ backlog_fill(struct bridge *b)
             note_gap(b, &e);
         else if (is_for_far_side(b, &e) && !is_finished(b, &e))
             add_item(b, &e, false);
+        else if (headers_have_retain(e.headers) && bridge_has_brought(b, &e))
+            retained_on_brought(b, &e);
     }
     if (err == ERR_OK)
         b->server->engine->stall(b->server, q->reader);
-    if (err == ERR_MORE) {
-        q->caught_up_at = server_now(b->server);
-        end_counter(b);
-    }
+    if (err != ERR_MORE)
+        return;
+    q->is_at_end    = true;
+    q->caught_up_at = server_now(b->server);
+    end_counter(b);
+    if (q->has_gap) /* retained messages outlive the log */
+        retained_request_resend(b);
+    q->has_gap = false;
 }
 
 /* ---- the position ---- */
@@ -406,10 +389,27 @@ static void
 take_checkpoint(struct bridge *b)
 {
     struct backlog *q = &b->backlog;
-    if (q->has_checkpoint || q->reader == 0 || !b->position.has_cursor || has_retained_left(b))
+    if (q->has_checkpoint || q->reader == 0 || !b->position.has_cursor ||
+        retained_has_copies_left(b))
         return;
     q->has_checkpoint    = read_cursor(b, &q->checkpoint, &q->checkpoint_stamp);
     q->checkpoint_number = q->last_number;
+}
+
+/* The first checkpoint after the copies shows that the far side has got them all. */
+static void
+save_sent_rules(struct bridge *b)
+{
+    struct buf names;
+    buf_init(&names, 0);
+    for (uint32_t i = 0; i < b->settings->out.count; i++)
+        buf_sayf(&names, "%.*s\n", STR_ARG(b->settings->out.at[i].name));
+    bool has_changed =
+        position_replace_names(&b->position.out, &names) || b->position.is_resend_due;
+    b->backlog.has_sent_copies = true;
+    b->position.is_resend_due  = false;
+    if (has_changed)
+        position_save(&b->position, b->server, true);
 }
 
 static void
@@ -424,8 +424,8 @@ apply_checkpoint_if_reached(struct bridge *b)
         q->checkpoint_stamp > p->stamp)
         p->stamp = q->checkpoint_stamp;
     CHECK(vector_copy(&p->cursor, &q->checkpoint) == ERR_OK);
-    if (position_set_rules(&p->out, &b->settings->out, 0))
-        position_save(p, b->server, true);
+    if (!q->has_sent_copies || p->is_resend_due)
+        save_sent_rules(b);
 }
 
 static void
@@ -518,8 +518,7 @@ backlog_open(struct bridge *b)
 {
     b->backlog = (struct backlog){0};
     list_init(&b->backlog.items);
-    buf_init(&b->backlog.retained_from, 0);
-    skip_known_rules(b);
+    b->backlog.is_at_end = b->settings->out.count == 0;
     if (b->settings->out.count > 0)
         open_reader(b);
 }
@@ -537,5 +536,4 @@ backlog_close(struct bridge *b)
     backlog_end_session(b, &q->reader);
     end_counter(b);
     vector_fini(&q->checkpoint);
-    buf_fini(&q->retained_from);
 }

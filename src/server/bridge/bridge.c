@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "core/types/types_retained.h"
 #include "core/types/vector.h"
+#include "front/mqtt/headers.h"
 #include "front/take.h"
 #include "io/entropy.h"
 #include "server/sections/runner.h"
@@ -49,8 +50,9 @@ state_of(const struct bridge *b)
     if (b->dialer.state != DIALER_UP)
         return b->dialer.failure_count == 0 ? CONNECTOR_STARTING : CONNECTOR_DOWN;
     bool is_refused = b->refusals.pause_count > 0 && refusals_need_care(b);
-    return is_refused || b->receiver.is_stalled || b->receiver.refused_bits != 0 ? CONNECTOR_PAUSED
-                                                                                 : CONNECTOR_UP;
+    return is_refused || b->receiver.is_stalled || b->subscriptions.refused_count > 0
+               ? CONNECTOR_PAUSED
+               : CONNECTOR_UP;
 }
 
 static void
@@ -60,7 +62,7 @@ fill_report(void *ctx, struct connector_report *report)
     *report                = b->totals;
     report->kind           = "bridge";
     report->name           = bridge_name(b);
-    report->target         = b->settings->url[b->dialer.url_index].shown;
+    report->target         = bridge_far_name(b);
     report->broker         = runner_origin(b->runner);
     report->state          = state_of(b);
     report->last_error     = b->last_error;
@@ -84,8 +86,7 @@ update_state(struct bridge *b)
     bool is_up = b->dialer.state == DIALER_UP;
     if (is_up && !b->has_logged_up) {
         tracef(TRACE_INFO, "bridge \"%s\": connected to %s with MQTT %s", bridge_name(b),
-               b->settings->url[b->dialer.url_index].shown,
-               b->dialer.version == MQTT_5 ? "5" : "3.1.1");
+               bridge_far_name(b), b->dialer.version == MQTT_5 ? "5" : "3.1.1");
         b->has_logged_up = true;
     }
     if (b->published_state == is_up && b->foreign_count == b->server->sections->foreign_count)
@@ -98,6 +99,15 @@ update_state(struct bridge *b)
 }
 
 /* ---- running ---- */
+
+bool
+bridge_has_brought(struct bridge *b, const struct entry *e)
+{
+    struct mqtt_meta meta = {0};
+    if (b->settings->in.count > 0)
+        headers_read(e->headers, &b->headers, &meta);
+    return meta.publisher == b->publisher;
+}
 
 uint64_t
 bridge_backoff_ms(uint32_t count)
@@ -121,9 +131,13 @@ follow_other_writers(struct bridge *b)
 {
     char client[sizeof b->position.client];
     memcpy(client, b->position.client, sizeof client);
-    if (!position_merge(&b->position, b->server))
+    bool has_merged = position_merge(&b->position, b->server);
+    if (!runner_take_rival(b->runner) && !has_merged)
         return;
-    backlog_on_merge(b);
+    b->may_have_rival = true;
+    retained_on_rival(b);
+    if (has_merged)
+        backlog_on_merge(b);
     if (strcmp(client, b->position.client) != 0 && *b->settings->client_id == '\0')
         dialer_disconnect(b);
 }
@@ -134,6 +148,7 @@ bridge_work(struct bridge *b)
     follow_other_writers(b);
     backlog_advance(b);
     backlog_fill(b);
+    retained_work(b);
     if (b->dialer.state == DIALER_UP)
         sender_send(b);
     dialer_work(b);
@@ -150,8 +165,14 @@ on_timer(void *ctx)
         b->tick_at = mono_after(now, BRIDGE_TICK_MS);
         backlog_tick(b);
         dialer_tick(b);
+        retained_tick(b);
+        limits_tick(b);
+        if (b->dialer.state == DIALER_UP)
+            subscriptions_tick(b);
         if (b->dialer.state == DIALER_UP)
             receiver_tick(b);
+        else
+            b->may_have_rival |= runner_may_have_rival(b->runner);
         if (!server_may_promise(b->server))
             bridge_complain(b, "its position cannot be saved beside a broker of an older release; "
                                "upgrade that broker before you restart this one");
@@ -172,6 +193,7 @@ start_running(struct bridge *b)
     b->dialer.dialect  = b->settings->first_dialect;
     list_init(&b->sender.sent);
     position_load(&b->position, b->server, b->settings);
+    retained_open(b);
     backlog_open(b);
     bridge_wake(b, 0);
 }
@@ -183,13 +205,20 @@ stop_running(struct bridge *b)
     refusals_end_scout(b);
     vector_fini(&b->refusals.witnessed);
     backlog_close(b);
+    retained_close(b);
+    mem_free(b->receiver.unreleased);
     position_save(&b->position, b->server, true);
     position_fini(&b->position);
     loop_timer_stop(b->server->loop, &b->timer);
-    b->is_running = false;
-    b->refusals   = (struct refusals){0};
-    b->dialer     = (struct dialer){0};
-    b->sender     = (struct sender){0};
+    b->is_running     = false;
+    b->refusals       = (struct refusals){0};
+    b->dialer         = (struct dialer){0};
+    b->sender         = (struct sender){0};
+    b->ids            = (struct packet_ids){0};
+    b->status         = (struct far_status){0};
+    b->limits         = (struct learned_limits){0};
+    b->receiver       = (struct receiver){0};
+    b->may_have_rival = false;
 }
 
 static void
@@ -219,6 +248,7 @@ bridge_new(struct server *s, struct bridge_settings *settings)
     b->connector     = (struct connector){.report = fill_report, .ctx = b};
     b->runner        = runner_new(s, "bridge", bridge_name(b), on_runner_change, b);
     buf_init(&b->topic, 0);
+    buf_init(&b->far_topic, 0);
     buf_init(&b->headers, 0);
     buf_init(&b->properties, 0);
     server_add_connector(s, &b->connector);
@@ -248,6 +278,7 @@ bridge_free(struct bridge *b)
     runner_free(b->runner);
     bridge_settings_free(b->settings);
     buf_fini(&b->topic);
+    buf_fini(&b->far_topic);
     buf_fini(&b->headers);
     buf_fini(&b->properties);
     mem_free(b);

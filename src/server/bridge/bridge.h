@@ -1,11 +1,14 @@
 /* bridge.h - one bridge, and the parts that run it.
  *
  *     log --> backlog.c --> sender.c, refusals.c --> dialer.c <--> far side
- *     log <-------------------- receiver.c <------------'
+ *     log <---------- receiver.c, subscriptions.c <-----'
  *
  * The log is the queue.  Memory holds only its next few messages, as `items`, and the position
  * (position.h) moves past an item when the far side has acknowledged it and all before it.  After a
  * lost connection, the open items are sent again in their order.
+ *
+ * Both directions consult retained.h about messages with the retain flag, and limits.h about what
+ * the far side can take.
  *
  * Events only change state.  bridge_work() then does whatever has become possible. */
 #ifndef SERVER_BRIDGE_BRIDGE_H
@@ -13,19 +16,16 @@
 
 #include "codec/mqtt.h"
 #include "front/connectors.h"
+#include "io/resolve.h"
+#include "server/bridge/filters.h"
+#include "server/bridge/limits.h"
+#include "server/bridge/packet_ids.h"
 #include "server/bridge/position.h"
+#include "server/bridge/retained.h"
 #include "server/bridge/transport.h"
 #include "server/server_private.h"
 
 enum { BRIDGE_TICK_MS = 250, BRIDGE_TEXT_BYTES = 1024, BRIDGE_PACKET_BYTES_MAX = 17 << 20 };
-
-/* Each kind of packet has its own range of packet ids. */
-enum {
-    ID_QOS2_LAST   = 128,
-    ID_SUBSCRIBE   = ID_QOS2_LAST + 1, /* plus the index of the rule */
-    ID_UNSUBSCRIBE = ID_SUBSCRIBE + BRIDGE_RULES_MAX,
-    ID_QOS1_FIRST  = ID_UNSUBSCRIBE + BRIDGE_RULES_MAX,
-};
 
 /* ---- backlog.c: reads the log, and moves the position ---- */
 
@@ -37,20 +37,30 @@ enum item_state {
     ITEM_DONE,
 };
 
+/* What becomes of an item's retain flag (retained.h). */
+enum item_fate { FATE_PLAIN, FATE_UNDECIDED, FATE_RETAIN, FATE_SKIP };
+
 struct item {
-    struct list     link;      /* in backlog.items, unless it is refusals.scouted */
-    struct list     sent_link; /* in sender.sent */
-    struct entry    entry;     /* its texts lie behind this struct */
-    uint64_t        number;    /* counts the items of the backlog, from 1 */
-    enum item_state state;
-    bool            is_retained_copy; /* it comes from the retained messages, not from the log */
+    struct list               link;      /* in backlog.items, unless it is refusals.scouted */
+    struct list               sent_link; /* in sender.sent */
+    struct entry              entry;     /* its texts lie behind this struct */
+    uint64_t                  number;    /* counts the items of the backlog, from 1 */
+    enum item_state           state;
+    const struct bridge_rule *rule;
+    bool           is_retained_copy; /* it comes from the retained messages, not from the log */
+    enum item_fate fate;
 
     /* The last attempt to send it. */
     uint8_t     qos;
-    uint16_t    id;
-    uint64_t    next_ping; /* the number of the first PINGREQ after it */
+    uint16_t    id;          /* a waiting item keeps it until the far side has answered */
+    bool        is_released; /* PUBREC has come, so only PUBREL is sent again */
+    bool        has_flag;
+    bool        omits_qos2, omits_retain; /* as a trial of limits.h */
+    uint32_t    sent_rate;                /* messages a second */
+    uint64_t    next_ping;                /* the number of the first PINGREQ after it */
     struct mono sent_at;
 
+    uint32_t    hang_up_count; /* while it was the oldest in flight */
     uint32_t    refusal_count;
     bool        is_overtaken; /* the far side has accepted a later message since it refused this */
     bool        was_accepted; /* it may still be sent again, behind a message that it overtook */
@@ -59,6 +69,7 @@ struct item {
 };
 
 #define ITEM_OF(node) LIST_OF(node, struct item, link)
+#define SENT_ITEM(node) LIST_OF(node, struct item, sent_link)
 
 struct backlog {
     struct list items;
@@ -66,17 +77,15 @@ struct backlog {
     uint32_t    count;
     size_t      bytes;
     uint64_t    last_number;
-    uint64_t    reader; /* the engine's session, or 0 */
+    uint64_t    reader;    /* the engine's session, or 0 */
+    bool        is_at_end; /* the reader has found no further message */
+    bool        has_gap;   /* retention has removed messages since it was last there */
 
     /* The reader's cursor, which becomes the position once the item `checkpoint_number` is done. */
     struct vector checkpoint;
     uint64_t      checkpoint_stamp, checkpoint_number;
     bool          has_checkpoint;
-
-    /* The retained messages are sent first, rule by rule. */
-    uint32_t   retained_rule;
-    struct buf retained_from;
-    uint64_t   retained_conn; /* the number of the connection that has asked for a page, or 0 */
+    bool          has_sent_copies; /* the position names all rules */
 
     /* While the reader lags, a second session runs ahead and counts what it has yet to read. */
     uint64_t    counter;
@@ -99,7 +108,8 @@ void backlog_fill(struct bridge *b);
 void backlog_tick(struct bridge *b);
 /* Call this when another broker's progress has moved the position. */
 void backlog_on_merge(struct bridge *b);
-void backlog_on_retained(struct bridge *b, const struct page *page, struct str next);
+/* Adds a retained message that the log will not supply. */
+void backlog_add_copy(struct bridge *b, const struct entry *e);
 bool backlog_is_full(const struct bridge *b);
 /* Returns the oldest item that is neither dead nor done, or NULL. */
 struct item *backlog_oldest(const struct bridge *b);
@@ -114,6 +124,8 @@ void item_enter(struct bridge *b, struct item *item, enum item_state next);
 void item_give_up(struct bridge *b, struct item *item, const char *reason);
 /* Has the message expired or been deleted since it was read? */
 bool item_is_gone(const struct bridge *b, const struct item *item);
+/* Was the message published while the link was down, and is it of a kind that does not wait? */
+bool item_has_missed_link(const struct bridge *b, const struct item *item);
 
 /* ---- sender.c: PUBLISH packets and their acknowledgements ---- */
 
@@ -122,18 +134,18 @@ struct sender {
     struct list *passed; /* no item of the backlog waits up to this node */
     uint32_t     in_flight, qos2_count, qos0_count; /* of `sent`; in_flight: QoS 1 and 2 */
     uint32_t     pubrecs_awaited;
-    uint32_t     stale_ids; /* PUBREL packets for ids of earlier connections that lack an answer */
-    uint16_t     next_qos1_id, next_qos2_id;
     struct mono  progress_at; /* when the oldest of `sent` was last answered */
     uint64_t     due_ns;      /* when the rate limits allow the next message */
 };
 
-void sender_on_connected(struct bridge *b, bool has_session);
+void sender_on_connected(struct bridge *b);
 void sender_on_disconnected(struct bridge *b);
 void sender_send(struct bridge *b);
 /* Takes PUBACK, PUBREC or PUBCOMP. */
 void sender_on_ack(struct bridge *b, const struct mqtt_packet *p);
 void sender_on_pong(struct bridge *b);
+/* Returns the oldest item that waits for the far side, or NULL. */
+struct item *sender_oldest(const struct bridge *b);
 /* Returns the time from which the far side owes an acknowledgement, or MONO_NEVER. */
 struct mono sender_waits_since(const struct bridge *b);
 /* Has the far side answered a PINGREQ that followed the oldest unacknowledged item? */
@@ -173,19 +185,54 @@ void refusals_on_refused(struct bridge *b, struct item *item, uint8_t reason);
 void refusals_on_hang_up(struct bridge *b);
 void refusals_end_scout(struct bridge *b);
 
-/* ---- receiver.c: subscriptions, and messages from the far side ---- */
+/* ---- status.c: the status topic ---- */
+
+struct far_status {
+    bool     is_awaited; /* the PUBACK for "1" */
+    uint32_t hang_up_count;
+};
+
+bool status_is_retained(const struct bridge *b);
+void status_publish(struct bridge *b, bool is_up);
+void status_on_puback(struct bridge *b, uint8_t reason);
+
+/* ---- subscriptions.c: SUBSCRIBE and UNSUBSCRIBE ---- */
+
+struct subscriptions_sent {
+    struct bridge_filters filters;
+    uint32_t              awaited_count, refused_count; /* filters in these states */
+    bool                  is_fresh; /* the connection began with a SUBSCRIBE, which brings offers */
+    bool                  wants_qos2;
+    uint64_t              next_ping; /* the number of the first PINGREQ after the last SUBSCRIBE */
+    struct mono           progress_at, retry_at;
+};
+
+void subscriptions_on_connected(struct bridge *b, bool has_session);
+void subscriptions_on_disconnected(struct bridge *b);
+void subscriptions_on_suback(struct bridge *b, const struct mqtt_packet *p);
+/* Subscribes again, so that the far side sends its retained messages. */
+void subscriptions_request_offers(struct bridge *b);
+/* Does the far side also send this message for another subscription? */
+bool subscriptions_is_extra_copy(const struct bridge *b, const struct mqtt_packet *p);
+void subscriptions_tick(struct bridge *b);
+
+/* ---- receiver.c: messages from the far side ---- */
 
 struct receiver {
-    struct buf  acks;      /* the acknowledgements that wait for the disk, oldest first */
-    uint64_t    first_ack; /* the number of the oldest */
-    uint64_t    awaited_bits, refused_bits; /* SUBSCRIBE packets, by their rules */
-    bool        is_stalled;                 /* a message could not be stored */
+    struct buf  acks;       /* the acknowledgements that wait for the disk, oldest first */
+    uint64_t    first_ack;  /* the number of the oldest */
+    bool        is_stalled; /* a message could not be stored */
     struct mono retry_at;
+    /* For each packet id of QoS 2, a random number from PUBLISH to PUBREL, and otherwise 0.  The
+     * array outlives the connection, and is NULL until it is needed. */
+    uint32_t *unreleased;
 };
 
 void receiver_on_connected(struct bridge *b, bool has_session);
 void receiver_on_disconnected(struct bridge *b);
-void receiver_on_suback(struct bridge *b, const struct mqtt_packet *p);
+void receiver_on_pubrel(struct bridge *b, uint16_t id);
+/* May the far side be waiting for acknowledgements, with more messages in its queue? */
+bool receiver_has_full_window(const struct bridge *b);
 /* Returns false if the packet has to wait until the server resumes the connection. */
 bool receiver_on_publish(struct bridge *b, const struct mqtt_packet *p);
 void receiver_on_stored(struct bridge *b, uint64_t number, enum err err);
@@ -207,16 +254,29 @@ struct far_limits {
     uint32_t in_flight, qos2_in_flight, packet_bytes;
     uint64_t keep_alive_ms;
     uint8_t  qos;
-    bool     has_retain;
+    bool     has_retain, has_subscription_ids;
 };
 
+/* If a far side returns empty and its first CONNACK is lost, the next one says Session Present. */
+enum session_doubt { DOUBT_NONE, DOUBT_WAS_DOWN, DOUBT_MAY_BE_NEW };
+
 struct dialer {
-    enum dialer_state   state;
-    struct mono         entered_at, retry_at;
-    uint32_t            url_index, failure_count;
+    enum dialer_state state;
+    struct mono       entered_at, retry_at;
+    uint32_t          url_index, failure_count;
+    struct endpoints  addresses; /* of the URL */
+    uint32_t          address_index, addresses_left;
+    bool     keeps_addresses; /* the next attempt belongs to the same round, and needs no lookup */
+    uint64_t round_trip_ms;
+
+    /* The CONNECT of this attempt, and what earlier attempts have shown. */
     enum bridge_dialect dialect;
     uint8_t             version;
-    bool has_spoken_5[BRIDGE_URLS_MAX]; /* so a hang-up is no reason to try an older dialect */
+    bool                tries_clean;
+    uint8_t             spoken[BRIDGE_URLS_MAX]; /* 1 more than the dialect that has worked, or 0 */
+    uint32_t            session_url;             /* 1 more than the index that has worked last */
+    enum session_doubt  doubt;
+
     struct lookup    *lookup;
     struct conn      *conn;
     struct transport  transport;
@@ -238,8 +298,12 @@ void dialer_disconnect(struct bridge *b);
 
 /* ---- connect.c: the first packets ---- */
 
-void              connect_write(struct bridge *b);
-struct far_limits connect_read_limits(const struct bridge *b, const struct mqtt_packet *connack);
+void connect_write(struct bridge *b);
+/* Chooses a simpler CONNECT for an attempt that follows at once, or returns false.  `reason` is
+ * that of CONNACK, or 0 after a hang-up. */
+bool connect_fall_back(struct bridge *b, uint8_t reason);
+/* Starts the far side's session, or resumes it. */
+void connect_on_accepted(struct bridge *b, const struct mqtt_packet *connack);
 /* Returns "" or advice, beginning with a semicolon, for the reason in CONNACK or DISCONNECT. */
 const char *connect_advice(uint8_t reason);
 
@@ -254,7 +318,7 @@ struct bridge {
     struct runner          *runner;
     struct connector        connector;
     uint64_t                publisher; /* marks the messages that this bridge has brought in */
-    struct buf              topic, headers, properties; /* scratch space */
+    struct buf              topic, far_topic, headers, properties; /* scratch space */
 
     struct connector_report totals; /* only the counters and the time of the last error */
     char                    last_error[BRIDGE_TEXT_BYTES];
@@ -264,17 +328,23 @@ struct bridge {
     bool                    has_logged_up;
 
     /* The rest counts only while the bridge runs at this broker. */
-    bool              is_running;
-    struct loop_timer timer;
-    struct mono       tick_at;
-    int               published_state; /* below $SYS/: 1, 0, or -1 if it is unknown */
-    uint64_t          foreign_count;   /* that of struct sections when it was published */
-    struct position   position;
-    struct backlog    backlog;
-    struct sender     sender;
-    struct refusals   refusals;
-    struct receiver   receiver;
-    struct dialer     dialer;
+    bool                      is_running;
+    struct loop_timer         timer;
+    struct mono               tick_at;
+    int                       published_state; /* below $SYS/: 1, 0, or -1 if it is unknown */
+    uint64_t                  foreign_count;   /* that of struct sections when it was published */
+    struct position           position;
+    struct backlog            backlog;
+    struct sender             sender;
+    struct refusals           refusals;
+    struct packet_ids         ids;
+    struct far_status         status;
+    struct learned_limits     limits;
+    struct subscriptions_sent subscriptions;
+    struct receiver           receiver;
+    struct retained_sync      retained;
+    bool may_have_rival; /* another broker may have used the session since the last CONNACK */
+    struct dialer dialer;
 };
 
 /* The bridge takes the settings over. */
@@ -289,6 +359,8 @@ void bridge_wake(struct bridge *b, uint64_t ms);
 /* Sets the last error.  Logs it, unless that has been done since the bridge last worked well. */
 void bridge_complain(struct bridge *b, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
+/* Returns true if this bridge has stored the message. */
+bool bridge_has_brought(struct bridge *b, const struct entry *e);
 /* Returns the delay before the next attempt after `count` failures, with jitter. */
 uint64_t bridge_backoff_ms(uint32_t count);
 /* Publishes the retained message that says whether the bridge is up.  An empty `state` clears it.
@@ -299,6 +371,12 @@ static inline const char *
 bridge_name(const struct bridge *b)
 {
     return b->settings->section->name;
+}
+
+static inline const char *
+bridge_far_name(const struct bridge *b)
+{
+    return b->settings->url[b->dialer.url_index].shown;
 }
 
 /* The buffer for packets to the far side, from DIALER_GREETING on. */

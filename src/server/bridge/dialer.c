@@ -2,9 +2,9 @@
  *
  *     WAITING -> RESOLVING -> DIALLING -> GREETING -> SUBSCRIBING -> UP
  *
- * Every failure leads back to WAITING and to the next URL.  The connection is an ordinary conn
- * without a user, so it has all rights.  A conn that the dialer has given up has no state, and its
- * remaining events are ignored.
+ * Every failure leads back to WAITING, and to the next address of the name or else the next URL.
+ * The connection is an ordinary conn without a user, so it has all rights.  A conn that the dialer
+ * has given up has no state, and its remaining events are ignored.
  *
  * Output moves to the socket piece by piece.  The server stops reading from a conn that has much
  * output, so two brokers that sent large messages to each other would otherwise wait for ever. */
@@ -22,6 +22,9 @@ enum {
     OUTPUT_BYTES_MAX   = 64 << 20, /* reached only if the far side sends and never reads */
     BUFFER_BYTES_KEPT  = 1 << 20,
     STABLE_MS          = 10000, /* a connection that lasts so long resets the backoff */
+    /* The time limit for an address that has a successor, and for a packet that the far side
+     * may have dropped (limits.h). */
+    IMPATIENT_MS = 5000,
 };
 
 /* A lookup cannot be cancelled, and may outlive its bridge. */
@@ -35,6 +38,14 @@ enter(struct bridge *b, enum dialer_state next)
     CHECK(next == DIALER_WAITING || next == b->dialer.state + 1);
     b->dialer.state      = next;
     b->dialer.entered_at = server_now(b->server);
+}
+
+/* Has the far side answered a PINGREQ that followed the packet for which the bridge waits? */
+static bool
+is_ignored(const struct bridge *b)
+{
+    return b->subscriptions.awaited_count > 0 ? b->subscriptions.next_ping <= b->dialer.pong_count
+                                              : sender_is_ignored(b);
 }
 
 /* ---- the end of a connection ---- */
@@ -56,6 +67,8 @@ detach_conn(struct bridge *b)
     transport_close(&d->transport);
     sender_on_disconnected(b);
     receiver_on_disconnected(b);
+    subscriptions_on_disconnected(b);
+    b->status.is_awaited = false;
     enter(b, DIALER_WAITING);
     bridge_wake(b, 0);
     return c;
@@ -71,13 +84,19 @@ fail(struct bridge *b, const char *format, ...)
     va_start(args, format);
     vsnprintf(why, sizeof why, format, args);
     va_end(args);
-    struct conn *c = detach_conn(b);
+    bool         tries_next = d->state < DIALER_SUBSCRIBING && d->addresses_left > 0;
+    struct conn *c          = detach_conn(b);
     if (c)
         conn_close(c);
-    bridge_complain(b, "%s %s: %s", was_up ? "lost the connection to" : "cannot connect to",
-                    b->settings->url[d->url_index].shown, why);
-    b->totals.failures++;
     d->dialect = b->settings->first_dialect;
+    d->address_index += tries_next;
+    d->addresses_left  = tries_next ? d->addresses_left - 1 : 0;
+    d->keeps_addresses = tries_next;
+    if (tries_next)
+        return;
+    bridge_complain(b, "%s %s: %s", was_up ? "lost the connection to" : "cannot connect to",
+                    bridge_far_name(b), why);
+    b->totals.failures++;
     /* A probe proves something only if it follows the refusal at once, at the same broker. */
     b->refusals.wants_probe &= was_up;
     if (!b->refusals.wants_probe)
@@ -89,21 +108,30 @@ fail(struct bridge *b, const char *format, ...)
 /* The next attempt follows at once, so that a far side that is only starting is unlikely to get
  * ready between the two. */
 static bool
-try_older_dialect(struct bridge *b)
+try_simpler_connect(struct bridge *b, uint8_t reason)
 {
-    if (b->dialer.dialect == b->settings->last_dialect)
+    if (!connect_fall_back(b, reason))
         return false;
     conn_close(detach_conn(b));
-    b->dialer.dialect++;
+    b->dialer.keeps_addresses = true;
     return true;
 }
 
-static void
-blame_messages(struct bridge *b)
+/* Finds out what a far side may have disliked, and returns advice for the operator, or NULL.
+ * `reason` is that of its DISCONNECT, or 0. */
+static const char *
+assign_blame(struct bridge *b, uint8_t reason, bool is_ignored)
 {
+    const char *advice;
+    if (b->status.is_awaited) {
+        b->status.hang_up_count++;
+        return "it has not accepted the status; check the rights for the option status-topic";
+    }
     if (!list_is_empty(&b->sender.sent)) /* the pauses of refusals.c replace the backoff */
         b->dialer.failure_count = 0;
-    refusals_on_hang_up(b);
+    if (!limits_on_failure(b, reason, is_ignored, &advice))
+        refusals_on_hang_up(b);
+    return advice;
 }
 
 static void
@@ -111,13 +139,20 @@ on_hang_up(struct bridge *b)
 {
     struct dialer *d = &b->dialer;
     if (d->state == DIALER_DIALLING) {
+        if (d->doubt == DOUBT_NONE && d->addresses_left == 0 && b->settings->url_count == 1)
+            d->doubt = DOUBT_WAS_DOWN;
         fail(b, "the connection was refused, or the host is unreachable; check the url, and that "
                 "the broker there runs");
     } else if (d->state != DIALER_GREETING) {
-        blame_messages(b);
-        fail(b, "it closed the connection; its log may say why");
-    } else if (d->has_spoken_5[d->url_index] || !try_older_dialect(b)) {
-        fail(b, "it closed the connection without an answer; check the scheme and port of the url");
+        const char *advice = assign_blame(b, 0, false);
+        fail(b, "it closed the connection; %s", advice ? advice : "its log may say why");
+    } else if (!try_simpler_connect(b, 0)) {
+        if (d->doubt == DOUBT_WAS_DOWN)
+            d->doubt = DOUBT_MAY_BE_NEW;
+        fail(b,
+             "it closed the connection without an answer; check the scheme and port of the url%s",
+             *b->settings->status_topic ? ", and the rights for a retained will on status-topic"
+                                        : "");
     }
 }
 
@@ -127,6 +162,7 @@ dialer_disconnect(struct bridge *b)
     struct dialer *d            = &b->dialer;
     bool           says_goodbye = d->state >= DIALER_SUBSCRIBING && !conn_is_closing(d->conn);
     if (says_goodbye) {
+        status_publish(b, false);
         CHECK(buf_add(bridge_out(b), STR(DISCONNECT_PACKET)) == ERR_OK);
         transport_send(&d->transport, conn_out(d->conn));
     }
@@ -143,19 +179,16 @@ static void
 on_connack(struct bridge *b, const struct mqtt_packet *p)
 {
     struct dialer *d = &b->dialer;
-    if (p->reason == MQTT_UNSUPPORTED_VERSION && try_older_dialect(b))
+    if (p->reason != MQTT_SUCCESS && try_simpler_connect(b, p->reason))
         return;
     if (p->reason != MQTT_SUCCESS) {
         fail(b, "it refused the bridge: %s (0x%02x)%s", mqtt_reason_text(p->reason), p->reason,
              connect_advice(p->reason));
         return;
     }
-    d->has_spoken_5[d->url_index] = d->version == MQTT_5;
-    d->far                        = connect_read_limits(b, p);
+    d->round_trip_ms = mono_since(server_now(b->server), d->entered_at);
     enter(b, DIALER_SUBSCRIBING);
-    receiver_on_connected(b, p->has_session);
-    sender_on_connected(b, p->has_session);
-    refusals_on_connected(b);
+    connect_on_accepted(b, p);
 }
 
 static void
@@ -164,10 +197,10 @@ on_disconnect(struct bridge *b, uint8_t reason)
     static const uint8_t blameless[] = {MQTT_SERVER_UNAVAILABLE,   MQTT_SERVER_BUSY,
                                         MQTT_SERVER_SHUTTING_DOWN, MQTT_KEEP_ALIVE_TIMEOUT,
                                         MQTT_SESSION_TAKEN_OVER,   MQTT_ADMINISTRATIVE_ACTION};
-    if (!memchr(blameless, reason, sizeof blameless))
-        blame_messages(b);
-    fail(b, "it disconnected the bridge: %s (0x%02x)%s", mqtt_reason_text(reason), reason,
-         connect_advice(reason));
+    const char          *advice =
+        memchr(blameless, reason, sizeof blameless) ? NULL : assign_blame(b, reason, false);
+    fail(b, "it disconnected the bridge: %s (0x%02x)%s%s", mqtt_reason_text(reason), reason,
+         advice ? "; " : "", advice ? advice : connect_advice(reason));
 }
 
 /* Returns false if the packet has to wait. */
@@ -180,11 +213,13 @@ handle_packet(struct bridge *b, const struct mqtt_packet *p)
         on_connack(b, p);
         break;
     case MQTT_PUBLISH:
-        if (!list_is_empty(&b->sender.sent) && !sender_is_ignored(b))
+        if ((!list_is_empty(&b->sender.sent) || b->subscriptions.awaited_count > 0 ||
+             b->status.is_awaited) &&
+            !is_ignored(b))
             d->excused_at = d->input_at;
         return receiver_on_publish(b, p);
     case MQTT_PUBREL:
-        mqtt_put_ack(bridge_out(b), d->version, MQTT_PUBCOMP, p->id, MQTT_SUCCESS);
+        receiver_on_pubrel(b, p->id);
         break;
     case MQTT_PUBACK:
     case MQTT_PUBREC:
@@ -192,7 +227,7 @@ handle_packet(struct bridge *b, const struct mqtt_packet *p)
         sender_on_ack(b, p);
         break;
     case MQTT_SUBACK:
-        receiver_on_suback(b, p);
+        subscriptions_on_suback(b, p);
         break;
     case MQTT_PINGRESP:
         d->pong_count = d->ping_count;
@@ -210,7 +245,7 @@ handle_packet(struct bridge *b, const struct mqtt_packet *p)
     case MQTT_AUTH:
         break;
     }
-    if (d->state == DIALER_SUBSCRIBING && b->receiver.awaited_bits == 0)
+    if (d->state == DIALER_SUBSCRIBING && b->subscriptions.awaited_count == 0)
         enter(b, DIALER_UP);
     return true;
 }
@@ -279,7 +314,7 @@ on_open(struct conn *c)
         return;
     struct dialer *d = &b->dialer;
     enter(b, DIALER_GREETING);
-    d->version = d->dialect == DIALECT_5 ? MQTT_5 : MQTT_3_1_1;
+    d->version = d->dialect <= DIALECT_5_PLAIN ? MQTT_5 : MQTT_3_1_1;
     transport_open(&d->transport, b->settings, &b->settings->url[d->url_index], conn_out(c));
     connect_write(b);
     dialer_work(b);
@@ -338,9 +373,8 @@ on_answer(struct conn *c, uint64_t ref, const struct outcome *o)
 static void
 on_retained(struct conn *c, uint64_t ref, enum err err, const struct page *page, struct str next)
 {
-    (void)ref;
     if (conn_state(c))
-        backlog_on_retained(conn_state(c), err == ERR_OK ? page : NULL, next);
+        retained_on_page(conn_state(c), ref, err == ERR_OK ? page : NULL, next);
 }
 
 static const struct front front_bridge = {
@@ -357,26 +391,38 @@ static const struct front front_bridge = {
 
 /* ---- connecting, and time ---- */
 
+/* The address that has worked last is tried first. */
 static void
-on_resolved(void *ctx, const struct endpoint *address)
+dial_address(struct bridge *b)
+{
+    struct dialer *d = &b->dialer;
+    d->address_index %= d->addresses.count;
+    d->keeps_addresses = false;
+    enter(b, DIALER_DIALLING);
+    /* The time limit of dialer_tick() comes first, and gives a better message. */
+    d->conn = conn_dial(b->server, &d->addresses.at[d->address_index], &front_bridge,
+                        2 * (uint32_t)b->settings->timeout_ms);
+    if (d->conn)
+        conn_set_state(d->conn, b);
+    else
+        fail(b, "this broker has too many connections");
+}
+
+static void
+on_resolved(void *ctx, const struct endpoints *addresses)
 {
     struct bridge *b = ((struct lookup *)ctx)->bridge;
     mem_free(ctx);
     if (!b)
         return;
-    struct dialer *d = &b->dialer;
-    d->lookup        = NULL;
-    if (address->family == 0) {
-        fail(b, "the name does not resolve; check the url and DNS");
-        return;
-    }
-    enter(b, DIALER_DIALLING);
-    /* The time limit of dialer_tick() comes first, and gives a better message. */
-    d->conn = conn_dial(b->server, address, &front_bridge, 2 * (uint32_t)b->settings->timeout_ms);
-    if (d->conn)
-        conn_set_state(d->conn, b);
+    struct dialer *d  = &b->dialer;
+    d->lookup         = NULL;
+    d->addresses      = *addresses;
+    d->addresses_left = addresses->count > 0 ? addresses->count - 1 : 0;
+    if (addresses->count > 0)
+        dial_address(b);
     else
-        fail(b, "this broker has too many connections");
+        fail(b, "the name does not resolve; check the url and DNS");
 }
 
 static void
@@ -390,9 +436,13 @@ connect_if_due(struct bridge *b)
         return;
     }
     enter(b, DIALER_RESOLVING);
+    if (d->keeps_addresses) {
+        dial_address(b);
+        return;
+    }
     d->lookup         = mem_new(sizeof *d->lookup);
     d->lookup->bridge = b;
-    resolve_start(b->server->loop, str_of(url->host), url->port, on_resolved, d->lookup);
+    resolve_start_all(b->server->loop, str_of(url->host), url->port, on_resolved, d->lookup);
 }
 
 void
@@ -432,26 +482,34 @@ waits_since(const struct bridge *b)
         return MONO_NEVER;
     case DIALER_DIALLING:
     case DIALER_GREETING:
-    case DIALER_SUBSCRIBING:
         return d->entered_at;
+    case DIALER_SUBSCRIBING:
     case DIALER_UP:
         break;
     }
-    struct mono since = sender_waits_since(b);
+    struct mono since =
+        b->subscriptions.awaited_count > 0 ? b->subscriptions.progress_at : sender_waits_since(b);
     if (since.ms != MONO_NEVER.ms || d->pong_count == d->ping_count)
         return since;
     return d->input_at.ms > d->ping_at.ms ? d->input_at : d->ping_at;
 }
 
 static void
-on_timeout(struct bridge *b)
+on_timeout(struct bridge *b, uint64_t limit_ms)
 {
-    bool awaits_ack = !list_is_empty(&b->sender.sent);
-    if (sender_is_ignored(b))
-        blame_messages(b);
-    fail(b, "%s within %llu s; check the network and the broker there, or raise the option timeout",
-         awaits_ack ? "no acknowledgement" : "no answer",
-         (unsigned long long)b->settings->timeout_ms / 1000);
+    struct dialer *d          = &b->dialer;
+    bool           awaits_ack = !list_is_empty(&b->sender.sent);
+    const char    *advice = "check the network and the broker there, or raise the option timeout";
+    if (is_ignored(b) || b->status.is_awaited || d->state == DIALER_SUBSCRIBING) {
+        advice = assign_blame(b, 0, is_ignored(b));
+        advice = advice ? advice
+                        : "it answers pings, so it may drop messages; check its log, its rights "
+                          "and its limits, and the options rate and timeout";
+    }
+    if (d->state == DIALER_GREETING && d->doubt == DOUBT_WAS_DOWN)
+        d->doubt = DOUBT_MAY_BE_NEW;
+    fail(b, "%s within %llu s; %s", awaits_ack ? "no acknowledgement" : "no answer",
+         (unsigned long long)limit_ms / 1000, advice);
 }
 
 static void
@@ -469,15 +527,22 @@ dialer_tick(struct bridge *b)
     if (d->is_held && !sender_is_ignored(b))
         d->excused_at = now;
     uint64_t waited_ms = mono_since(now, waits_since(b)), limit_ms = b->settings->timeout_ms;
+    uint64_t ping_ms       = limit_ms / 2;
+    bool     suspects_drop = d->state >= DIALER_SUBSCRIBING && limits_suspect_drop(b);
+    if (limit_ms > IMPATIENT_MS &&
+        (suspects_drop || (d->state == DIALER_DIALLING && d->addresses_left > 0))) {
+        ping_ms  = IMPATIENT_MS / 2;
+        limit_ms = suspects_drop && !is_ignored(b) ? limit_ms : IMPATIENT_MS;
+    }
     if (waited_ms >= limit_ms && mono_since(now, d->excused_at) >= limit_ms)
-        on_timeout(b);
-    if (d->state != DIALER_UP)
+        on_timeout(b, limit_ms);
+    if (d->state < DIALER_SUBSCRIBING)
         return;
     uint64_t quiet_ms = mono_since(now, mono_min(d->input_at, d->output_at));
-    if (b->sender.qos0_count > 0 || waited_ms >= limit_ms / 2 ||
+    if (b->sender.qos0_count > 0 || waited_ms >= ping_ms ||
         quiet_ms + BRIDGE_TICK_MS >= d->far.keep_alive_ms)
         dialer_ping(b);
-    if (mono_since(now, d->entered_at) >= STABLE_MS)
+    if (d->state == DIALER_UP && mono_since(now, d->entered_at) >= STABLE_MS)
         d->failure_count = 0;
     trim_buffer(&d->transport.in);
     trim_buffer(&d->transport.out);

@@ -21,6 +21,7 @@ enum {
     SAVE_MESSAGES = 10000,
     CURSOR_TAG    = 0, /* the cursor never leaves its cluster */
     CLIENT_DIGITS = 12,
+    INLINE_RULES  = 64, /* of each direction; older releases allow no more */
 };
 
 static void
@@ -35,10 +36,21 @@ read_line(struct position *p, struct str line)
         p->has_cursor = cursor_decode(value, CURSOR_TAG, &p->cursor, &p->stamp, &problem) == ERR_OK;
     else if (str_eq(name, STR("provisional")))
         p->is_provisional = true;
+    else if (str_eq(name, STR("qos2")))
+        p->has_used_qos2 = str_eq(value, STR("yes"));
+    else if (str_eq(name, STR("resend")))
+        p->is_resend_due = true;
     else if (str_eq(name, STR("out")))
         buf_sayf(&p->out, "%.*s\n", STR_ARG(value));
     else if (str_eq(name, STR("in")))
         buf_sayf(&p->in, "%.*s\n", STR_ARG(value));
+}
+
+static void
+read_lines(struct position *p, struct str body)
+{
+    for (struct str line; text_next_line(&body, &line);)
+        read_line(p, line);
 }
 
 static void
@@ -47,8 +59,9 @@ read_record(struct position *p, struct str body)
     *p = (struct position){0};
     buf_init(&p->out, 0);
     buf_init(&p->in, 0);
-    for (struct str line; text_next_line(&body, &line);)
-        read_line(p, line);
+    /* An older release kept no such line, and had a session only for `in` rules. */
+    p->has_used_qos2 = str_holds(body, STR("\nin "));
+    read_lines(p, body);
 }
 
 /* Returns true if `line` has a well-formed client id of the bridge `name`. */
@@ -119,6 +132,7 @@ position_load(struct position *p, struct server *s, const struct bridge_settings
     const char *name = settings->section->name;
     uint64_t    id = hash64(str_of(name)), subject = start_subject_of_bridge(id);
     read_record(p, sections_get(s, SECTION_BRIDGE, id));
+    read_lines(p, sections_get(s, SECTION_RULES, id));
     p->id = id;
     if (p->client[0] == '\0' && salvage_record(p, s, name)) {
         bool starts_over = !p->has_cursor && settings->out.count > 0;
@@ -156,15 +170,17 @@ position_fini(struct position *p)
     buf_fini(&p->in);
 }
 
+/* `more` gets the lines beyond INLINE_RULES.  It may be NULL if there are none. */
 static void
-write_rules(struct buf *body, const char *name, const struct buf *list)
+write_rules(struct buf *body, struct buf *more, const char *name, const struct buf *list)
 {
+    uint32_t count = 0;
     for (struct str rest = buf_str(list), line; text_next_line(&rest, &line);)
-        buf_sayf(body, "%s %.*s\n", name, STR_ARG(line));
+        buf_sayf(more && count++ >= INLINE_RULES ? more : body, "%s %.*s\n", name, STR_ARG(line));
 }
 
 static void
-write_record(const struct position *p, struct buf *body)
+write_record(const struct position *p, struct buf *body, struct buf *more)
 {
     buf_sayf(body, "client %s\n", p->client);
     if (p->has_cursor) {
@@ -172,8 +188,10 @@ write_record(const struct position *p, struct buf *body)
         CHECK(cursor_encode(body, CURSOR_TAG, p->stamp, &p->cursor) == ERR_OK);
         buf_sayf(body, "\n");
     }
-    write_rules(body, "out", &p->out);
-    write_rules(body, "in", &p->in);
+    write_rules(body, more, "out", &p->out);
+    write_rules(body, more, "in", &p->in);
+    buf_sayf(body, "qos2 %s\n%s", p->has_used_qos2 ? "yes" : "no",
+             p->is_resend_due ? "resend\n" : "");
     if (p->is_provisional)
         buf_sayf(body, "provisional\n");
 }
@@ -201,6 +219,8 @@ merge_record(struct position *p, const struct server *s, struct str body)
         p->has_cursor && other.has_cursor && start_raise_cursor(s, &p->cursor, &other.cursor);
     if (has_risen && other.stamp > p->stamp)
         p->stamp = other.stamp;
+    p->is_resend_due |= has_risen;
+    p->has_used_qos2 |= other.has_used_qos2;
     position_fini(&other);
     return loses || has_risen;
 }
@@ -213,7 +233,7 @@ position_merge_records(const struct server *s, struct str winner, struct str los
     read_record(&p, winner);
     bool has_changed = merge_record(&p, s, loser);
     if (has_changed)
-        write_record(&p, merged);
+        write_record(&p, merged, NULL);
     position_fini(&p);
     return has_changed;
 }
@@ -232,10 +252,13 @@ position_merge(struct position *p, const struct server *s)
 void
 position_save(struct position *p, struct server *s, bool is_urgent)
 {
-    struct buf body, merged;
+    struct buf body, merged, more;
     buf_init(&body, 0);
     buf_init(&merged, 0);
-    write_record(p, &body);
+    buf_init(&more, 0);
+    write_record(p, &body, &more);
+    sections_put(s, SECTION_RULES, p->id, buf_str(&more), is_urgent);
+    buf_fini(&more);
     /* A bridge that stops has not read the latest writes of others. */
     if (position_merge_records(s, buf_str(&body), sections_get(s, SECTION_BRIDGE, p->id),
                                &merged)) {
@@ -281,7 +304,7 @@ position_save_if_due(struct position *p, struct server *s)
 }
 
 bool
-position_has_rule(const struct buf *list, struct str name)
+position_has_name(const struct buf *list, struct str name)
 {
     for (struct str rest = buf_str(list), line; text_next_line(&rest, &line);)
         if (str_eq(line, name))
@@ -290,14 +313,10 @@ position_has_rule(const struct buf *list, struct str name)
 }
 
 bool
-position_set_rules(struct buf *list, const struct bridge_rules *rules, uint64_t except_bits)
+position_replace_names(struct buf *list, struct buf *names)
 {
-    struct buf before = *list;
-    buf_init(list, 0);
-    for (uint32_t i = 0; i < rules->count; i++)
-        if (!(except_bits >> i & 1))
-            buf_sayf(list, "%.*s\n", STR_ARG(rules->at[i].name));
-    bool has_changed = !str_eq(buf_str(&before), buf_str(list));
-    buf_fini(&before);
+    bool has_changed = !str_eq(buf_str(names), buf_str(list));
+    buf_fini(list);
+    *list = *names;
     return has_changed;
 }

@@ -6,14 +6,18 @@
  *     cursor AXYZ...                       the far side has acknowledged everything up to here
  *     out sensors/# -> site7/#             the retained messages of this rule have been sent
  *     in site7/commands/#                  the session at the far side has this subscription
+ *     qos2 yes                             that session may hold packet ids (packet_ids.h)
+ *     resend                               all retained messages have to be sent again
  *     provisional                          a broker that was behind has made up the client id
  *
- * A record that lags only causes repeats, so most writes wait for the next commit.
+ * A record that lags only causes repeats, so most writes wait for the next commit.  It is written
+ * every few seconds, so the lines for rules beyond the first 64 are a second record.
  *
  * Several brokers may write the record, on both sides of a cut or after the loss of a disk.  No
  * cursor covers a message that the far side still needs (server/sections/start.h), so two cursors
- * are merged by their maximum.  The other lines are those of the later write, but a provisional
- * record loses against one that is not. */
+ * are merged by their maximum.  If that raises the later write, two brokers have sent messages in
+ * an unknown order, and a resend is due.  The other lines are those of the later write, but a
+ * provisional record loses against one that is not. */
 #ifndef SERVER_BRIDGE_POSITION_H
 #define SERVER_BRIDGE_POSITION_H
 
@@ -25,7 +29,7 @@ struct server;
 struct position {
     uint64_t      id; /* of the record */
     char          client[SECTION_NAME_BYTES_MAX + sizeof "hearsay--123456789abc"];
-    bool          has_cursor, is_provisional;
+    bool          has_cursor, is_provisional, has_used_qos2, is_resend_due;
     struct vector cursor;
     uint64_t      stamp;
     struct buf    out, in; /* names of rules, each on a line */
@@ -54,8 +58,9 @@ bool position_merge_records(const struct server *s, struct str winner, struct st
  * The client id is replaced only if it was provisional. */
 bool position_merge(struct position *p, const struct server *s);
 
-/* These two work on `out` and `in`.  The second returns true if the list has changed. */
-bool position_has_rule(const struct buf *list, struct str name);
-bool position_set_rules(struct buf *list, const struct bridge_rules *rules, uint64_t except_bits);
+/* These two work on `out` and `in`.  The second takes `names` over, and returns true if the list
+ * has changed. */
+bool position_has_name(const struct buf *list, struct str name);
+bool position_replace_names(struct buf *list, struct buf *names);
 
 #endif

@@ -30,7 +30,7 @@ enum { REOFFERED_TOPICS = 16 }; /* in an ordinary round */
 /* Without this limit between two pauses, probes would push a whole backlog over a metered link. */
 enum { REFUSED_BYTES_MAX = 256 << 10, PACKET_OVERHEAD_BYTES = 200 };
 
-enum { HANG_UP = 0, MESSAGE_RATE_TOO_HIGH = 0x96, PAYLOAD_FORMAT_INVALID = 0x99 };
+enum { HANG_UP = 0, PAYLOAD_FORMAT_INVALID = 0x99 };
 
 bool
 refusals_need_care(const struct bridge *b)
@@ -41,6 +41,15 @@ refusals_need_care(const struct bridge *b)
     return oldest && oldest->number <= b->refusals.careful_until;
 }
 
+static void
+drop_scouted(struct bridge *b)
+{
+    if (b->refusals.scouted)
+        packet_ids_take_back(b, b->refusals.scouted, false);
+    mem_free(b->refusals.scouted);
+    b->refusals.scouted = NULL;
+}
+
 void
 refusals_end_scout(struct bridge *b)
 {
@@ -48,8 +57,7 @@ refusals_end_scout(struct bridge *b)
     if (r->scouted && !list_is_empty(&b->sender.sent)) /* it may be in flight */
         return;
     backlog_end_session(b, &r->scout);
-    mem_free(r->scouted);
-    r->scouted = NULL;
+    drop_scouted(b);
 }
 
 static struct item *
@@ -66,8 +74,7 @@ find_probe(struct bridge *b)
     r->scout_number = b->backlog.last_number;
     if (r->scouted && r->scouted->state == ITEM_WAITING && r->scouted->refusal_count == 0)
         return r->scouted;
-    mem_free(r->scouted);
-    r->scouted = NULL;
+    drop_scouted(b);
     if (backlog_is_full(b) && ITEM_OF(b->backlog.items.next)->state == ITEM_WAITING)
         r->scouted = backlog_scout(b, &r->scout);
     return r->scouted;
@@ -206,7 +213,7 @@ refusals_on_accepted(struct bridge *b, const struct item *item)
 static uint32_t
 count_refusals_before_probe(uint8_t reason)
 {
-    bool is_busy = reason == MQTT_QUOTA_EXCEEDED || reason == MESSAGE_RATE_TOO_HIGH;
+    bool is_busy = reason == MQTT_QUOTA_EXCEEDED || reason == MQTT_RATE_TOO_HIGH;
     return is_busy ? REFUSALS_BEFORE_PROBE_IF_BUSY : REFUSALS_BEFORE_PROBE;
 }
 
@@ -218,7 +225,7 @@ refusals_on_refused(struct bridge *b, struct item *item, uint8_t reason)
     bool is_specific = reason == MQTT_NOT_AUTHORIZED || reason == MQTT_TOPIC_INVALID ||
                        reason == PAYLOAD_FORMAT_INVALID;
     item->refusal_count++;
-    if (item->is_overtaken) {
+    if (item->is_overtaken && !(reason == HANG_UP && limits_may_explain(b, item))) {
         item_give_up(b, item,
                      reason == HANG_UP ? "the far side hangs up or does not answer"
                                        : mqtt_reason_text(reason));
@@ -227,7 +234,7 @@ refusals_on_refused(struct bridge *b, struct item *item, uint8_t reason)
     if (reason != HANG_UP)
         bridge_complain(
             b, "%s refuses messages: %s (0x%02x); check its log, its rights and its limits",
-            b->settings->url[b->dialer.url_index].shown, mqtt_reason_text(reason), reason);
+            bridge_far_name(b), mqtt_reason_text(reason), reason);
     if (item->number > r->careful_until)
         r->careful_until = item->number;
     if (!list_is_empty(&b->sender.sent)) /* the answers to the later messages come first */

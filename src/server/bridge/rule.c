@@ -12,10 +12,32 @@ count_bytes(struct str s, uint8_t byte)
     return count;
 }
 
+/* Cuts a last word "qos=N" off the text.  Returns false if N is no QoS. */
+static bool
+take_qos(struct str *text, uint8_t *qos)
+{
+    size_t at = text->n;
+    while (at > 0 && text->p[at - 1] != ' ' && text->p[at - 1] != '\t')
+        at--;
+    struct str word = str_cut(*text, at, text->n), value = str_cut(word, strlen("qos="), word.n);
+    *qos = BRIDGE_QOS_UNSET;
+    if (at == 0 || !str_starts(word, STR("qos=")))
+        return true;
+    *text = str_trim(str_cut(*text, 0, at));
+    if (value.n == 1 && value.p[0] >= '0' && value.p[0] <= '2')
+        *qos = (uint8_t)(value.p[0] - '0');
+    else if (str_eq(value, STR("keep")))
+        *qos = BRIDGE_QOS_KEEP;
+    return *qos != BRIDGE_QOS_UNSET;
+}
+
 const char *
 bridge_rule_parse(struct str text, struct bridge_rule *rule)
 {
     size_t arrow = 0;
+    if (!take_qos(&text, &rule->qos))
+        return "end the rule with qos=0, qos=1, qos=2 or qos=keep";
+    rule->name = text;
     while (arrow < text.n && !str_starts(str_cut(text, arrow, text.n), STR("->")))
         arrow++;
     rule->from = str_trim(str_cut(text, 0, arrow));
@@ -96,4 +118,13 @@ bridge_rule_map_filter(const struct bridge_rule *rule, struct str filter, struct
     bool is_mapped = bridge_rule_map(rule, buf_str(&common), out);
     buf_fini(&common);
     return is_mapped && !filter_problem(buf_str(out));
+}
+
+const struct bridge_rule *
+bridge_rules_match(const struct bridge_rules *rules, struct str topic)
+{
+    for (uint32_t i = 0; i < rules->count; i++)
+        if (filter_match(rules->at[i].from, topic))
+            return &rules->at[i];
+    return NULL;
 }

@@ -7,12 +7,22 @@
 
 #include "base/buf.h"
 
+/* As the QoS of a rule: each message keeps its own, or the option `qos` decides. */
+enum { BRIDGE_QOS_KEEP = 3, BRIDGE_QOS_UNSET };
+
 struct bridge_rule {
     struct str from, to; /* valid filters */
-    struct str name; /* stands for the rule in the position: all of `out`, or the filter of `in` */
+    struct str name;     /* the rule as it is written, without its QoS */
+    uint8_t    qos;
 };
 
-/* Parses "FILTER" or "FILTER -> FILTER" into slices of `text`.  Returns NULL, or what is wrong. */
+struct bridge_rules {
+    struct bridge_rule *at;
+    uint32_t            count;
+};
+
+/* Parses "FILTER" or "FILTER -> FILTER", perhaps followed by " qos=N", into slices of `text`.
+ * Returns NULL, or what is wrong. */
 const char *bridge_rule_parse(struct str text, struct bridge_rule *rule);
 
 /* Sets `out` to the new name of a topic that matches rule->from.  Returns false if rule->to would
@@ -22,5 +32,8 @@ bool bridge_rule_map(const struct bridge_rule *rule, struct str topic, struct bu
 /* Sets `out` to a filter for the new names of all topics that match both `filter` and the rule.
  * Returns false if there is no such topic. */
 bool bridge_rule_map_filter(const struct bridge_rule *rule, struct str filter, struct buf *out);
+
+/* Returns the first rule that matches the topic, or NULL. */
+const struct bridge_rule *bridge_rules_match(const struct bridge_rules *rules, struct str topic);
 
 #endif

@@ -3,11 +3,8 @@
  * QoS 0 has no acknowledgement, so such an item is done when the far side has answered a later
  * PINGREQ.  A connection that dies silently thus loses none of them.
  *
- * No packet id outlives its connection here, but the far side's session may still hold ids of QoS
- * 2, and would take a new message with such an id for a repeat.  So QoS 2 uses only a few ids, and
- * each connection to an old session begins by releasing all of them.  Mosquitto passes a QoS 2
- * message on only when it is released.  To keep the order, the ids in use therefore always rise,
- * and a message with a lower QoS waits until all of them are released. */
+ * Mosquitto passes a QoS 2 message on only when it is released.  To keep the order, a message with
+ * a lower QoS waits until all of them are released. */
 #include "server/bridge/bridge.h"
 
 #include "core/types/types_expiry.h"
@@ -22,30 +19,23 @@ enum {
     SLOW_BYTES_PER_MS = 2,
 };
 
-#define SENT_ITEM(node) LIST_OF(node, struct item, sent_link)
-
 void
-sender_on_connected(struct bridge *b, bool has_session)
+sender_on_connected(struct bridge *b)
 {
-    struct sender *s = &b->sender;
-    s->passed        = &b->backlog.items;
-    s->next_qos1_id  = ID_QOS1_FIRST;
-    s->progress_at   = server_now(b->server);
-    bool uses_qos2 = b->settings->out.count > 0 && b->settings->qos >= 2 && b->dialer.far.qos == 2;
-    for (s->stale_ids = 0; has_session && uses_qos2 && s->stale_ids < ID_QOS2_LAST;)
-        mqtt_put_ack(bridge_out(b), b->dialer.version, MQTT_PUBREL, (uint16_t)++s->stale_ids,
-                     MQTT_SUCCESS);
+    b->sender.passed      = &b->backlog.items;
+    b->sender.progress_at = server_now(b->server);
 }
 
 /* ---- sending ---- */
 
+/* Only an acknowledgement shows that a probe was accepted.  With a higher QoS, the far side would
+ * queue a message that the bridge itself does not queue. */
 static uint8_t
-choose_qos(const struct bridge *b, const struct mqtt_meta *meta, bool is_probe)
+choose_qos(const struct bridge *b, const struct item *item, uint8_t own_qos, bool is_probe)
 {
-    uint8_t qos = b->settings->qos;
-    if (qos == BRIDGE_QOS_KEEP) /* only an acknowledgement shows that a probe was accepted */
-        qos = is_probe && meta->qos == 0 ? 1 : meta->qos;
-    return qos < b->dialer.far.qos ? qos : b->dialer.far.qos;
+    if (item->rule->qos != BRIDGE_QOS_KEEP && (own_qos > 0 || b->settings->queues_qos0))
+        return item->rule->qos;
+    return is_probe && own_qos == 0 ? 1 : own_qos;
 }
 
 static bool
@@ -55,25 +45,14 @@ has_room_for(const struct bridge *b, uint8_t qos)
     if (qos > 0 &&
         (s->in_flight >= b->dialer.far.in_flight || s->qos2_count >= b->dialer.far.qos2_in_flight))
         return false;
-    return qos == 2 ? s->qos2_count == 0 || s->next_qos2_id <= ID_QOS2_LAST
-                    : s->pubrecs_awaited == 0;
-}
-
-/* The backlog has far fewer items than there are ids for QoS 1, so the next one is always free. */
-static uint16_t
-take_id(struct sender *s, uint8_t qos)
-{
-    if (s->qos2_count == 0)
-        s->next_qos2_id = 1;
-    if (s->next_qos1_id == 0)
-        s->next_qos1_id = ID_QOS1_FIRST;
-    return qos == 0 ? 0 : qos == 1 ? s->next_qos1_id++ : s->next_qos2_id++;
+    return qos == 2 || s->pubrecs_awaited == 0;
 }
 
 static struct str
-write_properties(struct bridge *b, const struct entry *e, const struct mqtt_meta *meta)
+write_properties(struct bridge *b, const struct item *item, const struct mqtt_meta *meta)
 {
-    struct mqtt_writer w = {.out = &b->properties, .version = MQTT_5};
+    const struct entry *e = &item->entry;
+    struct mqtt_writer  w = {.out = &b->properties, .version = MQTT_5};
     buf_reset(&b->properties);
     if (meta->expires) {
         int64_t left_s = (entry_expires(e).ms - b->server->wall.ms) / MS_PER_S + 1;
@@ -81,6 +60,8 @@ write_properties(struct bridge *b, const struct entry *e, const struct mqtt_meta
                         left_s < meta->expiry_s ? (uint32_t)left_s : meta->expiry_s);
     }
     trail_extend(&b->properties, b->server, e, meta->properties);
+    if (item->is_retained_copy && item->has_flag)
+        mqtt_put_user(&w, STR(TRAIL_RESENT), STR("1"));
     return buf_str(&b->properties);
 }
 
@@ -88,7 +69,7 @@ static void
 charge_rate(struct bridge *b, size_t bytes)
 {
     const uint64_t second_ns = (uint64_t)MS_PER_S * NS_PER_MS;
-    uint64_t       by_count  = b->settings->rate > 0 ? second_ns / b->settings->rate : 0;
+    uint64_t       by_count  = limits_rate(b) > 0 ? second_ns / limits_rate(b) : 0;
     uint64_t by_bytes = b->settings->byte_rate > 0 ? bytes * second_ns / b->settings->byte_rate : 0;
     uint64_t least_ns = mono_since(server_now(b->server), (struct mono){BURST_MS}) * NS_PER_MS;
     if (b->sender.due_ns < least_ns)
@@ -100,57 +81,81 @@ static void
 begin_attempt(struct bridge *b, struct item *item, uint8_t qos)
 {
     struct sender *s = &b->sender;
-    item_enter(b, item, ITEM_SENT);
+    item_enter(b, item, item->is_released ? ITEM_RELEASED : ITEM_SENT);
     item->qos       = qos;
-    item->id        = take_id(s, qos);
     item->next_ping = b->dialer.ping_count + 1;
     item->sent_at   = server_now(b->server);
     list_push_back(&s->sent, &item->sent_link);
     s->in_flight += qos > 0;
     s->qos0_count += qos == 0;
     s->qos2_count += qos == 2;
-    s->pubrecs_awaited += qos == 2;
+    s->pubrecs_awaited += qos == 2 && !item->is_released;
 }
 
-/* Sends a waiting item, or finishes it if it can never be sent.  Returns false if it has to wait.
- */
+/* Returns false if the item has to wait. */
 static bool
-send_item(struct bridge *b, struct item *item, bool is_probe)
+publish_item(struct bridge *b, struct item *item, bool is_probe)
 {
     const struct entry *e = &item->entry;
-    uint64_t            wait_ms =
-        mono_since((struct mono){b->sender.due_ns / NS_PER_MS}, server_now(b->server));
-    struct mqtt_meta meta;
-    if (wait_ms > 0) {
-        bridge_wake(b, wait_ms);
-        return false;
-    }
-    if (item_is_gone(b, item)) {
-        item_enter(b, item, ITEM_DONE);
-        return true;
-    }
+    struct mqtt_meta    meta;
     headers_read(e->headers, &b->headers, &meta);
-    struct mqtt_outgoing packet = {.qos     = choose_qos(b, &meta, is_probe),
-                                   .retain  = meta.retain && b->dialer.far.has_retain,
+    struct mqtt_outgoing packet = {.qos     = choose_qos(b, item, meta.qos, is_probe),
+                                   .retain  = item->fate == FATE_RETAIN,
                                    .payload = e->body};
+    limits_fit(b, item, &packet.qos, &packet.retain);
     if (!has_room_for(b, packet.qos))
         return false;
-    if (!bridge_rule_map(bridge_rules_match(&b->settings->out, e->topic), e->topic, &b->topic)) {
+    if (!bridge_rule_map(item->rule, e->topic, &b->topic)) {
         item_give_up(b, item, mqtt_reason_text(MQTT_TOPIC_INVALID));
         return true;
     }
-    packet.topic = buf_str(&b->topic);
+    item->has_flag = packet.retain;
+    packet.topic   = buf_str(&b->topic);
     if (b->dialer.version == MQTT_5)
-        packet.properties = write_properties(b, e, &meta);
+        packet.properties = write_properties(b, item, &meta);
     size_t bytes = mqtt_publish_bytes(b->dialer.version, &packet);
     if (bytes > b->dialer.far.packet_bytes) {
         item_give_up(b, item, mqtt_reason_text(MQTT_PACKET_TOO_LARGE));
         return true;
     }
+    packet.dup = item->id != 0 && item->qos == packet.qos;
+    if (!packet_ids_assign(b, item, packet.qos))
+        return false;
     begin_attempt(b, item, packet.qos);
     packet.id = item->id;
     mqtt_put_publish(bridge_out(b), b->dialer.version, &packet);
     charge_rate(b, bytes);
+    limits_on_sent(b, item);
+    return true;
+}
+
+/* Sends a waiting item, or finishes it if it need not be sent.  Returns false if it has to wait. */
+static bool
+send_item(struct bridge *b, struct item *item, bool is_probe)
+{
+    uint64_t wait_ms =
+        mono_since((struct mono){b->sender.due_ns / NS_PER_MS}, server_now(b->server));
+    if (wait_ms > 0) {
+        bridge_wake(b, wait_ms);
+        return false;
+    }
+    if (item->is_released) {
+        begin_attempt(b, item, 2);
+        mqtt_put_ack(bridge_out(b), b->dialer.version, MQTT_PUBREL, item->id, MQTT_SUCCESS);
+        return true;
+    }
+    bool is_gone = item_is_gone(b, item);
+    if (item->fate == FATE_UNDECIDED && !is_gone) {
+        if (!b->retained.is_loaded)
+            return false;
+        retained_judge_outgoing(b, item);
+    }
+    /* Without its flag, a copy would only repeat a message that the far side has had. */
+    bool is_useless =
+        item->is_retained_copy && b->limits.retain == SUPPORT_LACKING && b->backlog.has_sent_copies;
+    if (!is_gone && !is_useless && item->fate != FATE_SKIP)
+        return publish_item(b, item, is_probe);
+    item_enter(b, item, ITEM_DONE);
     return true;
 }
 
@@ -158,7 +163,7 @@ void
 sender_send(struct bridge *b)
 {
     struct sender *s = &b->sender;
-    if (s->stale_ids > 0 || server_stop_phase(b->server) != STOP_NONE)
+    if (b->status.is_awaited || server_stop_phase(b->server) != STOP_NONE)
         return;
     if (refusals_need_care(b)) {
         struct item *item = list_is_empty(&s->sent) ? refusals_next(b) : NULL;
@@ -182,8 +187,9 @@ sender_send(struct bridge *b)
 static void
 end_attempt(struct bridge *b, struct item *item, enum item_state next)
 {
-    struct sender *s = &b->sender;
-    if (s->sent.next == &item->sent_link)
+    struct sender *s         = &b->sender;
+    bool           is_oldest = item == sender_oldest(b);
+    if (is_oldest)
         s->progress_at = server_now(b->server);
     list_remove(&item->sent_link);
     s->in_flight -= item->qos > 0;
@@ -194,6 +200,7 @@ end_attempt(struct bridge *b, struct item *item, enum item_state next)
     if (next == ITEM_WAITING) {
         s->passed = &b->backlog.items;
     } else {
+        limits_on_accepted(b, item, is_oldest);
         b->totals.sent += !item->was_accepted;
         item->was_accepted = true;
         refusals_on_accepted(b, item);
@@ -223,15 +230,25 @@ sender_on_ack(struct bridge *b, const struct mqtt_packet *p)
 {
     struct sender *s    = &b->sender;
     struct item   *item = find_sent(s, p->id);
-    s->stale_ids -= s->stale_ids > 0 && p->type == MQTT_PUBCOMP;
+    if (p->type == MQTT_PUBCOMP)
+        packet_ids_on_pubcomp(b, p->id);
+    if (p->type == MQTT_PUBACK && p->id == ID_STATUS)
+        status_on_puback(b, p->reason);
     if (!item || p->type != awaited_answer(item))
         return;
     if (p->type != MQTT_PUBCOMP && p->reason >= MQTT_UNSPECIFIED) {
         end_attempt(b, item, ITEM_WAITING);
+        packet_ids_take_back(b, item, true);
         refusals_on_refused(b, item, p->reason);
     } else if (p->type == MQTT_PUBREC) {
         item_enter(b, item, ITEM_RELEASED);
+        item->is_released = true;
         s->pubrecs_awaited--;
+        limits_on_accepted(b, item, false);
+        if (!b->position.has_used_qos2) {
+            b->position.has_used_qos2 = true;
+            position_save(&b->position, b->server, true);
+        }
         mqtt_put_ack(bridge_out(b), b->dialer.version, MQTT_PUBREL, p->id, MQTT_SUCCESS);
     } else {
         end_attempt(b, item, ITEM_DONE);
@@ -257,13 +274,19 @@ sender_on_disconnected(struct bridge *b)
     }
 }
 
+struct item *
+sender_oldest(const struct bridge *b)
+{
+    return list_is_empty(&b->sender.sent) ? NULL : SENT_ITEM(b->sender.sent.next);
+}
+
 /* The PINGREQ or PUBREL that the oldest item waits for may be queued behind all the others. */
 struct mono
 sender_waits_since(const struct bridge *b)
 {
     const struct sender *s = &b->sender;
     if (list_is_empty(&s->sent))
-        return s->stale_ids > 0 ? s->progress_at : MONO_NEVER;
+        return b->ids.releasing_count > 0 || b->status.is_awaited ? s->progress_at : MONO_NEVER;
     const struct item *oldest = SENT_ITEM(s->sent.next);
     size_t             bytes  = oldest->qos == 1 ? oldest->entry.body.n : b->backlog.bytes;
     return mono_after(oldest->sent_at.ms > s->progress_at.ms ? oldest->sent_at : s->progress_at,

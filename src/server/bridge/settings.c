@@ -6,6 +6,7 @@
 #include "base/utf8.h"
 #include "base/when.h"
 #include "core/topics/filter.h"
+#include "core/topics/filter_cover.h"
 #include "io/file.h"
 #include "io/tls.h"
 
@@ -131,6 +132,12 @@ check_client_id(struct str value)
 }
 
 static const char *
+check_status_topic(struct str value)
+{
+    return topic_problem(value);
+}
+
+static const char *
 check_tls_name(struct str value)
 {
     return value.n <= UINT8_MAX && is_visible_ascii(value) && !str_holds(value, STR(","))
@@ -145,6 +152,7 @@ struct written {
     struct bridge_settings settings;
     struct section_values  url, out, in;
     const char            *qos, *protocol, *credentials, *ca_file, *cert_file, *key_file;
+    bool                   has_connect_properties;
 };
 
 #define AT(field) .offset = offsetof(struct written, field)
@@ -156,6 +164,12 @@ static const struct section_option options[] = {
     {"in", SECTION_REPEATED, AT(in), .check = check_in, .refuses_list = true},
     {"start", SECTION_TEXT, AT(settings.start), .fallback = "latest", .check = check_start},
     {"qos", SECTION_TEXT, AT(qos), .fallback = "keep", .check = check_qos},
+    {"queue-qos0", SECTION_FLAG, AT(settings.queues_qos0), .fallback = "yes"},
+    {"retain", SECTION_FLAG, AT(settings.has_retain), .fallback = "yes"},
+    {"resend-retained", SECTION_FLAG, AT(settings.resends_retained), .fallback = "yes"},
+    {"status-topic", SECTION_TEXT, AT(settings.status_topic), .check = check_status_topic},
+    {"clean-session", SECTION_FLAG, AT(settings.is_clean)},
+    {"connect-properties", SECTION_FLAG, AT(has_connect_properties), .fallback = "yes"},
     {"client-id", SECTION_TEXT, AT(settings.client_id), .check = check_client_id},
     {"protocol", SECTION_TEXT, AT(protocol), .fallback = "auto", .check = check_protocol},
     {"keep-alive", SECTION_TIME, AT(settings.keep_alive_ms), .fallback = "60s", .least = "1s",
@@ -194,14 +208,17 @@ read_urls(struct bridge_settings *s, const struct section_values *lines, struct 
 
 static enum err
 read_rules(const struct config_section *section, const char *option,
-           const struct section_values *lines, struct bridge_rules *rules, struct buf *problem)
+           const struct section_values *lines, uint8_t qos, struct bridge_rules *rules,
+           struct buf *problem)
 {
+    rules->at = mem_new((lines->count + 1) * sizeof *rules->at);
     for (; rules->count < lines->count; rules->count++) {
         struct bridge_rule *rule  = &rules->at[rules->count];
         const char         *wrong = bridge_rule_parse(str_of(lines->at[rules->count]), rule);
         if (wrong)
             return config_section_refuse(section, option, problem, "%s", wrong);
-        rule->name = strcmp(option, "out") == 0 ? str_of(lines->at[rules->count]) : rule->from;
+        if (rule->qos == BRIDGE_QOS_UNSET)
+            rule->qos = qos;
         for (const struct bridge_rule *earlier = rules->at; earlier < rule; earlier++)
             if (str_eq(earlier->from, rule->from))
                 return config_section_refuse(
@@ -262,6 +279,16 @@ load_tls(struct bridge_settings *s, const struct written *w, struct buf *problem
     return e;
 }
 
+static bool
+has_both_ways(const struct bridge_settings *s)
+{
+    for (uint32_t i = 0; i < s->out.count; i++)
+        for (uint32_t k = 0; k < s->in.count; k++)
+            if (filter_overlaps(s->out.at[i].to, s->in.at[k].from))
+                return true;
+    return false;
+}
+
 struct bridge_settings *
 bridge_settings_read(struct config_section *section, struct buf *problem)
 {
@@ -276,16 +303,20 @@ bridge_settings_read(struct config_section *section, struct buf *problem)
     struct bridge_settings *s = mem_new(sizeof *s);
     *s                        = w.settings;
     s->section                = config_section_hold(section);
-    s->qos                    = strlen(w.qos) == 1 ? (uint8_t)(w.qos[0] - '0') : BRIDGE_QOS_KEEP;
-    s->first_dialect          = strcmp(w.protocol, "3.1.1") == 0 ? DIALECT_3_1_1_BRIDGE : DIALECT_5;
-    s->last_dialect           = strcmp(w.protocol, "5") == 0 ? DIALECT_5 : DIALECT_3_1_1;
+    uint8_t qos               = strlen(w.qos) == 1 ? (uint8_t)(w.qos[0] - '0') : BRIDGE_QOS_KEEP;
+    s->first_dialect          = strcmp(w.protocol, "3.1.1") == 0 ? DIALECT_3_1_1_BRIDGE
+                                : w.has_connect_properties       ? DIALECT_5
+                                                                 : DIALECT_5_PLAIN;
+    s->last_dialect           = strcmp(w.protocol, "5") == 0 ? DIALECT_5_PLAIN : DIALECT_3_1_1;
     buf_init(&s->credentials, CREDENTIALS_BYTES_MAX);
     if (read_urls(s, &w.url, problem) == ERR_OK &&
-        read_rules(section, "out", &w.out, &s->out, problem) == ERR_OK &&
-        read_rules(section, "in", &w.in, &s->in, problem) == ERR_OK &&
+        read_rules(section, "out", &w.out, qos, &s->out, problem) == ERR_OK &&
+        read_rules(section, "in", &w.in, qos, &s->in, problem) == ERR_OK &&
         (!*w.credentials || read_credentials(s, w.credentials, problem) == ERR_OK) &&
-        load_tls(s, &w, problem) == ERR_OK)
+        load_tls(s, &w, problem) == ERR_OK) {
+        s->has_both_ways = has_both_ways(s);
         return s;
+    }
     bridge_settings_free(s);
     return NULL;
 }
@@ -296,6 +327,8 @@ bridge_settings_free(struct bridge_settings *settings)
     config_section_drop(settings->section);
     tls_keys_free(settings->tls);
     buf_fini(&settings->credentials);
+    mem_free(settings->out.at);
+    mem_free(settings->in.at);
     mem_free(settings);
 }
 
@@ -304,13 +337,4 @@ bridge_settings_are_same(const struct bridge_settings *a, const struct bridge_se
 {
     return config_section_is_same(a->section, b->section) && str_eq(a->user, b->user) &&
            str_eq(a->password, b->password);
-}
-
-const struct bridge_rule *
-bridge_rules_match(const struct bridge_rules *rules, struct str topic)
-{
-    for (uint32_t i = 0; i < rules->count; i++)
-        if (filter_match(rules->at[i].from, topic))
-            return &rules->at[i];
-    return NULL;
 }

@@ -11,9 +11,6 @@ struct config;
 
 enum { BRIDGES_MAX = 256, BRIDGE_URLS_MAX = 8, BRIDGE_RULES_MAX = SECTION_VALUES_MAX };
 
-/* As the option `qos`: each message keeps its own. */
-enum { BRIDGE_QOS_KEEP = 3 };
-
 struct bridge_url {
     char       host[HOST_BYTES_MAX + 1]; /* without brackets */
     uint16_t   port;
@@ -23,13 +20,13 @@ struct bridge_url {
     char shown[HOST_BYTES_MAX + sizeof "mqtts://[]:65535"];
 };
 
-struct bridge_rules {
-    struct bridge_rule at[BRIDGE_RULES_MAX];
-    uint32_t           count;
-};
-
 /* The versions of the protocol, in the order in which a bridge tries them. */
-enum bridge_dialect { DIALECT_5, DIALECT_3_1_1_BRIDGE, DIALECT_3_1_1 };
+enum bridge_dialect {
+    DIALECT_5, /* with user properties in CONNECT */
+    DIALECT_5_PLAIN,
+    DIALECT_3_1_1_BRIDGE,
+    DIALECT_3_1_1
+};
 
 struct bridge_settings {
     struct config_section *section; /* holds the texts */
@@ -37,12 +34,13 @@ struct bridge_settings {
     uint32_t               url_count;
     struct bridge_rules    out, in;
     enum bridge_dialect    first_dialect, last_dialect;
-    uint8_t                qos;
-    const char            *client_id, *start, *server_name, *alpn;
-    uint64_t               keep_alive_ms, timeout_ms, in_flight, rate, byte_rate;
-    struct buf             credentials;
-    struct str             user, password; /* in `credentials`; may be empty */
-    struct tls_keys       *tls;            /* NULL if no URL needs it */
+    bool                   is_clean, has_retain, resends_retained, queues_qos0;
+    bool             has_both_ways; /* an `out` rule sends to topics that an `in` rule takes */
+    const char      *client_id, *status_topic, *start, *server_name, *alpn;
+    uint64_t         keep_alive_ms, timeout_ms, in_flight, rate, byte_rate;
+    struct buf       credentials;
+    struct str       user, password; /* in `credentials`; may be empty */
+    struct tls_keys *tls;            /* NULL if no URL needs it */
 };
 
 /* Returns NULL, and appends to `problem`, if the section or one of its files is wrong. */
@@ -50,9 +48,6 @@ struct bridge_settings *bridge_settings_read(struct config_section *section, str
 void                    bridge_settings_free(struct bridge_settings *settings);
 /* Can a connection that was made with `a` stay open under `b`? */
 bool bridge_settings_are_same(const struct bridge_settings *a, const struct bridge_settings *b);
-
-/* Returns the first rule that matches the topic, or NULL. */
-const struct bridge_rule *bridge_rules_match(const struct bridge_rules *rules, struct str topic);
 
 /* ---- loops.c ---- */
 

@@ -312,7 +312,7 @@ set_field(const struct section_option *option, const char *text, void *out,
         if (!text)
             values->count = 0;
         else if (values->count == SECTION_VALUES_MAX)
-            return "it may be given at most 64 times";
+            return "it may be given at most 1000 times";
         else
             values->at[values->count++] = text;
         break;

@@ -23,8 +23,8 @@
 enum {
     SECTION_NAME_BYTES_MAX  = 48, /* a name has letters, digits, '-', '_' and '.' */
     SECTION_VALUE_BYTES_MAX = 4096,
-    SECTION_VALUES_MAX      = 64,  /* lines of one repeated option */
-    SECTIONS_MAX            = 1024 /* of all kinds together */
+    SECTION_VALUES_MAX      = 1000, /* lines of one repeated option */
+    SECTIONS_MAX            = 1024  /* of all kinds together */
 };
 
 struct config_setting {

@@ -26,7 +26,7 @@ struct runner {
     runner_changed *on_change;
     void           *ctx;
     struct mono     may_run_at; /* MONO_NEVER until the candidacy has been announced */
-    bool            is_here;
+    bool            is_here, has_rival;
     char            label[LABEL_BYTES], origin[HOST_BYTES_MAX + sizeof ":65535"];
 };
 
@@ -44,12 +44,18 @@ enum candidacy { LACKS_SECTION, HAS_SECTION, RUNS_SECTION };
 
 /* Returns the record's lines of sections, and sets *nonce to its process. */
 static struct str
-read_record(const struct section_record *r, uint64_t *nonce)
+read_body(struct str body, uint64_t *nonce)
 {
     *nonce = 0;
-    if (r->body.n <= DIGITS_HEX64 || !digits_read_hex64(buf_str(&r->body).p, nonce))
+    if (body.n <= DIGITS_HEX64 || !digits_read_hex64(body.p, nonce))
         return STR("");
-    return str_cut(buf_str(&r->body), DIGITS_HEX64 + 1, r->body.n);
+    return str_cut(body, DIGITS_HEX64 + 1, body.n);
+}
+
+static struct str
+read_record(const struct section_record *r, uint64_t *nonce)
+{
+    return read_body(buf_str(&r->body), nonce);
 }
 
 static bool
@@ -107,6 +113,67 @@ choose_member(struct ballot *ballot, struct str label)
     return best;
 }
 
+/* ---- rivals ---- */
+
+static bool
+is_run_by_other(const struct runner *r, struct str body)
+{
+    uint64_t nonce;
+    return find_candidacy(read_body(body, &nonce), str_of(r->label)) == RUNS_SECTION &&
+           nonce != server_nonce(r->server);
+}
+
+void
+runners_on_record(struct server *s, const struct record *stored, uint64_t id, struct str before)
+{
+    uint64_t nonce, nonce_before;
+    (void)read_body(stored->body, &nonce);
+    (void)read_body(before, &nonce_before);
+    bool is_by_same = nonce == 0 ? hash64(stored->origin) == id : nonce == nonce_before;
+    LIST_EACH(node, &s->sections->runners)
+    {
+        struct runner *r = RUNNER_OF(node);
+        r->has_rival |= r->is_here
+                            ? is_run_by_other(r, stored->body) || is_run_by_other(r, before)
+                            : is_run_by_other(r, before) && !is_by_same && server_has_others(s);
+    }
+}
+
+static bool
+is_claimed_by_other(const struct runner *r)
+{
+    LIST_EACH(node, &r->server->sections->records[SECTION_BROKER])
+    {
+        if (is_run_by_other(r, buf_str(&LIST_OF(node, struct section_record, link)->body)))
+            return true;
+    }
+    return false;
+}
+
+bool
+runner_take_rival(struct runner *r)
+{
+    bool has_rival = r->has_rival;
+    r->has_rival   = false;
+    return has_rival;
+}
+
+/* The record of a broker that is out of reach is soon deleted, so the members have to tell. */
+bool
+runner_may_have_rival(struct runner *r)
+{
+    struct cluster_view view;
+    bool                is_apart = false;
+    if (!server_has_others(r->server))
+        return false;
+    server_cluster(r->server, &view);
+    for (uint32_t i = 0; i < view.member_count; i++)
+        is_apart |= !view.member[i].reachable && !view.member[i].away;
+    return is_apart || is_claimed_by_other(r);
+}
+
+/* ---- the election ---- */
+
 static void
 announce_sections(struct server *s)
 {
@@ -116,6 +183,8 @@ announce_sections(struct server *s)
     LIST_EACH(node, &s->sections->runners)
     {
         struct runner *r = RUNNER_OF(node);
+        r->has_rival |= server_has_others(s) &&
+                        is_run_by_other(r, sections_get(s, SECTION_BROKER, sections_own_id(s)));
         if (server_stop_phase(s) >= STOP_HAND_OVER && !r->is_here)
             continue;
         if (body.n == 0)
@@ -174,6 +243,7 @@ runners_elect(struct server *s)
             snprintf(r->origin, sizeof r->origin, "%.*s:%u", STR_ARG(m->host), m->addr.port);
         if (r->is_here != (m && m->self && may_run)) {
             r->is_here = !r->is_here;
+            r->has_rival |= r->is_here && server_has_others(s) && is_claimed_by_other(r);
             r->on_change(r->ctx, r->is_here);
         }
     }

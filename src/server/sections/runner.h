@@ -19,6 +19,7 @@
 
 #include "base/str.h"
 
+struct record;
 struct runner;
 struct server;
 
@@ -38,6 +39,15 @@ struct str runner_origin(const struct runner *r);
 /* Returns whether another reachable broker has announced the section. */
 bool runner_has_other_candidate(struct server *s, const char *kind, struct str name);
 
+/* Returns true, once, if another process may have run the section beside this one, or has ended
+ * without handing it over.  Ask only while the section runs here. */
+bool runner_take_rival(struct runner *r);
+/* Returns true if another broker says that it runs the section, or is out of reach. */
+bool runner_may_have_rival(struct runner *r);
+
+/* Takes a stored SECTION_BROKER record with this id.  `before` is the body that it has replaced. */
+void runners_on_record(struct server *s, const struct record *stored, uint64_t id,
+                       struct str before);
 /* Applies the rule to all sections, and schedules the next call. */
 void runners_elect(struct server *s);
 

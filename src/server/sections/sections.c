@@ -18,10 +18,9 @@
 enum { RETRY_MS = 100 };
 
 static const char *const prefix_of[SECTION_RECORD_KINDS] = {
-    [SECTION_BROKER]  = SECTION_RECORDS "broker/",
-    [SECTION_BRIDGE]  = SECTION_RECORDS "bridge/",
-    [SECTION_CLUSTER] = SECTION_RECORDS "cluster/",
-    [SECTION_START]   = SECTION_RECORDS "start/",
+    [SECTION_BROKER] = SECTION_RECORDS "broker/",   [SECTION_BRIDGE] = SECTION_RECORDS "bridge/",
+    [SECTION_CLUSTER] = SECTION_RECORDS "cluster/", [SECTION_START] = SECTION_RECORDS "start/",
+    [SECTION_RULES] = SECTION_RECORDS "rules/",     [SECTION_CROSSED] = SECTION_RECORDS "crossed/",
 };
 
 #define RECORD_OF(node) LIST_OF(node, struct section_record, link)
@@ -175,6 +174,7 @@ sections_on_record(struct server *s, const struct record *stored)
     case SECTION_BROKER:
         s->sections->foreign_count += (server_partners(s) && r->id != sections_own_id(s)) ||
                                       !str_eq(stored->origin, server_origin(s));
+        runners_on_record(s, stored, r->id, buf_str(&before));
         if (wins)
             server_timer(s, &s->sections->election, server_now(s));
         break;
@@ -189,6 +189,8 @@ sections_on_record(struct server *s, const struct record *stored)
             start_on_record(s, stored, buf_str(&before));
         break;
     case SECTION_CLUSTER:
+    case SECTION_RULES:
+    case SECTION_CROSSED:
     case SECTION_RECORD_KINDS:
         break;
     }

@@ -6,6 +6,8 @@
  *
  *     section/broker/HASH    the sections that a broker has, and those that it runs (runner.h)
  *     section/bridge/HASH    the position of a bridge (server/bridge/position.h)
+ *     section/rules/HASH     the part of that position that names rules beyond the first 64
+ *     section/crossed/HASH   the retained messages that a bridge has brought (bridge/crossings.h)
  *     section/start/HASH     where a section begins at a broker that is behind (start.h)
  *     section/cluster/ID     a random id of this cluster (front/cluster_id.h)
  *
@@ -29,6 +31,8 @@ enum section_record_kind {
     SECTION_BRIDGE,
     SECTION_CLUSTER,
     SECTION_START,
+    SECTION_RULES,
+    SECTION_CROSSED,
     SECTION_RECORD_KINDS
 };
 

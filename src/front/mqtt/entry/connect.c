@@ -22,6 +22,7 @@
 #include "front/mqtt/output/sys.h"
 #include "front/mqtt/persist/save.h"
 #include "front/mqtt/share/share.h"
+#include "front/mqtt/trail.h"
 #include "front/mqtt/wills/births.h"
 #include "front/mqtt/wills/will.h"
 
@@ -130,6 +131,8 @@ connect_refusal(const struct conn *c, const struct mqtt_connect *k)
         return MQTT_SERVER_UNAVAILABLE;
     if (mqtt_property_find(k->properties, MQTT_AUTH_METHOD, &method))
         return MQTT_BAD_AUTH_METHOD;
+    if (trail_connects_from_here(conn_server(c), k->properties))
+        return MQTT_USE_ANOTHER_SERVER;
     if (k->client.n == 0 && (k->version == MQTT_3_1 || (k->version == MQTT_3_1_1 && !k->clean)))
         return MQTT_CLIENT_ID_INVALID;
     return has_control_character(k->client) ? MQTT_CLIENT_ID_INVALID : 0;

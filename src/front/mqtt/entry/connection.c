@@ -20,6 +20,7 @@
 #include "front/mqtt/deliver/subscribe.h"
 #include "front/mqtt/entry/copies.h"
 #include "front/mqtt/entry/packets.h"
+#include "front/mqtt/entry/resent.h"
 #include "front/mqtt/explain.h"
 #include "front/mqtt/output/sys.h"
 #include "front/mqtt/persist/save.h"
@@ -544,6 +545,7 @@ front_close(struct conn *c)
     websocket_free(m->web);
     mqtt_filter_request_free(m);
     mem_free(m->resubscribe);
+    mqtt_resent_free(m);
     mqtt_takeover_finish(m, NULL);
     list_remove(&m->claim_link);
     mqtt_copies_cancel(m);
@@ -578,7 +580,7 @@ front_may_share(struct conn *c, struct encoded_output *output)
 #define COMMON_CALLBACKS                                                                           \
     .kept = front_kept, .end = front_end, .resume = front_resume,                                  \
     .answer = mqtt_on_publish_outcome, .ready = front_ready, .deadline = front_deadline,           \
-    .standing = mqtt_retained_on_page, .minds_expiry = true, .missed = front_missed,               \
+    .standing = mqtt_resent_on_page, .minds_expiry = true, .missed = front_missed,                 \
     .gone = front_gone, .ousted = front_user_changed, .client_id = front_client_id,                \
     .close = front_close
 

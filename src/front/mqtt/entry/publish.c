@@ -16,6 +16,7 @@
 #include "front/mqtt/control/lifecycle.h"
 #include "front/mqtt/entry/copies.h"
 #include "front/mqtt/entry/packets.h"
+#include "front/mqtt/entry/resent.h"
 #include "front/mqtt/explain.h"
 #include "front/mqtt/persist/save.h"
 #include "front/mqtt/remote/claim.h"
@@ -250,6 +251,23 @@ find_topic(struct mqtt_conn *m, const struct mqtt_packet *p, struct str *topic)
     return 0;
 }
 
+/* Sets *trail for a message that has properties.  Returns OK, BUSY, STALE if this cluster has had
+ * the message, or REFUSED for a bridge from this same cluster, which would lose all messages
+ * unnoticed. */
+static enum err
+check_trail(struct conn *c, const struct mqtt_packet *p, struct str topic, struct mqtt_meta *meta,
+            struct trail_verdict *trail)
+{
+    const struct mqtt_conn *m = conn_state(c);
+    *trail = trail_judge(conn_server(c), p->properties, topic, p->publish.payload);
+    if (trail->is_loop)
+        return trail->is_from_here && m->has_trails ? ERR_REFUSED : ERR_STALE;
+    if (!m->has_trails || !meta->retain || !trail_take_resent(&meta->properties))
+        return ERR_OK;
+    trail->key[0] = '\0';
+    return mqtt_resent_check(c, topic, meta->properties, p->publish.payload);
+}
+
 /* Checks the message and passes it to the server.  Returns OK, BUSY or an error.  After an error,
  * *ack has the reason code, and says whether the fault is the broker's.  STALE means that a
  * bridge has brought a message that this cluster has had before. */
@@ -257,9 +275,9 @@ static enum err
 store_publish(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p, struct str topic,
               struct queued_ack *ack)
 {
-    struct buf            *text       = &mqtt_server_of(c)->text;
-    bool                   records_id = p->publish.qos == 2 && m->session->expiry_s > 0;
-    const struct mqtt_meta meta       = {
+    struct buf      *text       = &mqtt_server_of(c)->text;
+    bool             records_id = p->publish.qos == 2 && m->session->expiry_s > 0;
+    struct mqtt_meta meta       = {
               .qos        = p->publish.qos,
               .retain     = p->publish.retain,
               .id         = records_id ? p->id : 0,
@@ -270,13 +288,12 @@ store_publish(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p, 
     if (reason == 0 && !conn_may_publish(c, topic))
         reason = MQTT_NOT_AUTHORIZED;
     struct trail_verdict trail = {0};
-    if (p->properties.n > 0)
-        trail = trail_judge(conn_server(c), p->properties, topic, p->publish.payload);
-    /* A bridge into its own cluster, or into a copy of it, would lose every message unnoticed. */
-    if (reason == 0 && trail.is_from_here && m->has_trails)
+    enum err             e =
+        reason == 0 && p->properties.n > 0 ? check_trail(c, p, topic, &meta, &trail) : ERR_OK;
+    if (e == ERR_REFUSED)
         reason = MQTT_UNSPECIFIED;
-    if (reason == 0 && trail.is_loop)
-        return ERR_STALE;
+    else if (e != ERR_OK)
+        return e;
     buf_reset(text);
     if (reason == 0 && (p->publish.payload.n > server_facts(conn_server(c))->message_bytes ||
                         headers_write(text, &meta) != ERR_OK))
@@ -312,8 +329,8 @@ store_publish(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p, 
     /* Brokers compare the births and wills on their disks (wills/states.h). */
     args.keep = is_birth && server_has_others(conn_server(c)) &&
                 (p->publish.retain || server_stores(conn_server(c), topic));
-    enum err e = is_birth ? mqtt_birth_publish(c, &args, &meta, m->ack_next)
-                          : server_publish(c, &args, m->ack_next);
+    e = is_birth ? mqtt_birth_publish(c, &args, &meta, m->ack_next)
+                 : server_publish(c, &args, m->ack_next);
     if (e == ERR_OK || e == ERR_BUSY || e == ERR_STALE)
         return e;
     mqtt_explain_unstored(c, topic, e);

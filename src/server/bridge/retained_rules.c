@@ -1,0 +1,305 @@
+/* retained_rules.c - decides what becomes of single retained messages; see retained.h. */
+#include "core/types/types_retained.h"
+#include "core/types/vector.h"
+#include "front/take.h"
+#include "server/bridge/bridge.h"
+
+/* An incoming change that follows our acknowledged one so closely may have preceded it. */
+enum { PASSING_MS = 250 };
+
+/* Returns the row for a topic of this broker, or NULL if no `out` rule gives it a name. */
+static struct crossing *
+find_outgoing_row(struct bridge *b, struct str local_topic)
+{
+    const struct bridge_rule *rule = bridge_rules_match(&b->settings->out, local_topic);
+    if (!rule || !bridge_rule_map(rule, local_topic, &b->far_topic))
+        return NULL;
+    return crossings_find_or_add(&b->retained.table, buf_str(&b->far_topic));
+}
+
+static bool
+has_unsent_change(const struct bridge *b, const struct crossing *row)
+{
+    return row->has_copy || (row->unsent.seq != 0 && !vector_has(&b->position.cursor, row->unsent));
+}
+
+static void
+note_unsent_change(struct crossing *row, const struct entry *e)
+{
+    if (e->lamport < row->unsent_lamport || crossing_outranks(row, e))
+        return;
+    row->unsent         = e->mark;
+    row->unsent_lamport = e->lamport;
+}
+
+static void
+note_crossing(struct bridge *b, struct crossing *row, const struct entry *e, enum crossing_way way)
+{
+    uint64_t body = crossing_hash(e->body);
+    b->retained.is_unsaved |=
+        (row->way == CROSSED_IN) != (way == CROSSED_IN) || (way == CROSSED_IN && row->body != body);
+    row->body    = body;
+    row->lamport = e->lamport;
+    row->stream  = e->mark.stream;
+    row->way     = way;
+}
+
+static void
+add_owed(struct bridge *b, struct crossing *row, struct str local_topic)
+{
+    if (!row->is_owed)
+        buf_sayf(&b->retained.owed, "%.*s\n", STR_ARG(local_topic));
+    row->is_owed = true;
+}
+
+void
+retained_owe(struct bridge *b, struct str local_topic)
+{
+    struct crossing *row = find_outgoing_row(b, local_topic);
+    if (!row)
+        return;
+    row->body = 0;
+    add_owed(b, row, local_topic);
+}
+
+bool
+retained_needs_row(const struct crossing *row, const void *ctx)
+{
+    const struct bridge *b = ctx;
+    return row->is_owed || has_unsent_change(b, row) ||
+           (row->way == CROSSED_IN && row->received_round == b->retained.round &&
+            row->body != crossing_hash(STR("")));
+}
+
+/* ---- incoming messages ---- */
+
+static bool
+is_offer(const struct bridge *b, const struct crossing *row)
+{
+    return b->retained.phase == RETAINED_OFFERING &&
+           (!row || row->received_round != b->retained.round);
+}
+
+/* Has the far side accepted a change of ours that may be younger than its incoming message? */
+static bool
+may_be_overwritten(const struct bridge *b, const struct crossing *row)
+{
+    return row->accepted_round == b->retained.round &&
+           (b->retained.phase == RETAINED_DRAINING || is_offer(b, row));
+}
+
+enum retained_verdict
+retained_judge_incoming(const struct bridge *b, struct str topic, struct str body,
+                        bool has_returned)
+{
+    const struct crossing *row = crossings_find(&b->retained.table, topic);
+    if (!row)
+        return has_returned ? RETAINED_DROP : RETAINED_STORE;
+    bool loses = has_unsent_change(b, row) || may_be_overwritten(b, row);
+    if (is_offer(b, row) && (loses || row->body == crossing_hash(body)))
+        return RETAINED_DROP;
+    if (is_offer(b, row) && row->is_contested && (!has_returned || row->way == CROSSED_IN))
+        return RETAINED_STORE_AGAIN;
+    return has_returned ? RETAINED_DROP : loses ? RETAINED_STORE_PLAIN : RETAINED_STORE;
+}
+
+void
+retained_on_incoming(struct bridge *b, struct str topic, struct str local_topic, struct str body,
+                     bool has_returned, enum retained_verdict verdict)
+{
+    struct retained_sync *r         = &b->retained;
+    struct crossing      *row       = crossings_find_or_add(&r->table, topic);
+    bool                  was_offer = is_offer(b, row), differs = row->body != crossing_hash(body);
+    bool                  is_pending = has_unsent_change(b, row);
+    bool                  has_passed = may_be_overwritten(b, row) ||
+                      (row->accepted_round != 0 && !was_offer &&
+                       mono_since(server_now(b->server), row->accepted_at) < PASSING_MS);
+    row->is_contested = verdict == RETAINED_STORE_PLAIN || (differs && has_passed) ||
+                        (row->is_contested && !was_offer);
+    r->has_contest |= row->is_contested;
+    if (was_offer)
+        r->active_at = server_now(b->server);
+    row->received_round = r->round;
+
+    if (verdict == RETAINED_STORE || verdict == RETAINED_STORE_AGAIN) {
+        /* The message will get a later Lamport time than all that the log has. */
+        const struct entry e = {.lamport = server_visible_stamp(b->server) + 1, .body = body};
+        note_crossing(b, row, &e, CROSSED_IN);
+    } else if (was_offer && !differs && row->way == CROSSED_NEVER) {
+        note_crossing(b, row, &(struct entry){.body = body}, CROSSED_IN);
+    } else if (was_offer && differs && has_returned && !is_pending && row->way == CROSSED_OUT) {
+        retained_owe(b, local_topic); /* the far side has an earlier message of ours */
+    }
+}
+
+void
+retained_on_store_failed(struct bridge *b)
+{
+    struct crossing *row;
+    for (size_t at = 0; (row = map_next(&b->retained.table.rows, &at));) {
+        if (row->way == CROSSED_IN && row->received_round >= b->retained.first_round)
+            row->body = row->lamport = 0;
+    }
+    retained_reload(b);
+}
+
+/* ---- outgoing messages ---- */
+
+void
+retained_on_brought(struct bridge *b, const struct entry *e)
+{
+    struct crossing *row = find_outgoing_row(b, e->topic);
+    if (!row || row->way == CROSSED_NEVER || crossing_outranks(row, e))
+        return;
+    if (row->way == CROSSED_OUT) /* our change left while this one was being stored */
+        add_owed(b, row, e->topic);
+    row->lamport = e->lamport;
+    row->stream  = e->mark.stream;
+}
+
+void
+retained_on_read(struct bridge *b, struct item *item)
+{
+    struct crossing *row = find_outgoing_row(b, item->entry.topic);
+    if (row && item->is_retained_copy)
+        row->has_copy = true;
+    else if (row)
+        note_unsent_change(row, &item->entry);
+}
+
+void
+retained_judge_outgoing(struct bridge *b, struct item *item)
+{
+    const struct entry *e   = &item->entry;
+    struct crossing    *row = find_outgoing_row(b, e->topic);
+    item->fate              = FATE_RETAIN;
+    if (!row)
+        return;
+    bool has_bypassed = e->live == 0 && !item->is_retained_copy &&
+                        headers_have_line(e->headers, STR(BYPASS_HEADER)) &&
+                        row->body == crossing_hash(e->body);
+    if (item->is_retained_copy) {
+        if (e->lamport < row->lamport && row->body != 0 && row->way == CROSSED_OUT)
+            item->fate = FATE_SKIP; /* a newer message has left since the copy was read */
+    } else if (crossing_outranks(row, e)) {
+        item->fate = FATE_PLAIN;
+        row->body  = row->way == CROSSED_OUT ? 0 : row->body;
+        add_owed(b, row, e->topic);
+    } else if (e->lamport < row->unsent_lamport && item_has_missed_link(b, item)) {
+        item->fate = FATE_SKIP;
+    } else if (row->way == CROSSED_NEVER && e->lamport <= b->retained.doubtful_stamp) {
+        add_owed(b, row, e->topic); /* an earlier run may have cleared the topic */
+    }
+    if (item->fate != FATE_RETAIN)
+        return;
+    note_crossing(b, row, e, CROSSED_OUT);
+    row->is_refused = false;
+    if (has_bypassed) /* it has crossed while the disk was full (core/unstored.h) */
+        item->fate = FATE_SKIP;
+}
+
+void
+retained_on_finished(struct bridge *b, const struct item *item, bool is_accepted)
+{
+    const struct entry *e   = &item->entry;
+    struct crossing    *row = find_outgoing_row(b, e->topic);
+    if (!row)
+        return;
+    row->has_copy &= !item->is_retained_copy;
+    if (row->unsent.stream == e->mark.stream && row->unsent.seq == e->mark.seq)
+        row->unsent = (struct mark){0};
+    if (item->fate != FATE_RETAIN)
+        return;
+    row->is_refused = item->state == ITEM_DEAD;
+    if (!is_accepted)
+        return;
+    row->accepted_round = b->retained.round;
+    row->accepted_at    = server_now(b->server);
+    if (item->refusal_count > 0 && crossing_outranks(row, e)) /* a probe has overtaken it */
+        retained_owe(b, e->topic);
+}
+
+/* ---- this broker's retained messages ---- */
+
+/* Will the reader of the log not bring this message any more? */
+static bool
+is_behind_reader(const struct bridge *b, const struct crossing *row, const struct entry *e)
+{
+    return e->live != 0 || vector_has(&b->position.cursor, e->mark) ||
+           server_has_removed(b->server, e->mark) ||
+           (row->way == CROSSED_OUT && row->lamport == e->lamport && row->stream == e->mark.stream);
+}
+
+void
+retained_load_outgoing(struct bridge *b, const struct entry *e)
+{
+    struct crossing *row = find_outgoing_row(b, e->topic);
+    if (!row || crossing_outranks(row, e) || bridge_has_brought(b, e))
+        return;
+    if (!is_behind_reader(b, row, e))
+        note_unsent_change(row, e);
+    else if (row->lamport != e->lamport)
+        note_crossing(b, row, e, CROSSED_OUT);
+}
+
+void
+retained_load_incoming(struct bridge *b, const struct entry *e, uint32_t rule)
+{
+    const struct bridge_rule *in   = &b->settings->in.at[rule];
+    const struct bridge_rule  back = {.from = in->to, .to = in->from};
+    if (!bridge_rule_map(&back, e->topic, &b->far_topic) ||
+        bridge_rules_match(&b->settings->in, buf_str(&b->far_topic)) != in)
+        return;
+    struct crossing *row = crossings_find_or_add(&b->retained.table, buf_str(&b->far_topic));
+    if (bridge_has_brought(b, e) &&
+        (row->way == CROSSED_OUT ? !crossing_outranks(row, e) && !row->is_owed : row->lamport == 0))
+        note_crossing(b, row, e, CROSSED_IN);
+    else if (row->way == CROSSED_NEVER && row->unsent.seq == 0)
+        row->body = crossing_hash(e->body);
+}
+
+/* Would a message of this topic return to the place from which the bridge has brought it? */
+static bool
+is_two_way(struct bridge *b, struct str local_topic)
+{
+    const struct bridge_rule *in = bridge_rules_match(&b->settings->in, buf_str(&b->far_topic));
+    return in && bridge_rule_map(in, buf_str(&b->far_topic), &b->topic) &&
+           str_eq(buf_str(&b->topic), local_topic);
+}
+
+/* Call this right after find_outgoing_row(). */
+static bool
+may_copy(struct bridge *b, const struct crossing *row, const struct entry *e)
+{
+    return !row->is_refused && !has_unsent_change(b, row) &&
+           (bridge_has_brought(b, e) ? is_two_way(b, e->topic) : is_behind_reader(b, row, e));
+}
+
+void
+retained_copy(struct bridge *b, const struct entry *e)
+{
+    const struct crossing *row   = find_outgoing_row(b, e->topic);
+    uint32_t               first = b->retained.first_round;
+    if (row && row->received_round < first && row->accepted_round < first && may_copy(b, row, e))
+        backlog_add_copy(b, e);
+}
+
+void
+retained_pay(struct bridge *b, struct str local_topic, const struct entry *e)
+{
+    struct crossing *row = find_outgoing_row(b, local_topic);
+    if (!row)
+        return;
+    const struct entry tombstone = {.mark    = {.stream = row->stream},
+                                    .lamport = row->lamport,
+                                    .wall    = server_wall(b->server),
+                                    .topic   = local_topic,
+                                    .headers = STR(RETAIN_HEADER)};
+    row->is_owed                 = false;
+    if (row->body == crossing_hash(e ? e->body : STR("")) || !limits_allow_retain(b))
+        return;
+    if (e ? may_copy(b, row, e) : !has_unsent_change(b, row)) {
+        row->body = 0;
+        backlog_add_copy(b, e ? e : &tombstone);
+    }
+}
