@@ -138,6 +138,8 @@ carry_out(struct sim *s, uint32_t i, const struct effects *effects)
 struct effects
 node_step(struct sim *s, uint32_t i, const struct fact *f)
 {
+    if (sim_wall(s, i).ms > s->highest_wall_ms)
+        s->highest_wall_ms = sim_wall(s, i).ms;
     struct effects effects =
         broker_step(s->node[i].broker, (struct mono){s->now_ms}, sim_wall(s, i), f);
     oracle_effects(s, i, &effects);

@@ -64,8 +64,6 @@ hand_in(struct sim *s, struct sim_publish *p)
     struct broker *b       = s->node[p->node].broker;
     struct str     headers = headers_of(s, p);
     see(&p->past, broker_vector(b));
-    if (sim_wall(s, p->node).ms > s->highest_wall_ms)
-        s->highest_wall_ms = sim_wall(s, p->node).ms;
     struct effects effects = broker_step(
         b, (struct mono){s->now_ms}, sim_wall(s, p->node),
         &(struct fact){.kind    = FACT_PUBLISH,

@@ -228,7 +228,7 @@ struct sim {
     uint64_t            forgotten;       /* retired streams, by a disk each */
     uint64_t            scans;           /* of a disk, so far */
     uint64_t            stamped;         /* how often a client said what time it is */
-    int64_t             highest_wall_ms; /* that a broker was told at a publish */
+    int64_t             highest_wall_ms; /* that a broker was told */
     uint32_t            addresses, records; /* so many were given, and published */
     struct wire_scratch scratch;
     struct buf          story;

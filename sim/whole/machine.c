@@ -25,7 +25,7 @@ static struct broker_life {
     char    *sections;
     uint64_t started_ms;
     uint32_t start_count;
-    bool     is_stopping, is_listening;
+    bool     is_stopping, is_listening, is_foreign;
     bool     cuts_power; /* at its kill point */
 
     struct server *server; /* valid while it listens */
@@ -52,7 +52,7 @@ void
 machine_set_option(uint32_t broker, const char *name, const char *value)
 {
     for (uint32_t i = 0; i < WORLD_BROKERS_MAX; i++)
-        if (broker == i || broker == ALL_BROKERS)
+        if (broker == i || (broker == ALL_BROKERS && !lives[i].is_foreign))
             set_option(&lives[i], name, value);
 }
 
@@ -60,7 +60,7 @@ void
 machine_set_sections(uint32_t broker, const char *text)
 {
     for (uint32_t i = 0; i < WORLD_BROKERS_MAX; i++)
-        if (broker == i || broker == ALL_BROKERS) {
+        if (broker == i || (broker == ALL_BROKERS && !lives[i].is_foreign)) {
             free(lives[i].sections);
             lives[i].sections = strdup(text);
         }
@@ -96,6 +96,20 @@ set_default_options(uint32_t broker)
     machine_set_option(broker, "join", bytes > 0 ? others : NULL);
     machine_set_option(broker, "cluster-key", world_config()->has_cluster_key ? KEY_FILE : NULL);
     machine_set_option(broker, "trace", verdict_log_levels());
+}
+
+void
+machine_make_foreign(uint32_t broker)
+{
+    lives[broker].is_foreign = true;
+    machine_set_option(broker, "join", NULL);
+    machine_set_option(broker, "mqtt-acks", NULL);
+}
+
+bool
+machine_is_member(uint32_t broker)
+{
+    return lives[broker].start_count > 0 && !lives[broker].is_foreign;
 }
 
 /* ---- the broker's process ---- */

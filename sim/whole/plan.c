@@ -93,6 +93,7 @@ plan_draw(uint64_t seed)
     if (prng_below(&r, 8) == 0)
         plan.faults |= draw_classes(&r, THREADS);
     /* Most faults of a broker that is behind need a lost or an old disk. */
-    plan.has_flows = prng_below(&r, 100) < (profile->families & DISKS ? 80 : 25);
+    plan.has_flows   = prng_below(&r, 100) < (profile->families & DISKS ? 80 : 25);
+    plan.has_bridges = prng_below(&r, 4) == 0;
     return plan;
 }

@@ -15,12 +15,13 @@ enum fault {
 
 struct plan {
     struct world_config world;
-    const char         *profile;    /* such as "stops" */
-    uint64_t            faults;     /* a bit for each class */
-    uint32_t            trouble_ms; /* how long the faults should go on */
-    uint32_t            gap_ms;     /* the mean time between two faults */
-    bool                has_flows;  /* the run has the clients "flows" besides its others */
-    const char         *clients;    /* the option --clients, or NULL */
+    const char         *profile;     /* such as "stops" */
+    uint64_t            faults;      /* a bit for each class */
+    uint32_t            trouble_ms;  /* how long the faults should go on */
+    uint32_t            gap_ms;      /* the mean time between two faults */
+    bool                has_flows;   /* the run has the clients "flows" besides its others */
+    bool                has_bridges; /* ... and likewise "bridges" */
+    const char         *clients;     /* the option --clients, or NULL */
 };
 
 struct plan plan_draw(uint64_t seed);

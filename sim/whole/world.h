@@ -171,6 +171,11 @@ void machine_step_clock(uint32_t broker, int64_t by_ms); /* the wall clock */
 void machine_move(uint32_t broker);
 void machine_swap_addresses(uint32_t broker, uint32_t other);
 
+/* Makes a broker that has not started yet a cluster of its own.  ALL_BROKERS then leaves it out. */
+void machine_make_foreign(uint32_t broker);
+/* Returns true if the broker has been started, and is not foreign. */
+bool machine_is_member(uint32_t broker);
+
 enum machine_state machine_state(uint32_t broker);
 uint32_t           machine_start_count(uint32_t broker);
 /* The value of its option --host, such as "broker-a". */

@@ -36,7 +36,7 @@ cast_any_broker(void)
     uint32_t broker;
     do
         broker = (uint32_t)world_random(WORLD_BROKERS_MAX);
-    while (machine_start_count(broker) == 0);
+    while (!machine_is_member(broker));
     return broker;
 }
 

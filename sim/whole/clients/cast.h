@@ -34,11 +34,15 @@ void troupe_devices(void); /* devices.c */
 void troupe_jobs(void);    /* workers.c */
 void troupe_posts(void);   /* posters.c */
 void troupe_flows(void);   /* flows.c */
+void troupe_bridges(void); /* bridges.c */
 void troupe_logins(void);  /* admins.c */
 void troupe_probes(void);  /* probes.c */
 
-/* Gives the brokers the hook and the rule of troupe_flows(), before they start. */
-void flows_configure(void);
+/* These two append the sections that a troupe needs, before the brokers start. */
+void flows_configure(struct buf *sections);
+void bridges_configure(struct buf *sections);
+/* Records the retained messages at both ends of the bridge, if the run has one. */
+void bridges_read_states(void);
 /* Adds a client for each broker that subscribes to the states of all devices. */
 void devices_add_newcomers(void);
 /* Returns the sum of the groups' backlogs at all brokers; a missing answer counts as 1. */

@@ -87,7 +87,7 @@ void
 devices_add_newcomers(void)
 {
     for (uint32_t broker = 0; broker < WORLD_BROKERS_MAX && device_count > 0; broker++) {
-        if (machine_start_count(broker) == 0)
+        if (!machine_is_member(broker))
             continue;
         struct agent *a  = agent_new("newcomer", ROLE_NEWCOMER);
         a->way           = WAY_STICKY;

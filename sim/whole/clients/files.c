@@ -7,11 +7,12 @@
 
 enum { ANSWER_MS = 6000 };
 
-/* The rules do not look at the topics of probes. */
+/* The rules do not look at the topics of probes and bridges. */
 #define LOG_QUERY                                                                                  \
     "SELECT id, topic, body, origin, "                                                             \
     "CAST(round((julianday(time) - 2440587.5) * 86400000) AS INTEGER), lamport, kind FROM log "    \
-    "WHERE kind IN ('message', 'late') AND topic NOT LIKE 'probe/%' ORDER BY lsn"
+    "WHERE kind IN ('message', 'late') AND topic NOT LIKE 'probe/%' "                              \
+    "AND topic NOT LIKE 'bridged/%' AND topic NOT LIKE '$SYS/%' ORDER BY lsn"
 
 static struct copy *
 find_copy(struct message_id id)
@@ -99,10 +100,11 @@ void
 files_read(struct caller *c)
 {
     for (uint32_t broker = 0; broker < WORLD_BROKERS_MAX; broker++) {
-        if (machine_start_count(broker) == 0)
+        if (!machine_is_member(broker))
             continue;
         if (!inspect_file(broker, LOG_QUERY, note_message, &(struct file){broker, false, 0}) ||
-            !inspect_file(broker, "SELECT body FROM retained", note_state, &broker))
+            !inspect_file(broker, "SELECT body FROM retained WHERE topic NOT LIKE 'bridged/%'",
+                          note_state, &broker))
             world_violation("logs_are_equal", "the file of %s cannot be read",
                             machine_name(broker));
     }
@@ -111,6 +113,6 @@ files_read(struct caller *c)
         if (has_flipped_bit(broker))
             inspect_file(broker, LOG_QUERY, note_message, &(struct file){broker, true, 0});
     for (uint32_t broker = 0; broker < WORLD_BROKERS_MAX; broker++)
-        if (machine_start_count(broker) > 0 && cast.history->accounts_count > 0)
+        if (machine_is_member(broker) && cast.history->accounts_count > 0)
             read_users(c, broker);
 }

@@ -41,13 +41,13 @@ serve_hook(const struct web_request *request)
 }
 
 void
-flows_configure(void)
+flows_configure(struct buf *sections)
 {
     cast.history->has_hook = true;
     web_set_handler(serve_hook);
-    machine_set_sections(ALL_BROKERS, "[topic \"door/#\"]\nkeep = 1\n"
-                                      "[hook \"all\"]\ntopic = data/#\nurl = http://web/\n"
-                                      "retry = 100ms\n");
+    buf_sayf(sections, "[topic \"door/#\"]\nkeep = 1\n"
+                       "[hook \"all\"]\ntopic = data/#\nurl = http://web/\n"
+                       "retry = 100ms\n");
 }
 
 /* ---- doors and secrets ---- */
@@ -102,7 +102,7 @@ visit_new_process(void *keeper)
     struct keeper *k = keeper;
     for (uint32_t broker = 0; broker < WORLD_BROKERS_MAX; broker++)
         if (k->starts[broker] != machine_start_count(broker) &&
-            machine_state(broker) == MACHINE_RUNNING)
+            machine_state(broker) == MACHINE_RUNNING && machine_is_member(broker))
             visit(k, broker, 0);
 }
 

@@ -40,7 +40,7 @@ is_cluster_whole(struct caller *c)
 {
     uint32_t running = 0, coordinator = ALL_BROKERS;
     for (uint32_t broker = 0; broker < WORLD_BROKERS_MAX; broker++)
-        if (machine_state(broker) == MACHINE_RUNNING)
+        if (machine_state(broker) == MACHINE_RUNNING && machine_is_member(broker))
             running |= 1u << broker;
     for (uint32_t broker = 0; broker < WORLD_BROKERS_MAX; broker++) {
         if (!(running >> broker & 1))

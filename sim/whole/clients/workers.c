@@ -271,7 +271,7 @@ workers_count_backlog(struct caller *c)
 {
     uint64_t sum = 0, backlog;
     for (uint32_t broker = 0; broker < WORLD_BROKERS_MAX && has_groups; broker++)
-        for (uint32_t group = 0; group < 2 && machine_start_count(broker) > 0; group++) {
+        for (uint32_t group = 0; group < 2 && machine_is_member(broker); group++) {
             char request[32];
             snprintf(request, sizeof request, "GET /groups/%s", group_names[group]);
             caller_request(c, broker, request, STR(""), ANSWER_MS);

@@ -28,11 +28,12 @@ static const struct troupe troupes[] = {
     {"sessions", troupe_sessions, 5}, {"shares", troupe_shares, 4}, {"devices", troupe_devices, 4},
     {"jobs", troupe_jobs, 3},         {"posts", troupe_posts, 2},   {"logins", troupe_logins, 2},
     {"probes", troupe_probes, 1},     {"house", troupe_house, 4},   {"flows", troupe_flows, 0},
+    {"bridges", troupe_bridges, 0},
 };
 enum { TROUPE_COUNT = sizeof troupes / sizeof *troupes };
 
 /* Returns a bit for each troupe of the run: those that the plan names, or else one or two, and
- * perhaps the last one in addition. */
+ * perhaps the last two in addition. */
 static uint32_t
 choose_troupes(const struct plan *plan)
 {
@@ -46,7 +47,8 @@ choose_troupes(const struct plan *plan)
         chosen |= 1u << i;
     }
     if (!plan->clients)
-        return chosen | (uint32_t)plan->has_flows << (TROUPE_COUNT - 1);
+        return chosen | (uint32_t)plan->has_flows << (TROUPE_COUNT - 2) |
+               (uint32_t)plan->has_bridges << (TROUPE_COUNT - 1);
     chosen = 0;
     for (struct str list = str_of(plan->clients), name; str_next_item(&list, &name);) {
         uint32_t i = 0;
@@ -55,7 +57,7 @@ choose_troupes(const struct plan *plan)
         if (i == TROUPE_COUNT)
             world_violation("preparation",
                             "there are no clients \"%.*s\"; use sessions, shares, "
-                            "devices, jobs, posts, logins, probes, house or flows",
+                            "devices, jobs, posts, logins, probes, house, flows or bridges",
                             STR_ARG(name));
         chosen |= 1u << i;
     }
@@ -95,14 +97,30 @@ note_first_starts(void *unused)
 {
     (void)unused;
     for (uint32_t broker = 0; broker < WORLD_BROKERS_MAX; broker++)
-        if (machine_start_count(broker) > 0 && cast.history->started_at[broker] == NEVER)
+        if (machine_is_member(broker) && cast.history->started_at[broker] == NEVER)
             cast.history->started_at[broker] = cast_now();
+}
+
+static void
+add_sections(uint32_t chosen)
+{
+    struct buf sections = {0};
+    if (has_troupe(chosen, troupe_flows))
+        flows_configure(&sections);
+    if (has_troupe(chosen, troupe_bridges))
+        bridges_configure(&sections);
+    CHECK(buf_add(&sections, (struct str){(const uint8_t *)"", 1}) == ERR_OK);
+    machine_set_sections(ALL_BROKERS, (const char *)sections.p);
+    buf_fini(&sections);
 }
 
 static bool
 prepare(struct caller *caller)
 {
     uint32_t chosen = choose_troupes(cast.plan);
+    /* The far side needs a machine that no member can get. */
+    if (cast.plan->world.brokers + 2 > WORLD_BROKERS_MAX)
+        chosen &= ~(1u << (TROUPE_COUNT - 1));
     machine_set_option(ALL_BROKERS, "max-message", "16K");
     machine_set_option(ALL_BROKERS, "mqtt-session-time", "36500d");
     if (cast.plan->world.brokers > 1 && world_chance(15)) {
@@ -112,8 +130,7 @@ prepare(struct caller *caller)
         cast.mqtt_disks = (cast.plan->world.brokers - plan_has(cast.plan, FAULT_forget)) / 2 + 1;
         cast.history->has_mqtt_acks = true;
     }
-    if (has_troupe(chosen, troupe_flows))
-        flows_configure();
+    add_sections(chosen);
     for (uint32_t broker = 0; broker < cast.plan->world.brokers; broker++)
         machine_start(broker);
     note_first_starts(NULL);
@@ -143,6 +160,13 @@ count_progress(const struct history *h)
            cast.posted_count;
 }
 
+static bool
+is_foreign(uint32_t broker)
+{
+    return broker < WORLD_BROKERS_MAX && machine_start_count(broker) > 0 &&
+           !machine_is_member(broker);
+}
+
 static void
 finish(struct caller *caller)
 {
@@ -159,13 +183,15 @@ finish(struct caller *caller)
         h->backlog = workers_count_backlog(caller);
     } while ((progress != count_progress(h) || h->backlog > 0 || !agents_are_served()) &&
              cast_now() < end_at);
+    bridges_read_states();
     devices_add_newcomers();
     world_run_for(PROMPT_MS);
     agents_are_served();
     files_read(caller);
     h->ended_at = cast_now();
     for (uint32_t i = 0; i < incident_count(); i++)
-        history_add_incident(h, incident_at(i));
+        if (!is_foreign(incident_at(i)->broker) && !is_foreign(incident_at(i)->other))
+            history_add_incident(h, incident_at(i));
 }
 
 static void

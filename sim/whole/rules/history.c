@@ -246,6 +246,18 @@ history_add_removal(struct history *h, struct removal row)
     *NEW_ROW(h, removals) = row;
 }
 
+struct mirror *
+history_find_mirror(struct history *h, struct str topic)
+{
+    for (struct mirror *m = h->mirrors; m < h->mirrors + h->mirrors_count; m++)
+        if (str_eq(topic, str_of(m->topic)))
+            return m;
+    struct mirror *m = NEW_ROW(h, mirrors);
+    *m               = (struct mirror){0};
+    snprintf(m->topic, sizeof m->topic, "%.*s", STR_ARG(topic));
+    return m;
+}
+
 void
 history_add_sighting(struct history *h, struct sighting row)
 {

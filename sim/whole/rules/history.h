@@ -238,6 +238,11 @@ struct probe {
     char      failure[200];   /* "" if the broker was right */
 };
 
+/* The retained messages of a topic at both ends of the bridge, in the end.  "" means none. */
+struct mirror {
+    char topic[16], ours[16], theirs[16];
+};
+
 #define HISTORY_TABLES(X)                                                                          \
     X(client, clients)                                                                             \
     X(connection, connections)                                                                     \
@@ -251,6 +256,7 @@ struct probe {
     X(reading, readings)                                                                           \
     X(removal, removals)                                                                           \
     X(sighting, sightings)                                                                         \
+    X(mirror, mirrors)                                                                             \
     X(account, accounts)                                                                           \
     X(login, logins)                                                                               \
     X(probe, probes)                                                                               \
@@ -265,7 +271,7 @@ struct history {
     int64_t started_at[WORLD_BROKERS_MAX]; /* first start of each broker */
     int64_t prepared_at;                   /* all brokers have the users, groups and shares */
     int64_t ended_at;
-    bool    has_recovered, has_retention, has_mqtt_acks, has_hook;
+    bool    has_recovered, has_retention, has_mqtt_acks, has_hook, has_emptied_far_side;
     /* The settings of both work groups, and the sum of their backlogs at all brokers in the end. */
     int64_t  lease_ms, retry_ms;
     uint32_t attempts_max, backlog;
@@ -304,9 +310,11 @@ void history_add_idle_wait(struct history *h, struct idle_wait row);
 void history_add_reading(struct history *h, struct reading row);
 void history_add_removal(struct history *h, struct removal row);
 void history_add_sighting(struct history *h, struct sighting row);
-void history_add_login(struct history *h, struct login row);
-void history_add_probe(struct history *h, const struct probe *row);
-void history_add_incident(struct history *h, const struct incident *row);
+/* Adds the row if there is none. */
+struct mirror *history_find_mirror(struct history *h, struct str topic);
+void           history_add_login(struct history *h, struct login row);
+void           history_add_probe(struct history *h, const struct probe *row);
+void           history_add_incident(struct history *h, const struct incident *row);
 
 /* Records a CONNACK that accepts the connection.  Returns whether the client can count on its
  * earlier session: after a CONNECT that would end that session, one that is present may be a new

@@ -36,6 +36,7 @@ judge_history(const struct history *h, struct verdict *verdict)
         judge_jobs(&j);
         judge_posts(&j);
         judge_flows(&j);
+        judge_bridges(&j);
         judge_logins(&j);
         judge_protocol(&j);
     }

@@ -54,6 +54,7 @@ void judge_states(struct judge *j);
 void judge_jobs(struct judge *j);
 void judge_posts(struct judge *j);
 void judge_flows(struct judge *j);
+void judge_bridges(struct judge *j);
 void judge_logins(struct judge *j);
 void judge_protocol(struct judge *j);
 

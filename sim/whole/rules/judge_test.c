@@ -1225,6 +1225,18 @@ deleted_message_is_in_file(void)
 
 /* ---- the cases ---- */
 
+static void
+far_side_keeps_old_state(void)
+{
+    *history_find_mirror(h, STR("bridged/o1")) = (struct mirror){"bridged/o1", "open", "closed"};
+}
+
+static void
+far_side_keeps_lost_state(void)
+{
+    *history_find_mirror(h, STR("bridged/o1")) = (struct mirror){"bridged/o1", "", "closed"};
+}
+
 struct damage {
     const char *name;
     void (*anomaly)(void);
@@ -1399,6 +1411,8 @@ static const struct damage damages[] = {
             returned_after_disk_fault),
     EXCUSED(deleted_message_is_shown, deleted_stays_deleted, cut, deletion_not_replicated),
     NOT_EXCUSED(deleted_message_is_in_file, deleted_stays_deleted, cut),
+    NOT_EXCUSED(far_side_keeps_old_state, far_side_has_our_state, crash),
+    EXCUSED(far_side_keeps_lost_state, far_side_has_our_state, lose_disk, absence_is_unseen),
     EXCUSED(user_is_refused, user_is_accepted, cut, user_change_not_replicated),
     EXCUSED(removed_user_logs_in, removed_user_is_refused, cut, user_change_not_replicated),
     FORBIDDEN(removed_user_logs_in_at_start, removed_user_is_refused),

@@ -92,8 +92,8 @@ item_has_missed_link(const struct bridge *b, const struct item *item)
 {
     const struct entry *e = &item->entry;
     if (item->is_retained_copy ||
-        (e->live == 0 &&
-         (b->settings->queues_qos0 || (item->rule->qos != 0 && !headers_have_qos_0(e->headers)))))
+        (e->live == 0 && (b->settings->queues_qos0 ||
+                          (item_rule(b, item)->qos != 0 && !headers_have_qos_0(e->headers)))))
         return false;
     int64_t up_ms = (int64_t)mono_since(server_now(b->server), b->dialer.entered_at);
     return b->dialer.state != DIALER_UP || e->wall.ms < b->server->wall.ms - up_ms - LIVE_GRACE_MS;
@@ -120,11 +120,13 @@ text_bytes(const struct entry *e)
 static struct item *
 new_item(const struct bridge *b, const struct entry *e)
 {
+    const struct bridge_rule *rule = bridge_rules_match(&b->settings->out, e->topic);
+    CHECK(rule);
     struct item *item = mem_resize(NULL, sizeof *item + text_bytes(e));
     uint8_t     *text = (uint8_t *)(item + 1);
     *item             = (struct item){
                     .entry = {.mark = e->mark, .lamport = e->lamport, .wall = e->wall, .live = e->live},
-                    .rule  = bridge_rules_match(&b->settings->out, e->topic),
+                    .rule  = (uint32_t)(rule - b->settings->out.at),
                     .fate  = headers_have_retain(e->headers) ? FATE_UNDECIDED : FATE_PLAIN};
     item->entry.topic   = str_copy(&text, e->topic);
     item->entry.headers = str_copy(&text, e->headers);
@@ -338,7 +340,10 @@ note_gap(struct bridge *b, struct entry *gap)
         return;
     b->totals.removed += gap->gap_to - gap->mark.seq + 1;
     b->backlog.unlogged_removed += gap->gap_to - gap->mark.seq + 1;
-    b->backlog.has_gap = true;
+    /* Retained messages outlive the log, so a resend follows the next checkpoint. */
+    b->backlog.has_gap        = true;
+    b->backlog.has_checkpoint = false;
+    b->position.is_resend_due = b->settings->resends_retained;
     b->position.unsaved_count++;
     end_counter(b); /* it may have counted these messages */
 }
@@ -378,9 +383,6 @@ backlog_fill(struct bridge *b)
     q->is_at_end    = true;
     q->caught_up_at = server_now(b->server);
     end_counter(b);
-    if (q->has_gap) /* retained messages outlive the log */
-        retained_request_resend(b);
-    q->has_gap = false;
 }
 
 /* ---- the position ---- */
@@ -424,8 +426,12 @@ apply_checkpoint_if_reached(struct bridge *b)
         q->checkpoint_stamp > p->stamp)
         p->stamp = q->checkpoint_stamp;
     CHECK(vector_copy(&p->cursor, &q->checkpoint) == ERR_OK);
-    if (!q->has_sent_copies || p->is_resend_due)
+    if (q->has_gap && q->is_at_end) {
+        q->has_gap = false;
+        retained_request_resend(b);
+    } else if (!q->has_gap && (!q->has_sent_copies || p->is_resend_due)) {
         save_sent_rules(b);
+    }
 }
 
 static void

@@ -134,7 +134,7 @@ follow_other_writers(struct bridge *b)
     bool has_merged = position_merge(&b->position, b->server);
     if (!runner_take_rival(b->runner) && !has_merged)
         return;
-    b->may_have_rival = true;
+    b->may_have_rival = server_has_others(b->server);
     retained_on_rival(b);
     if (has_merged)
         backlog_on_merge(b);

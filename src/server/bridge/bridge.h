@@ -41,14 +41,14 @@ enum item_state {
 enum item_fate { FATE_PLAIN, FATE_UNDECIDED, FATE_RETAIN, FATE_SKIP };
 
 struct item {
-    struct list               link;      /* in backlog.items, unless it is refusals.scouted */
-    struct list               sent_link; /* in sender.sent */
-    struct entry              entry;     /* its texts lie behind this struct */
-    uint64_t                  number;    /* counts the items of the backlog, from 1 */
-    enum item_state           state;
-    const struct bridge_rule *rule;
-    bool           is_retained_copy; /* it comes from the retained messages, not from the log */
-    enum item_fate fate;
+    struct list     link;      /* in backlog.items, unless it is refusals.scouted */
+    struct list     sent_link; /* in sender.sent */
+    struct entry    entry;     /* its texts lie behind this struct */
+    uint64_t        number;    /* counts the items of the backlog, from 1 */
+    enum item_state state;
+    uint32_t        rule;             /* the index of its `out` rule */
+    bool            is_retained_copy; /* it comes from the retained messages, not from the log */
+    enum item_fate  fate;
 
     /* The last attempt to send it. */
     uint8_t     qos;
@@ -377,6 +377,12 @@ static inline const char *
 bridge_far_name(const struct bridge *b)
 {
     return b->settings->url[b->dialer.url_index].shown;
+}
+
+static inline const struct bridge_rule *
+item_rule(const struct bridge *b, const struct item *item)
+{
+    return &b->settings->out.at[item->rule];
 }
 
 /* The buffer for packets to the far side, from DIALER_GREETING on. */

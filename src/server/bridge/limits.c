@@ -65,7 +65,7 @@ limits_fit(struct bridge *b, struct item *item, uint8_t *qos, bool *retain)
     uint32_t                     trial = item->is_overtaken && item->hang_up_count > 0
                                              ? TRIAL_PLAIN
                                              : item->hang_up_count % (TRIAL_PLAIN + 1);
-    if (*qos == 0 && item->rule->qos == BRIDGE_QOS_KEEP && may_drop_unnoticed(b))
+    if (*qos == 0 && item_rule(b, item)->qos == BRIDGE_QOS_KEEP && may_drop_unnoticed(b))
         *qos = 1;
     if (*qos > b->dialer.far.qos)
         *qos = b->dialer.far.qos;

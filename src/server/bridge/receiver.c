@@ -199,12 +199,12 @@ store_message(struct bridge *b, const struct mqtt_packet *p, uint64_t ref)
                              .publisher  = b->publisher,
                              .properties = p->properties};
     (void)trail_take_resent(&meta.properties);
-    if (verdict == RETAINED_STORE_AGAIN)
-        trail.key[0] = '\0';
     if (m->qos == 2 && trail.key[0] == '\0')
         write_qos2_key(b, p, &trail);
     enum err e =
         verdict == RETAINED_DROP ? ERR_STALE : publish_message(b, p, &meta, trail.key, ref);
+    if (e == ERR_STALE && verdict == RETAINED_STORE_AGAIN)
+        e = publish_message(b, p, &meta, "", ref);
     if (m->retain && (e == ERR_OK || e == ERR_STALE))
         retained_on_incoming(b, m->topic, buf_str(&b->topic), m->payload, trail.is_loop, verdict);
     return e;

@@ -248,10 +248,7 @@ retained_on_connected(struct bridge *b, bool has_session)
 {
     struct retained_sync *r = &b->retained;
     r->request              = REQUEST_NONE;
-    if (!r->is_loaded || !b->backlog.is_at_end) /* only a scan shows the changes that are unread */
-        retained_reload(b);
-    else
-        enter(b, RETAINED_LOADING);
+    retained_reload(b);
     r->first_round = r->round;
     if (!has_session)
         retained_request_resend(b);

@@ -14,7 +14,9 @@ find_outgoing_row(struct bridge *b, struct str local_topic)
     const struct bridge_rule *rule = bridge_rules_match(&b->settings->out, local_topic);
     if (!rule || !bridge_rule_map(rule, local_topic, &b->far_topic))
         return NULL;
-    return crossings_find_or_add(&b->retained.table, buf_str(&b->far_topic));
+    struct crossing *row = crossings_find_or_add(&b->retained.table, buf_str(&b->far_topic));
+    row->has_out_rule    = true;
+    return row;
 }
 
 static bool
@@ -98,7 +100,9 @@ retained_judge_incoming(const struct bridge *b, struct str topic, struct str bod
     bool loses = has_unsent_change(b, row) || may_be_overwritten(b, row);
     if (is_offer(b, row) && (loses || row->body == crossing_hash(body)))
         return RETAINED_DROP;
-    if (is_offer(b, row) && row->is_contested && (!has_returned || row->way == CROSSED_IN))
+    /* The far side may have kept a message that has lost here, or was stored without its flag. */
+    if (is_offer(b, row) && (has_returned ? row->has_out_rule && row->way == CROSSED_IN
+                                          : row->has_out_rule || !row->is_foreign))
         return RETAINED_STORE_AGAIN;
     return has_returned ? RETAINED_DROP : loses ? RETAINED_STORE_PLAIN : RETAINED_STORE;
 }
@@ -114,12 +118,17 @@ retained_on_incoming(struct bridge *b, struct str topic, struct str local_topic,
     bool                  has_passed = may_be_overwritten(b, row) ||
                       (row->accepted_round != 0 && !was_offer &&
                        mono_since(server_now(b->server), row->accepted_at) < PASSING_MS);
-    row->is_contested = verdict == RETAINED_STORE_PLAIN || (differs && has_passed) ||
-                        (row->is_contested && !was_offer);
-    r->has_contest |= row->is_contested;
+    /* Even a change in the backlog may not prevail: a Hearsay hub drops it if it is a repeat. */
+    r->has_contest |= (differs || verdict == RETAINED_STORE_PLAIN) && (is_pending || has_passed);
     if (was_offer)
         r->active_at = server_now(b->server);
     row->received_round = r->round;
+    tracef(TRACE_DEBUG, "bridge \"%s\": the retained message of '%.*s' is %s%s", bridge_name(b),
+           STR_ARG(topic),
+           verdict == RETAINED_DROP          ? "dropped"
+           : verdict == RETAINED_STORE_PLAIN ? "stored without its flag"
+                                             : "stored",
+           was_offer ? ", as an offer" : "");
 
     if (verdict == RETAINED_STORE || verdict == RETAINED_STORE_AGAIN) {
         /* The message will get a later Lamport time than all that the log has. */
@@ -151,8 +160,10 @@ retained_on_brought(struct bridge *b, const struct entry *e)
     struct crossing *row = find_outgoing_row(b, e->topic);
     if (!row || row->way == CROSSED_NEVER || crossing_outranks(row, e))
         return;
-    if (row->way == CROSSED_OUT) /* our change left while this one was being stored */
-        add_owed(b, row, e->topic);
+    if (row->way == CROSSED_OUT) { /* our change left while this one was being stored */
+        note_crossing(b, row, e, CROSSED_IN);
+        b->retained.has_contest = true;
+    }
     row->lamport = e->lamport;
     row->stream  = e->mark.stream;
 }
@@ -190,6 +201,12 @@ retained_judge_outgoing(struct bridge *b, struct item *item)
     } else if (row->way == CROSSED_NEVER && e->lamport <= b->retained.doubtful_stamp) {
         add_owed(b, row, e->topic); /* an earlier run may have cleared the topic */
     }
+    tracef(TRACE_DEBUG, "bridge \"%s\": the retained message of '%.*s' is %s%s", bridge_name(b),
+           STR_ARG(e->topic),
+           item->fate == FATE_SKIP    ? "skipped"
+           : item->fate == FATE_PLAIN ? "sent without its flag"
+                                      : "sent",
+           item->is_retained_copy ? ", as a copy" : "");
     if (item->fate != FATE_RETAIN)
         return;
     note_crossing(b, row, e, CROSSED_OUT);
@@ -211,6 +228,8 @@ retained_on_finished(struct bridge *b, const struct item *item, bool is_accepted
     if (item->fate != FATE_RETAIN)
         return;
     row->is_refused = item->state == ITEM_DEAD;
+    if (!is_accepted && e->live != 0) /* its stored copy would be skipped */
+        retained_owe(b, e->topic);
     if (!is_accepted)
         return;
     row->accepted_round = b->retained.round;
@@ -234,7 +253,7 @@ void
 retained_load_outgoing(struct bridge *b, const struct entry *e)
 {
     struct crossing *row = find_outgoing_row(b, e->topic);
-    if (!row || crossing_outranks(row, e) || bridge_has_brought(b, e))
+    if (!row || e->live != 0 || crossing_outranks(row, e) || bridge_has_brought(b, e))
         return;
     if (!is_behind_reader(b, row, e))
         note_unsent_change(row, e);
@@ -251,7 +270,8 @@ retained_load_incoming(struct bridge *b, const struct entry *e, uint32_t rule)
         bridge_rules_match(&b->settings->in, buf_str(&b->far_topic)) != in)
         return;
     struct crossing *row = crossings_find_or_add(&b->retained.table, buf_str(&b->far_topic));
-    if (bridge_has_brought(b, e) &&
+    row->is_foreign      = !bridge_has_brought(b, e);
+    if (!row->is_foreign &&
         (row->way == CROSSED_OUT ? !crossing_outranks(row, e) && !row->is_owed : row->lamport == 0))
         note_crossing(b, row, e, CROSSED_IN);
     else if (row->way == CROSSED_NEVER && row->unsent.seq == 0)

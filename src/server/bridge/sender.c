@@ -33,8 +33,8 @@ sender_on_connected(struct bridge *b)
 static uint8_t
 choose_qos(const struct bridge *b, const struct item *item, uint8_t own_qos, bool is_probe)
 {
-    if (item->rule->qos != BRIDGE_QOS_KEEP && (own_qos > 0 || b->settings->queues_qos0))
-        return item->rule->qos;
+    if (item_rule(b, item)->qos != BRIDGE_QOS_KEEP && (own_qos > 0 || b->settings->queues_qos0))
+        return item_rule(b, item)->qos;
     return is_probe && own_qos == 0 ? 1 : own_qos;
 }
 
@@ -105,7 +105,7 @@ publish_item(struct bridge *b, struct item *item, bool is_probe)
     limits_fit(b, item, &packet.qos, &packet.retain);
     if (!has_room_for(b, packet.qos))
         return false;
-    if (!bridge_rule_map(item->rule, e->topic, &b->topic)) {
+    if (!bridge_rule_map(item_rule(b, item), e->topic, &b->topic)) {
         item_give_up(b, item, mqtt_reason_text(MQTT_TOPIC_INVALID));
         return true;
     }

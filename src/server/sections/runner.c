@@ -183,8 +183,7 @@ announce_sections(struct server *s)
     LIST_EACH(node, &s->sections->runners)
     {
         struct runner *r = RUNNER_OF(node);
-        r->has_rival |= server_has_others(s) &&
-                        is_run_by_other(r, sections_get(s, SECTION_BROKER, sections_own_id(s)));
+        r->has_rival |= is_run_by_other(r, sections_get(s, SECTION_BROKER, sections_own_id(s)));
         if (server_stop_phase(s) >= STOP_HAND_OVER && !r->is_here)
             continue;
         if (body.n == 0)
