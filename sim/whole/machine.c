@@ -104,6 +104,7 @@ machine_make_foreign(uint32_t broker)
     lives[broker].is_foreign = true;
     machine_set_option(broker, "join", NULL);
     machine_set_option(broker, "mqtt-acks", NULL);
+    machine_set_option(broker, "retention", NULL);
 }
 
 bool

@@ -12,11 +12,12 @@ judge_bridges(struct judge *j)
 {
     bool has_lost = timeline_began(j->timeline, LOSSES, ANY_BROKER, 0, NEVER);
     EACH_ROW(mirror, m, j->history, mirrors) {
-        char way = m->topic[strlen("bridged/")];
+        char way       = m->topic[strlen("bridged/")];
+        bool is_unseen = m->ours[0] == '\0' ? way != 'i' && (has_lost || j->history->has_retention)
+                                            : way == 'i' && m->theirs[0] == '\0' &&
+                                                  j->history->has_emptied_far_side;
         if (strcmp(m->ours, m->theirs) == 0 ||
-            judge_excuses(j, EXCEPTION_absence_is_unseen,
-                          way == 'i' ? m->theirs[0] == '\0' && j->history->has_emptied_far_side
-                                     : way == 'o' && m->ours[0] == '\0' && has_lost))
+            judge_excuses(j, EXCEPTION_absence_is_unseen, is_unseen))
             continue;
         judge_violate(j, RULE_far_side_has_our_state,
                       "%s is \"%s\" here, and \"%s\" at the far side", m->topic, m->ours,

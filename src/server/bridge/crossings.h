@@ -31,11 +31,12 @@ struct crossing {
     uint32_t    received_round, accepted_round; /* see `round` in retained.h */
     struct mono accepted_at;
 
-    bool is_foreign;   /* the last scan found a message that this bridge has not brought */
-    bool has_out_rule; /* a message of this broker has been mapped to the topic */
-    bool is_owed;      /* the topic is in the list `owed` of retained.h */
-    bool has_copy;     /* the backlog has a copy of its retained message */
-    bool is_refused;   /* the far side has refused the last message for good */
+    bool is_foreign;     /* the last scan found a message that this bridge has not brought */
+    bool has_out_rule;   /* a message of this broker has been mapped to the topic */
+    bool may_be_cleared; /* the topic is in the list `contested` of retained.h */
+    bool is_owed;        /* the topic is in the list `owed` of retained.h */
+    bool has_copy;       /* the backlog has a copy of its retained message */
+    bool is_refused;     /* the far side has refused the last message for good */
 };
 
 /* A zeroed struct is an empty table. */

@@ -213,6 +213,7 @@ end_offering_if_due(struct bridge *b)
         dialer_ping(b);
         return;
     }
+    retained_on_offers_ended(b);
     enter(b, RETAINED_SETTLED);
     b->subscriptions.is_fresh = false;
     r->rows_max               = ROWS_MIN + 2 * r->table.rows.count;
@@ -327,4 +328,5 @@ retained_close(struct bridge *b)
     buf_fini(&r->load.from);
     buf_fini(&r->copies.from);
     buf_fini(&r->owed);
+    buf_fini(&r->contested);
 }

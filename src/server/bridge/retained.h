@@ -58,8 +58,9 @@ struct retained_sync {
     size_t   rows_max; /* beyond this, the table is pruned and loaded again */
 
     struct retained_scan  load, copies;
-    struct buf            owed;    /* topics of this broker, each on a line */
-    enum retained_request request; /* the page that is being read */
+    struct buf            owed;      /* topics of this broker, each on a line */
+    struct buf            contested; /* likewise, for those that the far side may have cleared */
+    enum retained_request request;   /* the page that is being read */
     uint64_t              request_number;
 
     bool        is_unsaved;
@@ -103,6 +104,8 @@ enum retained_verdict retained_judge_incoming(const struct bridge *b, struct str
                                               struct str body, bool has_returned);
 void retained_on_incoming(struct bridge *b, struct str topic, struct str local_topic,
                           struct str body, bool has_returned, enum retained_verdict verdict);
+/* Clears the contested topics for which the far side has offered nothing. */
+void retained_on_offers_ended(struct bridge *b);
 /* Forgets the incoming bodies, one of which could not be stored. */
 void retained_on_store_failed(struct bridge *b);
 

@@ -1,6 +1,7 @@
 /* retained_rules.c - decides what becomes of single retained messages; see retained.h. */
 #include "core/types/types_retained.h"
 #include "core/types/vector.h"
+#include "front/mqtt/headers.h"
 #include "front/take.h"
 #include "server/bridge/bridge.h"
 
@@ -54,6 +55,16 @@ add_owed(struct bridge *b, struct crossing *row, struct str local_topic)
     row->is_owed = true;
 }
 
+/* If one of the two changes clears the topic, the far side may end with nothing to offer. */
+static void
+note_contest(struct bridge *b, struct crossing *row, struct str local_topic, struct str body)
+{
+    b->retained.has_contest = true;
+    if (!row->may_be_cleared && (body.n == 0 || row->body == crossing_hash(STR(""))))
+        buf_sayf(&b->retained.contested, "%.*s\n", STR_ARG(local_topic));
+    row->may_be_cleared |= body.n == 0 || row->body == crossing_hash(STR(""));
+}
+
 void
 retained_owe(struct bridge *b, struct str local_topic)
 {
@@ -68,7 +79,7 @@ bool
 retained_needs_row(const struct crossing *row, const void *ctx)
 {
     const struct bridge *b = ctx;
-    return row->is_owed || has_unsent_change(b, row) ||
+    return row->is_owed || row->may_be_cleared || has_unsent_change(b, row) ||
            (row->way == CROSSED_IN && row->received_round == b->retained.round &&
             row->body != crossing_hash(STR("")));
 }
@@ -119,7 +130,8 @@ retained_on_incoming(struct bridge *b, struct str topic, struct str local_topic,
                       (row->accepted_round != 0 && !was_offer &&
                        mono_since(server_now(b->server), row->accepted_at) < PASSING_MS);
     /* Even a change in the backlog may not prevail: a Hearsay hub drops it if it is a repeat. */
-    r->has_contest |= (differs || verdict == RETAINED_STORE_PLAIN) && (is_pending || has_passed);
+    if ((differs || verdict == RETAINED_STORE_PLAIN) && (is_pending || has_passed))
+        note_contest(b, row, local_topic, body);
     if (was_offer)
         r->active_at = server_now(b->server);
     row->received_round = r->round;
@@ -139,6 +151,44 @@ retained_on_incoming(struct bridge *b, struct str topic, struct str local_topic,
     } else if (was_offer && differs && has_returned && !is_pending && row->way == CROSSED_OUT) {
         retained_owe(b, local_topic); /* the far side has an earlier message of ours */
     }
+}
+
+/* Returns false if the topic has to wait for a later round. */
+static bool
+settle_contest(struct bridge *b, struct str local_topic)
+{
+    struct crossing *row = find_outgoing_row(b, local_topic);
+    if (!row)
+        return true;
+    if (has_unsent_change(b, row) || row->accepted_round == b->retained.round)
+        return false;
+    if (row->received_round != b->retained.round && row->body != crossing_hash(STR(""))) {
+        const struct mqtt_meta meta = {.qos = 1, .retain = true, .publisher = b->publisher};
+        buf_reset(&b->headers);
+        CHECK(headers_write(&b->headers, &meta) == ERR_OK);
+        const struct publish_args args = {.topic = local_topic, .headers = buf_str(&b->headers)};
+        if (server_publish_own(b->server, &args) != ERR_OK)
+            return false;
+        note_crossing(b, row, &(struct entry){.lamport = server_visible_stamp(b->server) + 1},
+                      CROSSED_IN);
+    }
+    row->may_be_cleared = false;
+    return true;
+}
+
+void
+retained_on_offers_ended(struct bridge *b)
+{
+    struct buf left = {0};
+    for (struct str rest = buf_str(&b->retained.contested), topic; rest.n > 0;
+         rest            = str_cut(rest, topic.n + 1, rest.n)) {
+        topic = str_cut(rest, 0, str_index(rest, '\n'));
+        if (!settle_contest(b, topic))
+            buf_sayf(&left, "%.*s\n", STR_ARG(topic));
+    }
+    buf_fini(&b->retained.contested);
+    b->retained.contested = left;
+    b->retained.has_contest |= left.n > 0;
 }
 
 void
@@ -161,8 +211,8 @@ retained_on_brought(struct bridge *b, const struct entry *e)
     if (!row || row->way == CROSSED_NEVER || crossing_outranks(row, e))
         return;
     if (row->way == CROSSED_OUT) { /* our change left while this one was being stored */
+        note_contest(b, row, e->topic, e->body);
         note_crossing(b, row, e, CROSSED_IN);
-        b->retained.has_contest = true;
     }
     row->lamport = e->lamport;
     row->stream  = e->mark.stream;
