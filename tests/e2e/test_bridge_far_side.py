@@ -266,6 +266,8 @@ def test_wrong_options_are_explained(tmp_path):
         ("mqtt://a mqtt://b", "", "commas"), ("mqtt://a," * 9, "", "at most 8"), ("wss://[::1]:8/a?b", "", "are fine"),
         ("mqtt://hub", "out = a/# -> b", "same wildcards"), ("mqtt://hub", "out = t -> u", "two rules"),
         ("mqtt://hub", "in = $SYS/#", "rename"), ("mqtt://hub", "in = # -> $hearsay/#", "$hearsay/"),
+        ("mqtt://hub", "out = u qos=3", "qos=keep"), ("mqtt://hub", "status-topic = a/#", "status-topic"),
+        ("mqtt://hub", "\n".join(f"in = {i}" for i in range(1001)), "at most 1000"),
         ("mqtt://hub", "qos = 3", "keep, 0"), ("mqtt://hub", "start = soon", "earliest"),
         ("mqtt://hub", f"credentials = site:{SECRET}", "cannot read"), ("mqtt://hub", "alpn = mqtt", "no URL uses it"),
         ("mqtts://hub", "ca-file = hearsay.conf", "no certificate"), ("mqtts://hub", "cert-file = none", "cannot read"),

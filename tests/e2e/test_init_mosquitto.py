@@ -227,3 +227,15 @@ def test_doubtful_files_make_no_broker(tmp_path):
         said = done.stdout + done.stderr
         assert done.returncode == 1 and cause in said and "sesame" not in said, (conf, said)
         assert not os.path.exists(tmp_path / "new")
+
+
+def test_a_bridge_gets_the_defaults_of_mosquitto(tmp_path):
+    # Broken if a will, the treatment of QoS 0 or a topic were lost in silence, or if two lines had the same reason.
+    lines = ["listener 1883", "allow_anonymous true", "connection hub", "address hub", "remote_clientid site7", "cleansession true", "bridge_outgoing_retain false",
+             'topic "living room/#" out 1', "topic a/b,c/d both 2", "topic pulse out", "topic pulse out 1",
+             "topic a sideways", "topic a out 3", "topic $share/g/a in", "topic a->b out", "topic # out 0 +/ x/"]
+    done = translate(tmp_path, "\n".join(lines), {})
+    assert done.returncode == 0, done.stderr
+    assert {"client-id = site7", "status-topic = $SYS/broker/connection/site7/state", "clean-session = yes", "retain = no", "queue-qos0 = no",
+            "out = living room/# qos=1", 'in = "a/b,c/d"', "out = pulse qos=0"} <= set((tmp_path / "new/hearsay.conf").read_text().split("\n"))
+    assert len(set(re.findall(r"^lacking .* topic .*?\((.*)\)$", done.stdout, re.M))) == 5

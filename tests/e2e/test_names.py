@@ -13,6 +13,7 @@ import time
 import pytest
 import yaml
 
+import bridges
 from cluster import ROOT, Cluster, free_ports, hearsay, wait_for
 from disk import cannot
 
@@ -165,7 +166,15 @@ def localhost_within_a_container(cluster):
     assert b.publish("t", "from within")["id"]
 
 
-STORIES = [a_name_that_leads_home, a_name_that_comes_late, zones, a_peers_file_that_is_missing,
+def a_bridge_tries_every_address(cluster):
+    with open("/etc/hosts", "w") as f:
+        f.writelines(f"10.9.0.{i} {NAME}\n" for i in (1, 2, 3))
+    hub = cluster.add(free_ports(1)[0], host="10.9.0.3", bind="10.9.0.3").start()
+    site = bridges.start(cluster, bridges.section(f"mqtt://{NAME}:{hub.port}", "out = t"))
+    bridges.wait_until(site, state="up", failures=0)
+
+
+STORIES = [a_bridge_tries_every_address, a_name_that_leads_home, a_name_that_comes_late, zones, a_peers_file_that_is_missing,
            the_peers_file_that_is_read, all_brokers_move, the_brokers_of_the_compose_file,
            a_lookup_without_an_answer, localhost_within_a_container]
 

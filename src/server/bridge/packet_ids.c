@@ -41,7 +41,7 @@ find_qos2_id(struct bridge *b)
 {
     struct packet_ids *ids  = &b->ids;
     uint16_t           next = 1;
-    for (uint16_t id = 1; id <= ID_QOS2_LAST; id++) {
+    for (uint16_t id = 1; id <= (uint16_t)ID_QOS2_LAST; id++) {
         if (ids->qos2[id] == QOS2_ID_TAKEN)
             next = id + 1;
         if (ids->qos2[id] != QOS2_ID_STALE)

@@ -152,7 +152,8 @@ retained_on_page(struct bridge *b, uint64_t ref, const struct page *page, struct
     case REQUEST_LOAD:
         take_scanned_page(b, &r->load, page, next);
         r->is_loaded = r->load.rule == b->settings->out.count + b->settings->in.count;
-        r->rows_max  = ROWS_MIN + 2 * r->table.rows.count;
+        r->has_rival &= !r->is_loaded;
+        r->rows_max = ROWS_MIN + 2 * r->table.rows.count;
         break;
     case REQUEST_COPIES:
         take_scanned_page(b, &r->copies, page, next);
@@ -261,11 +262,7 @@ void
 retained_on_rival(struct bridge *b)
 {
     struct retained_sync *r = &b->retained;
-    struct crossing      *row;
-    for (size_t at = 0; (row = map_next(&r->table.rows, &at));) {
-        if (row->way == CROSSED_IN)
-            row->lamport = 0;
-    }
+    r->has_rival            = true;
     retained_reload(b);
     r->first_round = r->round;
     b->subscriptions.is_fresh &= b->dialer.state == DIALER_SUBSCRIBING;

@@ -52,6 +52,7 @@ struct retained_sync {
     /* A round begins with each connection, and with each request for offers. */
     uint32_t    round, first_round;
     bool        is_loaded, has_contest;
+    bool        has_rival;  /* until the table is loaded again */
     struct mono contest_at; /* the earliest time for the round that settles a contest */
     /* A message up to this Lamport time may have lost against one that has no row. */
     uint64_t doubtful_stamp;

@@ -321,8 +321,8 @@ retained_load_incoming(struct bridge *b, const struct entry *e, uint32_t rule)
         return;
     struct crossing *row = crossings_find_or_add(&b->retained.table, buf_str(&b->far_topic));
     row->is_foreign      = !bridge_has_brought(b, e);
-    if (!row->is_foreign &&
-        (row->way == CROSSED_OUT ? !crossing_outranks(row, e) && !row->is_owed : row->lamport == 0))
+    if (!row->is_foreign && !crossing_outranks(row, e) &&
+        (row->way != CROSSED_IN || row->lamport == 0 || b->retained.has_rival))
         note_crossing(b, row, e, CROSSED_IN);
     else if (row->way == CROSSED_NEVER && row->unsent.seq == 0)
         row->body = crossing_hash(e->body);
@@ -368,7 +368,10 @@ retained_pay(struct bridge *b, struct str local_topic, const struct entry *e)
     row->is_owed                 = false;
     if (row->body == crossing_hash(e ? e->body : STR("")) || !limits_allow_retain(b))
         return;
-    if (e ? may_copy(b, row, e) : !has_unsent_change(b, row)) {
+    if (e && bridge_has_brought(b, e)) { /* the far side would take it for a loop */
+        note_contest(b, row, local_topic, e->body);
+        note_crossing(b, row, e, CROSSED_IN);
+    } else if (e ? may_copy(b, row, e) : !has_unsent_change(b, row)) {
         row->body = 0;
         backlog_add_copy(b, e ? e : &tombstone);
     }

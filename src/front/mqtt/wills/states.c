@@ -573,7 +573,7 @@ on_read(struct server *server, const void *blob, const struct entry *found)
         const struct mqtt_session *s = mqtt_birth_find_session(mqtt, d->client, buf_str(&d->topic));
         d->is_reading                = false;
         d->changed_at                = server_now(server);
-        if (client != d->client || rank != d->rank || (s && s->will->birth_stamp != 0) ||
+        if (!found || client != d->client || rank != d->rank || (s && s->will->birth_stamp != 0) ||
             !repeat_entry(mqtt, d, found, rank))
             end_contradiction(mqtt, d);
     }

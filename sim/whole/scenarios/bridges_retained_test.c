@@ -1,0 +1,300 @@
+/* Both ends of a bridge end with the same retained messages, and their histories get no duplicates.
+ */
+#include "sim/whole/scenarios/kit_bridges.h"
+
+static void
+retain(uint32_t broker, const char *topic, const char *body)
+{
+    post(broker, text_of("%s\nHearsay-Retain: 1", topic), body);
+}
+
+static void
+retain_with_qos_0(uint32_t broker, const char *topic, const char *body)
+{
+    post(broker, text_of("%s?acks=0\nHearsay-Retain: 1", topic), body);
+}
+
+static void
+start_with_plain_hub(uint32_t brokers, const char *lines)
+{
+    start_site_and_hub(brokers, text_of("timeout = 2s\nkeep-alive = 2s\n%s", lines));
+    machine_set_option(HUB, "mqtt-queue-qos0", "no");
+    machine_reload(HUB);
+    world_run_for(1000);
+}
+
+static void
+cut_link(void)
+{
+    world_run_for(1000);
+    net_isolate(1u << HUB);
+    expect_soon(retained(A, STATE), "0");
+    world_run_for(5000);
+}
+
+static void
+heal_link(void)
+{
+    net_heal_all();
+    expect_soon(retained(A, STATE), "1");
+    world_run_for(15000);
+}
+
+static void
+empty_hub(void)
+{
+    machine_kill(HUB);
+    disk_erase(HUB);
+    start_broker(HUB);
+    world_run_for(20000);
+}
+
+/* ---- in ---- */
+
+SCENARIO(a_state_that_changed_in_an_outage_arrives_once)
+{
+    start_with_plain_hub(1, "in = door\nin = window");
+    retain(HUB, "door", "closed");
+    retain(HUB, "window", "closed");
+    cut_link();
+    retain_with_qos_0(HUB, "door", "open");
+    heal_link();
+    expect_text(stored(A, "door"), "closed open");
+    expect_text(stored(A, "window"), "closed");
+}
+
+/* With MQTT 3.1.1, nothing but its place tells an offer from a repeated value. */
+SCENARIO(a_repeated_value_is_no_offer)
+{
+    start_with_plain_hub(1, "in = t\nprotocol = 3.1.1\nin-flight = 1");
+    retain(HUB, "t", "21");
+    cut_link();
+    retain(HUB, "t", "21");
+    retain(HUB, "t", "22");
+    heal_link();
+    retain(HUB, "t", "22");
+    expect_soon(stored(A, "t"), "21 21 22 22");
+}
+
+SCENARIO(a_command_that_was_cleared_here_does_not_come_again)
+{
+    start_with_plain_hub(2, "in = c\nprotocol = 3.1.1");
+    retain(HUB, "c", "water");
+    expect_soon(retained(A, "c"), "water");
+    retain(A, "c", "");
+    cut_link();
+    heal_link();
+    for (int round = 0; round < 2; round++) {
+        uint32_t runner = find_runner();
+        machine_kill(runner);
+        world_run_for(15000);
+        start_broker(runner);
+        world_run_for(10000);
+    }
+    expect_text(retained(A, "c"), "");
+    expect_text(query(A, "SELECT count(*) FROM log WHERE topic = 'c'"), "2");
+}
+
+/* ---- out ---- */
+
+SCENARIO(a_hub_that_returns_empty_gets_the_states_back)
+{
+    start_with_plain_hub(1, "out = t/#");
+    retain(A, "t/a", "1");
+    retain(A, "t/a", "2");
+    retain(A, "t/b", "1");
+    world_run_for(1000);
+    empty_hub();
+    expect_text(stored(HUB, "t/a"), "2");
+    expect_text(retained(HUB, "t/b"), "1");
+}
+
+SCENARIO(a_metered_link_gets_no_resend)
+{
+    start_with_plain_hub(1, "out = t\nresend-retained = no");
+    retain(A, "t", "1");
+    world_run_for(1000);
+    empty_hub();
+    expect_text(stored(HUB, "t"), "");
+}
+
+/* With MQTT 3.1.1, the hub would store each copy. */
+SCENARIO(a_hub_that_has_its_session_gets_no_resend)
+{
+    start_with_plain_hub(2, "out = t\nprotocol = 3.1.1");
+    retain(A, "t", "1");
+    cut_link();
+    heal_link();
+    stop_broker(find_runner());
+    world_run_for(15000);
+    expect_text(stored(HUB, "t"), "1");
+}
+
+SCENARIO(a_hub_drops_a_copy_whose_key_it_has_forgotten)
+{
+    start_with_plain_hub(1, "out = t\nclean-session = yes");
+    retain(A, "t", "1");
+    cut_link();
+    machine_step_clock(HUB, 2 * 86400000);
+    heal_link();
+    expect_text(report_of(A, "sent"), "2");
+    expect_text(stored(HUB, "t"), "1");
+}
+
+SCENARIO(a_copy_does_not_replace_a_later_state_of_another_site)
+{
+    start_with_plain_hub(1, "out = t\nclean-session = yes");
+    set_bridge(B, HUB, "out = t");
+    start_broker(B);
+    retain(A, "t", "earlier");
+    world_run_for(10000);
+    retain(B, "t", "later");
+    cut_link();
+    heal_link();
+    expect_text(stored(HUB, "t"), "earlier later");
+}
+
+static void
+expect_winner_stays(const char *winner, const char *history)
+{
+    open_site(2);
+    set_bridge(A, HUB, "out = t");
+    start_cluster(2);
+    start_broker(HUB);
+    net_isolate(1u << B);
+    retain(B, "t", "loser");
+    for (int i = 0; i < 20; i++)
+        post(A, "other", "x");
+    retain(A, "t", winner);
+    world_run_for(10000);
+    stop_broker(A);
+    start_broker(A);
+    net_heal_all();
+    world_run_for(30000);
+    expect_text(retained(A, "t"), winner);
+    expect_text(retained(HUB, "t"), winner);
+    expect_text(query(HUB, "SELECT body FROM log WHERE topic = 't' AND length(body) > 0"), history);
+}
+
+SCENARIO(a_message_that_has_lost_crosses_without_its_flag)
+{
+    expect_winner_stays("winner", "winner loser");
+}
+
+SCENARIO(a_message_that_has_lost_against_an_empty_one_is_cleared_again)
+{
+    expect_winner_stays("", "loser");
+}
+
+SCENARIO(the_hub_ends_with_the_winner_when_both_sides_of_a_cut_have_sent)
+{
+    start_with_plain_hub(2, "out = t");
+    net_cut(A, B);
+    net_cut(B, A);
+    for (int i = 0; i < 50; i++)
+        post(A, "other", "x");
+    retain(A, "t", "winner");
+    world_run_for(20000);
+    retain(B, "t", "loser");
+    expect_soon(retained(HUB, "t"), "loser");
+    net_heal_all();
+    expect_soon(retained(HUB, "t"), "winner");
+}
+
+/* ---- both ways ---- */
+
+SCENARIO(a_change_in_the_backlog_wins_and_otherwise_the_far_side)
+{
+    start_with_plain_hub(1, "out = #\nin = #");
+    retain(A, "both", "0");
+    retain(A, "far", "0");
+    cut_link();
+    retain(A, "both", "ours");
+    retain(HUB, "both", "theirs");
+    retain_with_qos_0(HUB, "far", "theirs");
+    heal_link();
+    expect_text(stored(A, "both"), "0 ours theirs");
+    expect_text(stored(HUB, "both"), "0 theirs ours");
+    expect_text(retained(A, "both"), "ours");
+    expect_text(retained(A, "far"), "theirs");
+    empty_hub();
+    expect_text(retained(HUB, "both"), "ours");
+    expect_text(retained(HUB, "far"), "theirs");
+}
+
+static void
+expect_agreement_after_passing(const char *ours)
+{
+    start_with_plain_hub(1, "out = t\nin = t");
+    net_delay(A, HUB, 100);
+    retain(A, "t", ours);
+    net_delay(HUB, A, 300);
+    retain(HUB, "t", "theirs");
+    world_run_for(30000);
+    expect_text(retained(A, "t"), retained(HUB, "t"));
+}
+
+SCENARIO(changes_that_pass_each_other_end_in_agreement)
+{
+    expect_agreement_after_passing("ours");
+}
+
+SCENARIO(an_empty_message_that_passes_a_change_ends_in_agreement)
+{
+    expect_agreement_after_passing("");
+}
+
+/* ---- options ---- */
+
+SCENARIO(the_status_topic_follows_the_link)
+{
+    start_with_plain_hub(1, "out = t\nstatus-topic = site/state");
+    expect_text(retained(HUB, "site/state"), "1");
+    machine_cut_power(A);
+    expect_soon(retained(HUB, "site/state"), "0");
+    start_broker(A);
+    expect_soon(retained(HUB, "site/state"), "1");
+    stop_broker(A);
+    expect_soon(stored(HUB, "site/state"), "1 0 1 0");
+}
+
+SCENARIO(commands_do_not_wait_for_the_link)
+{
+    start_with_plain_hub(1, "out = gate qos=0\nout = t\nout = door\nqueue-qos0 = no\nqos = 1");
+    struct actor *button = connects(A, "client=button"), *reader = connects(HUB, "client=reader");
+    cut_link();
+    post(A, "gate", "stale");
+    sends(button, "PUBLISH topic=t payload=stale qos=0");
+    post(A, "t", "kept");
+    retain_with_qos_0(A, "door", "stale");
+    retain_with_qos_0(A, "door", "state");
+    world_run_for(2000);
+    heal_link();
+    subscribes(reader, "filter=gate qos=2");
+    post(A, "gate", "now");
+    receives(reader, "PUBLISH payload=now qos=0");
+    expect_soon(query(HUB, "SELECT body FROM log WHERE topic NOT LIKE '$%%' ORDER BY lsn"),
+                "kept state now");
+}
+
+SCENARIO(the_retain_flag_can_be_left_out)
+{
+    start_with_plain_hub(1, "out = t\nretain = no\nclean-session = yes");
+    retain(A, "t", "1");
+    cut_link();
+    heal_link();
+    expect_text(stored(HUB, "t"), "1");
+    expect_text(retained(HUB, "t"), "");
+}
+
+SCENARIO(a_bridge_that_only_fetches_from_its_own_cluster_is_never_up)
+{
+    open_site(2);
+    set_bridge(A, B, "in = t -> u");
+    start_cluster(2);
+    world_run_for(10000);
+    expect_text(report_of(A, "state"), "down");
+    expect_text(stored(A, STATE), "0");
+}
+
+SCENARIOS_MAIN
