@@ -169,9 +169,10 @@ schedule_raise(struct bridge *b)
 static void
 slow_down(struct bridge *b, const struct item *lost)
 {
-    struct learned_limits *l = &b->limits;
-    l->rate                  = l->rate > 0 && l->rate <= lost->sent_rate * 2 ? l->rate * 7 / 10
-                                                                             : lost->sent_rate * 9u / 10;
+    struct learned_limits *l         = &b->limits;
+    bool                   was_paced = l->rate > 0 && l->rate <= lost->sent_rate * 2u;
+    l->rate                          = was_paced ? l->rate * 7 / 10 : lost->sent_rate * 9u / 10;
+    l->rate += l->rate == 0;
     l->loss_count++;
     schedule_raise(b);
     tracef(TRACE_WARN,
