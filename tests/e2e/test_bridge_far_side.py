@@ -285,3 +285,16 @@ def test_check_config_finds_loops(tmp_path):
     for harmless in ("in = site/# -> #", section("mqtt://other", "in = site/# -> #", name="down"),
                      section("mqtt://hub", "in = # -> #", name="down")):
         assert "are fine" in check(tmp_path, up, harmless)
+
+
+def test_a_bridge_without_in_rules_may_change_its_user(cluster, tmp_path):
+    # Broken if the session of the earlier user locked the bridge out of a Hearsay hub.
+    hub = start(cluster)
+    site = start(cluster)
+    for user in "first", "second":
+        add(hub, user, hash=digest("secret"), publish=["#"])
+        (tmp_path / user).write_text(f"{user}:secret")
+    for count, user in enumerate(["first", "second"], 1):
+        configure(site, section(hub, "out = t", f"credentials = {tmp_path / user}"))
+        site.publish("t", user)
+        wait_until(site, sent=count)

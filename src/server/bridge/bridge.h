@@ -272,7 +272,7 @@ struct dialer {
     /* The CONNECT of this attempt, and what earlier attempts have shown. */
     enum bridge_dialect dialect;
     uint8_t             version;
-    bool                tries_clean;
+    bool                tries_clean, may_lack_id;
     uint8_t             spoken[BRIDGE_URLS_MAX]; /* 1 more than the dialect that has worked, or 0 */
     uint32_t            session_url;             /* 1 more than the index that has worked last */
     enum session_doubt  doubt;

@@ -5,11 +5,15 @@
  *
  * The bridge keeps a session also for outgoing messages.  It needs one for QoS 2, and Session
  * Present tells whether the far side may have lost its retained messages.  A bridge without `in`
- * rules can do without, so after a refusal its next round has a clean session. */
+ * rules can do without, so after a refusal its next round has a clean session.  That round varies
+ * the default client id after "not authorized", because the session may belong to an earlier user.
+ */
 #include "front/cluster_id.h"
 #include "front/mqtt/trail.h"
 #include "server/bridge/bridge.h"
 #include "server/sections/runner.h"
+
+#include <stdio.h>
 
 enum {
     CLEAN_START  = 0x02,
@@ -65,7 +69,10 @@ connect_write(struct bridge *b)
                           (s->user.n > 0 ? HAS_USER : 0) | (s->password.n > 0 ? HAS_PASSWORD : 0)));
     mqtt_put_u16(&w, (uint16_t)((s->keep_alive_ms + MS_PER_S - 1) / MS_PER_S));
     write_properties(b, &w);
-    mqtt_put_text(&w, str_of(*s->client_id ? s->client_id : b->position.client));
+    char client[sizeof b->position.client + 1];
+    snprintf(client, sizeof client, "%s%s", b->position.client,
+             d->tries_clean && d->may_lack_id ? "c" : "");
+    mqtt_put_text(&w, str_of(*s->client_id ? s->client_id : client));
     if (has_will) {
         mqtt_properties_begin(&w);
         mqtt_properties_end(&w);
@@ -101,6 +108,7 @@ connect_fall_back(struct bridge *b, uint8_t reason)
         d->dialect = next;
         return true;
     }
+    d->may_lack_id = reason == MQTT_NOT_AUTHORIZED;
     d->tries_clean = !d->tries_clean && b->settings->in.count == 0 && d->session_url == 0 &&
                      reason != MQTT_SERVER_UNAVAILABLE && reason != MQTT_SERVER_BUSY;
     return false;

@@ -202,7 +202,7 @@ static void
 end_offering_if_due(struct bridge *b)
 {
     struct retained_sync *r = &b->retained;
-    if (b->subscriptions.awaited_count > 0 || b->dialer.is_held)
+    if (b->subscriptions.awaited_count > 0 || b->dialer.is_held || b->receiver.is_stalled)
         r->active_at = server_now(b->server);
     if (!is_quiet_for(b, OFFERED_MS)) {
         r->last_ping = 0;

@@ -123,7 +123,7 @@ subscriptions_on_connected(struct bridge *b, bool has_session)
         if (!is_known || refreshes)
             subscribe_filter(b, f, is_known && settings->resends_retained);
     }
-    b->subscriptions.is_fresh = b->subscriptions.awaited_count > 0;
+    b->subscriptions.is_fresh |= refreshes && b->dialer.version != MQTT_5 && all->count > 0;
     save_filters(b);
 }
 
