@@ -169,9 +169,12 @@ def localhost_within_a_container(cluster):
 def a_bridge_tries_every_address(cluster):
     with open("/etc/hosts", "w") as f:
         f.writelines(f"10.9.0.{i} {NAME}\n" for i in (1, 2, 3))
-    hub = cluster.add(free_ports(1)[0], host="10.9.0.3", bind="10.9.0.3").start()
+    hub = cluster.add(free_ports(1)[0], host="10.9.0.2", bind="10.9.0.2").start()
     site = bridges.start(cluster, bridges.section(f"mqtt://{NAME}:{hub.port}", "out = t"))
     bridges.wait_until(site, state="up", failures=0)
+    bridges.configure(site, bridges.section(f"mqtts://{NAME}:{hub.port}", "out = t"))
+    wait_for(lambda: bridges.reports(site)["up"]["failures"] > 1, what="two rounds")
+    assert "was refused" not in bridges.reports(site)["up"]["last_error"], "the last address hides the error of the server"
 
 
 STORIES = [a_bridge_tries_every_address, a_name_that_leads_home, a_name_that_comes_late, zones, a_peers_file_that_is_missing,

@@ -267,6 +267,7 @@ struct dialer {
     struct endpoints  addresses; /* of the URL */
     uint32_t          address_index, addresses_left;
     bool     keeps_addresses; /* the next attempt belongs to the same round, and needs no lookup */
+    bool     has_answered;    /* an earlier address of this round has a server */
     uint64_t round_trip_ms;
 
     /* The CONNECT of this attempt, and what earlier attempts have shown. */

@@ -84,18 +84,22 @@ fail(struct bridge *b, const char *format, ...)
     va_start(args, format);
     vsnprintf(why, sizeof why, format, args);
     va_end(args);
-    bool         tries_next = d->state < DIALER_SUBSCRIBING && d->addresses_left > 0;
-    struct conn *c          = detach_conn(b);
+    bool tries_next = d->state < DIALER_SUBSCRIBING && d->addresses_left > 0;
+    /* The answer of a server says more than a later address at which nothing listens. */
+    bool is_telling = d->state >= DIALER_GREETING || (!tries_next && !d->has_answered);
+    d->has_answered = tries_next && (d->has_answered || is_telling);
+    struct conn *c  = detach_conn(b);
     if (c)
         conn_close(c);
+    if (is_telling)
+        bridge_complain(b, "%s %s: %s", was_up ? "lost the connection to" : "cannot connect to",
+                        bridge_far_name(b), why);
     d->dialect = b->settings->first_dialect;
     d->address_index += tries_next;
     d->addresses_left  = tries_next ? d->addresses_left - 1 : 0;
     d->keeps_addresses = tries_next;
     if (tries_next)
         return;
-    bridge_complain(b, "%s %s: %s", was_up ? "lost the connection to" : "cannot connect to",
-                    bridge_far_name(b), why);
     b->totals.failures++;
     /* A probe proves something only if it follows the refusal at once, at the same broker. */
     b->refusals.wants_probe &= was_up;
@@ -418,6 +422,7 @@ on_resolved(void *ctx, const struct endpoints *addresses)
     struct dialer *d  = &b->dialer;
     d->lookup         = NULL;
     d->addresses      = *addresses;
+    d->has_answered   = false;
     d->addresses_left = addresses->count > 0 ? addresses->count - 1 : 0;
     if (addresses->count > 0)
         dial_address(b);
