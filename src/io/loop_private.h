@@ -84,5 +84,8 @@ struct sock *sock_accepted(struct loop *l, int fd);
 
 socklen_t endpoint_to_sockaddr(const struct endpoint *e, struct sockaddr_storage *sa);
 void      endpoint_from_sockaddr(const struct sockaddr_storage *sa, struct endpoint *e);
+/* Sorts the addresses as resolve.h says.  If there is none, the first one has the family 0. */
+struct addrinfo;
+void endpoints_from_addrinfo(const struct addrinfo *list, uint16_t port, struct endpoints *all);
 
 #endif

@@ -145,9 +145,8 @@ insert_endpoint(struct endpoints *all, const struct endpoint *e)
     all->at[at] = *e;
 }
 
-/* Without an address, the first one has the family 0. */
-static void
-sort_addresses(const struct addrinfo *list, uint16_t port, struct endpoints *all)
+void
+endpoints_from_addrinfo(const struct addrinfo *list, uint16_t port, struct endpoints *all)
 {
     *all = (struct endpoints){.at = {{.port = port}}};
     for (; list; list = list->ai_next) {
@@ -189,7 +188,7 @@ resolve_now(struct str host, uint16_t port, struct endpoint *e, const char **why
         return ERR_NOTFOUND;
     }
     struct endpoints all;
-    sort_addresses(list, port, &all);
+    endpoints_from_addrinfo(list, port, &all);
     *e = all.at[0];
     freeaddrinfo(list);
     *why = "it has no IPv4 or IPv6 address";
@@ -233,7 +232,7 @@ on_answer(uv_getaddrinfo_t *req, int status, struct addrinfo *list)
 {
     struct question *q = req->data;
     struct endpoints all;
-    sort_addresses(status == 0 ? list : NULL, q->port, &all);
+    endpoints_from_addrinfo(status == 0 ? list : NULL, q->port, &all);
     uv_freeaddrinfo(list);
     answer_question(q, &all);
 }

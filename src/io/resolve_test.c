@@ -2,7 +2,10 @@
 
 #include <string.h>
 
+#include "io/loop_private.h"
 #include "tests/unit.h"
+
+#include <netdb.h>
 
 static void
 test_numeric_addresses(void **state)
@@ -115,13 +118,52 @@ test_without_waiting(void **state)
     loop_free(l);
 }
 
+static void
+test_all_addresses_in_order(void **state)
+{
+    /* Broken if a bridge skips an address of a name, or brokers choose different ones. */
+    (void)state;
+    static const char *const given[]  = {"::1",         "127.0.0.1", "10.0.0.2",
+                                         "2001:db8::1", "10.0.0.1",  "10.0.0.2"};
+    static const char *const wanted[] = {"10.0.0.1:7", "10.0.0.2:7", "127.0.0.1:7",
+                                         "[2001:db8::1]:7", "[::1]:7"};
+    enum {
+        GIVEN  = sizeof given / sizeof *given,
+        WANTED = sizeof wanted / sizeof *wanted,
+        COUNT  = GIVEN + 2 * ENDPOINTS_MAX
+    };
+    struct sockaddr_storage address[COUNT];
+    struct addrinfo         list[COUNT + 1] = {{.ai_family = AF_UNIX}};
+    struct endpoints        all;
+    char                    text[ENDPOINT_TEXT_BYTES];
+    for (uint32_t i = 0; i < COUNT; i++) {
+        struct endpoint e = {.family = 4, .ip = {9, 0, 0, (uint8_t)(i % 2 ? i : 255 - i)}};
+        if (i < GIVEN)
+            assert_int_equal(endpoint_parse(str_of(given[i]), 0, &e), ERR_OK);
+        endpoint_to_sockaddr(&e, &address[i]);
+        list[i + 1] = (struct addrinfo){.ai_family = address[i].ss_family,
+                                        .ai_addr   = (struct sockaddr *)&address[i],
+                                        .ai_next   = &list[i]};
+    }
+    endpoints_from_addrinfo(&list[GIVEN], 7, &all);
+    assert_int_equal(all.count, WANTED);
+    for (uint32_t i = 0; i < WANTED; i++) {
+        endpoint_text(&all.at[i], text);
+        assert_string_equal(text, wanted[i]);
+    }
+    endpoints_from_addrinfo(&list[COUNT], 7, &all);
+    assert_int_equal(all.count, ENDPOINTS_MAX);
+    for (uint32_t i = 1; i < ENDPOINTS_MAX; i++)
+        assert_true(all.at[i].ip[0] == 9 && all.at[i - 1].ip[3] < all.at[i].ip[3]);
+}
+
 int
 main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_numeric_addresses), cmocka_unit_test(test_localhost_is_ipv4),
         cmocka_unit_test(test_loopback),          cmocka_unit_test(test_zones),
-        cmocka_unit_test(test_without_waiting),
+        cmocka_unit_test(test_without_waiting),   cmocka_unit_test(test_all_addresses_in_order),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

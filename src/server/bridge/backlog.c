@@ -124,8 +124,8 @@ new_item(const struct bridge *b, const struct entry *e)
     CHECK(rule);
     struct item *item = mem_resize(NULL, sizeof *item + text_bytes(e));
     uint8_t     *text = (uint8_t *)(item + 1);
-    *item             = (struct item){.rule = (uint32_t)(rule - b->settings->out.at),
-                                      .fate = headers_have_retain(e->headers) ? FATE_UNDECIDED : FATE_PLAIN};
+    *item             = (struct item){.rule = (uint32_t)(rule - b->settings->out.at)};
+    item->fate        = headers_have_retain(e->headers) ? FATE_UNDECIDED : FATE_PLAIN;
     item->entry =
         (struct entry){.mark = e->mark, .lamport = e->lamport, .wall = e->wall, .live = e->live};
     item->entry.topic   = str_copy(&text, e->topic);
