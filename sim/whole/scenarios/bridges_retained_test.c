@@ -244,6 +244,20 @@ SCENARIO(an_empty_message_that_passes_a_change_ends_in_agreement)
     expect_agreement_after_passing("");
 }
 
+/* After the crash, "ours" is in the backlog again, but the hub drops it as a repeat. */
+SCENARIO(a_repeat_does_not_win_against_a_later_change)
+{
+    start_with_plain_hub(1, "out = t\nin = t");
+    retain(A, "t", "ours");
+    world_run_for(200);
+    machine_kill(A);
+    retain(HUB, "t", "theirs");
+    start_broker(A);
+    world_run_for(30000);
+    expect_text(retained(A, "t"), "theirs");
+    expect_text(retained(HUB, "t"), "theirs");
+}
+
 /* ---- options ---- */
 
 SCENARIO(the_status_topic_follows_the_link)
