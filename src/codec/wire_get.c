@@ -551,7 +551,7 @@ void
 wire_get_clocks(struct wire_in *in, struct frame *f)
 {
     f->clocks.wall  = get_wall(in);
-    f->clocks.stamp = get_stamp(in);
+    f->clocks.stamp = get(in, 8);
 }
 
 void

@@ -370,7 +370,7 @@ KINDS = {
                           ("user", Flagged(4, u64))]),
     23: ("GIVE", ROUTE + HANDOVER),
     26: ("GROUP", ROUTE[:-1] + [("text", Long(512 << 10))]),
-    27: ("CLOCKS", [("wall", WALL), ("stamp", STAMP)]),
+    27: ("CLOCKS", [("wall", WALL), ("stamp", u64)]),
     24: ("PLACE", [("origin", Text(1)), ("stamp", STAMP), ("seen", MARKS)]),
     25: ("SPARE", [("flags", Uint(1, 0, 3)), ("key", u64), ("serial", u64), ("bytes", u64)] + HANDOVER),
     17: ("PART", [("flags", Uint(1, 0, 1)), ("kind", u8), ("total", Varint(1)), ("at", Varint()),
