@@ -1,12 +1,12 @@
 /* past.h - keeps a broker that is behind from taking old messages for new ones.
  *
  * A broker that starts empty, from a backup or after a stop serves clients at once, although its
- * log may end 30 days ago.  It then fetches what it has missed, and those messages enter its log
+ * log may end 30 days ago.  The broker then fetches the missed messages, which enter its log
  * like new ones.  A gate that has just subscribed would carry out every command of a month.
  *
- * The rule: until a broker has caught up with a peer, what it fetches is the past, and what it
- * decides alone is provisional.  ready.h gives up on the peers after a timeout, because clients
- * have to be served.  This module never does, and holds back no client.
+ * The rule: until a broker has caught up with a peer, the fetched messages count as old, and the
+ * broker's own decisions are provisional.  ready.h stops waiting for peers after a timeout, because
+ * clients have to be served.  This module has no such timeout, and holds back no client.
  *
  * The *past* consists of the messages that the broker lacks when a member announces its heads for
  * the first time since this process started.  Messages that arrive after a later network cut are

@@ -1,7 +1,7 @@
 /* A bridge from the cluster to a far side, and clients that change retained messages at both ends.
  *
- * The far side is a broker outside the cluster.  It has faults of its own, which the history leaves
- * out, because they excuse nothing within the cluster.  The first letter of a topic says which way
+ * The far side is a broker outside the cluster.  The history leaves out the far side's faults,
+ * because they excuse no violation within the cluster.  The first letter of a topic says which way
  * it crosses: "bridged/o3" goes out, "bridged/i3" comes in, and "bridged/b3" goes both ways. */
 #include "base/mem.h"
 #include "sim/whole/clients/cast.h"

@@ -80,7 +80,7 @@ struct readiness {
     bool holds_publishes;
 };
 
-/* What a broker does about the messages that it missed before its start; see core/past.h. */
+/* The steps in which a broker fetches the messages from before its start; see core/past.h. */
 enum past_phase {
     PAST_NONE,      /* no linked peer has more of them */
     PAST_COMPARING, /* a member's first link is up, but its heads or records have yet to come */

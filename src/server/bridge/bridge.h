@@ -37,7 +37,7 @@ enum item_state {
     ITEM_DONE,
 };
 
-/* What becomes of an item's retain flag (retained.h). */
+/* Says whether an item is sent with its retain flag, without it, or not at all (retained.h). */
 enum item_fate { FATE_PLAIN, FATE_UNDECIDED, FATE_RETAIN, FATE_SKIP };
 
 struct item {

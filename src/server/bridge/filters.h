@@ -2,7 +2,7 @@
  *
  * A broker may send a message once for each subscription that matches it.  With the rules
  * "site/alarm" and "site/#", each alarm would then be stored twice.  So the bridge subscribes only
- * to "site/#", and applies its rules to what arrives.
+ * to "site/#", and applies its rules to the incoming messages.
  *
  * "a/+/x" and "a/b/#" overlap, but neither covers the other.  Subscription identifiers tell their
  * copies apart.  A far side that has none gets the joint filter "a/+/#". */

@@ -36,7 +36,7 @@ struct learned_limits {
     struct mono raise_at;
 };
 
-/* Lowers the QoS and the retain flag of an attempt to what the far side may take. */
+/* Lowers the QoS and the retain flag of an attempt to fit the far side's limits. */
 void limits_fit(struct bridge *b, struct item *item, uint8_t *qos, bool *retain);
 /* Counts an attempt. */
 void limits_on_sent(struct bridge *b, struct item *item);

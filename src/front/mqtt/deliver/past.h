@@ -1,5 +1,5 @@
-/* past.h - keeps the messages from before a subscription away from it, when its broker fetches them
- * only later.
+/* past.h - withholds messages that are older than a subscription, even if the broker fetches them
+ * after the subscription has begun.
  *
  * A subscription begins at the end of this broker's log.  At a broker that is behind (core/past.h),
  * old messages follow that end.  So a subscription also remembers when it began, and skips the
