@@ -548,12 +548,11 @@ SCENARIO(a_backup_repeats_no_message_in_flight)
     expect_each_job_once();
 }
 
-/* A message in flight with QoS 2 would go to a second member if retention has removed it at the
- * broker to which its member moves. */
-SCENARIO(retention_gives_no_message_in_flight_to_another_member)
+static void
+move_member_after_retention_at(uint32_t broker)
 {
     open_cluster(2, false);
-    machine_set_option(A, "retention", "5s");
+    machine_set_option(broker, "retention", "5s");
     start_cluster(2);
     struct actor *source = connects(B, "client=source");
     struct actor *member = joins(B, 3600, 2, true);
@@ -561,12 +560,25 @@ SCENARIO(retention_gives_no_message_in_flight_to_another_member)
     line_hold(line_of(member), true, false);
     publish_jobs(source, 1, 100);
     resets(member);
-    joins(B, 3600, 2, true);
-    expect_within(PATIENCE_MS, is_text(stored(A, "jobs"), ""));
+    joins(A + B - broker, 3600, 2, true);
+    expect_within(PATIENCE_MS, is_text(stored(broker, "jobs"), ""));
     reconnects(member, A, "present=1");
     world_run_for(100);
     disconnects(member);
     expect_each_job_once();
+}
+
+/* A message in flight with QoS 2 would go to a second member if retention has removed it at the
+ * broker to which its member moves. */
+SCENARIO(retention_gives_no_message_in_flight_to_another_member)
+{
+    move_member_after_retention_at(A);
+}
+
+/* The same would happen if retention has removed it at the broker that the member leaves. */
+SCENARIO(a_flight_keeps_its_mark_when_its_message_has_left_the_log)
+{
+    move_member_after_retention_at(B);
 }
 
 /* A broker that starts with its peer's address knows no other member at first.  It would begin the

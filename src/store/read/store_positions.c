@@ -6,14 +6,15 @@
  * prefixes. */
 #include "store/read/store_reader.h"
 
-/* Sets m->mark from m->lsn.  The mark is zero if retention has removed the message. */
+/* Sets m->mark from m->lsn.  If retention has removed the message, the caller's mark stays. */
 static enum err
 find_mark(struct store_reader *r, struct located *m)
 {
-    uint64_t lsn = m->lsn;
-    enum err e   = read_mark_at(r, &lsn, &m->mark);
-    if (e != ERR_OK || lsn != m->lsn)
-        m->mark = (struct mark){0};
+    uint64_t    lsn = m->lsn;
+    struct mark found;
+    enum err    e = read_mark_at(r, &lsn, &found);
+    if (e == ERR_OK && lsn == m->lsn)
+        m->mark = found;
     return e == ERR_NOTFOUND ? ERR_OK : e;
 }
 

@@ -55,10 +55,8 @@ image_put_handover(struct buf *out, const struct session_image *image, struct lo
     IMAGE_EACH (struct flight, f, image->flights) {
         mqtt_field_put(out, f->id);
         mqtt_field_put(out, image_flight_flags(f));
-        /* A retained message may have left the log, and core would find no mark at its lsn.  After
-         * PUBREC, the message itself is no longer needed. */
-        uint64_t lsn = f->is_retained && f->mark.seq != 0 ? 0 : f->lsn;
-        *sent++      = f->has_pubrec ? (struct located){0} : (struct located){lsn, f->mark};
+        /* After PUBREC, the message itself is no longer needed. */
+        *sent++ = f->has_pubrec ? (struct located){0} : (struct located){f->lsn, f->mark};
     }
     size_t head_bytes = out->n;
     put_rest(out, image);
