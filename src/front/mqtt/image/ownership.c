@@ -97,6 +97,9 @@ judge_record(const struct ownership *o, const struct ownership_fact *f)
     return (has_stamp ? order < 0 : o->state == OWNED_CONNECTED) ? RIVAL_OLDER : RIVAL_NONE;
 }
 
+/* A row that loses against news without a stamp may be of the same connection as its rival: it has
+ * come with a backup, or with a copy of the rival's disk.  The row then gives up its stamp, so that
+ * every other state of that connection outranks it. */
 static enum ownership_decision
 note_rival(struct ownership *o, const struct ownership_fact *f)
 {
@@ -104,6 +107,8 @@ note_rival(struct ownership *o, const struct ownership_fact *f)
     if (verdict == RIVAL_NONE || verdict < before)
         return DO_NOTHING;
     o->rival = verdict;
+    if (verdict == RIVAL_NEWER && f->image->stamp == 0 && o->state == OWNED_RESTORED)
+        o->stamp = 0;
     if (o->state == OWNED_CONNECTED)
         return DO_LISTEN;
     return verdict == RIVAL_NEWER && before != RIVAL_NEWER && f->record.was_forked ? DO_EXPECT_LOSS
@@ -111,7 +116,7 @@ note_rival(struct ownership *o, const struct ownership_fact *f)
 }
 
 /* The news is of the same connection as the row, so only its progress can make it the better copy.
- * The row then loses its stamp, so that a QoS 2 replica of that connection outranks it. */
+ * The row then gives up its stamp, as in note_rival(). */
 static void
 note_old_disk(struct ownership *o, const struct ownership_fact *f)
 {

@@ -194,6 +194,22 @@ a_row_from_a_backup_yields_to_later_news(void **state)
     assert_int_equal(o.stamp, 0);
 }
 
+/* Broken if the session in a copy of another broker's disk could outrank its original after that
+ * broker's crash, only because the copy's log has grown since. */
+static void
+a_cloned_row_ranks_below_its_original(void **state)
+{
+    (void)state;
+    struct ownership o = {0};
+    STEP(&o, .kind = ON_RESTORE, .image = &(struct session_image){.stamp = OWN_STAMP});
+    STEP(&o, .kind = ON_RECORD, .image = &(struct session_image){.stamp = 0},
+         .record.lamport = OWN_STAMP + 1);
+    assert_int_equal(STEP(&o, .kind = ON_REVIEW), DO_YIELD);
+    const struct session_copy clone = {HANDOVER_LENT, o.stamp, UINT64_MAX};
+    assert_true(session_copy_compare(clone, (struct session_copy){HANDOVER_LENT, OWN_STAMP, 1}) <
+                0);
+}
+
 int
 main(void)
 {
@@ -205,6 +221,7 @@ main(void)
         cmocka_unit_test(only_a_client_that_speaks_reclaims_its_session),
         cmocka_unit_test(an_end_from_behind_a_cut_counts_once_the_cut_has_healed),
         cmocka_unit_test(a_row_from_a_backup_yields_to_later_news),
+        cmocka_unit_test(a_cloned_row_ranks_below_its_original),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
