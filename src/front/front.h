@@ -285,11 +285,17 @@ MUST_USE enum err server_topics(struct conn *c, uint64_t ref);
 /* latest(ref) follows, of a valid topic.  With `is_early`, a deferred message comes from memory;
  * otherwise it is written first.  BUSY: too many questions wait. */
 MUST_USE enum err server_latest(struct conn *c, struct str topic, bool is_early, uint64_t ref);
+/* Each scope includes the messages of the one before it. */
+enum standing_scope {
+    STANDING_ON_DISK,
+    STANDING_EARLY,   /* also messages that are not on disk yet */
+    STANDING_CLEARED, /* also the empty messages that have cleared a topic, if the engine has them
+                       */
+};
 /* standing(ref) follows, with what stands for topics that the valid filter matches, by name from
- * `from` on: about `bytes` of it.  With `is_early`, that includes messages that are not on disk.
- * BUSY: too many questions wait. */
+ * `from` on: about `bytes` of it.  BUSY: too many questions wait. */
 MUST_USE enum err server_standing(struct conn *c, struct str filter, struct str from, size_t bytes,
-                                  bool is_early, uint64_t ref);
+                                  enum standing_scope scope, uint64_t ref);
 /* The conn's request was GET /peer with Upgrade: hearsay-peer/1: it is a link from now on, and this
  * front's close() was called.  `rest` came behind the head.  LIMIT: no slot, the front answers 503.
  * REFUSED: it was told why, and ends. */

@@ -179,7 +179,8 @@ struct standing_read {
     struct str  from; /* the first name that may be wanted; empty: all */
     names_want *want;
     const void *ctx;
-    size_t      bytes_max; /* stop after the entry that reaches it */
+    size_t      bytes_max;   /* stop after the entry that reaches it */
+    bool        wants_empty; /* also return the empty messages that have cleared a topic */
 };
 /* Messages that stand for their topics, by name.  `next` gets where to go on; empty: that was the
  * last.  Otherwise as store_read(); a damaged one is left out. */

@@ -287,7 +287,8 @@ def test_check_config_finds_loops(tmp_path):
         assert "are fine" in check(tmp_path, up, harmless)
 
 
-def test_a_bridge_without_in_rules_may_change_its_user(cluster, tmp_path):
+@pytest.mark.parametrize("client_id", ["", "client-id = site"])
+def test_a_bridge_without_in_rules_may_change_its_user(cluster, tmp_path, client_id):
     # Broken if the session of the earlier user locked the bridge out of a Hearsay hub.
     hub = start(cluster)
     site = start(cluster)
@@ -295,6 +296,6 @@ def test_a_bridge_without_in_rules_may_change_its_user(cluster, tmp_path):
         add(hub, user, hash=digest("secret"), publish=["#"])
         (tmp_path / user).write_text(f"{user}:secret")
     for count, user in enumerate(["first", "second"], 1):
-        configure(site, section(hub, "out = t", f"credentials = {tmp_path / user}"))
+        configure(site, section(hub, "out = t", client_id, f"credentials = {tmp_path / user}"))
         site.publish("t", user)
         wait_until(site, sent=count)

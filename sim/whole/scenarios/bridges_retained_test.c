@@ -95,6 +95,25 @@ SCENARIO(a_command_that_was_cleared_here_does_not_come_again)
     expect_text(query(A, "SELECT count(*) FROM log WHERE topic = 'c'"), "2");
 }
 
+/* The empty message has the higher Lamport time, and no other broker has it before the crash. */
+SCENARIO(an_empty_message_that_returns_after_a_crash_does_not_hide_a_later_state)
+{
+    start_with_plain_hub(2, "in = t");
+    uint32_t runner = find_runner(), other = A + B - runner;
+    net_cut(runner, other);
+    for (int i = 0; i < 50; i++)
+        post(runner, "other", "x");
+    retain(HUB, "t", "");
+    world_run_for(300);
+    machine_cut_power(runner);
+    net_heal_all();
+    retain(HUB, "t", "later");
+    expect_soon(retained(other, "t"), "later");
+    start_broker(runner);
+    world_run_for(30000);
+    expect_text(retained(other, "t"), "later");
+}
+
 /* ---- out ---- */
 
 SCENARIO(a_hub_that_returns_empty_gets_the_states_back)
@@ -199,6 +218,28 @@ SCENARIO(the_hub_ends_with_the_winner_when_both_sides_of_a_cut_have_sent)
     expect_soon(retained(HUB, "t"), "loser");
     net_heal_all();
     expect_soon(retained(HUB, "t"), "winner");
+}
+
+/* The second runner sends the loser, and then the winner, which the hub drops as a repeat. */
+SCENARIO(the_hub_ends_with_a_winner_that_it_has_had_before)
+{
+    start_with_plain_hub(2, "out = t");
+    uint32_t runner = find_runner(), other = A + B - runner;
+    net_isolate(1u << other);
+    retain(other, "t", "loser");
+    for (int i = 0; i < 50; i++)
+        post(runner, "other", "x");
+    retain(runner, "t", "winner");
+    expect_soon(retained(HUB, "t"), "winner");
+    machine_kill(runner);
+    machine_kill(HUB);
+    set_bridge(runner, HUB, NULL);
+    net_heal_all();
+    start_broker(runner);
+    expect_soon(retained(other, "t"), "winner");
+    start_broker(HUB);
+    world_run_for(60000);
+    expect_text(retained(HUB, "t"), "winner");
 }
 
 /* ---- both ways ---- */

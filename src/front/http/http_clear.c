@@ -71,8 +71,8 @@ http_clear_resume(struct conn *c, struct http_conn *h)
         return;
     if (job->problem.status == 0 && (!job->page || job->from.n > 0)) {
         job->is_reading = true;
-        if (server_standing(c, buf_str(&job->filter), buf_str(&job->from), PAGE_BYTES, true, 0) ==
-            ERR_OK)
+        if (server_standing(c, buf_str(&job->filter), buf_str(&job->from), PAGE_BYTES,
+                            STANDING_EARLY, 0) == ERR_OK)
             return;
         job->problem = unreadable;
     }

@@ -76,7 +76,8 @@ http_retained(struct conn *c, struct http_conn *h, const struct http_ask *ask)
     h->after_stamp = server_visible_stamp(s);
     buf_reset(&h->text);
     render(&h->text, http_cursor_text(h, server_vector(s), server_stamp(s)));
-    enum err e = server_standing(c, filter, from, RETAINED_BYTES, h->is_early, 0);
+    enum err e = server_standing(c, filter, from, RETAINED_BYTES,
+                                 h->is_early ? STANDING_EARLY : STANDING_ON_DISK, 0);
     if (e == ERR_UNAVAILABLE)
         http_reply_unavailable(c, h);
     else if (e != ERR_OK)

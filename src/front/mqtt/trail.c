@@ -141,3 +141,13 @@ trail_connects_from_here(const struct server *s, struct str properties)
             return true;
     return false;
 }
+
+bool
+trail_is_confirmed(struct str properties)
+{
+    struct mqtt_property p;
+    while (mqtt_property_next(&properties, &p))
+        if (p.id == MQTT_USER_PROPERTY && str_eq(p.name, STR(TRAIL_CONFIRMED)))
+            return true;
+    return false;
+}

@@ -26,6 +26,8 @@ struct server;
 #define TRAIL_RESENT TRAIL_PREFIX "resent"
 /* A property of CONNECT, with the id of the bridge's cluster in hex. */
 #define TRAIL_CLUSTER TRAIL_PREFIX "cluster"
+/* A property of CONNACK, with which a hub tells a bridge that it reads the trails. */
+#define TRAIL_CONFIRMED TRAIL_PREFIX "trails"
 
 enum { TRAIL_BRIDGES_MAX = 8 };
 
@@ -49,5 +51,7 @@ bool trail_take_resent(struct str *properties);
 bool trail_is_later_elsewhere(struct str properties, struct str other_properties);
 /* Returns true if the properties of a CONNECT are those of a bridge from this cluster. */
 bool trail_connects_from_here(const struct server *s, struct str properties);
+/* Returns true if the properties of a CONNACK have TRAIL_CONFIRMED. */
+bool trail_is_confirmed(struct str properties);
 
 #endif

@@ -255,6 +255,7 @@ struct far_limits {
     uint64_t keep_alive_ms;
     uint8_t  qos;
     bool     has_retain, has_subscription_ids;
+    bool     drops_repeats; /* it is a Hearsay hub that reads the trails (front/mqtt/trail.h) */
 };
 
 /* If a far side returns empty and its first CONNACK is lost, the next one says Session Present. */

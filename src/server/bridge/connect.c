@@ -5,15 +5,12 @@
  *
  * The bridge keeps a session also for outgoing messages.  It needs one for QoS 2, and Session
  * Present tells whether the far side may have lost its retained messages.  A bridge without `in`
- * rules can do without, so after a refusal its next round has a clean session.  That round varies
- * the default client id after "not authorized", because the session may belong to an earlier user.
- */
+ * rules can do without, so after a refusal its next round has a clean session.  After "not
+ * authorized", that round varies the client id, because the session may be an earlier user's. */
 #include "front/cluster_id.h"
 #include "front/mqtt/trail.h"
 #include "server/bridge/bridge.h"
 #include "server/sections/runner.h"
-
-#include <stdio.h>
 
 enum {
     CLEAN_START  = 0x02,
@@ -53,6 +50,16 @@ write_properties(struct bridge *b, struct mqtt_writer *w)
     mqtt_properties_end(w);
 }
 
+static void
+write_client_id(const struct bridge *b, struct mqtt_writer *w)
+{
+    struct buf id = {0};
+    buf_sayf(&id, "%s%s", *b->settings->client_id ? b->settings->client_id : b->position.client,
+             b->dialer.tries_clean && b->dialer.may_lack_id ? "c" : "");
+    mqtt_put_text(w, buf_str(&id));
+    buf_fini(&id);
+}
+
 void
 connect_write(struct bridge *b)
 {
@@ -69,10 +76,7 @@ connect_write(struct bridge *b)
                           (s->user.n > 0 ? HAS_USER : 0) | (s->password.n > 0 ? HAS_PASSWORD : 0)));
     mqtt_put_u16(&w, (uint16_t)((s->keep_alive_ms + MS_PER_S - 1) / MS_PER_S));
     write_properties(b, &w);
-    char client[sizeof b->position.client + 1];
-    snprintf(client, sizeof client, "%s%s", b->position.client,
-             d->tries_clean && d->may_lack_id ? "c" : "");
-    mqtt_put_text(&w, str_of(*s->client_id ? s->client_id : client));
+    write_client_id(b, &w);
     if (has_will) {
         mqtt_properties_begin(&w);
         mqtt_properties_end(&w);
@@ -141,6 +145,7 @@ read_limits(const struct bridge *b, const struct mqtt_packet *connack)
         .has_retain     = number_or(connack, MQTT_RETAIN_AVAILABLE, 1),
         .has_subscription_ids =
             b->dialer.version == MQTT_5 && number_or(connack, MQTT_SUBSCRIPTION_ID_AVAILABLE, 1),
+        .drops_repeats = trail_is_confirmed(connack->properties),
     };
 }
 

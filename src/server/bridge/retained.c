@@ -92,9 +92,13 @@ static void
 request_page(struct bridge *b, enum retained_request request, struct str filter, struct str from)
 {
     struct retained_sync *r = &b->retained;
+    /* A rival may have brought in an empty message, which has won against ours. */
+    bool wants_empty =
+        request == REQUEST_LOAD && r->has_rival && r->load.rule >= b->settings->out.count;
     /* After BUSY, the next tick asks again. */
-    if (server_standing(b->dialer.conn, filter, from, PAGE_BYTES, true, ++r->request_number) ==
-        ERR_OK)
+    if (server_standing(b->dialer.conn, filter, from, PAGE_BYTES,
+                        wants_empty ? STANDING_CLEARED : STANDING_EARLY,
+                        ++r->request_number) == ERR_OK)
         r->request = request;
 }
 

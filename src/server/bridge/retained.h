@@ -15,7 +15,8 @@
  *
  * Out.  A resend is due if the far side has no session, or if another broker may have run the
  * bridge at the same time.  A message that has lost against one that crossed earlier goes without
- * its flag.  Its topic is then *owed*: a copy of the winner follows.
+ * its flag.  Its topic is then *owed*: a copy of the winner follows.  A resend also owes the topics
+ * that have a change in the backlog, if the far side may drop that change as a repeat.
  *
  * Both ways.  A change in the backlog wins, so an incoming message of its topic is stored without
  * the flag.  Otherwise the far side wins, and gets a copy only if it has offered nothing.  If two

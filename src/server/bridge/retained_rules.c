@@ -314,13 +314,15 @@ retained_load_outgoing(struct bridge *b, const struct entry *e)
 void
 retained_load_incoming(struct bridge *b, const struct entry *e, uint32_t rule)
 {
-    const struct bridge_rule *in   = &b->settings->in.at[rule];
-    const struct bridge_rule  back = {.from = in->to, .to = in->from};
+    const struct bridge_rule *in         = &b->settings->in.at[rule];
+    const struct bridge_rule  back       = {.from = in->to, .to = in->from};
+    bool                      is_foreign = !bridge_has_brought(b, e);
     if (!bridge_rule_map(&back, e->topic, &b->far_topic) ||
-        bridge_rules_match(&b->settings->in, buf_str(&b->far_topic)) != in)
+        bridge_rules_match(&b->settings->in, buf_str(&b->far_topic)) != in ||
+        (is_foreign && e->body.n == 0))
         return;
     struct crossing *row = crossings_find_or_add(&b->retained.table, buf_str(&b->far_topic));
-    row->is_foreign      = !bridge_has_brought(b, e);
+    row->is_foreign      = is_foreign;
     if (!row->is_foreign && !crossing_outranks(row, e) &&
         (row->way != CROSSED_IN || row->lamport == 0 || b->retained.has_rival))
         note_crossing(b, row, e, CROSSED_IN);
@@ -345,13 +347,19 @@ may_copy(struct bridge *b, const struct crossing *row, const struct entry *e)
            (bridge_has_brought(b, e) ? is_two_way(b, e->topic) : is_behind_reader(b, row, e));
 }
 
+/* A change that the bridge sends anyway needs no copy, unless the far side may drop it as a repeat,
+ * after it has stored an older message. */
 void
 retained_copy(struct bridge *b, const struct entry *e)
 {
     const struct crossing *row   = find_outgoing_row(b, e->topic);
     uint32_t               first = b->retained.first_round;
-    if (row && row->received_round < first && row->accepted_round < first && may_copy(b, row, e))
+    if (!row || row->received_round >= first)
+        return;
+    if (row->accepted_round < first && may_copy(b, row, e))
         backlog_add_copy(b, e);
+    else if (b->dialer.far.drops_repeats && !row->is_refused && !bridge_has_brought(b, e))
+        retained_owe(b, e->topic);
 }
 
 void
@@ -366,9 +374,14 @@ retained_pay(struct bridge *b, struct str local_topic, const struct entry *e)
                                     .topic   = local_topic,
                                     .headers = STR(RETAIN_HEADER)};
     row->is_owed                 = false;
-    if (row->body == crossing_hash(e ? e->body : STR("")) || !limits_allow_retain(b))
+    bool is_brought              = e && bridge_has_brought(b, e);
+    /* A hub may have dropped our last message as a repeat.  Its own messages show if it has. */
+    bool is_doubtful =
+        b->dialer.far.drops_repeats && !is_brought && row->received_round < b->retained.first_round;
+    bool has_crossed = !is_doubtful && row->body == crossing_hash(e ? e->body : STR(""));
+    if (has_crossed || !limits_allow_retain(b))
         return;
-    if (e && bridge_has_brought(b, e)) { /* the far side would take it for a loop */
+    if (is_brought) { /* the far side would take it for a loop */
         note_contest(b, row, local_topic, e->body);
         note_crossing(b, row, e, CROSSED_IN);
     } else if (e ? may_copy(b, row, e) : !has_unsent_change(b, row)) {

@@ -15,8 +15,8 @@ copy_entry(struct page_maker *page, struct entry e)
 }
 
 struct page *
-retained_merge(struct page *stored, const struct retained_snapshot *snapshot, size_t bytes_max,
-               struct buf *next)
+retained_merge(struct page *stored, const struct retained_snapshot *snapshot,
+               const struct standing_read *read, struct buf *next)
 {
     const struct retained_table *memory = &snapshot->table;
     struct page_maker            page;
@@ -35,12 +35,12 @@ retained_merge(struct page *stored, const struct retained_snapshot *snapshot, si
         k += order >= 0;
         if (next->n > 0 && str_compare(e->topic, buf_str(next)) >= 0)
             break;
-        if (page.taken >= bytes_max || (snapshot->is_cut && k == memory->count)) {
+        if (page.taken >= read->bytes_max || (snapshot->is_cut && k == memory->count)) {
             buf_reset(next);
             CHECK(buf_add(next, e->topic) == ERR_OK);
             break;
         }
-        if (e->body.n > 0)
+        if (e->body.n > 0 || read->wants_empty)
             copy_entry(&page, *e);
     }
     for (uint32_t i = 0; i < stored->damage_count; i++)

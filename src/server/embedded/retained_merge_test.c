@@ -35,7 +35,8 @@ assert_merge(const char *disk, const char *disk_next, const char *memory, bool i
     buf_init(&next, 0);
     buf_init(&got, 0);
     buf_sayf(&next, "%s", disk_next);
-    struct page *page = retained_merge(page_make(&maker), &snapshot, bytes_max, &next);
+    struct page *page = retained_merge(page_make(&maker), &snapshot,
+                                       &(struct standing_read){.bytes_max = bytes_max}, &next);
     retained_table_fini(&snapshot.table);
     for (uint32_t i = 0; i < page->count; i++)
         buf_sayf(&got, "%.*s", STR_ARG(page->entry[i].body));

@@ -62,16 +62,17 @@ want_topic(const void *ctx, struct str topic, struct buf *from)
 void
 run_retained_msgs(struct server *s, struct read_job *j)
 {
-    struct standing_read read = {.from      = buf_str(&j->retained_msgs.from),
-                                 .want      = want_topic,
-                                 .ctx       = &j->retained_msgs,
-                                 .bytes_max = j->retained_msgs.bytes_max};
+    struct standing_read read = {.from        = buf_str(&j->retained_msgs.from),
+                                 .want        = want_topic,
+                                 .ctx         = &j->retained_msgs,
+                                 .bytes_max   = j->retained_msgs.bytes_max,
+                                 .wants_empty = j->retained_msgs.scope == STANDING_CLEARED};
     j->err = store_standing(s->embedded->reader, &read, &j->page, &j->retained_msgs.next);
     if (j->err != ERR_OK)
         j->page = NULL;
     else
-        j->page = retained_merge(j->page, &j->retained_msgs.snapshot, read.bytes_max,
-                                 &j->retained_msgs.next);
+        j->page =
+            retained_merge(j->page, &j->retained_msgs.snapshot, &read, &j->retained_msgs.next);
 }
 
 static void
@@ -84,9 +85,9 @@ submit_job(struct server *s, const struct retained_msg_job *job)
     s->counters.reads++;
     const struct retained_query query = {buf_str(&job->filter), buf_str(&job->from), job->readable,
                                          job->bytes_max, job->denied};
-    if (job->is_early)
+    if (job->scope >= STANDING_EARLY)
         j->retained_msgs.snapshot = retained_snapshot_take(server_broker(s), &query);
-    bool needs_commit = !job->is_early || j->retained_msgs.snapshot.needs_commit;
+    bool needs_commit = job->scope == STANDING_ON_DISK || j->retained_msgs.snapshot.needs_commit;
     if (!needs_commit || server_commit_deferred(s, query.filter) != ERR_OK) {
         CHECK(worker_give(s->read_worker, j) == ERR_OK);
         return;
@@ -140,14 +141,14 @@ on_retained_msgs_done(struct server *s, struct read_job *j)
 }
 
 enum err
-embedded_standing(struct conn *c, struct str filter, struct str from, size_t bytes, bool is_early,
-                  uint64_t ref)
+embedded_standing(struct conn *c, struct str filter, struct str from, size_t bytes,
+                  enum standing_scope scope, uint64_t ref)
 {
     struct server *s = c->server;
     if (s->embedded->standing_waiting >= RETAINED_MSG_JOBS_MAX || server_is_output_full(s))
         return ERR_BUSY;
     struct retained_msg_job job = {
-        .conn = pool_handle(c), .ref = ref, .bytes_max = bytes, .is_early = is_early};
+        .conn = pool_handle(c), .ref = ref, .bytes_max = bytes, .scope = scope};
     if (!c->is_clearing && !conn_may_read_all(c, filter))
         rights_share_reading(c, &filter, 1, &job.readable, &job.denied);
     buf_init(&job.filter, 0);

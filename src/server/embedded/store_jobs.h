@@ -138,7 +138,7 @@ struct retained_msg_job {
      * topics that `filter` matches. */
     struct filters          *readable;
     struct filters          *denied; /* the client's deny rules, with one reference, or NULL */
-    bool                     is_early;
+    enum standing_scope      scope;
     struct retained_snapshot snapshot; /* empty unless the reader is early */
 };
 

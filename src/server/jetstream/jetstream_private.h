@@ -607,7 +607,7 @@ enum err js_query_latest(struct conn *c, struct str topic, bool is_early, uint64
  * After OK, the front's callback for retained messages receives it.  Errors are as for
  * js_query_latest(). */
 enum err js_query_retained(struct conn *c, struct str filter, struct str from, size_t bytes,
-                           bool is_early, uint64_t ref);
+                           enum standing_scope scope, uint64_t ref);
 /* Frees all open queries, without answering them. */
 void js_queries_fini(struct jetstream *js);
 

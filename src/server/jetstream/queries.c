@@ -401,10 +401,10 @@ on_literal_filter(void *ctx, uint32_t tag, const struct nats_message *reply)
 }
 
 enum err
-js_query_retained(struct conn *c, struct str filter, struct str from, size_t bytes, bool is_early,
-                  uint64_t ref)
+js_query_retained(struct conn *c, struct str filter, struct str from, size_t bytes,
+                  enum standing_scope scope, uint64_t ref)
 {
-    (void)is_early; /* this engine defers nothing */
+    (void)scope; /* this engine defers nothing, and its brokers have no unseen messages */
     struct query *q = NULL;
     enum err      e = new_query(c, ref, &q);
     if (!q)

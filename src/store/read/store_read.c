@@ -48,6 +48,10 @@ static const char *const text_of[READING_COUNT] = {
     [READ_STANDING]   = "SELECT topic, stream, seq, lamport, wall_ms, origin, name, headers, body,"
                         " digest, lsn FROM standing WHERE length(body) > 0 AND name >= ?1"
                         " ORDER BY name",
+    [READ_STANDING_ALL] =
+        "SELECT r.topic, r.stream, r.seq, r.lamport, r.wall_ms, r.origin, r.name,"
+        " r.headers, r.body, r.digest, r.lsn FROM topics t CROSS JOIN standing r ON r.topic = t.id"
+        " WHERE t.name >= ?1 ORDER BY t.name",
     [READ_RETAINED_LOG] =
         "SELECT r.topic, r.stream, r.seq, r.lamport, r.wall_ms, r.origin, r.name, m.headers,"
         " m.body, m.digest, r.lsn FROM standing r JOIN messages m"

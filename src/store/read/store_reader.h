@@ -27,6 +27,7 @@ enum reading {
     READ_KEPT_STANDING, /* those of them that are in neither the log nor `kept` */
     READ_TOMBSTONES,    /* whose messages are not in the log */
     READ_STANDING,      /* from a name on */
+    READ_STANDING_ALL,  /* likewise, with the empty messages, which the index lacks */
     READ_RETAINED_LOG,  /* the retained message of one topic, with the text that the log has */
     READ_BATCH,         /* the batch that has a seq, or the last before it */
     READ_BATCH_UP,      /* the first batch at or above a seq */

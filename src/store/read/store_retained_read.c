@@ -48,7 +48,7 @@ static enum err
 read_names(struct store_reader *r, const struct standing_read *read, struct page_maker *page,
            const struct buf *from, struct buf *next, bool *again)
 {
-    sqlite3_stmt   *q    = r->sql[READ_STANDING];
+    sqlite3_stmt   *q    = r->sql[read->wants_empty ? READ_STANDING_ALL : READ_STANDING];
     enum err        e    = ERR_OK;
     enum names_next then = NAMES_WANTED;
     buf_reset(next);

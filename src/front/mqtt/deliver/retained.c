@@ -224,9 +224,9 @@ static void
 request_page(struct conn *c, struct retained_sender *r)
 {
     /* The serial is unique in the process, so a late answer to an earlier sender is ignored. */
-    r->serial = ++mqtt_server_of(c)->retained_read_count;
-    enum err e =
-        server_standing(c, buf_str(&r->filter), buf_str(&r->from), PAGE_BYTES, true, r->serial);
+    r->serial       = ++mqtt_server_of(c)->retained_read_count;
+    enum err e      = server_standing(c, buf_str(&r->filter), buf_str(&r->from), PAGE_BYTES,
+                                      STANDING_EARLY, r->serial);
     r->is_requested = e == ERR_OK;
     if (e != ERR_OK)
         schedule_retry(r);

@@ -80,6 +80,8 @@ accept_connect(struct conn *c, const struct mqtt_conn *m, const struct mqtt_conn
         mqtt_put_number(&w, MQTT_SERVER_KEEP_ALIVE, choose_keep_alive_s(c, k));
     if (k->client.n == 0)
         mqtt_put_string(&w, MQTT_ASSIGNED_CLIENT_ID, m->session->client);
+    if (m->has_trails)
+        mqtt_put_user(&w, STR(TRAIL_CONFIRMED), STR("1"));
     mqtt_properties_end(&w);
     mqtt_end(&w);
     if (conn_out(c)->n - before <= m->bytes_max)

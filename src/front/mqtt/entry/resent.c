@@ -29,7 +29,7 @@ static void
 request_page(struct conn *c, struct resent_check *check, struct str topic)
 {
     conn_set_clearing(c, true);
-    enum err e = server_standing(c, topic, STR(""), 1, true, CHECK_REF);
+    enum err e = server_standing(c, topic, STR(""), 1, STANDING_EARLY, CHECK_REF);
     conn_set_clearing(c, false);
     if (e == ERR_OK)
         check->state = CHECK_REQUESTED;
