@@ -242,6 +242,26 @@ SCENARIO(the_hub_ends_with_a_winner_that_it_has_had_before)
     expect_text(retained(HUB, "t"), "winner");
 }
 
+SCENARIO(a_broker_from_a_backup_does_not_send_its_old_state_in_a_cut)
+{
+    start_with_plain_hub(2, "out = t");
+    uint32_t runner = find_runner(), other = A + B - runner;
+    retain(runner, "t", "old");
+    world_run_for(200);
+    disk_back_up(runner);
+    retain(runner, "t", "new");
+    world_run_for(2000);
+    machine_kill(runner);
+    disk_restore(runner, runner);
+    net_cut(runner, other);
+    net_cut(other, runner);
+    start_broker(runner);
+    world_run_for(30000);
+    net_heal_all();
+    world_run_for(30000);
+    expect_text(stored(HUB, "t"), "old new");
+}
+
 /* ---- both ways ---- */
 
 SCENARIO(a_change_in_the_backlog_wins_and_otherwise_the_far_side)

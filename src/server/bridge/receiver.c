@@ -206,7 +206,8 @@ store_message(struct bridge *b, const struct mqtt_packet *p, uint64_t ref)
     if (e == ERR_STALE && verdict == RETAINED_STORE_AGAIN)
         e = publish_message(b, p, &meta, "", ref);
     if (m->retain && (e == ERR_OK || e == ERR_STALE))
-        retained_on_incoming(b, m->topic, buf_str(&b->topic), m->payload, trail.is_loop, verdict);
+        retained_on_incoming(b, m->topic, buf_str(&b->topic), m->payload, trail.is_loop, verdict,
+                             e == ERR_STALE);
     return e;
 }
 

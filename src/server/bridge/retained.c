@@ -1,5 +1,6 @@
 #include "server/bridge/retained.h"
 
+#include "front/past.h"
 #include "front/take.h"
 #include "server/bridge/bridge.h"
 #include "server/sections/sections.h"
@@ -52,6 +53,13 @@ retained_reload(struct bridge *b)
 }
 
 /* ---- copies ---- */
+
+/* The far side may then have newer retained messages from a peer, which a copy would replace. */
+static bool
+is_behind_peers(const struct bridge *b)
+{
+    return server_past(b->server).is_behind && server_has_others(b->server);
+}
 
 bool
 retained_has_copies_left(const struct bridge *b)
@@ -117,7 +125,7 @@ request_next_page(struct bridge *b)
     } else if (retained_has_copies_left(b)) {
         if (r->phase == RETAINED_SETTLED || !b->settings->has_both_ways)
             request_page(b, REQUEST_COPIES, out->at[r->copies.rule].from, buf_str(&r->copies.from));
-    } else if (r->owed.n > 0 && b->backlog.is_at_end) {
+    } else if (r->owed.n > 0 && b->backlog.is_at_end && !is_behind_peers(b)) {
         request_page(b, REQUEST_OWED, first_owed(r), STR(""));
     }
 }
@@ -260,8 +268,7 @@ retained_on_connected(struct bridge *b, bool has_session)
         retained_request_resend(b);
 }
 
-/* The other broker has brought in messages, too, which only this broker's retained messages show.
- */
+/* The rival has brought in messages, too.  Only this broker's retained messages show which. */
 void
 retained_on_rival(struct bridge *b)
 {
@@ -270,7 +277,9 @@ retained_on_rival(struct bridge *b)
     retained_reload(b);
     r->first_round = r->round;
     b->subscriptions.is_fresh &= b->dialer.state == DIALER_SUBSCRIBING;
-    retained_request_resend(b);
+    r->awaits_peer = is_behind_peers(b);
+    if (!r->awaits_peer)
+        retained_request_resend(b);
 }
 
 /* ---- the table ---- */
@@ -294,6 +303,8 @@ retained_tick(struct bridge *b)
     struct mono           now = server_now(b->server);
     if (r->is_unsaved && mono_reached(now, r->save_at))
         save_table(b);
+    if (r->awaits_peer && !is_behind_peers(b))
+        retained_on_rival(b);
     if (r->phase != RETAINED_SETTLED)
         return;
     if (r->table.rows.count > r->rows_max) {
@@ -324,7 +335,7 @@ retained_close(struct bridge *b)
     struct retained_sync *r = &b->retained;
     if (r->is_unsaved)
         save_table(b);
-    b->position.is_resend_due |= r->owed.n > 0;
+    b->position.is_resend_due |= r->owed.n > 0 || r->awaits_peer;
     crossings_prune(&r->table, NULL, NULL);
     buf_fini(&r->load.from);
     buf_fini(&r->copies.from);

@@ -15,8 +15,8 @@
  *
  * Out.  A resend is due if the far side has no session, or if another broker may have run the
  * bridge at the same time.  A message that has lost against one that crossed earlier goes without
- * its flag.  Its topic is then *owed*: a copy of the winner follows.  A resend also owes the topics
- * that have a change in the backlog, if the far side may drop that change as a repeat.
+ * its flag.  Its topic is then *owed*: a copy of the winner follows.  So is the topic of a message
+ * from before the connection, if the far side may drop that message as a repeat.
  *
  * Both ways.  A change in the backlog wins, so an incoming message of its topic is stored without
  * the flag.  Otherwise the far side wins, and gets a copy only if it has offered nothing.  If two
@@ -53,9 +53,10 @@ struct retained_sync {
     /* A round begins with each connection, and with each request for offers. */
     uint32_t    round, first_round;
     bool        is_loaded, has_contest;
-    bool        has_rival;  /* until the table is loaded again */
-    struct mono contest_at; /* the earliest time for the round that settles a contest */
-    /* A message up to this Lamport time may have lost against one that has no row. */
+    bool        has_rival;   /* until the table is loaded again */
+    bool        awaits_peer; /* the resend for a rival waits until the broker has caught up */
+    struct mono contest_at;  /* the earliest time for the round that settles a contest */
+    /* A message up to this Lamport time may be a repeat, or have lost against one without a row. */
     uint64_t doubtful_stamp;
     size_t   rows_max; /* beyond this, the table is pruned and loaded again */
 
@@ -101,11 +102,13 @@ enum retained_verdict {
 
 /* These two take an incoming message with the retain flag and its topic at the far side.  The
  * first changes nothing.  Call the second when the verdict has been carried out.  `has_returned`
- * says that the message has been in this cluster before. */
+ * says that the message has been in this cluster before, and `is_repeat` that the log has refused
+ * it for its key. */
 enum retained_verdict retained_judge_incoming(const struct bridge *b, struct str topic,
                                               struct str body, bool has_returned);
 void retained_on_incoming(struct bridge *b, struct str topic, struct str local_topic,
-                          struct str body, bool has_returned, enum retained_verdict verdict);
+                          struct str body, bool has_returned, enum retained_verdict verdict,
+                          bool is_repeat);
 /* Clears the contested topics for which the far side has offered nothing. */
 void retained_on_offers_ended(struct bridge *b);
 /* Forgets the incoming bodies, one of which could not be stored. */

@@ -120,7 +120,7 @@ retained_judge_incoming(const struct bridge *b, struct str topic, struct str bod
 
 void
 retained_on_incoming(struct bridge *b, struct str topic, struct str local_topic, struct str body,
-                     bool has_returned, enum retained_verdict verdict)
+                     bool has_returned, enum retained_verdict verdict, bool is_repeat)
 {
     struct retained_sync *r         = &b->retained;
     struct crossing      *row       = crossings_find_or_add(&r->table, topic);
@@ -142,7 +142,9 @@ retained_on_incoming(struct bridge *b, struct str topic, struct str local_topic,
                                              : "stored",
            was_offer ? ", as an offer" : "");
 
-    if (verdict == RETAINED_STORE || verdict == RETAINED_STORE_AGAIN) {
+    if (verdict == RETAINED_STORE && is_repeat && !was_offer) {
+        r->has_contest |= differs; /* a rival's copy may have lost here */
+    } else if (verdict == RETAINED_STORE || verdict == RETAINED_STORE_AGAIN) {
         /* The message will get a later Lamport time than all that the log has. */
         const struct entry e = {.lamport = server_visible_stamp(b->server) + 1, .body = body};
         note_crossing(b, row, &e, CROSSED_IN);
@@ -248,8 +250,9 @@ retained_judge_outgoing(struct bridge *b, struct item *item)
         add_owed(b, row, e->topic);
     } else if (e->lamport < row->unsent_lamport && item_has_missed_link(b, item)) {
         item->fate = FATE_SKIP;
-    } else if (row->way == CROSSED_NEVER && e->lamport <= b->retained.doubtful_stamp) {
-        add_owed(b, row, e->topic); /* an earlier run may have cleared the topic */
+    } else if (e->lamport <= b->retained.doubtful_stamp &&
+               (row->way == CROSSED_NEVER || b->dialer.far.drops_repeats)) {
+        add_owed(b, row, e->topic); /* an earlier run may have sent it, or cleared the topic */
     }
     tracef(TRACE_DEBUG, "bridge \"%s\": the retained message of '%.*s' is %s%s", bridge_name(b),
            STR_ARG(e->topic),
@@ -347,19 +350,13 @@ may_copy(struct bridge *b, const struct crossing *row, const struct entry *e)
            (bridge_has_brought(b, e) ? is_two_way(b, e->topic) : is_behind_reader(b, row, e));
 }
 
-/* A change that the bridge sends anyway needs no copy, unless the far side may drop it as a repeat,
- * after it has stored an older message. */
 void
 retained_copy(struct bridge *b, const struct entry *e)
 {
     const struct crossing *row   = find_outgoing_row(b, e->topic);
     uint32_t               first = b->retained.first_round;
-    if (!row || row->received_round >= first)
-        return;
-    if (row->accepted_round < first && may_copy(b, row, e))
+    if (row && row->received_round < first && row->accepted_round < first && may_copy(b, row, e))
         backlog_add_copy(b, e);
-    else if (b->dialer.far.drops_repeats && !row->is_refused && !bridge_has_brought(b, e))
-        retained_owe(b, e->topic);
 }
 
 void
