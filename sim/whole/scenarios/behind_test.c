@@ -389,6 +389,36 @@ SCENARIO(a_provisional_position_loses_no_backlog)
 }
 
 static const char *
+count_start_records(uint32_t broker)
+{
+    return query(broker, "SELECT count(*) FROM promises WHERE key LIKE 'section/start/%%' "
+                         "AND length(body) > 0");
+}
+
+/* A would take its restart for the moment at which it got the sections, and skip its backlog. */
+SCENARIO(the_open_start_of_a_peer_moves_no_position)
+{
+    start_site();
+    add_sections_everywhere();
+    replace_disk_beside_hub();
+    world_run_for(2000);
+    net_heal_all();
+    net_delay(A, B, 200);
+    expect_within(PATIENCE_MS, !is_text(count_start_records(A), "0"));
+    machine_kill(B);
+    status = WEB_REFUSED;
+    machine_kill(HUB);
+    post(A, "t", "1");
+    stop_broker(A);
+    start_broker(A);
+    start_broker(B);
+    world_run_for(10000);
+    status = 200;
+    start_broker(HUB);
+    expect_sent("1");
+}
+
+static const char *
 client_at_hub(void)
 {
     return member_of(expect_http(200, HUB, "GET /sessions", ""), "sessions.0.client");
@@ -424,9 +454,7 @@ expect_new_sections_to_skip_the_past(uint64_t alone_ms)
     expect_sent("1");
     post(A, "t", "2");
     expect_sent("1 2");
-    expect_text(query(B, "SELECT count(*) FROM promises WHERE key LIKE 'section/start/%%' "
-                         "AND length(body) > 0"),
-                "0");
+    expect_text(count_start_records(B), "0");
 }
 
 /* A section that is new in the cluster would send the whole log. */

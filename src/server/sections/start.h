@@ -43,7 +43,8 @@ start_subject_of_bridge(uint64_t position_id)
 }
 
 /* Call this when the broker gets a section that starts at `latest`.  It writes a start record if
- * the section needs one. */
+ * the section needs one.  With a position it needs none: the broker may only have restarted, and
+ * the end of its log may cover messages that the position still owes. */
 void start_note_section(struct server *s, uint64_t subject, bool has_position);
 /* Does the same for a group that a client creates, and returns the vector at which it begins.  The
  * vector is valid until the next call of the server. */
