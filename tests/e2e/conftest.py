@@ -1,4 +1,5 @@
 import os
+import resource
 import signal
 import sys
 
@@ -15,6 +16,10 @@ import nats  # noqa: E402
 # Whoever starts the tests in the background leaves Ctrl-C ignored, and a program that finds it
 # so goes on ignoring it; what is caught here is not ignored in what we start.
 signal.signal(signal.SIGINT, signal.default_int_handler)
+
+# Some tests open thousands of sockets, and an ordinary user begins with a limit of 1,024 files.
+soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
+resource.setrlimit(resource.RLIMIT_NOFILE, (max(soft, min(hard, 4096)), hard))
 
 
 def pytest_configure(config):

@@ -1,7 +1,6 @@
 """GET /latest/{topic}: the newest message of a topic, as it was sent."""
 
 import json
-import resource
 import select
 
 from cluster import free_ports, wait_for
@@ -136,8 +135,6 @@ def post_line(broker, row):
 def test_only_what_is_on_disk(cluster):
     # Broken if it showed what a crash could still take back; or if those who wait for the disk
     # were without a limit, or more than those beyond it were refused.
-    soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
-    resource.setrlimit(resource.RLIMIT_NOFILE, (max(soft, 4096), hard))  # later tests may need more
     shim = Shim(cluster.folder)
     cluster.closers.append(shim.work)
     broker = cluster.make(1, env=shim.env())[0]
