@@ -576,12 +576,14 @@ expect_order(bool is_behind, const char *order)
 {
     enum { SIDES = 6 };
     struct side client[SIDES];
+    lab.has_endless_turns = true;
     for (int i = 0; i < SIDES; i++)
         side_init(&client[i]);
-    UNTIL(lab.accepted == SIDES && client[SIDES - 1].opened);
+    for (int i = 0; i < SIDES; i++)
+        UNTIL(lab.accepted == SIDES && client[i].opened);
+    turn(); /* a socket that epoll still lists as ready would be read before its turn */
     turn();
-    lab.has_endless_turns = true;
-    lab.loop->is_behind   = is_behind;
+    lab.loop->is_behind = is_behind;
     for (int i = 0; i < SIDES; i++) {
         struct sock *s = lab.side[i].sock;
         assert_int_equal(buf_add(sock_out(s), (struct str){(const uint8_t *)"012345" + i, 1}),
