@@ -144,6 +144,9 @@ def test_litestream_restores_every_message_after_kills_of_both(broker, tmp_path)
     for is_last in (False, False, True):
         with subprocess.Popen([LITESTREAM, "replicate", broker.db, replica], stdout=subprocess.DEVNULL) as litestream:
             try:
+                # Only a new message shows that this process has opened the file, and so holds on to the WAL.
+                sent.append("first")
+                broker.publish("t", sent[-1])
                 wait_for(is_restored, 30, "the replica to catch up")
                 for _ in range(300):
                     sent.append(f"{len(sent):30000}")
