@@ -56,7 +56,8 @@ endif
 # The files that match the pattern $(2) in the folder $(1), at any depth.
 files_in  = $(wildcard $(1)/$(2)) $(foreach d,$(wildcard $(1)/*/.),$(call files_in,$(d:/.=),$(2)))
 # The server and its fronts call each other: they are one archive.
-parts_of  = $(if $(filter server,$(1)),server front,$(1))
+# The sums of series are in one archive with the store, whose statistics keep them.
+parts_of  = $(1) $(if $(filter server,$(1)),front) $(if $(filter store,$(1)),series)
 src_of    = $(filter-out %_test.c,$(foreach f,$(call parts_of,$(1)),$(call files_in,src/$(f),*.c)))
 obj_of    = $(patsubst %.c,$(BUILD)/%.o,$(call src_of,$(1)))
 FOLDERS   = base core codec store io server client load cli
@@ -117,7 +118,7 @@ $(BUILD)/gen/%.inc: src/store/%.sql
 	@mkdir -p $(@D)
 	sed 's/\\/\\\\/g; s/"/\\"/g; s/^/"/; s/$$/\\n"/' $< > $@
 SCHEMA := $(patsubst src/store/%.sql,$(BUILD)/gen/%.inc,$(wildcard src/store/*.sql))
-$(BUILD)/src/store/store_schema.o: $(SCHEMA)
+$(BUILD)/src/store/store_schema.o $(BUILD)/src/store/statistics/file.o: $(SCHEMA)
 
 # So is the page for browsers.
 $(BUILD)/gen/page.inc: tools/embed $(wildcard src/page/*)
@@ -165,12 +166,13 @@ lib_of = $(patsubst %,$(BUILD)/lib%.a,$(1))
 $(call programs_in,src/base): $(call lib_of,base)
 $(call programs_in,src/core): $(call lib_of,core base)
 $(call programs_in,src/codec): $(call lib_of,codec llhttp core base)
-$(call programs_in,src/store): $(BUILD)/tests/store_kit.o $(call lib_of,store core base)
+$(call programs_in,src/store): $(BUILD)/tests/store_kit.o $(call lib_of,store io codec core base)
+$(call programs_in,src/series): $(call lib_of,store io codec core base)
 $(call programs_in,src/io): $(call lib_of,io base)
 $(call programs_in,src/io): TEST_WRAP = budget_is_spent
 $(call programs_in,src/server) $(call programs_in,src/front): $(call lib_of,server store io codec llhttp core base)
 $(call programs_in,src/client): $(call lib_of,client io codec llhttp base)
-$(call programs_in,src/cli): $(call lib_of,cli client load io codec llhttp core base)
+$(call programs_in,src/cli): $(call lib_of,cli client load store io codec llhttp core base)
 $(BUILD)/sim/tests $(BUILD)/tests/scenario/tests: $(call lib_of,sim store codec llhttp core base)
 # The commands without main(), for their tests; the broker's needs the whole house.
 $(BUILD)/libcli.a: $(filter-out %/main.o %/broker.o,$(call obj_of,cli))

@@ -65,6 +65,11 @@ bench-history: $(BUILD)/hearsay $(BUILD)/bench/history
 	bench/ranges --build $(BUILD)
 .PHONY: bench-history
 
+#   make bench-statistics TRAFFIC=FILE   the size and the speed of ten years of statistics
+bench-statistics: $(BUILD)/hearsay $(BUILD)/bench/mqtt_load
+	bench/years --build $(BUILD) $(TRAFFIC) $(BENCH)
+.PHONY: bench-statistics
+
 #   make bench-hooks           the requests a second of a hook, and the memory of its backlog
 bench-hooks: $(BUILD)/hearsay
 	bench/hooks --build $(BUILD) $(BENCH)
@@ -104,6 +109,7 @@ bench-check bench-check-record: $(BUILD)/bench/paths
 #: make bench-bridge        how fast a bridge is, and what its backlog and a hub take
 #: make bench-delete        how fast a topic is deleted, and what that costs publishers
 #: make bench-history       how fast ranges and series are read, and what that costs publishers
+#: make bench-statistics    the size and the speed of ten years of statistics; needs TRAFFIC=FILE
 #: make bench-hooks         how fast a hook posts, and what its backlog costs
 #: make bench-groups        the memory that work groups take
 

@@ -6,7 +6,7 @@ RUN tools/setup && apt-get install -y --no-install-recommends libnats-dev && mak
 
 FROM debian:12-slim
 RUN apt-get update && apt-get install -y --no-install-recommends libuv1 libsqlite3-0 libinih1 libwslay1 libssl3 \
-    libcurl4 libnats3.4 ca-certificates \
+    libcurl4 libnats3.4 ca-certificates tzdata \
     && rm -rf /var/lib/apt/lists/* && install -d -m 750 -o 3000 -g 3000 /data
 COPY --from=build /src/build/hearsay /usr/local/bin/
 # A number, since Kubernetes does not know who a name is.  A volume from an image that ran as root needs

@@ -12,6 +12,7 @@
 enum { NEARLY_FULL_BYTES = 20 << 20 }; /* less than the default of disk-reserve */
 
 #define DATABASE "/data/broker.db"
+#define STATISTICS "/data/statistics.db"
 
 static struct {
     struct fs *fs;
@@ -82,12 +83,12 @@ disk_set_slow(uint32_t broker, uint32_t before_ms, uint32_t after_ms)
         incident_begin(INCIDENT_SLOW_DISK, broker, broker, before_ms + after_ms);
 }
 
-struct sqlite3 *
-disk_open_database(uint32_t broker)
+static sqlite3 *
+open_copy(uint32_t broker, const char *name, const char *wal_name)
 {
     static unsigned       copy_count;
-    const struct fs_file *file = fs_find(os_machine(broker)->fs, DATABASE);
-    const struct fs_file *wal  = fs_find(os_machine(broker)->fs, DATABASE "-wal");
+    const struct fs_file *file = fs_find(os_machine(broker)->fs, name);
+    const struct fs_file *wal  = fs_find(os_machine(broker)->fs, wal_name);
     char                  path[32];
     sqlite3              *db = NULL;
     if (!file)
@@ -103,6 +104,18 @@ disk_open_database(uint32_t broker)
     return db;
 }
 
+struct sqlite3 *
+disk_open_database(uint32_t broker)
+{
+    return open_copy(broker, DATABASE, DATABASE "-wal");
+}
+
+struct sqlite3 *
+disk_open_statistics(uint32_t broker)
+{
+    return open_copy(broker, STATISTICS, STATISTICS "-wal");
+}
+
 uint64_t
 disk_checksum(uint32_t broker)
 {
@@ -111,13 +124,23 @@ disk_checksum(uint32_t broker)
     return (file ? hash64(buf_str(&file->bytes)) : 0) ^ (wal ? hash64(buf_str(&wal->bytes)) : 0);
 }
 
+static bool
+has_text(uint32_t broker, const char *name, const char *text)
+{
+    const struct fs_file *file = fs_find(os_machine(broker)->fs, name);
+    return file && str_holds(buf_str(&file->bytes), str_of(text));
+}
+
 bool
 disk_has_text(uint32_t broker, const char *text)
 {
-    const struct fs_file *file = fs_find(os_machine(broker)->fs, DATABASE);
-    const struct fs_file *wal  = fs_find(os_machine(broker)->fs, DATABASE "-wal");
-    return (file && str_holds(buf_str(&file->bytes), str_of(text))) ||
-           (wal && str_holds(buf_str(&wal->bytes), str_of(text)));
+    return has_text(broker, DATABASE, text) || has_text(broker, DATABASE "-wal", text);
+}
+
+bool
+disk_statistics_have_text(uint32_t broker, const char *text)
+{
+    return has_text(broker, STATISTICS, text) || has_text(broker, STATISTICS "-wal", text);
 }
 
 /* Flips the last bit of each occurrence of `row`.  Returns whether there was one. */

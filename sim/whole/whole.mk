@@ -36,7 +36,7 @@ $(WHOLE)/scenarios/tests: TEST_WRAP = malloc calloc realloc free
 WHOLE_SEEDS = $(if $(filter command environment,$(firstword $(origin SEEDS))),$(SEEDS),100)
 sim-whole: $(BUILD)/whole-simulator
 	$< $(if $(SEED),--seed $(SEED),--seeds $(WHOLE_SEEDS) --jobs $(JOBS) $(if $(FIRST),--first $(FIRST))) \
-	    $(if $(WITHOUT),--without $(WITHOUT)) $(if $(ONLY),--only $(ONLY))
+	    $(if $(WITHOUT),--without $(WITHOUT)) $(if $(ONLY),--only $(ONLY)) $(if $(CLIENTS),--clients $(CLIENTS))
 
 scenarios: $(WHOLE_TESTS)
 	tools/run-tests $^

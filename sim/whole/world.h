@@ -208,6 +208,9 @@ uint64_t disk_checksum(uint32_t broker);
  * is none.  The caller closes it with sqlite3_close(). */
 struct sqlite3;
 struct sqlite3 *disk_open_database(uint32_t broker);
+/* These two do the same with statistics.db. */
+bool            disk_statistics_have_text(uint32_t broker, const char *text);
+struct sqlite3 *disk_open_statistics(uint32_t broker);
 
 /* ---- the network between the sites of brokers ---- */
 

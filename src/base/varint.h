@@ -46,4 +46,17 @@ varint_get(struct str s, uint64_t *value)
     return 0;
 }
 
+/* Signed numbers take turns, so that small ones of either sign stay short: 0, -1, 1, -2. */
+static inline uint64_t
+zigzag_encode(int64_t value)
+{
+    return value < 0 ? 2 * ~(uint64_t)value + 1 : 2 * (uint64_t)value;
+}
+
+static inline int64_t
+zigzag_decode(uint64_t value)
+{
+    return value % 2 ? -(int64_t)(value / 2) - 1 : (int64_t)(value / 2);
+}
+
 #endif

@@ -2,32 +2,41 @@
 #include "base/text.h"
 #include "base/when.h"
 #include "cli/args/range_options.h"
+#include "cli/history_list.h"
 #include "cli/print/chart.h"
 #include "cli/print/colour.h"
 #include "cli/print/plain.h"
 #include "cli/print/table.h"
+#include "series/grid.h"
 
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/ioctl.h>
+#include <time.h>
 #include <unistd.h>
 
 #define NAME "history"
 
-enum { CONNECT_MS = 3000, COLUMNS_DEFAULT = 80 };
+enum { CONNECT_MS = 3000, COLUMNS_DEFAULT = 80, FIELDS_MAX = 16, EPOCH_DIGITS_MIN = 11 };
 
 static const struct option_row rows[] = {
     CLI_BROKER_ROWS,
     {"topic", OPTION_LIST, NULL, "FILTER", "topics to show: + matches one level, # the rest"},
-    {"field", OPTION_TEXT, NULL, "PATH",
-     "the value in a JSON body, such as ENERGY.Power [the whole body]"},
+    {"field", OPTION_LIST, NULL, "PATH",
+     "the value in a JSON body, such as ENERGY.Power; may be repeated [the whole body]"},
     {"since", OPTION_TEXT, NULL, "TIME",
      "where to start: 7d ago, yesterday, 14:30 [24h before the end]"},
     {"until", OPTION_TEXT, NULL, "TIME", "where to end [now]"},
-    {"step", OPTION_TEXT, NULL, "TIME", "the time that one row covers [for at most 300 rows]"},
+    {"step", OPTION_TEXT, NULL, "TIME",
+     "the time that one row covers, such as 1h or 1mo [for at most 300 rows]"},
+    {"tz", OPTION_TEXT, NULL, "ZONE",
+     "begin days, weeks and months as in this zone, such as Europe/Berlin [UTC]"},
+    {"list", OPTION_FLAG, NULL, "", "list the topics and fields that have statistics"},
     {"chart", OPTION_FLAG, NULL, "", "print only the charts, even without a terminal"},
     {"csv", OPTION_FLAG, NULL, "", "print a table for spreadsheets"},
+    {"columns", OPTION_TEXT, NULL, "VALUE",
+     "with --csv: a column for each series, with its mean, min, max, last, count or sum"},
     {"json", OPTION_FLAG, NULL, "", "print the broker's JSON answer unchanged"},
     {"early", OPTION_FLAG, NULL, "", "leave out QoS 0 messages that are not on disk yet"},
     {"timeout", OPTION_TIME, "1m", "TIME", "how long to wait for the answer"},
@@ -40,21 +49,31 @@ static const struct command_line usage = {
                 "each topic follows the table.\n\n"
                 "A value is a number, also in quotes, true or ON (1), or false or OFF (0). Other\n"
                 "messages are skipped. If none has a value, the command names the fields that\n"
-                "it found.",
+                "it found. A broker with statistics also knows OPEN, CLOSED, online, offline\n"
+                "and numbers with units, and has years whose messages are gone.",
     .examples = "  hearsay history --topic sensors/hall --field temperature\n"
                 "  hearsay history --topic 'tele/+/SENSOR' --field ENERGY.Power --chart\n"
-                "  hearsay history --topic meter --since 30d --step 1d --csv > meter.csv\n",
+                "  hearsay history --topic meter --since 30d --step 1d --csv > meter.csv\n"
+                "  hearsay history --topic 'home/+' --since 5y --step 1mo --csv --columns mean\n"
+                "  hearsay history --list\n",
     CLI_ROWS(rows),
 };
 
 /* ---- the request ---- */
 
 struct query {
-    struct hearsay_pair param[6];
+    struct hearsay_pair param[FIELDS_MAX + 7];
     size_t              count;
     char                since[FROM_BOUND_BYTES], until[FROM_BOUND_BYTES], step[FROM_BOUND_BYTES];
     bool                is_json;
+    bool                is_new; /* an older broker would ignore a parameter */
 };
+
+static bool
+is_csv(const struct options *o)
+{
+    return options_flag(o, "csv") || options_text(o, "columns");
+}
 
 static void
 add_parameter(struct query *q, const char *name, const char *value)
@@ -63,13 +82,31 @@ add_parameter(struct query *q, const char *name, const char *value)
         q->param[q->count++] = (struct hearsay_pair){name, value};
 }
 
+/* With a zone, the broker has to say when a day begins. */
+static bool
+read_bound(const struct options *o, const char *name, char text[FROM_BOUND_BYTES],
+           const char **bound)
+{
+    uint64_t ms;
+    *bound = options_text(o, name);
+    if (*bound && strlen(*bound) >= EPOCH_DIGITS_MIN && str_to_u64(str_of(*bound), &ms))
+        return true;
+    bool is_valid = range_options_read_bound(o, name, text, bound);
+    if (options_text(o, "tz"))
+        *bound = options_text(o, name);
+    return is_valid;
+}
+
 /* Returns false after it has printed what is wrong. */
 static bool
 read_query(struct query *q, const struct options *o)
 {
-    const char *since, *until, *step = options_text(o, "step");
-    uint64_t    step_ms = 0;
-    int         forms   = options_flag(o, "chart") + options_flag(o, "csv");
+    const char                *since, *until, *step = options_text(o, "step");
+    const char                *zone = options_text(o, "tz"), *columns = options_text(o, "columns");
+    const struct option_value *fields  = options_value(o, "field");
+    uint64_t                   step_ms = 0, months;
+    bool is_calendar = step && grid_parse_months(str_of(step), zone != NULL, &months);
+    int  forms       = options_flag(o, "chart") + is_csv(o);
     /* HEARSAY_JSON gives way to another choice of output. */
     q->is_json = options_flag(o, "json") && (forms == 0 || options_value(o, "json")->flags > 0);
     if (options_value(o, "topic")->count != 1) {
@@ -80,19 +117,27 @@ read_query(struct query *q, const struct options *o)
         cli_sayf(o, "give only one of --chart, --csv and --json\n");
         return false;
     }
-    if (step && (!text_to_ms(str_of(step), &step_ms) || step_ms == 0)) {
-        cli_sayf(o, "--step takes a time such as 5m or 1d, not '%s'\n", step);
+    if (fields->count > FIELDS_MAX) {
+        cli_sayf(o, "give at most %d times --field\n", FIELDS_MAX);
         return false;
     }
-    if (!range_options_read_bound(o, "since", q->since, &since) ||
-        !range_options_read_bound(o, "until", q->until, &until))
+    if (step && !is_calendar && (!text_to_ms(str_of(step), &step_ms) || step_ms == 0)) {
+        cli_sayf(o, "--step takes a time such as 5m or 1d, or months such as 1mo, not '%s'\n",
+                 step);
+        return false;
+    }
+    if (!read_bound(o, "since", q->since, &since) || !read_bound(o, "until", q->until, &until))
         return false;
     snprintf(q->step, sizeof q->step, "%llums", (unsigned long long)step_ms);
-    add_parameter(q, "field", options_text(o, "field"));
+    for (size_t i = 0; i < fields->count; i++)
+        add_parameter(q, "field", fields->text[i]);
+    q->is_new = zone || fields->count > 1;
+    add_parameter(q, "tz", zone);
+    add_parameter(q, "value", columns);
     add_parameter(q, "since", since);
     add_parameter(q, "until", until);
-    add_parameter(q, "step", step ? q->step : NULL);
-    add_parameter(q, "format", options_flag(o, "csv") ? "csv" : NULL);
+    add_parameter(q, "step", step && !is_calendar ? q->step : step);
+    add_parameter(q, "format", columns ? "columns" : is_csv(o) ? "csv" : NULL);
     add_parameter(q, "early", options_flag(o, "early") ? "1" : NULL);
     return true;
 }
@@ -105,14 +150,19 @@ fetch_series(struct hearsay *h, const struct options *o, const struct query *q, 
     const char *body = "";
     buf_init(&path, 0);
     buf_sayf(&path, "/series/%s%c", options_value(o, "topic")->text[0], '\0');
+    /* A broker that knows all parameters refuses a list without a filter with 400. */
     enum hearsay_status status =
-        hearsay_get(h, (const char *)path.p, q->param, q->count, &body, &answer->n);
+        q->is_new
+            ? hearsay_get(h, "/series", &(struct hearsay_pair){"filter", ""}, 1, &body, &answer->n)
+            : HEARSAY_OK;
+    if (status == HEARSAY_OK || hearsay_http_status(h) == 400)
+        status = hearsay_get(h, (const char *)path.p, q->param, q->count, &body, &answer->n);
     buf_fini(&path);
     answer->p = (const uint8_t *)body;
     if (status == HEARSAY_REFUSED && hearsay_http_status(h) == 404) {
-        cli_sayf(o,
-                 "%s runs an older release that has no series: upgrade it, or use another broker\n",
-                 hearsay_broker(h));
+        cli_sayf(
+            o, "%s runs an older release that has no series%s: upgrade it, or use another broker\n",
+            hearsay_broker(h), q->is_new ? " with --tz or several fields" : "");
         return EXIT_REFUSED;
     }
     return status == HEARSAY_OK ? EXIT_OK : cli_fail(NAME, h, status);
@@ -153,7 +203,7 @@ next_object(struct str *rest, struct view *object)
 
 /* Appends a row for table_print().  People get local times, and means without a tail of digits. */
 static void
-append_row(struct buf *table, struct str topic, const struct view *point, bool is_terminal)
+append_row(struct buf *table, const struct view *series, const struct view *point, bool is_terminal)
 {
     char   time[CHART_TEXT_BYTES];
     double mean   = number_member(point, "mean");
@@ -166,16 +216,17 @@ append_row(struct buf *table, struct str topic, const struct view *point, bool i
         chart_format_time(time_member(point, "time"), time);
     else
         snprintf(time, sizeof time, "%.*s", STR_ARG(raw_member(point, "time")));
-    buf_sayf(table,
-             "%s{\"time\":\"%s\",\"topic\":\"%.*s\",\"min\":%.15g,\"mean\":%.15g,"
-             "\"max\":%.15g,\"last\":%.15g,\"count\":%.15g}",
-             table->n > 0 ? "," : "", time, STR_ARG(topic), number_member(point, "min"), mean,
-             number_member(point, "max"), number_member(point, "last"),
-             number_member(point, "count"));
+    buf_sayf(
+        table,
+        "%s{\"time\":\"%s\",\"topic\":\"%.*s\",\"field\":\"%.*s\",\"min\":%.15g,\"mean\":%.15g,"
+        "\"max\":%.15g,\"last\":%.15g,\"count\":%.15g}",
+        table->n > 0 ? "," : "", time, STR_ARG(raw_member(series, "topic")),
+        STR_ARG(raw_member(series, "field")), number_member(point, "min"), mean,
+        number_member(point, "max"), number_member(point, "last"), number_member(point, "count"));
 }
 
 static void
-print_table(struct str all_series, bool is_terminal)
+print_table(struct str all_series, bool is_terminal, bool has_fields)
 {
     static const struct table_column column[] = {
         {.key = "time", .title = "TIME"},
@@ -185,15 +236,16 @@ print_table(struct str all_series, bool is_terminal)
         {.key = "last", .title = "LAST", .right = true},
         {.key = "count", .title = "COUNT", .right = true},
         {.key = "topic", .title = "TOPIC"},
+        {.key = "field", .title = "FIELD"},
     };
     struct view series, point;
     struct buf  table;
     buf_init(&table, 0);
     while (next_object(&all_series, &series))
         for (struct str rest = view_items(view_get(&series, "points")); next_object(&rest, &point);)
-            append_row(&table, raw_member(&series, "topic"), &point, is_terminal);
+            append_row(&table, &series, &point, is_terminal);
     if (table.n > 0)
-        table_print(buf_str(&table), column, sizeof column / sizeof *column);
+        table_print(buf_str(&table), column, sizeof column / sizeof *column - !has_fields);
     buf_fini(&table);
 }
 
@@ -229,6 +281,10 @@ print_chart(const struct view *series)
     chart.point = (const void *)points.p;
     buf_sayf(&out, "\n%s", colour_escape(COLOUR_HEADING));
     view_show(view_get(series, "topic"), &out);
+    if (view_get(series, "field")) {
+        buf_sayf(&out, "  ");
+        view_show(view_get(series, "field"), &out);
+    }
     buf_sayf(&out, "%s\n", colour_escape(COLOUR_RESET));
     if (chart.count > 0)
         chart_draw(&out, &chart);
@@ -276,7 +332,7 @@ print_series(const struct hearsay *h, const struct options *o, struct str answer
     }
     struct str rest = view_items(view_get(&all, "series"));
     if (!only_charts)
-        print_table(rest, is_terminal);
+        print_table(rest, is_terminal, options_value(o, "field")->count > 1);
     while ((is_terminal || only_charts) && next_object(&rest, &series))
         print_chart(&series);
     int code = cli_finish(NAME);
@@ -310,14 +366,18 @@ cli_history(int argc, char **argv)
     int            code = options_parse(&o, &usage, argc, argv);
     if (code >= 0)
         return code;
-    struct hearsay *h = read_query(&query, &o) ? cli_open(&o, NAME) : NULL;
+    bool            is_list = options_value(&o, "list")->flags > 0;
+    struct hearsay *h       = is_list || read_query(&query, &o) ? cli_open(&o, NAME) : NULL;
     if (!h)
         return EXIT_USAGE;
     hearsay_set_timeouts(h, CONNECT_MS, options_ms(&o, "timeout"));
-    code = fetch_series(h, &o, &query, &answer);
-    if (code == EXIT_OK)
-        code = query.is_json || options_flag(&o, "csv") ? print_unchanged(answer)
-                                                        : print_series(h, &o, answer);
+    const char *zone = options_text(&o, "tz");
+    if (zone && *zone != '+' && *zone != '-') /* for the times of the table and the charts */
+        setenv("TZ", zone, 1);
+    tzset();
+    code = is_list ? history_list(h, &o) : fetch_series(h, &o, &query, &answer);
+    if (code == EXIT_OK && !is_list)
+        code = query.is_json || is_csv(&o) ? print_unchanged(answer) : print_series(h, &o, answer);
     hearsay_close(h);
     return code;
 }

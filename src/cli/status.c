@@ -107,6 +107,35 @@ put_mqtt(const struct view *all)
     printf("\n");
 }
 
+static void
+put_statistics(const struct view *all)
+{
+    const struct json_value *value = view_get(all, "statistics");
+    struct view              sums;
+    uint64_t                 bytes = 0, lag_ms = 0;
+    if (!value || !view_open(&sums, value->raw))
+        return;
+    (void)!(view_get(&sums, "bytes") && json_u64(view_get(&sums, "bytes"), &bytes));
+    (void)!(view_get(&sums, "lag_ms") && json_u64(view_get(&sums, "lag_ms"), &lag_ms));
+    put("statistics   %.*s", view_get(&sums, "state"));
+    if (view_get(&sums, "problem"))
+        put(" (%.*s)", view_get(&sums, "problem"));
+    put(", %.*s series", view_get(&sums, "series"));
+    printf(" in %.1f MiB", (double)bytes / (1 << 20));
+    if (has_some(&sums, "lag") && view_get(&sums, "state") &&
+        !json_text_is(view_get(&sums, "state"), STR("ok"))) {
+        put("; %.*s messages", view_get(&sums, "lag"));
+        printf(" and %llu s behind the log", (unsigned long long)(lag_ms / 1000));
+    }
+    if (has_some(&sums, "hole_hours"))
+        put("; a hole of %.*s hours waits for peers", view_get(&sums, "hole_hours"));
+    if (has_some(&sums, "missed"))
+        put("; %.*s messages were gone before they were counted", view_get(&sums, "missed"));
+    if (has_some(&sums, "refused"))
+        put("; a limit has kept out %.*s readings (see the log)", view_get(&sums, "refused"));
+    printf("\n");
+}
+
 /* For each reachable member that lacks what newer releases can do.  Earlier brokers do not say: all
  * can, or nobody. */
 static void
@@ -200,6 +229,7 @@ put_head(const struct view *all)
     put("lamport      %.*s", view_get(all, "lamport"));
     put(" (on disk here: %.*s)\n", view_get(all, "stamp"));
     put_mqtt(all);
+    put_statistics(all);
     put_older(all, "records",
               "records      none are written until %.*s is upgraded: MQTT sessions stay at their "
               "broker\n");

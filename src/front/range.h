@@ -12,6 +12,7 @@
 #include "core/types/types.h"
 
 struct conn;
+struct series_set;
 
 enum { RANGE_LAST_MAX = 1000000 }; /* the most "last messages" that a client may ask for */
 #define RANGE_NO_LSN UINT64_MAX    /* the engine has no single log, so only the vector counts */
@@ -29,6 +30,9 @@ struct range {
     bool     is_early; /* deferred messages are not written first, and so are left out */
     /* If not 0, the visitor needs no origins, and gets longer bodies as empty ones. */
     size_t brief_bytes;
+    /* NULL, or a set with rules, for a read of one filter.  The set first gets the rows of the
+     * statistics, and its passes then replace the times above (series/series.h). */
+    struct series_set *series;
 };
 
 /* All pointers are borrowed for the call of done(). */

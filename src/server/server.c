@@ -26,6 +26,7 @@
 #include "server/peers/peers.h"
 #include "server/sections/sections.h"
 #include "server/server_notify.h"
+#include "server/statistics/statistician.h"
 #include "server/peers/server_take.h"
 
 #include <errno.h>
@@ -382,6 +383,7 @@ embedded_options(struct server *s)
 {
     struct broker_options core = core_options(s);
     server_step(s, &(struct fact){.kind = FACT_OPTIONS, .options = &core});
+    statistician_apply_options(s);
     server_watch(s); /* --accept-empty may end what it waits for */
 }
 
@@ -593,7 +595,8 @@ recover(struct server *s, struct buf *problem)
     sections_open(s);
     access_open(s);
     recall_sessions(s);
-    return deleting_open(s, problem);
+    e = statistician_open(s, problem);
+    return e == ERR_OK ? deleting_open(s, problem) : e;
 }
 
 /* SQLite removes the WAL when a broker closes its file, and a crash leaves it behind. */
@@ -611,6 +614,8 @@ embedded_open(struct server *s, struct buf *problem)
     enum err e = take_data_dir(s, problem);
     if (e == ERR_OK && stopped_in_good_order(s))
         mqtt_server_set_orderly_stop(s->mqtt);
+    if (e == ERR_OK)
+        e = statistician_unpack_backup(s, problem);
     if (e == ERR_OK)
         e = recover(s, problem);
     if (e != ERR_OK)

@@ -9,6 +9,7 @@
 #include "core/members/roster.h"
 #include "core/unstored.h"
 #include "front/connectors.h"
+#include "front/statistics.h"
 #include "front/render.h"
 #include "server/embedded/embedded.h"
 
@@ -77,6 +78,8 @@ server_render_metrics(const struct server *s, struct buf *out)
     struct mqtt_counts         mqtt  = mqtt_server_counts(s->mqtt);
     struct mono                now   = server_now(s);
 
+    const struct statistics_report sums = server_statistics_report(s);
+
 #define METRIC(name, type, value, help)                                                            \
     HEAD(name, type, help);                                                                        \
     render(out, STR("hearsay_" #name " "));                                                        \
@@ -84,6 +87,10 @@ server_render_metrics(const struct server *s, struct buf *out)
     render(out, STR("\n"));
 #define EMBEDDED(name, type, value, help)                                                          \
     if (b) {                                                                                       \
+        METRIC(name, type, value, help)                                                            \
+    }
+#define STATISTICS(name, type, value, help)                                                        \
+    if (sums.state) {                                                                              \
         METRIC(name, type, value, help)                                                            \
     }
 #define SECONDS(name, value, help)                                                                 \
@@ -96,6 +103,7 @@ server_render_metrics(const struct server *s, struct buf *out)
 #include "server/metrics.def"
 #undef HISTOGRAM
 #undef SECONDS
+#undef STATISTICS
 #undef EMBEDDED
 #undef METRIC
     if (!list_is_empty(&s->connectors)) {

@@ -40,17 +40,18 @@ struct asker {
 };
 
 struct server {
-    struct connections    conns;     /* conn/ */
-    struct access        *access;    /* access/ */
-    struct peers         *peers;     /* peers/ */
-    struct dispatch_state dispatch;  /* dispatch/ */
-    struct sections      *sections;  /* sections/; NULL with the engine jetstream */
-    struct bridges       *bridges;   /* bridge/ */
-    struct embedded      *embedded;  /* embedded/ */
-    struct jetstream     *jetstream; /* jetstream/; NULL with the other engine */
-    struct config        *config;    /* config/; the loop's alone */
-    struct hooks         *hooks;     /* hooks/ */
-    struct mqtt_server   *mqtt;      /* front/mqtt/ */
+    struct connections    conns;        /* conn/ */
+    struct access        *access;       /* access/ */
+    struct peers         *peers;        /* peers/ */
+    struct dispatch_state dispatch;     /* dispatch/ */
+    struct sections      *sections;     /* sections/; NULL with the engine jetstream */
+    struct bridges       *bridges;      /* bridge/ */
+    struct embedded      *embedded;     /* embedded/ */
+    struct jetstream     *jetstream;    /* jetstream/; NULL with the other engine */
+    struct config        *config;       /* config/; the loop's alone */
+    struct hooks         *hooks;        /* hooks/ */
+    struct statistician  *statistician; /* statistics/; NULL with the engine jetstream */
+    struct mqtt_server   *mqtt;         /* front/mqtt/ */
 
     const struct engine *engine;
     struct loop         *loop;

@@ -29,6 +29,8 @@ ASKED = {
     "DELETE /topics": ("/topics?id=00c0ffee00c0ffee-1", "", None, 404),
     "GET /deletions": ("/deletions", "", None, 200),
     "GET /series/{filter}": ("/series/rules/a", "", None, 200),
+    "GET /series": ("/series", "", None, 409),
+    "POST /series": ("/series", "", "", 409),
     "GET /latest/{topic}": ("/latest/rules/a", "", None, 200),
     "GET /retained/{filter}": ("/retained/rules/%23", "", None, 200),
     "DELETE /retained/{filter}": ("/retained/none", "", None, 200),

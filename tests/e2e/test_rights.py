@@ -38,7 +38,7 @@ def row(name, needs, **arguments):
 @pytest.fixture(scope="module")
 def broker(tmp_path_factory):
     cluster = harness.Cluster(tmp_path_factory.mktemp("rights"))
-    yield start_closed(cluster)
+    yield start_closed(cluster, *([] if harness.JETSTREAM else ["--statistics", "10y"]))
     problems = cluster.close()
     assert not problems, "\n".join(problems)
 
@@ -168,6 +168,21 @@ def read_series(scene, path):
     client = scene.http()
     yield
     return scene.is_revealed(client.call("GET", scene.fill(path))[1])
+
+
+@row("HTTP GET /series", SUBSCRIBE, path="/series?filter={name}/%23")
+def list_series(scene, path):
+    ask(scene.broker, "POST", "/topics/" + scene.topic, json.dumps({scene.message: 1}))
+    client = scene.http()
+    yield
+    return scene.is_revealed(client.call("GET", scene.fill(path))[1])
+
+
+@row("HTTP POST /series", ADMIN)
+def import_rows(scene):
+    client = scene.http()
+    yield
+    return b'"rows"' in client.call("POST", "/series", "")[1]
 
 
 @row("HTTP GET /latest/{topic}", SUBSCRIBE)

@@ -10,6 +10,7 @@ import subprocess
 import pytest
 
 from clocks import DAY, HOUR, LOOKS_OFTEN, Machine, kept_without
+import charts
 from cluster import BIN, Broker, clean_env, free_ports, hearsay, wait_for
 from mqtt import V311, Client
 from releases import PROGRAMS, SCHEMAS, build
@@ -319,6 +320,24 @@ def test_each_schema_has_its_commit(broker):
     # tests/earlier lacks the last commit that wrote the one before.
     newest = int(broker.sqlite("pragma user_version")[0])
     assert set(range(1, newest)) <= set(SCHEMAS.values())
+
+
+def test_statistics_beside_and_after_an_earlier_release(cluster):
+    # Broken if the questions for rows disturb an earlier broker, or if an upgrade leaves out its log.
+    old, new = group(cluster, build("7eb0908e"), BIN)
+    new.args += charts.ON
+    new.restart()
+    charts.import_years(new, "meter", 1)
+    charts.publish(old, [("t", "1"), ("t", "2")])
+    cluster.wait_equal()
+    assert sum(charts.points(new, "t", "", "count")) == 2
+    assert "upgrade it" in old.cli("history", "--topic", "t", "--tz", "UTC").stderr
+    assert "warning" not in old.stderr() and "error" not in old.stderr()
+    old.binary, old.args = BIN, charts.ON
+    old.restart()
+    wait_for(lambda: charts.rows(old) == charts.rows(new), 90, "equal rows")
+    # Before this version rises, tests/earlier needs a commit that wrote it.
+    assert charts.query(charts.path_of(old), "PRAGMA user_version") == [(1,)]
 
 
 # ---- commands --------------------------------------------------------------

@@ -35,12 +35,16 @@ void troupe_jobs(void);    /* workers.c */
 void troupe_posts(void);   /* posters.c */
 void troupe_flows(void);   /* flows.c */
 void troupe_bridges(void); /* bridges.c */
+void troupe_meters(void);  /* meters.c */
 void troupe_logins(void);  /* admins.c */
 void troupe_probes(void);  /* probes.c */
 
-/* These two append the sections that a troupe needs, before the brokers start. */
+/* These append the sections that a troupe needs, before the brokers start. */
 void flows_configure(struct buf *sections);
 void bridges_configure(struct buf *sections);
+void meters_configure(struct buf *sections);
+/* Checks the statistics of all brokers, if the run has meters. */
+void meters_judge(struct caller *c);
 /* Records the retained messages at both ends of the bridge, if the run has one. */
 void bridges_read_states(void);
 /* Adds a client for each broker that subscribes to the states of all devices. */

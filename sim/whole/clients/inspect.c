@@ -66,11 +66,9 @@ inspect_await_cluster(struct caller *c, uint64_t limit_ms)
     return is_whole;
 }
 
-bool
-inspect_file(uint32_t broker, const char *sql, void (*on_row)(void *ctx, const struct str *columns),
-             void *ctx)
+static bool
+query_and_close(sqlite3 *db, const char *sql, inspect_row *on_row, void *ctx)
 {
-    sqlite3      *db        = disk_open_database(broker);
     sqlite3_stmt *statement = NULL;
     int           result    = db ? sqlite3_prepare_v2(db, sql, -1, &statement, NULL) : SQLITE_ERROR;
     while (statement && (result = sqlite3_step(statement)) == SQLITE_ROW) {
@@ -86,6 +84,18 @@ inspect_file(uint32_t broker, const char *sql, void (*on_row)(void *ctx, const s
     sqlite3_finalize(statement);
     sqlite3_close(db);
     return result == SQLITE_DONE;
+}
+
+bool
+inspect_file(uint32_t broker, const char *sql, inspect_row *on_row, void *ctx)
+{
+    return query_and_close(disk_open_database(broker), sql, on_row, ctx);
+}
+
+bool
+inspect_statistics(uint32_t broker, const char *sql, inspect_row *on_row, void *ctx)
+{
+    return query_and_close(disk_open_statistics(broker), sql, on_row, ctx);
 }
 
 void

@@ -14,10 +14,12 @@ uint32_t inspect_coordinator(struct caller *c, uint32_t broker);
  * coordinator that runs.  Returns false if `limit_ms` passed first. */
 bool inspect_await_cluster(struct caller *c, uint64_t limit_ms);
 
+typedef void inspect_row(void *ctx, const struct str *columns);
 /* Runs a query on a copy of the broker's file, and calls on_row() with the columns of each row.
  * Returns false if the broker has no file or the query fails. */
-bool inspect_file(uint32_t broker, const char                                *sql,
-                  void (*on_row)(void *ctx, const struct str *columns), void *ctx);
+bool inspect_file(uint32_t broker, const char *sql, inspect_row *on_row, void *ctx);
+/* Does the same with the committed rows of statistics.db. */
+bool inspect_statistics(uint32_t broker, const char *sql, inspect_row *on_row, void *ctx);
 
 /* Appends the body with which POST /users/NAME adds a user, with further `members` or "". */
 void inspect_write_user(struct buf *out, const char *secret, const char *members);

@@ -30,9 +30,9 @@ static const struct command_line usage = {
     .operands = "FILE",
     .about =
         "Copies the broker's log, users and MQTT sessions to FILE, as they are at one moment,\n"
-        "and checks the copy. The broker may be running. FILE appears when it is complete. With\n"
-        "- for FILE, the copy goes to standard output; until it is complete, it needs room in\n"
-        "TMPDIR or /var/tmp.\n\n"
+        "adds its statistics, and checks the copy. The broker may be running. FILE appears when\n"
+        "it is complete. With - for FILE, the copy goes to standard output; until it is\n"
+        "complete, it needs room in TMPDIR or /var/tmp.\n\n"
         "Options, cluster.key and certificates are not part of it.",
     .operands_max = 1,
     .examples     = "  hearsay backup --data /var/lib/hearsay/data --force /backup/broker.db\n"
@@ -109,12 +109,13 @@ is_in_use(const struct new_file *to)
 }
 
 /* Makes the file's broker, if one runs, write its deferred messages, which it does before it lists
- * its topics.  A failure is only a warning, because the copy is consistent without them, and a
- * backup of a broker in trouble is the most valuable one. */
+ * its topics.  Likewise, it commits its statistics before it lists series.  A failure is only a
+ * warning, because the copy is consistent without them, and a backup of a broker in trouble is the
+ * most valuable one. */
 static void
 request_commit(const struct data_file *file)
 {
-    const struct hearsay_pair limit = {"limit", "1"};
+    const struct hearsay_pair limit = {"limit", "1"}, no_series = {"filter", "$SYS"};
     char                      path[PATH_MAX];
     const char               *body, *why = NULL;
     size_t                    body_bytes;
@@ -125,6 +126,8 @@ request_commit(const struct data_file *file)
         hearsay_set_timeouts(h, COMMIT_WAIT_MS, COMMIT_WAIT_MS);
         if (hearsay_get(h, "/topics", &limit, 1, &body, &body_bytes) != HEARSAY_OK)
             why = hearsay_text(h);
+        else if (data_file_find_statistics(file->path, path))
+            (void)hearsay_get(h, "/series", &no_series, 1, &body, &body_bytes);
     } else if (error == EACCES && !file->is_quiet) {
         why = "the file local-admin is not readable; run the command as the user of the broker";
     }

@@ -96,6 +96,23 @@ data_file_check(struct data_file *d)
     return finish_step(d, d->path, whole_check(d->whole, &w, &d->found, &problem), &problem);
 }
 
+bool
+data_file_find_statistics(const char *log, char path[PATH_MAX])
+{
+    const char *name = strrchr(log, '/') ? strrchr(log, '/') + 1 : log;
+    return snprintf(path, PATH_MAX, "%.*sstatistics.db", (int)(name - log), log) < PATH_MAX &&
+           strcmp(name, "broker.db") == 0 && access(path, F_OK) == 0;
+}
+
+bool
+data_file_check_statistics(struct data_file *d, const char *path, bool is_backup)
+{
+    struct buf problem = {0};
+    return finish_step(d, d->path,
+                       bundle_check(path, !is_backup, on_fault, d, &d->statistics, &problem),
+                       &problem);
+}
+
 /* ---- copies ---- */
 
 /* Checks for free space before copying.  Filling up the disk would also stop a broker that uses the
@@ -104,7 +121,11 @@ static bool
 has_room(const struct data_file *from, const struct new_file *to)
 {
     struct statvfs fs;
+    struct stat    st;
+    char           statistics[PATH_MAX];
     uint64_t       want = whole_bytes(from->whole);
+    if (data_file_find_statistics(from->path, statistics) && stat(statistics, &st) == 0)
+        want += (uint64_t)st.st_size;
     if (fstatvfs(to->fd, &fs) != 0 || (uint64_t)fs.f_bavail * fs.f_frsize >= want)
         return true;
     fprintf(stderr,
@@ -121,7 +142,11 @@ copy_database(struct data_file *from, const struct new_file *to)
     struct buf                  problem;
     const struct whole_observer w = make_watch(from, "copying");
     buf_init(&problem, 0);
-    return finish_step(from, to->path, whole_copy(from->whole, to->temp, &w, &problem), &problem);
+    char     statistics[PATH_MAX];
+    enum err e = whole_copy(from->whole, to->temp, &w, &problem);
+    if (e == ERR_OK && data_file_find_statistics(from->path, statistics))
+        e = bundle_pack(statistics, to->temp, &problem);
+    return finish_step(from, to->path, e, &problem);
 }
 
 /* Returns the size of an SQLite file from its header (page size times page count), or 0 if `head`
@@ -178,8 +203,11 @@ data_file_copy(struct data_file *d, struct data_file *from, struct new_file *to,
         finish_step(d, d->path, whole_open(&d->whole, to->temp, WHOLE_ALONE, &problem), &problem) &&
         data_file_check(d);
     data_file_close(d);
+    is = is && (d->found.faults > 0 || data_file_check_statistics(d, to->temp, true));
+    d->found.faults += d->statistics.faults;
     if (is && d->found.faults > 0)
-        fprintf(stderr, "hearsay %s: faults in the log: %llu; %s\n", to->command,
+        fprintf(stderr, "hearsay %s: faults in the %s: %llu; %s\n", to->command,
+                d->statistics.faults > 0 ? "statistics" : "log",
                 (unsigned long long)d->found.faults,
                 accept_damage ? "the copy has them, too"
                               : "nothing was written; --damaged writes it all the same");
@@ -207,7 +235,10 @@ data_file_describe(const struct data_file *d, char text[200])
                      f->messages == 1 ? "" : "s", (unsigned long long)f->topics,
                      f->topics == 1 ? "" : "s");
     if (f->messages > 0)
-        snprintf(text + n, 200 - (size_t)n, ", from %s to %s UTC", show_time(f->first, first),
-                 show_time(f->last, last));
+        n += snprintf(text + n, 200 - (size_t)n, ", from %s to %s UTC", show_time(f->first, first),
+                      show_time(f->last, last));
+    if (d->statistics.has_statistics)
+        snprintf(text + n, 200 - (size_t)n, ", and statistics of %llu series",
+                 (unsigned long long)d->statistics.series_count);
     return text;
 }

@@ -8,6 +8,7 @@
 
 #include "cli/data/new_file.h"
 #include "cli/print/progress.h"
+#include "store/statistics/bundle.h"
 #include "store/whole/whole.h"
 
 #include <limits.h>
@@ -20,10 +21,11 @@ struct data_file {
     char          path[PATH_MAX]; /* the name that errors show */
     struct whole *whole;          /* the open database, or NULL */
     /* The result of the last check: counts of messages, topics and faults. */
-    struct whole_report found;
-    const char         *activity; /* label of the progress line, such as "checking" */
-    struct progress     progress;
-    bool                is_quiet; /* suppresses the progress line */
+    struct whole_report  found;
+    struct bundle_report statistics; /* its faults are not in `found` */
+    const char          *activity;   /* label of the progress line, such as "checking" */
+    struct progress      progress;
+    bool                 is_quiet; /* suppresses the progress line */
 };
 
 /* Initialises `d`, and opens a database for reading.  The database's broker may be running: each
@@ -32,14 +34,20 @@ struct data_file {
  * used.  `is_quiet` suppresses the progress line, but not errors.  After success, call
  * data_file_close(); after a failure, there is nothing to close. */
 bool data_file_open(struct data_file *d, const char *command, const char *given, bool is_quiet);
+/* Writes the path of the statistics.db beside a broker.db, and returns true if that file exists. */
+bool data_file_find_statistics(const char *log, char path[PATH_MAX]);
 /* Closes the database, if it is open. d->found stays valid. */
 void data_file_close(struct data_file *d);
 /* Checks the whole database, which must be open, prints the first 100 faults to standard error, and
  * fills d->found.  It returns true even if there are faults, so look at d->found.faults, which
  * counts all of them.  False means that the file could not be read. */
 bool data_file_check(struct data_file *d);
-/* Copies the open database `from`, or standard input if `from` is NULL, into the temporary file of
- * `to`, and checks the copy.  `to` comes from new_file_open(), and must still be empty.
+/* Checks the statistics in a statistics.db, or with `is_backup` those in a backup, whose pages are
+ * checked already.  It fills d->statistics, and is otherwise like data_file_check(). */
+bool data_file_check_statistics(struct data_file *d, const char *path, bool is_backup);
+/* Copies the open database `from` with its statistics, or standard input if `from` is NULL, into
+ * the temporary file of `to`, and checks the copy.  `to` comes from new_file_open(), and must still
+ * be empty.
  *
  * The function uses `d` to open, check and close the copy, so the caller neither initialises nor
  * closes `d`, and must not pass the same struct as `from`.  After success, d->found holds the

@@ -1,11 +1,12 @@
 /* `hearsay import`: its options, and the import of retained messages with --from.  The import of a
- * file is in import_lines.c.
+ * file is in import_lines.c, and that of old readings in import_history.c.
  *
  * With --from, the command reads all retained messages of another MQTT broker (the source), such as
  * Mosquitto, into memory.  It then publishes them over MQTT to the Hearsay broker (the target),
  * with all their properties.  If a topic already has a retained message at the target, that message
  * is assumed to be newer, and stays unless --replace is given. */
 #include "cli/cli.h"
+#include "cli/data/import_history.h"
 #include "cli/data/import_lines.h"
 #include "cli/data/mqtt_link.h"
 
@@ -25,7 +26,11 @@ static const struct option_row rows[] = {
      "log in there with the line of FILE: name:password"},
     {"from-cafile", OPTION_TEXT, NULL, "FILE",
      "trust that broker if this certificate signed its own"},
-    {"topic", OPTION_LIST, NULL, "FILTER", "with --from: only topics that match; may be repeated"},
+    {"history", OPTION_FLAG, NULL, "",
+     "add the readings in FILE to the statistics, with their times"},
+    {"time-field", OPTION_TEXT, NULL, "PATH", "with --history: where a JSON body has its time"},
+    {"topic", OPTION_LIST, NULL, "FILTER",
+     "with --from: only topics that match; with --history: the topic of a table"},
     {"replace", OPTION_FLAG, NULL, "",
      "with --from: also replace retained messages that are here already"},
     {"skip", OPTION_NUMBER, "0", "N", "begin after line N of FILE, to continue an import"},
@@ -45,10 +50,14 @@ static const struct command_line usage = {
              "twice, it publishes them twice: 'hearsay copy' does not.\n\n"
              "FILE may also be the table of 'hearsay export --csv', even if a spreadsheet has\n"
              "saved it. Its messages keep only topic, type and body.\n\n"
+             "With --history, it publishes nothing, and adds old readings to the broker's\n"
+             "statistics. FILE may be an export, a table with a column of times, or InfluxDB's\n"
+             "line protocol. A second import changes nothing.\n\n"
              "With --from, it copies the retained messages of another MQTT broker, such as\n"
              "Mosquitto. Topics that have one here keep it, so this may be repeated.",
     .operands_max = 1,
     .examples     = "  hearsay import messages.ndjson\n"
+                    "  hearsay import --history --topic home/meter meter.csv\n"
                     "  hearsay import --from mqtt://old.lan\n"
                     "  hearsay import --from mqtt://old.lan -t 'home/#' -t 'garage/#'\n",
     CLI_ROWS(rows),
@@ -299,6 +308,13 @@ import_retained(const struct options *o, const struct broker_address *address,
     return code;
 }
 
+/* A variable HEARSAY_HISTORY of another meaning must not change what the command does. */
+static bool
+is_history(const struct options *o)
+{
+    return options_value(o, "history")->flags > 0 && options_flag(o, "history");
+}
+
 static int
 import_file(const struct options *o, const struct broker_address *address,
             const struct credentials *login)
@@ -308,7 +324,7 @@ import_file(const struct options *o, const struct broker_address *address,
     if (h && login->password && hearsay_set_login(h, login->user, login->password) != HEARSAY_OK)
         fprintf(stderr, "hearsay " NAME ": %s\n", hearsay_text(h));
     else if (h)
-        code = import_lines(o, h);
+        code = is_history(o) ? import_history(o, h) : import_lines(o, h);
     hearsay_close(h);
     return code;
 }
@@ -328,8 +344,13 @@ cli_import(int argc, char **argv)
                         "mqtt://HOST\n");
         return EXIT_USAGE;
     }
-    if (is_file &&
-        (options_value(&o, "topic")->flags > 0 || options_value(&o, "replace")->flags > 0)) {
+    if (is_history(&o) && (!is_file || options_value(&o, "skip")->flags > 0)) {
+        fprintf(stderr,
+                "hearsay " NAME ": --history takes a whole file, and neither --from nor --skip\n");
+        return EXIT_USAGE;
+    }
+    if (is_file && ((options_value(&o, "topic")->flags > 0 && !is_history(&o)) ||
+                    options_value(&o, "replace")->flags > 0)) {
         fprintf(stderr,
                 "hearsay " NAME ": --topic and --replace belong to --from; for some topics of "
                 "a file, use 'hearsay export --topic'\n");

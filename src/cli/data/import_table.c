@@ -1,53 +1,19 @@
 #include "cli/data/import_table.h"
 
 #include "base/text.h"
-#include "cli/data/formula.h"
+#include "cli/data/csv_cell.h"
 #include "codec/json_write.h"
 
 enum { TITLE_ROWS_MAX = 20 };
 
 static const char *const column_name[IMPORT_COLUMNS] = {"topic", "type", "body", "body_base64"};
 
-struct cell {
-    struct str text; /* without the outer quotes; inner ones are still doubled if `is_quoted` */
-    bool       is_quoted, is_damaged, ends_row;
-};
-
-static bool
-ends_cell(uint8_t byte, uint8_t separator)
-{
-    return byte == separator || byte == '\r' || byte == '\n';
-}
-
-/* Removes the first cell, and the separator or line ending after it, from *rest. */
-static struct cell
-next_cell(struct str *rest, uint8_t separator)
-{
-    const struct str s     = *rest;
-    size_t           begin = 0;
-    while (begin < s.n && s.p[begin] == ' ')
-        begin++;
-    struct cell c     = {.is_quoted = begin < s.n && s.p[begin] == '"'};
-    size_t      close = c.is_quoted ? begin + 1 : 0;
-    while (c.is_quoted && close < s.n &&
-           (s.p[close] != '"' || (close + 1 < s.n && s.p[close + 1] == '"')))
-        close += s.p[close] == '"' ? 2 : 1;
-    size_t end = close;
-    while (end < s.n && !ends_cell(s.p[end], separator))
-        end++;
-    c.text       = c.is_quoted ? str_cut(s, begin + 1, close) : str_cut(s, 0, end);
-    c.is_damaged = c.is_quoted && str_trim(str_cut(s, close, end)).n != 1;
-    c.ends_row   = end == s.n || s.p[end] != separator;
-    *rest        = str_cut(s, end + (str_starts(str_cut(s, end, s.n), STR("\r\n")) ? 2 : 1), s.n);
-    return c;
-}
-
 /* Returns how many of the two necessary columns the line has. */
 static int
 read_header(struct import_table *t, struct str line)
 {
     for (struct cell c = {0}; !c.ends_row;) {
-        c            = next_cell(&line, t->separator);
+        c            = csv_next_cell(&line, t->separator);
         t->is_padded = str_starts(c.text, STR(" "));
         t->width++;
         for (int i = 0; i < IMPORT_COLUMNS; i++)
@@ -89,29 +55,6 @@ import_table_missing_column(struct str text)
     return column_name[t.position[COLUMN_TOPIC] > 0 ? COLUMN_BODY : COLUMN_TOPIC];
 }
 
-/* The export puts an apostrophe before each part of a cell that a spreadsheet would run as a
- * formula.  Returns true if the byte at `index` is such an apostrophe. */
-static bool
-is_formula_guard(struct str text, size_t index)
-{
-    if (text.p[index] != '\'' ||
-        (index > 0 && formula_part_bytes(str_cut(text, index - 1, index)) > 0))
-        return false;
-    struct str rest = str_cut(text, index + 1, text.n);
-    return formula_begins(str_cut(rest, 0, formula_part_bytes(rest)));
-}
-
-static void
-unescape_cell(const struct cell *c, struct buf *out)
-{
-    buf_reset(out);
-    for (size_t i = 0; i < c->text.n; i++) {
-        if (!is_formula_guard(c->text, i))
-            CHECK(buf_add(out, str_cut(c->text, i, i + 1)) == ERR_OK);
-        i += c->is_quoted && c->text.p[i] == '"';
-    }
-}
-
 /* Returns false if a cell is not UTF-8. */
 static bool
 write_message(const struct cell cell[IMPORT_COLUMNS], struct buf *object)
@@ -125,7 +68,7 @@ write_message(const struct cell cell[IMPORT_COLUMNS], struct buf *object)
     for (int i = 0; i < IMPORT_COLUMNS; i++) {
         if (cell[i].text.n == 0 && (i != COLUMN_BODY || cell[COLUMN_BASE64].text.n > 0))
             continue;
-        unescape_cell(&cell[i], &text);
+        csv_unescape_cell(&cell[i], &text);
         json_write_key(&w, str_of(column_name[i]));
         json_write_text(&w, text.n > 0 ? buf_str(&text) : STR(""));
     }
@@ -142,7 +85,7 @@ read_row(struct import_table *t, struct cell cell[IMPORT_COLUMNS], bool *is_empt
     *is_empty     = true;
     t->row++;
     for (size_t position = 1; !c.ends_row; position++) {
-        c = next_cell(&t->rest, t->separator);
+        c = csv_next_cell(&t->rest, t->separator);
         if (t->is_padded && !c.ends_row && str_starts(t->rest, STR(" ")))
             t->rest = str_cut(t->rest, 1, t->rest.n);
         bool is_blank = str_trim(c.text).n == 0;

@@ -98,6 +98,21 @@ may_remove_wal(const char *wal)
     return false;
 }
 
+/* Statistics that have outlived their log are newer than the backup's, so only --force replaces
+ * them.  They also stay if the backup has none. */
+static bool
+unpack_statistics(const struct options *o, const struct new_file *to)
+{
+    char       path[PATH_MAX];
+    struct buf problem = {0};
+    bool       stays   = data_file_find_statistics(to->path, path) && !options_flag(o, "force");
+    enum err   e       = bundle_unpack(to->temp, path, !stays, &problem);
+    if (e != ERR_OK)
+        fprintf(stderr, "hearsay " NAME ": %.*s\n", STR_ARG(buf_str(&problem)));
+    buf_fini(&problem);
+    return e == ERR_OK;
+}
+
 /* Copies the backup into the folder and checks it, and then replaces the old broker.db.  The caller
  * holds the folder's lock. */
 static bool
@@ -120,7 +135,8 @@ install_backup(const struct options *o, const char *dir, struct data_file *d)
         ok          = data_file_copy(d, is_input ? NULL : &from, &to, options_flag(o, "damaged")) &&
              (set_owner_and_mode(dir, to.fd) || report_write_error(&to, errno));
         int error = ok ? whole_remove_side_files(to.path) : 0;
-        ok        = ok && (error == 0 || report_write_error(&to, error)) && new_file_finish(&to);
+        ok = ok && (error == 0 || report_write_error(&to, error)) && unpack_statistics(o, &to) &&
+             new_file_finish(&to);
         new_file_close(&to);
     }
     if (!is_input)

@@ -14,8 +14,9 @@ static const struct command_line usage = {
     .name     = NAME,
     .operands = "[FILE]",
     .about    = "Checks a broker.db or a backup: the file's structure, every message against its\n"
-                "digest, and the order, the numbers and the chains of the log. Each fault is\n"
-                "reported with its place, and the exit code is 1. The broker may be running.\n\n"
+                "digest, and the order, the numbers and the chains of the log. It checks the\n"
+                "statistics, too. Each fault is reported with its place, and the exit code is 1.\n"
+                "The broker may be running.\n\n"
                 "In the file of an older broker, for which Hearsay-Meta-Message-Expiry was plain\n"
                 "meta, it also counts the messages that this version would hide as expired.",
     .operands_max = 1,
@@ -39,8 +40,20 @@ cli_verify(int argc, char **argv)
                        quiet) &&
         data_file_check(&d);
     data_file_close(&d);
+    char statistics[PATH_MAX];
+    if (is_read && data_file_find_statistics(d.path, statistics))
+        is_read = data_file_check_statistics(&d, statistics, false);
+    else if (is_read && d.found.faults == 0)
+        is_read = data_file_check_statistics(&d, d.path, true);
     if (!is_read)
         return EXIT_ERROR;
+    if (d.statistics.faults > 0)
+        fprintf(
+            stderr,
+            "hearsay " NAME
+            ": faults in the statistics: %llu. A broker that meets one copies the readable rows "
+            "into a new file, and gets the others from its log and its peers\n",
+            (unsigned long long)d.statistics.faults);
     if (d.found.expiring > 0)
         fprintf(stderr,
                 "hearsay " NAME ": warning: this version would hide %llu message%s as expired now, "
@@ -56,6 +69,8 @@ cli_verify(int argc, char **argv)
                 d.path, (unsigned long long)d.found.faults);
         return EXIT_ERROR;
     }
+    if (d.statistics.faults > 0)
+        return EXIT_ERROR;
     if (!quiet)
         printf("%s: %s; no damage\n", d.path, data_file_describe(&d, text));
     return cli_finish(NAME);

@@ -125,6 +125,9 @@ struct entry {
     uint64_t    lost;        /* live: so many before it did not wait for this subscription */
 };
 
+enum topic_statistics { TOPIC_STATISTICS_UNSAID, TOPIC_STATISTICS_YES, TOPIC_STATISTICS_NO };
+enum { TIME_FIELD_BYTES = 64 };
+
 /* What the operator says of some topics; of several rules that match a topic the last counts. */
 struct topic_rule {
     struct str filter;
@@ -132,6 +135,9 @@ struct topic_rule {
     uint32_t   expire_s;     /* of messages that do not say it themselves; 0: they never expire */
     uint32_t   keep;         /* the store keeps only so many messages of each topic; 0: all */
     uint64_t   retention_ms; /* the store erases older messages; 0: it does not */
+
+    enum topic_statistics statistics;
+    char time_field[TIME_FIELD_BYTES]; /* the path of the time in a body, or empty */
 };
 
 /* Marks that several hold; a blob (base/blob.h). */

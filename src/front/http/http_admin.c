@@ -8,6 +8,7 @@
 #include "front/rates.h"
 #include "front/reload.h"
 #include "front/render.h"
+#include "front/statistics.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -208,6 +209,28 @@ render_reload(struct buf *out, const struct server *s)
     render(out, STR("}"));
 }
 
+static void
+render_statistics(struct buf *out, const struct server *s)
+{
+    const struct statistics_report r = server_statistics_report(s);
+    if (!r.state)
+        return;
+    field(out, "statistics");
+    buf_sayf(out, "{\"state\":\"%s\"", r.state);
+    if (r.problem) {
+        field(out, "problem");
+        render_text(out, str_of(r.problem));
+    }
+    number(out, "series", r.status.series_count);
+    number(out, "bytes", r.status.file_bytes);
+    number(out, "lag", r.lag);
+    number(out, "lag_ms", r.lag_ms);
+    number(out, "missed", r.status.missed);
+    number(out, "refused", r.status.refused);
+    number(out, "hole_hours", r.hole_hours);
+    render(out, STR("}"));
+}
+
 enum err
 http_cluster(struct conn *c, struct http_conn *h, const struct http_ask *ask)
 {
@@ -239,6 +262,7 @@ http_cluster(struct conn *c, struct http_conn *h, const struct http_ask *ask)
     number(out, "retained", server_totals(s).retained);
     mqtt(out, s);
     render_connectors(out, s);
+    render_statistics(out, s);
     if (server_open_warning(s)) {
         field(out, "warning");
         render_text(out, str_of(server_open_warning(s)));

@@ -21,7 +21,8 @@
 
 #include <stdio.h>
 
-enum { PAGE_BYTES = 1 << 20 }; /* a page of this size is full */
+enum { PAGE_BYTES = 1 << 20 };  /* a page of this size is full */
+enum { EPOCH_DIGITS_MIN = 11 }; /* a shorter number is a duration without its unit, or seconds */
 #define TIME_MS_MAX (UINT64_C(100000) * 86400000)
 
 struct range_page {
@@ -48,6 +49,10 @@ bool
 http_time_parse(struct str text, struct wall now, struct wall *time)
 {
     uint64_t ms;
+    if (str_to_u64(text, &ms) && (ms == 0 || text.n >= EPOCH_DIGITS_MIN) && ms <= TIME_MS_MAX) {
+        time->ms = (int64_t)ms;
+        return true;
+    }
     if (!text_to_ms(text, &ms) || ms > TIME_MS_MAX)
         return when_parse(text, now, time);
     time->ms = now.ms - (int64_t)ms;

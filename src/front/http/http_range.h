@@ -17,7 +17,8 @@ struct http_range_request {
 /* Answers the request, at once if it is invalid. */
 void http_range_begin(struct conn *c, const struct http_range_request *request);
 
-/* Parses a duration, which counts back from `now`, or a date and time (base/when.h). */
+/* Parses a duration, which counts back from `now`, a date and time (base/when.h), or the
+ * milliseconds since 1970. */
 bool http_time_parse(struct str text, struct wall now, struct wall *time);
 #define HTTP_TIME_FORMS "a time such as 90s, 10m, 2h, 7d, 14:30, 2026-01-02 or 2026-01-02T14:30Z"
 

@@ -1,4 +1,5 @@
-/* http_series.c - GET /series/{filter}: reads the request, and answers with a series (series.h). */
+/* http_series.c - GET /series/{filter}: reads the request, and answers with a series
+ * (series/series.h). */
 #include "front/http/http_range.h"
 
 #include "base/blob.h"
@@ -7,18 +8,17 @@
 #include "base/text.h"
 #include "codec/http_url.h"
 #include "core/topics/filter.h"
-#include "front/http/body_fields.h"
 #include "front/http/http_param.h"
-#include "front/http/series.h"
+#include "front/http/series_text.h"
 #include "front/render.h"
+#include "front/statistics.h"
 
 #include <stdio.h>
 
 enum {
     POINTS_DEFAULT   = 300, /* of one topic, like the next limit */
     POINTS_MAX       = 10000,
-    BODY_BYTES_READ  = 1 << 20, /* a longer body is skipped */
-    DAY_MS           = 86400000,
+    MONTH_DAYS       = 30, /* for the limits, and for `step_ms` */
     STEP_DAYS_MAX    = 100000,
     DETAIL_BYTES_MAX = 200 + 3 * TOPIC_BYTES_MAX,
 };
@@ -26,9 +26,9 @@ enum {
 struct series_request {
     struct range_visitor visitor; /* first, so that the callbacks find the struct */
     struct wall          since, until;
-    uint8_t              field[FIELD_PATH_BYTES_MAX];
+    uint8_t              field[SERIES_FIELDS_MAX * FIELD_PATH_BYTES_MAX];
     struct series_set    set;
-    enum series_outcome  outcome;
+    struct series_writer writer;
     struct buf           body;
 };
 
@@ -53,7 +53,7 @@ choose_step(const struct series_request *r, uint64_t points)
         if (text_to_ms(str_of(steps[i]), &step.ms) && step.ms >= least_ms)
             return step;
     }
-    uint64_t days = (least_ms + DAY_MS - 1) / DAY_MS;
+    uint64_t days = (least_ms - 1) / DAY_MS + 1;
     step.ms       = days * DAY_MS;
     snprintf(step.text, sizeof step.text, "%llud", (unsigned long long)days);
     return step;
@@ -64,9 +64,7 @@ choose_step(const struct series_request *r, uint64_t points)
 static bool
 add_message(struct range_visitor *v, const struct entry *e)
 {
-    struct series_request *r = (struct series_request *)v;
-    r->outcome               = series_add(&r->set, e);
-    return r->outcome == SERIES_OK;
+    return series_add(&((struct series_request *)v)->set, e);
 }
 
 static bool
@@ -74,24 +72,25 @@ write_points(struct range_visitor *v)
 {
     struct series_request *r = (struct series_request *)v;
     char                   since[WALL_TEXT_BYTES], until[WALL_TEXT_BYTES];
-    if (r->body.n == 0 && !r->set.is_csv) {
+    if (r->body.n == 0 && r->writer.format == SERIES_JSON) {
         wall_text(r->since, since);
         wall_text(r->until, until);
         buf_sayf(&r->body, "{\"since\":\"%s\",\"until\":\"%s\",\"step_ms\":%lld,", since, until,
-                 (long long)r->set.step_ms);
+                 (long long)r->set.grid.step_ms);
     }
-    return r->outcome != SERIES_OK || series_write(&r->set, &r->body);
+    return r->set.outcome != SERIES_OK || series_write(&r->writer, &r->set, &r->body);
 }
 
 static void
 refuse_size(struct conn *c, struct series_request *r)
 {
     char detail[DETAIL_BYTES_MAX];
-    if (r->outcome == SERIES_TOO_MANY_POINTS) {
+    if (r->set.outcome == SERIES_TOO_MANY_POINTS || r->set.topic_count == 0) {
         snprintf(
             detail, sizeof detail,
             "the topics have more than %d points together: choose fewer topics, or try step=%s",
-            SERIES_POINTS_MAX, choose_step(r, SERIES_POINTS_MAX / SERIES_TOPICS_MAX).text);
+            SERIES_POINTS_MAX,
+            choose_step(r, SERIES_POINTS_MAX / SERIES_TOPICS_MAX / r->set.field_count).text);
         http_reply_problem(c, conn_state(c), 400, "bad_parameter", detail);
         return;
     }
@@ -109,7 +108,7 @@ send_series(struct conn *c, struct series_request *r, const struct range_result 
     struct http_conn *h      = conn_state(c);
     struct str        cursor = http_cursor_text(h, result->end, result->stamp);
     uint8_t           digits[DIGITS_U64_MAX];
-    if (!r->set.is_csv) {
+    if (r->writer.format == SERIES_JSON) {
         if (result->unreadable > 0) {
             render(&r->body, STR(",\"unreadable\":"));
             render_u64(&r->body, result->unreadable);
@@ -124,7 +123,7 @@ send_series(struct conn *c, struct series_request *r, const struct range_result 
     };
     struct http_said said = {
         .status      = 200,
-        .type        = r->set.is_csv ? STR("text/csv; charset=utf-8") : HTTP_JSON,
+        .type        = r->writer.format == SERIES_JSON ? HTTP_JSON : STR("text/csv; charset=utf-8"),
         .body        = buf_str(&r->body),
         .extra       = headers,
         .extra_count = cursor.n <= HTTP_CURSOR_HEADER_MAX ? 2 : 1,
@@ -139,24 +138,30 @@ send_series(struct conn *c, struct series_request *r, const struct range_result 
 }
 
 static void
+free_request(struct series_request *r)
+{
+    series_fini(&r->set);
+    buf_fini(&r->body);
+    mem_free(r);
+}
+
+static void
 on_series_read(struct range_visitor *v, struct conn *c, const struct range_result *result)
 {
     struct series_request *r       = (struct series_request *)v;
     bool                   is_read = http_range_end(c, result);
-    if (is_read && r->outcome == SERIES_OK)
+    if (is_read && r->set.outcome == SERIES_OK)
         send_series(c, r, result);
     else if (is_read)
         refuse_size(c, r);
-    series_fini(&r->set);
-    buf_fini(&r->body);
-    mem_free(r);
+    free_request(r);
 }
 
 /* ---- the request ---- */
 
 /* The decoded parts of the URL.  A missing parameter has p == NULL. */
 struct parameters {
-    struct str filter, field, since, until, step, format;
+    struct str filter, since, until, step, format, zone, value;
     uint8_t    room[HTTP_HEAD_BYTES_MAX];
     size_t     used;
 };
@@ -203,7 +208,8 @@ read_parameters(struct conn *c, const struct http_ask *ask, struct parameters *p
     struct str  query = ask->request->query;
     struct wall now   = server_wall(conn_server(c));
     if (!decode_text(p, ask->param, &p->filter) ||
-        !decode_parameter(p, query, STR("field"), &p->field) ||
+        !decode_parameter(p, query, STR("tz"), &p->zone) ||
+        !decode_parameter(p, query, STR("value"), &p->value) ||
         !decode_parameter(p, query, STR("since"), &p->since) ||
         !decode_parameter(p, query, STR("until"), &p->until) ||
         !decode_parameter(p, query, STR("step"), &p->step) ||
@@ -216,25 +222,103 @@ read_parameters(struct conn *c, const struct http_ask *ask, struct parameters *p
     wrong = http_near_miss(query, STR(""), known, sizeof known / sizeof *known, &now);
     if (!wrong)
         wrong = http_param_read_early(query, STR(""), &range->is_early);
-    if (p->field.n > FIELD_PATH_BYTES_MAX)
-        wrong = "field must be a path of at most 256 bytes, such as ENERGY.Power or values[0]";
-    if (p->format.p && !str_eq(p->format, STR("json")) && !str_eq(p->format, STR("csv")))
-        wrong = "format must be json or csv";
     if (wrong)
         return refuse_request(c, "bad_parameter", wrong);
-    return http_range_read_times(c, p->since, p->until, now, range);
+    return true;
 }
 
 static bool
-read_step(struct conn *c, struct str text, struct series_request *r)
+read_fields(struct conn *c, struct str query, struct parameters *p, struct series_request *r)
 {
-    char     detail[DETAIL_BYTES_MAX];
-    uint64_t ms = choose_step(r, POINTS_DEFAULT).ms;
-    if (text.p && (!text_to_ms(text, &ms) || ms == 0 || ms / DAY_MS > STEP_DAYS_MAX))
-        return refuse_request(c, "bad_parameter", "step must be a duration such as 10s, 5m or 1d");
-    r->set.step_ms = (int64_t)ms;
-    int64_t points = series_step_of((struct wall){r->until.ms - 1}, r->set.step_ms) -
-                     series_step_of(r->since, r->set.step_ms) + 1;
+    struct series_set *set  = &r->set;
+    uint8_t           *text = r->field;
+    for (struct str key, raw, path; http_query_next(&query, &key, &raw);) {
+        if (!http_query_key_is(key, STR("field")))
+            continue;
+        if (!decode_text(p, raw, &path))
+            return refuse_request(c, "bad_request",
+                                  "a % in the URL must be followed by two hex digits");
+        if (path.n > FIELD_PATH_BYTES_MAX)
+            return refuse_request(
+                c, "bad_parameter",
+                "field must be a path of at most 256 bytes, such as ENERGY.Power or values[0]");
+        bool is_repeated = false;
+        for (uint32_t i = 0; i < set->field_count; i++)
+            is_repeated |= str_eq(set->field[i], path);
+        if (!is_repeated && set->field_count == SERIES_FIELDS_MAX)
+            return refuse_request(
+                c, "bad_parameter",
+                "a request takes at most 16 fields: ask for the others in a second one");
+        if (!is_repeated)
+            set->field[set->field_count++] = str_copy(&text, path);
+    }
+    set->field_count += set->field_count == 0; /* the whole body */
+    return true;
+}
+
+/* Returns the index of the text among the names, or `count`. */
+static size_t
+find_name(struct str text, const char *const *names, size_t count)
+{
+    size_t index = 0;
+    while (index < count && !str_eq(text, str_of(names[index])))
+        index++;
+    return index;
+}
+
+static bool
+read_format(struct conn *c, const struct http_ask *ask, const struct parameters *p,
+            struct series_writer *w)
+{
+    static const char *const formats[] = {
+        [SERIES_JSON] = "json", [SERIES_CSV] = "csv", [SERIES_COLUMNS] = "columns"};
+    static const char *const values[] = {
+        [VALUE_MEAN] = "mean", [VALUE_MIN] = "min",     [VALUE_MAX] = "max",
+        [VALUE_LAST] = "last", [VALUE_COUNT] = "count", [VALUE_SUM] = "sum"};
+    const struct str types[] = {HTTP_JSON, STR("text/csv")};
+    size_t format = p->format.p ? find_name(p->format, formats, sizeof formats / sizeof *formats)
+                                : http_accept_pick(&ask->request->headers, types, 2) == 1;
+    if (format > SERIES_COLUMNS)
+        return refuse_request(c, "bad_parameter", "format must be json or csv, or columns");
+    size_t value = format == SERIES_COLUMNS && p->value.p
+                       ? find_name(p->value, values, SERIES_VALUES)
+                       : VALUE_MEAN;
+    if (value == SERIES_VALUES)
+        return refuse_request(c, "bad_parameter",
+                              "value must be mean, min, max, last, count or sum");
+    w->format = (enum series_format)format;
+    w->value  = (enum series_value)value;
+    return true;
+}
+
+/* With a zone, a year is a calendar year. */
+static bool
+parse_step(struct str text, struct grid *grid)
+{
+    uint64_t number = 0, ms;
+    if (grid_parse_months(text, grid->zone != NULL, &number)) {
+        grid->months  = (int64_t)number;
+        grid->step_ms = grid->months * MONTH_DAYS * DAY_MS;
+        return true;
+    }
+    if (!text_to_ms(text, &ms) || ms == 0 || ms / DAY_MS > STEP_DAYS_MAX)
+        return false;
+    grid->step_ms = (int64_t)ms;
+    return true;
+}
+
+static bool
+read_step(struct conn *c, const struct parameters *p, struct series_request *r)
+{
+    char         detail[DETAIL_BYTES_MAX];
+    struct grid *grid = &r->set.grid;
+    grid->step_ms     = (int64_t)choose_step(r, POINTS_DEFAULT).ms;
+    if (p->step.p && !parse_step(p->step, grid))
+        return refuse_request(
+            c, "bad_parameter",
+            "step must be a duration such as 10s, 5m or 1d, or months such as 1mo");
+    int64_t points =
+        time_index(r->until.ms - 1, grid->step_ms) - time_index(r->since.ms, grid->step_ms) + 1;
     if (points <= POINTS_MAX)
         return true;
     snprintf(detail, sizeof detail,
@@ -243,29 +327,47 @@ read_step(struct conn *c, struct str text, struct series_request *r)
     return refuse_request(c, "bad_parameter", detail);
 }
 
+/* A day, or a time without an offset, belongs to the request's zone if it has one. */
+static bool
+read_times(struct conn *c, const struct parameters *p, struct series_request *r,
+           struct range *range)
+{
+    struct wall  now  = server_wall(conn_server(c));
+    struct zone *zone = r->set.grid.zone = p->zone.p ? zone_open(p->zone) : NULL;
+    char         since[WALL_TEXT_BYTES], until[WALL_TEXT_BYTES];
+    if (p->zone.p && !zone)
+        return refuse_request(c, "bad_parameter",
+                              "tz must be a time zone such as Europe/Berlin, UTC or +05:30; for "
+                              "names, the broker's system needs the package tzdata");
+    if (!http_range_read_times(c, zone_fix_time(zone, p->since, now, since),
+                               zone_fix_time(zone, p->until, now, until), now, range))
+        return false;
+    struct wall end = p->until.p ? range->until : now;
+    if (!p->since.p)
+        range->since.ms = end.ms - DAY_MS;
+    r->since     = range->since;
+    r->until     = end.ms > range->since.ms ? end : range->since;
+    r->set.range = span_common((struct span){range->since.ms, range->until.ms}, SPAN_ALL);
+    return true;
+}
+
 enum err
 http_series(struct conn *c, struct http_conn *h, const struct http_ask *ask)
 {
-    const struct str  types[] = {HTTP_JSON, STR("text/csv")};
-    struct parameters p       = {0};
-    struct range range = {.filter = &p.filter, .filter_count = 1, .brief_bytes = BODY_BYTES_READ};
+    struct parameters p     = {0};
+    struct range      range = {
+             .filter = &p.filter, .filter_count = 1, .brief_bytes = READING_BODY_BYTES_MAX};
+    struct series_request *r = mem_new(sizeof *r);
     (void)h;
-    if (!read_parameters(c, ask, &p, &range))
-        return ERR_OK;
-    struct wall until = p.until.p ? range.until : server_wall(conn_server(c));
-    if (!p.since.p)
-        range.since.ms = until.ms - DAY_MS;
-
-    struct series_request *r     = mem_new(sizeof *r);
-    uint8_t               *field = r->field;
-    r->visitor    = (struct range_visitor){add_message, write_points, on_series_read};
-    r->since      = range.since;
-    r->until      = until.ms > range.since.ms ? until : range.since;
-    r->set.field  = str_copy(&field, p.field);
-    r->set.is_csv = p.format.p ? str_eq(p.format, STR("csv"))
-                               : http_accept_pick(&ask->request->headers, types, 2) == 1;
-    buf_init(&r->body, 0);
-    if (!read_step(c, p.step, r) || !http_range_start(c, &range, &r->visitor))
-        mem_free(r);
+    r->visitor   = (struct range_visitor){add_message, write_points, on_series_read};
+    r->set.rules = server_reading_rules(conn_server(c));
+    if (r->set.rules) {
+        blob_keep(r->set.rules);
+        range.series = &r->set;
+    }
+    if (!read_parameters(c, ask, &p, &range) || !read_fields(c, ask->request->query, &p, r) ||
+        !read_format(c, ask, &p, &r->writer) || !read_times(c, &p, r, &range) ||
+        !read_step(c, &p, r) || !http_range_start(c, &range, &r->visitor))
+        free_request(r);
     return ERR_OK;
 }

@@ -245,7 +245,9 @@ is_lower(uint64_t limit, uint64_t other)
 static bool
 keeps_less(const struct topic_rule *rule, const struct topic_rule *other)
 {
-    return other->store && (!rule->store || is_lower(rule->keep, other->keep) ||
+    bool leaves_out =
+        rule->statistics == TOPIC_STATISTICS_NO && other->statistics != TOPIC_STATISTICS_NO;
+    return other->store && (!rule->store || leaves_out || is_lower(rule->keep, other->keep) ||
                             is_lower(rule->retention_ms, other->retention_ms) ||
                             is_lower(rule->expire_s, other->expire_s));
 }

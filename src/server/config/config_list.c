@@ -122,6 +122,11 @@ list_rule(struct lister *l, const struct topic_rule *rule, int line)
         config_time_text(rule->expire_s * UINT64_C(1000), &l->value);
         add_value(l, "expire");
     }
+    if (rule->statistics != TOPIC_STATISTICS_UNSAID)
+        add_entry(l, STR("statistics"),
+                  rule->statistics == TOPIC_STATISTICS_YES ? STR("yes") : STR("no"));
+    if (rule->time_field[0] != '\0')
+        add_entry(l, STR("time-field"), str_of(rule->time_field));
 }
 
 static void

@@ -128,8 +128,18 @@ config_topics_line(struct config_topics *t, uint32_t number, const char *name, c
     } else if (str_eq_nocase(str_of(name), STR("expire"))) {
         if (!expiry_read(text, &t->rule[number].expire_s))
             return "it " EXPIRY_TIMES;
+    } else if (str_eq_nocase(str_of(name), STR("statistics"))) {
+        bool is_on;
+        if (!text_to_flag(text, &is_on))
+            return "it must be yes or no";
+        t->rule[number].statistics = is_on ? TOPIC_STATISTICS_YES : TOPIC_STATISTICS_NO;
+    } else if (str_eq_nocase(str_of(name), STR("time-field"))) {
+        if (text.n == 0 || text.n >= TIME_FIELD_BYTES)
+            return "it must be a path of at most 63 bytes into a JSON body, such as last_seen";
+        snprintf(t->rule[number].time_field, TIME_FIELD_BYTES, "%.*s", STR_ARG(text));
     } else if (!str_eq_nocase(str_of(name), STR("store"))) {
-        return "the settings of a topic are store, keep, retention and expire";
+        return "the settings of a topic are store, keep, retention and expire, and statistics and "
+               "time-field";
     } else if (!text_to_flag(text, &t->rule[number].store)) {
         return "it must be yes or no";
     }

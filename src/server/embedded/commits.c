@@ -11,6 +11,7 @@
 #include "server/keys.h"
 #include "server/access/access.h"
 #include "server/peers/server_take.h"
+#include "server/statistics/statistician.h"
 
 /* a group ends at this many messages while retention has work */
 enum { RETAINING_MESSAGES = 2048 };
@@ -168,6 +169,8 @@ on_commit_done(struct server *s, struct commit_job *j)
         report_commit(s, j);
     if (!is_from_deleting && j->result.err == ERR_OK && s->life != LIFE_CLOSED)
         server_dispatch_records(s, &j->commit, buf_str(&j->records));
+    if (j->commit.kind == COMMIT_BATCH && j->result.err == ERR_OK)
+        statistician_on_batch(s, j->commit.batch, j->result.lsn_first);
     buf_fini(&j->records);
     if (j->has_retention_step)
         on_retain_carried(s, j->retained);

@@ -6,6 +6,7 @@
 #include "server/dispatch/delays.h"
 #include "server/dispatch/dispatch.h"
 #include "server/embedded/embedded.h"
+#include "server/statistics/statistician.h"
 
 enum { ROWS_MAX = 128 }; /* in one commit */
 
@@ -92,7 +93,8 @@ continue_erasing(struct server *s)
         return;
     uint64_t version = x->obsolete.n > 0 ? set->version % INT64_MAX + 1 : set->version;
     empty_obsolete_rows(s);
-    if (version == x->store_version)
+    if (version == x->store_version ||
+        (set->id_count > 0 && !statistician_has_noted(s, set->version)))
         return;
     x->store_version = version;
     server_erase_deleted(s, &(struct store_deletions){set, version, concerns_topic, covers_entry});

@@ -8,6 +8,7 @@
  *  2. The rows of covered delayed messages and of replaced deletions are emptied.  Each broker does
  *     this for itself.
  *  3. The store erases the messages, and wipes the WAL and the free pages (store/store_erase.h).
+ *     The statistics drop their rows; for a deletion by id, they first have to see the message.
  *  4. The broker reports the version of its deletions, and its progress, to all members.  A member
  *     with another version fetches the deletions of its peers (core/gossip/compare.h).
  *

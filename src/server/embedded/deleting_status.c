@@ -6,6 +6,7 @@
 #include "core/log/batch.h"
 #include "core/members/roster.h"
 #include "server/embedded/embedded.h"
+#include "server/statistics/statistician.h"
 
 #include <stdio.h>
 
@@ -24,7 +25,9 @@ own_report(const struct server *s)
     struct erasure_report r = {.version = set ? set->version : 0, .state = ERASURE_RUNNING};
     if (p->version != r.version || s->embedded->deleting.obsolete.n > 0)
         return r;
-    r.state = state_of_phase[p->phase];
+    r.state = p->phase != DELETION_DAMAGED && !statistician_has_erased(s, r.version)
+                  ? ERASURE_RUNNING
+                  : state_of_phase[p->phase];
     r.percent =
         p->phase != DELETION_LOG || p->done > p->total ? 100 : p->done * 100 / (p->total + 1);
     return r;

@@ -17,6 +17,7 @@
 #include "io/clock.h"
 #include "server/access/rights.h"
 #include "server/embedded/store_jobs.h"
+#include "server/statistics/statistician.h"
 #include "store/store_walk.h"
 
 enum {
@@ -30,6 +31,8 @@ enum {
 /* A read goes through these phases in this order, and skips those that it does not need. */
 enum phase {
     PHASE_COMMIT, /* waits until the deferred messages are on disk */
+    PHASE_ROWS,   /* reads the statistics, on their thread */
+    PHASE_PASS,   /* prepares the next pass of a series, after which the visit comes back here */
     PHASE_COUNT,  /* walks backwards to the first of the last messages */
     PHASE_VISIT,
     PHASE_FINISH,
@@ -44,6 +47,12 @@ struct wanted_topics {
     struct str      literal[FILTERS_MAX];
 };
 
+/* Likewise for one pass of a series. */
+struct pass_topics {
+    const struct wanted_topics *topics;
+    const struct series_set    *series;
+};
+
 struct range_job {
     struct background_work work; /* first, so that the callbacks find the struct */
     struct range_job      *next; /* in the queue */
@@ -52,6 +61,7 @@ struct range_job {
     struct range_visitor  *visitor;
     struct range           range; /* its pointers lead to the job's own copies */
     struct wanted_topics  *topics;
+    struct pass_topics    *pass_topics;
     struct vector          upto, position, end;
     enum phase             phase;
     struct store_walk      walk, counting;
@@ -73,6 +83,32 @@ is_wanted(const void *ctx, struct str topic)
     const struct wanted_topics *t = ctx;
     return filters_match(t->asked, topic) && (!t->readable || filters_match(t->readable, topic)) &&
            !deny_matches(t->denied, topic);
+}
+
+static bool
+is_wanted_in_pass(const void *ctx, struct str topic)
+{
+    const struct pass_topics *t = ctx;
+    return is_wanted(t->topics, topic) && series_wants_topic(t->series, topic);
+}
+
+static void
+begin_pass(struct range_job *job)
+{
+    struct series_set *set   = job->range.series;
+    struct store_walk *w     = &job->walk;
+    const struct span  times = series_next_pass(set, job->range.filter[0]);
+    blob_drop(job->pass_topics);
+    job->pass_topics  = blob_new(sizeof *job->pass_topics);
+    *job->pass_topics = (struct pass_topics){job->topics, set};
+    w->read.want      = is_wanted_in_pass;
+    w->read.want_ctx  = job->pass_topics;
+    w->since.ms       = times.from;
+    w->until.ms       = times.until;
+    w->upto           = set->pass == PASS_NEWER ? NULL : &set->source.cursor;
+    w->low = w->high = 0;
+    if (set->pass == PASS_NEWER)
+        CHECK(vector_copy(&w->read.have, &set->source.cursor) == ERR_OK);
 }
 
 static bool
@@ -137,6 +173,10 @@ run_step(struct background_work *w)
     if (job->pauses)
         thread_sleep_us(PAUSE_US);
     switch (job->phase) {
+    case PHASE_PASS:
+        begin_pass(job);
+        job->phase = PHASE_VISIT;
+        break;
     case PHASE_COUNT:
         if (advance_walk(job, &job->counting))
             job->phase = PHASE_VISIT;
@@ -144,6 +184,10 @@ run_step(struct background_work *w)
     case PHASE_VISIT:
         if (v->visit && !advance_walk(job, &job->walk))
             break;
+        if (job->range.series && job->range.series->pass != PASS_NEWER && !job->walk.is_stopped) {
+            job->phase = PHASE_PASS;
+            break;
+        }
         job->result.err = find_position(job);
         job->phase      = v->finish ? PHASE_FINISH : PHASE_DONE;
         break;
@@ -152,6 +196,7 @@ run_step(struct background_work *w)
             job->phase = PHASE_DONE;
         break;
     case PHASE_COMMIT:
+    case PHASE_ROWS:
     case PHASE_DONE:
         break;
     }
@@ -175,7 +220,7 @@ begin_walks(struct range_job *job)
     CHECK(vector_copy(&job->end, server_vector(s)) == ERR_OK);
     job->result.stamp       = server_stamp(s);
     job->walk.read.lsn_last = broker_journal(s->embedded->broker)->durable_lsn;
-    job->phase              = job->range.last > 0 ? PHASE_COUNT : PHASE_VISIT;
+    job->phase = job->range.series ? PHASE_PASS : job->range.last > 0 ? PHASE_COUNT : PHASE_VISIT;
     if (job->phase != PHASE_COUNT)
         return;
     job->counting                = job->walk;
@@ -189,9 +234,15 @@ static void
 submit_step(struct range_job *job)
 {
     struct server *s = job->server;
-    job->pauses      = job->phase != PHASE_COMMIT && job->commits != s->counters.commits;
+    job->pauses      = job->phase > PHASE_ROWS && job->commits != s->counters.commits;
     job->commits     = s->counters.commits;
-    if (job->phase == PHASE_COMMIT)
+    if (job->phase == PHASE_COMMIT && job->range.series) {
+        const struct topic_choice topics = {job->range.filter[0], is_wanted, job->topics};
+        job->phase                       = PHASE_ROWS;
+        statistician_read(s, &topics, job->range.series, &job->work);
+        return;
+    }
+    if (job->phase <= PHASE_ROWS)
         begin_walks(job);
     job->now       = server_wall(s);
     job->deletions = (struct deletions *)(uintptr_t)server_deletions(s);
@@ -234,6 +285,7 @@ end_job(struct range_job *job, struct conn *c)
     blob_drop(job->topics->readable);
     blob_drop(job->topics->denied);
     blob_drop(job->topics);
+    blob_drop(job->pass_topics);
     vector_fini(&job->walk.read.have);
     vector_fini(&job->upto);
     vector_fini(&job->position);

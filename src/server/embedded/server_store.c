@@ -6,6 +6,7 @@
 #include "io/clock.h"
 #include "server/access/gate.h"
 #include "server/peers/peers.h"
+#include "server/statistics/statistician.h"
 
 enum {
     STORE_JOBS_MAX = 1 << 16, /* core bounds what it hands out far below */
@@ -351,6 +352,7 @@ server_on_tend(void *ctx)
     mqtt_server_tick(s->mqtt);
     gate_review(s);
     deleting_tick(s);
+    statistician_tick(s, s->embedded->disk.has_room && !s->embedded->disk.is_scarce);
     if (s->counters.reads != s->embedded->reads_tended) {
         s->embedded->reads_tended = s->counters.reads;
         s->embedded->reader_rests = false;
@@ -411,10 +413,12 @@ server_stop_workers(struct server *s)
         loop_timer_stop(s->loop, &s->embedded->release);
     }
     life_enter(&s->life, LIFE_CLOSED);
+    statistician_stop(s);
     if (s->embedded->reader)
         store_reader_end(s->embedded->reader);
     if (s->read_worker)
         worker_stop(s->read_worker);
     if (s->embedded->store_worker)
         worker_stop(s->embedded->store_worker);
+    statistician_close(s);
 }

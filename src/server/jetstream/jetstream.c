@@ -161,6 +161,11 @@ check_options(struct server *s, struct buf *problem)
                  "give a size such as 10G instead of a share");
         return ERR_INVALID;
     }
+    if (c->statistics > 0) {
+        buf_sayf(problem,
+                 "statistics: they are a reader of a broker's own log" BUT "remove the option");
+        return ERR_INVALID;
+    }
     enum err e = nats_link_check(problem);
     if (e == ERR_OK)
         e = check_servers(c, problem);

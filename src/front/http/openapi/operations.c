@@ -51,11 +51,20 @@ static const struct api_field right_query[] = {
 };
 
 static const struct api_field series_query[] = {
-    {"field?", "string", "a path into a JSON body, such as ENERGY.Power or values[0]"},
-    {"since?", "string", "a duration ago, a date or a time; 24h before the end by default"},
+    {"field?", "string[]", "a path into a JSON body, such as ENERGY.Power or values[0]; up to 16"},
+    {"since?", "string",
+     "a duration ago, a date, a time, or milliseconds since 1970; 24h before the end by default"},
     {"until?", "string", "the end of the range, in the same forms"},
-    {"step?", "string", "a duration; by default one that gives at most 300 points"},
-    {"format?", "'json'|'csv'", "overrides the header Accept"},
+    {"step?", "string",
+     "a duration, or months such as 1mo; by default one that gives at most 300 points"},
+    {"tz?", "string", "the time zone whose calendar the steps follow, such as Europe/Berlin"},
+    {"format?", "'json'|'csv'|'columns'", "overrides the header Accept"},
+    {"value?", "string", "with format=columns: mean, min, max, last, count or sum"},
+    {0},
+};
+
+static const struct api_field series_names_query[] = {
+    {"filter?", "string", "the topics to list; # by default"},
     {0},
 };
 
@@ -319,6 +328,19 @@ const struct api_operation api_operations[] = {
         .query      = series_query,
         .more_query = early_query,
         .answers    = series_answers,
+    },
+    {
+        .route      = "GET /series",
+        .id         = "listSeries",
+        .query      = series_names_query,
+        .more_query = from_query,
+        .answers    = JSON_ANSWER("a page of the series", "SeriesNames"),
+    },
+    {
+        .route   = "POST /series",
+        .id      = "importSeries",
+        .body    = API_CONTENT({"application/octet-stream", "bytes"}),
+        .answers = JSON_ANSWER("the numbers of rows", "Imported"),
     },
     {
         .route     = "GET /latest/{topic}",

@@ -114,6 +114,7 @@ static const struct api_field point[] = {
 
 static const struct api_field series[] = {
     {"topic", "string", ""},
+    {"field?", "string", "if the request has several fields"},
     {"points", "Point[]", "one for each step that has a value, the oldest first"},
     {0},
 };
@@ -127,6 +128,40 @@ static const struct api_field series_list[] = {
     {"fields?", "string[]", "if there is no series: paths that have values"},
     {"cursor", "string", "where to continue live"},
     {"unreadable?", "integer", "messages that this broker cannot read"},
+    {0},
+};
+
+static const struct api_field series_name[] = {
+    {"topic", "string", ""},
+    {"field", "string", "empty for the whole body"},
+    {"since", "time", "the start of the first day in UTC that may have readings"},
+    {"until", "time", "the end of the last such day"},
+    {0},
+};
+
+static const struct api_field series_names[] = {
+    {"series", "SeriesName[]", "sorted by topic and field"},
+    {"next?", "string", "the parameter from for the next page"},
+    {0},
+};
+
+static const struct api_field imported[] = {
+    {"rows", "integer", "the rows of the page that this broker has a use for"},
+    {"changed", "integer", "those that were new, or had more readings than the stored ones"},
+    {"refused", "integer", "those that their age, a rule or a limit has kept out"},
+    {0},
+};
+
+static const struct api_field statistics[] = {
+    {"state", "'ok'|'catching-up'|'repairing'|'paused'", ""},
+    {"problem?", "string", "why they pause"},
+    {"series", "integer", ""},
+    {"bytes", "integer", "the size of their file"},
+    {"lag", "integer", "stored messages that are not counted yet"},
+    {"lag_ms", "integer", "by how much time the count lags"},
+    {"missed", "integer", "messages that were gone before they were counted"},
+    {"refused", "integer", "readings that a limit has kept out since the start"},
+    {"hole_hours", "integer", "hours that are still to be fetched from peers"},
     {0},
 };
 
@@ -370,6 +405,7 @@ static const struct api_field cluster[] = {
     {"lack", "integer", "messages that peers have and this broker lacks"},
     {"retained", "integer", "how many topics have a retained message"},
     {"mqtt", "MqttCounts", ""},
+    {"statistics?", "Statistics", "if this broker keeps statistics"},
     {"connectors?", "Connector[]", "the bridges and hooks of this broker, if it has any"},
     {"warning?", "string", "present if the broker is open and listens beyond loopback"},
     {"refused_reload?", "RefusedReload", "present if the last reload was refused"},
@@ -554,6 +590,10 @@ const struct api_schema api_schemas[] = {
     {"Point", point},
     {"Series", series},
     {"SeriesList", series_list},
+    {"SeriesName", series_name},
+    {"SeriesNames", series_names},
+    {"Imported", imported},
+    {"Statistics", statistics},
     {"Topic", topic},
     {"TopicList", topic_list},
     {"Size", size},

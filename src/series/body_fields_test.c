@@ -1,4 +1,4 @@
-#include "front/http/body_fields.h"
+#include "series/body_fields.h"
 
 #include "base/mem.h"
 #include "tests/unit.h"
@@ -7,11 +7,31 @@
 
 enum { NO_VALUE = -999 };
 
+struct search {
+    struct str path, text;
+};
+
+static void
+note_if_sought(void *ctx, struct str path, struct str text)
+{
+    struct search *search = ctx;
+    if (!search->text.p && str_eq(path, search->path))
+        search->text = text;
+}
+
+static bool
+find_field(struct str body, struct str path, double *value)
+{
+    struct search search = {.path = path};
+    return body_fields_visit(body, note_if_sought, &search) && search.text.p &&
+           body_field_parse(search.text, value);
+}
+
 static double
 find_value(const char *body, const char *path)
 {
     double value;
-    return body_field_find(str_of(body), str_of(path), &value) ? value : NO_VALUE;
+    return find_field(str_of(body), str_of(path), &value) ? value : NO_VALUE;
 }
 
 /* Broken if a chart lacked a value that a device has sent, or showed one that it has not. */

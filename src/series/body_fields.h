@@ -6,8 +6,8 @@
  *
  * codec/json.h is too strict for what devices send.  Here, an object may have any number of
  * members, and any word may stand without quotes, so that one `nan` does not spoil the others. */
-#ifndef FRONT_HTTP_BODY_FIELDS_H
-#define FRONT_HTTP_BODY_FIELDS_H
+#ifndef SERIES_BODY_FIELDS_H
+#define SERIES_BODY_FIELDS_H
 
 #include "base/str.h"
 
@@ -26,9 +26,5 @@ bool body_fields_visit(struct str body, body_field_visitor *visit, void *ctx);
 /* Converts a decimal number up to 1e100, or one of the words true, false, on and off.  Returns
  * false for any other text. */
 bool body_field_parse(struct str text, double *value);
-
-/* Converts the first field with this path.  Returns false if the body is invalid, or has no such
- * field, or if body_field_parse() refuses it. */
-bool body_field_find(struct str body, struct str path, double *value);
 
 #endif

@@ -1,5 +1,5 @@
 /* body_fields.c - a recursive scan of JSON that keeps track of the path; see body_fields.h. */
-#include "front/http/body_fields.h"
+#include "series/body_fields.h"
 
 #include "base/digits.h"
 #include "codec/json.h"
@@ -187,24 +187,4 @@ body_field_parse(struct str text, double *value)
     bool is_on = str_eq_nocase(text, STR("true")) || str_eq_nocase(text, STR("on"));
     *value     = is_on;
     return is_on || str_eq_nocase(text, STR("false")) || str_eq_nocase(text, STR("off"));
-}
-
-struct search {
-    struct str path, text;
-};
-
-static void
-note_if_sought(void *ctx, struct str path, struct str text)
-{
-    struct search *search = ctx;
-    if (!search->text.p && str_eq(path, search->path))
-        search->text = text;
-}
-
-bool
-body_field_find(struct str body, struct str path, double *value)
-{
-    struct search search = {.path = path};
-    return body_fields_visit(body, note_if_sought, &search) && search.text.p &&
-           body_field_parse(search.text, value);
 }

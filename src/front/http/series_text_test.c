@@ -1,4 +1,4 @@
-#include "front/http/series.h"
+#include "front/http/series_text.h"
 
 #include "tests/unit.h"
 
@@ -7,14 +7,15 @@
 static enum series_outcome
 add_value(struct series_set *set, const char *topic, int64_t ms)
 {
-    return series_add(set, &(struct entry){.topic = str_of(topic), .wall = {ms}, .body = STR("1")});
+    series_add(set, &(struct entry){.topic = str_of(topic), .wall = {ms}, .body = STR("1")});
+    return set->outcome;
 }
 
 /* Broken if one request could take any amount of memory. */
 static void
 points_are_limited(void **state)
 {
-    struct series_set set = {.step_ms = 1};
+    struct series_set set = {.field_count = 1, .grid.step_ms = 1, .range = SPAN_ALL};
     (void)state;
     for (int i = 0; i < SERIES_POINTS_MAX; i++)
         assert_int_equal(add_value(&set, i % 2 ? "a" : "b", i), SERIES_OK);
@@ -27,9 +28,10 @@ points_are_limited(void **state)
 static void
 the_pieces_form_one_answer(void **state)
 {
-    struct series_set set = {.step_ms = 10};
-    struct buf        out;
-    int               pieces = 1;
+    struct series_set    set    = {.field_count = 1, .grid.step_ms = 10, .range = SPAN_ALL};
+    struct series_writer writer = {.format = SERIES_JSON};
+    struct buf           out;
+    int                  pieces = 1;
     (void)state;
     for (int ms = 5120; ms-- > -5120;) {
         add_value(&set, "b", ms);
@@ -37,7 +39,7 @@ the_pieces_form_one_answer(void **state)
     }
     buf_init(&out, 0);
     buf_sayf(&out, "{");
-    while (!series_write(&set, &out))
+    while (!series_write(&writer, &set, &out))
         pieces++;
     buf_sayf(&out, "}");
     assert_true(pieces > 2);

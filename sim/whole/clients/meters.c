@@ -1,0 +1,319 @@
+/* Meters whose readings the statistics count, and an operator who imports and deletes readings.
+ *
+ * A body is {"all":1,"r17_":1}.  The second field belongs to this reading alone, so its row shows
+ * whether a broker has counted the reading once.  The first one makes rows that many readings
+ * share.  A run has these clients only with `--clients meters`. */
+#include "sim/whole/clients/cast.h"
+
+#include "base/varint.h"
+#include "sim/whole/clients/inspect.h"
+#include "sim/whole/rules/judge.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+enum {
+    ANSWER_MS    = 6000,
+    SETTLE_MS    = 180000, /* a peer that gave no answer is asked again after a minute */
+    READINGS_MAX = 240,    /* fewer than a topic may have fields */
+    METERS       = 2,
+    HOUR_MS      = 3600000,
+    TEXT_BYTES   = 160,
+};
+
+/* `keep` erases the messages of one topic, the operator deletes another, and imports a third. */
+enum meter_topic { TOPIC_PLAIN, TOPIC_BRIEF, TOPIC_PRIVATE, TOPIC_IMPORTED, TOPIC_COUNT };
+static const char *const topic_names[] = {"meter/plain", "meter/brief", "meter/private",
+                                          "meter/imported"};
+
+struct meter_reading {
+    enum meter_topic topic;
+    uint32_t         broker;
+    bool             is_acknowledged, is_deleted;
+    uint32_t         logged_by, counted_by; /* a bit for each broker */
+};
+
+struct meter_client {
+    struct caller caller;
+    uint32_t      reading; /* of the present request, or the first one that a deletion may spare */
+};
+
+static struct {
+    bool                 is_active;
+    struct meter_reading reading[READINGS_MAX];
+    uint32_t             reading_count;
+    struct meter_client  meter[METERS], eraser, reader;
+    uint64_t             shared_count[WORLD_BROKERS_MAX][TOPIC_COUNT]; /* of the field "all" */
+} meters;
+
+void
+meters_configure(struct buf *sections)
+{
+    machine_set_option(ALL_BROKERS, "statistics", "10y");
+    buf_sayf(sections, "[topic \"meter/brief\"]\nkeep = 1\n");
+}
+
+/* ---- requests ---- */
+
+static void
+append_number(struct buf *page, uint64_t number)
+{
+    uint8_t bytes[VARINT_BYTES_MAX];
+    CHECK(buf_add(page, (struct str){bytes, varint_put(bytes, number)}) == ERR_OK);
+}
+
+/* Writes a page (store/statistics/pages.h) with one reading in an hour of the last years. */
+static void
+write_page(struct buf *page, const char *field)
+{
+    enum { KIND_SERIES = 1, KIND_HOUR = 3, VALUE_ONE = 4 };
+    int64_t        hour  = world_wall_ms() / HOUR_MS - cast_between(20000, 40000);
+    const uint64_t row[] = {KIND_HOUR, zigzag_encode(hour), 1,         0,
+                            VALUE_ONE, VALUE_ONE,           VALUE_ONE, VALUE_ONE};
+    append_number(page, strlen(topic_names[TOPIC_IMPORTED]) << 2);
+    buf_sayf(page, "%s", topic_names[TOPIC_IMPORTED]);
+    append_number(page, (strlen(field) + 1) << 2 | KIND_SERIES);
+    buf_sayf(page, "%s", field);
+    for (size_t i = 0; i < sizeof row / sizeof *row; i++)
+        append_number(page, row[i]);
+}
+
+static void
+send_reading(void *ctx)
+{
+    struct meter_client *m    = ctx;
+    struct buf           body = {0};
+    char                 request[TEXT_BYTES], field[TEXT_BYTES / 8];
+    if (m->caller.is_waiting || cast.phase != PHASE_BUSY || meters.reading_count == READINGS_MAX)
+        return;
+    struct meter_reading *r = &meters.reading[m->reading = meters.reading_count++];
+    r->topic  = world_chance(3) ? TOPIC_IMPORTED : (enum meter_topic)world_random(TOPIC_IMPORTED);
+    r->broker = cast_any_broker();
+    snprintf(field, sizeof field, "r%u_", m->reading);
+    if (r->topic == TOPIC_IMPORTED) {
+        snprintf(request, sizeof request, "POST /series");
+        write_page(&body, field);
+    } else {
+        snprintf(request, sizeof request, "POST /topics/%s\nHearsay-Meta-Measured: %lld",
+                 topic_names[r->topic],
+                 (long long)(world_wall_ms() - CAST_ONE_OF(0, 0, 0, 400000, 50 * HOUR_MS)));
+        buf_sayf(&body, "{\"all\":1,\"%s\":1}", field);
+    }
+    world_trace("%s is the reading %s", topic_names[r->topic], field);
+    caller_request(&m->caller, r->broker, request, buf_str(&body), ANSWER_MS);
+    buf_fini(&body);
+}
+
+static void
+on_sent(void *ctx)
+{
+    const struct meter_client *m               = ctx;
+    meters.reading[m->reading].is_acknowledged = m->caller.status / 100 == 2;
+}
+
+/* A deletion certainly covers the readings that its own broker has acknowledged before. */
+static void
+send_deletion(void *ctx)
+{
+    struct meter_client *m = ctx;
+    if (m->caller.is_waiting)
+        return;
+    m->reading = meters.reading_count;
+    for (uint32_t i = 0; i < METERS; i++)
+        if (meters.meter[i].caller.is_waiting && meters.meter[i].reading < m->reading)
+            m->reading = meters.meter[i].reading;
+    caller_request(&m->caller, cast_any_broker(), "DELETE /topics/meter/private", STR(""),
+                   ANSWER_MS);
+}
+
+static void
+on_deleted(void *ctx)
+{
+    const struct meter_client *m = ctx;
+    for (struct meter_reading *r = meters.reading; r < meters.reading + m->reading; r++)
+        r->is_deleted |= m->caller.status == 200 && r->topic == TOPIC_PRIVATE &&
+                         r->is_acknowledged && r->broker == m->caller.broker;
+}
+
+/* The statistics commit for a list, and otherwise only every five minutes. */
+static void
+send_read(void *ctx)
+{
+    struct meter_client *m = ctx;
+    if (!m->caller.is_waiting)
+        caller_request(&m->caller, cast_any_broker(),
+                       world_chance(60) ? "GET /series" : "GET /series/meter/%23?field=all",
+                       STR(""), ANSWER_MS);
+}
+
+static void
+add_client(struct meter_client *m, const char *name, void (*on_answer)(void *ctx))
+{
+    caller_init(&m->caller, name, SITE_OUTSIDE, on_answer, m);
+    m->caller.secret = cast.secret;
+}
+
+void
+troupe_meters(void)
+{
+    meters.is_active = true;
+    for (uint32_t i = 0; i < METERS; i++) {
+        add_client(&meters.meter[i], "meter", on_sent);
+        cast_repeat(100, 900, send_reading, &meters.meter[i]);
+        cast_on_stir(send_reading, &meters.meter[i]);
+    }
+    add_client(&meters.reader, "reader", NULL);
+    cast_repeat(200, 3000, send_read, &meters.reader);
+    add_client(&meters.eraser, "eraser", on_deleted);
+    if (world_chance(60))
+        cast_repeat(3000, 20000, send_deletion, &meters.eraser);
+}
+
+/* ---- the files at the end ---- */
+
+#define SUMS_QUERY                                                                                 \
+    "SELECT topic, field, sum(count) FROM statistics WHERE topic LIKE 'meter/%' AND (seconds = "   \
+    "3600) = (time_ms < (SELECT value FROM statistics_state WHERE name = 'closed_until_ms')) "     \
+    "GROUP BY 1, 2"
+#define LOG_QUERY                                                                                  \
+    "SELECT substr(body, instr(body, '\"r') + 1) FROM log WHERE topic LIKE 'meter/%' AND kind IN " \
+    "('message', 'late') AND CAST(body AS TEXT) GLOB '{\"all\":1,\"r*_\":1}'"
+
+static struct meter_reading *
+find_reading(struct str field)
+{
+    unsigned long number = strtoul((const char *)field.p + 1, NULL, 10);
+    CHECK(number < meters.reading_count);
+    return &meters.reading[number];
+}
+
+static void
+note_logged(void *broker, const struct str *columns)
+{
+    find_reading(columns[0])->logged_by |= 1u << *(const uint32_t *)broker;
+}
+
+static void
+note_counted(void *ctx, const struct str *columns)
+{
+    uint32_t broker = *(const uint32_t *)ctx;
+    uint64_t count  = strtoull((const char *)columns[2].p, NULL, 10);
+    if (str_eq(columns[1], STR("all"))) {
+        for (int topic = 0; topic < TOPIC_COUNT; topic++)
+            if (str_eq(columns[0], str_of(topic_names[topic])))
+                meters.shared_count[broker][topic] = count;
+        return;
+    }
+    find_reading(columns[1])->counted_by |= 1u << broker;
+    if (count != 1)
+        world_violation(judge_rule_name(RULE_reading_counts_once), "%c counts %.*s %llu times",
+                        LETTER(broker), STR_ARG(columns[1]), (unsigned long long)count);
+}
+
+/* Returns ALL_BROKERS if the statistics of all brokers have settled. */
+static uint32_t
+find_unsettled(struct caller *c)
+{
+    for (uint32_t broker = 0; broker < WORLD_BROKERS_MAX; broker++) {
+        if (!machine_is_member(broker))
+            continue;
+        caller_request(c, broker, "GET /cluster", STR(""), ANSWER_MS);
+        if (caller_await(c) != 200 || !str_eq(caller_member(c, "statistics.state"), STR("ok")) ||
+            !str_eq(caller_member(c, "statistics.lag"), STR("0")) ||
+            !str_eq(caller_member(c, "statistics.hole_hours"), STR("0")))
+            return broker;
+    }
+    return ALL_BROKERS;
+}
+
+/* Returns a bit for each member. */
+static uint32_t
+read_files(struct caller *c)
+{
+    uint32_t members = 0;
+    for (uint32_t broker = 0; broker < WORLD_BROKERS_MAX; broker++) {
+        if (!machine_is_member(broker))
+            continue;
+        members |= 1u << broker;
+        caller_request(c, broker, "GET /series", STR(""), ANSWER_MS);
+        if (caller_await(c) != 200 || !inspect_file(broker, LOG_QUERY, note_logged, &broker) ||
+            !inspect_statistics(broker, SUMS_QUERY, note_counted, &broker))
+            world_violation(judge_rule_name(RULE_statistics_settle),
+                            "the statistics of %c cannot be read", LETTER(broker));
+    }
+    return members;
+}
+
+/* ---- the rules ---- */
+
+/* A lost disk may have had the only copy of a reading, an import or a deletion. */
+static bool
+has_lost_disk(void)
+{
+    return incident_find(1u << INCIDENT_EMPTY_DISK | 1u << INCIDENT_OLD_DISK, ANY_BROKER, 0,
+                         WORLD_NEVER) != NULL;
+}
+
+static void
+judge_reading(uint32_t number, uint32_t members)
+{
+    const struct meter_reading *r = &meters.reading[number];
+    char                        field[TEXT_BYTES];
+    snprintf(field, sizeof field, "r%u_", number);
+    world_count("statistics: readings", r->counted_by != 0);
+    world_count("statistics: deleted readings", r->is_deleted);
+    if (r->logged_by & ~r->counted_by ||
+        (r->topic == TOPIC_IMPORTED && r->is_acknowledged && !r->counted_by && !has_lost_disk()))
+        world_violation(judge_rule_name(RULE_reading_counts_once),
+                        "%s of %s is in the logs %#x, but in the statistics %#x", field,
+                        topic_names[r->topic], r->logged_by, r->counted_by);
+    if (r->counted_by != 0 && r->counted_by != members &&
+        (r->topic != TOPIC_IMPORTED || r->is_acknowledged))
+        world_violation(judge_rule_name(RULE_statistics_are_equal),
+                        "%s of %s is in the statistics %#x of %#x", field, topic_names[r->topic],
+                        r->counted_by, members);
+    for (uint32_t broker = 0; r->is_deleted && broker < WORLD_BROKERS_MAX; broker++)
+        if (members >> broker & 1 && disk_statistics_have_text(broker, field) && !has_lost_disk())
+            world_violation(judge_rule_name(RULE_deleted_reading_is_gone), "%c still has %s",
+                            LETTER(broker), field);
+}
+
+/* A shared row lacks readings only if each broker has missed some of its messages. */
+static void
+judge_shared_rows(uint32_t broker, enum meter_topic topic)
+{
+    uint64_t logged = 0, counted = 0, shared = meters.shared_count[broker][topic];
+    for (const struct meter_reading *r = meters.reading; r < meters.reading + meters.reading_count;
+         r++) {
+        logged += r->topic == topic && r->logged_by >> broker & 1;
+        counted += r->topic == topic && r->counted_by >> broker & 1;
+    }
+    if (shared < logged || shared > counted)
+        world_violation(judge_rule_name(RULE_reading_counts_once),
+                        "%c has %llu readings of %s in its log and knows %llu, but counts %llu",
+                        LETTER(broker), (unsigned long long)logged, topic_names[topic],
+                        (unsigned long long)counted, (unsigned long long)shared);
+}
+
+void
+meters_judge(struct caller *c)
+{
+    if (!meters.is_active)
+        return;
+    uint64_t end_ms = world_now_ms() + SETTLE_MS;
+    for (uint32_t broker; (broker = find_unsettled(c)) != ALL_BROKERS; world_run_for(1000)) {
+        if (world_now_ms() < end_ms)
+            continue;
+        world_violation(judge_rule_name(RULE_statistics_settle), "%c says %s", LETTER(broker),
+                        c->body && strstr(c->body, "\"statistics\"")
+                            ? strstr(c->body, "\"statistics\"")
+                            : "nothing");
+        return;
+    }
+    uint32_t members = read_files(c);
+    for (uint32_t number = 0; number < meters.reading_count; number++)
+        judge_reading(number, members);
+    for (uint32_t broker = 0; broker < WORLD_BROKERS_MAX; broker++)
+        for (int topic = 0; members >> broker & 1 && topic < TOPIC_IMPORTED; topic++)
+            judge_shared_rows(broker, (enum meter_topic)topic);
+}

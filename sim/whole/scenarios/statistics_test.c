@@ -1,0 +1,206 @@
+/* The statistics count each reading once, at every broker.  clients/meters.c has the random runs.
+ */
+#include "sim/whole/scenarios/kit.h"
+
+#include "sim/whole/clients/inspect.h"
+#include "sim/whole/os/fs.h"
+#include "sim/whole/os/os.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#define TWO_DAYS_MS INT64_C(172800000)
+
+static void
+start_with_statistics(uint32_t brokers, const char *sections)
+{
+    open_cluster(brokers, false);
+    machine_set_option(ALL_BROKERS, "statistics", "10y");
+    machine_set_sections(ALL_BROKERS, sections);
+    start_cluster(brokers);
+    world_run_for(3000); /* the new files compare their rows */
+}
+
+/* Returns the message's id. */
+static const char *
+post(uint32_t broker, const char *topic, const char *body, int64_t ago_ms)
+{
+    const char *request = text_of("POST /topics/%s\nHearsay-Meta-Measured: %lld", topic,
+                                  (long long)(world_wall_ms() - ago_ms));
+    return member_of(expect_http(201, broker, request, body), "id");
+}
+
+/* The result is valid although the connection is closed. */
+static struct request *
+get(uint32_t broker, const char *target)
+{
+    struct request *r = expect_http(200, broker, text_of("GET %s", target), "");
+    hang_up(r);
+    return r;
+}
+
+static void
+note_number(void *number, const struct str *columns)
+{
+    *(int64_t *)number = strtoll((const char *)columns[0].p, NULL, 10);
+}
+
+/* Makes the broker commit, and returns the sum of the readings in its file. */
+static int64_t
+sum_at(uint32_t broker)
+{
+    int64_t sum = -1;
+    world_run_for(200);
+    get(broker, "/series");
+    inspect_statistics(broker, "SELECT total(sum) FROM statistics WHERE seconds = 300", note_number,
+                       &sum);
+    return sum;
+}
+
+static const char *
+state_of(uint32_t broker, const char *member)
+{
+    world_run_for(200);
+    return member_of(get(broker, "/cluster"), text_of("statistics.%s", member));
+}
+
+SCENARIO(a_power_cut_neither_loses_nor_repeats_a_reading)
+{
+    start_with_statistics(1, "");
+    post(A, "t", "1", 0);
+    expect_number(sum_at(A), 1);
+    post(A, "t", "2", TWO_DAYS_MS);
+    world_run_for(2000);
+    machine_cut_power(A);
+    start_broker(A);
+    post(A, "t", "4", 0);
+    expect_within(PATIENCE_MS, sum_at(A) == 7);
+    stop_broker(A);
+    start_broker(A);
+    expect_number(sum_at(A), 7);
+}
+
+/* Rows, the edges of the range, and topics without statistics have to fit together. */
+SCENARIO(a_chart_joins_rows_and_messages)
+{
+    start_with_statistics(1, "[topic \"room/other\"]\nstatistics = no\n");
+    int64_t start_ms = world_wall_ms();
+    post(A, "room/a", "{\"x\":1,\"y\":\"OPEN\"}", TWO_DAYS_MS);
+    post(A, "room/a", "{\"x\":2}", TWO_DAYS_MS - 60000);
+    post(A, "room/a", "{\"x\":4}", 0);
+    post(A, "room/other", "{\"x\":8}", 0);
+    expect_text(
+        body_of(get(A,
+                    "/series/room/"
+                    "%23?field=x&field=y&since=3d&step=1mo&tz=%2B01:00&format=columns&value=sum")),
+        "time,room/a#x,room/a#y,room/other#x\r\n2025-12-01 00:00:00,3,1,\r\n2026-01-01 "
+        "00:00:00,4,,8\r\n");
+    const char *late =
+        text_of("/series/room/a?field=x&step=1m&since=%lld&until=%lld",
+                (long long)start_ms - TWO_DAYS_MS + 30000, (long long)start_ms - 1000);
+    expect_text(
+        body_of(get(A, text_of("%s&format=csv", late))),
+        "time,topic,min,mean,max,last,count\r\n2025-12-30T00:01:00.000Z,room/a,2,2,2,2,1\r\n");
+    expect_text(member_of(get(A, "/series/room/a?field=z&since=3d"), "fields.0"), "x");
+    expect_http(400, A, "GET /series/t?tz=Mars", "");
+    expect_http(400, A, "GET /series?filter=a%23", "");
+    expect_http(400, A, "POST /series", "no page");
+
+    machine_set_sections(A, "[topic \"room/a\"]\nstatistics = no\n");
+    machine_reload(A);
+    world_run_for(100);
+    post(A, "room/a", "{\"x\":16}", 0);
+    expect_within(PATIENCE_MS, sum_at(A) == 16);
+    machine_set_sections(A, "");
+    machine_reload(A);
+    expect_within(PATIENCE_MS, sum_at(A) == 32);
+}
+
+/* The broker cannot know the time of a reading whose message it has never seen. */
+SCENARIO(a_peer_supplies_the_readings_that_keep_has_erased)
+{
+    start_with_statistics(2, "[topic \"t\"]\nkeep = 1\n");
+    post(A, "u?acks=all", "0", 0);
+    stop_broker(B);
+    post(A, "t", "1", TWO_DAYS_MS);
+    post(A, "t", "2", 0);
+    post(A, "t", "4", 0);
+    expect_within(PATIENCE_MS, is_text(stored(A, "t"), "4"));
+    stop_broker(A); /* its memory still has the bodies */
+    start_broker(A);
+    start_broker(B);
+    expect_within(PATIENCE_MS, sum_at(B) == 7);
+    expect_text(state_of(B, "missed"), "2");
+    expect_within(PATIENCE_MS, is_text(state_of(B, "hole_hours"), "0"));
+}
+
+SCENARIO(an_import_reaches_the_peers_and_an_empty_broker)
+{
+    /* The topic "t", its field "x", and a step of 2025-12-31 with one reading of 5. */
+    static const char page[] = "\x04t\x09x\x02\xc2\x86\xcf\x05\x01\x01\x14\x14\x14\x14";
+    start_with_statistics(2, "");
+    expect_text(member_of(expect_http(200, A, "POST /series", page), "changed"), "1");
+    expect_text(member_of(expect_http(200, A, "POST /series", page), "changed"), "0");
+    expect_within(PATIENCE_MS, sum_at(B) == 5);
+    stop_broker(A);
+    disk_erase(A);
+    start_broker(A);
+    await_cluster();
+    expect_within(PATIENCE_MS, sum_at(A) == 5);
+}
+
+SCENARIO(deletions_reach_a_broker_that_was_away)
+{
+    start_with_statistics(2, "");
+    post(A, "secret?acks=all", "{\"weight\":80}", TWO_DAYS_MS);
+    post(A, "t?acks=all", "1", 0);
+    const char *spike = post(A, "t?acks=all", "1000", 0);
+    expect_number(sum_at(B), 1081);
+    stop_broker(B);
+    expect_http(200, A, "DELETE /topics/secret", "");
+    expect_http(200, A, text_of("DELETE /topics?id=%s", spike), "");
+    post(A, "secret", "2", 0);
+    start_broker(B);
+    for (uint32_t broker = A; broker <= B; broker++) {
+        expect_within(PATIENCE_MS,
+                      sum_at(broker) == 3 && !disk_statistics_have_text(broker, "weight"));
+        expect_text(state_of(broker, "state"), "ok");
+    }
+}
+
+SCENARIO(a_failing_disk_makes_the_statistics_pause)
+{
+    start_with_statistics(1, "");
+    post(A, "t", "1", 0);
+    disk_set_failing(A, 100);
+    expect_http(503, A, "GET /series", "");
+    expect_text(state_of(A, "state"), "paused");
+    disk_set_failing(A, 0);
+    expect_within(PATIENCE_MS, is_text(state_of(A, "state"), "ok"));
+    expect_number(sum_at(A), 1);
+}
+
+/* One damaged page must not cost the readings whose messages are gone. */
+SCENARIO(the_readable_rows_of_a_damaged_file_stay)
+{
+    enum { PAGE_BYTES = 4096, READINGS = 600 };
+    start_with_statistics(1, "[topic \"t\"]\nkeep = 1\n");
+    for (int i = 1; i <= READINGS; i++) {
+        const char *request = text_of("POST /topics/t\nHearsay-Meta-Measured: %lld",
+                                      (long long)(world_wall_ms() - i * INT64_C(3600000)));
+        hang_up(expect_http(201, A, request, "1"));
+    }
+    expect_within(PATIENCE_MS, is_text(stored(A, "t"), "1"));
+    stop_broker(A);
+    struct fs_file *file = fs_find(os_machine(A)->fs, "/data/statistics.db");
+    memset(file->bytes.p + file->bytes.n - PAGE_BYTES, 0xff, PAGE_BYTES);
+    start_broker(A);
+    get(A, "/series/t?since=30d&step=5m");
+    world_run_for(5000);
+    expect_text(state_of(A, "state"), "ok");
+    expect_that(sum_at(A) > READINGS / 2);
+    expect_that(!fs_find(os_machine(A)->fs, "/data/statistics.db.damaged"));
+    expect_that(read_metric(A, "statistics_series") == 1);
+}
+
+SCENARIOS_MAIN

@@ -1,0 +1,18 @@
+/* csv_cell.h - cuts the rows of a table into cells, which are quoted as in RFC 4180. */
+#ifndef CLI_DATA_CSV_CELL_H
+#define CLI_DATA_CSV_CELL_H
+
+#include "base/buf.h"
+
+struct cell {
+    struct str text; /* without the outer quotes; inner ones are still doubled if `is_quoted` */
+    bool       is_quoted, is_damaged, ends_row;
+};
+
+/* Removes the first cell, and the separator or line ending after it, from *rest. */
+struct cell csv_next_cell(struct str *rest, uint8_t separator);
+/* Replaces the content of `out` with the cell's text, without the apostrophes that an export has
+ * put before formulas. */
+void csv_unescape_cell(const struct cell *c, struct buf *out);
+
+#endif

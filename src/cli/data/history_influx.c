@@ -1,0 +1,158 @@
+/* history_influx.c - reads InfluxDB's line protocol, as `influx_inspect export` writes it:
+ *
+ *     mqtt_consumer,host=pi,topic=home/hall temperature=21.5,battery=97i 1767323045000000000
+ *
+ * The tag `topic` is the topic.  Without it, the measurement and the values of the other tags form
+ * the levels of the topic. */
+#include "cli/data/history_input.h"
+
+#include "base/text.h"
+
+enum { LINES_JUDGED = 20 };
+
+/* Returns the length of the text before the first of `ends` that is neither escaped nor, with
+ * `has_strings`, within the quotes of a value. */
+static size_t
+find_end(struct str text, const char *ends, bool has_strings, bool *is_in_string)
+{
+    size_t at     = 0;
+    *is_in_string = false;
+    for (; at < text.n && (*is_in_string || text.p[at] == '\0' || !strchr(ends, text.p[at]));
+         at++) {
+        if (text.p[at] == '\\')
+            at++;
+        else if (has_strings && text.p[at] == '"' &&
+                 (*is_in_string || (at > 0 && text.p[at - 1] == '=')))
+            *is_in_string = !*is_in_string;
+    }
+    return at < text.n ? at : text.n;
+}
+
+static struct str
+take_until(struct str *text, const char *ends, bool has_strings)
+{
+    bool       is_in_string;
+    struct str part = str_cut(*text, 0, find_end(*text, ends, has_strings, &is_in_string));
+    *text           = str_cut(*text, part.n + 1, text->n);
+    return part;
+}
+
+static bool
+ends_in_string(struct str line)
+{
+    bool is_in_string;
+    if (str_starts(line, STR("#")))
+        return false;
+    take_until(&line, " ", false);
+    find_end(line, "", true, &is_in_string);
+    return is_in_string;
+}
+
+static void
+append_unescaped(struct buf *out, struct str text)
+{
+    for (size_t i = 0; i < text.n; i++) {
+        i += text.p[i] == '\\' && i + 1 < text.n && text.p[i + 1] != '\0' &&
+             strchr(" ,=", text.p[i + 1]);
+        CHECK(buf_add(out, str_cut(text, i, i + 1)) == ERR_OK);
+    }
+}
+
+/* The tag `host` only names the machine on which Telegraf ran. */
+static void
+make_topic(const struct history_input *in, struct str key, struct buf *topic)
+{
+    buf_reset(topic);
+    if (in->topic.n > 0)
+        buf_sayf(topic, "%.*s/", STR_ARG(in->topic));
+    append_unescaped(topic, take_until(&key, ",", false));
+    while (key.n > 0) {
+        struct str value = take_until(&key, ",", false), name = take_until(&value, "=", false);
+        if (str_eq(name, STR("topic"))) {
+            buf_reset(topic);
+            append_unescaped(topic, value);
+            return;
+        }
+        if (str_eq(name, STR("host")))
+            continue;
+        buf_sayf(topic, "/");
+        append_unescaped(topic, value);
+    }
+}
+
+static struct str
+clean_value(struct str text)
+{
+    if (text.n >= 2 && text.p[0] == '"')
+        return str_cut(text, 1, text.n - 1);
+    if (str_eq_nocase(text, STR("t")) || str_eq_nocase(text, STR("f")))
+        return str_eq_nocase(text, STR("t")) ? STR("1") : STR("0");
+    return str_cut(
+        text, 0, text.n - (text.n > 0 && (text.p[text.n - 1] == 'i' || text.p[text.n - 1] == 'u')));
+}
+
+struct point {
+    struct str key, fields;
+    int64_t    ms;
+};
+
+static bool
+parse_point(struct str line, struct point *p)
+{
+    p->key    = take_until(&line, " ", false);
+    p->fields = take_until(&line, " ", true);
+    return p->key.n > 0 && str_index(p->fields, '=') < p->fields.n &&
+           reading_parse_time(text_clean_value(line), &p->ms);
+}
+
+static bool
+is_comment(struct str line)
+{
+    return text_clean_value(line).n == 0 || str_starts(line, STR("#")) ||
+           str_starts(line, STR("CREATE ")) || str_starts(line, STR("writing out "));
+}
+
+static bool
+is_line_protocol(struct str head)
+{
+    struct point p;
+    struct str   line;
+    for (int i = 0; i < LINES_JUDGED && text_next_line(&head, &line); i++)
+        if (str_starts(line, STR("# INFLUXDB EXPORT")) || str_starts(line, STR("# DML")) ||
+            (!is_comment(line) && parse_point(line, &p)))
+            return true;
+    return false;
+}
+
+bool
+history_read_influx(struct history_input *in, struct str head)
+{
+    struct buf topic = {0}, name = {0};
+    bool       is_internal = false;
+    if (!is_line_protocol(head))
+        return false;
+    for (struct str line; history_next_line(in, ends_in_string, &line);) {
+        struct point p;
+        if (str_starts(line, STR("# CONTEXT-DATABASE:"))) /* InfluxDB's figures about itself */
+            is_internal =
+                str_eq(text_clean_value(str_cut(line, strlen("# CONTEXT-DATABASE:"), line.n)),
+                       STR("_internal"));
+        if (is_comment(line) || is_internal)
+            continue;
+        if (!parse_point(line, &p)) {
+            history_complain(in, "it is not of the form MEASUREMENT,TAG=TEXT FIELD=VALUE TIME");
+            continue;
+        }
+        make_topic(in, p.key, &topic);
+        for (bool is_accepted = history_accepts(in, buf_str(&topic), p.ms);
+             is_accepted && p.fields.n > 0;) {
+            struct str value = take_until(&p.fields, ",", true);
+            buf_reset(&name);
+            append_unescaped(&name, take_until(&value, "=", false));
+            history_add_value(in, buf_str(&topic), buf_str(&name), true, p.ms, clean_value(value));
+        }
+    }
+    buf_fini(&topic);
+    buf_fini(&name);
+    return true;
+}

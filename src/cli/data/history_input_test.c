@@ -1,0 +1,120 @@
+#include "cli/data/history_input.h"
+
+#include "base/blob.h"
+#include "base/prng.h"
+#include "tests/unit.h"
+
+#include <sqlite3.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#define NOW_MS INT64_C(1767323045000)
+
+enum { TEXT_BYTES = 400 };
+
+static const char *const samples[] = {
+    "{\"topic\":\"m\",\"time\":\"2025-05-06T12:00:00Z\",\"body\":\"{\\\"p\\\":1.5}\"}\n"
+    "{\"topic\":\"m\",\"time\":\"2025-05-06T13:00:00Z\",\"body_base64\":\"eyJwIjoyfQ==\","
+    "\"meta\":{\"measured\":\"2025-05-06T12:10:00Z\"}}\n",
+    "Title\r\n\r\nZeit;m#p\r\n06.05.2025 12:00:00Z;1,5\r\n2025/05/06 12:10:00Z;2 W\r\n",
+    "topic,field,value,time\nm,p,1.5,1746532800\nm,p,2,1746533400000\n",
+    "time\ttopic\tbody\n1746532800\tm\t\"{\"\"p\"\":\n1.5}\"\n1746533400\tm\t{\"p\":2}\n",
+    "# DML\nm,host=pi p=1.5,note=\"a\nb\" 1746532800000000000\nx,topic=m p=2i "
+    "1746533400000000000\n",
+};
+
+/* Returns the number of bad lines, and writes the hourly rows as text. */
+static uint64_t
+import(struct str content, char rows[TEXT_BYTES])
+{
+    struct history_input  in      = {.now_ms = NOW_MS};
+    struct buf            problem = {0};
+    struct reading_rules *rules   = reading_rules_new(NULL, 0);
+    char                  path[]  = "/tmp/history-test-XXXXXX";
+    int                   ends[2];
+    assert_true(pipe(ends) == 0 && write(ends[1], content.p, content.n) == (ssize_t)content.n);
+    close(ends[1]);
+    close(mkstemp(path));
+    lines_init(&in.lines, ends[0]);
+    assert_int_equal(statistics_open(&in.sums, path, STR("c"), NULL, &problem), ERR_OK);
+    statistics_configure(in.sums,
+                         &(struct statistics_settings){.keep_ms = 999 * DAY_MS, .rules = rules},
+                         &(struct clocks){{NOW_MS}, 1, true});
+    in.bad_count += !history_read(&in);
+    assert_int_equal(statistics_commit(in.sums), ERR_OK);
+    statistics_close(in.sums);
+
+    sqlite3      *db;
+    sqlite3_stmt *q;
+    sqlite3_open(path, &db);
+    sqlite3_prepare_v2(db,
+                       "SELECT '' || ifnull(group_concat(printf('%s#%s %s %g %d', topic, field, "
+                       "time, sum, count)), '') FROM statistics",
+                       -1, &q, NULL);
+    assert_int_equal(sqlite3_step(q), SQLITE_ROW);
+    snprintf(rows, TEXT_BYTES, "%s", (const char *)sqlite3_column_text(q, 0));
+    sqlite3_finalize(q);
+    sqlite3_close(db);
+    unlink(path);
+    close(ends[0]);
+    blob_drop(rules);
+    history_input_fini(&in);
+    return in.bad_count;
+}
+
+/* Broken if one of the formats gave other topics, fields, times or values. */
+static void
+all_formats_give_the_same_row(void **state)
+{
+    char rows[TEXT_BYTES];
+    (void)state;
+    for (size_t i = 0; i < sizeof samples / sizeof *samples; i++) {
+        assert_int_equal(import(str_of(samples[i]), rows), 0);
+        assert_string_equal(rows, "m#p 2025-05-06T12:00:00Z 3.5 2");
+    }
+}
+
+/* Broken if a line that cannot be used were dropped silently, or ended the import. */
+static void
+bad_lines_are_counted(void **state)
+{
+    char rows[TEXT_BYTES];
+    (void)state;
+    assert_int_equal(
+        import(STR("time,t\n5/6/2025,1\n2099-01-01,1\n1746532800,1,2\n1746532800,4\n"), rows), 3);
+    assert_string_equal(rows, "t# 2025-05-06T12:00:00Z 4 1");
+    assert_int_equal(
+        import(STR("{\n{\"topic\":\"t\"}\n{\"topic\":\"#\",\"time\":1746532800}\n"), rows), 3);
+    assert_int_equal(import(STR("t value=1 1746532800\nt value=1\n"), rows), 1);
+    assert_int_equal(import(STR("PK\3\4"), rows), 1);
+}
+
+/* Broken if a damaged file could crash the command; import() checks that the sums stay valid. */
+static void
+changed_bytes_do_no_harm(void **state)
+{
+    static const char special[] = "\"\\,;= \n\r#\0\xff";
+    struct prng       r         = {1};
+    uint8_t           text[TEXT_BYTES];
+    char              rows[TEXT_BYTES];
+    (void)state;
+    for (size_t i = 0; i < 100; i++) {
+        const struct str sample = str_of(samples[i % (sizeof samples / sizeof *samples)]);
+        memcpy(text, sample.p, sample.n);
+        for (int k = 0; k < 3; k++)
+            text[prng_below(&r, sample.n)] = (uint8_t)special[prng_below(&r, sizeof special)];
+        import((struct str){text, sample.n - (size_t)prng_below(&r, 20)}, rows);
+    }
+}
+
+int
+main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(all_formats_give_the_same_row),
+        cmocka_unit_test(bad_lines_are_counted),
+        cmocka_unit_test(changed_bytes_do_no_harm),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,156 @@
+/* http_statistics.c - GET /series, which lists the series of the statistics, and POST /series,
+ * which imports rows (docs/reference/STATISTICS.md). */
+#include "front/http/http_range.h"
+
+#include "base/mem.h"
+#include "codec/http_url.h"
+#include "core/topics/filter.h"
+#include "front/access.h"
+#include "front/render.h"
+#include "front/statistics.h"
+
+enum { LISTED_SERIES = 10000, LISTED_BYTES = 1 << 20 }; /* a page ends at the next topic */
+
+static bool
+has_statistics(struct conn *c, struct http_conn *h)
+{
+    if (server_reading_rules(conn_server(c)))
+        return true;
+    http_reply_problem(c, h, 409, "no_statistics",
+                       "this broker keeps no statistics: write statistics = 10y into its "
+                       "configuration file, and reload");
+    return false;
+}
+
+static void
+reply_failure(struct conn *c, struct http_conn *h, enum err e)
+{
+    if (e == ERR_PROTO)
+        http_reply_problem(c, h, 400, "bad_request",
+                           "the body is no page of statistics: use 'hearsay import --history'");
+    else if (e == ERR_FULL)
+        http_reply_problem(c, h, 507, "disk_full",
+                           "the disk has no room for statistics: free some space");
+    else if (e == ERR_BUSY)
+        http_reply_problem(c, h, 503, "too_many",
+                           "the statistics are busy, or lag behind the log: try again soon");
+    else
+        http_reply_problem(
+            c, h, 503, "unreadable",
+            "statistics.db cannot be used: see the broker's log, or use another broker");
+}
+
+/* ---- the list ---- */
+
+struct series_list {
+    struct series_lister lister; /* first, so that the callbacks find the struct */
+    struct buf           body, last_topic, next;
+    uint32_t             count;
+};
+
+static void
+render_time(struct buf *out, const char *key, int64_t ms)
+{
+    char text[WALL_TEXT_BYTES];
+    wall_text((struct wall){ms}, text);
+    buf_sayf(out, ",\"%s\":\"%s\"", key, text);
+}
+
+static bool
+add_series(struct series_lister *lister, struct str topic, struct str field, struct span days)
+{
+    struct series_list *l = (struct series_list *)lister;
+    if ((l->count >= LISTED_SERIES || l->body.n >= LISTED_BYTES) &&
+        !str_eq(topic, buf_str(&l->last_topic))) {
+        render(&l->next, topic);
+        return false;
+    }
+    buf_reset(&l->last_topic);
+    render(&l->last_topic, topic);
+    render(&l->body, l->count++ > 0 ? STR(",{\"topic\":") : STR("{\"topic\":"));
+    render_text(&l->body, topic);
+    render(&l->body, STR(",\"field\":"));
+    render_text(&l->body, field);
+    render_time(&l->body, "since", days.from);
+    render_time(&l->body, "until", days.until);
+    render(&l->body, STR("}"));
+    return true;
+}
+
+static void
+on_listed(struct series_lister *lister, struct conn *c, enum err e)
+{
+    struct series_list *l = (struct series_list *)lister;
+    render(&l->body, STR("]"));
+    if (l->next.n > 0) {
+        render(&l->body, STR(",\"next\":"));
+        render_text(&l->body, buf_str(&l->next));
+    }
+    render(&l->body, STR("}\n"));
+    if (c && e == ERR_OK)
+        http_reply(
+            c, conn_state(c),
+            &(struct http_said){.status = 200, .type = HTTP_JSON, .body = buf_str(&l->body)});
+    else if (c)
+        reply_failure(c, conn_state(c), e);
+    buf_fini(&l->body);
+    buf_fini(&l->last_topic);
+    buf_fini(&l->next);
+    mem_free(l);
+}
+
+enum err
+http_series_list(struct conn *c, struct http_conn *h, const struct http_ask *ask)
+{
+    uint8_t    room[HTTP_HEAD_BYTES_MAX];
+    struct str raw_filter = STR("%23"), raw_from = STR(""), filter, from;
+    (void)http_query_find(ask->request->query, STR("filter"), &raw_filter);
+    (void)http_query_find(ask->request->query, STR("from"), &raw_from);
+    if (http_url_decode(raw_filter, room, &filter) != ERR_OK ||
+        http_url_decode(raw_from, room + raw_filter.n, &from) != ERR_OK) {
+        http_reply_problem(c, h, 400, "bad_request",
+                           "a % in the URL must be followed by two hex digits");
+    } else if (client_filter_problem(filter)) {
+        http_reply_problem(c, h, 400, "bad_filter", client_filter_problem(filter));
+    } else if (!conn_may_subscribe(c, filter)) {
+        const struct http_problem problem = http_denied(c, HTTP_NEEDS_SUBSCRIBE);
+        http_reply_problem_with(c, h, &problem, NULL);
+    } else if (has_statistics(c, h)) {
+        struct series_list *l = mem_new(sizeof *l);
+        l->lister             = (struct series_lister){add_series, on_listed};
+        render(&l->body, STR("{\"series\":["));
+        if (server_list_series(c, filter, from, &l->lister) != ERR_OK)
+            on_listed(&l->lister, c, ERR_BUSY);
+    }
+    return ERR_OK;
+}
+
+/* ---- imports ---- */
+
+static void
+on_imported(struct conn *c, const struct import_result *result)
+{
+    struct http_conn *h = conn_state(c);
+    if (result->err != ERR_OK) {
+        reply_failure(c, h, result->err);
+        return;
+    }
+    buf_reset(&h->text);
+    buf_sayf(&h->text, "{\"rows\":%llu,\"changed\":%llu,\"refused\":%llu}\n",
+             (unsigned long long)result->row_count, (unsigned long long)result->changed_count,
+             (unsigned long long)result->refused_count);
+    http_reply(c, h,
+               &(struct http_said){.status = 200, .type = HTTP_JSON, .body = buf_str(&h->text)});
+}
+
+enum err
+http_series_import(struct conn *c, struct http_conn *h, const struct http_ask *ask)
+{
+    if (ask->body.n > BATCH_BODY_BYTES_MAX)
+        http_reply_problem(
+            c, h, 413, "body_too_large",
+            "a page of statistics has at most 1 MiB: use 'hearsay import --history'");
+    else if (has_statistics(c, h) && server_import_rows(c, ask->body, on_imported) != ERR_OK)
+        reply_failure(c, h, ERR_BUSY);
+    return ERR_OK;
+}

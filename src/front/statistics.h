@@ -1,0 +1,53 @@
+/* statistics.h - what the fronts can ask of a broker's statistics (docs/reference/STATISTICS.md).
+ *
+ * A series reads them through front/range.h. */
+#ifndef FRONT_STATISTICS_H
+#define FRONT_STATISTICS_H
+
+#include "base/str.h"
+#include "series/statistics_status.h"
+
+struct conn;
+struct reading_rules;
+struct server;
+
+/* Returns the rules for topics, borrowed for the turn, or NULL if the broker has no statistics. */
+struct reading_rules *server_reading_rules(const struct server *s);
+
+struct statistics_report {
+    const char *state;   /* "ok", "catching-up", "repairing" or "paused"; NULL without statistics */
+    const char *problem; /* why they pause, or NULL */
+    uint64_t    lag;     /* the messages on disk that they have not counted yet */
+    uint64_t    lag_ms;  /* with a lag, the age of the message that they have counted last */
+    uint64_t    hole_hours; /* 0 at a broker without peers, since nothing can fill its hole */
+    struct statistics_status status;
+};
+struct statistics_report server_statistics_report(const struct server *s);
+
+/* The front embeds this in a struct of its own, which it must not touch until done() is called. */
+struct series_lister {
+    /* Gets each series that the client may read, on another thread.  Returns false to stop. */
+    bool (*visit)(struct series_lister *l, struct str topic, struct str field, struct span days);
+    /* Is called once, on the loop's thread.  `c` is NULL if the connection has closed. */
+    void (*done)(struct series_lister *l, struct conn *c, enum err err);
+};
+
+/* Lists the series in the order of their topics, from the topic `from` on.  The statistics also
+ * commit, so that SQL and a backup see their newest rows.  The broker must have statistics. Returns
+ * BUSY, and calls nothing, if too many requests wait. */
+MUST_USE enum err server_list_series(struct conn *c, struct str filter, struct str from,
+                                     struct series_lister *lister);
+
+struct import_result {
+    /* PROTO: the page is malformed.  BUSY: the statistics lag or are being repaired, so try again.
+     * FULL or IO: they cannot be written. */
+    enum err err;
+    uint64_t row_count, changed_count, refused_count;
+};
+typedef void import_done(struct conn *c, const struct import_result *result);
+
+/* Merges a copy of a page of rows (store/statistics/pages.h), and tells the other brokers.  `done`
+ * follows in a later turn, unless the connection closes.  The result is as above. */
+MUST_USE enum err server_import_rows(struct conn *c, struct str page, import_done *done);
+
+#endif

@@ -1,0 +1,51 @@
+/* reading.h - the values and the time of a message, as a broker with statistics sees them.
+ *
+ * A *reading* is one value of a message.  Besides the numbers and words of body_fields.h, such a
+ * broker accepts a few more words, numbers with a known unit, and bodies that end with a zero byte.
+ * A list of units is needed because ids such as "3f" and versions such as "2beta" look the same.
+ *
+ * The time of a reading may differ from that of its message, as after an outage of a bridge.  A
+ * time that is far from the message's is ignored, since it comes from a wrong clock. */
+#ifndef SERIES_READING_H
+#define SERIES_READING_H
+
+#include "core/types/types.h"
+#include "series/body_fields.h"
+#include "series/summary.h"
+
+/* A reading is at most so much later than its message. */
+#define READING_AHEAD_MS HOUR_MS
+/* A reading that is further from its message, in either direction, is *late*. */
+#define READING_LATE_MS INT64_C(60000)
+
+enum { READING_BODY_BYTES_MAX = 1 << 20 }; /* a longer body has no readings */
+
+/* Like body_fields_visit() and body_field_parse(), with the further forms. */
+bool reading_visit(struct str body, body_field_visitor *visit, void *ctx);
+bool reading_parse(struct str text, double *value);
+
+/* Parses a date with a time (base/when.h), or the seconds, milliseconds, microseconds or
+ * nanoseconds since 1970, which it tells apart by their size. */
+bool reading_parse_time(struct str text, int64_t *ms);
+/* Returns the time of the message's readings.  `time_field` may be empty. */
+int64_t reading_time(const struct entry *e, struct str time_field);
+
+/* ---- the operator's rules for topics ---- */
+
+struct reading_rule {
+    struct str filter, time_field;
+    bool       is_counted; /* the topic has statistics */
+};
+
+/* An immutable blob. */
+struct reading_rules {
+    uint64_t            version; /* a hash of what the rules say about `is_counted` */
+    uint32_t            count;
+    struct reading_rule at[];
+};
+
+struct reading_rules *reading_rules_new(const struct topic_rule *rules, uint32_t count);
+/* Returns the rule that holds for the topic.  Its texts lie in the blob. */
+struct reading_rule reading_rules_find(const struct reading_rules *rules, struct str topic);
+
+#endif

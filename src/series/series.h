@@ -1,0 +1,113 @@
+/* series.h - sums up the values of some topics and fields for each step of time.
+ *
+ * Without statistics, the caller adds each message of the range, in any order of their times.
+ *
+ * With statistics, a set first gets their rows (store/statistics/statistics.h).  A row is *whole*
+ * if it lies within the range and within one step; it is then simply added.  Any other row is
+ * *split*, and the answer needs its single readings.  So several *passes* over the log follow:
+ *
+ *     the two edges    the messages that the split rows have counted
+ *     other topics     the topics that have no statistics
+ *     newer messages   the messages that the statistics have not counted yet
+ *
+ * For example, a series from 10:02 with steps of an hour takes the rows from 10:05 on, and reads
+ * 10:00 to 10:05 from the log.  If the log has fewer readings there than the row, some are gone,
+ * and the row counts instead, in the step in which it begins. */
+#ifndef SERIES_SERIES_H
+#define SERIES_SERIES_H
+
+#include "base/map.h"
+#include "series/grid.h"
+#include "series/reading.h"
+
+enum {
+    SERIES_TOPICS_MAX       = 100,
+    SERIES_FIELDS_MAX       = 16,
+    SERIES_POINTS_MAX       = 100000, /* of all series together; they take 56 bytes each */
+    SERIES_NAMED_FIELDS_MAX = 100,    /* further paths are not named */
+    SERIES_EDGES            = 2,
+};
+
+struct series_point {
+    int64_t        start_ms;
+    struct summary values;
+};
+
+/* Points, sorted by time. */
+struct series_points {
+    struct series_point *at;
+    uint32_t             count, cap;
+};
+
+struct series {
+    struct series_points points;
+    /* The split rows, and their readings from the log, by the parts into which steps cut them. */
+    struct series_points split_rows, pieces;
+};
+
+struct series_topic {
+    struct str     name;
+    struct series *field; /* one for each field of the set; NULL in a list of fields */
+};
+
+enum series_outcome { SERIES_OK, SERIES_TOO_MANY_TOPICS, SERIES_TOO_MANY_POINTS };
+enum series_pass { PASS_NONE, PASS_FIRST_EDGE, PASS_LAST_EDGE, PASS_OTHER_TOPICS, PASS_NEWER };
+
+/* The state of the statistics from which a set has got its rows. */
+struct series_source {
+    struct vector cursor;                      /* the messages that they have counted */
+    struct map    topics;                      /* the hashes of the topics that they answer for */
+    int64_t       kept_from_ms, steps_from_ms; /* where their hours begin, and their steps */
+    /* For each edge: the times of its readings, and those of the messages that have late ones. */
+    struct span edge[SERIES_EDGES], late[SERIES_EDGES];
+    struct span inner;                      /* the split rows that lie within the range */
+    uint64_t    message_count, value_count; /* in the whole rows */
+};
+
+/* Zero it, and set the first five members.  series_fini() releases the zone and the rules. */
+struct series_set {
+    struct str            field[SERIES_FIELDS_MAX]; /* borrowed */
+    uint32_t              field_count;
+    struct grid           grid;
+    struct span           range;
+    struct reading_rules *rules; /* NULL: the broker has no statistics */
+
+    enum series_outcome  outcome; /* after any but SERIES_OK, the set must not be written */
+    enum series_pass     pass;
+    struct series_source source;
+    struct series_topic topic[SERIES_TOPICS_MAX], named_field[SERIES_NAMED_FIELDS_MAX]; /* sorted */
+    uint32_t            topic_count, named_field_count, point_count, piece_count;
+    uint64_t            skipped; /* how often a message has no value for a field */
+};
+
+/* Adds the message's values, or counts them as skipped.  Returns true if the outcome is still OK.
+ */
+bool series_add(struct series_set *set, const struct entry *e);
+/* Takes back all that has been added. */
+void series_clear(struct series_set *set);
+void series_fini(struct series_set *set);
+
+/* ---- with statistics ---- */
+
+/* Returns true if the row is whole. */
+bool series_fits(struct series_set *set, struct span row);
+/* Adds a row of the field with this index. */
+void series_add_row(struct series_set *set, struct str topic, uint32_t field, struct span row,
+                    const struct summary *values);
+/* Adds a row that counts the messages of a topic. */
+void series_add_messages(struct series_set *set, struct span row, uint64_t count);
+/* Names a path that has values, for an answer without series. */
+void series_name_field(struct series_set *set, struct str path);
+/* Notes that the statistics answer for the topic. */
+void series_claim_topic(struct series_set *set, struct str topic);
+/* Completes the edges.  Call it after the last row. */
+void series_end_rows(struct series_set *set);
+
+/* Moves on to the next pass that is needed, and returns the times of the messages that it has to
+ * see.  PASS_NEWER, the last one, gets the messages beyond the cursor, and the others those within
+ * it. */
+struct span series_next_pass(struct series_set *set, struct str filter);
+/* Returns true if the current pass needs the topic. */
+bool series_wants_topic(const struct series_set *set, struct str topic);
+
+#endif

@@ -1,0 +1,23 @@
+/* statistics_status.h - what a broker's statistics say about themselves. */
+#ifndef SERIES_STATISTICS_STATUS_H
+#define SERIES_STATISTICS_STATUS_H
+
+#include "base/err.h"
+#include "series/summary.h"
+
+struct statistics_status {
+    enum err    failure;      /* OK, or why the statistics pause */
+    bool        is_repairing; /* they apply a deletion, or copy the rows of a damaged file */
+    uint64_t    series_count, file_bytes;
+    uint64_t    missed;      /* messages that were gone before they were counted */
+    uint64_t    refused;     /* readings that a limit has kept out since the start */
+    int64_t     counted_ms;  /* the time of the message that was counted last */
+    struct span hole;        /* may be empty */
+    uint64_t    hole_serial; /* rises when the hole grows, and when changes are undone */
+    /* The version of the deletions that no crash can make the statistics forget, and that of the
+     * deletions whose bytes have left the file. */
+    uint64_t noted_deletions, erased_deletions;
+    uint64_t written_bytes, read_pages; /* since the start */
+};
+
+#endif

@@ -1,0 +1,213 @@
+/* requests.c - reads, lists and imports statistics for clients. */
+#include "server/statistics/statistician_private.h"
+
+#include "base/blob.h"
+#include "base/mem.h"
+#include "core/topics/deny.h"
+#include "core/topics/filters.h"
+#include "core/types/vector.h"
+#include "front/access.h"
+#include "front/background_work.h"
+#include "front/statistics.h"
+#include "front/take.h"
+#include "server/access/rights.h"
+
+#include <stdio.h>
+
+enum { MERGE_WAIT_MS = 5000, ANNOUNCEMENT_POLL_MS = 10 };
+
+/* Returns NULL if nobody waits for the result any more. */
+static struct conn *
+find_client(struct server *s, uint64_t handle)
+{
+    struct conn *c = pool_find(&s->conns.pool, handle);
+    return c && !conn_is_closing(c) && s->life != LIFE_CLOSED ? c : NULL;
+}
+
+/* ---- series ---- */
+
+struct read_job {
+    struct statistics_job   job;
+    struct topic_choice     topics;
+    struct series_set      *set;
+    struct background_work *work;
+};
+
+static void
+run_read(struct statistics_job *job, struct statistics *st)
+{
+    struct read_job *j = (struct read_job *)job;
+    statistics_read(st, &j->topics, j->set);
+}
+
+static void
+on_read(struct statistics_job *job, struct server *s)
+{
+    struct background_work *work = ((struct read_job *)job)->work;
+    (void)s;
+    mem_free(job);
+    work->done(work);
+}
+
+void
+statistician_read(struct server *s, const struct topic_choice *topics, struct series_set *set,
+                  struct background_work *work)
+{
+    struct read_job *j = mem_new(sizeof *j);
+    *j                 = (struct read_job){{.run = run_read, .done = on_read}, *topics, set, work};
+    statistician_submit_after_batches(s, &j->job);
+}
+
+/* ---- the list of series ---- */
+
+struct list_job {
+    struct statistics_job job;
+    uint64_t              conn;
+    struct series_lister *lister;
+    struct filters       *readable, *denied; /* as in rights.h; NULL if the client may read all */
+    struct str            filter, from;      /* their texts follow the struct */
+    enum err              err;
+};
+
+static bool
+is_readable(const void *ctx, struct str topic)
+{
+    const struct list_job *j = ctx;
+    return (!j->readable || filters_match(j->readable, topic)) && !deny_matches(j->denied, topic);
+}
+
+static bool
+visit_series(void *ctx, struct str topic, struct str field, struct span days)
+{
+    struct series_lister *lister = ((struct list_job *)ctx)->lister;
+    return lister->visit(lister, topic, field, days);
+}
+
+static void
+run_list(struct statistics_job *job, struct statistics *st)
+{
+    struct list_job *j = (struct list_job *)job;
+    j->err             = statistics_commit(st);
+    if (j->err == ERR_OK)
+        j->err = statistics_list(st, &(struct topic_choice){j->filter, is_readable, j}, j->from,
+                                 visit_series, j);
+}
+
+static void
+on_listed(struct statistics_job *job, struct server *s)
+{
+    struct list_job *j = (struct list_job *)job;
+    struct conn     *c = find_client(s, j->conn);
+    s->statistician->client_job_count--;
+    j->lister->done(j->lister, c, j->err);
+    if (c)
+        conn_count_unsent(c);
+    blob_drop(j->readable);
+    blob_drop(j->denied);
+    mem_free(j);
+}
+
+enum err
+server_list_series(struct conn *c, struct str filter, struct str from, struct series_lister *lister)
+{
+    struct server *s = conn_server(c);
+    if (s->statistician->client_job_count >= CLIENT_JOBS_MAX || s->life == LIFE_CLOSED ||
+        server_is_output_full(s))
+        return ERR_BUSY;
+    struct list_job *j    = mem_new(sizeof *j + filter.n + from.n);
+    uint8_t         *text = (uint8_t *)(j + 1);
+    *j = (struct list_job){{.run = run_list, .done = on_listed}, pool_handle(c), .lister = lister};
+    j->filter = str_copy(&text, filter);
+    j->from   = str_copy(&text, from);
+    if (!conn_may_read_all(c, filter))
+        rights_share_reading(c, &filter, 1, &j->readable, &j->denied);
+    s->statistician->client_job_count++;
+    statistician_submit_after_batches(s, &j->job);
+    return ERR_OK;
+}
+
+/* ---- imports ---- */
+
+struct import {
+    struct merge merge;
+    uint64_t     conn;
+    import_done *done;
+    uint64_t announcement; /* its number among the broker's own publishes; 0: not published yet */
+};
+
+static void
+end_import(struct server *s, struct import *i, enum err err)
+{
+    const struct page_result *rows = &i->merge.result;
+    struct conn              *c    = find_client(s, i->conn);
+    s->statistician->client_job_count--;
+    if (c)
+        i->done(c, &(struct import_result){err, rows->row_count, rows->changed_count,
+                                           rows->refused_count});
+    merge_free(&i->merge);
+}
+
+static enum err
+announce(struct server *s, struct import *i)
+{
+    const struct span times = i->merge.result.times;
+    char              body[3 * sizeof "18446744073709551615"];
+    snprintf(body, sizeof body, "%llu %lld %lld", (unsigned long long)server_nonce(s),
+             (long long)times.from + FAR_MS, (long long)times.until + FAR_MS);
+    enum err e = server_publish_own(
+        s, &(struct publish_args){.topic = STR(STATISTICS_IMPORT_TOPIC), .body = str_of(body)});
+    if (e == ERR_OK)
+        i->announcement = server_own_publishes(s).taken;
+    return e;
+}
+
+void
+requests_continue(struct server *s)
+{
+    LIST_EACH(node, &s->statistician->imports)
+    {
+        struct import *i = (struct import *)LIST_OF(node, struct merge, link);
+        enum err       e = s->life == LIFE_CLOSED ? ERR_REFUSED
+                           : i->announcement == 0 ? announce(s, i)
+                                                  : ERR_OK;
+        if (e == ERR_OK && server_own_publishes(s).answered < i->announcement) {
+            statistician_wake(s, ANNOUNCEMENT_POLL_MS);
+            continue;
+        }
+        list_remove(node);
+        end_import(s, i,
+                   e == ERR_OK && server_own_publishes(s).lost >= i->announcement ? ERR_FULL : e);
+    }
+}
+
+/* The peers are told even if no row has changed, since an earlier attempt may have failed to. */
+static void
+on_import_merged(struct merge *m, struct server *s)
+{
+    if (m->err != ERR_OK || span_is_empty(m->result.times) || !server_has_others(s)) {
+        end_import(s, (struct import *)m, m->err);
+        return;
+    }
+    list_push_back(&s->statistician->imports, &m->link);
+    statistician_wake(s, 0);
+}
+
+/* The page may come from an export of this log, so it waits for all messages so far. */
+enum err
+server_import_rows(struct conn *c, struct str page, import_done *done)
+{
+    struct server *s = conn_server(c);
+    if (s->statistician->client_job_count >= CLIENT_JOBS_MAX || s->life == LIFE_CLOSED)
+        return ERR_BUSY;
+    struct import *i           = mem_new(sizeof *i);
+    i->conn                    = pool_handle(c);
+    i->done                    = done;
+    i->merge.deletions_version = MERGE_ANY_DELETIONS;
+    i->merge.deadline          = mono_after(server_now(s), MERGE_WAIT_MS);
+    i->merge.on_result         = on_import_merged;
+    CHECK(buf_add(&i->merge.page, page) == ERR_OK);
+    CHECK(vector_copy(&i->merge.needed, server_visible_vector(s)) == ERR_OK);
+    s->statistician->client_job_count++;
+    merge_begin(s, &i->merge);
+    return ERR_OK;
+}

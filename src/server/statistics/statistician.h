@@ -1,0 +1,52 @@
+/* statistician.h - runs the statistics (store/statistics/statistics.h) on a thread of their own.
+ *
+ * The loop collects the batches that reach the disk, and hands them over once a second, or sooner
+ * if there are many.  So a publish costs the loop one reference, and wakes no further thread.  If
+ * the thread falls behind, the loop drops the batches, and the thread reads the log instead.
+ *
+ * With `statistics = 0`, a file that exists is still opened, so that deletions reach it.
+ *
+ *     statistician.c   the thread, and the jobs that count
+ *     requests.c       reads, lists and imports for clients
+ *     filling.c        fills the hole from the peers, and answers theirs
+ *
+ * Call all functions on the loop's thread.  Those that take no options do nothing with the engine
+ * `jetstream`. */
+#ifndef SERVER_STATISTICS_STATISTICIAN_H
+#define SERVER_STATISTICS_STATISTICIAN_H
+
+#include "store/statistics/statistics.h"
+
+struct background_work;
+struct server;
+
+#define STATISTICS_FRAME "% " /* the text of each of their GROUP frames begins with this */
+
+/* If broker.db is a backup that was copied by hand, moves its statistics into their own file.  Call
+ * it before the store opens. */
+MUST_USE enum err statistician_unpack_backup(struct server *s, struct buf *problem);
+/* Call it when the store is open. */
+MUST_USE enum err statistician_open(struct server *s, struct buf *problem);
+void              statistician_apply_options(struct server *s);
+/* Ends the thread.  Call it once the server has closed, and before the reader's thread ends. */
+void statistician_stop(struct server *s);
+/* Counts the last batches, commits, and frees everything.  Call it after the store's thread has
+ * ended. */
+void statistician_close(struct server *s);
+
+/* Call it once a second, but not from an effect.  `has_room` says that the disk has room for more
+ * than the log. */
+void statistician_tick(struct server *s, bool has_room);
+void statistician_on_batch(struct server *s, struct batch *batch, uint64_t lsn);
+void statistician_on_frame(struct server *s, const struct addr *from, struct str text);
+
+/* These two compare with the versions in struct statistics_status, and are true without a file. */
+bool statistician_has_noted(const struct server *s, uint64_t deletions_version);
+bool statistician_has_erased(const struct server *s, uint64_t deletions_version);
+
+/* Gives the set its rows, and then calls work->done().  It copies *topics, whose pointers have to
+ * stay valid until then.  At most 8 such reads may be under way. */
+void statistician_read(struct server *s, const struct topic_choice *topics, struct series_set *set,
+                       struct background_work *work);
+
+#endif

@@ -1,0 +1,88 @@
+/* statistician_private.h - what the files of this folder share. */
+#ifndef SERVER_STATISTICS_STATISTICIAN_PRIVATE_H
+#define SERVER_STATISTICS_STATISTICIAN_PRIVATE_H
+
+#include "server/server_private.h"
+#include "server/statistics/statistician.h"
+#include "store/statistics/pages.h"
+
+enum { CLIENT_JOBS_MAX = 64 }; /* lists and imports that may be under way */
+
+/* A caller embeds this as the first member of a struct of its own. */
+struct statistics_job {
+    void (*run)(struct statistics_job *j, struct statistics *st); /* on the thread */
+    void (*done)(struct statistics_job *j, struct server *s);     /* on the loop; frees the job */
+
+    /* The settings at the submission, and the state of the statistics after run(). */
+    struct statistics_settings settings;
+    struct statistics_status   status;
+    struct vector              cursor;
+    struct span                touched;
+};
+
+/* A page that is merged as soon as the statistics have counted the messages that it may include. */
+struct merge {
+    struct statistics_job job;
+    struct list           link; /* in `merges` while it waits */
+    struct buf            page;
+    struct vector         needed;
+    uint64_t              deletions_version; /* of the sender; MERGE_ANY_DELETIONS: an import */
+    struct mono           deadline;
+    /* Gets the result, with BUSY after the deadline, and frees the merge with merge_free(). */
+    void (*on_result)(struct merge *m, struct server *s);
+    enum err           err;
+    struct page_result result;
+};
+#define MERGE_ANY_DELETIONS UINT64_MAX
+
+struct statistician {
+    struct statistics    *statistics; /* NULL without a file; belongs to the thread while it runs */
+    struct store_reader  *log;
+    struct worker        *worker;
+    struct reading_rules *rules;
+    bool                  has_room;
+
+    /* As the last job has left them. */
+    struct statistics_status status;
+    struct vector            cursor;
+
+    struct buf batches; /* a struct logged_batch for each batch that waits */
+    size_t     batch_bytes;
+    uint32_t   count_job_count; /* the jobs that count and are under way */
+    bool       counts_again;    /* another such job is wanted after them */
+
+    uint32_t          client_job_count;
+    struct list       merges, imports; /* that wait for the cursor; for their announcement */
+    struct loop_timer timer;
+    struct filling   *filling;
+};
+
+/* ---- statistician.c ---- */
+
+bool statistician_is_on(const struct server *s);
+void statistician_submit(struct server *s, struct statistics_job *j);
+/* First hands over the waiting batches, since `keep` may have erased them from the log already. */
+void statistician_submit_after_batches(struct server *s, struct statistics_job *j);
+/* Has the statistics count all that is stored, soon. */
+void statistician_count(struct server *s);
+/* Also starts a commit of the log if `needed` covers deferred messages.  Not from an effect. */
+void statistician_hurry(struct server *s, const struct vector *needed);
+/* Makes the timer fire within so many milliseconds. */
+void statistician_wake(struct server *s, uint64_t ms);
+void merge_begin(struct server *s, struct merge *m);
+void merge_free(struct merge *m);
+
+/* ---- requests.c ---- */
+
+/* Answers the imports whose announcement is stored. */
+void requests_continue(struct server *s);
+
+/* ---- filling.c ---- */
+
+struct filling *filling_new(void);
+void            filling_free(struct filling *f);
+void            filling_note_touched(struct filling *f, struct span touched);
+/* Handles the frames that have come, and asks a peer if that is due.  Not from an effect. */
+void filling_continue(struct server *s);
+
+#endif

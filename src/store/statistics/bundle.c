@@ -1,0 +1,275 @@
+#include "store/statistics/bundle.h"
+
+#include "store/statistics/keeper.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+enum { BUSY_MS = 10000, FILE_MODE = 0640, FAULTS_REPORTED_MAX = 20, WRITE_VERSION_AT = 18 };
+
+#define EACH_TABLE(X)                                                                              \
+    X("state") X("series") X("steps") X("hours") X("late") X("stale") X("deletions")
+#define COPY_TABLE(name)                                                                           \
+    "INSERT INTO main.statistics_" name " SELECT * FROM source.statistics_" name ";"
+#define DROP_TABLE(name) "DROP TABLE statistics_" name ";"
+
+static enum err
+explain(sqlite3 *db, int rc, struct buf *problem)
+{
+    int system = db ? sqlite3_system_errno(db) : 0;
+    if (rc == SQLITE_OK || rc == SQLITE_DONE)
+        return ERR_OK;
+    bool is_full = (rc & 0xff) == SQLITE_FULL || system == ENOSPC;
+    buf_sayf(problem, "the statistics cannot be copied or read: %s",
+             is_full ? "the disk is full; free some space"
+             : db    ? sqlite3_errmsg(db)
+                     : sqlite3_errstr(rc));
+    if (is_full)
+        return ERR_FULL;
+    return (rc & 0xff) == SQLITE_CORRUPT || rc == SQLITE_NOTADB ? ERR_CORRUPT : ERR_IO;
+}
+
+static int
+open_file(const char *path, int flags, sqlite3 **db)
+{
+    int rc = sqlite3_open_v2(path, db, flags | SQLITE_OPEN_NOMUTEX, NULL);
+    if (rc == SQLITE_OK)
+        sqlite3_busy_timeout(*db, BUSY_MS);
+    return rc;
+}
+
+static int
+read_number(sqlite3 *db, const char *text, uint64_t *number)
+{
+    sqlite3_stmt *q  = NULL;
+    int           rc = sqlite3_prepare_v2(db, text, -1, &q, NULL);
+    if (rc == SQLITE_OK && (rc = sqlite3_step(q)) == SQLITE_ROW)
+        *number = (uint64_t)sqlite3_column_int64(q, 0);
+    sqlite3_finalize(q);
+    return rc == SQLITE_ROW ? SQLITE_OK : rc;
+}
+
+static int
+find_tables(sqlite3 *db, bool *has_tables)
+{
+    uint64_t count = 0;
+    int rc = read_number(db, "SELECT count(*) FROM sqlite_schema WHERE name = 'statistics_state'",
+                         &count);
+    *has_tables = count > 0;
+    return rc;
+}
+
+/* The caller removes the target after a failure, so the target needs no journal. */
+static int
+copy_tables(sqlite3 *db, const char *source)
+{
+    char *text =
+        sqlite3_mprintf("PRAGMA main.journal_mode = OFF; ATTACH %Q AS source; BEGIN; %s %s COMMIT",
+                        source, statistics_schema, EACH_TABLE(COPY_TABLE));
+    int rc = text ? sqlite3_exec(db, text, NULL, NULL, NULL) : SQLITE_NOMEM;
+    sqlite3_free(text);
+    return rc;
+}
+
+enum err
+bundle_pack(const char *statistics, const char *backup, struct buf *problem)
+{
+    sqlite3 *db         = NULL;
+    bool     has_tables = false;
+    int      rc         = open_file(backup, SQLITE_OPEN_READWRITE, &db);
+    if (rc == SQLITE_OK)
+        rc = find_tables(db, &has_tables);
+    if (rc == SQLITE_OK && !has_tables)
+        rc = copy_tables(db, statistics);
+    enum err e = explain(db, rc, problem);
+    sqlite3_close(db);
+    return e;
+}
+
+/* ---- unpacking ---- */
+
+/* A file of root would keep the broker from opening it, so the file gets the backup's owner. */
+static int
+create_like(const char *path, const char *model)
+{
+    struct stat st;
+    unlink(path);
+    int fd = open(path, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, FILE_MODE);
+    if (fd < 0)
+        return errno;
+    int error = geteuid() == 0 && stat(model, &st) == 0 && fchown(fd, st.st_uid, st.st_gid) != 0
+                    ? errno
+                    : 0;
+    close(fd);
+    return error;
+}
+
+static enum err
+write_statistics(const char *backup, const char *statistics, struct buf *problem)
+{
+    char     temp[PATH_MAX], side[PATH_MAX], pragmas[200];
+    sqlite3 *db = NULL;
+    snprintf(temp, sizeof temp, "%s.new", statistics);
+    snprintf(pragmas, sizeof pragmas,
+             "PRAGMA page_size = 4096; PRAGMA auto_vacuum = INCREMENTAL; PRAGMA application_id = "
+             "%d; PRAGMA user_version = %d",
+             STATISTICS_APPLICATION_ID, STATISTICS_VERSION);
+    int error = create_like(temp, backup),
+        rc    = error == 0 ? open_file(temp, SQLITE_OPEN_READWRITE, &db) : SQLITE_OK;
+    if (db && rc == SQLITE_OK)
+        rc = sqlite3_exec(db, pragmas, NULL, NULL, NULL);
+    if (db && rc == SQLITE_OK)
+        rc = copy_tables(db, backup);
+    enum err e = explain(db, rc, problem);
+    sqlite3_close(db);
+    static const char *const suffixes[] = {"-wal", "-shm", DAMAGED_SUFFIX, DAMAGED_SUFFIX "-wal"};
+    for (size_t i = 0; e == ERR_OK && error == 0 && i < sizeof suffixes / sizeof *suffixes; i++) {
+        snprintf(side, sizeof side, "%s%s", statistics, suffixes[i]);
+        unlink(side);
+    }
+    if (e == ERR_OK && error == 0 && rename(temp, statistics) != 0)
+        error = errno;
+    if (error != 0)
+        buf_sayf(problem, "cannot write '%s': %s", statistics, strerror(error));
+    unlink(temp);
+    return error != 0 ? ERR_IO : e;
+}
+
+enum err
+bundle_unpack(const char *backup, const char *statistics, bool is_wanted, struct buf *problem)
+{
+    sqlite3 *db         = NULL;
+    bool     has_tables = false;
+    uint64_t version    = 0;
+    int      rc         = open_file(backup, SQLITE_OPEN_READWRITE, &db);
+    if (rc != SQLITE_OK || find_tables(db, &has_tables) != SQLITE_OK || !has_tables) {
+        sqlite3_close(db); /* the store reports a file that cannot be read */
+        return ERR_OK;
+    }
+    enum err e = explain(
+        db, read_number(db, "SELECT value FROM statistics_state WHERE name = 'version'", &version),
+        problem);
+    if (e == ERR_OK && version > STATISTICS_VERSION) {
+        buf_sayf(problem, "a newer hearsay wrote its statistics: install that version");
+        e = ERR_STALE;
+    }
+    if (e == ERR_OK && is_wanted)
+        e = write_statistics(backup, statistics, problem);
+    if (e == ERR_OK)
+        e = explain(db,
+                    sqlite3_exec(db,
+                                 "PRAGMA secure_delete = FAST; BEGIN; DROP VIEW statistics; DROP "
+                                 "VIEW statistics_keys;" EACH_TABLE(
+                                     DROP_TABLE) "PRAGMA incremental_vacuum; COMMIT",
+                                 NULL, NULL, NULL),
+                    problem);
+    sqlite3_close(db);
+    return e;
+}
+
+/* A broker turns its file to WAL mode, which the header shows. */
+bool
+bundle_is_backup(const char *path)
+{
+    uint8_t version = 0;
+    int     fd      = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0)
+        return false;
+    bool is_read = pread(fd, &version, 1, WRITE_VERSION_AT) == 1;
+    close(fd);
+    return is_read && version == 1;
+}
+
+/* ---- checking ---- */
+
+struct checker {
+    sqlite3 *db;
+    void (*fault)(void *ctx, const char *line);
+    void                 *ctx;
+    struct bundle_report *found;
+};
+
+static void
+report_fault(struct checker *c, const char *text, uint64_t count)
+{
+    char line[300];
+    snprintf(line, sizeof line,
+             count > 1 ? "the statistics: %.200s (%llu times)" : "the statistics: %.200s", text,
+             (unsigned long long)count);
+    for (char *at = line; *at != '\0'; at++)
+        if (*at < ' ' || *at > '~')
+            *at = ' ';
+    if (c->found->faults < FAULTS_REPORTED_MAX)
+        c->fault(c->ctx, line);
+    c->found->faults += count;
+}
+
+static int
+check_pages(struct checker *c)
+{
+    sqlite3_stmt *q  = NULL;
+    int           rc = sqlite3_prepare_v2(c->db, "PRAGMA integrity_check(20)", -1, &q, NULL);
+    while ((rc == SQLITE_OK || rc == SQLITE_ROW) && (rc = sqlite3_step(q)) == SQLITE_ROW) {
+        const char *line = (const char *)sqlite3_column_text(q, 0);
+        if (line && strcmp(line, "ok") != 0)
+            report_fault(c, line, 1);
+    }
+    sqlite3_finalize(q);
+    return rc == SQLITE_DONE ? SQLITE_OK : rc;
+}
+
+/* The sum may differ from its bounds by the errors of rounding. */
+#define COUNT_ROWS(table)                                                                          \
+    "SELECT count(*), total(NOT (count > 0 AND min <= last AND last <= max AND last_age >= 0"      \
+    " AND sum / count BETWEEN min - (abs(min) + abs(max)) / 1e6 AND max + (abs(min) + abs(max)) "  \
+    "/ 1e6)),"                                                                                     \
+    " total(series NOT IN (SELECT id FROM statistics_series)) FROM " table
+
+static int
+check_rows(struct checker *c, const char *text)
+{
+    sqlite3_stmt *q  = NULL;
+    int           rc = sqlite3_prepare_v2(c->db, text, -1, &q, NULL);
+    if (rc == SQLITE_OK && (rc = sqlite3_step(q)) == SQLITE_ROW) {
+        c->found->row_count += (uint64_t)sqlite3_column_int64(q, 0);
+        if (sqlite3_column_int64(q, 1) > 0)
+            report_fault(c, "the numbers of a row contradict each other",
+                         (uint64_t)sqlite3_column_int64(q, 1));
+        if (sqlite3_column_int64(q, 2) > 0)
+            report_fault(c, "a row belongs to no series", (uint64_t)sqlite3_column_int64(q, 2));
+    }
+    sqlite3_finalize(q);
+    return rc == SQLITE_ROW ? SQLITE_OK : rc;
+}
+
+enum err
+bundle_check(const char *path, bool checks_pages, void (*fault)(void *ctx, const char *line),
+             void *ctx, struct bundle_report *found, struct buf *problem)
+{
+    struct checker c = {NULL, fault, ctx, found};
+    *found           = (struct bundle_report){0};
+    int rc           = open_file(path, SQLITE_OPEN_READONLY, &c.db);
+    if (rc == SQLITE_OK)
+        rc = sqlite3_exec(c.db, "BEGIN", NULL, NULL, NULL);
+    if (rc == SQLITE_OK)
+        rc = find_tables(c.db, &found->has_statistics);
+    if (rc == SQLITE_OK && checks_pages)
+        rc = check_pages(&c);
+    if (rc == SQLITE_OK && found->has_statistics)
+        rc = read_number(c.db, "SELECT count(field) FROM statistics_series", &found->series_count);
+    if (rc == SQLITE_OK && found->has_statistics)
+        rc = check_rows(&c, COUNT_ROWS("statistics_steps"));
+    if (rc == SQLITE_OK && found->has_statistics)
+        rc = check_rows(&c, COUNT_ROWS("statistics_hours"));
+    enum err e = explain(c.db, rc, problem);
+    if (e == ERR_CORRUPT) {
+        report_fault(&c, sqlite3_errmsg(c.db), 1);
+        buf_reset(problem);
+    }
+    sqlite3_close(c.db);
+    return e == ERR_CORRUPT ? ERR_OK : e;
+}

@@ -1,0 +1,607 @@
+/* file.c - opens statistics.db, runs its statements, commits, and goes back after an error. */
+#include "store/statistics/keeper.h"
+
+#include "base/blob.h"
+#include "base/mem.h"
+#include "base/trace.h"
+#include "base/varint.h"
+#include "core/topics/deletions.h"
+#include "core/types/vector.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
+#include <unistd.h>
+
+enum {
+    FILE_MODE      = 0640,
+    PAGE_BYTES     = 4096,
+    RETRY_MS       = 10000,
+    FREE_PAGES_MAX = 4096, /* a commit gives further ones back to the file system */
+};
+
+const char statistics_schema[] =
+#include "statistics.inc"
+    ;
+
+static const char pragmas[] = "PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL;"
+                              "PRAGMA cache_size = -2000; PRAGMA mmap_size = 0;"
+                              "PRAGMA temp_store = MEMORY; PRAGMA secure_delete = ON;"
+                              "PRAGMA journal_size_limit = 8388608";
+
+/* ---- statements ---- */
+
+void
+keeper_fail(struct statistics *st, enum err e)
+{
+    if (st->error == ERR_OK)
+        st->error = e;
+}
+
+static void
+check_result(struct statistics *st, int rc)
+{
+    int system = st->db ? sqlite3_system_errno(st->db) : 0;
+    switch (rc & 0xff) {
+    case SQLITE_OK:
+    case SQLITE_ROW:
+    case SQLITE_DONE:
+        return;
+    case SQLITE_CORRUPT:
+    case SQLITE_NOTADB:
+    case SQLITE_CONSTRAINT:
+    case SQLITE_ERROR: /* a table is missing */
+        keeper_fail(st, ERR_CORRUPT);
+        break;
+    case SQLITE_BUSY:
+        keeper_fail(st, ERR_BUSY);
+        break;
+    default:
+        keeper_fail(st,
+                    rc == SQLITE_FULL || system == ENOSPC || system == EDQUOT ? ERR_FULL : ERR_IO);
+    }
+    tracef(TRACE_DEBUG, "statistics: %s (SQLite %d)", sqlite3_errmsg(st->db), rc);
+}
+
+static void
+execute(struct statistics *st, const char *text)
+{
+    if (st->error == ERR_OK)
+        check_result(st, sqlite3_exec(st->db, text, NULL, NULL, NULL));
+}
+
+sqlite3_stmt *
+keeper_bind(struct statistics *st, enum statement name, const int64_t *numbers, size_t count)
+{
+    sqlite3_stmt *q = st->sql[name];
+    sqlite3_reset(q);
+    for (size_t i = 0; i < count; i++)
+        sqlite3_bind_int64(q, (int)i + 1, numbers[i]);
+    return q;
+}
+
+void
+keeper_bind_text(sqlite3_stmt *q, int index, struct str text)
+{
+    sqlite3_bind_text(q, index, text.n > 0 ? (const char *)text.p : "", (int)text.n, SQLITE_STATIC);
+}
+
+struct str
+keeper_text(sqlite3_stmt *q, int column)
+{
+    const uint8_t *text = sqlite3_column_blob(q, column);
+    return text ? (struct str){text, (size_t)sqlite3_column_bytes(q, column)} : STR("");
+}
+
+bool
+keeper_next(struct statistics *st, sqlite3_stmt *q)
+{
+    int rc = st->error == ERR_OK ? sqlite3_step(q) : SQLITE_DONE;
+    if (rc == SQLITE_ROW)
+        return true;
+    check_result(st, rc);
+    sqlite3_reset(q);
+    return false;
+}
+
+void
+keeper_change(struct statistics *st, sqlite3_stmt *q)
+{
+    if (!st->is_damaged)
+        keeper_next(st, q);
+    st->change_count++;
+}
+
+int64_t
+keeper_number(struct statistics *st, sqlite3_stmt *q, int64_t otherwise)
+{
+    if (keeper_next(st, q) && sqlite3_column_type(q, 0) != SQLITE_NULL)
+        otherwise = sqlite3_column_int64(q, 0);
+    sqlite3_reset(q);
+    return otherwise;
+}
+
+/* ---- the state ---- */
+
+static sqlite3_stmt *
+select_state(struct statistics *st, const char *name)
+{
+    sqlite3_stmt *q = keeper_bind(st, STATE_GET, NULL, 0);
+    keeper_bind_text(q, 1, str_of(name));
+    return q;
+}
+
+static void
+save_value(struct statistics *st, const char *name, int64_t number, const struct buf *bytes)
+{
+    sqlite3_stmt *q = BIND(st, STATE_PUT, number);
+    if (bytes)
+        sqlite3_bind_blob(q, 1, bytes->n > 0 ? (const void *)buf_str(bytes).p : "", (int)bytes->n,
+                          SQLITE_STATIC);
+    keeper_bind_text(q, 2, str_of(name));
+    keeper_change(st, q);
+}
+
+/* The cursor is a list of varints: a stream, its seq, and so on. */
+static void
+save_state(struct statistics *st)
+{
+    struct buf cursor = {0};
+    for (uint32_t i = 0; i < 2 * st->cursor.count; i++) {
+        uint8_t     bytes[VARINT_BYTES_MAX];
+        struct mark m = st->cursor.at[i / 2];
+        CHECK(buf_add(&cursor, (struct str){bytes, varint_put(bytes, i % 2 ? m.seq : m.stream)}) ==
+              ERR_OK);
+    }
+    save_value(st, "cursor", 0, &cursor);
+    buf_fini(&cursor);
+#define X(name) save_value(st, #name, st->state.name, NULL);
+    STATE_NUMBERS(X)
+#undef X
+}
+
+static bool
+is_time(int64_t ms)
+{
+    return ms >= -FAR_MS && ms <= FAR_MS;
+}
+
+static void
+load_state(struct statistics *st)
+{
+    const struct saved_state *state = &st->state;
+#define X(name) st->state.name = keeper_number(st, select_state(st, #name), 0);
+    STATE_NUMBERS(X)
+#undef X
+    sqlite3_stmt *q    = select_state(st, "cursor");
+    struct str    rest = keeper_next(st, q) ? keeper_text(q, 0) : STR("");
+    for (struct mark m; rest.n > 0 && st->error == ERR_OK;) {
+        size_t first  = varint_get(rest, &m.stream);
+        size_t second = varint_get(str_cut(rest, first, rest.n), &m.seq);
+        if (first == 0 || second == 0 || vector_raise(&st->cursor, m) != ERR_OK)
+            keeper_fail(st, ERR_CORRUPT);
+        rest = str_cut(rest, first + second, rest.n);
+    }
+    sqlite3_reset(q);
+    if (!is_time(state->aged_ms) || !is_time(state->kept_from_ms) ||
+        !is_time(state->steps_from_ms) || !is_time(state->closed_until_ms) ||
+        !is_time(state->hole_from_ms) || !is_time(state->hole_until_ms) ||
+        !is_time(state->counted_ms))
+        keeper_fail(st, ERR_CORRUPT);
+}
+
+void
+keeper_widen_hole(struct statistics *st, struct span times)
+{
+    const struct span hole = {st->state.hole_from_ms, st->state.hole_until_ms};
+    times                  = span_common(times, (struct span){st->state.kept_from_ms, FAR_MS});
+    if (span_is_empty(times))
+        return;
+    times                   = span_hull(times, hole);
+    st->state.hole_from_ms  = times.from;
+    st->state.hole_until_ms = times.until;
+    st->hole_serial++;
+    st->change_count++;
+}
+
+/* ---- opening ---- */
+
+static const char *
+name_beside(const struct statistics *st, const char *suffix, char name[PATH_MAX])
+{
+    snprintf(name, PATH_MAX, "%s%s", st->path, suffix);
+    return name;
+}
+
+static int64_t
+read_pragma(struct statistics *st, const char *text)
+{
+    sqlite3_stmt *q = NULL;
+    if (st->error == ERR_OK)
+        check_result(st, sqlite3_prepare_v2(st->db, text, -1, &q, NULL));
+    int64_t number = q ? keeper_number(st, q, 0) : 0;
+    sqlite3_finalize(q);
+    return number;
+}
+
+static void
+measure_file(struct statistics *st)
+{
+    st->file_bytes = PAGE_BYTES * keeper_number(st, st->sql[USED_PAGES], 0);
+    meter_note_size(&st->meter, (uint64_t)st->file_bytes + (uint64_t)PAGE_BYTES * FREE_PAGES_MAX);
+}
+
+/* Returns true if the file is new. */
+static bool
+prepare_schema(struct statistics *st)
+{
+    char text[100];
+    bool is_new = read_pragma(st, "SELECT count(*) FROM sqlite_schema") == 0;
+    if (is_new)
+        execute(st, "PRAGMA page_size = 4096; PRAGMA auto_vacuum = INCREMENTAL");
+    else if (read_pragma(st, "PRAGMA application_id") != STATISTICS_APPLICATION_ID)
+        keeper_fail(st, ERR_INVALID);
+    else if (read_pragma(st, "PRAGMA user_version") > STATISTICS_VERSION)
+        keeper_fail(st, ERR_STALE);
+    execute(st, pragmas);
+    (void)read_pragma(st, "PRAGMA schema_version"); /* opens the WAL */
+    if (st->error == ERR_OK)
+        vfs_attach(st->db, &(struct vfs_helpers){.meter = &st->meter});
+    execute(st, "BEGIN");
+    if (is_new) {
+        snprintf(text, sizeof text, "PRAGMA application_id = %d; PRAGMA user_version = %d",
+                 STATISTICS_APPLICATION_ID, STATISTICS_VERSION);
+        execute(st, text);
+        execute(st, statistics_schema);
+    }
+    return is_new;
+}
+
+static void
+close_file(struct statistics *st)
+{
+    for (int i = 0; i < STATEMENT_COUNT; i++) {
+        sqlite3_finalize(st->sql[i]);
+        st->sql[i] = NULL;
+    }
+    sqlite3_close(st->db);
+    st->db = NULL;
+    catalog_clear(st);
+    vector_reset(&st->cursor);
+    repair_cancel(st);
+    st->next_lsn     = 0;
+    st->change_count = 0;
+    st->hole_serial++;
+}
+
+static void
+open_file(struct statistics *st)
+{
+    static const char *const text[] = {
+#define STATEMENT(name, sql) sql,
+#include "store/statistics/statements.def"
+#undef STATEMENT
+    };
+    int fd = st->is_damaged ? -1 : open(st->path, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, FILE_MODE);
+    if (fd >= 0) /* SQLite would give the file another mode */
+        close(fd);
+    st->error = ERR_OK;
+    check_result(st, vfs_open(st->path, &st->db));
+    bool is_new = st->error == ERR_OK && !st->is_damaged && prepare_schema(st);
+    for (int i = 0; i < STATEMENT_COUNT && st->error == ERR_OK; i++)
+        check_result(st, sqlite3_prepare_v2(st->db, text[i], -1, &st->sql[i], NULL));
+    if (st->error != ERR_OK)
+        return;
+    if (is_new) {
+        save_value(st, "version", STATISTICS_VERSION, NULL);
+        save_value(st, "cluster", 0, &st->cluster);
+        execute(st, "COMMIT; BEGIN");
+    }
+    sqlite3_stmt *q = select_state(st, "cluster");
+    if (!st->is_damaged && keeper_next(st, q) && !str_eq(keeper_text(q, 0), buf_str(&st->cluster)))
+        keeper_fail(st, ERR_INVALID);
+    sqlite3_reset(q);
+    if (!st->is_damaged)
+        load_state(st);
+    catalog_load(st);
+    repair_load(st);
+    measure_file(st);
+    st->change_count    = 0;
+    st->noted_deletions = (uint64_t)st->state.deletions_version;
+    st->is_catching_up  = true;
+}
+
+static struct statistics *
+make_keeper(const char *path, struct store_reader *log)
+{
+    struct statistics *st = mem_new(sizeof *st);
+    st->path              = memcpy(mem_new(strlen(path) + 1), path, strlen(path));
+    st->log               = log;
+    return st;
+}
+
+static void
+free_keeper(struct statistics *st)
+{
+    close_file(st);
+    blob_drop(st->settings.rules);
+    blob_drop(st->settings.deletions);
+    vector_fini(&st->cursor);
+    buf_fini(&st->cluster);
+    buf_fini(&st->dirty);
+    buf_fini(&st->values);
+    buf_fini(&st->paths);
+    mem_free(st->path);
+    mem_free(st);
+}
+
+/* ---- a damaged file ---- */
+
+static void
+remove_file(const struct statistics *st)
+{
+    char name[PATH_MAX];
+    unlink(name_beside(st, "-wal", name));
+    unlink(name_beside(st, "-shm", name));
+    unlink(st->path);
+}
+
+static void
+rename_file(const struct statistics *st, const char *suffix)
+{
+    char from[PATH_MAX], to[PATH_MAX], wal[sizeof DAMAGED_SUFFIX ".unreadable-wal"];
+    snprintf(wal, sizeof wal, "%s-wal", suffix);
+    (void)rename(name_beside(st, "-wal", from), name_beside(st, wal, to));
+    if (rename(st->path, name_beside(st, suffix, to)) == 0)
+        remove_file(st);
+}
+
+/* Opens the file that was put aside, if there is one. */
+static void
+open_damaged(struct statistics *st)
+{
+    char name[PATH_MAX];
+    if (st->damaged || access(name_beside(st, DAMAGED_SUFFIX, name), F_OK) != 0)
+        return;
+    struct statistics *old = make_keeper(name, st->log);
+    old->is_damaged        = true;
+    open_file(old);
+    old->error = ERR_OK;
+    if (old->topics.count > 0) {
+        st->damaged       = old;
+        st->damaged_place = (struct page_place){0};
+        return;
+    }
+    tracef(TRACE_ERROR,
+           "statistics: nothing can be read from %s, which is now %s.unreadable. Check the disk; "
+           "without other brokers, restore a backup",
+           name, name);
+    close_file(old);
+    rename_file(old, ".unreadable");
+    free_keeper(old);
+}
+
+void
+keeper_drop_damaged(struct statistics *st)
+{
+    close_file(st->damaged);
+    remove_file(st->damaged);
+    free_keeper(st->damaged);
+    st->damaged = NULL;
+}
+
+/* If an earlier damaged file is still being copied, the new one has nothing that would be lost. */
+static void
+put_aside(struct statistics *st)
+{
+    char name[PATH_MAX];
+    tracef(TRACE_ERROR,
+           "statistics: %s is damaged. The broker begins a new file, and copies the readable rows "
+           "into it. Check the disk",
+           st->path);
+    if (access(name_beside(st, DAMAGED_SUFFIX, name), F_OK) == 0)
+        remove_file(st);
+    else
+        rename_file(st, DAMAGED_SUFFIX);
+}
+
+/* ---- errors and commits ---- */
+
+static const char *
+advise(enum err e)
+{
+    if (e == ERR_FULL)
+        return "the disk is full; free some space";
+    if (e == ERR_BUSY)
+        return "another program (a sqlite3 shell?) has locked it; close that";
+    if (e == ERR_INVALID)
+        return "it belongs to another cluster or program; move it away, or choose another folder "
+               "with --data";
+    if (e == ERR_STALE)
+        return "a newer hearsay wrote it; install that version";
+    return "check the disk, and that the broker's user may write to the folder";
+}
+
+enum err
+keeper_settle(struct statistics *st)
+{
+    enum err e = st->error;
+    if (e == ERR_OK)
+        return e;
+    close_file(st);
+    if (e == ERR_CORRUPT)
+        put_aside(st);
+    else if (e != st->failure)
+        tracef(TRACE_WARN, "statistics: they pause, because %s cannot be written: %s", st->path,
+               advise(e));
+    st->retry_at_ms = st->now.boot_ms + (e == ERR_CORRUPT && st->failure != e ? 0 : RETRY_MS);
+    st->failure     = e;
+    st->error       = ERR_OK;
+    return e;
+}
+
+bool
+keeper_is_ready(struct statistics *st)
+{
+    if (!st->db && st->now.boot_ms >= st->retry_at_ms) {
+        open_file(st);
+        if (keeper_settle(st) == ERR_OK)
+            open_damaged(st);
+    }
+    return st->db != NULL;
+}
+
+void
+keeper_commit(struct statistics *st)
+{
+    char text[sizeof "PRAGMA incremental_vacuum(9223372036854775807)"];
+    rows_flush(st);
+    st->committed_step = time_index(st->now.wall.ms, STEP_MS);
+    if (st->change_count == 0)
+        return;
+    save_state(st);
+    int64_t free_pages = keeper_number(st, st->sql[FREE_PAGES], 0);
+    if (free_pages > FREE_PAGES_MAX) {
+        snprintf(text, sizeof text, "PRAGMA incremental_vacuum(%lld)",
+                 (long long)free_pages - FREE_PAGES_MAX / 2);
+        execute(st, text);
+    }
+    measure_file(st);
+    execute(st, "COMMIT; BEGIN");
+    if (st->error != ERR_OK)
+        return;
+    if (st->failure != ERR_OK)
+        tracef(TRACE_INFO, "statistics: %s accepts writes again", st->path);
+    st->failure         = ERR_OK;
+    st->change_count    = 0;
+    st->noted_deletions = (uint64_t)st->state.deletions_version;
+}
+
+bool
+keeper_empty_wal(struct statistics *st)
+{
+    keeper_commit(st);
+    execute(st, "COMMIT");
+    int rc = st->error == ERR_OK
+                 ? sqlite3_wal_checkpoint_v2(st->db, NULL, SQLITE_CHECKPOINT_TRUNCATE, NULL, NULL)
+                 : SQLITE_BUSY;
+    if (rc != SQLITE_BUSY) /* another program reads the file */
+        check_result(st, rc);
+    execute(st, "BEGIN");
+    return rc == SQLITE_OK;
+}
+
+/* ---- the public functions ---- */
+
+enum err
+statistics_open(struct statistics **out, const char *path, struct str cluster,
+                struct store_reader *log, struct buf *problem)
+{
+    struct statistics *st = make_keeper(path, log);
+    CHECK(buf_add(&st->cluster, cluster) == ERR_OK);
+    open_file(st);
+    if (st->error == ERR_CORRUPT) {
+        keeper_settle(st);
+        open_file(st);
+    }
+    enum err e = st->error;
+    if (e == ERR_INVALID || e == ERR_STALE) {
+        buf_sayf(problem, "cannot open %s: %s", path, advise(e));
+        free_keeper(st);
+        return e;
+    }
+    if (keeper_settle(st) == ERR_OK)
+        open_damaged(st);
+    *out = st;
+    return ERR_OK;
+}
+
+enum err
+statistics_commit(struct statistics *st)
+{
+    if (!st->db)
+        return st->failure;
+    keeper_commit(st);
+    return keeper_settle(st);
+}
+
+void
+statistics_close(struct statistics *st)
+{
+    if (!st)
+        return;
+    (void)statistics_commit(st);
+    if (st->damaged)
+        free_keeper(st->damaged);
+    free_keeper(st);
+}
+
+void
+statistics_interrupt(struct statistics *st)
+{
+    atomic_store(&st->is_interrupted, true);
+}
+
+static void
+take_settings(struct statistics *st, const struct statistics_settings *settings,
+              const struct clocks *now)
+{
+    struct statistics_settings old = st->settings;
+    st->settings                   = *settings;
+    st->now                        = *now;
+    blob_keep(settings->rules);
+    if (settings->deletions)
+        blob_keep(settings->deletions);
+    if (settings->rules != old.rules)
+        TOPICS_EACH (t, st)
+            t->rule = reading_rules_find(settings->rules, t->name);
+    blob_drop(old.rules);
+    blob_drop(old.deletions);
+}
+
+void
+statistics_configure(struct statistics *st, const struct statistics_settings *settings,
+                     const struct clocks *now)
+{
+    take_settings(st, settings, now);
+    if (!keeper_is_ready(st))
+        return;
+    if (st->damaged) {
+        take_settings(st->damaged, settings, now);
+        repair_plan(st->damaged);
+        st->damaged->error = ERR_OK;
+    }
+    ageing_advance(st);
+    repair_plan(st);
+    keeper_settle(st);
+}
+
+struct statistics_status
+statistics_status(const struct statistics *st)
+{
+    int read_pages = 0, unused;
+    if (st->db)
+        sqlite3_db_status(st->db, SQLITE_DBSTATUS_CACHE_MISS, &read_pages, &unused, 0);
+    return (struct statistics_status){
+        .failure          = st->failure,
+        .is_repairing     = st->repair.phase != REPAIR_NONE || st->damaged,
+        .series_count     = st->fields.count,
+        .file_bytes       = (uint64_t)st->file_bytes,
+        .missed           = (uint64_t)st->state.missed,
+        .refused          = st->refused,
+        .counted_ms       = st->state.counted_ms,
+        .hole             = {st->state.hole_from_ms, st->state.hole_until_ms},
+        .hole_serial      = st->hole_serial,
+        .noted_deletions  = st->noted_deletions,
+        .erased_deletions = st->erased_deletions,
+        .written_bytes    = st->meter.bytes,
+        .read_pages       = (uint64_t)read_pages,
+    };
+}
+
+const struct vector *
+statistics_cursor(const struct statistics *st)
+{
+    return &st->cursor;
+}
