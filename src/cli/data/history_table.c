@@ -105,6 +105,36 @@ read_value(const struct table *t, struct buf *cell)
     return text;
 }
 
+static size_t
+count_digits(struct str text)
+{
+    size_t count = 0;
+    while (count < text.n && text.p[count] >= '0' && text.p[count] <= '9')
+        count++;
+    return count;
+}
+
+/* Returns true for a number that is no value only because of its form, such as 1,250.5.  Skipping
+ * it like a word would drop the largest readings unnoticed. */
+static bool
+is_formatted_number(struct str text)
+{
+    static const char *const separators[] = {",", ".", " ", "'", "\xc2\xa0", "\xe2\x80\xaf"};
+    double                   value;
+    if (reading_parse(text, &value))
+        return false;
+    text             = str_cut(text, str_starts(text, STR("-")), text.n);
+    size_t     first = count_digits(text);
+    struct str rest  = str_cut(text, first, text.n);
+    for (size_t i = 0; first >= 1 && first <= 3 && i < sizeof separators / sizeof *separators; i++)
+        if (str_starts(rest, str_of(separators[i])) &&
+            count_digits(str_cut(rest, strlen(separators[i]), rest.n)) == 3)
+            return true;
+    /* The digits of full width are U+FF10 to U+FF19. */
+    return text.n >= 3 && str_starts(text, STR("\xef\xbc")) && text.p[2] >= 0x90 &&
+           text.p[2] <= 0x99;
+}
+
 static bool
 has_role(const struct table *t, size_t column)
 {
@@ -160,7 +190,10 @@ add_row(struct history_input *in, struct table *t, size_t count, int64_t ms)
         } else if (is_value_title(name) && t->width <= 3) {
             name = STR("value");
         }
-        if (has_topic || history_accepts(in, topic, ms))
+        if (is_formatted_number(value))
+            history_complain(in, "a number has separators for thousands, or wide digits; give the "
+                                 "column a plain format, and save the table again");
+        else if (has_topic || history_accepts(in, topic, ms))
             history_add_value(in, topic, name, false, ms, value);
     }
 }
