@@ -302,6 +302,8 @@ meters_judge(struct caller *c)
         return;
     uint64_t end_ms = world_now_ms() + SETTLE_MS;
     for (uint32_t broker; (broker = find_unsettled(c)) != ALL_BROKERS; world_run_for(1000)) {
+        if (c->status == 401 && has_lost_disk()) /* all disks with the operator's login are lost */
+            return;
         if (world_now_ms() < end_ms)
             continue;
         world_violation(judge_rule_name(RULE_statistics_settle), "%c says %s", LETTER(broker),

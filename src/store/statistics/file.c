@@ -307,7 +307,7 @@ open_file(struct statistics *st)
     catalog_load(st);
     repair_load(st);
     measure_file(st);
-    st->change_count    = 0;
+    st->change_count    = st->failure != ERR_OK; /* only a commit shows that the failure is over */
     st->noted_deletions = (uint64_t)st->state.deletions_version;
     st->is_catching_up  = true;
 }

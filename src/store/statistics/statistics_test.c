@@ -344,6 +344,7 @@ the_statistics_go_on_after_a_lock(void **state)
     sqlite3_close(other);
     pass_time(&f, STEP_MS);
     assert_int_equal(read_count(&f, DAY_MS), 24);
+    assert_int_equal(statistics_status(f.st).failure, ERR_OK);
     close_fixture(&f);
 }
 
