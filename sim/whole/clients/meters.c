@@ -171,10 +171,11 @@ troupe_meters(void)
 
 /* ---- the files at the end ---- */
 
+/* An hour may have a row in either table, or in both. */
 #define SUMS_QUERY                                                                                 \
-    "SELECT topic, field, sum(count) FROM statistics WHERE topic LIKE 'meter/%' AND (seconds = "   \
-    "3600) = (time_ms < (SELECT value FROM statistics_state WHERE name = 'closed_until_ms')) "     \
-    "GROUP BY 1, 2"
+    "SELECT topic, field, sum(count) FROM (SELECT topic, field, max(count) AS count FROM ("        \
+    "SELECT topic, field, time_ms / 3600000 AS hour, sum(count) AS count FROM statistics "         \
+    "WHERE topic LIKE 'meter/%' GROUP BY 1, 2, 3, seconds) GROUP BY 1, 2, hour) GROUP BY 1, 2"
 #define LOG_QUERY                                                                                  \
     "SELECT substr(body, instr(body, '\"r') + 1) FROM log WHERE topic LIKE 'meter/%' AND kind IN " \
     "('message', 'late') AND CAST(body AS TEXT) GLOB '{\"all\":1,\"r*_\":1}'"

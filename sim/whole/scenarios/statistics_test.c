@@ -11,6 +11,9 @@
 
 #define TWO_DAYS_MS INT64_C(172800000)
 
+/* The topic "t", its field "x", and a step of 2025-12-31 with one reading of 5. */
+static const char page[] = "\x04t\x09x\x02\xc2\x86\xcf\x05\x01\x01\x14\x14\x14\x14";
+
 static void
 start_with_statistics(uint32_t brokers, const char *sections)
 {
@@ -136,8 +139,6 @@ SCENARIO(a_peer_supplies_the_readings_that_keep_has_erased)
 
 SCENARIO(an_import_reaches_the_peers_and_an_empty_broker)
 {
-    /* The topic "t", its field "x", and a step of 2025-12-31 with one reading of 5. */
-    static const char page[] = "\x04t\x09x\x02\xc2\x86\xcf\x05\x01\x01\x14\x14\x14\x14";
     start_with_statistics(2, "");
     expect_text(member_of(expect_http(200, A, "POST /series", page), "changed"), "1");
     expect_text(member_of(expect_http(200, A, "POST /series", page), "changed"), "0");
@@ -146,6 +147,21 @@ SCENARIO(an_import_reaches_the_peers_and_an_empty_broker)
     disk_erase(A);
     start_broker(A);
     await_cluster();
+    expect_within(PATIENCE_MS, sum_at(A) == 5);
+}
+
+/* The cluster has no hole of its own, so only the announcement makes it ask the newcomer. */
+SCENARIO(a_broker_brings_its_imports_into_a_cluster)
+{
+    start_with_statistics(2, "");
+    expect_within(PATIENCE_MS, is_text(state_of(A, "hole_hours"), "0"));
+    machine_set_option(C, "join", NULL);
+    start_broker(C);
+    world_run_for(3000);
+    expect_http(200, C, "POST /series", page);
+    stop_broker(C);
+    machine_set_option(C, "join", text_of("%s:%d", machine_name(A), WORLD_PORT));
+    start_broker(C);
     expect_within(PATIENCE_MS, sum_at(A) == 5);
 }
 

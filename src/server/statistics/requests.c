@@ -180,11 +180,12 @@ requests_continue(struct server *s)
     }
 }
 
-/* The peers are told even if no row has changed, since an earlier attempt may have failed to. */
+/* The import is announced even if no row has changed, since an earlier attempt may have failed to
+ * do that, and even without peers, since the broker may join a cluster later. */
 static void
 on_import_merged(struct merge *m, struct server *s)
 {
-    if (m->err != ERR_OK || span_is_empty(m->result.times) || !server_has_others(s)) {
+    if (m->err != ERR_OK || span_is_empty(m->result.times)) {
         end_import(s, (struct import *)m, m->err);
         return;
     }

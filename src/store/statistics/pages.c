@@ -263,15 +263,14 @@ find_series(struct statistics *st, struct named_series *named)
     return named->series != NULL;
 }
 
-/* The row of an open hour is needless, and so is a step that is too old: the other table has the
- * readings. */
+/* A step that is too old is needless, because its hour has the readings.  The row of an hour that
+ * is still open here is kept, since a peer with a later clock may no longer have its steps. */
 static void
 merge_row(struct statistics *st, struct named_series *named, const struct page_row *row,
           struct page_result *result)
 {
     const struct span times = row_span(row->table, row->index);
-    if (row->table == STEPS ? times.from < st->state.steps_from_ms
-                            : times.from >= st->state.closed_until_ms)
+    if (row->table == STEPS && times.from < st->state.steps_from_ms)
         return;
     result->row_count++;
     if (times.from < st->state.kept_from_ms || !find_series(st, named)) {

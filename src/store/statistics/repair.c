@@ -205,9 +205,10 @@ drop_hours(struct statistics *st, struct kept_series *s, int64_t day, struct spa
     int64_t first = time_index(times.from, HOUR_MS), last = time_index(times.until - 1, HOUR_MS);
     keeper_change(st, BIND(st, HOURS_DROP, day, s->id, first - day * HOURS_A_DAY,
                            last + 1 - day * HOURS_A_DAY));
-    if (times.from % HOUR_MS != 0) /* the other steps of that hour have stayed */
+    /* The other steps of these hours have stayed. */
+    if (times.from % HOUR_MS != 0 && times.from < st->state.closed_until_ms)
         rows_sum_hour(st, s, first);
-    if (times.until % HOUR_MS != 0)
+    if (times.until % HOUR_MS != 0 && times.until < st->state.closed_until_ms)
         rows_sum_hour(st, s, last);
 }
 
@@ -222,9 +223,7 @@ drop_key(struct statistics *st, struct kept_topic *const *topics, size_t count,
     uint64_t before = st->change_count;
     for (size_t i = 0; i < count; i++)
         for (const struct stale *stale = topics[i]->stale; stale; stale = stale->next) {
-            struct span times = span_common(stale->times, all);
-            if (table == HOURS)
-                times.until = time_min(times.until, st->state.closed_until_ms);
+            const struct span times = span_common(stale->times, all);
             if (span_is_empty(times) || !is_active(topics[i], stale))
                 continue;
             SERIES_EACH (s, topics[i])

@@ -233,6 +233,23 @@ pages_can_be_merged_again(void **state)
     close_fixture(&to);
 }
 
+/* Broken if a broker whose clock is slow lost the rows that it has fetched meanwhile. */
+static void
+a_row_from_the_future_is_kept(void **state)
+{
+    struct file_fixture from, to;
+    (void)state;
+    open_fixture(&from);
+    open_fixture(&to);
+    count(&from, "t", "1", 0);
+    pass_time(&from, 70 * DAY_MS);
+    copy_pages(&from, &to);
+    pass_time(&to, DAY_MS);
+    assert_int_equal(read_count(&to, DAY_MS), 1);
+    close_fixture(&from);
+    close_fixture(&to);
+}
+
 /* Broken if a page from outside could crash the broker, or leave rows that it calls damaged. */
 static void
 changed_and_cut_pages_do_no_harm(void **state)
@@ -357,6 +374,7 @@ main(void)
         cmocka_unit_test(the_oldest_rows_make_room),
         cmocka_unit_test(fleeting_series_make_room),
         cmocka_unit_test(pages_can_be_merged_again),
+        cmocka_unit_test(a_row_from_the_future_is_kept),
         cmocka_unit_test(changed_and_cut_pages_do_no_harm),
         cmocka_unit_test(a_backup_carries_the_rows),
         cmocka_unit_test(foreign_files_are_refused),
