@@ -2,7 +2,14 @@
  *
  * A body is {"all":1,"r17_":1}.  The second field belongs to this reading alone, so its row shows
  * whether a broker has counted the reading once.  The first one makes rows that many readings
- * share.  A run has these clients only with `--clients meters`. */
+ * share.  A run has these clients only with `--clients meters`.
+ *
+ * The rules need only the files at the end, and no history, so they are checked here:
+ *
+ *     statistics_settle        the statistics of each broker have no lag and no hole
+ *     reading_counts_once      they count each reading of the log, and none twice
+ *     statistics_are_equal     all brokers have the same rows, also from imports
+ *     deleted_reading_is_gone  no broker has a row or a byte of a deleted reading */
 #include "sim/whole/clients/cast.h"
 
 #include "base/varint.h"
@@ -207,8 +214,8 @@ note_counted(void *ctx, const struct str *columns)
     }
     find_reading(columns[1])->counted_by |= 1u << broker;
     if (count != 1)
-        world_violation(judge_rule_name(RULE_reading_counts_once), "%c counts %.*s %llu times",
-                        LETTER(broker), STR_ARG(columns[1]), (unsigned long long)count);
+        world_violation("reading_counts_once", "%c counts %.*s %llu times", LETTER(broker),
+                        STR_ARG(columns[1]), (unsigned long long)count);
 }
 
 /* Returns ALL_BROKERS if the statistics of all brokers have settled. */
@@ -239,8 +246,8 @@ read_files(struct caller *c)
         caller_request(c, broker, "GET /series", STR(""), ANSWER_MS);
         if (caller_await(c) != 200 || !inspect_file(broker, LOG_QUERY, note_logged, &broker) ||
             !inspect_statistics(broker, SUMS_QUERY, note_counted, &broker))
-            world_violation(judge_rule_name(RULE_statistics_settle),
-                            "the statistics of %c cannot be read", LETTER(broker));
+            world_violation("statistics_settle", "the statistics of %c cannot be read",
+                            LETTER(broker));
     }
     return members;
 }
@@ -265,18 +272,16 @@ judge_reading(uint32_t number, uint32_t members)
     world_count("statistics: deleted readings", r->is_deleted);
     if (r->logged_by & ~r->counted_by ||
         (r->topic == TOPIC_IMPORTED && r->is_acknowledged && !r->counted_by && !has_lost_disk()))
-        world_violation(judge_rule_name(RULE_reading_counts_once),
+        world_violation("reading_counts_once",
                         "%s of %s is in the logs %#x, but in the statistics %#x", field,
                         topic_names[r->topic], r->logged_by, r->counted_by);
     if (r->counted_by != 0 && r->counted_by != members &&
         (r->topic != TOPIC_IMPORTED || r->is_acknowledged))
-        world_violation(judge_rule_name(RULE_statistics_are_equal),
-                        "%s of %s is in the statistics %#x of %#x", field, topic_names[r->topic],
-                        r->counted_by, members);
+        world_violation("statistics_are_equal", "%s of %s is in the statistics %#x of %#x", field,
+                        topic_names[r->topic], r->counted_by, members);
     for (uint32_t broker = 0; r->is_deleted && broker < WORLD_BROKERS_MAX; broker++)
         if (members >> broker & 1 && disk_statistics_have_text(broker, field) && !has_lost_disk())
-            world_violation(judge_rule_name(RULE_deleted_reading_is_gone), "%c still has %s",
-                            LETTER(broker), field);
+            world_violation("deleted_reading_is_gone", "%c still has %s", LETTER(broker), field);
 }
 
 /* A shared row lacks readings only if each broker has missed some of its messages. */
@@ -290,7 +295,7 @@ judge_shared_rows(uint32_t broker, enum meter_topic topic)
         counted += r->topic == topic && r->counted_by >> broker & 1;
     }
     if (shared < logged || shared > counted)
-        world_violation(judge_rule_name(RULE_reading_counts_once),
+        world_violation("reading_counts_once",
                         "%c has %llu readings of %s in its log and knows %llu, but counts %llu",
                         LETTER(broker), (unsigned long long)logged, topic_names[topic],
                         (unsigned long long)counted, (unsigned long long)shared);
@@ -307,7 +312,7 @@ meters_judge(struct caller *c)
             return;
         if (world_now_ms() < end_ms)
             continue;
-        world_violation(judge_rule_name(RULE_statistics_settle), "%c says %s", LETTER(broker),
+        world_violation("statistics_settle", "%c says %s", LETTER(broker),
                         c->body && strstr(c->body, "\"statistics\"")
                             ? strstr(c->body, "\"statistics\"")
                             : "nothing");
