@@ -17,6 +17,7 @@ sys.path.append(os.path.join(ROOT, "bench"))
 from kit import fate  # noqa: E402
 
 SHORT = ["--time", "300ms", "--warm", "0"]
+COUNTED = ["--time", "30s", "--warm", "0"]  # --count ends these runs, however slow the machine is
 
 
 def bench(broker, *words):
@@ -29,7 +30,7 @@ def bench(broker, *words):
 @pytest.mark.parametrize("subscribe", ["ndjson", "sse", "poll", "json"])
 def test_every_face_carries_every_message(broker, publish, subscribe):
     # Broken if a face counts what did not come, or misses what did.
-    r = bench(broker, *SHORT, "--publish", publish, "--subscribe", subscribe, "--subscribers", "3",
+    r = bench(broker, *COUNTED, "--publish", publish, "--subscribe", subscribe, "--subscribers", "3",
               "--count", "200", "--window", "10")
     assert (r["published"], r["acked"], r["delivered"]) == (200, 200, 600)
     assert (r["lost"], r["repeated"], r["errors"]) == (0, 0, 0)
@@ -41,7 +42,7 @@ def test_every_face_carries_every_message(broker, publish, subscribe):
 def test_acknowledged_ids_are_in_the_database(broker, tmp_path):
     # Broken if what the load generator counts as acknowledged is not on disk.
     ids = tmp_path / "ids"
-    r = bench(broker, *SHORT, "--subscribe", "none", "--topics", "20", "--topic", "a/b",
+    r = bench(broker, *COUNTED, "--subscribe", "none", "--topics", "20", "--topic", "a/b",
               "--ids", str(ids), "--count", "500")
     numbers = array.array("Q", ids.read_bytes())
     acked = sorted(zip(numbers[0::2], numbers[1::2]))
