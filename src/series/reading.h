@@ -39,7 +39,7 @@ struct reading_rule {
 
 /* An immutable blob. */
 struct reading_rules {
-    uint64_t            version; /* a hash of what the rules say about `is_counted` */
+    uint64_t            version; /* a hash of the rules' filters and `is_counted` */
     uint32_t            count;
     struct reading_rule at[];
 };

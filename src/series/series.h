@@ -104,8 +104,8 @@ void series_claim_topic(struct series_set *set, struct str topic);
 void series_end_rows(struct series_set *set);
 
 /* Moves on to the next pass that is needed, and returns the times of the messages that it has to
- * see.  PASS_NEWER, the last one, gets the messages beyond the cursor, and the others those within
- * it. */
+ * see.  The last pass, PASS_NEWER, gets the messages beyond the cursor.  The other passes get the
+ * messages that the cursor covers. */
 struct span series_next_pass(struct series_set *set, struct str filter);
 /* Returns true if the current pass needs the topic. */
 bool series_wants_topic(const struct series_set *set, struct str topic);

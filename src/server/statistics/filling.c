@@ -52,7 +52,7 @@ struct received {
     struct exchange       frame;
 };
 
-/* What a member has given for the current hole. */
+/* A member from which this broker fetches the rows of the current hole. */
 struct source {
     struct addr addr;
     uint64_t    nonce;
