@@ -1,10 +1,13 @@
 """`hearsay import --history`: docs/reference/STATISTICS.md, Importing old readings."""
 
 import gzip
+import re
+import subprocess
 
 import pytest
 
 from charts import ON, import_text, listed, points, publish, rows
+from client import Client
 from cluster import Broker, Cluster, free_ports
 
 YEAR = "since=2024-01-01&until=2025-01-01&step=1h&"
@@ -80,3 +83,16 @@ def test_other_files_are_refused(broker: Broker, content: bytes, advice: str) ->
 def test_a_malformed_page_changes_nothing(broker: Broker) -> None:
     assert broker.http("POST", "/series", b"\x04t\x05\x03\x80").status == 400
     assert listed(broker) == []
+
+
+def test_a_terminal_shows_the_progress(broker: Broker) -> None:
+    # Broken if the import of years of readings says nothing for minutes.
+    command = Client("import", "--history", "--topic", "meter", "--port", str(broker.port), tty=True, stdin=subprocess.PIPE)
+    assert command.process.stdin
+    command.process.stdin.write(b"time,power\n")
+    for start in range(1714996800, 1724996800, 10000):
+        command.process.stdin.write(b"".join(b"%d,1.5\n" % second for second in range(start, start + 10000)))
+        if re.search(r"reading: \d+ lines, \d+ lines/s", command.err):
+            break
+    command.process.stdin.close()
+    assert command.end() == 0 and "lines/s" in command.err and "gave 1 series" in command.err

@@ -395,7 +395,8 @@ count_start_records(uint32_t broker)
                          "AND length(body) > 0");
 }
 
-/* A would take its restart for the moment at which it got the sections, and skip its backlog. */
+/* Broken if broker A moves the section's position to the time of its restart, and so skips its
+ * backlog. */
 SCENARIO(the_open_start_of_a_peer_moves_no_position)
 {
     start_site();

@@ -1,8 +1,9 @@
 /* import_history.h - `hearsay import --history`: adds old readings to a broker's statistics.
  *
  * Of two rows for the same time, the broker keeps the one with more readings, which is why a second
- * import changes nothing.  So a row has to be complete when it is sent, in whatever order the file
- * has its readings.  The command therefore sums up the whole file first. */
+ * import changes nothing.  The broker never adds two rows, so each row must include all of its
+ * readings.  Since the file may have them in any order, the command sums up the whole file first.
+ */
 #ifndef CLI_DATA_IMPORT_HISTORY_H
 #define CLI_DATA_IMPORT_HISTORY_H
 

@@ -4,7 +4,7 @@
  * own.  The two parts are copied one after the other.  They need not be of the same moment, because
  * the cursor says which messages the rows include.
  *
- * On failure, the functions write a line to `problem`, which says what is wrong and what to do. */
+ * A function that fails writes the error message for the user to `problem`. */
 #ifndef STORE_STATISTICS_BUNDLE_H
 #define STORE_STATISTICS_BUNDLE_H
 
