@@ -14,6 +14,7 @@ struct statistics_status {
     int64_t     counted_ms;  /* the time of the message that was counted last */
     struct span hole;        /* may be empty */
     uint64_t    hole_serial; /* rises when the hole grows, and when changes are undone */
+    struct span unsent;      /* the times of imported rows that no peer has fetched yet */
     /* The version of the deletions that no crash can make the statistics forget, and that of the
      * deletions whose bytes have left the file. */
     uint64_t noted_deletions, erased_deletions;

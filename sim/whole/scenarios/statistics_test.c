@@ -165,6 +165,24 @@ SCENARIO(a_broker_brings_its_imports_into_a_cluster)
     expect_within(PATIENCE_MS, sum_at(A) == 5);
 }
 
+/* B and C lose sight of A, and agree that nobody has the rows that A has announced. */
+SCENARIO(a_forgotten_broker_announces_its_import_again)
+{
+    start_with_statistics(3, "");
+    expect_within(PATIENCE_MS, is_text(state_of(B, "hole_hours"), "0"));
+    expect_http(200, A, "POST /series", page);
+    world_run_for(100);
+    machine_cut_power(A);
+    stop_broker(B);
+    machine_swap_addresses(A, B);
+    start_broker(B);
+    world_run_for(10000);
+    expect_within(PATIENCE_MS, is_text(state_of(B, "hole_hours"), "0"));
+    machine_move(A);
+    start_broker(A);
+    expect_within(PATIENCE_MS, sum_at(B) == 5 && sum_at(C) == 5);
+}
+
 SCENARIO(deletions_reach_a_broker_that_was_away)
 {
     start_with_statistics(2, "");

@@ -361,14 +361,15 @@ take_answer(struct server *s, struct received *r)
     }
 }
 
-/* Makes a source of each other member.  A member that has restarted may have other rows now. */
+/* Makes a source of each other member.  If a member has restarted or is forgotten, all are asked
+ * again, because it may have passed its rows to one that has answered already. */
 static uint32_t
 update_sources(struct server *s, struct span hole)
 {
     struct filling     *f = s->statistician->filling;
     struct source       old[MEMBERS_MAX];
     struct cluster_view view;
-    uint32_t            old_count = f->source_count, reachable = 0;
+    uint32_t            old_count = f->source_count, kept_count = 0, reachable = 0;
     memcpy(old, f->source, sizeof old);
     server_cluster(s, &view);
     f->source_count = 0;
@@ -379,10 +380,13 @@ update_sources(struct server *s, struct span hole)
         struct source *source = &f->source[f->source_count++];
         *source               = (struct source){m->addr, m->nonce, hole, {0}};
         for (uint32_t i = 0; i < old_count; i++)
-            if (addr_cmp(&old[i].addr, &m->addr) == 0 && old[i].nonce == m->nonce)
+            if (addr_cmp(&old[i].addr, &m->addr) == 0 && old[i].nonce == m->nonce) {
                 *source = old[i];
-        source->rest = span_common(source->rest, hole);
+                kept_count++;
+            }
     }
+    for (struct source *source = f->source; source < f->source + f->source_count; source++)
+        source->rest = kept_count < old_count ? hole : span_common(source->rest, hole);
     return reachable;
 }
 
@@ -395,16 +399,7 @@ begin_pass(struct server *s)
     if (span_is_empty(x->status.hole) || x->status.is_repairing || x->status.failure != ERR_OK ||
         !x->has_room || !server_has_caught_up(s))
         return;
-    uint32_t    reachable = update_sources(s, x->status.hole);
-    struct span rest      = SPAN_NONE;
-    for (uint32_t i = 0; i < f->source_count; i++)
-        rest = span_hull(rest, f->source[i].rest);
-    if (f->source_count > 0 &&
-        span_is_empty(rest)) { /* the last member that was missing is forgotten */
-        f->question.place.part = PAGES_END;
-        shrink_hole(s, rest);
-        return;
-    }
+    uint32_t reachable = update_sources(s, x->status.hole);
     for (uint32_t i = 0; i < f->source_count && f->state == PASS_IDLE; i++) {
         f->current                  = (f->current + 1) % f->source_count;
         const struct source *source = &f->source[f->current];

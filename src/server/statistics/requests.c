@@ -148,17 +148,31 @@ end_import(struct server *s, struct import *i, enum err err)
 }
 
 static enum err
-announce(struct server *s, struct import *i)
+announce_times(struct server *s, struct span times)
 {
-    const struct span times = i->merge.result.times;
-    char              body[3 * sizeof "18446744073709551615"];
+    char body[3 * sizeof "18446744073709551615"];
     snprintf(body, sizeof body, "%llu %lld %lld", (unsigned long long)server_nonce(s),
              (long long)times.from + FAR_MS, (long long)times.until + FAR_MS);
-    enum err e = server_publish_own(
+    return server_publish_own(
         s, &(struct publish_args){.topic = STR(STATISTICS_IMPORT_TOPIC), .body = str_of(body)});
+}
+
+static enum err
+announce_import(struct server *s, struct import *i)
+{
+    enum err e = announce_times(s, i->merge.result.times);
     if (e == ERR_OK)
         i->announcement = server_own_publishes(s).taken;
     return e;
+}
+
+void
+requests_announce_unsent(struct server *s)
+{
+    struct statistician *x = s->statistician;
+    if (!span_is_empty(x->unannounced) && server_has_others(s) && server_has_caught_up(s) &&
+        announce_times(s, x->unannounced) == ERR_OK)
+        x->unannounced = SPAN_NONE;
 }
 
 void
@@ -168,7 +182,7 @@ requests_continue(struct server *s)
     {
         struct import *i = (struct import *)LIST_OF(node, struct merge, link);
         enum err       e = s->life == LIFE_CLOSED ? ERR_REFUSED
-                           : i->announcement == 0 ? announce(s, i)
+                           : i->announcement == 0 ? announce_import(s, i)
                                                   : ERR_OK;
         if (e == ERR_OK && server_own_publishes(s).answered < i->announcement) {
             statistician_wake(s, ANNOUNCEMENT_POLL_MS);

@@ -223,8 +223,10 @@ run_merge(struct statistics_job *job, struct statistics *st)
         (!is_import && m->deletions_version != statistics_status(st).noted_deletions))
         return;
     m->err = statistics_merge_page(st, buf_str(&m->page), &m->result);
-    if (m->err == ERR_OK && is_import)
-        m->err = statistics_commit(st);
+    if (m->err != ERR_OK || !is_import)
+        return;
+    statistics_set_unsent(st, span_hull(statistics_status(st).unsent, m->result.times));
+    m->err = statistics_commit(st);
 }
 
 static void
@@ -303,6 +305,7 @@ statistician_tick(struct server *s, bool has_room)
     if (!x->worker)
         return;
     statistician_count(s);
+    requests_announce_unsent(s);
     filling_continue(s);
 }
 
@@ -346,7 +349,8 @@ open_file(struct server *s, struct buf *problem)
                "statistics = 0, so %s gets no new rows and loses no old ones; remove the file if "
                "you do not need them",
                path);
-    x->status = statistics_status(x->statistics);
+    x->status      = statistics_status(x->statistics);
+    x->unannounced = x->status.unsent;
     CHECK(vector_copy(&x->cursor, statistics_cursor(x->statistics)) == ERR_OK);
     x->worker = worker_start(&(struct worker_config){.loop     = s->loop,
                                                      .name     = "statistics",

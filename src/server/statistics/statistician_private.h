@@ -51,8 +51,10 @@ struct statistician {
     uint32_t   count_job_count; /* the jobs that count and are under way */
     bool       counts_again;    /* another such job is wanted after them */
 
-    uint32_t          client_job_count;
-    struct list       merges, imports; /* that wait for the cursor; for their announcement */
+    uint32_t    client_job_count;
+    struct list merges, imports; /* that wait for the cursor; for their announcement */
+    struct span
+        unannounced; /* the unsent imports of an earlier process, until this one announces them */
     struct loop_timer timer;
     struct filling   *filling;
 };
@@ -76,6 +78,9 @@ void merge_free(struct merge *m);
 
 /* Answers the imports whose announcement is stored. */
 void requests_continue(struct server *s);
+/* Repeats the announcement of imports that no peer had fetched before this broker started.  The
+ * peers may have forgotten this broker in the meantime, and given up on those rows. */
+void requests_announce_unsent(struct server *s);
 
 /* ---- filling.c ---- */
 

@@ -187,6 +187,7 @@ load_state(struct statistics *st)
     if (!is_time(state->aged_ms) || !is_time(state->kept_from_ms) ||
         !is_time(state->steps_from_ms) || !is_time(state->closed_until_ms) ||
         !is_time(state->hole_from_ms) || !is_time(state->hole_until_ms) ||
+        !is_time(state->unsent_from_ms) || !is_time(state->unsent_until_ms) ||
         !is_time(state->counted_ms))
         keeper_fail(st, ERR_CORRUPT);
 }
@@ -593,6 +594,7 @@ statistics_status(const struct statistics *st)
         .counted_ms       = st->state.counted_ms,
         .hole             = {st->state.hole_from_ms, st->state.hole_until_ms},
         .hole_serial      = st->hole_serial,
+        .unsent           = {st->state.unsent_from_ms, st->state.unsent_until_ms},
         .noted_deletions  = st->noted_deletions,
         .erased_deletions = st->erased_deletions,
         .written_bytes    = st->meter.bytes,

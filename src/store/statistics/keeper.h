@@ -80,6 +80,8 @@ struct stale {
     X(closed_until_ms)                                                                             \
     X(hole_from_ms)                                                                                \
     X(hole_until_ms)                                                                               \
+    X(unsent_from_ms) /* the times of imported rows that no peer has fetched yet */                \
+    X(unsent_until_ms)                                                                             \
     X(missed)                                                                                      \
     X(counted_ms)                                                                                  \
     X(keep_ms) /* this and the next three are the settings that the rows reflect */                \

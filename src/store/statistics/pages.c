@@ -139,6 +139,8 @@ statistics_write_page(struct statistics *st, struct span times, struct page_plac
     if (place->part == PAGES_START ||
         (place->part < PAGES_END && write_rows(&w, times, place, page->n + bytes)))
         begin_part(place, times);
+    if (place->part == PAGES_END && span_meets(times, statistics_status(st).unsent))
+        statistics_set_unsent(st, SPAN_NONE);
     return keeper_settle(st);
 }
 
@@ -317,6 +319,14 @@ statistics_merge_page(struct statistics *st, struct str page, struct page_result
         return st->db ? ERR_BUSY : st->failure;
     enum err e = merge_page(st, page, result);
     return e == ERR_OK ? keeper_settle(st) : e;
+}
+
+void
+statistics_set_unsent(struct statistics *st, struct span times)
+{
+    st->state.unsent_from_ms  = span_is_empty(times) ? 0 : times.from;
+    st->state.unsent_until_ms = span_is_empty(times) ? 0 : times.until;
+    st->change_count++;
 }
 
 /* ---- the hole ---- */

@@ -43,6 +43,9 @@ struct page_result {
 MUST_USE enum err statistics_merge_page(struct statistics *st, struct str page,
                                         struct page_result *result);
 
+/* Notes the times of imported rows.  The last page that a peer gets for such times clears them. */
+void statistics_set_unsent(struct statistics *st, struct span times);
+
 /* Widens the times by those of the late readings that messages of these times have brought. */
 struct span statistics_add_late_times(struct statistics *st, struct span times);
 /* Returns the times of the readings that were counted since the last call. */
