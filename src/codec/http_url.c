@@ -70,10 +70,12 @@ http_query_key_is(struct str raw_key, struct str name)
 bool
 http_query_find(struct str query, struct str name, struct str *value)
 {
-    struct str key;
-    while (http_query_next(&query, &key, value))
-        if (http_query_key_is(key, name))
+    struct str key, found;
+    while (http_query_next(&query, &key, &found))
+        if (http_query_key_is(key, name)) {
+            *value = found;
             return true;
+        }
     return false;
 }
 

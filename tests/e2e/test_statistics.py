@@ -194,3 +194,10 @@ def test_the_size_of_the_file_is_limited(cluster: Cluster) -> None:
     wait_for(lambda: listed(broker) and status(broker)["bytes"] <= 1 << 20, 30, "the file to shrink")
     days = points(broker, "plug/1", "since=1y&step=1d", "time")
     assert 20 < len(days) < 60 and days[-1] == iso(midnight(40))
+
+
+def test_each_parameter_of_the_list_works_alone(cluster: Cluster) -> None:
+    broker = cluster.make(1, args=ON)[0]
+    publish(broker, [("a/!", 1), ("a/b", 1), ("c", 1)])
+    assert listed(broker, "a/+") == [("a/!", ""), ("a/b", "")]
+    assert [s["topic"] for s in broker.http("GET", "/series?from=a/b").json()["series"]] == ["a/b", "c"]
