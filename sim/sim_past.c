@@ -246,8 +246,9 @@ check_owner(struct sim *s, uint32_t i, struct sim_stream *st)
     st->owner = me;
 }
 
-/* Returns true if the broker has another stream of this stream's origin, which may have overtaken
- * it. */
+/* Returns true if another process of this stream's origin may have overtaken it: the broker has a
+ * stream of that process, or is that process.  Its own messages count even if their commit has
+ * failed, since their outcome is unknown. */
 static bool
 has_sibling(const struct sim *s, uint32_t i, uint64_t stream)
 {
@@ -256,7 +257,7 @@ has_sibling(const struct sim *s, uint32_t i, uint64_t stream)
     for (uint32_t at = 0; own && (other = pool_next(&j->streams, &at));)
         if (other != own && str_eq(other->origin, own->origin))
             return true;
-    return false;
+    return own && !own->live && str_eq(own->origin, broker_origin(s->node[i].broker));
 }
 
 /* S9.  What its own deps name must be here, or it is `late`.  What its past names besides, by
