@@ -70,6 +70,11 @@ bench-statistics: $(BUILD)/hearsay $(BUILD)/bench/mqtt_load
 	bench/years --build $(BUILD) $(TRAFFIC) $(BENCH)
 .PHONY: bench-statistics
 
+#   make bench-dashboard TRAFFIC=FILE    a dashboard from Hearsay and from InfluxDB
+bench-dashboard: $(BUILD)/hearsay
+	bench/dashboard --build $(BUILD) $(TRAFFIC) $(BENCH)
+.PHONY: bench-dashboard
+
 #   make bench-hooks           the requests a second of a hook, and the memory of its backlog
 bench-hooks: $(BUILD)/hearsay
 	bench/hooks --build $(BUILD) $(BENCH)
@@ -110,6 +115,7 @@ bench-check bench-check-record: $(BUILD)/bench/paths
 #: make bench-delete        how fast a topic is deleted, and what that costs publishers
 #: make bench-history       how fast ranges and series are read, and what that costs publishers
 #: make bench-statistics    the size and the speed of ten years of statistics; needs TRAFFIC=FILE
+#: make bench-dashboard     how fast /query answers a dashboard, beside InfluxDB; needs TRAFFIC=FILE
 #: make bench-hooks         how fast a hook posts, and what its backlog costs
 #: make bench-groups        the memory that work groups take
 

@@ -37,6 +37,20 @@ http_url_decode(struct str raw, uint8_t *room, struct str *decoded)
     return ERR_OK;
 }
 
+enum err
+http_form_decode(struct str raw, uint8_t *room, struct str *decoded)
+{
+    size_t n = 0;
+    for (; raw.n > 0; n++) {
+        bool is_blank = raw.p[0] == '+';
+        if (take_byte(&raw, &room[n]) != ERR_OK)
+            return ERR_INVALID;
+        room[n] = is_blank ? ' ' : room[n];
+    }
+    *decoded = (struct str){room, n};
+    return ERR_OK;
+}
+
 /* ---- parameters ---- */
 
 bool

@@ -13,12 +13,15 @@
  * INVALID: a '%' without two hex digits behind it. */
 MUST_USE enum err http_url_decode(struct str raw, uint8_t *room, struct str *decoded);
 
+/* Does the same for the value of a form, in which '+' is a blank.  The result lies in `room`. */
+MUST_USE enum err http_form_decode(struct str raw, uint8_t *room, struct str *decoded);
+
 /* Take the next parameter from the front of *query; both slices are raw.  A parameter
  * without '=' has an empty value; empty ones ("&&") are skipped.  false: none left. */
 bool http_query_next(struct str *query, struct str *key, struct str *value);
 /* Is the raw key this name, once decoded? */
 bool http_query_key_is(struct str raw_key, struct str name);
-/* The first parameter of this name, raw; false: none. */
+/* The first parameter of this name, raw; false: none, and *value is unchanged. */
 bool http_query_find(struct str query, struct str name, struct str *value);
 
 /* Append s percent-encoded for use in a path: unreserved characters, '/' and '+' stay. */

@@ -28,6 +28,9 @@ struct range {
     uint32_t last; /* if not 0, a forward read begins so many messages before the range's end */
     bool     is_backward;
     bool     is_early; /* deferred messages are not written first, and so are left out */
+    /* The visitor needs only the newest message of each topic, but may get others, too. */
+    bool is_newest_only;
+    bool is_continuation; /* of a request that has had its turn, so it does not wait again */
     /* If not 0, the visitor needs no origins, and gets longer bodies as empty ones. */
     size_t brief_bytes;
     /* NULL, or a set with rules, for a read of one filter.  The set first gets the rows of the
@@ -53,7 +56,8 @@ struct range_result {
 /* The front embeds this in a struct of its own, which it must not touch until done() is called. */
 struct range_visitor {
     /* Gets each message, borrowed, on the reader's thread.  Returns false to stop the read before
-     * that message.  If it is NULL, the read only finds where the `last` messages begin. */
+     * that message.  If it is NULL, the read only finds where the `last` messages begin, if
+     * any, and then calls finish(). */
     bool (*visit)(struct range_visitor *v, const struct entry *e);
     /* Does a short piece of work after the last message, on the reader's thread.  It is called
      * until it returns true.  May be NULL. */
@@ -61,6 +65,8 @@ struct range_visitor {
     /* Is called exactly once, on the loop's thread, and may call any function of the server.  `c`
      * is NULL if the connection has closed; the function then only frees its memory. */
     void (*done)(struct range_visitor *v, struct conn *c, const struct range_result *result);
+    /* Narrows the filters, on any thread, but never beside another call.  May be NULL. */
+    bool (*wants_topic)(struct range_visitor *v, struct str topic);
 };
 
 /* Begins a read with a copy of *range; done() follows in a later turn.

@@ -56,6 +56,24 @@ append_index(struct scan *s, uint64_t index)
     append_byte(s, ']');
 }
 
+struct str
+body_field_flatten(struct str path, uint8_t room[FIELD_PATH_BYTES_MAX])
+{
+    size_t bytes       = 0;
+    bool   is_in_index = false;
+    for (size_t i = 0; i < path.n && bytes < FIELD_PATH_BYTES_MAX; i++) {
+        uint8_t byte = path.p[i];
+        if (byte == '\\' && i + 1 < path.n)
+            room[bytes++] = path.p[++i];
+        else if (byte == '.' || (byte == '[' && i > 0))
+            room[bytes++] = '_';
+        else if (byte != '[' && !(byte == ']' && is_in_index))
+            room[bytes++] = byte;
+        is_in_index = byte == '[' || (is_in_index && byte != ']');
+    }
+    return path.n == 0 ? STR("value") : (struct str){room, bytes};
+}
+
 /* ---- the text ---- */
 
 static inline void

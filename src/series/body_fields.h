@@ -23,6 +23,10 @@ typedef void body_field_visitor(void *ctx, struct str path, struct str text);
  * be invalid. */
 bool body_fields_visit(struct str body, body_field_visitor *visit, void *ctx);
 
+/* Returns the name that Telegraf gives to the field: "ENERGY_Power", "values_0", or "value" for the
+ * whole body.  The result may lie in `room`. */
+struct str body_field_flatten(struct str path, uint8_t room[FIELD_PATH_BYTES_MAX]);
+
 /* Converts a decimal number up to 1e100, or one of the words true, false, on and off.  Returns
  * false for any other text. */
 bool body_field_parse(struct str text, double *value);

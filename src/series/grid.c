@@ -25,7 +25,7 @@ grid_parse_months(struct str text, bool takes_years, uint64_t *months)
 static int64_t
 find_origin(const struct grid *g)
 {
-    return g->zone && g->step_ms % WEEK_MS == 0 ? MONDAY_MS : 0;
+    return g->zone && !g->has_weeks_from_1970 && g->step_ms % WEEK_MS == 0 ? MONDAY_MS : 0;
 }
 
 /* Returns the instant at which the step with this number begins. */
@@ -55,7 +55,9 @@ compute_step(const struct grid *g, int64_t ms)
 struct span
 grid_step_at(struct grid *g, int64_t ms)
 {
-    if (!span_has(g->recent, ms))
-        g->recent = compute_step(g, ms);
+    if (!span_has(g->recent, ms)) {
+        const struct span step = compute_step(g, ms - g->offset_ms);
+        g->recent              = (struct span){step.from + g->offset_ms, step.until + g->offset_ms};
+    }
     return g->recent;
 }

@@ -10,10 +10,12 @@
 #include "series/zone.h"
 
 struct grid {
-    int64_t      step_ms; /* for months, their usual length */
-    int64_t      months;  /* 0 unless a step consists of calendar months */
-    struct zone *zone;    /* may be NULL */
-    struct span  recent;  /* the last result of grid_step_at() */
+    int64_t      step_ms;             /* for months, their usual length */
+    int64_t      months;              /* 0 unless a step consists of calendar months */
+    struct zone *zone;                /* may be NULL */
+    int64_t      offset_ms;           /* all steps begin so much later */
+    bool         has_weeks_from_1970; /* with a zone, too, weeks begin on Thursday */
+    struct span  recent;              /* the last result of grid_step_at() */
 };
 
 /* Sets *months from a text such as "3mo", or with `takes_years` also "1y".  Returns false for any

@@ -5,26 +5,43 @@
 #include "core/topics/filter.h"
 #include "core/types/vector.h"
 
+#include <math.h>
+
 /* A split row gives about one point, and each piece begins either a row or a step. */
-enum { PIECES_MAX = 3 * SERIES_POINTS_MAX };
+enum { PIECES_A_POINT = 3 };
 
 /* ---- sorted lists ---- */
+
+/* Returns the index of the first name that is not before this one. */
+static uint32_t
+find_name(const struct series_topic *list, uint32_t count, struct str name)
+{
+    uint32_t low = 0, high = count;
+    while (low < high) {
+        uint32_t middle = (low + high) / 2;
+        if (str_compare(list[middle].name, name) < 0)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
+}
+
+const struct series_topic *
+series_find_topic(const struct series_set *set, struct str name)
+{
+    uint32_t index = find_name(set->topic, set->topic_count, name);
+    return index < set->topic_count && str_eq(set->topic[index].name, name) ? &set->topic[index]
+                                                                            : NULL;
+}
 
 /* Returns NULL if the name is new and the list is full. */
 static struct series_topic *
 find_or_add_name(struct series_topic *list, uint32_t *count, uint32_t count_max, struct str name)
 {
-    uint32_t low = 0, high = *count;
-    while (low < high) {
-        uint32_t middle = (low + high) / 2;
-        int      order  = str_compare(list[middle].name, name);
-        if (order == 0)
-            return &list[middle];
-        if (order < 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
+    uint32_t low = find_name(list, *count, name);
+    if (low < *count && str_eq(list[low].name, name))
+        return &list[low];
     if (*count == count_max)
         return NULL;
     memmove(&list[low + 1], &list[low], (*count - low) * sizeof *list);
@@ -72,19 +89,35 @@ free_points(struct series_points *list)
 
 /* ---- points ---- */
 
-/* Returns NULL, and sets the outcome, if there are too many topics. */
-static struct series *
-find_or_add_series(struct series_set *set, struct str name, uint32_t field)
+static uint32_t
+find_points_max(const struct series_set *set)
 {
-    struct series_topic *t =
-        find_or_add_name(set->topic, &set->topic_count, SERIES_TOPICS_MAX, name);
-    if (!t) {
-        set->outcome = SERIES_TOO_MANY_TOPICS;
-        return NULL;
+    return set->points_max > 0 ? set->points_max : SERIES_POINTS_MAX;
+}
+
+/* Finds or adds the series to which a topic's readings go: its own, the sum, or both.  Returns
+ * their number, which is less if there are too many topics; the outcome then says so. */
+static uint32_t
+find_or_add_series(struct series_set *set, struct str topic, uint32_t field,
+                   struct series *found[2])
+{
+    const struct str name[]     = {set->grouping == AS_SUM ? STR("") : topic, STR("")};
+    uint32_t         topics_max = set->topics_max > 0 ? set->topics_max : SERIES_TOPICS_MAX;
+    uint32_t         count      = set->grouping == BY_TOPIC_AND_AS_SUM ? 2 : 1;
+    if (!set->topic)
+        set->topic = mem_new(topics_max * sizeof *set->topic);
+    for (uint32_t i = 0; i < count; i++) {
+        struct series_topic *t =
+            find_or_add_name(set->topic, &set->topic_count, topics_max, name[i]);
+        if (!t) {
+            set->outcome = SERIES_TOO_MANY_TOPICS;
+            return i;
+        }
+        if (!t->field)
+            t->field = mem_new(set->field_count * sizeof *t->field);
+        found[i] = &t->field[field];
     }
-    if (!t->field)
-        t->field = mem_new(set->field_count * sizeof *t->field);
-    return &t->field[field];
+    return count;
 }
 
 static void
@@ -93,7 +126,7 @@ add_to_step(struct series_set *set, struct series *s, int64_t ms, const struct s
     if (!span_has(set->range, ms))
         return;
     set->point_count += merge_point(&s->points, grid_step_at(&set->grid, ms).from, values);
-    if (set->point_count > SERIES_POINTS_MAX)
+    if (set->point_count > find_points_max(set))
         set->outcome = SERIES_TOO_MANY_POINTS;
 }
 
@@ -102,7 +135,7 @@ add_piece(struct series_set *set, struct series_points *list, int64_t ms,
           const struct summary *values)
 {
     set->piece_count += merge_point(list, ms, values);
-    if (set->piece_count > PIECES_MAX)
+    if (set->piece_count > PIECES_A_POINT * find_points_max(set))
         set->outcome = SERIES_TOO_MANY_POINTS;
 }
 
@@ -135,14 +168,17 @@ void
 series_add_row(struct series_set *set, struct str topic, uint32_t field, struct span row,
                const struct summary *values)
 {
-    struct series *s = find_or_add_series(set, topic, field);
-    if (s && series_fits(set, row)) {
+    struct series *s[2];
+    bool           is_whole = series_fits(set, row);
+    if (is_whole)
         set->source.value_count += values->count;
-        add_to_step(set, s, row.from, values);
-    } else if (s) {
+    else
         note_split_row(set, row);
-        add_piece(set, &s->split_rows, row.from, values);
-    }
+    for (uint32_t i = find_or_add_series(set, topic, field, s); i-- > 0;)
+        if (is_whole)
+            add_to_step(set, s[i], row.from, values);
+        else
+            add_piece(set, &s[i]->split_rows, row.from, values);
 }
 
 void
@@ -176,6 +212,8 @@ series_end_rows(struct series_set *set)
     set->skipped  = expected > from->value_count ? expected - from->value_count : 0;
     from->edge[0] = span_hull(span_hull(from->edge[0], from->inner),
                               span_common(set->range, (struct span){-FAR_MS, from->kept_from_ms}));
+    if (set->need == NEEDS_MESSAGES || set->need == NEEDS_NAMES)
+        from->edge[0] = set->need == NEEDS_MESSAGES ? set->range : SPAN_NONE;
     if (!span_is_empty(from->inner) || span_meets(from->edge[0], from->edge[1])) {
         from->edge[0] = span_hull(from->edge[0], from->edge[1]);
         from->edge[1] = SPAN_NONE;
@@ -287,18 +325,29 @@ series_next_pass(struct series_set *set, struct str filter)
 
 /* ---- messages ---- */
 
+uint32_t
+series_field_index(const struct series_set *set, struct str path)
+{
+    uint8_t          room[FIELD_PATH_BYTES_MAX];
+    const struct str name  = set->has_flat_names ? body_field_flatten(path, room) : path;
+    uint32_t         index = 0;
+    while (index < set->field_count && !str_eq(name, set->field[index]))
+        index++;
+    return index;
+}
+
 struct search {
-    struct series_set *set;
-    struct str         text[SERIES_FIELDS_MAX];
+    const struct series_set *set;
+    struct str               text[SERIES_SET_FIELDS_MAX];
 };
 
 static void
 note_if_sought(void *ctx, struct str path, struct str text)
 {
     struct search *search = ctx;
-    for (uint32_t i = 0; i < search->set->field_count; i++)
-        if (!search->text[i].p && str_eq(path, search->set->field[i]))
-            search->text[i] = text;
+    uint32_t       index  = series_field_index(search->set, path);
+    if (index < search->set->field_count && !search->text[index].p)
+        search->text[index] = text;
 }
 
 static bool
@@ -321,8 +370,21 @@ name_if_value(void *ctx, struct str path, struct str text)
         series_name_field(ctx, path);
 }
 
-static int64_t
-find_time(const struct series_set *set, const struct entry *e)
+bool
+series_find_values(const struct series_set *set, struct str body, double *values)
+{
+    struct search search;
+    search.set = set;
+    memset(search.text, 0, set->field_count * sizeof *search.text);
+    bool is_valid = visit_fields(set, body, note_if_sought, &search);
+    for (uint32_t i = 0; i < set->field_count; i++)
+        if (!is_valid || !parse_value(set, search.text[i], &values[i]))
+            values[i] = NAN;
+    return is_valid;
+}
+
+int64_t
+series_time_of(const struct series_set *set, const struct entry *e)
 {
     struct reading_rule rule =
         set->rules ? reading_rules_find(set->rules, e->topic) : (struct reading_rule){0};
@@ -344,28 +406,30 @@ find_piece(struct series_set *set, int64_t ms)
 bool
 series_add(struct series_set *set, const struct entry *e)
 {
-    struct search search   = {.set = set};
-    int64_t       ms       = find_time(set, e);
-    bool          is_piece = is_at_edge(set) && ms >= set->source.kept_from_ms;
+    double  values[SERIES_SET_FIELDS_MAX];
+    int64_t ms = series_time_of(set, e);
+    bool    is_piece =
+        is_at_edge(set) && ms >= set->source.kept_from_ms && set->need != NEEDS_MESSAGES;
     if (!series_wants_topic(set, e->topic) || (!is_piece && !span_has(set->range, ms)) ||
         (is_at_edge(set) && !span_has(set->source.edge[set->pass - PASS_FIRST_EDGE], ms)) ||
         (is_piece && series_fits(set, find_row(set, ms))))
         return set->outcome == SERIES_OK;
-    bool is_valid = visit_fields(set, e->body, note_if_sought, &search);
+    bool is_valid = series_find_values(set, e->body, values);
     for (uint32_t i = 0; i < set->field_count; i++) {
-        double value;
-        if (!is_valid || !parse_value(set, search.text[i], &value)) {
+        if (isnan(values[i])) {
             set->skipped += span_has(set->range, ms);
             continue;
         }
-        const struct summary reading = summary_of(value, ms);
-        struct series       *s       = find_or_add_series(set, e->topic, i);
-        if (s && is_piece)
-            add_piece(set, &s->pieces, find_piece(set, ms), &reading);
-        else if (s)
-            add_to_step(set, s, ms, &reading);
+        const struct summary reading = summary_of(values[i], ms);
+        struct series       *s[2];
+        for (uint32_t k = find_or_add_series(set, e->topic, i, s); k-- > 0;)
+            if (is_piece)
+                add_piece(set, &s[k]->pieces, find_piece(set, ms), &reading);
+            else
+                add_to_step(set, s[k], ms, &reading);
     }
-    if (is_valid && set->topic_count == 0 && set->named_field_count < SERIES_NAMED_FIELDS_MAX)
+    if (is_valid && set->need == NEEDS_ALL && set->topic_count == 0 &&
+        set->named_field_count < SERIES_NAMED_FIELDS_MAX)
         visit_fields(set, e->body, name_if_value, set);
     return set->outcome == SERIES_OK;
 }
@@ -389,6 +453,7 @@ void
 series_fini(struct series_set *set)
 {
     series_clear(set);
+    mem_free(set->topic);
     mem_free(set->grid.zone);
     blob_drop(set->rules);
 }

@@ -20,11 +20,15 @@
 #include "series/grid.h"
 #include "series/reading.h"
 
+#include <stdatomic.h>
+
+/* The first three are the limits of GET /series.  A set may have others. */
 enum {
     SERIES_TOPICS_MAX       = 100,
     SERIES_FIELDS_MAX       = 16,
     SERIES_POINTS_MAX       = 100000, /* of all series together; they take 56 bytes each */
-    SERIES_NAMED_FIELDS_MAX = 100,    /* further paths are not named */
+    SERIES_SET_FIELDS_MAX   = 256,
+    SERIES_NAMED_FIELDS_MAX = 100, /* further paths are not named */
     SERIES_EDGES            = 2,
 };
 
@@ -64,25 +68,54 @@ struct series_source {
     uint64_t    message_count, value_count; /* in the whole rows */
 };
 
-/* Zero it, and set the first five members.  series_fini() releases the zone and the rules. */
+/* What the caller needs.  The statistics and the passes leave out the rest. */
+enum series_need {
+    NEEDS_ALL,      /* the points, `skipped` and the named fields */
+    NEEDS_POINTS,   /* only the points */
+    NEEDS_LAST,     /* only the last reading of each series */
+    NEEDS_MESSAGES, /* no rows: the passes see each message with a reading in the range */
+    NEEDS_NAMES,    /* no rows, but a call of on_name() for each series of the statistics */
+};
+/* The sum of all topics is a topic with an empty name. */
+enum series_grouping { BY_TOPIC, AS_SUM, BY_TOPIC_AND_AS_SUM };
+
+/* Zero it, and set the first five members, and any of the next group.  series_fini() releases the
+ * zone and the rules. */
 struct series_set {
-    struct str            field[SERIES_FIELDS_MAX]; /* borrowed */
+    struct str            field[SERIES_SET_FIELDS_MAX]; /* borrowed */
     uint32_t              field_count;
     struct grid           grid;
     struct span           range;
     struct reading_rules *rules; /* NULL: the broker has no statistics */
 
+    enum series_need     need;
+    enum series_grouping grouping;
+    bool                 has_flat_names;         /* `field` has results of body_field_flatten() */
+    uint32_t             topics_max, points_max; /* 0: those of GET /series */
+    const atomic_bool   *is_abandoned;           /* once it is true, the rows may end early */
+    void (*on_name)(void *ctx, struct str topic, struct str path);
+    void *ctx;
+
     enum series_outcome  outcome; /* after any but SERIES_OK, the set must not be written */
     enum series_pass     pass;
     struct series_source source;
-    struct series_topic topic[SERIES_TOPICS_MAX], named_field[SERIES_NAMED_FIELDS_MAX]; /* sorted */
-    uint32_t            topic_count, named_field_count, point_count, piece_count;
-    uint64_t            skipped; /* how often a message has no value for a field */
+    struct series_topic *topic, named_field[SERIES_NAMED_FIELDS_MAX]; /* sorted */
+    uint32_t             topic_count, named_field_count, point_count, piece_count;
+    uint64_t             skipped; /* how often a message has no value for a field */
 };
 
 /* Adds the message's values, or counts them as skipped.  Returns true if the outcome is still OK.
  */
 bool series_add(struct series_set *set, const struct entry *e);
+/* Returns the time of the message's readings. */
+int64_t series_time_of(const struct series_set *set, const struct entry *e);
+/* Finds the message's value for each field of the set, or NAN.  Returns false for an invalid body.
+ */
+bool series_find_values(const struct series_set *set, struct str body, double *values);
+/* Returns the index of the field with this path, or the number of fields. */
+uint32_t series_field_index(const struct series_set *set, struct str path);
+/* Returns NULL if the topic has no values. */
+const struct series_topic *series_find_topic(const struct series_set *set, struct str name);
 /* Takes back all that has been added. */
 void series_clear(struct series_set *set);
 void series_fini(struct series_set *set);

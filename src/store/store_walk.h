@@ -22,14 +22,28 @@ struct store_walk {
     bool                 is_backward;
     /* Entries get no origin, and are checked only against their digests, not their batches. */
     bool is_brief;
+    /* The walk visits the end of the log, and then the newest message of each topic that has none
+     * there.  It leaves out the others. */
+    bool is_newest_only;
+    /* The walk first checks whether the log has any wanted topic, unless it has thousands. */
+    bool expects_no_topic;
 
     /* The lsns from `low` up to, but not including, `high` are still to be examined.  The first
-     * step sets both if `high` is 0.  The walk is complete when they are equal. */
+     * step sets both if `high` is 0. */
     uint64_t low, high;
+    /* With `is_newest_only`, the topics above this id are still to be looked at, for messages from
+     * `newest_from` up to `newest_until`.  The latter is 0 if no topic is left. */
+    uint64_t topic_id, newest_from, newest_until;
     bool     is_stopped;     /* the visitor has refused a message, which counts as not examined */
     uint64_t unreadable;     /* how many rows were damaged, or had only a digest */
     uint64_t unreadable_lsn; /* one such row of the last step, or 0 */
 };
+
+static inline bool
+store_walk_is_complete(const struct store_walk *w)
+{
+    return w->low == w->high && w->newest_until == 0;
+}
 
 /* Gets a borrowed message.  Returns false to stop the walk before that message. */
 typedef bool store_walk_visitor(void *ctx, const struct entry *e);

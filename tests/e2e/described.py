@@ -54,7 +54,7 @@ class Description:
         responses = (self.operation(method, path) or {}).get("responses", {})
         if not responses and status >= 400:
             return
-        response = responses.get(str(status), responses["default"] if status >= 400 else None)
+        response = responses.get(str(status), responses.get(f"{status // 100}XX", responses["default"] if status >= 400 else None))
         if not response:
             yield f"{where}: the status is not described"
             return

@@ -38,6 +38,7 @@ def user(broker, *words):
 @pytest.mark.parametrize("path", [
     "/topics", "/topics?prefix=house", "/topics/%23?cursor=earliest&wait=0", "/topics/house/%23?last=9",
     "/topics/house/%23?order=newest", "/topics?filter=house/+/door&filter=house/+&cursor=earliest&wait=0",
+    "/query?q=SHOW+SERIES", "/query?q=SELECT+count(*)+FROM+/./+GROUP+BY+*",
     "/series/house/%23", "/retained/house/%23", "/delayed/house/%23",
     "/topics/$dead/%23?cursor=earliest&wait=0", "/topics/$dead/g/%23?last=9"])
 def test_a_wider_read_leaves_out_denied_topics(broker, path):

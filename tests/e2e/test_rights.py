@@ -12,6 +12,7 @@ import json
 import os
 import shutil
 import subprocess
+import urllib.parse
 
 import pytest
 
@@ -176,6 +177,17 @@ def list_series(scene, path):
     client = scene.http()
     yield
     return scene.is_revealed(client.call("GET", scene.fill(path))[1])
+
+
+@row("HTTP GET /query", SUBSCRIBE, method="GET", text="SHOW MEASUREMENTS")
+@row("HTTP GET /query", SUBSCRIBE, method="GET", text="SHOW FIELD KEYS")
+@row("HTTP GET /query", SUBSCRIBE, method="GET", text='SELECT last("{message}") FROM "{topic}"')
+@row("HTTP POST /query", SUBSCRIBE, method="POST", text="SELECT * FROM mqtt_consumer WHERE topic =~ /^{name}./")
+def query_influx(scene, method, text):
+    ask(scene.broker, "POST", "/topics/" + scene.topic, json.dumps({scene.message: 1}))
+    client = scene.http()
+    yield
+    return scene.is_revealed(client.call(method, "/query?q=" + urllib.parse.quote(scene.fill(text)))[1])
 
 
 @row("HTTP POST /series", ADMIN)
@@ -372,6 +384,7 @@ def remove_group(scene):
 @row("HTTP GET /users", ADMIN, path="/users", sign='"users"')
 @row("HTTP GET /users/{name}", ADMIN, path="/users/anonymous?publish=a", sign='"allowed"')
 @row("HTTP GET /healthz", NOTHING, path="/healthz", sign="ok")
+@row("HTTP GET /ping", NOTHING, path="/ping?verbose=true", sign="version")
 @row("HTTP GET /openapi.json", NOTHING, path="/openapi.json", sign='"openapi"')
 @row("HTTP GET /readyz", NOTHING, path="/readyz", sign="ready")
 @row("HTTP GET /", NOTHING, path="/", sign="<html")

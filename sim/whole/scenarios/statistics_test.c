@@ -119,6 +119,35 @@ SCENARIO(a_chart_joins_rows_and_messages)
     expect_within(PATIENCE_MS, sum_at(A) == 32);
 }
 
+static const char *
+ask_influx(uint32_t broker, const char *query)
+{
+    return member_of(
+        expect_http(200, broker,
+                    "POST /query?epoch=h\nContent-Type: application/x-www-form-urlencoded",
+                    text_of("q=%s", query)),
+        "results.0.series.0.values");
+}
+
+/* Rows and the log have to fit together for InfluxQL, too, which has other names for the fields. */
+SCENARIO(influxql_reads_rows_and_messages)
+{
+    start_with_statistics(1, "[topic \"room/other\"]\nstatistics = no\n");
+    expect_http(200, A, "POST /series", page);
+    post(A, "room/a", "{\"x\":{\"y\":1}}", TWO_DAYS_MS);
+    post(A, "room/a", "{\"x_y\":2}", 0);
+    post(A, "room/other", "{\"x\":{\"y\":4}}", 0);
+    expect_text(ask_influx(A, "SELECT sum(x_y), last(x) FROM mqtt_consumer"), "[[0,7,5]]");
+    expect_text(ask_influx(A, "SELECT x_y FROM /room.a/"), "[[490848,1],[490896,2]]");
+    expect_text(ask_influx(A, "SELECT last(x_y) FROM \"room/a\" WHERE time < now() - 1d"),
+                "[[490848,1]]");
+    expect_text(ask_influx(A, "SELECT last(x_y) FROM \"room/other\""), "[[490896,4]]");
+    expect_text(ask_influx(A, "SHOW MEASUREMENTS"),
+                "[[\"mqtt_consumer\"],[\"room/a\"],[\"room/other\"],[\"t\"]]");
+    expect_text(member_of(expect_http(400, A, "GET /query?q=x", ""), "code"), "bad_query");
+    expect_http(204, A, "GET /ping", "");
+}
+
 /* The broker cannot know the time of a reading whose message it has never seen. */
 SCENARIO(a_peer_supplies_the_readings_that_keep_has_erased)
 {

@@ -7,6 +7,7 @@
 #include "front/http/http_preparse.h"
 #include "front/http/http_groups.h"
 #include "front/http/http_poll.h"
+#include "front/http/http_range.h"
 #include "front/http/http_refusal.h"
 #include "front/http/http_removal.h"
 #include "front/access.h"
@@ -546,10 +547,15 @@ front_resume(struct conn *c)
     return ERR_OK;
 }
 
+/* As in InfluxDB, the client of a query counts as gone once it has ended its side. */
 static void
 front_end(struct conn *c)
 {
-    finish_if_done(c, conn_state(c));
+    const struct http_conn *h = conn_state(c);
+    if (h->query)
+        conn_finish(c);
+    else
+        finish_if_done(c, h);
 }
 
 /* ---- events ---- */
@@ -745,6 +751,7 @@ front_close(struct conn *c)
     http_lines_close(h);
     http_group_close(h);
     http_clear_close(h);
+    http_query_close(h);
     buf_fini(&h->in);
     buf_fini(&h->head);
     buf_fini(&h->body);

@@ -28,11 +28,12 @@ enum {
 struct http_reply_as {
     uint8_t    version_minor;
     bool       keep_alive;
-    bool       head;    /* no body, please */
-    bool       unread;  /* a body came with it that has no use here */
-    bool       coded;   /* it is refused because its body is compressed */
-    uint32_t   request; /* its number, from 1 */
-    struct str origin;  /* one of those in `cors`, or empty */
+    bool       head;      /* no body, please */
+    bool       unread;    /* a body came with it that has no use here */
+    bool       coded;     /* it is refused because its body is compressed */
+    bool       is_influx; /* its client expects errors in InfluxDB's form */
+    uint32_t   request;   /* its number, from 1 */
+    struct str origin;    /* one of those in `cors`, or empty */
 };
 
 struct http_ask {
@@ -112,7 +113,8 @@ struct http_conn {
 
     struct http_clearing *clearing; /* a DELETE of retained messages, or NULL (http_removal.h) */
 
-    bool is_reading_range; /* the server reads a range or a series (http_range.h) */
+    struct http_query *query;            /* a request in InfluxQL, or NULL (http_range.h) */
+    bool               is_reading_range; /* the server reads a range or a series (http_range.h) */
 
     /* The start of "METHOD PATH" of the request with the number `summary_of`, for the log.  The
      * query is left out, because it may hold a secret. */

@@ -1,7 +1,7 @@
 /* http_login.c - reads the credentials of a request, and checks them against its route.
  *
  * The credentials are Basic (RFC 7617), Bearer (RFC 6750), or ?access_token= for cases in which a
- * browser cannot send a header. */
+ * browser cannot send a header.  /query also takes the forms of InfluxDB's clients. */
 #include "front/http/http_login.h"
 
 #include "codec/base64.h"
@@ -65,6 +65,51 @@ read_token(struct str value, uint8_t room[LOGIN_TEXT_MAX], struct login *l)
     return value.n <= LOGIN_TEXT_MAX && http_url_decode(value, room, &l->secret) == ERR_OK;
 }
 
+bool
+http_is_influx(const struct http_request *r)
+{
+    return str_eq(r->path, STR("/query"));
+}
+
+/* Reads ?u= and ?p=, or "Token user:password", or "Token secret".  Returns false if the request has
+ * none of these.  Grafana sends Basic with an empty user and password if it has no login. */
+static bool
+read_influx_login(const struct http_request *r, uint8_t room[LOGIN_TEXT_MAX], struct login *l)
+{
+    struct str user, secret, header = STR(""), rest;
+    if (http_query_find(r->query, STR("p"), &secret) && secret.n > 0) {
+        if (!http_query_find(r->query, STR("u"), &user) || user.n == 0)
+            user = str_cut(secret, 0, 0);
+        const uint8_t *first = user.p < secret.p ? user.p : secret.p;
+        const uint8_t *end   = user.p > secret.p ? user.p + user.n : secret.p + secret.n;
+        l->text              = (struct str){first, (size_t)(end - first)};
+        return l->text.n <= LOGIN_TEXT_MAX && http_form_decode(user, room, &l->user) == ERR_OK &&
+               http_form_decode(secret, room + user.n, &l->secret) == ERR_OK;
+    }
+    (void)http_header_find(&r->headers, STR("Authorization"), &header);
+    if (!is_scheme(header, STR("Token"), &rest))
+        return is_scheme(header, STR("Basic"), &rest) && str_eq(rest, STR("Og=="));
+    size_t colon = str_index(rest, ':');
+    l->user      = str_cut(rest, 0, colon < rest.n ? colon : 0);
+    l->secret    = str_cut(rest, colon < rest.n ? colon + 1 : 0, rest.n);
+    l->text      = header;
+    return true;
+}
+
+/* Returns false if the credentials cannot be read. */
+static bool
+read_login(const struct http_request *r, uint8_t room[LOGIN_TEXT_MAX], struct login *l)
+{
+    if (http_is_influx(r) && read_influx_login(r, room, l))
+        return true;
+    if (l->text.n > 0)
+        return false;
+    if (http_header_find(&r->headers, STR("Authorization"), &l->text))
+        return read_header(l->text, room, l);
+    return !http_query_find(r->query, STR("access_token"), &l->text) ||
+           read_token(l->text, room, l);
+}
+
 /* Logs the connection in with the request's credentials.  The results are those of conn_login(),
  * and INVALID if the credentials cannot be read and the broker is not open.
  *
@@ -74,20 +119,15 @@ static enum err
 log_in(struct conn *c, const struct http_request *r, enum http_need need, const char **why)
 {
     uint8_t      room[LOGIN_TEXT_MAX];
-    struct login l         = {0};
-    bool         in_header = http_header_find(&r->headers, STR("Authorization"), &l.text);
-    bool         is_there  = in_header || http_query_find(r->query, STR("access_token"), &l.text);
-    if (is_there && conn_has_login_text(c, l.text))
-        return ERR_OK;
-    bool is_readable =
-        !is_there || (in_header ? read_header(l.text, room, &l) : read_token(l.text, room, &l));
+    struct login l           = {0};
+    bool         is_readable = read_login(r, room, &l);
     is_readable &= l.secret.n <= SECRET_BYTES_MAX || str_holds(l.secret, STR("."));
     size_t used = l.text.n < sizeof room ? l.text.n : sizeof room;
     if (!is_readable)
         l = (struct login){0};
     l.why               = why;
     l.is_for_monitoring = need == HTTP_NEEDS_MONITOR;
-    enum err e          = conn_login(c, &l);
+    enum err e = l.text.n > 0 && conn_has_login_text(c, l.text) ? ERR_OK : conn_login(c, &l);
     explicit_bzero(room, used);
     return e == ERR_OK && !is_readable && !server_is_open(conn_server(c)) ? ERR_INVALID : e;
 }

@@ -43,6 +43,9 @@ enum http_need {
 MUST_USE enum err http_admit(struct conn *c, const struct http_request *r, enum http_need need,
                              struct http_problem *problem);
 
+/* Returns true if the request is one that clients of InfluxDB send with a login. */
+bool http_is_influx(const struct http_request *r);
+
 /* Returns the refusal for a missing right: 401 if the client has not logged in, or else 403 with
  * the command that grants the right.  The texts are static.  `need` must not be
  * HTTP_NEEDS_NOTHING. */

@@ -83,18 +83,24 @@ http_range_read_times(struct conn *c, struct str since, struct str until, struct
 bool
 http_range_start(struct conn *c, const struct range *range, struct range_visitor *visitor)
 {
-    struct http_conn   *h = conn_state(c);
-    struct http_problem p = {0};
-    for (uint32_t i = 0; i < range->filter_count && !p.status; i++)
-        if (!conn_may_subscribe(c, range->filter[i]))
-            p = http_denied(c, HTTP_NEEDS_SUBSCRIBE);
-    if (!p.status && server_read_range(c, range, visitor) != ERR_OK)
-        p = (struct http_problem){503, "too_many",
-                                  "too many reads of history are waiting: try again soon"};
-    h->is_reading_range = !p.status;
-    if (p.status)
-        http_reply_problem_with(c, h, &p, NULL);
-    return !p.status;
+    for (uint32_t i = 0; i < range->filter_count; i++)
+        if (!conn_may_subscribe(c, range->filter[i])) {
+            const struct http_problem problem = http_denied(c, HTTP_NEEDS_SUBSCRIBE);
+            http_reply_problem_with(c, conn_state(c), &problem, NULL);
+            return false;
+        }
+    return http_range_continue(c, range, visitor);
+}
+
+bool
+http_range_continue(struct conn *c, const struct range *range, struct range_visitor *visitor)
+{
+    struct http_conn *h = conn_state(c);
+    h->is_reading_range = server_read_range(c, range, visitor) == ERR_OK;
+    if (!h->is_reading_range)
+        http_reply_problem(c, h, 503, "too_many",
+                           "too many reads of history are waiting: try again soon");
+    return h->is_reading_range;
 }
 
 bool
@@ -113,6 +119,19 @@ http_range_end(struct conn *c, const struct range_result *result)
         http_reply_problem(c, h, 503, "unreadable",
                            "the messages cannot be read from disk: use another broker");
     return result->err == ERR_OK;
+}
+
+void
+http_range_reply(struct conn *c, struct http_said *said, struct buf *body)
+{
+    said->body = buf_str(body);
+    if (said->body.n > BATCH_BODY_BYTES_MAX) { /* copying it would hold up the loop */
+        said->longer.body = (struct large_body){.bytes = said->body, .blob = blob_new(1)};
+        blob_own(said->longer.body.blob, buf_take(body), said->body.n);
+        said->body = STR("");
+    }
+    http_reply(c, conn_state(c), said);
+    blob_drop(said->longer.body.blob);
 }
 
 /* ---- the answer ---- */

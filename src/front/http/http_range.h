@@ -22,14 +22,22 @@ void http_range_begin(struct conn *c, const struct http_range_request *request);
 bool http_time_parse(struct str text, struct wall now, struct wall *time);
 #define HTTP_TIME_FORMS "a time such as 90s, 10m, 2h, 7d, 14:30, 2026-01-02 or 2026-01-02T14:30Z"
 
-/* Each of the next three functions returns false if it has answered the request with an error. */
+/* Each of the next four functions returns false if it has answered the request with an error. */
 
 /* Sets range->since and range->until from two parameters, whose p is NULL if they are missing. */
 bool http_range_read_times(struct conn *c, struct str since, struct str until, struct wall now,
                            struct range *range);
 /* Checks the engine and the client's rights, and calls server_read_range(). */
 bool http_range_start(struct conn *c, const struct range *range, struct range_visitor *visitor);
+/* Does the same for a further read of a request whose rights have been checked. */
+bool http_range_continue(struct conn *c, const struct range *range, struct range_visitor *visitor);
 /* Call it first in the visitor's done().  It also returns false if `c` is NULL. */
 bool http_range_end(struct conn *c, const struct range_result *result);
+
+/* Answers with this body, and may take its memory. */
+void http_range_reply(struct conn *c, struct http_said *said, struct buf *body);
+
+/* Makes the connection's request in InfluxQL, if it has one, end soon (http_influx.c). */
+void http_query_close(struct http_conn *h);
 
 #endif

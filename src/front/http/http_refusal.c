@@ -34,6 +34,7 @@ http_check_head(struct conn *c, const struct http_request *r, struct http_reply_
     const struct server_facts *facts   = server_facts(s);
     const char                *foreign = NULL;
     struct str                 origin;
+    as->is_influx = http_is_influx(r);
     conn_follow_forwarded(c, &r->headers);
     if (!may_be_plain(c, r)) {
         *problem = (struct http_problem){400, "tls_required",

@@ -184,11 +184,21 @@ void
 http_problem_text(struct conn *c, const struct http_reply_as *as, struct buf *out,
                   const struct http_problem *p, struct mark m)
 {
-    struct trace_about before = conn_about(c, as->request);
-    tracef(TRACE_DEBUG, "answered %u %s: %s", p->status, p->code, p->detail);
-    report_problem(c, as->request, p);
+    struct trace_about  before = conn_about(c, as->request);
+    struct http_problem logged = *p;
+    if (strcmp(p->code, "bad_query") ==
+        0) /* the text quotes the query, which may have a password */
+        logged.detail = "the query cannot be parsed; its client has got the reason";
+    tracef(TRACE_DEBUG, "answered %u %s: %s", p->status, p->code, logged.detail);
+    report_problem(c, as->request, &logged);
     trace_about(before);
-    render(out, STR("{\"type\":\"about:blank\",\"title\":"));
+    render(out, STR("{"));
+    for (int i = 0; i < 2 && as->is_influx; i++) { /* some parsers of Grafana need this order */
+        render(out, i == 0 ? STR("\"message\":") : STR("\"error\":"));
+        render_text(out, str_of(p->detail));
+        render(out, STR(","));
+    }
+    render(out, STR("\"type\":\"about:blank\",\"title\":"));
     render_text(out, str_of(http_status_text(p->status)));
     render(out, STR(",\"status\":"));
     render_u64(out, p->status);
@@ -248,7 +258,7 @@ http_reply_problem_with(struct conn *c, struct http_conn *h, const struct http_p
     http_problem_text(c, &h->as, &h->text, p, (struct mark){0});
     http_reply(c, h,
                &(struct http_said){.status      = p->status,
-                                   .type        = HTTP_PROBLEM,
+                                   .type        = h->as.is_influx ? HTTP_JSON : HTTP_PROBLEM,
                                    .body        = buf_str(&h->text),
                                    .extra       = extra,
                                    .extra_count = extra ? 1 : 0});

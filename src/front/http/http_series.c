@@ -124,17 +124,10 @@ send_series(struct conn *c, struct series_request *r, const struct range_result 
     struct http_said said = {
         .status      = 200,
         .type        = r->writer.format == SERIES_JSON ? HTTP_JSON : STR("text/csv; charset=utf-8"),
-        .body        = buf_str(&r->body),
         .extra       = headers,
         .extra_count = cursor.n <= HTTP_CURSOR_HEADER_MAX ? 2 : 1,
     };
-    if (said.body.n > BATCH_BODY_BYTES_MAX) { /* copying it would hold up the loop */
-        said.longer.body = (struct large_body){.bytes = said.body, .blob = blob_new(1)};
-        blob_own(said.longer.body.blob, buf_take(&r->body), said.body.n);
-        said.body = STR("");
-    }
-    http_reply(c, h, &said);
-    blob_drop(said.longer.body.blob);
+    http_range_reply(c, &said, &r->body);
 }
 
 static void
@@ -359,7 +352,7 @@ http_series(struct conn *c, struct http_conn *h, const struct http_ask *ask)
              .filter = &p.filter, .filter_count = 1, .brief_bytes = READING_BODY_BYTES_MAX};
     struct series_request *r = mem_new(sizeof *r);
     (void)h;
-    r->visitor   = (struct range_visitor){add_message, write_points, on_series_read};
+    r->visitor   = (struct range_visitor){add_message, write_points, on_series_read, NULL};
     r->set.rules = server_reading_rules(conn_server(c));
     if (r->set.rules) {
         blob_keep(r->set.rules);

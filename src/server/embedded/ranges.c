@@ -41,10 +41,11 @@ enum phase {
 
 /* A blob, because the store recognises by it the steps of one read. */
 struct wanted_topics {
-    struct filters *asked;
-    struct filters *readable; /* NULL: the client may read all that it asks for */
-    struct filters *denied;   /* the client's deny rules, or NULL */
-    struct str      literal[FILTERS_MAX];
+    struct filters       *asked;
+    struct filters       *readable; /* NULL: the client may read all that it asks for */
+    struct filters       *denied;   /* the client's deny rules, or NULL */
+    struct range_visitor *visitor;
+    struct str            literal[FILTERS_MAX];
 };
 
 /* Likewise for one pass of a series. */
@@ -82,7 +83,8 @@ is_wanted(const void *ctx, struct str topic)
 {
     const struct wanted_topics *t = ctx;
     return filters_match(t->asked, topic) && (!t->readable || filters_match(t->readable, topic)) &&
-           !deny_matches(t->denied, topic);
+           !deny_matches(t->denied, topic) &&
+           (!t->visitor->wants_topic || t->visitor->wants_topic(t->visitor, topic));
 }
 
 static bool
@@ -99,13 +101,14 @@ begin_pass(struct range_job *job)
     struct store_walk *w     = &job->walk;
     const struct span  times = series_next_pass(set, job->range.filter[0]);
     blob_drop(job->pass_topics);
-    job->pass_topics  = blob_new(sizeof *job->pass_topics);
-    *job->pass_topics = (struct pass_topics){job->topics, set};
-    w->read.want      = is_wanted_in_pass;
-    w->read.want_ctx  = job->pass_topics;
-    w->since.ms       = times.from;
-    w->until.ms       = times.until;
-    w->upto           = set->pass == PASS_NEWER ? NULL : &set->source.cursor;
+    job->pass_topics    = blob_new(sizeof *job->pass_topics);
+    *job->pass_topics   = (struct pass_topics){job->topics, set};
+    w->read.want        = is_wanted_in_pass;
+    w->read.want_ctx    = job->pass_topics;
+    w->since.ms         = times.from;
+    w->until.ms         = times.until;
+    w->upto             = set->pass == PASS_NEWER ? NULL : &set->source.cursor;
+    w->expects_no_topic = set->pass == PASS_OTHER_TOPICS;
     w->low = w->high = 0;
     if (set->pass == PASS_NEWER)
         CHECK(vector_copy(&w->read.have, &set->source.cursor) == ERR_OK);
@@ -140,7 +143,7 @@ advance_walk(struct range_job *job, struct store_walk *w)
                              .count_max = 1};
     if (result->err == ERR_OK && row.lsn > 0)
         result->err = store_read(reader, &row, &job->damage);
-    return result->err == ERR_OK && (w->is_stopped || w->low == w->high);
+    return result->err == ERR_OK && (w->is_stopped || store_walk_is_complete(w));
 }
 
 static enum err
@@ -221,6 +224,8 @@ begin_walks(struct range_job *job)
     job->result.stamp       = server_stamp(s);
     job->walk.read.lsn_last = broker_journal(s->embedded->broker)->durable_lsn;
     job->phase = job->range.series ? PHASE_PASS : job->range.last > 0 ? PHASE_COUNT : PHASE_VISIT;
+    if (job->phase == PHASE_VISIT && !job->visitor->visit && job->visitor->finish)
+        job->phase = PHASE_FINISH;
     if (job->phase != PHASE_COUNT)
         return;
     job->counting                = job->walk;
@@ -348,6 +353,7 @@ choose_topics(struct range_job *job, const struct conn *c)
     }
     if (!may_read_all)
         rights_share_reading(c, t->asked->at, t->asked->count, &t->readable, &t->denied);
+    t->visitor        = job->visitor;
     read->want        = is_wanted;
     read->want_ctx    = t;
     read->literal     = t->asked->wild_count == 0 ? t->literal : NULL;
@@ -377,6 +383,7 @@ embedded_read_range(struct conn *c, const struct range *range, struct range_visi
         .body_bytes_max = range->brief_bytes > 0 ? range->brief_bytes : INT32_MAX,
         .is_backward    = range->is_backward,
         .is_brief       = range->brief_bytes > 0,
+        .is_newest_only = range->is_newest_only,
     };
     if (range->after)
         CHECK(vector_copy(&job->walk.read.have, range->after) == ERR_OK);
@@ -387,11 +394,12 @@ embedded_read_range(struct conn *c, const struct range *range, struct range_visi
         start_job(job);
         return ERR_OK;
     }
-    if (queue->first)
-        queue->last->next = job;
-    else
-        queue->first = job;
-    queue->last = job;
+    struct range_job **link =
+        queue->first && !range->is_continuation ? &queue->last->next : &queue->first;
+    job->next = *link;
+    *link     = job;
+    if (!job->next)
+        queue->last = job;
     queue->waiting_count++;
     return ERR_OK;
 }

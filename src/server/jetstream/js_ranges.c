@@ -244,7 +244,8 @@ collect_messages(struct scan *s, const struct conn *c)
         if (m->topic.n > 0 && m->seq <= s->high && e.wall.ms >= r->since.ms &&
             e.wall.ms < r->until.ms && filters_match(r->filters, m->topic) &&
             conn_may_read(c, m->topic) && !entry_is_expired(&e, server_wall(c->server)) &&
-            !server_is_deleted(c->server, &e))
+            !server_is_deleted(c->server, &e) &&
+            (!r->visitor->wants_topic || r->visitor->wants_topic(r->visitor, m->topic)))
             ring_push(&s->found, m);
         else
             blob_drop(m);
@@ -383,7 +384,8 @@ js_read_range(struct conn *c, const struct range *range, struct range_visitor *v
     if (range->upto)
         CHECK(vector_copy(&r->upto, range->upto) == ERR_OK);
     list_init(&r->requests);
-    list_push_back(&js->ranges.waiting, &r->in_state);
+    list_push_back(range->is_continuation ? js->ranges.waiting.next : &js->ranges.waiting,
+                   &r->in_state);
     js->ranges.count++;
     start_waiting(js);
     return ERR_OK;

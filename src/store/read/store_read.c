@@ -102,6 +102,9 @@ static const char *const text_of[READING_COUNT] = {
     [READ_TIMES]       = "SELECT min(wall_ms), max(wall_ms) FROM messages"
                          " WHERE lsn >= ?1 AND lsn <= ?2 AND flags & 4 = 0",
     [READ_WALK_TOPICS] = "SELECT lsn, topic" IN_WALK " AND lsn >= ?3 AND lsn <= ?4 ORDER BY lsn",
+    [READ_WALK_NEWEST] = "SELECT id, lsn FROM topics WHERE id > ?1 ORDER BY id",
+    [READ_WALK_TALLY] =
+        "SELECT (SELECT value FROM meta WHERE name = 'topics_lsn'), max(id) FROM topics",
     [READ_WALK_ROW] =
         "SELECT stream, seq, lamport, topic, wall_ms, flags, digest, headers,"
         " length(body) > ?4, CASE WHEN length(body) <= ?4 THEN body END" IN_WALK " AND lsn = ?3",

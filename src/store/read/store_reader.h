@@ -51,6 +51,8 @@ enum reading {
     READ_TIMES, /* the earliest and the latest time in a range of lsns */
     READ_WALK_TOPICS,
     READ_WALK_ROW,
+    READ_WALK_NEWEST, /* the ids of topics above one, and the lsns of their newest messages */
+    READ_WALK_TALLY,  /* up to which lsn those are current, and the highest id */
     READING_COUNT
 };
 

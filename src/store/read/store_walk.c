@@ -10,7 +10,9 @@ enum {
     SCANNED_ROWS = 128, /* the length of a piece whose rows the index does not list */
     /* For the rows of one piece.  It suffices for a scanned piece of small messages, so that the
      * next step need not scan that piece again. */
-    WORK_PIECE = 2 * SCANNED_ROWS * WORK_LOOKUP,
+    WORK_PIECE  = 2 * SCANNED_ROWS * WORK_LOOKUP,
+    NEWEST_ROWS = 4096, /* at the end of the log, which `is_newest_only` visits in any case */
+    CHECKED_TOPICS_MAX = 2048, /* for `expects_no_topic` */
 };
 
 /* The columns of READ_WALK_ROW. */
@@ -196,6 +198,67 @@ visit_row(struct step *s, uint64_t lsn)
     return e == ERR_CORRUPT || e == ERR_NOTFOUND ? ERR_OK : e;
 }
 
+/* ---- shortcuts by the table of topics ---- */
+
+/* Ends the walk if no topic is wanted.  After an error, the walk meets that error itself. */
+static void
+check_topics(struct store_reader *r, struct store_walk *w, uint64_t last_id)
+{
+    bool is_wanted = w->read.literal ? r->id_count > 0 : last_id > CHECKED_TOPICS_MAX;
+    for (uint64_t id = 1; !w->read.literal && id <= last_id && !is_wanted; id++)
+        if (wanted_topic(r, &w->read, id, &is_wanted) != ERR_OK)
+            return;
+    if (!is_wanted)
+        w->low = w->high;
+}
+
+/* The table knows the newest messages only up to some lsn, so the walk reads the log from there. */
+static enum err
+narrow_bounds(struct store_reader *r, struct store_walk *w)
+{
+    sqlite3_stmt *q = r->sql[READ_WALK_TALLY];
+    enum err      e = read_first(r, q);
+    if (e != ERR_OK)
+        return e;
+    uint64_t known = sql_u64(q, 0), last_id = sql_u64(q, 1);
+    sqlite3_reset(q);
+    if (w->expects_no_topic)
+        check_topics(r, w, last_id);
+    uint64_t low = w->high > NEWEST_ROWS ? w->high - NEWEST_ROWS : 0;
+    low          = low < known ? low : known;
+    if (w->is_newest_only && low > w->low) {
+        w->newest_from  = w->low;
+        w->newest_until = low;
+        w->topic_id     = w->read.literal && r->id_count == 1 ? r->id[0] - 1 : 0;
+        w->low          = low;
+    }
+    return ERR_OK;
+}
+
+static enum err
+visit_newest(struct step *s)
+{
+    struct store_walk *w        = s->walk;
+    sqlite3_stmt      *q        = s->r->sql[READ_WALK_NEWEST];
+    enum err           e        = ERR_OK;
+    bool               has_more = true;
+    sql_bind_u64(q, 1, w->topic_id);
+    while (e == ERR_OK && has_more && !w->is_stopped && s->r->work < WORK_WALK_STEP &&
+           (has_more = sql_next(s->r->db, q, &e))) {
+        uint64_t lsn       = sql_u64(q, 1);
+        bool     is_wanted = lsn >= w->newest_from && lsn < w->newest_until;
+        has_more    = sql_u64(q, 0) > w->topic_id && !(w->read.literal && s->r->id_count <= 1);
+        w->topic_id = sql_u64(q, 0);
+        s->r->work++;
+        if (is_wanted && wanted_topic(s->r, &w->read, w->topic_id, &is_wanted) == ERR_OK &&
+            is_wanted)
+            e = visit_row(s, lsn);
+    }
+    sqlite3_reset(q);
+    w->newest_until = has_more ? w->newest_until : 0;
+    return e;
+}
+
 /* ---- a step ---- */
 
 /* The rows have a budget of their own, so that a step gets on even if listing them was costly. */
@@ -226,11 +289,14 @@ visit_piece(struct step *s, const struct piece *p)
 static enum err
 prepare_step(struct store_reader *r, struct store_walk *w)
 {
-    enum err e = read_find_front(r, &w->read);
-    if (e == ERR_OK && w->high == 0)
+    enum err e        = read_find_front(r, &w->read);
+    bool     is_first = w->high == 0;
+    if (e == ERR_OK && is_first)
         e = set_bounds(r, w);
     if (e == ERR_OK)
         e = wanted_begin(r, &w->read);
+    if (e == ERR_OK && is_first && (w->is_newest_only || w->expects_no_topic))
+        e = narrow_bounds(r, w);
     if (e != ERR_OK)
         return e;
     if (w->low < r->log_first)
@@ -264,6 +330,8 @@ store_walk_step(struct store_reader *r, struct store_walk *w, store_walk_visitor
         if (e == ERR_OK)
             e = visit_piece(&step, &piece);
     }
+    if (e == ERR_OK && !w->is_stopped && w->low == w->high && w->newest_until > 0)
+        e = visit_newest(&step);
     page_maker_fini(&step.names);
     buf_fini(&step.origin);
     return read_end(r, e);

@@ -211,6 +211,23 @@ static const struct api_answer series_answers[] = {
     {0},
 };
 
+static const struct api_field influx_query[] = {
+    {"q?", "string", "statements in InfluxQL; a POST may have the parameters in a form instead"},
+    {"db?", "string", "any name"},
+    {"epoch?", "string", "ns, u, ms, s, m or h: times are numbers of this unit, and not RFC 3339"},
+    {"params?", "string", "a JSON object with the value of each $NAME"},
+    {"u?", "string", "the user, instead of the header Authorization"},
+    {"p?", "string", "its secret"},
+    {0},
+};
+
+static const struct api_answer influx_answers[] = {
+    ANSWER("200", "a result or an error for each statement", {JSON, "InfluxResults"}),
+    ANSWER("4XX", "the request is refused, or its query cannot be parsed", {JSON, "Problem"}),
+    ANSWER("5XX", "the broker cannot answer now", {JSON, "Problem"}),
+    {0},
+};
+
 static const struct api_answer publish_answers[] = {
     ANSWER("200", "delivered but not stored; for NDJSON, an answer to each line", {JSON, "Receipt"},
            {NDJSON, "Receipt|Problem"}),
@@ -341,6 +358,25 @@ const struct api_operation api_operations[] = {
         .id      = "importSeries",
         .body    = API_CONTENT({"application/octet-stream", "bytes"}),
         .answers = JSON_ANSWER("the numbers of rows", "Imported"),
+    },
+    {
+        .route   = "GET /query",
+        .id      = "queryInflux",
+        .query   = influx_query,
+        .answers = influx_answers,
+    },
+    {
+        .route   = "POST /query",
+        .id      = "postInfluxQuery",
+        .query   = influx_query,
+        .answers = influx_answers,
+    },
+    {
+        .route   = "GET /ping",
+        .id      = "pingInflux",
+        .query   = API_FIELDS({"verbose?", "string", "true: answer with the version as JSON"}),
+        .answers = API_ANSWERS({"204", "the process runs", NULL, NULL},
+                               ANSWER("200", "the same, with verbose", {JSON, "pairs"})),
     },
     {
         .route     = "GET /latest/{topic}",

@@ -9,6 +9,8 @@ static const struct api_field problem[] = {
     {"detail", "string", "what is wrong, and what to do"},
     {"id?", "string", "with outcome_unknown: the id that the message may have"},
     {"missing?", "integer", "in a check of readiness: the messages still to be fetched"},
+    {"error?", "string", "at /query: the detail, for clients of InfluxDB"},
+    {"message?", "string", "at /query: the same, for Grafana"},
     {0},
 };
 
@@ -116,6 +118,27 @@ static const struct api_field series[] = {
     {"topic", "string", ""},
     {"field?", "string", "if the request has several fields"},
     {"points", "Point[]", "one for each step that has a value, the oldest first"},
+    {0},
+};
+
+static const struct api_field influx_series[] = {
+    {"name?", "string", "the measurement"},
+    {"tags?", "pairs", "those of GROUP BY"},
+    {"columns", "string[]", ""},
+    {"values", "array[]", "a list of values for each row"},
+    {0},
+};
+
+static const struct api_field influx_result[] = {
+    {"statement_id", "integer", "counted from 0"},
+    {"series?", "InfluxSeries[]", "missing if there are no rows"},
+    {"error?", "string", ""},
+    {"partial?", "boolean", "a list has more than 200,000 names, and lacks the others"},
+    {0},
+};
+
+static const struct api_field influx_results[] = {
+    {"results", "InfluxResult[]", "one for each statement"},
     {0},
 };
 
@@ -593,6 +616,9 @@ const struct api_schema api_schemas[] = {
     {"SeriesName", series_name},
     {"SeriesNames", series_names},
     {"Imported", imported},
+    {"InfluxSeries", influx_series},
+    {"InfluxResult", influx_result},
+    {"InfluxResults", influx_results},
     {"Statistics", statistics},
     {"Topic", topic},
     {"TopicList", topic_list},

@@ -1,0 +1,183 @@
+/* http_influx.c - /query and /ping of InfluxDB 1.x (docs/reference/INFLUXQL.md).
+ *
+ * A query runs as a chain of range reads.  The first one reads nothing: it only gets the query a
+ * turn on the reader's thread, where it is parsed.  So a query that waits holds only its text. */
+#include "front/http/http_range.h"
+
+#include "base/mem.h"
+#include "codec/http_url.h"
+#include "front/access.h"
+#include "front/influx/query.h"
+#include "front/influx/syntax.h"
+#include "front/statistics.h"
+
+#define VERSION_HEADER                                                                             \
+    {                                                                                              \
+        STR("X-Influxdb-Version"), STR("1.8.0-hearsay")                                            \
+    }
+
+struct http_query {
+    struct range_visitor visitor; /* first, so that the callbacks find the struct */
+    struct influx_query *query;
+    struct http_conn    *conn; /* which points back to the query; NULL once it has closed */
+};
+
+/* ---- the reads ---- */
+
+static bool
+visit_message(struct range_visitor *v, const struct entry *e)
+{
+    return influx_query_visit(((struct http_query *)v)->query, e);
+}
+
+static bool
+wants_topic(struct range_visitor *v, struct str topic)
+{
+    return influx_query_wants_topic(((struct http_query *)v)->query, topic);
+}
+
+static bool
+do_work(struct range_visitor *v)
+{
+    return influx_query_work(((struct http_query *)v)->query);
+}
+
+static void
+send_answer(struct conn *c, struct influx_query *query)
+{
+    const struct http_header version = VERSION_HEADER;
+    const char              *problem;
+    struct buf              *answer = influx_query_answer(query, &problem);
+    if (answer)
+        http_range_reply(c,
+                         &(struct http_said){
+                             .status = 200, .type = HTTP_JSON, .extra = &version, .extra_count = 1},
+                         answer);
+    else
+        http_reply_problem(c, conn_state(c), 400, "bad_query", problem);
+}
+
+static void
+free_query(struct http_query *q)
+{
+    if (q->conn)
+        q->conn->query = NULL;
+    influx_query_free(q->query);
+    mem_free(q);
+}
+
+static void
+on_read(struct range_visitor *v, struct conn *c, const struct range_result *result)
+{
+    struct http_query  *q       = (struct http_query *)v;
+    bool                is_read = http_range_end(c, result);
+    const struct range *next    = is_read ? influx_query_next_read(q->query) : NULL;
+    v->visit                    = visit_message;
+    if (next && http_range_continue(c, next, v))
+        return;
+    if (is_read && !next)
+        send_answer(c, q->query);
+    free_query(q);
+}
+
+void
+http_query_close(struct http_conn *h)
+{
+    if (!h->query)
+        return;
+    influx_query_abandon(h->query->query);
+    h->query->conn = NULL;
+}
+
+/* ---- the request ---- */
+
+/* Finds a parameter in the form or else in the URL, and decodes it to the end of `room`. */
+static bool
+read_parameter(const struct http_ask *ask, struct str form, struct str name, uint8_t **room,
+               struct str *value)
+{
+    struct str raw = STR("");
+    if (!http_query_find(form, name, &raw))
+        (void)http_query_find(ask->request->query, name, &raw);
+    uint8_t *text = *room;
+    *room += raw.n;
+    return http_form_decode(raw, text, value) == ERR_OK;
+}
+
+/* As in InfluxDB, an unknown unit means nanoseconds. */
+static int64_t
+find_epoch_ns(struct str name)
+{
+    static const struct {
+        const char *name;
+        int64_t     ns;
+    } units[] = {{"", 0},         {"rfc3339", 0},    {"u", 1000},        {"µ", 1000},
+                 {"ms", 1000000}, {"s", 1000000000}, {"m", 60000000000}, {"h", 3600000000000}};
+    for (size_t i = 0; i < sizeof units / sizeof *units; i++)
+        if (str_eq(name, str_of(units[i].name)))
+            return units[i].ns;
+    return 1;
+}
+
+static void
+begin_query(struct conn *c, struct http_conn *h, struct influx_request *request)
+{
+    const struct str   all = STR("#");
+    struct http_query *q   = mem_new(sizeof *q);
+    request->now           = server_wall(conn_server(c));
+    request->rules         = server_reading_rules(conn_server(c));
+    *q = (struct http_query){{NULL, do_work, on_read, wants_topic}, influx_query_new(request), h};
+    h->query = q;
+    if (!http_range_start(c, &(struct range){.filter = &all, .filter_count = 1, .is_early = true},
+                          &q->visitor))
+        free_query(q);
+}
+
+enum err
+http_query(struct conn *c, struct http_conn *h, const struct http_ask *ask)
+{
+    struct influx_request request = {0};
+    struct str            type    = STR(""), epoch;
+    (void)http_header_find(&ask->request->headers, STR("Content-Type"), &type);
+    bool             is_form = str_eq_nocase(str_trim(str_cut(type, 0, str_index(type, ';'))),
+                                             STR("application/x-www-form-urlencoded"));
+    const struct str form    = is_form ? ask->body : STR("");
+    const struct str shown   = str_cut(form, 0, HTTP_FORM_BYTES_MAX);
+    uint8_t         *memory = mem_new(shown.n + ask->request->query.n + 1), *room = memory;
+    h->as.unread = !is_form && ask->body.n > 0;
+    if (!read_parameter(ask, shown, STR("q"), &room, &request.text) ||
+        !read_parameter(ask, shown, STR("params"), &room, &request.parameters) ||
+        !read_parameter(ask, shown, STR("db"), &room, &request.database) ||
+        !read_parameter(ask, shown, STR("epoch"), &room, &epoch)) {
+        http_reply_problem(c, h, 400, "bad_request",
+                           "a % in the URL or the form must be followed by two hex digits");
+    } else if (form.n > shown.n || request.text.n + request.parameters.n + request.database.n >
+                                       INFLUX_QUERY_BYTES_MAX) {
+        http_reply_problem(c, h, 413, "body_too_large", "a query may have 64 KiB: split it");
+    } else if (str_trim(request.text).n == 0) {
+        http_reply_problem(c, h, 400, "bad_query", "missing required parameter \"q\"");
+    } else {
+        request.epoch_ns = find_epoch_ns(epoch);
+        begin_query(c, h, &request);
+    }
+    mem_free(memory);
+    return ERR_OK;
+}
+
+enum err
+http_ping(struct conn *c, struct http_conn *h, const struct http_ask *ask)
+{
+    const struct http_header version = VERSION_HEADER;
+    struct http_said         said    = {.status = 204, .extra = &version, .extra_count = 1};
+    struct str               verbose;
+    if (http_query_find(ask->request->query, STR("verbose"), &verbose) &&
+        str_eq(verbose, STR("true"))) {
+        buf_reset(&h->text);
+        buf_sayf(&h->text, "{\"version\":\"%.*s\"}\n", STR_ARG(version.value));
+        said.status = 200;
+        said.type   = HTTP_JSON;
+        said.body   = buf_str(&h->text);
+    }
+    http_reply(c, h, &said);
+    return ERR_OK;
+}

@@ -1,0 +1,168 @@
+/* Queries over the messages of tests/influx_kit.h.  tests/e2e/test_influxql_alike.py compares
+ * thousands of others with InfluxDB. */
+#include "tests/influx_kit.h"
+#include "tests/unit.h"
+
+/* Expects that the answer contains the text, in which a ' stands for a ". */
+static void
+expect_answer(int64_t epoch_ns, struct str query, const char *expected)
+{
+    struct buf answer = {0};
+    influx_kit_ask((struct influx_request){query, STR("{\"t\":\"b c\",\"n\":2,\"bad\":[]}"),
+                                           STR("mine"), epoch_ns, .rules = NULL},
+                   &answer);
+    for (size_t i = 0; i < answer.n; i++)
+        answer.p[i] = answer.p[i] == '"' ? '\'' : answer.p[i];
+    if (!str_holds(buf_str(&answer), str_of(expected)))
+        fail_msg("%.*s\ngives %.*s\nand not %s", STR_ARG(str_cut(query, 0, 200)),
+                 STR_ARG(str_cut(buf_str(&answer), 0, 999)), expected);
+    buf_fini(&answer);
+}
+
+static void
+expect(const char *query, const char *expected)
+{
+    expect_answer(1000000, str_of(query), expected);
+}
+
+static void
+expect_repeated(const char *before, const char *item, int count, const char *expected)
+{
+    struct buf query = {0};
+    buf_sayf(&query, "%s", before);
+    for (int i = 0; i < count; i++)
+        buf_sayf(&query, "%s", item);
+    expect_answer(1, buf_str(&query), expected);
+    buf_fini(&query);
+}
+
+/* Broken if two messages of the same millisecond become one row, or change their order. */
+static void
+single_readings(void **state)
+{
+    (void)state;
+    expect("SELECT x FROM a", "{'results':[{'statement_id':0,'series':[{'name':'a','columns':['"
+                              "time','x'],'values':[[1000,1],[2000,4],[2000,5],[5000,2]]}]}]}\n");
+    expect("SELECT * FROM mqtt_consumer LIMIT 2",
+           "['time','on','topic','value','x','y_z_0'],'values':[[1000,null,'a',null,1,10],[1500,"
+           "null,'b c',0.5,null,null]]");
+    expect("SELECT x FROM /./ ORDER BY time DESC LIMIT 1 OFFSET 1",
+           "'mqtt_consumer','columns':['time','x'],'values':[[2000,-2]]");
+    expect("SELECT x / 3, -x % 2, x / 0, h::tag FROM a WHERE time = 1s",
+           "['time','x','x_1','x_2','h'],'values':[[1000,0.33333333333333331,-1,0,null]]");
+    expect("SELECT x FROM a WHERE \"on\" = 'ON' OR x * 2 <= $n", "[[1000,1],[2000,4]]");
+    expect("SELECT value FROM mqtt_consumer WHERE $t = topic -- comment", "[[1500,0.5]]");
+    expect("SELECT derivative(x, 2s), cumulative_sum(x) FROM /^a$/ /* comment */",
+           "[[1000,null,1],[2000,6,5],[2000,null,10],[5000,-1.3333333333333333,12]]");
+}
+
+static void
+aggregates(void **state)
+{
+    (void)state;
+    expect("SELECT mean(x), min(x), max(x), sum(x), count(x), last(x), spread(x) FROM a",
+           "[[0,3,1,5,12,4,2,4]]");
+    expect("SELECT last(x) FROM a", "[[5000,2]]");
+    expect("SELECT last(x) FROM a WHERE time < now() - 1s500ms * 2", "[[2000,5]]");
+    expect(
+        "SELECT sum(*) AS s FROM mqtt_consumer WHERE topic !~ /a/ GROUP BY *, h SLIMIT 1 SOFFSET 1",
+        "'tags':{'h':'','topic':'z'},'columns':['time','s_value','s_x'],'values':[[0,null,-2]]");
+    expect("SELECT max(x), count(x) FROM a WHERE time >= 0 GROUP BY time(1s) LIMIT 2",
+           "[[0,null,0],[1000,1,1]]");
+    expect("SELECT max(x) FROM a GROUP BY time(1s) fill(linear)",
+           "[[1000,1],[2000,5],[3000,4],[4000,3],[5000,2],[6000,null]]");
+    expect("SELECT max(x) FROM a GROUP BY time(2s, 1s) fill(previous) ORDER BY time DESC",
+           "[[5000,2],[3000,2],[1000,5]]");
+    expect("SELECT moving_average(sum(x), 2), non_negative_difference(count(x)) FROM a GROUP BY "
+           "time(1s) fill(none)",
+           "[[2000,5,1],[5000,5.5,null]]");
+    expect_answer(0, STR("SELECT sum(x) FROM a WHERE time > '1970-01-01 05:30:01' tz('+05:30')"),
+                  "[['1970-01-01T05:30:01.000000001+05:30',11]]");
+    expect_answer(0, STR("SELECT value AS v, time AS t FROM \"b c\""),
+                  "['t','v'],'values':[['1970-01-01T00:00:01.5Z',0.5]]");
+}
+
+static void
+lists(void **state)
+{
+    (void)state;
+    expect("SHOW MEASUREMENTS", "[['a'],['b c'],['mqtt_consumer'],['z']]");
+    expect("SHOW MEASUREMENTS WITH MEASUREMENT =~ /[a-m]/ LIMIT 1 OFFSET 1", "'values':[['b c']]");
+    expect("SHOW FIELD KEYS FROM db.rp.z, mqtt_consumer LIMIT 2",
+           "[['on','float'],['value','float']]},{'name':'z'");
+    expect("SHOW TAG KEYS ON db FROM a", "'columns':['tagKey'],'values':[['topic']]");
+    expect("SHOW TAG VALUES FROM mqtt_consumer WITH KEY IN (h, topic) WHERE topic <> 'a'",
+           "[['topic','b c'],['topic','z']]");
+    expect("SHOW TAG VALUES WITH KEY !~ /t/", "{'results':[{'statement_id':0}]}");
+    expect("SHOW SERIES WHERE topic = 'b c'",
+           "[['b\\\\ c,topic=b\\\\ c'],['mqtt_consumer,topic=b\\\\ c']]");
+    expect(";SHOW DATABASES;;SHOW RETENTION POLICIES;",
+           "[['hearsay'],['mine'],['telegraf']]}]},{'statement_id':1,'series':[{'columns':['name'");
+}
+
+/* Broken if a query that Hearsay cannot answer gives numbers, or an error without its cause. */
+static void
+refusals(void **state)
+{
+    (void)state;
+    static const char *const cases[][2] = {
+        {"SELECT first(x) FROM a; SHOW SERIES",
+         "and moving_average'},{'statement_id':1,'error':'not executed'}]}"},
+        {"SELECT median(*) FROM none", "median() is not supported"},
+        {"SELECT DISTINCT x FROM a", "DISTINCT is not supported"},
+        {"CREATE USER me WITH PASSWORD 'x'", "'error':'CREATE USER is not supported"},
+        {"SHOW USERS", "SHOW USERS is not supported"},
+        {"SHOW SERIES CARDINALITY", "CARDINALITY is not supported"},
+        {"SELECT x INTO b FROM a", "INTO is not supported"},
+        {"SELECT x FROM (SELECT x FROM a)", "subqueries are not supported"},
+        {"SELECT x & 1 FROM a", "bitwise"},
+        {"SELECT x, max(x) FROM a", "mixing aggregate and non-aggregate"},
+        {"SELECT mean(x + 1) FROM a", "expected field argument in mean()"},
+        {"SELECT mean() FROM a", "invalid number of arguments for mean"},
+        {"SELECT moving_average(x, 1) FROM a", "greater than 1"},
+        {"SELECT derivative(x, 1) FROM a", "positive duration"},
+        {"SELECT difference(max(x)) FROM a", "requires a GROUP BY interval"},
+        {"SELECT difference(x) FROM a GROUP BY time(1s)", "aggregate function required"},
+        {"SELECT x FROM a GROUP BY time(1s)", "GROUP BY requires"},
+        {"SELECT max(x) FROM a GROUP BY time(1u)", "whole number of milliseconds"},
+        {"SELECT max(x) FROM a WHERE time > -9y GROUP BY time(1s)", "max-select-buckets"},
+        {"SELECT 1 FROM a", "at least one variable"},
+        {"SELECT x FROM a WHERE topic = \"a\"", "single quotes"},
+        {"SELECT x FROM a WHERE time > 'yesterday'", "invalid timestamp"},
+        {"SELECT x FROM a WHERE time != 1", "invalid time comparison"},
+        {"SELECT x FROM a tz('../../etc/passwd')", "unable to find time zone"},
+        {"SELECT x FROM /(/", "error parsing regexp"},
+        {"SELECT x\nFROM WHERE", "found WHERE, expected identifier at line 2, char 6"},
+        {"SELECT 'x", "closing quote"},
+        {"SELECT x FROM a WHERE time > 300y", "more than 292 years"},
+        {"SELECT x FROM a WHERE time > 5min", "invalid duration"},
+        {"SELECT x FROM a WHERE x = $none", "missing parameter: none"},
+        {"SELECT x FROM a WHERE x = $bad", "neither a text nor a number"},
+        {"SELECT \"\xff\" FROM a", "UTF-8"},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++)
+        expect(cases[i][0], cases[i][1]);
+}
+
+static void
+limits(void **state)
+{
+    (void)state;
+    expect_repeated("SELECT ", "(", 33, "more than 32 nested");
+    expect_repeated("SELECT x", "+x", 1001, "more than 1000 operators");
+    expect_repeated("SELECT x", ",x", 10000, "more than 10000 names");
+    expect_repeated("", "SHOW SERIES;", 101, "more than 100 statements");
+    expect_repeated("SHOW SERIES FROM a", ",/a/", 101, "100 regular expressions");
+    expect_repeated("SHOW SERIES", " ", 65536, "at most 64 KiB");
+    expect("SELECT x FROM /^(.*?){30}(.*?){30}[ab]{2}/", "too many steps");
+}
+
+int
+main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(single_readings), cmocka_unit_test(aggregates), cmocka_unit_test(lists),
+        cmocka_unit_test(refusals),        cmocka_unit_test(limits),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,23 @@
+/* influxql_fuzz.c - any bytes as a query: it ends soon, and its answer is an error or valid JSON.
+ */
+#include "base/utf8.h"
+#include "series/body_fields.h"
+#include "tests/influx_kit.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
+
+int
+LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
+{
+    struct buf answer = {0};
+    influx_kit_ask((struct influx_request){.text       = {data, n},
+                                           .parameters = STR("{\"t\":\"a\",\"n\":2,\"bad\":[]}"),
+                                           .epoch_ns   = n % 2 ? 1000 : 0},
+                   &answer);
+    const struct str text = buf_str(&answer);
+    CHECK(utf8_is_valid(text));
+    CHECK(str_starts(text, STR("error parsing query: ")) ||
+          body_fields_visit(str_cut(text, 0, text.n - 1), NULL, NULL));
+    buf_fini(&answer);
+    return 0;
+}
