@@ -172,7 +172,7 @@ series_add_row(struct series_set *set, struct str topic, uint32_t field, struct 
     bool           is_whole = series_fits(set, row);
     if (is_whole)
         set->source.value_count += values->count;
-    else
+    else if (!series_fits(set, (struct span){row.from, values->last_ms + 1}))
         note_split_row(set, row);
     for (uint32_t i = find_or_add_series(set, topic, field, s); i-- > 0;)
         if (is_whole)

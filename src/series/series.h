@@ -12,7 +12,8 @@
  *
  * For example, a series from 10:02 with steps of an hour takes the rows from 10:05 on, and reads
  * 10:00 to 10:05 from the log.  If the log has fewer readings there than the row, some are gone,
- * and the row counts instead, in the step in which it begins. */
+ * and the row counts instead, in the step in which it begins.  It does so without a pass if
+ * the split comes after its last reading, as at the end of a range that reaches to the present. */
 #ifndef SERIES_SERIES_H
 #define SERIES_SERIES_H
 

@@ -87,7 +87,7 @@ def test_a_request_beyond_a_limit_gets_an_answer_that_names_it(broker: Broker, h
                         ("SELECT max(value) FROM mqtt_consumer WHERE time > now() - 1w GROUP BY time(1ms)", "more than 1000000 values"),
                         ("SHOW SERIES WHERE topic =~ /^(a+)+$/", "too many steps"), ("SHOW SERIES" + " " * 70000, "64 KiB"), (" ", 'parameter "q"')):
         assert cause in ask(http, text)[0]["error"]
-    assert values(http, "SELECT count(value) FROM mqtt_consumer") == [10002]
+    assert values(http, "SELECT count(value) FROM mqtt_consumer WHERE value > 0 AND topic =~ /y|!/") == [10002]
     assert "two hex digits" in http("GET", "/query?q=%zz").json()["error"]
 
 
@@ -123,6 +123,7 @@ def test_the_real_shell_and_a_client_library(cluster: Cluster) -> None:
     login = ["-username", user, "-password", secret, "-format", "csv"]
     assert ",21.5,home/hall\n" in shell(broker.port, *login, "-execute", "use telegraf\nprecision rfc3339\nSELECT * FROM mqtt_consumer")
     assert "DROP DATABASE is not supported" in shell(broker.port, *login, "-execute", "DROP DATABASE telegraf")
+    assert "INSERT and /write are not supported" in shell(broker.port, *login, "-database", "telegraf", "-execute", "INSERT t value=1")
     assert "log in" in shell(broker.port, "-execute", "SHOW MEASUREMENTS")
     client = library.InfluxDBClient("127.0.0.1", broker.port, user, secret, "telegraf")
     assert client.ping() == "1.8.0-hearsay" and {"name": "home/hall"} in client.get_list_measurements()

@@ -68,7 +68,7 @@ read_token(struct str value, uint8_t room[LOGIN_TEXT_MAX], struct login *l)
 bool
 http_is_influx(const struct http_request *r)
 {
-    return str_eq(r->path, STR("/query"));
+    return str_eq(r->path, STR("/query")) || str_eq(r->path, STR("/write"));
 }
 
 /* Reads ?u= and ?p=, or "Token user:password", or "Token secret".  Returns false if the request has

@@ -23,6 +23,7 @@ condition_compile(struct influx_run *r, struct influx_node *n)
     if (r->pattern_count == INFLUX_PATTERNS_MAX)
         return influx_fail(r, "a statement may have 100 regular expressions: join them with |");
     n->pattern = influx_pattern_new(n->text, r->problem, sizeof r->problem);
+    n->index   = r->pattern_count;
     if (n->pattern)
         r->pattern[r->pattern_count++] = n->pattern;
     return n->pattern != NULL;
@@ -252,11 +253,11 @@ condition_plan(struct influx_run *r)
     r->condition = s->condition ? plan_condition(r, s->condition, &ns) : NULL;
     if (influx_has_failed(r))
         return false;
-    r->has_consumer = condition_has_measurement(r, CONSUMER);
-    r->start_ns     = ns.from == -INT64_MAX ? 0 : ns.from;
-    r->range        = span_common(
-               INFLUX_TIMES, (struct span){-time_index(-ns.from, MS_NS), time_index(ns.until, MS_NS) + 1});
-    r->filter = find_only_topic(r, r->condition);
+    r->has_consumer      = condition_has_measurement(r, CONSUMER);
+    r->start_ns          = ns.from == -INT64_MAX ? 0 : ns.from;
+    const struct span ms = {-time_index(-ns.from, MS_NS), time_index(ns.until, MS_NS) + 1};
+    r->range             = span_common(INFLUX_TIMES, ms);
+    r->filter            = find_only_topic(r, r->condition);
     if (!r->has_consumer && s->sources && !s->sources->next && !r->filter.p)
         r->filter = find_literal(r, s->sources);
     if (!r->filter.p || client_topic_problem(r->filter))
@@ -288,6 +289,24 @@ is_in_order(enum influx_operator op, double left, double right)
                : left == right && (op == OP_EQUAL || op == OP_AT_MOST || op == OP_AT_LEAST);
 }
 
+/* Each pass of a read asks about a topic again, and a condition on fields does for each message.
+ * So verdicts are kept, as `r` for yes and as the map for no. */
+static bool
+keep_verdict(struct influx_run *r, uint64_t key, bool is_yes)
+{
+    if (r->verdicts.count < VERDICTS_MAX)
+        map_add(&r->verdicts, key, is_yes ? (void *)r : &r->verdicts);
+    return is_yes;
+}
+
+static bool
+matches_again(struct influx_run *r, const struct influx_node *pattern, struct str tag)
+{
+    uint64_t    key     = hash64(tag) + 1 + pattern->index;
+    const void *verdict = map_get(&r->verdicts, key);
+    return verdict ? verdict == r : keep_verdict(r, key, condition_node_matches(r, pattern, tag));
+}
+
 /* Without values, each comparison of fields counts as true. */
 static bool
 evaluate(struct influx_run *r, const struct influx_node *n, struct str topic, const double *values)
@@ -303,8 +322,9 @@ evaluate(struct influx_run *r, const struct influx_node *n, struct str topic, co
                                       condition_compute(n->right, values));
     struct str tag = str_eq(n->left->text, TOPIC_TAG) ? topic : STR("");
     if (n->right->kind == NODE_PATTERN)
-        return n->op <= OP_MATCHES_NOT && condition_node_matches(r, n->right, tag) ==
-                                              (n->op == OP_MATCHES || n->op == OP_EQUAL);
+        return n->op <= OP_MATCHES_NOT &&
+               (values ? matches_again : condition_node_matches)(r, n->right, tag) ==
+                   (n->op == OP_MATCHES || n->op == OP_EQUAL);
     r->query->steps -= !values;
     return n->op <= OP_UNEQUAL && str_eq(tag, n->right->text) == (n->op == OP_EQUAL);
 }
@@ -315,7 +335,6 @@ condition_holds(struct influx_run *r, struct str topic, const double *values)
     return !r->condition || evaluate(r, r->condition, topic, values);
 }
 
-/* Each pass of a read asks again, so the verdicts are kept: as `r` for yes, as the map for no. */
 bool
 condition_wants_topic(struct influx_run *r, struct str topic)
 {
@@ -323,11 +342,9 @@ condition_wants_topic(struct influx_run *r, struct str topic)
     const void *verdict = map_get(&r->verdicts, hash);
     if (verdict || !influx_charge(r, 1))
         return verdict == r;
-    bool is_wanted =
-        (r->has_consumer || condition_has_measurement(r, topic)) && condition_holds(r, topic, NULL);
-    if (r->verdicts.count < VERDICTS_MAX)
-        map_add(&r->verdicts, hash, is_wanted ? (void *)r : &r->verdicts);
-    return is_wanted;
+    return keep_verdict(r, hash,
+                        (r->has_consumer || condition_has_measurement(r, topic)) &&
+                            condition_holds(r, topic, NULL));
 }
 
 void

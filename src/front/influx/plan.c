@@ -6,6 +6,8 @@
 
 #include "base/mem.h"
 
+enum { STEPS_A_BYTE = 16, STEPS_A_SORTED_NAME = 20 };
+
 static const struct influx_function functions[] = {
     {"mean", FUNCTION_MEAN, false},
     {"min", FUNCTION_MIN, false},
@@ -196,10 +198,18 @@ append_name(struct buf *name, const struct influx_node *n)
     }
 }
 
+/* The memory lasts as long as the request, so its budget has to limit it. */
+static void *
+allocate(struct influx_run *r, size_t bytes)
+{
+    influx_charge(r, STEPS_A_BYTE * (int64_t)bytes);
+    return influx_script_new(r->query->script, bytes);
+}
+
 static struct str
 keep_text(struct influx_run *r, struct buf *text)
 {
-    uint8_t         *room = influx_script_new(r->query->script, text->n);
+    uint8_t         *room = allocate(r, text->n);
     const struct str kept = str_copy(&room, buf_str(text));
     buf_fini(text);
     return kept;
@@ -245,7 +255,7 @@ plan_has_wildcard(const struct influx_statement *s)
 static struct influx_node *
 copy_with_name(struct influx_run *r, const struct influx_node *n, struct str name)
 {
-    struct influx_node *copy = influx_script_new(r->query->script, sizeof *copy);
+    struct influx_node *copy = allocate(r, sizeof *copy);
     *copy                    = *n;
     if (n->kind == NODE_CALL)
         copy->left = copy_with_name(r, n->left, name);
@@ -264,7 +274,8 @@ expand_wildcard(struct influx_run *r, struct influx_node *column, struct parts *
         names[count] = r->names.at[count]->field;
     if (column == wildcard && wildcard->type != NAME_FIELD && !r->is_by_topic)
         names[count++] = TOPIC_TAG;
-    count = influx_charge(r, 20 * (int64_t)count) ? names_sort_texts(names, count) : 0;
+    count =
+        influx_charge(r, STEPS_A_SORTED_NAME * (int64_t)count) ? names_sort_texts(names, count) : 0;
     for (uint32_t i = 0; i < count && condition_compile(r, wildcard); i++) {
         struct buf alias = {0};
         if (!condition_node_matches(r, wildcard, names[i]))

@@ -61,7 +61,7 @@ struct influx_node {
     struct influx_node   *next;         /* in a list */
 
     /* These are set when the statement runs. */
-    uint32_t                      index; /* of a name among the fields; of a call among the calls */
+    uint32_t                      index; /* among the fields, the calls or the patterns */
     const struct influx_function *function;
     struct influx_pattern        *pattern;
 };

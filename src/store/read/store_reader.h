@@ -113,6 +113,7 @@ struct timeline_span {
 struct timeline {
     struct timeline_span *span;
     size_t                count, cap;
+    bool                  has_tail;
 };
 
 /* A row of batches; its deps lie in the reader until the next one. */

@@ -3,7 +3,9 @@
  * The list is a copy of the times in `segments`, so that a walk skips a segment in a nanosecond
  * instead of a microsecond.  It takes 6 KB for a million messages.  Where a segment has no times,
  * because it is damaged or an older release wrote it, they are computed from its rows.  The spans
- * follow each other without holes, and end with the last segment. */
+ * follow each other without holes.  The last one may be the *tail*: the rows that have no segment
+ * yet, which each walk would have to scan.  The tail grows with the log, until a segment replaces
+ * it. */
 #include "store/read/store_reader.h"
 
 #include "base/mem.h"
@@ -54,20 +56,43 @@ measure_span(struct store_reader *r, uint64_t first, struct timeline_span *span)
     if (e != ERR_OK)
         return e;
     span->times = (struct time_span){{sqlite3_column_int64(q, 0)}, {sqlite3_column_int64(q, 1)}};
-    r->work += SEGMENT_LSNS;
+    r->work += (uint32_t)(span->last - first + 1);
     sqlite3_reset(q);
     return ERR_OK;
+}
+
+/* `tail` has the times of the rows from `first` up to its last one, which may be none. */
+static enum err
+append_tail(struct store_reader *r, uint64_t first, struct timeline_span tail, uint64_t lsn_last)
+{
+    struct timeline_span more = {.last = lsn_last};
+    enum err             e    = ERR_OK;
+    if (tail.last < first)
+        tail = (struct timeline_span){first - 1, {{INT64_MAX}, {INT64_MIN}}};
+    if (tail.last < lsn_last && (e = measure_span(r, tail.last + 1, &more)) == ERR_OK) {
+        tail.last = more.last;
+        if (more.times.earliest.ms < tail.times.earliest.ms)
+            tail.times.earliest = more.times.earliest;
+        if (more.times.latest.ms > tail.times.latest.ms)
+            tail.times.latest = more.times.latest;
+    }
+    r->timeline.has_tail = tail.last >= first;
+    if (r->timeline.has_tail)
+        append_span(r, tail);
+    return e;
 }
 
 enum err
 timeline_extend(struct store_reader *r, uint64_t lsn_last)
 {
-    const struct timeline  *t    = &r->timeline;
+    struct timeline        *t    = &r->timeline;
     const struct index_run *run  = &r->run;
+    struct timeline_span    tail = t->has_tail ? t->span[--t->count] : (struct timeline_span){0};
     uint64_t                next = t->count > 0 ? t->span[t->count - 1].last + 1 : 0;
     enum err                e    = ERR_OK;
     if (next < r->log_first)
         next = r->log_first;
+    t->has_tail = false;
     index_begin(r);
     while (e == ERR_OK && r->work < WORK_WALK_STEP) {
         e                              = index_seek(r, next);
@@ -79,10 +104,11 @@ timeline_extend(struct store_reader *r, uint64_t lsn_last)
             e = measure_span(r, next, &span);
         if (e == ERR_OK)
             append_span(r, span);
-        next = span.last + 1;
+        next      = span.last + 1;
+        tail.last = 0;
     }
     index_end(r);
-    return e;
+    return e == ERR_OK && r->work < WORK_WALK_STEP ? append_tail(r, next, tail, lsn_last) : e;
 }
 
 static bool

@@ -31,9 +31,6 @@ struct query {
     size_t                count, cap;
 };
 
-#define CHOSEN_EACH(c, q)                                                                          \
-    for (struct chosen_series *c = (q)->chosen; c < (q)->chosen + (q)->count; c++)
-
 static bool
 is_over(const struct query *q)
 {
@@ -92,7 +89,7 @@ static void
 read_step(struct query *q, int64_t step, uint32_t hour_bit)
 {
     const struct span row = row_span(STEPS, step);
-    CHOSEN_EACH (c, q) {
+    for (struct chosen_series *c = q->chosen; c < q->chosen + q->count; c++) {
         if (hour_bit ? !(c->split_hours & hour_bit) : !is_needed(q, c, row))
             continue;
         const struct summary values = rows_get(q->st, STEPS, c->series, step);
@@ -106,7 +103,7 @@ static void
 read_day(struct query *q, int64_t day)
 {
     uint32_t split_hours = 0;
-    CHOSEN_EACH (c, q) {
+    for (struct chosen_series *c = q->chosen; c < q->chosen + q->count; c++) {
         c->split_hours = c->found_hours = 0;
         if (is_needed(q, c, span_around(day * DAY_MS, DAY_MS)))
             read_hours(q, c, day);
@@ -119,7 +116,7 @@ read_day(struct query *q, int64_t day)
         split_hours &= ~bit;
         for (int i = 0; i < STEPS_AN_HOUR; i++)
             read_step(q, hour * STEPS_AN_HOUR + i, bit);
-        CHOSEN_EACH (c, q)
+        for (struct chosen_series *c = q->chosen; c < q->chosen + q->count; c++)
             if (c->split_hours & ~c->found_hours & bit) {
                 const struct summary values = rows_get(q->st, HOURS, c->series, hour);
                 add_row(q, c, row_span(HOURS, hour), &values);
