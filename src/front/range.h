@@ -30,7 +30,8 @@ struct range {
     bool     is_early; /* deferred messages are not written first, and so are left out */
     /* The visitor needs only the newest message of each topic, but may get others, too. */
     bool is_newest_only;
-    bool is_continuation; /* of a request that has had its turn, so it does not wait again */
+    /* The request has already waited for an earlier read, so this one goes to the queue's front. */
+    bool is_continuation;
     /* If not 0, the visitor needs no origins, and gets longer bodies as empty ones. */
     size_t brief_bytes;
     /* NULL, or a set with rules, for a read of one filter.  The set first gets the rows of the
@@ -65,7 +66,8 @@ struct range_visitor {
     /* Is called exactly once, on the loop's thread, and may call any function of the server.  `c`
      * is NULL if the connection has closed; the function then only frees its memory. */
     void (*done)(struct range_visitor *v, struct conn *c, const struct range_result *result);
-    /* Narrows the filters, on any thread, but never beside another call.  May be NULL. */
+    /* Returns false for topics that the read can leave out.  Any thread may call it, but never
+     * while another function of the visitor runs.  May be NULL. */
     bool (*wants_topic)(struct range_visitor *v, struct str topic);
 };
 

@@ -14,7 +14,7 @@ struct grid {
     int64_t      months;              /* 0 unless a step consists of calendar months */
     struct zone *zone;                /* may be NULL */
     int64_t      offset_ms;           /* all steps begin so much later */
-    bool         has_weeks_from_1970; /* with a zone, too, weeks begin on Thursday */
+    bool         has_weeks_from_1970; /* weeks begin on Thursday even with a zone */
     struct span  recent;              /* the last result of grid_step_at() */
 };
 

@@ -12,8 +12,8 @@
  *
  * For example, a series from 10:02 with steps of an hour takes the rows from 10:05 on, and reads
  * 10:00 to 10:05 from the log.  If the log has fewer readings there than the row, some are gone,
- * and the row counts instead, in the step in which it begins.  It does so without a pass if
- * the split comes after its last reading, as at the end of a range that reaches to the present. */
+ * and the row counts instead, in the step in which it begins.  A split row needs no pass if
+ * all its readings come before the split, as at the end of a range that reaches to the present. */
 #ifndef SERIES_SERIES_H
 #define SERIES_SERIES_H
 
@@ -69,7 +69,8 @@ struct series_source {
     uint64_t    message_count, value_count; /* in the whole rows */
 };
 
-/* What the caller needs.  The statistics and the passes leave out the rest. */
+/* Says which results the caller needs, so that the statistics and the passes can skip the others.
+ */
 enum series_need {
     NEEDS_ALL,      /* the points, `skipped` and the named fields */
     NEEDS_POINTS,   /* only the points */

@@ -11,10 +11,7 @@
 #include "front/influx/syntax.h"
 #include "front/statistics.h"
 
-#define VERSION_HEADER                                                                             \
-    {                                                                                              \
-        STR("X-Influxdb-Version"), STR("1.8.0-hearsay")                                            \
-    }
+#define VERSION_HEADER ((struct http_header){STR("X-Influxdb-Version"), STR("1.8.0-hearsay")})
 
 struct http_query {
     struct range_visitor visitor; /* first, so that the callbacks find the struct */
@@ -91,7 +88,8 @@ http_query_close(struct http_conn *h)
 
 /* ---- the request ---- */
 
-/* Finds a parameter in the form or else in the URL, and decodes it to the end of `room`. */
+/* Finds a parameter in the form or else in the URL, decodes it into *room, and moves *room
+ * behind it. */
 static bool
 read_parameter(const struct http_ask *ask, struct str form, struct str name, uint8_t **room,
                struct str *value)
@@ -139,8 +137,7 @@ http_query(struct conn *c, struct http_conn *h, const struct http_ask *ask)
     struct influx_request request = {0};
     struct str            type    = STR(""), epoch;
     (void)http_header_find(&ask->request->headers, STR("Content-Type"), &type);
-    bool             is_form = str_eq_nocase(str_trim(str_cut(type, 0, str_index(type, ';'))),
-                                             STR("application/x-www-form-urlencoded"));
+    bool             is_form = http_type_is(type, STR("application/x-www-form-urlencoded"));
     const struct str form    = is_form ? ask->body : STR("");
     const struct str shown   = str_cut(form, 0, HTTP_FORM_BYTES_MAX);
     uint8_t         *memory = mem_new(shown.n + ask->request->query.n + 1), *room = memory;

@@ -80,6 +80,7 @@ read_influx_login(const struct http_request *r, uint8_t room[LOGIN_TEXT_MAX], st
     if (http_query_find(r->query, STR("p"), &secret) && secret.n > 0) {
         if (!http_query_find(r->query, STR("u"), &user) || user.n == 0)
             user = str_cut(secret, 0, 0);
+        /* l->text has to cover both, so that it tells this login from any other. */
         const uint8_t *first = user.p < secret.p ? user.p : secret.p;
         const uint8_t *end   = user.p > secret.p ? user.p + user.n : secret.p + secret.n;
         l->text              = (struct str){first, (size_t)(end - first)};
@@ -102,7 +103,7 @@ read_login(const struct http_request *r, uint8_t room[LOGIN_TEXT_MAX], struct lo
 {
     if (http_is_influx(r) && read_influx_login(r, room, l))
         return true;
-    if (l->text.n > 0)
+    if (l->text.n > 0) /* ?u= and ?p= are there, but malformed */
         return false;
     if (http_header_find(&r->headers, STR("Authorization"), &l->text))
         return read_header(l->text, room, l);

@@ -186,15 +186,17 @@ http_problem_text(struct conn *c, const struct http_reply_as *as, struct buf *ou
 {
     struct trace_about  before = conn_about(c, as->request);
     struct http_problem logged = *p;
-    if (strcmp(p->code, "bad_query") ==
-        0) /* the text quotes the query, which may have a password */
-        logged.detail = "the query cannot be parsed; its client has got the reason";
+    /* The detail of this error quotes the query, which may contain a password. */
+    if (strcmp(p->code, "bad_query") == 0)
+        logged.detail = "the query cannot be parsed; the reason is in the answer to the client";
     tracef(TRACE_DEBUG, "answered %u %s: %s", p->status, p->code, logged.detail);
     report_problem(c, as->request, &logged);
     trace_about(before);
     render(out, STR("{"));
-    for (int i = 0; i < 2 && as->is_influx; i++) { /* some parsers of Grafana need this order */
-        render(out, i == 0 ? STR("\"message\":") : STR("\"error\":"));
+    if (as->is_influx) { /* some parsers of Grafana need "message" first */
+        render(out, STR("\"message\":"));
+        render_text(out, str_of(p->detail));
+        render(out, STR(",\"error\":"));
         render_text(out, str_of(p->detail));
         render(out, STR(","));
     }

@@ -16,7 +16,7 @@ write_integer(struct buf *out, int64_t value)
 }
 
 /* Most readings have few decimals.  Those need no printf(), which would take most of a query's
- * time, and would make 21.699999999999999 of 21.7. */
+ * time, and would print 21.7 as 21.699999999999999. */
 void
 answer_number(struct buf *out, double value)
 {

@@ -275,7 +275,7 @@ condition_compute(const struct influx_node *n, const double *values)
     double left = condition_compute(n->left, values), right = condition_compute(n->right, values);
     if (n->op == OP_ADD || n->op == OP_SUBTRACT)
         return n->op == OP_ADD ? left + right : left - right;
-    if (n->op == OP_DIVIDE) /* InfluxDB makes 0 of a division by zero */
+    if (n->op == OP_DIVIDE) /* in InfluxDB, a division by zero gives 0 */
         return right == 0 && !isnan(left) ? 0 : left / right;
     return n->op == OP_MULTIPLY ? left * right : fmod(left, right);
 }
@@ -289,8 +289,8 @@ is_in_order(enum influx_operator op, double left, double right)
                : left == right && (op == OP_EQUAL || op == OP_AT_MOST || op == OP_AT_LEAST);
 }
 
-/* Each pass of a read asks about a topic again, and a condition on fields does for each message.
- * So verdicts are kept, as `r` for yes and as the map for no. */
+/* Each pass of a read asks about the same topics again.  With a condition on fields, each message
+ * does so, too.  A map cannot hold a bool, so it has `r` for yes, and its own address for no. */
 static bool
 keep_verdict(struct influx_run *r, uint64_t key, bool is_yes)
 {
@@ -300,7 +300,7 @@ keep_verdict(struct influx_run *r, uint64_t key, bool is_yes)
 }
 
 static bool
-matches_again(struct influx_run *r, const struct influx_node *pattern, struct str tag)
+matches_with_cache(struct influx_run *r, const struct influx_node *pattern, struct str tag)
 {
     uint64_t    key     = hash64(tag) + 1 + pattern->index;
     const void *verdict = map_get(&r->verdicts, key);
@@ -323,9 +323,10 @@ evaluate(struct influx_run *r, const struct influx_node *n, struct str topic, co
     struct str tag = str_eq(n->left->text, TOPIC_TAG) ? topic : STR("");
     if (n->right->kind == NODE_PATTERN)
         return n->op <= OP_MATCHES_NOT &&
-               (values ? matches_again : condition_node_matches)(r, n->right, tag) ==
+               (values ? matches_with_cache : condition_node_matches)(r, n->right, tag) ==
                    (n->op == OP_MATCHES || n->op == OP_EQUAL);
-    r->query->steps -= !values;
+    if (!values) /* only the choice of topics is charged, and not each message */
+        r->query->steps--;
     return n->op <= OP_UNEQUAL && str_eq(tag, n->right->text) == (n->op == OP_EQUAL);
 }
 

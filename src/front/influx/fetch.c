@@ -3,7 +3,7 @@
  * Aggregates need one read for each reach, whose set of series has the result.  Single readings
  * need one read, whose set only directs the passes over the log; the rows are kept here.
  *
- * last() and LIMIT often need only one end of a long range.  Where no statistics say how much, a
+ * last() and LIMIT often need only one end of a long range.  Unless the statistics can answer, a
  * *probe* reads the log from that end until it has seen enough.  The order of the log is not quite
  * that of the readings' times, so the probe only shortens the range, and the ordinary read follows.
  */
@@ -166,7 +166,8 @@ fetch_visit(struct influx_run *r, const struct entry *e)
     struct series_set *set = r->reading;
     double             values[SERIES_SET_FIELDS_MAX];
     bool               has_value = false;
-    if (!condition_wants_topic(r, e->topic)) /* a read of a single topic does not ask */
+    /* With a literal filter, the store does not call wants_topic(). */
+    if (!condition_wants_topic(r, e->topic))
         return true;
     if (r->stage == STAGE_NAMES) {
         bool (*visit)(struct str, body_field_visitor *, void *) =
@@ -314,15 +315,16 @@ begin_select(struct influx_run *r)
 {
     if (!plan_columns(r))
         return;
+    enum influx_stage first = choose_first_stage(r);
     if (r->names.is_partial)
-        influx_fail(
-            r, "a wildcard may stand for 200000 fields of all topics: add a condition on topic");
+        influx_fail(r, "the topics have more than 200000 fields, which is too many for a wildcard: "
+                       "add a condition on topic");
     else if (r->field_count == 0)
         r->stage = STAGE_WRITE;
-    else if (choose_first_stage(r) == STAGE_READ)
+    else if (first == STAGE_READ)
         begin_next_reach(r, 0);
     else
-        begin_read(r, choose_first_stage(r));
+        begin_read(r, first);
 }
 
 static void

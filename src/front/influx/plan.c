@@ -1,7 +1,7 @@
 /* plan.c - checks a SELECT, and finds its intervals, columns, fields and calls.
  *
  * A statement has either aggregates, which a set of series answers, or single readings.  Both may
- * go through transformations and arithmetic.  The messages are InfluxDB's where it has one. */
+ * go through transformations and arithmetic.  An error has InfluxDB's text if InfluxDB has one. */
 #include "front/influx/run.h"
 
 #include "base/mem.h"
@@ -158,7 +158,7 @@ plan_call(struct influx_run *r, struct influx_node *call, uint32_t reach)
 
 /* ---- columns ---- */
 
-/* What the columns of a statement consist of. */
+/* Counts the plain fields and the aggregates in the columns, since a statement may not mix them. */
 struct parts {
     uint32_t names, aggregates;
 };
@@ -198,7 +198,7 @@ append_name(struct buf *name, const struct influx_node *n)
     }
 }
 
-/* The memory lasts as long as the request, so its budget has to limit it. */
+/* This memory lasts as long as the request, so it is charged to the request's budget of steps. */
 static void *
 allocate(struct influx_run *r, size_t bytes)
 {

@@ -1,14 +1,10 @@
-/* run.h - the state of one statement, which the files of this folder share.
+/* run.h - the state of one statement, which all files of this folder share.
  *
- *     query.c       goes through the statements and their stages
- *     condition.c   WHERE and FROM: the times, the topics, and conditions on fields
- *     names.c       a table of topics or fields, and the measurements to which they belong
- *     show.c        the answers to SHOW
- *     plan.c        checks a SELECT, and finds its columns, fields and calls
- *     fetch.c       the reads of a statement, and what it keeps of them
- *     stream.c      the functions
- *     table.c       the series and rows of the answer to SELECT
- *     answer.c      pieces of JSON
+ * query.c runs the statements of a request one after another.  For each statement, condition.c
+ * takes WHERE and FROM apart, and plan.c finds the columns of a SELECT.  Then fetch.c reads the
+ * data, and keeps topics and fields in the tables of names.c.  Finally, show.c writes the answer to
+ * a SHOW, and table.c the answer to a SELECT, whose functions stream.c computes.  Both use answer.c
+ * for the JSON.
  *
  * Each topic belongs to two measurements: to mqtt_consumer, and to one of its own name.  A missing
  * value is NAN.  After influx_fail(), the functions may go on, but their results are not used. */
@@ -138,14 +134,14 @@ struct influx_run {
     struct zone           *zone;
     struct influx_node    *condition; /* without its times; NULL: always true */
     struct span            range;
-    int64_t    start_ns; /* the lower bound, or 0: the time of a row without intervals */
+    int64_t    start_ns; /* the lower bound, or 0; a row without an interval has this time */
     bool       has_consumer, has_topic_sources, has_field_condition;
     struct str filter; /* the only topic that can match, or "#" */
     struct map verdicts;
 
     /* plan.c */
     struct str           field[SERIES_SET_FIELDS_MAX];
-    bool                 is_selected[SERIES_SET_FIELDS_MAX]; /* not only in the condition */
+    bool                 is_selected[SERIES_SET_FIELDS_MAX]; /* a column uses the field */
     struct influx_column column[INFLUX_COLUMNS_MAX];
     struct influx_node  *call[INFLUX_COLUMNS_MAX]; /* those that no other call encloses */
     uint32_t             field_count, column_count, call_count, node_count;
@@ -159,7 +155,8 @@ struct influx_run {
 
     /* fetch.c.  A call's *reach* is the number of intervals that it needs before the range. */
     struct range        read;
-    struct influx_names names, topics; /* of STAGE_NAMES; with the rows */
+    struct influx_names names;  /* the result of STAGE_NAMES */
+    struct influx_names topics; /* the topics that have single readings, with their rows */
     struct series_set  *set[INFLUX_REACH_MAX + 1], *reading;
     uint32_t            reach, found_count;
     uint64_t            row_count, serial;
@@ -171,6 +168,7 @@ struct influx_run {
     uint32_t             group_count, group_index;
     struct influx_stream stream[INFLUX_COLUMNS_MAX];
     double               value[INFLUX_COLUMNS_MAX]; /* of the current row, by field or by call */
+    struct influx_name  *rows; /* of the current series, if the statement has no aggregates */
     size_t               row_index, value_count, written_rows;
     bool                 is_in_group, has_series;
 };
@@ -228,8 +226,8 @@ void                names_sort(struct influx_names *names);
 void                names_fini(struct influx_names *names);
 /* Sorts the texts, removes repeated ones, and returns the new count. */
 uint32_t names_sort_texts(struct str *texts, uint32_t count);
-/* Sets r->group from sorted, distinct topics, in the order of measurements and topics.  The empty
- * topic, if it is among them, replaces all others in mqtt_consumer. */
+/* Sets r->group from sorted, distinct topics, in the order of measurements and topics.  An empty
+ * topic stands for the sum of all topics, which is then the only series of mqtt_consumer. */
 void names_make_groups(struct influx_run *r, const struct str *topics, uint32_t count);
 
 /* ---- show.c ---- */
@@ -262,12 +260,13 @@ void                     fetch_fini(struct influx_run *r);
 
 /* ---- stream.c ---- */
 
-/* Replaces the stream by the results of the call for the topic.  Rows must have been sorted. */
+/* Replaces the stream by the results of the call for the topic.  r->rows must be sorted. */
 void stream_compute(struct influx_run *r, const struct influx_node *call, struct str topic,
                     struct influx_stream *s);
 
 /* ---- table.c ---- */
 
+/* Writes a part of the answer.  Returns true once all of it is written. */
 bool table_write(struct influx_run *r);
 
 /* ---- answer.c ---- */
@@ -276,7 +275,7 @@ void answer_number(struct buf *out, double value);
 void answer_time(const struct influx_run *r, int64_t ms, int64_t extra_ns);
 /* Opens a series, and writes its name unless that is empty. */
 void answer_begin_series(struct influx_run *r, struct str name);
-/* Opens the next row of the series, and before the first one the list of rows. */
+/* Opens the next row of the series.  For the first row, it also opens the list of rows. */
 void answer_begin_row(struct influx_run *r);
 void answer_end_series(struct influx_run *r);
 

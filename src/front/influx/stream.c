@@ -109,7 +109,8 @@ compute_intervals(struct influx_run *r, enum influx_function_id id,
     fill_gaps(r, s, id == FUNCTION_COUNT);
 }
 
-/* A row has the time of its reading only if all its calls give that reading. */
+/* Returns true if all calls are last() of the same field.  Only then does the row have the time of
+ * that reading. */
 static bool
 is_one_last(const struct influx_run *r)
 {
@@ -202,11 +203,10 @@ compute(struct influx_run *r, const struct influx_node *n, struct str topic, uin
         struct influx_stream *s)
 {
     if (n->kind == NODE_NAME) {
-        const struct influx_name *rows = names_find(&r->topics, topic, STR(""));
-        const struct influx_row  *row;
-        for (size_t i = 0;
-             (row = fetch_row(r, rows, i)) && append_point(r, s, row->ms, row->value[n->index]);)
-            i++;
+        const struct influx_row *row;
+        for (size_t i = 0; (row = fetch_row(r, r->rows, i)); i++)
+            if (!append_point(r, s, row->ms, row->value[n->index]))
+                return;
     } else if (influx_is_aggregate(n)) {
         compute_aggregate(r, n, topic, reach, s);
     } else {

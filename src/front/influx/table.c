@@ -55,8 +55,9 @@ static void
 begin_group(struct influx_run *r)
 {
     const struct str topic = current_group(r)->topic;
-    if (!r->has_aggregates)
-        fetch_sort_rows(r, names_find(&r->topics, topic, STR("")));
+    r->rows                = names_find(&r->topics, topic, STR(""));
+    if (r->rows)
+        fetch_sort_rows(r, r->rows);
     for (uint32_t i = 0; i < r->call_count; i++)
         stream_compute(r, r->call[i], topic, &r->stream[i]);
     for (uint32_t i = 0; i < r->call_count || i < r->field_count; i++)
@@ -168,8 +169,7 @@ write_joined_row(struct influx_run *r)
 static bool
 write_reading_row(struct influx_run *r)
 {
-    const struct influx_row *row =
-        fetch_row(r, names_find(&r->topics, current_group(r)->topic, STR("")), r->row_index++);
+    const struct influx_row *row = fetch_row(r, r->rows, r->row_index++);
     if (!row || (r->statement->limit > 0 && r->written_rows == r->statement->limit))
         return false;
     for (uint32_t i = 0; i < r->field_count; i++)

@@ -61,7 +61,7 @@ measure_span(struct store_reader *r, uint64_t first, struct timeline_span *span)
     return ERR_OK;
 }
 
-/* `tail` has the times of the rows from `first` up to its last one, which may be none. */
+/* Extends the tail, which begins at `first`, to `lsn_last`.  It is empty if tail.last < first. */
 static enum err
 append_tail(struct store_reader *r, uint64_t first, struct timeline_span tail, uint64_t lsn_last)
 {

@@ -18,7 +18,7 @@ struct chosen_series {
     uint32_t                  field;   /* its index in the set */
     bool                      is_idle; /* it counts the messages of a topic that lacks the fields */
     struct span               times;
-    /* A bit for each hour of the current day whose steps are needed, and that has had one. */
+    /* Both have a bit for each hour of the current day: its steps are needed; a step was found. */
     uint32_t split_hours, found_hours;
 };
 
@@ -98,7 +98,7 @@ read_step(struct query *q, int64_t step, uint32_t hour_bit)
     }
 }
 
-/* An hour from a peer or an import may have no steps, and then counts itself. */
+/* An hour from a peer or an import may have no steps.  The hour's own row then counts instead. */
 static void
 read_day(struct query *q, int64_t day)
 {
