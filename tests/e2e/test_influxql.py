@@ -103,10 +103,11 @@ def test_a_query_ends_when_its_client_leaves_and_holds_up_no_publish(broker: Bro
         with pytest.raises(BlockingIOError):
             client.recv(1, socket.MSG_DONTWAIT)
         client.close()
-    # All 40 would take 600,000 steps, and this query would wait for most of them.
+    # This query waits for the others, so its answer shows that they have ended.  They take thousands of steps a second until then.
+    steps = broker.metric("reads_total")
     with Http(broker.port) as http:
         assert values(http, "SELECT last(value) FROM other") == [1]
-    assert broker.metric("reads_total") < 100000
+    assert broker.metric("reads_total") - steps < 200
 
 
 def shell(port: int, *args: str) -> str:
