@@ -146,6 +146,7 @@ what_an_earlier_process_left_is_fetched(void **state)
     gossip_look_for_bare(&l.d.g, &l.d.j, 1);
     link_that_can(&l, 0, CAPABILITIES);
     link_that_can(&l, 1, CAN_PART);
+    get_heads(&l.d, 1, HEADS_FULL, STREAM, 0);
     assert_int_equal(gap_told(&l, 0), MANY); /* it does not know yet */
     assert_int_equal(gap_told(&l, 1), 0);    /* an older release would never forget it */
     turn_with(&l, 0);
@@ -325,6 +326,26 @@ what_is_read_is_waited_for_and_comes_first(void **state)
     assert_int_equal(l.fetched, MANY - 3);
     assert_int_equal(gap_told(&l, 0), 0);
     assert_false(l.d.g.repairs.futile);
+    log_close(&l);
+}
+
+/* Broken when a subscriber is told that a message is gone because it reads between the start of a
+ * link and the peer's first HEADS. */
+static void
+a_new_link_is_waited_for(void **state)
+{
+    struct log l;
+    (void)state;
+    log_open(&l);
+    for (uint64_t seq = 1; seq <= MANY; seq++)
+        left(&l, seq, true);
+    gossip_look_for_bare(&l.d.g, &l.d.j, 1);
+    link_that_can(&l, 0, CAPABILITIES);
+    pass(&l, 0, 1500);
+    assert_true(read_by_subscriber(&l, 1) > l.d.now.ms);
+    assert_true(read_by_subscriber(&l, MANY) > l.d.now.ms);
+    get_heads(&l.d, 0, HEADS_FULL, STREAM + 1, 1); /* the peer has nothing of the stream */
+    assert_true(read_by_subscriber(&l, 1) <= l.d.now.ms);
     log_close(&l);
 }
 
@@ -814,6 +835,7 @@ main(void)
         cmocka_unit_test(a_link_comes_up_while_a_page_is_read),
         cmocka_unit_test(what_nobody_has_gives_way),
         cmocka_unit_test(what_is_read_is_waited_for_and_comes_first),
+        cmocka_unit_test(a_new_link_is_waited_for),
         cmocka_unit_test(what_a_peer_sends_later_is_waited_for),
         cmocka_unit_test(damage_has_room_beside_what_nobody_has),
         cmocka_unit_test(a_long_answer_is_waited_for),

@@ -302,16 +302,16 @@ holder_of(const struct gossip *g, const struct journal *j, const struct repair *
     return false;
 }
 
-/* A digest can arrive before the heads of another member that has the text. */
+/* A member that has the text may not have announced it yet, because its link is new, or because
+ * the digest has arrived before its heads. */
 static bool
 awaits_heads(const struct gossip *g, const struct journal *j, const struct repair *r,
              struct mono now)
 {
     const struct stream *s = journal_find(j, r->what.stream);
-    if (mono_reached(now, r->heads_by) || !s)
-        return false;
-    for (uint32_t i = 0; i < LINKS_MAX; i++)
-        if (g->link[i].up && s->known[g->link[i].member] < r->what.first)
+    for (const struct gossip_link *l = g->link; s && l < g->link + LINKS_MAX; l++)
+        if (l->up && s->known[l->member] < r->what.first &&
+            (!l->told_all || !mono_reached(now, r->heads_by)))
             return true;
     return false;
 }
@@ -368,7 +368,7 @@ repair_hope(const struct intake *in, const struct damage *d)
     const struct repair fresh = {.what = *d};
     struct repair      *r     = find(&g->repairs, d);
     uint32_t            link;
-    if (!r && holder_of(g, in->j, &fresh, &link))
+    if (!r && (holder_of(g, in->j, &fresh, &link) || awaits_heads(g, in->j, &fresh, in->now)))
         r = note(g, d, true, in->now);
     if (!r)
         return none;

@@ -30,6 +30,7 @@ lab_open(struct lab *l)
                          (struct gossip_peer){STR("peer"), (uint16_t)(3000 + i), CAPABILITIES});
     }
     get_heads(&l->d, 0, HEADS_FULL, STREAM, MESSAGES);
+    get_heads(&l->d, 1, HEADS_FULL, STREAM, 0);
 }
 
 static void
