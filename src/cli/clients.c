@@ -12,7 +12,7 @@
 
 #define NAME "clients"
 
-enum { NEXT_BYTES = 24, CELL_BYTES = 100 };
+enum { NEXT_BYTES = 24, CELL_BYTES = 100, RATE_COLUMNS = 2 };
 
 static const struct option_row rows[] = {
     CLI_BROKER_ROWS,
@@ -20,6 +20,8 @@ static const struct option_row rows[] = {
      "log in as administrator of the broker on this machine, whose --data is DIR"},
     {"ended", OPTION_FLAG, NULL, "",
      "also list clients whose sessions have ended, as a search does"},
+    {"sort", OPTION_TEXT, NULL, "messages|bytes",
+     "show what each client publishes a second, and list the busiest first"},
     {"json", OPTION_FLAG, NULL, "", "print one JSON object per line"},
 };
 static const struct command_line usage = {
@@ -31,6 +33,7 @@ static const struct command_line usage = {
                 "each with its cause and remedy. 'kick' disconnects a client, and 'end' also ends\n"
                 "its session. The list needs the role monitor, and the rest the role admin.",
     .examples = "  hearsay clients 192.168.1.\n"
+                "  hearsay clients --sort bytes\n"
                 "  hearsay clients refused plug\n"
                 "  hearsay clients kick plug-7\n",
     CLI_ROWS(rows),
@@ -46,6 +49,9 @@ static const struct table_column column[] = {
     {.key = "connected_at", .title = "CONNECTED"},
     {.key = "backlog", .title = "BACKLOG", .right = true},
     {.key = "left_reason", .title = "LAST LEFT"},
+    /* Only with --sort. */
+    {.key = "messages_per_second", .title = "MESSAGES/S", .right = true},
+    {.key = "bytes_per_second", .title = "BYTES/S", .right = true},
 };
 
 /* ---- answers ---- */
@@ -144,11 +150,36 @@ fetch_sessions(struct hearsay *h, const char *search, bool wants_ended, struct b
     }
 }
 
-/* Each object begins with its client id, so this sorts by that. */
+struct listed_session {
+    struct str object;
+    double     rate;
+};
+
+/* Each object begins with its client id, so equal rates are sorted by that. */
 static int
-compare_items(const void *a, const void *b)
+compare_sessions(const void *first, const void *second)
 {
-    return str_compare(*(const struct str *)a, *(const struct str *)b);
+    const struct listed_session *a = first, *b = second;
+    return a->rate > b->rate ? -1 : a->rate < b->rate ? 1 : str_compare(a->object, b->object);
+}
+
+/* `sort` is the value of --sort, or NULL.  The caller frees the result with mem_free(). */
+static struct listed_session *
+sort_sessions(struct str items, const char *sort, size_t *count)
+{
+    struct str            *item = split_items(items, count);
+    struct listed_session *all  = mem_new((*count + 1) * sizeof *all);
+    struct view            session;
+    char                   key[CELL_BYTES];
+    snprintf(key, sizeof key, "%s_per_second", sort ? sort : "");
+    for (size_t i = 0; i < *count; i++) {
+        all[i].object = item[i];
+        if (sort && view_open(&session, item[i]) && view_get(&session, key))
+            all[i].rate = strtod((const char *)view_get(&session, key)->raw.p, NULL);
+    }
+    qsort(all, *count, sizeof *all, compare_sessions);
+    mem_free(item);
+    return all;
 }
 
 /* Appends a member of the session as a cell.  A longer text is cut, and ends with "...". */
@@ -173,8 +204,14 @@ add_cell(struct buf *table, const struct view *session, const char *key, const c
 static void
 add_table_row(struct buf *table, const struct view *session)
 {
-    static const char *const copied[]       = {"client", "user",         "address",
-                                               "broker", "connected_at", "left_reason"};
+    static const char *const copied[]       = {"client",
+                                               "user",
+                                               "address",
+                                               "broker",
+                                               "connected_at",
+                                               "left_reason",
+                                               "messages_per_second",
+                                               "bytes_per_second"};
     static const char *const version_name[] = {"-", "-", "-", "3.1", "3.1.1", "5.0"};
     const char              *state          = is_true(session, "ended") ? "ended" : "away";
     uint64_t                 version;
@@ -190,21 +227,21 @@ add_table_row(struct buf *table, const struct view *session)
 }
 
 static void
-print_sessions(struct str items, bool is_json)
+print_sessions(struct str items, const char *sort, bool is_json)
 {
-    struct buf  table;
-    struct view session;
-    size_t      count;
-    struct str *item = split_items(items, &count);
-    qsort(item, count, sizeof *item, compare_items);
+    struct buf             table;
+    struct view            session;
+    size_t                 count;
+    struct listed_session *item = sort_sessions(items, sort, &count);
     buf_init(&table, 0);
     for (size_t i = 0; i < count; i++)
         if (is_json)
-            printf("%.*s\n", STR_ARG(item[i]));
-        else if (view_open(&session, item[i]))
+            printf("%.*s\n", STR_ARG(item[i].object));
+        else if (view_open(&session, item[i].object))
             add_table_row(&table, &session);
     if (table.n > 0)
-        table_print(buf_str(&table), column, sizeof column / sizeof *column);
+        table_print(buf_str(&table), column,
+                    sizeof column / sizeof *column - (sort ? 0 : RATE_COLUMNS));
     else if (!is_json)
         fprintf(
             stderr,
@@ -217,10 +254,16 @@ static int
 list_clients(struct hearsay *h, const struct options *o, const char *search)
 {
     struct buf items;
+    /* Scripts that read the table may use HEARSAY_SORT for another purpose. */
+    const char *sort = options_value(o, "sort")->flags > 0 ? options_text(o, "sort") : NULL;
+    if (sort && strcmp(sort, "messages") != 0 && strcmp(sort, "bytes") != 0) {
+        cli_sayf(o, "--sort takes messages or bytes, not '%s'\n", sort);
+        return EXIT_USAGE;
+    }
     buf_init(&items, 0);
     int code = fetch_sessions(h, search, search[0] != '\0' || options_flag(o, "ended"), &items);
     if (code < 0)
-        print_sessions(buf_str(&items), options_flag(o, "json"));
+        print_sessions(buf_str(&items), sort, options_flag(o, "json"));
     buf_fini(&items);
     return code < 0 ? cli_finish(NAME) : code;
 }

@@ -312,6 +312,7 @@ bool broker_may_record(const struct broker *b, struct mono now);
 bool broker_may_restrict(const struct broker *b, struct mono now); /* the same of users */
 /* Returns false if a member is known to lack CAN_DENY, whether it is reachable or not. */
 bool broker_may_deny(const struct broker *b);
+bool broker_may_alarm(const struct broker *b);                      /* the same for CAN_ALARMS */
 bool broker_may_group(const struct broker *b, struct mono now);     /* ... of work groups */
 bool broker_all_know_runs(const struct broker *b, struct mono now); /* ... of CAN_RUNS */
 bool broker_can_publish(const struct broker *b);                    /* else BUSY, FULL or REFUSED */

@@ -180,11 +180,23 @@ broker_may_restrict(const struct broker *b, struct mono now)
     return all_reachable_can(b, now, CAN_RECORDS | CAN_USERS);
 }
 
+static bool
+all_members_can(const struct broker *b, uint32_t what)
+{
+    for (uint32_t slot = 0; slot < MEMBERS_MAX; slot++)
+        if (!member_can(b, (uint8_t)slot, what))
+            return false;
+    return true;
+}
+
 bool
 broker_may_deny(const struct broker *b)
 {
-    for (uint32_t slot = 0; slot < MEMBERS_MAX; slot++)
-        if (!member_can(b, (uint8_t)slot, CAN_DENY))
-            return false;
-    return true;
+    return all_members_can(b, CAN_DENY);
+}
+
+bool
+broker_may_alarm(const struct broker *b)
+{
+    return all_members_can(b, CAN_ALARMS);
 }

@@ -2,7 +2,6 @@
 
 #include "core/broker_part.h"
 #include "core/log/batch.h"
-#include "core/topics/deny.h"
 #include "core/topics/filter.h"
 #include "core/types/types_retained.h"
 
@@ -10,7 +9,7 @@ static bool
 is_wanted(const struct retained_query *q, struct str topic)
 {
     return filter_match(q->filter, topic) && str_compare(topic, q->from) >= 0 &&
-           (!q->readable || filters_match(q->readable, topic)) && !deny_matches(q->denied, topic);
+           readable_has(&q->readable, topic);
 }
 
 /* A snapshot that is cut keeps at least two messages: one for this page, and the one at which the

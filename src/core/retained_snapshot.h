@@ -9,16 +9,15 @@
 #define CORE_RETAINED_SNAPSHOT_H
 
 #include "core/log/retained_table.h"
-#include "core/topics/filters.h"
+#include "core/topics/readable.h"
 
 /* With more deferred messages than this, a commit is cheaper than a search for each page. */
 enum { SNAPSHOT_SEARCHED_MAX = 4096 };
 
 struct retained_query {
-    struct str            filter, from;
-    const struct filters *readable; /* NULL: all topics are */
-    size_t                bytes_max;
-    const struct filters *denied; /* deny rules (topics/deny.h), or NULL */
+    struct str      filter, from;
+    struct readable readable;
+    size_t          bytes_max;
 };
 
 /* A zeroed struct is empty. */

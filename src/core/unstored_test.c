@@ -437,9 +437,11 @@ a_snapshot_has_the_wanted_deferred_messages(void **state)
         take_snapshot(f, (struct retained_query){.filter = STR("#"), .from = STR("b")}), "Bc>");
     assert_string_equal(take_snapshot(f, (struct retained_query){.filter = STR("#")}), "aB>");
     assert_string_equal(
-        take_snapshot(f, (struct retained_query){.filter = STR("#"), .readable = filters}), "c");
+        take_snapshot(f, (struct retained_query){.filter = STR("#"), .readable.allowed = filters}),
+        "c");
     assert_string_equal(
-        take_snapshot(f, (struct retained_query){.filter = STR("c"), .denied = filters}), "");
+        take_snapshot(f, (struct retained_query){.filter = STR("c"), .readable.denied = filters}),
+        "");
     publish_states(f, SNAPSHOT_SEARCHED_MAX, "x");
     assert_string_equal(list_states(f), "!");
     blob_drop(filters);

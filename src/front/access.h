@@ -101,6 +101,12 @@ enum right { RIGHT_MONITOR, RIGHT_ADMIN };
 /* Returns true if the connection has this right.  An administrator has all rights. */
 bool conn_has_right(const struct conn *c, enum right right);
 
+/* Returns true if the topic is the state of an alarm, which no client may publish. */
+bool server_is_alarm_topic(const struct server *s, struct str topic);
+#define ALARM_TOPIC_REFUSAL                                                                        \
+    "only the broker publishes below $alarms/NAME/ while the alarm NAME exists; choose another "   \
+    "topic"
+
 /* Returns true if the connection may publish to `topic`. */
 bool conn_may_publish(const struct conn *c, struct str topic);
 

@@ -1,8 +1,9 @@
 /* connectors.h - what operators see of bridges and hooks.
  *
- * A connector is a bridge or a hook: a section of the configuration file that makes the broker
- * exchange messages with another system.  Each connector registers with the server, and fills in a
- * report when asked.  `hearsay status`, the page and /metrics all show these reports. */
+ * A connector is a section of the configuration file that one broker runs: a bridge or a hook,
+ * which exchange messages with another system, or an alarm or republish section, which has no
+ * target.  Each connector registers with the server, and fills in a report when asked.  `hearsay
+ * status`, the page and /metrics all show these reports. */
 #ifndef FRONT_CONNECTORS_H
 #define FRONT_CONNECTORS_H
 
@@ -22,7 +23,7 @@ enum connector_state {
 
 /* The texts are borrowed from the connector, and must not contain a secret. */
 struct connector_report {
-    const char          *kind;   /* "bridge" or "hook" */
+    const char          *kind;   /* of its section */
     const char          *name;   /* of its section */
     const char          *target; /* the scheme, host and port of the far side */
     struct str           broker; /* "host:port" of the broker that runs it; empty if none does */
@@ -34,6 +35,7 @@ struct connector_report {
     uint64_t             dead;       /* messages that went to $dead/ */
     uint64_t             removed;    /* messages that retention removed before they were sent */
     uint64_t             failures;   /* requests or connections that failed */
+    uint64_t             alarms_on;  /* the topics for which an alarm is on */
     const char          *last_error; /* NULL or "" if there was none; it stays after a recovery */
     struct wall          last_error_time;
 };

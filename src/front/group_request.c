@@ -111,13 +111,23 @@ may_touch_hook_group(const struct conn *c, const struct group *g, enum group_pur
             !server_has_hook_of(conn_server(c), g));
 }
 
+bool
+group_request_may_read(const struct conn *c, const struct group *g)
+{
+    struct str filter[FILTERS_MAX];
+    for (uint32_t i = group_split_filter(g, filter); i-- > 0;)
+        if (!conn_may_read_all(c, filter[i]))
+            return false;
+    return true;
+}
+
 struct group *
 group_request_find(const struct conn *c, struct str name, enum group_purpose purpose,
                    struct group_refusal *refusal)
 {
     const struct groups *all = server_groups(conn_server(c));
     struct group        *g   = groups_find(all, name);
-    if (g && !conn_may_read_all(c, group_filter(g))) {
+    if (g && !group_request_may_read(c, g)) {
         refuse_forbidden(refusal);
         return NULL;
     }
@@ -130,7 +140,7 @@ group_request_find(const struct conn *c, struct str name, enum group_purpose pur
     const struct group *near = groups_find_similar(all, name);
     set_refusal(refusal, 404, "no_group",
                 "there is no such group: POST /groups/NAME?topic=FILTER makes it");
-    if (near && conn_may_read_all(c, group_filter(near)))
+    if (near && group_request_may_read(c, near))
         snprintf(refusal->why, sizeof refusal->why, "there is no such group: did you mean %.*s?",
                  STR_ARG(group_name(near)));
     return NULL;
@@ -268,7 +278,7 @@ read_filter(const struct conn *c, const struct group_request *request, const str
     const char *problem = client_filter_problem(made->filter);
     if (problem)
         return set_refusal(w, 400, "bad_filter", problem);
-    if (!conn_may_read_all(c, made->filter) || (g && !conn_may_read_all(c, group_filter(g))))
+    if (!conn_may_read_all(c, made->filter) || (g && !group_request_may_read(c, g)))
         return refuse_forbidden(w);
     return !g || str_eq(made->filter, group_filter(g)) ||
            set_refusal(
@@ -313,7 +323,7 @@ read_definition(const struct conn *c, const struct group_request *request, const
                            "names that begin with " HOOK_SPARE_PREFIX
                            " are for hooks: choose another one");
     if (g && group_belongs_to_hook(g))
-        return conn_may_read_all(c, group_filter(g)) ? refuse_hook_group(w) : refuse_forbidden(w);
+        return group_request_may_read(c, g) ? refuse_hook_group(w) : refuse_forbidden(w);
     if (!server_may_group(s))
         return set_refusal(w, 409, "older_broker", GROUP_OLDER_BROKER);
     if (!read_filter(c, request, g, made, w) || !read_options(request, &made->options, w) ||

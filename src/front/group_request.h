@@ -166,4 +166,7 @@ bool group_request_has_unleased(const struct group *g, const struct group_reques
 void group_request_name_holder(const struct group_workers *workers,
                                struct group_refusal       *not_leased);
 
+/* Returns true if the connection may read all topics of the group. */
+bool group_request_may_read(const struct conn *c, const struct group *g);
+
 #endif

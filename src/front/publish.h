@@ -59,6 +59,7 @@ struct publish_args {
      * on disk (core/log/commits.h).  Its headers must say QoS 0.  With `keep` or a key, the message
      * is stored first all the same. */
     bool is_deferred;
+    bool is_delayed; /* this record holds a client's delayed message, and counts for its rate */
     /* The message may repeat one that only peers have so far, which the front itself would
      * recognise.  The result is BUSY until this broker has stored the messages that peers have
      * announced, for about a second at most. */
@@ -92,7 +93,8 @@ enum { PUBLISH_KEY_BYTES_MAX = 255 };
  *   BUSY         Keep the request, stop parsing, and try again after resume() (front.h).  This is
  *                also the result while an earlier publish with the same key is being stored, or
  *                may be among the messages that a peer has announced.  A live message also waits
- *                for the answers to the connection's stored messages.
+ *                for the answers to the connection's stored messages, and any message waits while
+ *                its client is above its rate.
  *   DENIED       The user may not publish to this topic.
  *   FULL         The disk is full (HTTP 507).
  *   REFUSED      The broker is shutting down.
@@ -115,11 +117,11 @@ MUST_USE enum err server_publish(struct conn *c, const struct publish_args *args
  * callback. */
 struct str server_origin_of(const struct server *s, struct mark m);
 
-/* Publishes a message on behalf of the broker itself, such as a record or a will.  args->key must
- * be empty.  No rights are checked and no callback follows, so OK means only that the message was
- * accepted.  The errors are BUSY, FULL, REFUSED and LIMIT, as for server_publish(); an engine that
- * cannot be reached causes BUSY instead of UNAVAILABLE.  After BUSY there is no resume(), so the
- * caller has to try again by itself, for example from a timer. */
+/* Publishes a message on behalf of the broker itself, such as a record or a will.  A key that
+ * is in use gives STALE or INVALID, as above.  No rights are checked and no callback follows, so OK
+ * means only that the message was accepted.  The errors are BUSY, FULL, REFUSED and LIMIT, as for
+ * server_publish(); an engine that cannot be reached causes BUSY instead of UNAVAILABLE.  After
+ * BUSY there is no resume(), so the caller has to try again by itself, for example from a timer. */
 MUST_USE enum err server_publish_own(struct server *s, const struct publish_args *args);
 
 #endif

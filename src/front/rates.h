@@ -1,4 +1,4 @@
-/* rates.h - gives the fronts the broker's recent load, which server/rates.h samples. */
+/* rates.h - gives the fronts the recent load of the broker (server/rates.h) and of a client. */
 #ifndef FRONT_RATES_H
 #define FRONT_RATES_H
 
@@ -6,5 +6,11 @@
 
 /* Appends the JSON object that answers GET /rates (docs/operation/PAGE.md). */
 void server_render_rates(const struct server *s, struct buf *out);
+
+/* What a client has published in a second, as the mean of the last 5 to 10 s. */
+struct publish_rate {
+    double messages, bytes;
+};
+struct publish_rate conn_publish_rate(const struct conn *c);
 
 #endif

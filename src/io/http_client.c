@@ -264,7 +264,8 @@ http_client_send(struct http_client *client, const struct http_client_request *r
     set_authorities(t, request);
     if (is_loopback_url(request->url))
         curl.easy_setopt(easy, CURLOPT_PROXY, "");
-    if (request->is_post) {
+    if (request->method && strcmp(request->method, "GET") != 0) {
+        curl.easy_setopt(easy, CURLOPT_CUSTOMREQUEST, request->method);
         const char *body = request->body.n > 0 ? (const char *)request->body.p : "";
         curl.easy_setopt(easy, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)request->body.n);
         CHECK(curl.easy_setopt(easy, CURLOPT_COPYPOSTFIELDS, body) == CURLE_OK);

@@ -32,7 +32,7 @@ struct http_client_answer {
 
 struct http_client_request {
     const char *url;
-    bool        is_post; /* otherwise GET */
+    const char *method;  /* NULL or "GET": the request has no body */
     struct str  headers; /* lines of "Name: value", each followed by '\n' */
     struct str  body;
     /* For https: whom to trust (tls_authorities.h).  `ca_file` is the file that they came from, or

@@ -10,6 +10,7 @@
 #include "store/store.h"
 
 struct background_work;
+struct filters;
 struct server;
 
 /* The next three functions return a pointer that is valid until the engine is freed.  They return
@@ -33,6 +34,22 @@ void server_start_background_read(struct server *s, struct background_work *w);
 /* Call this for the record of a delayed message that has just been stored.  If a deletion covers
  * the message, the function has the record removed from the store, and returns true. */
 bool server_drop_if_deleted(struct server *s, const struct record *r);
+
+/* Reads the newest message of each topic that `filters` match, in pieces between the commits.
+ * Deleted and expired messages are among them.  Begin with `slot` at 0. */
+enum { NEWEST_PIECE_MAX = 256 };
+struct newest_scan {
+    const struct filters *filters;
+    uint32_t              slot;
+    /* Runs on the loop's thread after each piece, also while the server closes. */
+    void (*done)(struct newest_scan *scan);
+
+    enum err     err; /* OK: the scan is complete.  MORE: another piece follows. */
+    uint32_t     count;
+    struct page *page[NEWEST_PIECE_MAX]; /* each has one entry; the caller drops them */
+};
+/* Queues the next piece.  The caller must not touch *scan until done() is called. */
+void server_scan_newest(struct server *s, struct newest_scan *scan);
 
 /* Core's direct answer to a fact. */
 struct fact_answer {

@@ -12,6 +12,8 @@
 #include "io/notify.h"
 #include "io/portable.h"
 #include "server/access/gate.h"
+#include "server/automation/automation.h"
+#include "server/automation/task.h"
 #include "server/bridge/bridges.h"
 #include "server/config/config_advice.h"
 #include "server/config/config_marker.h"
@@ -227,6 +229,8 @@ deliver(struct server *s)
         struct sub *sub = pool_find(&s->conns.subs, ref);
         if (ref == BRIDGE_SESSION_REF)
             bridges_on_session_ready(s, session);
+        else if (ref == TASK_SESSION_REF)
+            automation_on_session_ready(s, session);
         else if (!sub)
             dispatch_on_session_ready(s, ref);
         if (sub && sub->session == session && !conn_is_closing(sub->conn) &&
@@ -398,6 +402,8 @@ server_check_options(struct server *s, struct buf *problem)
     if (e == ERR_OK)
         e = hooks_check(s, problem);
     if (e == ERR_OK)
+        e = automation_check(s, problem);
+    if (e == ERR_OK)
         e = bridges_check(s, problem);
     return e;
 }
@@ -417,6 +423,7 @@ server_apply_options(struct server *s)
     access_on_options(s);
     hooks_configure(s);
     bridges_apply(s);
+    automation_apply(s);
 }
 
 static void
@@ -705,6 +712,7 @@ server_open(struct server **out, struct config *config, const struct endpoint *s
     threads_open(s->loop, threads, config->threads_always);
     life_enter(&s->life, LIFE_SERVING);
     bridges_apply(s);
+    automation_apply(s);
     loop_set_turn(s->loop, on_turn, s);
     loop_on_signals(s->loop, on_signal, s);
     *out = s;
@@ -739,6 +747,7 @@ server_free(struct server *s)
     hooks_close(s);
     s->engine->stop_threads(s);
     bridges_free(s);
+    automation_free(s);
     access_stop(s->access);
     loop_set_turn(s->loop, NULL, NULL);
     server_close_listeners(s);

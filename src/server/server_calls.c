@@ -5,6 +5,8 @@
 #include "core/gossip/gossip.h"
 #include "core/log/journal.h"
 #include "core/members/roster.h"
+#include "core/topics/alarm_topic.h"
+#include "core/topics/deny.h"
 #include "core/types/types_record.h"
 #include "core/types/vector.h"
 #include "core/unstored.h"
@@ -47,25 +49,25 @@ publish(struct server *s, struct conn *c, const struct publish_args *args, struc
     return server_step(s, &fact);
 }
 
-/* OK: it is new, and has its key among its headers.  Else as server_publish() says. */
+/* OK: it is new, and has its key among its headers.  Else as server_publish() says.  `c` is NULL
+ * for the broker's own publish. */
 static enum err
-use_key(struct conn *c, struct publish_args *args, struct key *key)
+use_key(struct server *s, struct conn *c, struct publish_args *args, struct key *key)
 {
-    struct server *s    = c->server;
-    struct str     user = conn_is_anonymous(c) ? STR("") : conn_user(c);
+    struct str     user = !c ? STR("\t") : conn_is_anonymous(c) ? STR("") : conn_user(c);
     struct key_row row;
     struct buf    *headers = &s->keys->headers;
-    if (c->key_wait == KEY_WAIT_RUNNING)
+    if (c && c->key_wait == KEY_WAIT_RUNNING)
         return ERR_BUSY;
     if (args->is_bridged)
-        user = STR("\n"); /* no user has this name */
+        user = STR("\n"); /* no user has this name, or that of the broker above */
     *key         = key_of(user, args->key, args->topic, args->body);
     enum err e   = keys_find(s->keys, key, server_wall(s), &row);
     *args->first = (struct outcome){.mark        = row.mark,
                                     .lamport     = row.lamport,
                                     .is_large    = args->body.n > BATCH_BODY_BYTES_MAX,
                                     .is_repeated = true};
-    if (e == ERR_BUSY && args->is_bridged && args->is_deferred)
+    if (e == ERR_BUSY && (!c || (args->is_bridged && args->is_deferred)))
         return ERR_STALE; /* the commit of the first message may be seconds away */
     if (e == ERR_INVALID && args->may_reuse_key) {
         args->key.n = 0;
@@ -75,7 +77,7 @@ use_key(struct conn *c, struct publish_args *args, struct key *key)
         return e == ERR_OK ? ERR_STALE : e;
     if (args->headers.n + KEY_LINE_BYTES > HEADERS_BYTES_MAX)
         return ERR_LIMIT;
-    if (key_wait_begin(c, false))
+    if (c && key_wait_begin(c, false))
         return ERR_BUSY;
     buf_reset(headers);
     key_write(headers, key);
@@ -97,24 +99,23 @@ embedded_publish(struct server *s, struct conn *c, const struct publish_args *ar
                  const struct asker *who)
 {
     struct fact_answer a = {.err = ERR_BUSY};
-    if (!c) {
-        a = publish(s, NULL, args, *who);
-        if (a.err == ERR_OK && args->will_of != 0)
-            order_on_will(s, args->will_of, a.id);
-        s->counters.own_taken += a.err == ERR_OK && !a.live;
-        return a.err;
-    }
-    if (args->may_be_repeat && (c->key_wait == KEY_WAIT_RUNNING || key_wait_begin(c, true)))
+    if (c && args->may_be_repeat && (c->key_wait == KEY_WAIT_RUNNING || key_wait_begin(c, true)))
         return ERR_BUSY;
     struct publish_args keyed = *args;
     struct key          key;
-    enum err            e = args->key.n > 0 ? use_key(c, &keyed, &key) : ERR_OK;
-    if (e == ERR_OK && !is_too_early(s, args))
+    enum err            e = args->key.n > 0 ? use_key(s, c, &keyed, &key) : ERR_OK;
+    if (e == ERR_OK && !(c && is_too_early(s, args)))
         a = publish(s, c, &keyed, *who);
     if (e == ERR_OK)
         e = a.err;
     if (e == ERR_OK && keyed.key.n > 0 && !a.live)
         keys_begin(s->keys, &key, a.id);
+    if (!c) {
+        if (a.err == ERR_OK && args->will_of != 0)
+            order_on_will(s, args->will_of, a.id);
+        s->counters.own_taken += a.err == ERR_OK && !a.live;
+        return e;
+    }
     if (e == ERR_OK)
         c->serial = a.live ? c->serial : a.id;
     if (e == ERR_BUSY && a.live)
@@ -132,10 +133,16 @@ server_publish(struct conn *c, const struct publish_args *args, uint64_t ref)
         return ERR_DENIED;
     if (s->lifecycle.phase != STOP_NONE && !topic_is_internal(args->topic))
         return ERR_REFUSED;
-    const struct asker who = {pool_handle(c), ref, is_long, came};
-    enum err           e   = s->engine->publish(s, c, args, &who);
+    bool is_message = !topic_is_internal(args->topic) || args->is_delayed;
+    if (is_message && client_rate_holds(c))
+        return ERR_BUSY;
+    size_t             bytes = args->topic.n + args->headers.n + args->body.n;
+    const struct asker who   = {pool_handle(c), ref, is_long, came};
+    enum err           e     = s->engine->publish(s, c, args, &who);
     if (e == ERR_OK) {
         s->counters.publishes++;
+        if (is_message)
+            client_rate_count(c, bytes);
     } else if (e == ERR_BUSY && c->key_wait != KEY_WAIT_RUNNING) {
         s->counters.publishes_busy++;
         server_wait_busy(c);
@@ -198,12 +205,15 @@ take_sub(struct server *s, const struct sub *but)
     return sub || !drop_parked(s, but) ? sub : pool_take(&s->conns.subs);
 }
 
-/* Where a filter reaches further than its user may read, each message is looked at. */
+/* Where a filter reaches further than its user may read, each message is looked at.  A new alarm
+ * changes the rights to its topics, and to their dead letters. */
 static void
 look_at_rights(const struct conn *c, struct sub *sub, const struct str *filter, uint32_t count)
 {
     for (uint32_t i = 0; i < count && !sub->is_checked; i++)
-        sub->is_checked = !conn_may_read_all(c, filter[i]);
+        sub->is_checked = !conn_may_read_all(c, filter[i]) ||
+                          (!conn_has_right(c, RIGHT_ADMIN) &&
+                           str_starts(deny_original(filter[i]), STR(ALARM_TOPICS)));
 }
 
 enum err

@@ -69,6 +69,17 @@ render_connector_errors(const struct server *s, struct buf *out)
     }
 }
 
+static void
+render_alarm_metrics(const struct server *s, struct buf *out)
+{
+    struct connector_report r;
+    HEAD(alarms_on, gauge, "topics for which the alarm is on; 0 where another broker runs it");
+    for (const struct connector *at = NULL; server_next_connector(s, &at, &r);)
+        if (strcmp(r.kind, "alarm") == 0)
+            buf_sayf(out, "hearsay_alarms_on{name=\"%s\"} %llu\n", r.name,
+                     (unsigned long long)r.alarms_on);
+}
+
 void
 server_render_metrics(const struct server *s, struct buf *out)
 {
@@ -110,6 +121,8 @@ server_render_metrics(const struct server *s, struct buf *out)
         render_connector_metrics(s, out);
         render_connector_errors(s, out);
     }
+    if (s->alarms.existing)
+        render_alarm_metrics(s, out);
     if (s->engine->render_metrics)
         s->engine->render_metrics(s, out);
 }

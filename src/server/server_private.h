@@ -24,7 +24,7 @@ struct server_counters {
     uint64_t conns_tls;
     uint64_t heads_too_slow;
     uint64_t links_open, link_bytes_in, link_bytes_out, dials, dials_failed;
-    uint64_t publishes, publishes_busy, publishes_full, deliveries, gaps, expired;
+    uint64_t publishes, publishes_busy, publishes_slowed, publishes_full, deliveries, gaps, expired;
     uint64_t commits, commit_groups, commits_failed, reads, own_taken, own_answered, own_lost;
     uint64_t client_bytes_in;
     uint64_t disk_free_bytes, retained, file_bytes, wal_bytes;
@@ -39,6 +39,12 @@ struct asker {
     uint32_t came_us; /* a monotonic clock, of which this is the end */
 };
 
+/* The topics of alarms (core/topics/alarm_topic.h); automation/ keeps them up to date. */
+struct alarm_topics {
+    struct filters *existing;
+    struct filters *known; /* also of removed alarms, whose states may still be in the log */
+};
+
 struct server {
     struct connections    conns;        /* conn/ */
     struct access        *access;       /* access/ */
@@ -50,6 +56,7 @@ struct server {
     struct jetstream     *jetstream;    /* jetstream/; NULL with the other engine */
     struct config        *config;       /* config/; the loop's alone */
     struct hooks         *hooks;        /* hooks/ */
+    struct automation    *automation;   /* automation/ */
     struct statistician  *statistician; /* statistics/; NULL with the engine jetstream */
     struct mqtt_server   *mqtt;         /* front/mqtt/ */
 
@@ -62,6 +69,7 @@ struct server {
     struct rates           rates;
     struct reloads         reloads;
     struct list            connectors; /* of struct connector */
+    struct alarm_topics    alarms;
     struct memory_budget   memory;
     struct server_facts    facts;
     char                   disk_full[200], message_long[160]; /* texts of the facts */

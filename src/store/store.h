@@ -110,6 +110,10 @@ MUST_USE enum err store_retain(struct store *s, const struct retention *policy, 
  * none can.  On the store's thread. */
 MUST_USE enum err store_latest(struct store *s, struct str topic, struct page **page);
 
+/* Sets *name to the topic in a slot of the store's table, or to an empty text.  Returns NOTFOUND
+ * beyond the last slot.  Call it on the store's thread. */
+MUST_USE enum err store_topic_at(struct store *s, uint32_t slot, struct str *name);
+
 struct store_disk {
     bool     has_room;    /* there is more than the reserve; until then hand over nothing new */
     bool     has_reserve; /* there is a quarter of it; else commits of batches fail */

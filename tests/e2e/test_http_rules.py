@@ -36,6 +36,7 @@ ASKED = {
     "GET /ping": ("/ping?verbose=true", "", None, 200),
     "GET /latest/{topic}": ("/latest/rules/a", "", None, 200),
     "GET /retained/{filter}": ("/retained/rules/%23", "", None, 200),
+    "GET /alarms": ("/alarms", "", None, 200),
     "DELETE /retained/{filter}": ("/retained/none", "", None, 200),
     "GET /delayed/{filter}": ("/delayed/none", "", None, 200),
     "DELETE /delayed/{id}": ("/delayed/00c0ffee00c0ffee-1", "", None, 404),

@@ -39,7 +39,9 @@ def row(name, needs, **arguments):
 @pytest.fixture(scope="module")
 def broker(tmp_path_factory):
     cluster = harness.Cluster(tmp_path_factory.mktemp("rights"))
-    yield start_closed(cluster, *([] if harness.JETSTREAM else ["--statistics", "10y"]))
+    config = tmp_path_factory.mktemp("config") / "hearsay.conf"
+    config.write_text("statistics = 10y\n[alarm \"any\"]\ntopic = +/hidden\nwhen = body = 'alarming'\n")
+    yield start_closed(cluster, *([] if harness.JETSTREAM else ["--config", str(config)]))
     problems = cluster.close()
     assert not problems, "\n".join(problems)
 
@@ -160,6 +162,19 @@ def read(scene, path):
     client = scene.http()
     yield
     return scene.is_revealed(client.call("GET", scene.fill(path))[1])
+
+
+@row("HTTP GET /alarms", SUBSCRIBE, path="/alarms")
+@row("HTTP GET /retained/{filter}", SUBSCRIBE, path="/retained/$alarms/%23")
+@row("HTTP GET /topics/{filter}", SUBSCRIBE, path="/topics/$alarms/%23?cursor=earliest&wait=0")
+def read_alarm(scene, path):
+    if harness.JETSTREAM:
+        pytest.skip("the engine jetstream has no alarms")
+    ask(scene.broker, "POST", "/topics/" + scene.topic, "alarming")
+    ask(scene.broker, "GET", f"/topics/$alarms/any/{scene.topic}?cursor=earliest&wait=20")
+    client = scene.http()
+    yield
+    return scene.is_revealed(client.call("GET", path)[1])
 
 
 @row("HTTP GET /series/{filter}", SUBSCRIBE, path="/series/{name}/%23?field={message}")

@@ -36,6 +36,7 @@ void troupe_posts(void);   /* posters.c */
 void troupe_flows(void);   /* flows.c */
 void troupe_bridges(void); /* bridges.c */
 void troupe_meters(void);  /* meters.c */
+void troupe_rooms(void);   /* rooms.c */
 void troupe_logins(void);  /* admins.c */
 void troupe_probes(void);  /* probes.c */
 
@@ -45,6 +46,9 @@ void bridges_configure(struct buf *sections);
 void meters_configure(struct buf *sections);
 /* Checks the statistics of all brokers, if the run has meters. */
 void meters_judge(struct caller *c);
+/* These two do the same for alarms and republishing, if the run has rooms. */
+void rooms_configure(struct buf *sections);
+void rooms_judge(void);
 /* Records the retained messages at both ends of the bridge, if the run has one. */
 void bridges_read_states(void);
 /* Adds a client for each broker that subscribes to the states of all devices. */

@@ -25,12 +25,10 @@ struct troupe {
 };
 
 static const struct troupe troupes[] = {
-    {"sessions", troupe_sessions, 5}, {"shares", troupe_shares, 4},
-    {"devices", troupe_devices, 4},   {"jobs", troupe_jobs, 3},
-    {"posts", troupe_posts, 2},       {"logins", troupe_logins, 2},
-    {"probes", troupe_probes, 1},     {"house", troupe_house, 4},
-    {"meters", troupe_meters, 0},     {"flows", troupe_flows, 0},
-    {"bridges", troupe_bridges, 0},
+    {"sessions", troupe_sessions, 5}, {"shares", troupe_shares, 4}, {"devices", troupe_devices, 4},
+    {"jobs", troupe_jobs, 3},         {"posts", troupe_posts, 2},   {"logins", troupe_logins, 2},
+    {"probes", troupe_probes, 1},     {"house", troupe_house, 4},   {"meters", troupe_meters, 0},
+    {"rooms", troupe_rooms, 0},       {"flows", troupe_flows, 0},   {"bridges", troupe_bridges, 0},
 };
 enum { TROUPE_COUNT = sizeof troupes / sizeof *troupes };
 
@@ -57,10 +55,11 @@ choose_troupes(const struct plan *plan)
         while (i < TROUPE_COUNT && !str_eq(name, str_of(troupes[i].name)))
             i++;
         if (i == TROUPE_COUNT)
-            world_violation("preparation",
-                            "there are no clients \"%.*s\"; use sessions, shares, "
-                            "devices, jobs, posts, logins, probes, house, meters, flows or bridges",
-                            STR_ARG(name));
+            world_violation(
+                "preparation",
+                "there are no clients \"%.*s\"; use sessions, shares, "
+                "devices, jobs, posts, logins, probes, house, meters, rooms, flows or bridges",
+                STR_ARG(name));
         chosen |= 1u << i;
     }
     return chosen;
@@ -113,6 +112,8 @@ add_sections(uint32_t chosen)
         bridges_configure(&sections);
     if (has_troupe(chosen, troupe_meters))
         meters_configure(&sections);
+    if (has_troupe(chosen, troupe_rooms))
+        rooms_configure(&sections);
     CHECK(buf_add(&sections, (struct str){(const uint8_t *)"", 1}) == ERR_OK);
     machine_set_sections(ALL_BROKERS, (const char *)sections.p);
     buf_fini(&sections);
@@ -192,6 +193,7 @@ finish(struct caller *caller)
     world_run_for(PROMPT_MS);
     agents_are_served();
     meters_judge(caller);
+    rooms_judge();
     files_read(caller);
     h->ended_at = cast_now();
     for (uint32_t i = 0; i < incident_count(); i++)

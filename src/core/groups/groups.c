@@ -295,6 +295,17 @@ group_filter(const struct group *g)
     return buf_str(&g->filter);
 }
 
+uint32_t
+group_split_filter(const struct group *g, struct str filter[FILTERS_MAX])
+{
+    uint32_t count = 0;
+    for (struct str rest = group_filter(g); rest.n > 0 && count < FILTERS_MAX; count++) {
+        filter[count] = str_cut(rest, 0, str_index(rest, '\n'));
+        rest          = str_cut(rest, filter[count].n + 1, rest.n);
+    }
+    return count;
+}
+
 const struct group_options *
 group_options_of(const struct group *g)
 {

@@ -152,8 +152,11 @@ void groups_define(struct groups *gs, const struct group_definition *definition,
 uint64_t group_id(const struct group *g);
 /* Returns the group's name, borrowed until the next groups_on_record(). */
 struct str group_name(const struct group *g);
-/* Returns the group's topic filter, borrowed until the next groups_on_record(). */
+/* Returns the group's topic filter, borrowed until the next groups_on_record().  The group of a
+ * hook may have several, with newlines between them. */
 struct str group_filter(const struct group *g);
+/* Writes the single filters to `filter`, and returns their number. */
+uint32_t group_split_filter(const struct group *g, struct str filter[FILTERS_MAX]);
 /* Returns the group's options, borrowed from the group.  A new definition changes them in place. */
 const struct group_options *group_options_of(const struct group *g);
 /* Returns a pointer to a number that the caller may use freely; the server keeps the handle of the

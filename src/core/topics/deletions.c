@@ -4,6 +4,7 @@
 #include "base/blob.h"
 #include "base/digits.h"
 #include "base/mem.h"
+#include "core/topics/alarm_topic.h"
 #include "core/topics/filter.h"
 #include "core/topics/filter_cover.h"
 #include "core/types/types_delayed.h"
@@ -386,6 +387,7 @@ static bool
 has_id(const struct deletion *d, const struct entry *e)
 {
     return has_mark(d, e->mark) || has_id_of_header(d, e->headers, STR("meta-delayed-id: ")) ||
+           has_id_of_header(d, e->headers, STR(ALARM_CAUSE_HEADER)) ||
            (is_dead_letter(e->topic) && has_id_of_header(d, e->headers, STR("meta-dead-id: ")));
 }
 
@@ -407,6 +409,15 @@ covers_by_filter(const struct deletions *set, struct str topic, const struct ent
     return false;
 }
 
+/* `topic` is that of the message, or of the original of a dead letter. */
+static bool
+covers_subject(const struct deletions *set, struct str topic, const struct entry *e)
+{
+    return str_starts(topic, STR(ALARM_TOPICS)) &&
+           headers_have_line(e->headers, STR(ALARM_STAMP_HEADER)) &&
+           alarm_topic_strip(topic).n > 0 && covers_by_filter(set, alarm_topic_strip(topic), e);
+}
+
 static bool
 covers_message(const struct deletions *set, const struct entry *e)
 {
@@ -415,13 +426,14 @@ covers_message(const struct deletions *set, const struct entry *e)
     if ((set->id_count > 0 && has_id(&by_id, e)) || covers_by_filter(set, topic, e))
         return true;
     if (!is_dead_letter(topic))
-        return false;
+        return covers_subject(set, topic, e);
     /* The topic is "$dead/GROUP/TOPIC".  If that would be too long, only a header names TOPIC. */
     cut_until(&topic, '/');
     cut_until(&topic, '/');
     if (topic.n == 0 && !next_header(&headers, STR("meta-dead-topic: "), &topic))
         return false;
-    return !topic_problem(topic) && covers_by_filter(set, topic, e);
+    return !topic_problem(topic) &&
+           (covers_by_filter(set, topic, e) || covers_subject(set, topic, e));
 }
 
 bool
@@ -449,5 +461,5 @@ bool
 deletions_concern(const struct deletions *set, struct str topic)
 {
     return set && (set->id_count > 0 || topic_is_internal(topic) || is_dead_letter(topic) ||
-                   covers_by_filter(set, topic, NULL));
+                   str_starts(topic, STR(ALARM_TOPICS)) || covers_by_filter(set, topic, NULL));
 }

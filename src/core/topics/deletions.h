@@ -12,8 +12,8 @@
  * With an empty filter, the last line lists exactly the ids that are deleted.
  *
  * A deletion also covers the copies that brokers make of a message: the record in which it waits
- * while it is delayed, its publication when it is due, and its dead letters.  A copy is judged by
- * the original's topic, by the original's id or its own, and by its own time.
+ * while it is delayed, its publication when it is due, its dead letters, and the states of alarms.
+ * A copy is judged by the original's topic, by the original's id or its own, and by its own time.
  *
  * A deletion never changes.  If another one covers all that it covers, it is *replaced*, and every
  * broker drops it by itself.  So brokers with the same records have the same set, in whatever order

@@ -16,6 +16,14 @@ strip_copy_prefix(struct str *name)
     return true;
 }
 
+struct str
+deny_original(struct str name)
+{
+    while (strip_copy_prefix(&name))
+        continue;
+    return name;
+}
+
 bool
 deny_matches(const struct filters *rules, struct str topic)
 {

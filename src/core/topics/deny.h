@@ -11,6 +11,8 @@
 
 #include "core/topics/filters.h"
 
+/* Returns a topic or filter without the prefixes of copies. */
+struct str deny_original(struct str name);
 /* Returns true if a rule denies the topic. */
 bool deny_matches(const struct filters *rules, struct str topic);
 /* Returns a rule that denies every topic that `filter` matches, or NULL. */

@@ -79,13 +79,14 @@ enum capability {
     CAN_DENY     = 4194304, /* enforces deny rules, and lists of more than 32 rules */
     CAN_INQUIRY  = 1 << 27, /* answers inquiries about its clients (front/inquiry.h) */
     CAN_CLOCKS   = 1 << 28, /* reads and sends CLOCKS (core/past.h) */
+    CAN_ALARMS   = 1 << 29, /* guards the states of alarms, and reads groups with several filters */
 };
 /* Ours. */
 enum {
     CAPABILITIES = CAN_PART | CAN_HOLD_OFF | CAN_RECORDS | CAN_LONG | CAN_USERS | CAN_COMPLETE |
                    CAN_LATER | CAN_TAKE | CAN_SPARE | CAN_GROUP | CAN_RUNS | CAN_NEWCOMER |
                    CAN_OWNER | CAN_RELAY | CAN_SHARE | CAN_DEFER | CAN_ERASE | CAN_DENY |
-                   CAN_INQUIRY | CAN_CLOCKS
+                   CAN_INQUIRY | CAN_CLOCKS | CAN_ALARMS
 };
 
 struct frame_hello {

@@ -692,9 +692,10 @@ static void
 front_standing(struct conn *c, uint64_t ref, enum err err, const struct page *page, struct str next)
 {
     struct http_conn *h = conn_state(c);
-    (void)ref;
     if (h->clearing)
         http_clear_on_page(c, h, err, page, next);
+    else if (ref == HTTP_ALARMS_REF && err == ERR_OK)
+        http_alarms_answer(c, h, page, next);
     else
         http_retained_answer(c, h, err, page, next);
 }

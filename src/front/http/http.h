@@ -219,6 +219,8 @@ struct str http_receipt_cursor(struct conn *c, struct http_conn *h, const struct
 struct http_problem http_condition_problem(const struct http_request *r);
 /* What a publish that failed is answered. */
 struct http_problem http_publish_problem(const struct conn *c, enum err e);
+/* The same for a publish to this topic that was refused at once. */
+struct http_problem http_topic_problem(const struct conn *c, struct str topic, enum err e);
 /* server_await() takes one number for what it is about. */
 #define HTTP_REF_AFTER UINT64_MAX
 #define HTTP_REF_POLL (UINT64_MAX - 1)
@@ -252,6 +254,9 @@ void http_topics_close(struct http_conn *h);
 void http_latest_answer(struct conn *c, struct http_conn *h, enum err err, const struct entry *e);
 void http_retained_answer(struct conn *c, struct http_conn *h, enum err err,
                           const struct page *page, struct str next);
+enum { HTTP_ALARMS_REF = 1 }; /* tells the pages of GET /alarms from those of GET /retained */
+void http_alarms_answer(struct conn *c, struct http_conn *h, const struct page *page,
+                        struct str next);
 
 /* ---- parameters ---- */
 

@@ -162,7 +162,7 @@ http_groups(struct conn *c, struct http_conn *h, const struct http_ask *ask)
     buf_reset(out);
     render(out, STR("{\"groups\":["));
     for (const struct group *g; (g = groups_next(server_groups(conn_server(c)), &at));) {
-        if (!conn_may_read_all(c, group_filter(g)))
+        if (!group_request_may_read(c, g))
             continue;
         render(out, any ? STR(",{") : STR("{"));
         group_request_render_group(g, out);

@@ -473,7 +473,7 @@ publish_line(struct conn *c, struct http_conn *h, struct line_read *read, struct
         return ERR_BUSY; /* answers have the order of the lines */
     take_after(h, l->next);
     if (e != ERR_OK && e != ERR_STALE)
-        return refuse(c, h, http_publish_problem(c, e));
+        return refuse(c, h, http_topic_problem(c, read->args.topic, e));
     if (l->due)
         l->due[l->next % LINES_COPIES_MAX] = (struct line_due){
             .deadline = mono_after(server_now(conn_server(c)), o->timeout_ms),

@@ -7,6 +7,7 @@
 #include "codec/http_url.h"
 #include "core/topics/filter.h"
 #include "core/types/vector.h"
+#include "front/access.h"
 #include "front/http/http_feature.h"
 #include "front/http/http_options.h"
 #include "front/render.h"
@@ -176,6 +177,14 @@ http_publish_problem(const struct conn *c, enum err e)
                                  "Content-Type and Hearsay-Meta-* are longer than 16 KiB together"};
 }
 
+struct http_problem
+http_topic_problem(const struct conn *c, struct str topic, enum err e)
+{
+    if (e == ERR_DENIED && server_is_alarm_topic(conn_server(c), topic))
+        return (struct http_problem){403, "forbidden", ALARM_TOPIC_REFUSAL};
+    return http_publish_problem(c, e);
+}
+
 #define TO(s) (1u << HTTP_DUE_##s)
 
 static const uint8_t allowed[HTTP_DUE_STATE_COUNT] = {
@@ -254,7 +263,7 @@ http_publish(struct conn *c, struct http_conn *h, const struct http_ask *ask)
         return e;
     if (e != ERR_OK && e != ERR_STALE) {
         /* A refusal may have to wait, and then the same is asked again. */
-        e = refuse(c, h, ask, http_publish_problem(c, e));
+        e = refuse(c, h, ask, http_topic_problem(c, r.topic, e));
         if (e == ERR_OK)
             h->after = HTTP_AFTER_NONE;
         return e;

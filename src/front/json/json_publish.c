@@ -8,6 +8,7 @@
 
 #include "codec/cursor.h"
 #include "core/types/vector.h"
+#include "front/access.h"
 #include "front/receipts.h"
 #include "front/render.h"
 
@@ -141,6 +142,8 @@ json_publish(struct conn *c, struct json_conn *j, const struct json_request *r)
     enum err            e = publish_options_submit(c, o, &args, item.publish_at, j->pending_next);
     if (e == ERR_BUSY || (e == ERR_STALE && json_pending_count(j) > 0))
         return ERR_BUSY; /* a duplicate is answered at once, so it waits for earlier answers */
+    if (e == ERR_DENIED && server_is_alarm_topic(conn_server(c), args.topic))
+        return refuse_publish(c, j, ALARM_TOPIC_REFUSAL, r);
     if (e != ERR_OK && e != ERR_STALE)
         return refuse_publish(c, j, json_engine_failure(c, e), r);
     j->after = AFTER_NONE;

@@ -132,6 +132,8 @@ mqtt_explain_publish(struct conn *c, uint8_t reason, struct str topic, size_t pa
         why = topic_problem(topic);
     } else if (mqtt_topic_refusal(topic) != 0) {
         why = "the topics below $SYS/ and $hearsay/ belong to the broker; choose another topic";
+    } else if (server_is_alarm_topic(conn_server(c), topic)) {
+        why = ALARM_TOPIC_REFUSAL;
     } else if (reason == MQTT_NOT_AUTHORIZED) {
         why = "the user may not publish to this topic; " SEE_RULE("publish");
     } else if (reason == MQTT_UNSPECIFIED) {

@@ -2,6 +2,7 @@
 
 #include "base/blob.h"
 #include "base/mem.h"
+#include "core/topics/alarm_topic.h"
 #include "core/topics/deny.h"
 #include "core/topics/filter.h"
 #include "core/topics/filter_cover.h"
@@ -11,6 +12,7 @@
 struct rules {
     bool            allows_all, allows_sys;
     struct filters *allowed, *denied;
+    struct filters *alarms; /* borrowed; only for reading */
 };
 
 static enum user_list
@@ -34,6 +36,7 @@ rules_of_conn(const struct conn *c, enum user_list list)
     struct rules r = rules_of_role(c->user, list);
     r.allowed      = c->may[list];
     r.denied       = c->may[deny_list_of(list)];
+    r.alarms       = list == MAY_SUBSCRIBE ? c->server->alarms.known : NULL;
     return r;
 }
 
@@ -87,23 +90,52 @@ find_allowing(struct rules r, struct str filter, bool (*fits)(struct str rule, s
 static bool
 allows_topic(struct rules r, struct str topic)
 {
-    return (is_allowed_by_role(r, topic) || (r.allowed && filters_match(r.allowed, topic)) ||
-            find_dollar_rule(r, topic)) &&
-           !(r.denied && deny_matches(r.denied, topic));
+    struct str subject = alarm_topic_subject(r.alarms, topic);
+    return (is_allowed_by_role(r, subject) || (r.allowed && filters_match(r.allowed, subject)) ||
+            find_dollar_rule(r, subject)) &&
+           !(r.denied && readable_is_denied(&(struct readable){NULL, r.denied, r.alarms}, topic));
+}
+
+static bool
+fits_an_alarm(struct rules r, struct str filter, bool (*fits)(struct str rule, struct str filter))
+{
+    return str_starts(filter, STR(ALARM_TOPICS)) &&
+           find_allowing((struct rules){.allowed = r.alarms}, filter, fits);
+}
+
+/* Returns the filter for the subjects of the states that a filter matches. */
+static struct str
+subjects_of(struct str filter)
+{
+    return alarm_topic_strip(filter).n > 0 ? alarm_topic_strip(filter) : STR("#");
 }
 
 static bool
 allows_some(struct rules r, struct str filter)
 {
-    return (is_allowed_by_role(r, filter) || find_allowing(r, filter, filter_overlaps)) &&
+    if (fits_an_alarm(r, filter, filter_overlaps) && !deny_find_covering(r.denied, filter) &&
+        (allows_some(r, subjects_of(filter)) ||
+         (r.allows_sys && filter_level_is(subjects_of(filter), '#'))))
+        return true;
+    return (is_allowed_by_role(r, filter) ||
+            (find_allowing(r, filter, filter_overlaps) &&
+             !(filter_is_literal(filter) && alarm_topic_is_of(r.alarms, filter)))) &&
            !deny_find_covering(r.denied, filter);
 }
 
 static bool
 allows_every(struct rules r, struct str filter)
 {
-    return (is_allowed_by_role(r, filter) || find_allowing(r, filter, filter_covers)) &&
-           !deny_find_overlapping(r.denied, filter);
+    if (r.denied && fits_an_alarm(r, deny_original(filter), filter_overlaps) &&
+        deny_find_overlapping(r.denied, subjects_of(deny_original(filter))))
+        return false;
+    /* A wildcard in the place of the subject's first level also matches "$SYS". */
+    bool is_allowed =
+        !r.allows_all && fits_an_alarm(r, filter, filter_overlaps)
+            ? fits_an_alarm(r, filter, filter_covers) && !strchr("+#", subjects_of(filter).p[0]) &&
+                  allows_every(r, subjects_of(filter))
+            : is_allowed_by_role(r, filter) || find_allowing(r, filter, filter_covers);
+    return is_allowed && !deny_find_overlapping(r.denied, filter);
 }
 
 /* ---- the rights of a connection ---- */
@@ -116,9 +148,16 @@ conn_has_right(const struct conn *c, enum right right)
 }
 
 bool
+server_is_alarm_topic(const struct server *s, struct str topic)
+{
+    return alarm_topic_is_of(s->alarms.existing, topic);
+}
+
+bool
 conn_may_publish(const struct conn *c, struct str topic)
 {
-    return !c->user || allows_topic(rules_of_conn(c, MAY_PUBLISH), topic);
+    return !server_is_alarm_topic(c->server, topic) &&
+           (!c->user || allows_topic(rules_of_conn(c, MAY_PUBLISH), topic));
 }
 
 bool
@@ -151,13 +190,13 @@ conn_may_read_all(const struct conn *c, struct str filter)
     return allows_every(rules_of_conn(c, MAY_SUBSCRIBE), filter);
 }
 
-void
-rights_share_reading(const struct conn *c, const struct str *asked, uint32_t asked_count,
-                     struct filters **allowed, struct filters **denied)
+struct readable
+rights_share_reading(const struct conn *c, const struct str *asked, uint32_t asked_count)
 {
-    const struct rules r     = rules_of_conn(c, MAY_SUBSCRIBE);
-    struct str        *more  = mem_new((asked_count + 1) * sizeof *more);
-    uint32_t           count = 0;
+    const struct rules r      = rules_of_conn(c, MAY_SUBSCRIBE);
+    struct readable    shared = {r.allowed, r.denied, r.alarms};
+    struct str        *more   = mem_new((asked_count + 1) * sizeof *more);
+    uint32_t           count  = 0;
     if (r.allows_sys)
         more[count++] = STR("$SYS/+/#");
     for (uint32_t i = 0; i < asked_count; i++) {
@@ -168,16 +207,18 @@ rights_share_reading(const struct conn *c, const struct str *asked, uint32_t ask
             more[count++] = asked[i];
     }
     if (!r.allowed)
-        *allowed = filters_new(more, count);
+        shared.allowed = filters_new(more, count);
     else if (count > 0)
-        *allowed =
+        shared.allowed =
             filters_changed(r.allowed, &(struct filter_change){.add = more, .add_count = count});
     else
-        blob_keep(*allowed = r.allowed);
+        blob_keep(r.allowed);
     mem_free(more);
-    *denied = r.denied;
     if (r.denied)
         blob_keep(r.denied);
+    if (r.alarms)
+        blob_keep(r.alarms);
+    return shared;
 }
 
 /* ---- the rights of a user who need not be connected ---- */
@@ -196,7 +237,7 @@ server_may_publish_as(const struct server *s, const struct login *who, struct st
 {
     struct str   name = who->user.n > 0 ? who->user : STR(USER_ANONYMOUS);
     struct user *u    = users_find(&s->access->users, name);
-    if (gate_state(s) == GATE_WAITING)
+    if (gate_state(s) == GATE_WAITING || server_is_alarm_topic(s, topic))
         return false;
     if (sender_is_of_token(name))
         return token_sender_may_publish(s, who, topic);
@@ -235,7 +276,12 @@ explain_rules(struct rules r, const struct right_question *q, struct buf *reason
 enum right_extent
 server_explain_right(const struct server *s, const struct right_question *q, struct buf *reason)
 {
-    const struct user *u = users_find(&s->access->users, q->user);
+    const struct user *u          = users_find(&s->access->users, q->user);
+    bool               is_literal = filter_is_literal(q->topic);
+    if (q->is_publish && is_literal && server_is_alarm_topic(s, q->topic)) {
+        buf_sayf(reason, ALARM_TOPIC_REFUSAL);
+        return EXTENT_NONE;
+    }
     if (!u && server_is_open(s)) {
         buf_sayf(reason,
                  "there is no such user, but the broker is open, so everybody may do everything");
@@ -245,8 +291,15 @@ server_explain_right(const struct server *s, const struct right_question *q, str
         buf_sayf(reason, "%s", u ? "a record of the user is damaged" : "there is no such user");
         return EXTENT_NONE;
     }
-    struct rules      r = make_rules(u, q->is_publish ? MAY_PUBLISH : MAY_SUBSCRIBE, q->client);
-    enum right_extent extent = explain_rules(r, q, reason);
+    struct rules          r = make_rules(u, q->is_publish ? MAY_PUBLISH : MAY_SUBSCRIBE, q->client);
+    struct right_question asked = *q;
+    r.alarms                    = q->is_publish ? NULL : s->alarms.known;
+    if (fits_an_alarm(r, q->topic, filter_overlaps) && !deny_find_covering(r.denied, q->topic)) {
+        asked.topic = subjects_of(q->topic);
+        buf_sayf(reason, "the state of an alarm needs the right to its topic, and for '%.*s', ",
+                 STR_ARG(asked.topic));
+    }
+    enum right_extent extent = explain_rules(r, &asked, reason);
     drop_rules(r);
     if (extent != EXTENT_ALL && q->client.n == 0 && user_has_client_id_rule(u))
         buf_sayf(reason,

@@ -4,10 +4,14 @@
  * a matching deny rule (core/topics/deny.h) refuses.  Otherwise a matching filter allows, and so
  * does the role "monitor" for reading below $SYS/.  The order of the rules never matters.
  *
+ * The state of an alarm is read with the right to its subject (core/topics/alarm_topic.h), and no
+ * client may publish it.
+ *
  * Most of the questions are declared in front/access.h. */
 #ifndef SERVER_ACCESS_RIGHTS_H
 #define SERVER_ACCESS_RIGHTS_H
 
+#include "core/topics/readable.h"
 #include "server/access/users.h"
 
 struct conn;
@@ -15,11 +19,10 @@ struct conn;
 /* Returns true if the user, with this MQTT client id, may publish to the topic. */
 bool rights_allow_publish(const struct user *u, struct str client, struct str topic);
 
-/* Hands the rules for reading to a job on another thread.  The connection may read a topic that
- * *allowed matches and *denied does not deny.  The caller owns a reference to each; *denied may be
- * NULL.  Call it only if conn_may_read_all() has failed.
- * The result is complete for the topics that the filters in `asked` match. */
-void rights_share_reading(const struct conn *c, const struct str *asked, uint32_t asked_count,
-                          struct filters **allowed, struct filters **denied);
+/* Hands the rules for reading to a job on another thread, which ends with readable_drop().  Call it
+ * only if conn_may_read_all() has failed.  The result is complete for the topics that the filters
+ * in `asked` match. */
+struct readable rights_share_reading(const struct conn *c, const struct str *asked,
+                                     uint32_t asked_count);
 
 #endif

@@ -192,7 +192,7 @@ start_running(struct bridge *b)
     b->has_logged_up   = false;
     b->dialer.dialect  = b->settings->first_dialect;
     list_init(&b->sender.sent);
-    position_load(&b->position, b->server, b->settings);
+    position_load(&b->position, b->server, bridge_as_owner(b));
     retained_open(b);
     backlog_open(b);
     bridge_wake(b, 0);

@@ -20,7 +20,8 @@
 #include "server/bridge/filters.h"
 #include "server/bridge/limits.h"
 #include "server/bridge/packet_ids.h"
-#include "server/bridge/position.h"
+#include "server/bridge/settings.h"
+#include "server/sections/position.h"
 #include "server/bridge/retained.h"
 #include "server/bridge/transport.h"
 #include "server/server_private.h"
@@ -373,6 +374,17 @@ static inline const char *
 bridge_name(const struct bridge *b)
 {
     return b->settings->section->name;
+}
+
+static inline struct position_owner
+bridge_as_owner(const struct bridge *b)
+{
+    const struct bridge_settings *s = b->settings;
+    return (struct position_owner){.section   = s->section,
+                                   .reads_log = s->out.count > 0,
+                                   .starts_at_latest =
+                                       s->out.count > 0 && strcmp(s->start, "latest") == 0,
+                                   .needs_client_id = *s->client_id == '\0'};
 }
 
 static inline const char *

@@ -32,7 +32,7 @@ fix_beginnings(void *ctx)
                             "user the permissions that docs/operation/ENGINES.md lists");
             continue;
         }
-        position_load(&position, s, BRIDGE_OF(node)->settings);
+        position_load(&position, s, bridge_as_owner(BRIDGE_OF(node)));
         position_fini(&position);
     }
     sections_flush(s);
@@ -108,9 +108,8 @@ find_bridge(const struct bridges *all, const char *name)
 void
 bridges_apply(struct server *s)
 {
-    struct bridges *all          = s->bridges;
-    s->sections->on_orphan       = on_orphan;
-    s->sections->merge_positions = position_merge_records;
+    struct bridges *all    = s->bridges;
+    s->sections->on_orphan = on_orphan;
     LIST_EACH(node, &all->all)
     {
         struct bridge *b    = BRIDGE_OF(node);
@@ -131,7 +130,7 @@ bridges_apply(struct server *s)
     all->checked_count = 0;
     LIST_EACH(node, &all->all)
     {
-        position_note_start(s, BRIDGE_OF(node)->settings);
+        position_note_start(s, bridge_as_owner(BRIDGE_OF(node)));
     }
     fix_beginnings(s);
 }

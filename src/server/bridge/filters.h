@@ -9,7 +9,7 @@
 #ifndef SERVER_BRIDGE_FILTERS_H
 #define SERVER_BRIDGE_FILTERS_H
 
-#include "server/bridge/rule.h"
+#include "server/sections/rule.h"
 
 enum filters_merge { MERGE_NOTHING, MERGE_COVERED, MERGE_OVERLAPPING };
 

@@ -5,10 +5,13 @@
  * follows the topics of each rule through all rules that would take them further, and reports
  * a loop if they reach the first rule again, and are still travelling after HOPS_MAX rules.
  *
+ * A rule of a republish section carries messages from this broker to itself.
+ *
  * A bridge never sends a message straight back, so `out = a/#` with `in = a/#` is no loop.  Loops
  * through the files of other brokers cannot be seen here; trails end those (front/mqtt/trail.h). */
 #include "server/bridge/settings.h"
 
+#include "base/mem.h"
 #include "core/topics/filter_cover.h"
 #include "server/config/config.h"
 
@@ -17,16 +20,26 @@ enum { HOPS_MAX = 9, STEPS_MAX = 200000 };
 
 enum { HERE = BRIDGES_MAX };
 
+/* The rules of one section that lead from one place to another.  A place is HERE, or the first
+ * bridge with that far side. */
+struct route {
+    const struct config_section *section;
+    const char                  *option;
+    struct bridge_rules          rules;
+    uint32_t                     from, to;
+};
+
 struct hop {
-    uint32_t bridge, rule;
-    bool     is_out;
+    const struct route *route;
+    uint32_t            rule;
 };
 
 struct search {
     struct bridge_settings *const *bridge;
+    uint32_t                       far_side[BRIDGES_MAX];
+    struct route                  *route;
     uint32_t                       count, steps;
-    uint32_t   far_side[BRIDGES_MAX]; /* HERE, or the first bridge with that far side */
-    struct hop path[HOPS_MAX];
+    struct hop                     path[HOPS_MAX];
 };
 
 static bool
@@ -59,18 +72,10 @@ find_far_side(const struct search *s, uint32_t index, const struct config *confi
     return index;
 }
 
-static const struct bridge_rules *
-rules_of(const struct search *s, struct hop hop)
-{
-    return hop.is_out ? &s->bridge[hop.bridge]->out : &s->bridge[hop.bridge]->in;
-}
-
 static bool
-may_follow(const struct search *s, struct hop last, struct hop next)
+may_follow(const struct route *last, const struct route *next)
 {
-    uint32_t arrives_at  = last.is_out ? s->far_side[last.bridge] : HERE;
-    uint32_t leaves_from = next.is_out ? HERE : s->far_side[next.bridge];
-    return arrives_at == leaves_from && (last.bridge != next.bridge || last.is_out == next.is_out);
+    return last->to == next->from && (last->section != next->section || last == next);
 }
 
 /* Returns after how many hops the complete path reaches its first rule again, or 0. */
@@ -78,8 +83,7 @@ static uint32_t
 find_cycle(const struct search *s)
 {
     for (uint32_t i = 1; i < HOPS_MAX; i++)
-        if (rules_of(s, s->path[i]) == rules_of(s, s->path[0]) &&
-            s->path[i].rule == s->path[0].rule)
+        if (s->path[i].route == s->path[0].route && s->path[i].rule == s->path[0].rule)
             return i;
     return 0;
 }
@@ -92,10 +96,10 @@ extend_path(struct search *s, uint32_t length, struct str filter)
     uint32_t   found = 0;
     struct buf mapped;
     buf_init(&mapped, 0);
-    for (uint32_t i = 0; i < 2 * s->count && found == 0 && s->steps < STEPS_MAX; i++) {
-        struct hop                 next  = {.bridge = i / 2, .is_out = i % 2};
-        const struct bridge_rules *rules = rules_of(s, next);
-        if (!may_follow(s, s->path[length - 1], next))
+    for (uint32_t i = 0; i < s->count && found == 0 && s->steps < STEPS_MAX; i++) {
+        struct hop                 next  = {.route = &s->route[i]};
+        const struct bridge_rules *rules = &next.route->rules;
+        if (!may_follow(s->path[length - 1].route, next.route))
             continue;
         for (; next.rule < rules->count && found == 0; next.rule++, s->steps++) {
             const struct bridge_rule *rule = &rules->at[next.rule];
@@ -115,34 +119,66 @@ extend_path(struct search *s, uint32_t length, struct str filter)
 static enum err
 describe_loop(const struct search *s, uint32_t length, struct buf *problem)
 {
-    config_section_refuse(s->bridge[s->path[0].bridge]->section, NULL, problem,
-                          "messages would loop through");
+    bool has_bridge = false;
+    config_section_refuse(s->path[0].route->section, NULL, problem, "messages would loop through");
     for (const struct hop *hop = s->path; hop < s->path + length; hop++) {
-        const struct bridge_rule *rule = &rules_of(s, *hop)->at[hop->rule];
+        const struct route       *r         = hop->route;
+        const struct bridge_rule *rule      = &r->rules.at[hop->rule];
+        bool                      is_bridge = strcmp(r->section->kind, "bridge") == 0;
         buf_sayf(problem, "%s '%s = %.*s -> %.*s' of \"%s\"%s", hop > s->path ? " and" : "",
-                 hop->is_out ? "out" : "in", STR_ARG(rule->from), STR_ARG(rule->to),
-                 s->bridge[hop->bridge]->section->name,
-                 s->far_side[hop->bridge] == HERE ? ", whose url is this broker" : "");
+                 r->option, STR_ARG(rule->from), STR_ARG(rule->to), r->section->name,
+                 is_bridge && r->from == r->to ? ", whose url is this broker" : "");
+        has_bridge |= is_bridge;
     }
-    buf_sayf(problem, "; narrow or rename a filter, or put both directions into one bridge");
+    buf_sayf(problem, "; narrow or rename a filter%s",
+             has_bridge ? ", or put both directions into one bridge" : "");
     return ERR_INVALID;
+}
+
+/* The caller frees the route's rules. */
+static struct route
+read_republish_route(const struct config_section *section)
+{
+    struct route r = {
+        section, "topic", {mem_new(section->setting_count * sizeof *r.rules.at), 0}, HERE, HERE};
+    for (uint32_t i = 0; i < section->setting_count; i++)
+        if (strcmp(section->setting[i].name, r.option) == 0)
+            CHECK(!bridge_rule_parse(str_of(section->setting[i].value),
+                                     &r.rules.at[r.rules.count++]));
+    return r;
+}
+
+static enum err
+search_routes(struct search *s, struct buf *problem)
+{
+    for (const struct route *r = s->route; r < s->route + s->count; r++)
+        for (s->path[0] = (struct hop){r, 0}; s->path[0].rule < r->rules.count; s->path[0].rule++) {
+            uint32_t length = extend_path(s, 1, r->rules.at[s->path[0].rule].to);
+            if (length > 0)
+                return describe_loop(s, length, problem);
+        }
+    return ERR_OK;
 }
 
 enum err
 bridge_check_loops(struct bridge_settings *const *all, uint32_t count, const struct config *config,
                    struct buf *problem)
 {
-    struct search s = {.bridge = all, .count = count};
-    for (uint32_t i = 0; i < count; i++)
+    const struct config_section *section;
+    struct search                s = {.bridge = all,
+                                      .route =
+                                          mem_new((2 * (size_t)config->sections.count + 1) * sizeof *s.route)};
+    for (uint32_t i = 0; i < count; i++) {
         s.far_side[i] = find_far_side(&s, i, config);
-    for (uint32_t i = 0; i < 2 * count; i++) {
-        s.path[0] = (struct hop){.bridge = i / 2, .is_out = i % 2 == 0};
-        for (const struct bridge_rules *rules = rules_of(&s, s.path[0]);
-             s.path[0].rule < rules->count; s.path[0].rule++) {
-            uint32_t length = extend_path(&s, 1, rules->at[s.path[0].rule].to);
-            if (length > 0)
-                return describe_loop(&s, length, problem);
-        }
+        s.route[s.count++] =
+            (struct route){all[i]->section, "out", all[i]->out, HERE, s.far_side[i]};
+        s.route[s.count++] = (struct route){all[i]->section, "in", all[i]->in, s.far_side[i], HERE};
     }
-    return ERR_OK;
+    for (uint32_t at = 0; (section = config_sections_next(&config->sections, "republish", &at));)
+        s.route[s.count++] = read_republish_route(section);
+    enum err e = search_routes(&s, problem);
+    for (uint32_t i = 2 * count; i < s.count; i++)
+        mem_free(s.route[i].rules.at);
+    mem_free(s.route);
+    return e;
 }

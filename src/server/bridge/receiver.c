@@ -11,6 +11,7 @@
 
 #include "base/mem.h"
 #include "core/topics/filter.h"
+#include "front/access.h"
 #include "front/mqtt/headers.h"
 #include "front/mqtt/trail.h"
 #include "io/entropy.h"
@@ -132,7 +133,8 @@ find_rule(struct bridge *b, const struct mqtt_packet *p)
     if (is_valid && !rule)
         drop_unmatched(b, m->topic);
     else if (!rule || !bridge_rule_map(rule, m->topic, &b->topic) ||
-             client_topic_problem(buf_str(&b->topic)))
+             client_topic_problem(buf_str(&b->topic)) ||
+             server_is_alarm_topic(b->server, buf_str(&b->topic)))
         drop_message(b, m->topic, "its topic is not valid here");
     else if (m->payload.n > server_facts(b->server)->message_bytes)
         drop_message(b, m->topic, "it is larger than max-message");

@@ -4,7 +4,7 @@
 
 #include "base/instant.h"
 #include "base/limits.h"
-#include "server/bridge/rule.h"
+#include "server/sections/rule.h"
 #include "server/config/config_sections.h"
 
 struct config;
@@ -51,7 +51,8 @@ bool bridge_settings_are_same(const struct bridge_settings *a, const struct brid
 
 /* ---- loops.c ---- */
 
-/* Returns INVALID, and describes the loop in `problem`, if the rules send a message in a circle. */
+/* Returns INVALID, and describes the loop in `problem`, if the rules send a message in a circle.
+ * The republish sections of `config` count, too, and must be valid. */
 MUST_USE enum err bridge_check_loops(struct bridge_settings *const *all, uint32_t count,
                                      const struct config *config, struct buf *problem);
 

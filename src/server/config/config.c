@@ -18,7 +18,7 @@
 #include <string.h>
 #include <unistd.h>
 
-enum { FILE_BYTES_MAX = 64 << 10 };
+enum { FILE_BYTES_MAX = 1 << 20, LINE_BYTES_MAX = 4096 };
 
 /* The first one is the one to mend. */
 static void __attribute__((format(printf, 2, 3))) say(struct buf *problem, const char *format, ...)
@@ -149,6 +149,7 @@ struct reading {
     const char   *at;
     int           line, said; /* the one that is read; the first of which something was said */
     bool          is_in_named_section;
+    struct str    long_value; /* of a line that is too long for inih, or empty */
 };
 
 /* Returns whether the line belongs to a section of config_sections.h, which has then taken it. */
@@ -173,6 +174,18 @@ take_named_section_line(struct reading *r, struct str line)
     return true;
 }
 
+/* inih takes lines of 200 bytes.  Of a longer one, it gets only the name and the separator, whose
+ * length is the result. */
+static size_t
+set_value_aside(struct reading *r, struct str line)
+{
+    size_t name_bytes = strcspn((const char *)line.p, "=:\n") + 1, end = name_bytes;
+    while (end < line.n && !(line.p[end] == ';' && isspace(line.p[end - 1])))
+        end++;
+    r->long_value = str_trim(str_cut(line, name_bytes, end));
+    return name_bytes;
+}
+
 /* A line of the file, without what inih would take for more: it goes on with the value above where
  * a line is indented, and takes what is beyond its room for another line. */
 static char *
@@ -189,11 +202,15 @@ read_line(char *to, int room, void *ctx)
     if (*line == '#' || *line == ';' ||
         take_named_section_line(r, (struct str){(const uint8_t *)line, n}))
         n = 0;
+    r->long_value = STR("");
+    if (n + 2 > (size_t)room && n <= LINE_BYTES_MAX)
+        n = set_value_aside(r, (struct str){(const uint8_t *)line, n});
     if (n + 2 > (size_t)room) {
         say(r->source.problem,
-            "the line is longer than %d bytes: put each item of a list on a line of its own, or "
+            "the line is longer than %d bytes%s: put each item of a list on a line of its own, or "
             "give a longer value as a flag",
-            room - 2);
+            n > LINE_BYTES_MAX ? LINE_BYTES_MAX : room - 2,
+            n > LINE_BYTES_MAX ? "" : " before its =");
         r->said = r->said == 0 ? r->line : r->said;
         n       = 0;
     }
@@ -288,8 +305,8 @@ take_line(struct source *s, const char *section, const char *name, const char *v
     }
     if (*section != '\0' && !str_eq_nocase(str_of(section), STR("broker"))) {
         say(s->problem,
-            "section [%s] is unknown; use [broker], [topic \"FILTER\"], or a bridge, hook, jwt or "
-            "listener with its name, such as [hook \"door\"]",
+            "section [%s] is unknown; use [broker], [topic \"FILTER\"], or a bridge, hook, jwt, "
+            "listener, alarm or republish with its name, such as [hook \"door\"]",
             section);
         return 0;
     }
@@ -311,8 +328,10 @@ static int
 on_ini_line(void *ctx, const char *section, const char *name, const char *value)
 {
     struct reading *r = ctx;
-    r->source.line    = r->line;
-    int fine          = take_line(&r->source, section, name, value);
+    char            whole[LINE_BYTES_MAX + 1];
+    snprintf(whole, sizeof whole, "%s%.*s", value, STR_ARG(r->long_value));
+    r->source.line = r->line;
+    int fine       = take_line(&r->source, section, name, whole);
     if (!fine && r->said == 0)
         r->said = r->line;
     return fine;

@@ -58,10 +58,9 @@ advise_on_rule(const struct config *c, uint32_t index)
 }
 
 static void
-advise_on_hook(const struct config *c, const struct config_section *hook)
+advise_on_hook(const struct config *c, const struct config_section *hook, struct str filter)
 {
-    struct str filter = str_of(config_section_setting(hook, "topic")->value);
-    uint32_t   last   = find_last_overlap(&c->topics, filter);
+    uint32_t last = find_last_overlap(&c->topics, filter);
     if (last < c->topics.count && !c->topics.rule[last].store &&
         filter_covers(c->topics.rule[last].filter, filter))
         tracef(TRACE_WARN,
@@ -92,7 +91,9 @@ config_advise(const struct config *c)
     for (uint32_t i = 0; i < c->topics.count; i++)
         advise_on_rule(c, i);
     for (uint32_t at = 0; (hook = config_sections_next(&c->sections, "hook", &at));)
-        advise_on_hook(c, hook);
+        for (uint32_t i = 0; i < hook->setting_count; i++)
+            if (strcmp(hook->setting[i].name, "topic") == 0)
+                advise_on_hook(c, hook, str_of(hook->setting[i].value));
     for (uint32_t i = 0; i < c->sections.count; i++)
         advise_on_commas(c->sections.at[i]);
     if (c->topic_retention > 0 && c->retention == 0 && c->retention_bytes == 0)

@@ -41,7 +41,7 @@ write_hosts(struct str urls, struct buf *out)
 static void
 write_shown(struct str name, struct str value, struct buf *out)
 {
-    if (value.n > 0 && is_one_of(name, "nats-password, header, hash"))
+    if (value.n > 0 && is_one_of(name, "nats-password, header, hash, body"))
         buf_sayf(out, HIDDEN);
     else if (is_one_of(name, "url, keys-url, nats, nats-monitor"))
         write_hosts(value, out);

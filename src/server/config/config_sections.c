@@ -10,7 +10,7 @@
 
 enum { OPTIONS_MAX = 64 }; /* of one kind of section */
 
-static const char *const kinds[] = {"bridge", "hook", "jwt", "listener"};
+static const char *const kinds[] = {"alarm", "bridge", "hook", "jwt", "listener", "republish"};
 
 /* ---- collecting the lines ---- */
 
@@ -36,8 +36,8 @@ append_setting(struct config_section *section, struct config_setting setting)
     section->setting[section->setting_count++] = setting;
 }
 
-static bool
-is_name(struct str name)
+bool
+config_section_is_name(struct str name)
 {
     for (size_t i = 0; i < name.n; i++)
         if (!isalnum(name.p[i]) && name.p[i] != '-' && name.p[i] != '_' && name.p[i] != '.')
@@ -79,7 +79,7 @@ config_sections_add_header(struct config_sections *all, struct str line, const c
     CHECK(kind);
     if (end == rest.n || (more.n > 0 && more.p[0] != ';' && more.p[0] != '#'))
         return "write the header on a line of its own, such as [hook \"door\"]";
-    if (!is_name(name))
+    if (!config_section_is_name(name))
         return "the section needs a name of 1 to 48 letters, digits, '-', '_' or '.', as in "
                "[hook \"door\"]";
     if (config_sections_find(all, kind, name))
@@ -113,6 +113,30 @@ cut_comment(struct str value)
     return value;
 }
 
+static bool
+is_expression_option(struct str name)
+{
+    for (struct str rest = STR("when, until, message, body, changed"), item;
+         str_next_item(&rest, &item);)
+        if (str_eq_nocase(name, item))
+            return true;
+    return false;
+}
+
+/* In an expression, single quotes belong to the value, and protect ';' and '#' anywhere. */
+static struct str
+cut_expression_comment(struct str value)
+{
+    bool is_in_text = false;
+    for (size_t i = 0; i < value.n; i++) {
+        is_in_text ^= value.p[i] == '\'';
+        if (!is_in_text && (value.p[i] == ';' || value.p[i] == '#') &&
+            (i == 0 || isblank(value.p[i - 1])))
+            return str_trim(str_cut(value, 0, i));
+    }
+    return value;
+}
+
 /* The caller frees the result. */
 static char *
 make_path(const char *config_file, struct str value, char *(*env)(const char *))
@@ -132,15 +156,17 @@ const char *
 config_sections_add_setting(struct config_sections *all, struct str line, int number,
                             char *(*env)(const char *))
 {
-    size_t     equals = str_index(line, '=');
-    struct str name   = text_clean_value(str_cut(line, 0, equals));
-    struct str value  = cut_comment(str_trim(str_cut(line, equals + 1, line.n)));
-    if (equals == line.n || !is_name(name))
+    size_t     equals  = str_index(line, '=');
+    struct str name    = text_clean_value(str_cut(line, 0, equals));
+    struct str value   = str_trim(str_cut(line, equals + 1, line.n));
+    bool       is_bare = is_expression_option(name) && !str_starts(value, STR("\""));
+    value              = is_bare ? cut_expression_comment(value) : cut_comment(value);
+    if (equals == line.n || !config_section_is_name(name))
         return "write name = value";
     if (str_starts(value, STR("\"")) && !str_holds(str_cut(value, 1, value.n), STR("\"")))
         return "the quote is not closed";
-    bool is_quoted = text_clean_value(value).p != value.p;
-    value          = text_clean_value(value);
+    bool is_quoted = !is_bare && text_clean_value(value).p != value.p;
+    value          = is_bare ? value : text_clean_value(value);
     if (value.n > SECTION_VALUE_BYTES_MAX)
         return "the value is longer than 4096 bytes";
     for (size_t i = 0; i < value.n; i++)

@@ -14,7 +14,8 @@
  * These lines bypass the INI library, which would cut long URLs and hide empty sections.  A comment
  * begins at a ';' or '#' that follows a blank.  But '#' is also a topic filter, so it begins no
  * comment at the start of a value, or after "->" or a comma.  Quotes around a value protect both
- * characters.  The error messages of this module never repeat a value, which may be a secret. */
+ * characters.  An expression keeps its single quotes.  The error messages of this module never
+ * repeat a value, which may be a secret. */
 #ifndef SERVER_CONFIG_CONFIG_SECTIONS_H
 #define SERVER_CONFIG_CONFIG_SECTIONS_H
 
@@ -38,7 +39,7 @@ struct config_setting {
 
 /* A section is immutable once the file has been read, and is reference-counted. */
 struct config_section {
-    const char            *kind; /* "bridge", "hook", "jwt" or "listener" */
+    const char            *kind; /* such as "bridge" or "hook" */
     char                   name[SECTION_NAME_BYTES_MAX + 1];
     char                  *file;
     int                    line;
@@ -61,6 +62,8 @@ struct config_section *config_sections_next(const struct config_sections *all, c
 /* Returns the section of that kind and name, or NULL. */
 struct config_section *config_sections_find(const struct config_sections *all, const char *kind,
                                             struct str name);
+
+bool config_section_is_name(struct str name);
 
 /* Returns the first setting of that name, or NULL. */
 const struct config_setting *config_section_setting(const struct config_section *section,

@@ -216,7 +216,7 @@ test_lines_are_what_they_look_like(void **state)
 {
     /* Broken if a line becomes part of another, two lines, or nothing, and nobody is told. */
     (void)state;
-    char text[600] = "";
+    char text[4200] = "";
     write_file("cluster = prod\n  retention = 2d\n\tport = 24020\n");
     assert_int_equal(LOAD("--config", path), CONFIG_RUN);
     assert_string_equal(config.cluster, "prod");
@@ -230,10 +230,14 @@ test_lines_are_what_they_look_like(void **state)
     assert_int_equal(config.port, 5);
     memset(text, 'x', sizeof text);
     memcpy(text, "port = 5\ndata = ", 16);
-    strcpy(text + 400, "\n= 7\n");
+    strcpy(text + 9 + 4086, " ; comment\n"); /* the line has 4096 bytes */
+    write_file(text);
+    assert_int_equal(LOAD("--config", path), CONFIG_RUN);
+    assert_int_equal(strlen(config.data), 4086 - strlen("data = "));
+    memcpy(text + 9 + 4096, "x\n= 7\n", 7);
     write_file(text);
     assert_int_equal(LOAD("--config", path), CONFIG_BAD);
-    assert_true(says(", line 2: the line is longer than"));
+    assert_true(says(", line 2: the line is longer than 4096"));
     write_file("port 3000\n= 5\n");
     assert_int_equal(LOAD("--config", path), CONFIG_BAD);
     assert_true(says(", line 1: write name = value"));

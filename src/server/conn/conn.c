@@ -51,10 +51,11 @@ make(struct server *s)
     struct conn *c = pool_take(&s->conns.pool);
     if (!c)
         return NULL;
-    c->server   = s;
-    c->policy   = &s->conns.policy[0];
-    c->number   = ++s->conns.made;
-    c->deadline = (struct loop_timer){.fire = on_deadline, .ctx = c};
+    c->server      = s;
+    c->policy      = &s->conns.policy[0];
+    c->number      = ++s->conns.made;
+    c->meter.began = server_now(s);
+    c->deadline    = (struct loop_timer){.fire = on_deadline, .ctx = c};
     list_init(&c->again);
     list_init(&c->busy);
     list_init(&c->recheck);

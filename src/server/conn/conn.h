@@ -8,6 +8,7 @@
 #include "base/list.h"
 #include "io/sock.h"
 #include "front/front.h"
+#include "server/conn/client_rate.h"
 
 enum {
     CONN_ROOM_BYTES   = 256 << 10, /* more output waiting: no more deliveries; or more than */
@@ -81,6 +82,8 @@ struct conn {
 
     struct endpoint last_remote; /* see conn_address() */
     const char     *end_code;    /* see conn_end_code() */
+
+    struct publish_meter meter;
 };
 
 /* For listener_config, whose ctx is a struct listener_policy. */

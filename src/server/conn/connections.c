@@ -16,6 +16,7 @@ connections_init(struct server *s)
     list_init(&all->parked);
     list_init(&all->longs);
     input_init(s);
+    client_rates_init(s);
     all->refusals = refusal_log_new();
     delivery_init(&all->out, s->facts.cluster);
     buf_init(&all->refusal, 0);
@@ -26,6 +27,7 @@ connections_fini(struct connections *all)
 {
     for (uint32_t i = 0; i < all->policy_count; i++)
         config_section_drop(all->policy[i].section);
+    client_rates_fini(&all->rates);
     delivery_clear(&all->out);
     tls_keys_free(all->tls);
     refusal_log_free(all->refusals);

@@ -90,6 +90,8 @@ struct connections {
 
     uint32_t input_turn_s, input_silence_s; /* since the turn began; since its last input */
 
+    struct client_rates rates;
+
     struct delivery out;
     /* Bytes that wait to be sent to clients.  Parcels, which connections share, do not count.  A
      * client counts only while it has at least CONN_ROOM_BYTES (256 KiB) of other output. */

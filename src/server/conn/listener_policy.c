@@ -61,6 +61,10 @@ read_section(struct config_section *section, struct listener_policy *p, struct b
          .fallback = "no"},
         {"operators-only", SECTION_FLAG, FIELD(policy.is_for_operators), .fallback = "no"},
         {"proxy-protocol", SECTION_FLAG, FIELD(policy.expects_proxy_header), .fallback = "no"},
+        {"client-rate", SECTION_COUNT, FIELD(policy.messages_per_second), .least = "0",
+         .most = "10000000"},
+        {"client-byte-rate", SECTION_SIZE, FIELD(policy.bytes_per_second), .least = "0",
+         .most = "16G"},
         {"trusted-proxies", SECTION_REPEATED, .offset = FIELD(trusted)},
         {"socket-mode", SECTION_TEXT, .offset = FIELD(socket_mode)},
         {"require-login", SECTION_TEXT, FIELD(require_login), .check = refuse_require_login},
@@ -69,6 +73,10 @@ read_section(struct config_section *section, struct listener_policy *p, struct b
     struct section_fields fields = {.policy = *p};
     if (config_section_read(section, options, &fields, problem) != ERR_OK)
         return ERR_INVALID;
+    if (!config_section_setting(section, "client-rate"))
+        fields.policy.messages_per_second = p->messages_per_second;
+    if (!config_section_setting(section, "client-byte-rate"))
+        fields.policy.bytes_per_second = p->bytes_per_second;
     *p = fields.policy;
     p->requires_certificate |= p->has_certificate_identity;
     if (fields.trusted.count > 0)
@@ -106,6 +114,8 @@ listener_policy_read(const struct config *c, struct config_section *section,
         .has_certificate_login = c->tls_client_login,
         .allows_anonymous      = c->allow_anonymous,
         .is_for_operators      = c->operators_only,
+        .messages_per_second   = c->client_rate,
+        .bytes_per_second      = c->client_byte_rate,
     };
     const char *why = proxy_networks_add(&out->trusted, str_of(c->trusted_proxies));
     if (why) {

@@ -30,6 +30,8 @@ struct listener_policy {
     bool is_for_operators; /* only users with a role; sections do not inherit this */
     bool allows_anonymous, expects_proxy_header;
 
+    uint64_t messages_per_second, bytes_per_second; /* of each client; 0: no limit */
+
     struct proxy_networks trusted;
 };
 

@@ -358,11 +358,12 @@ server_publish_later(struct conn *c, const struct publish_args *args, struct wal
              strlen(user) + args->headers.n);
     CHECK(buf_add(&body, args->topic) == ERR_OK && buf_add(&body, str_of(user)) == ERR_OK &&
           buf_add(&body, args->headers) == ERR_OK && buf_add(&body, args->body) == ERR_OK);
-    const struct publish_args record = {.topic   = STR(RECORD_TOPIC),
-                                        .headers = buf_str(&line),
-                                        .body    = buf_str(&body),
-                                        .stamp   = args->stamp,
-                                        .keep    = true};
+    const struct publish_args record = {.topic      = STR(RECORD_TOPIC),
+                                        .headers    = buf_str(&line),
+                                        .body       = buf_str(&body),
+                                        .stamp      = args->stamp,
+                                        .is_delayed = true,
+                                        .keep       = true};
     enum err                  e      = server_publish(c, &record, ref);
     buf_fini(&line);
     buf_fini(&body);

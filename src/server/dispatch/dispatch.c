@@ -17,6 +17,7 @@
 #include "core/types/types_expiry.h"
 #include "core/types/types_text.h"
 #include "core/types/vector.h"
+#include "front/hook_group.h"
 #include "io/entropy.h"
 #include "server/core_access.h"
 #include "server/dispatch/delays.h"
@@ -249,6 +250,16 @@ reader_restore_topic(const struct group *g, struct entry *e)
         e->topic = str_cut(e->topic, again.n, e->topic.n);
 }
 
+bool
+reader_wants_topic(const struct group *g, struct str topic)
+{
+    struct str filter[FILTERS_MAX];
+    for (uint32_t i = group_split_filter(g, filter); i-- > 0;)
+        if (filter_match(filter[i], topic))
+            return true;
+    return false;
+}
+
 struct reader *
 reader_new(struct server *s, uint64_t group, enum reader_kind kind)
 {
@@ -271,17 +282,20 @@ reader_subscribe(struct server *s, struct reader *r, const struct vector *from, 
                  uint64_t lsn)
 {
     char                text[AGAIN_BYTES];
-    const struct group *g        = groups_by_id(server_groups(s), r->group);
-    const struct str    filter[] = {group_filter(g), again_topic(g, text)};
-    struct own_session  wanted   = {.args        = {.filter       = filter,
-                                                    .filter_count = 2,
-                                                    .from         = FROM_CURSOR,
-                                                    .cursor       = *from,
-                                                    .cursor_stamp = server_stamp(s),
-                                                    .ignores_gaps = true},
-                                    .ref         = READER_REF | pool_handle(r),
-                                    .lsn_hint    = lsn,
-                                    .only_counts = r->kind == READER_BACKLOG};
+    const struct group *g = groups_by_id(server_groups(s), r->group);
+    struct str          filter[FILTERS_MAX + 1];
+    uint32_t            count = group_split_filter(g, filter);
+    filter[count++]           = again_topic(g, text);
+    struct own_session wanted = {.args        = {.filter       = filter,
+                                                 .filter_count = count,
+                                                 .is_early     = group_belongs_to_hook(g),
+                                                 .from         = FROM_CURSOR,
+                                                 .cursor       = *from,
+                                                 .cursor_stamp = server_stamp(s),
+                                                 .ignores_gaps = true},
+                                 .ref         = READER_REF | pool_handle(r),
+                                 .lsn_hint    = lsn,
+                                 .only_counts = r->kind == READER_BACKLOG};
     if (from->count == 0) {
         wanted.args.from  = since.ms != 0 ? FROM_SINCE : FROM_EARLIEST;
         wanted.args.since = since;
@@ -361,7 +375,7 @@ belongs_to_group(const struct group *g, struct entry *e)
     bool is_plain = e->topic.n > 0 && e->topic.p[0] != '$'; /* the session has matched it already */
     reader_restore_topic(g, e);
     return e->gap_to == 0 && e->live == 0 && e->topic.n > 0 &&
-           (is_plain || filter_match(group_filter(g), e->topic));
+           (is_plain || reader_wants_topic(g, e->topic));
 }
 
 static void

@@ -95,7 +95,8 @@ bool group_starts_settle(struct server *s);
  * many readers. */
 struct reader *reader_new(struct server *s, uint64_t group, enum reader_kind kind);
 /* Opens the session of a reader that has none yet. The session receives the messages that match the
- * group's filter, and those under "$again/GROUP/" (see reader_restore_topic()).
+ * group's filter, and those under "$again/GROUP/" (see reader_restore_topic()). The group of
+ * a hook reads deferred messages early, so that they need no commit of their own.
  *
  * The session starts at `lsn` if that position is still in memory (0: unknown). Otherwise it starts
  * after the vector `from`, which is borrowed and must not be NULL. If `from` is empty, the session
@@ -117,6 +118,8 @@ bool reader_pull(struct server *s, struct reader *r, struct entry *e);
  * message's original topic. If `e` is such a message for the group `g`, this function shortens
  * e->topic to TOPIC. It leaves other entries unchanged. */
 void reader_restore_topic(const struct group *g, struct entry *e);
+/* Returns true if one of the group's filters matches the topic. */
+bool reader_wants_topic(const struct group *g, struct str topic);
 
 /* ---- dispatch_stop.c ---- */
 

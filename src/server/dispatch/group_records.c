@@ -6,6 +6,7 @@
 #include "core/groups/groups_owner.h"
 #include "core/types/vector.h"
 #include "front/access.h"
+#include "front/hook_group.h"
 #include "front/partners.h"
 #include "server/core_access.h"
 #include "server/dispatch/dispatch_private.h"
@@ -57,10 +58,17 @@ write_record(struct server *s, struct conn *c, struct group *g, uint64_t ref, bo
     group_note_losses(g, server_own_publishes(s).lost);
     bool has_position = dispatch_position(s, g, &seen);
     *is_settlement    = group_write(g, has_position ? &seen : NULL, server_now(s), &headers, &body);
-    const struct publish_args args = {.topic   = STR(RECORD_TOPIC),
-                                      .headers = buf_str(&headers),
-                                      .body    = buf_str(&body),
-                                      .keep    = true};
+    /* A hook's snapshot only sums up its settlements, so it need not cost a sync.  Without a disk,
+     * core would pass a deferred record on as a live message. */
+    bool is_deferred = !*is_settlement && group_belongs_to_hook(g) && server_broker(s) &&
+                       server_services(s)->can_store(s);
+    if (is_deferred)
+        buf_sayf(&headers, QOS_0_HEADER);
+    const struct publish_args args = {.topic       = STR(RECORD_TOPIC),
+                                      .headers     = buf_str(&headers),
+                                      .body        = buf_str(&body),
+                                      .keep        = !is_deferred,
+                                      .is_deferred = is_deferred};
     enum err e = c && *is_settlement ? server_publish(c, &args, ref) : server_publish_own(s, &args);
     if (e == ERR_OK)
         group_on_written(g, server_now(s));

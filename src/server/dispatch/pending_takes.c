@@ -301,7 +301,7 @@ grant_read(struct server *s, struct reader *r)
         const struct group *g = groups_by_id(server_groups(s), r->group);
         reader_restore_topic(g, &e);
         /* A fetch has no filter, and the group may have got another one. */
-        if (r->fetch && e.gap_to == 0 && !filter_match(group_filter(g), e.topic))
+        if (r->fetch && e.gap_to == 0 && !reader_wants_topic(g, e.topic))
             e.gap_to = e.mark.seq;
         while ((w = find_wanted(r, &e))) {
             if (r->kind == READER_GRANT) {

@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "core/log/batch.h"
 #include "core/log/journal.h"
+#include "core/topics/filters.h"
 #include "core/types/page.h"
 #include "core/types/types_expiry.h"
 #include "front/access.h"
@@ -21,6 +22,9 @@ enum {
     LATEST_JOBS_MAX  = 1024,
     LATEST_GROUP_MAX = 64, /* lookups between two groups of commits; the others are queued again */
     LATEST_BYTES_MAX = 16 << 20, /* bytes of bodies that these lookups may return */
+    /* The limits for one piece of a scan. */
+    SCANNED_SLOTS_MAX = 8192,
+    SCANNED_BYTES_MAX = 256 << 10,
 };
 
 /* ---- the list of topics ---- */
@@ -188,6 +192,43 @@ embedded_latest(struct conn *c, struct str topic, bool is_early, uint64_t ref)
     s->embedded->latest_waiting++;
     store_job_submit(s, j);
     return ERR_OK;
+}
+
+void
+run_newest(struct server *s, struct newest_scan *scan)
+{
+    size_t bytes = 0;
+    scan->count  = 0;
+    scan->err    = ERR_MORE;
+    for (uint32_t end = scan->slot + SCANNED_SLOTS_MAX;
+         scan->slot < end && scan->count < NEWEST_PIECE_MAX && bytes < SCANNED_BYTES_MAX;
+         scan->slot++) {
+        struct str name;
+        enum err   e = store_topic_at(s->embedded->store, scan->slot, &name);
+        if (e != ERR_OK) {
+            scan->err = e == ERR_NOTFOUND ? ERR_OK : e;
+            return;
+        }
+        if (name.n == 0 || !filters_match(scan->filters, name))
+            continue;
+        e = store_latest(s->embedded->store, name, &scan->page[scan->count]);
+        if (e == ERR_OK) {
+            bytes += scan->page[scan->count++]->entry->body.n;
+        } else if (e != ERR_NOTFOUND && e != ERR_CORRUPT) {
+            scan->err = e;
+            return;
+        }
+    }
+}
+
+void
+server_scan_newest(struct server *s, struct newest_scan *scan)
+{
+    for (uint32_t i = 0; scan->slot == 0 && i < scan->filters->count; i++)
+        server_commit_deferred(s, scan->filters->at[i]);
+    struct store_job *j = store_job_new(JOB_NEWEST);
+    j->newest           = scan;
+    store_job_submit(s, j);
 }
 
 /* ---- history ---- */

@@ -6,7 +6,6 @@
 #include "base/mem.h"
 #include "core/log/journal.h"
 #include "core/topics/deletions.h"
-#include "core/topics/deny.h"
 #include "core/topics/filter.h"
 #include "core/topics/filters.h"
 #include "core/types/page.h"
@@ -42,8 +41,7 @@ enum phase {
 /* A blob, because the store recognises by it the steps of one read. */
 struct wanted_topics {
     struct filters       *asked;
-    struct filters       *readable; /* NULL: the client may read all that it asks for */
-    struct filters       *denied;   /* the client's deny rules, or NULL */
+    struct readable       readable;
     struct range_visitor *visitor;
     struct str            literal[FILTERS_MAX];
 };
@@ -82,8 +80,7 @@ static bool
 is_wanted(const void *ctx, struct str topic)
 {
     const struct wanted_topics *t = ctx;
-    return filters_match(t->asked, topic) && (!t->readable || filters_match(t->readable, topic)) &&
-           !deny_matches(t->denied, topic) &&
+    return filters_match(t->asked, topic) && readable_has(&t->readable, topic) &&
            (!t->visitor->wants_topic || t->visitor->wants_topic(t->visitor, topic));
 }
 
@@ -287,8 +284,7 @@ end_job(struct range_job *job, struct conn *c)
     if (c)
         conn_count_unsent(c);
     blob_drop(job->topics->asked);
-    blob_drop(job->topics->readable);
-    blob_drop(job->topics->denied);
+    readable_drop(&job->topics->readable);
     blob_drop(job->topics);
     blob_drop(job->pass_topics);
     vector_fini(&job->walk.read.have);
@@ -352,7 +348,7 @@ choose_topics(struct range_job *job, const struct conn *c)
             may_read_all = false;
     }
     if (!may_read_all)
-        rights_share_reading(c, t->asked->at, t->asked->count, &t->readable, &t->denied);
+        t->readable = rights_share_reading(c, t->asked->at, t->asked->count);
     t->visitor        = job->visitor;
     read->want        = is_wanted;
     read->want_ctx    = t;

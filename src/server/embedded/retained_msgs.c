@@ -9,19 +9,12 @@
 #include "base/blob.h"
 #include "base/check.h"
 #include "base/mem.h"
-#include "core/topics/deny.h"
 #include "core/topics/filter.h"
 #include "core/topics/filters.h"
 #include "core/types/page.h"
 #include "front/access.h"
 #include "server/access/rights.h"
 #include "server/embedded/retained_merge.h"
-
-static bool
-is_readable(const struct retained_msg_job *job, struct str topic)
-{
-    return !job->readable || filters_match(job->readable, topic);
-}
 
 /* Sets `from` to the lowest name after `topic` that one of the filters might match. */
 static enum names_next
@@ -49,14 +42,15 @@ want_topic(const void *ctx, struct str topic, struct buf *from)
     const struct retained_msg_job *job    = ctx;
     struct str                     filter = buf_str(&job->filter);
     enum names_next                then   = filter_next(&filter, topic, from);
-    if (then == NAMES_WANTED && deny_matches(job->denied, topic)) {
-        buf_reset(from);
-        buf_sayf(from, "%.*s ", STR_ARG(topic)); /* the lowest name after this one */
-        return NAMES_FROM;
-    }
-    if (then != NAMES_WANTED || is_readable(job, topic))
+    if (then != NAMES_WANTED || readable_has(&job->readable, topic))
         return then;
-    return skip_to_readable(job->readable, topic, from);
+    /* The allowed filters do not say where the readable states of alarms lie. */
+    bool may_precede_state = job->readable.alarms && topic.p[0] <= '$';
+    if (!may_precede_state && !readable_is_denied(&job->readable, topic))
+        return skip_to_readable(job->readable.allowed, topic, from);
+    buf_reset(from);
+    buf_sayf(from, "%.*s ", STR_ARG(topic)); /* the lowest name after this one */
+    return NAMES_FROM;
 }
 
 void
@@ -84,7 +78,7 @@ submit_job(struct server *s, const struct retained_msg_job *job)
     s->embedded->standing_waiting++;
     s->counters.reads++;
     const struct retained_query query = {buf_str(&job->filter), buf_str(&job->from), job->readable,
-                                         job->bytes_max, job->denied};
+                                         job->bytes_max};
     if (job->scope >= STANDING_EARLY)
         j->retained_msgs.snapshot = retained_snapshot_take(server_broker(s), &query);
     bool needs_commit = job->scope == STANDING_ON_DISK || j->retained_msgs.snapshot.needs_commit;
@@ -133,8 +127,7 @@ on_retained_msgs_done(struct server *s, struct read_job *j)
         conn_count_unsent(c);
     }
     page_drop(j->page);
-    blob_drop(of->readable);
-    blob_drop(of->denied);
+    readable_drop(&of->readable);
     buf_fini(&of->filter);
     buf_fini(&of->from);
     buf_fini(&of->next);
@@ -150,7 +143,7 @@ embedded_standing(struct conn *c, struct str filter, struct str from, size_t byt
     struct retained_msg_job job = {
         .conn = pool_handle(c), .ref = ref, .bytes_max = bytes, .scope = scope};
     if (!c->is_clearing && !conn_may_read_all(c, filter))
-        rights_share_reading(c, &filter, 1, &job.readable, &job.denied);
+        job.readable = rights_share_reading(c, &filter, 1);
     buf_init(&job.filter, 0);
     buf_init(&job.from, 0);
     buf_init(&job.next, 0);

@@ -108,6 +108,9 @@ run_store(void *ctx, void *const *job, uint32_t count)
         case JOB_ERASE:
             run_erase(s, &j->erase);
             break;
+        case JOB_NEWEST:
+            run_newest(s, j->newest);
+            break;
         case JOB_LATEST: /* behind the commits */
         case JOB_READ_AFTER:
             break;
@@ -275,6 +278,9 @@ on_store_job_done(void *ctx, void *job)
     case JOB_LATEST:
         if (!on_latest_done(s, j))
             return;
+        break;
+    case JOB_NEWEST:
+        j->newest->done(j->newest);
         break;
     case JOB_READ_AFTER:
         j->read->err = ERR_BUSY;

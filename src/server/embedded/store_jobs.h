@@ -37,6 +37,7 @@ enum job_kind {
     JOB_RETAIN,
     JOB_ERASE,
     JOB_LATEST,
+    JOB_NEWEST,
     JOB_READ_AFTER
 };
 
@@ -115,12 +116,13 @@ struct latest_job {
 struct store_job {
     enum job_kind kind;
     union {
-        struct commit_job commit;
-        struct tick_job   tend;
-        struct retain_job retain;
-        struct erase_job  erase;
-        struct topics_job topics;
-        struct latest_job latest;
+        struct commit_job   commit;
+        struct tick_job     tend;
+        struct retain_job   retain;
+        struct erase_job    erase;
+        struct topics_job   topics;
+        struct latest_job   latest;
+        struct newest_scan *newest;
         /* JOB_READ_AFTER: goes to the reader's thread when the commits before it are done. */
         struct read_job *read;
     };
@@ -131,13 +133,10 @@ struct store_job {
  * follows. The job sets `next` to the topic at which the next page begins, or empties it after the
  * last page. */
 struct retained_msg_job {
-    uint64_t   conn, ref;
-    struct buf filter, from, next;
-    size_t     bytes_max;
-    /* The filters that the client may read, with one reference. NULL: the client may read all
-     * topics that `filter` matches. */
-    struct filters          *readable;
-    struct filters          *denied; /* the client's deny rules, with one reference, or NULL */
+    uint64_t                 conn, ref;
+    struct buf               filter, from, next;
+    size_t                   bytes_max;
+    struct readable          readable; /* with one reference of each member */
     enum standing_scope      scope;
     struct retained_snapshot snapshot; /* empty unless the reader is early */
 };
@@ -259,6 +258,8 @@ void run_latest(struct server *s, void *const *job, uint32_t count);
  * connection and the server are still open, the function then only queues the job again and returns
  * false; the caller must not free the job. */
 bool on_latest_done(struct server *s, struct store_job *j);
+/* Reads one piece of a scan. */
+void run_newest(struct server *s, struct newest_scan *scan);
 /* Carries out `j->read` for core, and sets `j->err` and `j->page`, which is NULL after an error. */
 void run_read(struct server *s, struct read_job *j);
 /* Hands the page over to core in FACT_PAGE, together with `j->reader`, by which core recognises the

@@ -1,6 +1,7 @@
 #include "server/hooks/hook_cache.h"
 
 #include "base/mem.h"
+#include "core/types/types_retained.h"
 
 void
 hook_cache_init(struct hook_cache *c, struct hook_queue *queue, struct own_worker *worker)
@@ -54,6 +55,7 @@ keep_message(struct hook_cache *c, struct hook_job *job, const struct entry *e)
     size_t bytes     = hook_cache_size_of(e);
     c->average_bytes = c->average_bytes - c->average_bytes / 8 + bytes / 8;
     job->published   = e->wall;
+    job->is_qos_0    = headers_have_qos_0(e->headers);
     if (!job->leads_request && c->bytes + bytes > HOOK_CACHE_BYTES)
         return;
     struct entry *copy = mem_resize(NULL, bytes);
@@ -69,7 +71,8 @@ keep_message(struct hook_cache *c, struct hook_job *job, const struct entry *e)
 }
 
 void
-hook_cache_on_fetched(struct hook_cache *c, struct mark mark, const struct entry *e)
+hook_cache_on_fetched(struct hook_cache *c, struct mark mark, const struct entry *e,
+                      bool is_unwanted)
 {
     LIST_EACH(node, &c->fetching)
     {
@@ -77,6 +80,7 @@ hook_cache_on_fetched(struct hook_cache *c, struct mark mark, const struct entry
         if (job->lease.mark.seq != mark.seq || job->lease.mark.stream != mark.stream)
             continue;
         list_remove(&job->fetch_link);
+        job->is_unwanted = is_unwanted;
         if (e)
             keep_message(c, job, e);
         else if (job->is_busy)

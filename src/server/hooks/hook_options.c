@@ -10,7 +10,7 @@
 
 #include <ctype.h>
 
-enum { KEY_BYTES_MIN = 16, FILE_BYTES_MAX = 16 << 10 };
+enum { KEY_BYTES_MIN = 16, FILE_BYTES_MAX = 16 << 10, BATCH_FOR_WAIT = 500 };
 
 #define KEY_PREFIX "whsec_"
 #define KEY_REMEDY "make one with: echo whsec_$(head -c 32 /dev/urandom | base64)"
@@ -62,6 +62,35 @@ hook_options_is_rejection(const struct hook_options *o, int status)
         if (str_to_u64(item, &listed) && listed == (uint64_t)status)
             return true;
     return false;
+}
+
+static const char *
+check_method(struct str method)
+{
+    for (struct str rest = STR("POST, PUT, PATCH, GET, DELETE"), known;
+         str_next_item(&rest, &known);)
+        if (str_eq(method, known))
+            return NULL;
+    return "it must be POST, PUT, PATCH, GET or DELETE, in capitals";
+}
+
+static const char *
+check_content_type(struct str type)
+{
+    return str_eq(type, STR("auto")) || str_holds(type, STR("/"))
+               ? NULL
+               : "it must be auto, or a type such as application/json";
+}
+
+bool
+hook_options_shape(const struct hook_options *o, struct entry *e, struct failure_tally *failures)
+{
+    if (!expression_allows(o->when, e, failures))
+        return false;
+    struct expression_result body = o->body ? expression_run(o->body, e, failures)
+                                            : (struct expression_result){.text = e->body};
+    e->body                       = body.text;
+    return !body.is_null;
 }
 
 static bool
@@ -181,9 +210,13 @@ load_authorities(struct hook_options *o, struct buf *problem)
 
 #define AT(field) .offset = offsetof(struct hook_options, field)
 static const struct section_option options[] = {
-    {"topic", SECTION_TEXT, AT(topic), .is_required = true, .check = client_filter_problem,
+    {"topic", SECTION_REPEATED, AT(topic), .is_required = true, .check = client_filter_problem,
      .refuses_list = true},
     {"url", SECTION_TEXT, AT(url), .is_required = true, .check = hook_url_problem},
+    {"method", SECTION_TEXT, AT(method), .fallback = "POST", .check = check_method},
+    {"when", SECTION_TEXT, AT(when_text)},
+    {"body", SECTION_TEXT, AT(body_text)},
+    {"content-type", SECTION_TEXT, AT(content_type), .check = check_content_type},
     {"secret-file", SECTION_FILE, AT(secret_file)},
     {"header", SECTION_REPEATED, AT(header), .check = check_header},
     {"header-file", SECTION_FILE, AT(header_file)},
@@ -192,6 +225,7 @@ static const struct section_option options[] = {
     {"parallel", SECTION_COUNT, AT(parallel), .fallback = "1", .least = "1", .most = "256"},
     {"ordered-by", SECTION_COUNT, AT(ordered_by), .least = "0", .most = "32"},
     {"batch", SECTION_COUNT, AT(batch), .least = "0", .most = "1000"},
+    {"wait", SECTION_TIME, AT(wait_ms), .least = "0", .most = "1h"},
     {"timeout", SECTION_TIME, AT(timeout_ms), .fallback = "15s", .least = "100ms", .most = "10m"},
     {"attempts", SECTION_COUNT, AT(attempts), .fallback = "10", .least = "1", .most = "100"},
     {"retry", SECTION_TIME, AT(retry_ms), .fallback = "1s", .least = "10ms", .most = "1h"},
@@ -200,6 +234,28 @@ static const struct section_option options[] = {
     {0},
 };
 
+static enum err
+check_combination(const struct hook_options *o, struct buf *problem)
+{
+    const char *batch_option = config_section_setting(o->section, "batch") ? "batch" : "wait";
+    if (o->topic.count > FILTERS_MAX)
+        return config_section_refuse(
+            o->section, "topic", problem,
+            "it may be given at most %d times: use wildcards, or another hook", FILTERS_MAX);
+    if (o->wait_ms > 0 && o->batch == 0)
+        return config_section_refuse(o->section, "wait", problem,
+                                     "it collects a batch, so remove `batch = 0`");
+    if (o->batch > 0 && strchr(o->url, '{'))
+        return config_section_refuse(o->section, batch_option, problem,
+                                     "a batch mixes topics, so its url cannot have placeholders: "
+                                     "remove them, or remove this line");
+    if (strcmp(o->method, "GET") == 0 && (o->batch > 0 || *o->body_text != '\0'))
+        return config_section_refuse(
+            o->section, o->batch > 0 ? batch_option : "body", problem,
+            "a GET has no body: remove this line, or choose another method");
+    return ERR_OK;
+}
+
 struct hook_options *
 hook_options_read(struct config_section *section, struct buf *problem)
 {
@@ -207,10 +263,14 @@ hook_options_read(struct config_section *section, struct buf *problem)
     o->section             = config_section_hold(section);
     buf_init(&o->headers, 0);
     enum err e = config_section_read(section, options, o, problem);
-    if (e == ERR_OK && o->batch > 0 && strchr(o->url, '{'))
-        e = config_section_refuse(section, "batch", problem,
-                                  "a batch mixes topics, so its url cannot have placeholders: "
-                                  "remove them, or remove this line");
+    if (o->wait_ms > 0 && !config_section_setting(section, "batch"))
+        o->batch = BATCH_FOR_WAIT;
+    if (e == ERR_OK)
+        e = check_combination(o, problem);
+    if (e == ERR_OK)
+        e = expression_read(section, "when", &o->when, problem);
+    if (e == ERR_OK)
+        e = expression_read(section, "body", &o->body, problem);
     if (e == ERR_OK)
         e = read_lines(o, "secret-file", o->secret_file, add_key, problem);
     if (e == ERR_OK)
@@ -223,6 +283,11 @@ hook_options_read(struct config_section *section, struct buf *problem)
     }
     for (uint32_t i = 0; i < o->header.count; i++)
         add_header(o, str_of(o->header.at[i]));
+    if (!o->has_content_type && strchr(o->content_type, '/'))
+        buf_sayf(&o->headers, "Content-Type: %s\n", o->content_type);
+    o->has_content_type |= strchr(o->content_type, '/') != NULL;
+    for (uint32_t i = 0; i < o->topic.count; i++)
+        buf_sayf(&o->filters, "%s%s", i > 0 ? "\n" : "", o->topic.at[i]);
     hook_url_target(str_of(o->url), o->target);
     return o;
 }
@@ -234,6 +299,9 @@ hook_options_free(struct hook_options *o)
         return;
     config_section_drop(o->section);
     buf_fini(&o->headers);
+    buf_fini(&o->filters);
+    expression_free(o->when);
+    expression_free(o->body);
     tls_authorities_drop(o->authorities);
     explicit_bzero(o->key, sizeof o->key);
     mem_free(o);

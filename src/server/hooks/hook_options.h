@@ -6,6 +6,7 @@
 
 #include "base/instant.h"
 #include "server/config/config_sections.h"
+#include "server/expressions/expression.h"
 #include "server/hooks/hook_url.h"
 
 enum { HOOK_BATCH_MAX = 1000, HOOK_KEYS_MAX = 4, HOOK_KEY_BYTES_MAX = 192 };
@@ -17,11 +18,14 @@ struct hook_key {
 
 struct hook_options {
     struct config_section *section; /* a reference, which keeps the texts below alive */
-    const char           *topic, *url, *start, *reject_status, *secret_file, *header_file, *ca_file;
-    struct section_values header;
-    uint64_t              parallel, ordered_by, attempts, timeout_ms, retry_ms;
-    uint64_t              batch; /* 0: each request has the body of one message */
+    const char            *method, *content_type, *when_text, *body_text;
+    const char            *url, *start, *reject_status, *secret_file, *header_file, *ca_file;
+    struct section_values  topic, header;
+    uint64_t               parallel, ordered_by, attempts, timeout_ms, retry_ms, wait_ms;
+    uint64_t               batch; /* 0: each request has the body of one message */
 
+    struct buf            filters;     /* the lines `topic`, as group_filter() has them */
+    struct expression    *when, *body; /* may be NULL */
     char                  target[HOOK_TARGET_BYTES];
     struct buf            headers; /* those of `header` and `header_file`, each followed by '\n' */
     struct x509_store_st *authorities; /* NULL for an endpoint without TLS */
@@ -41,6 +45,11 @@ hook_options_batch_size(const struct hook_options *o)
 {
     return o->batch > 0 ? (uint32_t)o->batch : 1;
 }
+
+/* Applies `when` and `body`.  Returns false if the message is not to be posted.  Otherwise e->body
+ * is the body to post, which is valid until the next call. */
+bool hook_options_shape(const struct hook_options *o, struct entry *e,
+                        struct failure_tally *failures);
 
 /* Returns whether `reject-status` lists this HTTP status. */
 bool hook_options_is_rejection(const struct hook_options *o, int status);

@@ -6,7 +6,9 @@
 #include "codec/http_url.h"
 #include "core/types/types_text.h"
 #include "front/render.h"
+#include "series/body_fields.h"
 
+#include <ctype.h>
 #include <openssl/core_names.h>
 #include <openssl/evp.h>
 #include <stdio.h>
@@ -64,26 +66,50 @@ find_safe_header(struct str headers, struct str wanted)
     return STR("");
 }
 
+/* A number or a word is JSON, too, but is more likely meant as text. */
+static bool
+is_json(struct str body)
+{
+    while (body.n > 0 && isspace(body.p[0]))
+        body = str_cut(body, 1, body.n);
+    return (str_starts(body, STR("{")) || str_starts(body, STR("["))) && utf8_is_valid(body) &&
+           body_fields_visit(body, NULL, NULL);
+}
+
 static void
 write_single(struct hook_post *post, const struct hook_options *o, const struct entry *e,
              char id[ID_BYTES])
 {
     char       time[WALL_TEXT_BYTES];
-    struct str type     = find_safe_header(e->headers, STR("content-type"));
-    struct str encoding = find_safe_header(e->headers, STR("content-encoding"));
+    struct str described =
+        o->body ? STR("") : e->headers; /* they describe the message's own body */
+    struct str type     = find_safe_header(described, STR("content-type"));
+    struct str encoding = find_safe_header(described, STR("content-encoding"));
+    bool       has_body = !o->method || strcmp(o->method, "GET") != 0;
+    if ((o->body || (o->content_type && strcmp(o->content_type, "auto") == 0)) && is_json(e->body))
+        type = STR("application/json");
     if (type.n == 0)
         type = utf8_is_valid(e->body) ? STR("text/plain; charset=utf-8")
                                       : STR("application/octet-stream");
-    if (!o->has_content_type)
+    if (has_body && !o->has_content_type)
         buf_sayf(&post->headers, "Content-Type: %.*s\n", STR_ARG(type));
-    if (encoding.n > 0)
+    if (has_body && encoding.n > 0)
         buf_sayf(&post->headers, "Content-Encoding: %.*s\n", STR_ARG(encoding));
     mark_text(e->mark, id);
     wall_text(e->wall, time);
     buf_sayf(&post->headers, "Hearsay-Id: %s\nHearsay-Time: %s\nHearsay-Topic: ", id, time);
     CHECK(http_path_encode(&post->headers, e->topic) == ERR_OK);
     render(&post->headers, STR("\n"));
-    render(&post->body, e->body);
+    render(&post->body, has_body ? e->body : STR(""));
+}
+
+/* A line break in a message must not begin a line of the batch. */
+static void
+add_line(struct buf *out, struct str text)
+{
+    render(out, text);
+    for (uint8_t *at = out->p + out->start + out->n - text.n; text.n-- > 0; at++)
+        *at = *at == '\n' || *at == '\r' ? ' ' : *at;
 }
 
 /* A receiver drops a request whose id it has seen.  So a batch has the id of an earlier one only if
@@ -94,13 +120,19 @@ write_batch(struct hook_post *post, const struct hook_options *o, struct entry *
 {
     struct buf ids;
     buf_init(&ids, 0);
-    if (!o->has_content_type)
-        render(&post->headers, STR("Content-Type: application/x-ndjson\n"));
+    bool is_ndjson = true;
     for (uint32_t i = 0; i < count; i++) {
         render_mark(&ids, messages[i]->mark);
-        render_message(&post->body, messages[i], STR(""));
+        if (o->body)
+            add_line(&post->body, messages[i]->body);
+        else
+            render_message(&post->body, messages[i], STR(""));
         render(&post->body, STR("\n"));
+        is_ndjson &= !o->body || is_json(messages[i]->body);
     }
+    if (!o->has_content_type)
+        buf_sayf(&post->headers, "Content-Type: %s\n",
+                 is_ndjson ? "application/x-ndjson" : "text/plain; charset=utf-8");
     size_t length = mark_text(messages[0]->mark, id);
     snprintf(id + length, ID_BYTES - length, "_%016llx", (unsigned long long)hash64(buf_str(&ids)));
     buf_fini(&ids);

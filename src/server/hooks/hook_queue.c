@@ -19,8 +19,10 @@ hook_queue_init(struct hook_queue *q)
 }
 
 void
-hook_queue_configure(struct hook_queue *q, uint32_t parallel, uint32_t batch, uint64_t retry_ms)
+hook_queue_configure(struct hook_queue *q, uint32_t parallel, uint32_t batch, uint64_t retry_ms,
+                     uint64_t wait_ms)
 {
+    q->wait_ms  = wait_ms;
     q->parallel = parallel;
     q->batch    = batch;
     q->retry_ms = retry_ms;
@@ -36,11 +38,12 @@ hook_queue_capacity(const struct hook_queue *q)
 }
 
 void
-hook_queue_add(struct hook_queue *q, struct own_lease lease)
+hook_queue_add(struct hook_queue *q, struct own_lease lease, struct mono now)
 {
     struct hook_job *job = mem_new(sizeof *job);
     job->lease           = lease;
     job->batch_max       = lease.attempt > 1 ? 1 : UINT32_MAX;
+    job->retry_at        = mono_after(now, q->wait_ms);
     list_init(&job->fetch_link);
     list_push_back(&q->jobs, &job->link);
     q->count++;
@@ -61,7 +64,9 @@ void
 hook_queue_release(struct hook_queue *q, struct hook_job *job)
 {
     job->is_busy = job->leads_request = false;
-    q->wake_at                        = AT_ONCE;
+    if (job->last_failure == 0) /* it has waited for a batch already */
+        job->retry_at = AT_ONCE;
+    q->wake_at = AT_ONCE;
 }
 
 /* ---- the next request ---- */
@@ -73,12 +78,23 @@ is_overtaken(const struct hook_queue *q, const struct hook_job *job)
     return job->first_failure != 0 && q->accepted_serial > job->first_failure;
 }
 
+static bool
+has_whole_batch(const struct hook_queue *q)
+{
+    uint32_t count = 0;
+    for (struct list *node = q->jobs.next; q->wait_ms > 0 && node != &q->jobs && count < q->batch;
+         node              = node->next)
+        count += !JOB_OF(node)->is_busy && JOB_OF(node)->last_failure == 0;
+    return count == q->batch;
+}
+
 static struct mono
-due_time(const struct hook_queue *q, const struct hook_job *job)
+due_time(const struct hook_queue *q, const struct hook_job *job, bool has_batch)
 {
     switch (q->state) {
     case ENDPOINT_UP:
-        return is_overtaken(q, job) ? AT_ONCE : job->retry_at;
+        return is_overtaken(q, job) || (has_batch && job->last_failure == 0) ? AT_ONCE
+                                                                             : job->retry_at;
     case ENDPOINT_FAILING: /* a new message should not wait long because of bad ones */
         return mono_after(q->down_at,
                           job->last_failure == 0 ? lesser(q->retry_ms, q->probe_ms) : q->probe_ms);
@@ -93,11 +109,12 @@ due_time(const struct hook_queue *q, const struct hook_job *job)
 static struct hook_job *
 find_due_job(struct hook_queue *q, struct mono now)
 {
-    struct hook_job *best = NULL;
+    struct hook_job *best      = NULL;
+    bool             has_batch = has_whole_batch(q);
     LIST_EACH(node, &q->jobs)
     {
         struct hook_job *job = JOB_OF(node);
-        struct mono      due = job->is_busy ? MONO_NEVER : due_time(q, job);
+        struct mono      due = job->is_busy ? MONO_NEVER : due_time(q, job, has_batch);
         q->wake_at           = mono_min(q->wake_at, due);
         if (!mono_reached(now, due))
             continue;

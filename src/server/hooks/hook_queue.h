@@ -52,18 +52,20 @@ struct hook_job {
     uint32_t         batch_max;
     /* The serials of its first and latest request that failed for an unknown cause; 0: none. */
     uint64_t    first_failure, last_failure;
-    struct mono retry_at;
+    struct mono retry_at; /* or, before its first request, the end of its wait for a batch */
 
     /* For hook_cache.h. */
     struct wall   published;  /* 0 until the first fetch */
     struct entry *message;    /* a copy, or NULL */
     struct list   fetch_link; /* in a list while the message is being fetched */
     bool          leads_request, has_ended;
+    bool          is_unwanted; /* the hook's expressions leave the message out */
+    bool          is_qos_0;
 };
 
 struct hook_queue {
     uint32_t    parallel, batch;
-    uint64_t    retry_ms;
+    uint64_t    retry_ms, wait_ms;
     struct list jobs; /* in the order of their leases */
     uint32_t    count;
     struct mono wake_at; /* hook_queue_pick() finds nothing before this time */
@@ -80,11 +82,12 @@ struct hook_queue {
 void hook_queue_init(struct hook_queue *q);
 /* Sets the options, and assumes that the endpoint is up.  The jobs stay. */
 void hook_queue_configure(struct hook_queue *q, uint32_t parallel, uint32_t batch,
-                          uint64_t retry_ms);
+                          uint64_t retry_ms, uint64_t wait_ms);
 
 /* Returns how many leases the queue wants to hold. */
 uint32_t hook_queue_capacity(const struct hook_queue *q);
-void     hook_queue_add(struct hook_queue *q, struct own_lease lease);
+/* The new job is due after `wait_ms`, or as soon as a whole batch waits. */
+void hook_queue_add(struct hook_queue *q, struct own_lease lease, struct mono now);
 /* Frees the job. */
 void hook_queue_remove(struct hook_queue *q, struct hook_job *job);
 /* Lets a busy job wait again at its old place. */

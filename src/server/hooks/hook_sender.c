@@ -18,11 +18,13 @@ enum {
     BATCH_BYTES_MAX  = 512 << 10, /* of a batch's messages; a larger message is sent alone */
     ANSWER_BYTES_MAX = 256 << 10,
     WARNING_MS       = 60000, /* the least time between two warnings of one kind */
-    ERROR_BYTES      = 400,
     /* Each settlement costs a commit, and an exchange with the coordinator.  So while further
      * requests are open, accepted messages are settled together. */
     UNSETTLED_MAX = HOOK_LOOKAHEAD / 2,
     UNSETTLED_MS  = 50,
+    /* Messages with QoS 0, and those that `when` leaves out, wait longer and in any case. Otherwise
+     * each reading of a sensor would cost a sync. */
+    UNSETTLED_READING_MS = 1000,
 };
 
 struct request {
@@ -48,12 +50,12 @@ struct hook_sender {
     struct own_lease unsettled[UNSETTLED_MAX]; /* of accepted messages */
     uint32_t         unsettled_count;
     struct mono      settle_at;
+    bool             may_settle_late; /* all of `unsettled` are readings in that sense */
 
-    uint64_t    accepted, dead, failures;
-    char        last_error[ERROR_BYTES];
-    struct wall last_error_time;
-    bool        has_warned; /* of a failure, and no request has succeeded since */
-    int         warned_status;
+    uint64_t             accepted, dead;
+    struct failure_tally failures;   /* of requests and expressions */
+    bool                 has_warned; /* of a failure, and no request has succeeded since */
+    int                  warned_status;
     struct mono failure_warning_at, dead_warning_at, answer_warning_at; /* the next allowed ones */
 };
 
@@ -90,13 +92,11 @@ note_failure(struct hook_sender *h, const struct request *r,
 {
     const char *name = h->options->section->name, *target = h->options->target;
     char        id[MARK_TEXT_BYTES];
-    h->failures++;
-    h->last_error_time = wall_now();
     if (answer->status != 0)
-        snprintf(h->last_error, sizeof h->last_error, "the endpoint answered %d%s", answer->status,
-                 advise_on_status(answer->status));
+        failure_tally_add(&h->failures, "the endpoint answered %d%s", answer->status,
+                          advise_on_status(answer->status));
     else
-        snprintf(h->last_error, sizeof h->last_error, "%s", answer->error);
+        failure_tally_add(&h->failures, "%s", answer->error);
 
     mark_text(r->job[0]->lease.mark, id);
     bool is_known = h->has_warned && h->warned_status == answer->status;
@@ -107,7 +107,7 @@ note_failure(struct hook_sender *h, const struct request *r,
                name, target);
     else if (!is_known && may_warn(h, &h->failure_warning_at))
         tracef(TRACE_WARN, "hook %s: could not post message %s to %s: %s", name, id, target,
-               h->last_error);
+               h->failures.last);
     else
         return;
     h->has_warned    = true;
@@ -146,9 +146,9 @@ hook_sender_report(const struct hook_sender *h, struct connector_report *report)
     report->backlog         = h->queue.count;
     report->sent            = h->accepted;
     report->dead            = h->dead;
-    report->failures        = h->failures;
-    report->last_error      = h->last_error;
-    report->last_error_time = h->last_error_time;
+    report->failures        = h->failures.count;
+    report->last_error      = h->failures.last;
+    report->last_error_time = h->failures.last_time;
     if (h->queue.count > 0) {
         const struct hook_job *first = LIST_OF(h->queue.jobs.next, struct hook_job, link);
         hook_report_waiting_message(report, first->published);
@@ -179,20 +179,33 @@ settle_accepted(struct hook_sender *h)
         own_worker_settle(&h->worker, h->unsettled[i], (struct group_ending){.end = GROUP_DONE});
     h->unsettled_count = 0;
     h->settle_at       = MONO_NEVER;
+    h->may_settle_late = true;
 }
 
 /* In an ordered hook, the next message of the key is waiting for the settlement. */
 static void
+finish_job(struct hook_sender *h, struct hook_job *job)
+{
+    bool is_reading = job->is_qos_0 || job->is_unwanted;
+    h->settle_at =
+        mono_min(h->settle_at, mono_after(server_now(h->server),
+                                          is_reading ? UNSETTLED_READING_MS : UNSETTLED_MS));
+    h->may_settle_late &= is_reading;
+    h->unsettled[h->unsettled_count++] = job->lease;
+    hook_cache_drop(&h->cache, job);
+    hook_queue_remove(&h->queue, job);
+    if (h->unsettled_count == UNSETTLED_MAX || h->options->ordered_by > 0)
+        settle_accepted(h);
+}
+
+static void
 accept_jobs(struct hook_sender *h, const struct request *r)
 {
     h->accepted += r->count;
-    for (uint32_t i = 0; i < r->count; i++) {
-        h->settle_at = mono_min(h->settle_at, mono_after(server_now(h->server), UNSETTLED_MS));
-        h->unsettled[h->unsettled_count++] = r->job[i]->lease;
-        hook_queue_remove(&h->queue, r->job[i]);
-        if (h->unsettled_count == UNSETTLED_MAX || r->count > 1 || h->options->ordered_by > 0)
-            settle_accepted(h);
-    }
+    for (uint32_t i = 0; i < r->count; i++)
+        finish_job(h, r->job[i]);
+    if (r->count > 1)
+        settle_accepted(h);
 }
 
 static void
@@ -267,14 +280,17 @@ static void
 on_lease(void *ctx, struct own_lease lease)
 {
     struct hook_sender *h = ctx;
-    hook_queue_add(&h->queue, lease);
+    hook_queue_add(&h->queue, lease, server_now(h->server));
 }
 
 static void
 on_fetched(void *ctx, struct mark mark, const struct entry *e)
 {
-    struct hook_sender *h = ctx;
-    hook_cache_on_fetched(&h->cache, mark, e);
+    struct hook_sender *h           = ctx;
+    struct entry        shaped      = e ? *e : (struct entry){0};
+    bool                is_unwanted = e && !hook_options_shape(h->options, &shaped, &h->failures);
+    shaped.body.n                   = is_unwanted ? 0 : shaped.body.n;
+    hook_cache_on_fetched(&h->cache, mark, e ? &shaped : NULL, is_unwanted);
 }
 
 static void
@@ -336,6 +352,8 @@ trim_request(struct hook_sender *h, struct request *r, uint32_t most)
             settle_job(h, job, (struct group_ending){.end = GROUP_GONE});
         } else if (is_own_dead_letter(h, e->topic) || server_is_superseded(h->server, e)) {
             settle_job(h, job, (struct group_ending){.end = GROUP_DONE});
+        } else if (job->is_unwanted) {
+            finish_job(h, job);
         } else {
             r->job[kept++] = job;
             bytes += hook_cache_size_of(e);
@@ -355,7 +373,7 @@ send_request(struct hook_sender *h, struct request *r)
     if (hook_post_make(&post, h->options, messages, r->count, wall_now())) {
         const struct http_client_request request = {
             .url              = (const char *)buf_str(&post.url).p,
-            .is_post          = true,
+            .method           = h->options->method,
             .headers          = buf_str(&post.headers),
             .body             = buf_str(&post.body),
             .ca_file          = h->options->ca_file,
@@ -412,7 +430,7 @@ hook_sender_turn(struct hook_sender *h, enum hook_duty duty)
             if (!job->is_busy)
                 settle_job(h, job, (struct group_ending){.end = GROUP_BACK});
         }
-    if (duty != DUTY_SEND || h->request_count == 0 ||
+    if (duty != DUTY_SEND || (h->request_count == 0 && !h->may_settle_late) ||
         mono_reached(server_now(h->server), h->settle_at))
         settle_accepted(h);
     uint32_t capacity = duty == DUTY_SEND ? hook_queue_capacity(q) : 0;
@@ -448,6 +466,7 @@ hook_sender_new(struct server *s, const char *group, const struct hook_options *
     hook_cache_init(&h->cache, &h->queue, &h->worker);
     list_init(&h->fetching);
     list_init(&h->sent);
+    settle_accepted(h);
     hook_sender_configure(h, options);
     return h;
 }
@@ -461,7 +480,7 @@ hook_sender_configure(struct hook_sender *h, const struct hook_options *options)
     h->failure_warning_at = (struct mono){0};
     hook_cache_drop_all(&h->cache); /* the topic may have changed */
     hook_queue_configure(&h->queue, (uint32_t)options->parallel, hook_options_batch_size(options),
-                         options->retry_ms);
+                         options->retry_ms, options->wait_ms);
 }
 
 static void

@@ -107,7 +107,7 @@ matches_section(const struct hook *h, const struct group *g)
 {
     struct group_options wanted = make_group_options(h->options);
     return memcmp(&wanted, group_options_of(g), sizeof wanted) == 0 &&
-           str_eq(group_filter(g), str_of(h->options->topic));
+           str_eq(group_filter(g), buf_str(&h->options->filters));
 }
 
 static void
@@ -134,7 +134,7 @@ static void
 define_group(struct hook *h, bool is_new)
 {
     const struct group_definition definition = {.name    = str_of(h->group_name),
-                                                .filter  = str_of(h->options->topic),
+                                                .filter  = buf_str(&h->options->filters),
                                                 .options = make_group_options(h->options),
                                                 .start   = is_new ? &h->start : NULL,
                                                 .since   = h->since};
@@ -144,8 +144,9 @@ define_group(struct hook *h, bool is_new)
 }
 
 static const char *
-find_obstacle(const struct server *s, const struct group *g)
+find_obstacle(const struct hook *h, const struct group *g)
 {
+    const struct server *s = h->server;
     if (g && !group_belongs_to_hook(g))
         return "clients' work groups have both names that it can use, hook.NAME and hook_.NAME: "
                "remove one, or rename the hook";
@@ -153,6 +154,9 @@ find_obstacle(const struct server *s, const struct group *g)
         return "it needs a work group, and there are 1000 already: remove some";
     if (!server_may_group(s))
         return GROUP_OLDER_BROKER;
+    if (h->options->topic.count > 1 && server_broker(s) && !broker_may_alarm(server_broker(s)))
+        return "a broker of the cluster runs an older release, in which a hook has one topic: "
+               "upgrade that broker";
     if (s->facts.engine.lacks[FEATURE_GROUPS])
         return s->facts.engine.lacks[FEATURE_GROUPS];
     if (!server_services(s)->can_store(s))
@@ -198,7 +202,7 @@ prepare_group(struct hook *h)
         fix_start(h);
     h->has_start = is_missing;
 
-    const char *obstacle = find_obstacle(s, g);
+    const char *obstacle = find_obstacle(h, g);
     if (obstacle && obstacle != h->obstacle) {
         tracef(TRACE_WARN, "hook %s: paused here, because %s", h->options->section->name, obstacle);
         h->obstacle_time = server_wall(s);

@@ -8,6 +8,7 @@
 #include "front/take.h"
 #include "io/entropy.h"
 #include "server/core_access.h"
+#include "server/sections/position.h"
 #include "server/sections/runner.h"
 #include "server/sections/start.h"
 #include "server/server_private.h"
@@ -18,9 +19,13 @@
 enum { RETRY_MS = 100 };
 
 static const char *const prefix_of[SECTION_RECORD_KINDS] = {
-    [SECTION_BROKER] = SECTION_RECORDS "broker/",   [SECTION_BRIDGE] = SECTION_RECORDS "bridge/",
-    [SECTION_CLUSTER] = SECTION_RECORDS "cluster/", [SECTION_START] = SECTION_RECORDS "start/",
-    [SECTION_RULES] = SECTION_RECORDS "rules/",     [SECTION_CROSSED] = SECTION_RECORDS "crossed/",
+    [SECTION_BROKER]    = SECTION_RECORDS "broker/",
+    [SECTION_BRIDGE]    = SECTION_RECORDS "bridge/",
+    [SECTION_CLUSTER]   = SECTION_RECORDS "cluster/",
+    [SECTION_START]     = SECTION_RECORDS "start/",
+    [SECTION_RULES]     = SECTION_RECORDS "rules/",
+    [SECTION_CROSSED]   = SECTION_RECORDS "crossed/",
+    [SECTION_AUTOMATON] = SECTION_RECORDS "automaton/",
 };
 
 #define RECORD_OF(node) LIST_OF(node, struct section_record, link)
@@ -124,7 +129,7 @@ merge_position(struct server *s, struct section_record *r, struct str loser)
 {
     struct buf merged;
     buf_init(&merged, 0);
-    if (s->sections->merge_positions(s, buf_str(&r->body), loser, &merged)) {
+    if (position_merge_records(s, buf_str(&r->body), loser, &merged)) {
         set_body(r, buf_str(&merged));
         r->is_merged = true;
         publish_merges(s);
@@ -179,7 +184,7 @@ sections_on_record(struct server *s, const struct record *stored)
             server_timer(s, &s->sections->election, server_now(s));
         break;
     case SECTION_BRIDGE:
-        if (!server_broker(s) || !s->sections->merge_positions)
+        if (!server_broker(s) || s->life == LIFE_STARTING)
             break;
         merge_position(s, r, wins ? buf_str(&before) : stored->body);
         start_on_position(s, start_subject_of_bridge(r->id), stored, true);
@@ -187,6 +192,10 @@ sections_on_record(struct server *s, const struct record *stored)
     case SECTION_START:
         if (wins)
             start_on_record(s, stored, buf_str(&before));
+        break;
+    case SECTION_AUTOMATON:
+        if (s->sections->on_automaton)
+            s->sections->on_automaton(s);
         break;
     case SECTION_CLUSTER:
     case SECTION_RULES:

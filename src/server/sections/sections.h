@@ -1,13 +1,14 @@
-/* sections.h - the replicated state of bridges and hooks.
+/* sections.h - the replicated state of bridges, hooks, alarms and republishing.
  *
  * A bridge or hook is a section of one broker's configuration file, but the whole cluster has to
  * know who runs it and how far it has come.  That state is a few records, which every broker keeps
  * in memory:
  *
  *     section/broker/HASH    the sections that a broker has, and those that it runs (runner.h)
- *     section/bridge/HASH    the position of a bridge (server/bridge/position.h)
+ *     section/bridge/HASH    the position of a bridge (position.h)
  *     section/rules/HASH     the part of that position that names rules beyond the first 64
  *     section/crossed/HASH   the retained messages that a bridge has brought (bridge/crossings.h)
+ *     section/automaton/HASH an alarm or republish section exists (automation/automation.h)
  *     section/start/HASH     where a section begins at a broker that is behind (start.h)
  *     section/cluster/ID     a random id of this cluster (front/cluster_id.h)
  *
@@ -33,6 +34,7 @@ enum section_record_kind {
     SECTION_START,
     SECTION_RULES,
     SECTION_CROSSED,
+    SECTION_AUTOMATON,
     SECTION_RECORD_KINDS
 };
 
@@ -65,9 +67,8 @@ struct sections {
     /* Called at the coordinator for a section whose broker has failed, if no other can run it.
      * `label` is "KIND NAME".  May be NULL. */
     void (*on_orphan)(struct server *s, struct str label);
-    /* See position_merge_records().  May be NULL. */
-    bool (*merge_positions)(const struct server *s, struct str winner, struct str loser,
-                            struct buf *merged);
+    /* Called when a SECTION_AUTOMATON record has arrived.  May be NULL. */
+    void (*on_automaton)(struct server *s);
     uint64_t position_changes; /* counts the writes and arrivals of positions */
     /* A peer had a position of a bridge or group that this broker lacked, and may have further. */
     bool has_past_positions;

@@ -3,7 +3,6 @@
 
 #include "base/blob.h"
 #include "base/mem.h"
-#include "core/topics/deny.h"
 #include "core/topics/filters.h"
 #include "core/types/vector.h"
 #include "front/access.h"
@@ -64,8 +63,8 @@ struct list_job {
     struct statistics_job job;
     uint64_t              conn;
     struct series_lister *lister;
-    struct filters       *readable, *denied; /* as in rights.h; NULL if the client may read all */
-    struct str            filter, from;      /* their texts follow the struct */
+    struct readable       readable;
+    struct str            filter, from; /* their texts follow the struct */
     enum err              err;
 };
 
@@ -73,7 +72,7 @@ static bool
 is_readable(const void *ctx, struct str topic)
 {
     const struct list_job *j = ctx;
-    return (!j->readable || filters_match(j->readable, topic)) && !deny_matches(j->denied, topic);
+    return readable_has(&j->readable, topic);
 }
 
 static bool
@@ -102,8 +101,7 @@ on_listed(struct statistics_job *job, struct server *s)
     j->lister->done(j->lister, c, j->err);
     if (c)
         conn_count_unsent(c);
-    blob_drop(j->readable);
-    blob_drop(j->denied);
+    readable_drop(&j->readable);
     mem_free(j);
 }
 
@@ -120,7 +118,7 @@ server_list_series(struct conn *c, struct str filter, struct str from, struct se
     j->filter = str_copy(&text, filter);
     j->from   = str_copy(&text, from);
     if (!conn_may_read_all(c, filter))
-        rights_share_reading(c, &filter, 1, &j->readable, &j->denied);
+        j->readable = rights_share_reading(c, &filter, 1);
     s->statistician->client_job_count++;
     statistician_submit_after_batches(s, &j->job);
     return ERR_OK;

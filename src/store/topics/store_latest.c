@@ -207,6 +207,17 @@ store_latest(struct store *s, struct str topic, struct page **page)
     return e == ERR_OK ? find_newest(s, t, topic, page) : e;
 }
 
+enum err
+store_topic_at(struct store *s, uint32_t slot, struct str *name)
+{
+    enum err e = s->is_loaded ? ERR_OK : load_state(s);
+    if (e != ERR_OK || slot >= s->topics.count)
+        return e != ERR_OK ? e : ERR_NOTFOUND;
+    const struct topic *t = s->topics.at[slot];
+    *name                 = t && !t->is_internal && !t->is_unlisted ? topics_name(t) : STR("");
+    return ERR_OK;
+}
+
 /* ---- from a peer ---- */
 
 /* It was the newest before, and is damaged. */

@@ -402,6 +402,12 @@ const struct api_operation api_operations[] = {
         .answers   = JSON_ANSWER("the number of messages", "Cleared"),
     },
     {
+        .route   = "GET /alarms",
+        .id      = "listAlarms",
+        .query   = from_query,
+        .answers = JSON_ANSWER("a page of the alarms that are on", "AlarmList"),
+    },
+    {
         .route     = "GET /delayed/{filter}",
         .id        = "listDelayed",
         .path      = "/delayed/{filter_or_id}",

@@ -288,7 +288,7 @@ static const struct api_field worker[] = {
 
 static const struct api_field group[] = {
     {"group", "string", ""},
-    {"topic", "string", "the filter"},
+    {"topic", "string", "the filter; a hook may have several, one on each line"},
     {"lease_ms", "integer", "how long a worker has for a message"},
     {"retry_ms", "integer", "the delay before the second attempt"},
     {"attempts", "integer", "attempts before a message becomes a dead letter"},
@@ -373,10 +373,25 @@ static const struct api_field mqtt_counts[] = {
     {0},
 };
 
+static const struct api_field alarm_state[] = {
+    {"state", "'on'", ""},
+    {"since", "time", ""},
+    {"alarm", "string", "the name of its section"},
+    {"topic", "string", "the topic of the readings"},
+    {"message", "string", "a sentence for people"},
+    {0},
+};
+
+static const struct api_field alarm_list[] = {
+    {"alarms", "Alarm[]", "sorted by name and topic"},
+    {"next?", "string", "if there may be more: pass it as from"},
+    {0},
+};
+
 static const struct api_field connector[] = {
-    {"kind", "'bridge'|'hook'", ""},
+    {"kind", "'bridge'|'hook'|'alarm'|'republish'", ""},
     {"name", "string", "the name of its section"},
-    {"target", "string", "the scheme, host and port of the far side"},
+    {"target", "string|null", "the scheme, host and port of the far side, if there is one"},
     {"state", "'starting'|'standby'|'up'|'down'|'paused'", "standby: another broker runs it"},
     {"broker", "string|null", "the broker that runs it"},
     {"backlog", "integer", "messages that the far side has not acknowledged yet"},
@@ -499,6 +514,9 @@ static const struct api_field session[] = {
     {"version?", "integer", "3 for MQTT 3.1, 4 for 3.1.1, and 5 for 5.0"},
     {"keep_alive?", "integer", "the interval in seconds"},
     {"connected_at?", "time", ""},
+    {"messages_per_second?", "number",
+     "that a connected client has published in the last 5 to 10 s"},
+    {"bytes_per_second?", "integer", "likewise, with topics and properties"},
     {"left_at?", "time", "when the client last left this broker"},
     {"left_reason?", "string", "why it left, such as keep_alive_timeout"},
     {"ended?", "boolean", "the session is over"},
@@ -642,6 +660,8 @@ const struct api_schema api_schemas[] = {
     {"Member", member},
     {"Head", head},
     {"MqttCounts", mqtt_counts},
+    {"Alarm", alarm_state},
+    {"AlarmList", alarm_list},
     {"Connector", connector},
     {"EngineStream", engine_stream},
     {"Engine", engine},

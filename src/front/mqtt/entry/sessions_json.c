@@ -8,6 +8,7 @@
 #include "front/mqtt/control/claim.h"
 #include "front/mqtt/control/install.h"
 #include "front/mqtt/remote/value.h"
+#include "front/rates.h"
 #include "front/render.h"
 
 #include <inttypes.h>
@@ -154,7 +155,8 @@ add_session(struct listing *l, const struct mqtt_session *s, uint64_t next)
     if ((mqtt_is_lent(s) && l->q->flags & INQUIRY_ALL) || !begin_row(l, s->client, user, &s->visit))
         return true;
     if (s->conn)
-        render(out, STR(",\"connected\":true"));
+        buf_sayf(out, ",\"connected\":true,\"messages_per_second\":%.1f,\"bytes_per_second\":%.0f",
+                 conn_publish_rate(s->conn).messages, conn_publish_rate(s->conn).bytes);
     else
         add_absence(l, s->left_at);
     if (mqtt_is_lent(s))

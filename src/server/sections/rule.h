@@ -1,4 +1,4 @@
-/* rule.h - a line `out` or `in` of a bridge: which topics cross it, and their names afterwards.
+/* rule.h - a rule of a bridge or a republish section: its topics, and their names afterwards.
  *
  * In "sensors/+/# -> site7/+/raw/#", each wildcard on the right stands for the levels that the
  * corresponding wildcard on the left has matched.  So "sensors/a/b/c" becomes "site7/a/raw/b/c". */

@@ -1,4 +1,4 @@
-#include "server/bridge/rule.h"
+#include "server/sections/rule.h"
 
 #include "core/topics/filter.h"
 #include "core/topics/filter_cover.h"

@@ -1,4 +1,4 @@
-#include "server/bridge/position.h"
+#include "server/sections/position.h"
 
 #include "base/text.h"
 #include "codec/cursor.h"
@@ -96,19 +96,21 @@ salvage_record(struct position *p, const struct server *s, const char *name)
     return is_damaged;
 }
 
-static bool
-starts_at_latest(const struct bridge_settings *settings)
+uint64_t
+position_id(const char *kind, struct str name)
 {
-    return settings->out.count > 0 && strcmp(settings->start, "latest") == 0;
+    char label[2 * SECTION_NAME_BYTES_MAX];
+    snprintf(label, sizeof label, "%s %.*s", kind, STR_ARG(name));
+    return hash64(strcmp(kind, "bridge") == 0 ? name : str_of(label));
 }
 
 void
-position_note_start(struct server *s, const struct bridge_settings *settings)
+position_note_start(struct server *s, struct position_owner owner)
 {
     struct position p;
-    uint64_t        id = hash64(str_of(settings->section->name));
+    uint64_t        id = position_id(owner.section->kind, str_of(owner.section->name));
     read_record(&p, sections_get(s, SECTION_BRIDGE, id));
-    if (starts_at_latest(settings))
+    if (owner.starts_at_latest)
         start_note_section(s, start_subject_of_bridge(id),
                            p.has_cursor || !list_is_empty(&s->sections->damaged));
     position_fini(&p);
@@ -127,19 +129,20 @@ apply_start(struct position *p, const struct server *s)
 }
 
 void
-position_load(struct position *p, struct server *s, const struct bridge_settings *settings)
+position_load(struct position *p, struct server *s, struct position_owner owner)
 {
-    const char *name = settings->section->name;
-    uint64_t    id = hash64(str_of(name)), subject = start_subject_of_bridge(id);
+    const char *name = owner.section->name;
+    uint64_t    id   = position_id(owner.section->kind, str_of(name)),
+             subject = start_subject_of_bridge(id);
     read_record(p, sections_get(s, SECTION_BRIDGE, id));
     read_lines(p, sections_get(s, SECTION_RULES, id));
     p->id = id;
     if (p->client[0] == '\0' && salvage_record(p, s, name)) {
-        bool starts_over = !p->has_cursor && settings->out.count > 0;
-        tracef(TRACE_WARN,
-               "bridge \"%s\": its saved position is damaged, so it %s%s; check the disk", name,
+        bool starts_over = !p->has_cursor && owner.reads_log;
+        tracef(TRACE_WARN, "%s \"%s\": its saved position is damaged, so it %s%s; check the disk",
+               owner.section->kind, name,
                starts_over ? "sends all messages that the log still has" : "may repeat messages",
-               p->client[0] == '\0' && *settings->client_id == '\0'
+               p->client[0] == '\0' && owner.needs_client_id
                    ? ", and begins a new session at the far side"
                    : "");
         if (starts_over) {
@@ -154,7 +157,7 @@ position_load(struct position *p, struct server *s, const struct bridge_settings
         p->is_provisional = true;
     }
     p->is_provisional &= server_past(s).is_behind;
-    if (starts_at_latest(settings) && (!p->has_cursor || start_is_open(s, subject)))
+    if (owner.starts_at_latest && (!p->has_cursor || start_is_open(s, subject)))
         apply_start(p, s);
     position_save(p, s, true);
     if (start_may_settle(s))

@@ -17,12 +17,15 @@
  * cursor covers a message that the far side still needs (server/sections/start.h), so two cursors
  * are merged by their maximum.  If that raises the later write, two brokers have sent messages in
  * an unknown order, and a resend is due.  The other lines are those of the later write, but a
- * provisional record loses against one that is not. */
+ * provisional record loses against one that is not.
+ *
+ * An alarm or a republish section has the same record, and uses only its lines `cursor` and `out`.
+ */
 #ifndef SERVER_BRIDGE_POSITION_H
 #define SERVER_BRIDGE_POSITION_H
 
 #include "core/types/types.h"
-#include "server/bridge/settings.h"
+#include "server/config/config_sections.h"
 
 struct server;
 
@@ -41,11 +44,19 @@ struct position {
     uint64_t      changes; /* sections.position_changes when the record was last read */
 };
 
+/* The section to which a position belongs. */
+struct position_owner {
+    const struct config_section *section;
+    bool                         reads_log, starts_at_latest, needs_client_id;
+};
+
+/* Returns the id of a section's record. */
+uint64_t position_id(const char *kind, struct str name);
 /* Call this when the broker gets the section, before it accepts another message. */
-void position_note_start(struct server *s, const struct bridge_settings *settings);
+void position_note_start(struct server *s, struct position_owner owner);
 /* Reads the record, writes one for a new bridge, and settles the start if that is due.  A bridge
  * whose cursor is damaged begins at the start of the log.  The broker must have caught up. */
-void position_load(struct position *p, struct server *s, const struct bridge_settings *settings);
+void position_load(struct position *p, struct server *s, struct position_owner owner);
 void position_fini(struct position *p);
 void position_save(struct position *p, struct server *s, bool is_urgent);
 /* Writes the record if that is due.  Call it often. */

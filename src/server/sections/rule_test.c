@@ -1,5 +1,5 @@
 /* Tests how the rules of bridges are read, and how they rename topics. */
-#include "server/bridge/rule.h"
+#include "server/sections/rule.h"
 
 #include "tests/unit.h"
 

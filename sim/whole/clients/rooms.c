@@ -1,0 +1,192 @@
+/* Sensors in rooms, which alarms watch and republish sections copy.
+ *
+ * A body is {"t":35,"n":17}, where `n` counts the readings.  The sensor of the last room goes on
+ * after the faults, and the others fall silent.  An operator deletes the first room now and then.
+ * A run has these clients only with `--clients rooms`.
+ *
+ * The rules need only the files at the end, and no history, so they are checked here:
+ *
+ *     alarm_agrees_with_reading  at each broker, each alarm's state follows the last reading
+ *     alarm_changes_only         without faults other than orderly stops, no state is repeated
+ *     reading_is_republished     each reading has a copy; with `every`, the last one has
+ *     reading_is_copied_once     without faults other than orderly stops, it has only one */
+#include "sim/whole/clients/cast.h"
+
+#include "sim/whole/clients/inspect.h"
+#include "sim/whole/rules/judge.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+enum { ANSWER_MS = 6000, ROOMS = 4, TEXT_BYTES = 80 };
+
+struct sensor {
+    struct caller caller;
+    uint32_t      room;
+};
+
+static struct {
+    bool          is_active;
+    uint32_t      reading_count;
+    struct sensor sensor[ROOMS];
+    struct caller eraser;
+} rooms;
+
+void
+rooms_configure(struct buf *sections)
+{
+    buf_sayf(sections,
+             "[alarm \"warm\"]\ntopic = room/+\nwhen = value('t') > 30\nuntil = value('t') < 28\n"
+             "[alarm \"slow\"]\ntopic = room/+\nwhen = value('t') > 30\nfor = 2s\n"
+             "[alarm \"quiet\"]\ntopic = room/+\nsilent = 10s\n"
+             "[republish \"copy\"]\ntopic = room/+ -> room/copy/+\n"
+             "[republish \"calm\"]\ntopic = room/+ -> room/calm/+\nevery = 2s\n");
+}
+
+/* ---- requests ---- */
+
+static void
+send_reading(void *ctx)
+{
+    struct sensor *s = ctx;
+    char           request[TEXT_BYTES], body[TEXT_BYTES];
+    bool           is_last = s->room == ROOMS - 1;
+    if (s->caller.is_waiting || (cast.phase != PHASE_BUSY && !is_last))
+        return;
+    snprintf(request, sizeof request, "POST /topics/room/%u%s", s->room,
+             s->room == 1 && world_chance(50) ? "?acks=0" : "");
+    snprintf(body, sizeof body, "{\"t\":%d,\"n\":%u}",
+             cast.phase == PHASE_BUSY ? (int)CAST_ONE_OF(20, 20, 29, 35, 35) : 29,
+             ++rooms.reading_count);
+    world_trace("room/%u has the reading %s", s->room, body);
+    caller_request(&s->caller, cast_any_broker(), request, str_of(body), ANSWER_MS);
+}
+
+static void
+send_deletion(void *unused)
+{
+    (void)unused;
+    if (!rooms.eraser.is_waiting && cast.phase == PHASE_BUSY)
+        caller_request(&rooms.eraser, cast_any_broker(), "DELETE /topics/room/0", STR(""),
+                       ANSWER_MS);
+}
+
+void
+troupe_rooms(void)
+{
+    rooms.is_active = true;
+    for (struct sensor *s = rooms.sensor; s < rooms.sensor + ROOMS; s++) {
+        s->room = (uint32_t)(s - rooms.sensor);
+        caller_init(&s->caller, "sensor", SITE_OUTSIDE, NULL, NULL);
+        s->caller.secret = cast.secret;
+        cast_repeat(50, s->room == 2 ? 20000 : 2500, send_reading, s);
+        cast_on_stir(send_reading, s);
+    }
+    caller_init(&rooms.eraser, "eraser", SITE_OUTSIDE, NULL, NULL);
+    rooms.eraser.secret = cast.secret;
+    if (world_chance(50))
+        cast_repeat(3000, 20000, send_deletion, NULL);
+}
+
+/* ---- the rules: each query returns what is wrong ---- */
+
+#define TABLES                                                                                     \
+    "WITH message AS (SELECT topic, id, lamport, CAST(body AS TEXT) AS body, "                     \
+    "  CAST(headers AS TEXT) AS headers FROM log WHERE kind IN ('message', 'late')), "             \
+    "reading AS MATERIALIZED (SELECT *, body ->> 't' AS t, "                                       \
+    "  row_number() OVER (PARTITION BY topic ORDER BY lamport DESC, id DESC) AS age "              \
+    "  FROM message WHERE topic LIKE 'room/_' AND json_valid(body)), "                             \
+    "state AS (SELECT topic, CAST(body AS TEXT) ->> 'state' AS state, "                            \
+    "  CAST(substr(CAST(headers AS TEXT), instr(CAST(headers AS TEXT), 'alarm-stamp: ') + 13) "    \
+    "  AS INTEGER) AS stamp FROM retained WHERE topic LIKE '$alarms/%') "
+
+/* A state may have a cause that is newer than the last reading of the log, if a fault has lost
+ * that reading.  It is then right, too. */
+#define WRONG_STATES                                                                               \
+    TABLES ", wish(alarm, topic, lamport, body, state) AS ("                                       \
+           "SELECT 'warm', topic, max(lamport), body, iif(t > 30, 'on', 'off') FROM reading "      \
+           "  WHERE age = 1 AND t <> 29 GROUP BY topic UNION ALL "                                 \
+           "SELECT 'slow', topic, lamport, body, iif(t > 30, 'on', 'off') FROM reading "           \
+           "  WHERE age = 1 UNION ALL "                                                            \
+           "SELECT 'quiet', topic, lamport, body, 'on' FROM reading "                              \
+           "  WHERE age = 1 AND topic <> 'room/3' UNION ALL "                                      \
+           "SELECT 'quiet', topic, lamport, body, 'off' FROM reading "                             \
+           "  WHERE age = 1 AND topic = 'room/3' AND (SELECT count(*) FROM reading "               \
+           "  WHERE topic = 'room/3' AND age <= 8 AND t = 29) = 8) "                               \
+           "SELECT w.alarm || ' is not ' || w.state || ' after ' || w.topic || ' ' || w.body "     \
+           "FROM wish w LEFT JOIN state s ON s.topic = '$alarms/' || w.alarm || '/' || w.topic "   \
+           "WHERE ifnull(s.state, 'off') <> w.state AND ifnull(s.stamp, 0) <= w.lamport"
+#define STATES_WITHOUT_READING                                                                     \
+    TABLES "SELECT topic || ' is on without a reading' FROM state WHERE state = 'on' AND "         \
+           "substr(topic, -6) NOT IN (SELECT topic FROM reading)"
+#define REPEATED_STATES                                                                            \
+    TABLES "SELECT topic || ' repeats ' || body FROM (SELECT topic, body, body ->> 'state' AS "    \
+           "state, lag(body ->> 'state', 1, 'off') OVER (PARTITION BY topic ORDER BY lamport) AS " \
+           "before FROM message WHERE topic LIKE '$alarms/%' AND topic NOT LIKE '%/0') "           \
+           "WHERE state = before"
+/* A crash may lose the copy of a reading with QoS 0, and the last room has a reading on its way. */
+#define MISSING_COPIES                                                                             \
+    TABLES "SELECT body || ' is not in ' || target FROM reading, (SELECT 'copy' AS target UNION "  \
+           "SELECT 'calm') WHERE topic = 'room/2' AND (target = 'copy' OR age = 1) AND "           \
+           "('room/' || target || '/2', body) NOT IN (SELECT topic, body FROM message)"
+/* A copy with QoS 0 has no key, so a broker that starts without the others may repeat it. */
+#define REPEATED_COPIES                                                                            \
+    TABLES "SELECT topic || ' repeats ' || body FROM message WHERE topic GLOB 'room/*/[023]' "     \
+           "GROUP BY topic, body HAVING count(*) > 1"
+#define COUNTS TABLES "SELECT count(*) FROM message WHERE topic LIKE '$alarms/%'"
+
+struct question {
+    const char *rule;
+    uint32_t    broker;
+};
+
+static void
+report_row(void *ctx, const struct str *columns)
+{
+    const struct question *q = ctx;
+    world_violation(q->rule, "at %c, %.*s", LETTER(q->broker), STR_ARG(columns[0]));
+}
+
+static void
+count_states(void *unused, const struct str *columns)
+{
+    (void)unused;
+    world_count("alarms: states", strtoull((const char *)columns[0].p, NULL, 10));
+}
+
+static void
+expect_no_row(const char *rule, uint32_t broker, const char *sql)
+{
+    if (!inspect_file(broker, sql, report_row, &(struct question){rule, broker}))
+        world_violation(rule, "the file of %c cannot be read", LETTER(broker));
+}
+
+static bool
+has_incident(uint32_t kinds)
+{
+    return incident_find(kinds, ANY_BROKER, 0, WORLD_NEVER) != NULL;
+}
+
+void
+rooms_judge(void)
+{
+    bool may_lack_messages = cast.history->has_retention ||
+                             has_incident(1u << INCIDENT_EMPTY_DISK | 1u << INCIDENT_OLD_DISK |
+                                          1u << INCIDENT_FLIPPED_BIT);
+    bool is_orderly =
+        !may_lack_messages && !has_incident(~(1u << INCIDENT_STOP | 1u << INCIDENT_RELOAD));
+    for (uint32_t broker = 0; rooms.is_active && broker < WORLD_BROKERS_MAX; broker++) {
+        if (!machine_is_member(broker))
+            continue;
+        inspect_file(broker, COUNTS, count_states, NULL);
+        expect_no_row("alarm_agrees_with_reading", broker, WRONG_STATES);
+        if (!may_lack_messages) {
+            expect_no_row("alarm_agrees_with_reading", broker, STATES_WITHOUT_READING);
+            expect_no_row("reading_is_republished", broker, MISSING_COPIES);
+        }
+        if (is_orderly) {
+            expect_no_row("alarm_changes_only", broker, REPEATED_STATES);
+            expect_no_row("reading_is_copied_once", broker, REPEATED_COPIES);
+        }
+    }
+}

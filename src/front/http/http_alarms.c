@@ -1,0 +1,75 @@
+/* http_alarms.c - GET /alarms: the alarms that are on.
+ *
+ * The states of alarms are retained messages, so every broker can answer, and the client's rights
+ * apply as for GET /retained.  The pages are those of that route, too. */
+#include "front/http/http.h"
+
+#include "codec/http_url.h"
+#include "codec/json.h"
+#include "core/topics/alarm_topic.h"
+#include "core/types/types_expiry.h"
+#include "front/access.h"
+#include "front/alarm_state.h"
+#include "front/deletions.h"
+#include "front/http/http_feature.h"
+#include "front/http/http_param.h"
+#include "front/render.h"
+
+enum { PAGE_BYTES = 1 << 20 };
+
+enum err
+http_alarms(struct conn *c, struct http_conn *h, const struct http_ask *ask)
+{
+    static const struct http_param known = HTTP_PARAM("from", http_param_is_not_empty);
+    uint8_t                        room[HTTP_HEAD_BYTES_MAX];
+    struct str                     value, from = STR("");
+    const char *wrong = http_near_miss(ask->request->query, STR(""), &known, 1, NULL);
+    if (http_query_find(ask->request->query, STR("from"), &value) &&
+        (http_url_decode(value, room, &from) != ERR_OK || from.n > TOPIC_BYTES_MAX + 1))
+        wrong = "from must be the `next` of the page before, percent-encoded";
+    if (wrong) {
+        http_reply_problem(c, h, 400, "bad_parameter", wrong);
+        return ERR_OK;
+    }
+    enum err e = server_standing(c, STR(ALARM_TOPICS "#"), from, PAGE_BYTES, STANDING_EARLY,
+                                 HTTP_ALARMS_REF);
+    if (e == ERR_UNAVAILABLE)
+        http_reply_unavailable(c, h);
+    else if (e != ERR_OK)
+        http_reply_problem(c, h, 503, "too_many", server_limit_text(c, LIMIT_LATEST));
+    return ERR_OK;
+}
+
+/* Only brokers write the header, but the body may have come from a peer, and is copied as it is. */
+static bool
+is_alarm_on(const struct server *s, const struct entry *e)
+{
+    struct json_members members;
+    const char         *why;
+    return alarm_state_is_on(e->body) && headers_have_line(e->headers, STR(ALARM_STAMP_HEADER)) &&
+           !entry_is_expired(e, server_wall(s)) && !server_is_deleted(s, e) &&
+           json_parse(e->body, &members, &why) == ERR_OK;
+}
+
+void
+http_alarms_answer(struct conn *c, struct http_conn *h, const struct page *page, struct str next)
+{
+    struct buf body      = {0};
+    struct str separator = STR("");
+    render(&body, STR("{\"alarms\":["));
+    for (const struct entry *e = page->entry; e < page->entry + page->count; e++) {
+        if (!is_alarm_on(conn_server(c), e))
+            continue;
+        render(&body, separator);
+        render(&body, e->body);
+        separator = STR(",");
+    }
+    render(&body, STR("]"));
+    if (next.n > 0) {
+        render(&body, STR(",\"next\":"));
+        render_text(&body, next);
+    }
+    render(&body, STR("}\n"));
+    http_reply(c, h, &(struct http_said){.status = 200, .type = HTTP_JSON, .body = buf_str(&body)});
+    buf_fini(&body);
+}

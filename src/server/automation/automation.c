@@ -1,0 +1,479 @@
+#include "server/automation/automation.h"
+
+#include "base/blob.h"
+#include "base/mem.h"
+#include "base/text.h"
+#include "core/topics/alarm_topic.h"
+#include "front/past.h"
+#include "front/take.h"
+#include "server/automation/task.h"
+#include "server/sections/runner.h"
+#include "server/sections/sections.h"
+#include "server/sections/start.h"
+#include "server/server_private.h"
+
+#include <stdio.h>
+
+#define REMOVED_LINE "\nremoved\n"
+
+enum {
+    TICK_MS = 500,
+    /* A broker that has become able announces its sections within this time. */
+    ANNOUNCING_MS = 2000,
+    /* The uptime is saved four times in `silent`, but not more often than this. */
+    UPTIME_SAVE_MS_MIN = 600000,
+};
+
+struct automation {
+    struct list           sections;
+    struct map            by_session; /* of struct section_task */
+    struct loop_timer     timer;
+    struct lifecycle_hook hook;
+    struct mono           complete_since; /* all members are able; MONO_NEVER: they are not */
+};
+
+struct section {
+    struct list       link;
+    struct server    *server;
+    struct automaton *automaton;
+    struct runner    *runner; /* NULL: the section has been removed, and its task ends the states */
+    struct section_task    *task; /* NULL unless the section runs here */
+    struct connector        connector;
+    struct connector_report earlier; /* the counts of earlier tasks */
+    struct mono             save_at;
+};
+
+#define SECTION_OF(node) LIST_OF(node, struct section, link)
+
+/* ---- records ---- */
+
+/* The first line of a record. */
+struct label {
+    const struct automaton_kind *kind;
+    struct str                   name;
+};
+
+static struct label
+label_of(const struct automaton *a)
+{
+    return (struct label){a->kind, str_of(a->name)};
+}
+
+static uint64_t
+id_of(struct label l)
+{
+    return position_id(l.kind->name, l.name);
+}
+
+/* Returns false for a deleted record, and for one of an unknown kind. */
+static bool
+read_label(struct str body, struct label *l)
+{
+    struct str line = str_cut(body, 0, str_index(body, '\n'));
+    char       kind[SECTION_NAME_BYTES_MAX];
+    snprintf(kind, sizeof kind, "%.*s", STR_ARG(str_cut(line, 0, str_index(line, ' '))));
+    *l = (struct label){automaton_kind_of(kind), str_cut(line, strlen(kind) + 1, line.n)};
+    return l->kind && config_section_is_name(l->name);
+}
+
+static struct str
+body_of(struct list *node)
+{
+    const struct buf *body = &LIST_OF(node, struct section_record, link)->body;
+    return body->n > 0 ? buf_str(body) : STR("");
+}
+
+static void
+add_alarm_filter(struct filters **set, struct str name)
+{
+    char text[sizeof ALARM_TOPICS "/+/#" + SECTION_NAME_BYTES_MAX];
+    snprintf(text, sizeof text, ALARM_TOPICS "%.*s/+/#", STR_ARG(name));
+    const struct str filter = str_of(text);
+    if (!*set)
+        *set = filters_new(&filter, 1);
+    else
+        filters_change(set, &(struct filter_change){.add = &filter, .add_count = 1});
+}
+
+static void
+drop_alarm_topics(struct server *s)
+{
+    blob_drop(s->alarms.existing);
+    blob_drop(s->alarms.known);
+    s->alarms = (struct alarm_topics){0};
+}
+
+static void
+update_alarm_topics(struct server *s)
+{
+    const struct config_section *section;
+    struct label                 l;
+    drop_alarm_topics(s);
+    for (uint32_t at = 0; (section = config_sections_next(&s->config->sections, "alarm", &at));) {
+        add_alarm_filter(&s->alarms.existing, str_of(section->name));
+        add_alarm_filter(&s->alarms.known, str_of(section->name));
+    }
+    LIST_EACH(node, &s->sections->records[SECTION_AUTOMATON])
+    {
+        if (!read_label(body_of(node), &l) || l.kind != &alarm_kind)
+            continue;
+        add_alarm_filter(&s->alarms.known, l.name);
+        if (!str_holds(body_of(node), STR(REMOVED_LINE)))
+            add_alarm_filter(&s->alarms.existing, l.name);
+    }
+    if (s->automation->timer.slot == 0)
+        server_timer(s, &s->automation->timer, mono_after(server_now(s), TICK_MS));
+}
+
+static void
+write_record(struct section *x, bool is_urgent)
+{
+    const struct automaton *a    = x->automaton;
+    struct buf              body = {0};
+    uint64_t                save_ms =
+        a->silent_ms / 4 > UPTIME_SAVE_MS_MIN ? a->silent_ms / 4 : UPTIME_SAVE_MS_MIN;
+    buf_sayf(&body, "%s %s\n", a->kind->name, a->name);
+    if (a->silent_ms > 0 && x->task)
+        uptime_write(task_uptime(x->task), &body);
+    sections_put(x->server, SECTION_AUTOMATON, id_of(label_of(a)), buf_str(&body), is_urgent);
+    x->save_at = mono_after(server_now(x->server), save_ms);
+    buf_fini(&body);
+}
+
+static bool
+has_record(const struct section *x)
+{
+    struct str body = sections_get(x->server, SECTION_AUTOMATON, id_of(label_of(x->automaton)));
+    return body.n > 0 && !str_holds(body, STR(REMOVED_LINE));
+}
+
+/* A new section begins now, even if it takes a while to choose its broker. */
+static void
+fix_beginnings(void *ctx)
+{
+    struct server *s = ctx;
+    if (!sections_are_loaded(s) || list_is_empty(&s->automation->sections))
+        return;
+    LIST_EACH(node, &s->automation->sections)
+    {
+        struct section *x = SECTION_OF(node);
+        struct position position;
+        if (!x->runner)
+            continue;
+        if (!has_record(x))
+            write_record(x, true);
+        position_load(&position, s, automaton_as_owner(x->automaton));
+        position_fini(&position);
+    }
+    sections_flush(s);
+}
+
+/* ---- one section ---- */
+
+static void
+start_task(struct section *x)
+{
+    struct uptime uptime;
+    uptime_read(&uptime, sections_get(x->server, SECTION_AUTOMATON, id_of(label_of(x->automaton))));
+    x->task    = task_start(x->server, x->automaton, &uptime, &x->server->automation->by_session);
+    x->save_at = server_now(x->server);
+}
+
+static void
+stop_task(struct section *x)
+{
+    if (!x->task)
+        return;
+    if (x->runner)
+        write_record(x, true);
+    task_report(x->task, &x->earlier);
+    task_stop(x->task);
+    x->task = NULL;
+}
+
+static void
+on_runner_change(void *ctx, bool runs_here)
+{
+    (runs_here ? start_task : stop_task)(ctx);
+}
+
+static void
+fill_report(void *ctx, struct connector_report *report)
+{
+    const struct section   *x      = ctx;
+    const struct automaton *a      = x->automaton;
+    struct str              broker = runner_origin(x->runner);
+    bool is_elsewhere              = broker.n > 0 && !str_eq(broker, server_origin(x->server));
+    *report =
+        (struct connector_report){.kind     = a->kind->name,
+                                  .name     = a->name,
+                                  .target   = "",
+                                  .broker   = broker,
+                                  .state    = is_elsewhere ? CONNECTOR_STANDBY : CONNECTOR_STARTING,
+                                  .sent     = x->earlier.sent,
+                                  .removed  = x->earlier.removed,
+                                  .failures = a->failures.count,
+                                  .last_error      = a->failures.last,
+                                  .last_error_time = a->failures.last_time,
+                                  .alarms_on       = a->on_count};
+    if (x->task)
+        task_report(x->task, report);
+}
+
+static struct section *
+add_section(struct server *s, struct automaton *a)
+{
+    struct section *x = mem_new(sizeof *x);
+    x->server         = s;
+    x->automaton      = a;
+    x->connector      = (struct connector){.report = fill_report, .ctx = x};
+    list_push_back(&s->automation->sections, &x->link);
+    if (!a->section) {
+        start_task(x);
+        return x;
+    }
+    x->runner = runner_new(s, a->kind->name, a->name, on_runner_change, x);
+    server_add_connector(s, &x->connector);
+    position_note_start(s, automaton_as_owner(a));
+    return x;
+}
+
+static void
+free_section(struct section *x)
+{
+    stop_task(x);
+    if (x->runner) {
+        server_remove_connector(&x->connector);
+        runner_free(x->runner);
+    }
+    list_remove(&x->link);
+    automaton_free(x->automaton);
+    mem_free(x);
+}
+
+static struct section *
+find_section(const struct server *s, struct label l)
+{
+    LIST_EACH(node, &s->automation->sections)
+    {
+        const struct automaton *a = SECTION_OF(node)->automaton;
+        if (a->kind == l.kind && str_eq(str_of(a->name), l.name))
+            return SECTION_OF(node);
+    }
+    return NULL;
+}
+
+/* ---- removed sections ---- */
+
+static void
+finish_removal(struct server *s, struct label l)
+{
+    char     body[2 * SECTION_NAME_BYTES_MAX] = "";
+    uint64_t id                               = id_of(l);
+    tracef(TRACE_INFO, "%s %.*s: removed", l.kind->name, STR_ARG(l.name));
+    if (l.kind == &alarm_kind)
+        snprintf(body, sizeof body, "alarm %.*s" REMOVED_LINE, STR_ARG(l.name));
+    sections_put(s, SECTION_BRIDGE, id, STR(""), true);
+    sections_put(s, SECTION_AUTOMATON, id, str_of(body), true);
+    update_alarm_topics(s);
+}
+
+static void
+begin_removal(struct server *s, struct label l)
+{
+    start_close(s, start_subject_of_bridge(id_of(l)));
+    if (l.kind == &alarm_kind)
+        add_section(s, alarm_new_removed(l.name));
+    else
+        finish_removal(s, l);
+}
+
+/* Returns true if each member has had the time to announce its sections. */
+static bool
+knows_all_sections(struct server *s)
+{
+    struct automation  *all = s->automation;
+    struct cluster_view view;
+    bool                is_complete =
+        sections_are_loaded(s) && server_past(s).phase == PAST_NONE && server_leads(s);
+    server_cluster(s, &view);
+    for (uint32_t i = 0; i < view.member_count; i++)
+        is_complete &= (view.member[i].self || view.member[i].reachable) && view.member[i].able &&
+                       !view.member[i].away;
+    all->complete_since = is_complete ? mono_min(all->complete_since, server_now(s)) : MONO_NEVER;
+    return mono_since(server_now(s), all->complete_since) >= ANNOUNCING_MS;
+}
+
+/* Returns true if there is a section that this broker lacks. */
+static bool
+remove_orphans(struct server *s)
+{
+    bool         has_foreign = false, knows_all = knows_all_sections(s);
+    struct label l;
+    LIST_EACH(node, &s->sections->records[SECTION_AUTOMATON])
+    {
+        if (!read_label(body_of(node), &l) || str_holds(body_of(node), STR(REMOVED_LINE)) ||
+            find_section(s, l))
+            continue;
+        has_foreign = true;
+        if (knows_all && !runner_has_other_candidate(s, l.kind->name, l.name))
+            begin_removal(s, l);
+    }
+    return has_foreign;
+}
+
+static void
+on_tick(void *ctx)
+{
+    struct server *s = ctx;
+    if (server_stop_phase(s) != STOP_NONE)
+        return;
+    LIST_EACH(node, &s->automation->sections)
+    {
+        struct section *x = SECTION_OF(node);
+        struct label    l = label_of(x->automaton);
+        if (x->runner && x->task && (!has_record(x) || mono_reached(server_now(s), x->save_at)))
+            write_record(x, !has_record(x));
+        if (x->runner)
+            continue;
+        bool is_back = runner_has_other_candidate(s, l.kind->name, l.name);
+        bool is_done = task_is_idle(x->task);
+        if (is_done && !is_back)
+            finish_removal(s, l);
+        if (is_done || is_back)
+            free_section(x);
+    }
+    if (remove_orphans(s) || !list_is_empty(&s->automation->sections))
+        server_timer(s, &s->automation->timer, mono_after(server_now(s), TICK_MS));
+    else
+        s->automation->complete_since = MONO_NEVER;
+}
+
+/* ---- the configuration ---- */
+
+enum err
+automation_check(const struct server *s, struct buf *problem)
+{
+    const struct config_sections *all = &s->config->sections;
+    for (uint32_t i = 0; i < all->count; i++) {
+        const struct automaton_kind *kind = automaton_kind_of(all->at[i]->kind);
+        if (kind && s->engine != &engine_embedded)
+            return config_section_refuse(all->at[i], NULL, problem,
+                                         "the engine jetstream has no alarms and no republishing: "
+                                         "remove the section, or use the engine embedded");
+        struct automaton *a = kind ? kind->read(all->at[i], problem) : NULL;
+        if (kind && !a)
+            return ERR_INVALID;
+        automaton_free(a);
+    }
+    return ERR_OK;
+}
+
+static void
+apply_section(struct server *s, const struct automaton_kind *kind, struct config_section *section)
+{
+    struct section *x = find_section(s, (struct label){kind, str_of(section->name)});
+    if (x && x->runner && config_section_is_same(x->automaton->section, section))
+        return;
+    struct automaton *a = kind->read(section, &(struct buf){0});
+    CHECK(a);
+    if (!x || !x->runner) {
+        if (x)
+            free_section(x);
+        add_section(s, a);
+        return;
+    }
+    bool was_running = x->task;
+    stop_task(x);
+    automaton_free(x->automaton);
+    x->automaton = a;
+    if (was_running)
+        start_task(x);
+}
+
+static void
+drop_section(struct server *s, struct section *x)
+{
+    char name[SECTION_NAME_BYTES_MAX + 1];
+    memcpy(name, x->automaton->name, sizeof name);
+    const struct label l       = {x->automaton->kind, str_of(name)};
+    bool               is_last = x->task && !runner_has_other_candidate(s, l.kind->name, l.name);
+    free_section(x);
+    if (is_last)
+        begin_removal(s, l);
+    else
+        start_close(s, start_subject_of_bridge(id_of(l)));
+}
+
+static bool
+are_tasks_idle(void *ctx)
+{
+    LIST_EACH(node, &((struct server *)ctx)->automation->sections)
+    {
+        const struct section_task *t = SECTION_OF(node)->task;
+        if (t && !task_is_idle(t) && !task_is_waiting(t))
+            return false;
+    }
+    return true;
+}
+
+static void
+open_automation(struct server *s)
+{
+    struct automation *all = s->automation = mem_new(sizeof *all);
+    list_init(&all->sections);
+    all->complete_since = MONO_NEVER;
+    all->timer          = (struct loop_timer){.fire = on_tick, .ctx = s};
+    all->hook           = (struct lifecycle_hook){.ctx             = s,
+                                                  .on_caught_up    = fix_beginnings,
+                                                  .on_past_arrived = fix_beginnings,
+                                                  .is_idle         = are_tasks_idle};
+    server_add_hook(s, &all->hook);
+    s->sections->on_automaton = update_alarm_topics;
+}
+
+void
+automation_apply(struct server *s)
+{
+    const struct config_sections *all = &s->config->sections;
+    if (s->engine != &engine_embedded)
+        return;
+    if (!s->automation)
+        open_automation(s);
+    LIST_EACH(node, &s->automation->sections)
+    {
+        const struct automaton *a = SECTION_OF(node)->automaton;
+        if (a->section && !config_sections_find(all, a->kind->name, str_of(a->name)))
+            drop_section(s, SECTION_OF(node));
+    }
+    for (uint32_t i = 0; i < all->count; i++)
+        if (automaton_kind_of(all->at[i]->kind))
+            apply_section(s, automaton_kind_of(all->at[i]->kind), all->at[i]);
+    update_alarm_topics(s);
+    fix_beginnings(s);
+}
+
+void
+automation_free(struct server *s)
+{
+    if (!s->automation)
+        return;
+    LIST_EACH(node, &s->automation->sections)
+    {
+        free_section(SECTION_OF(node));
+    }
+    drop_alarm_topics(s);
+    loop_timer_stop(s->loop, &s->automation->timer);
+    list_remove(&s->automation->hook.link);
+    map_fini(&s->automation->by_session);
+    mem_free(s->automation);
+    s->automation = NULL;
+}
+
+void
+automation_on_session_ready(struct server *s, uint64_t session)
+{
+    struct section_task *t = map_get(&s->automation->by_session, session);
+    if (t)
+        task_work(t);
+}

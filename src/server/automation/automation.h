@@ -1,0 +1,33 @@
+/* automation.h - the sections [alarm] and [republish] of a broker (docs/reference/ALARMS.md).
+ *
+ *     automaton.h    decides what one section publishes; alarm.c and republish.c are its kinds
+ *     task.h         feeds an automaton from the log, at the broker that sections/runner.h chooses
+ *     automation.c   follows the configuration, and cleans up after a removed section
+ *
+ * Brokers without a section also have to guard the topics of its alarm, and a section may be
+ * removed while its broker is down.  So each section has a record:
+ *
+ *     alarm warm                       its kind and name
+ *     up 1767366245000 1767369845000   for `silent`; see uptime.h
+ *     removed                          the alarm is gone, but its states keep their rights
+ *
+ * A section is removed when its runner loses it and no reachable broker has it, or when the
+ * coordinator reaches all members and none has it.  That broker ends the states that are on, and
+ * then deletes the position, so that a later section of the same name begins anew. */
+#ifndef SERVER_AUTOMATION_AUTOMATION_H
+#define SERVER_AUTOMATION_AUTOMATION_H
+
+#include "base/buf.h"
+
+struct server;
+
+/* Checks the sections of the server's configuration, and changes nothing. */
+MUST_USE enum err automation_check(const struct server *s, struct buf *problem);
+/* Adds, changes and removes sections to match the configuration, which has passed the check. */
+void automation_apply(struct server *s);
+/* Call it after the threads have stopped. */
+void automation_free(struct server *s);
+/* Handles a ready session whose ref is TASK_SESSION_REF. */
+void automation_on_session_ready(struct server *s, uint64_t session);
+
+#endif

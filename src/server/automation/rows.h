@@ -1,0 +1,61 @@
+/* rows.h - what an automaton knows of each topic, with one timer for each.
+ *
+ * A section may watch 100,000 devices, so a row is one allocation: the automaton's own struct,
+ * which begins with a struct row, and then the topic.  All timers of a section have the same
+ * length, so a list in the order of their starts is sorted, and no heap is needed. */
+#ifndef SERVER_AUTOMATION_ROWS_H
+#define SERVER_AUTOMATION_ROWS_H
+
+#include "base/list.h"
+#include "base/map.h"
+#include "core/types/types.h"
+
+enum { ROWS_MAX = 500000 };
+#define ROWS_NEVER UINT64_MAX
+
+/* The place of a message among those of its topic, which is the same at all brokers. */
+struct rank {
+    uint64_t lamport, stream;
+};
+
+struct row {
+    struct list timer; /* in rows.timers while the timer runs */
+    uint64_t    due_ms;
+};
+
+struct rows {
+    struct map  by_topic;
+    struct list timers;
+    size_t      row_bytes; /* of the automaton's struct */
+};
+
+void rows_init(struct rows *all, size_t row_bytes);
+/* Returns the topic's row, which is zeroed if it is new, or NULL if there are ROWS_MAX others. */
+void      *rows_obtain(struct rows *all, struct str topic);
+struct str rows_topic(const struct rows *all, const struct row *row);
+void       rows_remove(struct rows *all, struct row *row);
+/* Frees the rows for which release() returns true.  That function frees what a row points to. */
+void rows_remove_if(struct rows *all, bool (*release)(void *ctx, struct row *row), void *ctx);
+
+/* If a timer that runs is due later than this one, call rows_sort() before the next function. */
+void rows_set_timer(struct rows *all, struct row *row, uint64_t due_ms);
+void rows_sort(struct rows *all);
+/* Returns the row whose timer is due first, or NULL. */
+struct row *rows_first(const struct rows *all);
+
+static inline struct rank
+rank_of(const struct entry *e)
+{
+    return (struct rank){e->lamport, e->mark.stream};
+}
+
+/* Returns a negative number if `a` is older, 0 if both are the same, and else a positive one. */
+static inline int
+rank_compare(struct rank a, struct rank b)
+{
+    if (a.lamport != b.lamport)
+        return a.lamport < b.lamport ? -1 : 1;
+    return (a.stream > b.stream) - (a.stream < b.stream);
+}
+
+#endif

@@ -1,0 +1,317 @@
+#include "server/expressions/expression.h"
+
+#include "base/mem.h"
+#include "base/printable.h"
+#include "base/trace.h"
+#include "base/utf8.h"
+#include "codec/json.h"
+#include "core/topics/filter.h"
+#include "io/clock.h"
+#include "series/reading.h"
+#include "server/expressions/expression_form.h"
+
+#include <sqlite3.h>
+#include <stdio.h>
+
+enum { PATTERN_BYTES_MAX = 128, LABEL_BYTES = 96, REASON_BYTES = 160 };
+
+/* WHERE may use the names of the result's columns, and computes only those that it uses.  So an
+ * expression without `body` also works for a body that is too long. */
+#define STATEMENT                                                                                  \
+    "SELECT message_topic() AS topic, message_body() AS body, message_time() AS time "             \
+    "WHERE keep_result((%s\n))"
+
+/* Each name stands between two blanks. */
+static const char functions[] =
+    " keep_result message_topic message_body message_time level value text"
+    " abs round min max sign ceil ceiling floor trunc sqrt pow power exp ln log log2 log10 mod pi"
+    " sin cos tan asin acos atan atan2 degrees radians coalesce ifnull nullif iif typeof"
+    " length lower upper substr substring instr replace trim ltrim rtrim printf format hex char"
+    " unicode like glob date time datetime strftime unixepoch julianday"
+    " json json_object json_array json_quote json_extract -> ->> json_valid json_type"
+    " json_array_length json_set json_insert json_replace json_remove ";
+
+struct expression {
+    sqlite3                 *db;
+    sqlite3_stmt            *statement;
+    const struct entry      *message; /* while it runs */
+    struct expression_result result;
+    struct buf               text; /* of the result */
+    uint32_t                 select_count;
+    bool                     has_warned;
+    const char              *option;
+    char                     section[LABEL_BYTES];
+};
+
+/* ---- the functions that read the message ---- */
+
+static const struct entry *
+message_of(sqlite3_context *call)
+{
+    return ((const struct expression *)sqlite3_user_data(call))->message;
+}
+
+/* Bytes that are not UTF-8 become a blob, which the JSON functions refuse. */
+static void
+return_bytes(sqlite3_context *call, struct str bytes)
+{
+    if (bytes.n > EXPRESSION_TEXT_BYTES_MAX)
+        sqlite3_result_error_toobig(call);
+    else if (utf8_is_valid(bytes))
+        sqlite3_result_text(call, bytes.n > 0 ? (const char *)bytes.p : "", (int)bytes.n,
+                            SQLITE_TRANSIENT);
+    else
+        sqlite3_result_blob(call, bytes.p, (int)bytes.n, SQLITE_TRANSIENT);
+}
+
+static void
+read_topic(sqlite3_context *call, int count, sqlite3_value **arguments)
+{
+    (void)count, (void)arguments;
+    return_bytes(call, message_of(call)->topic);
+}
+
+static void
+read_body(sqlite3_context *call, int count, sqlite3_value **arguments)
+{
+    (void)count, (void)arguments;
+    return_bytes(call, message_of(call)->body);
+}
+
+static void
+read_time(sqlite3_context *call, int count, sqlite3_value **arguments)
+{
+    char text[WALL_TEXT_BYTES];
+    (void)count, (void)arguments;
+    wall_text(message_of(call)->wall, text);
+    return_bytes(call, str_of(text));
+}
+
+static void
+read_level(sqlite3_context *call, int count, sqlite3_value **arguments)
+{
+    struct str rest   = message_of(call)->topic, level[TOPIC_LEVELS_MAX];
+    int64_t    number = sqlite3_value_int64(arguments[0]), level_count = 0;
+    (void)count;
+    for (bool has_more = true; has_more && level_count < TOPIC_LEVELS_MAX;)
+        level[level_count++] = filter_level(&rest, &has_more);
+    if (number != 0 && number >= -level_count && number <= level_count)
+        return_bytes(call, level[number > 0 ? number - 1 : level_count + number]);
+}
+
+struct field_search {
+    struct str path, text;
+    bool       is_found;
+};
+
+static void
+note_field(void *ctx, struct str path, struct str text)
+{
+    struct field_search *search = ctx;
+    if (search->is_found || !str_eq(path, search->path))
+        return;
+    search->text     = text;
+    search->is_found = true;
+}
+
+/* Without an argument, the field is the whole body. */
+static bool
+find_field(sqlite3_context *call, int count, sqlite3_value **arguments, struct str *text)
+{
+    struct field_search search = {.path = STR("")};
+    if (count > 0) {
+        search.path.p = sqlite3_value_text(arguments[0]);
+        search.path.n = (size_t)sqlite3_value_bytes(arguments[0]);
+    }
+    if (message_of(call)->body.n > READING_BODY_BYTES_MAX)
+        sqlite3_result_error(call, "the body is longer than 1 MiB", -1);
+    bool is_valid = search.path.p && reading_visit(message_of(call)->body, note_field, &search);
+    *text         = search.text;
+    return is_valid && search.is_found;
+}
+
+static void
+read_value(sqlite3_context *call, int count, sqlite3_value **arguments)
+{
+    struct str text;
+    double     number;
+    if (find_field(call, count, arguments, &text) && reading_parse(text, &number))
+        sqlite3_result_double(call, number);
+}
+
+static void
+read_text(sqlite3_context *call, int count, sqlite3_value **arguments)
+{
+    struct str text;
+    if (!find_field(call, count, arguments, &text))
+        return;
+    bool is_string = text.p > message_of(call)->body.p && text.p[-1] == '"';
+    if (!is_string && str_eq(text, STR("null")))
+        return;
+    const struct json_value string = {JSON_KIND_STRING, str_index(text, '\\') < text.n, text};
+    uint8_t                *room   = is_string && string.escaped ? mem_new(text.n) : NULL;
+    if (room)
+        json_text(&string, room, &text);
+    return_bytes(call, text);
+    mem_free(room);
+}
+
+/* Its own result is NULL, so the statement yields no row. */
+static void
+keep_result(sqlite3_context *call, int count, sqlite3_value **arguments)
+{
+    struct expression *x    = sqlite3_user_data(call);
+    int                type = sqlite3_value_type(arguments[0]);
+    (void)count;
+    x->result =
+        (struct expression_result){.is_null   = type == SQLITE_NULL,
+                                   .is_number = type == SQLITE_INTEGER || type == SQLITE_FLOAT,
+                                   .number    = sqlite3_value_double(arguments[0]),
+                                   .text      = STR("")};
+    struct str bytes = {sqlite3_value_blob(arguments[0]), 0};
+    bytes.n          = (size_t)sqlite3_value_bytes(arguments[0]);
+    buf_reset(&x->text);
+    CHECK(buf_add(&x->text, bytes) == ERR_OK);
+    if (bytes.n > 0)
+        x->result.text = buf_str(&x->text);
+}
+
+/* ---- compiling ---- */
+
+static int
+authorize(void *ctx, int action, const char *unused, const char *name, const char *database,
+          const char *trigger)
+{
+    struct expression *x = ctx;
+    char               word[32];
+    (void)unused, (void)database, (void)trigger;
+    if (action == SQLITE_SELECT)
+        return ++x->select_count == 1 ? SQLITE_OK : SQLITE_DENY;
+    if (action != SQLITE_FUNCTION)
+        return SQLITE_DENY;
+    snprintf(word, sizeof word, " %s ", name);
+    return strstr(functions, word) ? SQLITE_OK : SQLITE_DENY;
+}
+
+static void
+open_database(struct expression *x)
+{
+    static const struct {
+        const char *name;
+        int         argument_count;
+        void (*run)(sqlite3_context *, int, sqlite3_value **);
+    } own[] = {{"keep_result", 1, keep_result}, {"message_topic", 0, read_topic},
+               {"message_body", 0, read_body},  {"message_time", 0, read_time},
+               {"level", 1, read_level},        {"value", 0, read_value},
+               {"value", 1, read_value},        {"text", 0, read_text},
+               {"text", 1, read_text}};
+    sqlite3_config(SQLITE_CONFIG_MEMSTATUS, 0); /* as store_open(), which may come too late */
+    CHECK(sqlite3_open_v2(":memory:", &x->db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX, NULL) ==
+          SQLITE_OK);
+    sqlite3_db_config(x->db, SQLITE_DBCONFIG_LOOKASIDE, NULL, 0, 0);
+    sqlite3_limit(x->db, SQLITE_LIMIT_LENGTH, EXPRESSION_TEXT_BYTES_MAX);
+    sqlite3_limit(x->db, SQLITE_LIMIT_LIKE_PATTERN_LENGTH, PATTERN_BYTES_MAX);
+    sqlite3_limit(x->db, SQLITE_LIMIT_VARIABLE_NUMBER, 0);
+    for (size_t i = 0; i < sizeof own / sizeof *own; i++)
+        CHECK(sqlite3_create_function(x->db, own[i].name, own[i].argument_count, SQLITE_UTF8, x,
+                                      own[i].run, NULL, NULL) == SQLITE_OK);
+    sqlite3_set_authorizer(x->db, authorize, x);
+}
+
+static const char *
+advise_on(const char *error)
+{
+    if (strstr(error, "no such column"))
+        return "read a field with value('NAME') or text('NAME'), and put a text in single quotes";
+    if (strstr(error, "variable"))
+        return "put a text in single quotes";
+    return "docs/reference/EXPRESSIONS.md lists what an expression may contain";
+}
+
+enum err
+expression_read(const struct config_section *section, const char *option, struct expression **out,
+                struct buf *problem)
+{
+    const struct config_setting *setting = config_section_setting(section, option);
+    const char *wrong = setting ? expression_form_problem(str_of(setting->value)) : NULL;
+    char        sql[sizeof STATEMENT + SECTION_VALUE_BYTES_MAX], reason[REASON_BYTES];
+    *out = NULL;
+    if (wrong)
+        return config_section_refuse(section, option, problem, "%s", wrong);
+    if (!setting)
+        return ERR_OK;
+    struct expression *x = mem_new(sizeof *x);
+    x->option            = option;
+    snprintf(x->section, sizeof x->section, "%s %s", section->kind, section->name);
+    snprintf(sql, sizeof sql, STATEMENT, setting->value);
+    open_database(x);
+    if (sqlite3_prepare_v2(x->db, sql, -1, &x->statement, NULL) == SQLITE_OK) {
+        sqlite3_set_authorizer(x->db, NULL, NULL); /* SQLite may compile the statement again */
+        *out = x;
+        return ERR_OK;
+    }
+    const char *error = sqlite3_errmsg(x->db);
+    if (strstr(error, "near \")\""))
+        error = "the expression or one of its brackets ends too early";
+    printable_copy(str_of(error), reason, sizeof reason);
+    expression_free(x);
+    return config_section_refuse(section, option, problem, "%s; %s", reason, advise_on(reason));
+}
+
+void
+expression_free(struct expression *x)
+{
+    if (!x)
+        return;
+    sqlite3_finalize(x->statement);
+    sqlite3_close(x->db);
+    buf_fini(&x->text);
+    mem_free(x);
+}
+
+/* ---- running ---- */
+
+void
+failure_tally_add(struct failure_tally *f, const char *format, ...)
+{
+    va_list arguments;
+    va_start(arguments, format);
+    vsnprintf(f->last, sizeof f->last, format, arguments);
+    va_end(arguments);
+    f->count++;
+    f->last_time = wall_now();
+}
+
+/* Monitors see the last failure, and need not have the right to read the message.  So it has
+ * neither the topic nor the part of SQLite's text that may quote the body. */
+static void
+note_failure(struct expression *x, int code, const struct entry *e, struct failure_tally *failures)
+{
+    char        topic[PRINTABLE_QUOTED_BYTES];
+    struct str  error  = str_of(sqlite3_errmsg(x->db));
+    const char *remedy = code == SQLITE_TOOBIG ? "; a text may have 64 KiB" : "";
+    failure_tally_add(failures, "`%s` has failed for a message: %.*s%s", x->option,
+                      STR_ARG(str_trim(str_cut(error, 0, str_index(error, '\'')))), remedy);
+    if (!x->has_warned)
+        tracef(TRACE_WARN, "%s: %s (topic %s). Further failures are only counted", x->section,
+               failures->last, printable_quote(e->topic, topic));
+    x->has_warned = true;
+}
+
+struct expression_result
+expression_run(struct expression *x, const struct entry *e, struct failure_tally *failures)
+{
+    x->message = e;
+    x->result  = (struct expression_result){.is_null = true, .text = STR("")};
+    int code   = sqlite3_step(x->statement);
+    if (code != SQLITE_DONE && code != SQLITE_ROW)
+        note_failure(x, code, e, failures);
+    sqlite3_reset(x->statement);
+    return x->result;
+}
+
+bool
+expression_allows(struct expression *x, const struct entry *e, struct failure_tally *failures)
+{
+    return !x || expression_run(x, e, failures).number != 0;
+}
