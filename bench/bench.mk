@@ -75,6 +75,11 @@ bench-dashboard: $(BUILD)/hearsay
 	bench/dashboard --build $(BUILD) $(TRAFFIC) $(BENCH)
 .PHONY: bench-dashboard
 
+#   make bench-alarms          the rate, delay and memory of alarms and republishing, and the syncs of hooks
+bench-alarms: $(BUILD)/hearsay $(BUILD)/bench/generator
+	bench/alarms --build $(BUILD) $(BENCH)
+.PHONY: bench-alarms
+
 #   make bench-hooks           the requests a second of a hook, and the memory of its backlog
 bench-hooks: $(BUILD)/hearsay
 	bench/hooks --build $(BUILD) $(BENCH)
@@ -116,6 +121,7 @@ bench-check bench-check-record: $(BUILD)/bench/paths
 #: make bench-history       how fast ranges and series are read, and what that costs publishers
 #: make bench-statistics    the size and the speed of ten years of statistics; needs TRAFFIC=FILE
 #: make bench-dashboard     how fast /query answers a dashboard, beside InfluxDB; needs TRAFFIC=FILE
+#: make bench-alarms        what alarms and republishing cost
 #: make bench-hooks         how fast a hook posts, and what its backlog costs
 #: make bench-groups        the memory that work groups take
 

@@ -1,4 +1,4 @@
-// The table of bridges and hooks in the overview.
+// The table of bridges, hooks, alarms and republish sections in the overview.
 
 import {age, count, duration, fillTable, find, make, visible} from "./words.js";
 
@@ -9,6 +9,6 @@ export function showConnectors(connectors) {
   fillTable(find("connector-list"), connectors.map(one => [
     `${one.kind} ${one.name}`,
     make("span", isFailing(one) ? "failing" : "", one.state === "standby" && one.broker ? `at ${one.broker}` : one.state),
-    one.target, count(one.backlog), one.oldest_ms === null ? "–" : duration(one.oldest_ms / 1000), count(one.sent), count(one.dead),
+    one.target || "–", count(one.backlog), one.oldest_ms === null ? "–" : duration(one.oldest_ms / 1000), count(one.sent), count(one.dead),
     one.last_error === null ? "–" : `${age(one.last_error_time)} ago: ${visible(one.last_error)}`]));
 }

@@ -14,7 +14,7 @@ class Handler(BaseHTTPRequestHandler):
 
     def do_POST(self):
         length = int(self.headers.get("Content-Length", 0))
-        request = SimpleNamespace(path=self.path, headers=self.headers, body=self.rfile.read(length))
+        request = SimpleNamespace(method=self.command, path=self.path, headers=self.headers, body=self.rfile.read(length))
         if len(request.body) < length:  # the broker was killed
             return
         answer = request.answer = self.server.answer(request)
@@ -22,7 +22,7 @@ class Handler(BaseHTTPRequestHandler):
         for piece in head(answer) if isinstance(answer, int) else answer:
             self.wfile.write(piece)
 
-    do_GET = do_POST
+    do_GET = do_PUT = do_POST
 
 
 def head(status, *headers):

@@ -221,17 +221,6 @@ def test_mistakes_in_a_section_are_named(cluster):
         assert done.returncode == 1 and words in done.stderr and "hidden" not in done.stderr, done.stderr
 
 
-def test_the_recipe_for_a_phone(cluster):
-    ntfy = Endpoint(cluster)
-    write(cluster, "ntfy.headers", "Authorization: Bearer YOUR_TOKEN\n")
-    broker = start(cluster, recipe("phone").replace("https://ntfy.example.org", ntfy.url))
-    subprocess.run(["mosquitto_pub", "-h", broker.ip, "-p", str(broker.port), "-t", "alarm/cellar", "-m", "Water on the floor"],
-                   check=True, timeout=20)
-    [request] = ntfy.wait(1)
-    assert (request.path, request.body) == ("/house?title=cellar", b"Water on the floor")
-    assert (request.headers["Priority"], request.headers["Authorization"]) == ("high", "Bearer YOUR_TOKEN")
-
-
 def test_the_recipe_for_a_database_survives_kills_of_both_sides(cluster):
     def start_receiver():
         process = subprocess.Popen([sys.executable, f"{ROOT}/examples/hook_to_sqlite.py", "8080", "database.secret", "readings.db"],

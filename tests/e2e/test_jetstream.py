@@ -351,6 +351,12 @@ def test_an_mqtt_client_has_one_connection(a, b):
 # ---- the commands and the page
 
 
+def test_sections_that_need_the_log_are_refused(tmp_path):
+    (tmp_path / "hearsay.conf").write_text('engine = jetstream\n[alarm "a"]\ntopic = t\nsilent = 1h\n')
+    done = hearsay("broker", "--check-config", "--config", "hearsay.conf", cwd=tmp_path)
+    assert done.returncode != 0 and "the engine jetstream has no alarms" in done.stderr
+
+
 def test_the_commands(world, a, b, tmp_path):
     assert a.cli("publish", "--topic", "cli/a", "one").returncode == 0
     assert a.cli("publish", "--topic", "cli/b", "--retain", "--acks", "majority", "two").returncode == 0

@@ -398,6 +398,23 @@ def test_users_beside_an_earlier_broker(cluster, commit):
     assert bodies(old) == []
 
 
+def test_alarms_wait_until_all_brokers_are_upgraded(cluster):
+    # Broken if a broker that does not know the rights to $alarms/ gets a state.
+    ports = free_ports(2)
+    cluster.write_peers(ports)
+    old = cluster.add(ports[0], program=build("7eb0908e")).start()
+    with open(os.path.join(cluster.folder, "hearsay.conf"), "w") as f:
+        f.write('[alarm "a"]\ntopic = t\nwhen = value() > 30\n')
+    new = cluster.add(ports[1], args=["--config", "hearsay.conf"]).start()
+    cluster.wait_linked()
+    old.publish("t", "31")
+    wait_for(lambda: "older release" in new.cli("status").stdout, 20, "the reason in the status")
+    assert old.poll("$alarms/#")[0] == [] and "upgrade" in old.cli("alarms").stderr
+    old.program = BIN
+    old.restart()
+    wait_for(lambda: old.http("GET", "/alarms").json()["alarms"], 20, "the alarm")
+
+
 def test_deny_rules_beside_an_earlier_broker(cluster):
     # Broken if a broker that ignores deny rules gets a user who has them, from a peer or from the command.
     def add(broker, *rules):

@@ -7,9 +7,9 @@
  * The rules need only the files at the end, and no history, so they are checked here:
  *
  *     alarm_agrees_with_reading  at each broker, each alarm's state follows the last reading
- *     alarm_changes_only         without faults other than orderly stops, no state is repeated
+ *     alarm_changes_only         while brokers only restart one by one, no state is repeated
  *     reading_is_republished     each reading has a copy; with `every`, the last one has
- *     reading_is_copied_once     without faults other than orderly stops, it has only one */
+ *     reading_is_copied_once     while brokers only restart one by one, it has only one */
 #include "sim/whole/clients/cast.h"
 
 #include "sim/whole/clients/inspect.h"
@@ -18,7 +18,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { ANSWER_MS = 6000, ROOMS = 4, TEXT_BYTES = 80 };
+enum { ANSWER_MS = 6000, LINKING_MS = 4000, ROOMS = 4, TEXT_BYTES = 80 };
 
 struct sensor {
     struct caller caller;
@@ -140,10 +140,20 @@ struct question {
     uint32_t    broker;
 };
 
+static bool
+has_incident(uint32_t kinds)
+{
+    return incident_find(kinds, ANY_BROKER, 0, WORLD_NEVER) != NULL;
+}
+
+/* While a disk refuses writes, an alarm gets readings with QoS 0 that no log has. */
 static void
 report_row(void *ctx, const struct str *columns)
 {
     const struct question *q = ctx;
+    if (str_holds(columns[0], STR("room/1")) &&
+        has_incident(1u << INCIDENT_FULL_DISK | 1u << INCIDENT_FAILING_DISK))
+        return;
     world_violation(q->rule, "at %c, %.*s", LETTER(q->broker), STR_ARG(columns[0]));
 }
 
@@ -161,10 +171,18 @@ expect_no_row(const char *rule, uint32_t broker, const char *sql)
         world_violation(rule, "the file of %c cannot be read", LETTER(broker));
 }
 
+/* Two brokers that were down together start without each other, as if the network were cut. */
 static bool
-has_incident(uint32_t kinds)
+has_only_single_restarts(void)
 {
-    return incident_find(kinds, ANY_BROKER, 0, WORLD_NEVER) != NULL;
+    for (uint32_t i = 0; i < incident_count(); i++) {
+        const struct incident *stop = incident_at(i);
+        if (stop->kind == INCIDENT_STOP &&
+            incident_find(1u << INCIDENT_STOP, ANY_BROKER & ~(1u << stop->broker), stop->began_ms,
+                          stop->ended_ms + LINKING_MS))
+            return false;
+    }
+    return !has_incident(~(1u << INCIDENT_STOP | 1u << INCIDENT_RELOAD));
 }
 
 void
@@ -173,8 +191,8 @@ rooms_judge(void)
     bool may_lack_messages = cast.history->has_retention ||
                              has_incident(1u << INCIDENT_EMPTY_DISK | 1u << INCIDENT_OLD_DISK |
                                           1u << INCIDENT_FLIPPED_BIT);
-    bool is_orderly =
-        !may_lack_messages && !has_incident(~(1u << INCIDENT_STOP | 1u << INCIDENT_RELOAD));
+    bool is_orderly = !may_lack_messages && has_only_single_restarts();
+    world_count("alarms: orderly runs", rooms.is_active && is_orderly);
     for (uint32_t broker = 0; rooms.is_active && broker < WORLD_BROKERS_MAX; broker++) {
         if (!machine_is_member(broker))
             continue;
