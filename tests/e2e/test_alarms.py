@@ -62,7 +62,7 @@ def test_no_client_can_forge_or_clear_a_state(cluster):
     assert "Not authorized" in mosquitto("mosquitto_pub", broker, "-t", topic, "-q", "1", "-r", "-n").stderr
     assert mosquitto("mosquitto_pub", broker, "-t", "t", "-n", "--will-topic", topic).returncode != 0
     socket = JsonSocket(broker.port)
-    socket.send({"type": "publish", "topic": topic, "body": "x"})
+    socket.send({"type": "publish", "topic": topic, "message": "x"})
     assert "alarm" in json.dumps(socket.read())
     socket.close()
     broker.publish("$alarms/other/room/1", '{"state":"on"}', headers={"Hearsay-Retain": "1"})
@@ -104,7 +104,7 @@ def test_a_killed_and_replaced_broker_loses_no_alarm(cluster):
 
 @disk.runs_as_root
 def test_an_alarm_waits_for_space_on_a_full_disk(cluster):
-    small = disk.SmallDisk(os.path.join(cluster.folder, "hearsay-data"), 64 * disk.MiB)
+    small = disk.SmallDisk(os.path.join(cluster.folder, "hearsay-data"), 96 * disk.MiB)
     broker = start(cluster, '[alarm "quiet"]', "topic = plug", "silent = 3s")
     cluster.closers.append(small.close)
     broker.publish("plug", "1")
@@ -153,14 +153,14 @@ def test_try_prints_what_sections_would_have_sent(broker):
 
 
 @pytest.mark.parametrize("lines, says", [
-    ([*WARM[:2], "when = temperature > 30"], [":3", "no such column: temperature", "value('NAME')"]),
-    ([*WARM[:2], "when = value('t' > 30"], [":3", "bracket"]),
-    ([*WARM[:2], "when = load_extension('x')"], [":3", "load_extension"]),
-    ([*WARM, "silent = 1h"], [":4", "either `when` or `silent`"]),
-    ([*WARM[:2], "when = " + "1 + " * 1100 + "1"], [":3", "4096"]),
+    ([*WARM[:2], "when = temperature > 30"], ["line 3", "no such column: temperature", "value('NAME')"]),
+    ([*WARM[:2], "when = value('t' > 30"], ["line 3", "bracket"]),
+    ([*WARM[:2], "when = load_extension('x')"], ["line 3", "load_extension"]),
+    ([*WARM, "silent = 1h"], ["line 4", "either `when` or `silent`"]),
+    ([*WARM[:2], "when = " + "1 + " * 1100 + "1"], ["line 3", "4096"]),
     (['[republish "a"]', "topic = a/# -> b/#", '[republish "b"]', "topic = b/# -> a/#"], ["loop"]),
     (['[republish "a"]', "topic = a/# -> a/copy/#"], ["loop"]),
-    (['[republish "a"]', "topic = a/# -> $alarms/warm/#"], [":2", "belong to the broker"])])
+    (['[republish "a"]', "topic = a/# -> $alarms/warm/#"], ["line 2", "belong to the broker"])])
 def test_a_mistake_is_named_with_its_line(tmp_path, lines, says):
     (tmp_path / "hearsay.conf").write_text("\n".join(lines) + "\n")
     done = hearsay("broker", "--check-config", "--config", "hearsay.conf", cwd=tmp_path)

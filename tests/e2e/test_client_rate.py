@@ -25,7 +25,7 @@ def flood_with_lines(broker):
 
 def flood_with_json(broker):
     socket = JsonSocket(broker.port)
-    socket.send(*({"type": "publish", "topic": "t", "body": str(i)} for i in range(COUNT)))
+    socket.send(*({"type": "publish", "topic": "t", "message": str(i), "ack": True} for i in range(COUNT)))
     assert all("id" in socket.read() for _ in range(COUNT))
     socket.close()
 

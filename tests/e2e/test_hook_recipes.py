@@ -87,7 +87,7 @@ def test_an_expression_that_fails_holds_up_no_other_message(cluster):
     for body in "{", "x" * 100_000, b"\xff", "[1]":
         broker.publish("t/x", body)
     assert [r.body for r in endpoint.wait(1)] == [b"[1]"]
-    assert reports(broker)["h"]["failures"] == 3 and broker.stderr().count("hook h: ") == 1
+    assert reports(broker)["h"]["failures"] == 3 and broker.stderr().count("has failed for a message") == 1
 
 
 @pytest.mark.skipif(JETSTREAM, reason="that engine has no disk")
@@ -96,6 +96,9 @@ def test_readings_with_qos_0_cost_few_syncs(cluster, options, syncs_per_request)
     endpoint = Endpoint(cluster)
     broker = start(cluster, hook("h", endpoint.url, *options))
     with MqttClient(broker, None, "sensor").connect() as sensor:
+        for _ in range(35):  # A quiet broker has saved 30 commits.
+            sensor.publish("other", "warm-up")
+            pause(0.02)
         sensor.publish("t/x", "first")
         wait_for(lambda: endpoint.requests and reports(broker)["h"]["backlog"] == 0, what="the first request")
         syncs, began = broker.metric("disk_syncs_total"), time.monotonic()

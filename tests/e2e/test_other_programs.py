@@ -4,6 +4,7 @@ import contextlib
 import glob
 import os
 import random
+import shutil
 import sqlite3
 import subprocess
 import threading
@@ -132,7 +133,7 @@ def test_an_object_of_a_newer_sqlite_costs_no_message(broker, kind):
 @pytest.mark.loopback_only
 @pytest.mark.skipif(not os.path.exists(LITESTREAM), reason="litestream is not here: tools/setup --long, with micromamba")
 def test_litestream_restores_every_message_after_kills_of_both(broker, tmp_path):
-    replica, copy, sent = f"file://{tmp_path}/replica", tmp_path / "copy.db", []
+    copy, sent = tmp_path / "copy.db", []
 
     def is_restored():
         copy.unlink(missing_ok=True)
@@ -141,8 +142,11 @@ def test_litestream_restores_every_message_after_kills_of_both(broker, tmp_path)
         with contextlib.closing(sqlite3.connect(copy)) as db:
             return [body for body, in db.execute("SELECT body FROM log WHERE topic = 't'")] == sent
 
-    for is_last in (False, False, True):
-        with subprocess.Popen([LITESTREAM, "replicate", broker.db, replica], stdout=subprocess.DEVNULL) as litestream:
+    for number in range(3):
+        # With any SQLite program, Litestream may overlook that the WAL was reused while it was down. So it begins a new replica.
+        replica = f"file://{tmp_path}/replica{number}"
+        shutil.rmtree(os.path.join(broker.data, ".broker.db-litestream"), ignore_errors=True)
+        with subprocess.Popen([LITESTREAM, "replicate", broker.db, replica]) as litestream:
             try:
                 # Only a new message shows that this process has opened the file, and so holds on to the WAL.
                 sent.append("first")
@@ -151,10 +155,9 @@ def test_litestream_restores_every_message_after_kills_of_both(broker, tmp_path)
                 for _ in range(300):
                     sent.append(f"{len(sent):30000}")
                     broker.publish("t", sent[-1])
-                if is_last:
-                    wait_for(is_restored, 30, "the replica to be complete")
                 broker.kill()
                 broker.start()
+                wait_for(is_restored, 30, "the replica to be complete")
             finally:
                 litestream.kill()
     assert bodies(broker) == sent

@@ -70,6 +70,7 @@ ALWAYS(const struct server_facts *, server_facts, &facts, UNUSED const struct se
 ALWAYS(const char *, server_limit_text, "", UNUSED const struct conn *c,
        UNUSED enum server_limit limit)
 ALWAYS(const char *, server_login_obstacle, "", UNUSED const struct server *s)
+ALWAYS(bool, server_is_alarm_topic, false, UNUSED const struct server *s, UNUSED struct str topic)
 ALWAYS(bool, server_may_delay, true, UNUSED const struct server *s)
 ALWAYS(bool, server_may_group, true, UNUSED const struct server *s)
 ALWAYS(enum err, server_publish_later, ERR_FULL, UNUSED struct conn *c,
