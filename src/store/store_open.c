@@ -21,6 +21,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+/* Another program that has the file open may be recovering the WAL after our crash. */
+enum { OPEN_WAIT_MS = 2000 };
+
 /* On an existing file, setting auto_vacuum would be a write. */
 static const char new_pragmas[] = "PRAGMA page_size = 4096; PRAGMA auto_vacuum = INCREMENTAL";
 
@@ -144,6 +147,7 @@ open_db(struct store *s, struct buf *problem)
     if (rc != SQLITE_OK)
         return sql_failed(s->db, rc, s->path);
     sqlite3_extended_result_codes(s->db, 1);
+    sqlite3_busy_timeout(s->db, OPEN_WAIT_MS);
     s->unpacker = unpack_register(s->db);
     if (!s->unpacker)
         return sql_failed(s->db, SQLITE_NOMEM, "open");

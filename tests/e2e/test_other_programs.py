@@ -11,7 +11,7 @@ import threading
 
 import pytest
 
-from cluster import ROOT, hearsay, wait_for
+from cluster import ROOT, hearsay, pause, wait_for
 
 LITESTREAM = os.path.join(ROOT, "build", "litestream", "bin", "litestream")
 
@@ -75,6 +75,16 @@ def test_a_users_own_objects_cost_no_message(broker, statement, warning, while_r
     broker.restart().publish("t", sent[3])
     assert bodies(broker) == sent and not glob.glob(broker.db + ".*corrupt*")
     assert warning in broker.stderr() if warning else "has failed" not in broker.stderr()
+
+
+def test_a_start_waits_for_a_brief_lock(broker):
+    # A program that recovers the WAL after the broker's crash holds such a lock.
+    broker.stop()
+    with connect(broker) as db:
+        db.executescript("PRAGMA locking_mode = EXCLUSIVE; BEGIN EXCLUSIVE")
+        broker.start(ready=False)
+        pause(0.5)
+    broker.wait_ready()
 
 
 def test_a_sound_file_is_put_aside_only_on_request(broker):

@@ -86,8 +86,8 @@ read_message(const struct source_message *m, struct buf *room, struct entry *e)
                             *lamport = view_get(&m->view, "lamport");
     buf_reserve(room, m->json.n);
     uint8_t *at = room->p;
-    *e          = (struct entry){.mark    = {m->stream, m->seq},
-                                 .headers = view_get(&m->view, "retain") ? STR(RETAIN_HEADER) : STR("")};
+    *e          = (struct entry){.mark = {m->stream, m->seq}};
+    e->headers  = view_get(&m->view, "retain") ? STR(RETAIN_HEADER) : STR("");
     e->topic    = read_text(&m->view, "topic", &at);
     e->body     = read_text(&m->view, "body", &at);
     return !topic_problem(e->topic) && lamport && str_to_u64(lamport->raw, &e->lamport) &&

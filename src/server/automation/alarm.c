@@ -86,9 +86,8 @@ write_sentence(struct alarm *alarm, const struct alarm_row *r, bool is_on, struc
 {
     const struct automaton *a     = &alarm->base;
     struct str              topic = rows_topic(&a->rows, &r->row);
-    char                   *own   = is_on && a->silent_ms > 0
-                                        ? make_sentence(alarm, &(struct entry){.topic = topic, .wall = r->cause_time})
-                                        : NULL;
+    const struct entry      last  = {.topic = topic, .wall = r->cause_time};
+    char                   *own   = is_on && a->silent_ms > 0 ? make_sentence(alarm, &last) : NULL;
     if (is_on && (own || r->sentence))
         buf_sayf(out, "%s", own ? own : r->sentence);
     else if (!bridge_rules_match(&a->rules, topic))

@@ -539,8 +539,9 @@ task_start(struct server *s, struct automaton *a, const struct uptime *uptime,
            struct map *by_session)
 {
     struct section_task *t = mem_new(sizeof *t);
-    *t                     = (struct section_task){
-                            .server = s, .automaton = a, .by_session = by_session, .uptime = *uptime};
+
+    *t           = (struct section_task){.server = s, .automaton = a, .by_session = by_session};
+    t->uptime    = *uptime;
     t->timer     = (struct loop_timer){.fire = on_timer, .ctx = t};
     t->worked_at = server_now(s);
     a->publish   = publish_output;

@@ -165,9 +165,8 @@ bridge_check_loops(struct bridge_settings *const *all, uint32_t count, const str
                    struct buf *problem)
 {
     const struct config_section *section;
-    struct search                s = {.bridge = all,
-                                      .route =
-                                          mem_new((2 * (size_t)config->sections.count + 1) * sizeof *s.route)};
+    size_t                       route_count_max = 2 * (size_t)config->sections.count + 1;
+    struct search s = {.bridge = all, .route = mem_new(route_count_max * sizeof *s.route)};
     for (uint32_t i = 0; i < count; i++) {
         s.far_side[i] = find_far_side(&s, i, config);
         s.route[s.count++] =
