@@ -166,7 +166,7 @@ def test_the_documents_know_what_there_is():
     known = set(rows("src/server/metrics.def", r"^[A-Z]+\((\w+)")) | set(rows("include/hearsay.h", r"\bhearsay_(\w+)"))
     known |= set(rows("src/server/jetstream/metrics.def", r"^[A-Z]+\((\w+)"))
     known |= set(rows("src/server/connector_metrics.def", r"^[A-Z]+\((\w+)"))
-    known |= set(rows("src/server/server_metrics.c", r"^ +HEAD\((connector_\w+)"))
+    known |= set(rows("src/server/server_metrics.c", r"^ +HEAD\((\w+)"))
     told = set(re.findall(r"`hearsay_(\w+)", words))
     assert len(told) > 15 and not told - known, told - known
 

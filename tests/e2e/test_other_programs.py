@@ -2,6 +2,7 @@
 
 import contextlib
 import glob
+import json
 import os
 import random
 import shutil
@@ -143,7 +144,7 @@ def test_an_object_of_a_newer_sqlite_costs_no_message(broker, kind):
 @pytest.mark.loopback_only
 @pytest.mark.skipif(not os.path.exists(LITESTREAM), reason="litestream is not here: tools/setup --long, with micromamba")
 def test_litestream_restores_every_message_after_kills_of_both(broker, tmp_path):
-    copy, sent = tmp_path / "copy.db", []
+    config, copy, sent = tmp_path / "litestream.yml", tmp_path / "copy.db", []
 
     def is_restored():
         copy.unlink(missing_ok=True)
@@ -153,10 +154,12 @@ def test_litestream_restores_every_message_after_kills_of_both(broker, tmp_path)
             return [body for body, in db.execute("SELECT body FROM log WHERE topic = 't'")] == sent
 
     for number in range(3):
-        # With any SQLite program, Litestream may overlook that the WAL was reused while it was down. So it begins a new replica.
+        # Litestream 0.5.10 may miss frames of any SQLite program: while it is down, and during its own checkpoints.
         replica = f"file://{tmp_path}/replica{number}"
         shutil.rmtree(os.path.join(broker.data, ".broker.db-litestream"), ignore_errors=True)
-        with subprocess.Popen([LITESTREAM, "replicate", broker.db, replica]) as litestream:
+        config.write_text(json.dumps({"dbs": [{"path": broker.db, "replica": {"url": replica}, "checkpoint-interval": "24h",
+                                               "min-checkpoint-page-count": 1_000_000, "truncate-page-n": 2_000_000}]}))
+        with subprocess.Popen([LITESTREAM, "replicate", "-config", config]) as litestream:
             try:
                 # Only a new message shows that this process has opened the file, and so holds on to the WAL.
                 sent.append("first")

@@ -175,6 +175,6 @@ def test_a_list_in_the_place_of_one_value_is_refused(cluster):
         return hearsay("broker", "--config", "hearsay.conf", "--check-config", cwd=cluster.folder)
 
     for topic in ("door/front, door/back", "door/front,door/back", "front, back"):
-        assert "no list" in check(topic).stderr and check(topic).returncode != 0
+        assert "a line of its own" in check(topic).stderr and check(topic).returncode != 0
     assert "one value with a comma" in check("price/1,5").stderr and check("price/1,5").returncode == 0
     assert "comma" not in check('"front, back"').stderr and check('"front, back"').returncode == 0
