@@ -104,8 +104,9 @@ report_counts(const struct options *o, const struct trial *t, uint64_t read_coun
     if (read_count == 0)
         cli_sayf(o, "no stored message matches the section: check its topic, or widen --since\n");
     else
-        cli_sayf(o, "read %llu messages, for which the section would have sent %llu\n",
-                 (unsigned long long)read_count, (unsigned long long)output_count);
+        cli_sayf(o, "read %llu message%s, for which the section would have sent %llu\n",
+                 (unsigned long long)read_count, read_count == 1 ? "" : "s",
+                 (unsigned long long)output_count);
     if (failure_count > 0)
         cli_sayf(o, "the section has failed %llu times; the last failure: %s\n",
                  (unsigned long long)failure_count, last);
