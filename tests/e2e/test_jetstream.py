@@ -352,7 +352,7 @@ def test_an_mqtt_client_has_one_connection(a, b):
 
 
 def test_sections_that_need_the_log_are_refused(tmp_path):
-    (tmp_path / "hearsay.conf").write_text('engine = jetstream\n[alarm "a"]\ntopic = t\nsilent = 1h\n')
+    (tmp_path / "hearsay.conf").write_text('engine = jetstream\nnats = nats://127.0.0.1:1\n[alarm "a"]\ntopic = t\nsilent = 1h\n')
     done = hearsay("broker", "--check-config", "--config", "hearsay.conf", cwd=tmp_path)
     assert done.returncode != 0 and "the engine jetstream has no alarms" in done.stderr
 
