@@ -262,6 +262,7 @@ retained_on_connected(struct bridge *b, bool has_session)
 {
     struct retained_sync *r = &b->retained;
     r->request              = REQUEST_NONE;
+    r->has_session          = has_session;
     retained_reload(b);
     r->first_round = r->round;
     if (!has_session)
