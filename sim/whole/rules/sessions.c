@@ -210,16 +210,22 @@ were_out_of_reach(const struct timeline *t, int64_t from, int64_t to)
     return timeline_were_apart(t, from, to) || timeline_were_two_down(t, from, to);
 }
 
-/* A broker that starts from a backup knows as much as one that has been down since the backup.  Has
- * a fault kept it from learning of the time `at` again, ever since it was restored? */
+/* A broker that starts from a backup knows as much as one that has been down since the backup, and
+ * so does an empty one whose disk takes only a part of the past.  Has a fault kept it from learning
+ * of the time `at` again, ever since it was restored? */
 static bool
 is_stuck_at_backup(const struct judge *j, const struct connection *c, int64_t at)
 {
     EACH_ROW(incident, i, j->history, incidents) {
         int64_t restored_at = (int64_t)i->began_ms;
-        if (i->kind == INCIDENT_OLD_DISK && i->broker == c->broker && restored_at <= c->opened_at &&
-            i->amount <= at &&
+        if (i->broker != c->broker || restored_at > c->opened_at)
+            continue;
+        if (i->kind == INCIDENT_OLD_DISK && i->amount <= at &&
             timeline_was_isolated(j->timeline, c->broker, restored_at, c->opened_at))
+            return true;
+        if (i->kind == INCIDENT_EMPTY_DISK &&
+            timeline_lasted(j->timeline, 1 << INCIDENT_FULL_DISK | 1 << INCIDENT_FAILING_DISK,
+                            1u << c->broker, c->opened_at, c->opened_at))
             return true;
     }
     return false;
