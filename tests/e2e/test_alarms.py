@@ -69,6 +69,26 @@ def test_no_client_can_forge_or_clear_a_state(cluster):
     assert listed(broker) == ["room/1"] and len(broker.poll(topic)[0]) == 1
 
 
+def test_an_export_can_be_imported_where_the_same_alarm_exists(cluster):
+    old, new = start(cluster, *WARM), start(cluster, *WARM)
+    old.publish("room/1", '{"t":31}')
+    wait_for(lambda: listed(old), what="the alarm")
+    done = new.cli("import", "-", stdin=old.cli("export").stdout)
+    assert done.returncode == 0 and "1 published, 0 failed" in done.stderr and "states of alarms are left out" in done.stderr
+    wait_for(lambda: states(new) == ["on"], what="the new broker's own state")
+
+
+def test_a_new_alarm_continues_with_imported_states(cluster):
+    old, new = start(cluster, *WARM), start(cluster, "# no section yet")
+    old.publish("room/1", '{"t":31}')
+    wait_for(lambda: listed(old), what="the alarm")
+    assert new.cli("import", "-", stdin=old.cli("export").stdout).returncode == 0
+    configure(new, *WARM)
+    wait_for(lambda: listed(new), what="the imported alarm")
+    new.publish("room/1", '{"t":20}')
+    wait_for(lambda: states(new) == ["on", "off"], what="its end")
+
+
 def test_a_state_needs_exactly_the_right_to_its_topic(cluster):
     with open(os.path.join(cluster.folder, "hearsay.conf"), "w") as f:
         f.write("\n".join(WARM))

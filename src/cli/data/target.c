@@ -75,8 +75,16 @@ read_answers(struct target *t, struct str body)
         status = 0;
         if (!view_open(&answer, line))
             break;
-        if (view_get(&answer, "status") && json_u64(view_get(&answer, "status"), &status) &&
-            status >= 300) {
+        if (view_get(&answer, "code") &&
+            str_eq(view_get(&answer, "code")->raw, STR("alarm_topic"))) {
+            if (t->left_out++ == 0)
+                fprintf(
+                    stderr,
+                    "hearsay %s: the states of alarms are left out, because the broker makes its "
+                    "own\n",
+                    t->command);
+        } else if (view_get(&answer, "status") && json_u64(view_get(&answer, "status"), &status) &&
+                   status >= 300) {
             if (code == EXIT_OK) /* after a full disk, the rest fail for the same reason */
                 report_refused(t, t->first + seen, one, &answer);
             t->failed++;

@@ -25,6 +25,7 @@ struct target {
     uint64_t first, count;
     /* How many messages the broker has accepted, and how many it has refused. */
     uint64_t published, failed;
+    uint64_t left_out; /* states of alarms that the broker has, too */
 };
 
 /* Prepares an empty target that publishes to the broker `h`.  `command` and `noun` appear in

@@ -2,8 +2,7 @@
  *
  * The state of the alarm NAME for TOPIC lies at "$alarms/NAME/TOPIC".  It may quote a reading, so
  * it has the rights of TOPIC, its *subject*, and is deleted together with the reading.  Clients may
- * use
- * "$alarms/" for their own purposes, so that holds only for names that an alarm has had. */
+ * use "$alarms/" for their own purposes, so that holds only for names that an alarm has had. */
 #ifndef CORE_TOPICS_ALARM_TOPIC_H
 #define CORE_TOPICS_ALARM_TOPIC_H
 

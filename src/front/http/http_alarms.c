@@ -40,13 +40,13 @@ http_alarms(struct conn *c, struct http_conn *h, const struct http_ask *ask)
     return ERR_OK;
 }
 
-/* Only brokers write the header, but the body may have come from a peer, and is copied as it is. */
+/* The body is copied as it is, and a client may have written it before the alarm existed. */
 static bool
 is_alarm_on(const struct server *s, const struct entry *e)
 {
     struct json_members members;
     const char         *why;
-    return alarm_state_is_on(e->body) && headers_have_line(e->headers, STR(ALARM_STAMP_HEADER)) &&
+    return alarm_state_is_on(e->body) && server_is_alarm_topic(s, e->topic) &&
            !entry_is_expired(e, server_wall(s)) && !server_is_deleted(s, e) &&
            json_parse(e->body, &members, &why) == ERR_OK;
 }

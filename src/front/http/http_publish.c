@@ -181,7 +181,7 @@ struct http_problem
 http_topic_problem(const struct conn *c, struct str topic, enum err e)
 {
     if (e == ERR_DENIED && server_is_alarm_topic(conn_server(c), topic))
-        return (struct http_problem){403, "forbidden", ALARM_TOPIC_REFUSAL};
+        return (struct http_problem){403, "alarm_topic", ALARM_TOPIC_REFUSAL};
     return http_publish_problem(c, e);
 }
 
