@@ -110,9 +110,9 @@ def test_pages_are_allowed_and_forbidden(configured):
     assert first.status == 204 and allowed(first) == PAGE
     for config, origin in ((f"cors = https://other.example\ncors = {PAGE}\n", PAGE), ("", None)):
         conn = http.client.HTTPConnection(broker.ip, broker.port, timeout=20)
-        subscriptions = broker.metric("subscriptions")
+        wait_for(lambda: broker.metric("subscriptions") == 0, 10, "the end of the last poll")
         conn.request("GET", "/topics/x?wait=20", headers=of_page)
-        wait_for(lambda: broker.metric("subscriptions") > subscriptions, 10, "the long poll")
+        wait_for(lambda: broker.metric("subscriptions") == 1, 10, "the long poll")
         again(broker, write, config)
         broker.publish("x", "one")
         answer = conn.getresponse()
