@@ -262,7 +262,6 @@ retained_on_connected(struct bridge *b, bool has_session)
 {
     struct retained_sync *r = &b->retained;
     r->request              = REQUEST_NONE;
-    r->has_session          = has_session;
     retained_reload(b);
     r->first_round = r->round;
     if (!has_session)

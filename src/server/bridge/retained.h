@@ -53,7 +53,6 @@ struct retained_sync {
     /* A round begins with each connection, and with each request for offers. */
     uint32_t    round, first_round;
     bool        is_loaded, has_contest;
-    bool        has_session; /* at the far side, when this connection began */
     bool        has_rival;   /* until the table is loaded again */
     bool        awaits_peer; /* the resend for a rival waits until the broker has caught up */
     struct mono contest_at;  /* the earliest time for the round that settles a contest */

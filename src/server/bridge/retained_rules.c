@@ -378,12 +378,6 @@ retained_pay(struct bridge *b, struct str local_topic, const struct entry *e)
     bool has_crossed = !is_doubtful && row->body == crossing_hash(e ? e->body : STR(""));
     if (has_crossed || !limits_allow_retain(b))
         return;
-    /* A resend leaves out a winner that is in the backlog.  If a rival has caused the resend, the
-     * hub may drop that winner.  So the copy takes its place, even if it still awaits its answer.
-     */
-    if (e && b->position.is_resend_due && b->retained.has_session &&
-        row->unsent_lamport == e->lamport && is_behind_reader(b, row, e))
-        row->unsent = (struct mark){0};
     if (is_brought) { /* the far side would take it for a loop */
         note_contest(b, row, local_topic, e->body);
         note_crossing(b, row, e, CROSSED_IN);
