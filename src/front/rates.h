@@ -7,7 +7,7 @@
 /* Appends the JSON object that answers GET /rates (docs/operation/PAGE.md). */
 void server_render_rates(const struct server *s, struct buf *out);
 
-/* What a client has published in a second, as the mean of the last 5 to 10 s. */
+/* A client's messages and bytes per second, averaged over the last 5 to 10 s. */
 struct publish_rate {
     double messages, bytes;
 };

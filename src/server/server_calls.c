@@ -49,8 +49,8 @@ publish(struct server *s, struct conn *c, const struct publish_args *args, struc
     return server_step(s, &fact);
 }
 
-/* OK: it is new, and has its key among its headers.  Else as server_publish() says.  `c` is NULL
- * for the broker's own publish. */
+/* Returns OK if the message is new, and then has added its key to its headers.  Other results are
+ * those of server_publish().  `c` is NULL for the broker's own publish. */
 static enum err
 use_key(struct server *s, struct conn *c, struct publish_args *args, struct key *key)
 {

@@ -1,8 +1,9 @@
 /* alarm_topic.h - the topics and headers with which alarms publish their states.
  *
- * The state of the alarm NAME for TOPIC lies at "$alarms/NAME/TOPIC".  It may quote a reading, so
- * it has the rights of TOPIC, its *subject*, and is deleted together with the reading.  Clients may
- * use "$alarms/" for their own purposes, so that holds only for names that an alarm has had. */
+ * The state of the alarm NAME for TOPIC lies at "$alarms/NAME/TOPIC".  TOPIC is the state's
+ * *subject*.  A state may quote a reading, so it has the rights of its subject, and is deleted
+ * together with the reading.  Clients may use "$alarms/" for their own purposes, so these rules
+ * apply only to names that an alarm has had. */
 #ifndef CORE_TOPICS_ALARM_TOPIC_H
 #define CORE_TOPICS_ALARM_TOPIC_H
 

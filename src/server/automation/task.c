@@ -26,7 +26,7 @@ enum {
 
 enum phase { PHASE_WAITING, PHASE_RECALLING, PHASE_CATCHING_UP, PHASE_SURVEYING, PHASE_RUNNING };
 
-/* It outlives its task while the store's thread has it. */
+/* A scan outlives its task if the store's thread is still reading for the scan. */
 struct scan {
     struct newest_scan   newest; /* first, so that the callback finds the struct */
     struct filters      *filters;

@@ -7,8 +7,8 @@
  *
  * The position moves once a second, and only past messages whose outputs the log has taken.  There
  * is one answer to all trouble, such as a full disk or a past that has yet to arrive: the task
- * forgets everything, waits, and starts again at its position.  After a deletion or a gap, it keeps
- * its rows and its place, and only recalls and surveys again. */
+ * forgets everything, waits, and starts again at its position.  After a deletion or a gap, the
+ * task keeps its rows and its position, and repeats only the phases from RECALLING on. */
 #ifndef SERVER_AUTOMATION_TASK_H
 #define SERVER_AUTOMATION_TASK_H
 
