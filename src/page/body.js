@@ -5,9 +5,10 @@
 
 import {jsonLines, numberOf} from "./fields.js";
 import {readWhole} from "./messages.js";
-import {breakable, button, bytes, clock, find, fromBase64, make, visible} from "./words.js";
+import {breakable, button, bytes, dateAndTime, find, fromBase64, make, saveFile, visible} from "./words.js";
 
 const KEPT_CHARACTERS = 4000; // a multiple of 4, so that cut base64 stays valid
+const PINNED_CHARACTERS = 20; // a longer text is no value for a board
 const PREVIEW = {lines: 200, characters: 4000, hexBytes: 256};
 const PART = {characters: 200000, hexBytes: 32768}; // the dialog adds this much at a time
 const PICTURES = {png: /^\x89PNG\r\n/, jpeg: /^\xff\xd8\xff/, gif: /^GIF8[79]a/, webp: /^RIFF....WEBP/s};
@@ -53,7 +54,7 @@ function hexDump(data, from, to) {
   return dump;
 }
 
-const cutNote = () => make("p", "note", "This is only the beginning. “Open whole” shows the rest.");
+const cutNote = () => make("p", "note", "This is only the beginning. “Full message” shows the rest.");
 
 function hexPreview(message) {
   const dump = make("pre", "hex", hexDump(dataOf(shorten(message)), 0, PREVIEW.hexBytes));
@@ -69,8 +70,8 @@ function pictureOf(message, fallback) {
   return image;
 }
 
-/** Returns the elements that show a value. Fields that differ from `previous` are marked, and each number gets `chartButton(path)`. */
-export function previewOf(message, previous, chartButton) {
+/** Returns the elements that show a value. Fields that differ from `previous` are marked, and each field gets `buttonsOf(path, isNumber)`. */
+export function previewOf(message, previous, buttonsOf) {
   if (pictureFormat(message)) return [pictureOf(message, hexPreview)];
   if (isBinary(message)) return hexPreview(message);
   const lines = jsonLines(message.body) ?? [{depth: 0, label: "", text: message.body || "(empty)", comma: "", path: ""}];
@@ -87,7 +88,8 @@ export function previewOf(message, previous, chartButton) {
     if (isChanged) value.title = oldValues.has(path) ? `was ${oldValues.get(path).slice(0, 100)}` : "new field";
     const line = make("div", "json", make("span", "", make("span", "key", cut(label)), value, comma));
     line.style.paddingLeft = `${Math.min(depth, 8) * 2}ch`;
-    if (path !== undefined && numberOf(text) !== undefined) line.append(chartButton(path));
+    const isNumber = numberOf(text) !== undefined;
+    if (path !== undefined && (isNumber || text.length <= PINNED_CHARACTERS)) line.append(...buttonsOf(path, isNumber));
     return line;
   });
   return isCut ? [...elements, cutNote()] : elements;
@@ -95,11 +97,7 @@ export function previewOf(message, previous, chartButton) {
 
 export function download(message) {
   const extension = pictureFormat(message) ?? (isBinary(message) ? "bin" : jsonLines(message.body) ? "json" : "txt");
-  const link = make("a");
-  link.download = `${message.topic.replace(/[^\p{L}\p{N}]+/gu, "-").slice(-100)}.${extension}`;
-  link.href = URL.createObjectURL(new Blob([dataOf(message)], {type: "application/octet-stream"}));
-  link.click();
-  setTimeout(() => URL.revokeObjectURL(link.href), 60000);
+  saveFile(message.topic, extension, dataOf(message));
 }
 
 // ---- the dialog with a whole body ----
@@ -126,7 +124,7 @@ function textInParts(message) {
 export async function openWhole(message) {
   opened = message;
   find("whole-name").replaceChildren(...breakable(message.topic));
-  find("whole-facts").textContent = `${clock(message.time)} · ${bytes(sizeOf(message))}`;
+  find("whole-facts").textContent = `${dateAndTime(message.time)} · ${bytes(sizeOf(message))}`;
   find("whole-body").textContent = "Loading…";
   find("whole-download").disabled = true;
   dialog.showModal();

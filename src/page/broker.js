@@ -2,12 +2,12 @@
 // another member, and stay there.  A cursor is valid at all of them.
 // The login goes into a header, never into an URL.  It lives as long as this tab, unless the user ticks "stay".
 
-import {fromBase64, pause, toBase64} from "./words.js";
+import {fromBase64, pause, setClock, toBase64} from "./words.js";
 
 const HOME = new URL("..", import.meta.url).href;
 const ANSWER_MS = 5000, RETRY_MS = 1000, KEY = "hearsay-login";
 
-export const events = new EventTarget(); // moved, lost, found, login, stranger, removed
+export const events = new EventTarget(); // moved, lost, found, login, removed
 let at = HOME, members = [], lost = false;
 let login = sessionStorage.getItem(KEY) ?? localStorage.getItem(KEY);
 const running = new Set();
@@ -86,9 +86,8 @@ async function move(from) {
 /**
  * The answer of a broker, after as many tries as it takes; a refusal is thrown as a Problem.
  * wait: seconds that the broker may take besides.  once: it may have been carried out, so do not repeat it.
- * quiet: a login that is missing is no reason to ask for it.
  */
-export async function ask(path, {once = false, quiet = false, ...options} = {}) {
+export async function ask(path, {once = false, ...options} = {}) {
   for (;;) {
     const from = at;
     let answer;
@@ -113,12 +112,32 @@ export async function ask(path, {once = false, quiet = false, ...options} = {}) 
       await move(from);
       continue;
     }
-    if (answer.status === 401) tell(quiet ? "stranger" : "login");
+    if (answer.status === 401) tell("login");
     throw problem;
   }
 }
 
 export const askJson = async (path, options) => (await ask(path, options)).json();
+
+/** The answer of GET /rights. The views make no request that these rights forbid, because the broker would list it as a refusal. */
+export const rights = {user: "", read: false, statistics: false, monitor: false, admin: false};
+
+/** Returns whether lists of topics are worth asking for. A user may have the right to read only topics below "$". */
+export const mayList = () => rights.read || rights.user !== "";
+
+/** Fills `rights`. A saved login that no longer works is forgotten. */
+export async function learnRights() {
+  try {
+    const answer = await ask("rights");
+    if (isHome()) setClock(answer.headers.get("Date"));
+    Object.assign(rights, await answer.json());
+  } catch (problem) {
+    if (problem.status === 404) return; // the page has moved to a broker of an older release
+    if (problem.status === 401 && isSignedIn()) signOut();
+    else await pause(RETRY_MS);
+    await learnRights();
+  }
+}
 
 /** Encodes a topic, filter or name for a path. Browsers and proxies would rewrite "a/../b" and "a//b", so these get %2F. */
 export function inPath(text) {
@@ -164,7 +183,7 @@ export function userName() {
 export async function signIn(user, secret, stays) {
   const before = login;
   login = user ? basic(user, secret) : `Bearer ${secret}`;
-  const answer = await send(at + "topics?limit=1&early=1");
+  const answer = await send(at + "rights");
   if (answer.status === 401) {
     login = before;
     throw await problemOf(answer);

@@ -1,18 +1,18 @@
 // The MQTT clients of all brokers. Administrators also see the last refusals, and can disconnect a client.
 
-import {ask, askJson, inPath} from "./broker.js";
-import {age, button, count, dayAndTime, duration, fillTable, find, make, many, visible} from "./words.js";
+import {ask, askJson, inPath, rights} from "./broker.js";
+import {age, button, count, dateAndTime, duration, fillTable, find, make, many, perSecond, visible} from "./words.js";
 
 const PART = 100, REFUSALS = 50, TYPING_MS = 250, NAME_MAX = 200;
 const wait = 3; // seconds for which the broker waits for the others
 const VERSION = {3: "MQTT 3.1", 4: "MQTT 3.1.1", 5: "MQTT 5"};
-const KIND = {
+export const KIND = {
   connection: "Connection refused", login: "Login refused", publish: "Message dropped", subscription: "Subscription refused",
   request: "Request refused", delivery: "Message not delivered", closed: "Connection closed", lost: "Connection lost",
 };
 
 const search = find("client-id"), note = find("clients-note"), more = find("clients-more"), said = find("clients-said");
-let sessions = [], next = null, isAdmin = false, typing;
+let sessions = [], next = null, typing;
 let serial = 0; // of the newest load, which alone may change the view
 
 const twoLines = (first, second) => make("div", "", make("div", "", first), make("div", "note", second));
@@ -22,7 +22,7 @@ async function kick(s, endsSession) {
   if (endsSession && !confirm(`End the session of “${nameOf(s)}”?\n\nThe client loses its subscriptions and the messages that wait for it.`)) return;
   try {
     await ask(`sessions/${inPath(s.client)}?end=${Number(endsSession)}`, {method: "DELETE", once: true, wait});
-    await show();
+    await load();
     said.textContent = endsSession ? `The session of “${nameOf(s)}” has ended.` : `“${nameOf(s)}” was disconnected. It may connect again.`;
   } catch (problem) {
     said.textContent = problem.message;
@@ -31,8 +31,8 @@ async function kick(s, endsSession) {
 
 function actionsOf(s) {
   const actions = make("span", "actions");
-  if (isAdmin && s.connected) actions.append(button("Disconnect", () => kick(s, false), `Disconnect ${nameOf(s)}`));
-  if (isAdmin && s.expiry !== 0) actions.append(button("End session", () => kick(s, true), `End session of ${nameOf(s)}`));
+  if (rights.admin && s.connected) actions.append(button("Disconnect", () => kick(s, false), `Disconnect ${nameOf(s)}`));
+  if (rights.admin && s.expiry !== 0) actions.append(button("End session", () => kick(s, true), `End session of ${nameOf(s)}`));
   return actions;
 }
 
@@ -53,6 +53,7 @@ function cellsOfSession(s) {
     twoLines(s.address ?? "–", s.version ? `${VERSION[s.version]}${s.websocket ? " over WebSocket" : ""}` : ""),
     s.broker ?? "–",
     make("span", "topics", topics || "nothing"),
+    s.connected ? perSecond(s.messages_per_second ?? 0) : "–",
     twoLines(backlog, s.in_flight > 0 ? `${count(s.in_flight)} in flight` : ""),
     actionsOf(s),
   ];
@@ -60,7 +61,7 @@ function cellsOfSession(s) {
 
 const cellsOfRefusal = r => [
   twoLines(r.client ?? "no client id", r.user ? `user ${r.user}` : ""),
-  twoLines(dayAndTime(Date.parse(r.time)), r.count > 1 ? many(r.count, "time") : ""),
+  twoLines(dateAndTime(r.time), r.count > 1 ? many(r.count, "time") : ""),
   twoLines(r.address, `to ${r.broker}`),
   twoLines(`${KIND[r.kind] ?? r.kind}${r.subject ? `: ${r.subject}` : ""}`, r.detail),
 ];
@@ -93,27 +94,33 @@ async function loadSessions(listed, from) {
   more.hidden = next === null;
 }
 
-export async function show() {
+async function load() {
   const own = ++serial;
   clearTimeout(typing);
-  const answer = await askJson(`refusals?${query()}&limit=${REFUSALS}`, {quiet: true, wait}).catch(() => null);
+  const answer = rights.admin ? await askJson(`refusals?${query()}&limit=${REFUSALS}`, {wait}).catch(() => null) : null;
   if (own !== serial) return;
   const refusals = answer?.refusals ?? [];
-  isAdmin = answer !== null;
   said.textContent = "";
-  find("refused").hidden = !isAdmin;
+  find("refused").hidden = answer === null;
   fillTable(find("refusals"), refusals.map(cellsOfRefusal), refusals);
   find("refusals-note").textContent = refusals.length === REFUSALS ? `These are the newest ${REFUSALS}. Search to find older ones.` :
     refusals.length > 0 ? "" : search.value.trim() ? "No refusal matches." : "No client has been refused since the brokers started.";
   await loadSessions([], 0);
 }
 
+/** The URL may name a text to search for. */
+export function show(text) {
+  search.value = text;
+  if (rights.monitor) load();
+  else note.textContent = "Only users with the role monitor or admin may see the clients.";
+}
+
 find("find-client").addEventListener("submit", event => {
   event.preventDefault();
-  show();
+  load();
 });
 search.addEventListener("input", () => {
   clearTimeout(typing);
-  typing = setTimeout(show, TYPING_MS);
+  typing = setTimeout(load, TYPING_MS);
 });
 more.addEventListener("click", () => loadSessions(sessions, next));

@@ -1,11 +1,11 @@
-// The table of bridges, hooks, alarms and republish sections in the overview.
+// The table of bridges, hooks, alarms and republish sections in the view System.
 
 import {age, count, duration, fillTable, find, make, visible} from "./words.js";
 
 export const isFailing = connector => connector.state === "down" || connector.state === "paused";
 
 export function showConnectors(connectors) {
-  find("connectors").hidden = connectors.length === 0;
+  find("connectors-note").hidden = connectors.length > 0;
   fillTable(find("connector-list"), connectors.map(one => [
     `${one.kind} ${one.name}`,
     make("span", isFailing(one) ? "failing" : "", one.state === "standby" && one.broker ? `at ${one.broker}` : one.state),

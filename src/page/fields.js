@@ -4,6 +4,8 @@
 // were sent. Paths and numbers follow the rules of GET /series (docs/reference/HISTORY.md), because a chart begins with the
 // broker's numbers and continues with these.
 
+import {rights} from "./broker.js";
+
 const DEPTH_MAX = 32, PATH_MAX = 256, CHARACTERS_MAX = 1 << 20;
 const TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*"|\{\s*\}|\[\s*\]|[{}[\],]|[^\s{}[\],:"]+/g;
 
@@ -42,11 +44,20 @@ export function jsonLines(body = "") {
   return lines;
 }
 
+/** Statistics count some more words, and numbers with a unit. The broker knows the units by name; this goes by their shape. */
+function readingOf(word) {
+  if (word === "open" || word === "online") return 1;
+  if (word === "closed" || word === "offline") return 0;
+  const [, number] = /^([-+]?(?:0|[1-9]\d{0,20})(?:\.\d+)?)\s*(?:[\p{L}%‰°℃℉€$/]{1,6}[23²³]?)?$/u.exec(word) ?? [];
+  return number && Number(number);
+}
+
 /** Returns the number for which a JSON value or a plain body stands, or undefined. */
 export function numberOf(text = "") {
   const word = text.trim().replace(/^"(.*)"$/, "$1").trim().toLowerCase();
   if (word === "true" || word === "on") return 1;
   if (word === "false" || word === "off") return 0;
+  if (rights.statistics && !/^[-+.\de]+$/.test(word)) return readingOf(word.replace(/\0$/, ""));
   if (word.length > 63 || !/^[-+]?(\d+\.?\d*|\.\d+)(e[-+]?\d+)?$/.test(word)) return undefined;
   return Math.abs(word) <= 1e100 ? Number(word) : undefined;
 }

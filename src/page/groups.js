@@ -1,10 +1,10 @@
 // The view of work groups: their backlogs, and the workers and dead letters of the group that the URL names.
 
 import {openWhole, shorten, summaryOf} from "./body.js";
-import {askJson, inPath, keepTrying} from "./broker.js";
+import {askJson, inPath, keepTrying, mayList} from "./broker.js";
 import {countWaiting, deadFilter, sendBack} from "./dead_letters.js";
 import {readRange} from "./messages.js";
-import {age, breakable, button, clock, count, duration, fillTable, find, hashOf, link, make, many, pause, seen, visible} from "./words.js";
+import {age, breakable, button, count, dateAndTime, duration, fillTable, find, hashOf, link, make, many, pause, seen, visible} from "./words.js";
 
 const REFRESH_MS = 2000, LETTERS_MAX = 50;
 
@@ -22,8 +22,8 @@ async function paintLetters(group, groups, signal) {
     letters = {version, readAt: Date.now(), messages: page.messages.map(shorten), hasMore: Boolean(page.next)};
   }
   fillTable(find("dead-list"), letters.messages.map((letter, i) => [
-    make("span", "topics", ...breakable(letter.meta?.["dead-topic"] ?? letter.topic)), clock(letter.time),
-    letter.meta?.["dead-reason"] ?? "–", letter.meta?.["dead-attempts"] ?? "–", i < waiting ? "waiting" : "sent back",
+    make("span", "topics", ...breakable(letter.meta?.["dead-topic"] ?? letter.topic)), dateAndTime(letter.time),
+    letter.meta?.["dead-reason"] ?? "–", letter.meta?.["dead-attempts"] ?? "–", i < waiting ? "waiting" : "retried",
     button(visible(summaryOf(letter).slice(0, 100)).trim() || "(blank)", () => openWhole(letter))]), letters.messages.map(letter => letter.id));
   retry.hidden = letters.messages.length === 0 || waiting === 0;
   find("dead-note").textContent = letters.messages.length === 0 ? "There are no dead letters." :
@@ -42,7 +42,7 @@ async function paintGroup(name, groups, signal) {
   shown = find("group-name").textContent = name;
   find("group-facts").textContent = [group.topic, group.hook ? "belongs to a hook" : `lease of ${duration(group.lease_ms / 1000)}`, many(group.attempts, "attempt"),
     group.ordered_by > 0 && `ordered by ${many(group.ordered_by, "level")}`].filter(Boolean).join(" · ");
-  fillTable(find("worker-list"), workers.map(worker => [worker.worker, worker.broker, count(worker.messages), clock(worker.since)]));
+  fillTable(find("worker-list"), workers.map(worker => [worker.worker, worker.broker, count(worker.messages), dateAndTime(worker.since)]));
   find("workers-note").textContent = group.more_workers ? `And ${count(group.more_workers)} more.` : workers.length === 0 ? "No worker has a message of this group." : "";
   find("group").hidden = false;
   try {
@@ -76,7 +76,7 @@ retry.addEventListener("click", async () => {
   tell("Sending…");
   try {
     await sendBack(name, () => tell(`Sending… ${count(++sent)}`));
-    tell(`Sent ${many(sent, "dead letter")} back.`);
+    tell(`Retried ${many(sent, "dead letter")}.`);
   } catch (problem) {
     tell(`Stopped after ${many(sent, "dead letter")}: ${problem.message}`);
   }
@@ -86,7 +86,8 @@ retry.addEventListener("click", async () => {
 export function show(name) {
   hide();
   run = new AbortController();
-  keepTrying(signal => watch(name, signal), run.signal, find("groups-note"));
+  if (mayList()) keepTrying(signal => watch(name, signal), run.signal, find("groups-note"));
+  else find("groups-note").textContent = "Sign in to see the work groups.";
 }
 export function hide() {
   run?.abort();

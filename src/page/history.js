@@ -1,8 +1,9 @@
-// Search in what is stored.  The broker finds the topics and the time; the text is looked for here, page by page.
+// Searches the stored messages, the newest first.  The broker finds the topics and the time; the text is looked for here, page by page.
 
-import {ask, events} from "./broker.js";
-import {gapWords, newRow, showMessage, showNote} from "./rows.js";
-import {clock, count, find, many} from "./words.js";
+import {events, rights} from "./broker.js";
+import {readRange} from "./messages.js";
+import {newRow, showMessage, showNote} from "./rows.js";
+import {count, dateAndTime, find, many} from "./words.js";
 
 const FOUND = 200;
 
@@ -13,25 +14,23 @@ const has = (message, text) => !text || message.topic.toLowerCase().includes(tex
   Object.values(message.meta ?? {}).some(value => value.toLowerCase().includes(text));
 
 async function search(signal) {
-  const {filter, text} = place;
-  let found = 0;
-  while (!signal.aborted && found < FOUND) {
-    const answer = await ask(`topics?filter=${encodeURIComponent(filter)}&${place.from}&early=1&wait=0&limit=${text ? 1000 : FOUND}`, {signal, wait: 30});
-    const page = answer.status === 204 ? {messages: [], gaps: []} : await answer.json();
-    for (const gap of page.gaps) body.append(showNote(newRow(), "told", gapWords(gap)));
+  const {filter, text, since} = place;
+  for (let found = 0; found < FOUND;) {
+    const page = await readRange(filter, `early=1&limit=${text ? 1000 : FOUND}${since}${place.next}`, signal);
+    signal.throwIfAborted();
     const fitting = page.messages.filter(message => has(message, text));
     body.append(...fitting.map(message => showMessage(newRow(), message)));
+    if (page.unreadable) body.append(showNote(newRow(), "told", `Messages that this broker cannot read: ${count(page.unreadable)}`));
     found += fitting.length;
     place.found += fitting.length;
     place.read += page.messages.length;
-    const last = page.messages.at(-1);
-    if (!last && page.gaps.length === 0) {
+    if (!page.next) {
       const all = many(place.read, "message");
-      said.textContent = place.read === 0 ? "There are no messages since then." : !text ? `${all}.` : `${place.found === 0 ? "Nothing" : count(place.found)} found in ${all}.`;
+      said.textContent = place.read === 0 ? "There are no messages in this time." : !text ? `${all}.` : `${place.found === 0 ? "Nothing" : count(place.found)} found in ${all}.`;
       return;
     }
-    place.from = `cursor=${page.cursor}`;
-    if (last) said.textContent = `${count(place.found)} found so far, up to ${clock(last.time)}`;
+    place.next = `&page=${page.next}`;
+    if (page.messages.length > 0) said.textContent = `${count(place.found)} found so far, back to ${dateAndTime(page.messages.at(-1).time)}`;
   }
   more.hidden = false;
 }
@@ -59,7 +58,7 @@ find("search").addEventListener("submit", event => {
     return;
   }
   const since = find("search-since").value;
-  place = {filter: find("search-filter").value.trim(), text: find("search-text").value.toLowerCase(), from: since ? `since=${since}` : "cursor=earliest", found: 0, read: 0};
+  place = {filter: find("search-filter").value.trim(), text: find("search-text").value.toLowerCase(), since: since && `&since=${since}`, next: "", found: 0, read: 0};
   body.replaceChildren();
   start();
 });
@@ -78,7 +77,7 @@ export function show(filter) {
     find("search-filter").value = filter;
     find("search-since").value = find("search-text").value = "";
   }
-  if (!place) find("search").requestSubmit();
+  if (!place && (rights.read || filter)) find("search").requestSubmit();
 }
 export function hide() {
   run?.abort();

@@ -1,42 +1,47 @@
-// Which view is shown, who is signed in, and what is wrong with the cluster, in words.
+// Shows the view that the URL names, and signs users in and out.
 
-import {events, isSignedIn, signIn, signOut} from "./broker.js";
-import * as overview from "./overview.js";
-import * as topic from "./topic.js";
+import * as boards from "./boards.js";
+import {events, isSignedIn, learnRights, mayList, rights, signIn, signOut} from "./broker.js";
+import * as charts from "./charts.js";
+import * as clients from "./clients.js";
+import * as cluster from "./cluster.js";
 import * as groups from "./groups.js";
 import * as history from "./history.js";
-import * as clients from "./clients.js";
+import * as overview from "./overview.js";
+import * as system from "./system.js";
+import * as topic from "./topic.js";
+import * as topics from "./topics.js";
 import * as users from "./users.js";
 import {find} from "./words.js";
 
-const views = {overview, topic, history, groups, clients, users};
+const views = {overview, boards, charts, topics, topic, history, clients, groups, users, system};
 let shown;
 
-/** Splits #view/subject?query. */
+/** Splits #view/subject?query. A plus sign is the wildcard of filters, not a blank. */
 function parseHash() {
   const [, name, subject, query] = /^#?([^/?]*)\/?([^?]*)(.*)$/.exec(location.hash);
-  const view = Object.hasOwn(views, name) ? name : "overview";
+  const view = Object.hasOwn(views, name) ? name : "overview", parameters = new URLSearchParams(query.replaceAll("+", "%2B"));
   try {
-    return [view, decodeURIComponent(subject), new URLSearchParams(query)];
+    return [view, decodeURIComponent(subject), parameters];
   } catch { // somebody has typed a topic with a plain %
-    return [view, subject, new URLSearchParams(query)];
+    return [view, subject, parameters];
   }
 }
 
 function show() {
   const [next, subject, query] = parseHash(), before = shown;
-  const tab = next === "topic" ? "overview" : next; // a topic appears beside the overview's tree
+  const tab = next === "topic" ? "topics" : next; // a topic appears beside the tree
   if (before && next !== before) views[before].hide?.();
   shown = document.body.dataset.view = next;
   for (const view of Object.keys(views)) find(view).hidden = view !== next && view !== tab;
-  for (const link of document.querySelectorAll("nav a"))
+  for (const link of document.querySelectorAll("header nav a"))
     link.hash === `#${tab}` ? link.setAttribute("aria-current", "page") : link.removeAttribute("aria-current");
   views[next].show(subject, query);
   document.title = next === "overview" ? "Hearsay" : `${find(next).querySelector("h1").textContent} – Hearsay`;
   if (!before || next === before) return;
   const staysInTree = find("tree").contains(document.activeElement) && find("tree").offsetParent;
   if (!staysInTree) find("main").focus({preventScroll: true});
-  if (next === "topic") scrollTo(0, 0);
+  scrollTo(0, 0);
 }
 
 document.querySelector(".skip").addEventListener("click", event => {
@@ -60,25 +65,28 @@ find("sign").addEventListener("click", () => {
   signOut();
   location.reload();
 });
-events.addEventListener("stranger", () => { find("sign").hidden = false; });
-events.addEventListener("login", () => {
+function onLoginNeeded() {
   find("sign").hidden = false;
-  if (!wasAsked) askLogin("This broker shows that to its users alone.");
+  if (!wasAsked) askLogin("This broker requires a login.");
   wasAsked = true;
-});
+}
+events.addEventListener("login", onLoginNeeded);
 dialog.querySelector("form").addEventListener("submit", async event => {
   event.preventDefault();
   try {
     await signIn(find("login-user").value.trim(), find("login-secret").value, find("login-keep").checked);
     location.reload();
   } catch (problem) {
-    find("login-why").textContent = problem.code === "login_refused" ? "There is no such user, or the password is another one." : problem.status ? problem.message : "The broker does not answer.";
+    find("login-why").textContent = problem.code === "login_refused" ? "The user name or the password is wrong." : problem.status ? problem.message : "The broker does not answer.";
     find("login-secret").select();
   }
 });
 
-find("sign").hidden = !isSignedIn();
+await learnRights();
+find("sign").hidden = rights.admin && !isSignedIn();
 find("sign").textContent = isSignedIn() ? "Sign out" : "Sign in";
-users.mayList().then(may => { find("to-users").hidden = !may; });
+for (const link of document.querySelectorAll("[data-needs]")) link.hidden = !rights[link.dataset.needs];
+if (!mayList() && !rights.monitor) onLoginNeeded();
+cluster.watch();
 window.addEventListener("hashchange", show);
 show();

@@ -3,6 +3,9 @@
 import {ask, askJson, inPath, Problem} from "./broker.js";
 import {toBase64} from "./words.js";
 
+const VALUES_MAX = 100;
+const QUERY_CHARACTERS = 5000; // with one more topic and the headers, a request stays below the 8 KiB that proxies allow
+
 const topicsUrl = (filter, query) => `topics?filter=${encodeURIComponent(filter)}&${query}`;
 
 /** Reads up to `limit` messages after a cursor, and has the broker count the rest. `wait` is in seconds. */
@@ -11,8 +14,8 @@ export async function readAfter(filter, cursor, limit, wait, signal) {
   return answer.status === 204 ? {cursor: answer.headers.get("Hearsay-Cursor"), messages: [], gaps: [], skipped: 0} : answer.json();
 }
 
-/** Reads one page of a range, the newest message first. */
-export const readRange = (filter, query, signal) => askJson(topicsUrl(filter, `order=newest&${query}`), {signal, wait: 60});
+/** Reads one page of a range. */
+export const readRange = (filter, query, signal, order = "newest") => askJson(topicsUrl(filter, `order=${order}&${query}`), {signal, wait: 60});
 
 /** Returns the first bytes of an answer, and does not download the rest. */
 async function readStart(answer, bytesMax) {
@@ -43,10 +46,26 @@ export async function readLatest(topic, bytesMax = 16 << 20) {
   return message;
 }
 
-/** Returns whether a topic has a retained message, which need not be its newest one. */
-export async function hasRetained(topic) {
-  const {data} = await readStart(await ask(`retained/${inPath(topic)}?early=1`), 64);
-  return new TextDecoder().decode(data).startsWith('{"messages":[{');
+/** Returns the retained message of a topic, or undefined. Of a long one, it downloads only the start, and returns {isTooLong: true}. */
+export async function readRetained(topic, bytesMax) {
+  const {data, isCut} = await readStart(await ask(`retained/${inPath(topic)}?early=1`), bytesMax);
+  return isCut ? {isTooLong: true} : JSON.parse(new TextDecoder().decode(data)).messages[0];
+}
+
+/**
+ * Returns a map from topics to their newest messages, each with `hasRetained`, and with `wholeBytes` if its body is cut.
+ * It leaves out the topics that have no message or that the user may not read. Up to 100 topics take one request.
+ */
+export async function readValues(topics, signal) {
+  const found = new Map(), parts = [...new Set(topics)].map(topic => `&topic=${encodeURIComponent(topic)}`);
+  while (parts.length > 0) {
+    let query = "";
+    for (let n = 0; n < VALUES_MAX && parts.length > 0 && query.length < QUERY_CHARACTERS; n++) query += parts.shift();
+    const answer = await askJson(`latest?early=1${query}`, {signal, wait: 15});
+    for (const message of answer.messages)
+      found.set(message.topic, {...message, wholeBytes: message.whole_bytes, hasRetained: answer.retained.includes(message.topic)});
+  }
+  return found;
 }
 
 /** Reads a message again if the page has kept only the start of its body. */

@@ -1,108 +1,167 @@
-// The first view: the cluster, its rates, the topics and what is published now.
+// The first view answers "is everything all right?". Each card has its own sources, and lists findings that lead to their details.
+// A card that the user may not see stays hidden, and a card whose source fails counts as a problem, never as "all right".
 
-import {askJson, events, isHome, knows, nameOf} from "./broker.js";
-import {Chart} from "./chart.js";
-import {isFailing, showConnectors} from "./connectors.js";
+import {Board} from "./board.js";
+import {listBoards, ownBoard} from "./board_store.js";
+import {askJson, events, nameOf, mayList, rights} from "./broker.js";
+import {cluster, judgeBrokers} from "./cluster.js";
+import {isFailing} from "./connectors.js";
+import {findByTopics, findLost, findRefused, readClients} from "./devices.js";
+import {readRates} from "./disk.js";
 import {Picture} from "./picture.js";
-import * as tail from "./tail.js";
-import * as topics from "./topics.js";
-import {bytes, count, duration, find, many, pause, seen} from "./words.js";
+import {age, button, count, fill, find, hashOf, link, make, many, perSecond, repeat, visible} from "./words.js";
 
-const LOOK_MS = 2000;
+const LOOK_MS = 3000, LOOK_MS_EACH_CLIENT = 3, SHOWN = 4, SHOWN_MAX = 200, ALARMS_MAX = 10000, NAME_MAX = 200;
 
+class Card {
+  constructor(id) {
+    Object.assign(this, {element: find(id), list: make("ul", "findings"), calm: make("p", "note"), problemsOf: new Map()});
+    this.more = button("", () => {
+      this.isExpanded = !this.isExpanded;
+      this.paint();
+    });
+    this.element.append(this.list, this.calm, this.more);
+  }
+
+  get problems() {
+    return [...this.problemsOf.values()].flat().sort((a, b) => (b.time ?? "").localeCompare(a.time ?? ""));
+  }
+
+  /** Sets the problems that one check has found. Without any problem, the card shows the sentence `calm` and the findings in `facts`. */
+  set(check, problems, calm = "", facts = []) {
+    this.problemsOf.set(check, problems);
+    Object.assign(this, {calmText: calm, facts});
+    this.element.hidden = false;
+    this.paint();
+    paintVerdict();
+  }
+
+  paint() {
+    const {problems} = this, findings = problems.length > 0 ? problems : this.facts;
+    fill(this.list, findings.slice(0, this.isExpanded ? SHOWN_MAX : SHOWN).map(({name, detail, href}) =>
+      make("li", "", link(href, visible(name.slice(0, NAME_MAX))), make("span", "note", visible(detail)))));
+    this.element.classList.toggle("trouble", problems.length > 0);
+    this.element.querySelector(".count").textContent = problems.length > 0 ? count(problems.length) : "";
+    this.calm.textContent = problems.length > 0 ? "" : this.calmText;
+    this.more.hidden = findings.length <= SHOWN;
+    this.more.textContent = this.isExpanded ? "Show fewer" : `Show ${count(Math.min(findings.length, SHOWN_MAX) - SHOWN)} more`;
+  }
+}
+
+const alarms = new Card("card-alarms"), devices = new Card("card-devices"), connectors = new Card("card-connectors");
+const disk = new Card("card-disk"), busiest = new Card("card-clients"), brokers = new Card("card-brokers");
+const cards = [alarms, devices, connectors, disk, busiest, brokers];
 const picture = new Picture(find("picture"), find("brokers"));
-const perSecond = n => `${n < 10 ? Number(n.toFixed(1)) : count(n)} / s`;
-const published = new Chart("Published", perSecond), delivered = new Chart("Delivered", perSecond);
-const clients = new Chart("Connections", count), disk = new Chart("On disk", bytes);
-find("figures").append(published.element, delivered.element, clients.element, disk.element);
+const unanswered = new Set(); // the checks that have no result yet
+let run, board, isLost = false;
 
-async function paintRates() {
-  try {
-    const {intervals} = await askJson("rates");
-    published.show(intervals.map(one => 1000 * one.publishes / one.length_ms));
-    delivered.show(intervals.map(one => 1000 * one.deliveries / one.length_ms));
-    clients.show(intervals.map(one => one.connections));
-    disk.show(intervals.map(one => one.file_bytes));
-    find("figures").hidden = false;
-  } catch { // the page may have moved to a broker of an older release
-    find("figures").hidden = true;
+function paintVerdict() {
+  const problems = cards.reduce((sum, card) => sum + card.problems.length, 0), mayCheck = cards.some(card => !card.element.hidden);
+  const [kind, words] = isLost ? ["bad", "No broker answers"] : problems > 0 ? ["bad", `${many(problems, "thing")} ${problems === 1 ? "needs" : "need"} your attention`] :
+    unanswered.size > 0 ? ["none", "Checking…"] : mayCheck ? ["", "Everything is all right"] : ["none", "Sign in to see this broker"];
+  find("verdict").className = kind;
+  if (find("verdict").textContent !== words) find("verdict").textContent = words;
+}
+
+// ---- the checks ----
+
+async function checkAlarms(signal) {
+  const found = [];
+  for (let from = ""; from !== undefined && found.length < ALARMS_MAX;) {
+    const page = await askJson(`alarms${from && `?from=${encodeURIComponent(from)}`}`, {signal, wait: 15});
+    found.push(...page.alarms);
+    from = page.next;
   }
+  const hasSections = cluster?.connectors?.some(one => one.kind === "alarm") ?? true;
+  alarms.set(checkAlarms, found.map(({alarm, topic, message, since}) => ({name: String(message || topic), time: String(since), href: hashOf("topic", String(topic).toWellFormed()),
+    detail: `“${alarm}” has been on for ${age(since)}${String(message).includes(topic) ? "" : `: ${topic}`}`})), hasSections ? "No alarm is on." : "No alarm is set up. A section [alarm] in the configuration file adds one.");
 }
 
-/** The worst thing first: [how bad, what]. */
-function judge(c) {
-  const name = nameOf(c.members.find(m => m.self));
-  const gone = c.members.filter(m => !m.reachable && !m.away);
-  const silent = gone.filter(m => m.heard_ms !== null).map(m => m.heard_ms / 1000);
-  if (c.engine?.problem) return ["bad", `${name} refuses publishes: ${c.engine.problem}`];
-  if (c.disk !== "ok") return ["bad", `The disk of ${name} is full: it refuses publishes`];
-  const down = c.engine?.streams.filter(stream => !stream.up) ?? [];
-  if (down.length > 0) return ["warn", `${count(down.length)} of ${many(c.engine.streams.length, "stream")} down: ${down[0].problem}`];
-  if (gone.length > 0) {
-    const time = silent.length > 0 ? ` for ${duration(Math.min(...silent))}` : "";
-    return ["bad", `${count(gone.length)} of ${many(c.members.length, "broker")} out of reach${time}`];
-  }
-  if (!c.ready) return ["warn", c.missing > 0 ? `${name} is fetching ${many(c.missing, "message")}` : `${name} is looking for the other brokers`];
-  const failing = c.connectors?.find(isFailing);
-  if (failing) return ["warn", `The ${failing.kind} “${failing.name}” is ${failing.state}`];
-  const stopped = c.members.filter(m => m.away);
-  if (stopped.length > 0) return ["warn", `${many(stopped.length, "broker")} stopped`];
-  const alone = c.members.length === 1;
-  return ["", alone ? "One broker, and all is well" : `All ${count(c.members.length)} brokers are in touch`];
+const ALL_ONLINE = "No device is offline, silent or refused.";
+const checkTopics = async () => devices.set(checkTopics, await findByTopics(), ALL_ONLINE);
+
+async function checkClients(signal) {
+  const clients = await readClients(signal), refused = rights.admin ? await findRefused(clients, signal) : [];
+  const connected = clients.filter(one => one.connected).sort((a, b) => b.messages_per_second - a.messages_per_second);
+  devices.set(checkClients, [...refused, ...findLost(clients).filter(lost => !refused.some(one => one.name === lost.name))], ALL_ONLINE);
+  busiest.set(checkClients, [], connected.length > 0 ? `${many(connected.length, "MQTT client")} connected` : "No MQTT client is connected.",
+    connected.slice(0, SHOWN).map(one => ({name: one.client, detail: perSecond(one.messages_per_second ?? 0), href: hashOf("clients", one.client.slice(0, NAME_MAX).toWellFormed())})));
+  return Math.max(LOOK_MS, clients.length * LOOK_MS_EACH_CLIENT);
 }
 
-function say(kind, words) {
-  const state = find("state");
-  if (state.className !== kind) state.className = kind;
-  if (state.textContent !== words) state.textContent = words;
+async function checkDisk(signal) {
+  const {forecast} = await readRates(signal);
+  if (!forecast) return;
+  const finding = {name: forecast.held || forecast.use, detail: `${forecast.held && `${forecast.use}. `}${forecast.outlook}`, href: "#system"};
+  find("card-share").value = forecast.share;
+  disk.set(checkDisk, forecast.isTrouble ? [finding] : [], "", [finding]);
 }
 
-/** Shows the broker's warning that it is open. Text that has not changed keeps its selection. */
-function warn(text) {
-  const warning = find("open-warning"), words = text.charAt(0).toUpperCase() + text.slice(1);
-  if (warning.textContent !== words) warning.textContent = words;
-  warning.hidden = words === "";
+function checkCluster() {
+  find("cluster").hidden = !(cluster?.members.length > 1);
+  if (!cluster) return;
+  unanswered.delete(checkCluster);
+  const sections = cluster.connectors ?? [], [kind, words] = judgeBrokers(cluster), href = "#system";
+  const links = sections.filter(one => one.kind === "bridge" || one.kind === "hook");
+  connectors.set(checkCluster, sections.filter(isFailing).map(one => ({name: `The ${one.kind} “${one.name}” is ${one.state}`, href,
+    detail: `${many(one.backlog, "message")} waiting${one.last_error ? `: ${one.last_error}` : ""}`})),
+  links.length > 0 ? "" : "No bridge or hook is set up.", links.map(one => ({name: `${one.kind} ${one.name}`, detail: one.state, href})));
+  const finding = {name: words, detail: `${nameOf(cluster.self)}, version ${cluster.version}`, href};
+  brokers.set(checkCluster, [...kind ? [finding] : [],
+    ...cluster.refused_reload ? [{name: "The new configuration was refused", detail: cluster.refused_reload.problem, href}] : [],
+    ...cluster.statistics?.problem ? [{name: "The statistics are paused", detail: cluster.statistics.problem, href}] : []], "", [finding]);
+  find("cluster-name").textContent = `Cluster “${cluster.cluster}”`;
+  if (!find("cluster").hidden) picture.show(cluster);
 }
 
-async function look() {
-  try {
-    const c = await askJson("cluster");
-    knows(c);
-    find("cluster-name").textContent = `Cluster “${c.cluster}”`;
-    const [kind, words] = judge(c);
-    say(kind || (isHome() ? "" : "warn"), isHome() ? words : `${location.host} did not answer; this is ${nameOf(c.self)}. ${words}`);
-    warn(c.warning ?? "");
-    find("cluster").hidden = false;
-    document.body.classList.toggle("alone", c.members.length === 1);
-    find("cluster-line").textContent = c.members.length === 1 ? `one broker, ${nameOf(c.self)}` : "";
-    picture.show(c);
-    showConnectors(c.connectors ?? []);
-    if (find("cluster").offsetParent) await paintRates();
-  } catch (problem) {
-    if (problem.status === 401) warn("");
-    if (problem.status === 401 || problem.status === 403) find("cluster").hidden = find("connectors").hidden = true;
-    say("warn", problem.status === 401 ? "Sign in to see the cluster" : problem.status === 403 ? "You may not see the cluster" : problem.message);
-  }
+function keepChecking(card, check, isAllowed, signal) {
+  if (isAllowed() && !card.problemsOf.has(check)) unanswered.add(check);
+  repeat(async () => {
+    try {
+      return isAllowed() ? await check(signal) : undefined;
+    } catch (problem) {
+      if (!signal.aborted) card.set(check, [{name: "This could not be checked", detail: problem.message, href: "#system"}]);
+      return 3 * LOOK_MS;
+    } finally {
+      if (!signal.aborted) unanswered.delete(check);
+      paintVerdict();
+    }
+  }, LOOK_MS, signal);
 }
 
-async function watch() {
-  for (;;) {
-    await seen();
-    await look();
-    await pause(LOOK_MS);
-  }
+async function showPinned(signal) {
+  const name = ownBoard(await listBoards().catch(() => []));
+  if (signal.aborted) return;
+  find("pinned-edit").href = hashOf("boards", name);
+  board = new Board(name, undefined, itemCount => {
+    find("pinned-help").hidden = itemCount > 0;
+    find("pinned-edit").hidden = !(itemCount > 0);
+  });
+  find("pinned").append(board.element);
 }
 
-events.addEventListener("lost", () => say("bad", "No broker answers. Trying again…"));
-topics.onPick(filter => tail.follow(filter));
-
-watch(); // in each view: its state is in the head of the page, and the others are where to go on
+events.addEventListener("cluster", () => run && checkCluster());
+for (const type of ["lost", "found"]) events.addEventListener(type, () => {
+  isLost = type === "lost";
+  paintVerdict();
+});
 
 export function show() {
-  topics.show();
-  tail.show();
-  if (!find("cluster").hidden) paintRates();
+  hide();
+  const {signal} = run = new AbortController(), mayMonitor = () => rights.monitor;
+  if (rights.monitor) unanswered.add(checkCluster);
+  keepChecking(alarms, checkAlarms, mayList, signal);
+  keepChecking(devices, checkTopics, mayList, signal);
+  keepChecking(devices, checkClients, mayMonitor, signal);
+  keepChecking(disk, checkDisk, mayMonitor, signal);
+  checkCluster();
+  paintVerdict();
+  find("pinned").hidden = !mayList();
+  if (mayList()) showPinned(signal);
 }
+
 export function hide() {
-  tail.hide();
+  run?.abort();
+  board?.close();
+  run = board = undefined;
 }

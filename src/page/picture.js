@@ -8,9 +8,9 @@ const CLOCKS_MS = 6000, RADIUS = 19, SMALL = 12, LABEL = 84, LETTER = 7.6, FEW =
 
 /** What is to be known of a broker: [how bad, words]. */
 function stateOf(m) {
-  if (m.self) return ["", "you are here"];
+  if (m.self) return ["", "this broker"];
   if (m.away) return ["off", "stopped"];
-  if (!m.reachable) return ["gone", m.heard_ms === null ? "never heard of" : `out of reach for ${duration(m.heard_ms / 1000)}`];
+  if (!m.reachable) return ["gone", m.heard_ms === null ? "never seen" : `unreachable for ${duration(m.heard_ms / 1000)}`];
   if (m.lag === null) return ["", "reached through others"];
   return ["", m.lag === 0 ? "up to date" : `${count(m.lag)} behind`];
 }

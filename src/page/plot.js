@@ -1,118 +1,173 @@
-// Draws the points of a series with axes, shows the values under the pointer, and lets the user drag a range of time.
-// The line is the mean of each step, and the band around it reaches from the minimum to the maximum.
+// Draws the tracks of a chart (series.js) over one axis of time, and lets the user point at a time and drag a range.
+//
+// Lines share a panel, with an axis on the left for one quantity and one on the right for a second; further quantities get further
+// panels. A line is the mean of each step, and its band reaches from the minimum to the maximum. Meters have a panel of bars,
+// and each state has a strip. All plots on the page show the same cursor.
 
-import {dayAndTime, draw, make, many} from "./words.js";
+import {tickText, timeTicks, valueTicks} from "./axes.js";
+import {DAY_MS} from "./ranges.js";
+import {draw} from "./words.js";
 
-const HEIGHT = 180, TOP = 10, BOTTOM = HEIGHT - 24, LETTER_WIDTH = 7, LABEL_WIDTH = 64, DRAG_MIN = 6;
-const MINUTE_MS = 60000, DAY_MS = 1440 * MINUTE_MS;
-const TICKS_MS = [1000, 5000, 15000, ...[1, 2, 5, 10, 15, 30, 60, 120, 180, 360, 720].map(n => n * MINUTE_MS)];
+const TITLE = 28, STRIP = 16, TIME_AXIS = 24, LETTER_WIDTH = 6.5, LABEL_WIDTH = 54, DRAG_MIN = 6, BANDS_MAX = 4, KEY_STEPS = 100;
+const plots = new Set();
 
-const rounded = (n, digits) => Math.abs(n) >= 1e12 ? n.toExponential(3) : String(Number(n.toPrecision(digits)));
+const grouped = (list, keyOf) => [...list.reduce((map, one) => map.set(keyOf(one), [...map.get(keyOf(one)) ?? [], one]), new Map()).values()];
+export const stepName = stepMs => stepMs > DAY_MS ? "week" : stepMs === DAY_MS ? "day" : stepMs >= DAY_MS / 24 ? "hour" : "5 minutes";
 
-/** Returns round values that enclose the given ones. */
-function valueTicks(min, max) {
-  const isFlat = max - min <= Math.max(Math.abs(max) * 1e-9, 1e-100);
-  const margin = isFlat ? Math.max(Math.abs(max) / 100, 1) : 0;
-  const rough = (max - min + 2 * margin) / 4, power = 10 ** Math.floor(Math.log10(rough));
-  const step = power * ([1, 2, 5].find(n => n * power >= rough) ?? 10);
-  const first = Math.floor((min - margin) / step), last = Math.ceil((max + margin) / step);
-  return Array.from({length: last - first + 1}, (_, i) => (first + i) * step);
+/** Returns the longest time between two points that is no outage. */
+export function longestPause({points, stepMs}) {
+  const pauses = points.slice(1).map((point, i) => point.time - points[i].time).sort((a, b) => a - b);
+  return 5 * (pauses[pauses.length >> 1] ?? stepMs);
 }
 
-/** Returns up to `most` pairs of a round local time and its label. */
-function timeTicks(since, until, most) {
-  const rough = (until - since) / most, step = TICKS_MS.find(ms => ms >= rough) ?? Math.ceil(rough / DAY_MS) * DAY_MS;
-  const zone = time => new Date(time).getTimezoneOffset() * MINUTE_MS, ticks = [];
-  for (let local = Math.ceil((since - zone(since)) / step) * step; local + zone(since) < until; local += step) {
-    const time = local + zone(step >= DAY_MS ? local : since), [day, clock] = dayAndTime(time).split(", ");
-    ticks.push([time, step >= DAY_MS || clock === "00:00:00" ? day : step < MINUTE_MS ? clock : clock.slice(0, 5)]);
+function newAxis(tracks, intervals) {
+  const [{kind, quantity, stepMs}] = tracks;
+  let min = kind === "meter" ? 0 : Infinity, max = -Infinity;
+  for (const {points} of tracks) for (const point of points) {
+    min = Math.min(min, point.increase ?? point.min);
+    max = Math.max(max, point.increase ?? point.max);
   }
-  return ticks;
+  const ticks = valueTicks(min, max, intervals), unit = tracks.find(track => track.unit.trim())?.unit.trim();
+  const name = kind === "meter" ? `increase per ${stepName(stepMs)}` : ["other", "state"].includes(quantity.name) ? "" : quantity.name;
+  return {tracks, ticks, title: [name, unit !== "°" && unit].filter(Boolean).join(", "), width: 10 + LETTER_WIDTH * Math.max(3, ...ticks.map(tick => tickText(tick).length))};
+}
+
+/** Returns the panels, each a list of one or two axes. */
+function arrange(tracks, intervals) {
+  const axesOf = (kind, keyOf) => grouped(tracks.filter(track => track.kind === kind), keyOf).map(group => newAxis(group, intervals));
+  const lines = axesOf("line", track => track.quantity), panels = [];
+  for (let i = 0; i < lines.length; i += 2) panels.push(lines.slice(i, i + 2));
+  return [...panels, ...axesOf("meter", track => track.stepMs).map(axis => [axis])];
 }
 
 export class Plot {
-  /** `onDrag(since, until)` gets the range that the user has dragged, in milliseconds. */
-  constructor(name, onDrag) {
-    this.drawing = draw("g", {});
-    this.marker = draw("rect", {class: "marker", y: TOP, height: BOTTOM - TOP, width: 0});
-    this.svg = draw("svg", {role: "img", "aria-label": `Chart of ${name}`, height: HEIGHT}, this.drawing, this.marker);
-    this.caption = make("p", "note", "Loading…");
-    this.resizes = new ResizeObserver(() => this.series && this.show(this.series));
+  /** `onPoint(time)` gets the cursor's time or undefined. `onDrag(since, until)`, which is optional, gets the dragged range. */
+  constructor(onPoint, onDrag) {
+    Object.assign(this, {onPoint, drawing: draw("g", {}), marker: draw("rect", {class: "marker", y: 0, height: "100%", width: 0})});
+    this.svg = draw("svg", {role: "img", tabindex: 0, "aria-label": "Chart. The arrow keys move its cursor."}, this.drawing, this.marker);
+    this.resizes = new ResizeObserver(() => this.shown && this.svg.clientWidth !== this.width && this.show(this.shown));
     this.resizes.observe(this.svg);
+    plots.add(this);
 
     const listen = (type, handle) => this.svg.addEventListener(type, event => {
-      if (this.series) handle(Math.min(Math.max(event.clientX - this.svg.getBoundingClientRect().left, this.left), this.right), event);
+      if (this.shown) handle(this.timeAt(event.clientX - this.svg.getBoundingClientRect().left), event);
     });
-    listen("pointerdown", (x, event) => {
-      if (event.button !== 0) return;
-      this.svg.setPointerCapture(event.pointerId);
-      this.dragStart = x;
-      this.pointAt(x);
+    const pointAll = time => plots.forEach(plot => plot.pointAt(time));
+    listen("pointerdown", (time, event) => {
+      if (event.button === 0 && onDrag && event.pointerType === "mouse") {
+        this.svg.setPointerCapture(event.pointerId);
+        this.dragStart = time;
+      }
+      pointAll(time);
     });
-    listen("pointermove", x => this.pointAt(x));
-    listen("pointerup", x => {
-      const start = this.dragStart ?? x;
+    listen("pointermove", pointAll);
+    listen("pointerup", time => {
+      const start = this.dragStart ?? time;
       this.dragStart = undefined;
-      if (Math.abs(x - start) >= DRAG_MIN) onDrag(this.timeAt(Math.min(start, x)), this.timeAt(Math.max(start, x)));
+      if (Math.abs(this.x(time) - this.x(start)) >= DRAG_MIN) onDrag(Math.min(start, time), Math.max(start, time));
     });
-    listen("pointerleave", () => {
-      this.dragStart = undefined;
-      this.pointAt(undefined);
+    listen("pointerleave", (_, event) => event.pointerType === "mouse" && pointAll(undefined)); // a finger leaves its cursor behind
+    listen("blur", () => pointAll(undefined));
+    listen("keydown", (_, event) => {
+      const direction = {ArrowLeft: -1, ArrowRight: 1}[event.key];
+      if (direction) pointAll(this.timeAt(this.x(this.time ?? this.shown.until) + direction * (this.right - this.left) / KEY_STEPS));
     });
   }
 
   close() {
     this.resizes.disconnect();
+    plots.delete(this);
+  }
+
+  x(time) {
+    const {since, until} = this.shown;
+    return Math.round(10 * (this.left + Math.min(Math.max((time - since) / (until - since), 0), 1) * (this.right - this.left))) / 10;
   }
 
   timeAt(x) {
-    const {since, until} = this.series;
-    return Math.round(since + (x - this.left) / (this.right - this.left) * (until - since));
+    const {since, until} = this.shown;
+    return Math.round(since + Math.min(Math.max((x - this.left) / (this.right - this.left), 0), 1) * (until - since - 1));
   }
 
-  /** Describes the point that is nearest to `x`, or the whole series if `x` is undefined. */
-  pointAt(x) {
-    const {points, stepMs} = this.series, start = this.dragStart ?? x;
-    this.pointerX = x;
-    this.marker.setAttribute("width", x === undefined ? 0 : Math.abs(x - start) + 1);
-    this.caption.textContent = this.summary;
-    if (x === undefined) return;
-    this.marker.setAttribute("x", Math.min(start, x));
-    if (points.length === 0) return;
-    const distance = point => Math.abs(point.time + stepMs / 2 - this.timeAt(x));
-    const {time, min, mean, max} = points.reduce((best, point) => distance(point) < distance(best) ? point : best);
-    this.caption.textContent = `${dayAndTime(time)} · ` + (min === max ? rounded(min, 12) : `mean ${rounded(mean, 6)}, from ${rounded(min, 12)} to ${rounded(max, 12)}`);
+  pointAt(time) {
+    if (!this.shown) return;
+    this.time = time >= this.shown.since && time <= this.shown.until ? time : undefined;
+    const [from, to] = [this.dragStart ?? this.time ?? 0, this.time ?? 0].map(one => this.x(one));
+    this.marker.setAttribute("x", Math.min(from, to));
+    this.marker.setAttribute("width", this.time === undefined ? 0 : Math.abs(to - from) + 1.5);
+    this.onPoint(this.time);
   }
 
-  /** `series` has {since, until, stepMs, points, emptyText}. Its times are in milliseconds, and its points are sorted. */
-  show(series) {
-    const {since, until, stepMs, points} = this.series = series;
-    const min = Math.min(...points.map(point => point.min)), max = Math.max(...points.map(point => point.max));
-    const values = points.length > 0 ? valueTicks(min, max) : [0, 1];
-    this.left = 8 + LETTER_WIDTH * Math.max(4, ...values.map(value => rounded(value, 12).length));
-    this.right = Math.max(this.svg.clientWidth - 4, this.left + LABEL_WIDTH);
-    const x = time => this.left + Math.min(Math.max((time - since) / (until - since), 0), 1) * (this.right - this.left);
-    const y = value => BOTTOM - (value - values[0]) / (values.at(-1) - values[0]) * (BOTTOM - TOP);
-    const corners = member => points.map(point => `${x(point.time + stepMs / 2).toFixed(1)} ${y(point[member]).toFixed(1)}`);
+  /** Dims all tracks but one, or none if `track` is undefined. */
+  highlight(track) {
+    this.svg.classList.toggle("dimmed", track !== undefined);
+    for (const one of this.shown.tracks) one.shape.classList.toggle("lit", one === track);
+  }
 
+  drawLine(track, y) {
+    const runs = [], pauseMs = longestPause(track); // an outage interrupts the line
+    track.points.forEach((point, i) => i > 0 && point.time - track.points[i - 1].time <= pauseMs ? runs.at(-1).push(point) : runs.push([point]));
+    const corners = (run, member) => run.map(point => `${this.x(point.time + track.stepMs / 2)} ${y(point[member])}`);
+    const dots = track.points.length <= 40 ? track.points : runs.filter(run => run.length === 1).flat();
+    return [
+      draw("path", {class: "band", d: runs.map(run => `M${[...corners(run, "max"), ...corners(run, "min").reverse()].join("L")}Z`).join("")}),
+      draw("path", {class: "curve", d: runs.map(run => `M${corners(run, "mean").join("L")}`).join("")}),
+      draw("path", {class: "dots", d: corners(dots, "mean").map(corner => `M${corner}h0`).join("")})];
+  }
+
+  /** The meters of a panel stand side by side within each step. */
+  drawBars(track, y, tracks) {
+    const bars = track.points.map(point => {
+      const from = this.x(point.time), room = this.x(point.time + track.stepMs) - from, gap = room > 5 ? room * 0.2 : 0, width = (room - gap) / tracks.length;
+      return `M${from + gap / 2 + tracks.indexOf(track) * width} ${y(0)}V${y(point.increase)}h${width.toFixed(2)}V${y(0)}Z`;
+    });
+    return [draw("path", {class: "bars", d: bars.join("")})];
+  }
+
+  /** A state lasts until the next reading. A step in which it has changed is drawn paler. */
+  drawStrip(track, top) {
+    const paths = {on: "", mixed: "", off: ""}, end = Math.min(this.shown.until, this.shown.now);
+    const add = (name, from, to) => { if (to > from) paths[name] += `M${this.x(from)} ${top}H${this.x(to)}v${STRIP}H${this.x(from)}Z`; };
+    track.points.forEach((point, i) => {
+      const next = track.points[i + 1]?.time ?? Math.max(end, point.time + track.stepMs), settled = point.min === point.max ? point.time : Math.min(point.time + track.stepMs, next);
+      add("mixed", point.time, settled);
+      add(point.last !== 0 ? "on" : "off", settled, next);
+    });
+    return [draw("text", {x: this.left, y: top - 6}, track.name), ...Object.entries(paths).map(([name, d]) => draw("path", {class: name, d}))];
+  }
+
+  addTrack(track, shapes) {
+    this.drawing.append(track.shape = draw("g", {class: track.color}, ...shapes));
+  }
+
+  drawPanel(axes, top, bottom) {
+    axes.forEach(({tracks, ticks, title}, side) => {
+      const y = value => (bottom - (value - ticks[0]) / (ticks.at(-1) - ticks[0]) * (bottom - top)).toFixed(1);
+      const ink = axes.length > 1 && tracks.length === 1 ? `${tracks[0].color} tinted` : "";
+      this.drawing.append(draw("text", {class: ink, x: side ? this.width : 0, y: top - 12, "text-anchor": side ? "end" : "start"}, title));
+      for (const tick of ticks) this.drawing.append(...side ? [] : [draw("line", {x1: this.left, x2: this.right, y1: y(tick), y2: y(tick)})],
+        draw("text", {class: ink, x: side ? this.right + 8 : this.left - 8, y: Number(y(tick)) + 4, "text-anchor": side ? "start" : "end"}, tickText(tick)));
+      for (const track of tracks) this.addTrack(track, track.kind === "meter" ? this.drawBars(track, y, tracks) : this.drawLine(track, y));
+    });
+  }
+
+  /** `shown` has {since, until, now, tracks}. Each track also has a `name`, a `unit` and the class of its `color`. */
+  show(shown) {
+    const {since, until, tracks} = this.shown = shown, strips = tracks.filter(track => track.kind === "state");
+    const room = parseFloat(getComputedStyle(this.svg).getPropertyValue("--panel")) || 200, panels = arrange(tracks, room < 200 ? 3 : 5);
+    const height = panels.length > 1 ? Math.max(room * 0.6, Math.min(room, 140)) : room;
+    this.width = this.svg.clientWidth;
+    this.left = Math.max(0, ...panels.map(axes => axes[0].width));
+    this.right = Math.max(this.width - Math.max(0, ...panels.map(axes => axes[1]?.width ?? 0)), this.left + LABEL_WIDTH);
+    this.svg.classList.toggle("crowded", tracks.filter(track => track.kind === "line").length > BANDS_MAX);
     this.drawing.replaceChildren();
-    for (const value of values) this.drawing.append(
-      draw("line", {x1: this.left, x2: this.right, y1: y(value), y2: y(value)}),
-      draw("text", {x: this.left - 8, y: y(value) + 4, "text-anchor": "end"}, rounded(value, 12)));
-    for (const [time, label] of timeTicks(since, until, (this.right - this.left) / LABEL_WIDTH))
-      if (x(time) < this.right - 24) this.drawing.append(draw("text", {x: x(time), y: HEIGHT - 5, "text-anchor": "middle"}, label));
-    this.summary = series.emptyText;
-    if (points.length > 0) {
-      const means = corners("mean"), total = points.reduce((sum, point) => sum + point.count, 0);
-      // A switch keeps its state until the next message, so its line has steps instead of slopes.
-      const isSwitch = points.every(point => [point.min, point.max].every(value => value === 0 || value === 1));
-      const steps = corners("last").map((corner, i) => `${i === 0 ? `M${corner}` : `H${corner.split(" ")[0]}`}V${y(points[i].min)}V${y(points[i].max)}L${corner}`);
-      this.drawing.append(
-        draw("path", {class: "band", d: isSwitch ? "" : `M${[...corners("max"), ...corners("min").reverse()].join("L")}Z`}),
-        draw("path", {class: "curve", d: isSwitch ? steps.join("") : `M${means.join("L")}`}),
-        draw("path", {class: "dots", d: (isSwitch ? corners("last") : means).slice(points.length > 40 ? -1 : 0).map(corner => `M${corner}h0`).join("")}));
-      this.summary = `last ${rounded(points.at(-1).last, 12)} · min ${rounded(min, 12)} · max ${rounded(max, 12)} · ${many(total, "value")}`;
-    }
-    this.pointAt(this.pointerX);
+    let y = -12;
+    for (const axes of panels) this.drawPanel(axes, y + TITLE + 8, y += TITLE + 8 + height);
+    for (const track of strips) this.addTrack(track, this.drawStrip(track, (y += TITLE + STRIP) - STRIP));
+    for (const [time, label] of tracks.length > 0 ? timeTicks(since, until, (this.right - this.left) / LABEL_WIDTH) : [])
+      if (this.x(time) > 18 && this.x(time) < this.width - 18) this.drawing.append(draw("line", {x1: this.x(time), x2: this.x(time), y1: y, y2: y + 5}),
+        draw("text", {x: this.x(time), y: y + TIME_AXIS - 5, "text-anchor": "middle"}, label));
+    this.svg.setAttribute("height", tracks.length > 0 ? y + TIME_AXIS : 0);
+    this.pointAt(this.time);
   }
 }

@@ -1,7 +1,7 @@
 // Rows of messages.  A row is used again for later messages, so that a busy topic leaves no garbage behind.
 
 import {openWhole, shorten, summaryOf} from "./body.js";
-import {breakable, button, clock, hashOf, make, visible} from "./words.js";
+import {breakable, button, dateAndTime, hashOf, make, visible} from "./words.js";
 
 const BREAKS_MAX = 30;
 
@@ -13,7 +13,7 @@ function withBreaks(text) {
 
 function more(row) {
   const {time, origin, id, lamport, type, meta, retain, late} = row.message;
-  const said = [`${time} at ${origin}`, id ? `id ${id}` : "not stored", `Lamport time ${lamport}`, type, retain && "retained", late && "came after something that it may depend on",
+  const said = [`${time} at ${origin}`, id ? `id ${id}` : "not stored", `Lamport time ${lamport}`, type, retain && "retained", late && "arrived before a message on which it may depend",
     ...Object.entries(meta ?? {}).map(([name, value]) => `${name}: ${value}`)];
   return said.filter(Boolean).join("\n");
 }
@@ -23,7 +23,7 @@ function paint(row) {
   row.button.replaceChildren(...withBreaks(visible(isOpen ? `${row.body}\n\n${more(row)}` : row.body)));
   row.button.setAttribute("aria-expanded", isOpen);
   row.button.nextSibling?.remove();
-  if (isOpen) row.button.after(button("Open whole", () => openWhole(row.message)));
+  if (isOpen) row.button.after(button("Full message", () => openWhole(row.message)));
 }
 
 export function newRow() {
@@ -45,7 +45,7 @@ export function showMessage(row, message) {
   row.className = "";
   row.message = shorten(message);
   row.body = summaryOf(row.message);
-  time.textContent = clock(message.time);
+  time.textContent = dateAndTime(message.time);
   row.link.replaceChildren(...breakable(visible(message.topic)));
   row.link.href = hashOf("topic", message.topic);
   if (row.link.parentNode !== topic) topic.replaceChildren(row.link);

@@ -2,7 +2,7 @@
 // Before anything is removed, the broker counts in a dry run, and the user confirms that number.
 
 import {askJson, events, inPath} from "./broker.js";
-import {breakable, button, bytes, find, hashOf, many} from "./words.js";
+import {breakable, button, bytes, find, hashOf, make, many} from "./words.js";
 
 const WAIT_S = 600; // a count reads the whole log
 
@@ -59,10 +59,13 @@ confirmation.addEventListener("click", async () => {
 });
 dialog.addEventListener("close", () => dialog.open || question.run.abort());
 
-/** Adds the three buttons to an element. `filter()` returns the topics on which they act. */
+/** Adds a menu with the three actions to an element. `filter()` returns the topics on which they act. */
 export function addActions(element, filter) {
-  element.append(
-    button("Search", () => { location.hash = hashOf("history", filter()); }),
-    button("Clear retained…", () => askToRemove(CLEAR, filter())),
-    button("Delete…", () => askToRemove(DELETE, filter())));
+  const menu = make("details", "menu", make("summary", "", "More"), make("div", "",
+    button("Search the history", () => { location.hash = hashOf("history", filter()); }),
+    button("Clear retained messages…", () => askToRemove(CLEAR, filter())),
+    button("Delete messages…", () => askToRemove(DELETE, filter()))));
+  document.addEventListener("click", event => { menu.open &&= menu.firstChild.contains(event.target); });
+  menu.addEventListener("keydown", event => { menu.open &&= event.key !== "Escape"; });
+  element.append(menu);
 }

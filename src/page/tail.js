@@ -1,11 +1,11 @@
 // What is published now.  At most 50 messages a second are shown, the rest is counted by the broker and not sent.
 // The cursor of the last answer says where to go on, also at another broker.
 
-import {ask, events, inPath, keepTrying} from "./broker.js";
+import {ask, events, inPath, keepTrying, rights} from "./broker.js";
+import {newestOf} from "./catalog.js";
 import {readAfter} from "./messages.js";
 import {gapWords, newRow, showMessage, showNote} from "./rows.js";
 import {addActions} from "./subtree.js";
-import {newestOf, noteMessage} from "./topics.js";
 import {count, find, many, pause, seen} from "./words.js";
 
 const ROWS = 200, A_SECOND = 50, WAIT_S = 20, BREATH_MS = 200, FIRST = 10;
@@ -20,7 +20,7 @@ function add(show, ...what) {
 }
 
 function tellCount() {
-  find("tail-count").textContent = passed > 0 ? `${many(passed, "message")} since you came` : "";
+  find("tail-count").textContent = passed > 0 ? `${many(passed, "message")} received` : "";
 }
 
 /** Before the first one comes: the newest of the topics that were used last, but not what came meanwhile.  Returns how many did. */
@@ -32,7 +32,7 @@ async function begin(signal) {
   const known = new Set([...page.messages, ...[...body.rows].map(row => row.message ?? {})].map(message => message.id));
   for (const message of old.sort((a, b) => new Date(a.time) - new Date(b.time))) if (!known.has(message.id)) add(showMessage, message);
   showPage(page);
-  find("tail-note").textContent = body.rows.length > 0 ? "" : filter === "#" ? "Nothing was published yet. Publish something above, and it appears here." : "Nothing yet. What is published here appears at once.";
+  find("tail-note").textContent = body.rows.length > 0 ? "" : filter === "#" ? "Nothing has been published yet. New messages appear here at once." : "These topics have no messages yet. New ones appear here at once.";
   place = page.cursor;
   isBack = false;
   return page.messages.length;
@@ -44,7 +44,6 @@ function showPage(page) {
   page.messages.forEach((message, i) => {
     for (const gap of gaps) if (gap.at === i) add(showNote, "told", gapWords(gap));
     add(showMessage, message);
-    noteMessage(message);
   });
   for (const gap of gaps) if (gap.at >= page.messages.length) add(showNote, "told", gapWords(gap));
   if (page.skipped > 0) add(showNote, "skipped", `${count(page.skipped)} more, too many to show`);
@@ -71,7 +70,7 @@ async function read(signal) {
     const page = await readAfter(filter, place, A_SECOND - shown, WAIT_S, signal);
     if (signal.aborted) return;
     if (isBack && page.skipped > 0) { // it would take long to count all of them
-      add(showNote, "skipped", "Many more came meanwhile: History has them");
+      add(showNote, "skipped", "Many more messages arrived meanwhile. History has them.");
       passed = 0;
       await begin(signal);
       continue;
@@ -90,7 +89,8 @@ function start() {
   run?.abort();
   run = new AbortController();
   isBack = true;
-  if (isShown) keepTrying(read, run.signal, find("tail-note"));
+  if (isShown && !rights.read && filter === "#") find("tail-note").textContent = "Sign in as a user who may read messages.";
+  else if (isShown) keepTrying(read, run.signal, find("tail-note"));
 }
 
 export function follow(next) {
@@ -107,7 +107,7 @@ export function follow(next) {
 
 function setPaused(paused) {
   isPaused = paused;
-  find("tail-pause").textContent = paused ? "Continue" : "Pause";
+  find("tail-pause").textContent = paused ? "Resume" : "Pause";
 }
 
 find("follow").addEventListener("submit", event => {
@@ -131,7 +131,7 @@ find("publish").addEventListener("submit", async event => {
   try {
     const answer = await ask(`topics/${inPath(topic)}`, {method: "POST", body: find("publish-body").value, headers, once: true});
     const receipt = await answer.json();
-    said.textContent = receipt.stored === false ? "Delivered. This topic is not stored." : `On disk at ${receipt.origin}.`;
+    said.textContent = receipt.stored === false ? "Delivered. This topic is not stored." : `Published, and stored at ${receipt.origin}.`;
     find("publish-body").value = "";
     find("publish-body").focus();
   } catch (problem) {
@@ -142,7 +142,7 @@ find("publish").addEventListener("submit", async event => {
 export function show() {
   if (isShown) return;
   isShown = true;
-  find("tail-actions").parentElement.after(find("publish-box")); // the view of a topic borrows it
+  find("tail-publish").append(find("publish-box")); // the view of a topic borrows it
   if (!isPaused) start();
 }
 export function hide() {

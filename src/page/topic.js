@@ -1,76 +1,75 @@
-// The view of one topic: its current value, charts of its fields, and its history.
+// The view of one topic: its current value, a chart of its fields, and its history.
 //
 // The URL holds the whole state, as in #topic/tele/plug/SENSOR?field=ENERGY.Power&since=7d. Controls only change the URL,
-// and show() then makes the view match it. With `until`, the charts and the history show that range and stand still.
+// and show() then makes the view match it. If the range has an end, the chart and the history show it and stand still.
 
 import {download, openWhole, previewOf, sizeOf} from "./body.js";
-import {events, keepTrying} from "./broker.js";
+import {events, keepTrying, mayList} from "./broker.js";
+import {filterOf, isFilter} from "./catalog.js";
+import {Chart, hashOfChart, SOURCES_MAX, titleOf} from "./chart.js";
 import {numberOf} from "./fields.js";
-import {hasRetained, readAfter, readLatest, readRange} from "./messages.js";
+import {readAfter, readLatest, readRange, readValues} from "./messages.js";
+import {pinChart, pinValue} from "./pin.js";
+import {asChanges, isSameRange, RangePicker, rangeIn, resolve} from "./ranges.js";
+import {fieldsOf, rankOf} from "./readings.js";
 import {gapWords, newRow, showMessage, showNote} from "./rows.js";
-import {Series} from "./series.js";
 import {addActions} from "./subtree.js";
-import * as topics from "./topics.js";
-import {age, breakable, button, bytes, count, find, hashOf, localTime, pause, seen} from "./words.js";
+import * as tree from "./tree.js";
+import {age, breakable, button, bytes, changed, count, find, hashOf, pause, seen} from "./words.js";
 
-const PAGE_ROWS = 50, ROWS_MAX = 1000, CHARTS_MAX = 8, WAIT_S = 20, BREATH_MS = 500, RANGE_MS_MIN = 1000;
+const PAGE_ROWS = 50, ROWS_MAX = 1000, WAIT_S = 20, BREATH_MS = 500;
 
 const rows = find("topic-log").tBodies[0], note = find("topic-note"), older = find("topic-older"), value = find("topic-value");
-const charts = new Map(); // field -> Series
 let topic, parameters, range, run, ageTimer;
+let fixed; // {since, until} as dates if the range has an end, or else undefined
+let chart, chartFields = [], mainField; // the chart shows `mainField` unless the URL names fields
 let current, previous, isRetained; // the two newest messages, and whether the topic has a retained one
 let olderQuery; // asks for the rows below the last one
 let isPressed = false;
 
 /** Goes to this view's URL with some parameters replaced, each by a list of values. */
-function navigate(changes) {
-  const next = new URLSearchParams(parameters);
-  for (const [name, values] of Object.entries(changes)) {
-    next.delete(name);
-    for (const one of values) next.append(name, one);
-  }
-  location.hash = hashOf("topic", topic, next);
-}
+const navigate = changes => { location.hash = hashOf("topic", topic, changed(parameters, changes)); };
 
-// ---- charts ----
+// ---- the chart ----
+
+const picker = new RangePicker(next => navigate(asChanges(next)));
+const sources = () => chartFields.map(field => ({topic, field}));
 
 function toggleChart(field) {
-  const others = [...charts.keys()].filter(other => other !== field);
-  const fields = charts.has(field) ? others : [...others, field].slice(-CHARTS_MAX);
-  navigate({field: fields, charts: fields.length === 0 && field === "" ? ["none"] : []});
+  const fields = chartFields.includes(field) ? chartFields.filter(other => other !== field) : [...chartFields, field].slice(-SOURCES_MAX);
+  navigate({field: fields, charts: fields.length === 0 ? ["none"] : []});
 }
 
-function chooseRange(since, until) {
-  navigate({since: [new Date(since).toISOString()], until: [new Date(Math.max(until, since + RANGE_MS_MIN)).toISOString()]});
+function closeChart() {
+  chart?.close();
+  [chart, chartFields] = [undefined, []];
 }
 
-function closeCharts(kept = []) {
-  for (const [field, chart] of charts) {
-    if (kept.includes(field)) continue;
-    chart.close();
-    charts.delete(field);
-  }
-}
-
-/** A topic whose body is a number gets its chart without a click. */
-function paintCharts() {
-  const fields = parameters.getAll("field").slice(0, CHARTS_MAX);
-  if (fields.length === 0 && !parameters.has("charts") && (charts.has("") || numberOf(current?.body) !== undefined)) fields.push("");
-  closeCharts(fields);
-  for (const field of fields) {
-    if (charts.has(field)) continue;
-    charts.set(field, new Series(topic, field, range, {onDrag: chooseRange, onClose: () => toggleChart(field)}));
-    find("plots").append(charts.get(field).element);
-  }
-  find("topic-charts").hidden = charts.size === 0 && !range.until;
+function paintChart() {
+  mainField ??= fieldsOf(current?.body).filter(({text}) => numberOf(text) !== undefined).map(({field}) => field).slice(0, 200)
+    .sort((a, b) => rankOf(topic, a) - rankOf(topic, b))[0];
+  const fields = [...new Set(parameters.getAll("field"))].slice(0, SOURCES_MAX);
+  if (fields.length === 0 && !parameters.has("charts") && mainField !== undefined) fields.push(mainField);
+  find("topic-charts").hidden = fields.length === 0 && !fixed;
+  find("topic-chart-actions").hidden = fields.length === 0;
+  if (JSON.stringify(fields) === JSON.stringify(chartFields)) return;
+  closeChart();
+  chartFields = fields;
+  find("charts-name").textContent = titleOf(sources()) || "Range";
+  find("topic-compare").href = hashOfChart(sources(), range);
+  if (fields.length === 0) return;
+  chart = new Chart(sources(), range, {onZoom: next => navigate(asChanges(next))});
+  find("plots").append(chart.element);
 }
 
 function paintRange() {
-  for (const choice of find("spans").children) choice.setAttribute("aria-pressed", choice.value === (range.until ? "" : range.since));
-  find("range").hidden = !range.until;
-  find("range-since").value = localTime(range.until ? range.since : Date.now() - 3600000);
-  find("range-until").value = localTime(range.until ?? Date.now());
-  find("topic-log-name").textContent = range.until ? "History of this range" : "History";
+  fixed = undefined;
+  try {
+    const {since, until, isLive} = resolve(range);
+    if (!isLive) fixed = {since: new Date(since).toISOString(), until: new Date(until).toISOString()};
+  } catch { /* the chart says what is wrong */ }
+  picker.show(range);
+  find("topic-log-name").textContent = fixed ? "Messages in this range" : "Newest messages";
 }
 
 // ---- the current value ----
@@ -80,22 +79,21 @@ function paintFacts() {
   find("topic-facts").textContent = facts.filter(Boolean).join(" · ");
 }
 
-function chartButton(field) {
-  const element = button("Chart", () => toggleChart(field), `Chart ${field || "value"}`);
-  element.value = field;
-  element.setAttribute("aria-pressed", charts.has(field));
-  return element;
+function buttonsOf(field, isNumber) {
+  const name = field || "value", pin = button("Pin", () => pinValue(topic, field), `Pin ${name}`);
+  const toggle = Object.assign(button("Chart", () => toggleChart(field), `Chart ${name}`), {ariaPressed: chartFields.includes(field)});
+  return isNumber ? [toggle, pin] : [pin];
 }
 
 function paintValue() {
-  paintCharts();
+  paintChart();
   paintFacts();
   find("topic-whole").hidden = find("topic-download").hidden = !current;
   if (isPressed) return; // replacing a button between press and release would lose the click
-  const focused = value.contains(document.activeElement) ? document.activeElement.value : undefined;
-  value.replaceChildren(...current ? previewOf(current, previous, chartButton) : []);
+  const focused = value.contains(document.activeElement) ? document.activeElement.ariaLabel : undefined;
+  value.replaceChildren(...current ? previewOf(current, previous, buttonsOf) : []);
   value.hidden = !current;
-  [...value.querySelectorAll("button")].find(element => element.value === focused)?.focus({preventScroll: true});
+  [...value.querySelectorAll("button")].find(element => element.ariaLabel === focused)?.focus({preventScroll: true});
 }
 
 /** As for GET /latest, the Lamport time decides which message is the newest. */
@@ -116,7 +114,7 @@ async function latestOrNone() {
 
 // ---- history ----
 
-const rangeQuery = ({since, until}) => `early=1&limit=${PAGE_ROWS}` + (range.until ? `&since=${encodeURIComponent(since)}` : "") + (until ? `&until=${encodeURIComponent(until)}` : "");
+const rangeQuery = until => `early=1&limit=${PAGE_ROWS}${fixed ? `&since=${fixed.since}` : ""}${until ? `&until=${until}` : ""}`;
 
 function appendRows(page, query) {
   const known = new Set([...rows.rows].map(row => row.message?.id));
@@ -135,27 +133,27 @@ function prependRows(page) {
   while (rows.rows.length > most) rows.lastElementChild.remove();
   // The broker's `next` would skip the rows that were just dropped, so paging goes on from the time of the last row.
   const last = [...rows.rows].findLast(row => row.message)?.message;
-  olderQuery = last && {query: rangeQuery({until: new Date(Date.parse(last.time) + 1).toISOString()}), next: ""};
+  olderQuery = last && {query: rangeQuery(new Date(Date.parse(last.time) + 1).toISOString()), next: ""};
   older.hidden = !olderQuery;
 }
 
 /** Fills the view, and returns the cursor from which it continues. */
 async function load(signal) {
-  const query = rangeQuery(range);
+  const query = rangeQuery(fixed?.until);
   let refusal = "";
   const page = await readRange(topic, query, signal).catch(async problem => {
     if (problem.code !== "unsupported" && problem.code !== "bad_parameter") throw problem;
     refusal = problem.message;
     return readAfter(topic, "latest", 1, 0, signal);
   });
-  const newest = range.until ? await readRange(topic, "early=1&limit=2", signal).catch(() => page) : page;
-  const [latest, retained] = await Promise.all([latestOrNone(), hasRetained(topic)]);
+  const newest = fixed ? await readRange(topic, "early=1&limit=2", signal).catch(() => page) : page;
+  const [latest, values] = await Promise.all([latestOrNone(), readValues([topic], signal).catch(() => new Map())]);
   signal.throwIfAborted();
   [...newest.messages.slice(0, 2).reverse(), ...latest].forEach(acceptValue);
-  isRetained = retained;
+  isRetained = values.get(topic)?.hasRetained;
   rows.replaceChildren();
   appendRows(page, query);
-  note.textContent = refusal || (rows.rows.length > 0 ? "" : range.until ? "This range has no messages." : "The log has no messages of this topic. New ones appear at once.");
+  note.textContent = refusal || (rows.rows.length > 0 ? "" : fixed ? "This range has no messages." : "The log has no messages of this topic. New ones appear at once.");
   paintValue();
   return newest.cursor;
 }
@@ -167,25 +165,23 @@ async function follow(signal) {
     const arrived = [...page.messages, ...page.skipped > 0 ? await latestOrNone() : []];
     signal.throwIfAborted();
     cursor = page.cursor;
-    if (!range.until) prependRows(page);
-    for (const chart of charts.values()) chart.update();
+    if (!fixed) prependRows(page);
     if (arrived.length === 0) continue;
-    if (!range.until) note.textContent = "";
+    if (!fixed) note.textContent = "";
     arrived.forEach(acceptValue);
-    topics.noteMessage(current);
     paintValue();
   }
 }
 
 function restart() {
-  hide();
+  stop();
   run = new AbortController();
   ageTimer = setInterval(paintFacts, 1000);
   rows.replaceChildren();
   older.hidden = true;
   note.textContent = "Loading…";
   paintRange();
-  if (/^$|[+#]/.test(topic)) note.textContent = "This view shows one topic, without + or #. Pick one in the tree.";
+  if (topic === "" || !mayList()) note.textContent = topic ? "Sign in to see this topic." : "Pick a topic in the tree.";
   else keepTrying(follow, run.signal, note);
 }
 
@@ -200,14 +196,9 @@ older.addEventListener("click", async () => {
     if (!signal.aborted) note.textContent = problem.message;
   }
 });
-for (const choice of find("spans").children) choice.addEventListener("click", () => {
-  find("range").hidden = choice.value !== "";
-  if (choice.value) navigate({since: [choice.value], until: []});
-});
-find("range").addEventListener("submit", event => {
-  event.preventDefault();
-  chooseRange(...[find("range-since"), find("range-until")].map(input => Date.parse(input.value)).sort((a, b) => a - b));
-});
+find("topic-range").append(picker.element);
+find("topic-csv").addEventListener("click", () => chart.saveCsv());
+find("topic-pin").addEventListener("click", () => pinChart(sources(), range));
 value.addEventListener("pointerdown", event => { isPressed = event.button === 0 && event.target.matches("button"); });
 for (const type of ["pointerup", "pointercancel"]) window.addEventListener(type, () => {
   if (isPressed) setTimeout(() => run && paintValue());
@@ -215,7 +206,7 @@ for (const type of ["pointerup", "pointercancel"]) window.addEventListener(type,
 });
 find("topic-whole").addEventListener("click", () => openWhole(current));
 find("topic-download").addEventListener("click", () => download(current));
-addActions(find("topic-actions"), () => topics.filterOf(topic));
+addActions(find("topic-actions"), () => filterOf(topic));
 events.addEventListener("removed", () => {
   if (!run) return;
   current = previous = undefined;
@@ -224,12 +215,15 @@ events.addEventListener("removed", () => {
 });
 
 export function show(name, query) {
-  const wanted = {since: query.get("since") || "1d", until: query.get("until") || undefined};
-  const isOther = !run || name !== topic, isOtherRange = isOther || wanted.since !== range.since || wanted.until !== range.until;
-  const hadCharts = charts.size;
+  const wanted = rangeIn(query);
+  if (isFilter(name)) { // the view Charts shows all matching topics
+    location.replace(hashOfChart((query.has("field") ? query.getAll("field") : [""]).map(field => ({topic: name, field})), wanted));
+    return;
+  }
+  const isOther = !run || name !== topic, isOtherRange = isOther || !isSameRange(wanted, range);
   [topic, parameters, range] = [name, query, wanted];
   if (isOther) {
-    current = previous = undefined;
+    current = previous = mainField = undefined;
     find("topic-name").replaceChildren(...breakable(topic || "Topic"));
     find("publish-topic").value = topic;
     find("publish-said").textContent = "";
@@ -237,13 +231,17 @@ export function show(name, query) {
   }
   if (isOtherRange) restart();
   paintValue();
-  if (!isOther && charts.size > hadCharts) find("plots").lastElementChild.scrollIntoView({block: "nearest"});
-  topics.show(topic);
+  tree.show(topic);
 }
 
-export function hide() {
+function stop() {
   run?.abort();
   run = undefined;
   clearInterval(ageTimer);
-  closeCharts();
+  closeChart();
+}
+
+export function hide() {
+  stop();
+  tree.hide();
 }

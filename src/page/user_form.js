@@ -2,7 +2,7 @@
 
 import {askJson, inPath, replaceLogin, userName} from "./broker.js";
 import {canHashPasswords, generateSecret, hashPassword} from "./secrets.js";
-import {find, make} from "./words.js";
+import {button, find, make} from "./words.js";
 
 const dialog = find("user"), form = dialog.querySelector("form");
 const [name, role, login, password] = ["name", "role", "login", "password"].map(id => find(`user-${id}`));
@@ -27,6 +27,16 @@ function confirmRisk() {
   return confirm("After this change, no user is an administrator. You may then need “hearsay user --data” on a broker's machine to change users. Save anyway?");
 }
 
+/** Copies the secret that stands before the button. Without HTTPS, browsers offer only the older command for that. */
+function copyButton() {
+  const element = button("Copy", async () => {
+    getSelection().selectAllChildren(element.previousSibling);
+    const isCopied = await navigator.clipboard?.writeText(element.previousSibling.textContent).then(() => true, () => false) || document.execCommand("copy");
+    element.textContent = isCopied ? "Copied" : "Press Ctrl+C to copy";
+  });
+  return element;
+}
+
 async function save() {
   const user = name.value, kind = isAnonymous() ? "keep" : login.value;
   const {secret, hash} = kind === "generate" ? generateSecret() : kind === "password" ? await hashPassword(password.value) : {};
@@ -35,7 +45,7 @@ async function save() {
     deny_publish: deniedIn("user-deny-publish"), deny_subscribe: deniedIn("user-deny-subscribe")})
     .filter(([member, value]) => JSON.stringify(value) !== JSON.stringify(edited?.[member] ?? []));
   const tell = words => find("users-said").replaceChildren(words,
-    ...kind === "generate" ? [" Copy the secret now, because it is not shown again: ", make("code", "secret", secret)] : []);
+    ...kind === "generate" ? [" Copy the secret now, because it is not shown again: ", make("code", "secret", secret), copyButton()] : []);
   try {
     if (hash || changes.length > 0)
       await askJson(`users/${inPath(user)}`, {method: "POST", body: JSON.stringify({add: !edited, hash, ...Object.fromEntries(changes)}), wait: 15, once: true});

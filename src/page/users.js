@@ -1,6 +1,6 @@
 // Who may do what; for administrators.
 
-import {ask, inPath, userName} from "./broker.js";
+import {ask, inPath, rights, userName} from "./broker.js";
 import {editUser} from "./user_form.js";
 import {breakable, button, fillTable, find, make} from "./words.js";
 
@@ -8,16 +8,6 @@ const LOGINS = {none: "no secret", generated: "secret", password: "password"};
 
 const note = find("users-note"), warning = find("users-warning");
 let listed = [];
-
-/** Is this an administrator?  Whoever is not gets no such view. */
-export async function mayList() {
-  try {
-    await (await ask("users", {quiet: true})).text();
-    return true;
-  } catch {
-    return false;
-  }
-}
 
 /** Removing "anonymous" looks as if it shut strangers out, but it does the opposite. */
 const confirmOpening = () => confirm(
@@ -45,12 +35,12 @@ function removal(user) {
 
 /** The rights are those of the user's filters and role together. */
 function cellsOf(user) {
-  const rights = (filters, denied = [], ...more) => {
+  const allowed = (filters, denied = [], ...more) => {
     const lines = user.role === "admin" ? ["everything"] : [...filters, ...more, ...denied.map(filter => `never ${filter}`)];
     return make("span", "topics", ...breakable(lines.join("\n") || "nothing"));
   };
   const monitored = user.role === "monitor" ? ["$SYS/#", "cluster, clients, metrics"] : [];
-  return [user.name, user.role || "–", rights(user.publish, user.deny_publish), rights(user.subscribe, user.deny_subscribe, ...monitored),
+  return [user.name, user.role || "–", allowed(user.publish, user.deny_publish), allowed(user.subscribe, user.deny_subscribe, ...monitored),
     LOGINS[user.secret] ?? "–",
     make("span", "actions", button("Change", () => editUser(user, listed, show), `Change ${user.name}`), removal(user))];
 }
@@ -68,7 +58,9 @@ const quoted = text => `'${text.replaceAll("'", "'\\''")}'`;
 export async function show() {
   const login = userName();
   find("users-command").textContent = `hearsay user add lamp --publish 'lamps/#' --host ${location.origin}${login && ` --user ${quoted(login)}`}`;
+  find("user-add").hidden = !rights.admin;
   try {
+    if (!rights.admin) throw new Error("Only administrators may see the users.");
     const {users, anonymous, warnings} = await (await ask("users")).json();
     const told = [...warnings];
     if (anonymous === "all") told.push("Whoever reaches this broker may do everything, with or without a login, until there is a user “anonymous”.");

@@ -28,8 +28,31 @@ export function button(text, onClick, label) {
 
 export const link = (href, text) => Object.assign(make("a", "", text), {href});
 
-/** Returns the URL of a view, such as #topic/home/hall?field=lux. main.js takes it apart. */
-export const hashOf = (view, subject, query = "") => `#${view}/${encodeURIComponent(subject).replaceAll("%2F", "/")}${String(query) && `?${query}`}`;
+const inHash = text => encodeURIComponent(text).replaceAll("%2F", "/").replaceAll("%2B", "+");
+
+/** Returns the URL of a view, such as #topic/home/hall?field=lux. `query` has pairs of a name and a value. main.js takes it apart. */
+export function hashOf(view, subject = "", query = []) {
+  const pairs = [...query].map(([name, value]) => `${inHash(name)}=${inHash(value)}`).join("&");
+  return `#${view}${subject && `/${inHash(subject)}`}${pairs && `?${pairs}`}`;
+}
+
+/** Returns the pairs of `query`, with each name in `changes` replaced by its list of values. */
+export const changed = (query, changes) => [...[...query].filter(([name]) => !(name in changes)),
+  ...Object.entries(changes).flatMap(([name, values]) => values.map(value => [name, value]))];
+
+/** Replaces the children of an element unless they would look the same, so that a refresh takes neither the focus nor a click. */
+export function fill(element, children) {
+  const isSame = children.length === element.childNodes.length && children.every((child, i) => child.isEqualNode(element.childNodes[i]));
+  if (!isSame) element.replaceChildren(...children);
+}
+
+/** Lets the browser save bytes or text as a file. The name keeps only letters and digits. */
+export function saveFile(name, extension, content) {
+  const anchor = link(URL.createObjectURL(new Blob([content], {type: "application/octet-stream"})), "");
+  anchor.download = `${name.replace(/[^\p{L}\p{N}]+/gu, "-").slice(-100)}.${extension}`;
+  anchor.click();
+  setTimeout(() => URL.revokeObjectURL(anchor.href), 60000);
+}
 
 /** Returns the parts of a topic such that a line breaks after a slash, and not inside a level. */
 export const breakable = topic => topic.split("/").flatMap((level, i) => i === 0 ? [level] : ["/", make("wbr"), level]);
@@ -70,8 +93,13 @@ export function fromBase64(base64) {
 
 const whole = new Intl.NumberFormat("en");
 export const count = n => whole.format(Math.round(n));
+const short = new Intl.NumberFormat("en", {maximumSignificantDigits: 4});
+/** Rounds a reading to four digits, but keeps all digits before the point. */
+export const rounded = n => Math.abs(n) >= 1e15 || (n !== 0 && Math.abs(n) < 1e-6) ? n.toExponential(2) : Math.abs(n) >= 1000 ? count(n) : short.format(n + 0);
 /** "1 broker", "3 brokers". */
 export const many = (n, noun) => `${count(n)} ${noun}${n === 1 ? "" : "s"}`;
+
+export const perSecond = n => `${n < 10 ? Number(n.toFixed(1)) : count(n)} / s`;
 
 export function bytes(n) {
   if (n === 1) return "1 byte";
@@ -85,18 +113,21 @@ export function duration(seconds) {
   if (seconds < 100) return `${Math.round(seconds)} s`;
   if (seconds < 6000) return `${Math.round(seconds / 60)} min`;
   if (seconds < 172800) return many(Math.round(seconds / 3600), "hour");
-  return many(Math.round(seconds / 86400), "day");
+  if (seconds < 86400 * 730) return many(Math.round(seconds / 86400), "day");
+  return many(Math.round(seconds / 86400 / 365), "year");
 }
 
-/** Of an ISO time: today's without the date. */
-export function clock(iso) {
-  const time = new Date(iso);
-  const pad = (n, width = 2) => String(n).padStart(width, "0");
-  const day = time.toDateString() === new Date().toDateString() ? "" : `${pad(time.getMonth() + 1)}-${pad(time.getDate())} `;
-  return `${day}${pad(time.getHours())}:${pad(time.getMinutes())}:${pad(time.getSeconds())}` + (day ? "" : `.${pad(time.getMilliseconds(), 3)}`);
+let clockErrorMs = 0;
+/** Returns the time by the broker's clock. The clock of a wall display is often wrong. */
+export const now = () => Date.now() - clockErrorMs;
+
+/** Takes the header Date of an answer, which is too coarse to correct a few seconds. */
+export function setClock(date) {
+  const errorMs = Date.now() - Date.parse(date);
+  clockErrorMs = Math.abs(errorMs) > 5000 ? errorMs : 0;
 }
 
-export const age = iso => duration(Math.max(0, Date.now() - Date.parse(iso)) / 1000);
+export const age = iso => duration(Math.max(0, now() - Date.parse(iso)) / 1000);
 
 /** Returns "2026-01-02T15:04:05" in the browser's time zone, or "" for an invalid time. */
 export function localTime(when) {
@@ -104,11 +135,27 @@ export function localTime(when) {
   return new Date(time - time.getTimezoneOffset() * 60000).toJSON()?.slice(0, 19) ?? "";
 }
 
-const monthAndDay = new Intl.DateTimeFormat("en", {month: "short", day: "numeric"});
-/** Returns "Jan 2, 15:04:05". */
-export const dayAndTime = ms => `${monthAndDay.format(ms)}, ${localTime(ms).slice(11)}`;
+const MONTHS = ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"];
+
+/** Returns the parts of the page's one format for dates, "2 Jan 2026, 15:04:05". The axis of a chart shows some of them. */
+export function dateParts(when) {
+  const time = new Date(when);
+  return {day: time.getDate(), month: MONTHS[time.getMonth()], year: time.getFullYear(), time: localTime(when).slice(11)};
+}
+
+export function dateOf(when) {
+  const {day, month, year} = dateParts(when);
+  return `${day} ${month} ${year}`;
+}
+
+export const dateAndTime = when => `${dateOf(when)}, ${dateParts(when).time}`;
 
 export const pause = ms => new Promise(done => setTimeout(done, ms));
+
+/** Calls `task` until the signal ends, while somebody looks at the page. `task` may return another pause than `pauseMs`. */
+export async function repeat(task, pauseMs, signal) {
+  for (await seen(); !signal?.aborted; await seen()) await pause(await task() ?? pauseMs);
+}
 
 /** Resolves at once if somebody looks at the page, else when they do again. */
 export function seen() {

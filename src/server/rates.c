@@ -23,6 +23,20 @@ rates_tick(struct server *s)
     };
 }
 
+static void
+render_disk(const struct server *s, struct buf *out)
+{
+    const struct config *c          = s->config;
+    uint64_t             free_bytes = s->counters.disk_free_bytes;
+    buf_sayf(out,
+             ",\"disk\":{\"file_bytes\":%llu,\"free_bytes\":%llu,\"retention_ms\":%llu,"
+             "\"retention_bytes\":%llu}",
+             (unsigned long long)s->counters.file_bytes,
+             (unsigned long long)(free_bytes > c->disk_reserve ? free_bytes - c->disk_reserve : 0),
+             (unsigned long long)c->retention,
+             (unsigned long long)config_quota_bytes(c->retention_bytes, s->counters.disk_bytes));
+}
+
 void
 server_render_rates(const struct server *s, struct buf *out)
 {
@@ -40,5 +54,8 @@ server_render_rates(const struct server *s, struct buf *out)
                  (unsigned long long)(to->deliveries - from->deliveries),
                  (unsigned long long)to->connections, (unsigned long long)to->file_bytes);
     }
-    buf_sayf(out, "]}\n");
+    buf_sayf(out, "]");
+    if (s->counters.disk_bytes > 0)
+        render_disk(s, out);
+    buf_sayf(out, "}\n");
 }

@@ -27,7 +27,7 @@ struct server_counters {
     uint64_t publishes, publishes_busy, publishes_slowed, publishes_full, deliveries, gaps, expired;
     uint64_t commits, commit_groups, commits_failed, reads, own_taken, own_answered, own_lost;
     uint64_t client_bytes_in;
-    uint64_t disk_free_bytes, retained, file_bytes, wal_bytes;
+    uint64_t disk_bytes, disk_free_bytes, retained, file_bytes, wal_bytes;
     struct durations publish, commit, delivery;
 };
 

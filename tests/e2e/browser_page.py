@@ -85,3 +85,17 @@ class Page:
 
     def __exit__(self, *_):
         self.close()
+
+
+def download(page, button):
+    name, path = page(f"""const [file] = await Promise.all([page.waitForEvent('download'), page.click('{button}')]);
+                          return [file.suggestedFilename(), await file.path()]""")
+    with open(path, "rb") as f:
+        return name, f.read()
+
+
+def sign_in(page, name):
+    page.fill("#login-user", name)
+    page.fill("#login-secret", f"{name}-secret")
+    page("await page.keyboard.press('Enter')")
+    page.wait("#sign", "Sign out")

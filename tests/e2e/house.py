@@ -1,28 +1,51 @@
-"""A week in a house with Zigbee2MQTT, a Tasmota plug and a camera, for the tests and screenshots of the page."""
+"""A year in a house with Zigbee2MQTT, a Tasmota plug and a camera, for the tests and screenshots of the page."""
+import base64
 import hashlib
 import json
 import math
 import struct
+import time
 import zlib
 
+import charts
 from clocks import HOUR, Machine
 from cluster import free_ports, wait_for
 
 SENSOR, PLUG, CAMERA = "zigbee2mqtt/Living room sensor", "tele/tasmota_7A3F21/SENSOR", "frigate/front_door/person/snapshot"
 SWITCH, FIRMWARE = "stat/tasmota_7A3F21/POWER", "esphome/garage/firmware"
 RETAIN = {"Hearsay-Retain": "1"}
+HOSTILE = "<img src=x onerror=alert(1)>"
+TABS = ("overview", "boards", "charts", "topics", "history", "clients", "groups", "users", "system")
+ROOMS = [SENSOR, "zigbee2mqtt/Bedroom sensor", "zigbee2mqtt/Cellar sensor"]
+BOARD = [
+    *({"name": room.split("/")[1][:-7], "unit": "°C", "topic": room, "field": "temperature"} for room in ROOMS),
+    {"name": "Humidity", "unit": "%", "topic": SENSOR, "field": "humidity"},
+    {"name": "Heater", "unit": "W", "topic": PLUG, "field": "ENERGY.Power"},
+    {"name": "Relay", "topic": SWITCH},
+    {"name": "Rooms", "unit": "°C", "series": [{"topic": room, "field": "temperature"} for room in ROOMS[:2]], "since": "7d"},
+    {"name": "Energy", "unit": "kWh", "series": [{"topic": PLUG, "field": "ENERGY.Total"}], "since": "30d"},
+    {"name": "Heating", "series": [{"topic": SENSOR, "field": "temperature"}, {"topic": SWITCH}]},
+]
 # The views that have something to show in this house: the URL's hash, and an element that appears last.
 VIEWS = {
-    "overview": ("#overview", "#tree .badge:not(:empty)"),
-    "sensor": (f"#topic/{SENSOR}?field=temperature&field=humidity&since=7d", ".plot + .plot .curve"),
+    "overview": ("#overview", "#overview:has(#card-devices.trouble) .plot .on"),
+    "board": ("#boards/home", "#boards .plot .on"),
+    "wall": ("#boards/home?wall=1", ".wall #boards .plot .on"),
+    "new-chart": ("#charts", "#series-found li"),
+    "rooms": ("#charts?topic=zigbee2mqtt/+&field=temperature&since=30d", ".plot .color-2 .curve"),
+    "mixed": (f"#charts?topic={SENSOR}&field=temperature&topic={SENSOR}&field=humidity&topic={SWITCH}&since=7d", ".plot .on"),
+    "energy": (f"#charts?topic={PLUG}&field=ENERGY.Total&since=1y", ".plot .bars"),
+    "topics": ("#topics", "#tree .badge:not(:empty)"),
+    "sensor": (f"#topic/{SENSOR}?field=temperature&field=humidity&since=7d", ".plot .color-1 .curve"),
     "plug": (f"#topic/{PLUG}?field=ENERGY.Power", ".plot:has-text('Power') .curve"),
     "camera": (f"#topic/{CAMERA}", "#topic-value img"),
-    "switch": (f"#topic/{SWITCH}", ".plot .curve"),
+    "switch": (f"#topic/{SWITCH}", ".plot .on"),
     "firmware": (f"#topic/{FIRMWARE}", "#topic-value .hex"),
     "history": ("#history/frigate/%23", "#found td"),
     "groups": ("#groups", "#dead-list td"),
     "clients": ("#clients", "#sessions td, #clients-note:not(:empty)"),
     "users": ("#users", "#user-list td"),
+    "system": ("#system", "#disk-facts:not(:empty)"),
 }
 
 
@@ -46,6 +69,14 @@ def add_user(broker, name, **rights):
     assert broker.http("POST", f"/users/{name}", json.dumps({"add": True, "hash": f"sha256:{digest}", **rights})).status == 200
 
 
+def login(name, secret):
+    return {"Authorization": "Basic " + base64.b64encode(f"{name}:{secret}".encode()).decode()}
+
+
+def save_board(broker, name, items):
+    broker.publish(f"$boards/{name}", json.dumps({"items": items}), headers=RETAIN)
+
+
 def take(broker, group):
     answer = broker.http("POST", f"/groups/{group}/take?wait=60", b"", timeout=90)
     assert answer.status == 200, answer
@@ -61,21 +92,39 @@ def refuse_next(broker, group):
     return message
 
 
+def weather(hours_ago):
+    return math.sin(hours_ago * math.pi / 12) + math.sin(hours_ago / 17) / 2 + math.sin(hours_ago / 61) / 2
+
+
+def meter(hours_ago):
+    """The heater uses more in winter."""
+    return round(2000 - hours_ago / 9 - 100 * math.sin(hours_ago / 1394) - math.sin(hours_ago / 31), 3)
+
+
 def readings(hours_ago):
-    wave, is_on = math.sin(hours_ago * math.pi / 12) + math.sin(hours_ago / 17) / 2, hours_ago % 7 < 2
-    sensor = {"battery": 87, "humidity": round(48 - 6 * wave, 2), "linkquality": 120 + int(hours_ago * 14) % 30,
-              "temperature": round(21 + 2 * wave, 2), "update": {"state": "idle"}}
-    energy = {"TotalStartTime": "2025-03-14T09:26:53", "Total": round(412 - hours_ago / 9, 3),
-              "Power": round(1800 + 90 * wave) if is_on else 0, "Voltage": 231}
+    """The sensor in the cellar has died two days ago."""
+    wave, is_on = weather(hours_ago), hours_ago % 7 < 2
+    sensors = [(room, {"battery": 87, "humidity": round(48 - 6 * weather(hours_ago + 3), 2), "linkquality": 120 + int(hours_ago * 14) % 30,
+                       "temperature": round(21 - 3 * i + wave * (1.2 - i / 2), 2), "update": {"state": "idle"}})
+               for i, room in enumerate(ROOMS) if i < 2 or hours_ago > 48]
+    energy = {"TotalStartTime": "2025-03-14T09:26:53", "Total": meter(hours_ago), "Power": round(1800 + 90 * wave) if is_on else 0, "Voltage": 231}
     compact = json.JSONEncoder(separators=(",", ":")).encode
-    return [(SENSOR, compact(sensor)), (PLUG, compact({"ENERGY": energy})), (SWITCH, "ON" if is_on else "OFF")]
+    return [(topic, compact(body)) for topic, body in (*sensors, (PLUG, {"ENERGY": energy}))] + [(SWITCH, "ON" if is_on else "OFF")]
 
 
-def start_in_the_past(cluster, folder, hours_ago, messages_at):
+def import_year(broker):
+    """Imports the hours before the week that the log has."""
+    rows = [["time", f"{PLUG}#ENERGY.Total", *(f"{room}#temperature" for room in ROOMS)]]
+    rows += [[charts.iso(time.time() - hours * HOUR), meter(hours), *(round(21 - 3 * i + weather(hours) * (1.2 - i / 2), 2) for i in range(3))]
+             for hours in range(162, 366 * 24)]
+    charts.import_text(broker, "".join(",".join(map(str, row)) + "\n" for row in rows))
+
+
+def start_in_the_past(cluster, folder, hours_ago, messages_at, *args):
     """Returns a broker that has published messages_at(hours) at each of these times."""
     machine = Machine(str(folder))
     machine.set_clock(-round(hours_ago[0] * HOUR))
-    broker = cluster.add(free_ports(1)[0], env=machine.env).start()
+    broker = cluster.add(free_ports(1)[0], env=machine.env, args=args).start()
     for hours in hours_ago:
         machine.set_clock(-round(hours * HOUR))
         publish_all(broker, messages_at(hours))
@@ -84,7 +133,9 @@ def start_in_the_past(cluster, folder, hours_ago, messages_at):
 
 
 def start_house(cluster, folder, reading_count):
-    broker = start_in_the_past(cluster, folder, [160 * i / reading_count for i in reversed(range(reading_count))], readings)
+    broker = start_in_the_past(cluster, folder, [160 * i / reading_count for i in reversed(range(reading_count))], readings, "--statistics", "10y")
+    import_year(broker)
+    save_board(broker, "home", BOARD)
     assert broker.http("POST", "/groups/recognize-faces?topic=frigate/%23&attempts=1&lease=1h", b"").status < 300
     broker.publish(CAMERA, png(640, 360), headers=RETAIN)
     for label in ("person", "cat", "car"):

@@ -292,6 +292,8 @@ def test_the_page_shows_a_hook_that_is_down(playwright, cluster, monkeypatch):
     broker.publish("t/x", "1")
     with Page(broker.url("/")) as page:
         page.wait("#state", "The hook “door” is down")
+        page.wait("#card-connectors.trouble", "Connection refused")
+        page.click("#card-connectors li a")
         page.wait("#connector-list td:nth-child(4)", "1")
         cells = page.texts("#connector-list td")
         assert cells[:3] == ["hook door", "down", NOBODY] and cells[-1].endswith("Connection refused")

@@ -35,6 +35,8 @@ ASKED = {
     "POST /query": ("/query?q=SHOW+DATABASES", "", "", 200),
     "GET /ping": ("/ping?verbose=true", "", None, 200),
     "GET /latest/{topic}": ("/latest/rules/a", "", None, 200),
+    "GET /latest": ("/latest?topic=rules/a", "", None, 200),
+    "GET /rights": ("/rights", "", None, 200),
     "GET /retained/{filter}": ("/retained/rules/%23", "", None, 200),
     "GET /alarms": ("/alarms", "", None, 200),
     "DELETE /retained/{filter}": ("/retained/none", "", None, 200),

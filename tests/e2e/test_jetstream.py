@@ -378,14 +378,14 @@ def test_the_page(world):
     for broker in (a, b):
         broker.wait_ready(60)
     a.publish("home/hall", "21.5")
-    with Page(a.url("/")) as page:
-        page.wait("#state", "All 2 brokers are in touch")
+    with Page(a.url("/#topics")) as page:
+        page.wait("#state", "All 2 brokers are connected")
         page.wait("#tree [role=treeitem]", "21.5")
         page.wait("#tail td", "21.5")
         a.kill()
         b.publish("home/hall", "22.5")
         page.wait("#tail td", "22.5")
-        page("await page.click('text=History')")
+        page("await page.click('nav >> text=History')")
         page.wait("#search-said", "2 messages")
         page.click("#found a")
         page.wait("#topic-value", "22.5")

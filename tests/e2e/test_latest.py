@@ -198,3 +198,23 @@ def test_a_damaged_newest_message_goes_to_nobody(cluster):
     a.publish("k/2", "after")  # when this is there, all that comes before it has come
     wait_for(lambda: b.http("GET", "/latest/k/2").status == 200, 10, "the join")
     assert b.http("GET", "/latest/k/1").status == 404
+
+
+def test_several_topics_in_one_request(broker):
+    # Broken if a dashboard got an old value, a wrong mark, or an answer that grows with the bodies.
+    retain = {"Hearsay-Retain": "1"}
+    for topic, body, headers in (("a b", "kept", retain), ("a b", "newer", None), ("on", "1", retain), ("cleared", "1", retain),
+                                 ("cleared", "", retain), ("plain", b"\xff", None), ("long", "€" * 700000, None)):
+        broker.publish(topic, body, headers=headers)
+    answer = broker.http("GET", "/latest?topic=a%20b&topic=on&topic=cleared&topic=plain&topic=long&topic=none").json()
+    found = {m["topic"]: (m.get("body", m.get("body_base64")), m.get("whole_bytes")) for m in answer["messages"]}
+    assert found == {"a b": ("newer", None), "on": ("1", None), "cleared": ("", None), "plain": ("/w==", None),
+                     "long": ("€" * (2**20 // 6 // 3), 2100000)}
+    assert sorted(answer["retained"]) == ["a b", "on"]
+    assert len(broker.http("GET", "/latest?" + "topic=long&" * 100).body) < 1.1 * 2**20
+    for query, code in (("topic=on&" * 101, "bad_parameter"), ("topic=a/%23", "bad_topic"), ("topic=", "bad_topic"), ("topic=%zz", "bad_request")):
+        assert broker.http("GET", "/latest?" + query).json()["code"] == code
+    for _ in range(20):  # these clients leave while their lookups are under way
+        with Raw(broker) as raw:
+            raw.send(request_bytes(broker, "GET", "/latest?" + "topic=plain&" * 100))
+    assert len(broker.http("GET", "/latest?topic=on").json()["messages"]) == 1

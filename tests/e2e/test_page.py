@@ -11,18 +11,17 @@ import pytest
 import mqtt
 from browser_page import PHONE, Page
 from cluster import ROOT, curl, wait_for
+from house import HOSTILE, TABS
 from test_deferred_fronts import LONG_INTERVAL, defer, on_disk, use_up_commits
 
-HOSTILE = "<img src=x onerror=alert(1)>"
-VIEWS = ("overview", "history", "groups", "clients", "users")
 HTML = {"Accept": "text/html,*/*;q=0.8"}
 
 
 def check_views(page, url):
     """Nothing that a screen reader stumbles over, or that runs out of the screen."""
-    for view in VIEWS:
+    for view in TABS:
         page(f"await page.goto({json.dumps(url + '#' + view)})")
-        page.wait(f"#{view} .card")
+        page.wait(f"#{view}")
         page.check()
 
 
@@ -34,29 +33,31 @@ def test_each_view(three):
     a.publish("home/hall/temperature", "21.5")
     with mqtt.Client(a, HOSTILE) as client, Page(a.url("/")) as page:
         client.subscribe("home/#")
-        page.wait("#state", "All 3 brokers are in touch")
+        page.wait("#state", "All 3 brokers are connected")
         page.wait("#brokers li", "coordinator in term")
         page.wait("#brokers li", f"{b.port}: up to date, Lamport clock", timeout=5)
         assert page("return page.locator('#picture line:not(.cut)').count()") == 3
+        page.click("nav >> text=Topics")
         page.wait("#tree [role=treeitem]", HOSTILE)
         page.wait("#tree [role=treeitem]", "21.5")
         page.wait("#tail td", HOSTILE)
         b.publish("home/hall/temperature", "22.5")
         page.wait("#tail td", "22.5")
+        page.click("#tail-publish summary")
         page("""await page.fill('#publish-topic', 'home/hall/lamp'); await page.fill('#publish-body', 'on');
                 await page.check('#publish-retain'); await page.click('#publish button')""")
-        page.wait("#publish-said", "On disk at")
+        page.wait("#publish-said", "stored at")
         page.wait("#tail td", "home/hall/lamp")
         assert c.http("GET", "/retained/home/%23").json()["messages"][0]["body"] == "on"
 
-        page("await page.click('text=History')")
+        page("await page.click('nav >> text=History')")
         page.wait("#found td", HOSTILE)
         page("await page.fill('#search-text', '22.'); await page.click('#search-go')")
         page.wait("#search-said", "1 found in 4 messages")
         page("await page.click('#found button')")
         page.wait("#found tr.open td", "Lamport time")
 
-        page("await page.click('text=Clients')")
+        page("await page.click('nav >> text=Clients')")
         page.wait("#sessions tr", HOSTILE)
         page.wait("#sessions .topics", "home/#")
 
@@ -67,19 +68,22 @@ def test_each_view(three):
 def test_it_moves_to_another_broker(three):
     """Broken when the page stands still while its broker is away, or misses what was published meanwhile."""
     a, b, _ = three.brokers
-    with Page(a.url("/")) as page:
-        page.wait("#state", "All 3 brokers are in touch")
+    with Page(a.url("/#topics")) as page:
+        page.wait("#state", "All 3 brokers are connected")
         a.publish("t", "before")
         page.wait("#tail td", "before")
         a.kill()
         b.publish("t", "meanwhile")
         page.wait("#tail td", "meanwhile")
         page.wait("#state", f"127.0.0.1:{a.port} did not answer")
-        page.wait("#brokers li", "out of reach")
+        page.click("nav >> text=Overview")
+        page.wait("#brokers li", "unreachable")
+        page.wait("#card-brokers.trouble", "1 of 3 brokers unreachable")
+        page.click("nav >> text=Topics")
         a.start()
         a.publish("t", "afterwards")
         page.wait("#tail td", "afterwards")
-        page.wait("#state", "All 3 brokers are in touch")
+        page.wait("#state", "All 3 brokers are connected")
         bodies = page("return page.locator('#tail td:nth-child(3)').allInnerTexts()")
         assert bodies == ["afterwards", "meanwhile", "before"]
 
@@ -87,9 +91,9 @@ def test_it_moves_to_another_broker(three):
 def test_the_only_broker_comes_back(broker):
     """Broken when the page has to be loaded anew after a restart, or knows the cluster in one view alone."""
     with Page(broker.url("/#clients")) as page:
-        page.wait("#state", "One broker, and all is well")
-        page("await page.click('text=Overview')")
-        page.wait("#tail-note", "Nothing was published yet")
+        page.wait("#state", "The broker is running")
+        page("await page.click('nav >> text=Topics')")
+        page.wait("#tail-note", "Nothing has been published yet")
         broker.publish("t", "before")
         page.wait("#tail td", "before")
         broker.kill()
@@ -97,20 +101,20 @@ def test_the_only_broker_comes_back(broker):
         broker.start()
         broker.publish("t", "afterwards")
         page.wait("#tail td", "afterwards")
-        page.wait("#state", "One broker, and all is well")
+        page.wait("#state", "The broker is running")
 
 
 def test_each_message_is_shown_once(broker):
     """Broken when what comes while the page opens is shown twice, or another view empties the list."""
     broker.publish("t", "before")
-    with Page(broker.url("/")) as page:
+    with Page(broker.url("/#topics")) as page:
         page.wait("#tail td", "before")
         page.wait("#tree .newest", "before")  # from here on, only the page that is loaded next asks
         page(f"""let n = 0, turn = page.waitForResponse(answer => answer.url().includes('cursor=latest')); // the tail begins there
             const publish = async () => {{
                 if (n < 2) await fetch({json.dumps(broker.url("/topics/t"))}, {{method: 'POST', body: `during ${{n++}}`}});
             }};
-            await page.route('**/latest/**', async route => {{
+            await page.route(url => url.pathname === '/latest', async route => {{
                 await (turn = turn.then(publish));
                 await route.continue();
             }});
@@ -120,18 +124,18 @@ def test_each_message_is_shown_once(broker):
         bodies = "return page.locator('#tail td:nth-child(3)').allInnerTexts()"
         shown = page(bodies)
         assert shown in (["during 1", "during 0"], ["during 1", "during 0", "before"])
-        page("await page.click('text=History')")
+        page("await page.click('nav >> text=History')")
         page.wait("#found td", "during 1")
         broker.publish("t", "meanwhile")
-        page("await page.click('text=Overview')")
+        page("await page.click('nav >> text=Topics')")
         page.wait("#tail td", "meanwhile")
         assert page(bodies) == ["meanwhile", *shown]
-        page("await page.click('text=History')")
+        page("await page.click('nav >> text=History')")
         lines = "\n".join(json.dumps({"topic": "t", "body": f"{i} of 199"}) for i in range(200))
         assert broker.http("POST", "/topics", lines.encode(), {"Content-Type": "application/x-ndjson"}).status == 200
-        page("await page.click('text=Overview')")
+        page("await page.click('nav >> text=Topics')")
         page.wait("#tail td", "199 of 199")
-        assert page(bodies) == ["199 of 199", "Many more came meanwhile: History has them", "meanwhile", *shown]
+        assert page(bodies) == ["199 of 199", "Many more messages arrived meanwhile. History has them.", "meanwhile", *shown]
 
 
 def test_a_hundred_thousand_topics(broker):
@@ -140,17 +144,19 @@ def test_a_hundred_thousand_topics(broker):
         lines = "\n".join(json.dumps({"topic": f"house/{i % 100}/sensor/{i}", "body": str(i)})
                           for i in range(part * 10000, (part + 1) * 10000))
         assert broker.http("POST", "/topics", lines.encode(), {"Content-Type": "application/x-ndjson"}).status == 200
-    with Page(broker.url("/")) as page:
+    with Page(broker.url("/#topics")) as page:
         page.wait("#tree [role=treeitem]", "100,000")
         assert page("return page.locator('#tree > div').count()") == 1
         page("await page.click('#tree > div')")
-        page.wait("#tree [role=treeitem]", "99")
+        page.wait("#tree [role=treeitem]", "9/sensor")
         page("await page.fill('#find-topic', 'sensor/77777')")
         page.wait("#tree [role=treeitem]", "house/77/sensor/77777")
-        page.wait("#tree .newest", "77777")
+        page.wait("#tree .newest", "77,777")
         page("await page.fill('#find-topic', 'sensor')")
-        page.wait("#tree-note", "99,700 more")
-        assert page("return page.locator('#tree > div').count()") == 300
+        page.wait("#tree-note", "100,000 of 100,000 topics")
+        page("await page.focus('#tree'); await page.keyboard.press('End')")
+        page.wait("#tree > div:has-text('house/99/sensor/99999') .newest", "99,999")
+        assert page("return page.locator('#tree > div').count()") < 60
 
 
 def test_a_topic_that_is_gone(cluster):
@@ -163,10 +169,10 @@ def test_a_topic_that_is_gone(cluster):
             broker.publish(topic, "x", headers={"Hearsay-Meta-Message-Expiry": "1"})
         return page("return page.locator('#tree [role=treeitem]').filter({hasText: 'reply'}).count()")
 
-    with Page(broker.url("/")) as page:
+    with Page(broker.url("/#topics")) as page:
         wait_for(is_seen, 20, "a topic in the tree")
         page("await page.locator('#tree [role=treeitem]').filter({hasText: 'reply'}).first().waitFor({state: 'detached', timeout: 60000})")
-        assert page("return page.locator('#tree .level').allInnerTexts()") == ["home", "lamp"]
+        assert page("return page.locator('#tree .level').allInnerTexts()") == ["home/lamp"]
 
 
 def test_keyboard_alone(broker):
@@ -174,23 +180,26 @@ def test_keyboard_alone(broker):
     broker.publish("home/hall/door", "open")
     broker.publish("home/hall/lamp", "off")
     with Page(broker.url("/")) as page:
-        page.wait("#tree [role=treeitem]", "lamp")
-        at = "return page.evaluate(() => document.activeElement.id || document.activeElement.textContent)"
+        page.wait("#verdict", "all right")
+        at = """return page.evaluate(() => { const focused = document.activeElement;
+            return (document.getElementById(focused.getAttribute('aria-activedescendant'))?.textContent ?? focused.id) || focused.textContent; })"""
         press = "for (const key of %s) await page.keyboard.press(key); "
         assert page(press % '["Tab"]' + at) == "Skip to the content"
+        page("await page.focus('nav >> text=Topics'); " + press % '["Enter"]')
+        page.wait("#tree [role=treeitem]", "lamp")
         page("await page.focus('#find-topic')")
         assert "home" in page(press % '["Tab"]' + at)
-        assert "lamp" in page(press % '["ArrowDown", "ArrowDown", "ArrowDown"]' + at)
+        assert "lamp" in page(press % '["ArrowDown", "ArrowDown"]' + at)
         page(press % '["Enter"]')
         page.wait("#topic-log td", "off")
         assert page.text("#topic-name") == "home/hall/lamp"
-        assert "home" in page(press % '["ArrowLeft", "ArrowLeft", "ArrowLeft", "ArrowLeft"]' + at)
+        assert "home" in page(press % '["ArrowLeft", "ArrowLeft"]' + at)
         assert page("return page.locator('#tree > div').count()") == 1
-        assert page(press % (["Tab"] * 3) + at) == "Chart"
-        assert page(press % (["Tab"] * 6 + ["Enter", "Tab", "Tab"]) + at) == "publish-body"
+        assert page(press % (["Tab"] * 5) + at) == "Chart"
+        assert page(press % ["Tab", "Tab", "Enter", "Tab", "Tab"] + at) == "publish-body"
         page("await page.keyboard.type('on'); " + press % '["Enter"]')
         page.wait("#topic-log .body", "on")
-        page("await page.focus('nav a'); " + press % '["Tab", "Enter"]')
+        page("await page.focus('nav >> text=Topics'); " + press % '["Tab", "Enter"]')
         page.wait("#search-said", "3 messages")
 
 
@@ -198,12 +207,11 @@ def test_a_phone(three):
     """Broken when a view is wider than a phone, or cuts the end of a topic, which tells it from others."""
     three.brokers[0].publish("a/topic/with/many/levels/" + "x" * 200, "y" * 5000)
     three.brokers[0].publish("home/cellar/temperature", "21.5")
-    with Page(three.brokers[0].url("/"), **PHONE) as page:
+    with Page(three.brokers[0].url("/#topics"), **PHONE) as page:
         page.wait("#tail td", "yyy")
         page.wait("#tail td", "21.5")
         topic = "page.locator('#tail td').filter({hasText: 'home/cellar/temperature'})"
         assert page(f"return {topic}.evaluate(e => e.scrollWidth <= e.clientWidth)"), "the topic is cut"
-        page.wait("#picture")
         assert page.box("#topics")["y"] < 200, "the first screen has no topics"
         check_views(page, three.brokers[0].url("/"))
 
@@ -218,16 +226,16 @@ def test_users_sign_in(broker):
     broker.publish("news/today", "rain")
     add("ada", role="admin", hash=f"sha256:{digest}", publish=[], subscribe=[])
     add("anonymous", publish=["news/#"], subscribe=[])
-    with Page(broker.url("/")) as page:
+    with Page(broker.url("/#topics")) as page:
         page.wait("#login", "Sign in")
         page("await page.fill('#login-user', 'ada'); await page.fill('#login-secret', 'wrong'); await page.keyboard.press('Enter')")
-        page.wait("#login-why", "the password is another one")
+        page.wait("#login-why", "the password is wrong")
         assert page("return await axe()") == []
         page(f"await page.fill('#login-secret', {json.dumps(secret)}); await page.keyboard.press('Enter')")
         page.wait("#tail td", "rain")
         assert page("return page.evaluate(() => localStorage.length)") == 0
         assert secret not in page("return page.url()")
-        page("await page.click('text=Users')")
+        page("await page.click('nav >> text=Users')")
         page.wait("#user-list td", "ada")
         page.wait("#users-command", f"--host http://127.0.0.1:{broker.port} --user 'ada'")
         page("await page.click('text=Sign out')")
@@ -334,7 +342,7 @@ def test_an_open_page_causes_no_commit(cluster):
     use_up_commits(broker)
     broker.publish("t", "stored")
     defer(broker, "before")
-    with Page(broker.url("/")) as page:
+    with Page(broker.url("/#topics")) as page:
         page.wait("#tree [role=treeitem]", "before")
         page.wait("#tail td", "before")
         defer(broker, "after")

@@ -81,7 +81,7 @@ def test_a_page_that_is_open_for_long(broker):
     load = Load(broker)
     pause(2)
     alone = share(broker, max(4, SECONDS / 5))
-    with Page(broker.url("/")) as page:
+    with Page(broker.url("/#topics")) as page:
         page.wait("#tail td", "too many to show")
         pause(4)  # until all rows are there
         heap, sent, began = page(HEAP), load.sent, time.monotonic()

@@ -1,17 +1,14 @@
 """The page's views of topics, work groups and users (docs/operation/PAGE.md), in a browser."""
-import base64
 import json
 import urllib.parse
 
 import pytest
 
 import house
-from browser_page import PHONE, Page
+from browser_page import PHONE, Page, download, sign_in
 from cluster import wait_for
-from house import RETAIN, add_user, publish_all, refuse_next, take
-from test_deferred_fronts import LONG_INTERVAL, defer, on_disk, use_up_commits
+from house import HOSTILE, RETAIN, add_user, login, publish_all, refuse_next, take
 
-HOSTILE = "<img src=x onerror=alert(1)>"
 SVG = '<svg xmlns="http://www.w3.org/2000/svg" onload="document.title=`ran`"><script>document.title=`ran`</script></svg>'
 
 
@@ -20,33 +17,13 @@ def open_topic(page, topic):
     page.wait("#topic-name", topic)
 
 
-def download(page, button):
-    name, path = page(f"""const [file] = await Promise.all([page.waitForEvent('download'), page.click('{button}')]);
-                          return [file.suggestedFilename(), await file.path()]""")
-    with open(path, "rb") as f:
-        return name, f.read()
-
-
-def login(name, secret):
-    return {"Authorization": "Basic " + base64.b64encode(f"{name}:{secret}".encode()).decode()}
-
-
-def sign_in(page, name):
-    page.fill("#login-user", name)
-    page.fill("#login-secret", f"{name}-secret")
-    page("await page.keyboard.press('Enter')")
-    page.wait("#sign", "Sign out")
-
-
 @pytest.mark.parametrize("screen", ({}, {**PHONE, "colorScheme": "dark"}), ids=("wide-light", "phone-dark"))
 def test_each_view_of_a_house(cluster, tmp_path, screen):
-    """Broken if a view with real content fails axe-core or is too wide, or if the first screen has no topics."""
-    broker = house.start_house(cluster, tmp_path, 20)
+    """Broken if a view with real content fails axe-core or is too wide, or if the first screen lacks the device that has died."""
+    broker = house.start_house(cluster, tmp_path, 60)
     with Page(broker.url("/"), **screen) as page:
-        page.wait("#cluster-line", "one broker")
-        page.wait("#tree .level", "frigate")
-        tree, line = page.box("#tree"), page.box("#cluster > .card")
-        assert tree["y"] < 300 < line["y"] and line["height"] < 70
+        page.wait("#card-devices", "Cellar sensor")
+        assert page.box("#card-devices li")["y"] < 300
         for target, last in house.VIEWS.values():
             page.go(target)
             page.wait(last)
@@ -57,7 +34,7 @@ def test_the_value_and_history_of_a_topic(broker):
     """Broken if a click shows only one row, paging loses a message, or formatting changes a value."""
     bodies = [f'{{"n":{i},"id":12345678901234567890,"in":{{"t":21.50}}}}' for i in range(70)]
     publish_all(broker, [("a b/50%?", body) for body in bodies])
-    with Page(broker.url("/")) as page:
+    with Page(broker.url("/#topics")) as page:
         page.click("#tree .has-value")
         page.wait("#topic-value mark", "69")
         page("await page.reload()")
@@ -74,80 +51,6 @@ def test_the_value_and_history_of_a_topic(broker):
         assert page.texts("#topic-log .body") == bodies[::-1]
         page("await page.goBack()")
         page.wait("#tail td", HOSTILE)
-
-
-def test_charts(cluster, tmp_path):
-    """Broken if a chart shows another range than was chosen, or misses or repeats a new value."""
-    def reading(power):
-        return [("plug", json.dumps({"ENERGY": {"Power": power}}))]
-
-    broker = house.start_in_the_past(cluster, tmp_path, [100, 18, 12, 6, 0.5], reading)
-    with Page(broker.url("/#topic/plug"), timezoneId="Asia/Kolkata") as page:
-        page.click("[aria-label='Chart ENERGY.Power']")
-        page("await page.mouse.move(0, 0)")
-        page.wait(".plot", "last 0.5 · min 0.5 · max 18 · 4 values")
-        page.click("#spans >> text=Week")
-        page.wait(".plot", "max 100 · 5 values")
-        page.click("#spans >> text=Hour")
-        page.wait(".plot", "max 0.5 · 1 value")
-        publish_all(broker, reading(-3))
-        page.wait(".plot", "last -3 · min -3 · max 0.5 · 2 values")
-        publish_all(broker, reading(1) * 1500 + reading(7))
-        page.wait(".plot", "last 7 · min -3 · max 7 · 1,503 values")
-        page.wait("#topic-value", "7")
-        page.click("#spans >> text=Day")
-        page.wait(".plot", "max 18")
-        page("""const {x, y, width} = await page.locator('.plot svg').boundingBox();
-                await page.mouse.move(x + 0.4 * width, y + 50); await page.mouse.down();
-                await page.mouse.move(x + 0.9 * width, y + 50); await page.mouse.up(); await page.mouse.move(0, 0)""")
-        page.wait(".plot", "last 6 · min 6 · max 12 · 2 values")
-        page.click("#range button")  # the form has the same range in local time
-        page("await page.mouse.move(0, 0); await page.reload()")
-        page.wait(".plot", "last 6 · min 6 · max 12 · 2 values")
-        page.wait("#topic-log .body")
-        assert page.texts("#topic-log .body") == [reading(n)[0][1] for n in (6, 12)]
-        page.check()
-        page.go("#topic/plug?field=Powr")
-        page.wait(".plot", "These fields have some: ENERGY.Power")
-        page.go("#topic/plug?field=Powr&since=1h&until=2h")
-        page.wait(".plot", "until")
-        assert page("return complaints") == []
-
-
-def test_the_page_and_the_broker_find_the_same_numbers(broker):
-    """Broken if a chart that continued live differs from the same chart after a reload."""
-    plain = ("1.5", " 2\n", '"3"', '" 3"', "ON", "oFF", '"true"', "+4", ".5", "5.", "007", "1e3", "1e101", "NaN", "Infinity", "0x10",
-             "1" * 64, "null", "", "21 C")
-    cases = [(body, "") for body in plain] + [
-        ('{"a.b":{"c[":[0,{"d":"7"}]}}', r"a\.b.c\[[1].d"), ('[{},[],{"x":false}]', "[2].x"), (r'{"\u00e4":1}', "ä"),
-        ('{"a":1,"a":2}', "a"), ('{"a":1,', "a"), ('{"a":1e999}', "a"),
-        *(('{"a":1,"b":' + "[" * depth + "1" + "]" * depth + "}", "a") for depth in (31, 32, 5000))]
-    publish_all(broker, [(f"t/{i}", body) for i, (body, _) in enumerate(cases)])
-    with Page(broker.url("/#clients")) as page:
-        found = page(f"""return page.evaluate(async cases => {{
-            const {{numberAt}} = await import('/page/fields.js');
-            return cases.map(one => numberAt(...one) ?? null) }}, {json.dumps(cases)})""")
-    expected = []
-    for i, (_, field) in enumerate(cases):
-        series = broker.http("GET", f"/series/t/{i}" + (field and "?field=" + urllib.parse.quote(field))).json()["series"]
-        expected.append(series[0]["points"][0]["last"] if series else None)
-    assert [(case, ours, theirs) for case, ours, theirs in zip(cases, found, expected) if ours != theirs] == []
-
-
-def test_an_open_chart_causes_no_commit(cluster):
-    """Broken if a chart lacks QoS 0 messages that are not on disk yet, or makes the broker sync them."""
-    [broker] = cluster.make(1, args=LONG_INTERVAL)
-    cluster.wait_coordinator(broker)
-    use_up_commits(broker)
-    broker.publish("t", "1")
-    defer(broker, "2")
-    with Page(broker.url("/#topic/t")) as page:
-        page.wait(".plot", "max 2 · 2 values")
-        defer(broker, "3")
-        page.wait(".plot", "max 3 · 3 values")
-        page.wait("#topic-log .body", "3")
-        assert page.texts("#topic-log .body") == ["3", "2", "1"]
-    assert on_disk(broker) == ["1"]
 
 
 def test_pictures_binary_and_long_bodies(broker):
@@ -173,7 +76,7 @@ def test_pictures_binary_and_long_bodies(broker):
             page.wait("#topic-value", "only the beginning")
         open_topic(page, "long")
         page.click("#topic-log .body:has-text('word')")
-        page.click("#topic-log >> text=Open whole")
+        page.click("#topic-log >> text=Full message")
         page.click("#whole-body button")
         page.wait("#whole-body", "the end")
         assert download(page, "#whole-download") == ("long.txt", long.encode())
@@ -188,13 +91,42 @@ def test_the_tree_has_a_value_for_every_topic(cluster, tmp_path):
     broker = house.start_in_the_past(cluster, tmp_path, [3], lambda _: [(f"lamp/{i}", f"value {i}") for i in range(80)])
     broker.publish("lamp", "kept", headers=RETAIN)
     broker.publish("lamp", "newer")
-    with Page(broker.url("/")) as page:
+    with Page(broker.url("/#topics")) as page:
         page.wait("#tree [aria-expanded] .newest", "newer")
         page.wait("#tree .badge", "retained")
         page.click("#tree .arrow")
-        page("await page.locator('#tree > div').last().scrollIntoViewIfNeeded()")
+        page("await page.locator('#tree').evaluate(tree => { tree.scrollTop = tree.scrollHeight; })")
         page.wait("#tree > div:has-text('value 79') .age", "3 hours")
-        assert page.texts("#tree .badge:not(:empty)") == ["retained"]
+        assert page.texts("#tree > div:has-text('value') .badge:not(:empty)") == []
+
+
+def test_the_tree_shows_the_values_that_matter(broker):
+    """Broken if a row shows times, ids or signal strengths before readings, or the values take a request each."""
+    cases = {"climate": ({"battery": 97, "humidity": 48.123, "last_seen": "2026-01-02T03:04:05Z", "linkquality": 80, "temperature": 21.5}, "21.5° · 48.12 %"),
+             "door": ({"battery": 97, "contact": False, "linkquality": 60}, "contact false"),
+             "inverter": ({"value": 1500.4}, "1,500"),
+             "other": ({"id": 7, "ts": 1767323045, "level": 3, "mode": HOSTILE[:20]}, f"level 3 · mode {HOSTILE[:20]}"),
+             "plug": ({"Time": "2026-01-02T03:04:05", "ENERGY": {"Total": 412.5, "Factor": 0.9, "Power": 60, "Voltage": 230}}, "60 W · meter 412.5")}
+    publish_all(broker, [(topic, json.dumps(body)) for topic, (body, _) in cases.items()])
+    with Page(broker.url("/#clients")) as page:
+        page("globalThis.asked = []; page.on('request', request => asked.push(request.url()))")
+        page.click("nav >> text=Topics")
+        page.wait("#tree .newest", "21.5")
+        assert page.texts("#tree .newest") == [headline for _, headline in cases.values()]
+        assert {url.count("topic=") for url in page("return asked") if "/latest" in url or "/retained" in url} == {len(cases)}
+        publish_all(broker, [("inverter", '{"value":7}')])
+        page.wait("#tree .newest:text-is('7')")
+        page("await page.setViewportSize({width: 2400, height: 900})")
+        assert page.box("#topics")["width"] > 2300
+
+
+def test_the_history_begins_with_the_newest_message(broker):
+    """Broken if a search begins in the past, or loses a message between its pages."""
+    publish_all(broker, [("t", str(i)) for i in range(250)])
+    with Page(broker.url("/#history")) as page:
+        page.click("#search-more")
+        page.wait("#search-said", "250 messages")
+        assert page.texts("#found .body") == [str(i) for i in reversed(range(250))]
 
 
 def test_a_subtree_is_searched_cleared_and_deleted(broker):
@@ -204,6 +136,7 @@ def test_a_subtree_is_searched_cleared_and_deleted(broker):
     publish_all(broker, [("z/../cart", "dots")])
 
     def ask(action, question):
+        page.click(".menu summary:visible")
         page.click(f".actions button:visible:has-text('{action}')")
         page.wait("#removal-text", question)
 
@@ -212,20 +145,21 @@ def test_a_subtree_is_searched_cleared_and_deleted(broker):
         page.wait("#removal-text", result)
         page.click("#removal-close")
 
-    with Page(broker.url("/")) as page:
+    with Page(broker.url("/#topics")) as page:
         page.click("#tree .level:text-is('car')")
         ask("Delete", "3 messages")
         page.check()
         page.click("#removal-close")
+        page.click("#tail-actions summary")
         page.click("#tail-actions >> text=Search")
         page.wait("#search-said", "3 messages")
-        page.click("text=Overview")
+        page.click("nav >> text=Topics")
         ask("Clear", "2 retained messages will be cleared")
         confirm("Cleared 2")
         assert [m["topic"] for m in broker.http("GET", "/retained/%23").json()["messages"]] == ["cart"]
         ask("Delete", "5 messages")
         confirm("Deleted")
-        page.wait("#tail-note", "Nothing yet")
+        page.wait("#tail-note", "no messages yet")
         open_topic(page, "z/../cart")
         page.wait("#topic-value", "dots")
         assert page.box("#topic-value .json")["height"] < 30, "a short value is broken into lines"
@@ -249,8 +183,8 @@ def test_dead_letters_are_sent_back_once(broker):
         for _ in range(2):
             page.wait("#dead-list td", "waiting")
             page.click("#dead-retry")
-            page.wait("#dead-said", "Sent 1 dead letter back")
-            page.wait("#dead-list tbody tr:first-child", "sent back")
+            page.wait("#dead-said", "Retried 1 dead letter")
+            page.wait("#dead-list tbody tr:first-child", "retried")
             again = refuse_next(broker, "resize")
             assert all(again[member] == first[member] for member in ("topic", "body_base64", "meta"))
     assert len(broker.poll("$again/#")[0]) == 2
@@ -273,7 +207,7 @@ def test_an_administrator_adds_and_changes_users(broker):
     """Broken if a secret or password from the page does not work, or the list hides the rights of a role."""
     add_user(broker, "ada", role="admin")
     add_user(broker, "anonymous")
-    with Page(broker.url("/#users")) as page:
+    with Page(broker.url("/#users"), permissions=["clipboard-read", "clipboard-write"]) as page:
         sign_in(page, "ada")
         page.wait("#user-list tr:has-text('ada') [data-column='May read']", "everything")
         page.click("#user-add")
@@ -284,7 +218,9 @@ def test_an_administrator_adds_and_changes_users(broker):
         page.check()
         page.fill("#user-publish", "lamps/#\nliving room/%u\n")
         page.click("#user-save")
-        lamp = login("lamp", page.text("#users-said .secret"))
+        page.click("#users-said button")
+        page.wait("#users-said button", "Copied")
+        lamp = login("lamp", page("return page.evaluate(() => navigator.clipboard.readText())"))
         broker.publish("living room/lamp", "on", headers=lamp)
         assert broker.http("GET", "/cluster", headers=lamp).status == 403
 
@@ -304,12 +240,13 @@ def test_an_administrator_adds_and_changes_users(broker):
 
 def test_a_reader_is_told_what_it_may_not_do(broker):
     """Broken if the topic's view needs more than the right to read, or hides a refusal."""
-    publish_all(broker, [("news", "1"), ("private", "2")])
+    publish_all(broker, [("news", "5"), ("private", "2")])
     add_user(broker, "guest", subscribe=["news"])
     add_user(broker, "anonymous")
     with Page(broker.url("/#topic/news")) as page:
         sign_in(page, "guest")
-        page.wait(".plot", "1 value")
+        page.wait(".legend", "1 reading")
+        page.click("#topic-actions summary")
         page.click("#topic-actions >> text=Delete")
         page.wait("#removal-text", "admin")
         assert page("return page.isHidden('#removal-go')")
@@ -327,5 +264,5 @@ def test_rates_from_before_the_page_opened(broker):
     wait_for(publishes, 60, "the first interval")
     publish_all(broker, [("t", "x")] * 500)
     wait_for(lambda: sum(publishes()[:-1]) == 500, 60, "a quiet interval after the publishes")
-    with Page(broker.url("/")) as page:
+    with Page(broker.url("/#system")) as page:
         page.wait(".figure[aria-label=Published]", "peak")

@@ -155,6 +155,7 @@ class Scene:
 @row("HTTP GET /topics/{filter}", SUBSCRIBE, path="/topics/{topic}?last=5")
 @row("HTTP GET /topics/{filter}", SUBSCRIBE, path="/topics/{name}/%23?order=newest")
 @row("HTTP GET /latest/{topic}", SUBSCRIBE, path="/latest/{topic}")
+@row("HTTP GET /latest", SUBSCRIBE, path="/latest?topic={topic}")
 @row("HTTP GET /retained/{filter}", SUBSCRIBE, path="/retained/{topic}")
 @row("HTTP GET /retained/{filter}", SUBSCRIBE, path="/retained/{name}/%23")
 def read(scene, path):
@@ -393,6 +394,8 @@ def remove_group(scene):
 @row("HTTP GET /sessions", MONITOR, path="/sessions", sign='"sessions"')
 @row("HTTP GET /refusals", ADMIN, path="/refusals", sign='"refusals"')
 @row("HTTP GET /metrics", MONITOR, path="/metrics", sign="hearsay_")
+@row("HTTP GET /rights", MONITOR, path="/rights", sign='"monitor":true')
+@row("HTTP GET /rights", ADMIN, path="/rights", sign='"admin":true')
 @row("HTTP GET /rates", MONITOR, path="/rates", sign='"intervals"')
 @row("HTTP GET /sizes", ADMIN, path="/sizes", sign='"sizes"')
 @row("HTTP GET /config", ADMIN, path="/config", sign='"options"')

@@ -11,6 +11,7 @@
 #include "front/http/http_refusal.h"
 #include "front/http/http_removal.h"
 #include "front/access.h"
+#include "front/http/http_values.h"
 #include "front/refusal.h"
 #include "front/render.h"
 #include "front/stranger.h"
@@ -594,7 +595,8 @@ front_ousted(struct conn *c)
     struct http_conn *h = conn_state(c);
     if ((h->group && !conn_has_ended(c)) || (h->poll && h->poll->kind == HTTP_POLL_ONCE))
         http_poll_deadline(c, h);
-    else if (h->group || h->poll || h->lines || h->topics || h->clearing || h->is_reading_range)
+    else if (h->group || h->poll || h->lines || h->topics || h->clearing || h->values ||
+             h->is_reading_range)
         end_ousted_request(c);
     if (h->busy)
         h->as.keep_alive = false;
@@ -684,8 +686,11 @@ front_doubted(struct conn *c)
 static void
 front_latest(struct conn *c, uint64_t ref, enum err err, const struct entry *newest)
 {
-    (void)ref;
-    http_latest_answer(c, conn_state(c), err, newest);
+    struct http_conn *h = conn_state(c);
+    if (h->values)
+        http_values_on_latest(c, h, ref, err, newest);
+    else
+        http_latest_answer(c, h, err, newest);
 }
 
 static void
@@ -694,6 +699,8 @@ front_standing(struct conn *c, uint64_t ref, enum err err, const struct page *pa
     struct http_conn *h = conn_state(c);
     if (h->clearing)
         http_clear_on_page(c, h, err, page, next);
+    else if (h->values)
+        http_values_on_retained(c, h, err, page);
     else if (ref == HTTP_ALARMS_REF && err == ERR_OK)
         http_alarms_answer(c, h, page, next);
     else
@@ -752,6 +759,7 @@ front_close(struct conn *c)
     http_lines_close(h);
     http_group_close(h);
     http_clear_close(h);
+    http_values_close(h);
     http_query_close(h);
     buf_fini(&h->in);
     buf_fini(&h->head);

@@ -179,7 +179,7 @@ http_admit(struct conn *c, const struct http_request *r, enum http_need need,
         *problem = (struct http_problem){401, "login_refused", why};
     if (e == ERR_UNAVAILABLE)
         *problem = (struct http_problem){503, "not_ready", server_login_obstacle(conn_server(c))};
-    if (e != ERR_OK)
+    if (e != ERR_OK || need == HTTP_NEEDS_ANY_LOGIN)
         return e;
     if (conn_needs_login(c) || (need == HTTP_NEEDS_MONITOR && !conn_has_right(c, RIGHT_MONITOR)) ||
         (need == HTTP_NEEDS_ADMIN && !conn_has_right(c, RIGHT_ADMIN))) {

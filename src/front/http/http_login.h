@@ -21,6 +21,7 @@ struct http_conn;
  * topic, so it is checked later, when the handler knows the topic. */
 enum http_need {
     HTTP_NEEDS_NOTHING,
+    HTTP_NEEDS_ANY_LOGIN, /* no right, but the credentials must be correct if there are any */
     HTTP_NEEDS_PUBLISH,
     HTTP_NEEDS_SUBSCRIBE,
     HTTP_NEEDS_MONITOR,

@@ -62,7 +62,7 @@ http_admit_body(struct conn *c, const struct http_request *r, struct http_proble
     if (!to || !http_check_head(c, r, &as, problem, why))
         return ERR_OK; /* the request is refused later, whatever its login is */
     enum err e = http_admit(c, r, to->needs, problem);
-    if (e != ERR_OK || to->needs == HTTP_NEEDS_NOTHING || !conn_is_stranger(c))
+    if (e != ERR_OK || to->needs <= HTTP_NEEDS_ANY_LOGIN || !conn_is_stranger(c))
         return e;
     *problem = http_denied(c, to->needs);
     return ERR_DENIED;

@@ -20,6 +20,7 @@ server_looked(struct server *s, const struct store_disk *disk)
                   disk->too_large != s->embedded->disk.too_large;
     s->embedded->disk           = *disk;
     s->counters.disk_free_bytes = disk->free_bytes;
+    s->counters.disk_bytes      = disk->total_bytes;
     s->counters.retained        = disk->standing;
     s->counters.file_bytes      = disk->file_bytes;
     s->counters.wal_bytes       = disk->wal_bytes;

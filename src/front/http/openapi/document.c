@@ -227,6 +227,7 @@ write_call(struct json_writer *w, const struct call *call)
     static const char *const right[] = {
         [HTTP_NEEDS_NOTHING]   = "Needs no login.",
         [HTTP_NEEDS_PUBLISH]   = "Needs the right to publish to the topics.",
+        [HTTP_NEEDS_ANY_LOGIN] = "Needs no right; a wrong login is refused.",
         [HTTP_NEEDS_SUBSCRIBE] = "Needs the right to subscribe to the topics.",
         [HTTP_NEEDS_MONITOR]   = "Needs the role monitor or admin.",
         [HTTP_NEEDS_ADMIN]     = "Needs the role admin.",

@@ -387,6 +387,13 @@ const struct api_operation api_operations[] = {
         .answers   = latest_answers,
     },
     {
+        .route      = "GET /latest",
+        .id         = "readLatestOfTopics",
+        .query      = API_FIELDS({"topic", "string[]", "up to 100 topics"}),
+        .more_query = early_query,
+        .answers    = JSON_ANSWER("the newest messages", "LatestList"),
+    },
+    {
         .route      = "GET /retained/{filter}",
         .id         = "readRetained",
         .path_help  = FILTER,
@@ -524,6 +531,11 @@ const struct api_operation api_operations[] = {
         .id      = "listRefusals",
         .query   = refusals_query,
         .answers = JSON_ANSWER("the refusals, the newest first", "RefusalList"),
+    },
+    {
+        .route   = "GET /rights",
+        .id      = "showRights",
+        .answers = JSON_ANSWER("the rights of the caller", "Rights"),
     },
     {
         .route   = "GET /rates",

@@ -29,6 +29,7 @@ static const struct api_field message[] = {
     {"retain?", "boolean", "it was published as the retained message of its topic"},
     {"body?", "string", "the body, if it is UTF-8"},
     {"body_base64?", "string", "the body, if it is not UTF-8"},
+    {"whole_bytes?", "integer", "in the answer to GET /latest: the size of a body that was cut"},
     {"late?", "boolean", "it was stored before a message on which it may depend"},
     {"lost?", "integer", "how many live messages were dropped before this one"},
     {"cursor?", "string", "in a stream: where to continue after this message"},
@@ -59,6 +60,12 @@ static const struct api_field page[] = {
 static const struct api_field stream_position[] = {
     {"cursor", "string", "where to continue reading"},
     {"gap?", "Gap", ""},
+    {0},
+};
+
+static const struct api_field latest_list[] = {
+    {"messages", "Message[]", "of the topics that have one and may be read, in any order"},
+    {"retained", "string[]", "those of their topics that have a retained message"},
     {0},
 };
 
@@ -499,8 +506,26 @@ static const struct api_field rate_interval[] = {
     {0},
 };
 
+static const struct api_field disk[] = {
+    {"file_bytes", "integer", "the size of broker.db"},
+    {"free_bytes", "integer", "the free space beyond disk-reserve"},
+    {"retention_ms", "integer", "the option retention; 0 means for ever"},
+    {"retention_bytes", "integer", "the option retention-bytes; 0 means no limit"},
+    {0},
+};
+
+static const struct api_field rights[] = {
+    {"user", "string", "the caller's name; empty without a login"},
+    {"read", "boolean", "the caller may read some of the topics that # matches"},
+    {"statistics", "boolean", "it may read, and the broker keeps statistics"},
+    {"monitor", "boolean", "it may see the cluster and its clients"},
+    {"admin", "boolean", "it may do everything"},
+    {0},
+};
+
 static const struct api_field rates[] = {
     {"intervals", "RateInterval[]", "up to 150, the oldest first"},
+    {"disk?", "Disk", "with the engine embedded"},
     {0},
 };
 
@@ -625,6 +650,7 @@ const struct api_schema api_schemas[] = {
     {"Gap", gap},
     {"Page", page},
     {"StreamPosition", stream_position},
+    {"LatestList", latest_list},
     {"RetainedPage", retained_page},
     {"PublishLine", publish_line},
     {"Receipt", receipt},
@@ -673,7 +699,9 @@ const struct api_schema api_schemas[] = {
     {"Reloaded", reloaded},
     {"Forgotten", forgotten},
     {"RateInterval", rate_interval},
+    {"Disk", disk},
     {"Rates", rates},
+    {"Rights", rights},
     {"Session", session},
     {"SessionList", session_list},
     {"MissingBroker", missing_broker},

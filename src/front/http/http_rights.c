@@ -1,0 +1,36 @@
+/* http_rights.c - GET /rights: what the caller may do.
+ *
+ * The page asks this first, and then makes only requests that the broker allows.  If it tried them
+ * out instead, each visit would add to the refusals in which operators look for their devices. */
+#include "front/http/http.h"
+
+#include "front/access.h"
+#include "front/render.h"
+#include "front/statistics.h"
+#include "front/stranger.h"
+
+enum err
+http_rights(struct conn *c, struct http_conn *h, const struct http_ask *ask)
+{
+    (void)ask;
+    const bool is_admitted = !conn_needs_login(c);
+    const bool may_read    = is_admitted && conn_may_subscribe(c, STR("#"));
+    const struct {
+        const char *name;
+        bool        value;
+    } members[] = {
+        {"read", may_read},
+        {"statistics", may_read && server_reading_rules(conn_server(c))},
+        {"monitor", is_admitted && conn_has_right(c, RIGHT_MONITOR)},
+        {"admin", is_admitted && conn_has_right(c, RIGHT_ADMIN)},
+    };
+    buf_reset(&h->text);
+    render(&h->text, STR("{\"user\":"));
+    render_text(&h->text, conn_is_anonymous(c) ? STR("") : conn_user(c));
+    for (size_t i = 0; i < sizeof members / sizeof *members; i++)
+        buf_sayf(&h->text, ",\"%s\":%s", members[i].name, members[i].value ? "true" : "false");
+    render(&h->text, STR("}\n"));
+    http_reply(c, h,
+               &(struct http_said){.status = 200, .type = HTTP_JSON, .body = buf_str(&h->text)});
+    return ERR_OK;
+}

@@ -1,0 +1,174 @@
+#include "front/http/http_values.h"
+
+#include "base/mem.h"
+#include "codec/http_url.h"
+#include "core/types/types_expiry.h"
+#include "front/deletions.h"
+#include "front/http/http_feature.h"
+#include "front/http/http_param.h"
+#include "front/render.h"
+
+#include <string.h>
+
+enum {
+    VALUES_MAX       = 100,
+    BODIES_BYTES_MAX = 1 << 20,
+    LOOKUPS_MAX      = 8, /* at a time, so that one request does not use up the server's lookups */
+};
+
+struct http_values {
+    struct str topic[VALUES_MAX]; /* they point into `room` */
+    uint8_t    room[HTTP_HEAD_BYTES_MAX];
+    uint32_t   count, started, unanswered;
+    enum err   err;                /* of the first lookup that has failed */
+    struct buf messages, retained; /* the elements of the answer's two lists */
+};
+
+void
+http_values_close(struct http_conn *h)
+{
+    if (!h->values)
+        return;
+    buf_fini(&h->values->messages);
+    buf_fini(&h->values->retained);
+    mem_free(h->values);
+    h->values = NULL;
+}
+
+static void
+send_answer(struct conn *c, struct http_conn *h)
+{
+    enum err err = h->values->err;
+    buf_reset(&h->text);
+    render(&h->text, STR("{\"messages\":["));
+    render(&h->text, buf_str(&h->values->messages));
+    render(&h->text, STR("],\"retained\":["));
+    render(&h->text, buf_str(&h->values->retained));
+    render(&h->text, STR("]}\n"));
+    http_values_close(h);
+    if (err == ERR_OK)
+        http_reply(
+            c, h, &(struct http_said){.status = 200, .type = HTTP_JSON, .body = buf_str(&h->text)});
+    else if (err == ERR_UNAVAILABLE)
+        http_reply_unavailable(c, h);
+    else
+        http_reply_problem(c, h, 503, "too_many", server_limit_text(c, LIMIT_LATEST));
+}
+
+/* A topic that is missing, forbidden or damaged is left out, and does not fail the others. */
+static void
+note_result(struct http_values *v, enum err err)
+{
+    if (v->err == ERR_OK && (err == ERR_BUSY || err == ERR_UNAVAILABLE))
+        v->err = err;
+}
+
+static void
+continue_lookups(struct conn *c, struct http_conn *h)
+{
+    struct http_values *v = h->values;
+    for (; v->err == ERR_OK && v->started < v->count && v->unanswered < LOOKUPS_MAX; v->started++) {
+        enum err err = server_latest(c, v->topic[v->started], h->is_early, v->started);
+        v->unanswered += err == ERR_OK;
+        note_result(v, err);
+    }
+    if (v->unanswered == 0)
+        send_answer(c, h);
+}
+
+static void
+add_retained(struct http_values *v, struct str topic)
+{
+    render(&v->retained, v->retained.n > 0 ? STR(",") : STR(""));
+    render_text(&v->retained, topic);
+}
+
+static void
+add_message(struct http_values *v, const struct entry *e)
+{
+    struct entry cut   = *e;
+    size_t       bytes = BODIES_BYTES_MAX / v->count;
+    /* Text that is cut between two characters is still text. */
+    for (int i = 0; i < 3 && bytes < e->body.n && (e->body.p[bytes] & 0xc0) == 0x80; i++)
+        bytes--;
+    cut.body = str_cut(e->body, 0, bytes);
+    render(&v->messages, v->messages.n > 0 ? STR(",") : STR(""));
+    render_message(&v->messages, &cut, (struct str){NULL, 0});
+    if (cut.body.n < e->body.n) {
+        v->messages.n--; /* reopens the object */
+        buf_sayf(&v->messages, ",\"whole_bytes\":%zu}", e->body.n);
+    }
+}
+
+void
+http_values_on_latest(struct conn *c, struct http_conn *h, uint64_t ref, enum err err,
+                      const struct entry *newest)
+{
+    struct http_values *v = h->values;
+    v->unanswered--;
+    if (err == ERR_OK) {
+        add_message(v, newest);
+        if (!headers_have_retain(newest->headers)) { /* an older message may be retained */
+            err = server_standing(c, v->topic[ref], STR(""), 1,
+                                  h->is_early ? STANDING_EARLY : STANDING_ON_DISK, 0);
+            v->unanswered += err == ERR_OK;
+        } else if (newest->body.n > 0) {
+            add_retained(v, newest->topic);
+        }
+    }
+    note_result(v, err);
+    continue_lookups(c, h);
+}
+
+void
+http_values_on_retained(struct conn *c, struct http_conn *h, enum err err, const struct page *page)
+{
+    const struct server *s = conn_server(c);
+    if (err == ERR_OK && page->count > 0 && !entry_is_expired(page->entry, server_wall(s)) &&
+        !server_is_deleted(s, page->entry))
+        add_retained(h->values, page->entry->topic);
+    h->values->unanswered--;
+    note_result(h->values, err);
+    continue_lookups(c, h);
+}
+
+static struct http_problem
+read_topics(struct str query, struct http_values *v)
+{
+    uint8_t *room = v->room;
+    for (struct str key, raw; http_query_next(&query, &key, &raw);) {
+        if (!http_query_key_is(key, STR("topic")))
+            continue;
+        if (v->count == VALUES_MAX)
+            return (struct http_problem){
+                400, "bad_parameter",
+                "a request takes at most 100 topics: ask for the others in a second one"};
+        struct str          topic;
+        struct http_problem problem = http_read_topic(raw, room, &topic);
+        if (problem.status != 0)
+            return problem;
+        memmove(room, topic.p, topic.n); /* a topic without escapes is still in the request */
+        v->topic[v->count++] = (struct str){room, topic.n};
+        room += topic.n;
+    }
+    if (v->count == 0)
+        return (struct http_problem){404, "not_found",
+                                     "name the topics: /latest?topic=a&topic=b, or /latest/a"};
+    return (struct http_problem){0};
+}
+
+enum err
+http_values(struct conn *c, struct http_conn *h, const struct http_ask *ask)
+{
+    const char *wrong = http_param_read_early(ask->request->query, STR(""), &h->is_early);
+    h->values         = mem_new(sizeof *h->values);
+    const struct http_problem problem = wrong ? (struct http_problem){400, "bad_parameter", wrong}
+                                              : read_topics(ask->request->query, h->values);
+    if (problem.status == 0) {
+        continue_lookups(c, h);
+    } else {
+        http_values_close(h);
+        http_reply_problem_with(c, h, &problem, NULL);
+    }
+    return ERR_OK;
+}

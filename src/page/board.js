@@ -1,0 +1,113 @@
+// Shows a board as tiles, and keeps it live. One request a second reads all its values, and notices when the board itself changes.
+
+import {changeBoard, readBoard, topicOf} from "./board_store.js";
+import {Chart, hashOfChart, nameOf, titleOf} from "./chart.js";
+import {readValues} from "./messages.js";
+import {editLabels} from "./pin.js";
+import {CHOICES} from "./ranges.js";
+import {fieldsOf, headlineOf, inWords} from "./readings.js";
+import {age, button, hashOf, link, make, repeat, visible} from "./words.js";
+
+const LOOK_MS = 1000;
+
+const sourceOf = ({topic, field, as}) => ({topic, field: field ?? "", as});
+
+function valueTile(item) {
+  const {topic, field} = sourceOf(item), value = make("strong", "", "–"), unit = make("span", "unit"), remark = make("p", "note", "Loading…");
+  const title = link(hashOf("topic", topic, field ? [["field", field]] : []), visible(item.name || nameOf({topic, field})));
+  return {
+    element: make("div", "card tile", make("h2", "", title), make("p", "reading", value, unit), remark),
+    paint(message) {
+      const text = fieldsOf(message?.body).find(one => one.field === field)?.text;
+      if (text !== undefined || (message && !field)) { // a device may send its fields in different messages
+        value.textContent = text === undefined ? headlineOf(message) : inWords(text);
+        unit.textContent = visible(item.unit ?? "");
+        unit.classList.toggle("degree", item.unit === "°");
+        this.time = message.time;
+      }
+      remark.textContent = this.time && message ? `${age(this.time)} ago` : message ? "The newest message lacks this field." : "No message that you may read.";
+      if (!message) [value.textContent, unit.textContent, this.time] = ["–", "", undefined];
+    },
+  };
+}
+
+function chartTile(item, chosenRange) {
+  const sources = item.series.map(sourceOf), range = chosenRange ?? {since: item.since || "1d", until: item.until || undefined};
+  const chart = new Chart(sources, range, {unit: item.unit});
+  const title = make("h2", "", link(hashOfChart(sources, range), visible(item.name || titleOf(sources))));
+  return {chart, element: make("div", "card tile wide", make("div", "line", title, make("span", "note", range.until ? "" : CHOICES.get(range.since) ?? "")), chart.element)};
+}
+
+export class Board {
+  /** `range`, if given, replaces the ranges of all charts. `onItems(count)` is called after each change; the count is undefined if there is no board. */
+  constructor(name, range, onItems) {
+    Object.assign(this, {name, range, onItems, tiles: [], run: new AbortController(), note: make("p", "warning"), grid: make("div", "tiles")});
+    this.note.role = "status";
+    this.element = make("div", "", this.note, this.grid);
+    repeat(() => this.look(), LOOK_MS, this.run.signal);
+  }
+
+  close() {
+    this.run.abort();
+    this.setItems([]);
+    this.element.remove();
+  }
+
+  async look() {
+    try {
+      const values = this.tiles.filter(tile => tile.paint), own = topicOf(this.name);
+      const found = await readValues([own, ...values.map(tile => tile.item.topic)], this.run.signal);
+      for (const tile of values) tile.paint(found.get(tile.item.topic));
+      const version = found.get(own)?.hasRetained ? found.get(own).id : "";
+      if (version === this.version) return undefined;
+      this.version = version;
+      const board = version ? await readBoard(this.name) : undefined;
+      this.run.signal.throwIfAborted();
+      this.note.textContent = "";
+      this.setItems(board?.items ?? []);
+      this.onItems(board?.items.length);
+      return 0; // the new values are still missing
+    } catch (problem) {
+      if (this.run.signal.aborted) return undefined;
+      if (problem.status >= 500) this.version = undefined;
+      else this.setItems([]);
+      this.note.replaceChildren(`The board “${visible(this.name)}” cannot be shown. ${problem.message} `, link(hashOf("topic", topicOf(this.name)), "Open its message"));
+      return problem.status === 401 ? 60 * LOOK_MS : undefined;
+    }
+  }
+
+  /** Tiles whose items have not changed stay as they are, so that moving one loads nothing again. */
+  setItems(items) {
+    const spare = this.tiles, focused = document.activeElement;
+    this.tiles = items.map(item => {
+      const key = JSON.stringify(item), index = spare.findIndex(tile => tile.key === key);
+      if (index >= 0) return spare.splice(index, 1)[0];
+      const tile = Object.assign(item.series ? chartTile(item, this.range) : valueTile(item), {item, key});
+      tile.element.append(this.toolsOf(tile));
+      return tile;
+    });
+    for (const tile of spare) tile.chart?.close();
+    this.grid.replaceChildren(...this.tiles.map(tile => tile.element));
+    if (this.grid.contains(focused)) focused.focus({preventScroll: true});
+  }
+
+  /** Saves `change(items, index)`, where `index` is the tile's place in the board as it is now. */
+  async changeItem(tile, change) {
+    await changeBoard(this.name, items => {
+      const shown = this.tiles.indexOf(tile), keys = items.map(item => JSON.stringify(item)), index = keys[shown] === tile.key ? shown : keys.indexOf(tile.key);
+      return index < 0 ? items : change(items, index);
+    });
+    await this.look();
+  }
+
+  toolsOf(tile) {
+    const title = tile.element.querySelector("h2").textContent;
+    const tool = (text, label, change) => button(text, () => this.changeItem(tile, change).catch(problem => {
+      this.note.textContent = `The board was not saved. ${problem.message}`;
+    }), `${label}: ${title}`);
+    const move = by => (items, index) => items.toSpliced(index, 1).toSpliced(Math.max(index + by, 0), 0, items[index]);
+    const rename = () => editLabels(tile.item, labels => this.changeItem(tile, (items, index) => items.with(index, {...items[index], ...labels})));
+    return make("div", "actions tools", tool("←", "Move earlier", move(-1)), tool("→", "Move later", move(1)),
+      button("Rename", rename, `Rename: ${title}`), tool("Remove", "Remove", (items, index) => items.toSpliced(index, 1)));
+  }
+}

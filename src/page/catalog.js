@@ -1,0 +1,105 @@
+// The list of topics as a tree of levels, which all views share. It is read in parts, and again after a pause that grows with its size.
+
+import {askJson, events, mayList} from "./broker.js";
+import {readValues} from "./messages.js";
+
+export const TOPICS_MAX = 200000;
+const PART = 10000, AGAIN_MS = 5000, AGAIN_MS_EACH = 1;
+
+const newNode = (name, path, parent) => ({name, path, parent, children: new Map(), messages: 0, topicCount: 0, own: 0, level: parent ? parent.level + 1 : 0});
+
+/** A node is a level. `messages` and `topicCount` include its subtree. If `isTopic`, it has `own` messages, and the newest at `lsn`. */
+export const root = newNode("", "", undefined);
+export const topics = new Map(); // path -> node
+export let total = 0;
+let round = 0, loading, loadedAt = -Infinity;
+
+function add({topic, messages, newest_lsn: lsn}) {
+  if (topic.startsWith("$hearsay/")) return; // the brokers' own messages, which no client can read
+  let node = topics.get(topic);
+  if (!node) {
+    node = root;
+    for (const name of topic.split("/")) {
+      if (!node.children.has(name)) {
+        node.children.set(name, newNode(name, node === root ? name : `${node.path}/${name}`, node));
+        node.sorted = undefined;
+      }
+      node = node.children.get(name);
+    }
+    for (let up = node; up; up = up.parent) up.topicCount += 1;
+    topics.set(topic, node);
+  }
+  if (messages !== node.own) for (let up = node; up; up = up.parent) up.messages += messages - node.own;
+  Object.assign(node, {isTopic: true, round, own: messages, lsn});
+}
+
+/** Removes a topic, and the levels that only it had. */
+function drop(node) {
+  topics.delete(node.path);
+  for (let up = node; up; up = up.parent) {
+    up.messages -= node.own;
+    up.topicCount -= 1;
+  }
+  Object.assign(node, {isTopic: false, own: 0});
+  for (; node.parent && !node.isTopic && node.children.size === 0; node = node.parent) {
+    node.parent.children.delete(node.name);
+    node.parent.sorted = undefined;
+  }
+}
+
+async function read() {
+  round += 1;
+  for (let got = 0, after = ""; got < TOPICS_MAX && mayList(); got += PART) {
+    const answer = await askJson(`topics?limit=${PART}&early=1${after && `&after=${encodeURIComponent(after)}`}`, {wait: 15});
+    total = answer.total;
+    answer.topics.forEach(add);
+    if (answer.topics.length < PART) break;
+    after = answer.topics.at(-1).topic;
+  }
+  for (const node of topics.values()) if (node.round !== round) drop(node);
+  loadedAt = performance.now();
+}
+
+/** Reads the list unless it is recent. Returns a number that changes with each reading. */
+export async function load() {
+  if (performance.now() - loadedAt >= Math.max(AGAIN_MS, topics.size * AGAIN_MS_EACH)) await (loading ??= read().finally(() => { loading = undefined; }));
+  return round;
+}
+
+events.addEventListener("removed", () => { loadedAt = -Infinity; });
+
+/**
+ * Returns a text by which "room 9" sorts before "Room 10", and the broker's own topics last. Digits with a leading zero belong to an id,
+ * such as 00a7, and sort as text. A collator would be too slow for 100,000 names.
+ */
+export const sortKey = name => name.toLowerCase().replace(/\d+/g, digits => /^0./.test(digits) ? digits : digits.padStart(10, "0")).replace(/^\$/, "\uffff");
+
+export function childrenOf(node) {
+  return node.sorted ??= [...node.children.values()].map(child => [sortKey(child.name), child])
+    .sort(([a], [b]) => a < b ? -1 : Number(a > b)).map(([, child]) => child);
+}
+
+/** Returns the filter for a topic and all topics below it. */
+export const filterOf = topic => topics.get(topic)?.children.size > 0 ? `${topic}/#` : topic;
+
+export const isFilter = text => /[+#]/.test(text);
+
+export function fits(filter, topic) {
+  const want = filter.split("/"), has = topic.split("/");
+  if (/^[+#]/.test(filter) && topic.startsWith("$")) return false;
+  for (const [i, level] of want.entries()) {
+    if (level === "#") return true;
+    if (i >= has.length || (level !== "+" && level !== has[i])) return false;
+  }
+  return want.length === has.length;
+}
+
+/** Returns up to `most` of the topics for which `isWanted` holds: those that were used last. */
+export const usedLast = (isWanted, most) => [...topics.values()].filter(isWanted).sort((a, b) => b.lsn - a.lsn).slice(0, most);
+
+/** Returns the newest messages of the matching topics that were used last. */
+export async function newestOf(filter, most) {
+  await load();
+  const nodes = usedLast(node => fits(filter, node.path), most);
+  return [...(await readValues(nodes.map(node => node.path)).catch(() => new Map())).values()];
+}

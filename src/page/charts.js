@@ -1,0 +1,95 @@
+// The view Charts: one chart of any topics and fields. The URL holds its whole state, and the controls only change the URL.
+
+import {mayList} from "./broker.js";
+import {Chart, hashOfChart, nameOf, SOURCES_MAX, sourcesIn, titleOf} from "./chart.js";
+import {findSeries} from "./finder.js";
+import {pinChart} from "./pin.js";
+import {RangePicker, rangeIn} from "./ranges.js";
+import {KINDS} from "./series.js";
+import {button, count, find, make} from "./words.js";
+
+const TYPING_MS = 150;
+
+const search = find("find-series"), results = find("series-found"), note = find("series-note");
+let sources = [], range, chart, typing, found = [];
+let serial = 0; // of the newest search, which alone may show its results
+
+const go = (nextSources, nextRange = range) => { location.hash = hashOfChart(nextSources, nextRange); };
+const picker = new RangePicker(next => go(sources, next));
+find("chart-range").append(picker.element);
+
+// ---- adding and removing sources ----
+
+const indexOf = ({topic, field}) => sources.findIndex(one => one.topic === topic && one.field === field);
+
+function toggle({topic, field}) {
+  const index = indexOf({topic, field});
+  if (index >= 0) go(sources.toSpliced(index, 1));
+  else if (sources.length < SOURCES_MAX) go([...sources, {topic, field}]);
+  else note.textContent = `A chart can have ${SOURCES_MAX} series. Remove one first.`;
+  paintChecks();
+}
+
+function paintChecks() {
+  results.querySelectorAll("input").forEach((box, i) => { box.checked = indexOf(found[i]) >= 0; });
+}
+
+function resultRow(source) {
+  const box = Object.assign(make("input"), {type: "checkbox"});
+  box.addEventListener("change", () => toggle(source));
+  return make("li", "", make("label", "", box, make("span", "", nameOf(source)), make("span", "note", source.remark ?? "")));
+}
+
+async function runSearch() {
+  const own = ++serial;
+  clearTimeout(typing);
+  const answer = await findSeries(search.value).catch(problem => ({sources: [], problem: problem.message}));
+  if (own !== serial) return;
+  found = answer.sources;
+  results.replaceChildren(...found.map(resultRow));
+  note.textContent = answer.problem ?? (answer.hasMore ? `These are some of ${count(answer.total)} series. Type more words to find the others.` :
+    found.length > 0 ? "" : search.value.trim() ? "No series matches these words." : "No topic has a number yet.");
+  paintChecks();
+}
+
+function sourceRow(source, index) {
+  const kind = make("select", "", new Option("Automatic", ""), ...[...KINDS].map(([value, text]) => new Option(text, value)));
+  Object.assign(kind, {value: source.as ?? "", ariaLabel: `How to draw ${nameOf(source)}`});
+  kind.addEventListener("change", () => go(sources.with(index, {...source, as: kind.value})));
+  return make("li", "", make("span", "", nameOf(source)), kind, button("Remove", () => toggle(source), `Remove ${nameOf(source)}`));
+}
+
+search.addEventListener("input", () => {
+  clearTimeout(typing);
+  typing = setTimeout(runSearch, TYPING_MS);
+});
+search.form.addEventListener("submit", async event => {
+  event.preventDefault();
+  await runSearch();
+  if (found.length > 0 && indexOf(found[0]) < 0) toggle(found[0]);
+  search.select();
+});
+find("chart-csv").addEventListener("click", () => chart.saveCsv());
+find("chart-pin").addEventListener("click", () => pinChart(sources, range));
+
+// ---- the view ----
+
+export function show(_, query) {
+  if (!range && mayList()) runSearch();
+  hide();
+  [sources, range] = [sourcesIn(query), rangeIn(query)];
+  picker.show(range);
+  find("chart-name").textContent = titleOf(sources) || "Charts";
+  find("chart-help").hidden = sources.length > 0;
+  find("chart-actions").hidden = find("chart-sources").hidden = sources.length === 0;
+  find("chart-sources").querySelector("ul").replaceChildren(...sources.map(sourceRow));
+  paintChecks();
+  if (sources.length === 0) return;
+  chart = new Chart(sources, range, {onZoom: next => go(sources, next)});
+  find("chart-plot").append(chart.element);
+}
+
+export function hide() {
+  chart?.close();
+  chart = undefined;
+}

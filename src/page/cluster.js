@@ -1,0 +1,69 @@
+// Watches the cluster in every view: its state is in the header, and its members are where the page continues if this broker fails.
+
+import {askJson, events, isHome, knows, learnRights, nameOf, rights} from "./broker.js";
+import {isFailing} from "./connectors.js";
+import {count, duration, find, many, repeat} from "./words.js";
+
+const LOOK_MS = 2000;
+
+/** The last answer of GET /cluster, or undefined. The event "cluster" follows each change. */
+export let cluster;
+
+/** Returns the worst thing about the brokers as [how bad, words]. */
+export function judgeBrokers(c) {
+  const name = nameOf(c.members.find(m => m.self));
+  const gone = c.members.filter(m => !m.reachable && !m.away);
+  const silent = gone.filter(m => m.heard_ms !== null).map(m => m.heard_ms / 1000);
+  if (c.engine?.problem) return ["bad", `${name} refuses publishes: ${c.engine.problem}`];
+  if (c.disk !== "ok") return ["bad", `The disk of ${name} is full: it refuses publishes`];
+  const down = c.engine?.streams.filter(stream => !stream.up) ?? [];
+  if (down.length > 0) return ["warn", `${count(down.length)} of ${many(c.engine.streams.length, "stream")} down: ${down[0].problem}`];
+  if (gone.length > 0) {
+    const time = silent.length > 0 ? ` for ${duration(Math.min(...silent))}` : "";
+    return ["bad", `${count(gone.length)} of ${many(c.members.length, "broker")} unreachable${time}`];
+  }
+  if (!c.ready) return ["warn", c.missing > 0 ? `${name} is fetching ${many(c.missing, "message")}` : `${name} is looking for the other brokers`];
+  const stopped = c.members.filter(m => m.away);
+  if (stopped.length > 0) return ["warn", `${many(stopped.length, "broker")} stopped`];
+  const alone = c.members.length === 1;
+  return ["", alone ? "The broker is running" : `All ${count(c.members.length)} brokers are connected`];
+}
+
+function judge(c) {
+  const verdict = judgeBrokers(c), failing = c.connectors?.find(isFailing);
+  return failing && verdict[0] !== "bad" ? ["warn", `The ${failing.kind} “${failing.name}” is ${failing.state}`] : verdict;
+}
+
+function say(kind, words) {
+  const state = find("state");
+  if (state.className !== kind) state.className = kind;
+  if (state.textContent !== words) state.textContent = words;
+}
+
+/** Shows the broker's warning that it is open. Text that has not changed keeps its selection. */
+function warn(text) {
+  const warning = find("open-warning"), words = text.charAt(0).toUpperCase() + text.slice(1);
+  if (warning.textContent !== words) warning.textContent = words;
+  warning.hidden = words === "";
+}
+
+async function look() {
+  try {
+    cluster = rights.monitor ? await askJson("cluster") : undefined;
+    warn(cluster?.warning ?? "");
+    document.body.classList.toggle("alone", !(cluster?.members.length > 1));
+    if (!cluster) return say("none", "");
+    knows(cluster);
+    const [kind, words] = judge(cluster);
+    say(kind || (isHome() ? "" : "warn"), isHome() ? words : `${location.host} did not answer; this is ${nameOf(cluster.self)}. ${words}`);
+  } catch (problem) {
+    say("warn", problem.message);
+    if (problem.status === 401 || problem.status === 403) await learnRights();
+  } finally {
+    events.dispatchEvent(new Event("cluster"));
+  }
+}
+
+events.addEventListener("lost", () => say("bad", "No broker answers. Trying again…"));
+
+export const watch = () => repeat(look, LOOK_MS);

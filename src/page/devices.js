@@ -1,0 +1,109 @@
+// Finds the devices that are in trouble. A device may show that in four ways, none of which needs any configuration:
+// its will says "offline", its regular messages stop, its MQTT connection is lost, or the broker refuses it.
+// Each function returns findings for the overview: {name, detail, time, href}.
+
+import {askJson} from "./broker.js";
+import * as catalog from "./catalog.js";
+import {KIND} from "./clients.js";
+import {readRange, readValues} from "./messages.js";
+import {DAY_MS, HOUR_MS, MINUTE_MS} from "./ranges.js";
+import {age, duration, hashOf, now} from "./words.js";
+
+const AVAILABILITY = /\/(lwt|availability|status|online|connected|\$state|\$online|bridge\/state)$/i, AVAILABILITY_MAX = 1000;
+const OFFLINE = /^\s*(\{\s*"(state|status)"\s*:\s*)?"?(offline|lost|disconnected)"?\s*[,}]?/i;
+const SAMPLES = 20, SAMPLES_MIN = 8, SUSPECTS_MAX = 50, SILENCE_MS_MIN = 5 * MINUTE_MS;
+const CLIENTS_MAX = 20000, wait = 5;
+const ORDERLY = ["disconnected", "taken_over", "kicked", "user_changed"];
+
+/** Reads something for each node of the catalog, but not again until the node has a newer message. */
+function cachedByNode(readAll) {
+  let known = new Map();
+  return async nodes => {
+    const outdated = nodes.filter(node => known.get(node)?.lsn !== node.lsn), lsns = outdated.map(node => node.lsn);
+    (await readAll(outdated)).forEach((value, i) => known.set(outdated[i], {lsn: lsns[i], value}));
+    known = new Map(nodes.map(node => [node, known.get(node)]));
+    return nodes.map(node => known.get(node)?.value).filter(Boolean);
+  };
+}
+
+const readOffline = cachedByNode(async nodes => {
+  const found = await readValues(nodes.map(node => node.path));
+  return nodes.map(({path}) => {
+    const {body = "", time} = found.get(path) ?? {};
+    const isOffline = OFFLINE.test(body) || (/(online|connected)$/i.test(path) && /^(false|0)$/.test(body));
+    return isOffline && {name: path.replace(AVAILABILITY, ""), topic: path, time};
+  });
+});
+
+/** Returns the usual and the longest interval of a topic's last messages, unless they are too few or too irregular to expect another. */
+export function rhythmOf(times) {
+  const pauses = times.slice(1).map((time, i) => Math.abs(times[i] - time)).sort((a, b) => a - b), usualMs = pauses[pauses.length >> 1];
+  const isRegular = times.length >= SAMPLES_MIN && usualMs >= 500 && pauses.at(-2) <= 3 * usualMs;
+  return isRegular ? {usualMs, longestMs: pauses.at(-2)} : undefined; // one earlier outage does not count
+}
+
+const readRhythms = cachedByNode(async nodes => {
+  const rhythms = [];
+  for (const {path} of nodes) {
+    const {messages} = await readRange(path, `early=1&limit=${SAMPLES}`).catch(() => ({messages: []}));
+    const rhythm = rhythmOf(messages.map(message => Date.parse(message.time)));
+    rhythms.push(rhythm && {...rhythm, topic: path, time: messages[0].time});
+  }
+  return rhythms;
+});
+
+/**
+ * Only suspects are examined. A topic with n of the log's N messages has one in every N / n, so it is a suspect when twice that many
+ * have passed without one. The topic that was used last is a suspect too, because all may have stopped together.
+ */
+async function findSilent() {
+  const [last] = catalog.usedLast(node => !node.path.startsWith("$"), 1);
+  const missedTurns = node => node === last ? Infinity : (last.lsn - node.lsn) * node.own / catalog.root.messages;
+  const suspects = [...catalog.topics.values()].filter(node => node.own >= SAMPLES_MIN && !node.path.startsWith("$") && !AVAILABILITY.test(node.path) && missedTurns(node) >= 2);
+  const isSilent = ({time, longestMs}) => now() - Date.parse(time) > Math.max(4 * longestMs, SILENCE_MS_MIN);
+  const overdue = (await readRhythms(suspects.sort((a, b) => b.own - a.own).slice(0, SUSPECTS_MAX))).filter(isSilent);
+  const newest = await readValues(overdue.map(one => one.topic)); // the catalog and the ranges lack what is not on disk yet
+  return overdue.filter(one => newest.has(one.topic)).map(one => ({...one, time: newest.get(one.topic).time})).filter(isSilent);
+}
+
+export async function findByTopics() {
+  await catalog.load();
+  const offline = await readOffline(catalog.usedLast(node => AVAILABILITY.test(node.path), AVAILABILITY_MAX));
+  const silent = (await findSilent()).filter(({topic}) => !offline.some(({name}) => `${topic}/`.startsWith(`${name}/`)));
+  return [
+    ...offline.map(({name, topic, time}) => ({name, time, detail: `offline for ${age(time)}`, href: hashOf("topic", topic)})),
+    ...silent.map(({topic, time, usualMs}) => ({name: topic, time, href: hashOf("topic", topic), detail: `silent for ${age(time)}; it used to send every ${duration(usualMs / 1000)}`}))];
+}
+
+/** Returns the MQTT clients of all brokers, with those that have left recently. */
+export async function readClients(signal) {
+  const clients = [];
+  for (let from = 0; from !== null && clients.length < CLIENTS_MAX;) {
+    const part = await askJson(`sessions?all=1&ended=1&limit=1000&from=${from}`, {wait, signal});
+    clients.push(...part.sessions);
+    from = part.next;
+  }
+  return clients;
+}
+
+const connectedIds = clients => new Set(clients.filter(one => one.connected).map(one => one.client));
+
+/** A client whose session has ended is forgotten after a day, since it may have come back with another id. */
+export function findLost(clients) {
+  const connected = connectedIds(clients);
+  return clients.filter(one => !connected.has(one.client) && !ORDERLY.includes(one.left_reason) && !(one.ended && one.away * 1000 > DAY_MS)).map(one => ({
+    name: one.client, time: new Date(now() - one.away * 1000).toISOString(), href: hashOf("clients", one.client.slice(0, 200).toWellFormed()),
+    detail: `offline for ${duration(one.away)}${one.left_reason ? `: ${one.left_reason.replaceAll("_", " ")}` : ""}`}));
+}
+
+/** A refused device tries again, so only the last hour matters. A client that has connected since is no longer in trouble. */
+export async function findRefused(clients, signal) {
+  const {refusals} = await askJson("refusals?all=1&limit=200", {wait, signal}), connected = connectedIds(clients), found = new Map();
+  for (const one of refusals) {
+    const name = one.client ?? one.user ?? one.address.replace(/:\d+$/, ""), isAboutConnecting = ["connection", "login", "closed"].includes(one.kind);
+    const counts = one.kind === "request" ? ["forbidden", "login_required"].includes(one.code) : one.kind !== "lost" && !(isAboutConnecting && connected.has(one.client));
+    if (counts && !found.has(name) && now() - Date.parse(one.time) < HOUR_MS)
+      found.set(name, {name, time: one.time, href: hashOf("clients", name), detail: `${(KIND[one.kind] ?? one.kind).toLowerCase()} ${age(one.time)} ago: ${one.detail.split(/[;:] /)[0]}`});
+  }
+  return [...found.values()];
+}

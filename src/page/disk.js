@@ -1,0 +1,37 @@
+// Works out how many days of messages the disk holds now, and how many it has room for.
+
+import {askJson, rights} from "./broker.js";
+import {readRange} from "./messages.js";
+import {DAY_MS, HOUR_MS, MINUTE_MS} from "./ranges.js";
+import {bytes, duration, now} from "./words.js";
+
+const WARN_DAYS = 30;
+let oldest, oldestReadAt = -Infinity;
+
+/**
+ * Takes the member `disk` of GET /rates, and the time that the log covers, which may be undefined. Returns the share of the disk
+ * that is in use, sentences, and whether the disk will be full within WARN_DAYS.
+ */
+export function forecast(disk, heldMs) {
+  const {file_bytes: used, free_bytes: free, retention_ms: retentionMs, retention_bytes: quota} = disk;
+  const result = (outlook, isTrouble = false) => ({share: used / (used + free), outlook, isTrouble, use: `${bytes(used)} used, ${bytes(free)} free`,
+    held: heldMs === undefined ? "" : `Holds ${duration(heldMs / 1000)} of messages`});
+  if (free === 0) return result("The disk is full. Free some space, or delete messages.", true);
+  if (!(heldMs >= HOUR_MS)) return result(heldMs === undefined ? "" : "A forecast needs an hour of messages.");
+  const isCapped = quota > 0 && quota < used + free, roomMs = heldMs * (isCapped ? quota : used + free) / used;
+  const room = roomMs > 3650 * DAY_MS ? "more than 10 years" : `about ${duration(roomMs / 1000)}`;
+  if (retentionMs > 0 && retentionMs <= roomMs) return result(`There is room for ${room}. Messages are kept for ${duration(retentionMs / 1000)}.`);
+  if (isCapped) return result(`The limit of ${bytes(quota)} has room for ${room}. Older messages are removed.`);
+  if (roomMs - heldMs > WARN_DAYS * DAY_MS) return result(`There is room for ${room}.`);
+  return result(`The disk will be full in about ${duration((roomMs - heldMs) / 1000)}. Set the option retention-bytes, or a shorter retention.`, true);
+}
+
+/** Returns the answer of GET /rates. If the engine reports its disk, the answer also has a `forecast`. */
+export async function readRates(signal) {
+  const rates = await askJson("rates", {signal});
+  if (rates.disk && rights.read && performance.now() - oldestReadAt > (oldest ? 10 : 0.2) * MINUTE_MS) {
+    oldestReadAt = performance.now();
+    oldest = (await readRange("#", "early=1&limit=1", undefined, "oldest").catch(() => undefined))?.messages[0]?.time;
+  }
+  return {...rates, forecast: rates.disk && forecast(rates.disk, oldest && Math.max(0, now() - Date.parse(oldest)))};
+}

@@ -1,0 +1,59 @@
+// The view System: the broker's load, its disk, and its bridges and hooks.
+
+import {askJson, events, rights} from "./broker.js";
+import {cluster} from "./cluster.js";
+import {showConnectors} from "./connectors.js";
+import {readRates} from "./disk.js";
+import {Figure} from "./figure.js";
+import {bytes, count, fillTable, find, many, perSecond, repeat, visible} from "./words.js";
+
+const LOOK_MS = 2000, SIZES_WAIT_S = 600; // the broker reads its whole log for the sizes
+
+const published = new Figure("Published", perSecond), delivered = new Figure("Delivered", perSecond);
+const connections = new Figure("Connections", count), size = new Figure("On disk", bytes);
+find("figures").append(published.element, delivered.element, connections.element, size.element);
+let run;
+
+async function look(signal) {
+  find("system-note").hidden = rights.monitor;
+  find("system-parts").hidden = !rights.monitor;
+  const {intervals, forecast} = rights.monitor ? await readRates(signal).catch(() => ({})) : {}; // a broker of an older release has no rates
+  find("figures").hidden = !intervals;
+  find("disk").hidden = !forecast;
+  if (!intervals) return;
+  published.show(intervals.map(one => 1000 * one.publishes / one.length_ms));
+  delivered.show(intervals.map(one => 1000 * one.deliveries / one.length_ms));
+  connections.show(intervals.map(one => one.connections));
+  size.show(intervals.map(one => one.file_bytes));
+  if (!forecast) return;
+  const statistics = cluster?.statistics;
+  find("disk-share").value = forecast.share;
+  find("disk-facts").textContent = [`${forecast.use}.`, forecast.held && `${forecast.held}.`, forecast.outlook].filter(Boolean).join(" ");
+  find("disk-statistics").textContent = !statistics ? "Charts end where the messages end. The option statistics keeps the numbers for years." :
+    `The statistics keep ${count(statistics.series)} series in another ${bytes(statistics.bytes)}.${statistics.problem ? ` They are paused: ${statistics.problem}` : ""}`;
+}
+
+find("sizes-go").addEventListener("click", async ({target}) => {
+  target.disabled = true;
+  find("sizes-note").textContent = "The broker is reading its log…";
+  try {
+    const {sizes, messages} = await askJson("sizes?levels=1&limit=20", {wait: SIZES_WAIT_S});
+    fillTable(find("sizes"), sizes.map(one => [visible(one.topic), count(one.messages), bytes(one.bytes)]));
+    find("sizes-note").textContent = `The log has ${many(messages, "message")}.`;
+  } catch (problem) {
+    find("sizes-note").textContent = problem.message;
+  }
+  target.disabled = false;
+});
+events.addEventListener("cluster", () => showConnectors(cluster?.connectors ?? []));
+
+export function show() {
+  hide();
+  const {signal} = run = new AbortController();
+  find("sizes-go").hidden = !rights.admin;
+  repeat(() => look(signal), LOOK_MS, signal);
+}
+
+export function hide() {
+  run?.abort();
+}
