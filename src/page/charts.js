@@ -5,8 +5,9 @@ import {Chart, hashOfChart, nameOf, SOURCES_MAX, sourcesIn, titleOf} from "./cha
 import {findSeries} from "./finder.js";
 import {pinChart} from "./pin.js";
 import {RangePicker, rangeIn} from "./ranges.js";
+import {nounOf} from "./readings.js";
 import {KINDS} from "./series.js";
-import {button, count, find, make} from "./words.js";
+import {button, count, find, make, visible} from "./words.js";
 
 const TYPING_MS = 150;
 
@@ -37,7 +38,8 @@ function paintChecks() {
 function resultRow(source) {
   const box = Object.assign(make("input"), {type: "checkbox"});
   box.addEventListener("change", () => toggle(source));
-  return make("li", "", make("label", "", box, make("span", "", nameOf(source)), make("span", "note", source.remark ?? "")));
+  return make("li", "", make("label", "", box, make("span", "", make("b", "", visible(source.field || nounOf(source.topic, ""))), visible(source.topic)),
+    make("span", "note", source.remark ?? "")));
 }
 
 async function runSearch() {

@@ -37,8 +37,16 @@ async function readFields(words) {
   const hits = topic => words.reduce((sum, word) => sum + score(topic, [word]), 0);
   const best = [...catalog.topics.keys()].filter(topic => !topic.startsWith("$") || hits(topic) > 0).map(topic => [hits(topic), topic]).sort((a, b) => b[0] - a[0]);
   const messages = await readValues(best.slice(0, TOPICS_READ).map(([, topic]) => topic));
-  return [...messages.values()].flatMap(({topic, body}) => fieldsOf(body).filter(({text}) => numberOf(text) !== undefined)
-    .map(({field, text}) => ({topic, field, remark: inWords(text, quantityOf(topic, field).unit)})));
+  return [...messages.values()].flatMap(({topic, body}) => fieldsOf(body).filter(({text}) => numberOf(text) !== undefined).map(({field}) => ({topic, field})));
+}
+
+/** Gives each series its current value as `remark`. */
+async function withValues(sources) {
+  const messages = await readValues(sources.map(one => one.topic));
+  return sources.map(({topic, field}) => {
+    const text = fieldsOf(messages.get(topic)?.body).find(one => one.field === field)?.text;
+    return {topic, field, remark: text && inWords(text, quantityOf(topic, field).unit)};
+  });
 }
 
 /** Returns a source with a filter for the siblings of a series, such as tele/+/SENSOR, if the words have found them all. */
@@ -70,7 +78,7 @@ export async function findSeries(text) {
     Object.assign(entry, {rank: wantsMeter && isMeter(topic, field) ? -1 : isState ? rankOf(topic, "co2") : rankOf(topic, field), key: catalog.sortKey(keyOf(entry.one))});
   }
   const found = scored.sort((a, b) => b.score - a.score || a.rank - b.rank || (a.key < b.key ? -1 : 1)).map(entry => entry.one);
-  if (words.length === 0) return {sources: samplesOf(found), total: found.length, hasMore: found.length > FOUND_MAX};
-  const group = found.length > 0 && groupOf(found[0], all, new Set(found));
-  return {sources: found.slice(0, FOUND_MAX).toSpliced(1, 0, ...group ? [group] : []), total: found.length, hasMore: found.length > FOUND_MAX};
+  const group = words.length > 0 && found.length > 0 && groupOf(found[0], all, new Set(found));
+  const sources = await withValues(words.length === 0 ? samplesOf(found) : found.slice(0, FOUND_MAX));
+  return {sources: sources.toSpliced(1, 0, ...group ? [group] : []), total: found.length, hasMore: found.length > FOUND_MAX};
 }

@@ -8,7 +8,7 @@ import {tickText, timeTicks, valueTicks} from "./axes.js";
 import {DAY_MS} from "./ranges.js";
 import {draw} from "./words.js";
 
-const TITLE = 28, STRIP = 16, TIME_AXIS = 24, LETTER_WIDTH = 6.5, LABEL_WIDTH = 54, DRAG_MIN = 6, BANDS_MAX = 4, KEY_STEPS = 100;
+const TITLE = 28, STRIP = 16, TIME_AXIS = 24, LETTER_WIDTH = 6.5, LABEL_WIDTH = 54, LABELS_MAX = 13, DRAG_MIN = 6, BANDS_MAX = 4, KEY_STEPS = 100;
 const plots = new Set();
 
 const grouped = (list, keyOf) => [...list.reduce((map, one) => map.set(keyOf(one), [...map.get(keyOf(one)) ?? [], one]), new Map()).values()];
@@ -164,7 +164,7 @@ export class Plot {
     let y = -12;
     for (const axes of panels) this.drawPanel(axes, y + TITLE + 8, y += TITLE + 8 + height);
     for (const track of strips) this.addTrack(track, this.drawStrip(track, (y += TITLE + STRIP) - STRIP));
-    for (const [time, label] of tracks.length > 0 ? timeTicks(since, until, (this.right - this.left) / LABEL_WIDTH) : [])
+    for (const [time, label] of tracks.length > 0 ? timeTicks(since, until, Math.min((this.right - this.left) / LABEL_WIDTH, LABELS_MAX)) : [])
       if (this.x(time) > 18 && this.x(time) < this.width - 18) this.drawing.append(draw("line", {x1: this.x(time), x2: this.x(time), y1: y, y2: y + 5}),
         draw("text", {x: this.x(time), y: y + TIME_AXIS - 5, "text-anchor": "middle"}, label));
     this.svg.setAttribute("height", tracks.length > 0 ? y + TIME_AXIS : 0);

@@ -104,7 +104,7 @@ def test_a_meter_has_a_bar_for_each_local_day(cluster):
     readings = [(at + 1800, (at - (first if at < reset else reset)) // 3600 + 1) for at in range(first, end, 3600)] + [(reset, 0)]
     charts.import_text(broker, "time,energy\n" + "".join(f"{charts.iso(at)},{value}\n" for at, value in readings), "--topic", "house")
     with Page(broker.url("/#charts"), timezoneId=zone.key) as page:
-        page.click("#series-found >> text=house › energy")
+        page.click("#series-found label:has-text('house')")
         page.click("#charts .spans >> text=Last year")
         page.wait(".plot", "increase per day")
         titles, *rows = save_table(page)
