@@ -242,6 +242,33 @@ SCENARIO(the_hub_ends_with_a_winner_that_it_has_had_before)
     expect_text(retained(HUB, "t"), "winner");
 }
 
+/* After its crash, the second runner no longer knows that it has sent the loser. */
+SCENARIO(the_hub_ends_with_a_winner_that_a_crashed_runner_has_replaced)
+{
+    start_with_plain_hub(2, "out = t");
+    uint32_t runner = find_runner(), other = A + B - runner;
+    net_isolate(1u << other);
+    retain(other, "t", "loser");
+    for (int i = 0; i < 50; i++)
+        post(runner, "other", "x");
+    retain(runner, "t", "winner");
+    expect_soon(retained(HUB, "t"), "winner");
+    machine_kill(runner);
+    net_heal_all();
+    world_run_for(60000);
+    expect_text(retained(HUB, "t"), "loser");
+    machine_kill(other);
+    machine_kill(HUB);
+    set_bridge(runner, HUB, NULL);
+    start_broker(runner);
+    start_broker(other);
+    expect_soon(retained(other, "t"), "winner");
+    net_delay(HUB, other, 200);
+    start_broker(HUB);
+    world_run_for(60000);
+    expect_text(retained(HUB, "t"), "winner");
+}
+
 SCENARIO(a_broker_from_a_backup_does_not_send_its_old_state_in_a_cut)
 {
     start_with_plain_hub(2, "out = t");

@@ -110,6 +110,18 @@ request_page(struct bridge *b, enum retained_request request, struct str filter,
         r->request = request;
 }
 
+/* A topic with a message in the backlog gets no copy, because that message sets its value.  That
+ * does not hold for a message from before the connection, which a hub may drop as a repeat.  Owed
+ * copies therefore wait until those are acknowledged.  A hub that has stored one then drops its
+ * copy. */
+static bool
+has_delivered_old_messages(const struct bridge *b)
+{
+    const struct item *oldest = backlog_oldest(b);
+    return b->backlog.is_at_end && (!oldest || oldest->is_retained_copy ||
+                                    oldest->entry.lamport > b->retained.doubtful_stamp);
+}
+
 static void
 request_next_page(struct bridge *b)
 {
@@ -125,7 +137,7 @@ request_next_page(struct bridge *b)
     } else if (retained_has_copies_left(b)) {
         if (r->phase == RETAINED_SETTLED || !b->settings->has_both_ways)
             request_page(b, REQUEST_COPIES, out->at[r->copies.rule].from, buf_str(&r->copies.from));
-    } else if (r->owed.n > 0 && b->backlog.is_at_end && !is_behind_peers(b)) {
+    } else if (r->owed.n > 0 && has_delivered_old_messages(b) && !is_behind_peers(b)) {
         request_page(b, REQUEST_OWED, first_owed(r), STR(""));
     }
 }
