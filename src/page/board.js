@@ -2,9 +2,10 @@
 
 import {changeBoard, readBoard, topicOf} from "./board_store.js";
 import {Chart, hashOfChart, nameOf, titleOf} from "./chart.js";
+import {watchSilence} from "./devices.js";
 import {readValues} from "./messages.js";
-import {editLabels} from "./pin.js";
-import {CHOICES} from "./ranges.js";
+import {editLabels, toast} from "./pin.js";
+import {nameOfRange} from "./ranges.js";
 import {fieldsOf, headlineOf, inWords} from "./readings.js";
 import {age, button, hashOf, link, make, repeat, visible} from "./words.js";
 
@@ -15,6 +16,7 @@ const sourceOf = ({topic, field, as}) => ({topic, field: field ?? "", as});
 function valueTile(item) {
   const {topic, field} = sourceOf(item), value = make("strong", "", "–"), unit = make("span", "unit"), remark = make("p", "note", "Loading…");
   const title = link(hashOf("topic", topic, field ? [["field", field]] : []), visible(item.name || nameOf({topic, field})));
+  const silenceOf = watchSilence();
   return {
     element: make("div", "card tile", make("h2", "", title), make("p", "reading", value, unit), remark),
     paint(message) {
@@ -25,7 +27,9 @@ function valueTile(item) {
         unit.classList.toggle("degree", item.unit === "°");
         this.time = message.time;
       }
-      remark.textContent = this.time && message ? `${age(this.time)} ago` : message ? "The newest message lacks this field." : "No message that you may read.";
+      const silence = message ? silenceOf(message).split(";")[0] : "";
+      this.element.classList.toggle("silent", silence !== "");
+      remark.textContent = this.time && message ? silence || `${age(this.time)} ago` : message ? "The newest message lacks this field." : "No message that you may read.";
       if (!message) [value.textContent, unit.textContent, this.time] = ["–", "", undefined];
     },
   };
@@ -35,7 +39,7 @@ function chartTile(item, chosenRange) {
   const sources = item.series.map(sourceOf), range = chosenRange ?? {since: item.since || "1d", until: item.until || undefined};
   const chart = new Chart(sources, range, {unit: item.unit});
   const title = make("h2", "", link(hashOfChart(sources, range), visible(item.name || titleOf(sources))));
-  return {chart, element: make("div", "card tile wide", make("div", "line", title, make("span", "note", range.until ? "" : CHOICES.get(range.since) ?? "")), chart.element)};
+  return {chart, element: make("div", "card tile wide", make("div", "line", title, make("span", "note", nameOfRange(range))), chart.element)};
 }
 
 export class Board {
@@ -102,12 +106,19 @@ export class Board {
 
   toolsOf(tile) {
     const title = tile.element.querySelector("h2").textContent;
-    const tool = (text, label, change) => button(text, () => this.changeItem(tile, change).catch(problem => {
-      this.note.textContent = `The board was not saved. ${problem.message}`;
-    }), `${label}: ${title}`);
-    const move = by => (items, index) => items.toSpliced(index, 1).toSpliced(Math.max(index + by, 0), 0, items[index]);
+    const attempt = task => task().catch(problem => { this.note.textContent = `The board was not saved. ${problem.message}`; });
+    const tool = (text, label, task) => button(text, () => attempt(task), `${label}: ${title}`);
+    const remove = async () => {
+      const index = this.tiles.indexOf(tile);
+      await this.changeItem(tile, (items, at) => items.toSpliced(at, 1));
+      toast(`Removed “${title}”. `, button("Undo", () => {
+        toast();
+        attempt(() => changeBoard(this.name, items => items.toSpliced(index, 0, tile.item)));
+      }));
+    };
+    const move = by => () => this.changeItem(tile, (items, index) => items.toSpliced(index, 1).toSpliced(Math.max(index + by, 0), 0, items[index]));
     const rename = () => editLabels(tile.item, labels => this.changeItem(tile, (items, index) => items.with(index, {...items[index], ...labels})));
     return make("div", "actions tools", tool("←", "Move earlier", move(-1)), tool("→", "Move later", move(1)),
-      button("Rename", rename, `Rename: ${title}`), tool("Remove", "Remove", (items, index) => items.toSpliced(index, 1)));
+      button("Rename", rename, `Rename: ${title}`), tool("Remove", "Remove", remove));
   }
 }

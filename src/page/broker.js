@@ -113,29 +113,30 @@ export async function ask(path, {once = false, ...options} = {}) {
       continue;
     }
     if (answer.status === 401) tell("login");
+    if (answer.status === 401 && path !== "rights") learnRights(); // the views then stop asking
     throw problem;
   }
 }
 
 export const askJson = async (path, options) => (await ask(path, options)).json();
 
+const NO_RIGHTS = {user: "", read: false, statistics: false, monitor: false, admin: false};
 /** The answer of GET /rights. The views make no request that these rights forbid, because the broker would list it as a refusal. */
-export const rights = {user: "", read: false, statistics: false, monitor: false, admin: false};
+export const rights = {...NO_RIGHTS};
 
 /** Returns whether lists of topics are worth asking for. A user may have the right to read only topics below "$". */
 export const mayList = () => rights.read || rights.user !== "";
 
-/** Fills `rights`. A saved login that no longer works is forgotten. */
+/** Fills `rights`. If the broker refuses the question, as it does for a saved login that no longer works, the user has none. */
 export async function learnRights() {
+  const used = login;
   try {
     const answer = await ask("rights");
     if (isHome()) setClock(answer.headers.get("Date"));
     Object.assign(rights, await answer.json());
   } catch (problem) {
-    if (problem.status === 404) return; // the page has moved to a broker of an older release
-    if (problem.status === 401 && isSignedIn()) signOut();
-    else await pause(RETRY_MS);
-    await learnRights();
+    if (!(problem.status < 500)) await pause(RETRY_MS).then(learnRights);
+    else if (problem.status !== 404 && used === login) Object.assign(rights, NO_RIGHTS); // a broker of an older release answers 404
   }
 }
 
@@ -195,6 +196,7 @@ export async function signIn(user, secret, stays) {
 export function replaceLogin(user, secret) {
   login = basic(user, secret);
   (sessionStorage.getItem(KEY) ? sessionStorage : localStorage).setItem(KEY, login);
+  return learnRights();
 }
 
 export function signOut() {

@@ -15,7 +15,6 @@ export let total = 0;
 let round = 0, loading, loadedAt = -Infinity;
 
 function add({topic, messages, newest_lsn: lsn}) {
-  if (topic.startsWith("$hearsay/")) return; // the brokers' own messages, which no client can read
   let node = topics.get(topic);
   if (!node) {
     node = root;

@@ -3,7 +3,7 @@
 import {csvOf} from "./csv.js";
 import {longestPause, Plot} from "./plot.js";
 import {asChanges, DAY_MS, fixedRange, resolve} from "./ranges.js";
-import {nounOf} from "./readings.js";
+import {nounOf, unitOf} from "./readings.js";
 import {KINDS, Series} from "./series.js";
 import {changed, count, dateAndTime, dateOf, hashOf, link, make, many, now, repeat, rounded, saveFile, visible} from "./words.js";
 
@@ -31,6 +31,13 @@ export const nameOf = ({topic, field}) => visible(field ? `${topic} › ${field}
 export function titleOf(sources) {
   const words = [...new Set(sources.map(({topic, field}) => /energy/i.test(field) && /total/i.test(field) ? "energy" : nounOf(topic, field)))].join(", ");
   return visible(words.charAt(0).toUpperCase() + words.slice(1));
+}
+
+/** Returns a name such as "Temperature, room 3": the title, and the level that most likely names the device. */
+export function suggestName(sources) {
+  const levels = sources[0].topic.split("/"), device = levels[1] ?? levels[0], title = titleOf(sources);
+  const isOneDevice = sources.every(one => one.topic === sources[0].topic) && !/[+#]/.test(device) && !title.toLowerCase().includes(device.toLowerCase());
+  return (isOneDevice ? `${title}, ${device}` : title).slice(0, 80).toWellFormed();
 }
 
 // ---- the legend ----
@@ -95,7 +102,7 @@ export class Chart {
     const isOneTopic = tracks.length > 1 && tracks.every(track => track.topic === tracks[0].topic && track.field);
     tracks.forEach((track, i) => Object.assign(track, {color: `color-${i % COLORS}`,
       name: isOneField ? visible(track.topic) : isOneTopic ? visible(track.field) : nameOf(track),
-      unit: this.unit ? ` ${visible(this.unit)}` : track.quantity.unit}));
+      unit: this.unit ? ` ${visible(this.unit)}` : unitOf(track.topic, track.field)}));
     const names = JSON.stringify(tracks.map(track => [track.name, track.kind]));
     if (names !== this.names) this.legend.replaceChildren(...tracks.map((track, i) => this.legendRow(track, i)));
     Object.assign(this, {tracks, names, since, until});
@@ -108,7 +115,7 @@ export class Chart {
   legendRow(track, index) {
     const name = link(hashOf("topic", track.topic, changed(track.field ? [["field", track.field]] : [], asChanges(this.range))), track.name);
     const row = make("li", `${track.color} as-${track.kind}`, name, make("b"), make("span", "note"), make("span", "note readings"));
-    for (const type of ["pointerenter", "focusin"]) row.addEventListener(type, () => this.plot.highlight(this.tracks[index]));
+    for (const type of ["pointerenter", "focusin"]) row.addEventListener(type, () => this.plot.highlight(index));
     for (const type of ["pointerleave", "focusout"]) row.addEventListener(type, () => this.plot.highlight(undefined));
     return row;
   }
@@ -117,6 +124,7 @@ export class Chart {
     const stepMs = Math.min(...this.tracks.map(track => track.stepMs)), write = stepMs >= DAY_MS ? dateOf : dateAndTime;
     const ends = [this.since, this.until - 1].map(this.until - this.since > 2 * DAY_MS ? dateOf : ms => dateAndTime(ms).slice(0, -3));
     this.caption.textContent = this.tracks.length === 0 ? "" : time === undefined ? `${ends.join(" to ")}${this.tracks.length > COLORS ? `, ${count(this.tracks.length)} series` : ""}` : write(time);
+    this.legend.classList.toggle("pointed", time !== undefined);
     this.tracks.forEach((track, i) => {
       const texts = time === undefined ? summarize(track, Math.min(this.until, now())) : describeAt(track, time);
       [...this.legend.children[i].children].slice(1).forEach((cell, k) => { cell.textContent = texts[k] ?? ""; });
@@ -124,6 +132,6 @@ export class Chart {
   }
 
   saveCsv() {
-    if (this.tracks.length > 0) saveFile(`${titleOf(this.sources)} ${dateOf(this.since)} to ${dateOf(this.until - 1)}`, "csv", csvOf(this.tracks));
+    if (this.tracks.length > 0) saveFile(`${suggestName(this.sources)} ${dateOf(this.since)} to ${dateOf(this.until - 1)}`, "csv", csvOf(this.tracks));
   }
 }

@@ -58,7 +58,7 @@ async function look() {
     say(kind || (isHome() ? "" : "warn"), isHome() ? words : `${location.host} did not answer; this is ${nameOf(cluster.self)}. ${words}`);
   } catch (problem) {
     say("warn", problem.message);
-    if (problem.status === 401 || problem.status === 403) await learnRights();
+    if (problem.status === 403) await learnRights();
   } finally {
     events.dispatchEvent(new Event("cluster"));
   }

@@ -14,10 +14,10 @@ export function csvOf(tracks) {
   const times = [...new Set(tracks.flatMap(track => track.points.map(point => point.time)))].sort((a, b) => a - b);
   const stepMs = Math.min(...tracks.map(track => track.stepMs));
   const timeText = time => stepMs >= DAY_MS ? localTime(time).slice(0, 10) : localTime(time).replace("T", " ") + (stepMs < 1000 ? new Date(time).toISOString().slice(19, 23) : "");
-  const numberText = n => n === undefined ? "" : String(Number(n.toPrecision(12))).replace(".", hasDecimalComma ? "," : ".");
-  const columns = tracks.flatMap(({topic, field, kind, points}) => {
+  const numberText = n => n === undefined ? "" : String(Number(n.toPrecision(Math.max(8, String(Math.trunc(Math.abs(n))).length + 3)))).replace(".", hasDecimalComma ? "," : ".");
+  const columns = tracks.flatMap(({topic, field, kind, points, unit}) => {
     const byTime = new Map(points.map(point => [point.time, point]));
-    return COLUMNS[kind].map(([suffix, member]) => ({title: `${topic}${field && `#${field}`}${suffix}`, cell: time => numberText(byTime.get(time)?.[member])}));
+    return COLUMNS[kind].map(([suffix, member]) => ({title: `${topic}${field && `#${field}`}${suffix}${unit.startsWith(" ") ? ` (${unit.trim()})` : ""}`, cell: time => numberText(byTime.get(time)?.[member])}));
   });
   const rows = [["time", ...columns.map(column => quoted(column.title))], ...times.map(time => [timeText(time), ...columns.map(column => column.cell(time))])];
   return `\ufeff${rows.map(row => `${row.join(hasDecimalComma ? ";" : ",")}\r\n`).join("")}`; // the mark tells Excel that this is UTF-8

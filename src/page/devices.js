@@ -10,7 +10,7 @@ import {DAY_MS, HOUR_MS, MINUTE_MS} from "./ranges.js";
 import {age, duration, hashOf, now} from "./words.js";
 
 const AVAILABILITY = /\/(lwt|availability|status|online|connected|\$state|\$online|bridge\/state)$/i, AVAILABILITY_MAX = 1000;
-const OFFLINE = /^\s*(\{\s*"(state|status)"\s*:\s*)?"?(offline|lost|disconnected)"?\s*[,}]?/i;
+const OFFLINE = /^\s*(\{\s*"(state|status)"\s*:\s*)?"?(offline|lost|disconnected)("|\s*$)/i;
 const SAMPLES = 20, SAMPLES_MIN = 8, SUSPECTS_MAX = 50, SILENCE_MS_MIN = 5 * MINUTE_MS;
 const CLIENTS_MAX = 20000, wait = 5;
 const ORDERLY = ["disconnected", "taken_over", "kicked", "user_changed"];
@@ -36,21 +36,39 @@ const readOffline = cachedByNode(async nodes => {
 });
 
 /** Returns the usual and the longest interval of a topic's last messages, unless they are too few or too irregular to expect another. */
-export function rhythmOf(times) {
+function rhythmOf(times) {
   const pauses = times.slice(1).map((time, i) => Math.abs(times[i] - time)).sort((a, b) => a - b), usualMs = pauses[pauses.length >> 1];
   const isRegular = times.length >= SAMPLES_MIN && usualMs >= 500 && pauses.at(-2) <= 3 * usualMs;
   return isRegular ? {usualMs, longestMs: pauses.at(-2)} : undefined; // one earlier outage does not count
 }
 
+async function readRhythm(topic) {
+  const {messages} = await readRange(topic, `early=1&limit=${SAMPLES}`).catch(() => ({messages: []}));
+  const rhythm = rhythmOf(messages.map(message => Date.parse(message.time)));
+  return rhythm && {...rhythm, topic, time: messages[0].time};
+}
+
 const readRhythms = cachedByNode(async nodes => {
   const rhythms = [];
-  for (const {path} of nodes) {
-    const {messages} = await readRange(path, `early=1&limit=${SAMPLES}`).catch(() => ({messages: []}));
-    const rhythm = rhythmOf(messages.map(message => Date.parse(message.time)));
-    rhythms.push(rhythm && {...rhythm, topic: path, time: messages[0].time});
-  }
+  for (const {path} of nodes) rhythms.push(await readRhythm(path));
   return rhythms;
 });
+
+const isSilent = ({time, longestMs}) => now() - Date.parse(time) > Math.max(4 * longestMs, SILENCE_MS_MIN);
+const silenceInWords = ({time, usualMs}) => `silent for ${age(time)}; it used to send every ${duration(usualMs / 1000)}`;
+
+/** Returns a function that takes a topic's newest message, and says so if the topic has fallen silent. Its first answer is always "". */
+export function watchSilence() {
+  let examined, rhythm;
+  return ({id, topic, time}) => {
+    if (!isSilent({time, longestMs: 0})) return "";
+    if (examined !== id) {
+      [examined, rhythm] = [id, undefined];
+      readRhythm(topic).then(found => { if (examined === id) rhythm = found; });
+    }
+    return rhythm && isSilent({...rhythm, time}) ? silenceInWords({...rhythm, time}) : "";
+  };
+}
 
 /**
  * Only suspects are examined. A topic with n of the log's N messages has one in every N / n, so it is a suspect when twice that many
@@ -60,10 +78,14 @@ async function findSilent() {
   const [last] = catalog.usedLast(node => !node.path.startsWith("$"), 1);
   const missedTurns = node => node === last ? Infinity : (last.lsn - node.lsn) * node.own / catalog.root.messages;
   const suspects = [...catalog.topics.values()].filter(node => node.own >= SAMPLES_MIN && !node.path.startsWith("$") && !AVAILABILITY.test(node.path) && missedTurns(node) >= 2);
-  const isSilent = ({time, longestMs}) => now() - Date.parse(time) > Math.max(4 * longestMs, SILENCE_MS_MIN);
   const overdue = (await readRhythms(suspects.sort((a, b) => b.own - a.own).slice(0, SUSPECTS_MAX))).filter(isSilent);
   const newest = await readValues(overdue.map(one => one.topic)); // the catalog and the ranges lack what is not on disk yet
   return overdue.filter(one => newest.has(one.topic)).map(one => ({...one, time: newest.get(one.topic).time})).filter(isSilent);
+}
+
+function hasSentSince(availability) {
+  const node = catalog.topics.get(availability);
+  return node && [node.parent, ...node.parent.children.values()].some(other => other.isTopic && other.lsn > node.lsn && !/\/(set|get|cmd|command)$/.test(other.path));
 }
 
 export async function findByTopics() {
@@ -71,8 +93,8 @@ export async function findByTopics() {
   const offline = await readOffline(catalog.usedLast(node => AVAILABILITY.test(node.path), AVAILABILITY_MAX));
   const silent = (await findSilent()).filter(({topic}) => !offline.some(({name}) => `${topic}/`.startsWith(`${name}/`)));
   return [
-    ...offline.map(({name, topic, time}) => ({name, time, detail: `offline for ${age(time)}`, href: hashOf("topic", topic)})),
-    ...silent.map(({topic, time, usualMs}) => ({name: topic, time, href: hashOf("topic", topic), detail: `silent for ${age(time)}; it used to send every ${duration(usualMs / 1000)}`}))];
+    ...offline.map(({name, topic, time}) => ({name, time, detail: `offline for ${age(time)}${hasSentSince(topic) ? ", but it has sent messages since" : ""}`, href: hashOf("topic", topic)})),
+    ...silent.map(one => ({name: one.topic, time: one.time, href: hashOf("topic", one.topic), detail: silenceInWords(one)}))];
 }
 
 /** Returns the MQTT clients of all brokers, with those that have left recently. */

@@ -5,7 +5,7 @@ import {askJson, rights} from "./broker.js";
 import * as catalog from "./catalog.js";
 import {numberOf} from "./fields.js";
 import {readValues} from "./messages.js";
-import {fieldsOf, inWords, isMeter, quantityOf, rankOf} from "./readings.js";
+import {fieldsOf, inWords, isMeter, quantityOf, rankOf, unitOf} from "./readings.js";
 
 const TOPICS_READ = 100, LISTED_MAX = 100000, LIST_MS = 60000, FOUND_MAX = 40, SAMPLES = 2, GROUP_MIN = 3, GROUP_MAX = 100;
 let listed, listedAt = -Infinity; // a promise of the series in the statistics
@@ -45,7 +45,7 @@ async function withValues(sources) {
   const messages = await readValues(sources.map(one => one.topic));
   return sources.map(({topic, field}) => {
     const text = fieldsOf(messages.get(topic)?.body).find(one => one.field === field)?.text;
-    return {topic, field, remark: text && inWords(text, quantityOf(topic, field).unit)};
+    return {topic, field, remark: text && inWords(text, unitOf(topic, field))};
   });
 }
 

@@ -1,7 +1,7 @@
 // Searches the stored messages, the newest first.  The broker finds the topics and the time; the text is looked for here, page by page.
 
 import {events, rights} from "./broker.js";
-import {readRange} from "./messages.js";
+import {readAfter, readRange} from "./messages.js";
 import {newRow, showMessage, showNote} from "./rows.js";
 import {count, dateAndTime, find, many} from "./words.js";
 
@@ -17,6 +17,8 @@ async function search(signal) {
   const {filter, text, since} = place;
   for (let found = 0; found < FOUND;) {
     const page = await readRange(filter, `early=1&limit=${text ? 1000 : FOUND}${since}${place.next}`, signal);
+    // The messages that are not on disk yet follow the cursor of the first page.
+    if (!place.next) page.messages.unshift(...(await readAfter(filter, page.cursor, 1000, 0, signal)).messages.reverse());
     signal.throwIfAborted();
     const fitting = page.messages.filter(message => has(message, text));
     body.append(...fitting.map(message => showMessage(newRow(), message)));

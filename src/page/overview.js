@@ -92,7 +92,7 @@ async function checkClients(signal) {
 async function checkDisk(signal) {
   const {forecast} = await readRates(signal);
   if (!forecast) return;
-  const finding = {name: forecast.held || forecast.use, detail: `${forecast.held && `${forecast.use}. `}${forecast.outlook}`, href: "#system"};
+  const finding = {name: forecast.held || forecast.use, detail: `${forecast.held && `${forecast.use}. `}${forecast.outlook}${rights.statistics ? " Charts reach further back." : ""}`, href: "#system"};
   find("card-share").value = forecast.share;
   disk.set(checkDisk, forecast.isTrouble ? [finding] : [], "", [finding]);
 }

@@ -1,14 +1,15 @@
 // The dialog that pins a value or a chart to a board, or changes the name and unit of an item.
 
 import {changeBoard, isBoardName, listBoards, ownBoard} from "./board_store.js";
-import {titleOf} from "./chart.js";
-import {quantityOf} from "./readings.js";
+import {isFilter} from "./catalog.js";
+import {suggestName} from "./chart.js";
+import {unitOf} from "./readings.js";
 import {find, hashOf, link, visible} from "./words.js";
 
 const NEW_BOARD = "/"; // no board can have this name
-const TOAST_MS = 6000;
+const TOAST_MS = 10000;
 
-const dialog = find("pin"), [name, unit, board, newBoard] = ["name", "unit", "board", "new"].map(id => find(`pin-${id}`));
+const dialog = find("pin"), [name, unit, form, board, newBoard] = ["name", "unit", "form", "board", "new"].map(id => find(`pin-${id}`));
 let save, lastBoard, toastTimer;
 
 function paint() {
@@ -27,33 +28,34 @@ function open(title, item, onSave) {
   name.select();
 }
 
-async function pin(title, item) {
-  const names = await listBoards().catch(() => []), own = ownBoard(names);
+/** Shows a short message at the bottom of the window. */
+export function toast(...parts) {
+  find("toast").replaceChildren(...parts);
+  clearTimeout(toastTimer);
+  toastTimer = setTimeout(() => find("toast").replaceChildren(), TOAST_MS);
+}
+
+/** A single series may be pinned in either form. `shape` is the one that the dialog suggests. */
+async function pin(shape, sources, range) {
+  const names = await listBoards().catch(() => []), own = ownBoard(names), [{topic, field}] = sources, isSingle = sources.length === 1 && !isFilter(topic);
   board.replaceChildren(...[...new Set([own, ...names])].map(one => new Option(one === own ? `${one} (shown on the overview)` : one, one)), new Option("A new board…", NEW_BOARD));
   board.value = names.includes(lastBoard) ? lastBoard : own;
   board.parentElement.hidden = false;
-  open(title, item, async labels => {
+  form.value = shape;
+  form.parentElement.hidden = !isSingle || !range;
+  open("Pin to a board", {name: suggestName(sources), unit: isSingle ? unitOf(topic, field).trim() : ""}, async labels => {
     lastBoard = board.value === NEW_BOARD ? newBoard.value.trim() : board.value;
-    await changeBoard(lastBoard, items => [...items, {...item, ...labels}]);
-    find("toast").replaceChildren("Pinned to ", link(hashOf("boards", lastBoard), visible(lastBoard)));
-    clearTimeout(toastTimer);
-    toastTimer = setTimeout(() => find("toast").replaceChildren(), TOAST_MS);
+    await changeBoard(lastBoard, items => [...items, {...labels, ...form.value === "value" ? {topic, field} : {series: sources, ...range}}]);
+    toast("Pinned to ", link(hashOf("boards", lastBoard), visible(lastBoard)));
   });
 }
 
-/** Suggests a name such as "Temperature, room 3": the quantity, and the level that most likely names the device. */
-function suggestName(sources) {
-  const levels = sources[0].topic.split("/"), device = levels[1] ?? levels[0], title = titleOf(sources);
-  const isOneDevice = sources.every(one => one.topic === sources[0].topic) && !/[+#]/.test(device) && !title.toLowerCase().includes(device.toLowerCase());
-  return (isOneDevice ? `${title}, ${device}` : title).slice(0, name.maxLength).toWellFormed();
-}
-
-export const pinValue = (topic, field) => pin("Pin this value", {name: suggestName([{topic, field}]), unit: quantityOf(topic, field).unit.trim(), topic, field});
-export const pinChart = (sources, range) => pin("Pin this chart", {name: suggestName(sources), series: sources, ...range});
+export const pinValue = (topic, field) => pin("value", [{topic, field}]);
+export const pinChart = (sources, range) => pin("chart", sources, range);
 
 /** `onSave` gets {name, unit}. */
 export function editLabels(item, onSave) {
-  board.parentElement.hidden = true;
+  board.parentElement.hidden = form.parentElement.hidden = true;
   open("Change the name and unit", item, onSave);
 }
 

@@ -12,7 +12,7 @@ const TITLE = 28, STRIP = 16, TIME_AXIS = 24, LETTER_WIDTH = 6.5, LABEL_WIDTH = 
 const plots = new Set();
 
 const grouped = (list, keyOf) => [...list.reduce((map, one) => map.set(keyOf(one), [...map.get(keyOf(one)) ?? [], one]), new Map()).values()];
-export const stepName = stepMs => stepMs > DAY_MS ? "week" : stepMs === DAY_MS ? "day" : stepMs >= DAY_MS / 24 ? "hour" : "5 minutes";
+const stepName = stepMs => stepMs > DAY_MS ? "week" : stepMs === DAY_MS ? "day" : stepMs >= DAY_MS / 24 ? "hour" : "5 minutes";
 
 /** Returns the longest time between two points that is no outage. */
 export function longestPause({points, stepMs}) {
@@ -37,7 +37,7 @@ function arrange(tracks, intervals) {
   const axesOf = (kind, keyOf) => grouped(tracks.filter(track => track.kind === kind), keyOf).map(group => newAxis(group, intervals));
   const lines = axesOf("line", track => track.quantity), panels = [];
   for (let i = 0; i < lines.length; i += 2) panels.push(lines.slice(i, i + 2));
-  return [...panels, ...axesOf("meter", track => track.stepMs).map(axis => [axis])];
+  return [...panels, ...axesOf("meter", track => `${track.stepMs}${track.unit}`).map(axis => [axis])];
 }
 
 export class Plot {
@@ -98,10 +98,11 @@ export class Plot {
     this.onPoint(this.time);
   }
 
-  /** Dims all tracks but one, or none if `track` is undefined. */
-  highlight(track) {
-    this.svg.classList.toggle("dimmed", track !== undefined);
-    for (const one of this.shown.tracks) one.shape.classList.toggle("lit", one === track);
+  /** Dims all tracks but one, or none if `index` is undefined. */
+  highlight(index) {
+    this.lit = index;
+    this.svg.classList.toggle("dimmed", index < this.shown.tracks.length);
+    this.shown.tracks.forEach((track, i) => track.shape.classList.toggle("lit", i === index));
   }
 
   drawLine(track, y) {
@@ -168,6 +169,7 @@ export class Plot {
       if (this.x(time) > 18 && this.x(time) < this.width - 18) this.drawing.append(draw("line", {x1: this.x(time), x2: this.x(time), y1: y, y2: y + 5}),
         draw("text", {x: this.x(time), y: y + TIME_AXIS - 5, "text-anchor": "middle"}, label));
     this.svg.setAttribute("height", tracks.length > 0 ? y + TIME_AXIS : 0);
+    this.highlight(this.lit);
     this.pointAt(this.time);
   }
 }

@@ -9,7 +9,7 @@ export const MINUTE_MS = 60000, HOUR_MS = 60 * MINUTE_MS, DAY_MS = 24 * HOUR_MS;
 const UNITS_MS = {ms: 1, s: 1000, m: MINUTE_MS, h: HOUR_MS, d: DAY_MS, y: 365 * DAY_MS};
 const SPAN_MS_MIN = 1000, YEARS_MAX = 100;
 
-export const CHOICES = new Map([["1h", "1 hour"], ["1d", "24 hours"], ["7d", "7 days"], ["30d", "30 days"], ["1y", "1 year"], ["5y", "5 years"],
+const CHOICES = new Map([["1h", "1 hour"], ["1d", "24 hours"], ["7d", "7 days"], ["30d", "30 days"], ["1y", "1 year"], ["5y", "5 years"],
   ["yesterday", "Yesterday"], ["last-month", "Last month"], ["last-year", "Last year"]]);
 // Each takes today's year, month and day, and returns the start of the period for i = -1, and its end for i = 0.
 const PERIODS = new Map([["yesterday", (y, m, d, i) => new Date(y, m, d + i)], ["last-month", (y, m, _, i) => new Date(y, m + i)], ["last-year", (y, _, __, i) => new Date(y + i, 0)]]);
@@ -38,6 +38,14 @@ export function resolve(range) {
   return {since, until, isLive: !period && !range.until};
 }
 
+/** Returns the label of a range's button, or "". "Last year" could also mean the past 365 days, so the label is the year's number. */
+export function nameOfRange(range) {
+  const start = () => new Date(resolve(range).since);
+  if (range.until) return "";
+  if (range.since === "last-month") return start().toLocaleString("en", {month: "long"});
+  return range.since === "last-year" ? String(start().getFullYear()) : CHOICES.get(range.since) ?? "";
+}
+
 /** Returns the start of the step that contains a time, by the local calendar. A week begins on Monday. */
 export function stepStart(time, stepMs) {
   const date = new Date(time), offsetMs = date.getTimezoneOffset() * MINUTE_MS;
@@ -63,7 +71,7 @@ export class RangePicker {
   /** `range` is undefined if none is chosen. */
   show(range) {
     const chosen = range && (!range.until && CHOICES.has(range.since) ? range.since : "");
-    for (const one of this.buttons) one.ariaPressed = one.value === chosen;
+    for (const one of this.buttons) Object.assign(one, {ariaPressed: one.value === chosen, textContent: nameOfRange({since: one.value}) || "Custom…"});
     this.form.hidden = chosen !== "";
     try {
       const {since, until} = resolve(range ?? {since: "1d"});

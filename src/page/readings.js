@@ -22,6 +22,7 @@ const QUANTITIES = [
   {name: "signal", pattern: /linkquality|rssi|^signal$/, unit: ""},
 ];
 const [STATE, OTHER, ENERGY] = ["state", "other", "energy"].map(name => QUANTITIES.find(quantity => quantity.name === name));
+const METER_UNITS = new Map([["ENERGY.Total", " kWh"], ["aenergy.total", " Wh"]]); // those of Tasmota and of Shelly
 const NOISE = /time|_ts$|^ts$|last_seen|^id$|_id$|^source$|^update\.|version|^mac$|^ip/i;
 const SUMMARY_FIELDS = 3, TEXT_CHARACTERS = 24;
 
@@ -42,6 +43,8 @@ export function quantityOf(topic, field) {
   const noun = nounOf(topic, field).toLowerCase();
   return isMeter(topic, field) ? ENERGY : QUANTITIES.find(quantity => quantity.pattern.test(noun)) ?? OTHER;
 }
+
+export const unitOf = (topic, field) => METER_UNITS.get(field) ?? quantityOf(topic, field).unit;
 
 /** Returns a number that is lower for the fields that people look for first. */
 export const rankOf = (topic, field) => NOISE.test(field) ? QUANTITIES.length : QUANTITIES.indexOf(quantityOf(topic, field));
@@ -67,9 +70,9 @@ export function headlineOf(message) {
   // A known quantity is not joined by unknown ones, and times and ids appear only if there is nothing else.
   const unknown = QUANTITIES.indexOf(OTHER), limit = [unknown, QUANTITIES.length, Infinity].find(rank => fields[0].rank < rank);
   return fields.filter(({rank}) => rank < limit).slice(0, SUMMARY_FIELDS).map(({field, text, rank}) => {
-    const quantity = quantityOf(topic, field), noun = quantity === ENERGY ? "meter" : nounOf(topic, field), value = inWords(text, quantity.unit);
+    const quantity = quantityOf(topic, field), unit = unitOf(topic, field), noun = nounOf(topic, field), value = inWords(text, unit);
     if (/^(state|output)$/i.test(noun) && /^(true|false)$/.test(text)) return text === "true" ? "on" : "off";
-    const speaksForItself = /^(value)?$/i.test(field) || (rank < unknown && quantity.unit) || (quantity === STATE && /^"/.test(text));
+    const speaksForItself = /^(value)?$/i.test(field) || (rank < unknown && unit) || (quantity === STATE && /^"/.test(text));
     return speaksForItself ? value : `${visible(noun.slice(0, TEXT_CHARACTERS))} ${value}`;
   }).join(" · ");
 }

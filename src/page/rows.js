@@ -13,7 +13,7 @@ function withBreaks(text) {
 
 function more(row) {
   const {time, origin, id, lamport, type, meta, retain, late} = row.message;
-  const said = [`${time} at ${origin}`, id ? `id ${id}` : "not stored", `Lamport time ${lamport}`, type, retain && "retained", late && "arrived before a message on which it may depend",
+  const said = [`${dateAndTime(time)}${time.slice(19, 23)} at ${origin}`, id ? `id ${id}` : "not stored", `Lamport time ${lamport}`, type, retain && "retained", late && "arrived before a message on which it may depend",
     ...Object.entries(meta ?? {}).map(([name, value]) => `${name}: ${value}`)];
   return said.filter(Boolean).join("\n");
 }

@@ -53,7 +53,7 @@ function chooseStep(spanMs, isDrawnAsMeter, topic) {
 }
 
 /** Gives each point the meter's increase since the point before. A meter that goes back was reset, and counts on from its minimum. */
-export function withIncreases(points) {
+function withIncreases(points) {
   return points.map((point, i) => {
     const before = points[i - 1]?.last ?? point.min;
     const increase = point.last >= before ? point.last - before : Math.max(0, point.max - before) + point.last - point.min;

@@ -7,6 +7,7 @@ import {download, openWhole, previewOf, sizeOf} from "./body.js";
 import {events, keepTrying, mayList} from "./broker.js";
 import {filterOf, isFilter} from "./catalog.js";
 import {Chart, hashOfChart, SOURCES_MAX, titleOf} from "./chart.js";
+import {watchSilence} from "./devices.js";
 import {numberOf} from "./fields.js";
 import {readAfter, readLatest, readRange, readValues} from "./messages.js";
 import {pinChart, pinValue} from "./pin.js";
@@ -74,8 +75,12 @@ function paintRange() {
 
 // ---- the current value ----
 
+const silenceOf = watchSilence();
+
 function paintFacts() {
-  const facts = current ? [`${age(current.time)} ago`, bytes(sizeOf(current)), isRetained && "has a retained message"] : [];
+  const silence = current ? silenceOf(current) : "";
+  find("topic-facts").classList.toggle("silent", silence !== "");
+  const facts = current ? [silence || `${age(current.time)} ago`, bytes(sizeOf(current)), isRetained && "has a retained message"] : [];
   find("topic-facts").textContent = facts.filter(Boolean).join(" · ");
 }
 

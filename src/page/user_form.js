@@ -50,7 +50,7 @@ async function save() {
     if (hash || changes.length > 0)
       await askJson(`users/${inPath(user)}`, {method: "POST", body: JSON.stringify({add: !edited, hash, ...Object.fromEntries(changes)}), wait: 15, once: true});
     tell(`Saved “${user}”.`);
-    if (secret && userName() === user) replaceLogin(user, secret);
+    if (secret && userName() === user) await replaceLogin(user, secret);
   } catch (problem) {
     if (problem.code !== "no_answer") throw problem;
     tell(`The broker did not answer, but it may have saved “${user}”.`);

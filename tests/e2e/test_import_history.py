@@ -36,6 +36,13 @@ def broker(cluster: Cluster) -> Broker:
     return cluster.make(1, args=ON)[0]
 
 
+def test_an_import_adds_no_topic(broker: Broker) -> None:
+    """Broken if the message that tells other brokers of an import is listed, although no client can read its topic."""
+    import_text(broker, INFLUX)
+    publish(broker, [("later", "1")])
+    assert [one["topic"] for one in broker.http("GET", "/topics").json()["topics"]] == ["later"]
+
+
 def test_line_protocol(broker: Broker) -> None:
     publish(broker, [("tele/plug/SENSOR", {"ENERGY": {"Power": 1}})])
     assert "gave 4 series" in import_text(broker, INFLUX)

@@ -391,6 +391,9 @@ def test_the_page(world):
         page.wait("#topic-value", "22.5")
         b.publish("home/hall", "23.5")
         page.wait("#topic-value", "23.5")
+        page.click("nav >> text=Overview")
+        page.wait("#card-alarms", "No alarm")
+        page.wait("#card-devices", "No device")
     assert b.stop() == 0
 
 

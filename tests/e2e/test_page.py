@@ -347,4 +347,8 @@ def test_an_open_page_causes_no_commit(cluster):
         page.wait("#tail td", "before")
         defer(broker, "after")
         page.wait("#tail td", "after")
+        page.click("nav >> text=History")
+        page.wait("#found tbody tr:first-child", "after")
+        page.click("nav >> text=Overview")
+        page.wait("#verdict", "all right")
     assert on_disk(broker) == ["stored"]

@@ -46,6 +46,8 @@ def test_values_and_charts_are_pinned_named_and_ordered(cluster):
         page.check()
         page.click("[aria-label='Remove: Curve']")
         page.wait(".tile:nth-child(3)", HOSTILE)
+        page.click("#toast >> text=Undo")
+        page.wait(".tile:nth-child(3)", "Curve")
         assert items_of(there)[0][:2] == [{"topic": "new", "mine": 1}, {"name": "Entrance", "unit": "°C", "topic": "hall", "field": "temperature"}]
         page("page.once('dialog', dialog => dialog.accept()); await page.click('#board-remove')")
         page.wait("#board-note", "This board is empty")

@@ -91,6 +91,8 @@ def test_series_are_found_overlaid_and_saved(cluster):
 
         page.go("#topic/home/+?field=temperature&since=7d")
         page.wait(".legend li:nth-child(2):last-child")
+        page("await page.hover('.legend li'); await page.setViewportSize({width: 1300, height: 900}); await page.hover('.legend li')")
+        page.wait(".dimmed .color-0.lit")
         assert page.texts(".legend a") == ["home/room 3", "home/room 30"]
 
 
@@ -105,7 +107,7 @@ def test_a_meter_has_a_bar_for_each_local_day(cluster):
     charts.import_text(broker, "time,energy\n" + "".join(f"{charts.iso(at)},{value}\n" for at, value in readings), "--topic", "house")
     with Page(broker.url("/#charts"), timezoneId=zone.key) as page:
         page.click("#series-found label:has-text('house')")
-        page.click("#charts .spans >> text=Last year")
+        page.click(f"#charts .spans >> text={year}")
         page.wait(".plot", "increase per day")
         titles, *rows = save_table(page)
         assert titles == ["time", "house#energy increase", "house#energy reading"]

@@ -57,7 +57,7 @@ def test_each_kind_of_trouble_leads_to_its_details(cluster, tmp_path):
         assert page.texts("img") == []
         page.check()
         for name, detail, target, text in ((HOSTILE, "“warm” has been on", "#topic-name", "attic"),
-                                           ("dead", "silent for 3 hours; it used to send every 15 min", "#topic-name", "dead"),
+                                           ("dead", "silent for 3 hours; it used to send every 15 min", "#topic-facts", "silent for 3 hours"),
                                            (f"zigbee2mqtt/{HOSTILE}", "offline for", "#topic-value", "offline"),
                                            ("unplugged", "connection lost", "#sessions tbody tr:only-child", "unplugged"),
                                            ("mistaken", "message dropped", "#refusals", "$SYS/x")):

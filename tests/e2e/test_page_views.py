@@ -106,7 +106,7 @@ def test_the_tree_shows_the_values_that_matter(broker):
              "door": ({"battery": 97, "contact": False, "linkquality": 60}, "contact false"),
              "inverter": ({"value": 1500.4}, "1,500"),
              "other": ({"id": 7, "ts": 1767323045, "level": 3, "mode": HOSTILE[:20]}, f"level 3 · mode {HOSTILE[:20]}"),
-             "plug": ({"Time": "2026-01-02T03:04:05", "ENERGY": {"Total": 412.5, "Factor": 0.9, "Power": 60, "Voltage": 230}}, "60 W · meter 412.5")}
+             "plug": ({"Time": "2026-01-02T03:04:05", "ENERGY": {"Total": 412.5, "Factor": 0.9, "Power": 60, "Voltage": 230}}, "60 W · 412.5 kWh")}
     publish_all(broker, [(topic, json.dumps(body)) for topic, (body, _) in cases.items()])
     with Page(broker.url("/#clients")) as page:
         page("globalThis.asked = []; page.on('request', request => asked.push(request.url()))")

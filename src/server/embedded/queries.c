@@ -13,6 +13,7 @@
 #include "core/topics/filters.h"
 #include "core/types/page.h"
 #include "core/types/types_expiry.h"
+#include "core/types/types_record.h"
 #include "front/access.h"
 
 #include <string.h>
@@ -63,7 +64,7 @@ on_topics_done(struct server *s, struct topics_job *j)
     for (uint32_t i = 0; i < list.count; i++) {
         struct str name = str_cut(names, 0, found[i].name_bytes);
         names           = str_cut(names, found[i].name_bytes, names.n);
-        if (c && conn_may_read(c, name))
+        if (c && !topic_is_internal(name) && conn_may_read(c, name))
             row[readable++] = (struct topic_row){name, found[i].count, found[i].newest_lsn};
     }
     list.at    = row;
