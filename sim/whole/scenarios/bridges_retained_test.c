@@ -160,6 +160,34 @@ SCENARIO(a_hub_drops_a_copy_whose_key_it_has_forgotten)
     expect_text(stored(HUB, "t"), "1");
 }
 
+/* With QoS 0, the bridge sends the copy while the hub is still writing the original. */
+SCENARIO(a_hub_drops_a_copy_that_closely_follows_its_original)
+{
+    start_with_plain_hub(1, "out = t");
+    cut_link();
+    retain_with_qos_0(A, "t", "1");
+    disk_set_slow(HUB, 300, 0);
+    heal_link();
+    expect_text(stored(HUB, "t"), "1");
+}
+
+/* The next runner finds the message in the log, and does not know that it has crossed already. */
+SCENARIO(a_hub_stores_a_message_once_that_has_bypassed_a_full_disk)
+{
+    start_with_plain_hub(2, "out = t");
+    uint32_t runner = find_runner(), other = A + B - runner;
+    disk_set_full(other, true);
+    hang_up(expect_http(503, other, "POST /topics/other", "x"));
+    world_run_for(1000);
+    hang_up(expect_http(200, other, "POST /topics/t?acks=0\nHearsay-Retain: 1", "1"));
+    expect_soon(stored(HUB, "t"), "1");
+    disk_set_full(other, false);
+    machine_kill(runner);
+    expect_soon(stored(other, "t"), "1");
+    world_run_for(30000);
+    expect_text(stored(HUB, "t"), "1");
+}
+
 SCENARIO(a_copy_does_not_replace_a_later_state_of_another_site)
 {
     start_with_plain_hub(1, "out = t\nclean-session = yes");

@@ -275,8 +275,9 @@ struct queued_ack {
     bool is_repeated;
 
     /* An enum ack_wait, and the `is_large` of the outcome (copies.h). */
-    uint8_t wait;
-    bool    is_large;
+    uint8_t  wait;
+    bool     is_large;
+    uint16_t retained_topic; /* for a retained message of a bridge, a hash of its topic; else 0 */
 };
 
 /* Progress in resending the messages that were in flight when the client reconnected; see

@@ -8,6 +8,7 @@
 #include "server/bridge/bridge.h"
 
 #include "core/types/types_expiry.h"
+#include "core/types/types_retained.h"
 #include "front/mqtt/headers.h"
 #include "front/mqtt/trail.h"
 
@@ -60,7 +61,10 @@ write_properties(struct bridge *b, const struct item *item, const struct mqtt_me
                         left_s < meta->expiry_s ? (uint32_t)left_s : meta->expiry_s);
     }
     trail_extend(&b->properties, b->server, e, meta->properties);
-    if (item->is_retained_copy && item->has_flag)
+    /* A stored message that has bypassed a full disk is a copy, too (core/unstored.h). */
+    bool is_copy = item->is_retained_copy ||
+                   (e->live == 0 && headers_have_line(e->headers, STR(BYPASS_HEADER)));
+    if (is_copy && item->has_flag)
         mqtt_put_user(&w, STR(TRAIL_RESENT), STR("1"));
     return buf_str(&b->properties);
 }

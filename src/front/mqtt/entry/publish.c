@@ -9,6 +9,7 @@
  * With QoS 2, the packet id awaits PUBREL from the moment of the PUBLISH.  A second PUBLISH with
  * that id is acknowledged but not stored (MQTT-4.3.3-10). */
 #include "base/check.h"
+#include "base/hash.h"
 #include "base/mem.h"
 #include "core/types/types_record.h"
 #include "front/mqtt/cluster/qos2_dedup.h"
@@ -251,19 +252,33 @@ find_topic(struct mqtt_conn *m, const struct mqtt_packet *p, struct str *topic)
     return 0;
 }
 
+static bool
+is_writing_retained(struct mqtt_conn *m, uint16_t topic_hash)
+{
+    for (uint64_t i = m->ack_first; i < m->ack_next; i++)
+        if (ack_at(m, i)->retained_topic == topic_hash && !ack_at(m, i)->is_known)
+            return true;
+    return false;
+}
+
 /* Sets *trail for a message that has properties.  Returns OK, BUSY, STALE if this cluster has had
  * the message, or REFUSED for a bridge from this same cluster, which would lose all messages
  * unnoticed. */
 static enum err
 check_trail(struct conn *c, const struct mqtt_packet *p, struct str topic, struct mqtt_meta *meta,
-            struct trail_verdict *trail)
+            struct trail_verdict *trail, struct queued_ack *ack)
 {
-    const struct mqtt_conn *m = conn_state(c);
-    *trail = trail_judge(conn_server(c), p->properties, topic, p->publish.payload);
+    struct mqtt_conn *m = conn_state(c);
+    *trail              = trail_judge(conn_server(c), p->properties, topic, p->publish.payload);
     if (trail->is_loop)
         return trail->is_from_here && m->has_trails ? ERR_REFUSED : ERR_STALE;
-    if (!m->has_trails || !meta->retain || !trail_take_resent(&meta->properties))
+    if (!m->has_trails || !meta->retain)
         return ERR_OK;
+    ack->retained_topic = (uint16_t)(hash64(topic) | 1);
+    if (!trail_take_resent(&meta->properties))
+        return ERR_OK;
+    if (is_writing_retained(m, ack->retained_topic)) /* the check would not see that message */
+        return ERR_BUSY;
     trail->key[0] = '\0';
     return mqtt_resent_check(c, topic, meta->properties, p->publish.payload);
 }
@@ -289,7 +304,7 @@ store_publish(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p, 
         reason = MQTT_NOT_AUTHORIZED;
     struct trail_verdict trail = {0};
     enum err             e =
-        reason == 0 && p->properties.n > 0 ? check_trail(c, p, topic, &meta, &trail) : ERR_OK;
+        reason == 0 && p->properties.n > 0 ? check_trail(c, p, topic, &meta, &trail, ack) : ERR_OK;
     if (e == ERR_REFUSED)
         reason = MQTT_UNSPECIFIED;
     else if (e != ERR_OK)
