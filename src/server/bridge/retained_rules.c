@@ -238,7 +238,7 @@ retained_judge_outgoing(struct bridge *b, struct item *item)
     item->fate              = FATE_RETAIN;
     if (!row)
         return;
-    bool has_bypassed = e->live == 0 && !item->is_retained_copy &&
+    bool has_bypassed = (e->live == 0 || e->lamport == row->lamport) && !item->is_retained_copy &&
                         headers_have_line(e->headers, STR(BYPASS_HEADER)) &&
                         row->body == crossing_hash(e->body);
     if (item->is_retained_copy) {
@@ -264,7 +264,7 @@ retained_judge_outgoing(struct bridge *b, struct item *item)
         return;
     note_crossing(b, row, e, CROSSED_OUT);
     row->is_refused = false;
-    if (has_bypassed) /* it has crossed while the disk was full (core/unstored.h) */
+    if (has_bypassed) /* it has crossed, or its copy has, while the disk was full (unstored.h) */
         item->fate = FATE_SKIP;
 }
 
