@@ -92,9 +92,11 @@ async function checkClients(signal) {
 async function checkDisk(signal) {
   const {forecast} = await readRates(signal);
   if (!forecast) return;
-  const finding = {name: forecast.held || forecast.use, detail: `${forecast.held && `${forecast.use}. `}${forecast.outlook}${rights.statistics ? " Charts reach further back." : ""}`, href: "#system"};
+  const {held, use, outlook, isTrouble} = forecast;
+  const [name, ...rest] = (isTrouble ? [outlook, use] : [held, use, outlook + (rights.statistics ? " Charts reach further back." : "")]).filter(Boolean);
+  const finding = {name, detail: rest.join(". "), href: "#system"};
   find("card-share").value = forecast.share;
-  disk.set(checkDisk, forecast.isTrouble ? [finding] : [], "", [finding]);
+  disk.set(checkDisk, isTrouble ? [finding] : [], "", [finding]);
 }
 
 function checkCluster() {
