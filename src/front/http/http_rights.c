@@ -1,6 +1,6 @@
-/* http_rights.c - GET /rights: what the caller may do.
+/* http_rights.c - answers GET /rights, which tells a client its own rights.
  *
- * The page asks this first, and then makes only requests that the broker allows.  If it tried them
+ * The page calls it first, and then makes only requests that the broker allows.  If it tried them
  * out instead, each visit would add to the refusals in which operators look for their devices. */
 #include "front/http/http.h"
 
