@@ -1,4 +1,5 @@
 #include "cli/cli.h"
+#include "cli/find_broker.h"
 #include "codec/base64.h"
 #include "codec/json_write.h"
 #include "load/run.h"
@@ -33,6 +34,7 @@ static const struct option_row rows[] = {
      "write the ids of acknowledged messages here, as two 64-bit numbers each"},
     {"json", OPTION_FLAG, NULL, "", "one JSON object instead of a table"},
     CREDENTIALS_ROWS,
+    CLI_LOCAL_ROWS,
 };
 static const struct command_line usage = {
     .name     = NAME,
@@ -141,15 +143,11 @@ write_login(const struct credentials *c, struct buf *head, struct buf *line)
 
 /* False: the reason was said. */
 static bool
-take_login(struct load *l, const struct options *o, const struct broker_address *place)
+take_broker(struct load *l, const struct options *o, struct broker_address *place)
 {
     static struct credentials c;
     static struct buf         head, line;
-    char                      text[BROKER_ADDRESS_TEXT_BYTES];
-    struct hearsay           *broker  = hearsay_open(broker_address_text(place, text));
-    bool                      is_read = credentials_read_for(&c, o, NAME, broker);
-    hearsay_close(broker);
-    if (!is_read)
+    if (!find_broker_port(o, place, &c))
         return false;
     if (!c.password)
         return true;
@@ -172,8 +170,7 @@ prepare(struct load *l, struct roles *roles, const struct options *o)
     static struct broker_address place;
     static char                  port[8];
     bool                         reads = strcmp(options_text(o, "subscribe"), "none") != 0;
-    if (!is_bounded(o) || !take_topic(l, options_text(o, "topic")) || !cli_place(o, NAME, &place) ||
-        !take_login(l, o, &place))
+    if (!is_bounded(o) || !take_topic(l, options_text(o, "topic")) || !take_broker(l, o, &place))
         return EXIT_USAGE;
     if (place.tls) {
         fprintf(stderr, "hearsay " NAME ": measures without TLS: leave out https://\n");

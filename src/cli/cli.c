@@ -3,6 +3,8 @@
 #include "base/buf.h"
 #include "base/check.h"
 #include "base/text.h"
+#include "cli/find_broker.h"
+#include "cli/local_admin.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -88,7 +90,7 @@ open_text(const struct options *o, const char *command, const char *brokers)
                 "hearsay %s: '%s' is not a broker; write host:port with a port from 1 to 65535, or "
                 "up to 16 of them separated by commas\n",
                 command, brokers);
-    else if (options_text(o, "cafile"))
+    else if (options_has_row(o, "cafile") && options_text(o, "cafile"))
         hearsay_set_tls(h, options_text(o, "cafile"));
     return h;
 }
@@ -115,19 +117,24 @@ cli_open_at(const struct options *o, const char *command, const struct broker_ad
 struct hearsay *
 cli_open(const struct options *o, const char *command)
 {
-    const char           *broker = options_text(o, "broker");
-    struct broker_address place;
+    const char         *broker = options_has_row(o, "broker") ? options_text(o, "broker") : NULL;
+    struct found_broker found;
     bool by_place = options_value(o, "host")->flags > 0 || options_value(o, "port")->flags > 0;
 
-    if (by_place && options_value(o, "broker")->flags > 0) {
+    if (by_place && broker && options_value(o, "broker")->flags > 0) {
         fprintf(stderr, "hearsay %s: --broker replaces --host and --port; give one of them\n",
                 command);
         return NULL;
     }
-    if ((by_place || !broker) && !cli_place(o, command, &place))
+    if (!find_broker(o, &found))
+        return NULL;
+    if (found.by == FOUND_BY_FOLDER)
+        return find_broker_open(o, &found);
+    bool is_list = found.by == FOUND_BY_NOTHING && broker && !by_place;
+    if (found.by == FOUND_BY_NOTHING && !is_list && !cli_place(o, command, &found.address))
         return NULL;
     struct hearsay *h =
-        by_place || !broker ? cli_open_at(o, command, &place) : open_list(o, command, broker);
+        is_list ? open_list(o, command, broker) : cli_open_at(o, command, &found.address);
     if (!h || log_in(h, o, command))
         return h;
     hearsay_close(h);
@@ -164,14 +171,19 @@ say_no_output(const char *command)
     fprintf(stderr, "hearsay %s: cannot write to standard output: %s\n", command, strerror(errno));
 }
 
+#define OR_DATA ", or, on the broker's machine, --data with its folder"
+
 const char *
 cli_login_advice(const struct hearsay *h)
 {
+    if (local_is_unreachable(h))
+        return "; start the broker of that folder. If it runs in a container, run this command "
+               "there, or name its address with --host";
     if (hearsay_http_status(h) != 401)
         return "";
     return strstr(hearsay_text(h), "(login_refused)")
-               ? "; check --user and HEARSAY_PASSWORD, or the file of --credentials"
-               : "; give --user NAME and set HEARSAY_PASSWORD, or give --credentials FILE";
+               ? "; check --user and HEARSAY_PASSWORD, or the file of --credentials" OR_DATA
+               : "; give --user NAME and set HEARSAY_PASSWORD, or give --credentials FILE" OR_DATA;
 }
 
 void

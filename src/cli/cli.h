@@ -20,8 +20,20 @@ enum {
 #define CLI_EXIT_CODES                                                                             \
     "0 ok, 1 error, 2 wrong usage, 3 cannot connect, 5 refused by the broker, 124 timeout"
 
-/* The rows that say which broker to talk to, and as whom. */
-#define CLI_BROKER_ROWS                                                                            \
+/* The rows that name a broker on this machine by its files (find_broker.h). */
+#define CLI_DATA_ROW(kind)                                                                         \
+    {                                                                                              \
+        "data", kind, NULL, "DIR",                                                                 \
+            "log in as administrator of the broker on this machine, whose --data is DIR"           \
+    }
+#define CLI_CONFIG_ROW                                                                             \
+    {                                                                                              \
+        "config", OPTION_PATH, NULL, "FILE",                                                       \
+            "find the broker and its data folder by its configuration file"                        \
+    }
+#define CLI_LOCAL_ROWS CLI_DATA_ROW(OPTION_PATH), CLI_CONFIG_ROW
+/* The rows that name a broker by its address, and the login there. */
+#define CLI_NETWORK_ROWS                                                                           \
     {"host", OPTION_TEXT, "localhost", "NAME", "the broker's host, or URL"},                       \
         {"port", OPTION_NUMBER, "3000", "N", "the broker's port"},                                 \
         {"broker", OPTION_TEXT, NULL, "H:P,H:P...",                                                \
@@ -29,6 +41,10 @@ enum {
         {"cafile", OPTION_TEXT, NULL, "FILE",                                                      \
          "use TLS, and trust brokers with a certificate that this one signed"},                    \
         CREDENTIALS_ROWS
+#define CLI_BROKER_ROWS CLI_NETWORK_ROWS, CLI_LOCAL_ROWS
+/* The same for the commands that also follow HEARSAY_DATA.  Do not add commands to them: where a
+ * container sets that variable for its broker, they would begin to act as the administrator. */
+#define CLI_ADMIN_ROWS CLI_NETWORK_ROWS, CLI_DATA_ROW(OPTION_TEXT), CLI_CONFIG_ROW
 #define CLI_ROWS(rows) .row = (rows), .row_count = sizeof(rows) / sizeof *(rows)
 
 /* The broker that --host and --port name; in --host localhost:3001 the port is there already.  The
@@ -37,9 +53,11 @@ bool cli_place(const struct options *o, const char *command, struct broker_addre
 /* That one, without a login.  NULL: as below. */
 struct hearsay *cli_open_at(const struct options *o, const char *command,
                             const struct broker_address *place);
-/* NULL: the options do not name a broker; the reason was said, the exit code is EXIT_USAGE. */
+/* Returns a handle with the login for the broker that the options name, by its address or by its
+ * files; the caller closes it.  It may prompt for a password.  If the broker is down, the first
+ * request fails.  NULL: the reason was said, and the exit code is EXIT_USAGE. */
 struct hearsay *cli_open(const struct options *o, const char *command);
-/* "", or how to log in, for the end of a line that says what a broker has refused. */
+/* "", or how to log in or to reach the broker, for the end of a line that reports a failure. */
 const char *cli_login_advice(const struct hearsay *h);
 /* On standard error, after "hearsay COMMAND: ". */
 void cli_sayf(const struct options *o, const char *format, ...)

@@ -4,7 +4,7 @@
 
 #include "base/mem.h"
 #include "base/printable.h"
-#include "cli/access/user.h"
+#include "cli/cli.h"
 #include "cli/print/table.h"
 
 #include <stdio.h>
@@ -15,9 +15,7 @@
 enum { NEXT_BYTES = 24, CELL_BYTES = 100, RATE_COLUMNS = 2 };
 
 static const struct option_row rows[] = {
-    CLI_BROKER_ROWS,
-    {"data", OPTION_TEXT, NULL, "DIR",
-     "log in as administrator of the broker on this machine, whose --data is DIR"},
+    CLI_ADMIN_ROWS,
     {"ended", OPTION_FLAG, NULL, "",
      "also list clients whose sessions have ended, as a search does"},
     {"sort", OPTION_TEXT, NULL, "messages|bytes",
@@ -366,7 +364,7 @@ cli_clients(int argc, char **argv)
             first);
         return EXIT_USAGE;
     }
-    struct hearsay *h = user_open(&o);
+    struct hearsay *h = cli_open(&o, NAME);
     if (!h)
         return EXIT_USAGE;
     if (kicks)

@@ -1,5 +1,6 @@
 /* `hearsay config`: prints the options with which a broker runs, and where each comes from. */
-#include "cli/access/user.h"
+#include "cli/cli.h"
+#include "cli/print/view.h"
 
 #include <stdio.h>
 
@@ -8,8 +9,7 @@
 enum { SOURCE_COLUMN = 48 };
 
 static const struct option_row rows[] = {
-    CLI_BROKER_ROWS,
-    USER_DATA_ROW,
+    CLI_ADMIN_ROWS,
     {"json", OPTION_FLAG, NULL, "", "print the broker's JSON answer unchanged"},
 };
 static const struct command_line usage = {
@@ -69,7 +69,7 @@ cli_config(int argc, char **argv)
     int            code = options_parse(&o, &usage, argc, argv);
     if (code >= 0)
         return code;
-    struct hearsay *h = user_open(&o);
+    struct hearsay *h = cli_open(&o, NAME);
     if (!h)
         return EXIT_USAGE;
     code = view_ask(&answer, h, NAME, "/config", options_flag(&o, "json"));

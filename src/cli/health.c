@@ -1,5 +1,6 @@
 /* health.c - `hearsay health`: the health check of a container that has no HTTP client. */
 #include "cli/cli.h"
+#include "cli/find_broker.h"
 
 #include <stdio.h>
 
@@ -9,6 +10,8 @@
 static const struct option_row rows[] = {
     {"host", OPTION_TEXT, "localhost", "NAME", "the broker's host, or URL"},
     {"port", OPTION_NUMBER, "3000", "N", "the broker's port"},
+    {"data", OPTION_PATH, NULL, "DIR", "check the broker on this machine whose --data is DIR"},
+    CLI_CONFIG_ROW,
 };
 static const struct command_line usage = {
     .name     = NAME,
@@ -22,22 +25,22 @@ static const struct command_line usage = {
 int
 cli_health(int argc, char **argv)
 {
-    struct options        o;
-    struct broker_address address;
-    char                  text[BROKER_ADDRESS_TEXT_BYTES];
-    const char           *body;
-    size_t                body_bytes;
+    struct options      o;
+    struct found_broker found;
+    const char         *body;
+    size_t              body_bytes;
 
     int code = options_parse(&o, &usage, argc, argv);
     if (code >= 0)
         return code;
-    if (!cli_place(&o, NAME, &address))
+    if (!find_broker(&o, &found) ||
+        (found.by == FOUND_BY_NOTHING && !cli_place(&o, NAME, &found.address)))
         return EXIT_USAGE;
-    struct hearsay *h = hearsay_open(broker_address_text(&address, text));
-    if (!h) {
-        cli_sayf(&o, "'%s' is not a broker; give its name or address with --host\n", text);
-        return EXIT_USAGE;
-    }
+    bool            is_local = found.by == FOUND_BY_FOLDER;
+    struct hearsay *h =
+        is_local ? find_broker_open(&o, &found) : cli_open_at(&o, NAME, &found.address);
+    if (!h) /* a folder in which no broker has run yet is not healthy */
+        return is_local ? EXIT_ERROR : EXIT_USAGE;
     bool is_alive = hearsay_call(h, "GET", "/healthz", &body, &body_bytes) == HEARSAY_OK;
     if (is_alive)
         puts("ok");

@@ -1,11 +1,12 @@
 /* `hearsay reload`: does what SIGHUP does, and prints the result. */
-#include "cli/access/user.h"
+#include "cli/cli.h"
+#include "cli/print/view.h"
 
 #include <stdio.h>
 
 #define NAME "reload"
 
-static const struct option_row   rows[] = {CLI_BROKER_ROWS, USER_DATA_ROW};
+static const struct option_row   rows[] = {CLI_ADMIN_ROWS};
 static const struct command_line usage  = {
      .name     = NAME,
      .operands = "",
@@ -47,7 +48,7 @@ cli_reload(int argc, char **argv)
     int            code = options_parse(&o, &usage, argc, argv);
     if (code >= 0)
         return code;
-    struct hearsay *h = user_open(&o);
+    struct hearsay *h = cli_open(&o, NAME);
     if (!h)
         return EXIT_USAGE;
     enum hearsay_status status = hearsay_call(h, "POST", "/reload", &body, &bytes);

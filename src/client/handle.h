@@ -51,6 +51,9 @@ struct hearsay {
     struct buf        room;  /* texts of the last receipt or problem */
     struct line_trust trust;
     struct buf        login; /* as request_login() has it */
+    /* For local_follow_login().  `renewed_at` counts the connections of both lines. */
+    void (*renew_login)(struct hearsay *h, const char *socket_path);
+    uint64_t renewed_at;
 
     /* ---- publish ---- */
     struct line         pub;
@@ -132,7 +135,7 @@ enum hearsay_status handle_call(struct hearsay *h, const struct request_call *wh
                                 const char **body, size_t *body_bytes);
 
 /* Whom a request goes to on that line. */
-struct request_to handle_to(const struct hearsay *h, const struct line *l);
+struct request_to handle_to(struct hearsay *h, const struct line *l);
 
 /* Replace what is in b by a zero-terminated copy. */
 void        handle_set(struct buf *b, const char *text);

@@ -220,8 +220,12 @@ handle_get(const struct buf *b)
 }
 
 struct request_to
-handle_to(const struct hearsay *h, const struct line *l)
+handle_to(struct hearsay *h, const struct line *l)
 {
+    uint64_t connections = (uint64_t)h->pub.opened + h->sub.opened;
+    if (h->renew_login && h->renewed_at != connections)
+        h->renew_login(h, handle_get(&l->socket_path));
+    h->renewed_at = connections;
     return (struct request_to){brokers_now(&l->brokers)->text, handle_get(&h->login)};
 }
 

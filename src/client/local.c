@@ -24,6 +24,18 @@ local_open(const char *socket_path)
     return h;
 }
 
+void
+local_follow_login(struct hearsay *h, void (*renew)(struct hearsay *h, const char *socket_path))
+{
+    h->renew_login = renew;
+}
+
+bool
+local_is_unreachable(const struct hearsay *h)
+{
+    return h->pub.socket_path.n > 0 && !local_is_listening(handle_get(&h->pub.socket_path));
+}
+
 bool
 local_is_listening(const char *socket_path)
 {

@@ -1,6 +1,6 @@
 /* local.h - a libhearsay handle that reaches a broker through a Unix socket instead of TCP.
  *
- * `hearsay user --data` prefers such a handle to talk to the broker that runs in a data folder.
+ * A command with --data prefers such a handle to talk to the broker that runs in a data folder.
  * This header is not part of the public interface of libhearsay. */
 #ifndef CLIENT_LOCAL_H
 #define CLIENT_LOCAL_H
@@ -22,6 +22,12 @@
  * The broker treats the connection like one from 127.0.0.1, and does not log it in as any user.
  * Set a login with hearsay_set_login(), as for any other handle. */
 struct hearsay *local_open(const char *socket_path);
+/* Makes a handle from local_open() call `renew` before the first request of each connection.  The
+ * function may call hearsay_set_login(): a broker that has restarted has a new secret. */
+void local_follow_login(struct hearsay *h,
+                        void (*renew)(struct hearsay *h, const char *socket_path));
+/* Returns true if the handle is from local_open(), and nothing listens at its socket. */
+bool local_is_unreachable(const struct hearsay *h);
 /* Returns whether a process listens at `socket_path`; that process need not be answering.  The
  * function connects once, without blocking, and closes the connection without sending anything.  It
  * returns false whenever that attempt fails, so also if this process lacks the permission to use

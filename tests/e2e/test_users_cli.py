@@ -95,7 +95,7 @@ def test_a_closed_broker_without_an_administrator_says_how_to_add_one(broker):
     advice = works("user", "add", "anonymous", *admin(broker)).stderr
     added = works(*shlex.split(advice.split("to add one: hearsay")[1]))
     assert "no administrator" not in added.stderr
-    refused("status", *admin(broker), says="--credentials FILE", code=2)
+    works("status", *admin(broker))
     works("status", *at(broker), env={"HEARSAY_USER": "admin", "HEARSAY_PASSWORD": added.stdout.strip()})
 
 

@@ -14,8 +14,7 @@
 #define NAME USER_COMMAND
 
 static const struct option_row rows[] = {
-    CLI_BROKER_ROWS,
-    USER_DATA_ROW,
+    CLI_ADMIN_ROWS,
     {"publish", OPTION_SET, NULL, "FILTER",
      "topics to which the user may publish; repeatable; '' for none"},
     {"subscribe", OPTION_SET, NULL, "FILTER",
@@ -201,7 +200,7 @@ report_change(const struct options *o, const struct user_change *user, bool add,
 static int
 send_change(const struct options *o, const struct user_change *user, bool add, const char *secret)
 {
-    struct hearsay *h = user_open(o);
+    struct hearsay *h = cli_open(o, o->command);
     if (!h)
         return EXIT_USAGE;
     enum hearsay_status status = user_send(h, user, add);
@@ -275,7 +274,7 @@ remove_user(const struct options *o, const char *name)
     bool opens = strcmp(name, USER_ANONYMOUS) == 0;
     if (opens && !confirm_opening(o))
         return EXIT_ERROR;
-    struct hearsay *h = user_open(o);
+    struct hearsay *h = cli_open(o, o->command);
     if (!h)
         return EXIT_USAGE;
     enum hearsay_status status = hearsay_call(h, "DELETE", path, &body, &n);
@@ -323,7 +322,7 @@ list_users(const struct options *o)
 {
     const char     *body = NULL;
     size_t          n    = 0;
-    struct hearsay *h    = user_open(o);
+    struct hearsay *h    = cli_open(o, o->command);
     if (!h)
         return EXIT_USAGE;
     enum hearsay_status status = hearsay_get(h, "/users", NULL, 0, &body, &n);

@@ -6,7 +6,7 @@
  * receives only hashes.
  *
  *   user.c          parses the subcommands and their options
- *   user_broker.c   connects to the broker, sends requests, and prints errors and warnings
+ *   user_broker.c   sends requests, and prints errors and warnings
  *   user_import.c   imports the users of Mosquitto; it is in cli/mosquitto/ */
 #ifndef CLI_ACCESS_USER_H
 #define CLI_ACCESS_USER_H
@@ -16,13 +16,6 @@
 
 #define USER_COMMAND "user"
 #define USER_ANONYMOUS "anonymous" /* the user whose rights apply to clients without a login */
-
-/* The option that user_open() needs besides CLI_BROKER_ROWS. */
-#define USER_DATA_ROW                                                                              \
-    {                                                                                              \
-        "data", OPTION_TEXT, NULL, "DIR",                                                          \
-            "log in as administrator of the broker on this machine, whose --data is DIR"           \
-    }
 
 enum { USER_NAME_BYTES_MAX = 64, USER_FILTERS_MAX = 1000 };
 
@@ -51,17 +44,6 @@ void user_change_fini(struct user_change *change);
 /* Runs `hearsay user check NAME publish|subscribe TOPIC`, and returns the exit code. */
 int user_check(const struct options *o);
 
-/* Returns a handle for the broker that the options name; the caller closes it with
- * hearsay_close().  It may prompt for a password.  On failure, it prints the reason and returns
- * NULL; the command should then exit with EXIT_USAGE.  If the broker is down, this call still
- * succeeds, and the first request fails.
- *
- * With --data, the handle leads to the broker that runs in that folder, and logs in with the
- * administrator's secret from the file local-admin there.  The call fails if that file cannot be
- * read, or if --port, --broker, --user or --credentials is given too.  --host is allowed, and
- * serves if the broker cannot be reached locally.  HEARSAY_DATA acts like --data, but is ignored if
- * the file is unreadable or any of these five flags is given. */
-struct hearsay *user_open(const struct options *o);
 /* Sends `change` to the broker, and waits for the answer.  Its strings must be valid UTF-8.  If
  * `add` is true, the broker creates the user, and otherwise it changes an existing one.
  *

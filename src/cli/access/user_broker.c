@@ -1,121 +1,13 @@
-/* The connection from `hearsay user` to the broker, and the requests that it sends.  See user.h. */
+/* The requests that `hearsay user` sends to the broker.  See user.h. */
 #include "cli/access/user.h"
 
 #include "base/check.h"
 #include "base/mem.h"
-#include "cli/local_admin.h"
 #include "cli/print/shell.h"
 #include "codec/json_write.h"
 
-#include <errno.h>
 #include <stdio.h>
 #include <string.h>
-#include <unistd.h>
-
-enum { PATH_BYTES = 4096 };
-
-/* ---- finding the broker ---- */
-
-static bool
-read_local_admin(const struct options *o, uint16_t *port, char secret[LOCAL_SECRET_BYTES])
-{
-    const char *dir   = options_text(o, "data");
-    int         error = local_admin_read(dir, port, secret);
-    if (error == EBADMSG)
-        fprintf(stderr, "hearsay %s: --data: '%s/local-admin' is damaged: restart the broker\n",
-                o->command, dir);
-    else if (error != 0)
-        fprintf(stderr, "hearsay %s: --data: cannot read '%s/local-admin': %s; %s\n", o->command,
-                dir, strerror(error),
-                error == EACCES ? "run the command as the user of the broker, or with sudo"
-                                : "name the folder that has the broker's broker.db");
-    return error == 0;
-}
-
-/* Refuses options for the port and the login, because --data supplies both. */
-static bool
-check_no_login_options(const struct options *o)
-{
-    static const char *const other[] = {"port", "broker", "user", "credentials"};
-    for (size_t i = 0; i < sizeof other / sizeof *other; i++)
-        if (options_value(o, other[i])->flags > 0) {
-            fprintf(
-                stderr,
-                "hearsay %s: --data already supplies the port and the login, so leave out --%s\n",
-                o->command, other[i]);
-            return false;
-        }
-    return true;
-}
-
-/* Decides whether to log in through the data folder.  The flag --data always does.  HEARSAY_DATA
- * may be meant only for the broker, so it counts only if no flag names a broker or a login, and
- * local-admin is readable. */
-static bool
-uses_data_folder(const struct options *o)
-{
-    static const char *const other[] = {"host", "port", "broker", "user", "credentials"};
-    char                     path[PATH_BYTES];
-    if (!options_text(o, "data") || options_value(o, "data")->flags > 0)
-        return options_text(o, "data");
-    for (size_t i = 0; i < sizeof other / sizeof *other; i++)
-        if (options_value(o, other[i])->flags > 0)
-            return false;
-    snprintf(path, sizeof path, "%s/local-admin", options_text(o, "data"));
-    return access(path, R_OK) == 0;
-}
-
-/* Opens a handle to the broker that runs in the data folder.  The handle will send the
- * administrator's secret, so it must not connect to just any program that listens on the broker's
- * port at localhost.
- *
- * The first choice is the Unix socket in the folder.  An older broker has none, and some file
- * systems cannot hold one.  The second choice is the address at which the kernel says that the
- * broker listens, and the last is a host that the command line names. */
-static struct hearsay *
-open_local(const struct options *o, const struct broker_address *named)
-{
-    const char        *dir = options_text(o, "data");
-    char               socket_path[PATH_BYTES], text[BROKER_ADDRESS_TEXT_BYTES];
-    struct lock_holder broker;
-    snprintf(socket_path, sizeof socket_path, "%s/local-admin.sock", dir);
-    if (local_is_listening(socket_path))
-        return local_open(socket_path);
-    bool is_found  = local_admin_find_listener(dir, named->port, &broker);
-    bool wants_tls = named->tls || options_text(o, "cafile");
-    bool is_named  = options_value(o, "host")->flags > 0;
-    /* Beyond loopback a broker may require TLS, and its certificate is for its name. */
-    if (is_named && (!is_found || (wants_tls && !broker.is_loopback)))
-        return cli_open_at(o, o->command, named);
-    if (!is_found)
-        return local_open(socket_path); /* the first request fails, and reports why */
-    struct broker_address address = {.tls = wants_tls && !broker.is_loopback, .port = named->port};
-    snprintf(address.host, sizeof address.host, "%s", broker.ip);
-    return address.tls ? cli_open_at(o, o->command, &address)
-                       : hearsay_open(broker_address_text(&address, text));
-}
-
-struct hearsay *
-user_open(const struct options *o)
-{
-    struct broker_address address;
-    char                  secret[LOCAL_SECRET_BYTES];
-    if (!uses_data_folder(o))
-        return cli_open(o, o->command);
-    if (!check_no_login_options(o) || !cli_place(o, o->command, &address) ||
-        !read_local_admin(o, &address.port, secret))
-        return NULL;
-    struct hearsay *h = open_local(o, &address);
-    if (h && hearsay_set_login(h, NULL, secret) != HEARSAY_OK) {
-        fprintf(stderr, "hearsay %s: --data: %s\n", o->command, hearsay_text(h));
-        hearsay_close(h);
-        h = NULL;
-    }
-    explicit_bzero(secret, sizeof secret);
-    return h;
-}
-
-/* ---- requests and their results ---- */
 
 void
 user_filters_add(struct user_filters *f, const char *filter)
@@ -207,11 +99,6 @@ user_fail(const struct hearsay *h, enum hearsay_status status)
         more = "; the broker is of a release that has no users: upgrade it";
     else if (hearsay_http_status(h) == 405)
         more = "; the broker is of a release that has neither deny rules nor 'check': upgrade it";
-    else if (status == HEARSAY_UNREACHABLE && strcmp(hearsay_broker(h), LOCAL_HOST) == 0)
-        more = "; start the broker of that folder. If it runs in a container, run this command "
-               "there, or name its address with --host";
-    else if (hearsay_http_status(h) == 401)
-        more = ", or, on the broker's machine, --data with its folder";
     fprintf(stderr, "hearsay " USER_COMMAND ": %s%s%s\n", hearsay_text(h), cli_login_advice(h),
             more);
     return cli_exit_code(status);
@@ -220,8 +107,8 @@ user_fail(const struct hearsay *h, enum hearsay_status status)
 void
 user_suggest_command(const struct options *o, const char *what, const char *name, const char *rest)
 {
-    static const char *const forwarded[] = {"data",   "host", "port",       "broker",
-                                            "cafile", "user", "credentials"};
+    static const char *const forwarded[] = {"data",   "config", "host", "port",
+                                            "broker", "cafile", "user", "credentials"};
     fprintf(stderr, "hearsay " USER_COMMAND " %s ", what);
     shell_print_word(stderr, name);
     for (size_t i = 0; i < sizeof forwarded / sizeof *forwarded; i++)

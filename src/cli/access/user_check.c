@@ -43,7 +43,7 @@ user_check(const struct options *o)
                 USER_NAME_BYTES_MAX);
         return EXIT_USAGE;
     }
-    struct hearsay *h = user_open(o);
+    struct hearsay *h = cli_open(o, o->command);
     if (!h)
         return EXIT_USAGE;
     const char               *client = options_text(o, "client-id"), *body = NULL;

@@ -157,8 +157,8 @@ manual_command(const struct command_line *c)
     manual_text("print the options");
     print_ignored_options(c);
     printf(".SH ENVIRONMENT\n");
-    manual_text("Every option is also an environment variable: HEARSAY_PORT=3001 for --port 3001. "
-                "An option overrides its variable.");
+    manual_text(options_variables_text(c));
+    manual_text("An option overrides its variable.");
     printf(".SH EXIT STATUS\n");
     manual_text(CLI_EXIT_CODES);
     if (c->examples) {

@@ -61,6 +61,7 @@ wrong_value(enum option_kind kind, const char *text)
     bool flag;
     switch (kind) {
     case OPTION_TEXT:
+    case OPTION_PATH:
     case OPTION_LIST:
         return text[0] != '\0' ? NULL : "a value that is not empty";
     case OPTION_SET:
@@ -129,7 +130,6 @@ static const struct {
     {"m", AS_OPERAND},
     {"message", AS_OPERAND},
     {"d", AS_OPERAND},
-    {"data", AS_OPERAND},
     {"body", AS_OPERAND},
     {"payload", AS_OPERAND},
     {"f", AS_INPUT},
@@ -185,9 +185,6 @@ unknown_option(const struct command_line *c, const char *dashes, const char *arg
                   "HEARSAY_PASSWORD has yours"
                 : "unknown option %s%s; set HEARSAY_PASSWORD, or use --credentials FILE",
             dashes, word);
-    if (strcmp(word, "data") == 0 && find_row(c, "credentials", 11) >= 0)
-        return say_wrong(c, "unknown option %s%s; this command logs in with --credentials FILE",
-                         dashes, word);
     const char *near = !is_known ? nearest_name(word, name, names) : NULL;
     if (near)
         return say_wrong(c, "unknown option %s%s; did you mean --%s?", dashes, word, near);
@@ -227,7 +224,7 @@ take_environment(struct options *o, const struct command_line *c)
     for (unsigned i = 0; i < c->row_count; i++) {
         char name[OPTION_SOURCE_BYTES];
         name_variable(&c->row[i], name);
-        const char *text = getenv(name);
+        const char *text = c->row[i].kind == OPTION_PATH ? NULL : getenv(name);
         text             = text ? clean_variable(o, &c->row[i], text) : NULL;
         if (text)
             o->value[i] = (struct option_value){.text = {text}, .count = 1};
@@ -418,6 +415,13 @@ options_value(const struct options *o, const char *name)
             return &o->value[i];
     CHECK(!"an option of the table");
     return NULL;
+}
+
+bool
+options_has_row(const struct options *o, const char *name)
+{
+    const struct command_line c = {.row = o->row, .row_count = o->row_count};
+    return find_row(&c, name, strlen(name)) >= 0;
 }
 
 void

@@ -13,6 +13,7 @@
 
 enum option_kind {
     OPTION_TEXT,
+    OPTION_PATH,   /* a text that has no variable: HEARSAY_DATA and HEARSAY_CONFIG are a broker's */
     OPTION_LIST,   /* a text that may be given several times */
     OPTION_SET,    /* the same, and '' is an empty one */
     OPTION_NUMBER, /* 0..2^31-1 */
@@ -86,6 +87,7 @@ long                       options_number(const struct options *o, const char *n
 int                        options_ms(const struct options *o, const char *name);
 bool                       options_flag(const struct options *o, const char *name);
 const struct option_value *options_value(const struct options *o, const char *name);
+bool                       options_has_row(const struct options *o, const char *name);
 /* As if a flag had given it; the text is borrowed. */
 void options_set(struct options *o, const char *name, const char *text);
 /* Where its value is from, for messages: "--port" or "HEARSAY_PORT". */
@@ -100,6 +102,10 @@ int options_row(const struct command_line *c, const char *word, size_t *n);
 
 /* `hearsay COMMAND --help`; the exit code. */
 int options_help(const struct command_line *c);
+
+/* Returns the sentence that says which options are also variables, without its final newline.  The
+ * text is static. */
+const char *options_variables_text(const struct command_line *c);
 
 /* Milliseconds; false: not a time, or beyond 24 days. */
 bool options_time(const char *text, int *ms);

@@ -44,6 +44,23 @@ print_accepted(const struct command_line *c)
     putchar('\n');
 }
 
+const char *
+options_variables_text(const struct command_line *c)
+{
+    static char text[200];
+    size_t      n     = 0;
+    const char *joint = "\nThere is no variable for";
+    n += (size_t)snprintf(
+        text, sizeof text,
+        "Options are also environment variables: HEARSAY_PORT=3001 for --port 3001.");
+    for (unsigned i = 0; i < c->row_count && n < sizeof text; i++)
+        if (c->row[i].kind == OPTION_PATH) {
+            n += (size_t)snprintf(text + n, sizeof text - n, "%s --%s.", joint, c->row[i].name) - 1;
+            joint = " or";
+        }
+    return text;
+}
+
 int
 options_help(const struct command_line *c)
 {
@@ -53,7 +70,7 @@ options_help(const struct command_line *c)
         print_row(c, &c->row[i]);
     printf("  %-24s %s\n", "--help", "this text");
     print_accepted(c);
-    printf("\nEvery option is also an environment variable: HEARSAY_PORT=3001 for --port 3001.\n");
+    printf("\n%s\n", options_variables_text(c));
     if (c->examples)
         printf("\n%s", c->examples);
     return cli_finish(c->name);

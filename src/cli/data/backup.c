@@ -4,6 +4,7 @@
  * and checks a temporary file first, and then sends that. */
 #include "cli/cli.h"
 #include "cli/data/data_file.h"
+#include "cli/find_broker.h"
 #include "cli/local_admin.h"
 #include "io/portable.h"
 
@@ -21,6 +22,7 @@ enum { COMMIT_WAIT_MS = 5000 };
 
 static const struct option_row rows[] = {
     {"data", OPTION_TEXT, DATA_FOLDER, "DIR", "data folder of the broker"},
+    CLI_CONFIG_ROW,
     {"force", OPTION_FLAG, NULL, "", "replace FILE if it exists"},
     {"damaged", OPTION_FLAG, NULL, "", "keep the copy even if the log is damaged"},
     {"quiet", OPTION_FLAG, NULL, "", "write only problems"},
@@ -150,6 +152,8 @@ cli_backup(int argc, char **argv)
     int              code = options_parse(&o, &usage, argc, argv);
     if (code >= 0)
         return code;
+    if (!find_broker_folder(&o))
+        return EXIT_USAGE;
     if (o.operand_count == 0) {
         fprintf(stderr, "hearsay " NAME ": name the file to write (hearsay " NAME " --help)\n");
         return EXIT_USAGE;

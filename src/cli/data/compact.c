@@ -3,6 +3,7 @@
  */
 #include "cli/cli.h"
 #include "cli/data/data_file.h"
+#include "cli/find_broker.h"
 #include "io/lockdir.h"
 
 #include <errno.h>
@@ -16,6 +17,7 @@
 
 static const struct option_row rows[] = {
     {"data", OPTION_TEXT, DATA_FOLDER, "DIR", "data folder of the broker, which must be stopped"},
+    CLI_CONFIG_ROW,
     {"dry-run", OPTION_FLAG, NULL, "", "only say how much free disk it needs; the broker may run"},
     {"damaged", OPTION_FLAG, NULL, "", "compact even if the log is damaged"},
     {"quiet", OPTION_FLAG, NULL, "", "write only problems"},
@@ -118,6 +120,8 @@ cli_compact(int argc, char **argv)
     int              lock, code = options_parse(&o, &usage, argc, argv);
     if (code >= 0)
         return code;
+    if (!find_broker_folder(&o))
+        return EXIT_USAGE;
     const char *dir = options_text(&o, "data");
     bool        ok  = false;
     if (!data_file_open(&old, NAME, dir, options_flag(&o, "quiet")))

@@ -18,6 +18,7 @@
 #include "cli/args/broker_address.h"
 #include "cli/print/progress.h"
 #include "cli/data/source.h"
+#include "cli/find_broker.h"
 #include "cli/stop.h"
 #include "cli/data/target.h"
 
@@ -40,6 +41,9 @@ static const struct option_row rows[] = {
     {"to-credentials", OPTION_TEXT, NULL, "FILE", "the same for --to"},
     {"cafile", OPTION_TEXT, NULL, "FILE",
      "trust brokers at https:// with a certificate that this one signed"},
+    {"data", OPTION_PATH, NULL, "DIR",
+     "data folder of a broker on this machine, in the place of --from or --to"},
+    {"config", OPTION_PATH, NULL, "FILE", "the same, by the broker's configuration file"},
     {"follow", OPTION_FLAG, NULL, "", "then copy each new message, until Ctrl-C"},
     {"quiet", OPTION_FLAG, NULL, "", "write only problems"},
 };
@@ -497,6 +501,17 @@ run_until_done(const struct options *o, struct hearsay *from, struct hearsay *to
     }
 }
 
+/* As open_broker(), but --data or --config stands for an option that is left out. */
+static struct hearsay *
+open_side(const struct options *o, const char *option, const char *login)
+{
+    struct found_broker found = {.by = FOUND_BY_FOLDER};
+    if (options_text(o, option) || !options_text(o, "data"))
+        return open_broker(o, option, login);
+    snprintf(found.folder, sizeof found.folder, "%s", options_text(o, "data"));
+    return find_broker_open(o, &found);
+}
+
 int
 cli_copy(int argc, char **argv)
 {
@@ -505,9 +520,16 @@ cli_copy(int argc, char **argv)
     int             code = options_parse(&o, &usage, argc, argv);
     if (code >= 0)
         return code;
-    struct hearsay *from = open_broker(&o, "from", "from-credentials");
+    if (!find_broker_folder(&o))
+        return EXIT_USAGE;
+    if (options_text(&o, "data") && !options_text(&o, "from") == !options_text(&o, "to")) {
+        cli_sayf(
+            &o, "--data or --config names one broker; name the other with either --from or --to\n");
+        return EXIT_USAGE;
+    }
+    struct hearsay *from = open_side(&o, "from", "from-credentials");
     if (from)
-        to = open_broker(&o, "to", "to-credentials");
+        to = open_side(&o, "to", "to-credentials");
     code = to ? run_until_done(&o, from, to) : EXIT_USAGE;
     hearsay_close(to);
     hearsay_close(from);

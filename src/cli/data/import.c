@@ -9,6 +9,7 @@
 #include "cli/data/import_history.h"
 #include "cli/data/import_lines.h"
 #include "cli/data/mqtt_link.h"
+#include "cli/find_broker.h"
 
 #include "base/hash.h"
 #include "base/map.h"
@@ -41,6 +42,7 @@ static const struct option_row rows[] = {
     {"cafile", OPTION_TEXT, NULL, "FILE",
      "use TLS, and trust brokers with a certificate that this one signed"},
     CREDENTIALS_ROWS,
+    CLI_LOCAL_ROWS,
 };
 static const struct command_line usage = {
     .name     = NAME,
@@ -316,15 +318,12 @@ is_history(const struct options *o)
 }
 
 static int
-import_file(const struct options *o, const struct broker_address *address,
-            const struct credentials *login)
+import_file(const struct options *o)
 {
-    int             code = EXIT_USAGE;
-    struct hearsay *h    = cli_open_at(o, NAME, address);
-    if (h && login->password && hearsay_set_login(h, login->user, login->password) != HEARSAY_OK)
-        fprintf(stderr, "hearsay " NAME ": %s\n", hearsay_text(h));
-    else if (h)
-        code = is_history(o) ? import_history(o, h) : import_lines(o, h);
+    struct hearsay *h = cli_open(o, NAME);
+    if (!h)
+        return EXIT_USAGE;
+    int code = is_history(o) ? import_history(o, h) : import_lines(o, h);
     hearsay_close(h);
     return code;
 }
@@ -356,9 +355,11 @@ cli_import(int argc, char **argv)
                 "a file, use 'hearsay export --topic'\n");
         return EXIT_USAGE;
     }
-    if (!cli_place(&o, NAME, &address) || !credentials_read(&login, &o, NAME))
+    if (is_file)
+        return import_file(&o);
+    if (!find_broker_port(&o, &address, &login))
         return EXIT_USAGE;
-    code = is_file ? import_file(&o, &address, &login) : import_retained(&o, &address, &login);
+    code = import_retained(&o, &address, &login);
     explicit_bzero(&login, sizeof login);
     return code;
 }

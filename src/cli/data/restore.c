@@ -1,6 +1,7 @@
 /* `hearsay restore`: checks a backup, and installs it as the broker.db of a stopped broker. */
 #include "cli/cli.h"
 #include "cli/data/data_file.h"
+#include "cli/find_broker.h"
 #include "io/lockdir.h"
 
 #include <errno.h>
@@ -16,6 +17,7 @@ enum { RETENTION_DAYS = 30, DAY_S = 24 * 3600, LOG_MODE = 0640 };
 
 static const struct option_row rows[] = {
     {"data", OPTION_TEXT, DATA_FOLDER, "DIR", "data folder of the broker, which must be stopped"},
+    CLI_CONFIG_ROW,
     {"force", OPTION_FLAG, NULL, "", "replace the log that is there"},
     {"damaged", OPTION_FLAG, NULL, "", "restore even if the backup is damaged"},
     {"quiet", OPTION_FLAG, NULL, "", "write only problems"},
@@ -168,6 +170,8 @@ cli_restore(int argc, char **argv)
     int              lock, code = options_parse(&o, &usage, argc, argv);
     if (code >= 0)
         return code;
+    if (!find_broker_folder(&o))
+        return EXIT_USAGE;
     if (o.operand_count == 0) {
         fprintf(stderr, "hearsay " NAME ": name the backup (hearsay " NAME " --help)\n");
         return EXIT_USAGE;

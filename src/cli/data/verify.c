@@ -1,6 +1,7 @@
 /* `hearsay verify`: checks a broker.db or a backup for damage, without changing it. */
 #include "cli/cli.h"
 #include "cli/data/data_file.h"
+#include "cli/find_broker.h"
 
 #include <stdio.h>
 
@@ -8,6 +9,7 @@
 
 static const struct option_row rows[] = {
     {"data", OPTION_TEXT, DATA_FOLDER, "DIR", "data folder of the broker, where no FILE is given"},
+    CLI_CONFIG_ROW,
     {"quiet", OPTION_FLAG, NULL, "", "write only problems"},
 };
 static const struct command_line usage = {
@@ -34,6 +36,8 @@ cli_verify(int argc, char **argv)
     int              code = options_parse(&o, &usage, argc, argv);
     if (code >= 0)
         return code;
+    if (!find_broker_folder(&o))
+        return EXIT_USAGE;
     bool quiet = options_flag(&o, "quiet");
     bool is_read =
         data_file_open(&d, NAME, o.operand_count > 0 ? o.operand[0] : options_text(&o, "data"),

@@ -174,7 +174,7 @@ user_import(const struct options *o, const char *passwords, const char *acls, bo
     int                code = EXIT_USAGE;
     findings_init(&f);
     mosquitto_users_init(&i.users, &f);
-    struct hearsay *h = i.broker = read_users(&i, passwords, acls) ? user_open(o) : NULL;
+    struct hearsay *h = i.broker = read_users(&i, passwords, acls) ? cli_open(o, o->command) : NULL;
     if (h) {
         /* 'anonymous' comes last, since this command may itself run without a login. */
         enum hearsay_status status = send_named_users(&i);
