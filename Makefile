@@ -172,7 +172,7 @@ $(call programs_in,src/io): $(call lib_of,io base)
 $(call programs_in,src/io): TEST_WRAP = budget_is_spent
 $(call programs_in,src/server) $(call programs_in,src/front): $(call lib_of,server store io codec llhttp core base)
 $(call programs_in,src/client): $(call lib_of,client io codec llhttp base)
-$(call programs_in,src/cli): $(call lib_of,cli client load store io codec llhttp core base)
+$(call programs_in,src/cli): $(call lib_of,cli server client load store io codec llhttp core base)
 $(BUILD)/sim/tests $(BUILD)/tests/scenario/tests: $(call lib_of,sim store codec llhttp core base)
 # The commands without main(), for their tests; the broker's needs the whole house.
 $(BUILD)/libcli.a: $(filter-out %/main.o %/broker.o,$(call obj_of,cli))
