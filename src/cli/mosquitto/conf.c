@@ -239,10 +239,57 @@ read_file(struct mosquitto_conf *c, const char *path, bool is_included)
     }
 }
 
+/* ---- the plugins that come with Mosquitto 2.1 ---- */
+
+static bool
+is_plugin(const struct directive *d)
+{
+    return directive_is(d, "plugin") || directive_is(d, "auth_plugin") ||
+           directive_is(d, "global_plugin") || directive_is(d, "plugin_load");
+}
+
+/* Two plugins do what the directives password_file and acl_file do, so their option becomes that
+ * directive.  Beside another file of its kind, or under another scope, the plugin stays BLOCKING.
+ */
+static void
+take_file_plugin(struct mosquitto_conf *c, struct directive *plugin, const char *directive)
+{
+    const char *option = findings_format(c->findings, "plugin_opt_%s", directive);
+    if (!strstr(plugin->value, findings_format(c->findings, "mosquitto_%s.so", directive)) ||
+        directive_is(plugin, "plugin_load") || (c->is_per_listener && !plugin->section) ||
+        conf_find(c, plugin->section, directive))
+        return;
+    for (struct directive *d = plugin->next; d && !is_plugin(d); d = d->next)
+        if (d->section == plugin->section && directive_is(d, option) &&
+            utf8_is_valid(str_of(d->value))) {
+            d->written_name = d->name;
+            d->name         = directive;
+            d->kind         = VALUE_TEXT;
+            directive_judge(d, VERDICT_NEEDLESS, "no listener uses it");
+            directive_judge(plugin, VERDICT_TAKEN,
+                            findings_format(c->findings, "as %s", directive));
+            return;
+        }
+}
+
+static void
+take_bundled_plugins(struct mosquitto_conf *c)
+{
+    for (struct directive *d = c->first; d; d = d->next) {
+        if (!is_plugin(d))
+            continue;
+        take_file_plugin(c, d, "password_file");
+        take_file_plugin(c, d, "acl_file");
+        if (strstr(d->value, "mosquitto_persist_sqlite.so"))
+            directive_judge(d, VERDICT_NEEDLESS, "Hearsay always stores messages and sessions");
+    }
+}
+
 void
 conf_read(struct mosquitto_conf *c, struct findings *f, const char *path)
 {
     *c                  = (struct mosquitto_conf){.findings = f, .path = path, .end = &c->first};
     c->default_listener = (struct directive){.at.file = path, .name = "listener", .value = "1883"};
     read_file(c, path, false);
+    take_bundled_plugins(c);
 }

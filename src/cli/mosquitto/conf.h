@@ -38,9 +38,10 @@ enum directive_verdict {
 };
 
 struct directive {
-    struct file_line       at;
-    const char            *name, *value, *note;
-    enum directive_kind    kind;
+    struct file_line    at;
+    const char         *name, *value, *note;
+    const char         *written_name; /* for the report, if the file has another name than `name` */
+    enum directive_kind kind;
     enum directive_verdict verdict;
     /* NULL if the directive is global.  `listener` and `connection` point to themselves. */
     struct directive *section;

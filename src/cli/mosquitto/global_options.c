@@ -58,6 +58,31 @@ set_flag(struct translation *t, const char *directive, const char *option, bool 
                     (d ? directive_says(d, "true") : fallback) ? "yes" : "no");
 }
 
+/* People use these lines to spare an SD card, or to keep messages off the disk.  They have to learn
+ * that Hearsay writes more.  The choice stays theirs: a topic that is not stored has no history,
+ * and no message waits for an absent client. */
+static void
+flag_fewer_writes(struct translation *t)
+{
+    enum { DEFAULT_AUTOSAVE_S = 1800 };
+    static const char note[] =
+        "Hearsay writes every message to disk; to spare it, add [topic \"#\"] with store = no, "
+        "which stores only retained messages and wills";
+    for (struct directive *d = t->conf.first; d; d = d->next) {
+        bool is_switch = directive_is(d, "persistence") || directive_is(d, "retained_persistence");
+        long long seconds = strtoll(d->value, NULL, 10);
+        bool      is_rare =
+            directive_is(d, "autosave_interval") && (seconds == 0 || seconds > DEFAULT_AUTOSAVE_S);
+        if (((is_switch && directive_says(d, "false")) || is_rare) &&
+            d == conf_find(&t->conf, NULL, d->name))
+            directive_judge(d, VERDICT_LACKING, note);
+        if ((directive_is(d, "log_dest") || directive_is(d, "log_type")) &&
+            directive_says(d, "none"))
+            directive_judge(d, VERDICT_LACKING,
+                            "the log cannot be turned off; trace = error leaves only errors");
+    }
+}
+
 void
 translate_options(struct translation *t)
 {
@@ -67,6 +92,7 @@ translate_options(struct translation *t)
             set_limit(t, d, &limits[i], strtoll(d->value, NULL, 10));
     if ((d = conf_find(&t->conf, NULL, "persistent_client_expiration")))
         set_session_time(t, d);
+    flag_fewer_writes(t);
     set_flag(t, "queue_qos0_messages", "mqtt-queue-qos0", false);
     set_flag(t, "connection_messages", "log-connections", true);
     set_flag(t, "log_timestamp", "log-time", true);

@@ -64,7 +64,9 @@ print_report(struct translation *t)
         const char *value = d->kind == VALUE_SECRET ? "..." : d->value;
         count[verdict]++;
         findings_write_line(&out, word[verdict], d->at,
-                            findings_format(f, "%s %s (%s)", d->name, value, d->note));
+                            findings_format(f, "%s %s (%s)",
+                                            d->written_name ? d->written_name : d->name, value,
+                                            d->note));
     }
     if (f->gap_count > 0)
         CHECK(buf_add(&out, buf_str(&f->gaps)) == ERR_OK);
