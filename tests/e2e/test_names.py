@@ -4,6 +4,7 @@ Each story runs in namespaces of its own, with loopback as the only network and 
 """
 
 import os
+import re
 import socket
 import subprocess
 import sys
@@ -83,6 +84,18 @@ def the_peers_file_that_is_read(cluster):
     os.remove(f"{cluster.folder}/globalState.csv")
     first.restart()
     said(first, f"there is no peers file {cluster.folder}/globalState.csv: ")
+
+
+def no_word_about_a_peers_file(cluster):
+    # Broken if a broker that is alone, or has joined another, talks about a file that it has never had.
+    ports = free_ports(2)
+    first = cluster.add(ports[0]).start()
+    second = cluster.add(ports[1], args=["--join", f"127.0.0.1:{ports[0]}"]).start()
+    cluster.wait_linked()
+    second.args = []
+    for broker in first, second:
+        broker.restart()
+    assert not re.search("globalState|peers file", first.stderr() + second.stderr())
 
 
 def all_brokers_move(cluster):
@@ -178,7 +191,7 @@ def a_bridge_tries_every_address(cluster):
 
 
 STORIES = [a_bridge_tries_every_address, a_name_that_leads_home, a_name_that_comes_late, zones, a_peers_file_that_is_missing,
-           the_peers_file_that_is_read, all_brokers_move, the_brokers_of_the_compose_file,
+           the_peers_file_that_is_read, no_word_about_a_peers_file, all_brokers_move, the_brokers_of_the_compose_file,
            a_lookup_without_an_answer, localhost_within_a_container]
 
 

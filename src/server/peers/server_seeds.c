@@ -15,6 +15,7 @@
 #include "base/trace.h"
 #include "core/members/roster.h"
 #include "io/file.h"
+#include "io/marker.h"
 #include "server/peers/peers.h"
 
 #include <limits.h>
@@ -105,6 +106,10 @@ load_file(struct server *s, struct buf *problem)
     return e;
 }
 
+/* Most brokers are alone or use --join, and have no use for a word about the peers file.  So its
+ * absence gets a line only if this marker says that the broker has had the default file. */
+#define PEERS_MARKER "had-peers-file"
+
 void
 server_tell_peers_file(const struct server *s)
 {
@@ -114,14 +119,21 @@ server_tell_peers_file(const struct server *s)
         folder[0] = '\0';
     if (folder[0] == '\0')
         slash = "";
+    bool had_file = marker_read(s->data_dir, PEERS_MARKER, NULL);
     if (s->peers->has_peers_file)
         tracef(TRACE_INFO, "peers file %s%s%s: it names %u broker%s", folder, slash, path,
                s->peers->listed, s->peers->listed == 1 ? "" : "s");
-    else if (s->config->join[0] == '\0')
+    else if (had_file && s->config->join[0] == '\0')
         tracef(TRACE_INFO,
-               "there is no peers file %s%s%s: a single broker needs none. For a cluster, name the "
-               "other brokers there, or with --join",
+               "there is no peers file %s%s%s: the broker has read one before. If it still needs "
+               "the file, "
+               "start it in the right folder, or name the file with --peers",
                folder, slash, path);
+    /* If the marker cannot be changed, only that line is missing or repeated. */
+    if (s->peers->has_peers_file && !had_file && !s->config->given.peers.source)
+        (void)!marker_write(s->data_dir, PEERS_MARKER, STR(""));
+    else if (!s->peers->has_peers_file && had_file)
+        (void)!marker_remove(s->data_dir, PEERS_MARKER);
 }
 
 static enum err
