@@ -182,3 +182,11 @@ def test_a_broker_that_is_away_is_no_matter(tmp_path):
         assert hearsay("--complete", *words).stdout == "/\n"  # the shell's own names of files
     assert hearsay("--complete", "copy", "--from", "").stdout == ""
     assert hearsay("--complete", "user", "re").stdout.split() == ["remove"]
+
+
+def test_the_help_of_status_explains_each_column():
+    # Broken if `hearsay status` gets a column that its help does not define.
+    with open(f"{ROOT}/src/cli/status.c") as f:
+        titles = set(re.findall(r'\.title = "(.*?)"', f.read()))
+    terms = re.findall(r"^([A-Z, ]+): ", hearsay("status", "--help").stdout, re.M)
+    assert len(titles) > 20 and titles == set(", ".join(terms).split(", "))

@@ -63,7 +63,7 @@ manual_begin(const char *page, int section, const char *what)
 static bool
 is_definition(const char *line)
 {
-    size_t n = strspn(line, "ABCDEFGHIJKLMNOPQRSTUVWXYZ");
+    size_t n = strspn(line, "ABCDEFGHIJKLMNOPQRSTUVWXYZ, ");
     return n > 1 && line[n] == ':';
 }
 
