@@ -17,6 +17,15 @@ groups:
     expr: hearsay_disk_works == 0
     labels: {severity: critical}
     annotations: {summary: "{{ $labels.instance }} refuses publishes: its disk is full or refuses writes"}
+  - alert: HearsayNatsDisconnected # this alarm and the next are for engine = jetstream
+    expr: hearsay_nats_connected == 0
+    labels: {severity: critical}
+    annotations: {summary: "{{ $labels.instance }} has no connection to a NATS server, and refuses publishes"}
+  - alert: HearsayNatsStreamsDown
+    expr: hearsay_nats_streams_down > 0
+    for: 1m
+    labels: {severity: critical}
+    annotations: {summary: "{{ $value }} JetStream streams take no publishes, says {{ $labels.instance }}: check the NATS servers"}
   - alert: HearsayDiskAlmostFull
     expr: hearsay_disk_free_bytes < 4 * 64 * 1024 * 1024 # four times disk-reserve
     labels: {severity: warning}

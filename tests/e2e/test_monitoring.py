@@ -19,6 +19,8 @@ OFF = {
     "HearsayDown": ('up{job="hearsay"}', "0x20"),
     "HearsayNotReady": ("hearsay_ready", "0x20"),
     "HearsayDiskRefusesWrites": ("hearsay_disk_works", "0x20"),
+    "HearsayNatsDisconnected": ("hearsay_nats_connected", "0x20"),
+    "HearsayNatsStreamsDown": ("hearsay_nats_streams_down", "1x20"),
     "HearsayDiskAlmostFull": ("hearsay_disk_free_bytes", "200000000x20"),
     "HearsayBrokerUnreachable": ("hearsay_links_open", "1x20"),
     "HearsayLacksMessages": ("hearsay_lack", "7x20"),
@@ -46,6 +48,7 @@ WELL = {
     "hearsay_mqtt_sessions": "80x20", "hearsay_mqtt_sessions_limit": "100x20", "hearsay_streams": "40x20",
     "hearsay_reload_refused": "0x20", "hearsay_connector_down": "0x20", "hearsay_connector_oldest_seconds": "5x20",
     "hearsay_connector_dead_total": "3x20", "hearsay_connector_removed_total": "3x20",
+    "hearsay_nats_connected": "1x20", "hearsay_nats_streams_down": "0x14 1 0x5",
     "hearsay_wal_bytes": "9000000x20", "hearsay_tls_expires_timestamp_seconds": "0x20",
     'hearsay_publish_seconds_bucket{le="0.25"}': "0+100x20", 'hearsay_publish_seconds_bucket{le="1"}': "0+100x20",
     'hearsay_publish_seconds_bucket{le="+Inf"}': "0+100x20",
@@ -93,12 +96,17 @@ def test_what_is_watched_exists(cluster, tmp_path):
     (tmp_path / "hook.conf").write_text('[hook "h"]\ntopic = t\nurl = http://127.0.0.1:8099/\n')
     [broker] = cluster.make(1, args=["--config", "hook.conf"])
     there = set(re.findall(r"^# TYPE (\w+)", broker.http("GET", "/metrics").body.decode(), re.M))
+    with open(f"{ROOT}/src/server/jetstream/metrics.def") as f:
+        there |= {"hearsay_" + name for name in re.findall(r"^METRIC\((nats_\w+)", f.read(), re.M)}
     exprs = [rule["expr"] for rule in rules()] + [t["expr"] for p in panels() for t in p["targets"]]
     asked = {re.sub("_bucket$", "", name) for expr in exprs for name in re.findall(r"\bhearsay_\w+", expr)}
     assert len(asked) > 25 and not asked - there, asked - there
     with open(f"{ROOT}/docs/operation/MONITORING.md") as f:
         alarms = f.read().split("\nAlarms, ")[1].split("\n\n")[1]
     told = set(re.findall(r"`(hearsay_\w+)`", "\n".join(a.split(": ")[0] for a in alarms.split("\n- "))))
+    with open(f"{ROOT}/docs/operation/ENGINES.md") as f:
+        [alarms] = [paragraph for paragraph in f.read().split("\n\n") if "alerts.yml" in paragraph]
+    told |= set(re.findall(r"`(hearsay_nats_\w+)`", alarms))
     asked = {re.sub("_bucket$", "", x) for rule in rules() for x in re.findall(r"\bhearsay_\w+", rule["expr"])}
     assert told == asked, told ^ asked
 
