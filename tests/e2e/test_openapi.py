@@ -3,6 +3,7 @@ import json
 import pathlib
 import re
 import subprocess
+import urllib.parse
 
 import npm
 import raw
@@ -38,6 +39,13 @@ def test_a_generated_client_works(broker):
         assert done.returncode == 0, done.stdout + done.stderr
     assert json.loads(done.stdout) == {"copies": 1, "read": "21.5", "retained": "house/living room", "settled": 1,
                                        "error": "no_group", "changed": True}
+
+
+def test_the_servers_lead_to_a_broker(broker):
+    # Broken if a tool that has loaded the description, from the broker or from a file, does not know where to send requests.
+    own, other = raw.get_json(broker, "/openapi.json")["servers"]
+    assert urllib.parse.urljoin(broker.url("/openapi.json"), own["url"]) == broker.url("/")
+    assert other["url"].format(**{name: v["default"] for name, v in other["variables"].items()}) == "http://localhost:3000"
 
 
 def test_every_route_is_described(description):

@@ -313,6 +313,14 @@ write_document(struct buf *out)
     write_text(&w, "version", "1");
     write_text(&w, "description", ABOUT);
     json_write_close(&w, '}');
+    /* A relative URL stays right behind a proxy, even below a path, and repeats no client's Host.
+     */
+    write_json(&w, "servers",
+               STR("[{\"url\":\".\",\"description\":\"the broker that serves this description\"},"
+                   "{\"url\":\"{scheme}://{host}:{port}\",\"description\":\"any broker, for a "
+                   "saved copy\","
+                   "\"variables\":{\"scheme\":{\"default\":\"http\",\"enum\":[\"http\",\"https\"]},"
+                   "\"host\":{\"default\":\"localhost\"},\"port\":{\"default\":\"3000\"}}}]"));
     write_json(&w, "security", STR("[{},{\"basic\":[]},{\"bearer\":[]}]"));
     write_paths(&w);
     open_member(&w, "components", '{');
