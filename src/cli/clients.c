@@ -276,7 +276,8 @@ print_refusal(const struct view *r)
     print_member(stdout, "  ", r, "address", "");
     print_member(stdout, "  client '", r, "client", "'");
     print_member(stdout, "  user '", r, "user", "'");
-    print_member(stdout, "  at ", r, "broker", "");
+    print_member(stdout, "  at port ", r, "port", "");
+    print_member(stdout, view_get(r, "port") ? " of broker " : "  at broker ", r, "broker", "");
     if (count && !str_eq(count->raw, STR("1")))
         print_member(stdout, "  (", r, "count", " times)");
     print_member(stdout, "\n    ", r, "kind", "");

@@ -72,6 +72,14 @@ struct str conn_user(const struct conn *c);
 /* Sets the client's address from the X-Forwarded-For of one request, if a trusted proxy sent it. */
 void conn_follow_forwarded(struct conn *c, const struct http_headers *headers);
 
+/* Returns true if the connection's port admits only administrators and monitors. */
+bool conn_is_at_operators_port(const struct conn *c);
+#define OPERATORS_PORT_TEXT "this port is only for administrators and monitors"
+/* The reason for a client without a login at such a port. */
+#define OPERATORS_PORT_NO_LOGIN                                                                    \
+    OPERATORS_PORT_TEXT " (operators-only), and the client has not logged in; log in as one of "   \
+                        "them, or connect devices to another port"
+
 /* Returns false if the connection came through a [listener] section, which serves only clients. */
 bool conn_is_at_main_port(const struct conn *c);
 

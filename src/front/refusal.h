@@ -66,6 +66,7 @@ struct kept_refusal {
     const char *kind, *code;
     uint64_t    count;
     struct wall first_at, last_at;
+    uint16_t    port; /* the broker's port to which the client had connected; 0 for a Unix socket */
     char        address[ADDRESS_TEXT_BYTES], client[132], user[68], topic[164], text[400];
 };
 

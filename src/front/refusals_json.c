@@ -38,6 +38,10 @@ write_refusal(struct buf *out, const struct kept_refusal *r)
     write_member(out, STR(",\"client\":"), r->client);
     write_member(out, STR(",\"user\":"), r->user);
     write_member(out, STR(",\"address\":"), r->address);
+    if (r->port != 0) {
+        render(out, STR(",\"port\":"));
+        render_u64(out, r->port);
+    }
     write_member(out, STR(",\"subject\":"), r->topic);
     write_member(out, STR(",\"detail\":"), r->text);
     render(out, STR("}"));

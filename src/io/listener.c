@@ -2,7 +2,7 @@
 
 #include "base/mem.h"
 #include "base/trace.h"
-#include "io/loop_private.h"
+#include "io/sock_private.h"
 #include "io/unix_socket.h"
 
 #include <errno.h>
@@ -63,10 +63,12 @@ take(struct listener *ln, int fd)
         return;
     }
     struct sock *s = sock_accepted(l, fd);
-    if (s)
-        ln->config.accepted(ln->config.ctx, s);
-    else
+    if (!s) {
         close(fd);
+        return;
+    }
+    s->listener_port = ln->path[0] == '\0' ? ln->config.at.port : 0;
+    ln->config.accepted(ln->config.ctx, s);
 }
 
 static void

@@ -729,6 +729,12 @@ sock_set_peer(struct sock *s, uint32_t timeout_ms)
     setsockopt(s->fd, IPPROTO_TCP, TCP_RTO_MAX_MS, &rto_max_ms, sizeof rto_max_ms);
 }
 
+uint16_t
+sock_listener_port(const struct sock *s)
+{
+    return s->listener_port;
+}
+
 void
 sock_remote(const struct sock *s, struct endpoint *e)
 {

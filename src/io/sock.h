@@ -51,8 +51,10 @@ struct sock_events {
     /* After sock_probe(): the other side is there. */
     void (*present)(void *ctx);
     /* TLS has failed, and the sock closes.  `certificate_remedy` is NULL unless the client's
-     * certificate was refused.  Returns true if the failure is logged.  May be NULL. */
-    bool (*tls_failed)(void *ctx, const char *problem, const char *certificate_remedy);
+     * certificate was refused.  `advice` is that of tls_handshake_advice().  Returns true if the
+     * failure is logged.  May be NULL. */
+    bool (*tls_failed)(void *ctx, const char *problem, const char *certificate_remedy,
+                       const char *advice);
     /* The end of it: OK when we closed it; TIMEOUT, REFUSED: a dial failed; IO.  The
      * sock is destroyed when this returns. */
     void (*closed)(void *ctx, enum err why);
@@ -166,6 +168,8 @@ bool sock_is_closing(const struct sock *s);
 void sock_set_peer(struct sock *s, uint32_t timeout_ms);
 /* The other side of a Unix socket is on this machine: it counts as 127.0.0.1, port 0. */
 void sock_remote(const struct sock *s, struct endpoint *e);
+/* Returns the port at which the sock was accepted; 0 for a Unix socket, and for a dialled sock. */
+uint16_t sock_listener_port(const struct sock *s);
 /* Makes sock_remote() give the address of a client behind a proxy.  Family 0 undoes that. */
 void sock_set_remote(struct sock *s, const struct endpoint *client);
 

@@ -72,8 +72,9 @@ struct sock {
      * paused       sock_pause() has stopped the reading
      * has_spoken   the poller has reported input on this new connection before
      * is_hastened  the sock was hastened since it last became dirty; stays set after sending */
-    bool writing, waited, ended, paused, has_spoken, is_hastened;
-    bool is_crowded; /* links: bulk waits until the kernel has sent more */
+    bool     writing, waited, ended, paused, has_spoken, is_hastened;
+    uint16_t listener_port; /* 0 for a Unix socket, and for a sock that was dialled */
+    bool     is_crowded;    /* links: bulk waits until the kernel has sent more */
     /* A link becomes crowded if the kernel holds at least this many unsent bytes after a send of
      * bulk.  The limit adapts to the speed of the link.  It is 0 if the sock is not a link. */
     int         room;

@@ -50,7 +50,8 @@ log_tls_failure(const struct sock *s)
                    from);
         return;
     }
-    if (s->events->tls_failed && s->events->tls_failed(s->ctx, tls_problem(s->tls), remedy))
+    if (s->events->tls_failed &&
+        s->events->tls_failed(s->ctx, tls_problem(s->tls), remedy, tls_handshake_advice(s->tls)))
         return;
     bool is_due = mono_reached(loop_now(l), l->tls_told_again);
     tracef(is_due ? TRACE_INFO : TRACE_DEBUG, "a connection with TLS is closed: %s",

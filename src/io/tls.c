@@ -28,6 +28,7 @@ struct tls {
     struct str  in;  /* during a call to OpenSSL: the unread input */
     struct buf *out; /* during a call to OpenSSL: the buffer for output */
     const char *problem;
+    int         reason; /* OpenSSL's code for `problem` */
     /* The last result of tls_client_until_s(), and the generation of its keys, or 0. */
     int64_t  client_until_s;
     uint64_t client_generation;
@@ -537,12 +538,47 @@ tls_client_remedy(const struct tls *t)
                : "sign a new one with the authority that tls-client-ca names";
 }
 
+const char *
+tls_handshake_advice(const struct tls *t)
+{
+    switch (t->reason) {
+    case SSL_R_UNSUPPORTED_PROTOCOL:
+    case SSL_R_VERSION_TOO_LOW:
+    case SSL_R_UNKNOWN_PROTOCOL:
+        return "the client offers only an old version of TLS, and the broker needs TLS 1.2 or 1.3; "
+               "update the client, or let it use a port without TLS";
+    case SSL_R_TLSV1_ALERT_PROTOCOL_VERSION:
+        return "the client accepts neither TLS 1.2 nor 1.3; allow one of them in the client";
+    case SSL_R_NO_SHARED_CIPHER:
+    case SSL_R_NO_SHARED_GROUPS:
+    case SSL_R_NO_SUITABLE_KEY_SHARE:
+    case SSL_R_NO_SHARED_SIGNATURE_ALGORITHMS:
+    case SSL_R_NO_SUITABLE_SIGNATURE_ALGORITHM:
+        return "the client offers no algorithm that the broker can use with its certificate; "
+               "update the client, or use a certificate with another kind of key (RSA or ECDSA)";
+    case SSL_R_TLSV1_ALERT_UNKNOWN_CA:
+        return "the client trusts the broker's certificate only if it knows the authority; give it "
+               "that authority's certificate, such as ca.crt";
+    case SSL_R_SSLV3_ALERT_CERTIFICATE_EXPIRED:
+        return "the client takes the broker's certificate for expired; check the client's clock, "
+               "or renew the certificate";
+    case SSL_R_WRONG_VERSION_NUMBER:
+    case SSL_R_PACKET_LENGTH_TOO_LONG:
+    case SSL_R_UNEXPECTED_MESSAGE:
+        return "the client's bytes are not valid TLS; check its TLS settings, and any proxy in "
+               "between";
+    default:
+        return NULL;
+    }
+}
+
 static enum err
 record_failure(struct tls *t)
 {
     const char *why = SSL_get_verify_result(t->ssl) != X509_V_OK
                           ? X509_verify_cert_error_string(SSL_get_verify_result(t->ssl))
                           : ERR_reason_error_string(ERR_peek_last_error());
+    t->reason       = ERR_GET_REASON(ERR_peek_last_error());
     t->problem      = why ? why : "the connection broke";
     ERR_clear_error();
     return ERR_PROTO;

@@ -100,6 +100,9 @@ MUST_USE enum err tls_encrypt(struct tls *t, struct str text, struct buf *out);
 void tls_end(struct tls *t, struct buf *out);
 /* Returns the reason for the last PROTO, as a static string. */
 const char *tls_problem(const struct tls *t);
+/* After a failure of a client's connection, returns a static text with the cause and the remedy in
+ * plain words, or NULL if OpenSSL's reason does not tell them. */
+const char *tls_handshake_advice(const struct tls *t);
 /* These two tell whether the failure of an accepted connection was caused by a client's
  * certificate, or by another broker's cluster key. */
 bool tls_refuses_client(const struct tls *t);

@@ -62,7 +62,7 @@ function cellsOfSession(s) {
 const cellsOfRefusal = r => [
   twoLines(r.client ?? "no client id", r.user ? `user ${r.user}` : ""),
   twoLines(dateAndTime(r.time), r.count > 1 ? many(r.count, "time") : ""),
-  twoLines(r.address, `to ${r.broker}`),
+  twoLines(r.address, r.port ? `to port ${r.port} of broker ${r.broker}` : `to broker ${r.broker}`),
   twoLines(`${KIND[r.kind] ?? r.kind}${r.subject ? `: ${r.subject}` : ""}`, r.detail),
 ];
 

@@ -165,3 +165,34 @@ def test_the_log_file_is_reopened(cluster, tmp_path):
 
     refused = hearsay("broker", "--port", str(broker.port), "--log-file", "no/folder", cwd=tmp_path)
     assert refused.returncode == 1 and "log-file 'no/folder' cannot be opened" in refused.stderr
+
+
+def test_a_refusal_names_the_port_that_the_client_used(cluster, tmp_path):
+    # Broken if an operator sees only the main port, or is told to add a user where no device may log in.
+    [other] = harness.free_ports(1)
+    (tmp_path / "hearsay.conf").write_text(f'require-login = yes\noperators-only = yes\n[listener "devices"]\naddress = 127.0.0.1:{other}\n')
+    [broker] = cluster.make(1, args=["--config", "hearsay.conf"])
+    for port, cause in (broker.port, "only for administrators and monitors"), (other, "give it the name and password of a user"):
+        with socket.create_connection(("127.0.0.1", port)) as sock:
+            sock.sendall(connect(b"plug"))
+            assert re.search(f" at port {port}, client 'plug': .*{cause}", only_line(broker, sock))
+    listed = hearsay("clients", "refused", "plug", "--data", broker.data).stdout
+    assert re.findall(rf"at port (\d+) of broker \S+:{broker.port}\n", listed) == [str(broker.port), str(other)]
+    assert "only for administrators and monitors" in broker.http("GET", "/topics").json()["detail"]
+
+
+def client_hello(version, cipher):
+    hello = version + bytes(32) + b"\0" + b"\0\2" + cipher + b"\1\0"
+    handshake = b"\1" + len(hello).to_bytes(3, "big") + hello
+    return b"\x16" + version + len(handshake).to_bytes(2, "big") + handshake
+
+
+@pytest.mark.parametrize("version, cause", [(b"\3\0", "old version of TLS"), (b"\3\1", "old version of TLS"), (b"\3\2", "old version of TLS"),
+                                            (b"\3\3", "no algorithm that the broker can use")])
+def test_an_old_device_is_not_blamed_for_distrust(closed, version, cause):
+    # Broken if a device with an old TLS library sends its owner to check certificates and clocks.
+    with socket.create_connection(("127.0.0.1", closed.port)) as sock:
+        sock.sendall(client_hello(version, b"\0\5"))  # RC4
+        address = f"127.0.0.1:{sock.getsockname()[1]}"  # repeats have no line of their own in the log
+        line = wait_for(lambda: hearsay("clients", "refused", address, "--data", "data", cwd=closed.folder).stdout, what="the refusal")
+    assert cause in line and "trusts" not in line

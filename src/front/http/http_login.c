@@ -151,7 +151,9 @@ http_denied(const struct conn *c, enum http_need need)
     if (conn_is_anonymous(c))
         return (struct http_problem){
             401, "login_required",
-            "log in: this broker does not allow this request without a login"};
+            conn_is_at_operators_port(c)
+                ? OPERATORS_PORT_NO_LOGIN
+                : "log in: this broker does not allow this request without a login"};
     return (struct http_problem){403, "forbidden", why[need]};
 }
 

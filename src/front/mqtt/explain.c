@@ -81,8 +81,11 @@ mqtt_explain_connect(struct conn *c, const struct mqtt_connect *k, uint8_t reaso
         why    = "this port requires TLS; switch it on in the client";
     } else if (lacks_right && conn_is_stranger(c) && conn_is_anonymous(c)) {
         r.code = "login_required";
-        why    = "the client has not logged in; give it the name and password of a user ('hearsay "
-                 "user add')";
+        why =
+            conn_is_at_operators_port(c)
+                ? OPERATORS_PORT_NO_LOGIN
+                : "the client has not logged in; give it the name and password of a user ('hearsay "
+                  "user add')";
     } else if (lacks_right) {
         r.topic = k->will.topic;
         why     = "the user may not publish to the topic of the will; " SEE_RULE("publish");

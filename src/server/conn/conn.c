@@ -27,7 +27,8 @@ static void          on_drained(void *ctx);
 static void          on_bulk_sent(void *ctx, size_t bytes_waiting);
 static void          on_doubted(void *ctx);
 static void          on_present(void *ctx);
-static bool          on_tls_failed(void *ctx, const char *problem, const char *certificate_remedy);
+static bool          on_tls_failed(void *ctx, const char *problem, const char *certificate_remedy,
+                                   const char *advice);
 static void          on_closed(void *ctx, enum err why);
 
 static const struct sock_events conn_events = {
@@ -151,7 +152,7 @@ report_refused(struct conn *c, const char *code, const char *text)
     "the right time"
 
 static bool
-on_tls_failed(void *ctx, const char *problem, const char *certificate_remedy)
+on_tls_failed(void *ctx, const char *problem, const char *certificate_remedy, const char *advice)
 {
     struct conn   *c = ctx;
     struct refusal r = {.kind       = c->front ? REFUSAL_CLOSED : REFUSAL_CONNECTION,
@@ -163,7 +164,7 @@ on_tls_failed(void *ctx, const char *problem, const char *certificate_remedy)
         conn_report_refusal(c, &r, "its certificate is not accepted: %s; %s", problem,
                             certificate_remedy);
     else
-        conn_report_refusal(c, &r, "TLS failed: %s; " TLS_REMEDY, problem);
+        conn_report_refusal(c, &r, "TLS failed: %s; %s", problem, advice ? advice : TLS_REMEDY);
     return true;
 }
 

@@ -106,6 +106,12 @@ conn_is_at_main_port(const struct conn *c)
 }
 
 bool
+conn_is_at_operators_port(const struct conn *c)
+{
+    return c->policy->is_for_operators;
+}
+
+bool
 conn_is_local(const struct conn *c)
 {
     struct endpoint client;

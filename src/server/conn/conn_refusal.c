@@ -60,7 +60,8 @@ conn_report_refusal(struct conn *c, const struct refusal *r, const char *format,
     vsnprintf(text, sizeof text, format, args);
     va_end(args);
     conn_address(c, address);
-    struct refusal_report report = {*r, address, text, server_now(s), server_wall(s)};
+    struct refusal_report report = {
+        *r, address, text, server_now(s), server_wall(s), sock_listener_port(c->sock)};
     if (r->client.n == 0 && c->front && c->front->client_id)
         report.what.client = c->front->client_id(c);
     if (r->user.n == 0 && r->kind != REFUSAL_LOGIN && !conn_is_anonymous(c))

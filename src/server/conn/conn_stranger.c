@@ -38,9 +38,11 @@ end_stranger(struct conn *c)
         tracef(TRACE_DEBUG, "%s: the client did not log in within %d s", c->front->name,
                CLIENT_HEAD_MS / 1000);
     else
-        conn_report_closing(
-            c, "login_required",
-            "the client has not logged in within 10 s; give it the name and password of a user");
+        conn_report_closing(c, "login_required",
+                            conn_is_at_operators_port(c)
+                                ? OPERATORS_PORT_NO_LOGIN
+                                : "the client has not logged in within 10 s; give it the name and "
+                                  "password of a user");
     conn_finish(c);
 }
 

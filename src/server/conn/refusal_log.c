@@ -97,6 +97,8 @@ write_line(const struct refusal_entry *e, enum trace_level level, const char *su
         who = " of a secret in the place of a user name";
     else if (e->kind == REFUSAL_LOGIN && user[0] == '\0')
         who = " of a token";
+    if (e->kept.port != 0)
+        snprintf(names, sizeof names, " at port %u", e->kept.port);
     append_name(names, ", client", e->kept.client);
     append_name(names, kinds[e->kind].topic_label, e->kept.topic);
     tracef(level, "%s%s from %s%s: %s%s", kinds[e->kind].action, who, e->kept.address, names,
@@ -173,7 +175,7 @@ hash_more(uint64_t hash, struct str text)
     return hash64((struct str){(const uint8_t *)both, sizeof both});
 }
 
-/* The port is left out, because it is new for each connection. */
+/* The client's port is left out, because it is new for each connection. */
 static uint64_t
 hash_source(const struct refusal_report *r)
 {
@@ -186,7 +188,7 @@ hash_source(const struct refusal_report *r)
 static uint64_t
 hash_refusal(uint64_t source, const struct refusal_report *r)
 {
-    uint64_t hash = hash_more(source + r->what.kind, r->what.client);
+    uint64_t hash = hash_more(source + r->what.kind + ((uint64_t)r->port << 8), r->what.client);
     hash          = hash_more(hash_more(hash, r->what.user), r->what.topic);
     return hash_more(hash, str_cut(str_of(r->text), 0, strcspn(r->text, "0123456789")));
 }
@@ -227,6 +229,7 @@ refusal_log_add(struct refusal_log *log, const struct refusal_report *r)
         e->source         = (uint32_t)(source % SOURCES);
         kept->kind        = kinds[e->kind].name;
         kept->code        = r->what.code;
+        kept->port        = r->port;
         kept->first_at    = r->wall;
         printable_copy(r->what.client, kept->client, sizeof kept->client);
         printable_copy(r->what.topic, kept->topic, sizeof kept->topic);

@@ -3,8 +3,9 @@
  * A refused device tries again all day, and a stranger can be refused thousands of times a second.
  * Neither may fill the disk, or hide the line of another device.  There are two defences.
  *
- * Repeats are summed up.  A repeat has the same IP address, names and cause as a kept refusal.  The
- * first sum is logged after 10 s, and each further one after twice as long, up to 10 minutes.
+ * Repeats are summed up.  A repeat has the same IP address, broker's port, names and cause as a
+ * kept refusal.  The first sum is logged after 10 s, and each further one after twice as long, up
+ * to 10 minutes.
  *
  * Lines have a budget.  One IP address gets 30 lines at once for one code, and then one a second.
  * All addresses together get 100 lines at once, and then three a second.  One more line a second
@@ -21,6 +22,7 @@ struct refusal_report {
     const char    *address, *text;
     struct mono    now;
     struct wall    wall;
+    uint16_t       port; /* as in struct kept_refusal */
 };
 
 /* The log has a fixed size of about 1 MB, whose pages stay untouched until they are needed. */

@@ -110,7 +110,7 @@ names_leave_room_for_the_remedy(void **state)
         const struct refusal what = {REFUSAL_PUBLISH, "c",          str_of(name),
                                      str_of(name),    str_of(name), false};
         refusal_log_add(log, &(struct refusal_report){
-                                 what, "10.0.0.1:1", "remedy", {(uint64_t)byte * 1000}, {0}});
+                                 what, "10.0.0.1:1", "remedy", {(uint64_t)byte * 1000}, {0}, 0});
         assert_int_equal(lines.count, byte);
         assert_non_null(strstr(lines.last, "...': remedy"));
         assert_in_range(strlen(lines.last), 0, 600);
