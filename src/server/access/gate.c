@@ -17,7 +17,7 @@
 
 /* The text of the marker "closed". Its first line is the record key of the user "anonymous". */
 #define CLOSED_TEXT                                                                                \
-    "%s\nThis broker has seen the user 'anonymous', and stays closed even if broker.db loses "     \
+    "%s\nThis broker has seen the user 'anonymous', and requires a login even if broker.db loses " \
     "it.\nTo open the broker, run: hearsay user remove anonymous --data FOLDER\n"
 #define JOINING_TEXT "This broker started empty, and waits for the users of its cluster.\n"
 

@@ -196,7 +196,7 @@ connect_advice(uint8_t reason)
         return "; check the rules, and the options qos and status-topic";
     case MQTT_RATE_TOO_HIGH:
     case MQTT_QUOTA_EXCEEDED:
-        return "; check the far side's quotas, and the options rate and byte-rate";
+        return "; check the remote broker's quotas, and the options rate and byte-rate";
     default:
         return "";
     }

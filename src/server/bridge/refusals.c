@@ -227,7 +227,7 @@ refusals_on_refused(struct bridge *b, struct item *item, uint8_t reason)
     item->refusal_count++;
     if (item->is_overtaken && !(reason == HANG_UP && limits_may_explain(b, item))) {
         item_give_up(b, item,
-                     reason == HANG_UP ? "the far side hangs up or does not answer"
+                     reason == HANG_UP ? "the remote broker hangs up or does not answer"
                                        : mqtt_reason_text(reason));
         return;
     }

@@ -533,7 +533,7 @@ server_become_peer(struct conn *c, struct str rest)
             "it came without the key of this cluster: set the same cluster-key there");
     if (s->config->cluster_key[0] == '\0' && s->config->admin_password_file[0] != '\0')
         return refuse_keyless(
-            c, STR("this broker is closed: set the same cluster-key at both brokers"),
+            c, STR("this broker requires a login: set the same cluster-key at both brokers"),
             "with admin-password-file, both brokers need the same cluster-key");
     if (link == LINKS_MAX)
         return ERR_LIMIT;

@@ -143,7 +143,7 @@ position_load(struct position *p, struct server *s, struct position_owner owner)
                owner.section->kind, name,
                starts_over ? "sends all messages that the log still has" : "may repeat messages",
                p->client[0] == '\0' && owner.needs_client_id
-                   ? ", and begins a new session at the far side"
+                   ? ", and begins a new session at the remote broker"
                    : "");
         if (starts_over) {
             vector_reset(&p->cursor);

@@ -32,7 +32,7 @@ static const struct api_field read_query[] = {
 };
 
 static const struct api_field read_headers[] = {
-    {"Last-Event-ID?", "string", "in a stream: a cursor that overrides the start"},
+    {"Last-Event-ID?", "string", "with SSE: a cursor that overrides the start"},
     {0},
 };
 
@@ -188,7 +188,7 @@ static const struct api_field sizes_query[] = {
 /* ---- answers ---- */
 
 static const struct api_answer read_answers[] = {
-    {"200", "a page, or an endless stream if Accept asks for one",
+    {"200", "a page, or an endless SSE or NDJSON response if Accept asks for one",
      API_CONTENT({JSON, "Page"}, {NDJSON, "Message|StreamPosition"},
                  {"text/event-stream", "string"}),
      cursor_headers},
@@ -197,7 +197,7 @@ static const struct api_answer read_answers[] = {
 };
 
 static const struct api_answer topics_answers[] = {
-    {"200", "the list of topics; with filter, a page or a stream",
+    {"200", "the list of topics; with filter, a page or a subscription",
      API_CONTENT({JSON, "TopicList|Page"}, {NDJSON, "Message|StreamPosition"},
                  {"text/event-stream", "string"}),
      cursor_headers},
