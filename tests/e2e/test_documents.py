@@ -2,6 +2,8 @@
 
 import contextlib
 import glob
+import itertools
+import json
 import os
 import re
 import shutil
@@ -12,7 +14,7 @@ import pytest
 import nats
 import npm
 from browser import Browser
-from cluster import BIN, ROOT, clean_env, install, wait_for
+from cluster import BIN, ROOT, clean_env, hearsay, install, wait_for
 from documents import COMMAND, blocks, documents, headings, links, source, steps
 from reader import Reader
 
@@ -225,6 +227,18 @@ def test_the_reference_knows_every_option():
     assert done.returncode == 0, done.stderr
 
 
+@pytest.mark.parametrize("line, problem", [
+    ("--retain-handling -U --unsubscribe", "no explanation"), ("--quiet", "no option"), ("--port N  the port again", "there twice"),
+    ("--since TIME  where to start (such as", "cut off"), ("and a second line", "no option"), ("--tz ZONE  a `zone", "backquote")])
+def test_a_garbled_row_stops_the_reference(tmp_path, line, problem):
+    # Broken if tools/reference turns a stray line of --help into a row.
+    program = tmp_path / "hearsay"
+    program.write_text(f"""#!/bin/sh\n{BIN} "$@" | if [ "$1" = health ]; then sed '/^  --help/i\\  {line}'; else cat; fi\n""")
+    program.chmod(0o700)
+    done = subprocess.run([f"{ROOT}/tools/reference", "--check", program], env=clean_env(), capture_output=True, text=True)
+    assert done.returncode == 1 and problem in done.stderr, done.stderr
+
+
 @pytest.mark.skipif(not nats.IS_INSTALLED, reason=nats.MISSING)
 def test_the_demonstration_on_jetstream(tmp_path):
     # Broken if `./run --engine jetstream` does not start servers and brokers, and send a message across.
@@ -235,12 +249,25 @@ def test_the_demonstration_on_jetstream(tmp_path):
     assert not os.listdir(tmp_path), "it leaves files behind"
 
 
+def test_the_house_of_the_demonstration(cluster):
+    # Broken if a chart of the demonstration's board is empty at one of the brokers.
+    brokers = cluster.make(2, args=["--statistics", "10y"])
+    subprocess.run([f"{ROOT}/tools/demo-house", "fill", BIN, *(str(b.port) for b in brokers)], env=clean_env(), check=True, timeout=60)
+    board = json.loads(brokers[0].http("GET", "/latest/$boards/home").body)
+    charts = [item["series"][0] for item in board["items"] if "series" in item]
+    assert len(charts) == 2
+    for broker, series in itertools.product(brokers, charts):
+        table = hearsay("history", "--port", str(broker.port), "--topic", series["topic"], "--field", series["field"],
+                        "--since", "4d", "--step", "1h", "--columns", "mean").stdout
+        assert len([row for row in table.splitlines() if re.fullmatch(r"[^,]+(,[\d.]+)+", row)]) >= 95, table
+
+
 def test_the_demonstration(tmp_path):
     # Broken if `./run` does not build, start three brokers and send a message across.
     done = subprocess.run(["./run", "--once"], cwd=ROOT, env=clean_env({"TMPDIR": str(tmp_path)}),
                           stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=300)
     assert done.returncode == 0, done.stdout + done.stderr
-    assert "coordinator" in done.stdout
+    assert "coordinator" in done.stdout and re.search(r"hot .* home/attic +The attic has 3\d\.\d degrees", done.stdout), done.stdout
     # Brokers that run already may look for others at these ports: they must not join.
     assert len(set(re.findall(r"in cluster '(run-\d+)'", done.stdout))) == 1, done.stdout
     assert not os.listdir(tmp_path), "it leaves files behind"
