@@ -36,7 +36,7 @@ refuse_client(struct refusal_log *log, uint32_t host, const char *client, uint32
     char address[ADDRESS_TEXT_BYTES];
     snprintf(address, sizeof address, "10.0.0.%u:%u", host, ms % 50000);
     const struct refusal what = {.kind = REFUSAL_CONNECTION, .code = "c", .client = str_of(client)};
-    refusal_log_add(log, &(struct refusal_report){what, address, "cause; remedy", {ms}, {ms}});
+    refusal_log_add(log, &(struct refusal_report){what, address, "cause; remedy", {ms}, {ms}, 0});
 }
 
 static void
