@@ -268,6 +268,21 @@ list_clients(struct hearsay *h, const struct options *o, const char *search)
 
 /* ---- refusals ---- */
 
+/* Prints the broker's host with the port to which the client had connected.  The main port stands
+ * in for a Unix socket, and for a broker of an earlier release. */
+static void
+print_refusing_port(const struct view *r)
+{
+    struct buf broker = {0};
+    view_show(view_get(r, "broker"), &broker);
+    struct str host = buf_str(&broker);
+    while (view_get(r, "port") && host.n > 0 && host.p[host.n - 1] != ':')
+        host.n--;
+    printf("  at %.*s", STR_ARG(host));
+    print_member(stdout, "", r, "port", "");
+    buf_fini(&broker);
+}
+
 static void
 print_refusal(const struct view *r)
 {
@@ -276,8 +291,7 @@ print_refusal(const struct view *r)
     print_member(stdout, "  ", r, "address", "");
     print_member(stdout, "  client '", r, "client", "'");
     print_member(stdout, "  user '", r, "user", "'");
-    print_member(stdout, "  at port ", r, "port", "");
-    print_member(stdout, view_get(r, "port") ? " of broker " : "  at broker ", r, "broker", "");
+    print_refusing_port(r);
     if (count && !str_eq(count->raw, STR("1")))
         print_member(stdout, "  (", r, "count", " times)");
     print_member(stdout, "\n    ", r, "kind", "");

@@ -177,7 +177,7 @@ def test_a_refusal_names_the_port_that_the_client_used(cluster, tmp_path):
             sock.sendall(connect(b"plug"))
             assert re.search(f" at port {port}, client 'plug': .*{cause}", only_line(broker, sock))
     listed = hearsay("clients", "refused", "plug", "--data", broker.data).stdout
-    assert re.findall(rf"at port (\d+) of broker \S+:{broker.port}\n", listed) == [str(broker.port), str(other)]
+    assert re.findall(r"  at \S+:(\d+)\n", listed) == [str(broker.port), str(other)]
     assert "only for administrators and monitors" in broker.http("GET", "/topics").json()["detail"]
 
 
