@@ -1,11 +1,14 @@
 /* broker.c - hearsay broker: options in, a running server, an exit code. */
 #include "cli/broker_manual.h"
 #include "cli/cli.h"
+#include "cli/data/data_file.h"
 #include "io/loop_exit.h"
 #include "server/server.h"
 
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 static int
@@ -24,6 +27,69 @@ warn_of_strangers(void)
     if (names.n > 0)
         tracef(TRACE_WARN, "%.*s", STR_ARG(buf_str(&names)));
     buf_fini(&names);
+}
+
+static char *
+get_only_home(const char *name)
+{
+    return strcmp(name, "HOME") == 0 ? getenv(name) : NULL;
+}
+
+static bool
+find_log(const char *folder, struct stat *found)
+{
+    char path[PATH_MAX];
+    snprintf(path, sizeof path, "%s/broker.db", folder);
+    return folder[0] != '\0' && stat(path, found) == 0;
+}
+
+/* The container's --data overrides the folder in which `hearsay init` has stored the users. */
+static void
+warn_of_unused_data(const struct config *c)
+{
+    char          command[] = "broker", option[] = "--config";
+    char *const   argv[]  = {command, option, c->config};
+    struct buf    problem = {0};
+    struct config file;
+    struct stat   named, used;
+    if (c->config[0] == '\0' || c->given.data.source <= CONFIG_BY_FILE)
+        return;
+    if (config_load(&file, 3, argv, get_only_home, &problem) == CONFIG_RUN &&
+        find_log(file.data, &named) &&
+        (!find_log(c->data, &used) || used.st_dev != named.st_dev || used.st_ino != named.st_ino))
+        tracef(TRACE_WARN,
+               "the users and messages in '%s', the data folder of %s, are not used, because a "
+               "flag or variable names '%s'. In a container, mount that folder at /data",
+               file.data, c->config, c->data);
+    config_free(&file);
+    buf_fini(&problem);
+}
+
+/* A line `cluster` that is added to the options of an existing broker keeps it from starting. */
+static bool
+check_cluster_name(const struct config *c, struct buf *problem)
+{
+    char          path[PATH_MAX];
+    struct buf    ignored = {0};
+    struct whole *log     = NULL;
+    if (c->given.cluster.source == CONFIG_BY_DEFAULT || c->literal_cluster || c->literal_data ||
+        strcmp(c->engine, "embedded") != 0)
+        return true;
+    if (c->data[0] != '\0')
+        snprintf(path, sizeof path, "%s/broker.db", c->data);
+    else
+        snprintf(path, sizeof path, "hearsay-data/%s-%u/broker.db", c->host, c->port);
+    const char *name =
+        whole_open(&log, path, WHOLE_SHARED, &ignored) == ERR_OK ? whole_cluster(log) : "";
+    bool fits = name[0] == '\0' || strcmp(name, c->cluster) == 0;
+    if (!fits)
+        buf_sayf(problem,
+                 "%s belongs to the cluster \"%s\", not \"%s\": set cluster = %s, or choose "
+                 "another data folder",
+                 path, name, c->cluster, name);
+    whole_close(log);
+    buf_fini(&ignored);
+    return fits;
 }
 
 /* A log whose folder or cluster has the quotes or the comment of its option in its name is still
@@ -65,6 +131,7 @@ serve(struct config *config, struct buf *problem)
         return EXIT_ERROR;
     }
     warn_of_strangers();
+    warn_of_unused_data(config);
     server_listening(s, &at);
     endpoint_text(&at, text);
     if (config->trace_format == TRACE_JSON || config->log_time || config->log_file[0] != '\0')
@@ -85,7 +152,7 @@ act(enum config_do what, struct config *config, struct buf *problem)
     case CONFIG_RUN:
         return serve(config, problem);
     case CONFIG_CHECK:
-        if (server_check(config, problem) != ERR_OK)
+        if (server_check(config, problem) != ERR_OK || !check_cluster_name(config, problem))
             return complain(problem, EXIT_ERROR);
         warn_of_strangers();
         config_users_warn(&config->users);

@@ -53,7 +53,7 @@ CLEAR = (
     "this broker has last run with", "... cannot work: ", "[topic ...] is one filter with a comma",
     "... is one value with a comma", "a token of ... gives no rights", "store: a write to ... has failed",
     "store: the broker has dropped what its SQLite cannot parse",
-    "the revocation list of ... is partial",
+    "the revocation list of ... is partial", "the users and messages in ... are not used",
     "store: ... transactions at the end of ... cannot be read",
 )
 GUIDE = "docs/guides/{}.md".format
