@@ -1,4 +1,4 @@
-# Three brokers in Kubernetes: docs/operation/INSTALL.md.
+# Three brokers in Kubernetes that require no login: docs/operation/INSTALL.md.
 apiVersion: v1
 kind: Service
 metadata: {name: hearsay}
@@ -32,8 +32,10 @@ spec:
       - name: broker
         image: registry.example.org/hearsay  # of packaging/Dockerfile
         args: [--host, $(POD_NAME).hearsay, --join, "hearsay-0.hearsay:3000", --join, "hearsay-1.hearsay:3000",
-               --allowed-hosts, "hearsay,hearsay-ready,*.svc.cluster.local"]
-        env: [{name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}]
+               --allowed-hosts, "hearsay,hearsay-ready,hearsay.$(NAMESPACE),hearsay-ready.$(NAMESPACE),*.hearsay,*.hearsay.$(NAMESPACE),*.svc,*.svc.cluster.local"]
+        env:
+        - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+        - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
         readinessProbe: {httpGet: {path: /readyz, port: 3000}}
         livenessProbe: {httpGet: {path: /healthz, port: 3000}}
         volumeMounts: [{name: data, mountPath: /data}]

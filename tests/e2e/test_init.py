@@ -1,4 +1,4 @@
-"""`hearsay init` sets up a closed broker. The tests use the real ports, in a network of their own."""
+"""`hearsay init` sets up a broker that requires a login. The tests use the real ports, in a network of their own."""
 import json
 import os
 import subprocess
@@ -53,7 +53,9 @@ def test_nothing_is_overwritten(tmp_path):
         assert done.returncode == 1 and f"{name}' exists" in done.stderr and os.listdir(tmp_path) == [name]
         (tmp_path / name).unlink()
     for options in (("--host", "a\nrequire-login = no"), ("--host", "0.0.0.0"), ("--admin", "../a"), ("--port", "0"),
-                    ("--admin", "anonymous"), ("--from-mosquitto", "old.conf", "--tls")):
+                    ("--admin", "anonymous"), ("--from-mosquitto", "old.conf", "--tls"), ("--alias", "a"),
+                    ("--from-mosquitto", "old.conf", "--mqtt-port", "1"), ("--service", "--dir", "a"), ("--service", "--container"),
+                    ("--add-tls", "--port", "1"), ("--tls", "--alias", "a,b")):
         assert hearsay("init", *options, cwd=tmp_path).returncode == 2 and not os.listdir(tmp_path)
 
 

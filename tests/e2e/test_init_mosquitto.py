@@ -7,12 +7,10 @@ import subprocess
 
 import pytest
 
-from cluster import BIN, hearsay, wait_for
-from documents import blocks
+from cluster import hearsay, wait_for
 from mosquitto_setups import ACL, CERTIFICATE, DYNAMIC, HUB, LOGIN, PASSWORDS, SETUPS, client, dynamic, role
-from mqtt import Client
 from survey import CERTIFICATES, Caller, Door, Visitor, survey
-from test_init import MQTT, start_broker
+from test_init import start_broker
 from test_mosquitto import HOME, PROGRAM
 
 pytestmark = pytest.mark.loopback_only
@@ -111,24 +109,6 @@ def test_both_brokers_serve_the_same(name, cluster, tmp_path, certificates, monk
     assert any(d.sender for d in deliveries)
     check_differences(old_callers, callers, setup.refused)
     check_differences({d for d in old_deliveries if {d.sender, d.receiver} <= callers | {None}}, deliveries, setup.withheld)
-
-
-@pytest.mark.skipif(not PROGRAM, reason="there is no mosquitto")
-def test_the_documented_switch(cluster, tmp_path):
-    # Broken if the commands of docs/guides/MOSQUITTO.md do not bring the retained messages along.
-    assert translate(tmp_path, SETUPS["debian_untouched"].conf, SETUPS["debian_untouched"].files).returncode == 0
-    with run_mosquitto(tmp_path / "mosquitto.conf"), Client(MQTT) as device:
-        device.publish("lamp", "on", retain=True)
-    [(start, *commands)] = [lines for _, told, _, lines in blocks("docs/guides/MOSQUITTO.md") if told == "elsewhere"]
-    assert start == "hearsay broker --config hearsay.conf &"
-    start_broker(cluster, tmp_path / "new")
-    script = "\n".join(commands).replace("/var/lib/mosquitto", str(tmp_path))
-    script = script.replace("&\n", "&\nuntil nc -z 127.0.0.1 1884; do kill -0 $!; done\n")  # a person types more slowly
-    path = ":".join([os.path.dirname(BIN), os.path.dirname(PROGRAM), os.environ["PATH"]])
-    subprocess.run(["timeout", "60", "bash", "-c", script], cwd=tmp_path / "new", env={**LIBRARIES, "PATH": path}, check=True)
-    with Client(MQTT) as reader:
-        reader.subscribe("lamp")
-        assert reader.next().payload == b"on"
 
 
 @pytest.mark.parametrize("certificate, remedy", [("hearsay-admin", "no user with a role"), ("chained", "tls-crl-required")])

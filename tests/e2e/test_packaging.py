@@ -139,7 +139,7 @@ def test_containers_have_good_options(tmp_path):
     names = [part["metadata"]["name"] for part in cluster if part["kind"] == "Service"]
     env = {f"{name.upper().replace('-', '_')}_{what}": value for name in names for what, value in (
         ("PORT", "tcp://10.0.0.1:3000"), ("SERVICE_HOST", "10.0.0.1"), ("PORT_3000_TCP_ADDR", "10.0.0.1"))}
-    for more in ([], [re.sub(r"^\S+\.hearsay\b", "localhost", a) for a in pod["args"]]):
+    for more in ([], [re.sub(r"^[^,]+\.hearsay\b", "localhost", a).replace("$(NAMESPACE)", "home") for a in pod["args"]]):
         checks_out([*entry(), *more], tmp_path, env)
 
 

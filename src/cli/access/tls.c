@@ -236,6 +236,69 @@ load_or_make_authority(struct identity *out, enum key_type type, const char *dir
            write_key(key, out->key) && write_cert(cert, out->cert);
 }
 
+static bool
+make_broker(struct identity *out, enum key_type type, const char *host, const char *names,
+            const struct identity *authority)
+{
+    /* A common name has at most 64 characters (RFC 5280, appendix A.1).  Clients look for the host
+     * among the alternative names, which have no such limit. */
+    const char *common_name = strlen(host) <= ub_common_name ? host : "Hearsay broker";
+    return make_identity(out, type, common_name, BROKER_DAYS, names, authority) ||
+           report_openssl_error();
+}
+
+static X509 *
+read_cert(const char *path)
+{
+    FILE *file = fopen(path, "re");
+    X509 *cert = file ? PEM_read_X509(file, NULL, NULL, NULL) : NULL;
+    if (file)
+        fclose(file);
+    return cert;
+}
+
+bool
+tls_is_signed_in(const char *cert_path, const char *dir)
+{
+    char path[PATH_BYTES], no_password[] = "";
+    snprintf(path, sizeof path, "%s/ca.key", dir);
+    FILE           *file  = fopen(path, "re");
+    struct identity found = {file ? PEM_read_PrivateKey(file, NULL, NULL, no_password) : NULL,
+                             read_cert(cert_path)};
+    bool is_signed = found.key && found.cert && X509_verify(found.cert, found.key) == 1;
+    if (file)
+        fclose(file);
+    free_identity(&found);
+    ERR_clear_error();
+    return is_signed;
+}
+
+void
+tls_read_names(const char *cert_path, struct buf *names)
+{
+    X509          *cert = read_cert(cert_path);
+    GENERAL_NAMES *all  = cert ? X509_get_ext_d2i(cert, NID_subject_alt_name, NULL, NULL) : NULL;
+    char           address[INET6_ADDRSTRLEN];
+    for (int i = 0; i < sk_GENERAL_NAME_num(all); i++) {
+        const GENERAL_NAME *name = sk_GENERAL_NAME_value(all, i);
+        const ASN1_STRING  *ip   = name->type == GEN_IPADD ? name->d.iPAddress : NULL;
+        if (name->type == GEN_DNS)
+            buf_sayf(names, "%.*s,", name->d.dNSName->length, (const char *)name->d.dNSName->data);
+        if (ip && (ip->length == 4 || ip->length == 16))
+            buf_sayf(
+                names, "%s,",
+                inet_ntop(ip->length == 4 ? AF_INET : AF_INET6, ip->data, address, sizeof address));
+    }
+    /* Clients take the common name only from a certificate that has no other names. */
+    char common[NAME_BYTES_MAX + 1];
+    if (cert && !all &&
+        X509_NAME_get_text_by_NID(X509_get_subject_name(cert), NID_commonName, common,
+                                  sizeof common) > 0)
+        buf_sayf(names, "%s,", common);
+    GENERAL_NAMES_free(all);
+    X509_free(cert);
+}
+
 /* ---- the command ---- */
 
 static bool
@@ -295,8 +358,8 @@ print_next_steps(const char *dir, const char *host, const char *cert, const char
 {
     const char *open = strchr(host, ':') ? "[" : "", *shut = *open ? "]" : "";
     printf("The broker's certificate is %s, and its key %s.\n"
-           "If you have a broker already, add tls-cert and tls-key to its options and restart it.\n"
-           "MQTT clients try port 8883 for TLS, so add listen = 8883 as well.\n"
+           "If you have a broker already, 'hearsay init --add-tls' adds TLS and port 8883 to its "
+           "options.\n"
            "This command starts a new broker, which requires no login:\n"
            "  hearsay broker --host %s --tls-cert %s --tls-key %s\n"
            "Clients need %s/ca.crt:\n"
@@ -324,26 +387,43 @@ make_files(const char *dir, const struct option_value *host, enum key_type type,
         fprintf(stderr, "hearsay " NAME ": --dir is too long; choose a shorter path\n");
         return EXIT_USAGE;
     }
-    /* A common name has at most 64 characters (RFC 5280, appendix A.1).  Clients look for the host
-     * among the alternative names, which have no such limit. */
-    const char *common_name =
-        strlen(host->text[0]) <= ub_common_name ? host->text[0] : "Hearsay broker";
     bool ok =
         (mkdir(dir, 0755) == 0 || errno == EEXIST || report_file_error("make the folder", dir)) &&
         load_or_make_authority(&authority, type, dir) &&
-        (make_identity(&broker, type, common_name, BROKER_DAYS, names, &authority) ||
-         report_openssl_error()) &&
+        make_broker(&broker, type, host->text[0], names, &authority) &&
         write_key(key, broker.key) && write_cert(cert, broker.cert);
     free_identity(&authority);
     free_identity(&broker);
     return ok ? EXIT_OK : EXIT_ERROR;
 }
 
-bool
-tls_make(const char *dir, const struct option_value *hosts)
+static bool
+take_pem(BIO *pem, struct buf *out)
 {
-    char cert[PATH_BYTES], key[PATH_BYTES];
-    return make_files(dir, hosts, KEY_EC, cert, key) == EXIT_OK;
+    char  *text;
+    size_t bytes = (size_t)BIO_get_mem_data(pem, &text);
+    return buf_add(out, (struct str){(const uint8_t *)text, bytes}) == ERR_OK &&
+           BIO_reset(pem) == 1;
+}
+
+bool
+tls_issue(const char *dir, const struct option_value *hosts, struct buf *cert, struct buf *key)
+{
+    char            names[NAMES_BYTES];
+    struct identity authority = {0}, broker = {0};
+    BIO            *pem = BIO_new(BIO_s_mem());
+    CHECK(pem);
+    /* Devices that need an authority with an RSA key need such a key at the broker, too. */
+    bool ok = list_names(hosts, names) && load_or_make_authority(&authority, KEY_EC, dir) &&
+              make_broker(&broker, EVP_PKEY_is_a(authority.key, "RSA") ? KEY_RSA : KEY_EC,
+                          hosts->text[0], names, &authority) &&
+              PEM_write_bio_X509(pem, broker.cert) == 1 && take_pem(pem, cert) &&
+              PEM_write_bio_PrivateKey(pem, broker.key, NULL, NULL, 0, NULL, NULL) == 1 &&
+              take_pem(pem, key);
+    BIO_free(pem);
+    free_identity(&authority);
+    free_identity(&broker);
+    return ok;
 }
 
 static int

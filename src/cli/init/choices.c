@@ -5,15 +5,20 @@
 #include "cli/access/user.h"
 
 #include <ctype.h>
+#include <errno.h>
 #include <stdio.h>
 #include <unistd.h>
 
 static const struct option_row rows[] = {
-    {"dir", OPTION_TEXT, ".", "DIR", "folder for the files"},
+    PLACE_ROWS,
+    {"container", OPTION_FLAG, NULL, "", "make a folder that has everything for a container"},
     {"host", OPTION_TEXT, "localhost", "NAME", "name or address by which clients reach the broker"},
     {"port", OPTION_NUMBER, "3000", "N", "the broker's main port"},
     {"mqtt-port", OPTION_NUMBER, "1883", "N", "a further port, which MQTT clients expect"},
     {"tls", OPTION_FLAG, NULL, "", "make a certificate, and also listen on port 8883"},
+    {"add-tls", OPTION_FLAG, NULL, "",
+     "do only that, for a broker that exists; or renew its certificate"},
+    {"alias", OPTION_LIST, NULL, "NAME", "a further name for the certificate; may be repeated"},
     {"admin", OPTION_TEXT, NULL, "NAME",
      "the first administrator [admin; from Mosquitto: hearsay-admin]"},
     {"from-mosquitto", OPTION_TEXT, NULL, "FILE", "translate this mosquitto.conf"},
@@ -29,14 +34,17 @@ static const struct command_line usage = {
         "for the choices that no option has made. It never overwrites a file.\n\n"
         "With --from-mosquitto, it takes over listeners, certificates, users, rights and\n"
         "bridges, and says of each directive whether it is taken over, not needed, or\n"
-        "lacking. The new broker admits no caller and no topic that Mosquitto refused.",
+        "lacking. The new broker admits no caller and no topic that Mosquitto refused.\n\n"
+        "Later, --add-tls turns on TLS, and 'hearsay invite' adds a second broker.",
     .examples = "  hearsay init --host broker.lan --tls\n"
-                "  hearsay init --from-mosquitto /etc/mosquitto/mosquitto.conf --dry-run\n",
+                "  hearsay init --from-mosquitto /etc/mosquitto/mosquitto.conf --dry-run\n"
+                "  sudo hearsay init --from-mosquitto /etc/mosquitto/mosquitto.conf --service\n"
+                "  hearsay init --add-tls --alias mqtt.lan\n",
     CLI_ROWS(rows),
 };
 
-static const char *
-host_answer_problem(const char *text)
+const char *
+choices_host_problem(const char *text)
 {
     return strlen(text) < CHOICE_BYTES && tls_is_host(text) && !strchr(text, '*') &&
                    text[strspn(text, "0.:")] != '\0'
@@ -76,7 +84,7 @@ static const struct question {
     const char *option, *text;
     const char *(*problem)(const char *answer);
 } host_question  = {"host", "Name or address by which clients reach this broker",
-                    host_answer_problem},
+                    choices_host_problem},
   tls_question   = {"tls", "Make a certificate for TLS?", flag_answer_problem},
   admin_question = {"admin", "Name of the first administrator", admin_answer_problem};
 
@@ -120,18 +128,59 @@ make_choice(const struct options *o, const struct question *q, const char *value
     return !asks || ask_question(q, answer);
 }
 
+/* A variable that is meant for another command must not change what this one does. */
+static bool
+is_flag_given(const struct options *o, const char *name)
+{
+    return options_value(o, name)->flags > 0;
+}
+
+/* Returns false, with the reason, if one of the options in the list is given. */
+static bool
+check_absent(const struct options *o, const char *names, const char *reason)
+{
+    char name[OPTION_SOURCE_BYTES];
+    for (struct str rest = str_of(names), item; str_next_item(&rest, &item);) {
+        snprintf(name, sizeof name, "%.*s", STR_ARG(item));
+        if (is_flag_given(o, name)) {
+            cli_sayf(o, "%s: leave out --%s\n", reason, name);
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool
+read_aliases(struct init_choices *c, const struct options *o)
+{
+    if (is_flag_given(o, "alias"))
+        c->aliases = *options_value(o, "alias");
+    if (c->only_adds_tls && is_flag_given(o, "host"))
+        c->aliases.text[c->aliases.count++] = options_text(o, "host");
+    for (unsigned i = 0; i < c->aliases.count; i++)
+        if (choices_host_problem(c->aliases.text[i])) {
+            cli_sayf(o, "'%.80s': %s\n", c->aliases.text[i],
+                     choices_host_problem(c->aliases.text[i]));
+            return false;
+        }
+    return true;
+}
+
 static bool
 check_options(const struct init_choices *c, const struct options *o)
 {
-    static const char *const translated[] = {"host", "mqtt-port", "tls"};
-    for (size_t i = 0; c->mosquitto && i < sizeof translated / sizeof *translated; i++)
-        if (options_value(o, translated[i])->flags > 0) {
-            cli_sayf(
-                o,
-                "--from-mosquitto takes addresses and certificates from the file: leave out --%s\n",
-                translated[i]);
-            return false;
-        }
+    if ((c->only_adds_tls &&
+         !check_absent(o, "from-mosquitto, port, mqtt-port, admin, container, dry-run",
+                       "--add-tls changes nothing else")) ||
+        (c->mosquitto &&
+         !check_absent(o, "mqtt-port",
+                       "--from-mosquitto takes the ports of devices from the file")) ||
+        (c->is_for_container && !check_absent(o, "service", "a container is not the service")))
+        return false;
+    /* Scripts have always got the exit code for wrong usage from this call. */
+    if (c->mosquitto && is_flag_given(o, "tls") && access(c->mosquitto, F_OK) != 0 &&
+        errno == ENOENT)
+        return place_say(&c->place, "--from-mosquitto: '%s' does not exist", c->mosquitto);
     if (c->port >= 1 && c->port <= UINT16_MAX && c->mqtt_port >= 1 && c->mqtt_port <= UINT16_MAX)
         return true;
     cli_sayf(o, "--port %ld, --mqtt-port %ld: a port must be from 1 to 65535\n", c->port,
@@ -146,20 +195,31 @@ init_choices_read(struct init_choices *c, struct options *o, int argc, char **ar
     int  code              = options_parse(o, &usage, argc, argv);
     if (code >= 0)
         return code;
-    *c = (struct init_choices){.dir        = options_text(o, "dir"),
-                               .mosquitto  = options_text(o, "from-mosquitto"),
-                               .host       = "localhost",
-                               .port       = options_number(o, "port"),
-                               .mqtt_port  = options_number(o, "mqtt-port"),
-                               .is_dry_run = options_flag(o, "dry-run")};
+    *c = (struct init_choices){
+        .mosquitto        = options_text(o, "from-mosquitto"),
+        .is_for_container = is_flag_given(o, "container") && options_flag(o, "container"),
+        .only_adds_tls    = is_flag_given(o, "add-tls") && options_flag(o, "add-tls"),
+        .host             = "localhost",
+        .port             = options_number(o, "port"),
+        .mqtt_port        = options_number(o, "mqtt-port"),
+        .is_dry_run       = options_flag(o, "dry-run")};
     /* Mosquitto may well have had a user, or a client certificate, with the name "admin". */
     const char *admin = options_text(o, "admin") ? options_text(o, "admin")
                         : c->mosquitto           ? "hearsay-admin"
                                                  : "admin";
-    bool        ok    = check_options(c, o);
-    if (ok && !c->mosquitto)
-        ok = make_choice(o, &host_question, options_text(o, "host"), c->host) &&
-             make_choice(o, &tls_question, options_flag(o, "tls") ? "yes" : "no", tls);
+    if (!place_choose(&c->place, o) || !check_options(c, o) || !read_aliases(c, o))
+        return EXIT_USAGE;
+    if (c->only_adds_tls)
+        return -1;
+    const char *host =
+        !c->mosquitto || is_flag_given(o, "host") ? options_text(o, "host") : "localhost";
+    bool wants_tls = options_flag(o, "tls") && (!c->mosquitto || is_flag_given(o, "tls"));
+    if (!make_choice(o, &host_question, host, c->host) ||
+        !make_choice(o, &tls_question, wants_tls ? "yes" : "no", tls))
+        return EXIT_USAGE;
     c->has_tls = is_yes(tls);
-    return ok && make_choice(o, &admin_question, admin, c->admin) ? -1 : EXIT_USAGE;
+    return (c->has_tls || check_absent(o, "alias", "without --tls, there is no certificate")) &&
+                   make_choice(o, &admin_question, admin, c->admin)
+               ? -1
+               : EXIT_USAGE;
 }

@@ -23,13 +23,13 @@ struct child {
 
 /* Runs `hearsay broker` with the words of `command`, and without the user's HEARSAY_ variables. */
 static bool
-start_child(struct child *c, char *command)
+start_child(struct child *c, const struct place *p, char *command)
 {
     fflush(NULL);
     c->log_fd = portable_open_unnamed("log");
     c->pid    = c->log_fd < 0 ? -1 : fork();
     if (c->pid < 0)
-        fprintf(stderr, "hearsay init: cannot start a broker: %s\n", strerror(errno));
+        place_say(p, "cannot start a broker: %s", strerror(errno));
     if (c->pid != 0)
         return c->pid > 0;
     static char *no_variables[]      = {NULL};
@@ -38,6 +38,8 @@ start_child(struct child *c, char *command)
     while (command && count < WORDS_MAX)
         word[count++] = strsep(&command, " ");
     environ = no_variables;
+    place_act_as_root(p);
+    CHECK(!p->has_own_user || (setgid(p->gid) == 0 && setuid(p->uid) == 0));
     signal(SIGTERM, SIG_DFL);
     prctl(PR_SET_PDEATHSIG, SIGKILL);
     dup2(c->log_fd, STDERR_FILENO);
@@ -68,15 +70,14 @@ finish_child(const struct child *c)
 
 /* The broker's own name is replaced, because it may get its address only later. */
 bool
-first_run_check_config(void)
+first_run_check_config(const struct place *p, const char *config)
 {
-    char         command[] = "broker --check-config --config " INIT_CONFIG " --host 127.0.0.1";
+    char         command[200];
     struct child c;
-    if (start_child(&c, command) && finish_child(&c))
-        return true;
-    fprintf(stderr, "hearsay init: a broker would not start with the new " INIT_CONFIG
-                    "; --dry-run shows that file\n");
-    return false;
+    snprintf(command, sizeof command, "broker --check-config --config %s --host 127.0.0.1", config);
+    return (start_child(&c, p, command) && finish_child(&c)) ||
+           place_say(p, "a broker would not start with the new " INIT_CONFIG "%s",
+                     strcmp(p->command, "init") == 0 ? "; --dry-run shows that file" : "");
 }
 
 /* Returns a socket that keeps a free port from being given to another program, or -1.  The broker
@@ -127,7 +128,7 @@ send_users(struct hearsay *h, const struct mosquitto_user *u)
 }
 
 bool
-first_run_add_users(const struct mosquitto_user *first)
+first_run_add_users(const struct place *p, const struct mosquitto_user *first)
 {
     char         command[200];
     struct child c;
@@ -139,7 +140,7 @@ first_run_add_users(const struct mosquitto_user *first)
              "broker --host 127.0.0.1 --port %u --data " INIT_DATA " --cluster-key " INIT_KEY
              " --require-login --accept-empty --peers /dev/null --trace error",
              port);
-    bool ok = start_child(&c, command);
+    bool ok = start_child(&c, p, command);
     if (ok) {
         struct hearsay *h = connect_to_child(&c);
         ok                = h && send_users(h, first);

@@ -8,14 +8,12 @@
 #ifndef CLI_INIT_FIRST_RUN_H
 #define CLI_INIT_FIRST_RUN_H
 
+#include "cli/init/place.h"
 #include "cli/mosquitto/users.h"
 
-#define INIT_CONFIG "hearsay.conf"
-#define INIT_KEY "cluster.key"
-#define INIT_DATA "data"
-
-bool first_run_check_config(void);
+/* Checks the options in the file `config`, with the rights of the broker's system user. */
+bool first_run_check_config(const struct place *p, const char *config);
 /* Stores the list of users in INIT_DATA.  It gives up when stop_signal() (cli/stop.h) is set. */
-bool first_run_add_users(const struct mosquitto_user *first);
+bool first_run_add_users(const struct place *p, const struct mosquitto_user *first);
 
 #endif

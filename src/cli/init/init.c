@@ -1,39 +1,54 @@
 /* `hearsay init`: sets up a broker that requires a login, from scratch or from a mosquitto.conf. */
 #include "cli/access/key.h"
-#include "cli/access/tls.h"
+#include "cli/init/certificate.h"
 #include "cli/init/choices.h"
 #include "cli/init/first_run.h"
-#include "cli/init/new_folder.h"
+#include "cli/init/relocate.h"
+#include "cli/init/service.h"
 #include "cli/mosquitto/translation.h"
 #include "cli/print/plain.h"
 #include "cli/print/shell.h"
 #include "cli/stop.h"
+#include "io/resolve.h"
 #include "io/secret.h"
 
 #include <signal.h>
 #include <stdio.h>
+#include <unistd.h>
 
 #define NAME "init"
-#define TLS_DIR "tls"
 
 enum { DEFAULT_PORT = 3000, MQTT_TLS_PORT = 8883 };
 
 struct setup {
-    const struct init_choices *choices;
-    const struct translation  *translation; /* NULL without --from-mosquitto */
-    struct buf                 config;
-    struct mosquitto_user      admin; /* the first of all users */
-    char                       secret[SECRET_TEXT_BYTES], hash[SECRET_HASH_BYTES];
+    struct init_choices      *choices;
+    const struct translation *translation; /* NULL without --from-mosquitto */
+    struct draft              config;
+    const char               *certified; /* the names in the new certificate, or NULL */
+    struct mosquitto_user     admin;     /* the first of all users */
+    char                      secret[SECRET_TEXT_BYTES], hash[SECRET_HASH_BYTES];
 };
 
-static void
-write_config(struct setup *s)
+/* Debian gives a machine's own name the address 127.0.1.1, at which no device finds it. */
+static bool
+is_name_of_loopback(const char *host)
 {
-    const struct init_choices *c   = s->choices;
-    struct buf                *out = &s->config;
+    struct endpoint e;
+    const char     *why;
+    return !strstr(host, "localhost") && endpoint_parse(str_of(host), 0, &e) != ERR_OK &&
+           resolve_now(str_of(host), 0, &e, &why) == ERR_OK && endpoint_is_loopback(&e);
+}
+
+static void
+write_options(const struct setup *s, struct buf *out)
+{
+    const struct init_choices *c = s->choices;
+    buf_sayf(out, "%s\n",
+             c->place.is_service
+                 ? "# The options of the service. After a change: sudo systemctl reload hearsay"
+                 : "# Start the broker in this folder: hearsay broker --config " INIT_CONFIG);
     buf_sayf(
         out,
-        "# Start the broker in this folder: hearsay broker --config " INIT_CONFIG "\n"
         "# 'hearsay broker --help' lists all options. Write them before the first [section].\n\n"
         "# With the host localhost, only programs on this machine reach the main port.\n"
         "host = %s\nport = %ld\n"
@@ -48,8 +63,12 @@ write_config(struct setup *s)
         "# If one of these lines is lost, a reload does not open the broker or erase messages.\n"
         "reload-guard = yes\n\n",
         c->host, c->port);
+    if (c->place.is_service && is_name_of_loopback(c->host))
+        buf_sayf(out,
+                 "# This machine takes its own name for a loopback address.\nbind = 0.0.0.0\n\n");
     if (s->translation) {
-        buf_sayf(out, "# The rest is translated from Mosquitto's configuration.\n%.*s%.*s",
+        buf_sayf(out,
+                 "# The rest is translated from Mosquitto's configuration.\n%.*s%.*s" DRAFT_END,
                  STR_ARG(buf_str(&s->translation->options)),
                  STR_ARG(buf_str(&s->translation->sections)));
         return;
@@ -61,14 +80,30 @@ write_config(struct setup *s)
     if (c->has_tls)
         buf_sayf(out,
                  "\n# To refuse clients without TLS, add tls-required = yes.\n"
-                 "tls-cert = " TLS_DIR "/%s.crt\ntls-key = " TLS_DIR "/%s.key\n",
+                 "tls-cert = " INIT_TLS "/%s.crt\ntls-key = " INIT_TLS "/%s.key\n",
                  c->host, c->host);
     if (c->has_tls && c->port != MQTT_TLS_PORT && c->mqtt_port != MQTT_TLS_PORT)
         buf_sayf(out, "listen = %d\n", MQTT_TLS_PORT);
 }
 
 static void
-print_dry_run(const struct setup *s)
+draft_options(struct setup *s)
+{
+    struct buf text = {0};
+    write_options(s, &text);
+    draft_append(&s->config, buf_str(&text));
+    buf_fini(&text);
+    if (!s->translation || !s->choices->has_tls)
+        return;
+    s->choices->has_tls = draft_get(&s->config, "tls-cert")[0] == '\0';
+    if (s->choices->has_tls)
+        certificate_add_options(&s->config);
+    else
+        printf("--tls makes no certificate, because devices trust the one that Mosquitto has.\n\n");
+}
+
+static void
+print_dry_run(struct setup *s)
 {
     static const char *const verb[USER_LISTS] = {"publish", "subscribe", "deny-publish",
                                                  "deny-subscribe"};
@@ -85,83 +120,136 @@ print_dry_run(const struct setup *s)
                 buf_sayf(&text, "#     %s %s\n", verb[list], u->change.may[list].at[i]);
     }
     plain_add(&plain, buf_str(&text), PLAIN_TEXT);
-    printf("%.*s\n%.*s", STR_ARG(buf_str(&s->config)), STR_ARG(buf_str(&plain)));
+    struct str options = draft_text(&s->config);
+    printf("%.*s\n%.*s", STR_ARG(options), STR_ARG(buf_str(&plain)));
     buf_fini(&plain);
     buf_fini(&text);
 }
 
 static bool
-write_files(const struct setup *s, struct new_folder *f)
+write_files(struct setup *s, struct change *f)
 {
-    const struct init_choices *c     = s->choices;
-    const struct option_value  hosts = {.text  = {c->host, "localhost"},
-                                        .count = strcmp(c->host, "localhost") == 0 ? 1 : 2};
-    char                       key[KEY_LINE_BYTES], secret_name[CHOICE_BYTES + sizeof ".secret"],
-        secret[SECRET_TEXT_BYTES + 1];
-    snprintf(secret_name, sizeof secret_name, "%s.secret", c->admin);
-    snprintf(secret, sizeof secret, "%s\n", s->secret);
-    bool ok = new_folder_add_file(f, INIT_CONFIG, 0644, buf_str(&s->config)) && key_make(key) &&
-              new_folder_add_file(f, INIT_KEY, 0600, str_of(key)) &&
-              new_folder_add_file(f, secret_name, 0600, str_of(secret)) &&
-              new_folder_add_folder(f, INIT_DATA, 0750);
+    const struct init_choices *c = s->choices;
+    char                       key[KEY_LINE_BYTES];
+    const char                *secret_name = draft_format(&s->config, "%s.secret", c->admin);
+    const char                *secret      = draft_format(&s->config, "%s\n", s->secret);
+    bool ok = key_make(key) && change_add_file(f, INIT_KEY, 0600, str_of(key)) &&
+              change_add_file(f, secret_name, 0600, str_of(secret)) &&
+              change_add_folder(f, INIT_DATA, 0750);
     if (ok && c->has_tls)
-        ok = new_folder_add_folder(f, TLS_DIR, 0755) && tls_make(TLS_DIR, &hosts);
+        ok = change_add_folder(f, INIT_TLS, 0755) &&
+             (s->certified = certificate_write(&s->config, f, &c->aliases));
     const struct translated_file *file = s->translation ? s->translation->files : NULL;
     for (; ok && file; file = file->next)
-        ok = new_folder_add_file(f, file->name, 0600, str_of(file->text));
+        ok = change_add_file(f, file->name, 0600, str_of(file->text));
+    if (ok && s->translation && (c->place.is_service || c->is_for_container))
+        ok = relocate_files(&s->config, f, s->translation->folder);
     return ok;
 }
 
-static void
-print_next_steps(const struct setup *s)
+/* A listener at one address of the machine works only in the machine's own network. */
+static const char *
+format_container_ports(struct setup *s)
 {
-    const struct init_choices *c        = s->choices;
-    char                       port[32] = "";
-    if (c->port != DEFAULT_PORT)
-        snprintf(port, sizeof port, " --port %ld", c->port);
-    printf("The broker is set up. The password of its administrator '%s' is in %s.secret.\n\n%s "
-           "the broker:\n",
-           c->admin, c->admin,
-           s->translation ? "Stop Mosquitto, whose ports it needs, and start" : "Start");
-    if (strcmp(c->dir, ".") != 0) {
+    struct draft        *d = &s->config;
+    struct draft_address a;
+    const char          *flags = "";
+    for (const struct draft_line *l = d->first; l; l = l->next) {
+        bool is_main = draft_is_option(l, "port");
+        if (!(is_main || draft_is_option(l, "listen") || draft_is_listener_address(l)) ||
+            !draft_parse_address(d, str_of(l->value), &a))
+            continue;
+        if (a.host[strspn(a.host, "*0.:")] != '\0')
+            return " --network host";
+        bool is_private = is_main && s->translation && strcmp(s->choices->host, "localhost") == 0;
+        flags = draft_format(d, "%s -p %s%ld:%ld", flags, is_private ? "127.0.0.1:" : "", a.port,
+                             a.port);
+    }
+    return flags;
+}
+
+/* The image keeps its log in /data, so the folder with the users has to be mounted there. */
+static void
+print_container_start(struct setup *s)
+{
+    if (strcmp(s->choices->place.dir, ".") != 0) {
         printf("  cd ");
-        shell_print_word(stdout, c->dir);
+        shell_print_word(stdout, s->choices->place.dir);
         printf("\n");
     }
-    printf("  hearsay broker --config " INIT_CONFIG " &\nLook at it:\n");
-    printf("  hearsay status%s --credentials %s.secret\n", port, c->admin);
-    if (s->translation) {
-        printf("  hearsay user list --data " INIT_DATA "\n"
+    printf("  sudo chown -R 3000:3000 .\n"
+           "  docker run -d --name hearsay -v \"$PWD:/conf\" -v \"$PWD/" INIT_DATA
+           ":/data\" -w /conf");
+    if (s->choices->port != DEFAULT_PORT)
+        printf(" -e HEARSAY_PORT=%ld", s->choices->port);
+    printf("%s", format_container_ports(s));
+    printf(" hearsay --config " INIT_CONFIG "\n");
+}
+
+static void
+print_next_steps(struct setup *s)
+{
+    const struct init_choices *c    = s->choices;
+    const struct place        *p    = &c->place;
+    const char                *sudo = p->is_service || c->is_for_container ? "sudo " : "";
+    const char                *dir  = p->is_service ? SERVICE_DIR "/" : "";
+    const char                *port =
+        c->port == DEFAULT_PORT ? "" : draft_format(&s->config, " --port %ld", c->port);
+    printf("The broker is set up. The password of its administrator '%s' is in %s%s.secret.\n\n%s "
+           "the broker:\n",
+           c->admin, dir, c->admin,
+           s->translation ? "Stop Mosquitto, whose ports it needs, and start" : "Start");
+    if (s->translation && p->is_service)
+        printf("  sudo systemctl disable --now mosquitto\n");
+    if (c->is_for_container)
+        print_container_start(s);
+    else
+        place_print_start(p);
+    printf("Look at it:\n  %shearsay status%s --credentials %s%s.secret\n", sudo, port, dir,
+           c->admin);
+    if (s->translation)
+        printf("  %shearsay user list --data %s" INIT_DATA "\n"
                "Retained messages are not in Mosquitto's configuration: 'hearsay import --from' "
-               "copies them.\n");
-        return;
-    }
-    printf("Add a user for each device; the command prints the device's password:\n"
-           "  hearsay user add lamp --publish 'lamps/%%u/#' --subscribe 'lamps/%%u/#' "
-           "--data " INIT_DATA "\n"
-           "Devices connect to %s, port %ld%s.\n",
-           c->host, c->mqtt_port, c->has_tls ? ", or with " TLS_DIR "/ca.crt to port 8883" : "");
-    if (strcmp(c->host, "localhost") == 0)
-        printf("For devices on other machines, first set 'host' in " INIT_CONFIG
-               " to this machine's name.\n");
+               "copies them.\n",
+               sudo, dir);
+    else
+        printf("Add a user for each device; the command prints the device's password:\n"
+               "  %shearsay user add lamp --publish 'lamps/%%u/#' --subscribe 'lamps/%%u/#' "
+               "--data %s" INIT_DATA "\nDevices connect to %s, port %ld.\n",
+               sudo, dir, c->host, c->mqtt_port);
+    if (s->certified)
+        printf("With TLS, devices need %s" INIT_TLS "/ca.crt, and connect to port %d of: %s.\n",
+               dir, MQTT_TLS_PORT, s->certified);
+    if (!s->translation && !c->is_for_container && strcmp(c->host, "localhost") == 0)
+        printf("For devices on other machines, first set 'host' in %s to this machine's name.\n",
+               p->config);
+    if (s->translation && p->is_service)
+        printf("To go back to Mosquitto, whose files are unchanged:\n"
+               "  sudo systemctl disable --now hearsay\n  sudo systemctl enable --now mosquitto\n");
 }
 
 static bool
-install_broker(const struct setup *s)
+install_broker(struct setup *s)
 {
-    struct new_folder folder;
-    if (!new_folder_open(&folder, s->choices->dir))
+    struct place       *p      = &s->choices->place;
+    struct change       change = {.place = p};
+    struct service_room room   = {0};
+    if (!place_enter(p, true))
         return false;
     stop_catch();
-    bool ok = write_files(s, &folder) && first_run_check_config() && first_run_add_users(&s->admin);
-    new_folder_close(&folder, ok);
+    bool ok = (p->is_service ? service_make_room(&room, &change)
+                             : change_check_absent(&change, p->config)) &&
+              write_files(s, &change) && first_run_add_users(p, &s->admin) &&
+              change_install_config(&change, 0644, draft_text(&s->config));
+    change_finish(&change, ok);
+    service_finish(&room, p, ok);
     if (ok)
         print_next_steps(s);
     return ok;
 }
 
 static bool
-set_up_broker(const struct init_choices *c, const struct translation *t)
+set_up_broker(struct init_choices *c, const struct translation *t)
 {
     /* This user also closes brokers without require-login that join the cluster later. */
     struct mosquitto_user anonymous = {.change.name = USER_ANONYMOUS};
@@ -176,12 +264,11 @@ set_up_broker(const struct init_choices *c, const struct translation *t)
     secret_make(s.secret, s.hash);
     s.admin.change = (struct user_change){.name = c->admin, .hash = s.hash, .role = "admin"};
     s.admin.next   = t ? t->users.first : &anonymous;
-    buf_init(&s.config, 0);
-    write_config(&s);
+    draft_options(&s);
     if (c->is_dry_run)
         print_dry_run(&s);
     bool ok = c->is_dry_run || install_broker(&s);
-    buf_fini(&s.config);
+    draft_fini(&s.config);
     return ok;
 }
 
@@ -195,8 +282,11 @@ cli_init(int argc, char **argv)
     int                 code = init_choices_read(&c, &o, argc, argv);
     if (code >= 0)
         return code;
-    if (c.mosquitto) {
-        ok = translation_run(&t, c.mosquitto, c.dir, (unsigned)c.port) && set_up_broker(&c, &t);
+    if (c.only_adds_tls) {
+        ok = certificate_add_to_broker(&c.place, &c.aliases);
+    } else if (c.mosquitto) {
+        ok = translation_run(&t, c.mosquitto, c.place.dir, (unsigned)c.port) &&
+             set_up_broker(&c, &t);
         translation_fini(&t);
     } else {
         ok = set_up_broker(&c, NULL);

@@ -1,0 +1,240 @@
+/* `hearsay join`: sets up a broker from an invitation, or gives a member of the cluster new
+ * options.
+ *
+ * A new broker has the cluster key and no data, so it serves no client until it has the users of
+ * its cluster. */
+#include "base/text.h"
+#include "cli/init/bundle.h"
+#include "cli/init/choices.h"
+#include "cli/init/service.h"
+#include "cli/stop.h"
+#include "io/file.h"
+#include "io/resolve.h"
+
+#include <errno.h>
+#include <signal.h>
+#include <stdio.h>
+#include <termios.h>
+#include <unistd.h>
+
+#define NAME "join"
+
+enum { READ_BYTES = 4096 };
+
+static const struct option_row   rows[] = {PLACE_ROWS};
+static const struct command_line usage  = {
+     .name     = NAME,
+     .operands = "",
+     .about =
+         "Sets up a further broker of a cluster. It reads the output of 'hearsay invite' from\n"
+          "standard input; at a terminal, paste it. The broker gets its users and messages from\n"
+          "the cluster when it starts.\n\n"
+          "If the broker is a member of that cluster already, it keeps its data, and gets the new\n"
+          "options and certificates. The former options stay in hearsay.conf.old.",
+     .examples = "  hearsay join --dir broker < invitation\n"
+                  "  sudo hearsay join --service\n",
+     CLI_ROWS(rows),
+};
+
+struct join {
+    struct place        place;
+    struct change       change;
+    struct service_room room;
+    struct draft        draft, former;
+    struct bundle       bundle;
+    bool                is_member;
+};
+
+/* ---- the invitation ---- */
+
+/* A terminal does not echo the secret, and needs no Ctrl-D after it. */
+static bool
+read_input(const struct place *p, struct buf *text)
+{
+    struct termios usual, silent;
+    bool           is_terminal = tcgetattr(STDIN_FILENO, &usual) == 0, is_whole = false;
+    uint8_t        piece[READ_BYTES];
+    ssize_t        n = 0;
+    if (is_terminal) {
+        silent = usual;
+        silent.c_lflag &= ~(tcflag_t)ECHO;
+        tcsetattr(STDIN_FILENO, TCSANOW, &silent);
+        fprintf(stderr, "Paste the invitation, which is not shown, and press Enter: ");
+    }
+    while (!is_whole && stop_wait_for_input(STDIN_FILENO) &&
+           (n = read(STDIN_FILENO, piece, sizeof piece)) > 0 &&
+           buf_add(text, (struct str){piece, (size_t)n}) == ERR_OK)
+        is_whole = is_terminal && str_holds((struct str){piece, (size_t)n}, STR(INVITATION_END));
+    int error = errno;
+    if (is_terminal) {
+        tcsetattr(STDIN_FILENO, TCSAFLUSH, &usual);
+        fprintf(stderr, "\n");
+    }
+    return stop_signal() == 0 &&
+           (n >= 0 || place_say(p, "cannot read standard input: %s", strerror(error)));
+}
+
+static bool
+read_invitation(struct join *j)
+{
+    struct buf text;
+    buf_init(&text, INVITATION_BYTES_MAX);
+    bool        ok  = read_input(&j->place, &text);
+    const char *why = ok ? bundle_read_invitation(&j->bundle, buf_str(&text)) : NULL;
+    buf_fini(&text);
+    if (!ok || why)
+        return why && place_say(&j->place, "%s", why);
+    draft_append(&j->draft, bundle_find(&j->bundle, INIT_CONFIG)->text);
+    why = choices_host_problem(draft_get(&j->draft, "host"));
+    return !why || place_say(&j->place, "the host in the invitation is wrong: %s", why);
+}
+
+/* Debian gives a machine's own name the address 127.0.1.1, at which no other machine finds it. */
+static bool
+check_addresses(struct join *j)
+{
+    const char          *host = draft_get(&j->draft, "host"), *why;
+    struct draft_address first;
+    struct endpoint      self, other;
+    if (resolve_now(str_of(host), 0, &self, &why) != ERR_OK) {
+        place_say(&j->place, "warning: %s has no address here; the broker waits for one", host);
+        return true;
+    }
+    if (!draft_parse_address(&j->draft, str_of(draft_get(&j->draft, "join")), &first))
+        return true;
+    if (resolve_now(str_of(first.host), 0, &other, &why) != ERR_OK) {
+        place_say(&j->place, "warning: %s has no address here; add it to DNS or to /etc/hosts",
+                  first.host);
+        return true;
+    }
+    return !endpoint_is_loopback(&self) || endpoint_is_local(&other) ||
+           place_say(&j->place,
+                     "%s has a loopback address here, which %s cannot reach: correct its line in "
+                     "/etc/hosts, or invite this machine by its address",
+                     host, first.host);
+}
+
+/* ---- a broker that is there already ---- */
+
+/* While the key is being replaced, the two files have only one line in common. */
+static bool
+shares_key(struct join *j)
+{
+    struct str  invited = bundle_find(&j->bundle, INIT_KEY)->text;
+    struct buf  own;
+    const char *why;
+    bool        is_shared = false;
+    buf_init(&own, BUNDLE_BYTES_MAX);
+    bool is_read = file_read(draft_get(&j->former, "cluster-key"), &own, &why) == ERR_OK;
+    for (struct str rest = buf_str(&own), line; is_read && text_next_line(&rest, &line);)
+        for (struct str others = invited, other; text_next_line(&others, &other);)
+            is_shared |= str_trim(line).n > 0 && str_trim(line).p[0] != '#' &&
+                         str_eq(str_trim(line), str_trim(other));
+    buf_fini(&own);
+    return is_shared;
+}
+
+static bool
+take_over_member(struct join *j)
+{
+    const struct place *p    = &j->place;
+    const char         *host = draft_get(&j->draft, "host"), *port = draft_get(&j->draft, "port");
+    if (!draft_read(&j->former, p))
+        return false;
+    if (!shares_key(j))
+        return place_say(p,
+                         "%s belongs to a broker without this cluster's key, and is never "
+                         "overwritten: move that broker's files away%s",
+                         p->config, p->is_service ? "" : ", or name another folder with --dir");
+    if (strcasecmp(host, draft_get(&j->former, "host")) != 0 ||
+        strcmp(port, draft_get(&j->former, "port")) != 0)
+        return place_say(p,
+                         "the invitation is for %s:%s, but the broker here is %s:%s: invite it by "
+                         "that name, or join in another place",
+                         host, port, draft_get(&j->former, "host"), draft_get(&j->former, "port"));
+    draft_set(&j->draft, "data", draft_data_dir(&j->former));
+    if (draft_get(&j->former, "bind")[0] != '\0')
+        draft_set(&j->draft, "bind", draft_get(&j->former, "bind"));
+    return true;
+}
+
+/* ---- the command ---- */
+
+static bool
+write_files(struct join *j)
+{
+    struct change *c = &j->change;
+    for (const struct bundle_file *f = j->bundle.first; f; f = f->next) {
+        mode_t mode = strcmp(f->name, INIT_TLS "/ca.crt") == 0 ? 0644 : 0600;
+        if (strcmp(f->name, INIT_CONFIG) != 0 &&
+            !((j->is_member || change_check_absent(c, f->name)) &&
+              change_put_file(c, f->name, mode, f->text)))
+            return false;
+    }
+    /* A path in a section is relative to the configuration file, which the service has in /etc. */
+    for (struct draft_line *l = j->draft.first; l && j->place.is_service; l = l->next)
+        if (l->header && draft_names_file(l) && l->value[0] != '/')
+            draft_change(&j->draft, l, draft_format(&j->draft, SERVICE_DIR "/%s", l->value));
+    /* The options may hold passwords, for example in the URL of a hook. */
+    return stop_signal() == 0 && change_install_config(c, 0600, draft_text(&j->draft));
+}
+
+static bool
+install_broker(struct join *j)
+{
+    struct place *p = &j->place;
+    if (!place_enter(p, true))
+        return false;
+    j->is_member = p->is_service ? !service_is_unchanged() : access(p->config, F_OK) == 0;
+    bool ok      = j->is_member    ? place_adopt_owner(p) && take_over_member(j)
+                   : p->is_service ? service_make_room(&j->room, &j->change)
+                                   : change_check_absent(&j->change, p->config);
+    if (ok && !j->is_member) {
+        draft_set(&j->draft, "data", INIT_DATA);
+        ok = change_add_folder(&j->change, INIT_DATA, 0750);
+    }
+    ok = ok && write_files(j);
+    change_finish(&j->change, ok);
+    service_finish(&j->room, p, ok);
+    return ok;
+}
+
+static void
+print_next_steps(const struct join *j)
+{
+    const struct place *p = &j->place;
+    if (j->is_member) {
+        printf("The broker has the new options; the former ones are in %s" CHANGE_OLD ".\n"
+               "To use them, %s on this machine.\n",
+               p->config, place_restart_advice(p));
+        return;
+    }
+    printf("The broker %s is set up. It gets the users and messages from the cluster.\n"
+           "Start the broker:\n",
+           draft_get(&j->draft, "host"));
+    place_print_start(p);
+}
+
+int
+cli_join(int argc, char **argv)
+{
+    struct options o;
+    struct join    j    = {.change.place = &j.place, .bundle.draft = &j.draft};
+    int            code = options_parse(&o, &usage, argc, argv);
+    if (code >= 0)
+        return code;
+    if (!place_choose(&j.place, &o))
+        return EXIT_USAGE;
+    stop_catch();
+    bool ok = read_invitation(&j) && check_addresses(&j) && install_broker(&j);
+    if (ok)
+        print_next_steps(&j);
+    draft_fini(&j.draft);
+    draft_fini(&j.former);
+    if (ok)
+        return cli_finish(NAME);
+    place_say(&j.place, "nothing was written");
+    if (stop_signal() > 0)
+        raise(stop_signal());
+    return EXIT_ERROR;
+}
