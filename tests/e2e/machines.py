@@ -12,7 +12,9 @@ import shutil
 import signal
 import subprocess
 
-from cluster import BIN, clean_env, wait_for
+import pytest
+
+from cluster import BIN, SLOW, clean_env, wait_for
 from documents import blocks, source
 from test_mosquitto import HOME, PROGRAM
 
@@ -129,6 +131,8 @@ class Network:
     """`with Network(folder) as network` ends everything that was started on its machines."""
 
     def __init__(self, folder):
+        if SLOW:
+            pytest.skip("a sanitizer cannot trace a process that changes its user")
         self.folder, self.addresses, self.machines = folder, {}, []
 
     def __enter__(self):

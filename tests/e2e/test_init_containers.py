@@ -53,6 +53,12 @@ def test_docker(tmp_path):
         machine.run("mosquitto_pub -h host.lan -t door -m open", fails=True)
         assert "are not used" not in machine.read("run/broker.log")
 
+        machine.run(f"hearsay invite localhost:3100 --dir broker | hearsay join --dir second; chown -R {SERVICE_UID}:{SERVICE_UID} second")
+        mounts = {inside: outside.replace("/home/broker", "/home/second") for inside, outside in mounts.items()}
+        machine.start(in_container(machine, ENTRY + arguments.split(), mounts, "/conf") + " 2>/run/second.log")
+        machine.run("until curl -sf localhost:3100/readyz; do sleep 0.1; done\n"
+                    f"mosquitto_pub -h host.lan -p 8983 --cafile /etc/mosquitto/certs/ca.crt {ALICE}")
+
 
 def test_a_listener_at_one_address_needs_the_network_of_the_host(tmp_path):
     # Broken if the printed command starts a container that cannot have the listener's address.

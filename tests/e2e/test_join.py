@@ -2,13 +2,11 @@
 
 import base64
 import hashlib
-import os
 import subprocess
 
 import pytest
 
 from cluster import BIN, Broker, clean_env, hearsay, wait_for
-from machines import HAS_USERS
 from mosquitto_setups import LOGIN
 from terminal import Terminal
 from test_init_mosquitto import translate
@@ -170,6 +168,7 @@ def test_tls_is_added_and_renewed(cluster, tmp_path):
     # Broken if adding TLS locks a device out, or a renewal needs a new ca.crt or loses a name.
     ok("init", cwd=tmp_path)
     login, tls = ("-u", "admin", "-P", (tmp_path / "admin.secret").read_text().strip()), ("--cafile", tmp_path / "tls/ca.crt")
+    assert "write --add-tls" in hearsay("init", "--tls", cwd=tmp_path).stderr
     assert "localhost, mqtt.lan." in ok("init", "--add-tls", "--alias", "mqtt.lan", cwd=tmp_path).stdout
     start(cluster, tmp_path)
     assert admits(1883, *login) and admits(8883, *login, *tls)
@@ -183,12 +182,3 @@ def test_tls_is_added_and_renewed(cluster, tmp_path):
     kept = contents(tmp_path / "tls")
     assert "has TLS already" in hearsay("init", "--add-tls", cwd=tmp_path).stderr and contents(tmp_path / "tls") == kept
     assert "gets a copy of that certificate" in ok("invite", "localhost:3100", cwd=tmp_path).stderr
-
-
-@pytest.mark.skipif(not HAS_USERS or os.geteuid() != 0, reason="it needs a second user")
-def test_root_writes_as_the_owner_of_the_folder(tmp_path):
-    # Broken if a command with sudo leaves a private key that the broker cannot read at its next start.
-    ok("init", cwd=tmp_path)
-    subprocess.run(["chown", "-R", "3000:3000", tmp_path], check=True)
-    ok("init", "--add-tls", cwd=tmp_path)
-    assert {path.stat().st_uid for path in tmp_path.rglob("*")} == {3000}

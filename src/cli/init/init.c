@@ -236,6 +236,8 @@ install_broker(struct setup *s)
     struct service_room room   = {0};
     if (!place_enter(p, true))
         return false;
+    if (!p->is_service && s->choices->has_tls && access(p->config, F_OK) == 0)
+        place_say(p, "to add TLS to the broker that is in this folder, write --add-tls");
     stop_catch();
     bool ok = (p->is_service ? service_make_room(&room, &change)
                              : change_check_absent(&change, p->config)) &&
