@@ -1,4 +1,4 @@
-"""A broker that has just started checks no login against stale users (SECURITY.md, "A broker that has just started")."""
+"""A broker that has just started checks no login against stale users (docs/internals/ACCESS.md)."""
 import json
 import struct
 

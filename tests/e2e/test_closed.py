@@ -1,4 +1,4 @@
-"""A closed broker stays closed, whatever happens to its disk (SECURITY.md, "Closed stays closed")."""
+"""A broker goes on requiring a login, whatever happens to its disk (src/server/access/gate.h)."""
 import contextlib
 import os
 import shutil

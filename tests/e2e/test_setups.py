@@ -16,9 +16,10 @@ import pytest
 from cluster import BIN, Http, clean_env, wait_for
 from disk import cannot
 from documents import blocks, source
+from reader import pattern
 
 PAGE, HERE = "SECURITY.md", "10.9.0.1"
-HOSTS = f"127.0.0.1 localhost\n{HERE} broker.lan mq.example.org\n"
+HOSTS = f"127.0.0.1 localhost\n{HERE} broker.lan\n"
 
 
 def section(heading):
@@ -30,6 +31,14 @@ def section(heading):
              for line, told, argument, text in blocks(PAGE) if first < line <= last and told in ("file", "elsewhere")]
     assert found, heading
     return found
+
+
+def commands(text):
+    """Splits a block into (command, output) at each `$ `. A block without these is one command."""
+    if not text.startswith("$ "):
+        return [(text, "")]
+    parts = [part.partition("\n") for part in re.split(r"^\$ ", text, flags=re.M)[1:]]
+    return [(command + "\n", output.strip()) for command, _, output in parts]
 
 
 class Shell:
@@ -71,9 +80,12 @@ class Shell:
                 with open(os.path.join(self.folder, name), "w") as f:
                     f.write(text)
                 continue
-            said += self.paste(text)
-            if "hearsay broker" in text:
-                wait_for(lambda: status("127.0.0.1", "GET", "/readyz") == 200, 15, "the broker")
+            for command, output in commands(text):
+                printed = self.paste(("! " if "# fails" in command else "") + command)
+                assert re.search(pattern(output), printed, re.S), f"{command}printed\n{printed}"
+                said += printed
+                if "hearsay broker" in command:
+                    wait_for(lambda: status("127.0.0.1", "GET", "/readyz") == 200, 15, "the broker")
         return said
 
     def close(self):
@@ -100,14 +112,17 @@ def secret_in(said):
 
 def laptop(shell):
     # Broken if a broker that nobody has set up can be reached from elsewhere.
-    shell.follow("Laptop")
+    shell.follow("On a laptop")
     assert status("127.0.0.1", "POST", "/topics/a") == 201
     assert status(HERE, "GET", "/readyz") is None
 
 
 def home_network(shell):
     # Broken if a device that worked before is locked out, or a guest reads what the house does.
-    lamp = "lamp", secret_in(shell.follow("Home network"))
+    shell.follow("Require a login")
+    assert status(HERE, "POST", "/topics/sensors/door") == 401
+    shell.follow("Devices without a login")
+    lamp = "lamp", secret_in(shell.paste("cat lamp.secret\n"))
     assert status(HERE, "POST", "/topics/lamps/lamp/on", *lamp) == 201
     assert status(HERE, "GET", "/topics/lamps/lamp/set?wait=0", *lamp) == 204
     assert status(HERE, "POST", "/topics/lamps/other/on", *lamp) == 403
@@ -118,14 +133,16 @@ def home_network(shell):
     assert status(HERE, "POST", "/topics/tasmota/discovery/A4CF12/config", "DVES_USER", "DVES_PASS") == 201
     shell.paste("mosquitto_pub -h broker.lan -u DVES_USER -P DVES_PASS -t tele/plug/LWT -m Online -q 1\n")
     shell.paste("! mosquitto_pub -h broker.lan -u OTHER_USER -P DVES_PASS -t tele/plug/LWT -m Online -q 1\n")
-    [command] = re.findall(r"`(hearsay status [^`]*)`", source(PAGE))
-    assert "ready, disk ok" in shell.paste(command + "\n")
+    [command] = re.findall(r"`(hearsay clients refused [^`]*)`", source(PAGE))
+    shell.paste(command + " | grep OTHER_USER\n")
 
 
 def internet(shell):
     # Broken if somebody gets in without TLS or a login, or Prometheus or an administrator does not.
-    said = shell.follow("Internet")
-    assert "ready, disk ok" in said and secret_in(said)
+    shell.follow("Require a login")
+    assert "ready, disk ok" in shell.follow("Internet")
+    [add_monitor] = re.findall(r"`(hearsay user add prometheus [^`]*)`", source("docs/operation/MONITORING.md"))
+    shell.paste(add_monitor + "\n")
     for path in ("/users", "/topics", "/metrics"):
         assert status(HERE, "GET", path) == 400, "without TLS"
         assert status("127.0.0.1", "GET", path) == (401 if path == "/users" else 400)
@@ -134,7 +151,7 @@ def internet(shell):
 
     def code(request):
         said = shell.paste("curl --no-fail -o /dev/null -w '%{http_code}\\n' --cacert tls/ca.crt "
-                           f"https://mq.example.org:3000{request}\n")
+                           f"https://broker.lan:3000{request}\n")
         return int(re.search(r"^(\d{3})$", said, re.M)[1])  # the broker's lines are there, too
     monitor = "-H \"Authorization: Bearer $(cat prometheus.secret)\""
     assert [code(f"/metrics {monitor}"), code(f"/topics/hello?wait=0 {monitor}")] == [200, 403]
@@ -146,7 +163,7 @@ def internet(shell):
     wait_for(lambda: shell.said().count("the options were reloaded") > reloads, what="the revocation list")
     assert code("/topics/lamps/lamp/on --cert lamp.crt --key lamp.key -d 1 || true") == 0
     wait_for(lambda: "certificate revoked" in shell.said(), what="the reason")
-    old = shell.paste("cat ada.secret\n").split("\n", 1)[0]
+    old = secret_in(shell.paste("cat admin.secret\n"))
     assert secret_in(shell.follow("Users and rights")) != old
     assert code(f"/users -H 'Authorization: Bearer {old}'") == 401
 

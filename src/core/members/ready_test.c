@@ -331,7 +331,7 @@ only_a_ready_peer_is_enough_by_itself(void **state)
     }
 }
 
-/* Broken if logins wait for longer than SECURITY.md says, or if the broker gives up earlier. */
+/* Broken if logins wait for longer than ACCESS.md says, or if the broker gives up earlier. */
 static void
 the_wait_for_records_is_bounded(void **state)
 {
