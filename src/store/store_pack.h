@@ -72,6 +72,21 @@ enum err pack_flush(struct store *s);
  * The column `packed` is 1 for a batch from a pack, and `corrected` is 1 if that has a flipped
  * bit.  The connection owns the result, which is NULL if SQLite has no memory. */
 struct unpacker *unpack_register(sqlite3 *db);
+
+/* A batch as batch_at() shows it.  `deps` is valid until the next call for the connection. */
+struct unpacked_batch {
+    uint64_t       number[PACK_NUMBERS];
+    struct hash128 prev, chain;
+    struct str     deps;
+    bool           is_corrected;
+};
+/* Does the work of batch_at() for a walk through a whole log, in one transaction.  It looks a pack
+ * up only for the first of its batches, which is ten times as fast.  Returns false if there is no
+ * such batch, or if its row cannot be read. */
+bool unpack_batch_at(struct unpacker *u, struct mark at, struct unpacked_batch *out);
+/* Releases the row on which unpack_batch_at() stands.  Call it before the connection closes. */
+void unpack_end_walk(struct unpacker *u);
+
 /* If a pack holds this message, replaces the pack by a row for each of its batches. */
 enum err unpack_split(struct store *s, struct mark at);
 

@@ -30,7 +30,7 @@ static const char *const text_of[QUERY_COUNT] = {
     [SPLIT]  = downwards,
     [EXACT]  = "SELECT * FROM batches WHERE stream = ?1 AND first = ?2",
     [BOUNDS] = "SELECT floor, head FROM streams WHERE stream = ?1",
-    [DIGEST] = "SELECT digest FROM messages WHERE lsn = ?1",
+    [DIGEST] = "SELECT lsn, digest FROM messages WHERE lsn >= ?1 ORDER BY lsn",
     [DROP]   = "DELETE FROM batches WHERE stream = ?1 AND first = ?2",
 };
 
@@ -43,9 +43,10 @@ struct part {
 struct pack {
     size_t         bytes;
     uint8_t        stored[IMAGE_BYTES_MAX], image[IMAGE_BYTES_MAX]; /* as read; as corrected */
-    bool           is_valid, is_proved, was_tried;
+    bool           is_valid, is_corrected, is_proved, was_tried;
     struct hash128 tried; /* the error of the parity at the last attempt to prove the chains */
     uint32_t       count;
+    uint32_t       walked; /* the index behind the last result of unpack_batch_at(), or 0 */
     struct part    part[PACK_MESSAGES_MAX];
     struct hash128 chain[PACK_MESSAGES_MAX + 1]; /* part i lies between i and i + 1 */
 };
@@ -157,10 +158,12 @@ load_pack(struct unpacker *u, sqlite3_stmt *q)
     u->oldest      = (u->oldest + 1) % CACHED_MAX;
     memcpy(p->stored, image, bytes);
     memcpy(p->image, image, bytes);
-    p->bytes     = bytes;
-    p->is_proved = false;
-    p->was_tried = false;
-    p->is_valid  = (fits_checksum(p) || correct_bit(p)) && decode_parts(p);
+    p->bytes        = bytes;
+    p->is_proved    = false;
+    p->was_tried    = false;
+    p->walked       = 0;
+    p->is_corrected = !fits_checksum(p);
+    p->is_valid     = (!p->is_corrected || correct_bit(p)) && decode_parts(p);
     return p->is_valid ? p : NULL;
 }
 
@@ -202,6 +205,30 @@ compute_chains(struct unpacker *u, struct pack *p, const struct msg *msg)
     return memcmp(p->chain[p->count].b, p->image + IMAGE_CHAIN_AT, PACK_HASH_BYTES) == 0;
 }
 
+/* Leaves a digest zero if its row is missing or damaged.  Most rows follow the previous one. */
+static int
+read_digests(struct unpacker *u, const struct pack *p, struct msg *msg, uint32_t *count)
+{
+    sqlite3_stmt *q    = u->sql[DIGEST];
+    uint64_t      next = 0;
+    int           rc   = SQLITE_DONE;
+    for (uint32_t i = 0; i < p->count && !has_failed(rc); i++)
+        for (uint32_t k = 0; k < p->part[i].messages && !has_failed(rc); k++, ++*count) {
+            uint64_t lsn  = p->part[i].number[COLUMN_LSN] + k;
+            bool is_found = lsn == next && sqlite3_step(q) == SQLITE_ROW && sql_u64(q, 0) == lsn;
+            if (!is_found) {
+                sqlite3_reset(q);
+                sql_bind_u64(q, 1, lsn);
+                rc       = sqlite3_step(q);
+                is_found = rc == SQLITE_ROW && sql_u64(q, 0) == lsn;
+                rc       = (rc & 0xff) == SQLITE_CORRUPT ? SQLITE_DONE : rc;
+            }
+            next = is_found && sql_hash(q, 1, &msg[*count].digest) ? lsn + 1 : 0;
+        }
+    sqlite3_reset(q);
+    return has_failed(rc) ? rc : SQLITE_OK;
+}
+
 static int
 prove_chains(struct unpacker *u, struct pack *p)
 {
@@ -209,19 +236,13 @@ prove_chains(struct unpacker *u, struct pack *p)
         return SQLITE_OK;
     struct msg     msg[PACK_MESSAGES_MAX] = {0};
     struct hash128 error;
-    sqlite3_stmt  *q     = u->sql[DIGEST];
     uint32_t       count = 0;
+    int            rc    = read_digests(u, p, msg, &count);
+    if (rc != SQLITE_OK)
+        return rc;
     memcpy(error.b, p->image + IMAGE_PACK_AT, PACK_HASH_BYTES);
-    for (uint32_t i = 0; i < p->count; i++)
-        for (uint32_t k = 0; k < p->part[i].messages; k++, count++) {
-            sql_bind_u64(q, 1, p->part[i].number[COLUMN_LSN] + k);
-            int rc = sqlite3_step(q);
-            if (rc == SQLITE_ROW && sql_hash(q, 0, &msg[count].digest))
-                xor_digest(&error, msg[count].digest);
-            sqlite3_reset(q);
-            if (has_failed(rc) && (rc & 0xff) != SQLITE_CORRUPT)
-                return rc;
-        }
+    for (uint32_t i = 0; i < count; i++)
+        xor_digest(&error, msg[i].digest);
     if (p->was_tried && hash128_eq(p->tried, error))
         return SQLITE_OK; /* the same digests would fail again */
     p->was_tried = true;
@@ -339,6 +360,60 @@ unpack_split(struct store *s, struct mark at)
     return e;
 }
 
+/* ---- walking through a log ---- */
+
+/* Finds a batch that begins at the mark, behind the one that the walk has last taken from a pack.
+ */
+static bool
+continue_pack(struct unpacker *u, struct mark at, struct found *f)
+{
+    for (int i = 0; i < CACHED_MAX; i++) {
+        struct pack *p = u->cached[(u->oldest + CACHED_MAX - 1 - (uint32_t)i) % CACHED_MAX];
+        if (p && p->walked > 0 && p->walked < p->count &&
+            p->part[p->walked].number[COLUMN_FIRST] == at.seq &&
+            p->part[p->walked].number[COLUMN_STREAM] == at.stream) {
+            *f = (struct found){.pack = p, .index = p->walked};
+            return true;
+        }
+    }
+    return false;
+}
+
+bool
+unpack_batch_at(struct unpacker *u, struct mark at, struct unpacked_batch *out)
+{
+    struct found f;
+    if (!continue_pack(u, at, &f) &&
+        (prepare_queries(u) != SQLITE_OK || find_batch(u, u->sql[AT], at, &f) != SQLITE_OK))
+        return false;
+    struct pack *p = f.pack;
+    if (p && prove_chains(u, p) == SQLITE_OK) {
+        memcpy(out->number, p->part[f.index].number, sizeof out->number);
+        out->prev         = p->chain[f.index];
+        out->chain        = p->chain[f.index + 1];
+        out->deps         = p->part[f.index].deps;
+        out->is_corrected = p->is_corrected;
+        p->walked         = f.index + 1;
+        return true;
+    }
+    if (p || !f.row)
+        return false;
+    for (int i = 0; i < PACK_NUMBERS; i++)
+        out->number[i] = sql_u64(f.row, i);
+    out->deps         = sql_bytes(f.row, COLUMN_DEPS);
+    out->is_corrected = false;
+    return sql_hash(f.row, COLUMN_PREV, &out->prev) && sql_hash(f.row, COLUMN_CHAIN, &out->chain);
+}
+
+void
+unpack_end_walk(struct unpacker *u)
+{
+    for (int i = 0; i < QUERY_COUNT; i++) {
+        sqlite3_finalize(u->sql[i]);
+        u->sql[i] = NULL;
+    }
+}
+
 /* ---- the table-valued functions ----
  *
  * Cursors share their statement and the cache.  A query may therefore call only one function, and
@@ -378,10 +453,7 @@ static int
 disconnect_function(sqlite3_vtab *table)
 {
     struct function *f = (void *)table;
-    for (int i = 0; i < QUERY_COUNT; i++) {
-        sqlite3_finalize(f->u->sql[i]);
-        f->u->sql[i] = NULL;
-    }
+    unpack_end_walk(f->u);
     mem_free(f);
     return SQLITE_OK;
 }
@@ -466,7 +538,7 @@ get_column(sqlite3_vtab_cursor *cursor, sqlite3_context *out, int column)
     if (column == COLUMN_PACKED) {
         sqlite3_result_int(out, p != NULL);
     } else if (column >= COLUMN_CORRECTED) {
-        sqlite3_result_int(out, p && memcmp(p->stored, p->image, p->bytes) != 0);
+        sqlite3_result_int(out, p && p->is_corrected);
     } else if (!p) {
         sqlite3_result_value(out, sqlite3_column_value(c->found.row, column));
     } else if (column < PACK_NUMBERS) {

@@ -3,7 +3,6 @@
 #include "base/big_endian.h"
 #include "base/check.h"
 #include "base/mem.h"
-#include "base/text.h"
 #include "base/utf8.h"
 #include "store/store_lagging_heads.h"
 #include "store/store_private.h"
@@ -72,8 +71,8 @@ whole_query_int(const struct whole *w, const char *sql)
 /* ---- opening ---- */
 
 /* Opens the file by a URI, with the path escaped so that no character has a special meaning. */
-static int
-open_db(struct whole *w, bool is_immutable)
+int
+whole_connect(struct whole *w)
 {
     struct buf uri;
     buf_init(&uri, 0);
@@ -81,7 +80,7 @@ open_db(struct whole *w, bool is_immutable)
     for (const char *p = w->path; *p; p++)
         CHECK(buf_addf(&uri, isalnum((unsigned char)*p) || strchr("/._-", *p) ? "%c" : "%%%02X",
                        (unsigned char)*p) == ERR_OK);
-    CHECK(buf_addf(&uri, "?mode=ro%s", is_immutable ? "&immutable=1" : "") == ERR_OK);
+    CHECK(buf_addf(&uri, "?mode=ro%s", w->is_immutable ? "&immutable=1" : "") == ERR_OK);
     CHECK(buf_add(&uri, STR("\0")) == ERR_OK);
     sqlite3_close(w->db);
     w->db  = NULL;
@@ -173,7 +172,8 @@ fail_open(const struct whole *w, struct buf *problem)
 static enum err
 open_readable(struct whole *w, enum whole_use use, struct buf *problem)
 {
-    int rc = open_db(w, use == WHOLE_ALONE);
+    w->is_immutable = use == WHOLE_ALONE;
+    int rc          = whole_connect(w);
     if (rc == SQLITE_OK)
         return ERR_OK;
     if ((rc & 0xff) != SQLITE_CANTOPEN && (rc & 0xff) != SQLITE_READONLY)
@@ -184,7 +184,8 @@ open_readable(struct whole *w, enum whole_use use, struct buf *problem)
                  "with sudo");
         return ERR_IO;
     }
-    return open_db(w, true) == SQLITE_OK ? ERR_OK : fail_open(w, problem);
+    w->is_immutable = true;
+    return whole_connect(w) == SQLITE_OK ? ERR_OK : fail_open(w, problem);
 }
 
 /* Detects a truncated file, which SQLite only calls malformed.  The check is skipped if there is a
@@ -239,6 +240,7 @@ whole_open(struct whole **out, const char *path, enum whole_use use, struct buf 
         buf_sayf(problem, "it is empty");
         return ERR_INVALID;
     }
+    sqlite3_config(SQLITE_CONFIG_MEMSTATUS, 0); /* its lock would slow both threads of a check */
     struct whole *w = mem_new(sizeof *w);
     w->path         = copy_text(path);
     enum err e      = check_length(w, (uint64_t)st.st_size, problem);
@@ -354,7 +356,8 @@ write_lagging_heads(const char *path, struct buf *problem)
     struct whole copy = {0};
     int rc = sqlite3_open_v2(path, &copy.db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX, NULL);
     if (rc == SQLITE_OK && whole_has_heads(&copy))
-        rc = sqlite3_exec(copy.db, LAGGING_HEADS_WRITE_SQL, NULL, NULL, NULL);
+        rc = sqlite3_exec(copy.db, "PRAGMA synchronous = OFF;" LAGGING_HEADS_WRITE_SQL, NULL, NULL,
+                          NULL);
     enum err e = rc == SQLITE_OK ? ERR_OK : whole_failed(&copy, problem);
     sqlite3_close(copy.db);
     return e;
@@ -407,6 +410,7 @@ check_fault(struct check *c, const char *format, ...)
 {
     char    line[512];
     va_list ap;
+    check_pages_end(c);
     if (c->found->faults++ >= FAULTS_REPORTED_MAX)
         return;
     va_start(ap, format);
@@ -414,61 +418,6 @@ check_fault(struct check *c, const char *format, ...)
     va_end(ap);
     sanitize_line(line);
     c->watch->fault(c->watch->ctx, line);
-}
-
-struct paging {
-    const struct whole_observer *watch;
-    const struct whole          *w;
-};
-
-/* The check reads each page about once, so the cache misses measure its progress. */
-static int
-on_page(void *ctx)
-{
-    const struct paging *p    = ctx;
-    int                  read = 0, unused;
-    sqlite3_db_status(p->w->db, SQLITE_DBSTATUS_CACHE_MISS, &read, &unused, 0);
-    uint64_t done = (uint64_t)read < p->w->pages ? (uint64_t)read : p->w->pages;
-    p->watch->progress(p->watch->ctx, done, 2 * p->w->pages);
-    return 0;
-}
-
-/* SQLite names a page, but people need the offset in the file. */
-static void
-report_page_fault(struct check *c, struct str line)
-{
-    char        text[256];
-    const char *at;
-    snprintf(text, sizeof text, "%.*s", STR_ARG(line));
-    at                      = strcasestr(text, "page ");
-    unsigned long long page = at ? strtoull(at + strlen("page "), NULL, 10) : 0;
-    if (str_starts(line, STR("***")) || str_eq(line, STR("ok")))
-        return; /* a heading with the database's name, or "no faults" */
-    if (strcmp(text, sqlite3_errstr(SQLITE_CORRUPT)) == 0)
-        check_fault(c, "a page of the file is damaged, so the others could not all be checked");
-    else if (page > 0)
-        check_fault(c, "the file at byte %llu: %s", (page - 1) * STORE_PAGE_BYTES, text);
-    else
-        check_fault(c, "the file: %s", text);
-}
-
-static enum err
-check_pages(struct check *c, struct whole *w, struct buf *problem)
-{
-    struct paging p = {.watch = c->watch, .w = w};
-    sqlite3_stmt *q = NULL;
-    sqlite3_progress_handler(w->db, OPS_BETWEEN, on_page, &p);
-    int rc = sqlite3_prepare_v2(w->db, "PRAGMA integrity_check", -1, &q, NULL);
-    while (rc == SQLITE_OK || rc == SQLITE_ROW) {
-        rc              = sqlite3_step(q);
-        struct str rest = rc == SQLITE_ROW ? sql_bytes(q, 0) : (struct str){0}, line;
-        while (text_next_line(&rest, &line))
-            report_page_fault(c, line);
-    }
-    enum err e = rc == SQLITE_DONE ? ERR_OK : whole_failed(w, problem);
-    sqlite3_finalize(q);
-    sqlite3_progress_handler(w->db, 0, NULL, NULL);
-    return e;
 }
 
 enum err
@@ -479,12 +428,18 @@ whole_check(struct whole *w, const struct whole_observer *watch, struct whole_re
     *found         = (struct whole_report){0};
     if (sqlite3_exec(w->db, "BEGIN", NULL, NULL, NULL) != SQLITE_OK)
         return whole_failed(w, problem);
-    enum err e = check_pages(&c, w, problem);
-    if (e == ERR_OK)
-        e = check_log(&c, w, problem);
+    check_pages_begin(&c, w);
+    enum err e = check_log(&c, w, problem);
     if (e == ERR_OK)
         check_tables(&c, w);
     sqlite3_exec(w->db, "ROLLBACK", NULL, NULL, NULL);
+    check_pages_end(&c);
+    if (c.pages_err != ERR_OK) {
+        buf_reset(problem);
+        buf_sayf(problem, "%.*s", STR_ARG(buf_str(&c.pages_problem)));
+        e = c.pages_err;
+    }
+    buf_fini(&c.pages_problem);
     if (e == ERR_CORRUPT) {
         check_fault(&c, "%.*s", STR_ARG(buf_str(problem)));
         buf_reset(problem);

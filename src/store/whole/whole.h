@@ -21,8 +21,7 @@ struct whole_observer {
     /* Gets one line that says what is damaged and where, valid only during the call.  Only the
      * first 100 faults are reported. */
     void (*fault)(void *ctx, const char *line);
-    /* Called very often.  Use only the ratio of `done` to `total`, which is an estimate; the unit
-     * differs between passes. */
+    /* Called very often.  Use only the ratio of `done` to `total`, which is an estimate. */
     void (*progress)(void *ctx, uint64_t done, uint64_t total);
     void       *ctx;
     struct wall now; /* the current time, for whole_report.expired */
@@ -70,7 +69,7 @@ uint64_t whole_bytes(const struct whole *w);
  * CORRUPT or INVALID if the original is damaged, BUSY if it is locked, or IO. */
 MUST_USE enum err whole_copy(struct whole *w, const char *to, const struct whole_observer *watch,
                              struct buf *problem);
-/* Verifies the file in two passes: first SQLite's pages, then the hashes, numbers and order of the
+/* Verifies SQLite's pages on a second thread, and meanwhile the hashes, numbers and order of the
  * log and the other tables.  Blocks until it is done, and overwrites *found.  Damage is not an
  * error: the function reports it to watch->fault(), counts it in found->faults and returns OK.  It
  * returns IO, BUSY, FULL or INVALID, as whole_open() does, only if the file cannot be read.  After

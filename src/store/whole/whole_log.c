@@ -36,10 +36,29 @@ struct current_batch {
     bool         is_gap, is_late;
 };
 
+/* A cache of names, by the low bits of their ids.  Id 0 has no name. */
+enum { TOPICS_KNOWN = 16384 };
+struct known_topic {
+    uint64_t   id;
+    struct buf name;
+};
+
+/* A row of the table `messages`. */
+struct row {
+    uint64_t       lsn, lamport, flags;
+    struct mark    at;
+    struct wall    wall;
+    struct str     topic, headers, body;
+    struct hash128 digest;
+    bool           has_digest;
+};
+
 struct walk {
     struct check        *c;
     struct whole        *w;
-    sqlite3_stmt        *find_batch, *find_origin;
+    struct unpacker     *unpacker;
+    sqlite3_stmt        *find_origin, *find_topic;
+    struct known_topic   topic[TOPICS_KNOWN];
     struct map           streams;
     struct buf           scratch, origin;
     uint64_t             lsn_first, lsn;  /* first lsn of the log; lsn of the last row read */
@@ -153,26 +172,25 @@ report_lost(struct walk *k)
 static bool
 open_batch(struct walk *k, struct mark at, uint64_t lsn)
 {
-    sqlite3_stmt         *q = k->find_batch;
     struct current_batch *n = &k->current;
-    sqlite3_reset(q);
-    sql_bind_u64(q, 1, at.stream);
-    sql_bind_u64(q, 2, at.seq);
-    if (sqlite3_step(q) != SQLITE_ROW || sql_u64(q, 2) != lsn)
+    struct unpacked_batch row;
+    if (!unpack_batch_at(k->unpacker, at, &row) || row.number[COLUMN_LSN] != lsn)
         return false;
     struct batch b     = {.stream        = at.stream,
-                          .first         = sql_u64(q, 0),
-                          .lamport_first = sql_u64(q, 3),
-                          .wall          = {sqlite3_column_int64(q, 4)},
+                          .first         = row.number[COLUMN_FIRST],
+                          .prev          = row.prev,
+                          .chain         = row.chain,
+                          .lamport_first = row.number[COLUMN_STAMP],
+                          .wall          = {(int64_t)row.number[COLUMN_WALL]},
                           .deps          = k->deps,
                           .msg           = k->msg};
-    uint64_t     last  = sql_u64(q, 1);
-    uint64_t     flags = sql_u64(q, 5);
+    uint64_t     last  = row.number[COLUMN_LAST];
+    uint64_t     flags = row.number[COLUMN_FLAGS];
     bool         gap   = flags & ROW_GAP;
-    if (!sql_hash(q, 6, &b.prev) || !sql_hash(q, 7, &b.chain) || last < b.first ||
+    if (last < b.first ||
         (gap ? at.seq != last : at.seq != b.first || last - b.first >= BATCH_MESSAGES_MAX) ||
-        marks_decode(sql_bytes(q, 8), NULL, &b.deps_count) != ERR_OK ||
-        marks_decode(sql_bytes(q, 8), k->deps, &b.deps_count) != ERR_OK)
+        marks_decode(row.deps, NULL, &b.deps_count) != ERR_OK ||
+        marks_decode(row.deps, k->deps, &b.deps_count) != ERR_OK)
         return false;
     n->b        = b;
     n->lsn      = lsn;
@@ -182,7 +200,7 @@ open_batch(struct walk *k, struct mark at, uint64_t lsn)
     n->is_gap   = gap;
     n->is_late  = flags & ROW_LATE;
     k->batches++;
-    if (sql_u64(q, 9))
+    if (row.is_corrected)
         check_fault(k->c,
                     "the row that holds batch " ID " has a flipped bit, which readers correct",
                     ID_ARG(b.stream, b.first));
@@ -280,70 +298,95 @@ close_batch(struct walk *k)
 /* ---- a message ---- */
 
 enum column { LSN, STREAM, SEQ, LAMPORT, WALL, FLAGS, DIGEST, TOPIC, HEADERS, BODY };
-#define COLUMNS                                                                                    \
-    "m.lsn, m.stream, m.seq, m.lamport, m.wall_ms, m.flags, m.digest, t.name, m.headers, m.body"
+#define COLUMNS "lsn, stream, seq, lamport, wall_ms, flags, digest, topic, headers, body"
+
+/* The name is empty if the topic's row is missing or cannot be read. */
+static struct str
+find_topic(struct walk *k, uint64_t id)
+{
+    struct known_topic *known = &k->topic[id % TOPICS_KNOWN];
+    if (known->id != id) {
+        known->id = id;
+        buf_reset(&known->name);
+        sql_bind_u64(k->find_topic, 1, id);
+        if (sqlite3_step(k->find_topic) == SQLITE_ROW)
+            CHECK(buf_add(&known->name,
+                          str_cut(sql_bytes(k->find_topic, 0), 0, TOPIC_BYTES_MAX + 1)) == ERR_OK);
+        sqlite3_reset(k->find_topic);
+    }
+    return buf_str(&known->name);
+}
 
 static void
-count_expiry(struct walk *k, sqlite3_stmt *q)
+decode_row(struct walk *k, sqlite3_stmt *q, struct row *m)
 {
-    struct entry e = {.headers = sql_bytes(q, HEADERS), .wall = {sqlite3_column_int64(q, WALL)}};
-    struct wall  expires = entry_expires(&e);
+    m->lsn        = sql_u64(q, LSN);
+    m->at         = (struct mark){sql_u64(q, STREAM), sql_u64(q, SEQ)};
+    m->lamport    = sql_u64(q, LAMPORT);
+    m->wall.ms    = sqlite3_column_int64(q, WALL);
+    m->flags      = sql_u64(q, FLAGS);
+    m->has_digest = sql_hash(q, DIGEST, &m->digest);
+    m->topic      = find_topic(k, sql_u64(q, TOPIC));
+    m->headers    = sql_bytes(q, HEADERS);
+    m->body       = sql_bytes(q, BODY);
+}
+
+static void
+count_expiry(struct walk *k, const struct row *m)
+{
+    struct wall expires = entry_expires(&(struct entry){.headers = m->headers, .wall = m->wall});
     k->c->found->expiring += expires.ms != INT64_MAX;
     k->c->found->expired += expires.ms <= k->c->watch->now.ms;
 }
 
 static void
-count_message(struct walk *k, sqlite3_stmt *q, uint64_t flags)
+count_message(struct walk *k, const struct row *m)
 {
     struct whole_report *f = k->c->found;
-    if (flags & ROW_GAP)
+    if (m->flags & ROW_GAP)
         f->gaps++;
-    else if (flags & (ROW_DIGEST_ONLY | ROW_REPLACED))
+    else if (m->flags & (ROW_DIGEST_ONLY | ROW_REPLACED))
         f->removed++;
-    else if (!str_eq(sql_bytes(q, TOPIC), STR(RECORD_TOPIC))) {
+    else if (!str_eq(m->topic, STR(RECORD_TOPIC))) {
         f->messages++;
-        f->last.ms = sqlite3_column_int64(q, WALL);
+        f->last = m->wall;
         if (f->messages == 1)
             f->first = f->last;
         if (k->predates_expiry)
-            count_expiry(k, q);
+            count_expiry(k, m);
     }
 }
 
 static void
-check_message(struct walk *k, sqlite3_stmt *q, struct mark at, uint64_t lsn)
+check_message(struct walk *k, const struct row *m)
 {
-    struct current_batch *n     = &k->current;
-    uint32_t              i     = n->b.count++;
-    uint64_t              flags = sql_u64(q, FLAGS), seq = n->is_gap ? n->last : n->b.first + i;
-    struct msg           *m     = &k->msg[i];
-    bool                  whole = sql_hash(q, DIGEST, &m->digest);
-    if (at.stream != n->b.stream || at.seq != seq ||
-        sql_u64(q, LAMPORT) != n->b.lamport_first + i ||
-        (!n->is_gap && sqlite3_column_int64(q, WALL) != n->b.wall.ms) ||
-        n->is_gap != !!(flags & ROW_GAP)) {
+    struct current_batch *n   = &k->current;
+    uint32_t              i   = n->b.count++;
+    uint64_t              seq = n->is_gap ? n->last : n->b.first + i;
+    k->msg[i].digest          = m->digest;
+    if (m->at.stream != n->b.stream || m->at.seq != seq || m->lamport != n->b.lamport_first + i ||
+        (!n->is_gap && m->wall.ms != n->b.wall.ms) || n->is_gap != !!(m->flags & ROW_GAP)) {
         check_fault(k->c, "message " ID " at lsn %llu: its row and that of its batch disagree",
-                    ID_ARG(at.stream, at.seq), N(lsn));
+                    ID_ARG(m->at.stream, m->at.seq), N(m->lsn));
         n->faulty++; /* so that check_seal() does not report it again */
-    } else if (!n->is_gap && !(flags & (ROW_DIGEST_ONLY | ROW_REPLACED)) &&
-               !(whole &&
-                 hash128_eq(m->digest, marks_digest(sql_bytes(q, TOPIC), sql_bytes(q, HEADERS),
-                                                    sql_bytes(q, BODY))))) {
+    } else if (!n->is_gap && !(m->flags & (ROW_DIGEST_ONLY | ROW_REPLACED)) &&
+               !(m->has_digest &&
+                 hash128_eq(m->digest, marks_digest(m->topic, m->headers, m->body)))) {
         check_fault(k->c, "message " ID " at lsn %llu: its topic, headers or body are damaged",
-                    ID_ARG(at.stream, at.seq), N(lsn));
+                    ID_ARG(m->at.stream, m->at.seq), N(m->lsn));
         n->faulty++;
     }
 }
 
 static void
-check_row(struct walk *k, sqlite3_stmt *q)
+check_row(struct walk *k, const struct row *m)
 {
-    uint64_t              lsn = sql_u64(q, LSN);
-    struct mark           at  = {sql_u64(q, STREAM), sql_u64(q, SEQ)};
+    uint64_t              lsn = m->lsn;
+    struct mark           at  = m->at;
     struct current_batch *n   = &k->current;
     if (n->expected > 0 && (n->b.count == n->expected || lsn >= n->lsn + n->expected))
         close_batch(k);
-    count_message(k, q, sql_u64(q, FLAGS));
+    count_message(k, m);
     if (n->expected == 0 && !open_batch(k, at, lsn)) {
         if (k->lost.stream != at.stream || k->lost_last.seq + 1 != at.seq) {
             report_lost(k);
@@ -362,7 +405,7 @@ check_row(struct walk *k, sqlite3_stmt *q)
         k->msg[n->b.count++].digest = (struct hash128){0};
         n->faulty++;
     }
-    check_message(k, q, at, lsn);
+    check_message(k, m);
     k->lsn = lsn;
 }
 
@@ -406,20 +449,23 @@ check_strays(struct walk *k)
 static enum err
 read_rows(struct walk *k, uint64_t from, uint64_t last, struct buf *problem)
 {
-    static const char            rows[] = "SELECT " COLUMNS " FROM messages m LEFT JOIN topics t"
-                                          " ON t.id = m.topic WHERE m.lsn >= ?1 ORDER BY m.lsn";
-    const struct whole_observer *watch  = k->c->watch;
-    sqlite3_stmt                *q      = NULL;
-    uint64_t                     all    = last - k->lsn_first + 1;
-    int                          rc     = sqlite3_prepare_v2(k->w->db, rows, -1, &q, NULL);
+    enum { PROGRESS_ROWS = 256 };
+    static const char rows[] = "SELECT " COLUMNS " FROM messages WHERE lsn >= ?1 ORDER BY lsn";
+    const struct whole_observer *watch = k->c->watch;
+    sqlite3_stmt                *q     = NULL;
+    uint64_t                     all   = last - k->lsn_first + 1;
+    int                          rc    = sqlite3_prepare_v2(k->w->db, rows, -1, &q, NULL);
     if (rc == SQLITE_OK)
         sql_bind_u64(q, 1, from);
     while (rc == SQLITE_OK || rc == SQLITE_ROW) {
         rc = sqlite3_step(q);
-        if (rc == SQLITE_ROW) {
-            check_row(k, q);
-            watch->progress(watch->ctx, all + (k->lsn - k->lsn_first), 2 * all);
-        }
+        if (rc != SQLITE_ROW)
+            break;
+        struct row m = {0};
+        decode_row(k, q, &m);
+        check_row(k, &m);
+        if (m.lsn % PROGRESS_ROWS == 0 || m.body.n > STORE_PAGE_BYTES)
+            watch->progress(watch->ctx, k->lsn - k->lsn_first, all);
     }
     enum err e = rc == SQLITE_DONE ? ERR_OK : whole_failed(k->w, problem);
     sqlite3_finalize(q);
@@ -461,12 +507,11 @@ read_log(struct walk *k, struct buf *problem)
 static bool
 prepare_walk(struct walk *k)
 {
-    static const char batch[] =
-        "SELECT first, last, lsn, lamport_first, wall_ms, flags, prev, chain, deps, corrected"
-        " FROM batch_at(?1, ?2)";
     static const char origin[] = "SELECT origin FROM streams WHERE stream = ?1";
-    return unpack_register(k->w->db) &&
-           sqlite3_prepare_v2(k->w->db, batch, -1, &k->find_batch, NULL) == SQLITE_OK &&
+    static const char topic[]  = "SELECT name FROM topics WHERE id = ?1";
+    k->unpacker                = unpack_register(k->w->db);
+    return k->unpacker &&
+           sqlite3_prepare_v2(k->w->db, topic, -1, &k->find_topic, NULL) == SQLITE_OK &&
            sqlite3_prepare_v2(k->w->db, origin, -1, &k->find_origin, NULL) == SQLITE_OK &&
            read_streams(k);
 }
@@ -494,7 +539,11 @@ check_log(struct check *c, struct whole *w, struct buf *problem)
         check_strays(k);
         check_ends(k);
     }
-    sqlite3_finalize(k->find_batch);
+    if (k->unpacker)
+        unpack_end_walk(k->unpacker);
+    for (size_t i = 0; i < TOPICS_KNOWN; i++)
+        buf_fini(&k->topic[i].name);
+    sqlite3_finalize(k->find_topic);
     sqlite3_finalize(k->find_origin);
     void *l;
     for (size_t at = 0; (l = map_next(&k->streams, &at));)

@@ -1,7 +1,7 @@
 /* whole_private.h - the state and functions that the source files of whole.h share.
  *
- * whole.c opens and copies a broker.db and checks its pages, whole_log.c checks the log, and
- * whole_tables.c checks the other tables.  Only this folder includes this header. */
+ * whole.c opens and copies a broker.db.  whole_pages.c checks its pages, whole_log.c the log, and
+ * whole_tables.c the other tables.  Only this folder includes this header. */
 #ifndef STORE_WHOLE_PRIVATE_H
 #define STORE_WHOLE_PRIVATE_H
 
@@ -14,7 +14,12 @@ struct whole {
     char    *path, *cluster;    /* both owned; `cluster` is NULL if the file names none */
     int64_t  schema;            /* the file's PRAGMA user_version */
     uint64_t pages, free_pages; /* as of whole_open(); `pages` includes the free ones */
+    bool     is_immutable;      /* SQLite takes no locks, and ignores a WAL */
 };
+
+/* Opens w->path for reading, in place of any connection that `w` has.  Returns SQLite's result
+ * code.  The caller closes w->db, also after a failure. */
+int whole_connect(struct whole *w);
 
 /* Appends a description of the last SQLite error on w->db to `problem`, and returns that error as
  * INVALID (not an SQLite file), CORRUPT, FULL, BUSY or IO, never OK.  Call it right after the
@@ -26,11 +31,19 @@ int64_t whole_query_int(const struct whole *w, const char *sql);
 /* Returns false for an older file, which lacks the view `heads` and has no lagging rows. */
 bool whole_has_heads(const struct whole *w);
 
-/* The context of one whole_check().  Both pointers are borrowed from its caller. */
+/* The context of one whole_check().  The first two pointers are borrowed from its caller. */
 struct check {
     const struct whole_observer *watch;
     struct whole_report         *found;
+    struct page_check           *pages;     /* while that check runs */
+    enum err                     pages_err; /* why it has ended early, as from whole_failed() */
+    struct buf                   pages_problem;
 };
+/* Starts the check of SQLite's pages on another thread. */
+void check_pages_begin(struct check *c, const struct whole *w);
+/* Waits for that check, reports its faults, and sets c->pages_err and c->pages_problem.  Does
+ * nothing when it is called again. */
+void check_pages_end(struct check *c);
 /* Counts a fault in c->found->faults.  If the fault is among the first 100, formats its text, cuts
  * it to 511 bytes, replaces control characters with '?', and passes it to c->watch->fault(). */
 void check_fault(struct check *c, const char *format, ...) __attribute__((format(printf, 2, 3)));
