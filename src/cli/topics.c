@@ -15,6 +15,7 @@ static const struct option_row rows[] = {
     {"limit", OPTION_NUMBER, NULL, "N", "list at most N topics [all; with --sizes 100]"},
     {"sizes", OPTION_FLAG, NULL, "", "show the stored bytes, summed by level; needs an admin"},
     {"levels", OPTION_NUMBER, NULL, "N", "with --sizes: sum by N levels behind the prefix [1]"},
+    {"estimate", OPTION_FLAG, NULL, "", "with --sizes: read only a sample of a long log"},
     {"json", OPTION_FLAG, NULL, "", "print the broker's JSON answer unchanged"},
 };
 static const struct command_line usage = {
@@ -39,6 +40,8 @@ read_params(const struct options *o, struct hearsay_pair *param)
     for (size_t i = 0; i < sizeof name / sizeof *name; i++)
         if (options_text(o, name[i]))
             param[count++] = (struct hearsay_pair){name[i], options_text(o, name[i])};
+    if (options_flag(o, "estimate"))
+        param[count++] = (struct hearsay_pair){"estimate", "1"};
     return count;
 }
 
@@ -58,15 +61,16 @@ cli_topics(int argc, char **argv)
 {
     struct options      o;
     struct view         all;
-    struct hearsay_pair param[4];
+    struct hearsay_pair param[5];
     int                 code = options_parse(&o, &usage, argc, argv);
     if (code >= 0)
         return code;
     bool sizes = options_flag(&o, "sizes");
-    if (options_text(&o, sizes ? "after" : "levels")) {
+    if (options_text(&o, sizes ? "after" : "levels") || (!sizes && options_flag(&o, "estimate"))) {
         fprintf(stderr, "hearsay " NAME ": %s\n",
-                sizes ? "--after does not work with --sizes: use --prefix"
-                      : "--levels needs --sizes");
+                sizes                        ? "--after does not work with --sizes: use --prefix"
+                : options_text(&o, "levels") ? "--levels needs --sizes"
+                                             : "--estimate needs --sizes");
         return EXIT_USAGE;
     }
     struct hearsay *h = cli_open(&o, NAME);

@@ -2,7 +2,7 @@
  *
  * The store keeps no sums of bytes, since those would cost every commit.  The server therefore
  * reads all rows, in pieces on the reader's thread, and sums them by the first levels of their
- * topics. */
+ * topics.  An estimate reads only a sample (store/store_estimate.h). */
 #ifndef FRONT_TOPIC_SIZES_H
 #define FRONT_TOPIC_SIZES_H
 
@@ -21,11 +21,13 @@ struct topic_sizes {
     uint32_t                  count;
     uint64_t                  messages, bytes; /* of all topics with the prefix */
     bool                      is_complete;     /* false: there were too many names to compare all */
+    bool                      is_estimate;
 };
 
 struct sizes_ask {
     struct str prefix;        /* of the topics that count; at most TOPIC_BYTES_MAX bytes */
     uint32_t   levels, limit; /* behind the prefix, at least 1; of rows */
+    bool       may_estimate;  /* a short log is summed exactly in any case */
     /* Gets the borrowed result, or NULL if the file cannot be read.  It is not called if the
      * connection closes first. */
     void (*answer)(struct conn *c, const struct topic_sizes *sizes);

@@ -142,6 +142,22 @@ def test_sizes_are_summed_by_level(cluster):
     assert rows() == [["3500", "3", "camera/#"], ["100", "1", "meter"]]
     assert rows("--prefix", "camera/") == [["3000", "2", "camera/door/#"], ["500", "1", "camera/gate"]]
     assert rows("--levels", "3", "--limit", "1") == [["2000", "1", "camera/door/1"]]
-    for query in ("levels=0", "levels=x", "limit=1001", "prefix=%", "prefix=" + "x" * 513):
+    assert rows("--estimate") == rows()
+    assert broker.cli("topics", "--estimate").returncode == 2
+    for query in ("estimate=yes", "levels=0", "levels=x", "limit=1001", "prefix=%", "prefix=" + "x" * 513):
         assert broker.http("GET", "/sizes?" + query).status == 400
     assert broker.cli("topics", "--levels", "2").returncode == 2
+
+
+def test_sizes_of_a_long_log_are_estimated(cluster):
+    # Broken if --estimate reads the whole log, or leaves out the messages that the table of topics has not counted yet.
+    broker = cluster.add(free_ports(1)[0]).start()
+    for i in range(40):
+        lines = (b"1\n", b"123456789\n")[i % 2] * 10000
+        assert broker.http("POST", f"/topics/meter/{i % 4}", lines, {"Content-Type": "application/x-ndjson"}).status == 200
+    broker.publish("camera", "x" * 944)
+    exact, estimate = (broker.http("GET", f"/sizes?estimate={n}").json() for n in (0, 1))
+    assert "estimated" not in exact and estimate["estimated"]
+    assert [row["topic"] for row in estimate["sizes"]] == ["meter/#", "camera"]
+    assert estimate["sizes"][1] == exact["sizes"][1] and estimate["messages"] == exact["messages"]
+    assert abs(estimate["bytes"] / exact["bytes"] - 1) < 0.02

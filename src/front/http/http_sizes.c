@@ -35,6 +35,8 @@ send_sizes(struct conn *c, const struct topic_sizes *sizes)
         render_sums(out, sizes->row[i]->messages, sizes->row[i]->bytes);
     }
     render(out, sizes->is_complete ? STR("],\"complete\":true") : STR("],\"complete\":false"));
+    if (sizes->is_estimate)
+        render(out, STR(",\"estimated\":true"));
     render_sums(out, sizes->messages, sizes->bytes);
     render(out, STR("\n"));
     http_reply(c, h, &(struct http_said){.status = 200, .type = HTTP_JSON, .body = buf_str(out)});
@@ -56,7 +58,7 @@ enum err
 http_sizes(struct conn *c, struct http_conn *h, const struct http_ask *ask)
 {
     uint8_t          room[HTTP_HEAD_BYTES_MAX];
-    struct str       query = ask->request->query, prefix;
+    struct str       query = ask->request->query, prefix, estimate = STR("0");
     struct sizes_ask sizes = {STR(""), .levels = 1, .limit = LIMIT_DEFAULT, .answer = send_sizes};
     const char      *wrong = NULL;
     if (http_query_find(query, STR("prefix"), &prefix) &&
@@ -67,7 +69,11 @@ http_sizes(struct conn *c, struct http_conn *h, const struct http_ask *ask)
         wrong = "levels must be a number from 1 to 32";
     else if (!read_number(query, STR("limit"), LIMIT_MAX, &sizes.limit))
         wrong = "limit must be a number from 1 to 1000";
-    enum err e = wrong ? ERR_INVALID : server_topic_sizes(c, &sizes);
+    else if (http_query_find(query, STR("estimate"), &estimate) && !str_eq(estimate, STR("0")) &&
+             !str_eq(estimate, STR("1")))
+        wrong = "estimate must be 0 or 1";
+    sizes.may_estimate = str_eq(estimate, STR("1"));
+    enum err e         = wrong ? ERR_INVALID : server_topic_sizes(c, &sizes);
     if (wrong)
         http_reply_problem(c, h, 400, "bad_parameter", wrong);
     else if (e == ERR_BUSY)

@@ -4,6 +4,7 @@
 #include "base/map.h"
 #include "base/mem.h"
 #include "server/embedded/store_jobs.h"
+#include "store/store_estimate.h"
 
 #include <stdlib.h>
 
@@ -18,6 +19,7 @@ struct summing {
     uint64_t               conn;
     struct sizes_ask       ask;
     uint8_t                prefix[TOPIC_BYTES_MAX];
+    struct size_estimate   estimate;
     struct census_cursor   cursor;
     enum err               err;
     struct map             by_name;
@@ -70,20 +72,31 @@ find_or_add_row(struct summing *job, struct str name)
 }
 
 static void
-add_message(void *ctx, const struct entry *e, uint64_t bytes, bool is_copy)
+add_to_sums(struct summing *job, struct str topic, uint64_t messages, uint64_t bytes)
 {
-    struct summing *job = ctx;
-    uint8_t         name[TOPIC_BYTES_MAX + 1];
-    if (!str_starts(e->topic, job->ask.prefix))
+    uint8_t name[TOPIC_BYTES_MAX + 1];
+    if (!str_starts(topic, job->ask.prefix))
         return;
-    struct topic_size *row = find_or_add_row(job, name_group(&job->ask, e->topic, name));
-    job->sizes.messages += !is_copy;
-    job->sizes.bytes += ROW_BYTES + bytes;
+    struct topic_size *row = find_or_add_row(job, name_group(&job->ask, topic, name));
+    job->sizes.messages += messages;
+    job->sizes.bytes += bytes;
     job->sizes.is_complete &= row != NULL;
     if (!row)
         return;
-    row->messages += !is_copy;
-    row->bytes += ROW_BYTES + bytes;
+    row->messages += messages;
+    row->bytes += bytes;
+}
+
+static void
+add_message(void *ctx, const struct entry *e, uint64_t bytes, bool is_copy)
+{
+    add_to_sums(ctx, e->topic, !is_copy, ROW_BYTES + bytes);
+}
+
+static void
+add_estimate(void *ctx, struct str topic, uint64_t messages, uint64_t bytes)
+{
+    add_to_sums(ctx, topic, messages, messages * ROW_BYTES + bytes);
 }
 
 static int
@@ -97,8 +110,15 @@ compare_sizes(const void *a, const void *b)
 static void
 run_summing(struct background_work *w)
 {
-    struct summing *job = (struct summing *)w;
-    job->err = store_census(server_store_reader(job->server), &job->cursor, add_message, job);
+    struct summing      *job    = (struct summing *)w;
+    struct store_reader *reader = server_store_reader(job->server);
+    if (job->ask.may_estimate && !job->estimate.is_done) {
+        job->err               = store_estimate(reader, &job->estimate, add_estimate, job);
+        job->sizes.is_estimate = job->estimate.lsn_end > 0;
+        job->cursor.row        = job->estimate.lsn_end;
+        return;
+    }
+    job->err = store_census(reader, &job->cursor, add_message, job);
     if (job->cursor.is_done && job->count > 0)
         qsort(job->row, job->count, sizeof(struct topic_size *), compare_sizes);
 }
@@ -127,6 +147,7 @@ on_summed(struct background_work *w)
         mem_free(job->row[i]);
     mem_free(job->row);
     map_fini(&job->by_name);
+    store_estimate_fini(&job->estimate);
     mem_free(job);
 }
 
@@ -144,6 +165,7 @@ server_topic_sizes(struct conn *c, const struct sizes_ask *ask)
                                             .server            = s,
                                             .conn              = pool_handle(c),
                                             .ask               = *ask,
+                                            .estimate.run_rows = ESTIMATE_RUN_ROWS,
                                             .sizes.is_complete = true};
     job->ask.prefix      = str_copy(&text, ask->prefix);
     map_init(&job->by_name);

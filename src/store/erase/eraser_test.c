@@ -4,6 +4,7 @@
 #include "base/prng.h"
 #include "core/topics/filter.h"
 #include "core/types/types_erased.h"
+#include "store/store_estimate.h"
 #include "store/whole/whole.h"
 #include "tests/store_kit.h"
 
@@ -640,6 +641,48 @@ the_census_counts_each_message_once(void **state)
     assert_int_equal(sum[true], 12);
 }
 
+/* Sums the messages and the bytes by the first letter of their topic. */
+static void
+add_to_estimate(void *ctx, struct str topic, uint64_t messages, uint64_t bytes)
+{
+    uint64_t(*sum)[2] = ctx;
+    sum[topic.p[0] - 'a'][0] += messages;
+    sum[topic.p[0] - 'a'][1] += bytes;
+}
+
+/* Broken if an estimate misses a burst between its samples, or counts erased or deleted messages.
+ */
+static void
+an_estimate_is_close_to_the_census(void **state)
+{
+    enum { ALL, BURST, CUT_BY_RULE, DELETED, TOPIC_COUNT, HEADER_BYTES = 35 };
+    uint64_t             sum[TOPIC_COUNT][2] = {0};
+    struct size_estimate at                  = {.run_rows = 2};
+    (void)state;
+    publish("all", "", "the first run begins here");
+    publish("all", "", "and ends here");
+    disk_put(&d, kit_batch_with(&w, 10, "burst", 50000, NULL, 0), now_ms(&d));
+    for (int i = 0; i < 10; i++) {
+        disk_put(&d, kit_batch(&w, 1000, "all"), now_ms(&d));
+        disk_put(&d, kit_batch(&w, 1000, "cut"), now_ms(&d));
+        disk_put(&d, kit_batch(&w, 1000, "deleted"), now_ms(&d));
+    }
+    disk_restart(&d);
+    set_rule("cut", 2000, 0);
+    set_deletion("deleted", 1, 15012);
+    erase_after(0);
+    while (!at.is_done)
+        assert_int_equal(store_estimate(d.r, &at, add_to_estimate, sum), ERR_OK);
+    store_estimate_fini(&at);
+    assert_int_equal(at.lsn_end, 30013);
+    assert_in_range(sum[ALL][0], 9500, 10002);
+    assert_in_range(sum[ALL][1], 9500 * (20 + HEADER_BYTES / 2), 10500 * (20 + HEADER_BYTES / 2));
+    assert_int_equal(sum[BURST][0], 10);
+    assert_in_range(sum[BURST][1], 500000, 500000 + 10 * HEADER_BYTES);
+    assert_in_range(sum[CUT_BY_RULE][0], 1900, 2100);
+    assert_in_range(sum[DELETED][0], 4750, 5250);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, open_stores, close_stores)
 
 int
@@ -661,6 +704,7 @@ main(void)
         TEST(a_deletion_waits_for_readers_but_not_for_room),
         TEST(a_pass_survives_failed_writes),
         TEST(the_census_counts_each_message_once),
+        TEST(an_estimate_is_close_to_the_census),
     };
     kit_quiet();
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -182,6 +182,7 @@ static const struct api_field sizes_query[] = {
     {"prefix?", "string", "sum only the topics that begin with this text"},
     {"levels?", "1..32", "sum by so many levels after the prefix; 1 by default"},
     {"limit?", "1..1000", "the most rows; 100 by default"},
+    {"estimate?", "0..1", "1 reads only a sample of a long log, which takes about a second"},
     {0},
 };
 

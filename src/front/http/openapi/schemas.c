@@ -218,6 +218,7 @@ static const struct api_field size[] = {
 static const struct api_field size_list[] = {
     {"sizes", "Size[]", ""},
     {"complete", "boolean", "false if there were too many names to sum them all"},
+    {"estimated?", "boolean", "true if the sums come from a sample"},
     {"messages", "integer", ""},
     {"bytes", "integer", ""},
     {0},
