@@ -38,11 +38,15 @@ append_name(struct scan *s, const struct json_value *key)
     struct str name = key->raw;
     if (key->escaped && name.n <= sizeof s->name) /* a longer name fills the path in any case */
         json_text(key, s->name, &name);
-    for (size_t i = 0; i < name.n; i++) {
-        if (name.p[i] == '.' || name.p[i] == '[' || name.p[i] == '\\')
-            append_byte(s, '\\');
-        append_byte(s, name.p[i]);
+    size_t bytes = s->path_bytes;
+    for (size_t i = 0; i < name.n && bytes <= sizeof s->path; i++) {
+        const uint8_t byte = name.p[i];
+        if ((byte == '.' || byte == '[' || byte == '\\') && bytes++ < sizeof s->path)
+            s->path[bytes - 1] = '\\';
+        if (bytes++ < sizeof s->path)
+            s->path[bytes - 1] = byte;
     }
+    s->path_bytes = bytes;
 }
 
 static void
@@ -79,10 +83,12 @@ body_field_flatten(struct str path, uint8_t room[FIELD_PATH_BYTES_MAX])
 static inline void
 skip_blanks(struct scan *s)
 {
-    const uint8_t *p = s->in.p;
-    while (s->at < s->in.n &&
-           (p[s->at] == ' ' || p[s->at] == '\n' || p[s->at] == '\r' || p[s->at] == '\t'))
-        s->at++;
+    const uint8_t *p  = s->in.p;
+    size_t         at = s->at;
+    while (at < s->in.n && p[at] <= ' ' &&
+           (p[at] == ' ' || p[at] == '\n' || p[at] == '\r' || p[at] == '\t'))
+        at++;
+    s->at = at;
 }
 
 /* Skips blanks, and then `byte` if that comes next. */
@@ -99,14 +105,17 @@ skip_byte(struct scan *s, uint8_t byte)
 static bool
 scan_string(struct scan *s, struct json_value *string)
 {
-    size_t end = s->at;
-    *string    = (struct json_value){.kind = JSON_KIND_STRING};
-    while (end < s->in.n && s->in.p[end] != '"') {
-        size_t bytes = s->in.p[end] == '\\' ? json_escape_bytes(s->in, end) : 1;
+    const struct str in  = s->in;
+    size_t           end = s->at;
+    *string              = (struct json_value){.kind = JSON_KIND_STRING};
+    for (; end < in.n && in.p[end] != '"'; end++) {
+        if (in.p[end] != '\\')
+            continue;
+        size_t bytes = json_escape_bytes(in, end);
         if (bytes == 0)
             return false;
-        string->escaped |= bytes > 1;
-        end += bytes;
+        string->escaped = true;
+        end += bytes - 1;
     }
     string->raw = str_cut(s->in, s->at, end);
     s->at       = end;
@@ -173,7 +182,11 @@ scan_value(struct scan *s, uint32_t depth)
 bool
 body_fields_visit(struct str body, body_field_visitor *visit, void *ctx)
 {
-    struct scan s = {.in = body, .visit = visit, .ctx = ctx};
+    struct scan s; /* zeroing its buffers would take as long as scanning a short body */
+    s.in    = body;
+    s.visit = visit;
+    s.ctx   = ctx;
+    s.at = s.path_bytes = 0;
     if (body.n == 0 || !scan_value(&s, 0))
         return false;
     skip_blanks(&s);
@@ -182,10 +195,35 @@ body_fields_visit(struct str body, body_field_visitor *visit, void *ctx)
 
 /* ---- values ---- */
 
+/* Converts a number of up to 15 digits without an exponent.  A double holds both its digits and
+ * their power of ten exactly, so the quotient is rounded as strtod() rounds it (Clinger, 1990). */
+static bool
+parse_short_number(struct str text, double *value)
+{
+    enum { DIGITS_MAX = 15 };
+    bool     is_negative = text.n > 0 && text.p[0] == '-', has_point = false;
+    uint64_t whole = 0, divisor = 1;
+    size_t   digits = 0;
+    for (size_t i = is_negative; i < text.n; i++) {
+        if (text.p[i] == '.' && !has_point) {
+            has_point = true;
+            continue;
+        }
+        if (text.p[i] < '0' || text.p[i] > '9' || ++digits > DIGITS_MAX)
+            return false;
+        whole = 10 * whole + (uint64_t)(text.p[i] - '0');
+        divisor *= has_point ? 10 : 1;
+    }
+    *value = (is_negative ? -(double)whole : (double)whole) / (double)divisor;
+    return digits > 0;
+}
+
 static bool
 parse_number(struct str text, double *value)
 {
     char number[NUMBER_BYTES_MAX + 1], *end;
+    if (parse_short_number(text, value))
+        return true;
     if (text.n == 0 || text.n > NUMBER_BYTES_MAX)
         return false;
     memcpy(number, text.p, text.n);

@@ -1,9 +1,11 @@
 #include "series/body_fields.h"
 
 #include "base/mem.h"
+#include "base/prng.h"
 #include "tests/unit.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
 enum { NO_VALUE = -999 };
 
@@ -108,12 +110,31 @@ depth_and_paths_are_limited(void **state)
     assert_true(find_value(body, name) == 3);
 }
 
+/* Broken if the shortcut for short numbers accepts or rounds a text otherwise than strtod(). */
+static void
+numbers_are_those_of_strtod(void **state)
+{
+    struct prng prng = {1};
+    (void)state;
+    for (int i = 0; i < 200000; i++) {
+        char   text[20] = "", *end;
+        double value;
+        for (uint64_t k = 0, count = 1 + prng_next(&prng) % 18; k < count; k++)
+            text[k] = "012345678901234567890123456789..-"[prng_next(&prng) % 33];
+        double expected = strtod(text, &end);
+        assert_int_equal(body_field_parse(str_of(text), &value), *end == '\0');
+        if (*end == '\0')
+            assert_memory_equal(&value, &expected, sizeof value);
+    }
+}
+
 int
 main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(bodies_have_these_values),
         cmocka_unit_test(cut_bodies_are_invalid),
+        cmocka_unit_test(numbers_are_those_of_strtod),
         cmocka_unit_test(depth_and_paths_are_limited),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -16,9 +16,6 @@
 #define MESSAGE_COLUMNS                                                                            \
     "SELECT lsn, stream, seq, lamport, topic, wall_ms, flags, headers, body, digest FROM messages"
 
-/* Selects the rows with a time in the range that are neither gaps nor erased. */
-#define IN_WALK " FROM messages WHERE wall_ms >= ?1 AND wall_ms < ?2 AND flags & 12 = 0"
-
 #define HEAD LAGGING_HEAD("head")
 #define HEAD_CHAIN LAGGING_HEAD("head_chain")
 #define HEAD_STAMP LAGGING_HEAD("head_stamp")
@@ -101,13 +98,14 @@ static const char *const text_of[READING_COUNT] = {
 
     [READ_TIMES]       = "SELECT min(wall_ms), max(wall_ms) FROM messages"
                          " WHERE lsn >= ?1 AND lsn <= ?2 AND flags & 4 = 0",
-    [READ_WALK_TOPICS] = "SELECT lsn, topic" IN_WALK " AND lsn >= ?3 AND lsn <= ?4 ORDER BY lsn",
+    [READ_WALK_TOPICS] = "SELECT lsn, topic FROM messages WHERE wall_ms >= ?1 AND wall_ms < ?2"
+                         " AND flags & 12 = 0 AND lsn >= ?3 AND lsn <= ?4 ORDER BY lsn",
     [READ_WALK_NEWEST] = "SELECT id, lsn FROM topics WHERE id > ?1 ORDER BY id",
     [READ_WALK_TALLY] =
         "SELECT (SELECT value FROM meta WHERE name = 'topics_lsn'), max(id) FROM topics",
-    [READ_WALK_ROW] =
-        "SELECT stream, seq, lamport, topic, wall_ms, flags, digest, headers,"
-        " length(body) > ?4, CASE WHEN length(body) <= ?4 THEN body END" IN_WALK " AND lsn = ?3",
+    [READ_WALK_ROW] = "SELECT lsn, stream, seq, lamport, topic, wall_ms, flags, digest, headers,"
+                      " CASE WHEN length(body) <= ?2 THEN body WHEN length(body) THEN 0 END"
+                      " FROM messages WHERE lsn >= ?1 ORDER BY lsn",
 };
 
 /* ---- opening ---- */

@@ -74,7 +74,7 @@ enum {
     WORK_BYTES   = 64, /* of postings, so many for one */
     WORK_BATCH   = 16,
 
-    WORK_WALK_STEP = 1024, /* a step of a walk begins no further piece after this */
+    WORK_WALK_STEP = 2048, /* a step of a walk begins no further piece after this */
 };
 
 /* Texts of a page, known for one call. */

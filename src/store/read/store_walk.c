@@ -15,8 +15,8 @@ enum {
     CHECKED_TOPICS_MAX = 2048, /* for `expects_no_topic` */
 };
 
-/* The columns of READ_WALK_ROW. */
-enum column { STREAM, SEQ, LAMPORT, TOPIC, WALL, FLAGS, DIGEST, HEADERS, IS_LONG, BODY };
+/* The columns of READ_WALK_ROW.  A body that is too long shows as an integer. */
+enum column { LSN, STREAM, SEQ, LAMPORT, TOPIC, WALL, FLAGS, DIGEST, HEADERS, BODY };
 
 struct step {
     struct store_reader *r;
@@ -26,6 +26,7 @@ struct step {
     struct page_maker    names; /* holds the texts for wanted_name() */
     struct buf           origin;
     uint64_t             origin_stream;
+    uint64_t             lsn; /* of the row on which READ_WALK_ROW stands, or 0 */
 };
 
 struct piece {
@@ -68,13 +69,6 @@ set_bounds(struct store_reader *r, struct store_walk *w)
 
 /* ---- the rows of a piece ---- */
 
-static void
-bind_times(sqlite3_stmt *q, const struct store_walk *w)
-{
-    sqlite3_bind_int64(q, 1, w->since.ms);
-    sqlite3_bind_int64(q, 2, w->until.ms);
-}
-
 /* Shortens the piece to SCANNED_ROWS, and looks at the topic of each row. */
 static enum err
 scan_piece(struct store_reader *r, const struct store_walk *w, struct piece *p)
@@ -85,7 +79,8 @@ scan_piece(struct store_reader *r, const struct store_walk *w, struct piece *p)
         p->first = p->last - (SCANNED_ROWS - 1);
     else if (p->last - p->first >= SCANNED_ROWS)
         p->last = p->first + (SCANNED_ROWS - 1);
-    bind_times(q, w);
+    sqlite3_bind_int64(q, 1, w->since.ms);
+    sqlite3_bind_int64(q, 2, w->until.ms);
     sql_bind_u64(q, 3, p->first);
     sql_bind_u64(q, 4, p->last);
     r->work += SCANNED_ROWS;
@@ -151,29 +146,53 @@ read_row(struct step *s, sqlite3_stmt *q, struct entry *m)
     const struct store_walk *w = s->walk;
     struct hash128           digest;
     bool                     is_wanted;
-    m->mark    = (struct mark){sql_u64(q, STREAM), sql_u64(q, SEQ)};
-    m->lamport = sql_u64(q, LAMPORT);
+    uint64_t                 flags = sql_u64(q, FLAGS), topic = sql_u64(q, TOPIC);
     m->wall.ms = sqlite3_column_int64(q, WALL);
-    m->late    = sql_u64(q, FLAGS) & ROW_LATE;
-    m->headers = sql_bytes(q, HEADERS);
-    m->body    = sql_bytes(q, BODY);
+    if (flags & (ROW_GAP | ROW_REPLACED) || m->wall.ms < w->since.ms || m->wall.ms >= w->until.ms)
+        return ERR_NOTFOUND;
+    bool is_long = sqlite3_column_type(q, BODY) == SQLITE_INTEGER;
+    m->mark      = (struct mark){sql_u64(q, STREAM), sql_u64(q, SEQ)};
+    m->lamport   = sql_u64(q, LAMPORT);
+    m->late      = flags & ROW_LATE;
+    m->headers   = sql_bytes(q, HEADERS);
+    m->body      = is_long ? (struct str){0} : sql_bytes(q, BODY);
     s->r->work += (uint32_t)((m->headers.n + m->body.n) / WORK_BYTES);
     if (m->mark.seq <= page_seq(&w->read.have, m->mark.stream) ||
         (w->upto && m->mark.seq > page_seq(w->upto, m->mark.stream)))
         return ERR_NOTFOUND;
-    enum err e = wanted_topic(s->r, &w->read, sql_u64(q, TOPIC), &is_wanted);
+    enum err e = wanted_topic(s->r, &w->read, topic, &is_wanted);
     if (e == ERR_OK)
-        e = is_wanted ? wanted_name(s->r, &s->names, sql_u64(q, TOPIC), &m->topic) : ERR_NOTFOUND;
+        e = is_wanted ? wanted_name(s->r, &s->names, topic, &m->topic) : ERR_NOTFOUND;
     if (e != ERR_OK)
         return e;
     m->topic = page_settled(&s->names, m->topic);
-    if (!sql_u64(q, IS_LONG) && !(sql_hash(q, DIGEST, &digest) &&
-                                  hash128_eq(digest, marks_digest(m->topic, m->headers, m->body))))
+    if (!is_long && !(sql_hash(q, DIGEST, &digest) &&
+                      hash128_eq(digest, marks_digest(m->topic, m->headers, m->body))))
         return ERR_CORRUPT;
     if (w->is_brief)
         return ERR_OK;
     e = verify_place(s->r, m, false);
     return e == ERR_OK ? add_origin(s, m) : e;
+}
+
+/* Moves the statement to this row.  A step to the next row takes a third of the time of a search.
+ */
+static enum err
+find_row(struct step *s, sqlite3_stmt *q, uint64_t lsn)
+{
+    bool is_next =
+        s->lsn > 0 && lsn == s->lsn + 1 && sqlite3_step(q) == SQLITE_ROW && sql_u64(q, LSN) == lsn;
+    enum err e = ERR_OK;
+    s->r->work += is_next ? WORK_LOOKUP / 2 : WORK_LOOKUP;
+    if (!is_next) {
+        sqlite3_reset(q);
+        sql_bind_u64(q, 1, lsn);
+        e = read_first(s->r, q);
+    }
+    if (!is_next && e == ERR_OK && sql_u64(q, LSN) != lsn)
+        e = ERR_NOTFOUND;
+    s->lsn = e == ERR_OK ? lsn : 0;
+    return e;
 }
 
 static enum err
@@ -182,15 +201,12 @@ visit_row(struct step *s, uint64_t lsn)
     struct store_walk *w = s->walk;
     sqlite3_stmt      *q = s->r->sql[READ_WALK_ROW];
     struct entry       m = {.lsn = lsn};
-    sql_bind_u64(q, 3, lsn);
-    s->r->work += WORK_LOOKUP;
-    enum err e = read_first(s->r, q);
+    enum err           e = find_row(s, q, lsn);
     if (e != ERR_OK)
         return e == ERR_NOTFOUND ? ERR_OK : e;
     e = read_row(s, q, &m);
     if (e == ERR_OK)
         w->is_stopped = !s->visit(s->ctx, &m);
-    sqlite3_reset(q);
     if (e == ERR_CORRUPT) {
         w->unreadable++;
         w->unreadable_lsn = lsn;
@@ -303,8 +319,7 @@ prepare_step(struct store_reader *r, struct store_walk *w)
         w->low = r->log_first;
     if (w->low > w->high)
         w->low = w->high;
-    bind_times(r->sql[READ_WALK_ROW], w);
-    sql_bind_u64(r->sql[READ_WALK_ROW], 4, w->body_bytes_max);
+    sql_bind_u64(r->sql[READ_WALK_ROW], 2, w->body_bytes_max);
     r->work        = 0;
     bool has_times = w->since.ms != INT64_MIN || w->until.ms != INT64_MAX;
     return has_times ? timeline_extend(r, w->read.lsn_last) : ERR_OK;
@@ -332,6 +347,7 @@ store_walk_step(struct store_reader *r, struct store_walk *w, store_walk_visitor
     }
     if (e == ERR_OK && !w->is_stopped && w->low == w->high && w->newest_until > 0)
         e = visit_newest(&step);
+    sqlite3_reset(r->sql[READ_WALK_ROW]);
     page_maker_fini(&step.names);
     buf_fini(&step.origin);
     return read_end(r, e);
