@@ -1,6 +1,7 @@
 #include "io/sock.h"
 
 #include "base/check.h"
+#include "base/mem.h"
 #include "io/sock_private.h"
 
 #include <errno.h>
@@ -10,6 +11,7 @@
 #include <string.h>
 #include <sys/ioctl.h>
 #include <sys/socket.h>
+#include <unistd.h>
 
 /* Linux 6.15 and later; elsewhere it is refused, and nothing is lost but time. */
 #ifndef TCP_RTO_MAX_MS
@@ -23,9 +25,11 @@ enum {
     PEER_KERNEL_MAX   = 64 << 10,  /* ... and more over a faster line: */
     QUICK_MS          = 25,        /* twice as much where half of it leaves sooner */
     SLOW_MS           = 100,       /* half as much where that takes longer */
+    SMALL_BYTES       = 256,       /* an empty buffer of this size is freed at once */
     KEPT_BYTES_MAX    = 16 << 10,  /* a larger empty buffer is not the sock's for longer */
     SPARE_BYTES_MAX   = 1 << 20,   /* nor kept for others beyond this */
-    KEEPALIVE_SECONDS = 60,
+    KEEPALIVE_SECONDS = 60,        /* of silence; then the kernel probes once a second ... */
+    KEEPALIVE_PROBES  = 10,        /* ... so many times */
     LINGER_MS         = 1000,
     BYTES_PER_S_MIN   = 500, /* of a last answer; whoever takes less is closed */
 };
@@ -105,9 +109,9 @@ take_spare(struct loop *l, struct buf *b)
 void
 sock_recycle_buf(struct loop *l, struct buf *b)
 {
-    if (b->n > 0 || b->cap <= KEPT_BYTES_MAX)
+    if (b->n > 0 || (b->cap > SMALL_BYTES && b->cap <= KEPT_BYTES_MAX))
         return;
-    if (b->cap > SPARE_BYTES_MAX || l->spares == SPARES_MAX) {
+    if (b->cap <= SMALL_BYTES || b->cap > SPARE_BYTES_MAX || l->spares == SPARES_MAX) {
         buf_clear_free(b);
         return;
     }
@@ -140,21 +144,23 @@ sock_write_bulk(struct sock *s, struct str frame)
         return;
     uint32_t n = (uint32_t)frame.n;
     CHECK(n == frame.n);
-    CHECK(buf_add(&s->bulk, frame) == ERR_OK);
-    CHECK(buf_add(&s->bulk_sizes, (struct str){(const uint8_t *)&n, sizeof n}) == ERR_OK);
+    if (!s->bulk)
+        s->bulk = mem_new(sizeof *s->bulk);
+    CHECK(buf_add(&s->bulk->frames, frame) == ERR_OK);
+    CHECK(buf_add(&s->bulk->sizes, (struct str){(const uint8_t *)&n, sizeof n}) == ERR_OK);
     sock_mark_dirty(s);
 }
 
 size_t
 sock_bulk_bytes(const struct sock *s)
 {
-    return s->bulk.n + s->flight_bulk;
+    return sock_queued_bulk_bytes(s) + s->flight_bulk;
 }
 
 size_t
 sock_pending_bytes(const struct sock *s)
 {
-    return s->out.n + s->bulk.n + s->flight.n + s->sourced_bytes + s->task_bytes +
+    return s->out.n + sock_queued_bulk_bytes(s) + s->flight.n + s->sourced_bytes + s->task_bytes +
            (s->outbox ? s->outbox->bytes : 0) + (s->draft ? parcel_size(s->draft) : 0);
 }
 
@@ -189,9 +195,9 @@ static size_t
 bulk_frames(const struct sock *s, size_t bytes_max, size_t *count)
 {
     size_t bytes = 0;
-    for (*count = 0; (*count + 1) * sizeof(uint32_t) <= s->bulk_sizes.n; ++*count) {
+    for (*count = 0; (*count + 1) * sizeof(uint32_t) <= s->bulk->sizes.n; ++*count) {
         uint32_t n;
-        memcpy(&n, buf_str(&s->bulk_sizes).p + *count * sizeof n, sizeof n);
+        memcpy(&n, buf_str(&s->bulk->sizes).p + *count * sizeof n, sizeof n);
         if (bytes > 0 && bytes + n > bytes_max)
             break;
         bytes += n;
@@ -260,7 +266,7 @@ end_crowd(struct sock *s)
         set_room(s, 2 * s->room);
     else if (took > SLOW_MS)
         set_room(s, s->room / 2);
-    s->events->bulk_sent(s->ctx, s->bulk.n);
+    s->events->bulk_sent(s->ctx, sock_queued_bulk_bytes(s));
     sock_pump(s);
 }
 
@@ -292,7 +298,7 @@ sock_on_writable(struct sock *s)
     s->writing     = false;
     s->flight_bulk = 0;
     if (bulk > 0 && s->events->bulk_sent)
-        s->events->bulk_sent(s->ctx, s->bulk.n);
+        s->events->bulk_sent(s->ctx, sock_queued_bulk_bytes(s));
     sock_pump(s);
 }
 
@@ -349,20 +355,21 @@ static void
 send_bulk(struct sock *s)
 {
     size_t     count, taken;
-    struct str chunk = str_cut(buf_str(&s->bulk), 0, bulk_frames(s, BULK_CHUNK_BYTES, &count));
+    struct str chunk =
+        str_cut(buf_str(&s->bulk->frames), 0, bulk_frames(s, BULK_CHUNK_BYTES, &count));
     if (s->tls ? !sock_send_encrypted(s, chunk, &taken) : !try_write(s, chunk, &taken))
         return;
     size_t end = taken < chunk.n ? bulk_frames(s, taken, &count) : chunk.n;
     if (end < taken) { /* the next one was begun */
         uint32_t n;
-        memcpy(&n, buf_str(&s->bulk_sizes).p + count++ * sizeof n, sizeof n);
+        memcpy(&n, buf_str(&s->bulk->sizes).p + count++ * sizeof n, sizeof n);
         end += n;
     }
     if (taken < end)
         CHECK(buf_add(&s->flight, str_cut(chunk, taken, end)) == ERR_OK);
-    buf_consume(&s->bulk_sizes, count * sizeof(uint32_t));
-    buf_consume(&s->bulk, end);
-    sock_recycle_buf(s->loop, &s->bulk);
+    buf_consume(&s->bulk->sizes, count * sizeof(uint32_t));
+    buf_consume(&s->bulk->frames, end);
+    sock_recycle_buf(s->loop, &s->bulk->frames);
     if (s->flight.n > 0) {
         s->flight_bulk = s->flight.n;
         sock_begin_flight(s);
@@ -370,7 +377,7 @@ send_bulk(struct sock *s)
     }
     look_for_crowd(s);
     if (!s->is_crowded && s->events->bulk_sent)
-        s->events->bulk_sent(s->ctx, s->bulk.n);
+        s->events->bulk_sent(s->ctx, sock_queued_bulk_bytes(s));
 }
 
 /* Over a slow link the last answer takes its time.  Has enough of it left since the last question,
@@ -418,9 +425,9 @@ send_pending(struct sock *s)
         } else if (s->out.n > 0 && is_ready) {
             if (!sock_offload_send(s))
                 send_urgent(s);
-        } else if (s->bulk.n > 0 && s->is_crowded) {
+        } else if (sock_queued_bulk_bytes(s) > 0 && s->is_crowded) {
             return;
-        } else if (s->bulk.n > 0 && is_ready) {
+        } else if (sock_queued_bulk_bytes(s) > 0 && is_ready) {
             send_bulk(s);
         } else if (s->state == SOCK_FLUSHING && s->tls && !s->tls_ended) {
             sock_end_tls(s);
@@ -574,17 +581,26 @@ sock_is_closing(const struct sock *s)
 }
 
 static void
-on_closed(uv_handle_t *handle)
+free_sock(struct sock *s)
 {
-    struct sock *s = handle->data;
     buf_fini(&s->out);
-    buf_fini(&s->bulk);
-    buf_fini(&s->bulk_sizes);
     buf_fini(&s->flight);
+    if (s->bulk) {
+        buf_fini(&s->bulk->frames);
+        buf_fini(&s->bulk->sizes);
+    }
+    mem_free(s->bulk);
+    mem_free(s->dialled);
     outbox_free(s->outbox);
     parcel_drop(s->draft);
     tls_destroy(s->tls);
     pool_give(&s->loop->socks, s);
+}
+
+static void
+on_closed(uv_handle_t *handle)
+{
+    free_sock(handle->data);
 }
 
 void
@@ -603,7 +619,12 @@ sock_reap_all(struct loop *l)
         s->unread = NULL;
         if (s->events)
             s->events->closed(s->ctx, s->why);
-        uv_close((uv_handle_t *)&s->tcp, on_closed);
+        if (s->dialled) {
+            uv_close((uv_handle_t *)&s->dialled->tcp, on_closed);
+        } else {
+            close(s->fd);
+            free_sock(s);
+        }
     }
 }
 
@@ -617,38 +638,37 @@ make(struct loop *l)
     struct sock *s = pool_take(&l->socks);
     if (!s)
         return NULL;
-    CHECK(uv_tcp_init(&l->uv, &s->tcp) == 0);
-    s->tcp.data = s;
-    s->loop     = l;
-    s->poller   = &l->poller;
-    s->timer    = (struct loop_timer){.fire = on_time, .ctx = s};
+    s->fd     = -1;
+    s->loop   = l;
+    s->poller = &l->poller;
+    s->timer  = (struct loop_timer){.fire = on_time, .ctx = s};
     list_init(&s->dirty);
     list_init(&s->doomed);
     list_init(&s->sourced);
     buf_init(&s->out, 0);
-    buf_init(&s->bulk, 0);
-    buf_init(&s->bulk_sizes, 0);
     buf_init(&s->flight, 0);
     return s;
 }
 
-/* What the other side does not take yet waits here, where it is counted and overtaken, and not
- * in the kernel, which would hold megabytes for each that never reads. */
 static void
-limit_unsent(struct sock *s)
+set_option(const struct sock *s, int level, int option, int value)
 {
-    int unsent = KERNEL_BYTES_MAX;
-    setsockopt(s->fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &unsent, sizeof unsent);
+    setsockopt(s->fd, level, option, &value, sizeof value);
 }
 
 static void
-on_open(struct sock *s)
+on_open(struct sock *s, int fd)
 {
     enter(s, SOCK_OPEN);
-    CHECK(uv_fileno((uv_handle_t *)&s->tcp, &s->fd) == 0);
-    limit_unsent(s);
-    uv_tcp_nodelay(&s->tcp, 1);
-    uv_tcp_keepalive(&s->tcp, 1, KEEPALIVE_SECONDS);
+    s->fd = fd;
+    /* What the other side does not take yet waits here, where it is counted and overtaken, and not
+     * in the kernel, which would hold megabytes for each that never reads. */
+    set_option(s, IPPROTO_TCP, TCP_NOTSENT_LOWAT, KERNEL_BYTES_MAX);
+    set_option(s, IPPROTO_TCP, TCP_NODELAY, 1);
+    set_option(s, SOL_SOCKET, SO_KEEPALIVE, 1);
+    set_option(s, IPPROTO_TCP, TCP_KEEPIDLE, KEEPALIVE_SECONDS);
+    set_option(s, IPPROTO_TCP, TCP_KEEPINTVL, 1);
+    set_option(s, IPPROTO_TCP, TCP_KEEPCNT, KEEPALIVE_PROBES);
     sock_read_start(s);
 }
 
@@ -658,12 +678,8 @@ sock_accepted(struct loop *l, int fd)
     struct sock *s = make(l);
     if (!s)
         return NULL;
-    if (uv_tcp_open(&s->tcp, fd) != 0) {
-        sock_doom(s, ERR_IO);
-        return NULL;
-    }
     s->poller = &l->newcomers;
-    on_open(s);
+    on_open(s, fd);
     return s;
 }
 
@@ -691,7 +707,9 @@ on_connected(uv_connect_t *req, int status)
         return;
     }
     loop_timer_stop(s->loop, &s->timer);
-    on_open(s);
+    int fd;
+    CHECK(uv_fileno((uv_handle_t *)&s->dialled->tcp, &fd) == 0);
+    on_open(s, fd);
     sock_mark_dirty(s);
     if (s->tls)
         sock_receive_tls(s, (struct str){0});
@@ -709,9 +727,11 @@ sock_dial(struct loop *l, const struct endpoint *to, uint32_t timeout_ms,
         return NULL;
     sock_set_ctx(s, events, ctx);
     endpoint_to_sockaddr(to, &sa);
-    s->connect.data = s;
+    struct dialled *d = s->dialled = mem_new(sizeof *d);
+    CHECK(uv_tcp_init(&l->uv, &d->tcp) == 0);
+    d->tcp.data = d->connect.data = s;
     loop_timer_set(l, &s->timer, mono_after(loop_now(l), timeout_ms));
-    int error = uv_tcp_connect(&s->connect, &s->tcp, (struct sockaddr *)&sa, on_connected);
+    int error = uv_tcp_connect(&d->connect, &d->tcp, (struct sockaddr *)&sa, on_connected);
     if (error != 0)
         sock_doom(s, dial_error(error));
     return s;
@@ -739,9 +759,9 @@ void
 sock_remote(const struct sock *s, struct endpoint *e)
 {
     struct sockaddr_storage sa    = {0};
-    int                     bytes = sizeof sa;
+    socklen_t               bytes = sizeof sa;
     *e                            = s->proxied;
-    if (e->family != 0 || uv_tcp_getpeername(&s->tcp, (struct sockaddr *)&sa, &bytes) != 0)
+    if (e->family != 0 || getpeername(s->fd, (struct sockaddr *)&sa, &bytes) != 0)
         return;
     if (sa.ss_family == AF_UNIX)
         *e = (struct endpoint){.family = 4, .ip = {127, 0, 0, 1}};
@@ -762,10 +782,12 @@ sock_trim_all(struct loop *l)
     sock_free_spares(l);
     buf_clear_free(&l->text);
     for (struct sock *s; l->socks.made > 0 && (s = pool_next(&l->socks, &at));) {
-        struct buf *const all[] = {&s->out, &s->bulk, &s->bulk_sizes};
-        for (size_t i = 0; i < sizeof all / sizeof *all; i++)
-            if (all[i]->n == 0)
-                buf_clear_free(all[i]);
+        if (s->out.n == 0)
+            buf_clear_free(&s->out);
+        if (s->bulk && s->bulk->frames.n == 0) {
+            buf_clear_free(&s->bulk->frames);
+            buf_clear_free(&s->bulk->sizes);
+        }
         if (!s->writing)
             buf_clear_free(&s->flight);
     }

@@ -38,9 +38,19 @@ enum sock_state {
     SOCK_STATE_COUNT
 };
 
+/* libuv only dials.  An accepted sock is a plain descriptor, and saves these 350 bytes. */
+struct dialled {
+    uv_tcp_t     tcp;
+    uv_connect_t connect;
+};
+
+struct bulk {
+    struct buf frames; /* one after another */
+    struct buf sizes;  /* a uint32_t for each frame */
+};
+
 struct sock {
-    uv_tcp_t                  tcp;
-    uv_connect_t              connect;
+    struct dialled           *dialled; /* NULL if the sock was accepted */
     struct loop              *loop;
     const struct sock_events *events;
     void                     *ctx;
@@ -57,10 +67,8 @@ struct sock {
     struct parcel  *draft;
     struct list     sourced;       /* list of struct sourced */
     size_t          sourced_bytes; /* in `sourced`, without what sources have yet to produce */
-    struct buf      bulk;          /* frames, one after another */
-    struct buf      bulk_sizes;    /* a uint32_t for each frame */
+    struct bulk    *bulk;          /* NULL until the first bulk frame */
     struct tls     *tls;           /* NULL without TLS */
-    bool            tls_ended;     /* no closing alert is due: it was queued, or TLS failed */
     struct buf      flight;        /* bytes that the socket has not accepted yet */
     size_t          flight_bulk;   /* bytes of bulk put into `flight`; 0 once all are sent */
     size_t          counted;       /* this sock's part of loop.unsent */
@@ -74,6 +82,7 @@ struct sock {
      * is_hastened  the sock was hastened since it last became dirty; stays set after sending */
     bool     writing, waited, ended, paused, has_spoken, is_hastened;
     uint16_t listener_port; /* 0 for a Unix socket, and for a sock that was dialled */
+    bool     tls_ended;     /* no closing alert is due: it was queued, or TLS failed */
     bool     is_crowded;    /* links: bulk waits until the kernel has sent more */
     /* A link becomes crowded if the kernel holds at least this many unsent bytes after a send of
      * bulk.  The limit adapts to the speed of the link.  It is 0 if the sock is not a link. */
@@ -106,6 +115,12 @@ struct sock {
     struct endpoint proxied; /* from sock_set_remote() */
 };
 
+static inline size_t
+sock_queued_bulk_bytes(const struct sock *s)
+{
+    return s->bulk ? s->bulk->frames.n : 0;
+}
+
 /* Stops all input and output, apart from a task in progress, and wakes the loop.  Pending output is
  * never sent.  At the end of a turn, once no task is in progress, the loop calls closed(why) and
  * frees the sock.  Further calls do nothing. */
@@ -121,7 +136,8 @@ void sock_mark_dirty(struct sock *s);
  * sources may run inside the call, and the sock may be doomed afterwards. */
 void sock_pump(struct sock *s);
 /* If `b` is empty and has more than 16 KiB allocated, moves the allocation to the loop's pool of
- * buffers for the next writer, or frees it.  `b` remains usable, and must have no limit. */
+ * buffers for the next writer, or frees it.  It also frees the smallest allocation, since a client
+ * that needs no more is mostly idle.  `b` remains usable, and must have no limit. */
 void sock_recycle_buf(struct loop *l, struct buf *b);
 /* Handles the end of the input, and sets `ended`.  Dooms a lingering sock with OK.  For an open
  * sock, starts the liveness checks and calls ended(). */

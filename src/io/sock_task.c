@@ -17,7 +17,7 @@ enum {
 static struct task *
 new_task(struct sock *s)
 {
-    if (s->state != SOCK_OPEN || s->writing || s->room != 0 || s->bulk.n > 0)
+    if (s->state != SOCK_OPEN || s->writing || s->room != 0 || sock_queued_bulk_bytes(s) > 0)
         return NULL;
     return threads_new_task(s->loop, s->fd);
 }

@@ -7,7 +7,7 @@
 
 #include <string.h>
 
-enum { WILD_FEW = 8, CHANGED_MAX = 128 };
+enum { UNINDEXED_MAX = 4, WILD_FEW = 8, CHANGED_MAX = 128 };
 
 static bool
 has_filter(const void *subscription, const void *filter)
@@ -38,34 +38,62 @@ subscriptions_free(struct subscriptions *table)
     for (uint32_t i = 0; i < table->count; i++)
         free_subscription(table->at[i]);
     mem_free(table->at);
-    mem_free(table->changed);
-    mem_free(table->shapes.at);
-    map_fini(&table->by_filter);
+    if (table->index) {
+        mem_free(table->index->changed);
+        mem_free(table->index->shapes.at);
+        map_fini(&table->index->by_filter);
+    }
+    mem_free(table->index);
     *table = (struct subscriptions){0};
 }
 
 struct subscription *
 subscriptions_find(const struct subscriptions *table, struct str filter)
 {
-    return map_find(&table->by_filter, hash64(filter), has_filter, &filter);
+    if (table->index)
+        return map_find(&table->index->by_filter, hash64(filter), has_filter, &filter);
+    for (uint32_t i = 0; i < table->count; i++)
+        if (str_eq(table->at[i]->filter, filter))
+            return table->at[i];
+    return NULL;
+}
+
+struct subscription **
+subscriptions_changed(const struct subscriptions *table, uint32_t *count)
+{
+    bool has_list = table->index && table->index->changed;
+    *count        = has_list ? table->index->changed_count : table->count;
+    return has_list ? table->index->changed : table->at;
 }
 
 void
 subscriptions_set_recorded(struct subscriptions *table, bool are_all_recorded)
 {
-    bool collects = are_all_recorded && table->count > CHANGED_MAX;
-    mem_free(table->changed);
-    table->changed       = collects ? mem_new(CHANGED_MAX * sizeof(void *)) : NULL;
-    table->changed_count = 0;
+    struct subscription_index *index    = table->index;
+    bool                       collects = are_all_recorded && table->count > CHANGED_MAX;
+    if (!index)
+        return;
+    mem_free(index->changed);
+    index->changed       = collects ? mem_new(CHANGED_MAX * sizeof(void *)) : NULL;
+    index->changed_count = 0;
 }
 
 static void
 note_change(struct subscriptions *table, struct subscription *subscription)
 {
-    if (table->changed_count == CHANGED_MAX)
+    struct subscription_index *index = table->index;
+    if (index && index->changed_count == CHANGED_MAX)
         subscriptions_set_recorded(table, false);
-    if (table->changed)
-        table->changed[table->changed_count++] = subscription;
+    if (index && index->changed)
+        index->changed[index->changed_count++] = subscription;
+}
+
+static void
+add_to_index(struct subscription_index *index, struct subscription *subscription)
+{
+    map_add(&index->by_filter, hash64(subscription->filter), subscription);
+    if (subscription->is_wild)
+        shapes_add(&index->shapes, subscription->filter);
 }
 
 void
@@ -90,9 +118,14 @@ subscriptions_add(struct subscriptions *table, struct str filter)
     if (subscription->is_wild) { /* swap it with the first filter that has no wildcard */
         set_slot(table, subscription->index, table->at[table->wild_count]);
         set_slot(table, table->wild_count++, subscription);
-        shapes_add(&table->shapes, subscription->filter);
     }
-    map_add(&table->by_filter, hash64(filter), subscription);
+    if (table->index) {
+        add_to_index(table->index, subscription);
+    } else if (table->count > UNINDEXED_MAX) {
+        table->index = mem_new(sizeof *table->index);
+        for (uint32_t i = 0; i < table->count; i++)
+            add_to_index(table->index, table->at[i]);
+    }
     note_change(table, subscription);
     return subscription;
 }
@@ -170,11 +203,11 @@ fill_hole(struct subscriptions *table, uint32_t hole, uint32_t end)
 static void
 drop_stale_shapes(struct subscriptions *table)
 {
-    if (!shapes_are_stale(&table->shapes, table->wild_count))
+    if (!table->index || !shapes_are_stale(&table->index->shapes, table->wild_count))
         return;
-    table->shapes.count = 0;
+    table->index->shapes.count = 0;
     for (uint32_t i = 0; i < table->wild_count; i++)
-        shapes_add(&table->shapes, table->at[i]->filter);
+        shapes_add(&table->index->shapes, table->at[i]->filter);
 }
 
 bool
@@ -183,11 +216,12 @@ subscriptions_remove(struct subscriptions *table, struct str filter)
     struct subscription *subscription = subscriptions_find(table, filter);
     if (!subscription)
         return false;
-    if (table->changed_count > 0) /* the list must not keep a pointer to the subscription */
-        subscriptions_set_recorded(table, false);
+    if (table->index && table->index->changed_count > 0)
+        subscriptions_set_recorded(table, false); /* the list must not keep the subscription */
     subscriptions_set_retained(table, subscription, 0);
     subscriptions_set_history(table, subscription, STR(""));
-    map_remove(&table->by_filter, hash64(filter), subscription);
+    if (table->index)
+        map_remove(&table->index->by_filter, hash64(filter), subscription);
     uint32_t hole = subscription->index;
     if (subscription->is_wild)
         hole = fill_hole(table, hole, --table->wild_count);
@@ -265,12 +299,13 @@ match_offer(const struct subscriptions *table, struct str topic, struct offer o,
 {
     uint8_t  text[SHAPED_BYTES_MAX];
     bool     are_few = table->wild_count <= WILD_FEW;
-    uint32_t tried   = are_few ? table->wild_count : table->shapes.count;
+    uint32_t tried   = are_few ? table->wild_count : table->index->shapes.count;
     reset_match(match);
     for (uint32_t i = 0; i < tried; i++) {
         const struct subscription *subscription =
-            are_few ? table->at[i]
-                    : subscriptions_find(table, shape_filter(&table->shapes.at[i], topic, text));
+            are_few
+                ? table->at[i]
+                : subscriptions_find(table, shape_filter(&table->index->shapes.at[i], topic, text));
         if (subscription && (!are_few || filter_match(subscription->filter, topic)) &&
             accepts_offer(subscription, o))
             add_to_match(subscription, match);

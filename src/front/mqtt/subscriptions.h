@@ -5,10 +5,11 @@
  * (MQTT-3.3.4-4).  subscriptions_match() computes these for each message, so it must be fast even
  * for thousands of filters.
  *
- * A filter without wildcards is found by looking up the topic in a hash map.  Up to 8 filters with
- * wildcards are tried one by one.  With more, the table uses their "shapes" (core/topics/shape.h),
- * which say at which levels the wildcards are.  For example, the shape of "a/+/c" turns the topic
- * "x/y/z" into the filter "x/+/z", and that filter is looked up in the map.
+ * Most clients have a few filters, which are simply compared.  A table that has had more gets an
+ * index.  A filter without wildcards is then found by looking up the topic in a hash map.  Up to 8
+ * filters with wildcards are tried one by one.  With more, the table uses their "shapes"
+ * (core/topics/shape.h), which say at which levels the wildcards are.  For example, the shape of
+ * "a/+/c" turns the topic "x/y/z" into the filter "x/+/z", and that filter is looked up in the map.
  *
  * A zeroed struct subscriptions is an empty table. */
 #ifndef FRONT_MQTT_SUBSCRIPTIONS_H
@@ -57,14 +58,19 @@ struct subscription {
     bool is_record_stale;    /* the subscription has changed since its record was written */
 };
 
+struct subscription_index {
+    struct map    by_filter;
+    struct shapes shapes; /* of the filters that have a wildcard */
+    /* The subscriptions whose records may have to be written.  If this is NULL, any may. */
+    struct subscription **changed;
+    uint32_t              changed_count;
+};
+
 struct subscriptions {
     /* The subscriptions: first the wild_count that have a wildcard, then the others. */
-    struct subscription **at;
-    struct map            by_filter;
-    uint32_t              count, cap, wild_count;
-
-    /* The shapes of the filters that have a wildcard. */
-    struct shapes shapes;
+    struct subscription      **at;
+    struct subscription_index *index; /* may be NULL */
+    uint32_t                   count, cap, wild_count;
 
     /* The number of subscriptions with pending retained messages, and the index at which the search
      * for the next one begins. */
@@ -78,14 +84,13 @@ struct subscriptions {
 
     /* Subscriptions whose history_last is not 0. */
     uint32_t history_last_count;
-
-    /* The subscriptions whose records may have to be written.  If this is NULL, any may. */
-    struct subscription **changed;
-    uint32_t              changed_count;
 };
 
 /* Frees all subscriptions, and leaves an empty table that can be used again. */
 void subscriptions_free(struct subscriptions *table);
+
+/* Returns the subscriptions whose records may have to be written, and sets *count. */
+struct subscription **subscriptions_changed(const struct subscriptions *table, uint32_t *count);
 
 /* Returns the subscription with exactly this filter, or NULL. */
 struct subscription *subscriptions_find(const struct subscriptions *table, struct str filter);

@@ -484,14 +484,6 @@ uv_tcp_init(uv_loop_t *loop, uv_tcp_t *handle)
 }
 
 int
-uv_tcp_open(uv_tcp_t *handle, uv_os_sock_t fd)
-{
-    watcher_of(handle)->number = fd;
-    list_remove(&watcher_of(handle)->in_loop);
-    return 0;
-}
-
-int
 uv_tcp_connect(uv_connect_t *request, uv_tcp_t *handle, const struct sockaddr *to,
                uv_connect_cb call)
 {
@@ -509,25 +501,5 @@ int
 uv_fileno(const uv_handle_t *handle, uv_os_fd_t *fd)
 {
     *fd = watcher_of(handle)->number;
-    return 0;
-}
-
-int
-uv_tcp_getpeername(const uv_tcp_t *handle, struct sockaddr *address, int *bytes)
-{
-    int fd = watcher_of(handle)->number;
-    return fd >= 0 && getpeername(fd, address, (socklen_t *)bytes) == 0 ? 0 : UV_ENOTCONN;
-}
-
-int
-uv_tcp_nodelay(uv_tcp_t *handle, int is_on)
-{
-    return 0;
-}
-
-int
-uv_tcp_keepalive(uv_tcp_t *handle, int is_on, unsigned seconds)
-{
-    tcp_set_keepalive(socket_tcp(watcher_of(handle)->number), seconds);
     return 0;
 }

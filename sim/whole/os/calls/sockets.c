@@ -327,6 +327,8 @@ setsockopt(int fd, int level, int option, const void *value, socklen_t bytes)
         t->unsent_max = *(const uint32_t *)value;
     else if (level == IPPROTO_TCP && option == TCP_USER_TIMEOUT)
         t->user_timeout_ms = *(const uint32_t *)value;
+    else if (level == IPPROTO_TCP && option == TCP_KEEPIDLE)
+        tcp_set_keepalive(t, *(const uint32_t *)value);
     else if (level == IPPROTO_TCP && option == OPTION_RTO_MAX_MS)
         t->retry_max_ms = *(const uint32_t *)value;
     return 0;

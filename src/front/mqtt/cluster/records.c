@@ -170,8 +170,8 @@ publish_pending(struct mqtt_server *mqtt, struct mqtt_session *s, uint32_t *budg
         (*budget)--;
     }
     for (int k = 0; k < 2; k++) {
-        struct subscription **at    = all[k]->changed ? all[k]->changed : all[k]->at;
-        uint32_t              count = all[k]->changed ? all[k]->changed_count : all[k]->count;
+        uint32_t              count;
+        struct subscription **at = subscriptions_changed(all[k], &count);
         for (uint32_t i = 0; i < count; i++) {
             if (at[i]->has_record && !at[i]->is_record_stale)
                 continue;
