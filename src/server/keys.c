@@ -2,10 +2,14 @@
  *
  * The remembered keys are rows in a ring, oldest first, and a map finds a row by the key's name. On
  * disk, each batch with keys has one entry of local state. Its numbers are big-endian and take 8
- * bytes each:
+ * bytes each, unless a size is given:
  *
  *     key     'k' ENTRY_NUMBER
- *     body    PUBLISHED_MS STREAM, then for each key: NAME (16 bytes) CONTENT SEQ LAMPORT
+ *     body    PUBLISHED_MS STREAM+2^63 FIRST_SEQ FIRST_LAMPORT,
+ *             then for each key: NAME (its first 12 bytes) CONTENT (4) INDEX_IN_THE_BATCH (2)
+ *
+ * Up to schema 5, the body was PUBLISHED_MS STREAM, then for each key: NAME (16) CONTENT SEQ
+ * LAMPORT.
  */
 #include "server/keys.h"
 
@@ -18,13 +22,21 @@
 #include <string.h>
 
 enum {
-    NUMBER_BYTES  = 8,
-    HEAD_BYTES    = 2 * NUMBER_BYTES,                          /* head of an entry: time, stream */
-    ROW_BYTES     = sizeof(struct hash128) + 3 * NUMBER_BYTES, /* name, content, seq, lamport */
-    RING_FIRST    = 64,
-    PREFETCH_ROWS = 8,  /* the map of known keys is far larger than the processor's cache */
-    DROPS_MAX     = 64, /* old entries that are deleted along with each new one */
+    NUMBER_BYTES   = 8,
+    NAME_BYTES     = 12, /* of a name tell keys apart */
+    CONTENT_BYTES  = 4,
+    INDEX_BYTES    = 2,
+    HEAD_BYTES     = 4 * NUMBER_BYTES,
+    ROW_BYTES      = NAME_BYTES + CONTENT_BYTES + INDEX_BYTES,
+    OLD_HEAD_BYTES = 2 * NUMBER_BYTES,
+    OLD_ROW_BYTES  = sizeof(struct hash128) + 3 * NUMBER_BYTES,
+    RING_FIRST     = 64,
+    PREFETCH_ROWS  = 8,  /* the map of known keys is far larger than the processor's cache */
+    DROPS_MAX      = 64, /* old entries that are deleted along with each new one */
 };
+
+#define NEW_FORM (UINT64_C(1) << 63)
+_Static_assert(BATCH_MESSAGES_MAX <= UINT16_MAX, "an index fits");
 
 struct key_in_flight {
     struct key key;
@@ -41,6 +53,12 @@ static uint64_t
 hash_of(const struct key *key)
 {
     return be_get(key->name.b, NUMBER_BYTES);
+}
+
+static bool
+have_same_name(const struct key *a, const struct key *b)
+{
+    return memcmp(a->name.b, b->name.b, NAME_BYTES) == 0;
 }
 
 static struct key_row *
@@ -61,14 +79,14 @@ static bool
 matches_known(const void *value, const void *wanted)
 {
     const struct key_search *w = wanted;
-    return hash128_eq(row_at(w->in, (uint64_t)(uintptr_t)value - 1)->key.name, w->key->name);
+    return have_same_name(&row_at(w->in, (uint64_t)(uintptr_t)value - 1)->key, w->key);
 }
 
 static bool
 matches_in_flight(const void *value, const void *key)
 {
     const struct key_in_flight *u = value;
-    return hash128_eq(u->key.name, ((const struct key *)key)->name);
+    return have_same_name(&u->key, key);
 }
 
 static struct key_in_flight *
@@ -108,11 +126,17 @@ keys_free(struct keys *k)
     mem_free(k);
 }
 
+static uint32_t
+hash_content(struct str topic, struct str body)
+{
+    return (uint32_t)(hash64(topic) * 31 + hash64(body));
+}
+
 struct key
 key_of(struct str user, struct str text, struct str topic, struct str body)
 {
     const struct str name[] = {user, STR("\0"), text}; /* no user name contains a NUL */
-    return (struct key){hash128(name, 3), hash64(topic) * 31 + hash64(body)};
+    return (struct key){hash128(name, 3), hash_content(topic, body)};
 }
 
 void
@@ -139,7 +163,7 @@ read_key(const struct msg *m, struct key *key)
             return false;
         be_put(key->name.b + i, half, NUMBER_BYTES);
     }
-    key->content = hash64(m->topic) * 31 + hash64(m->body);
+    key->content = hash_content(m->topic, m->body);
     return true;
 }
 
@@ -251,13 +275,11 @@ format_entry_key(uint8_t to[1 + NUMBER_BYTES], uint64_t number)
 }
 
 static void
-add_row(struct buf *body, const struct key *key, uint64_t seq, uint64_t lamport)
+add_row(struct buf *body, const struct key *key, uint32_t index)
 {
-    uint8_t row[ROW_BYTES], *at = row + sizeof key->name.b;
-    memcpy(row, key->name.b, sizeof key->name.b);
-    at = be_put(at, key->content, NUMBER_BYTES);
-    at = be_put(at, seq, NUMBER_BYTES);
-    be_put(at, lamport, NUMBER_BYTES);
+    uint8_t row[ROW_BYTES], *at = row + NAME_BYTES;
+    memcpy(row, key->name.b, NAME_BYTES);
+    be_put(be_put(at, key->content, CONTENT_BYTES), index, INDEX_BYTES);
     CHECK(buf_add(body, (struct str){row, sizeof row}) == ERR_OK);
 }
 
@@ -289,10 +311,14 @@ keys_encode_batch(struct keys *k, const struct batch *b, struct wall now)
         if (b->msg[i].headers.n == 0 || b->msg[i].flags & MSG_DIGEST_ONLY ||
             !read_key(&b->msg[i], &one))
             continue;
-        be_put(be_put(head, (uint64_t)published.ms, NUMBER_BYTES), b->stream, NUMBER_BYTES);
-        if (body.n == 0)
+        if (body.n == 0) {
+            const uint64_t number[] = {(uint64_t)published.ms, b->stream | NEW_FORM, b->first,
+                                       b->lamport_first};
+            for (size_t n = 0; n < sizeof number / sizeof *number; n++)
+                be_put(head + n * NUMBER_BYTES, number[n], NUMBER_BYTES);
             CHECK(buf_add(&body, (struct str){head, sizeof head}) == ERR_OK);
-        add_row(&body, &one, b->first + i, b->lamport_first + i);
+        }
+        add_row(&body, &one, i);
     }
     if (body.n == 0)
         return NULL;
@@ -313,9 +339,8 @@ keys_encode_batch(struct keys *k, const struct batch *b, struct wall now)
 static struct key
 key_of_row(const uint8_t *row)
 {
-    struct key key;
-    memcpy(key.name.b, row, sizeof key.name.b);
-    key.content = be_get(row + sizeof key.name.b, NUMBER_BYTES);
+    struct key key = {.content = (uint32_t)be_get(row + NAME_BYTES, CONTENT_BYTES)};
+    memcpy(key.name.b, row, NAME_BYTES);
     return key;
 }
 
@@ -353,23 +378,39 @@ keys_on_not_stored(struct keys *k, const struct local_state_list *list)
     }
 }
 
+/* Sets the key, the seq and the Lamport time of *row.  `entry` is the body that has the bytes. */
+static void
+decode_row(struct str entry, const uint8_t *bytes, struct key_row *row)
+{
+    row->key = key_of_row(bytes);
+    if (be_get(entry.p + NUMBER_BYTES, NUMBER_BYTES) & NEW_FORM) {
+        uint64_t index = be_get(bytes + NAME_BYTES + CONTENT_BYTES, INDEX_BYTES);
+        row->mark.seq  = be_get(entry.p + 2 * NUMBER_BYTES, NUMBER_BYTES) + index;
+        row->lamport   = be_get(entry.p + 3 * NUMBER_BYTES, NUMBER_BYTES) + index;
+    } else {
+        const uint8_t *at = bytes + sizeof row->key.name.b;
+        row->key.content  = (uint32_t)be_get(at, NUMBER_BYTES);
+        row->mark.seq     = be_get(at + NUMBER_BYTES, NUMBER_BYTES);
+        row->lamport      = be_get(at + 2 * NUMBER_BYTES, NUMBER_BYTES);
+    }
+}
+
 static void
 load_rows(struct keys *k, uint64_t entry, struct str body, struct wall now)
 {
-    if (body.n < HEAD_BYTES)
+    if (body.n < OLD_HEAD_BYTES)
         return;
-    struct key_row row = {.published.ms = (int64_t)be_get(body.p, NUMBER_BYTES), .entry = entry};
-    row.mark.stream    = be_get(body.p + NUMBER_BYTES, NUMBER_BYTES);
-    for (body = str_cut(body, HEAD_BYTES, body.n); body.n >= ROW_BYTES;
-         body = str_cut(body, ROW_BYTES, body.n)) {
-        if (body.n / ROW_BYTES > PREFETCH_ROWS) {
-            const struct key later = key_of_row(body.p + (size_t)PREFETCH_ROWS * ROW_BYTES);
+    struct key_row row    = {.published.ms = (int64_t)be_get(body.p, NUMBER_BYTES), .entry = entry};
+    uint64_t       stream = be_get(body.p + NUMBER_BYTES, NUMBER_BYTES);
+    size_t         row_bytes = stream & NEW_FORM ? ROW_BYTES : OLD_ROW_BYTES;
+    row.mark.stream          = stream & ~NEW_FORM;
+    for (size_t at = stream & NEW_FORM ? HEAD_BYTES : OLD_HEAD_BYTES; at + row_bytes <= body.n;
+         at += row_bytes) {
+        if (at + (PREFETCH_ROWS + 1) * row_bytes <= body.n) {
+            const struct key later = key_of_row(body.p + at + PREFETCH_ROWS * row_bytes);
             map_prefetch_slot(&k->known, hash_of(&later));
         }
-        const uint8_t *at       = body.p + sizeof row.key.name.b;
-        row.key                 = key_of_row(body.p);
-        row.mark.seq            = be_get(at + NUMBER_BYTES, NUMBER_BYTES);
-        row.lamport             = be_get(at + 2 * NUMBER_BYTES, NUMBER_BYTES);
+        decode_row(body, body.p + at, &row);
         struct key_in_flight *u = find_in_flight(k, &row.key);
         if (u)
             end_in_flight(k, u);

@@ -41,7 +41,7 @@ enum {
 
 struct key {
     struct hash128 name;    /* a hash of the user name and the client's key */
-    uint64_t       content; /* a hash of the message's topic and body */
+    uint32_t       content; /* a hash of the message's topic and body */
 };
 
 /* A remembered key, with the id and Lamport time of the first message that used it. */

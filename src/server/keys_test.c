@@ -1,5 +1,6 @@
 #include "server/keys.h"
 
+#include "base/big_endian.h"
 #include "base/blob.h"
 #include "tests/unit.h"
 
@@ -268,11 +269,31 @@ row_numbers_may_exceed_32_bits(void **state)
     keys_free(k);
 }
 
+/* Broken if an upgrade forgets the keys that schema 5 has saved. */
+static void
+an_entry_of_schema_5_is_restored(void **state)
+{
+    struct keys     *k   = keys_new();
+    const struct key one = key("a", "body"), other = key("a", "another");
+    struct key_row   row;
+    uint8_t          entry[56], *at = be_put(be_put(entry, (uint64_t)now.ms, 8), 7, 8);
+    (void)state;
+    memcpy(at, one.name.b, sizeof one.name.b);
+    at = be_put(at + sizeof one.name.b, hash64(STR("t")) * 31 + hash64(STR("body")), 8);
+    be_put(be_put(at, 9, 8), 110, 8);
+    keys_restore(k, STR("k\0\0\0\0\0\0\0\1"), (struct str){entry, sizeof entry}, now);
+    assert_int_equal(keys_find(k, &one, now, &row), ERR_OK);
+    assert_true(row.mark.stream == 7 && row.mark.seq == 9 && row.lamport == 110);
+    assert_int_equal(keys_find(k, &other, now, &row), ERR_INVALID);
+    keys_free(k);
+}
+
 int
 main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_first_of_a_key_counts),
+        cmocka_unit_test(an_entry_of_schema_5_is_restored),
         cmocka_unit_test(what_comes_late_is_known_no_longer),
         cmocka_unit_test(what_failed_may_be_published_again),
         cmocka_unit_test(what_is_no_key_is_left_alone),

@@ -1,4 +1,4 @@
--- schema.sql - the tables of broker.db, version 5; views.sql has the views.
+-- schema.sql - the tables of broker.db, version 6; views.sql has the views.
 -- docs/internals/STORE.md gives an overview.  store_schema.c upgrades older files to this version.
 --
 -- All 64-bit numbers are SQLite integers.  A stream is below 2^63; a nonce or a version
@@ -59,7 +59,8 @@ CREATE TABLE messages (
                                     -- 32 deleted, 64 was retained, and 256 for each 32 bytes
                                     -- that it has left unused in its page; 128 known to be UTF-8
     digest  BLOB    NOT NULL,       -- over topic, headers and body
-    headers TEXT,                   -- "name: value" lines; flags 32 and 64: its tombstone
+    headers TEXT,                   -- "name: value" lines, or see store_trail.h; flags 32 and 64:
+                                    -- its tombstone
     body    BLOB
 );
 

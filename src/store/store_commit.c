@@ -17,6 +17,7 @@
 #include "store/retention/store_step.h"
 #include "store/store_pack.h"
 #include "store/store_erase_hooks.h"
+#include "store/store_trail.h"
 
 #include <string.h>
 #include <sys/stat.h>
@@ -49,6 +50,19 @@ append_gap(struct store *s, const struct batch *b)
     return ERR_OK;
 }
 
+static void
+bind_headers(sqlite3_stmt *q, int at, const struct msg *m)
+{
+    struct trail_room room;
+    const struct str  column = m->headers.n > 0 ? store_trail_pack(m, &room) : m->headers;
+    if (column.n == 0)
+        sqlite3_bind_null(q, at);
+    else if (column.p == m->headers.p)
+        sql_bind_text(q, at, column);
+    else
+        CHECK(sqlite3_bind_blob(q, at, column.p, (int)column.n, SQLITE_TRANSIENT) == SQLITE_OK);
+}
+
 void
 commit_bind_text(sqlite3_stmt *q, const struct msg *m, const struct topic *topic)
 {
@@ -65,10 +79,7 @@ commit_bind_text(sqlite3_stmt *q, const struct msg *m, const struct topic *topic
         sqlite3_bind_null(q, 10);
         return;
     }
-    if (m->headers.n > 0)
-        sql_bind_text(q, 9, m->headers);
-    else
-        sqlite3_bind_null(q, 9);
+    bind_headers(q, 9, m);
     sql_bind_blob(q, 10, m->body.p, m->body.n);
 }
 
@@ -123,10 +134,7 @@ insert_all(struct store *s, const struct waiting *w)
         const struct msg *m = &b->msg[w->first + row];
         sql_bind_u64(q, at++, w->topic[row]->id);
         sql_bind_blob(q, at++, m->digest.b, sizeof m->digest.b);
-        if (m->headers.n > 0)
-            sql_bind_text(q, at++, m->headers);
-        else
-            sqlite3_bind_null(q, at++);
+        bind_headers(q, at++, m);
         sql_bind_blob(q, at++, m->body.p, m->body.n);
     }
     enum err e = sql_run(s->db, q);

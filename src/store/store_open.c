@@ -11,6 +11,7 @@
 #include "store/store_tombstones.h"
 #include "store/store_lagging_heads.h"
 #include "store/store_turns.h"
+#include "store/store_trail.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -148,7 +149,7 @@ open_db(struct store *s, struct buf *problem)
         return sql_failed(s->db, rc, s->path);
     sqlite3_extended_result_codes(s->db, 1);
     sqlite3_busy_timeout(s->db, OPEN_WAIT_MS);
-    s->unpacker = unpack_register(s->db);
+    s->unpacker = store_trail_register(s->db) ? unpack_register(s->db) : NULL;
     if (!s->unpacker)
         return sql_failed(s->db, SQLITE_NOMEM, "open");
     sqlite3_db_config(s->db, SQLITE_DBCONFIG_DEFENSIVE, 1, NULL);

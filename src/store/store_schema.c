@@ -77,8 +77,12 @@ static const char to_5[] =
     " FROM streams) WHERE 'standing' NOT IN (SELECT name FROM sqlite_schema);"
     "INSERT OR IGNORE INTO meta SELECT 'spared_lsn', lsn FROM messages ORDER BY lsn DESC LIMIT 1;";
 
+/* Version 6 may have packed trails (store_trail.h), which an older release would take for damage,
+ * and shorter entries of keys (server/keys.c).  The older forms stay valid. */
+static const char to_6[] = "";
+
 /* step[i] brings a file from version i to i + 1, but for its views. */
-static const char *const step[] = {NULL, to_2, to_3, to_4, to_5};
+static const char *const step[] = {NULL, to_2, to_3, to_4, to_5, to_6};
 enum { SCHEMA_VERSION = sizeof step / sizeof *step };
 
 static enum err
@@ -316,8 +320,8 @@ migrate(struct store *s, int64_t from, struct str cluster, const char *all_views
 
 /* An earlier release of this version may have made others. */
 static const char views_text[] =
-    "SELECT count(*) = 6 FROM sqlite_schema WHERE type = 'view'"
-    " AND name IN ('log', 'latest', 'heads', 'lag', 'retained', 'records')"
+    "SELECT count(*) = 7 FROM sqlite_schema WHERE type = 'view'"
+    " AND name IN ('log', 'latest', 'heads', 'lag', 'retained', 'records', 'packed_trails')"
     " AND instr(?1, sql || ';') > 0";
 
 static enum err

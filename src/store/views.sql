@@ -3,6 +3,18 @@
 --
 -- Braces around two expressions stand for text_or_blob.sql, with these as its arguments.
 
+-- The headers that store_trail.h describes, without the key.  It serves only the other views.
+DROP VIEW IF EXISTS packed_trails;
+CREATE VIEW packed_trails AS
+SELECT lsn, printf(replace('meta-bridge-id: %s-%d|meta-bridge-time: 20%s-%s-%sT%s:%s:%s.%sZ|' ||
+                           'meta-bridge-via: %s,%s%s', '|', char(10)),
+                   substr(x, 1, 16), substr(x, 17, 9), substr(x, 26, 2), substr(x, 28, 2),
+                   substr(x, 30, 2), substr(x, 32, 2), substr(x, 34, 2), substr(x, 36, 2),
+                   substr(x, 38, 3), substr(x, 41, 8), substr(x, 49, 16), rest) AS headers
+FROM (SELECT lsn, lower(hex(substr(headers, 2, 32))) AS x,
+             rtrim(CAST(substr(headers, 34) AS TEXT), char(10)) AS rest
+      FROM messages WHERE substr(headers, 1, 1) = x'01');
+
 DROP VIEW IF EXISTS log;
 CREATE VIEW log AS
 SELECT m.lsn                                                               AS lsn,
@@ -21,7 +33,10 @@ SELECT m.lsn                                                               AS ls
             WHEN m.flags & 1 THEN 'removed'
             WHEN m.flags & 2 THEN 'late'
             ELSE 'message' END                                             AS kind,
-       CASE WHEN m.flags & 1 = 0 THEN {CAST(rtrim(m.headers, char(10)) AS BLOB); m.flags & 128}
+       CASE WHEN m.flags & 1 THEN NULL
+            WHEN substr(m.headers, 1, 1) = x'01'
+            THEN (SELECT headers FROM packed_trails WHERE lsn = m.lsn)
+            ELSE {CAST(rtrim(m.headers, char(10)) AS BLOB); m.flags & 128}
        END                                                                 AS headers,
        {m.body; m.flags & 128}                                             AS body
 FROM messages m
@@ -49,7 +64,7 @@ SELECT t.name AS topic,
        printf('%016x-%d', r.stream, r.seq) AS id,
        r.lamport AS lamport,
        strftime('%Y-%m-%dT%H:%M:%fZ', coalesce(m.wall_ms, k.wall_ms) / 1000.0, 'unixepoch') AS time,
-       {CAST(rtrim(CASE WHEN m.lsn IS NULL THEN k.headers ELSE m.headers END, char(10)) AS BLOB); coalesce(m.flags, k.flags) & 128} AS headers,
+       {CAST(rtrim(coalesce((SELECT headers FROM packed_trails WHERE lsn = m.lsn), m.headers, k.headers), char(10)) AS BLOB); coalesce(m.flags, k.flags) & 128} AS headers,
        {CASE WHEN m.lsn IS NULL THEN k.body ELSE m.body END; coalesce(m.flags, k.flags) & 128} AS body
 FROM ranked r
 JOIN topics t ON t.id = r.topic

@@ -4,11 +4,12 @@ import os
 import re
 import signal
 import socket
+import subprocess
 
 import pytest
 
 from bridges import Call, FarSide, bodies, configure, reports, section, start, wait_bodies, wait_until
-from cluster import free_ports, wait_for
+from cluster import BIN, free_ports, wait_for
 from mqtt import Client, packet, properties
 from reader import Reader
 from test_client_certificates import Authority
@@ -50,6 +51,27 @@ def test_messages_keep_their_attributes_in_both_directions(cluster):
             reader.publish(renamed, "2", properties=p)  # this is a loop,
             reader.publish(renamed, "reply", properties=p)  # and this is a new message with copied properties
         wait_bodies(source, topic, ["0", "1", "2", "reply"])
+
+
+def test_a_hub_packs_trails_and_shows_them_whole(cluster):
+    # Broken if the store derives other keys than the server, or if a reader notices that a trail is packed.
+    hub = start(cluster)
+    site = start(cluster, section(hub, "out = t/#"))
+    wait_until(site, state="up")
+    publish_all(site, "t/a", numbers(0, 20))
+    site.http("POST", "/topics/t/b", "kept", {"Hearsay-Retain": "1"})
+    wait_bodies(hub, "t/b", ["kept"])
+    before = hub.poll("t/#")[0]
+    assert [(m["meta"]["bridge-id"], m["meta"]["bridge-time"]) for m in before] == [(m["id"], m["time"]) for m in site.poll("t/#")[0]]
+    assert hub.sqlite("SELECT DISTINCT length(headers) FROM messages WHERE typeof(headers) = 'blob' ORDER BY 1") == ["34", "44"]
+    lines = [f"meta-{name}: {value}" for name, value in before[-1]["meta"].items()] + ["retain: 1"]
+    for view in "log", "latest":
+        assert hub.sqlite(f"SELECT headers FROM {view} WHERE topic = 't/b'") == lines
+    hub.restart()
+    assert hub.poll("t/#")[0] == before == hub.http("GET", "/topics/t/%23?last=21").json()["messages"]
+    assert hub.http("GET", "/latest/t/a").headers["hearsay-meta-bridge-id"] == before[-2]["meta"]["bridge-id"]
+    subprocess.run([BIN, "verify", "--data", hub.data], check=True, timeout=30)
+    assert "damaged" not in hub.stderr()
 
 
 @pytest.mark.parametrize("scheme, protocol", [("mqtts", "5"), ("ws", "5"), ("wss", "5"), ("wss", "3.1.1")])

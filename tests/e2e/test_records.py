@@ -129,7 +129,7 @@ def test_records_outlive_an_earlier_broker(cluster):
     broker.start()
     assert rows(broker) == ["a|1", "b|2", "d|2"]
     assert broker.sqlite("select count(*) from kept") == ["0"]
-    assert broker.sqlite("pragma user_version") == ["5"]
+    assert broker.sqlite("pragma user_version") == ["6"]
 
 
 def test_a_file_of_an_earlier_broker(cluster):

@@ -5,6 +5,7 @@
 #include "store/retention/store_front.h"
 #include "store/store_marks.h"
 #include "store/topics/store_retained.h"
+#include "store/store_trail.h"
 
 enum {
     ROW_BYTES       = 56,      /* of a row without its texts */
@@ -49,10 +50,12 @@ check_digest(struct store *s, const struct due_row *row, bool *fits)
     struct hash128 digest;
     *fits = false;
     sql_bind_u64(q, 1, row->lsn);
-    while (sql_next(s->db, q, &e))
-        *fits = sql_hash(q, 2, &digest) &&
-                hash128_eq(digest,
-                           marks_digest(topics_name(row->topic), sql_bytes(q, 0), sql_bytes(q, 1)));
+    while (sql_next(s->db, q, &e)) {
+        struct trail_room room;
+        struct str        topic = topics_name(row->topic), body = sql_bytes(q, 1);
+        struct str        headers = store_trail_unpack(sql_bytes(q, 0), topic, body, &room);
+        *fits = sql_hash(q, 2, &digest) && hash128_eq(digest, marks_digest(topic, headers, body));
+    }
     return e;
 }
 
@@ -127,8 +130,8 @@ judge_row(struct visit *v, sqlite3_stmt *q)
 {
     uint64_t      id = sql_u64(q, TOPIC), flags = sql_u64(q, FLAGS);
     struct topic *topic   = id > 0 && id <= v->s->topics.count ? v->s->topics.at[id - 1] : NULL;
-    struct str    headers = sql_bytes(q, HEADERS);
-    uint64_t      bytes   = headers.n + sql_u64(q, BODY_BYTES);
+    struct str    headers = store_trail_skip(sql_bytes(q, HEADERS));
+    uint64_t      bytes   = sql_bytes(q, HEADERS).n + sql_u64(q, BODY_BYTES);
     v->bytes += bytes <= MOVED_BYTES_MAX ? ROW_BYTES + bytes : 0;
     v->slack += (flags >> ROW_SLACK_SHIFT & UINT8_MAX) * ROW_SLACK_UNIT;
     if (!topic || (v->kind == VISIT_DELETION ? !topic->may_be_deleted

@@ -2,6 +2,7 @@
 #include "store/read/store_reader.h"
 
 #include "store/store_erase.h"
+#include "store/store_trail.h"
 
 enum { CENSUS_ROWS = 16384 }; /* in one call */
 
@@ -34,11 +35,11 @@ visit_table(struct store_reader *r, struct census_cursor *at, store_census_visit
                                 .lamport = sql_u64(q, LAMPORT),
                                 .wall    = {sqlite3_column_int64(q, WALL)},
                                 .topic   = sql_bytes(q, TOPIC),
-                                .headers = sql_bytes(q, HEADERS),
+                                .headers = store_trail_skip(sql_bytes(q, HEADERS)),
                                 .body    = sql_bytes(q, BODY)};
         at->row              = sql_u64(q, ROW) + 1;
         if (m.topic.n > 0 && sqlite3_column_type(q, BODY_BYTES) != SQLITE_NULL)
-            visit(ctx, &m, m.headers.n + sql_u64(q, BODY_BYTES), sql_u64(q, IS_COPY));
+            visit(ctx, &m, sql_bytes(q, HEADERS).n + sql_u64(q, BODY_BYTES), sql_u64(q, IS_COPY));
     }
     sqlite3_finalize(q);
     if (e == ERR_OK && r->work < CENSUS_ROWS)

@@ -10,6 +10,7 @@
 #include "store/store_pack.h"
 #include "store/store_tombstones.h"
 #include "store/store_turns.h"
+#include "store/store_trail.h"
 
 #include <string.h>
 
@@ -49,12 +50,12 @@ static const char *const text_of[READING_COUNT] = {
         "SELECT r.topic, r.stream, r.seq, r.lamport, r.wall_ms, r.origin, r.name,"
         " r.headers, r.body, r.digest, r.lsn FROM topics t CROSS JOIN standing r ON r.topic = t.id"
         " WHERE t.name >= ?1 ORDER BY t.name",
-    [READ_RETAINED_LOG] =
-        "SELECT r.topic, r.stream, r.seq, r.lamport, r.wall_ms, r.origin, r.name, m.headers,"
-        " m.body, m.digest, r.lsn FROM standing r JOIN messages m"
-        " ON m.lsn = r.lsn AND m.stream = r.stream AND m.seq = r.seq"
-        " JOIN topics t ON t.id = m.topic AND t.name = r.name WHERE r.topic = ?1",
-    [READ_FLOOR] = "SELECT floor FROM streams WHERE stream = ?1",
+    [READ_RETAINED_LOG] = "SELECT r.topic, r.stream, r.seq, r.lamport, r.wall_ms, r.origin, r.name,"
+                          " unpacked(m.headers, r.name, m.body), m.body, m.digest, r.lsn FROM "
+                          "standing r JOIN messages m"
+                          " ON m.lsn = r.lsn AND m.stream = r.stream AND m.seq = r.seq"
+                          " JOIN topics t ON t.id = m.topic AND t.name = r.name WHERE r.topic = ?1",
+    [READ_FLOOR]        = "SELECT floor FROM streams WHERE stream = ?1",
     [READ_BATCH] =
         "SELECT first, last, lsn, lamport_first, wall_ms, received_ms, flags,"
         " iif(?3 AND packed, zeroblob(16), prev), iif(?3 AND packed, zeroblob(16), chain),"
@@ -135,7 +136,7 @@ store_reader_open(struct store_reader **reader, const struct store *s)
     buf_init(&r->deps, 0);
     buf_init(&r->bytes, 0);
     int rc = sqlite3_open_v2(s->path, &r->db, SQLITE_OPEN_READONLY | SQLITE_OPEN_NOMUTEX, NULL);
-    if (rc == SQLITE_OK && !unpack_register(r->db))
+    if (rc == SQLITE_OK && (!unpack_register(r->db) || !store_trail_register(r->db)))
         rc = SQLITE_NOMEM;
     if (rc == SQLITE_OK)
         rc = lagging_heads_register(s->lagging_heads, r->db);

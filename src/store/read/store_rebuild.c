@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "store/retention/store_expired.h"
 #include "store/store_marks.h"
+#include "store/store_trail.h"
 
 #include <string.h>
 
@@ -67,10 +68,12 @@ read_rows(struct store_reader *r, const struct batch_row *row, struct parts *p)
         if (sql_u64(q, 1) & ROW_REPLACED && sqlite3_column_type(q, 5) == SQLITE_NULL) {
             read_erased(p, q, m);
         } else {
+            struct trail_room room;
+            struct str        topic = sql_bytes(q, 3), body = sql_bytes(q, 5);
             m->flags     = sql_u64(q, 1) & ROW_DIGEST_ONLY ? MSG_DIGEST_ONLY : 0;
-            m->topic.n   = put(p, sql_bytes(q, 3));
-            m->headers.n = put(p, sql_bytes(q, 4));
-            m->body.n    = put(p, sql_bytes(q, 5));
+            m->topic.n   = put(p, topic);
+            m->headers.n = put(p, store_trail_unpack(sql_bytes(q, 4), topic, body, &room));
+            m->body.n    = put(p, body);
         }
         p->count++;
     }

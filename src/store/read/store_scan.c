@@ -5,6 +5,7 @@
 #include "base/blob.h"
 #include "base/mem.h"
 #include "store/store_marks.h"
+#include "store/store_trail.h"
 
 #include <string.h>
 
@@ -175,15 +176,17 @@ check_stream(struct scan *s, struct mark mark, bool *fits)
 static enum err
 take_text(struct scan *s, sqlite3_stmt *q, struct entry *e, bool *fits)
 {
-    struct str     headers = sql_bytes(q, 7), body = sql_bytes(q, 8), name;
-    struct hash128 digest;
-    enum err       err = wanted_name(s->r, s->page, sql_u64(q, 4), &name);
+    struct str        headers = sql_bytes(q, 7), body = sql_bytes(q, 8), name;
+    struct hash128    digest;
+    struct trail_room room;
+    enum err          err = wanted_name(s->r, s->page, sql_u64(q, 4), &name);
     if (err != ERR_OK) {
         *fits = false;
         return err == ERR_CORRUPT ? ERR_OK : err; /* there is no such topic */
     }
-    *fits = sql_hash(q, 9, &digest) &&
-            hash128_eq(digest, marks_digest(page_settled(s->page, name), headers, body));
+    struct str topic = page_settled(s->page, name);
+    headers          = store_trail_unpack(headers, topic, body, &room);
+    *fits = sql_hash(q, 9, &digest) && hash128_eq(digest, marks_digest(topic, headers, body));
     if (!*fits)
         return ERR_OK;
     e->topic   = name;

@@ -5,6 +5,7 @@
 #include "store/read/store_reader.h"
 
 #include "store/store_marks.h"
+#include "store/store_trail.h"
 
 enum {
     SCANNED_ROWS = 128, /* the length of a piece whose rows the index does not list */
@@ -24,6 +25,7 @@ struct step {
     store_walk_visitor  *visit;
     void                *ctx;
     struct page_maker    names; /* holds the texts for wanted_name() */
+    struct trail_room    headers;
     struct buf           origin;
     uint64_t             origin_stream;
     uint64_t             lsn; /* of the row on which READ_WALK_ROW stands, or 0 */
@@ -166,6 +168,8 @@ read_row(struct step *s, sqlite3_stmt *q, struct entry *m)
     if (e != ERR_OK)
         return e;
     m->topic = page_settled(&s->names, m->topic);
+    /* Without the body, the key in the headers is wrong, but no visitor reads it. */
+    m->headers = store_trail_unpack(m->headers, m->topic, m->body, &s->headers);
     if (!is_long && !(sql_hash(q, DIGEST, &digest) &&
                       hash128_eq(digest, marks_digest(m->topic, m->headers, m->body))))
         return ERR_CORRUPT;

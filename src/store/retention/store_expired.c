@@ -2,6 +2,7 @@
 
 #include "base/varint.h"
 #include "core/types/types_expiry.h"
+#include "store/store_trail.h"
 
 #include <stdio.h>
 
@@ -93,7 +94,8 @@ expired_count(struct store *s, const struct stream *st, uint64_t lsn_next, struc
     sql_bind_u64(q, 1, lsn_next);
     sql_bind_u64(q, 2, st->stream);
     while (next > st->floor && sql_next(s->db, q, &e) && sql_u64(q, 0) == next) {
-        const struct entry m = {.wall = {sqlite3_column_int64(q, 2)}, .headers = sql_bytes(q, 3)};
+        const struct entry m = {.wall    = {sqlite3_column_int64(q, 2)},
+                                .headers = store_trail_skip(sql_bytes(q, 3))};
         if (is_record(s, sql_u64(q, 1))) {
             next--;
             continue;

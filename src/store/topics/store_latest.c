@@ -16,6 +16,7 @@
 #include "store/topics/store_retained.h"
 #include "store/store_erase_hooks.h"
 #include "store/store_tombstones.h"
+#include "store/store_trail.h"
 
 #include <string.h>
 
@@ -67,9 +68,11 @@ put(struct store *s, const struct topic *t, const struct batch *b)
 static bool
 is_whole(sqlite3_stmt *q, struct str topic)
 {
-    struct hash128 digest;
-    return sql_hash(q, 9, &digest) &&
-           hash128_eq(digest, marks_digest(topic, sql_bytes(q, 7), sql_bytes(q, 8)));
+    struct trail_room room;
+    struct hash128    digest;
+    struct str        body = sql_bytes(q, 8),
+               headers     = store_trail_unpack(sql_bytes(q, 7), topic, body, &room);
+    return sql_hash(q, 9, &digest) && hash128_eq(digest, marks_digest(topic, headers, body));
 }
 
 /* STALE: the message is erased. */
@@ -79,6 +82,7 @@ make_page(struct store *s, enum statement which, uint64_t key, struct str topic,
 {
     sqlite3_stmt     *q = s->sql[which];
     struct page_maker page;
+    struct trail_room room;
     enum err          e     = ERR_OK;
     bool              found = false, damaged = false, erased = false;
     page_maker_init(&page);
@@ -91,12 +95,13 @@ make_page(struct store *s, enum statement which, uint64_t key, struct str topic,
                               .late    = sql_u64(q, 5) & ROW_LATE};
         if (entry.mark.stream != mark.stream || entry.mark.seq != mark.seq)
             continue;
-        entry.topic   = page_text(&page, topic);
-        entry.origin  = page_text(&page, sql_bytes(q, 6));
-        entry.headers = page_text(&page, sql_bytes(q, 7));
-        entry.body    = page_text(&page, sql_bytes(q, 8));
-        damaged       = !is_whole(q, topic);
-        erased        = sql_u64(q, 5) & ROW_REPLACED && sqlite3_column_type(q, 8) == SQLITE_NULL;
+        entry.topic  = page_text(&page, topic);
+        entry.origin = page_text(&page, sql_bytes(q, 6));
+        entry.headers =
+            page_text(&page, store_trail_unpack(sql_bytes(q, 7), topic, sql_bytes(q, 8), &room));
+        entry.body = page_text(&page, sql_bytes(q, 8));
+        damaged    = !is_whole(q, topic);
+        erased     = sql_u64(q, 5) & ROW_REPLACED && sqlite3_column_type(q, 8) == SQLITE_NULL;
         page_entry(&page, &entry);
         found = true;
     }

@@ -17,6 +17,7 @@
 #include "base/mem.h"
 #include "core/types/types_expiry.h"
 #include "store/store_erase_hooks.h"
+#include "store/store_trail.h"
 
 enum { MS_PER_S = 1000 };
 
@@ -31,7 +32,8 @@ topics_end_if_expired(struct store *s, const struct topic *topic, uint64_t lsn, 
     sql_bind_u64(q, 1, lsn);
     while (sql_next(s->db, q, &e))
         *ends = (sql_u64(q, 1) & ROW_REPLACED && sql_u64(q, 1) & ROW_EXPIRED) ||
-                (expiry_find(sql_bytes(q, 0), &seconds) && seconds <= (uint64_t)age_ms / MS_PER_S);
+                (expiry_find(store_trail_skip(sql_bytes(q, 0)), &seconds) &&
+                 seconds <= (uint64_t)age_ms / MS_PER_S);
     if (e != ERR_OK || !*ends)
         return e;
     q = s->sql[SQL_KEPT_DROP]; /* `kept` may hold an older message */

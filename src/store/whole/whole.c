@@ -18,7 +18,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-enum { APPLICATION_ID = 0x48727379, SCHEMA_KNOWN = 5, FAULTS_REPORTED_MAX = 100, BUSY_MS = 10000 };
+enum { APPLICATION_ID = 0x48727379, SCHEMA_KNOWN = 6, FAULTS_REPORTED_MAX = 100, BUSY_MS = 10000 };
 enum { OPS_BETWEEN = 1000 }; /* SQLite's instructions between two reports of progress */
 
 static char *

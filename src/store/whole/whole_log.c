@@ -15,6 +15,7 @@
 #include "store/store_marks.h"
 #include "store/store_private.h"
 #include "store/store_pack.h"
+#include "store/store_trail.h"
 
 #include <string.h>
 
@@ -58,6 +59,7 @@ struct walk {
     struct whole        *w;
     struct unpacker     *unpacker;
     sqlite3_stmt        *find_origin, *find_topic;
+    struct trail_room    headers;
     struct known_topic   topic[TOPICS_KNOWN];
     struct map           streams;
     struct buf           scratch, origin;
@@ -327,8 +329,8 @@ decode_row(struct walk *k, sqlite3_stmt *q, struct row *m)
     m->flags      = sql_u64(q, FLAGS);
     m->has_digest = sql_hash(q, DIGEST, &m->digest);
     m->topic      = find_topic(k, sql_u64(q, TOPIC));
-    m->headers    = sql_bytes(q, HEADERS);
     m->body       = sql_bytes(q, BODY);
+    m->headers    = store_trail_unpack(sql_bytes(q, HEADERS), m->topic, m->body, &k->headers);
 }
 
 static void

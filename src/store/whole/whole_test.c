@@ -224,7 +224,7 @@ what_is_no_log_of_ours(void **state)
         enum err    err;
         const char *says;
     } other[] = {
-        {"PRAGMA user_version = 6", ERR_STALE, "a newer hearsay wrote it"},
+        {"PRAGMA user_version = 7", ERR_STALE, "a newer hearsay wrote it"},
         {"PRAGMA application_id = 1", ERR_INVALID, "another program's SQLite file"},
     };
     struct disk   d;
