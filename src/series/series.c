@@ -415,7 +415,7 @@ series_add(struct series_set *set, const struct entry *e)
         (is_piece && series_fits(set, find_row(set, ms))))
         return set->outcome == SERIES_OK;
     bool is_valid = series_find_values(set, e->body, values);
-    for (uint32_t i = 0; i < set->field_count; i++) {
+    for (uint32_t i = 0, count = set->field_count; i < count; i++) {
         if (isnan(values[i])) {
             set->skipped += span_has(set->range, ms);
             continue;

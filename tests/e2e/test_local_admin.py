@@ -65,6 +65,8 @@ def a_broker_at_an_address(cluster):
     with listen_at_localhost() as other:
         broker.start()
         administer(broker, "ada")
+        for command in ["status"], ["reload"], ["publish", "--topic", "a", "text"], ["topics"]:
+            works(*command, "--data", broker.data)
         administer(broker, "bob", "--host", "localhost")
         administer(broker, "eve", "--host", ADDRESS, "--cafile", f"{tls}/ca.crt")
         assert not has_visitor(other)

@@ -701,10 +701,12 @@ conn_unpause(struct conn *c)
     conn_brake(c, BRAKE_FRONT, false);
 }
 
+/* local-admin.sock has the policy of the main port, but only the owner of the data can reach it. */
 bool
 conn_lacks_tls(const struct conn *c)
 {
-    return c->policy->requires_tls && !sock_has_tls(c->sock);
+    return c->policy->requires_tls && !sock_has_tls(c->sock) &&
+           !(conn_is_at_main_port(c) && sock_listener_port(c->sock) == 0);
 }
 
 void
