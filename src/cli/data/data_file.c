@@ -200,7 +200,9 @@ data_file_copy(struct data_file *d, struct data_file *from, struct new_file *to,
     snprintf(d->path, sizeof d->path, "%s", from ? from->path : "standard input");
     buf_init(&problem, 0);
     bool is =
-        finish_step(d, d->path, whole_open(&d->whole, to->temp, WHOLE_ALONE, &problem), &problem) &&
+        finish_step(d, d->path,
+                    whole_open(&d->whole, to->temp, from ? WHOLE_COPIED : WHOLE_ALONE, &problem),
+                    &problem) &&
         data_file_check(d);
     data_file_close(d);
     is = is && (d->found.faults > 0 || data_file_check_statistics(d, to->temp, true));

@@ -172,7 +172,8 @@ fail_open(const struct whole *w, struct buf *problem)
 static enum err
 open_readable(struct whole *w, enum whole_use use, struct buf *problem)
 {
-    w->is_immutable = use == WHOLE_ALONE;
+    w->is_immutable = use != WHOLE_SHARED;
+    w->is_copied    = use == WHOLE_COPIED;
     int rc          = whole_connect(w);
     if (rc == SQLITE_OK)
         return ERR_OK;
@@ -375,8 +376,10 @@ whole_copy(struct whole *w, const char *to, const struct whole_observer *watch, 
     struct copying c = {.watch = watch, .to = to, .total = whole_bytes(w)};
     sqlite3_stmt  *q = NULL;
     sqlite3_progress_handler(w->db, OPS_BETWEEN, on_copied, &c);
-    int rc = SQLITE_OK;
-    if (whole_query_int(w, "PRAGMA auto_vacuum") == 0) /* then this changes only the copy */
+    /* The system then writes the copy to the disk while the caller checks it. */
+    int rc = sqlite3_exec(w->db, "PRAGMA synchronous = OFF", NULL, NULL, NULL);
+    if (rc == SQLITE_OK &&
+        whole_query_int(w, "PRAGMA auto_vacuum") == 0) /* then this changes only the copy */
         rc = sqlite3_exec(w->db, "PRAGMA auto_vacuum = INCREMENTAL", NULL, NULL, NULL);
     if (rc == SQLITE_OK)
         rc = sqlite3_prepare_v2(w->db, "VACUUM INTO ?1", -1, &q, NULL);

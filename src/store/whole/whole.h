@@ -44,8 +44,8 @@ struct whole_report {
 
 /* With WHOLE_SHARED, a broker may write to the file meanwhile, and SQLite may leave an empty WAL
  * beside it.  WHOLE_ALONE is for a file that nothing changes, such as a backup; a WAL is then
- * ignored. */
-enum whole_use { WHOLE_SHARED, WHOLE_ALONE };
+ * ignored.  WHOLE_COPIED is the same for a file that whole_copy() has just written. */
+enum whole_use { WHOLE_SHARED, WHOLE_ALONE, WHOLE_COPIED };
 
 /* Opens a file with the current schema or an older one.  Returns OK and sets *w, which the caller
  * closes with whole_close(); after an error, *w is unchanged.  Returns STALE if the schema is

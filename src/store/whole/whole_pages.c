@@ -20,10 +20,17 @@
 struct page_check {
     pthread_t    thread;
     struct whole file;
-    struct buf   lines; /* SQLite stops after 100 faults */
+    struct buf   lines; /* SQLite stops after 100 faults of a check */
     struct buf   problem;
     enum err     err;
 };
+
+/* In a new copy, SQLite has just built the pages of `messages`, and the walk reads all of its rows.
+ * Only an index that a user has added could have brought damage along. */
+static const char check_copy[] =
+    "SELECT integrity_check FROM sqlite_schema t, pragma_integrity_check(t.name)"
+    " WHERE t.type = 'table' AND t.rootpage > 0 AND (t.name <> 'messages' OR EXISTS"
+    " (SELECT 1 FROM sqlite_schema WHERE type = 'index' AND tbl_name = 'messages'))";
 
 static void *
 run_page_check(void *ctx)
@@ -32,7 +39,8 @@ run_page_check(void *ctx)
     sqlite3_stmt      *q  = NULL;
     int                rc = whole_connect(&p->file);
     if (rc == SQLITE_OK)
-        rc = sqlite3_prepare_v2(p->file.db, "PRAGMA integrity_check", -1, &q, NULL);
+        rc = sqlite3_prepare_v2(
+            p->file.db, p->file.is_copied ? check_copy : "PRAGMA integrity_check", -1, &q, NULL);
     while (rc == SQLITE_OK || rc == SQLITE_ROW) {
         rc = sqlite3_step(q);
         if (rc == SQLITE_ROW)
@@ -47,8 +55,9 @@ run_page_check(void *ctx)
 void
 check_pages_begin(struct check *c, const struct whole *w)
 {
-    c->pages       = mem_new(sizeof *c->pages);
-    c->pages->file = (struct whole){.path = w->path, .is_immutable = w->is_immutable};
+    c->pages = mem_new(sizeof *c->pages);
+    c->pages->file =
+        (struct whole){.path = w->path, .is_immutable = w->is_immutable, .is_copied = w->is_copied};
     CHECK(pthread_create(&c->pages->thread, NULL, run_page_check, c->pages) == 0);
 }
 

@@ -15,6 +15,7 @@ struct whole {
     int64_t  schema;            /* the file's PRAGMA user_version */
     uint64_t pages, free_pages; /* as of whole_open(); `pages` includes the free ones */
     bool     is_immutable;      /* SQLite takes no locks, and ignores a WAL */
+    bool     is_copied;         /* it was opened with WHOLE_COPIED */
 };
 
 /* Opens w->path for reading, in place of any connection that `w` has.  Returns SQLite's result

@@ -279,11 +279,40 @@ removing_the_wal_keeps_its_commits(void **state)
     kit_folder_gone(d.dir);
 }
 
+/* Broken if the shorter check of a new copy misses a damaged index, which the copy inherits. */
+static void
+a_copy_has_the_damage_of_an_index(void **state)
+{
+    struct disk         d;
+    struct whole       *w = NULL;
+    struct whole_report found;
+    struct buf          problem = {0};
+    char                from[128], to[128];
+    (void)state;
+    fill(&d);
+    disk_stop(&d);
+    disk_execute(&d, "CREATE INDEX mine ON messages(seq); PRAGMA writable_schema = ON;"
+                     "UPDATE sqlite_schema SET sql = 'CREATE INDEX mine ON messages(wall_ms)'"
+                     " WHERE name = 'mine'");
+    disk_path(&d, "", from);
+    disk_path(&d, ".copy", to);
+    assert_int_equal(whole_open(&w, from, WHOLE_SHARED, &problem), ERR_OK);
+    assert_int_equal(whole_copy(w, to, &watch, &problem), ERR_OK);
+    whole_close(w);
+    said[0] = '\0';
+    assert_int_equal(whole_open(&w, to, WHOLE_COPIED, &problem), ERR_OK);
+    assert_int_equal(whole_check(w, &watch, &found, &problem), ERR_OK);
+    whole_close(w);
+    assert_non_null(strstr(said, "missing from index mine"));
+    disk_close(&d);
+}
+
 int
 main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_log_as_it_was_written),
+        cmocka_unit_test(a_copy_has_the_damage_of_an_index),
         cmocka_unit_test(each_damage_is_told_with_its_place),
         cmocka_unit_test(a_topic_that_is_gone_does_not_count),
         cmocka_unit_test(a_page_without_which_nothing_is_read),
