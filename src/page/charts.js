@@ -86,7 +86,8 @@ export function show(_, query) {
   find("chart-actions").hidden = find("chart-sources").hidden = sources.length === 0;
   find("chart-sources").querySelector("ul").replaceChildren(...sources.map(sourceRow));
   paintChecks();
-  if (sources.length === 0) return;
+  if (sources.length > 0 && !mayList()) find("chart-name").textContent = "Sign in to see this chart";
+  if (sources.length === 0 || !mayList()) return;
   chart = new Chart(sources, range, {onZoom: next => go(sources, next)});
   find("chart-plot").append(chart.element);
 }

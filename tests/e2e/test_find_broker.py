@@ -13,7 +13,7 @@ import pytest
 from cluster import BIN, ROOT, free_ports, hearsay, wait_for
 
 USAGE, UNREACHABLE, REFUSED = 2, 3, 5
-WITHOUT_BROKER = {"init", "broker", "tls", "key", "join"}
+WITHOUT_BROKER = {"init", "broker", "tls", "key", "invite", "join"}
 ALARM = '[alarm "warm"]\ntopic = home/#\nwhen = value() > 20\n'
 
 

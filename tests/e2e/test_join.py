@@ -161,7 +161,7 @@ def test_the_invitation_stays_secret(tmp_path):
     terminal = Terminal("join", "--dir", tmp_path / "second")
     terminal.wait("press Enter: ")
     terminal.type((tmp_path / "saved").read_text())
-    assert terminal.wait("The broker localhost is set up") == "\n" and terminal.end() == 0
+    assert terminal.wait("The new broker is set up") == "\n" and terminal.end() == 0
 
 
 def test_tls_is_added_and_renewed(cluster, tmp_path):

@@ -97,9 +97,9 @@ def test_a_visit_adds_no_refusal(broker, anonymous):
     add_user(broker, "anonymous", subscribe=anonymous)
 
     def visit_all():
-        for view in (*house.TABS, "topic/news/today"):
+        for view in (*house.TABS, "charts?topic=news/today", "topic/news/today"):
             page.go("#" + view)
-            page.wait(f"body[data-view={view.split('/')[0]}]")
+            page.wait(f"body[data-view={view.split('/')[0].split('?')[0]}]")
 
     with Page(broker.url("/")) as page:
         page("globalThis.refused = []; page.on('response', r => [401, 403].includes(r.status()) && refused.push(r.url())); await page.reload()")

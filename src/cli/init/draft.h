@@ -34,7 +34,8 @@ const char *draft_format(struct draft *d, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
 /* With this last line, an option that a user appends does not become a setting of a section. */
-#define DRAFT_END "\n[broker]\n"
+#define DRAFT_END                                                                                  \
+    "\n# Options that you append below this line are those of the broker again.\n[broker]\n"
 
 /* ---- options of the broker ---- */
 

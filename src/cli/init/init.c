@@ -209,9 +209,9 @@ print_next_steps(struct setup *s)
            c->admin);
     if (s->translation)
         printf("  %shearsay user list --data %s" INIT_DATA "\n"
-               "Retained messages are not in Mosquitto's configuration: 'hearsay import --from' "
-               "copies them.\n",
-               sudo, dir);
+               "To copy the retained messages, run Mosquitto once more, at port 1884, and then:\n"
+               "  %shearsay import --from mqtt://127.0.0.1:1884 --data %s" INIT_DATA "\n",
+               sudo, dir, sudo, dir);
     else
         printf("Add a user for each device; the command prints the device's password:\n"
                "  %shearsay user add lamp --publish 'lamps/%%u/#' --subscribe 'lamps/%%u/#' "

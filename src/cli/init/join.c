@@ -209,9 +209,8 @@ print_next_steps(const struct join *j)
                p->config, place_restart_advice(p));
         return;
     }
-    printf("The broker %s is set up. It gets the users and messages from the cluster.\n"
-           "Start the broker:\n",
-           draft_get(&j->draft, "host"));
+    printf("The new broker is set up. It gets the users and messages from the cluster.\n"
+           "Start the broker:\n");
     place_print_start(p);
 }
 
