@@ -55,4 +55,12 @@ list_move_back(struct list *head, struct list *node)
     list_push_back(head, node);
 }
 
+/* Likewise to the front.  The node may be the first one already. */
+static inline void
+list_move_front(struct list *head, struct list *node)
+{
+    list_remove(node);
+    list_push_back(head->next, node);
+}
+
 #endif

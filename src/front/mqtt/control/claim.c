@@ -552,7 +552,7 @@ queue_claim(struct client_claim *claim)
 {
     struct list *queue = &claim->mqtt->claims->queue;
     if (claim->state == CLAIM_FOUND || claim->asker_count > 0) {
-        list_move_back(queue->next, &claim->link);
+        list_move_front(queue, &claim->link);
     } else if (list_is_empty(&claim->link)) {
         list_push_back(queue, &claim->link);
     }
