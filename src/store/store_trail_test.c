@@ -39,7 +39,7 @@ any_headers_come_back_unchanged(void **state)
     int              packed_count = 0;
     (void)state;
     for (int i = 0; i < 100000; i++) {
-        size_t   bytes                 = i % 2 ? text.n : 1 + prng_next(&prng) % text.n;
+        size_t   bytes                 = i % 2 ? text.n : 1 + (size_t)(prng_next(&prng) % text.n);
         uint8_t *copy                  = memcpy(mem_new(bytes), text.p, bytes);
         copy[prng_next(&prng) % bytes] = (uint8_t)(2 + prng_next(&prng) % 254);
         const struct msg  m            = make_message((struct str){copy, bytes});
