@@ -661,8 +661,8 @@ on_open(struct sock *s, int fd)
 {
     enter(s, SOCK_OPEN);
     s->fd = fd;
-    /* What the other side does not take yet waits here, where it is counted and overtaken, and not
-     * in the kernel, which would hold megabytes for each that never reads. */
+    /* Unsent output has to wait in our queues, where it is counted and urgent frames can overtake
+     * it.  The kernel would otherwise hold megabytes for each client that never reads. */
     set_option(s, IPPROTO_TCP, TCP_NOTSENT_LOWAT, KERNEL_BYTES_MAX);
     set_option(s, IPPROTO_TCP, TCP_NODELAY, 1);
     set_option(s, SOL_SOCKET, SO_KEEPALIVE, 1);

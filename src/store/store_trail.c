@@ -109,7 +109,7 @@ is_packed(struct str column)
            column.p[0] == MARKER;
 }
 
-/* Returns the end of what it has written, and moves *digit on. */
+/* Copies the pattern, taking a digit from *digit for each #.  Returns the end of the copy. */
 static uint8_t *
 fill_pattern(struct str pattern, uint8_t *to, const char **digit)
 {

@@ -127,8 +127,8 @@ change_set_aside(struct change *c, const char *name)
 
 /* ---- the configuration file ---- */
 
-/* The service's file belongs to root.  Its user reads it as a member of the group, or as others
- * do, whatever root's umask is. */
+/* The service's file belongs to root.  The broker's user has to be able to read it, so its
+ * mode must not depend on root's umask. */
 static bool
 write_candidate(const struct place *p, const char *name, mode_t mode, struct str text)
 {

@@ -111,7 +111,7 @@ find_path(const struct config *c, const struct draft_line *l, int number)
     return l->value;
 }
 
-/* Variables of the user's shell say nothing about the broker, except for what ~ means. */
+/* The shell's variables are not the broker's, so only HOME is passed on, to expand ~. */
 static char *
 get_only_home(const char *name)
 {

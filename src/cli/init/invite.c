@@ -1,7 +1,7 @@
 /* `hearsay invite`: prints all that a further broker needs to join the cluster (see bundle.h).
  *
- * The command first gives this broker what it lacks to accept another one: a host that others can
- * reach, and a cluster key.  It then rewrites a copy of the options for the new machine.  It adds
+ * The command first makes sure that this broker has a cluster key, and a host that others can
+ * reach.  It then rewrites a copy of the options for the new machine.  It adds
  * no `join` to this broker, whose every start would wait for a broker that may never come. */
 #include "cli/access/key.h"
 #include "cli/init/certificate.h"

@@ -249,8 +249,8 @@ is_plugin(const struct directive *d)
 }
 
 /* Two plugins do what the directives password_file and acl_file do, so their option becomes that
- * directive.  Beside another file of its kind, or under another scope, the plugin stays BLOCKING.
- */
+ * directive.  The plugin stays BLOCKING if there is a second file of that kind, or if the
+ * plugin's scope differs from the directive's. */
 static void
 take_file_plugin(struct mosquitto_conf *c, struct directive *plugin, const char *directive)
 {
