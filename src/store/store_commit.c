@@ -54,7 +54,7 @@ static void
 bind_headers(sqlite3_stmt *q, int at, const struct msg *m)
 {
     struct trail_room room;
-    const struct str  column = m->headers.n > 0 ? store_trail_pack(m, &room) : m->headers;
+    const struct str  column = m->headers.n > 0 ? store_trail_pack(m->headers, &room) : m->headers;
     if (column.n == 0)
         sqlite3_bind_null(q, at);
     else if (column.p == m->headers.p)

@@ -69,12 +69,11 @@ static const char *const text_of[SQL_COUNT] = {
     [SQL_TOPIC_NAME]    = "UPDATE topics SET name = ?2 WHERE id = ?1",
     [SQL_REMOVAL]       = "INSERT INTO removals(lsn, topics) VALUES (?1, ?2)",
     [SQL_REMOVALS_DROP] = "DELETE FROM removals WHERE lsn < ?1",
-    [SQL_KEEP] =
-        "INSERT OR REPLACE INTO kept(topic, stream, seq, lamport, wall_ms, flags, origin,"
-        " digest, headers, body) SELECT m.topic, m.stream, m.seq, m.lamport, m.wall_ms,"
-        " m.flags, s.origin, m.digest,"
-        " unpacked(m.headers, (SELECT name FROM topics WHERE id = m.topic), m.body), m.body"
-        " FROM messages m JOIN streams s ON s.stream = m.stream WHERE m.lsn = ?1",
+    [SQL_KEEP] = "INSERT OR REPLACE INTO kept(topic, stream, seq, lamport, wall_ms, flags, origin,"
+                 " digest, headers, body) SELECT m.topic, m.stream, m.seq, m.lamport, m.wall_ms,"
+                 " m.flags, s.origin, m.digest,"
+                 " unpacked(m.headers), m.body"
+                 " FROM messages m JOIN streams s ON s.stream = m.stream WHERE m.lsn = ?1",
     [SQL_KEPT_PUT]    = "INSERT OR REPLACE INTO kept(topic, stream, seq, lamport, wall_ms, flags,"
                         " origin, digest, headers, body)"
                         " VALUES (?1, ?2, ?3, ?4, ?5, 0, coalesce(nullif(?6, ''),"

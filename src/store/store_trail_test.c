@@ -22,11 +22,13 @@ the_format_is_fixed(void **state)
     const struct msg  m = make_message(STR(KEY TRAIL ",0123456789abcdef\nretain: 1\n"));
     struct trail_room packed, unpacked;
     (void)state;
-    const struct str column = store_trail_pack(&m, &packed);
-    assert_true(str_eq(column, STR("\1\x0a\x0b\xf1\xfb\x17\xd3\xdb\x00\x00\x00\x01\x00\x22\x61\x23"
-                                   "\x10\x21\x11\x42\x81\xc3\xa0\x91\x8b\xf0\x36\x00\xee\x78\xe9"
-                                   "\x00\x0a,0123456789abcdef\nretain: 1\n")));
-    assert_true(str_eq(store_trail_unpack(column, m.topic, m.body, &unpacked), m.headers));
+    const struct str column = store_trail_pack(m.headers, &packed);
+    assert_true(
+        str_eq(column, STR("\1\x52\x24\x89\x6f\x13\x22\x5a\xdf\xb0\x61\x85\x9c\xf1\x23\x87\xe5"
+                           "\x0a\x0b\xf1\xfb\x17\xd3\xdb\x00\x00\x00\x01\x00\x22\x61\x23"
+                           "\x10\x21\x11\x42\x81\xc3\xa0\x91\x8b\xf0\x36\x00\xee\x78\xe9"
+                           "\x00\x0a,0123456789abcdef\nretain: 1\n")));
+    assert_true(str_eq(store_trail_unpack(column, &unpacked), m.headers));
     assert_true(str_eq(store_trail_skip(column), STR(",0123456789abcdef\nretain: 1\n")));
 }
 
@@ -44,8 +46,8 @@ any_headers_come_back_unchanged(void **state)
         copy[prng_next(&prng) % bytes] = (uint8_t)(2 + prng_next(&prng) % 254);
         const struct msg  m            = make_message((struct str){copy, bytes});
         struct trail_room packed, unpacked;
-        const struct str  column = store_trail_pack(&m, &packed);
-        assert_true(str_eq(store_trail_unpack(column, m.topic, m.body, &unpacked), m.headers));
+        const struct str  column = store_trail_pack(m.headers, &packed);
+        assert_true(str_eq(store_trail_unpack(column, &unpacked), m.headers));
         packed_count += column.p != copy;
         mem_free(copy);
     }
@@ -74,8 +76,8 @@ readers_get_the_text(void **state)
     (void)state;
     disk_open(&d, false);
     disk_put(&d, kit_seal(&w, &m, 1, NULL, 0), 1);
-    assert_int_equal(disk_number(&d, "SELECT length(headers) FROM messages"), 34);
-    assert_int_equal(disk_number(&d, "SELECT headers = '" TRAIL "' FROM log"), 1);
+    assert_int_equal(disk_number(&d, "SELECT length(headers) FROM messages"), 50);
+    assert_int_equal(disk_number(&d, "SELECT headers = '" KEY TRAIL "' FROM log"), 1);
     read.start = READ_AT_LSN;
     expect_in_page(&d, &read, &m);
     read.batches = true;

@@ -3,16 +3,18 @@
 --
 -- Braces around two expressions stand for text_or_blob.sql, with these as its arguments.
 
--- The headers that store_trail.h describes, without the key.  It serves only the other views.
+-- The headers that store_trail.h describes.  This view serves only the other views.
 DROP VIEW IF EXISTS packed_trails;
 CREATE VIEW packed_trails AS
-SELECT lsn, printf(replace('meta-bridge-id: %s-%d|meta-bridge-time: 20%s-%s-%sT%s:%s:%s.%sZ|' ||
-                           'meta-bridge-via: %s,%s%s', '|', char(10)),
-                   substr(x, 1, 16), substr(x, 17, 9), substr(x, 26, 2), substr(x, 28, 2),
+SELECT lsn, printf(replace('once: %s|meta-bridge-id: %s-%d|' ||
+                           'meta-bridge-time: 20%s-%s-%sT%s:%s:%s.%sZ|meta-bridge-via: %s,%s%s',
+                           '|', char(10)),
+                   once, substr(x, 1, 16), substr(x, 17, 9), substr(x, 26, 2), substr(x, 28, 2),
                    substr(x, 30, 2), substr(x, 32, 2), substr(x, 34, 2), substr(x, 36, 2),
                    substr(x, 38, 3), substr(x, 41, 8), substr(x, 49, 16), rest) AS headers
-FROM (SELECT lsn, lower(hex(substr(headers, 2, 32))) AS x,
-             rtrim(CAST(substr(headers, 34) AS TEXT), char(10)) AS rest
+FROM (SELECT lsn, lower(hex(substr(headers, 2, 16))) AS once,
+             lower(hex(substr(headers, 18, 32))) AS x,
+             rtrim(CAST(substr(headers, 50) AS TEXT), char(10)) AS rest
       FROM messages WHERE substr(headers, 1, 1) = x'01');
 
 DROP VIEW IF EXISTS log;

@@ -54,7 +54,7 @@ def test_messages_keep_their_attributes_in_both_directions(cluster):
 
 
 def test_a_hub_packs_trails_and_shows_them_whole(cluster):
-    # Broken if the store derives other keys than the server, or if a reader notices that a trail is packed.
+    # Broken if the store does not recognise the trails that the server writes, or if a reader notices that they are packed.
     hub = start(cluster)
     site = start(cluster, section(hub, "out = t/#"))
     wait_until(site, state="up")
@@ -63,10 +63,12 @@ def test_a_hub_packs_trails_and_shows_them_whole(cluster):
     wait_bodies(hub, "t/b", ["kept"])
     before = hub.poll("t/#")[0]
     assert [(m["meta"]["bridge-id"], m["meta"]["bridge-time"]) for m in before] == [(m["id"], m["time"]) for m in site.poll("t/#")[0]]
-    assert hub.sqlite("SELECT DISTINCT length(headers) FROM messages WHERE typeof(headers) = 'blob' ORDER BY 1") == ["34", "44"]
+    assert hub.sqlite("SELECT DISTINCT length(headers) FROM messages WHERE typeof(headers) = 'blob' ORDER BY 1") == ["50", "60"]
     lines = [f"meta-{name}: {value}" for name, value in before[-1]["meta"].items()] + ["retain: 1"]
-    for view in "log", "latest":
-        assert hub.sqlite(f"SELECT headers FROM {view} WHERE topic = 't/b'") == lines
+    key = hub.sqlite("SELECT headers FROM standing WHERE name = 't/b'")[0]  # this table packs nothing
+    assert key.startswith("once: ")
+    for view in "log", "latest", "retained":
+        assert hub.sqlite(f"SELECT headers FROM {view} WHERE topic = 't/b'") == [key, *lines]
     hub.restart()
     assert hub.poll("t/#")[0] == before == hub.http("GET", "/topics/t/%23?last=21").json()["messages"]
     assert hub.http("GET", "/latest/t/a").headers["hearsay-meta-bridge-id"] == before[-2]["meta"]["bridge-id"]

@@ -27,7 +27,7 @@ static const char mine[]      = "SELECT lsn, seq FROM messages WHERE lsn >= ?1 A
 static const char there[]     = "SELECT lsn, digest, stream, seq, lamport, wall_ms FROM messages"
                                 " WHERE lsn >= ?1 AND lsn <= ?2";
 static const char old_text[] =
-    "SELECT topic, digest, " ROW_IS_BARE ", flags, t.name, unpacked(headers, t.name, body), body"
+    "SELECT topic, digest, " ROW_IS_BARE ", flags, t.name, unpacked(headers), body"
     " FROM messages m LEFT JOIN topics t ON t.id = topic WHERE m.lsn = ?1";
 static const char put_numbers[] =
     "UPDATE messages SET stream = ?2, seq = ?3, lamport = ?4, wall_ms = ?6,"

@@ -53,7 +53,7 @@ check_digest(struct store *s, const struct due_row *row, bool *fits)
     while (sql_next(s->db, q, &e)) {
         struct trail_room room;
         struct str        topic = topics_name(row->topic), body = sql_bytes(q, 1);
-        struct str        headers = store_trail_unpack(sql_bytes(q, 0), topic, body, &room);
+        struct str        headers = store_trail_unpack(sql_bytes(q, 0), &room);
         *fits = sql_hash(q, 2, &digest) && hash128_eq(digest, marks_digest(topic, headers, body));
     }
     return e;

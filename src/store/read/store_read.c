@@ -51,7 +51,7 @@ static const char *const text_of[READING_COUNT] = {
         " r.headers, r.body, r.digest, r.lsn FROM topics t CROSS JOIN standing r ON r.topic = t.id"
         " WHERE t.name >= ?1 ORDER BY t.name",
     [READ_RETAINED_LOG] = "SELECT r.topic, r.stream, r.seq, r.lamport, r.wall_ms, r.origin, r.name,"
-                          " unpacked(m.headers, r.name, m.body), m.body, m.digest, r.lsn FROM "
+                          " unpacked(m.headers), m.body, m.digest, r.lsn FROM "
                           "standing r JOIN messages m"
                           " ON m.lsn = r.lsn AND m.stream = r.stream AND m.seq = r.seq"
                           " JOIN topics t ON t.id = m.topic AND t.name = r.name WHERE r.topic = ?1",

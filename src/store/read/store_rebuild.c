@@ -72,7 +72,7 @@ read_rows(struct store_reader *r, const struct batch_row *row, struct parts *p)
             struct str        topic = sql_bytes(q, 3), body = sql_bytes(q, 5);
             m->flags     = sql_u64(q, 1) & ROW_DIGEST_ONLY ? MSG_DIGEST_ONLY : 0;
             m->topic.n   = put(p, topic);
-            m->headers.n = put(p, store_trail_unpack(sql_bytes(q, 4), topic, body, &room));
+            m->headers.n = put(p, store_trail_unpack(sql_bytes(q, 4), &room));
             m->body.n    = put(p, body);
         }
         p->count++;

@@ -185,7 +185,7 @@ take_text(struct scan *s, sqlite3_stmt *q, struct entry *e, bool *fits)
         return err == ERR_CORRUPT ? ERR_OK : err; /* there is no such topic */
     }
     struct str topic = page_settled(s->page, name);
-    headers          = store_trail_unpack(headers, topic, body, &room);
+    headers          = store_trail_unpack(headers, &room);
     *fits = sql_hash(q, 9, &digest) && hash128_eq(digest, marks_digest(topic, headers, body));
     if (!*fits)
         return ERR_OK;

@@ -167,9 +167,8 @@ read_row(struct step *s, sqlite3_stmt *q, struct entry *m)
         e = is_wanted ? wanted_name(s->r, &s->names, topic, &m->topic) : ERR_NOTFOUND;
     if (e != ERR_OK)
         return e;
-    m->topic = page_settled(&s->names, m->topic);
-    /* Without the body, the key in the headers is wrong, but no visitor reads it. */
-    m->headers = store_trail_unpack(m->headers, m->topic, m->body, &s->headers);
+    m->topic   = page_settled(&s->names, m->topic);
+    m->headers = store_trail_unpack(m->headers, &s->headers);
     if (!is_long && !(sql_hash(q, DIGEST, &digest) &&
                       hash128_eq(digest, marks_digest(m->topic, m->headers, m->body))))
         return ERR_CORRUPT;

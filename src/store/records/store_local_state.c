@@ -75,7 +75,7 @@ store_notes(struct store *s, store_note_visitor *visit, void *ctx)
 }
 
 static const char with_text[] =
-    "SELECT m.lsn, m.lamport, t.name, unpacked(m.headers, t.name, m.body), m.body"
+    "SELECT m.lsn, m.lamport, t.name, unpacked(m.headers), m.body"
     " FROM messages m"
     " JOIN streams s ON s.stream = m.stream LEFT JOIN topics t ON t.id = m.topic"
     " WHERE m.lsn >= ?1 AND instr(m.headers, ?2) > 0 AND s.origin = ?3"

@@ -70,8 +70,7 @@ is_whole(sqlite3_stmt *q, struct str topic)
 {
     struct trail_room room;
     struct hash128    digest;
-    struct str        body = sql_bytes(q, 8),
-               headers     = store_trail_unpack(sql_bytes(q, 7), topic, body, &room);
+    struct str        body = sql_bytes(q, 8), headers = store_trail_unpack(sql_bytes(q, 7), &room);
     return sql_hash(q, 9, &digest) && hash128_eq(digest, marks_digest(topic, headers, body));
 }
 
@@ -95,13 +94,12 @@ make_page(struct store *s, enum statement which, uint64_t key, struct str topic,
                               .late    = sql_u64(q, 5) & ROW_LATE};
         if (entry.mark.stream != mark.stream || entry.mark.seq != mark.seq)
             continue;
-        entry.topic  = page_text(&page, topic);
-        entry.origin = page_text(&page, sql_bytes(q, 6));
-        entry.headers =
-            page_text(&page, store_trail_unpack(sql_bytes(q, 7), topic, sql_bytes(q, 8), &room));
-        entry.body = page_text(&page, sql_bytes(q, 8));
-        damaged    = !is_whole(q, topic);
-        erased     = sql_u64(q, 5) & ROW_REPLACED && sqlite3_column_type(q, 8) == SQLITE_NULL;
+        entry.topic   = page_text(&page, topic);
+        entry.origin  = page_text(&page, sql_bytes(q, 6));
+        entry.headers = page_text(&page, store_trail_unpack(sql_bytes(q, 7), &room));
+        entry.body    = page_text(&page, sql_bytes(q, 8));
+        damaged       = !is_whole(q, topic);
+        erased        = sql_u64(q, 5) & ROW_REPLACED && sqlite3_column_type(q, 8) == SQLITE_NULL;
         page_entry(&page, &entry);
         found = true;
     }

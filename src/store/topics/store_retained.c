@@ -30,10 +30,10 @@ const char retained_msgs_put_sql[] =
             " (SELECT origin FROM streams WHERE stream = ?4), ''), ?9, ?10, ?11)" IF_NEWER;
 static const char find[] = COLUMNS
     "SELECT m.topic, t.name, m.lsn, m.stream, m.seq, m.lamport, m.wall_ms, s.origin, m.digest,"
-    " unpacked(m.headers, t.name, m.body), m.body"
+    " unpacked(m.headers), m.body"
     " FROM messages m JOIN topics t ON t.id = m.topic"
     " JOIN streams s ON s.stream = m.stream WHERE m.lsn > ?1 AND m.lsn <= ?2"
-    " AND instr(char(10) || unpacked(m.headers, t.name, m.body),"
+    " AND instr(char(10) || unpacked(m.headers),"
     " char(10) || 'retain: 1' || char(10)) > 0"
     " AND NOT is_hidden(t.name, m.stream, m.seq, m.lamport)" IF_NEWER;
 

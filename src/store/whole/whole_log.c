@@ -330,7 +330,7 @@ decode_row(struct walk *k, sqlite3_stmt *q, struct row *m)
     m->has_digest = sql_hash(q, DIGEST, &m->digest);
     m->topic      = find_topic(k, sql_u64(q, TOPIC));
     m->body       = sql_bytes(q, BODY);
-    m->headers    = store_trail_unpack(sql_bytes(q, HEADERS), m->topic, m->body, &k->headers);
+    m->headers    = store_trail_unpack(sql_bytes(q, HEADERS), &k->headers);
 }
 
 static void
