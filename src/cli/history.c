@@ -1,4 +1,5 @@
 /* `hearsay history`: prints the answer of GET /series as a table and as charts. */
+#include "base/mem.h"
 #include "base/text.h"
 #include "base/when.h"
 #include "cli/args/range_options.h"
@@ -36,7 +37,7 @@ static const struct option_row rows[] = {
     {"chart", OPTION_FLAG, NULL, "", "print only the charts, even without a terminal"},
     {"csv", OPTION_FLAG, NULL, "", "print a table for spreadsheets"},
     {"columns", OPTION_TEXT, NULL, "VALUE",
-     "with --csv: a column for each series, with its mean, min, max, last, count or sum"},
+     "print CSV with a column for each series: its mean, min, max, last, count or sum"},
     {"json", OPTION_FLAG, NULL, "", "print the broker's JSON answer unchanged"},
     {"early", OPTION_FLAG, NULL, "", "leave out QoS 0 messages that are not on disk yet"},
     {"timeout", OPTION_TIME, "1m", "TIME", "how long to wait for the answer"},
@@ -54,7 +55,7 @@ static const struct command_line usage = {
     .examples = "  hearsay history --topic sensors/hall --field temperature\n"
                 "  hearsay history --topic 'tele/+/SENSOR' --field ENERGY.Power --chart\n"
                 "  hearsay history --topic meter --since 30d --step 1d --csv > meter.csv\n"
-                "  hearsay history --topic 'home/+' --since 5y --step 1mo --csv --columns mean\n"
+                "  hearsay history --topic 'home/+' --since 5y --step 1mo --columns mean\n"
                 "  hearsay history --list\n",
     CLI_ROWS(rows),
 };
@@ -103,10 +104,10 @@ read_query(struct query *q, const struct options *o)
 {
     const char                *since, *until, *step = options_text(o, "step");
     const char                *zone = options_text(o, "tz"), *columns = options_text(o, "columns");
-    const struct option_value *fields  = options_value(o, "field");
-    uint64_t                   step_ms = 0, months;
-    bool is_calendar = step && grid_parse_months(str_of(step), zone != NULL, &months);
-    int  forms       = options_flag(o, "chart") + is_csv(o);
+    const struct option_value *fields      = options_value(o, "field");
+    uint64_t                   step_ms     = 0, months;
+    bool                       is_calendar = step && grid_parse_months(str_of(step), &months);
+    int                        forms       = options_flag(o, "chart") + is_csv(o);
     /* HEARSAY_JSON gives way to another choice of output. */
     q->is_json = options_flag(o, "json") && (forms == 0 || options_value(o, "json")->flags > 0);
     if (options_value(o, "topic")->count != 1) {
@@ -203,17 +204,22 @@ next_object(struct str *rest, struct view *object)
 
 /* Appends a row for table_print().  People get local times, and means without a tail of digits. */
 static void
-append_row(struct buf *table, const struct view *series, const struct view *point, bool is_terminal)
+append_row(struct buf *table, const struct view *series, const struct view *point,
+           const struct zone *zone, bool is_terminal)
 {
-    char   time[CHART_TEXT_BYTES];
-    double mean   = number_member(point, "mean");
-    double spread = number_member(point, "max") - number_member(point, "min");
+    char    time[CHART_TEXT_BYTES], local[WALL_TEXT_BYTES];
+    int64_t ms     = time_member(point, "time");
+    double  mean   = number_member(point, "mean");
+    double  spread = number_member(point, "max") - number_member(point, "min");
     if (is_terminal && spread > 1e-100) {
         double unit = pow(10, floor(log10(spread)) - 2);
         mean        = round(mean / unit) * unit;
     }
-    if (is_terminal)
-        chart_format_time(time_member(point, "time"), time);
+    wall_text((struct wall){ms + zone_offset_ms(zone, ms)}, local);
+    if (zone) /* in UTC, a day or a year could seem to be the previous one */
+        snprintf(time, sizeof time, "%.10s %.*s", local, ms % 1000 == 0 ? 8 : 12, local + 11);
+    else if (is_terminal)
+        chart_format_time(ms, time);
     else
         snprintf(time, sizeof time, "%.*s", STR_ARG(raw_member(point, "time")));
     buf_sayf(
@@ -226,7 +232,7 @@ append_row(struct buf *table, const struct view *series, const struct view *poin
 }
 
 static void
-print_table(struct str all_series, bool is_terminal, bool has_fields)
+print_table(const struct options *o, struct str all_series, bool is_terminal)
 {
     static const struct table_column column[] = {
         {.key = "time", .title = "TIME"},
@@ -238,15 +244,18 @@ print_table(struct str all_series, bool is_terminal, bool has_fields)
         {.key = "topic", .title = "TOPIC"},
         {.key = "field", .title = "FIELD"},
     };
-    struct view series, point;
-    struct buf  table;
+    struct view  series, point;
+    struct buf   table;
+    struct zone *zone = options_text(o, "tz") ? zone_open(str_of(options_text(o, "tz"))) : NULL;
+    bool         has_fields = options_value(o, "field")->count > 1;
     buf_init(&table, 0);
     while (next_object(&all_series, &series))
         for (struct str rest = view_items(view_get(&series, "points")); next_object(&rest, &point);)
-            append_row(&table, &series, &point, is_terminal);
+            append_row(&table, &series, &point, zone, is_terminal);
     if (table.n > 0)
         table_print(buf_str(&table), column, sizeof column / sizeof *column - !has_fields);
     buf_fini(&table);
+    mem_free(zone);
 }
 
 static bool
@@ -332,7 +341,7 @@ print_series(const struct hearsay *h, const struct options *o, struct str answer
     }
     struct str rest = view_items(view_get(&all, "series"));
     if (!only_charts)
-        print_table(rest, is_terminal, options_value(o, "field")->count > 1);
+        print_table(o, rest, is_terminal);
     while ((is_terminal || only_charts) && next_object(&rest, &series))
         print_chart(&series);
     int code = cli_finish(NAME);
@@ -372,7 +381,7 @@ cli_history(int argc, char **argv)
         return EXIT_USAGE;
     hearsay_set_timeouts(h, CONNECT_MS, options_ms(&o, "timeout"));
     const char *zone = options_text(&o, "tz");
-    if (zone && *zone != '+' && *zone != '-') /* for the times of the table and the charts */
+    if (zone && *zone != '+' && *zone != '-') /* for the times of the list and the charts */
         setenv("TZ", zone, 1);
     tzset();
     code = is_list ? history_list(h, &o) : fetch_series(h, &o, &query, &answer);

@@ -6,14 +6,14 @@
 enum { MONTHS_MAX = 1200 };
 
 bool
-grid_parse_months(struct str text, bool takes_years, uint64_t *months)
+grid_parse_months(struct str text, uint64_t *months)
 {
     size_t digits = 0;
     while (digits < text.n && text.p[digits] >= '0' && text.p[digits] <= '9')
         digits++;
-    struct str unit    = str_trim(str_cut(text, digits, text.n));
-    bool       is_year = takes_years && (str_eq(unit, STR("y")) || str_eq(unit, STR("year")) ||
-                                   str_eq(unit, STR("years")));
+    struct str unit = str_trim(str_cut(text, digits, text.n));
+    bool       is_year =
+        str_eq(unit, STR("y")) || str_eq(unit, STR("year")) || str_eq(unit, STR("years"));
     if (!str_to_u64(str_cut(text, 0, digits), months) || *months == 0 ||
         *months > MONTHS_MAX / (is_year ? 12 : 1))
         return false;

@@ -18,9 +18,8 @@ struct grid {
     struct span  recent;              /* the last result of grid_step_at() */
 };
 
-/* Sets *months from a text such as "3mo", or with `takes_years` also "1y".  Returns false for any
- * other text. */
-bool grid_parse_months(struct str text, bool takes_years, uint64_t *months);
+/* Sets *months from a text such as "3mo" or "1y".  Returns false for any other text. */
+bool grid_parse_months(struct str text, uint64_t *months);
 
 /* Returns the step that contains the time, which has to lie in SPAN_ALL. */
 struct span grid_step_at(struct grid *g, int64_t ms);

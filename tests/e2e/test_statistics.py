@@ -186,6 +186,17 @@ def test_a_topic_for_each_request_crowds_out_nothing(broker: Broker) -> None:
     assert broker.sqlite("SELECT count(*) FROM log WHERE topic LIKE 'reply/%'") == ["11000"]
 
 
+def test_a_year_is_a_calendar_year(cluster: Cluster) -> None:
+    # Broken if years begin in December, because they have 365 days or are labelled in UTC.
+    [broker] = cluster.make(1, args=ON)
+    year = int(iso(midnight(400))[:4])
+    import_text(broker, f"time,hall\n{year}-06-01T00:00:00Z,21\n")
+    wait_for(lambda: points(broker, "hall", "since=3y&step=1y", "time") == [f"{year}-01-01T00:00:00.000Z"])
+    for zone in "Europe/Berlin", "+05:30":
+        table = broker.cli("history", "--topic", "hall", "--since", "3y", "--step", "1y", "--tz", zone).stdout
+        assert f"\n{year}-01-01 00:00:00  " in table
+
+
 def test_the_size_of_the_file_is_limited(cluster: Cluster) -> None:
     [broker] = cluster.make(1, args=[*ON, "--statistics-bytes", "1M"])
     header = "time," + ",".join(f"plug/{i}" for i in range(20)) + "\n"

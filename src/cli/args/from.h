@@ -29,7 +29,7 @@ bool from_parse(struct buf *from, const char *given);
 
 enum { FROM_BOUND_BYTES = 40 };
 #define FROM_BOUND_EXPECTED                                                                        \
-    "now, a time ago such as 10m, or a moment such as yesterday or \"2026-01-31 14:30\""
+    "now, a time ago such as 10min or 90d, or a moment such as yesterday or \"2026-01-31 14:30\""
 
 /* Translates the start or the end of a range.  An age becomes milliseconds, as above.  A moment
  * becomes a time in UTC, because the broker compares it with the times of messages, and may be in

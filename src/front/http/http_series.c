@@ -289,7 +289,7 @@ static bool
 parse_step(struct str text, struct grid *grid)
 {
     uint64_t number = 0, ms;
-    if (grid_parse_months(text, grid->zone != NULL, &number)) {
+    if (grid_parse_months(text, &number)) {
         grid->months  = (int64_t)number;
         grid->step_ms = grid->months * MONTH_DAYS * DAY_MS;
         return true;

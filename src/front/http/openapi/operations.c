@@ -56,7 +56,7 @@ static const struct api_field series_query[] = {
      "a duration ago, a date, a time, or milliseconds since 1970; 24h before the end by default"},
     {"until?", "string", "the end of the range, in the same forms"},
     {"step?", "string",
-     "a duration, or months such as 1mo; by default one that gives at most 300 points"},
+     "a duration, or months or years such as 1mo; by default one that gives at most 300 points"},
     {"tz?", "string", "the time zone whose calendar the steps follow, such as Europe/Berlin"},
     {"format?", "'json'|'csv'|'columns'", "overrides the header Accept"},
     {"value?", "string", "with format=columns: mean, min, max, last, count or sum"},
