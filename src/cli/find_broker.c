@@ -194,8 +194,9 @@ static bool
 read_local_admin(const struct options *o, const char *folder, uint16_t *port,
                  char secret[LOCAL_SECRET_BYTES])
 {
-    int         error  = local_admin_read(folder, port, secret);
-    const char *remedy = "name the folder that has the broker's broker.db";
+    int         error = local_admin_read(folder, port, secret);
+    const char *remedy =
+        "name the folder that has the broker's broker.db, or start a new broker first";
     if (error == EACCES)
         remedy = "run the command as the user of the broker, or with sudo";
     else if (strcmp(o->command, "publish") == 0 && access(folder, F_OK) != 0) /* as for curl */

@@ -10,6 +10,7 @@
 #include "server/config/config_list.h"
 #include "server/config/config_marker.h"
 #include "server/config/config_reload.h"
+#include "server/sections/runner.h"
 #include "server/server_private.h"
 
 #include <stdio.h>
@@ -63,6 +64,7 @@ adopt_options(struct server *s, struct config_list *before, const struct config 
     if (pending.n > 0)
         tracef(TRACE_WARN, "restart the broker to change %.*s", STR_ARG(buf_str(&pending)));
     buf_fini(&pending);
+    runners_log_lone_section(s);
     tracef(TRACE_INFO, "the options were reloaded");
 }
 

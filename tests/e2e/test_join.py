@@ -65,6 +65,36 @@ def test_a_translated_broker_with_tls_gets_a_twin(cluster, tmp_path):
     assert "run this command at localhost:3000" in hearsay("init", "--add-tls", cwd=second).stderr
 
 
+def test_a_reload_names_a_section_that_no_other_broker_has(cluster, tmp_path):
+    # Broken if notifications depend on one of two brokers without a word, or a lone broker talks about others.
+    first, second, advice = tmp_path / "first", tmp_path / "second", "no other reachable broker has the section 'alarm quiet'"
+
+    def reload(folder):
+        return ok("reload", "--data", "data", cwd=folder).stdout
+
+    ok("init", "--dir", first, cwd=tmp_path)
+    assert join(second, ok("invite", "localhost:3100", cwd=first).stdout).returncode == 0
+    start(cluster, first)
+    with open(first / "hearsay.conf", "a") as conf:
+        conf.write('[alarm "quiet"]\ntopic = home/+\nsilent = 2h\n')
+    assert advice not in reload(first)
+    start(cluster, second, 3100)
+    wait_for(lambda: advice in reload(first))
+    assert join(second, ok("invite", "localhost:3100", cwd=first).stdout).returncode == 0
+    reload(second)
+    wait_for(lambda: advice not in reload(first))
+    with open(first / "hearsay.conf", "a") as conf:
+        conf.write('[alarm "warm"]\ntopic = home/+\nwhen = value() > 30\n')
+    assert "the section 'alarm warm'" in reload(first)
+
+
+def test_a_port_that_both_brokers_would_use_is_warned_of(tmp_path):
+    # Broken if a second broker on this machine is set up without a word, and then cannot start.
+    assert translate(tmp_path, LOGIN, {}).returncode == 0
+    assert "both brokers would listen at *:1883" in ok("invite", "127.0.0.2", cwd=tmp_path / "new").stderr
+    assert "warning" not in ok("invite", "127.0.0.2:3100", cwd=tmp_path / "new").stderr
+
+
 def test_lines_of_other_guides_can_be_appended(tmp_path):
     # Broken if an appended option lands in a listener's section, or the check passes options with which the broker does not start.
     assert translate(tmp_path, LOGIN, {}).returncode == 0

@@ -155,6 +155,11 @@ move_address(struct invite *v, struct str text)
     if (!draft_parse_address(&v->draft, text, &a))
         return v->is_guest_here ? NULL : draft_format(&v->draft, "%.*s", STR_ARG(text));
     bool is_any = a.host[strspn(a.host, "*0.:")] == '\0';
+    if (is_any && a.host[0] != '\0' && v->is_guest_here && v->port_shift == 0)
+        place_say(&v->place,
+                  "warning: both brokers would listen at %.*s on this machine; to move all ports "
+                  "of the new one, invite it with a port such as 3100",
+                  STR_ARG(text));
     a.port += v->port_shift;
     if (!is_any && v->port_shift == 0 && is_same_host(a.host, v->self.host))
         a.host = v->guest.host;

@@ -150,7 +150,7 @@ take_over_member(struct join *j)
         strcmp(port, draft_get(&j->former, "port")) != 0)
         return place_say(p,
                          "the invitation is for %s:%s, but the broker here is %s:%s: invite it by "
-                         "that name, or join in another place",
+                         "that name, or move that broker's files away",
                          host, port, draft_get(&j->former, "host"), draft_get(&j->former, "port"));
     draft_set(&j->draft, "data", draft_data_dir(&j->former));
     if (draft_get(&j->former, "bind")[0] != '\0')

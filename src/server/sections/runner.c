@@ -294,3 +294,23 @@ runner_has_other_candidate(struct server *s, const char *kind, struct str name)
     ballot.excludes_self = true;
     return choose_member(&ballot, str_of(label));
 }
+
+void
+runners_log_lone_section(struct server *s)
+{
+    struct ballot ballot;
+    if (!sections_are_loaded(s) || !server_has_others(s))
+        return;
+    fill_ballot(s, &ballot);
+    ballot.excludes_self = true;
+    LIST_EACH(node, &s->sections->runners)
+    {
+        if (choose_member(&ballot, str_of(RUNNER_OF(node)->label)))
+            continue;
+        tracef(TRACE_INFO,
+               "no other reachable broker has the section '%s', which therefore stops if this "
+               "broker fails; give the others the same options, for example with 'hearsay invite'",
+               RUNNER_OF(node)->label);
+        return;
+    }
+}

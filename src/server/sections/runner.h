@@ -48,6 +48,8 @@ bool runner_may_have_rival(struct runner *r);
 /* Takes a stored SECTION_BROKER record with this id.  `before` is the body that it has replaced. */
 void runners_on_record(struct server *s, const struct record *stored, uint64_t id,
                        struct str before);
+/* In a cluster, logs one line if this broker has a section that no other one could take over. */
+void runners_log_lone_section(struct server *s);
 /* Applies the rule to all sections, and schedules the next call. */
 void runners_elect(struct server *s);
 
