@@ -62,35 +62,42 @@ index_remove(struct subs_set *set, uint32_t free)
     set->index[free] = 0;
 }
 
-static void
+static struct subs_set *
 set_grow(struct subs_set *set)
 {
-    set->cap = set->cap > 0 ? set->cap * 2 : 2;
-    set->at  = mem_resize(set->at, set->cap * sizeof *set->at);
+    set->cap *= 2;
+    set = mem_resize(set, sizeof *set + set->cap * sizeof *set->at);
     if (set->cap <= SET_FEW)
-        return;
+        return set;
     mem_free(set->index);
     set->index = mem_new((size_t)SLOTS_PER_PLACE * set->cap * sizeof *set->index);
     for (uint32_t i = 0; i < set->count; i++)
         index_add(set, i);
+    return set;
 }
 
 static void
 set_free(struct subs_set *set)
 {
-    mem_free(set->at);
-    mem_free(set->index);
-    *set = (struct subs_set){0};
+    if (set)
+        mem_free(set->index);
+    mem_free(set);
 }
 
-static void
+/* Returns the set, which is new if `set` is NULL, and may have moved otherwise. */
+static struct subs_set *
 set_add(struct subs_set *set, void *subscriber)
 {
-    if (set->count == set->cap)
-        set_grow(set);
+    if (!set) {
+        set      = mem_new(sizeof *set + sizeof *set->at);
+        set->cap = 1;
+    } else if (set->count == set->cap) {
+        set = set_grow(set);
+    }
     set->at[set->count++] = subscriber;
     if (set->index)
         index_add(set, set->count - 1);
+    return set;
 }
 
 /* UINT32_MAX: not in it. */
@@ -119,15 +126,13 @@ set_remove(struct subs_set *set, const void *subscriber)
     }
     set->at[place] = set->at[last];
     set->count     = last;
-    if (set->count == 0)
-        set_free(set);
     return true;
 }
 
 static void
 hits_add(struct subs_hits *h, const struct subs_set *set)
 {
-    if (set->count == 0)
+    if (!set)
         return;
     if (h->cap - h->count < set->count) {
         while (h->cap - h->count < set->count)
@@ -158,12 +163,18 @@ struct key {
     struct str              level;
 };
 
+static struct str
+node_level(const struct subs_node *node)
+{
+    return (struct str){(const uint8_t *)(node + 1), node->level_bytes};
+}
+
 static bool
 node_has(const void *value, const void *key)
 {
     const struct subs_node *node = value;
     const struct key       *k    = key;
-    return node->parent == k->parent && str_eq(node->level, k->level);
+    return node->parent == k->parent && str_eq(node_level(node), k->level);
 }
 
 /* The place of a parent goes into the hash, so that "a/x", "b/x"... do not meet. */
@@ -194,23 +205,21 @@ child_make(struct subs *s, struct subs_node *parent, struct str level)
     struct key        k    = {parent, level};
     if (level.n > 0)
         memcpy(name, level.p, level.n);
-    node->level  = (struct str){name, level.n};
-    node->parent = parent;
-    node->hash   = key_hash(&k);
+    node->level_bytes = (uint32_t)level.n;
+    node->parent      = parent;
     parent->children++;
     s->nodes++;
-    list_push_back(&s->all, &node->all);
     if (is(level, '+'))
         parent->plus = node;
     else
-        map_add(&s->literal, node->hash, node);
+        map_add(&s->literal, key_hash(&k), node);
     return node;
 }
 
 static bool
 node_is_unused(const struct subs_node *n)
 {
-    return n->children == 0 && n->exact.count == 0 && n->rest.count == 0;
+    return n->children == 0 && !n->exact && !n->rest;
 }
 
 /* Free `node` and those above it that nothing needs any more. */
@@ -222,10 +231,9 @@ prune(struct subs *s, struct subs_node *node)
         if (parent->plus == node)
             parent->plus = NULL;
         else
-            map_remove(&s->literal, node->hash, node);
+            map_remove(&s->literal, key_hash(&(struct key){parent, node_level(node)}), node);
         parent->children--;
         s->nodes--;
-        list_remove(&node->all);
         mem_free(node);
         node = parent;
     }
@@ -235,7 +243,7 @@ prune(struct subs *s, struct subs_node *node)
 
 /* The set that a filter's subscribers are in; with `make`, nodes are made on the
  * way.  NULL: not there.  *last is the node reached, whatever happens. */
-static struct subs_set *
+static struct subs_set **
 place_of(struct subs *s, struct str filter, bool make, struct subs_node **last)
 {
     *last = &s->root;
@@ -264,22 +272,27 @@ subs_init(struct subs *s, uint32_t limit)
     if (limit < SUBS_LEVELS_MAX / SUBS_LEVELS_PER_SUBSCRIPTION)
         s->nodes_limit = limit * SUBS_LEVELS_PER_SUBSCRIPTION;
     map_init(&s->literal);
-    list_init(&s->all);
 }
 
+/* Also frees the chain of '+' below the node, because those nodes are not in the map. */
 static void
 node_fini(struct subs_node *node)
 {
-    set_free(&node->exact);
-    set_free(&node->rest);
+    set_free(node->exact);
+    set_free(node->rest);
+    for (struct subs_node *plus = node->plus, *next; plus; plus = next) {
+        next = plus->plus;
+        set_free(plus->exact);
+        set_free(plus->rest);
+        mem_free(plus);
+    }
 }
 
 void
 subs_fini(struct subs *s)
 {
-    LIST_EACH(at, &s->all)
-    {
-        struct subs_node *node = LIST_OF(at, struct subs_node, all);
+    size_t at = 0;
+    for (struct subs_node *node; (node = map_next(&s->literal, &at));) {
         node_fini(node);
         mem_free(node);
     }
@@ -294,12 +307,12 @@ subs_add(struct subs *s, struct str filter, void *subscriber)
     struct subs_node *last;
     if (s->count == s->limit)
         return ERR_LIMIT;
-    struct subs_set *set = place_of(s, filter, true, &last);
+    struct subs_set **set = place_of(s, filter, true, &last);
     if (!set) {
         prune(s, last);
         return ERR_LIMIT;
     }
-    set_add(set, subscriber);
+    *set = set_add(*set, subscriber);
     s->count++;
     return ERR_OK;
 }
@@ -308,9 +321,13 @@ enum err
 subs_remove(struct subs *s, struct str filter, const void *subscriber)
 {
     struct subs_node *last;
-    struct subs_set  *set = place_of(s, filter, false, &last);
-    if (!set || !set_remove(set, subscriber))
+    struct subs_set **set = place_of(s, filter, false, &last);
+    if (!set || !*set || !set_remove(*set, subscriber))
         return ERR_NOTFOUND;
+    if ((*set)->count == 0) {
+        set_free(*set);
+        *set = NULL;
+    }
     s->count--;
     prune(s, last);
     return ERR_OK;
@@ -341,12 +358,12 @@ match_below(const struct subs *s, const struct subs_node *node, struct str topic
             wild ? node->plus : NULL,
         };
         if (wild)
-            hits_add(hits, &node->rest);
+            hits_add(hits, node->rest);
         for (int i = 0; i < 2 && ends; i++) {
             if (!next[i])
                 continue;
-            hits_add(hits, &next[i]->exact);
-            hits_add(hits, &next[i]->rest); /* "a/#" matches "a" */
+            hits_add(hits, next[i]->exact);
+            hits_add(hits, next[i]->rest); /* "a/#" matches "a" */
         }
         if (ends || (!next[0] && !next[1]))
             return;

@@ -7,7 +7,6 @@
 #define CORE_TOPICS_SUBS_H
 
 #include "base/err.h"
-#include "base/list.h"
 #include "base/map.h"
 #include "base/str.h"
 
@@ -18,26 +17,24 @@ enum { SUBS_LEVELS_PER_SUBSCRIPTION = 8, SUBS_LEVELS_MAX = 4 << 20 };
 /* The subscribers at one place in the trie.  Many of them are found by an index, since a hundred
  * thousand clients may have the same filter and leave one after another. */
 struct subs_set {
-    void    **at;
-    uint32_t  count, cap;
-    uint32_t *index; /* place + 1, or 0; open addressing, 2 * cap slots; NULL: there are few */
+    uint32_t  count, cap; /* count is not 0: an empty set is a NULL pointer */
+    uint32_t *index;      /* place + 1, or 0; open addressing, 2 * cap slots; NULL: there are few */
+    void     *at[];
 };
 
+/* Each device with a filter of its own, such as "device/17/set", needs two nodes. */
 struct subs_node {
     struct subs_node *parent; /* NULL: the root */
     struct subs_node *plus;   /* the child for '+' */
-    struct subs_set   exact;  /* filters that end here */
-    struct subs_set   rest;   /* filters that end in '#' below */
-    uint64_t          hash;   /* of parent and level */
+    struct subs_set  *exact;  /* filters that end here */
+    struct subs_set  *rest;   /* filters that end in '#' below */
     uint32_t          children;
-    struct list       all;
-    struct str        level; /* lies behind the node */
+    uint32_t          level_bytes; /* the level's text lies behind the node */
 };
 
 /* Does not move: nodes point to its root. */
 struct subs {
     struct subs_node root;
-    struct list      all;     /* nodes but the root */
     struct map       literal; /* (parent, level) -> node */
     uint32_t         count, limit;
     uint32_t         nodes, nodes_limit;
