@@ -1,0 +1,10 @@
+#include "base/lazy.h"
+
+_Alignas(max_align_t) const uint8_t lazy_zeros[LAZY_BYTES_MAX] = {0};
+
+void
+lazy_free(const void *part)
+{
+    if (lazy_is_allocated(part))
+        mem_free((void *)(uintptr_t)part);
+}
