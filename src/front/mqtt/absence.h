@@ -15,7 +15,8 @@
 
 #include "front/front.h"
 
-/* What one connection has missed.  A zeroed struct skips nothing. */
+/* What one connection has missed.  A zeroed struct skips nothing.  The functions that may change
+ * it take the address of a lazy part (base/lazy.h). */
 struct mqtt_absence {
     uint64_t      end_lsn;     /* the first lsn after CONNECT */
     struct vector announced;   /* the heads at CONNECT of the streams in which this broker lagged */
@@ -24,19 +25,20 @@ struct mqtt_absence {
 };
 
 /* Call this when a CONNECT resumes a session.  It does nothing with mqtt-queue-qos0 = yes. */
-void mqtt_absence_on_connect(struct mqtt_absence *a, const struct server *s);
-void mqtt_absence_fini(struct mqtt_absence *a);
+void mqtt_absence_on_connect(const struct mqtt_absence **part, const struct server *s);
+void mqtt_absence_fini(const struct mqtt_absence **part);
 
 /* Returns true if the connection skips this message, provided that it would get it with QoS 0. */
 bool mqtt_absence_skips(const struct mqtt_absence *a, const struct entry *e, bool is_retained);
 /* Returns true if `reader` has passed all messages that the connection skips. */
-bool mqtt_absence_is_passed(struct mqtt_absence *a, const struct server *s,
+bool mqtt_absence_is_passed(const struct mqtt_absence **part, const struct server *s,
                             const struct sub *reader);
 
 /* Call this when a repeated subscription asks for retained messages while the connection reads at
  * `lsn`.  Returns the lsn below which they have to come from the store, and not through the log.
  * The session also skips the QoS 0 messages below `qos0_from_lsn`, because of a crash. */
-uint64_t mqtt_absence_on_subscribe(struct mqtt_absence *a, uint64_t lsn, uint64_t qos0_from_lsn);
+uint64_t mqtt_absence_on_subscribe(const struct mqtt_absence **part, uint64_t lsn,
+                                   uint64_t qos0_from_lsn);
 /* Returns true while these retained messages have to wait, because an older message with QoS 1 or 2
  * could follow them from the log. */
 bool mqtt_absence_delays_retained(const struct mqtt_absence *a, const struct sub *reader);

@@ -23,11 +23,14 @@
  * brokers, so that another broker can take the session over (cluster/records.h).  Brokers without
  * a disk keep it in a common store instead (remote/claim.h).
  *
+ * Idle clients should be cheap, so the state that few of them need is "lazy" (base/lazy.h).
+ *
  * In this folder, `c` is the server's protocol-independent conn, and `m` is its struct mqtt_conn.
  * A `reason` is a reason code of MQTT 5.0 (enum mqtt_reason). */
 #ifndef FRONT_MQTT_MQTT_H
 #define FRONT_MQTT_MQTT_H
 
+#include "base/lazy.h"
 #include "base/map.h"
 #include "codec/mqtt.h"
 #include "front/access.h"
@@ -287,14 +290,10 @@ struct resend {
     uint32_t       next, count; /* index of the next flight in `at`, and length of `at` */
     uint64_t       last;        /* lsn of the last message to resend; 0 if there is none */
 
-    /* Messages from this lsn on are new to the client.  0 if mqtt_session.seen holds that
-     * position. */
-    uint64_t until;
-
-    /* If this is set, the broker first resends all flights, and then subscribes again at `until` to
-     * read the new messages.  That is necessary if a flight lies at or after `until`, as one of a
-     * shared subscription can, or if history is pending.  Otherwise one pass over the log finds
-     * first the flights and then the new messages. */
+    /* If this is set, the broker first resends all flights, and then subscribes again at
+     * mqtt_conn.resend_until to read the new messages.  That is necessary if a flight lies at or
+     * after that lsn, as one of a shared subscription can, or if history is pending.  Otherwise one
+     * pass over the log finds first the flights and then the new messages. */
     bool rewinds;
 
     /* The search for retained messages that have left the log (retained.h), or NULL. */
@@ -328,11 +327,29 @@ struct id_pause {
 /* The PUBCOMPs of a connection that wait until the release of their identifiers is on disk. */
 struct owed_pubcomps {
     struct buf queue;        /* items of struct owed_pubcomp (persist/save.c), the oldest first */
-    uint64_t   passed_bytes; /* all held output that the connection has released so far */
+    uint64_t   passed_bytes; /* all output that has left held_output.packets so far */
     uint32_t   saving_count; /* how many of them the current commit releases */
-    /* While this equals mqtt_saver.batch_count, neither a row nor a stored message has any of the
-     * identifiers that wait for PUBREL.  So QoS 2 on live topics goes on without a disk. */
-    uint64_t diskless_batch;
+};
+
+/* Output that must not be sent until the session is saved (persist/save.h). */
+struct held_output {
+    struct buf packets;
+
+    /* A large payload that is held by reference (its blob is NULL if there is none), and the offset
+     * in `packets` at which it belongs. */
+    struct large_body large;
+    size_t            large_at;
+
+    /* Bytes at the start of `packets` that the current commit will release. */
+    size_t saving_bytes;
+
+    struct owed_pubcomps pubcomps;
+};
+
+/* A CONNECT that waits for the session store. */
+struct claim_waiter {
+    struct list  link; /* in client_claim.waiters */
+    struct conn *conn;
 };
 
 /* The filters that have yet to be registered with the server.  No message is pulled until all are
@@ -365,18 +382,11 @@ struct mqtt_conn {
      * In conn_out() they follow the first web_framed bytes, and they must not be held again. */
     size_t released_bytes;
 
-    /* Encoded packets that must not be sent until the session is saved (persist/save.h). */
-    struct buf held;
+    const struct held_output *held; /* lazy */
 
-    /* A large payload that is held by reference (its blob is NULL if there is none), and the offset
-     * in `held` at which it belongs. */
-    struct large_body held_large;
-    size_t            held_large_at;
-
-    /* Bytes at the start of `held` that the current commit will release. */
-    size_t held_saving_bytes;
-
-    struct owed_pubcomps pubcomps;
+    /* While this equals mqtt_saver.batch_count, neither a row nor a stored message has any of the
+     * identifiers that wait for PUBREL.  So QoS 2 on live topics goes on without a disk. */
+    uint64_t diskless_batch;
 
     /* Points to `in` while a large PUBLISH is handled from that buffer, so that the message can
      * take over the memory; otherwise NULL. */
@@ -385,9 +395,8 @@ struct mqtt_conn {
     /* State of a CONNECT that asks other brokers for its session (control/takeover.c). */
     struct mqtt_takeover *takeover;
 
-    /* While CONNECT waits for the session store: the link in claim.waiters, and the conn. */
-    struct list  claim_link;
-    struct conn *claim_conn;
+    /* NULL unless the CONNECT has had to ask the session store, and is not accepted yet. */
+    struct claim_waiter *claim_waiter;
 
     /* A SUBSCRIBE or UNSUBSCRIBE that takes several turns of the loop, and the length of its
      * packet. */
@@ -406,19 +415,23 @@ struct mqtt_conn {
     /* NULL unless the first acknowledgement waits for other brokers (copies.h). */
     struct copies_wait *copies_wait;
 
-    /* Valid while is_resending is set. */
-    struct resend resend;
+    /* Lazy, and valid while is_resending is set. */
+    const struct resend *resend;
 
-    /* The topics of the aliases from and to the client, at index alias - 1.  Each is NULL until its
-     * first use. */
-    struct str *alias_in, *alias_out;
-    uint16_t    alias_out_count, alias_out_max;
+    /* Messages from this lsn on are new to the client.  0 if mqtt_session.seen holds that
+     * position. */
+    uint64_t resend_until;
 
     /* When the client last sent bytes. */
     struct mono last_input_at;
 
     /* When a record arrived which says that another broker has the session (control/rival.h). */
     struct mono rival_at;
+
+    /* The topics of the aliases from and to the client, at index alias - 1.  Each is NULL until its
+     * first use. */
+    struct str *alias_in, *alias_out;
+    uint16_t    alias_out_count, alias_out_max;
 
     /* Longest silence of the client before the broker disconnects it; 0 for no limit. */
     uint32_t keep_alive_ms;
@@ -470,13 +483,14 @@ struct mqtt_conn {
 
     /* The client is a Hearsay bridge, so messages have a trail in both directions (trail.h). */
     bool has_trails;
-    /* NULL unless a publish of that bridge waits for entry/resent.h. */
-    struct resent_check *resent;
 
     struct id_release release;
     struct id_pause   pause;
 
-    struct mqtt_absence absence;
+    /* NULL unless a publish of a Hearsay bridge waits for entry/resent.h. */
+    struct resent_check *resent;
+
+    const struct mqtt_absence *absence; /* lazy */
 
     /* Whether the conn can use the cache of encoded output. */
     struct cache_eligibility cache;

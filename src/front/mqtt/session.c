@@ -131,7 +131,7 @@ mqtt_session_unsent_lsn(const struct mqtt_session *s)
     uint64_t lsn = m->resubscribe ? m->resubscribe->lsn
                    : m->sub       ? sub_lsn(m->sub)
                                   : server_lsn(s->server);
-    return lsn < m->resend.until || m->resend.rewinds ? m->resend.until : lsn;
+    return lsn < m->resend_until || m->resend->rewinds ? m->resend_until : lsn;
 }
 
 /* ---- time, and the other brokers ---- */

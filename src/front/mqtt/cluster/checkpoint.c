@@ -30,7 +30,7 @@ mqtt_session_update_seen(struct mqtt_session *s)
     const struct mqtt_conn *m = mqtt_conn_of(s);
     if (s->claim)
         mqtt_held_update_position(s);
-    if (s->claim || !s->resumes_by_vector || !m || m->resend.at || m->resubscribe)
+    if (s->claim || !s->resumes_by_vector || !m || m->resend->at || m->resubscribe)
         return;
     bool is_at_end = !m->sub || sub_lsn(m->sub) >= server_lsn(s->server);
     if (is_at_end && vector_covers(server_visible_vector(s->server), &s->seen)) {
@@ -147,7 +147,7 @@ static const struct mqtt_conn *
 conn_with_cursor(const struct mqtt_session *s)
 {
     const struct mqtt_conn *m = mqtt_conn_of(s);
-    return m && m->sub && !m->resend.at && !m->resubscribe ? m : NULL;
+    return m && m->sub && !m->resend->at && !m->resubscribe ? m : NULL;
 }
 
 /* Finds the position of a connected client.  A subscription that has started at an lsn knows only
@@ -213,9 +213,9 @@ mqtt_position_sent(struct mqtt_session *s, struct vector *seen, uint64_t *stamp)
         return vector_copy(seen, &s->seen) == ERR_OK;
     if (m && conn_with_cursor(s))
         return find_read_position(s, m->sub, seen, stamp);
-    uint64_t lsn = !m                               ? s->lsn
-                   : m->resend.at || m->resubscribe ? m->resend.until
-                                                    : server_lsn(s->server);
+    uint64_t lsn = !m                                ? s->lsn
+                   : m->resend->at || m->resubscribe ? m->resend_until
+                                                     : server_lsn(s->server);
     return server_vector_at(s->server, lsn, seen, stamp) || find_sent_by_cursor(s, seen, stamp);
 }
 

@@ -48,7 +48,7 @@ static const uint8_t allowed[] = {
     [CLAIM_RELEASING] = 0,
 };
 
-#define WAITER_OF(node) LIST_OF(node, struct mqtt_conn, claim_link)
+#define WAITER_OF(node) LIST_OF(node, struct claim_waiter, link)
 
 static void step(void *ctx);
 
@@ -90,10 +90,10 @@ wake_waiters(struct client_claim *claim)
 {
     LIST_EACH(at, &claim->waiters)
     {
-        if (conn_is_closing(WAITER_OF(at)->claim_conn))
+        if (conn_is_closing(WAITER_OF(at)->conn))
             list_remove(at);
         else
-            conn_again(WAITER_OF(at)->claim_conn);
+            conn_again(WAITER_OF(at)->conn);
     }
 }
 
@@ -365,7 +365,7 @@ write_value(struct client_claim *claim, const struct buf *value)
                "disconnected, and resumes from an earlier state: raise their max_payload",
                value->n);
         while (!list_is_empty(&claim->waiters)) {
-            struct conn *waiter = WAITER_OF(claim->waiters.next)->claim_conn;
+            struct conn *waiter = WAITER_OF(claim->waiters.next)->conn;
             list_remove(claim->waiters.next);
             conn_finish(waiter);
         }
@@ -486,7 +486,7 @@ may_release(const struct client_claim *claim, const struct mqtt_session *s)
         return true;
     const struct mqtt_conn *m = mqtt_conn_of(s);
     if (m)
-        return !needs_value(s) && !mqtt_is_holding(m) && !m->resend.at;
+        return !needs_value(s) && !mqtt_is_holding(m) && !m->resend->at;
     bool is_stopping = server_stop_phase(s->server) != STOP_NONE;
     return list_is_empty(&s->unanswered) &&
            (claim->asker_count > 0 || (!s->will && (is_stopping || !has_bound_message(s))));
@@ -519,7 +519,7 @@ step_held(struct client_claim *claim)
     else if (s && !s->conn)
         mqtt_session_run_timers(s);
     s = session_of(claim);
-    if (s && s->conn && claim->fetch != FETCH_RUNNING && mqtt_conn_of(s)->resend.at)
+    if (s && s->conn && claim->fetch != FETCH_RUNNING && mqtt_conn_of(s)->resend->at)
         conn_again(s->conn);
 
     if (!mqtt_held_settle_will(claim))
@@ -622,6 +622,15 @@ judge_connect(struct conn *c, const struct mqtt_connect *k, struct client_claim 
     return ERR_BUSY;
 }
 
+void
+mqtt_claim_end_wait(struct mqtt_conn *m)
+{
+    if (m->claim_waiter)
+        list_remove(&m->claim_waiter->link);
+    mem_free(m->claim_waiter);
+    m->claim_waiter = NULL;
+}
+
 enum err
 mqtt_claim_acquire(struct conn *c, const struct mqtt_connect *k, uint32_t expiry_s)
 {
@@ -630,7 +639,7 @@ mqtt_claim_acquire(struct conn *c, const struct mqtt_connect *k, uint32_t expiry
     uint64_t                   key   = hash64(k->client);
     struct client_claim       *claim = find_claim(mqtt, key);
     const struct mqtt_session *s     = mqtt_session_find_by_hash(mqtt, key);
-    list_remove(&m->claim_link);
+    mqtt_claim_end_wait(m);
     if (s && !str_eq(s->client, k->client)) /* two client ids have the same hash */
         return ERR_DENIED;
     /* Clients that need no stored session are served as long as the logs work. */
@@ -647,10 +656,12 @@ mqtt_claim_acquire(struct conn *c, const struct mqtt_connect *k, uint32_t expiry
     enum err e    = claim->state == CLAIM_FOUND                        ? judge_connect(c, k, claim)
                     : claim->state == CLAIM_HELD && !claim->is_doubted ? ERR_OK
                                                                        : ERR_BUSY;
-    m->claim_conn = c;
     m->is_claimed = expiry_s > 0 || k->has_will || claim->slot != 0;
-    if (e == ERR_OK || e == ERR_BUSY)
-        list_push_back(&claim->waiters, &m->claim_link);
+    if (e == ERR_OK || e == ERR_BUSY) {
+        m->claim_waiter       = mem_new(sizeof *m->claim_waiter);
+        m->claim_waiter->conn = c;
+        list_push_back(&claim->waiters, &m->claim_waiter->link);
+    }
     return e;
 }
 
@@ -660,7 +671,7 @@ mqtt_claim_on_connect(struct mqtt_session *s, bool is_present)
     struct mqtt_server  *mqtt      = server_mqtt(s->server);
     struct client_claim *claim     = find_claim(mqtt, s->hash);
     bool                 is_broken = mqtt->claims->store->problem(s->server);
-    list_remove(&mqtt_conn_of(s)->claim_link);
+    mqtt_claim_end_wait(mqtt_conn_of(s));
     if (claim)
         mqtt_claim_schedule(claim, 0);
     if (!s->claim && (is_broken || (!needs_value(s) && (!claim || claim->slot == 0))))

@@ -13,6 +13,8 @@ void mqtt_claims_fini(struct mqtt_server *mqtt);
  * session is another user's; STALE if the client has given up; LIMIT; FULL; or UNAVAILABLE. */
 MUST_USE enum err mqtt_claim_acquire(struct conn *c, const struct mqtt_connect *k,
                                      uint32_t expiry_s);
+/* Removes the conn from the waiters of its claim, if it is one. */
+void mqtt_claim_end_wait(struct mqtt_conn *m);
 /* Call this when a session has got its conn and its will.  It sets s->claim if the client needs a
  * value, or has one that must be removed.  CONNACK then waits for any write that is needed. */
 void mqtt_claim_on_connect(struct mqtt_session *s, bool is_present);

@@ -3,7 +3,7 @@
  * The difficult part is the resend.  A client that resumes its session must again receive the
  * messages that it did not acknowledge, with their original packet ids (MQTT-4.4.0-1).  Flights
  * hold no copies, so the conn subscribes to the log at the oldest flight and reads forward.  struct
- * resend lists the flights in log order, and resend.until is the position that the client had
+ * resend lists the flights in log order, and resend_until is the position that the client had
  * reached.
  *
  * For example, with flights at the lsns 5 and 8 and until = 10, the broker resends 5, skips 6 and
@@ -38,7 +38,13 @@
 
 /* ---- the resend ---- */
 
-/* For a session that resumes by vector, `until` is 0, because only its cursor tells its
+static struct resend *
+edit_resend(struct mqtt_conn *m)
+{
+    return LAZY_EDIT(m->resend);
+}
+
+/* For a session that resumes by vector, resend_until is 0, because only its cursor tells its
  * position. */
 uint64_t
 mqtt_begin_resend(struct mqtt_conn *m)
@@ -49,28 +55,30 @@ mqtt_begin_resend(struct mqtt_conn *m)
     uint64_t             first             = UINT64_MAX;
     mqtt_retained_begin_resend(m);
     mqtt_awaited_on_connect(s);
-    m->resend.at    = flights_sorted(&s->flights);
-    m->resend.next  = 0;
-    m->resend.count = s->flights.count;
-    m->resend.until = resumes_by_vector ? 0 : resume_lsn;
-    m->resend.last  = 0;
+    m->resend_until = resumes_by_vector ? 0 : resume_lsn;
     m->is_resending = true;
-    for (uint32_t i = 0; i < m->resend.count; i++) {
-        struct flight *f = flight_find(&s->flights, m->resend.at[i].id);
+    if (s->flights.count > 0) {
+        struct resend *a = edit_resend(m);
+        a->at            = flights_sorted(&s->flights);
+        a->count         = s->flights.count;
+    }
+    for (uint32_t i = 0; i < m->resend->count; i++) {
+        struct flight *f = flight_find(&s->flights, m->resend->at[i].id);
         f->is_inherited  = true;
         f->takes_quota   = false;
         if (f->has_pubrec || f->lsn == 0 || f->is_sought || s->claim)
             continue;
-        first          = f->lsn < first ? f->lsn : first;
-        m->resend.last = f->lsn;
+        first                = f->lsn < first ? f->lsn : first;
+        edit_resend(m)->last = f->lsn;
     }
     mqtt_packet_ids_release(s);
     /* Flights of history lie far back in the log.  Rewinding skips the stretch between them and
-     * `until`, which the history reader will read anyway. */
-    m->resend.rewinds = m->resend.last > 0 &&
-                        (m->resend.last >= m->resend.until || s->subscriptions.history_count > 0);
-    bool is_behind = m->resend.last > 0 && (resumes_by_vector || first < resume_lsn);
-    return is_behind ? first : m->resend.until;
+     * resend_until, which the history reader will read anyway. */
+    if (m->resend->last > 0 &&
+        (m->resend->last >= m->resend_until || s->subscriptions.history_count > 0))
+        edit_resend(m)->rewinds = true;
+    bool is_behind = m->resend->last > 0 && (resumes_by_vector || first < resume_lsn);
+    return is_behind ? first : m->resend_until;
 }
 
 static void
@@ -86,7 +94,7 @@ resend_pubrel(struct conn *c, struct mqtt_conn *m, uint16_t id)
 static void
 advance_resend(struct conn *c, struct mqtt_conn *m, uint64_t lsn)
 {
-    struct resend *a = &m->resend;
+    struct resend *a = edit_resend(m);
     for (; a->at && a->next < a->count; a->next++) {
         const struct flight *next   = &a->at[a->next];
         struct flight       *flight = flight_find(&m->session->flights, next->id);
@@ -105,9 +113,9 @@ advance_resend(struct conn *c, struct mqtt_conn *m, uint64_t lsn)
     }
     bool rewinds = a->rewinds && m->sub;
     mem_free(a->at);
-    *a = (struct resend){.until = a->until};
+    *a = (struct resend){0};
     if (rewinds)
-        mqtt_rewind(c, m, a->until);
+        mqtt_rewind(c, m, m->resend_until);
 }
 
 /* Returns true if the entry is not new to the client: it is resent if it is in flight, and skipped
@@ -115,7 +123,7 @@ advance_resend(struct conn *c, struct mqtt_conn *m, uint64_t lsn)
 static bool
 is_in_resend_range(const struct mqtt_conn *m, const struct entry *e)
 {
-    return e->live == 0 && (e->lsn < m->resend.until || m->resend.rewinds);
+    return e->live == 0 && (e->lsn < m->resend_until || m->resend->rewinds);
 }
 
 /* ---- the next message ---- */
@@ -145,13 +153,14 @@ resend_message(struct conn *c, struct mqtt_conn *m, const struct sending *s)
 {
     for (;;) {
         advance_resend(c, m, s->entry->lsn);
-        if (!m->resend.at || m->resend.at[m->resend.next].lsn != s->entry->lsn)
+        if (!m->resend->at || m->resend->at[m->resend->next].lsn != s->entry->lsn)
             return;
         if (m->quota == 0) { /* read the entry again when the window opens */
             mqtt_rewind(c, m, s->entry->lsn);
             return;
         }
-        uint16_t       id     = m->resend.at[m->resend.next++].id;
+        struct resend *a      = edit_resend(m);
+        uint16_t       id     = a->at[a->next++].id;
         struct flight *flight = flight_find(&m->session->flights, id);
         if (!m->session->resumes_by_vector ||
             !mqtt_awaited_defer(m->session, flight, s->entry->mark))
@@ -179,7 +188,7 @@ mqtt_resend(struct conn *c, struct mqtt_conn *m, struct flight *flight, const st
 static bool
 resend_by_marks(struct conn *c, struct mqtt_conn *m)
 {
-    for (struct resend *a = &m->resend; a->next < a->count; a->next++) {
+    for (struct resend *a = edit_resend(m); a->next < a->count; a->next++) {
         struct flight      *flight  = flight_find(&m->session->flights, a->at[a->next].id);
         const struct entry *message = NULL;
         if (!flight || flight->has_pubrec != a->at[a->next].has_pubrec || flight->is_sought)
@@ -244,13 +253,13 @@ send_entry(struct conn *c, struct mqtt_conn *m, const struct entry *e)
         resend_message(c, m, &s);
         return false;
     }
-    if (m->resend.at && !m->resend.rewinds)
-        advance_resend(c, m, m->resend.until);
+    if (m->resend->at && !m->resend->rewinds)
+        advance_resend(c, m, m->resend_until);
     bool has_awaited = m->session->flights.awaited_count > 0;
     s.qos            = mqtt_lower_qos(&s.meta, mqtt->match.qos);
     bool may_repeat  = s.meta.qos == 0 && server_may_repeat(mqtt->server, e);
     bool is_skipped  = (has_awaited && resend_awaited(c, m, &s, false)) ||
-                      (s.qos == 0 && mqtt_absence_skips(&m->absence, e, s.meta.retain)) ||
+                      (s.qos == 0 && mqtt_absence_skips(m->absence, e, s.meta.retain)) ||
                       (s.qos == 0 && e->live == 0 && e->lsn < m->session->qos0_from_lsn) ||
                       (may_repeat && skips_repeat(m->session, e, &s.meta)) ||
                       server_was_relayed(mqtt->server, e) ||
@@ -329,14 +338,14 @@ mqtt_deliver(struct conn *c, struct mqtt_conn *m)
     struct entry e;
     if (!m->session || (m->is_in_doubt && mqtt_packet_ids_must_wait(m->session)))
         return;
-    if (m->resend.retained && !mqtt_retained_resend(c, m))
+    if (m->resend->retained && !mqtt_retained_resend(c, m))
         return;
-    if (m->resend.at && m->session->claim && !resend_by_marks(c, m))
+    if (m->resend->at && m->session->claim && !resend_by_marks(c, m))
         return;
-    while (m->sub && !m->resubscribe && ((m->resend.at && m->quota > 0) || mqtt_may_send(c, m))) {
-        if (m->resend.at && (m->resend.last == 0 || sub_lsn(m->sub) > m->resend.last))
+    while (m->sub && !m->resubscribe && ((m->resend->at && m->quota > 0) || mqtt_may_send(c, m))) {
+        if (m->resend->at && (m->resend->last == 0 || sub_lsn(m->sub) > m->resend->last))
             advance_resend(c, m, UINT64_MAX);
-        else if ((!m->resend.at && (!send_earlier_messages(c, m) || deliver_from_cache(c, m))) ||
+        else if ((!m->resend->at && (!send_earlier_messages(c, m) || deliver_from_cache(c, m))) ||
                  !server_pull(c, m->sub, &e))
             break;
         else if (mqtt_may_send(c, m) || is_in_resend_range(m, &e))
@@ -349,11 +358,11 @@ mqtt_deliver(struct conn *c, struct mqtt_conn *m)
     if (m->resubscribe)
         return;
     /* The last pull has passed messages in flight that were deleted, so the loop has more to do. */
-    if (m->resend.at && m->sub && m->quota > 0 && sub_lsn(m->sub) > m->resend.last)
+    if (m->resend->at && m->sub && m->quota > 0 && sub_lsn(m->sub) > m->resend->last)
         conn_again(c);
-    if (m->resend.at && !m->sub)
+    if (m->resend->at && !m->sub)
         advance_resend(c, m, UINT64_MAX);
-    if (m->resend.at || !m->is_resending)
+    if (m->resend->at || !m->is_resending)
         return;
     m->is_resending = m->session->flights.awaited_count > 0;
     if (!m->is_resending)

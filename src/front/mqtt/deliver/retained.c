@@ -256,7 +256,7 @@ mqtt_retained_send(struct conn *c, struct mqtt_conn *m)
     struct subscription    *subscription;
     if (!r)
         return true;
-    if (mqtt_absence_delays_retained(&m->absence, m->sub)) {
+    if (mqtt_absence_delays_retained(m->absence, m->sub)) {
         schedule_retry(r);
         return true;
     }
@@ -279,7 +279,7 @@ mqtt_retained_on_page(struct conn *c, uint64_t ref, enum err err, const struct p
                       struct str next)
 {
     struct mqtt_conn       *m = conn_state(c);
-    struct retained_sender *r = m->resend.retained;
+    struct retained_sender *r = m->resend->retained;
     if (!r && m->session)
         r = m->session->retained;
     if (!r || ref != r->serial)
@@ -333,7 +333,8 @@ mqtt_retained_begin_resend(struct mqtt_conn *m)
     uint32_t             count = mqtt_retained_mark_sought(s);
     if (count == 0)
         return;
-    struct retained_sender *r = m->resend.retained = new_sender(s);
+    struct resend          *resend = LAZY_EDIT(m->resend);
+    struct retained_sender *r = resend->retained = new_sender(s);
     for (uint32_t i = 0; i < s->subscriptions.count; i++) {
         CHECK(buf_add(&r->filters, s->subscriptions.at[i]->filter) == ERR_OK);
         CHECK(buf_add(&r->filters, STR("\0")) == ERR_OK);
@@ -349,7 +350,7 @@ mqtt_retained_begin_resend(struct mqtt_conn *m)
 static void
 finish_sought(struct conn *c, struct mqtt_conn *m, struct flight *copy, const struct entry *e)
 {
-    struct retained_sender *r      = m->resend.retained;
+    struct retained_sender *r      = m->resend->retained;
     struct flight          *flight = flight_find(&m->session->flights, copy->id);
     if (flight && !flight->has_pubrec)
         mqtt_resend(c, m, flight, e);
@@ -378,7 +379,7 @@ resend_page(struct conn *c, struct mqtt_conn *m, struct retained_sender *r)
 bool
 mqtt_retained_resend(struct conn *c, struct mqtt_conn *m)
 {
-    struct retained_sender *r = m->resend.retained;
+    struct retained_sender *r = m->resend->retained;
     while (r->sought_count > 0 && r->filters.n > 0) {
         set_text(&r->filter, str_of((const char *)buf_str(&r->filters).p));
         if (!await_page(c, r) || !resend_page(c, m, r))
@@ -396,6 +397,9 @@ mqtt_retained_resend(struct conn *c, struct mqtt_conn *m)
 void
 mqtt_retained_end_resend(struct mqtt_conn *m)
 {
-    mqtt_retained_free(m->resend.retained);
-    m->resend.retained = NULL;
+    if (!m->resend->retained)
+        return;
+    struct resend *resend = LAZY_EDIT(m->resend);
+    mqtt_retained_free(resend->retained);
+    resend->retained = NULL;
 }

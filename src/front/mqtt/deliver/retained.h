@@ -77,12 +77,12 @@ void mqtt_retained_free(struct retained_sender *r);
 
 /* Sets or clears `is_sought` in each flight, and returns the number of sought ones. */
 uint32_t mqtt_retained_mark_sought(struct mqtt_session *s);
-/* Does the same for a client that has connected, and sets m->resend.retained if any is sought. */
+/* Does the same for a client that has connected, and sets m->resend->retained if any is sought. */
 void mqtt_retained_begin_resend(struct mqtt_conn *m);
 /* Continues the search, and returns true when it has ended.  The flights of messages that are no
  * longer retained have then been given up.  Retries work as for mqtt_retained_send(). */
 bool mqtt_retained_resend(struct conn *c, struct mqtt_conn *m);
-/* Frees m->resend.retained, if it is set. */
+/* Frees m->resend->retained, if it is set. */
 void mqtt_retained_end_resend(struct mqtt_conn *m);
 
 #endif

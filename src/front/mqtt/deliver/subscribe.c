@@ -459,7 +459,7 @@ mqtt_resubscribe_step(struct conn *c, struct mqtt_conn *m)
     const struct str           *add       = j->text + j->next;
     enum err                    e         = ERR_OK;
     const struct mqtt_session  *s         = m->session;
-    bool                        by_vector = s->resumes_by_vector && j->lsn == m->resend.until;
+    bool                        by_vector = s->resumes_by_vector && j->lsn == m->resend_until;
     const struct subscribe_args first     = {.filter        = add,
                                              .filter_count  = n,
                                              .from          = by_vector ? FROM_CURSOR : FROM_LSN,

@@ -13,6 +13,7 @@
 #include "base/mem.h"
 #include "core/types/types_large.h"
 #include "front/mqtt/cluster/qos2_dedup.h"
+#include "front/mqtt/control/claim.h"
 #include "front/mqtt/control/lifecycle.h"
 #include "front/mqtt/control/takeover.h"
 #include "front/mqtt/deliver/deliver.h"
@@ -274,7 +275,9 @@ front_open(struct conn *c)
     struct mqtt_conn         *m      = mem_new(sizeof *m);
     const struct mqtt_limits *limits = mqtt_limits_of(c);
     buf_init(&m->in, limits->packet_bytes + limits->connect_bytes + READ_SLACK_BYTES);
-    list_init(&m->claim_link);
+    m->held      = LAZY_ZEROS;
+    m->resend    = LAZY_ZEROS;
+    m->absence   = LAZY_ZEROS;
     m->ack_first = m->ack_next = mqtt_dedup_first_ref(mqtt_server_of(c));
     conn_deadline(c, mono_after(server_now(conn_server(c)), limits->connect_ms));
     conn_set_state(c, m);
@@ -386,7 +389,8 @@ static void
 front_end(struct conn *c)
 {
     struct mqtt_conn *m = conn_state(c);
-    bool awaits_commit  = m->held.n > 0 || (m->pubcomps.queue.n > 0 && mqtt_is_holding(m));
+    bool              awaits_commit =
+        m->held->packets.n > 0 || (m->held->pubcomps.queue.n > 0 && mqtt_is_holding(m));
     /* Waiting for copies can take seconds, and must not delay the will of a departed client. */
     bool delays_will = m->copies_wait && m->session && m->session->will;
     if ((mqtt_queued_ack_count(m) == 0 || delays_will) && !m->is_paused && !awaits_commit)
@@ -540,17 +544,17 @@ front_close(struct conn *c)
 {
     struct mqtt_conn *m = conn_state(c);
     buf_fini(&m->in);
-    buf_fini(&m->held);
-    buf_fini(&m->pubcomps.queue);
+    mqtt_held_free(m);
     websocket_free(m->web);
     mqtt_filter_request_free(m);
     mem_free(m->resubscribe);
     mqtt_resent_free(m);
     mqtt_takeover_finish(m, NULL);
-    list_remove(&m->claim_link);
+    mqtt_claim_end_wait(m);
     mqtt_copies_cancel(m);
     mem_free(m->acks);
-    mem_free(m->resend.at);
+    mem_free(m->resend->at);
+    LAZY_FREE(m->resend);
     mqtt_absence_fini(&m->absence);
     free_aliases(m->alias_in, MQTT_ALIASES_MAX);
     free_aliases(m->alias_out, m->alias_out_count);

@@ -35,8 +35,7 @@ mqtt_pubrel(struct conn *c, struct mqtt_conn *m, uint16_t id)
 {
     const struct mqtt_saver *saver    = mqtt_server_of(c)->saver;
     bool                     is_known = mqtt_is_awaiting_pubrel(m->session, id);
-    bool                     is_diskless =
-        is_known && saver->has_failed && m->pubcomps.diskless_batch == saver->batch_count;
+    bool is_diskless = is_known && saver->has_failed && m->diskless_batch == saver->batch_count;
     mqtt_set_awaiting_pubrel(m->session, id, false);
     m->incoming_in_flight -= is_known && m->incoming_in_flight > 0;
     is_known |= mqtt_dedup_release(m->session, id);
@@ -188,7 +187,7 @@ mqtt_on_publish_outcome(struct conn *c, uint64_t ref, const struct outcome *o)
     if (a->type == MQTT_PUBREC && m->session)
         mqtt_dedup_on_outcome(m->session, a->id, o->err);
     if (a->type == MQTT_PUBREC && o->err == ERR_OK && !o->live)
-        m->pubcomps.diskless_batch = 0;
+        m->diskless_batch = 0;
     a->is_large = o->is_large;
     if (o->err != ERR_OK)
         fail_ack(m, a, MQTT_UNSPECIFIED);
@@ -408,7 +407,7 @@ mqtt_publish(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
         ack.is_repeated = mqtt_dedup_is_pending(m->session, p->id);
         ack.is_known    = !ack.is_repeated;
 
-        m->pubcomps.diskless_batch = 0;
+        m->diskless_batch = 0;
         mqtt_queue_ack(m, ack);
         flush_acks(c, m);
         return ERR_OK;
@@ -430,7 +429,7 @@ mqtt_publish(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
     if (p->publish.qos == 2 && m->session->claim)
         m->session->claim->accepted_id = p->id;
     if (p->publish.qos == 2 && m->session->awaiting_pubrel_count == 0)
-        m->pubcomps.diskless_batch = mqtt_server_of(c)->saver->batch_count;
+        m->diskless_batch = mqtt_server_of(c)->saver->batch_count;
     if (p->publish.qos == 2 && !ack.has_failed)
         mqtt_set_awaiting_pubrel(m->session, p->id, true);
     if (e != ERR_OK) {

@@ -12,7 +12,10 @@ a_wait_may_outlive_the_queue_of_a_failed_connection(void **state)
 {
     (void)state;
     static struct conn      c;
-    static struct mqtt_conn m = {.fail_reason = MQTT_UNSPECIFIED};
+    static struct mqtt_conn m = {.fail_reason = MQTT_UNSPECIFIED,
+                                 .held        = LAZY_ZEROS,
+                                 .resend      = LAZY_ZEROS,
+                                 .absence     = LAZY_ZEROS};
     conn_set_state(&c, &m);
     m.ack_first = m.ack_next = 600;
     mqtt_on_wait_over(&c, 1, true);

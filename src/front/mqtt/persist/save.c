@@ -9,7 +9,7 @@
  *
  * A main row is encoded only when its batch is gathered, so many changes cost one row.  A session
  * can be in `now` and `writing` at once, if it changes again during a commit.  That commit then
- * releases only the first m->held_saving_bytes of the held output, and the rest waits for the next
+ * releases only the first m->held->saving_bytes of the held output, and the rest waits for the next
  * batch. */
 #include "front/mqtt/persist/save.h"
 
@@ -364,6 +364,12 @@ mqtt_save_write_last_batch(struct mqtt_server *mqtt)
 
 /* ---- holding back output ---- */
 
+static struct held_output *
+edit_held(struct mqtt_conn *m)
+{
+    return LAZY_EDIT(m->held);
+}
+
 static bool
 is_waiting(const struct mqtt_session *s)
 {
@@ -373,7 +379,7 @@ is_waiting(const struct mqtt_session *s)
 bool
 mqtt_is_holding(const struct mqtt_conn *m)
 {
-    return m->session && (m->held.n > 0 || m->resubscribe || is_waiting(m->session));
+    return m->session && (m->held->packets.n > 0 || m->resubscribe || is_waiting(m->session));
 }
 
 bool
@@ -391,9 +397,9 @@ mqtt_hold(struct conn *c, struct mqtt_conn *m)
     size_t      from = m->web_framed + m->released_bytes;
     if (out->n == from)
         return;
-    CHECK(buf_add(&m->held, str_cut(buf_str(out), from, out->n)) == ERR_OK);
+    CHECK(buf_add(&edit_held(m)->packets, str_cut(buf_str(out), from, out->n)) == ERR_OK);
     out->n = from;
-    conn_hold(c, m->held.n);
+    conn_hold(c, m->held->packets.n);
 }
 
 void
@@ -405,13 +411,14 @@ mqtt_write_large(struct conn *c, struct mqtt_conn *m, const struct large_body *b
     }
     mqtt_hold(c, m);
     /* A second large body is copied.  That is rare: one message that matches two filters. */
-    if (m->held_large.blob) {
+    if (m->held->large.blob) {
         conn_write(c, body->bytes);
         return;
     }
     blob_keep(body->blob);
-    m->held_large    = *body;
-    m->held_large_at = m->held.n;
+    struct held_output *held = edit_held(m);
+    held->large              = *body;
+    held->large_at           = held->packets.n;
 }
 
 void
@@ -419,59 +426,64 @@ mqtt_save_before_pubcomp(struct conn *c, struct mqtt_conn *m, uint16_t id, uint8
 {
     mqtt_save_now(m->session);
     mqtt_hold(c, m);
-    const struct owed_pubcomp owed = {m->pubcomps.passed_bytes + m->held.n, id, reason};
-    if (m->pubcomps.queue.n / sizeof owed == UINT16_MAX) {
+    const struct owed_pubcomp owed = {m->held->pubcomps.passed_bytes + m->held->packets.n, id,
+                                      reason};
+    if (m->held->pubcomps.queue.n / sizeof owed == UINT16_MAX) {
         m->fail_reason = MQTT_QUOTA_EXCEEDED;
         conn_again(c);
         return;
     }
-    CHECK(buf_add(&m->pubcomps.queue, (struct str){(const uint8_t *)&owed, sizeof owed}) == ERR_OK);
+    struct buf *queue = &edit_held(m)->pubcomps.queue;
+    CHECK(buf_add(queue, (struct str){(const uint8_t *)&owed, sizeof owed}) == ERR_OK);
 }
 
-static void
-drop_held_large(struct mqtt_conn *m)
+void
+mqtt_held_free(struct mqtt_conn *m)
 {
-    blob_drop(m->held_large.blob);
-    m->held_large.blob = NULL;
+    if (!lazy_is_allocated(m->held))
+        return;
+    struct held_output *held = edit_held(m);
+    blob_drop(held->large.blob);
+    buf_fini(&held->packets);
+    buf_fini(&held->pubcomps.queue);
+    LAZY_FREE(m->held);
 }
 
 void
 mqtt_held_drop(struct conn *c, struct mqtt_conn *m)
 {
-    drop_held_large(m);
-    if (m->held.n > 0) {
+    if (m->held->packets.n > 0) {
         conn_out(c)->n = m->web_framed + m->released_bytes;
         conn_hold(c, 0);
     }
-    buf_clear_free(&m->held);
-    m->held_saving_bytes = 0;
-    buf_clear_free(&m->pubcomps.queue);
-    m->pubcomps.saving_count = 0;
+    mqtt_held_free(m);
 }
 
 static void
 write_held(struct conn *c, struct mqtt_conn *m, size_t bytes)
 {
-    struct str held = str_cut(buf_str(&m->held), 0, bytes);
-    if (m->held_large.blob && m->held_large_at <= bytes) {
-        conn_write(c, str_cut(held, 0, m->held_large_at));
-        m->released_bytes += m->held_large_at;
-        conn_write_large(c, &m->held_large);
-        drop_held_large(m);
-        held = str_cut(held, m->held_large_at, held.n);
+    struct held_output *held = edit_held(m);
+    struct str          rest = str_cut(buf_str(&held->packets), 0, bytes);
+    if (held->large.blob && held->large_at <= bytes) {
+        conn_write(c, str_cut(rest, 0, held->large_at));
+        m->released_bytes += held->large_at;
+        conn_write_large(c, &held->large);
+        blob_drop(held->large.blob);
+        held->large.blob = NULL;
+        rest             = str_cut(rest, held->large_at, rest.n);
     }
-    conn_write(c, held);
-    m->released_bytes += held.n;
-    m->held_large_at -= m->held_large.blob ? bytes : 0;
-    m->pubcomps.passed_bytes += bytes;
-    buf_consume(&m->held, bytes);
+    conn_write(c, rest);
+    m->released_bytes += rest.n;
+    held->large_at -= held->large.blob ? bytes : 0;
+    held->pubcomps.passed_bytes += bytes;
+    buf_consume(&held->packets, bytes);
 }
 
 /* Writes the PUBCOMPs whose releases are saved, each behind the held output that precedes it. */
 static void
 write_saved_pubcomps(struct conn *c, struct mqtt_conn *m)
 {
-    struct owed_pubcomps *all = &m->pubcomps;
+    struct owed_pubcomps *all = &edit_held(m)->pubcomps;
     for (; all->saving_count > 0; all->saving_count--) {
         struct owed_pubcomp owed;
         memcpy(&owed, buf_str(&all->queue).p, sizeof owed);
@@ -495,13 +507,17 @@ mqtt_save_end_write(struct mqtt_session *s)
     if (!m || m->resubscribe || conn_is_closing(c))
         return;
     mqtt_hold(c, m); /* keep the order: newer output goes behind the held bytes */
-    size_t unsaved_bytes = s->is_save_urgent ? m->held.n - m->held_saving_bytes : 0;
+    struct held_output *held = edit_held(m);
+    size_t unsaved_bytes     = s->is_save_urgent ? held->packets.n - held->saving_bytes : 0;
     write_saved_pubcomps(c, m);
-    write_held(c, m, m->held.n - unsaved_bytes);
-    conn_hold(c, m->held.n);
-    m->held_saving_bytes = 0;
-    if (m->held.n == 0)
-        buf_clear_free(&m->held);
+    write_held(c, m, held->packets.n - unsaved_bytes);
+    conn_hold(c, held->packets.n);
+    held->saving_bytes = 0;
+    if (held->packets.n == 0)
+        buf_clear_free(&held->packets);
+    /* A client that uses QoS 2 would need the struct again for its next message. */
+    if (held->packets.n == 0 && held->pubcomps.queue.n == 0 && !s->replica.is_used)
+        mqtt_held_free(m);
     conn_again(c);
 }
 
@@ -520,8 +536,10 @@ mqtt_save_begin_write(struct mqtt_session *s, struct list *writing)
     if (s->conn) { /* this write releases everything that was written to the client so far */
         struct mqtt_conn *m = conn_state(s->conn);
         mqtt_hold(s->conn, m);
-        m->held_saving_bytes     = m->held.n;
-        m->pubcomps.saving_count = (uint32_t)(m->pubcomps.queue.n / sizeof(struct owed_pubcomp));
+        struct held_output *held = edit_held(m);
+        held->saving_bytes       = held->packets.n;
+        held->pubcomps.saving_count =
+            (uint32_t)(held->pubcomps.queue.n / sizeof(struct owed_pubcomp));
     }
     list_move_back(writing, &s->commit_link);
     s->is_save_urgent = false;
@@ -534,7 +552,7 @@ release_all(struct mqtt_saver *n)
     {
         struct mqtt_session *s = LIST_OF(at, struct mqtt_session, commit_link);
         if (n->has_failed && s->is_saving && s->conn)
-            mqtt_conn_of(s)->pubcomps.saving_count = 0;
+            edit_held(mqtt_conn_of(s))->pubcomps.saving_count = 0;
         s->is_saving = false;
         if (s->replica.serial == 0)
             mqtt_save_end_write(s);
@@ -571,7 +589,7 @@ static void
 save_owed_releases(struct mqtt_server *mqtt)
 {
     SESSIONS_EACH (s, mqtt)
-        if (s->conn && mqtt_conn_of(s)->pubcomps.queue.n > 0)
+        if (s->conn && mqtt_conn_of(s)->held->pubcomps.queue.n > 0)
             mqtt_save_now(s);
 }
 

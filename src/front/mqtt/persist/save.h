@@ -205,6 +205,8 @@ void mqtt_write_large(struct conn *c, struct mqtt_conn *m, const struct large_bo
  * ones.  Call it when the connection leaves its session, and write DISCONNECT only afterwards.  It
  * does nothing if no output is held. */
 void mqtt_held_drop(struct conn *c, struct mqtt_conn *m);
+/* Only frees m->held, for a connection that is closed. */
+void mqtt_held_free(struct mqtt_conn *m);
 
 /* ---- for control/batch.c, which adds the main rows when a batch is due ---- */
 

@@ -62,7 +62,7 @@ struct client_claim {
     enum claim_state    state;
     uint64_t            revision; /* of the value, as last read or written */
     struct buf          value;    /* as read, or as it is to be released; empty while HELD */
-    struct list         waiters;  /* of mqtt_conn.claim_link: the CONNECTs of this client */
+    struct list         waiters;  /* of struct claim_waiter: the CONNECTs of this client */
     struct list         saving;   /* of mqtt_session.commit_link */
     struct list         link;     /* in mqtt_claims.queue */
     struct loop_timer   timer;
