@@ -540,7 +540,8 @@ SCENARIO(a_cloned_session_does_not_hide_a_later_publish)
  * rival's record and its TAKE, so this test makes the calls itself. */
 SCENARIO(a_higher_stamp_does_not_undo_a_late_takeover)
 {
-    struct mqtt_session session = {.ownership = {.stamp = 5}, .awaiting_pubrel_count = 1};
+    struct mqtt_session session = {MQTT_SESSION_LAZY_PARTS, .ownership = {.stamp = 5},
+                                   .awaiting_pubrel_count = 1};
     start_cluster(1);
     mqtt_dedup_on_late_takeover(&session);
     session.ownership.stamp = 9;

@@ -116,17 +116,17 @@ struct mqtt_session {
     struct subscriptions subscriptions;
 
     /* The shared subscriptions, keyed by their whole text, "$share/NAME/FILTER". */
-    struct subscriptions shared;
+    const struct subscriptions *shared; /* lazy */
 
     /* Filters that are needed only to find messages in flight in the log again, such as filters
      * from which the client has unsubscribed. */
-    struct subscriptions resend_filters;
+    const struct subscriptions *resend_filters; /* lazy */
 
     /* Sends retained messages for new subscriptions; NULL if none are pending. */
     struct retained_sender *retained;
 
     /* Progress in sending history. */
-    struct mqtt_history history;
+    const struct mqtt_history *history; /* lazy */
 
     /* Messages in flight to the client. */
     struct flights flights;
@@ -136,20 +136,11 @@ struct mqtt_session {
     uint8_t *awaiting_pubrel;
     uint32_t awaiting_pubrel_count;
 
-    /* QoS 2 publishes of earlier conns whose outcome is not known yet (cluster/qos2_dedup.h). */
-    struct list unanswered;
-
     /* Session Expiry Interval; 0 if the session ends with its connection. */
     uint32_t expiry_s;
 
-    /* A subscription has, or had, the No Local option, so the client's publishes must be marked
-     * with their publisher. */
-    bool has_no_local;
-
-    /* Another broker may have a different state of the session.  With `is_first_fork`, no broker
-     * had used its own range of packet ids for the session before (cluster/packet_ids.h). */
-    bool is_forked, is_first_fork;
-    bool is_dedup_inherited; /* dedup_stamp travels on with the session (cluster/qos2_dedup.h) */
+    /* QoS 2 publishes of earlier conns whose outcome is not known yet (cluster/qos2_dedup.h). */
+    struct list unanswered;
 
     /* While the client is offline: the first lsn that was not sent to it. */
     uint64_t lsn;
@@ -169,9 +160,9 @@ struct mqtt_session {
     struct stored_birth *birth;
 
     /* While the client is offline: when the will is due and when the session expires, and the timer
-     * for both. */
-    struct mono       will_at, ends_at;
-    struct loop_timer timer;
+     * for both, which is NULL while neither is scheduled. */
+    struct mono        will_at, ends_at;
+    struct loop_timer *timer;
 
     /* When the client disconnected.  This is wall-clock time, so it stays valid across a
      * restart. */
@@ -208,11 +199,16 @@ struct mqtt_session {
     struct mqtt_position position;
 
     /* State of the copy of the QoS 2 handshakes at another broker (cluster/qos2_replica.h). */
-    struct mqtt_replica replica;
+    const struct mqtt_replica *replica; /* lazy */
 
     /* awaiting_pubrel reflects the client's QoS 2 publishes up to this Lamport time.  A later one,
      * stored elsewhere, may await PUBREL although its bit is not set (cluster/qos2_dedup.h). */
     uint64_t dedup_stamp;
+
+    /* The server numbers the broker's own publishes from 1 (struct own_publishes in front/take.h).
+     * This is the number of the publish that carried the session's latest record.  That record is
+     * on disk, or lost, once own_publishes.answered has reached this number. */
+    uint64_t record_publish_count;
 
     /* The id in the key of the will's record; 0 if the will is not to have a record. */
     uint64_t will_id;
@@ -226,11 +222,6 @@ struct mqtt_session {
     /* The cluster may hold an outdated record of the session, which has to be deleted when the
      * session ends.  mqtt_records_mark_outdated() sets it. */
     bool has_outdated_record;
-
-    /* The server numbers the broker's own publishes from 1 (struct own_publishes in front/take.h).
-     * This is the number of the publish that carried the session's latest record.  That record is
-     * on disk, or lost, once own_publishes.answered has reached this number. */
-    uint64_t record_publish_count;
 
     /* save_link is in mqtt_saver.now: output to the client is held until the session is saved. */
     bool is_save_urgent;
@@ -256,9 +247,22 @@ struct mqtt_session {
     /* mqtt_dedup_on_late_takeover() has set dedup_stamp since the client's latest connection. */
     bool limits_dedup_stamp;
 
+    /* A subscription has, or had, the No Local option, so the client's publishes must be marked
+     * with their publisher. */
+    bool has_no_local;
+
+    /* Another broker may have a different state of the session.  With `is_first_fork`, no broker
+     * had used its own range of packet ids for the session before (cluster/packet_ids.h). */
+    bool is_forked, is_first_fork;
+    bool is_dedup_inherited; /* dedup_stamp travels on with the session (cluster/qos2_dedup.h) */
+
     /* The current or last connection, as operators see it. */
     struct mqtt_visit visit;
 };
+
+/* Every initialiser of a struct mqtt_session has to include this. */
+#define MQTT_SESSION_LAZY_PARTS                                                                    \
+    .shared = LAZY_ZEROS, .resend_filters = LAZY_ZEROS, .history = LAZY_ZEROS, .replica = LAZY_ZEROS
 
 /* ---- a connection ---- */
 
@@ -589,18 +593,31 @@ mqtt_conn_of(const struct mqtt_session *s)
     return s->conn ? conn_state(s->conn) : NULL;
 }
 
+static inline struct mqtt_replica *
+mqtt_edit_replica(struct mqtt_session *s)
+{
+    return LAZY_EDIT(s->replica);
+}
+
+/* Returns the table of the session's shared or ordinary subscriptions, for a change. */
+static inline struct subscriptions *
+mqtt_edit_subscriptions(struct mqtt_session *s, bool is_shared)
+{
+    return is_shared ? LAZY_EDIT(s->shared) : &s->subscriptions;
+}
+
 /* These two number the session's ordinary subscriptions first, and then its shared ones. */
 static inline uint32_t
 mqtt_filter_count(const struct mqtt_session *s)
 {
-    return s->subscriptions.count + s->shared.count;
+    return s->subscriptions.count + s->shared->count;
 }
 
 static inline struct subscription *
 mqtt_filter_at(const struct mqtt_session *s, uint32_t index)
 {
     uint32_t count = s->subscriptions.count;
-    return index < count ? s->subscriptions.at[index] : s->shared.at[index - count];
+    return index < count ? s->subscriptions.at[index] : s->shared->at[index - count];
 }
 
 /* Declares `s`, and visits each session.  The body must neither add nor free sessions. */

@@ -55,6 +55,7 @@ mqtt_session_new(struct mqtt_server *mqtt, struct str client)
     if (mqtt->sessions.count >= server_facts(mqtt->server)->mqtt.clients)
         return NULL;
     struct mqtt_session *s = mem_new(sizeof *s + client.n);
+    *s                     = (struct mqtt_session){MQTT_SESSION_LAZY_PARTS};
     memcpy(s + 1, client.p, client.n);
     s->client = (struct str){(const uint8_t *)(s + 1), client.n};
     s->hash   = hash64(client);
@@ -118,8 +119,8 @@ mqtt_topic_refusal(struct str topic)
 void
 mqtt_keep_resend_filter(struct mqtt_session *s, struct str filter)
 {
-    if (!subscriptions_find(&s->resend_filters, filter))
-        subscriptions_add(&s->resend_filters, filter);
+    if (!subscriptions_find(s->resend_filters, filter))
+        subscriptions_add(LAZY_EDIT(s->resend_filters), filter);
 }
 
 uint64_t

@@ -1,6 +1,7 @@
 #include "front/mqtt/subscriptions.h"
 
 #include "base/hash.h"
+#include "base/lazy.h"
 #include "base/mem.h"
 #include "core/topics/filter.h"
 #include "core/types/vector.h"
@@ -47,6 +48,14 @@ subscriptions_free(struct subscriptions *table)
     *table = (struct subscriptions){0};
 }
 
+void
+subscriptions_free_lazy(const struct subscriptions **table)
+{
+    if (lazy_is_allocated(*table))
+        subscriptions_free(LAZY_EDIT(*table));
+    LAZY_FREE(*table);
+}
+
 struct subscription *
 subscriptions_find(const struct subscriptions *table, struct str filter)
 {
@@ -67,7 +76,7 @@ subscriptions_changed(const struct subscriptions *table, uint32_t *count)
 }
 
 void
-subscriptions_set_recorded(struct subscriptions *table, bool are_all_recorded)
+subscriptions_set_recorded(const struct subscriptions *table, bool are_all_recorded)
 {
     struct subscription_index *index    = table->index;
     bool                       collects = are_all_recorded && table->count > CHANGED_MAX;

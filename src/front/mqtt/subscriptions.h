@@ -88,6 +88,8 @@ struct subscriptions {
 
 /* Frees all subscriptions, and leaves an empty table that can be used again. */
 void subscriptions_free(struct subscriptions *table);
+/* The same for a table that is a lazy part (base/lazy.h). */
+void subscriptions_free_lazy(const struct subscriptions **table);
 
 /* Returns the subscriptions whose records may have to be written, and sets *count. */
 struct subscription **subscriptions_changed(const struct subscriptions *table, uint32_t *count);
@@ -105,7 +107,7 @@ struct subscription *subscriptions_add(struct subscriptions *table, struct str f
 void subscriptions_mark_stale(struct subscriptions *table, struct subscription *subscription);
 /* Says whether all records are up to date.  While they are, a large table collects the next few
  * changes in `changed`, so that each SUBSCRIBE need not cause a search of the whole table. */
-void subscriptions_set_recorded(struct subscriptions *table, bool are_all_recorded);
+void subscriptions_set_recorded(const struct subscriptions *table, bool are_all_recorded);
 
 /* Removes and frees the subscription with this filter.  Returns false if there is none. */
 bool subscriptions_remove(struct subscriptions *table, struct str filter);

@@ -33,7 +33,7 @@ has_qos2(const struct subscriptions *all)
 static bool
 receives_qos2(const struct mqtt_session *s)
 {
-    return has_qos2(&s->subscriptions) || has_qos2(&s->shared);
+    return has_qos2(&s->subscriptions) || has_qos2(s->shared);
 }
 
 static void
@@ -159,7 +159,7 @@ mqtt_packet_ids_tick(struct mqtt_session *s)
     if (conn_is_closing(s->conn))
         return false;
     /* Another broker's record may have revealed a fork since the client connected. */
-    if (s->is_forked && s->replica.is_used && !uses_own_range(s) && receives_qos2(s))
+    if (s->is_forked && s->replica->is_used && !uses_own_range(s) && receives_qos2(s))
         mqtt_packet_ids_on_qos2(s);
     bool was_paused = m->pause.is_on;
     if (was_paused)

@@ -47,7 +47,9 @@ struct mqtt_replicas {
 /* Records that a QoS 2 handshake has advanced, so that the save that mqtt_save_now() schedules also
  * sends a replica.  It has no effect on a session that ends with its connection. */
 void mqtt_replica_mark_outdated(struct mqtt_session *s);
-/* Sends a replica if the last one is outdated.  If s->replica.serial is not 0 afterwards, the
+/* Has a later tick send the replica again, as if a link to a peer had opened. */
+void mqtt_replica_send_again(struct mqtt_session *s);
+/* Sends a replica if the last one is outdated.  If s->replica->serial is not 0 afterwards, the
  * client must wait until mqtt_save_on_replica_done() is called.  While the peers are silent, the
  * broker sends only one replica in MQTT_PEER_WAIT_MS, as a probe. */
 void mqtt_replica_send(struct mqtt_session *s);

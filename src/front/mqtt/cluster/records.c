@@ -163,7 +163,7 @@ publish_subscription(struct mqtt_server *mqtt, struct mqtt_session *s, struct su
 static bool
 publish_pending(struct mqtt_server *mqtt, struct mqtt_session *s, uint32_t *budget)
 {
-    struct subscriptions *const all[] = {&s->subscriptions, &s->shared};
+    const struct subscriptions *const all[] = {&s->subscriptions, s->shared};
     if (!s->has_record) {
         if (*budget == 0 || !publish_session(mqtt, s))
             return false;
@@ -277,7 +277,7 @@ mqtt_records_drop_subscription(struct mqtt_session *s, struct str filter)
     struct mqtt_server        *mqtt      = server_mqtt(s->server);
     bool                       is_shared = str_starts(filter, STR("$share/"));
     const struct subscription *w =
-        subscriptions_find(is_shared ? &s->shared : &s->subscriptions, filter);
+        subscriptions_find(is_shared ? s->shared : &s->subscriptions, filter);
     if (!w || !w->has_record)
         return;
     size_t from = mqtt->records->deletions.n;
@@ -341,7 +341,7 @@ static void
 forget_subscription_records(struct mqtt_session *s)
 {
     subscriptions_set_recorded(&s->subscriptions, false);
-    subscriptions_set_recorded(&s->shared, false);
+    subscriptions_set_recorded(s->shared, false);
     for (uint32_t i = 0; i < mqtt_filter_count(s); i++)
         mqtt_filter_at(s, i)->has_record = false;
 }

@@ -27,8 +27,8 @@ mqtt_snapshot(const struct mqtt_session *s)
     struct session_image image = mqtt_snapshot_head(s);
     image.flights.p            = (uint8_t *)flights_sorted(&s->flights);
     image.flights.n = image.flights.cap = s->flights.count * sizeof(struct flight);
-    for (uint32_t i = 0; i < s->resend_filters.count; i++)
-        IMAGE_ADD(image.resend_filters, s->resend_filters.at[i]->filter);
+    for (uint32_t i = 0; i < s->resend_filters->count; i++)
+        IMAGE_ADD(image.resend_filters, s->resend_filters->at[i]->filter);
     mqtt_dedup_list(s, &image);
     return image;
 }

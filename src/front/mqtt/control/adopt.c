@@ -98,10 +98,10 @@ add_subscription(struct conn *c, struct mqtt_session *s, const struct record *r,
                                          : NULL;
     if (all && !subscriptions_find(all, image.filter) &&
         mqtt_filter_count(s) < mqtt_limits_of(c)->filters &&
-        (all != &s->shared || mqtt_share_join(c, s, image.filter) == ERR_OK)) {
+        (all != s->shared || mqtt_share_join(c, s, image.filter) == ERR_OK)) {
         /* The history resumes where the record says, and ends here; newer messages are delivered
          * normally. */
-        image.lsn              = image.history.p && all != &s->shared ? server_lsn(s->server) : 0;
+        image.lsn              = image.history.p && all != s->shared ? server_lsn(s->server) : 0;
         struct subscription *w = mqtt_install_subscription(s, &image);
         w->has_record          = is_own;
         mqtt_save_subscription(s, w);
@@ -189,9 +189,9 @@ settle_in(struct mqtt_session *s, const struct taken *taken)
     bool has_shared = false;
     FLIGHTS_EACH (f, &s->flights)
         has_shared |= f->share != 0;
-    for (uint32_t i = 0; has_shared && i < s->shared.count; i++) {
+    for (uint32_t i = 0; has_shared && i < s->shared->count; i++) {
         struct str name, filter;
-        if (mqtt_share_split(s->shared.at[i]->filter, &name, &filter))
+        if (mqtt_share_split(s->shared->at[i]->filter, &name, &filter))
             mqtt_keep_resend_filter(s, filter);
     }
     mqtt_session_report(s, (struct ownership_fact){.kind = ON_ARRIVAL, .stamp = taken->stamp});
@@ -376,7 +376,7 @@ describe_own(const struct mqtt_session *own, const struct handover *theirs, uint
     /* The session may have come with a copy of another broker's disk, while its connection went on
      * there.  A replica that this process has sent is no sign of that. */
     if (copy.stamp <= start_stamp && their_id == own->id &&
-        (theirs->kind == HANDOVER_SESSION || !own->replica.is_sent))
+        (theirs->kind == HANDOVER_SESSION || !own->replica->is_sent))
         copy.progress = start_stamp;
     /* A later state, in whatever form, shows that the local session is itself only a copy. */
     struct session_copy later = session_copy_of(theirs);

@@ -267,7 +267,7 @@ load_session(struct client_claim *claim, const struct value_head *head)
         if (all->count == CLIENT_FILTERS_MAX || subscriptions_find(all, from->filter))
             continue;
         struct subscription *w = mqtt_install_subscription(s, from);
-        if (all == &s->shared)
+        if (all == s->shared)
             mqtt_share_rejoin(s, w->filter);
         else if (from->flags & FILTER_WANTS_RETAINED)
             mqtt_retained_request(s, w, server_lsn(s->server));

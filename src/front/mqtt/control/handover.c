@@ -88,7 +88,7 @@ deny_handover(struct mqtt_session *s, struct handover_reply *reply)
     reply->what =
         (struct handover){.kind = HANDOVER_DENIED, .body = mqtt_owner_name(&s->ownership.owner)};
     /* The brokers that were asked have dropped their replicas: send a new one. */
-    s->replica.link_ups = 0;
+    mqtt_replica_send_again(s);
 }
 
 static enum err

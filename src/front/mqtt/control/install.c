@@ -32,7 +32,7 @@ mqtt_install_image(struct mqtt_session *s, const struct session_image *image)
 struct subscriptions *
 mqtt_install_table(struct mqtt_session *s, struct str filter)
 {
-    return str_starts(filter, STR("$share/")) ? &s->shared : &s->subscriptions;
+    return mqtt_edit_subscriptions(s, str_starts(filter, STR("$share/")));
 }
 
 struct subscription *

@@ -29,9 +29,17 @@ on_due(void *ctx)
 void
 mqtt_session_schedule(struct mqtt_session *s, struct mono at)
 {
-    s->timer.fire = on_due;
-    s->timer.ctx  = s;
-    server_timer(s->server, &s->timer, at);
+    if (!s->timer && at.ms == MONO_NEVER.ms)
+        return;
+    if (!s->timer) {
+        s->timer  = mem_new(sizeof *s->timer);
+        *s->timer = (struct loop_timer){.fire = on_due, .ctx = s};
+    }
+    server_timer(s->server, s->timer, at);
+    if (at.ms == MONO_NEVER.ms) {
+        mem_free(s->timer);
+        s->timer = NULL;
+    }
 }
 
 struct mono
@@ -57,12 +65,15 @@ mqtt_session_free(struct mqtt_session *s)
     mem_free(s->position.cursor);
     mqtt_retained_free(s->retained);
     subscriptions_free(&s->subscriptions);
-    subscriptions_free(&s->shared);
-    subscriptions_free(&s->resend_filters);
+    subscriptions_free_lazy(&s->shared);
+    subscriptions_free_lazy(&s->resend_filters);
     vector_fini(&s->seen);
     vector_fini(&s->finished);
     flights_free(&s->flights);
-    mem_free(s->history.flight);
+    mem_free(s->history->flight);
+    LAZY_FREE(s->history);
+    LAZY_FREE(s->replica);
+    mem_free(s->timer);
     mem_free(s->awaiting_pubrel);
     mem_free(s->will);
     mem_free(s->birth);
@@ -73,11 +84,11 @@ static void
 end_session(struct mqtt_session *s)
 {
     struct mqtt_server *mqtt = server_mqtt(s->server);
-    server_timer(s->server, &s->timer, MONO_NEVER);
+    mqtt_session_schedule(s, MONO_NEVER);
     map_remove(&mqtt->sessions, s->hash, s);
     mqtt->counts.filters -= mqtt_filter_count(s);
-    for (uint32_t i = 0; i < s->shared.count; i++)
-        mqtt_share_quit(s, s->shared.at[i]->filter);
+    for (uint32_t i = 0; i < s->shared->count; i++)
+        mqtt_share_quit(s, s->shared->at[i]->filter);
     mqtt_records_end_session(s);
     mqtt_save_drop_session(s);
     mqtt_replica_end(s);
@@ -135,10 +146,10 @@ void
 mqtt_session_quit_shares(struct mqtt_session *s)
 {
     mqtt_shares_announce_flights(s);
-    for (uint32_t i = 0; i < s->shared.count; i++)
-        mqtt_share_quit(s, s->shared.at[i]->filter);
-    server_mqtt(s->server)->counts.filters -= s->shared.count;
-    subscriptions_free(&s->shared);
+    for (uint32_t i = 0; i < s->shared->count; i++)
+        mqtt_share_quit(s, s->shared->at[i]->filter);
+    server_mqtt(s->server)->counts.filters -= s->shared->count;
+    subscriptions_free_lazy(&s->shared);
 }
 
 /* A lent copy has no subscriptions, and leaves the session's records alone. */
@@ -176,7 +187,7 @@ take_higher_stamp(struct mqtt_session *s)
         enum err e = server_take(s->conn, &args, &stamp);
         (void)e; /* with `is_here`, no answer follows */
     }
-    s->replica.link_ups = 0; /* the peers may have the rival's replica */
+    mqtt_replica_send_again(s); /* the peers may have the rival's replica */
     return stamp;
 }
 
@@ -276,7 +287,7 @@ mqtt_session_detach(struct conn *c, struct mqtt_conn *m, bool sends_will)
     mqtt_shares_on_disconnect(c, s);
     drop_live_flights(&s->flights);
     if (s->flights.count == 0)
-        subscriptions_free(&s->resend_filters);
+        subscriptions_free_lazy(&s->resend_filters);
     mqtt_dedup_keep_pending(s, m);
     if (s->awaiting_pubrel_count == 0) {
         mem_free(s->awaiting_pubrel);

@@ -71,7 +71,7 @@ restore_subscription(struct mqtt_session *s, struct str filter, struct str row)
     struct image_subscription image = {.filter = filter};
     image_get_subscription_row(row, &image);
     struct subscription *w = mqtt_install_subscription(s, &image);
-    if (mqtt_install_table(s, filter) == &s->shared)
+    if (mqtt_install_table(s, filter) != &s->subscriptions)
         mqtt_share_rejoin(s, filter);
     else if (image.flags & FILTER_WANTS_RETAINED && s->resends_retained)
         mqtt_retained_request(s, w, w->lsn > s->lsn ? w->lsn : s->lsn);

@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "front/cluster.h"
 #include "front/mqtt/cluster/packet_ids.h"
+#include "front/mqtt/cluster/qos2_replica.h"
 #include "front/mqtt/cluster/records.h"
 #include "front/mqtt/control/adopt.h"
 #include "front/mqtt/control/lifecycle.h"
@@ -103,7 +104,7 @@ finish_accepted(struct mqtt_conn *m, struct mqtt_session *s, const struct mqtt_t
     m->rival_at               = server_now(s->server);
     s->limits_dedup_stamp     = false;
     s->position.has_old_stamp = s->ownership.has_moved;
-    s->replica.link_ups       = 0; /* the replicas at the peers have the old stamp */
+    mqtt_replica_send_again(s); /* the replicas at the peers have the old stamp */
     if (!has_others)
         return;
     mqtt_packet_ids_on_connect(s, a->forks || (is_new && !is_complete), is_complete);

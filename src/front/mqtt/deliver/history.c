@@ -125,6 +125,12 @@ mqtt_history_covers(const struct server *s, const struct subscription *subscript
 
 /* ---- reading ---- */
 
+static struct mqtt_history *
+edit_history(struct mqtt_session *s)
+{
+    return LAZY_EDIT(s->history);
+}
+
 /* Chooses the subscriptions for a pass: those of the interrupted pass, or else the first pending
  * subscription and all others with the same start.  Stores their filters in `filter`, and returns
  * their number. */
@@ -137,13 +143,13 @@ choose_filters(struct mqtt_session *s, struct str *filter)
     for (uint32_t i = 0; i < table->count && count < FILTERS_PER_READ; i++) {
         struct subscription *subscription = table->at[i];
         if (!subscription->history || subscription->is_history_sent ||
-            (s->history.lsn > 0 && !subscription->is_reading_history) ||
+            (s->history->lsn > 0 && !subscription->is_reading_history) ||
             (first && !str_eq(str_of(first->history), str_of(subscription->history))))
             continue;
         first                            = first ? first : subscription;
         subscription->is_reading_history = true;
-        s->history.until =
-            subscription->lsn > s->history.until ? subscription->lsn : s->history.until;
+        if (subscription->lsn > s->history->until)
+            edit_history(s)->until = subscription->lsn;
         filter[count++] = subscription->filter;
     }
     return count;
@@ -210,7 +216,7 @@ mqtt_history_save_progress(struct mqtt_session *s)
 {
     struct vector seen = {0};
     uint64_t      stamp;
-    if (s->history.sub && server_cursor(s->conn, s->history.sub, &seen, &stamp))
+    if (s->history->sub && server_cursor(s->conn, s->history->sub, &seen, &stamp))
         save_cursor(s, &seen, stamp);
     vector_fini(&seen);
 }
@@ -233,7 +239,7 @@ await_acknowledgements(struct mqtt_session *s)
     struct subscriptions *table = &s->subscriptions;
     struct vector         seen  = {0};
     uint64_t              stamp;
-    if (server_vector_at(s->server, s->history.until, &seen, &stamp))
+    if (server_vector_at(s->server, s->history->until, &seen, &stamp))
         save_cursor(s, &seen, stamp);
     vector_fini(&seen);
     for (uint32_t i = 0; i < table->count; i++)
@@ -255,16 +261,17 @@ static void
 end_read(struct conn *c, struct mqtt_session *s)
 {
     struct subscriptions *table = &s->subscriptions;
-    if (s->history.sub && s->flights.history_count > 0 && !s->claim)
+    if (s->history->sub && s->flights.history_count > 0 && !s->claim)
         await_acknowledgements(s);
-    if (s->history.sub)
-        server_unsubscribe(c, s->history.sub);
-    s->history = (struct mqtt_history){.flight = s->history.flight, .count = s->history.count};
+    if (s->history->sub)
+        server_unsubscribe(c, s->history->sub);
+    struct mqtt_history *p = edit_history(s);
+    *p                     = (struct mqtt_history){.flight = p->flight, .count = p->count};
     for (uint32_t i = 0; table->history_count > 0 && i < table->count; i++)
         if (table->at[i]->is_reading_history)
             mqtt_history_set_start(s, table->at[i], STR(""));
     if (table->history_count == 0)
-        forget_flights(&s->history);
+        forget_flights(p);
 }
 
 /* Begins or continues a pass.  The chosen subscriptions get no history if the conn has reached its
@@ -279,7 +286,7 @@ begin_read(struct conn *c, struct mqtt_conn *m)
      * pass. */
     enum err e = ERR_NOTFOUND;
     if (args.filter_count > 0)
-        e = open_reader(c, &s->history,
+        e = open_reader(c, edit_history(s),
                         str_of(subscriptions_find(&s->subscriptions, filter[0])->history), &args);
     mem_free(filter);
     if (e == ERR_LIMIT)
@@ -295,7 +302,7 @@ begin_read(struct conn *c, struct mqtt_conn *m)
 static bool
 was_in_flight(struct mqtt_session *s, const struct entry *e)
 {
-    struct mqtt_history *p = &s->history;
+    struct mqtt_history *p = edit_history(s);
     for (; p->next < p->count && p->flight[p->next].lsn <= e->lsn; p->next++) {
         const struct flight *had = &p->flight[p->next];
         struct flight       *f   = flight_find(&s->flights, had->id);
@@ -335,11 +342,11 @@ mqtt_history_send(struct conn *c, struct mqtt_conn *m)
     /* The resend may have ended flights whose messages are gone from the log. */
     mqtt_history_finish_if_acked(s);
     while (s->subscriptions.history_count > 0) {
-        if (!s->history.sub)
+        if (!s->history->sub)
             begin_read(c, m);
-        if (s->history.sub && !send_until_end(c, m, &s->history))
+        if (s->history->sub && !send_until_end(c, m, s->history))
             return false;
-        if (s->history.sub)
+        if (s->history->sub)
             end_read(c, s);
     }
     return true;
@@ -348,7 +355,7 @@ mqtt_history_send(struct conn *c, struct mqtt_conn *m)
 void
 mqtt_history_on_unsubscribe(struct conn *c, struct mqtt_session *s)
 {
-    if (s->subscriptions.history_count == 0)
+    if (s->subscriptions.history_count == 0 && lazy_is_allocated(s->history))
         end_read(c, s);
 }
 
@@ -356,25 +363,28 @@ void
 mqtt_history_on_connect(struct mqtt_session *s)
 {
     /* A stored session continues at its cursor, which lies after the messages in flight. */
-    if (s->claim)
-        s->history.lsn = s->history.until = 0;
+    if (s->claim && lazy_is_allocated(s->history))
+        edit_history(s)->lsn = edit_history(s)->until = 0;
     if (s->subscriptions.history_count == 0 || s->claim)
         return;
-    s->history.flight = flights_sorted(&s->flights);
-    s->history.count  = s->flights.count;
+    edit_history(s)->flight = flights_sorted(&s->flights);
+    edit_history(s)->count  = s->flights.count;
 }
 
 void
 mqtt_history_on_disconnect(struct conn *c, struct mqtt_session *s)
 {
-    forget_flights(&s->history);
-    if (!s->history.sub)
+    if (!lazy_is_allocated(s->history))
+        return;
+    struct mqtt_history *p = edit_history(s);
+    forget_flights(p);
+    if (!p->sub)
         return;
     mqtt_history_save_progress(s);
-    s->history.lsn = sub_lsn(s->history.sub);
-    server_unsubscribe(c, s->history.sub);
-    s->history.sub = NULL;
+    p->lsn = sub_lsn(p->sub);
+    server_unsubscribe(c, p->sub);
+    p->sub = NULL;
     /* If the pass has no position yet, the next one may choose other subscriptions. */
-    for (uint32_t i = 0; s->history.lsn == 0 && i < s->subscriptions.count; i++)
+    for (uint32_t i = 0; p->lsn == 0 && i < s->subscriptions.count; i++)
         s->subscriptions.at[i]->is_reading_history = false;
 }

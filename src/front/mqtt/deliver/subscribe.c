@@ -171,7 +171,7 @@ add_filter(struct conn *c, struct mqtt_conn *m, struct filter_request *a, struct
         return MQTT_QUOTA_EXCEEDED;
     mqtt_server_of(c)->counts.filters++;
     struct subscription *subscription =
-        subscriptions_add(is_shared ? &s->shared : &s->subscriptions, text);
+        subscriptions_add(mqtt_edit_subscriptions(s, is_shared), text);
     subscription->lsn = server_lsn(conn_server(c));
     if (is_shared)
         return 0;
@@ -252,8 +252,8 @@ apply_filters(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p,
     for (a->count = 0; next_filter(p, a, &count, &f, &from); from = all_from) {
         bool                  is_shared;
         uint8_t               refusal = filter_refusal(c, f.text, &is_shared);
-        struct subscriptions *all    = is_shared ? &m->session->shared : &m->session->subscriptions;
-        bool                  is_new = !subscriptions_find(all, f.text);
+        struct subscriptions *all     = mqtt_edit_subscriptions(m->session, is_shared);
+        bool                  is_new  = !subscriptions_find(all, f.text);
         if (refusal == 0)
             refusal = parse_history(m->session, f.text, from, is_shared);
         a->is_waiting = refusal == 0 && is_new && is_shared && has_room_for_filter(c, m->session) &&
@@ -351,7 +351,7 @@ mqtt_subscribe(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
     for (uint32_t i = 0; i < a->code_count && m->version < MQTT_5; i++)
         if (a->code[i] >= MQTT_UNSPECIFIED)
             a->code[i] = MQTT_UNSPECIFIED;
-    if (a->count > 0 || m->session->shared.count > 0)
+    if (a->count > 0 || m->session->shared->count > 0)
         mqtt_records_expedite(m->session);
     send_reason_codes(c, m, MQTT_SUBACK, p->id, a);
     mqtt_filter_request_free(m);
@@ -374,7 +374,7 @@ drop_filter(struct mqtt_conn *m, struct str text)
     struct str           name, filter = text;
     bool                 is_shared = mqtt_share_split(text, &name, &filter);
     mqtt_records_drop_subscription(s, text);
-    if (!subscriptions_remove(is_shared ? &s->shared : &s->subscriptions, text))
+    if (!subscriptions_remove(mqtt_edit_subscriptions(s, is_shared), text))
         return false;
     server_mqtt(s->server)->counts.filters--;
     mqtt_save_drop_subscription(s, text);
@@ -443,8 +443,8 @@ void
 mqtt_drop_resend_filters(struct conn *c, struct mqtt_conn *m)
 {
     const struct mqtt_session *s    = m->session;
-    struct str                *text = mem_new(s->resend_filters.count * sizeof *text);
-    drop_from_server(c, m, text, list_filters(&s->resend_filters, &s->subscriptions, text, 0));
+    struct str                *text = mem_new(s->resend_filters->count * sizeof *text);
+    drop_from_server(c, m, text, list_filters(s->resend_filters, &s->subscriptions, text, 0));
     mem_free(text);
 }
 
@@ -490,11 +490,11 @@ static void
 subscribe_from(struct conn *c, struct mqtt_conn *m, uint64_t lsn)
 {
     const struct mqtt_session *s = m->session;
-    size_t bytes          = (s->subscriptions.count + s->resend_filters.count) * sizeof(struct str);
+    size_t bytes = (s->subscriptions.count + s->resend_filters->count) * sizeof(struct str);
     struct resubscribe *j = mem_new(sizeof *j + bytes);
     j->lsn                = lsn;
     j->count              = list_filters(&s->subscriptions, NULL, j->text, 0);
-    j->count              = list_filters(&s->resend_filters, &s->subscriptions, j->text, j->count);
+    j->count              = list_filters(s->resend_filters, &s->subscriptions, j->text, j->count);
     if (j->count > CLIENT_FILTERS_MAX)
         j->count = CLIENT_FILTERS_MAX;
     m->resubscribe = j;

@@ -495,7 +495,7 @@ mqtt_connect(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
         refuse_for_sessions(c, k);
         return ERR_REFUSED;
     }
-    server_timer(mqtt->server, &s->timer, MONO_NEVER);
+    mqtt_session_schedule(s, MONO_NEVER);
     mqtt_birth_keep(s);
     mqtt_session_drop_will(s);
     if (s->ownership.owner.bytes == 0 && s->is_saved) { /* an older release has saved no owner */

@@ -432,7 +432,7 @@ static void
 front_ready(struct conn *c, struct sub *sub)
 {
     struct mqtt_conn *m = conn_state(c);
-    if (sub == m->sub || (m->session && sub == m->session->history.sub))
+    if (sub == m->sub || (m->session && sub == m->session->history->sub))
         mqtt_deliver(c, m);
     else
         mqtt_share_deliver(sub);

@@ -183,7 +183,7 @@ mqtt_on_publish_outcome(struct conn *c, uint64_t ref, const struct outcome *o)
     a->is_known          = true;
     /* The QoS 2 replica is only useful to a broker that also has this stored message. */
     if (a->type == MQTT_PUBREC && m->session && o->mark.stream != 0)
-        m->session->replica.after = o->mark;
+        mqtt_edit_replica(m->session)->after = o->mark;
     if (a->type == MQTT_PUBREC && m->session)
         mqtt_dedup_on_outcome(m->session, a->id, o->err);
     if (a->type == MQTT_PUBREC && o->err == ERR_OK && !o->live)

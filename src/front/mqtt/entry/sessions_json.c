@@ -258,6 +258,7 @@ mqtt_answer_stored(struct server *server, const struct inquiry *q, const struct 
     /* This session is in no table, and has only the members that a row shows. */
     mqtt_value_get_session(l.mqtt->claims, server_wall(server), &head, &value);
     struct mqtt_session s = {
+        MQTT_SESSION_LAZY_PARTS,
         .server    = server,
         .client    = head.client,
         .ownership = {.owner = value.image.owner},
@@ -274,7 +275,7 @@ mqtt_answer_stored(struct server *server, const struct inquiry *q, const struct 
     buf_fini(&l.object);
     buf_fini(&l.filters);
     subscriptions_free(&s.subscriptions);
-    subscriptions_free(&s.shared);
+    subscriptions_free_lazy(&s.shared);
     image_fini(&value.image);
     return !fits ? ERR_LIMIT : l.count > 0 ? ERR_OK : ERR_NOTFOUND;
 }

@@ -300,7 +300,7 @@ mqtt_may_send(const struct conn *c, const struct mqtt_conn *m)
 {
     const struct flights *f = &m->session->flights;
     /* In a cluster, the next broker needs one free flight while it awaits all the others. */
-    bool keeps_one_free = f->id_first != 0 && m->session->replica.is_used && f->awaited_count == 0;
+    bool keeps_one_free = f->id_first != 0 && m->session->replica->is_used && f->awaited_count == 0;
     return m->quota > 0 && m->held->packets.n < MQTT_HELD_BYTES && !m->held->large.blob &&
            f->count < mqtt_flights_max(c) + f->awaited_count &&
            f->count + keeps_one_free < FLIGHTS_MAX && flights_have_id(f);

@@ -516,7 +516,7 @@ mqtt_save_end_write(struct mqtt_session *s)
     if (held->packets.n == 0)
         buf_clear_free(&held->packets);
     /* A client that uses QoS 2 would need the struct again for its next message. */
-    if (held->packets.n == 0 && held->pubcomps.queue.n == 0 && !s->replica.is_used)
+    if (held->packets.n == 0 && held->pubcomps.queue.n == 0 && !s->replica->is_used)
         mqtt_held_free(m);
     conn_again(c);
 }
@@ -554,7 +554,7 @@ release_all(struct mqtt_saver *n)
         if (n->has_failed && s->is_saving && s->conn)
             edit_held(mqtt_conn_of(s))->pubcomps.saving_count = 0;
         s->is_saving = false;
-        if (s->replica.serial == 0)
+        if (s->replica->serial == 0)
             mqtt_save_end_write(s);
     }
 }
@@ -563,7 +563,8 @@ void
 mqtt_save_on_replica_done(struct mqtt_session *s)
 {
     struct mqtt_server *mqtt = server_mqtt(s->server);
-    s->replica.serial        = 0;
+    if (s->replica->serial != 0)
+        mqtt_edit_replica(s)->serial = 0;
     if (s->is_saving || list_is_empty(&s->commit_link))
         return;
     mqtt_save_end_write(s);

@@ -187,7 +187,7 @@ bool mqtt_may_send_cached(const struct mqtt_conn *m);
  * Call it when a resubscribe has finished.  It does nothing if the session still waits for a batch
  * or a replica, or if its connection is closing or gone. */
 void mqtt_release(struct mqtt_session *s);
-/* Ends the wait for the replica s->replica.serial, because a peer has it or the wait was given up,
+/* Ends the wait for the replica s->replica->serial, because a peer has it or the wait was given up,
  * and sets that serial to 0.  If the session's row is on disk too, it releases the output that
  * waited for both. */
 void mqtt_save_on_replica_done(struct mqtt_session *s);

@@ -114,8 +114,8 @@ mqtt_shares_on_session_end(struct mqtt_session *member)
         if (m && m->broker == share_own_id(member->server))
             share_finish(s, f->mark);
     }
-    for (uint32_t i = 0; i < member->shared.count && !may_continue; i++)
-        share_stored_drop_member(share_find(mqtt, member->shared.at[i]->filter), member->hash);
+    for (uint32_t i = 0; i < member->shared->count && !may_continue; i++)
+        share_stored_drop_member(share_find(mqtt, member->shared->at[i]->filter), member->hash);
 }
 
 static bool

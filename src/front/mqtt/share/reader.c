@@ -194,7 +194,7 @@ static void
 send_to(struct mqtt_share *s, struct mqtt_session *to, const struct entry *e)
 {
     const struct flight *f =
-        mqtt_send_shared(to->conn, e, subscriptions_find(&to->shared, s->name), s->number);
+        mqtt_send_shared(to->conn, e, subscriptions_find(to->shared, s->name), s->number);
     if (e->live != 0)
         return;
     (void)!vector_raise(&s->reader.read, e->mark);

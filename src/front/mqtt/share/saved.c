@@ -14,7 +14,7 @@
 uint32_t
 mqtt_share_index(const struct mqtt_session *member, uint32_t number)
 {
-    const struct subscriptions *w = &member->shared;
+    const struct subscriptions *w = member->shared;
     uint32_t                    i = 0;
     if (number == 0)
         return 0;
@@ -27,7 +27,7 @@ mqtt_share_index(const struct mqtt_session *member, uint32_t number)
 uint32_t
 mqtt_share_at_index(const struct mqtt_session *member, uint32_t index, struct str *filter)
 {
-    const struct subscriptions *w = &member->shared;
+    const struct subscriptions *w = member->shared;
     if (index == 0 || index > w->count)
         return index == 0 ? 0 : UINT32_MAX; /* a number that no share has */
     const struct mqtt_share *s = share_find(server_mqtt(member->server), w->at[index - 1]->filter);

@@ -274,7 +274,7 @@ mqtt_share_quit(struct mqtt_session *member, struct str name)
         mqtt_work_quit(member, name);
     if (s->reader.owner == member->conn)
         share_close_reader(s);
-    if (!subscriptions_find(&member->shared, name))
+    if (!subscriptions_find(member->shared, name))
         share_stored_drop_member(s, member->hash);
     if (share_end_if_unused(s))
         return;
@@ -296,13 +296,13 @@ mqtt_shares_on_connect(struct mqtt_session *member)
     size_t              at   = 0;
     share_stored_on_connect(member);
     /* The client may have flights of a share from which it has unsubscribed. */
-    if (member->flights.count > 0 && member->resend_filters.count > 0)
+    if (member->flights.count > 0 && member->resend_filters->count > 0)
         for (struct mqtt_share *s; (s = map_next(&mqtt->shares, &at));)
-            if (subscriptions_find(&member->resend_filters, s->filter) &&
-                !subscriptions_find(&member->shared, s->name))
+            if (subscriptions_find(member->resend_filters, s->filter) &&
+                !subscriptions_find(member->shared, s->name))
                 custody_on_connect(s, member);
-    for (uint32_t i = 0; i < member->shared.count; i++) {
-        struct mqtt_share *s = share_find(mqtt, member->shared.at[i]->filter);
+    for (uint32_t i = 0; i < member->shared->count; i++) {
+        struct mqtt_share *s = share_find(mqtt, member->shared->at[i]->filter);
         note_expiry(s, member);
         custody_on_connect(s, member);
         claims_update(s);
@@ -312,9 +312,9 @@ mqtt_shares_on_connect(struct mqtt_session *member)
 void
 mqtt_shares_on_disconnect(struct conn *c, struct mqtt_session *member)
 {
-    for (uint32_t i = 0; i < member->shared.count; i++) {
+    for (uint32_t i = 0; i < member->shared->count; i++) {
         struct mqtt_share *s =
-            share_find(server_mqtt(member->server), member->shared.at[i]->filter);
+            share_find(server_mqtt(member->server), member->shared->at[i]->filter);
         if (s->is_work)
             continue; /* the work group takes back the messages of a closed connection */
         if (s->reader.owner == c)
@@ -339,7 +339,7 @@ mqtt_shares_on_disconnect(struct conn *c, struct mqtt_session *member)
 void
 mqtt_shares_deliver(const struct mqtt_session *member)
 {
-    const struct subscriptions *w = &member->shared;
+    const struct subscriptions *w = member->shared;
     for (uint32_t i = 0; i < w->count; i++) {
         struct mqtt_share *s = share_find(server_mqtt(member->server), w->at[i]->filter);
         if (s->is_work) /* only this member has new room, so only it asks for more */
@@ -353,5 +353,5 @@ const struct subscription *
 mqtt_share_subscription(const struct mqtt_session *member, uint32_t number)
 {
     const struct mqtt_share *s = share_find_by_number(server_mqtt(member->server), number);
-    return s ? subscriptions_find(&member->shared, s->name) : NULL;
+    return s ? subscriptions_find(member->shared, s->name) : NULL;
 }

@@ -138,7 +138,7 @@ static bool
 is_left_behind(const void *member, const void *session)
 {
     const struct mqtt_share *s = ((const struct stored_member *)member)->share;
-    return !subscriptions_find(&((const struct mqtt_session *)session)->shared, s->name);
+    return !subscriptions_find(((const struct mqtt_session *)session)->shared, s->name);
 }
 
 void

@@ -46,10 +46,10 @@ group_of(struct str share)
 static const struct subscription *
 find_subscription(const struct mqtt_session *s, uint64_t group)
 {
-    for (uint32_t i = 0; s && i < s->shared.count; i++)
-        if (group_of(s->shared.at[i]->filter) == group &&
-            mqtt_share_is_work(s, s->shared.at[i]->filter))
-            return s->shared.at[i];
+    for (uint32_t i = 0; s && i < s->shared->count; i++)
+        if (group_of(s->shared->at[i]->filter) == group &&
+            mqtt_share_is_work(s, s->shared->at[i]->filter))
+            return s->shared->at[i];
     return NULL;
 }
 
