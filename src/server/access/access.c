@@ -220,13 +220,14 @@ log_in(struct conn *c, const struct login *l, struct user *u, uint64_t who)
     struct mono    until;
     bool           is_verified = u && has_generated_secret(u, l->secret);
     if (!is_verified && !failures_may_try(&a->failures, who, server_now(a->server), &until)) {
-        if (c->login_ends.ms == 0)
-            c->login_ends = mono_after(server_now(a->server), FAILURES_WAIT_MS);
+        if (conn_pending_login(c)->ends.ms == 0)
+            c->login->ends = mono_after(server_now(a->server), FAILURES_WAIT_MS);
         login_wait(c, until);
         return ERR_BUSY;
     }
-    c->login_ends.ms = 0;
-    enum err e       = is_verified ? ERR_OK : u ? login_check(c, u, l->secret) : ERR_REFUSED;
+    if (c->login)
+        c->login->ends.ms = 0;
+    enum err e = is_verified ? ERR_OK : u ? login_check(c, u, l->secret) : ERR_REFUSED;
     if (e == ERR_BUSY)
         return e;
     if (e != ERR_OK)

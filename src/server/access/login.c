@@ -29,9 +29,9 @@ login_wait(struct conn *c, struct mono until)
 {
     struct access *a = c->server->access;
     conn_brake(c, BRAKE_LOGIN, true);
-    c->login_at = until;
-    if (c->login_wait.next == &c->login_wait)
-        list_push_back(&a->waits, &c->login_wait);
+    conn_pending_login(c)->at = until;
+    if (list_is_empty(&c->login->wait))
+        list_push_back(&a->waits, &c->login->wait);
     if (a->wake.slot == 0)
         loop_timer_set(a->server->loop, &a->wake,
                        mono_after(server_now(a->server), LOGINS_RETRY_MS));
@@ -40,7 +40,8 @@ login_wait(struct conn *c, struct mono until)
 static void
 resume_login(struct conn *c)
 {
-    list_remove(&c->login_wait);
+    if (c->login)
+        list_remove(&c->login->wait);
     conn_brake(c, BRAKE_LOGIN, false);
     conn_again(c);
 }
@@ -48,7 +49,7 @@ resume_login(struct conn *c)
 static void
 give_up_login(struct conn *c)
 {
-    list_remove(&c->login_wait);
+    list_remove(&c->login->wait);
     if (conn_is_closing(c))
         return;
     conn_report_closing(c, "login_timeout",
@@ -65,10 +66,10 @@ on_wake(void *ctx)
     uint32_t       woken = 0;
     LIST_EACH(node, &a->waits)
     {
-        struct conn *c = LIST_OF(node, struct conn, login_wait);
-        if (c->login_ends.ms != 0 && mono_reached(now, c->login_ends))
+        struct conn *c = LIST_OF(node, struct pending_login, wait)->conn;
+        if (c->login->ends.ms != 0 && mono_reached(now, c->login->ends))
             give_up_login(c);
-        else if (mono_reached(now, c->login_at))
+        else if (mono_reached(now, c->login->at))
             resume_login(c);
         else
             continue;

@@ -64,7 +64,6 @@ make(struct server *s)
     list_init(&c->stalled);
     list_init(&c->input_wait);
     list_init(&c->waits);
-    list_init(&c->login_wait);
     s->counters.conns_open++;
     return c;
 }
@@ -74,7 +73,7 @@ unmake(struct conn *c)
 {
     struct server *s = c->server;
     loop_timer_stop(s->loop, &c->deadline);
-    loop_timer_stop(s->loop, &c->login_deadline);
+    conn_free_pending_login(c);
     list_remove(&c->again);
     list_remove(&c->busy);
     list_remove(&c->recheck);
@@ -82,7 +81,6 @@ unmake(struct conn *c)
     s->conns.held -= c->held;
     input_forget(c);
     s->conns.handshakes -= c->shakes;
-    list_remove(&c->login_wait);
     access_drop_user(c);
     conn_free_proxy_header(c);
     s->counters.conns_open--;

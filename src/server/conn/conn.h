@@ -34,44 +34,50 @@ enum key_wait {
     KEY_WAIT_OVER, /* for the input that has been read so far */
 };
 
+/* What a connection needs only until it has logged in. */
+struct pending_login {
+    struct conn      *conn;
+    struct list       wait;     /* in access.waits */
+    struct mono       at;       /* the wait does not end before this time */
+    struct mono       ends;     /* a delayed login times out then; 0: it is not delayed */
+    struct loop_timer deadline; /* runs while conn_needs_login() */
+};
+
 struct conn {
-    struct server       *server;
-    uint64_t             number; /* since the start, from 1 */
-    struct sock         *sock;
-    const struct front  *front;                /* NULL: no byte yet */
-    void                *state;                /* the front's */
-    struct list          again, busy, recheck; /* in the server's lists of these names */
-    bool                 is_slow; /* the socket did not take at once what was delivered last */
-    struct list          subs, stalled, waits;
-    uint64_t             take;  /* by server_take(); 0: none */
-    struct pending_take *shift; /* it waits for messages of a work group, or of more; or NULL */
-    bool                 works; /* what it has of one goes back when it leaves */
-    uint32_t             sub_count;
-    unsigned             brakes;
-    bool                 shakes; /* hands, with TLS */
-    bool                 ended, touched;
-    uint8_t              first;  /* a byte that may begin two protocols: the next one tells; or 0 */
-    size_t               unsent; /* counted in server.unsent */
-    size_t               held;   /* counted in server.held */
-    size_t               input;  /* counted in server.input */
-    struct list          input_wait;
-    bool                 owes;  /* resume() is called when a long body left */
-    uint32_t             longs; /* such that were written */
-    struct loop_timer    deadline;
-    uint64_t             serial;         /* of its last publish that is stored; 0: none */
-    struct mark          stored;         /* a stored message that is not in `after` yet */
-    struct vector        after;          /* what its live messages follow (embedded/order.c) */
-    uint64_t             will_key;       /* hash of its MQTT client id, until its first publish */
-    struct user         *user;           /* with a reference; NULL: nobody, who may do everything */
-    struct filters      *may[4];         /* enum user_list; see server/access/users.h */
-    uint64_t             login_hash;     /* by which it became that user; 0: none */
-    struct list          login_wait;     /* in access.waits */
-    struct mono          login_at;       /* not before */
-    struct mono          login_ends;     /* a delayed login times out then; 0: it is not delayed */
-    struct loop_timer    login_deadline; /* runs while conn_needs_login() */
-    bool                 is_logging_in;  /* the front has a login whose check is not finished */
-    bool                 is_login_overdue;
-    bool                 is_clearing; /* see conn_set_clearing() */
+    struct server        *server;
+    uint64_t              number; /* since the start, from 1 */
+    struct sock          *sock;
+    const struct front   *front;                /* NULL: no byte yet */
+    void                 *state;                /* the front's */
+    struct list           again, busy, recheck; /* in the server's lists of these names */
+    struct list           subs, stalled, waits;
+    uint64_t              take;  /* by server_take(); 0: none */
+    struct pending_take  *shift; /* it waits for messages of a work group, or of more; or NULL */
+    uint32_t              sub_count;
+    unsigned              brakes;
+    size_t                unsent; /* counted in server.unsent */
+    size_t                held;   /* counted in server.held */
+    size_t                input;  /* counted in server.input */
+    struct list           input_wait;
+    struct loop_timer     deadline;
+    uint64_t              serial;     /* of its last publish that is stored; 0: none */
+    struct mark           stored;     /* a stored message that is not in `after` yet */
+    struct vector         after;      /* what its live messages follow (embedded/order.c) */
+    uint64_t              will_key;   /* hash of its MQTT client id, until its first publish */
+    struct user          *user;       /* with a reference; NULL: nobody, who may do everything */
+    struct filters       *may[4];     /* enum user_list; see server/access/users.h */
+    uint64_t              login_hash; /* by which it became that user; 0: none */
+    struct pending_login *login;      /* may be NULL; see conn_pending_login() */
+    uint32_t              longs;      /* long bodies that were written */
+    bool                  owes;       /* resume() is called when a long body left */
+    bool                  works;      /* what it has of a work group goes back when it leaves */
+    bool                  is_slow;    /* the socket did not take at once what was delivered last */
+    bool                  shakes;     /* hands, with TLS */
+    bool                  ended, touched;
+    uint8_t               first; /* a byte that may begin two protocols: the next one tells; or 0 */
+    bool                  is_logging_in; /* the front has a login whose check is not finished */
+    bool                  is_login_overdue;
+    bool                  is_clearing; /* see conn_set_clearing() */
     bool    is_early; /* it was opened before the broker caught up, and has not been admitted yet */
     uint8_t key_wait; /* an enum key_wait */
 
@@ -100,6 +106,9 @@ void server_wait_busy(struct conn *c);
 void conn_resume_front(struct conn *c);
 /* Starts or stops the time limit for a login (front/stranger.h), after a front has taken input. */
 void conn_watch_login(struct conn *c);
+/* Returns c->login, and creates it if necessary.  It is valid until conn_watch_login(). */
+struct pending_login *conn_pending_login(struct conn *c);
+void                  conn_free_pending_login(struct conn *c);
 /* Long answers that wait to be read are held against memory.unsent_bytes; parcels are not. */
 void conn_count_unsent(struct conn *c);
 /* Output left or may have left: is there room for what stalled? */

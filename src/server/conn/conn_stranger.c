@@ -6,6 +6,7 @@
  * one login finish, and ends the connection if it fails. */
 #include "front/stranger.h"
 
+#include "base/mem.h"
 #include "base/trace.h"
 #include "front/access.h"
 #include "front/refusal.h"
@@ -54,7 +55,7 @@ on_login_deadline(void *ctx)
         return;
     if (c->is_logging_in || owes_answer(c)) {
         c->is_login_overdue = true;
-        loop_timer_set(c->server->loop, &c->login_deadline,
+        loop_timer_set(c->server->loop, &c->login->deadline,
                        mono_after(server_now(c->server), RECHECK_MS));
         return;
     }
@@ -63,21 +64,45 @@ on_login_deadline(void *ctx)
     trace_about(before);
 }
 
+struct pending_login *
+conn_pending_login(struct conn *c)
+{
+    if (!c->login) {
+        c->login           = mem_new(sizeof *c->login);
+        c->login->conn     = c;
+        c->login->deadline = (struct loop_timer){.fire = on_login_deadline, .ctx = c};
+        list_init(&c->login->wait);
+    }
+    return c->login;
+}
+
+void
+conn_free_pending_login(struct conn *c)
+{
+    if (!c->login)
+        return;
+    loop_timer_stop(c->server->loop, &c->login->deadline);
+    list_remove(&c->login->wait);
+    mem_free(c->login);
+    c->login = NULL;
+}
+
 void
 conn_watch_login(struct conn *c)
 {
     struct server *s = c->server;
     if (!conn_needs_login(c) || c->front == &front_peer) {
-        if (c->login_deadline.slot != 0)
-            loop_timer_stop(s->loop, &c->login_deadline);
+        if (c->login && list_is_empty(&c->login->wait) && c->login->ends.ms == 0)
+            conn_free_pending_login(c);
+        else if (c->login)
+            loop_timer_stop(s->loop, &c->login->deadline);
         c->is_login_overdue = false;
         return;
     }
-    c->is_logging_in = !list_is_empty(&c->login_wait);
-    if (c->login_deadline.slot == 0) {
-        c->login_deadline = (struct loop_timer){.fire = on_login_deadline, .ctx = c};
-        loop_timer_set(s->loop, &c->login_deadline, mono_after(server_now(s), LOGIN_MS));
-    }
+    struct pending_login *login = conn_pending_login(c);
+    c->is_logging_in            = !list_is_empty(&login->wait);
+    if (login->deadline.slot == 0)
+        loop_timer_set(s->loop, &login->deadline, mono_after(server_now(s), LOGIN_MS));
     /* Output means that the overdue login was refused.  The next one must not buy more time. */
     if (c->is_login_overdue && sock_pending_bytes(c->sock) > 0 && !conn_is_closing(c) &&
         !owes_answer(c))
