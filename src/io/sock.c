@@ -242,8 +242,8 @@ look_for_crowd(struct sock *s)
 {
     if (s->room == 0 || unsent_bytes(s) < s->room)
         return;
-    s->is_crowded = true;
-    s->crowded_at = loop_now(s->loop);
+    s->is_crowded       = true;
+    s->bulk->crowded_at = loop_now(s->loop);
     sock_watch(s, s->watched | EPOLLOUT);
 }
 
@@ -260,7 +260,7 @@ set_room(struct sock *s, int room)
 static void
 end_crowd(struct sock *s)
 {
-    uint64_t took = mono_since(loop_now(s->loop), s->crowded_at);
+    uint64_t took = mono_since(loop_now(s->loop), s->bulk->crowded_at);
     s->is_crowded = false;
     if (took < QUICK_MS || unsent_bytes(s) == 0)
         set_room(s, 2 * s->room);
@@ -591,6 +591,7 @@ free_sock(struct sock *s)
     }
     mem_free(s->bulk);
     mem_free(s->dialled);
+    mem_free(s->proxied);
     outbox_free(s->outbox);
     parcel_drop(s->draft);
     tls_destroy(s->tls);
@@ -760,7 +761,7 @@ sock_remote(const struct sock *s, struct endpoint *e)
 {
     struct sockaddr_storage sa    = {0};
     socklen_t               bytes = sizeof sa;
-    *e                            = s->proxied;
+    *e                            = s->proxied ? *s->proxied : (struct endpoint){0};
     if (e->family != 0 || getpeername(s->fd, (struct sockaddr *)&sa, &bytes) != 0)
         return;
     if (sa.ss_family == AF_UNIX)
@@ -772,7 +773,10 @@ sock_remote(const struct sock *s, struct endpoint *e)
 void
 sock_set_remote(struct sock *s, const struct endpoint *client)
 {
-    s->proxied = *client;
+    if (!s->proxied && client->family != 0)
+        s->proxied = mem_new(sizeof *s->proxied);
+    if (s->proxied)
+        *s->proxied = *client;
 }
 
 void

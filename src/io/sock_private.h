@@ -45,8 +45,9 @@ struct dialled {
 };
 
 struct bulk {
-    struct buf frames; /* one after another */
-    struct buf sizes;  /* a uint32_t for each frame */
+    struct buf  frames;     /* one after another */
+    struct buf  sizes;      /* a uint32_t for each frame */
+    struct mono crowded_at; /* when the link last became crowded */
 };
 
 struct sock {
@@ -54,8 +55,8 @@ struct sock {
     struct loop              *loop;
     const struct sock_events *events;
     void                     *ctx;
-    int                       fd;
     struct poller            *poller;
+    int                       fd;
     uint32_t                  watched; /* the events that the poller watches for */
     /* Nodes in loop.dirty or loop.hastened, and in loop.doomed. */
     struct list       dirty, doomed;
@@ -86,22 +87,14 @@ struct sock {
     bool     is_crowded;    /* links: bulk waits until the kernel has sent more */
     /* A link becomes crowded if the kernel holds at least this many unsent bytes after a send of
      * bulk.  The limit adapts to the speed of the link.  It is 0 if the sock is not a link. */
-    int         room;
-    struct mono crowded_at; /* when the link last became crowded */
-    uint32_t    flush_ms;   /* FLUSHING, LINGERING: interval between checks of `left` */
+    int      room;
+    uint32_t flush_ms; /* FLUSHING, LINGERING: interval between checks of `left` */
     /* FLUSHING, LINGERING: bytes that were unsent or unacknowledged at the last check. */
     size_t left;
     /* A caller that knows how its next output will begin can send those bytes early, with
      * sock_send_ahead().  This field counts them.  The caller later writes the whole output, and
      * sock_settle_out() removes this many bytes from its front. */
     size_t ahead;
-
-    /* sock_liveness.c */
-    uint8_t     check_count; /* counts the checks modulo 7; doubted() is called at 0 */
-    bool        is_hung_up;  /* the poller has reported a FIN; unread bytes may precede it */
-    bool        is_probed;   /* sock_probe() is waiting for an answer */
-    uint16_t    probe_ms;    /* interval between checks; 0: the probe is not sent yet */
-    struct mono probed_at;
 
     /* sock_task.c */
     struct task *task;                /* the task in progress, or NULL */
@@ -112,7 +105,14 @@ struct sock {
     uint32_t     missed;              /* events that the poller reported during `task` */
     bool         is_send_deferred;    /* sock_pump() is due when `task` returns */
 
-    struct endpoint proxied; /* from sock_set_remote() */
+    /* sock_liveness.c */
+    uint8_t     check_count; /* counts the checks modulo 7; doubted() is called at 0 */
+    bool        is_hung_up;  /* the poller has reported a FIN; unread bytes may precede it */
+    bool        is_probed;   /* sock_probe() is waiting for an answer */
+    uint16_t    probe_ms;    /* interval between checks; 0: the probe is not sent yet */
+    struct mono probed_at;
+
+    struct endpoint *proxied; /* from sock_set_remote(); NULL without a proxy */
 };
 
 static inline size_t

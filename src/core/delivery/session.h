@@ -147,20 +147,20 @@ MUST_USE bool session_cursor(const struct session *s, const struct journal *j,
 #define SESSION_NAMED_ALL UINT32_MAX
 struct session {
     enum session_state state;
+    uint32_t           listed; /* LEAVING: so many of its filters are still in sessions.subs */
     uint64_t           ref;
     struct filters    *filters;
     struct list        ready;      /* in sessions.ready; LEAVING: in sessions.leaving */
-    uint32_t           listed;     /* LEAVING: so many of its filters are still in sessions.subs */
     struct list        wants_disk; /* in sessions.wants_disk */
     struct list        stalled;    /* in sessions.stalled */
     struct seen_marks  seen;
     uint64_t           stamp; /* highest lamport seen */
     uint64_t           lsn;   /* BEHIND: next to scan; 0: not known yet */
     uint64_t           until; /* BEHIND, READING: not from there on, for now; 0: no limit */
-    uint32_t      retired_at; /* in journal.retired: next to look at; SESSION_NAMED_ALL: none */
-    struct vector gone;       /* heads of retired or overdue streams, yet to be named */
-    bool          by_time;    /* by `since`: the place is not known yet */
-    struct wall   since;
+    struct vector      gone;  /* heads of retired or overdue streams, yet to be named */
+    uint32_t     retired_at;  /* in journal.retired: next to look at; SESSION_NAMED_ALL: none */
+    bool         by_time;     /* by `since`: the place is not known yet */
+    struct wall  since;
     struct mono  began; /* of a session that skips older messages of the past (core/past.h); or 0 */
     struct page *page;
     uint32_t     page_at;
@@ -170,10 +170,10 @@ struct session {
     bool         is_early;
     bool         takes_relayed; /* see relayed.h */
     bool         ignores_gaps;  /* its client is not told of gaps */
+    bool         live_next;     /* live messages and those of the log take turns */
     uint64_t     awaited_lsn;   /* see session_await_commit(); 0: it does not wait */
     uint64_t     deferred_lsn;  /* of the last matching batch that it may not read yet, or 0 */
     struct sweep_member *sweep_member; /* READING, as a member of a sweep */
-    bool                 live_next;    /* live messages and those of the log take turns */
     struct live_runs    *live;         /* live messages that wait for it; NULL: none ever did */
 };
 struct sessions {
