@@ -79,6 +79,7 @@ struct unpacked_batch {
     struct hash128 prev, chain;
     struct str     deps;
     bool           is_corrected;
+    bool is_sealed; /* the digests in `messages` are known to lead from `prev` to `chain` */
 };
 /* Does the work of batch_at() for a walk through a whole log, in one transaction.  It looks a pack
  * up only for the first of its batches, which is ten times as fast.  Returns false if there is no

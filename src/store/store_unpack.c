@@ -44,7 +44,8 @@ struct pack {
     size_t         bytes;
     uint8_t        stored[IMAGE_BYTES_MAX], image[IMAGE_BYTES_MAX]; /* as read; as corrected */
     bool           is_valid, is_corrected, is_proved, was_tried;
-    struct hash128 tried; /* the error of the parity at the last attempt to prove the chains */
+    bool           is_sealed; /* the last attempt has proved the chains without the parity */
+    struct hash128 tried;     /* the error of the parity at the last attempt to prove the chains */
     uint32_t       count;
     uint32_t       walked; /* the index behind the last result of unpack_batch_at(), or 0 */
     struct part    part[PACK_MESSAGES_MAX];
@@ -248,6 +249,7 @@ prove_chains(struct unpacker *u, struct pack *p)
     p->was_tried = true;
     p->tried     = error;
     p->is_proved = compute_chains(u, p, msg);
+    p->is_sealed = p->is_proved;
     for (uint32_t i = 0; i < count && !p->is_proved; i++) {
         xor_digest(&msg[i].digest, error);
         p->is_proved = compute_chains(u, p, msg);
@@ -393,6 +395,7 @@ unpack_batch_at(struct unpacker *u, struct mark at, struct unpacked_batch *out)
         out->chain        = p->chain[f.index + 1];
         out->deps         = p->part[f.index].deps;
         out->is_corrected = p->is_corrected;
+        out->is_sealed    = p->is_sealed;
         p->walked         = f.index + 1;
         return true;
     }
@@ -402,6 +405,7 @@ unpack_batch_at(struct unpacker *u, struct mark at, struct unpacked_batch *out)
         out->number[i] = sql_u64(f.row, i);
     out->deps         = sql_bytes(f.row, COLUMN_DEPS);
     out->is_corrected = false;
+    out->is_sealed    = false;
     return sql_hash(f.row, COLUMN_PREV, &out->prev) && sql_hash(f.row, COLUMN_CHAIN, &out->chain);
 }
 

@@ -34,7 +34,7 @@ struct current_batch {
     struct batch b; /* its messages hold only their digests */
     uint64_t     lsn, last;
     uint32_t     expected, faulty; /* messages in the batch; those reported as faulty */
-    bool         is_gap, is_late;
+    bool         is_gap, is_late, is_sealed;
 };
 
 /* A cache of names, by the low bits of their ids.  Id 0 has no name. */
@@ -191,16 +191,16 @@ open_batch(struct walk *k, struct mark at, uint64_t lsn)
     bool         gap   = flags & ROW_GAP;
     if (last < b.first ||
         (gap ? at.seq != last : at.seq != b.first || last - b.first >= BATCH_MESSAGES_MAX) ||
-        marks_decode(row.deps, NULL, &b.deps_count) != ERR_OK ||
         marks_decode(row.deps, k->deps, &b.deps_count) != ERR_OK)
         return false;
-    n->b        = b;
-    n->lsn      = lsn;
-    n->last     = last;
-    n->expected = gap ? 1 : (uint32_t)(last - b.first + 1);
-    n->faulty   = 0;
-    n->is_gap   = gap;
-    n->is_late  = flags & ROW_LATE;
+    n->b         = b;
+    n->lsn       = lsn;
+    n->last      = last;
+    n->expected  = gap ? 1 : (uint32_t)(last - b.first + 1);
+    n->faulty    = 0;
+    n->is_gap    = gap;
+    n->is_late   = flags & ROW_LATE;
+    n->is_sealed = row.is_sealed;
     k->batches++;
     if (row.is_corrected)
         check_fault(k->c,
@@ -290,7 +290,7 @@ close_batch(struct walk *k)
         check_fault(k->c, "messages " ID " to %llu, from lsn %llu on, are missing",
                     ID_ARG(n->b.stream, n->b.first + n->b.count), N(n->last),
                     N(n->lsn + n->b.count));
-    else if (!n->is_gap)
+    else if (!n->is_gap && !n->is_sealed)
         check_seal(k);
     check_deps(k);
     check_continuity(k);
