@@ -83,7 +83,7 @@ SCENARIO(a_hub_stores_a_repeat_once)
     publishes(sensor, "topic=t payload=1 qos=1");
     publishes(sensor, "topic=t payload=2 qos=2");
     expect_soon(stored(HUB, "t"), "0 1 2");
-    machine_kill(HUB);
+    machine_cut_power(HUB); /* after a kill, its kernel would still deliver the acknowledgements */
     start_broker(HUB);
     net_heal_all();
     post(A, "t", "3");

@@ -416,7 +416,7 @@ SCENARIO(a_deferred_message_keeps_its_time_of_arrival)
 /* The clock would run backwards, so that the older state wins when the cut heals. */
 SCENARIO(a_newer_retained_message_wins_after_a_crash_in_a_cut)
 {
-    start_cluster(2);
+    start_pair_with_high_stamps();
     struct actor *sensor = connect_busy_sensor(A);
     for (uint32_t i = 0; i < 100; i++)
         publish_at_most_once(sensor, "topic=t payload=on retain");
@@ -430,6 +430,8 @@ SCENARIO(a_newer_retained_message_wins_after_a_crash_in_a_cut)
     world_run_for(2 * (uint64_t)INTERVAL_MS);
     expect_text(retained(A, "t"), "off");
     expect_text(retained(B, "t"), "off");
+    /* The message has won by its own stamp, without the repair of core/overruled.h. */
+    expect_text(query(A, "SELECT count(*) FROM log WHERE body = 'off'"), "1");
 }
 
 /* A session would skip the messages that take the positions of lost ones after a crash. */
@@ -504,6 +506,8 @@ SCENARIO(nothing_is_deferred_beside_an_older_release)
     struct older_broker *older  = older_broker_links(A, STR(""));
     publish_at_most_once(sensor, "topic=t payload=1");
     expect_text(stored(A, "t"), "1");
+    publish_at_most_once(sensor, "topic=t payload=2"); /* the first may have joined a due commit */
+    expect_text(stored(A, "t"), "1 2");
     expect_that(older_broker_is_linked(older));
 }
 

@@ -270,6 +270,23 @@ is_down(void *broker)
 }
 
 void
+start_pair_with_high_stamps(void)
+{
+    const int64_t hour_ms = 3600000;
+    start_cluster(2);
+    stop_broker(A);
+    net_isolate(1u << A);
+    machine_step_clock(A, hour_ms);
+    start_broker(A);
+    hang_up(expect_http(201, A, "POST /topics/early", "x"));
+    stop_broker(A);
+    machine_step_clock(A, -hour_ms);
+    net_heal_all();
+    start_broker(A);
+    await_cluster();
+}
+
+void
 kit_stop_broker(uint32_t broker)
 {
     machine_stop(broker);

@@ -75,6 +75,9 @@ void open_cluster(uint32_t brokers, bool has_cluster_key);
 #define start_cluster(brokers) HERE(kit_start_cluster(brokers))
 /* Waits until all brokers that run are ready, linked, and agree on a coordinator that runs. */
 #define await_cluster() HERE(kit_await_cluster())
+/* Starts A and B with Lamport times that are an hour ahead of their wall clocks.  A broker that
+ * starts alone then gains nothing by its wall clock (core/past.h), as if that clock were behind. */
+void start_pair_with_high_stamps(void);
 /* Sends SIGTERM, and waits until the process has ended. */
 #define stop_broker(broker) HERE(kit_stop_broker(broker))
 /* Starts a broker, and waits only until it listens. */

@@ -391,7 +391,7 @@ SCENARIO(an_equal_publish_is_new_after_an_unsaved_pubrel)
 static struct actor *
 move_to_b_while_a_is_down(void)
 {
-    start_cluster(2);
+    start_pair_with_high_stamps();
     struct actor *meter = connects(A, "client=meter expiry=3600");
     subscribes(meter, "filter=u qos=1");
     world_run_for(2000);

@@ -517,7 +517,11 @@ SCENARIO(the_log_of_a_returning_broker_waits_for_its_progress)
     disk_erase(B);
     start_broker(B);
     world_run_for(15000);
-    joins(B, 0, 2, true);
+    struct actor *member = joins(B, 3600, 2, true);
+    world_run_for(5000);
+    stop_broker(B); /* until it restarts, B skips the old messages because of their age */
+    start_broker(B);
+    reconnects(member, B, "present=1");
     world_run_for(15300);
 
     net_delay(B, A, 50);

@@ -1139,7 +1139,7 @@ SCENARIO(a_late_will_is_corrected_without_the_last_broker)
  * farewell. */
 SCENARIO(a_will_from_an_old_backup_is_corrected_with_the_retained_message)
 {
-    start_cluster(2);
+    start_pair_with_high_stamps();
     struct actor *board = board_connects(B);
     struct actor *lamp  = lamp_connects(A, "clean");
     world_run_for(1000);
