@@ -14,7 +14,7 @@
  *   S9   a broker holds everything that the messages it holds depend on
  *   S10  messages are delivered in causal order
  *   S11  numbers rise within each subscription
- *   S12  no gap is passed over in silence
+ *   S12  no gap is passed over in silence; a subscriber from `latest` is owed no older message
  *   S13  a cursor survives its text form; merging cursors is commutative, associative and
  *        idempotent; its size is bounded
  *   S14  Lamport stamps rise along streams and dependencies

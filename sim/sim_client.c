@@ -375,6 +375,7 @@ attach(struct sim *s, uint32_t number, enum subscribe_from from, uint64_t since_
     CHECK(effects.err == ERR_OK);
     sub->session    = effects.session;
     sub->open       = true;
+    sub->latest_ms  = from == FROM_LATEST ? s->now_ms : 0;
     sub->live_since = sub->live_count;
     sub->live_due   = 0;
     if (from == FROM_LATEST ||

@@ -139,8 +139,9 @@ struct sim_sub {
     char          filter[64];
     struct vector cursor;
     uint64_t      stamp;
-    struct vector told; /* all that it was given or told to be gone: S12 */
-    struct vector past; /* of what was given: none of it may come any more, S10 */
+    uint64_t      latest_ms; /* when its present session began at `latest`, or 0 */
+    struct vector told;      /* all that it was given or told to be gone: S12 */
+    struct vector past;      /* of what was given: none of it may come any more, S10 */
     struct buf    got;
     struct mark  *mark; /* of each delivery, in order */
     uint32_t      count, cap;

@@ -629,6 +629,18 @@ is_overdue(const struct sim *s, uint32_t i, const struct batch *b)
     return retire_ms > 0 && (int64_t)s->now_ms - b->wall.ms >= retire_ms - retire_ms / 4;
 }
 
+/* A session from `latest` is not owed the messages that are older than it.  A broker that fetches
+ * them later has only wall clocks to judge that (core/past.h), so the rule is as exact as these
+ * clocks agree.  Returns true if the batch is older than the session by some broker's clock. */
+static bool
+precedes_session(const struct sim *s, const struct sim_sub *sub, const struct batch *b)
+{
+    for (uint32_t i = 0; sub->latest_ms > 0 && i < s->config.brokers; i++)
+        if (sim_wall(s, i).ms - b->wall.ms > (int64_t)(s->now_ms - sub->latest_ms))
+            return true;
+    return false;
+}
+
 /* S12: who is told that something is gone here is told the truth. */
 static void
 check_gap(struct sim *s, const struct sim_sub *sub, const struct entry *e)
@@ -640,7 +652,8 @@ check_gap(struct sim *s, const struct sim_sub *sub, const struct entry *e)
     for (uint32_t k = 0; !s->damaged && (b = store_mem_batch(s->node[i].disk, k, &lsn)); k++) {
         bool is_in_gap = b->stream == e->mark.stream && !batch_is_gap(b) && b->first <= e->gap_to &&
                          batch_last(b) >= e->mark.seq;
-        sim_must(s, !is_in_gap || is_damaged(b) || is_overdue(s, i, b),
+        bool is_skipped = is_in_gap && e->gap_expired > 0 && precedes_session(s, sub, b);
+        sim_must(s, !is_in_gap || is_skipped || is_damaged(b) || is_overdue(s, i, b),
                  "S12: told to be gone, and it is there", i);
         if (is_in_gap && is_damaged(b) && !is_overdue(s, i, b))
             reach_text(s, i, b);
