@@ -84,6 +84,27 @@ flush(struct worker *w)
     w->n = 0;
 }
 
+static const char *
+next_line(struct worker *w)
+{
+    static _Thread_local char  *line;
+    static _Thread_local size_t room;
+    if (getline(&line, &room, w->in) <= 0)
+        load_die("the broker has closed the connection");
+    return line;
+}
+
+static void
+expect(struct worker *w, long lines)
+{
+    while (lines > 0) {
+        const char *line = next_line(w);
+        if (*line == '-' || strstr(line, "\"error\""))
+            load_die(line);
+        lines -= strncmp(line, "INFO", 4) != 0 && strncmp(line, "PING", 4) != 0;
+    }
+}
+
 static void
 join(struct worker *w, unsigned number)
 {
@@ -190,9 +211,13 @@ jetstream_make(struct worker *w)
     char ask[1000];
     snprintf(ask, sizeof ask,
              "CONNECT {\"verbose\":false}\r\nSUB made 1\r\n"
-             "PUB $JS.API.STREAM.CREATE.BENCH made %zu\r\n%s\r\n"
-             "PUB $JS.API.CONSUMER.DURABLE.CREATE.BENCH.work made %zu\r\n%s\r\n",
-             sizeof stream - 1, stream, sizeof consumer - 1, consumer);
+             "PUB $JS.API.STREAM.CREATE.BENCH made %zu\r\n%s\r\n",
+             sizeof stream - 1, stream);
+    add_text(w, ask);
+    flush(w);
+    expect(w, 2); /* a server may handle two requests in any order */
+    snprintf(ask, sizeof ask, "PUB $JS.API.CONSUMER.DURABLE.CREATE.BENCH.work made %zu\r\n%s\r\n",
+             sizeof consumer - 1, consumer);
     add_text(w, ask);
 }
 
@@ -237,30 +262,9 @@ static const struct kind kinds[] = {
      "{\"type\":\"publish\",\"topic\":\"bench\",\"message\":\"%s\",\"ack\":true}\n", 1,
      hearsay_take, hearsay_read},
     {"redis", redis_make, 1, "XADD bench * b %s\r\n", 2, redis_take, redis_read},
-    {"jetstream", jetstream_make, 4, "PUB bench made 100\r\n%s\r\n", 2, jetstream_take,
+    {"jetstream", jetstream_make, 2, "PUB bench made 100\r\n%s\r\n", 2, jetstream_take,
      jetstream_read},
 };
-
-static const char *
-next_line(struct worker *w)
-{
-    static _Thread_local char  *line;
-    static _Thread_local size_t room;
-    if (getline(&line, &room, w->in) <= 0)
-        load_die("the broker has closed the connection");
-    return line;
-}
-
-static void
-expect(struct worker *w, long lines)
-{
-    while (lines > 0) {
-        const char *line = next_line(w);
-        if (*line == '-' || strstr(line, "\"error\""))
-            load_die(line);
-        lines -= strncmp(line, "INFO", 4) != 0 && strncmp(line, "PING", 4) != 0;
-    }
-}
 
 static void
 fill(const struct kind *k)
