@@ -78,6 +78,23 @@ SCENARIO(a_takeover_stores_the_will_once)
     expect_text(stored(B, "state"), "online offline online");
 }
 
+/* A broker would send a saved will again if it crashed just after it had fetched that will. */
+SCENARIO(a_saved_will_that_is_in_the_log_is_not_sent_again)
+{
+    start_cluster(2);
+    lamp_connects(B, "clean");
+    world_run_for(15000);
+    machine_kill(B);
+    expect_within(PATIENCE_MS, is_text(stored(A, "state"), "online offline"));
+    disk_set_slow(B, 100, 0);
+    start_broker(B);
+    expect_within(PATIENCE_MS, is_text(stored(B, "state"), "online offline"));
+    machine_kill(B);
+    start_broker(B);
+    world_run_for(30000);
+    expect_text(stored(A, "state"), "online offline");
+}
+
 /* A crash between the will and the deletion of its record would have the peer send the will again.
  */
 SCENARIO(a_will_is_stored_with_the_deletion_of_its_record)
@@ -701,6 +718,46 @@ SCENARIO(a_connected_device_wins_against_a_wrong_clock)
     heal_and_settle();
     sends(lamp, "PINGREQ");
     receives(lamp, "PINGRESP");
+    world_run_for(2000);
+    expect_state("online");
+}
+
+/* Returns an open connection at A, whose ping was held up while the lamp went to sleep at B. */
+static struct actor *
+ping_after_takeover(void)
+{
+    start_cluster(2);
+    struct actor *old = lamp_connects(A, "expiry=3600 keep_alive=60");
+    world_run_for(1000);
+    net_isolate(1u << A);
+    line_hold(line_of(old), true, false);
+    sends(old, "PINGREQ");
+    world_run_for(15000); /* the link has closed, so A never gets the TAKE */
+    struct actor *lamp = lamp_connects(B, "expiry=3600");
+    publishes(lamp, "topic=state payload=asleep qos=1 retain");
+    disconnects(lamp);
+    net_heal_all();
+    expect_within(PATIENCE_MS, is_text(last_word(stored(A, "state")), "asleep"));
+    world_run_for(10);
+    line_hold(line_of(old), false, false);
+    receives(old, "PINGRESP");
+    return old;
+}
+
+/* A packet that TCP repeats after a cut would make an abandoned connection the latest one. */
+SCENARIO(a_late_packet_does_not_revive_a_connection_that_was_taken_over)
+{
+    ping_after_takeover();
+    world_run_for(120000);
+    expect_state("asleep");
+}
+
+/* A device that shares its client id with another one would stay asleep for ever. */
+SCENARIO(a_connection_that_was_taken_over_wins_if_it_goes_on)
+{
+    struct actor *old = ping_after_takeover();
+    world_run_for(5000);
+    sends(old, "PINGREQ");
     world_run_for(2000);
     expect_state("online");
 }

@@ -296,7 +296,7 @@ mqtt_session_detach(struct conn *c, struct mqtt_conn *m, bool sends_will)
     mqtt_save_later(s);
     if (s->claim)
         mqtt_claim_on_departure(s);
-    if (!sends_will || (s->will && s->will->is_outranked))
+    if (!sends_will || (s->will && s->will->owed_packets > 0))
         mqtt_session_drop_will(s);
     s->will_at = s->will ? mono_after(now, s->will->delay_s * UINT64_C(1000)) : MONO_NEVER;
     s->ends_at = mqtt_session_after_disconnect(s, s->expiry_s);

@@ -20,6 +20,7 @@
 #include "front/mqtt/share/share.h"
 #include "front/mqtt/wills/rank.h"
 #include "front/mqtt/wills/states.h"
+#include "front/mqtt/wills/will.h"
 
 enum {
     /* The wall clock may be wrong after a start.  So if a session with a longer expiry interval
@@ -199,6 +200,10 @@ start_session_timers(struct mqtt_session *s)
     struct mono now           = server_now(s->server);
     bool        was_connected = s->left_at.ms == 0;
     resolve_flight_shares(s);
+    /* The last process may have stored the will, and ended before it could delete the row. */
+    if (s->will &&
+        mqtt_state_best_rank(server_mqtt(s->server), s->hash, s->will->topic) == s->will->rank + 1)
+        mqtt_session_drop_will(s);
     if (was_connected) {
         s->qos0_from_lsn = server_lsn(s->server);
         s->crash_repeats = REPEATS_SKIPPED;

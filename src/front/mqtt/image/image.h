@@ -82,9 +82,11 @@ struct stored_will {
     uint32_t   delay_s; /* Will Delay Interval */
 
     /* The other members serve the modules in front/mqtt/wills. */
-    bool        is_restored;  /* the will was read from the disk at startup */
-    bool        is_outranked; /* since outranked_at, a later connection of the client is known */
-    bool        needs_repair; /* the birth and the will's record are to be published again */
+    bool is_restored; /* the will was read from the disk at startup */
+    /* Not 0 while the session is outranked: the client has yet to speak so many times after
+     * outranked_at. */
+    uint8_t     owed_packets;
+    bool        needs_repair;     /* the birth and the will's record are to be published again */
     bool        was_sent_falsely; /* ... because another broker has published this will */
     struct mono outranked_at;
     uint64_t    rank;     /* the rank of the connection's births; 0 if an older release saved it */

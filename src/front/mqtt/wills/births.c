@@ -73,7 +73,7 @@ make_message(const struct mqtt_session *s, bool is_removal)
 void
 mqtt_birth_keep(struct mqtt_session *s)
 {
-    if (!s->will || s->will->rank == 0 || s->will->is_outranked)
+    if (!s->will || s->will->rank == 0 || s->will->owed_packets > 0)
         return;
     bool is_removal           = needs_removal(s);
     s->will->was_sent_falsely = false;
@@ -107,6 +107,8 @@ mqtt_birth_compare(struct mqtt_session *s, uint64_t rank)
                            mqtt_rank_is_will(rank);
         if (is_own_will && rank > will->rank)
             will->rank = rank + 1;
+        if (is_own_will && s->conn) /* a start must not take the false will for the true one */
+            mqtt_save_will(s);
         if (s->conn) /* otherwise the will follows soon, or the client returns */
             mqtt_birth_repair(s, is_own_will);
         else if (is_own_will && will->is_restored) /* a clone of this disk deletes no record */
@@ -117,7 +119,7 @@ mqtt_birth_compare(struct mqtt_session *s, uint64_t rank)
         if (s->will_id != 0)
             mqtt_session_drop_will(s);
     } else {
-        will->is_outranked = true;
+        will->owed_packets = will->was_sent_falsely ? 2 : 1;
         will->outranked_at = server_now(s->server);
         mqtt_state_wake(s);
     }
@@ -135,13 +137,14 @@ mqtt_birth_settle(struct mqtt_session *s)
 {
     struct stored_will     *will = s->will;
     const struct mqtt_conn *m    = conn_state(s->conn);
-    if (will->is_outranked && m->last_input_at.ms > will->outranked_at.ms) {
-        will->is_outranked = false;
+    if (will->owed_packets > 0 && m->last_input_at.ms > will->outranked_at.ms) {
+        will->outranked_at = server_now(s->server);
         will->needs_repair = true;
-        will->rank         = mqtt_rank_next(server_mqtt(s->server));
+        if (--will->owed_packets == 0)
+            will->rank = mqtt_rank_next(server_mqtt(s->server));
     }
-    if (will->is_outranked || !will->needs_repair)
-        return !will->is_outranked;
+    if (will->owed_packets > 0 || !will->needs_repair)
+        return will->owed_packets == 0;
     /* The broker that has deleted a record does not act on that id again. */
     if (!s->has_will_record && list_is_empty(&s->will_link))
         s->will_id = 0;

@@ -9,7 +9,10 @@
  *     a later connection    the session is "outranked", and its will is not published
  *
  * Wrong wall clocks can make an earlier connection look later.  So an outranked connection gets a
- * new rank as soon as its client sends another packet, and the birth is published again.
+ * new rank as soon as its client sends another packet, and the birth is published again.  But if
+ * the other brokers have published this connection's will, they knew its rank, and the client has
+ * most likely left.  The first packet then proves nothing, because TCP may have held it up during
+ * the partition, and only a second one counts.
  *
  * states.h schedules and publishes these repairs, and takes over when the connection ends. */
 #ifndef FRONT_MQTT_WILLS_BIRTHS_H

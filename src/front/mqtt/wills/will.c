@@ -81,7 +81,7 @@ mqtt_session_drop_will(struct mqtt_session *s)
 void
 mqtt_session_hold_will(struct mqtt_session *s)
 {
-    if (s->will->rank == 0 || s->will->is_outranked || !s->has_will_record)
+    if (s->will->rank == 0 || s->will->owed_packets > 0 || !s->has_will_record)
         return;
     /* No state is at stake, and the client is back in time.  But if it came here during a
      * partition, its other connection may be the earlier one. */
@@ -113,7 +113,7 @@ bool
 mqtt_session_may_send_will(const struct mqtt_session *s)
 {
     const struct login who = {.user = s->will->user, .client = s->client};
-    return !may_be_stale(s) && !s->will->is_outranked &&
+    return !may_be_stale(s) && s->will->owed_packets == 0 &&
            server_may_publish_as(s->server, &who, s->will->topic);
 }
 
@@ -142,7 +142,7 @@ mqtt_session_send_will(struct mqtt_session *s)
 {
     if (may_be_stale(s))
         mqtt_session_abandon_will(s);
-    else if (s->will->is_outranked)
+    else if (s->will->owed_packets > 0)
         mqtt_session_drop_will(s);
     return !s->will || mqtt_session_publish_will(s, NULL) != ERR_BUSY;
 }
