@@ -233,6 +233,26 @@ SCENARIO(a_message_that_has_lost_against_an_empty_one_is_cleared_again)
     expect_winner_stays("", "loser");
 }
 
+/* The hub's queue would bring back a state that an earlier process has cleared on both sides. */
+SCENARIO(a_queued_state_does_not_outlive_a_clearing_from_before_a_restart)
+{
+    start_with_plain_hub(1, "out = t\nin = t\nin = noise\nin-flight = 2");
+    cut_link();
+    for (int i = 0; i < 50; i++)
+        post(HUB, "noise", "x");
+    retain(HUB, "t", "old");
+    retain(A, "t", "");
+    net_heal_all();
+    net_delay(HUB, A, 100);
+    expect_soon(retained(HUB, "t"), "");
+    world_run_for(500);
+    stop_broker(A);
+    start_broker(A);
+    world_run_for(30000);
+    expect_text(retained(HUB, "t"), "");
+    expect_text(retained(A, "t"), "");
+}
+
 SCENARIO(the_hub_ends_with_the_winner_when_both_sides_of_a_cut_have_sent)
 {
     start_with_plain_hub(2, "out = t");

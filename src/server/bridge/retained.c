@@ -100,9 +100,11 @@ static void
 request_page(struct bridge *b, enum retained_request request, struct str filter, struct str from)
 {
     struct retained_sync *r = &b->retained;
-    /* A rival may have brought in an empty message, which has won against ours. */
+    /* A rival may have brought in an empty message, which has won against ours.  An empty message
+     * of ours may have cleared a topic for which the far side still has an older one queued. */
     bool wants_empty =
-        request == REQUEST_LOAD && r->has_rival && r->load.rule >= b->settings->out.count;
+        request == REQUEST_LOAD &&
+        (r->load.rule < b->settings->out.count ? b->settings->has_both_ways : r->has_rival);
     /* After BUSY, the next tick asks again. */
     if (server_standing(b->dialer.conn, filter, from, PAGE_BYTES,
                         wants_empty ? STANDING_CLEARED : STANDING_EARLY,

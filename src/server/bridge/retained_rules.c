@@ -101,6 +101,15 @@ may_be_overwritten(const struct bridge *b, const struct crossing *row)
            (b->retained.phase == RETAINED_DRAINING || is_offer(b, row));
 }
 
+/* The far side's queue outlasts connections, so its messages may be older than our last change,
+ * whenever that has crossed.  An offer then corrects them, unless that change was empty. */
+static bool
+may_precede_clearing(const struct bridge *b, const struct crossing *row)
+{
+    return b->retained.phase == RETAINED_DRAINING && row->way == CROSSED_OUT &&
+           row->body == crossing_hash(STR(""));
+}
+
 enum retained_verdict
 retained_judge_incoming(const struct bridge *b, struct str topic, struct str body,
                         bool has_returned)
@@ -130,7 +139,8 @@ retained_on_incoming(struct bridge *b, struct str topic, struct str local_topic,
                       (row->accepted_round != 0 && !was_offer &&
                        mono_since(server_now(b->server), row->accepted_at) < PASSING_MS);
     /* Even a change in the backlog may not prevail: a Hearsay hub drops it if it is a repeat. */
-    if ((differs || verdict == RETAINED_STORE_PLAIN) && (is_pending || has_passed))
+    if (((differs || verdict == RETAINED_STORE_PLAIN) && (is_pending || has_passed)) ||
+        may_precede_clearing(b, row))
         note_contest(b, row, local_topic, body);
     if (was_offer)
         r->active_at = server_now(b->server);
