@@ -110,7 +110,8 @@ def all_connections_are_taken(cluster):
     broker.rlimit = (128, 128)
     broker.start()
     clients = [socket.create_connection((ADDRESS, PORT), 20) for _ in range(65)]
-    assert b"too_many_connections" in clients[-1].recv(4096)
+    refused_clients = select.select(clients, [], [], 20)[0]  # the last one may get the place of the probe that start() has closed
+    assert b"too_many_connections" in refused_clients[0].recv(4096)
     administer(broker, "ada")
     for client in clients:
         client.close()
