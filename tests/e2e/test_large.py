@@ -16,7 +16,7 @@ import pytest
 import mqtt
 import peer
 import test_disk
-from cluster import BIN, JsonSocket, clean_env, free_ports, hearsay, pause, wait_for
+from cluster import BIN, SLOW, JsonSocket, clean_env, free_ports, hearsay, pause, wait_for
 from disk import runs_as_root
 from releases import build
 from test_slow_links import parts
@@ -292,7 +292,7 @@ def test_beside_an_older_release(cluster, commit):
     old, a, b = group(cluster, build(commit), BIN, BIN)
     body = picture()
     a.publish("cam", b"before")
-    answer = a.http("POST", "/topics/cam?acks=all&timeout=2s", body)
+    answer = a.http("POST", f"/topics/cam?acks=all&timeout={15 if SLOW else 2}s", body)
     assert (answer.status, answer.json()["copies"]) == (202, 2)
     a.publish("cam", b"after", "?acks=all&timeout=20s")
     cluster.wait_equal()

@@ -117,7 +117,7 @@ def test_a_meter_has_a_bar_for_each_local_day(cluster):
         page("await page.selectOption('#chart-sources select', 'line'); await page.reload()")
         page.wait(".plot .curve")
         page.click("#charts .spans >> text=5 years")
-        page.wait(".caption", str(year - 4))
+        page.wait(".caption", str((datetime.datetime.now(zone) - datetime.timedelta(days=5 * 365)).year))
         page.check()
 
 

@@ -13,7 +13,7 @@ import tempfile
 
 import pytest
 
-from cluster import BIN, Http, clean_env, wait_for
+from cluster import BIN, SLOW, Http, clean_env, wait_for
 from disk import cannot
 from documents import blocks, source
 from reader import pattern
@@ -99,7 +99,7 @@ def status(ip, method, path, user=None, secret=None):
     """Of a request without TLS; None: there is no broker."""
     login = base64.b64encode(f"{user}:{secret}".encode()).decode()
     try:
-        with Http(3000, ip, 5) as http:
+        with Http(3000, ip, 60 if SLOW else 5) as http:  # under a sanitizer, the check of a password takes seconds
             return http(method, path, "x" if method == "POST" else None, {"Authorization": "Basic " + login} if user else {}).status
     except OSError:
         return None
