@@ -101,7 +101,8 @@ troupe_rooms(void)
     "  AS INTEGER) AS stamp FROM retained WHERE topic LIKE '$alarms/%') "
 
 /* A state may have a cause that is newer than the last reading of the log, if a fault has lost
- * that reading.  It is then right, too. */
+ * that reading.  It is then right, too.  If the newest reading is deleted, a topic has none, even
+ * if the deletion has spared a concurrent reading that had lost against it. */
 #define WRONG_STATES                                                                               \
     TABLES ", wish(alarm, topic, lamport, body, state) AS ("                                       \
            "SELECT 'warm', topic, max(lamport), body, iif(t > 30, 'on', 'off') FROM reading "      \
@@ -115,7 +116,8 @@ troupe_rooms(void)
            "  WHERE topic = 'room/3' AND age <= 8 AND t = 29) = 8) "                               \
            "SELECT w.alarm || ' is not ' || w.state || ' after ' || w.topic || ' ' || w.body "     \
            "FROM wish w LEFT JOIN state s ON s.topic = '$alarms/' || w.alarm || '/' || w.topic "   \
-           "WHERE ifnull(s.state, 'off') <> w.state AND ifnull(s.stamp, 0) <= w.lamport"
+           "WHERE ifnull(s.state, 'off') <> w.state AND ifnull(s.stamp, 0) <= w.lamport "          \
+           "AND w.topic IN (SELECT topic FROM latest)"
 #define STATES_WITHOUT_READING                                                                     \
     TABLES "SELECT topic || ' is on without a reading' FROM state WHERE state = 'on' AND "         \
            "substr(topic, -6) NOT IN (SELECT topic FROM reading)"
