@@ -152,7 +152,7 @@ def test_sizes_are_summed_by_level(cluster):
 def test_sizes_of_a_long_log_are_estimated(cluster):
     # Broken if --estimate reads the whole log, or leaves out the messages that the table of topics has not counted yet.
     broker = cluster.add(free_ports(1)[0]).start()
-    for i in range(40):
+    for i in range(60):  # a sample needs 262,144 counted messages, and the count may lag by 300,000
         lines = (b"1\n", b"123456789\n")[i % 2] * 10000
         assert broker.http("POST", f"/topics/meter/{i % 4}", lines, {"Content-Type": "application/x-ndjson"}).status == 200
     broker.publish("camera", "x" * 944)
