@@ -683,6 +683,26 @@ an_estimate_is_close_to_the_census(void **state)
     assert_in_range(sum[DELETED][0], 4750, 5250);
 }
 
+/* Broken if messages from `lsn_end` on count twice, because the table has counted them meanwhile.
+ */
+static void
+an_estimate_leaves_out_later_messages(void **state)
+{
+    uint64_t             sum[1][2] = {0};
+    struct size_estimate at        = {.run_rows = 1};
+    (void)state;
+    for (int i = 0; i < 2; i++)
+        disk_put(&d, kit_batch(&w, 1000, "all"), now_ms(&d));
+    while (!at.is_done) {
+        disk_restart(&d); /* brings the table up to date */
+        assert_int_equal(store_estimate(d.r, &at, add_to_estimate, sum), ERR_OK);
+        publish("all", "", "later");
+    }
+    store_estimate_fini(&at);
+    assert_int_equal(at.lsn_end, 2001);
+    assert_int_equal(sum[0][0], 2000);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, open_stores, close_stores)
 
 int
@@ -705,6 +725,7 @@ main(void)
         TEST(a_pass_survives_failed_writes),
         TEST(the_census_counts_each_message_once),
         TEST(an_estimate_is_close_to_the_census),
+        TEST(an_estimate_leaves_out_later_messages),
     };
     kit_quiet();
     return cmocka_run_group_tests(tests, NULL, NULL);

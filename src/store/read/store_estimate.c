@@ -9,9 +9,24 @@ enum { WORK_STEP = 16384 };
 struct topic_sample {
     uint32_t rows, messages; /* an erased row is no message */
     uint64_t bytes;
+    uint64_t counted; /* the rows below lsn_end, according to the table */
 };
 
 #define BYTES "length(m.body) + ifnull(length(CAST(m.headers AS BLOB)), 0)"
+
+/* The counts fit lsn_end only in the transaction that has read it. */
+static enum err
+read_counts(struct store_reader *r, struct size_estimate *at)
+{
+    sqlite3_stmt *q = NULL;
+    enum err      e = sql_prepare(r->db, "SELECT id, max(count - removed, 0) FROM topics", &q);
+    at->sample      = mem_new((size_t)(at->topic_count + 1) * sizeof *at->sample);
+    while (e == ERR_OK && sql_next(r->db, q, &e))
+        if (sql_u64(q, 0) <= at->topic_count)
+            at->sample[sql_u64(q, 0)].counted = sql_u64(q, 1);
+    sqlite3_finalize(q);
+    return e;
+}
 
 static enum err
 measure_log(struct store_reader *r, struct size_estimate *at)
@@ -29,9 +44,7 @@ measure_log(struct store_reader *r, struct size_estimate *at)
         at->lsn_end     = at->is_done ? 0 : at->lsn_first + at->rows;
     }
     sqlite3_finalize(q);
-    if (e == ERR_OK && !at->is_done)
-        at->sample = mem_new((size_t)(at->topic_count + 1) * sizeof *at->sample);
-    return e;
+    return e == ERR_OK && !at->is_done ? read_counts(r, at) : e;
 }
 
 static enum err
@@ -61,22 +74,22 @@ sample_runs(struct store_reader *r, struct size_estimate *at)
 
 /* The table goes on counting deleted rows, which have lost their topic. */
 static double
-count_rows(const struct size_estimate *at, const struct topic_sample *s, uint64_t counted)
+count_rows(const struct size_estimate *at, const struct topic_sample *s)
 {
-    double scaled = (double)s->rows * (double)at->rows / ((double)ESTIMATE_RUNS * at->run_rows);
-    return at->has_deletions && s->rows > 0 && scaled < (double)counted ? scaled : (double)counted;
+    double counted = (double)s->counted;
+    double scaled  = (double)s->rows * (double)at->rows / ((double)ESTIMATE_RUNS * at->run_rows);
+    return at->has_deletions && s->rows > 0 && scaled < counted ? scaled : counted;
 }
 
 static enum err
 visit_topics(struct store_reader *r, struct size_estimate *at, store_estimate_visitor *visit,
              void *ctx)
 {
-    static const char text[] =
-        "SELECT t.id, t.name, max(t.count - t.removed, 0), " BYTES " FROM topics t"
-        " LEFT JOIN messages m ON m.lsn = t.lsn AND m.topic = t.id"
-        " WHERE t.id > ?1 AND t.id <= ?2 ORDER BY t.id";
-    sqlite3_stmt *q = NULL;
-    enum err      e = sql_prepare(r->db, text, &q);
+    static const char text[] = "SELECT t.id, t.name, " BYTES " FROM topics t"
+                               " LEFT JOIN messages m ON m.lsn = t.lsn AND m.topic = t.id"
+                               " WHERE t.id > ?1 AND t.id <= ?2 ORDER BY t.id";
+    sqlite3_stmt     *q      = NULL;
+    enum err          e      = sql_prepare(r->db, text, &q);
     if (e != ERR_OK)
         return e;
     sql_bind_u64(q, 1, at->topic_id);
@@ -86,9 +99,11 @@ visit_topics(struct store_reader *r, struct size_estimate *at, store_estimate_vi
             continue; /* a damaged key */
         at->topic_id             = sql_u64(q, 0);
         struct topic_sample s    = at->sample[at->topic_id];
-        double              rows = count_rows(at, &s, sql_u64(q, 2));
+        double              rows = count_rows(at, &s);
         if (s.rows == 0)
-            s = (struct topic_sample){1, sqlite3_column_type(q, 3) != SQLITE_NULL, sql_u64(q, 3)};
+            s = (struct topic_sample){.rows     = 1,
+                                      .messages = sqlite3_column_type(q, 2) != SQLITE_NULL,
+                                      .bytes    = sql_u64(q, 2)};
         if (s.messages > 0 && rows > 0)
             visit(ctx, sql_bytes(q, 1), (uint64_t)(rows * s.messages / s.rows + 0.5),
                   (uint64_t)(rows * (double)s.bytes / s.rows));
