@@ -22,7 +22,7 @@
  *
  * A parameter `name` is the full text "$share/NAME/FILTER", except in mqtt_share_split().  When a
  * function is called with a parameter `member`, a share must exist for every subscription in
- * member->shared->  To "deliver" is to write messages to the members' connections inside the call,
+ * member->shared.  To "deliver" is to write messages to the members' connections inside the call,
  * until no message is waiting or no member can take one. */
 #ifndef FRONT_MQTT_SHARE_SHARE_H
 #define FRONT_MQTT_SHARE_SHARE_H
@@ -160,7 +160,7 @@ void mqtt_share_encode(struct mqtt_share *s, struct buf *b);
 void mqtt_share_restore(struct mqtt_server *mqtt, struct str name, struct str row);
 /* Adds a restored session, which has no connection, to the share `name`.  If that share was not
  * restored, it is created at the end of the log.  The caller adds the subscription to
- * member->shared-> */
+ * member->shared. */
 void mqtt_share_rejoin(struct mqtt_session *member, struct str name);
 /* Call this when all sessions are restored, and their flights have the numbers of their shares.  On
  * a lone broker, it ends the shares that got no member. */
