@@ -7,8 +7,7 @@ struct largest_part {
     uint8_t  rest[LAZY_BYTES_MAX - sizeof(uint64_t)];
 };
 
-/* Broken if a client sees the state of another one, loses its own, or keeps it after it is freed.
- */
+/* Broken if two parts share their state, if an edit is lost, or if a freed part is not zero. */
 static void
 a_part_is_zero_until_its_owner_writes(void **state)
 {

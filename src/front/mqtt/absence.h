@@ -15,8 +15,8 @@
 
 #include "front/front.h"
 
-/* What one connection has missed.  A zeroed struct skips nothing.  The functions that may change
- * it take the address of a lazy part (base/lazy.h). */
+/* Describes the messages that a client has missed.  A zeroed struct skips nothing.  The functions
+ * that may change the struct take the address of a lazy part (base/lazy.h). */
 struct mqtt_absence {
     uint64_t      end_lsn;     /* the first lsn after CONNECT */
     struct vector announced;   /* the heads at CONNECT of the streams in which this broker lagged */

@@ -34,7 +34,7 @@ enum key_wait {
     KEY_WAIT_OVER, /* for the input that has been read so far */
 };
 
-/* What a connection needs only until it has logged in. */
+/* A connection needs this state only until its client has logged in. */
 struct pending_login {
     struct conn      *conn;
     struct list       wait;     /* in access.waits */
