@@ -172,6 +172,70 @@ SCENARIO(a_skipped_state_comes_once_with_the_flag)
     receives_nothing(gate, 5000);
 }
 
+/* The gate would get the states of the first peer again when the broker meets a second one. */
+SCENARIO(a_second_peer_repeats_no_skipped_state)
+{
+    start_cluster(3);
+    retain(A, "t/a", "open");
+    world_run_for(2000);
+    net_isolate(1 << C);
+    retain(C, "t/b", "on");
+    world_run_for(2000);
+    replace_disk_in_a_cut();
+    struct actor *gate = subscribe_at_b("t/#");
+    acknowledges(gate, true);
+    net_heal_all();
+    net_isolate(1 << C);
+    world_run_for(SETTLE_MS);
+    meet();
+    expect_text(payloads(gate), "open on");
+}
+
+/* Returns a client of the empty broker B that has not yet taken B's own retained messages. */
+static struct actor *
+subscribe_slowly_at_b(void)
+{
+    replace_disk_in_a_cut();
+    retain(B, "own/1", "1");
+    retain(B, "own/2", "2");
+    struct actor *gate = connects(B, "client=gate clean receive_maximum=1");
+    subscribes(gate, "filter=own/# filter=t qos=1");
+    world_run_for(100);
+    return gate;
+}
+
+/* The retained messages would start again from the first topic. */
+SCENARIO(the_past_arrives_while_retained_messages_are_sent)
+{
+    start_cluster(2);
+    retain(A, "own/0", "open");
+    world_run_for(2000);
+    struct actor *gate = subscribe_slowly_at_b();
+    meet();
+    accepts(gate, "payload=1");
+    accepts(gate, "payload=2");
+    accepts(gate, "payload=open retain=1");
+    receives_nothing(gate, 5000);
+}
+
+/* The gate would get the state with its subscription, and again when the past has arrived. */
+SCENARIO(retained_messages_are_read_while_the_past_arrives)
+{
+    start_cluster(2);
+    retain(A, "t", "open");
+    for (int i = 0; i < 40; i++)
+        post(A, "noise", text_of("%60000d", i));
+    world_run_for(2000);
+    struct actor *gate = subscribe_slowly_at_b();
+    net_heal_all();
+    net_delay(A, B, 300);
+    expect_within(PATIENCE_MS, is_text(stored(B, "t"), "open"));
+    accepts(gate, "payload=1");
+    accepts(gate, "payload=2");
+    accepts(gate, "payload=open retain=1");
+    receives_nothing(gate, SETTLE_MS);
+}
+
 /* The gate would keep a state that was cleared while its broker was down. */
 SCENARIO(a_stale_state_is_cleared)
 {

@@ -34,6 +34,7 @@ struct subscription {
      * clock, except those in `wanted_past`, which is owned and may be NULL. */
     int64_t             began_ms;
     struct wanted_past *wanted_past;
+    uint64_t            past_sent_lsn; /* the skipped retained messages up to this lsn are sent */
 
     /* Where the history before `lsn` starts (history.h): "earliest", a cursor, or "@" and
      * milliseconds since 1970.  NULL if the client asked for no history, or once it has received

@@ -10,7 +10,6 @@
 #include "front/mqtt/control/takeover.h"
 #include "front/mqtt/deliver/history.h"
 #include "front/mqtt/remote/claim.h"
-#include "front/past.h"
 
 enum {
     /* A link drops replicas while more than 3 MiB of them are unacknowledged, so a stopping broker
@@ -34,14 +33,11 @@ wake_waiting_client(const struct mqtt_session *s)
 static void
 on_past_arrived(void *ctx)
 {
-    struct mqtt_server *mqtt     = ctx;
-    uint64_t            last_lsn = server_past(mqtt->server).last_lsn;
+    struct mqtt_server *mqtt = ctx;
     SESSIONS_EACH (s, mqtt) {
-        if (last_lsn > mqtt->restart->past_lsn)
-            mqtt_retained_request_skipped(s, last_lsn);
+        mqtt_retained_request_skipped(s);
         wake_waiting_client(s);
     }
-    mqtt->restart->past_lsn = last_lsn;
 }
 
 static void

@@ -20,7 +20,6 @@ struct mqtt_server;
 
 struct mqtt_restart {
     struct lifecycle_hook hook;
-    uint64_t              past_lsn; /* the end of the past when it last arrived (deliver/past.h) */
     /* The takeovers whose CONNECT waits until the broker has caught up, or for the log, and the
      * timer that resumes the latter (takeover.c). */
     struct list       waiting;

@@ -10,6 +10,7 @@
 #include "front/mqtt/deliver/past.h"
 #include "front/mqtt/output/send.h"
 #include "front/mqtt/persist/save.h"
+#include "front/past.h"
 
 #include <stdlib.h>
 
@@ -17,6 +18,9 @@ enum {
     PAGE_BYTES = 64 << 10,
     /* So often a sender reads a page again while the broker repairs a damaged message in it. */
     REPAIR_TRIES_MAX = 50,
+    /* The `upto` of a pass for the skipped messages (past.h).  Below this lsn lie only the messages
+     * that came without the log, since retention had removed them at the peer. */
+    UPTO_ONLY_PAST = 1,
 };
 
 /* Progress in sending retained messages.  A session has one only while some are pending. */
@@ -31,6 +35,8 @@ struct retained_sender {
     uint64_t             serial; /* the request whose answer is awaited, or 0 */
     struct loop_timer    timer;
     struct vector        settled; /* these messages are skipped; see mqtt_retained_repeat() */
+    /* The end of the past that had arrived when the pass over `filter` began. */
+    uint64_t past_lsn;
 
     /* Only the sender of a resend uses these. */
     struct flight *sought; /* copies of the flights that are not found yet, sorted by mark */
@@ -89,6 +95,7 @@ schedule_subscription(struct mqtt_session *s, struct subscription *subscription,
         drop_page(s->retained);
         buf_reset(&s->retained->filter);
     }
+    subscription->past_sent_lsn = 0;
     subscriptions_set_retained(&s->subscriptions, subscription, upto);
 }
 
@@ -130,17 +137,33 @@ mqtt_retained_repeat(struct mqtt_session *s, const struct vector *settled)
         conn_again(s->conn);
 }
 
-/* Below the lsn 1 lie only the messages that came without the log, since retention had removed them
- * at the peer. */
+/* Returns the lsn of the last message of the past, or 0 while more of the past is arriving. */
+static uint64_t
+find_end_of_past(const struct mqtt_session *s)
+{
+    struct past_view past = server_past(s->server);
+    return past.phase == PAST_NONE ? past.last_lsn : 0;
+}
+
+/* Returns true if the subscription may have skipped retained messages that no pass has covered. */
+static bool
+needs_pass_for_past(const struct mqtt_session *s, const struct subscription *subscription)
+{
+    uint64_t end_lsn = find_end_of_past(s);
+    return subscription->skips_past && !subscription->refuses_retained &&
+           subscription->lsn <= end_lsn && subscription->past_sent_lsn < end_lsn;
+}
+
 void
-mqtt_retained_request_skipped(struct mqtt_session *s, uint64_t last_lsn)
+mqtt_retained_request_skipped(struct mqtt_session *s)
 {
     for (uint32_t i = 0; i < s->subscriptions.count; i++) {
         struct subscription *subscription = s->subscriptions.at[i];
-        if (subscription->skips_past && !subscription->refuses_retained &&
-            subscription->lsn <= last_lsn)
-            mqtt_retained_request(
-                s, subscription, subscription->retained_upto > 0 ? subscription->retained_upto : 1);
+        if (subscription->retained_upto > 0 || !needs_pass_for_past(s, subscription))
+            continue;
+        if (!s->retained)
+            s->retained = new_sender(s);
+        subscriptions_set_retained(&s->subscriptions, subscription, UPTO_ONLY_PAST);
     }
 }
 
@@ -186,13 +209,17 @@ next_subscription(struct retained_sender *r)
     subscription = subscriptions_next_retained(table);
     set_text(&r->filter, subscription ? subscription->filter : STR(""));
     buf_reset(&r->from);
+    r->past_lsn = find_end_of_past(r->session);
     return subscription;
 }
 
 static void
 finish_subscription(struct retained_sender *r, struct subscription *subscription)
 {
-    subscriptions_set_retained(&r->session->subscriptions, subscription, 0);
+    if (subscription->past_sent_lsn < r->past_lsn)
+        subscription->past_sent_lsn = r->past_lsn;
+    subscriptions_set_retained(&r->session->subscriptions, subscription,
+                               needs_pass_for_past(r->session, subscription) ? UPTO_ONLY_PAST : 0);
     drop_page(r);
     buf_reset(&r->filter);
 }
@@ -206,13 +233,14 @@ send_page(struct conn *c, struct mqtt_conn *m, struct retained_sender *r,
         const struct entry *e = &r->page->entry[r->next];
         if (!mqtt_may_send(c, m))
             return false; /* until the client acknowledges a message */
-        bool comes_from_log =
+        bool is_skipped = e->lsn > subscription->past_sent_lsn && e->lsn <= r->past_lsn &&
+                          mqtt_past_is_skipped(conn_server(c), subscription, e);
+        bool comes_otherwise =
             e->lsn < subscription->retained_upto
                 ? e->live == 0 && mqtt_history_covers(conn_server(c), subscription, e)
-                : !server_was_relayed(conn_server(c), e) &&
-                      !mqtt_past_is_skipped(conn_server(c), subscription, e);
+                : !server_was_relayed(conn_server(c), e) && !is_skipped;
         bool is_settled = r->settled.count > 0 && e->live == 0 && vector_has(&r->settled, e->mark);
-        if (comes_from_log || is_settled || server_is_deleted(conn_server(c), e))
+        if (comes_otherwise || is_settled || server_is_deleted(conn_server(c), e))
             continue;
         subscription->has_got_retained = true;
         mqtt_send_retained(c, m, e, subscription);

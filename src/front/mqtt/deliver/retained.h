@@ -41,8 +41,10 @@ void mqtt_retained_request(struct mqtt_session *s, struct subscription *subscrip
 void mqtt_retained_repeat(struct mqtt_session *s, const struct vector *settled);
 
 /* Schedules the retained messages that subscriptions have skipped for their age (past.h).  Call it
- * when the past has arrived, with the lsn of its last message. */
-void mqtt_retained_request_skipped(struct mqtt_session *s, uint64_t last_lsn);
+ * when the past has arrived.  Each pass over a subscription's retained messages covers the part of
+ * the past that had arrived when the pass began, and that no earlier pass has covered.  A pass that
+ * is under way therefore continues, and another one follows it. */
+void mqtt_retained_request_skipped(struct mqtt_session *s);
 
 /* Sends as many pending retained messages as the client can take, and returns true if none are
  * left, or if they have to follow the backlog (absence.h).  mqtt_deliver() calls this function, and
