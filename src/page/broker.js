@@ -22,6 +22,7 @@ export class Problem extends Error {
 
 const tell = name => events.dispatchEvent(new Event(name));
 export const isHome = () => at === HOME;
+export const isLost = () => lost;
 export const isSignedIn = () => login !== null;
 export const urlOf = member => `${location.protocol}//${nameOf(member)}/`;
 /** As its operator wrote it. */

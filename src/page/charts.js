@@ -1,15 +1,16 @@
 // The view Charts: one chart of any topics and fields. The URL holds its whole state, and the controls only change the URL.
 
 import {mayList} from "./broker.js";
+import {isFilter} from "./catalog.js";
 import {Chart, hashOfChart, nameOf, SOURCES_MAX, sourcesIn, titleOf} from "./chart.js";
-import {findSeries} from "./finder.js";
+import {findSeries, withValues} from "./finder.js";
 import {pinChart} from "./pin.js";
 import {RangePicker, rangeIn} from "./ranges.js";
 import {nounOf} from "./readings.js";
 import {KINDS} from "./series.js";
-import {button, count, find, make, visible} from "./words.js";
+import {button, count, find, make, repeat, visible} from "./words.js";
 
-const TYPING_MS = 150;
+const TYPING_MS = 150, VALUES_MS = 5000;
 
 const search = find("find-series"), results = find("series-found"), note = find("series-note");
 let sources = [], range, chart, typing, found = [];
@@ -53,6 +54,15 @@ async function runSearch() {
     found.length > 0 ? "" : search.value.trim() ? "No series matches these words." : "No topic has a number yet.");
   paintChecks();
 }
+
+/** Renews the values in the list, and leaves its rows and the focus as they are. */
+async function renewValues() {
+  const listed = found, series = listed.filter(one => !isFilter(one.topic));
+  if (find("charts").hidden || series.length === 0 || !mayList()) return;
+  const renewed = await withValues(series).catch(() => []), notes = results.querySelectorAll(".note");
+  if (listed === found) renewed.forEach(({remark}, i) => { notes[listed.indexOf(series[i])].textContent = remark ?? ""; });
+}
+repeat(renewValues, VALUES_MS);
 
 function sourceRow(source, index) {
   const kind = make("select", "", new Option("Automatic", ""), ...[...KINDS].map(([value, text]) => new Option(text, value)));

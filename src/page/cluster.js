@@ -1,6 +1,6 @@
 // Watches the cluster in every view: its state is in the header, and its members are where the page continues if this broker fails.
 
-import {askJson, events, isHome, knows, learnRights, nameOf, rights} from "./broker.js";
+import {askJson, events, isHome, isLost, knows, learnRights, nameOf, rights} from "./broker.js";
 import {isFailing} from "./connectors.js";
 import {count, duration, find, many, repeat} from "./words.js";
 
@@ -52,7 +52,7 @@ async function look() {
     cluster = rights.monitor ? await askJson("cluster") : undefined;
     warn(cluster?.warning ?? "");
     document.body.classList.toggle("alone", !(cluster?.members.length > 1));
-    if (!cluster) return say("none", "");
+    if (!cluster) return isLost() ? undefined : say("none", "");
     knows(cluster);
     const [kind, words] = judge(cluster);
     say(kind || (isHome() ? "" : "warn"), isHome() ? words : `${location.host} did not answer; this is ${nameOf(cluster.self)}. ${words}`);

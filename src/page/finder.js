@@ -41,7 +41,7 @@ async function readFields(words) {
 }
 
 /** Gives each series its current value as `remark`. */
-async function withValues(sources) {
+export async function withValues(sources) {
   const messages = await readValues(sources.map(one => one.topic));
   return sources.map(({topic, field}) => {
     const text = fieldsOf(messages.get(topic)?.body).find(one => one.field === field)?.text;

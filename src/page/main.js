@@ -77,7 +77,8 @@ dialog.querySelector("form").addEventListener("submit", async event => {
     await signIn(find("login-user").value.trim(), find("login-secret").value, find("login-keep").checked);
     location.reload();
   } catch (problem) {
-    find("login-why").textContent = problem.code === "login_refused" ? "The user name or the password is wrong." : problem.status ? problem.message : "The broker does not answer.";
+    const isWrong = problem.code === "login_refused" && problem.message.startsWith("there is no such user");
+    find("login-why").textContent = isWrong ? "The user name or the password is wrong." : problem.status ? problem.message : "The broker does not answer.";
     find("login-secret").select();
   }
 });

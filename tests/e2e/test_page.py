@@ -10,7 +10,7 @@ import pytest
 
 import mqtt
 from browser_page import PHONE, Page
-from cluster import ROOT, curl, wait_for
+from cluster import ROOT, curl, free_ports, wait_for
 from house import HOSTILE, TABS
 from test_deferred_fronts import LONG_INTERVAL, defer, on_disk, use_up_commits
 
@@ -102,6 +102,25 @@ def test_the_only_broker_comes_back(broker):
         broker.publish("t", "afterwards")
         page.wait("#tail td", "afterwards")
         page.wait("#state", "The broker is running")
+
+
+def test_a_user_without_a_role_sees_that_the_broker_is_gone(broker):
+    """Broken when old values look current to a user who may not ask for the state of the cluster."""
+    assert broker.http("POST", "/users/anonymous", json.dumps({"add": True, "publish": ["#"], "subscribe": ["#"]})).status == 200
+    broker.publish("hall", "21.5")
+    with Page(broker.url("/#charts?topic=hall")) as page:
+        page.wait("#series-found", "21.5")
+        broker.kill()
+        page.wait("#state", "No broker answers")
+        page("""await page.evaluate(async () => {
+            const {events} = await import(new URL('broker.js', document.querySelector('script[type=module]').src));
+            await new Promise(done => events.addEventListener('cluster', done));
+        })""")
+        assert "No broker answers" in page.text("#state")
+        broker.start()
+        wait_for(lambda: not page.text("#state"), what="the end of the notice")
+        broker.publish("hall", "17.7")
+        wait_for(lambda: "17.7" in page.text("#series-found"), 30, "the new value in the list of series")
 
 
 def test_each_message_is_shown_once(broker):
@@ -240,6 +259,15 @@ def test_users_sign_in(broker):
         page.wait("#users-command", f"--host http://127.0.0.1:{broker.port} --user 'ada'")
         page("await page.click('text=Sign out')")
         page.wait("#login", "Sign in")
+
+
+def test_a_port_for_operators_says_so(cluster):
+    """Broken when the page blames the password, although the port admits no user without a role."""
+    broker = cluster.add(free_ports(1)[0], args=["--require-login", "yes", "--operators-only", "yes"]).start()
+    with Page(broker.url("/")) as page:
+        page.wait("#login", "Sign in")
+        page("await page.fill('#login-user', 'lamp'); await page.fill('#login-secret', 'any'); await page.keyboard.press('Enter')")
+        page.wait("#login-why", "only for administrators and monitors")
 
 
 # ---- what the broker serves ----
