@@ -51,9 +51,13 @@ def test_docker(tmp_path):
         machine.wait_until_ready()
         machine.run(f"mosquitto_pub -h host.lan {ALICE}; mosquitto_pub -h host.lan --cafile /etc/mosquitto/certs/ca.crt {ALICE}")
         machine.run("mosquitto_pub -h host.lan -t door -m open", fails=True)
+        machine.run("curl -f -u alice:alice-pw --cacert /etc/mosquitto/certs/ca.crt https://host.lan:8883/latest/door")
         assert "are not used" not in machine.read("run/broker.log")
 
-        machine.run(f"hearsay invite localhost:3100 --dir broker | hearsay join --dir second; chown -R {SERVICE_UID}:{SERVICE_UID} second")
+        said = machine.run("hearsay invite localhost:3100 --dir broker | hearsay join --container --dir second")
+        enter, chown, docker = said.splitlines()[-3:]
+        machine.run(f"{enter}\n" + chown.replace("3000", str(SERVICE_UID)))
+        assert docker.endswith(f"-e HEARSAY_PORT=3100 --network host hearsay {arguments}")
         mounts = {inside: outside.replace("/home/broker", "/home/second") for inside, outside in mounts.items()}
         machine.start(in_container(machine, ENTRY + arguments.split(), mounts, "/conf") + " 2>/run/second.log")
         machine.run("until curl -sf localhost:3100/readyz; do sleep 0.1; done\n"

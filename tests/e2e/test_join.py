@@ -2,6 +2,8 @@
 
 import base64
 import hashlib
+import re
+import shutil
 import subprocess
 
 import pytest
@@ -212,3 +214,43 @@ def test_tls_is_added_and_renewed(cluster, tmp_path):
     kept = contents(tmp_path / "tls")
     assert "has TLS already" in hearsay("init", "--add-tls", cwd=tmp_path).stderr and contents(tmp_path / "tls") == kept
     assert "gets a copy of that certificate" in ok("invite", "localhost:3100", cwd=tmp_path).stderr
+
+
+def test_tls_is_added_to_the_listeners_of_devices(cluster, tmp_path):
+    # Broken if port 8883 copies a private listener that happens to come first, or only one address of the devices' port.
+    devices = "".join(f"listener 1883 {address}\npassword_file @/passwd\n" for address in ("0.0.0.0", "::"))
+    conf = "per_listener_settings true\nlistener 1884 192.0.2.1\nallow_anonymous true\n" + devices
+    subprocess.run(["ip", "address", "add", "192.0.2.1/32", "dev", "lo"], check=True)
+    assert translate(tmp_path, conf, {}, "--tls").returncode == 0
+    assert re.findall("address = (.*):8883", (tmp_path / "new/hearsay.conf").read_text()) == ["0.0.0.0", "[::]"]
+    start(cluster, tmp_path / "new")
+    tls = ("--cafile", tmp_path / "new/tls/ca.crt")
+    assert admits(8883, "-u", "alice", "-P", "alice-pw", *tls) and not admits(8883, *tls)
+
+
+def test_each_broker_keeps_its_own_listeners(tmp_path):
+    # Broken if a new invitation removes the listener that the first one asked for, or another section without a word.
+    first, second = tmp_path / "first", tmp_path / "second"
+    ok("init", "--dir", first, cwd=tmp_path)
+    assert join(second, ok("invite", "localhost:3100", cwd=first).stdout).returncode == 0
+    for folder, sections in ((first, '[listener "own-vpn"]\naddress = 10.8.0.1:1885\n'),
+                             (second, '[listener "own-vpn"]\naddress = 10.8.0.2:1885\n[listener "guests"]\naddress = *:1886\n')):
+        with open(folder / "hearsay.conf", "a") as conf:
+            conf.write(sections)
+    for removed in ['[listener "guests"]'], []:
+        done = join(second, ok("invite", "localhost:3100", cwd=first).stdout)
+        assert done.returncode == 0 and re.findall(r"(\[.*\]) is removed", done.stderr) == removed, done.stderr
+        assert re.findall("address = (.*)", (second / "hearsay.conf").read_text()) == ["10.8.0.2:1885"]
+
+
+def test_a_replaced_first_broker_signs_again(tmp_path):
+    # Broken if each of two brokers sends the user to the other one for a new certificate.
+    lost, second, new = tmp_path / "lost", tmp_path / "second", tmp_path / "new"
+    ok("init", "--tls", "--dir", lost, cwd=tmp_path)
+    assert join(second, ok("invite", "localhost:3100", cwd=lost).stdout).returncode == 0
+    assert join(new, ok("invite", "localhost:3000", cwd=second).stdout).returncode == 0
+    assert "restore tls/ca.key and tls/ca.crt" in hearsay("init", "--add-tls", cwd=new).stderr
+    shutil.copytree(lost / "tls", new / "tls")
+    assert "Devices keep their ca.crt" in ok("init", "--add-tls", "--alias", "mqtt.lan", cwd=new).stdout
+    assert join(second, ok("invite", "localhost:3100", cwd=new).stdout).returncode == 0
+    subprocess.run(["openssl", "verify", "-CAfile", lost / "tls/ca.crt", "-verify_hostname", "mqtt.lan", second / "tls/localhost.crt"], check=True)

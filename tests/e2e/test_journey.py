@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import shutil
 import subprocess
 
@@ -196,8 +197,10 @@ def test_the_service_replaces_mosquitto_and_gives_way_again(tmp_path):
         assert (machine.folder / "etc/hearsay/hearsay.conf").stat().st_uid == 0
         assert (machine.folder / "lib/hearsay/data/broker.db").stat().st_uid == SERVICE_UID
         machine.run(switch + with_tls)
-        assert "has been changed" in machine.run(translate, fails=True)
+        refusal = machine.run(translate, fails=True)
+        assert "has been changed" in refusal
         machine.run("systemctl is-active hearsay\n" + from_guide(MOSQUITTO, "Go back")[0] + with_tls)
+        machine.run(re.search("sudo sh .*", refusal)[0] + "\n" + translate + switch + with_tls)
 
 
 @pytest.mark.parametrize("page, heading", [(PI, "Set up the broker"), (INSTALL, "A broker as a service")])
@@ -211,6 +214,16 @@ def test_a_new_service(page, heading, tmp_path):
         machine.run("mosquitto_pub -h pi.lan -t a -m 1 -q 1 -u admin -P $(cat /var/lib/hearsay/admin.secret)")
         assert "not authorised" in machine.run("mosquitto_pub -h pi.lan -t a -m 1", fails=True)
         assert "with --host" in machine.run("hearsay invite 192.168.1.12 --service", fails=True)
+
+
+def test_a_broker_in_a_folder_is_reached_by_the_name_of_its_machine(tmp_path):
+    # Broken if the broker listens only at the loopback address that Debian gives a machine's own name.
+    with Network(tmp_path) as network:
+        machine = network.add("pi.lan", "192.168.1.11")
+        network.point("raspberrypi", "127.0.1.1")
+        machine.run("hearsay init --host raspberrypi\nhearsay broker --config hearsay.conf > log 2>&1 &\n"
+                    "until curl -sf raspberrypi:3000/readyz; do sleep 0.1; done")
+        machine.run("mosquitto_pub -h 192.168.1.11 -t a -m 1 -q 1 -u admin -P $(cat admin.secret)")
 
 
 def test_a_broker_in_a_folder_invites_another(tmp_path):

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-enum { MQTT_TLS_PORT = 8883 };
+enum { MQTT_PORT = 1883, MQTT_TLS_PORT = 8883 };
 
 const char *
 certificate_find_authority(struct draft *d)
@@ -43,39 +43,59 @@ has_setting(const struct draft_line *header, const char *name)
     return false;
 }
 
-/* Returns the address line of the first listener for devices on other machines, or else that of the
- * first one for this machine, or NULL. */
-static const struct draft_line *
-find_device_listener(struct draft *d)
+/* Returns true, and the address, if the line has the address of a listener that devices can use. */
+static bool
+read_device_address(struct draft *d, const struct draft_line *l, struct draft_address *a)
 {
-    const struct draft_line *local = NULL;
-    struct draft_address     a;
-    for (const struct draft_line *l = d->first; l; l = l->next) {
-        if (!draft_is_listener_address(l) || !draft_parse_address(d, str_of(l->value), &a) ||
-            has_setting(l->header, "proxy-protocol") || has_setting(l->header, "operators-only"))
-            continue;
-        if (strcmp(a.host, "localhost") != 0 && strcmp(a.host, "::1") != 0 &&
-            !str_starts(str_of(a.host), STR("127.")))
-            return l;
-        local = local ? local : l;
-    }
-    return local;
+    return draft_is_listener_address(l) && draft_parse_address(d, str_of(l->value), a) &&
+           !has_setting(l->header, "proxy-protocol") && !has_setting(l->header, "operators-only") &&
+           !draft_is_of_own_listener(l);
 }
 
-/* The new port admits the same callers at the same address as the listener that it copies. */
-static void
-add_tls_listener(struct draft *d, const struct draft_line *address)
+/* Returns the port of the listener that most devices use, or 0.  The listener with the widest reach
+ * wins, then the one with MQTT's own port, and then the first one. */
+static long
+find_device_port(struct draft *d)
 {
     struct draft_address a;
-    struct buf           text = {0};
-    CHECK(draft_parse_address(d, str_of(address->value), &a));
-    a.port = MQTT_TLS_PORT;
-    buf_sayf(&text, "\n[listener \"tls-%d\"]\naddress = %s\ntls-required = yes\n", MQTT_TLS_PORT,
-             draft_format_address(d, a));
-    for (const struct draft_line *l = address->header; l && l->header == address->header;
-         l                          = l->next)
-        if (l->text && l->name[0] != '\0' && l != address && strcmp(l->name, "tls-required") != 0)
-            buf_sayf(&text, "%s\n", l->text);
+    long                 port      = 0;
+    int                  best_rank = -1;
+    for (const struct draft_line *l = d->first; l; l = l->next) {
+        if (!read_device_address(d, l, &a))
+            continue;
+        bool is_local = strcmp(a.host, "localhost") == 0 || strcmp(a.host, "::1") == 0 ||
+                        str_starts(str_of(a.host), STR("127."));
+        int reach = draft_is_any_host(a.host) ? 2 : !is_local;
+        int rank  = 2 * reach + (a.port == MQTT_PORT);
+        if (rank > best_rank) {
+            best_rank = rank;
+            port      = a.port;
+        }
+    }
+    return port;
+}
+
+/* Each new listener admits the same callers at the same address as one of those at `port`. */
+static void
+add_tls_listeners(struct draft *d, long port)
+{
+    struct draft_address a;
+    struct buf           text  = {0};
+    unsigned             count = 0;
+    for (const struct draft_line *address = d->first; address; address = address->next) {
+        if (!read_device_address(d, address, &a) || a.port != port)
+            continue;
+        a.port = MQTT_TLS_PORT;
+        count++;
+        buf_sayf(&text, "\n[listener \"tls-%d%s\"]\naddress = %s\ntls-required = yes\n",
+                 MQTT_TLS_PORT, count > 1 ? draft_format(d, "-%u", count) : "",
+                 draft_format_address(d, a));
+        for (const struct draft_line *l = address->header; l && l->header == address->header;
+             l                          = l->next)
+            if (l->text && l->name[0] != '\0' && l != address &&
+                strcmp(l->name, "tls-required") != 0)
+                buf_sayf(&text, "%s\n", l->text);
+    }
     buf_sayf(&text, DRAFT_END);
     draft_append(d, buf_str(&text));
     buf_fini(&text);
@@ -84,15 +104,15 @@ add_tls_listener(struct draft *d, const struct draft_line *address)
 void
 certificate_add_options(struct draft *d)
 {
-    const char              *host = draft_get(d, "host"), *listen = draft_get(d, "listen");
-    const struct draft_line *listener = find_device_listener(d);
-    struct draft_address     a        = {.host = ""};
+    const char          *host = draft_get(d, "host"), *listen = draft_get(d, "listen");
+    long                 port = find_device_port(d);
+    struct draft_address a    = {.host = ""};
     draft_set(d, "tls-cert", draft_format(d, INIT_TLS "/%s.crt", host));
     draft_set(d, "tls-key", draft_format(d, INIT_TLS "/%s.key", host));
     if (has_tls_port(d))
         return;
-    if (listener && (listen[0] == '\0' || draft_is_on(d, "operators-only"))) {
-        add_tls_listener(d, listener);
+    if (port != 0 && (listen[0] == '\0' || draft_is_on(d, "operators-only"))) {
+        add_tls_listeners(d, port);
         return;
     }
     (void)draft_parse_address(d, str_cut(str_of(listen), 0, strcspn(listen, ", ")), &a);
@@ -132,10 +152,11 @@ list_names(struct draft *d, const char *host, const struct option_value *aliases
     for (unsigned i = 0; aliases && i < aliases->count; i++)
         fits &= add_name(names, aliases->text[i]);
     /* Devices reach a listener whatever the broker's host is, as they reached Mosquitto. */
-    const struct draft_line *listener = find_device_listener(d);
-    if (listener && draft_parse_address(d, str_of(listener->value), &a))
-        fits &= add_name(names, a.host);
-    if (listener && strcmp(host, "localhost") == 0 && gethostname(machine, HOST_NAME_MAX) == 0)
+    long port = find_device_port(d);
+    for (const struct draft_line *l = d->first; l; l = l->next)
+        if (read_device_address(d, l, &a) && a.port == port)
+            fits &= add_name(names, a.host);
+    if (port != 0 && strcmp(host, "localhost") == 0 && gethostname(machine, HOST_NAME_MAX) == 0)
         fits &= add_name(names, draft_format(d, "%s", machine));
     return fits;
 }
@@ -213,11 +234,14 @@ check_may_sign(struct draft *d, const struct place *p)
     if (certificate_find_authority(d))
         return true;
     if (d->first && str_starts(str_of(d->first->text), STR(INVITED_BY)))
-        return place_say(p,
-                         "devices have to trust one authority at all brokers: run this command at "
-                         "%s, and invite this broker again. If that one is gone for good, remove "
-                         "the first line of %s",
-                         d->first->text + strlen(INVITED_BY), p->config);
+        return place_say(
+            p,
+            "devices have to trust one authority at all brokers: run this command at "
+            "%s, and invite this broker again. If no broker has the authority any more, "
+            "restore " INIT_TLS "/ca.key and " INIT_TLS
+            "/ca.crt from a backup into this broker's folder; "
+            "or, for a new authority, remove the first line of %s",
+            d->first->text + strlen(INVITED_BY), p->config);
     return cert[0] == '\0' ||
            place_say(p,
                      "the broker has TLS already, and devices trust the authority of '%s', whose "

@@ -173,6 +173,14 @@ draft_is_listener_address(const struct draft_line *l)
 }
 
 bool
+draft_is_of_own_listener(const struct draft_line *l)
+{
+    const char *name =
+        l->header && is_header_of(l->header, "listener") ? strchr(l->header->text, '"') : NULL;
+    return name && str_starts(str_of(name), STR("\"own-"));
+}
+
+bool
 draft_names_file(const struct draft_line *l)
 {
     if (!l->text || l->value[0] == '\0')
@@ -285,4 +293,10 @@ draft_format_address(struct draft *d, struct draft_address a)
     return a.host[0] == '\0'
                ? draft_format(d, "%ld", a.port)
                : draft_format(d, strchr(a.host, ':') ? "[%s]:%ld" : "%s:%ld", a.host, a.port);
+}
+
+bool
+draft_is_any_host(const char *host)
+{
+    return host[strspn(host, "*0.:")] == '\0';
 }

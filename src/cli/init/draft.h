@@ -52,6 +52,9 @@ void draft_add(struct draft *d, const char *name, const char *item);
 
 bool draft_is_option(const struct draft_line *l, const char *name);
 bool draft_is_listener_address(const struct draft_line *l);
+/* Returns true for each line of a [listener "own-NAME"].  Such a section belongs to one broker: no
+ * invitation carries or removes it. */
+bool draft_is_of_own_listener(const struct draft_line *l);
 /* Returns true if the value is the path of a file that the broker reads. */
 bool draft_names_file(const struct draft_line *l);
 /* A NULL value removes the line. */
@@ -65,5 +68,7 @@ struct draft_address {
 /* Returns false for a Unix socket, and for a text without a port. */
 bool        draft_parse_address(struct draft *d, struct str text, struct draft_address *out);
 const char *draft_format_address(struct draft *d, struct draft_address a);
+/* Returns true for a host such as "*" or "::", which stands for all addresses of the machine. */
+bool draft_is_any_host(const char *host);
 
 #endif

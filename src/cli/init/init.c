@@ -2,12 +2,12 @@
 #include "cli/access/key.h"
 #include "cli/init/certificate.h"
 #include "cli/init/choices.h"
+#include "cli/init/container.h"
 #include "cli/init/first_run.h"
 #include "cli/init/relocate.h"
 #include "cli/init/service.h"
 #include "cli/mosquitto/translation.h"
 #include "cli/print/plain.h"
-#include "cli/print/shell.h"
 #include "cli/stop.h"
 #include "io/resolve.h"
 #include "io/secret.h"
@@ -29,14 +29,17 @@ struct setup {
     char                      secret[SECRET_TEXT_BYTES], hash[SECRET_HASH_BYTES];
 };
 
-/* Debian gives a machine's own name the address 127.0.1.1, at which no device finds it. */
+/* Debian gives a machine's own name the address 127.0.1.1, at which no device finds it.  Brokers in
+ * folders may have names for other loopback addresses on purpose, to share one machine. */
 static bool
-is_name_of_loopback(const char *host)
+is_host_out_of_reach(const struct init_choices *c)
 {
-    struct endpoint e;
-    const char     *why;
-    return !strstr(host, "localhost") && endpoint_parse(str_of(host), 0, &e) != ERR_OK &&
-           resolve_now(str_of(host), 0, &e, &why) == ERR_OK && endpoint_is_loopback(&e);
+    static const uint8_t debian[] = {127, 0, 1, 1};
+    struct endpoint      e;
+    const char          *why;
+    return !strstr(c->host, "localhost") && endpoint_parse(str_of(c->host), 0, &e) != ERR_OK &&
+           resolve_now(str_of(c->host), 0, &e, &why) == ERR_OK && endpoint_is_loopback(&e) &&
+           (c->place.is_service || memcmp(e.ip, debian, sizeof debian) == 0);
 }
 
 static void
@@ -63,7 +66,7 @@ write_options(const struct setup *s, struct buf *out)
         "# If one of these lines is lost, a reload does not open the broker or erase messages.\n"
         "reload-guard = yes\n\n",
         c->host, c->port);
-    if (c->place.is_service && is_name_of_loopback(c->host))
+    if (is_host_out_of_reach(c))
         buf_sayf(out,
                  "# This machine takes its own name for a loopback address.\nbind = 0.0.0.0\n\n");
     if (s->translation) {
@@ -147,45 +150,6 @@ write_files(struct setup *s, struct change *f)
     return ok;
 }
 
-/* A listener at one address of the machine works only in the machine's own network. */
-static const char *
-format_container_ports(struct setup *s)
-{
-    struct draft        *d = &s->config;
-    struct draft_address a;
-    const char          *flags = "";
-    for (const struct draft_line *l = d->first; l; l = l->next) {
-        bool is_main = draft_is_option(l, "port");
-        if (!(is_main || draft_is_option(l, "listen") || draft_is_listener_address(l)) ||
-            !draft_parse_address(d, str_of(l->value), &a))
-            continue;
-        if (a.host[strspn(a.host, "*0.:")] != '\0')
-            return " --network host";
-        bool is_private = is_main && s->translation && strcmp(s->choices->host, "localhost") == 0;
-        flags = draft_format(d, "%s -p %s%ld:%ld", flags, is_private ? "127.0.0.1:" : "", a.port,
-                             a.port);
-    }
-    return flags;
-}
-
-/* The image keeps its log in /data, so the folder with the users has to be mounted there. */
-static void
-print_container_start(struct setup *s)
-{
-    if (strcmp(s->choices->place.dir, ".") != 0) {
-        printf("  cd ");
-        shell_print_word(stdout, s->choices->place.dir);
-        printf("\n");
-    }
-    printf("  sudo chown -R 3000:3000 .\n"
-           "  docker run -d --name hearsay -v \"$PWD:/conf\" -v \"$PWD/" INIT_DATA
-           ":/data\" -w /conf");
-    if (s->choices->port != DEFAULT_PORT)
-        printf(" -e HEARSAY_PORT=%ld", s->choices->port);
-    printf("%s", format_container_ports(s));
-    printf(" hearsay --config " INIT_CONFIG "\n");
-}
-
 static void
 print_next_steps(struct setup *s)
 {
@@ -202,7 +166,7 @@ print_next_steps(struct setup *s)
     if (s->translation && p->is_service)
         printf("  sudo systemctl disable --now mosquitto\n");
     if (c->is_for_container)
-        print_container_start(s);
+        container_print_start(&s->config, p);
     else
         place_print_start(p);
     printf("Look at it:\n  %shearsay status%s --credentials %s%s.secret\n", sudo, port, dir,

@@ -154,7 +154,7 @@ move_address(struct invite *v, struct str text)
     struct draft_address a;
     if (!draft_parse_address(&v->draft, text, &a))
         return v->is_guest_here ? NULL : draft_format(&v->draft, "%.*s", STR_ARG(text));
-    bool is_any = a.host[strspn(a.host, "*0.:")] == '\0';
+    bool is_any = draft_is_any_host(a.host);
     if (is_any && a.host[0] != '\0' && v->is_guest_here && v->port_shift == 0)
         place_say(&v->place,
                   "warning: both brokers would listen at %.*s on this machine; to move all ports "
@@ -169,6 +169,13 @@ move_address(struct invite *v, struct str text)
 }
 
 static void
+remove_section(struct draft *d, struct draft_line *header)
+{
+    for (struct draft_line *l = header; l && l->header == header; l = l->next)
+        draft_change(d, l, NULL);
+}
+
+static void
 move_listeners(struct invite *v, struct draft_line *l)
 {
     const char *moved = NULL;
@@ -179,13 +186,13 @@ move_listeners(struct invite *v, struct draft_line *l)
         else
             place_say(&v->place,
                       "warning: the listener at %.*s is left out, because that address belongs to "
-                      "this broker; add one to the new broker's options if devices need it",
+                      "this broker; if devices need one, add a [listener \"own-NAME\"] to the new "
+                      "broker's options, which later invitations leave in place",
                       STR_ARG(item));
     }
     draft_change(&v->draft, l, moved);
-    for (struct draft_line *other = l->header; !moved && other && other->header == l->header;
-         other                    = other->next)
-        draft_change(&v->draft, other, NULL);
+    if (!moved)
+        remove_section(&v->draft, l->header);
 }
 
 static void
@@ -194,6 +201,8 @@ rewrite_options(struct invite *v)
     struct draft *d    = &v->draft;
     const char   *bind = draft_get(d, "bind");
     for (struct draft_line *l = d->first; l; l = l->next) {
+        if (draft_is_of_own_listener(l))
+            remove_section(d, l->header);
         if (draft_is_option(l, "listen") || draft_is_listener_address(l))
             move_listeners(v, l);
         if (l->text && l->header && strcmp(l->name, "url") == 0 && !v->is_guest_here &&

@@ -6,6 +6,7 @@
 #include "base/text.h"
 #include "cli/init/bundle.h"
 #include "cli/init/choices.h"
+#include "cli/init/container.h"
 #include "cli/init/service.h"
 #include "cli/stop.h"
 #include "io/file.h"
@@ -21,19 +22,23 @@
 
 enum { READ_BYTES = 4096 };
 
-static const struct option_row   rows[] = {PLACE_ROWS};
-static const struct command_line usage  = {
-     .name     = NAME,
-     .operands = "",
-     .about =
-         "Sets up a further broker of a cluster. It reads the output of 'hearsay invite' from\n"
-          "standard input; at a terminal, paste it. The broker gets its users and messages from\n"
-          "the cluster when it starts.\n\n"
-          "If the broker is a member of that cluster already, it keeps its data, and gets the new\n"
-          "options and certificates. The former options stay in hearsay.conf.old.",
-     .examples = "  hearsay join --dir broker < invitation\n"
-                  "  sudo hearsay join --service\n",
-     CLI_ROWS(rows),
+static const struct option_row rows[] = {
+    PLACE_ROWS,
+    {"container", OPTION_FLAG, NULL, "", "print the commands that run the folder in a container"},
+};
+static const struct command_line usage = {
+    .name     = NAME,
+    .operands = "",
+    .about =
+        "Sets up a further broker of a cluster. It reads the output of 'hearsay invite' from\n"
+        "standard input; at a terminal, paste it. The broker gets its users and messages from\n"
+        "the cluster when it starts.\n\n"
+        "If the broker is a member of that cluster already, it keeps its data, and gets the new\n"
+        "options and certificates. The former options stay in hearsay.conf.old. The broker also\n"
+        "keeps 'bind', and each [listener] whose name begins with \"own-\".",
+    .examples = "  hearsay join --dir broker < invitation\n"
+                "  sudo hearsay join --service\n",
+    CLI_ROWS(rows),
 };
 
 struct join {
@@ -42,7 +47,7 @@ struct join {
     struct service_room room;
     struct draft        draft, former;
     struct bundle       bundle;
-    bool                is_member;
+    bool                is_member, is_for_container;
 };
 
 /* ---- the invitation ---- */
@@ -145,7 +150,9 @@ take_over_member(struct join *j)
         return place_say(p,
                          "%s belongs to a broker without this cluster's key, and is never "
                          "overwritten: move that broker's files away%s",
-                         p->config, p->is_service ? "" : ", or name another folder with --dir");
+                         p->config,
+                         p->is_service ? " with: " SERVICE_CLEAR
+                                       : ", or name another folder with --dir");
     if (strcasecmp(host, draft_get(&j->former, "host")) != 0 ||
         strcmp(port, draft_get(&j->former, "port")) != 0)
         return place_say(p,
@@ -155,7 +162,31 @@ take_over_member(struct join *j)
     draft_set(&j->draft, "data", draft_data_dir(&j->former));
     if (draft_get(&j->former, "bind")[0] != '\0')
         draft_set(&j->draft, "bind", draft_get(&j->former, "bind"));
+    bool has_own_listener = false;
+    for (const struct draft_line *l = j->former.first; l; l = l->next) {
+        if (!draft_is_of_own_listener(l) || (l != l->header && l->name[0] == '\0'))
+            continue;
+        draft_append(&j->draft, str_of(l->text));
+        has_own_listener = true;
+    }
+    if (has_own_listener)
+        draft_append(&j->draft, STR(DRAFT_END));
     return true;
+}
+
+static void
+name_removed_sections(const struct join *j)
+{
+    for (const struct draft_line *old = j->former.first; old; old = old->next) {
+        if (old != old->header)
+            continue;
+        const struct draft_line *l = j->draft.first;
+        while (l && !(l == l->header && strcmp(l->text, old->text) == 0))
+            l = l->next;
+        if (!l)
+            place_say(&j->place, "%s is removed, because the invitation has no such section",
+                      old->text);
+    }
 }
 
 /* ---- the command ---- */
@@ -200,10 +231,11 @@ install_broker(struct join *j)
 }
 
 static void
-print_next_steps(const struct join *j)
+print_next_steps(struct join *j)
 {
     const struct place *p = &j->place;
     if (j->is_member) {
+        name_removed_sections(j);
         printf("The broker has the new options; the former ones are in %s" CHANGE_OLD ".\n"
                "To use them, %s on this machine.\n",
                p->config, place_restart_advice(p));
@@ -211,7 +243,10 @@ print_next_steps(const struct join *j)
     }
     printf("The new broker is set up. It gets the users and messages from the cluster.\n"
            "Start the broker:\n");
-    place_print_start(p);
+    if (j->is_for_container)
+        container_print_start(&j->draft, p);
+    else
+        place_print_start(p);
 }
 
 int
@@ -224,6 +259,11 @@ cli_join(int argc, char **argv)
         return code;
     if (!place_choose(&j.place, &o))
         return EXIT_USAGE;
+    j.is_for_container = options_value(&o, "container")->flags > 0 && options_flag(&o, "container");
+    if (j.is_for_container && j.place.is_service) {
+        place_say(&j.place, "a container is not the service: leave out --service");
+        return EXIT_USAGE;
+    }
     stop_catch();
     bool ok = read_invitation(&j) && check_addresses(&j) && install_broker(&j);
     if (ok)

@@ -141,16 +141,22 @@ place_restart_advice(const struct place *p)
 }
 
 void
+place_print_cd(const struct place *p)
+{
+    if (strcmp(p->dir, ".") == 0)
+        return;
+    printf("  cd ");
+    shell_print_word(stdout, p->dir);
+    printf("\n");
+}
+
+void
 place_print_start(const struct place *p)
 {
     if (p->is_service) {
         printf("  sudo systemctl enable --now hearsay\n");
         return;
     }
-    if (strcmp(p->dir, ".") != 0) {
-        printf("  cd ");
-        shell_print_word(stdout, p->dir);
-        printf("\n");
-    }
+    place_print_cd(p);
     printf("  hearsay broker --config " INIT_CONFIG " &\n");
 }

@@ -55,6 +55,8 @@ bool place_say(const struct place *p, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 /* Returns the words with which a user makes the broker read its options anew. */
 const char *place_restart_advice(const struct place *p);
+/* Prints an indented line with the command that enters `dir`, unless the user is there. */
+void place_print_cd(const struct place *p);
 /* Prints the commands that start the broker, each on an indented line. */
 void place_print_start(const struct place *p);
 

@@ -69,9 +69,10 @@ service_make_room(struct service_room *r, struct change *c)
 {
     const struct place *p = c->place;
     if (!service_is_unchanged())
-        return place_say(p, SERVICE_CONFIG " has been changed, and is never overwritten. To keep "
-                                           "that broker, use 'hearsay init --add-tls' and 'hearsay "
-                                           "invite'; to replace it, move the file away");
+        return place_say(p, SERVICE_CONFIG
+                         " has been changed, and is never overwritten. To keep "
+                         "that broker, use 'hearsay init --add-tls' and 'hearsay "
+                         "invite'; to replace it, move its files away with: " SERVICE_CLEAR);
     if (!change_check_absent(c, INIT_KEY))
         return false;
     /* A service that cannot get Mosquitto's port is not active, but starts every few seconds. */
