@@ -9,7 +9,7 @@
 enum { SOURCE_COLUMN = 48 };
 
 static const struct option_row rows[] = {
-    CLI_ADMIN_ROWS,
+    CLI_BROKER_ROWS,
     {"json", OPTION_FLAG, NULL, "", "print the broker's JSON answer unchanged"},
 };
 static const struct command_line usage = {

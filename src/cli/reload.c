@@ -6,7 +6,7 @@
 
 #define NAME "reload"
 
-static const struct option_row   rows[] = {CLI_ADMIN_ROWS};
+static const struct option_row   rows[] = {CLI_BROKER_ROWS};
 static const struct command_line usage  = {
      .name     = NAME,
      .operands = "",

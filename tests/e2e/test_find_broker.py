@@ -75,6 +75,7 @@ def test_commands_need_nothing_else(sites, tmp_path, flag):
     assert "21.5" in run("subscribe", "--topic", "home/hall", "--from", "earliest", "--count", "1")
     assert run("sub", "-t", "home/hall", "-C", "1") == "21.5\n"
     assert f"127.0.0.1:{site.port}" in run("status")
+    assert run("sub", "-t", "home/hall", "--last", "1", "-C", "1") == "21.5\n" and "/series/" not in run("clients", "refused")
     assert run("health") == "ok\n"
     assert "home/attic" in run("topics")
     assert "21.5" in run("history", "--topic", "home/hall")
@@ -109,7 +110,7 @@ def test_variables_make_nobody_the_administrator(sites):
     # Broken if a script in the broker's container gains rights, or talks to another broker than before.
     site = sites("site").start()
     env = {"HEARSAY_DATA": site.data, "HEARSAY_CONFIG": site.config, "HEARSAY_HOST": "127.0.0.1", "HEARSAY_PORT": str(site.port)}
-    for words in ["publish", "--topic", "a", "b"], ["status"], ["topics"], ["export"]:
+    for words in ["publish", "--topic", "a", "b"], ["status"], ["topics"], ["export"], ["config"], ["reload"]:
         done = hearsay(*words, env=env)
         assert done.returncode == REFUSED and "--data" in done.stderr, done.stderr
     assert "There is no variable for --data or --config.\n" in works("status", "--help")

@@ -164,7 +164,8 @@ http_set_summary(struct http_conn *h, struct str first, struct str second)
 }
 
 /* Working clients get some problems all the time, such as "no message yet", or "not ready" from a
- * health check.  Those are not reported.  conn_login() reports a wrong login itself. */
+ * health check, and libhearsay provokes one to recognise the release (client/range.h).  Those are
+ * not reported.  conn_login() reports a wrong login itself. */
 static void
 report_problem(struct conn *c, uint32_t request, const struct http_problem *p)
 {
@@ -175,6 +176,7 @@ report_problem(struct conn *c, uint32_t request, const struct http_problem *p)
     struct str path = str_cut(r.topic, str_index(r.topic, ' ') + 1, r.topic.n);
     bool       is_routine =
         p->status == 404 || p->status == 409 || p->status == 412 ||
+        (p->status == 400 && str_eq(path, STR("/series/"))) ||
         (p->status == 503 && (str_eq(path, STR("/readyz")) || str_eq(path, STR("/"))));
     if (!is_routine && strcmp(p->code, "login_refused") != 0)
         conn_report_refusal(c, &r, "%s", p->detail);
