@@ -155,7 +155,7 @@ put_statistics(const struct view *all)
         printf(" and %llu s behind the log", (unsigned long long)(lag_ms / 1000));
     }
     if (has_some(&sums, "hole_hours"))
-        put("; a hole of %.*s hours waits for peers", view_get(&sums, "hole_hours"));
+        put("; asking the other brokers for %.*s earlier hours", view_get(&sums, "hole_hours"));
     if (has_some(&sums, "missed"))
         put("; %.*s messages were gone before they were counted", view_get(&sums, "missed"));
     if (has_some(&sums, "refused"))

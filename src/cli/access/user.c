@@ -49,10 +49,10 @@ static const struct command_line usage = {
         "  check          say which rule lets NAME publish or subscribe to TOPIC, or forbids it\n"
         "  import         take over Mosquitto's password_file and acl_file, or its\n"
         "                 dynamic-security.json\n\n"
-        "The user 'anonymous' stands for callers without a login. Until it exists, they may do\n"
-        "everything. In filters, + matches one level and # the rest; %u stands for the user's\n"
-        "name, and %c for the MQTT client id. A client chooses its own id, so a user with a %c\n"
-        "filter can read the history of any client id.\n\n"
+        "The user 'anonymous' stands for callers without a login. If a broker has neither that\n"
+        "user nor require-login, they may do everything. In filters, + matches one level and #\n"
+        "the rest; %u stands for the user's name, and %c for the MQTT client id. A client chooses\n"
+        "its own id, so a user with a %c filter can read the history of any client id.\n\n"
         "Mosquitto refuses clients without a login by default, so import adds 'anonymous' without\n"
         "rights, unless you give --allow-anonymous.",
     .operands_max = 4,

@@ -173,12 +173,12 @@ static void
 write_open_warning(const struct server *s, struct buf *out)
 {
     buf_sayf(out, "this broker is open: anybody who reaches its port may read, publish and "
-                  "administer without a login. To close it, ");
+                  "administer without a login. To require one, set require-login = yes");
     if (has_folder(s)) {
-        buf_sayf(out, "run on its machine: ");
+        buf_sayf(out, ", or run on its machine: ");
         write_command(s, "add", out);
     } else {
-        buf_sayf(out, "set require-login = yes and add users to its configuration file");
+        buf_sayf(out, " and add users to its configuration file");
     }
     CHECK(buf_add(out, (struct str){(const uint8_t *)"", 1}) == ERR_OK);
 }

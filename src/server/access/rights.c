@@ -283,8 +283,8 @@ server_explain_right(const struct server *s, const struct right_question *q, str
         return EXTENT_NONE;
     }
     if (!u && server_is_open(s)) {
-        buf_sayf(reason,
-                 "there is no such user, but the broker is open, so everybody may do everything");
+        buf_sayf(reason, "there is no such user, but the broker requires no login, so everybody "
+                         "may do everything");
         return EXTENT_ALL;
     }
     if (!u || u->is_damaged) {

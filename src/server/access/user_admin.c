@@ -241,7 +241,7 @@ remove_anonymous(struct conn *c, uint64_t ref, uint32_t *answers)
     endpoint_text(&from, address);
     tracef(TRACE_WARN,
            "%.*s%s%s removes the user 'anonymous', which opens every broker of the cluster that "
-           "has no require-login. To close them again, add that user",
+           "has no require-login. To require a login again, add that user",
            STR_ARG(name.n > 0 ? name : STR("the local administrator")), name.n > 0 ? " at " : "",
            name.n > 0 ? address : "");
     return ERR_OK;

@@ -453,7 +453,7 @@ static const struct api_field cluster[] = {
     {"mqtt", "MqttCounts", ""},
     {"statistics?", "Statistics", "if this broker keeps statistics"},
     {"connectors?", "Connector[]", "the bridges and hooks of this broker, if it has any"},
-    {"warning?", "string", "present if the broker is open and listens beyond loopback"},
+    {"warning?", "string", "present if the broker requires no login and listens beyond loopback"},
     {"refused_reload?", "RefusedReload", "present if the last reload was refused"},
     {"kept_settings?", "integer", "removed settings that reload-guard keeps in force"},
     {"engine?", "Engine", "present with JetStream"},
