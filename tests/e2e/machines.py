@@ -26,7 +26,7 @@ UNIT = dict(re.findall(r"^(\w+)=(.*)$", source("packaging/hearsay.service"), re.
 SCRIPTS = {
     "sudo": 'exec "$@"',
     "ssh": 'machine="$MACHINES/$1"; shift; exec nsenter -m -t "$(cat "$machine/pid")" bash -c "cd $machine/home; $*"',
-    "apt": 'cp /run/bin/hearsay /run/bin/next && mv /run/bin/next /run/bin/hearsay && systemctl restart hearsay',
+    "apt": 'install "$PACKAGED" /run/bin/next && mv /run/bin/next /run/bin/hearsay && systemctl restart hearsay',
     "systemctl": f'''
         unit=${{*: -1}} file=/run/${{*: -1}}.pid
         is_active() {{ [ -s $file ] && grep -qs '^State:.[^Z]' /proc/$(cat $file)/status; }}
@@ -88,7 +88,8 @@ class Machine:
         if PROGRAM:
             self.write("run/bin/mosquitto", f'#!/bin/sh\nLD_LIBRARY_PATH={":".join(glob.glob(f"{HOME}/lib/*"))} exec {PROGRAM} "$@"\n', 0o755)
         subprocess.run(["chmod", "-R", "a+rX", self.folder], check=True)
-        self.env = clean_env({"PATH": "/run/bin:/usr/bin:/usr/sbin:/bin", "MACHINES": str(network.folder), "PYTHONUNBUFFERED": "1"})
+        self.env = clean_env({"PATH": "/run/bin:/usr/bin:/usr/sbin:/bin", "MACHINES": str(network.folder), "PACKAGED": BIN,
+                              "PYTHONUNBUFFERED": "1"})
         self.holder = subprocess.Popen(["unshare", "--mount", "sh", "-ec", MOUNTS], cwd=self.folder, stdout=subprocess.PIPE, process_group=0)
         self.started = [self.holder]
         assert self.holder.stdout.readline()

@@ -8,6 +8,7 @@ import subprocess
 
 import pytest
 
+import releases
 from cluster import wait_for
 from machines import HAS_USERS, SERVICE_UID, Network, from_guide
 from mosquitto_setups import PASSWORDS
@@ -70,18 +71,31 @@ class Journey:
         count = self.house.read("plain").count("0\n")
         wait_for(lambda: self.house.run(publish(COUNTER, 0)) or self.house.read("plain").count("0\n") > count, 30, "the reader")
 
-    def move_from_mosquitto(self):
+    def move_from_mosquitto(self, commands=None):
         install_mosquitto(self.first)
         self.start_device("plain", f"exec mosquitto_sub -h mqtt.lan -u bob -P bob-pw -i plain -c -q 1 -t {COUNTER}")
         self.readers.append("plain")
         self.reach_reader()
         self.house.run(publish("home/lamp", "on", "-r"))
-        for block in from_guide(MOSQUITTO, "Replace the service"):
+        for block in commands or from_guide(MOSQUITTO, "Replace the service"):
             assert "\nlacking" not in self.first.run(block)
-        [block] = from_guide(MOSQUITTO, "Copy the retained messages")
-        self.first.run(block.replace("&\n", "&\nuntil nc -z 127.0.0.1 1884; do kill -0 $!; done\n"))  # a person types more slowly
         self.reach_reader()
         self.sensor = self.start_device("acknowledged", f"{DEVICE} publish alice {COUNTER}", stdin=subprocess.PIPE)
+
+    def move_with_the_last_release(self):
+        shutil.copy(releases.build("7eb0908e"), self.first.folder / "run/bin/hearsay")
+        self.move_from_mosquitto(["hearsay init --from-mosquitto /etc/mosquitto/mosquitto.conf --dir /var/lib/hearsay\n"
+                                  "mv /var/lib/hearsay/hearsay.conf /etc/hearsay; chown -R hearsay: /var/lib/hearsay\n"
+                                  "systemctl disable --now mosquitto; systemctl enable --now hearsay"])
+
+    def upgrade_from_the_last_release(self):
+        self.first.run(*from_guide(CLUSTER, "Upgrade"))
+        self.first.run("hearsay verify before-upgrade.db; rm before-upgrade.db\n"
+                       "sed -i '1i statistics = 10y' /etc/hearsay/hearsay.conf; systemctl reload hearsay")
+
+    def copy_retained_messages(self):
+        [block] = from_guide(MOSQUITTO, "Copy the retained messages")
+        self.first.run(block.replace("&\n", "&\nuntil nc -z 127.0.0.1 1884; do kill -0 $!; done\n"))  # a person types more slowly
 
     def pass_options_on(self):
         self.first.run(from_guide(FAILOVER, "Change the options")[1])
@@ -163,12 +177,16 @@ class Journey:
 
 
 @pytest.mark.skipif(not shutil.which("haproxy", path="/usr/sbin"), reason="there is no haproxy")
-@pytest.mark.parametrize("order", [("add_tls", "add_second_broker"), ("add_second_broker", "add_tls")], ids=lambda order: order[0])
+@pytest.mark.parametrize("order", [
+    pytest.param(("move_from_mosquitto", "copy_retained_messages", "add_tls", "add_second_broker"), id="tls_first"),
+    pytest.param(("move_from_mosquitto", "copy_retained_messages", "add_second_broker", "add_tls"), id="second_broker_first"),
+    pytest.param(("move_with_the_last_release", "upgrade_from_the_last_release", "copy_retained_messages", "add_tls", "add_second_broker"),
+                 id="from_the_last_release")])
 def test_from_mosquitto_to_two_brokers(order, tmp_path):
     # Broken if the guides, followed one after another, lock a device out or lose one of its messages.
     with Network(tmp_path) as network:
         journey = Journey(network)
-        for step in ("move_from_mosquitto", *order, "add_bridge_and_alarm", "fail_over", "back_up_and_upgrade"):
+        for step in (*order, "add_bridge_and_alarm", "fail_over", "back_up_and_upgrade"):
             print("----", step)
             getattr(journey, step)()
             journey.check_flow()
