@@ -77,7 +77,8 @@ async function checkAlarms(signal) {
     detail: `“${alarm}” has been on for ${age(since)}${String(message).includes(topic) ? "" : `: ${topic}`}`})), hasSections ? "No alarm is on." : "No alarm is set up. A section [alarm] in the configuration file adds one.");
 }
 
-const ALL_ONLINE = "No device is offline, silent or refused.";
+// This sentence claims no more, because alarms have their own rules for silence, and only administrators see refusals.
+const ALL_ONLINE = "No device is known to be offline.";
 const checkTopics = async () => devices.set(checkTopics, await findByTopics(), ALL_ONLINE);
 
 async function checkClients(signal) {
