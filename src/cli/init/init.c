@@ -52,7 +52,8 @@ write_options(const struct setup *s, struct buf *out)
                  : "# Start the broker in this folder: hearsay broker --config " INIT_CONFIG);
     buf_sayf(
         out,
-        "# 'hearsay broker --help' lists all options. Write them before the first [section].\n\n"
+        "# 'hearsay broker --help' lists all options. Put them above all sections, or in "
+        "[broker].\n\n"
         "# With the host localhost, only programs on this machine reach the main port.\n"
         "host = %s\nport = %ld\n"
         "data = " INIT_DATA "\n\n"
