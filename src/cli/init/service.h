@@ -10,7 +10,7 @@
 /* With this command, a user moves all files of the service into a new folder. */
 #define SERVICE_CLEAR                                                                              \
     "sudo sh -c 'systemctl stop hearsay; mv " SERVICE_DIR "/* " SERVICE_CONFIG                     \
-    " $(mktemp -d " SERVICE_DIR "-old.XXX)'"
+    " \"$(mktemp -d " SERVICE_DIR "-old.XXX)\"'"
 
 struct service_room {
     bool was_active, had_data;
