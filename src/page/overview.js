@@ -77,7 +77,7 @@ async function checkAlarms(signal) {
     detail: `“${alarm}” has been on for ${age(since)}${String(message).includes(topic) ? "" : `: ${topic}`}`})), hasSections ? "No alarm is on." : "No alarm is set up. A section [alarm] in the configuration file adds one.");
 }
 
-// This sentence claims no more, because alarms have their own rules for silence, and only administrators see refusals.
+// This sentence mentions neither silence nor refusals, because alarms have their own rules, and only administrators see refusals.
 const ALL_ONLINE = "No device is known to be offline.";
 const checkTopics = async () => devices.set(checkTopics, await findByTopics(), ALL_ONLINE);
 
