@@ -129,7 +129,7 @@ add_name(struct option_value *names, const char *name)
     for (unsigned i = 0; i < names->count; i++)
         if (strcasecmp(names->text[i], name) == 0)
             return true;
-    if (!tls_is_host(name) || strcmp(name, "*") == 0 || name[strspn(name, "0.:")] == '\0')
+    if (!tls_is_host(name) || draft_is_any_host(name))
         return true;
     if (names->count == OPTION_VALUES_MAX)
         return false;
