@@ -7,8 +7,8 @@
 
 #define HOST_NETWORK " --network host"
 
-/* A listener at one address of the machine works only in the machine's own network, and so does a
- * broker that tells other brokers its address. */
+/* A container needs the host's network if a listener names one address of the host, or if the
+ * broker tells its address to other brokers. */
 static const char *
 format_ports(struct draft *d)
 {
@@ -31,7 +31,7 @@ format_ports(struct draft *d)
     return flags;
 }
 
-/* The image refuses HTTP requests for names that it has not been given. */
+/* In the image, the broker refuses HTTP requests for names that are not in --allowed-hosts. */
 static void
 print_certified_names(struct draft *d)
 {

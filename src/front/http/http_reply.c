@@ -164,8 +164,9 @@ http_set_summary(struct http_conn *h, struct str first, struct str second)
 }
 
 /* Working clients get some problems all the time, such as "no message yet", or "not ready" from a
- * health check, and libhearsay provokes one to recognise the release (client/range.h).  Those are
- * not reported.  conn_login() reports a wrong login itself. */
+ * health check.  Those are not reported, and neither is the invalid request with which libhearsay
+ * finds out whether a broker has ranges (client/range.h).  conn_login() reports a wrong login
+ * itself. */
 static void
 report_problem(struct conn *c, uint32_t request, const struct http_problem *p)
 {

@@ -35,7 +35,7 @@ struct retained_sender {
     uint64_t             serial; /* the request whose answer is awaited, or 0 */
     struct loop_timer    timer;
     struct vector        settled; /* these messages are skipped; see mqtt_retained_repeat() */
-    /* The end of the past that had arrived when the pass over `filter` began. */
+    /* The current pass over `filter` sends the skipped messages (past.h) up to this lsn. */
     uint64_t past_lsn;
 
     /* Only the sender of a resend uses these. */
@@ -233,12 +233,13 @@ send_page(struct conn *c, struct mqtt_conn *m, struct retained_sender *r,
         const struct entry *e = &r->page->entry[r->next];
         if (!mqtt_may_send(c, m))
             return false; /* until the client acknowledges a message */
-        bool is_skipped = e->lsn > subscription->past_sent_lsn && e->lsn <= r->past_lsn &&
-                          mqtt_past_is_skipped(conn_server(c), subscription, e);
+        bool is_due_from_past = e->lsn > subscription->past_sent_lsn && e->lsn <= r->past_lsn &&
+                                mqtt_past_is_skipped(conn_server(c), subscription, e);
+        /* History, normal delivery or another pass sends such a message. */
         bool comes_otherwise =
             e->lsn < subscription->retained_upto
                 ? e->live == 0 && mqtt_history_covers(conn_server(c), subscription, e)
-                : !server_was_relayed(conn_server(c), e) && !is_skipped;
+                : !server_was_relayed(conn_server(c), e) && !is_due_from_past;
         bool is_settled = r->settled.count > 0 && e->live == 0 && vector_has(&r->settled, e->mark);
         if (comes_otherwise || is_settled || server_is_deleted(conn_server(c), e))
             continue;

@@ -41,9 +41,9 @@ void mqtt_retained_request(struct mqtt_session *s, struct subscription *subscrip
 void mqtt_retained_repeat(struct mqtt_session *s, const struct vector *settled);
 
 /* Schedules the retained messages that subscriptions have skipped for their age (past.h).  Call it
- * when the past has arrived.  Each pass over a subscription's retained messages covers the part of
- * the past that had arrived when the pass began, and that no earlier pass has covered.  A pass that
- * is under way therefore continues, and another one follows it. */
+ * when the past has arrived.  A *pass* reads all retained messages of one subscription.  Of the
+ * skipped messages, it sends those that arrived before it began and that no earlier pass has sent.
+ * If a pass is under way, it runs to its end, and another one follows. */
 void mqtt_retained_request_skipped(struct mqtt_session *s);
 
 /* Sends as many pending retained messages as the client can take, and returns true if none are
