@@ -78,8 +78,8 @@ help:
 #: make                     build/hearsay and the archives
 #: make check               unit tests and the rules of the source tree
 #: make test                unit tests and scenarios; ONLY='core/log|wills' selects them by a pattern
-#: make tidy                the rules of the source tree, and linters for new files
-#: make format              clang-format, in place
+#: make tidy                the rules of the source tree, and linters for new files (tools/setup --tests --ci)
+#: make format              lays out C, and new Python, JavaScript, CSS and shell files, in place
 #: make golden              rewrites the golden scenarios: read the difference before you commit it
 #: make sim SEEDS=1000      random faults in virtual time; SEED=7 replays one, WITHOUT=crash,cut leaves some out
 #: make mutants             breaks the product in one place at a time; the simulator has to notice
@@ -221,11 +221,15 @@ mqtt-mutants:
 golden: $(BUILD)/tests/scenario/tests
 	GOLDEN=1 tools/run-tests $<
 
-tidy: $(BUILD)/libbase.a $(BUILD)/libcore.a $(BUILD)/libcodec.a
+# A missing linter is reported before minutes of compiling.
+tidy-needs:
+	@BUILD=$(BUILD) tools/lint --needs
+.PHONY: tidy-needs
+tidy: tidy-needs $(BUILD)/libbase.a $(BUILD)/libcore.a $(BUILD)/libcodec.a
 	tools/tidy $(BUILD)
 
 format:
-	clang-format -i $$(git ls-files '*.c' '*.h')
+	tools/format
 
 -include $(wildcard tools/cover.mk tools/install.mk packaging/packaging.mk bench/bench.mk tests/fuzz/fuzz.mk tests/crash/crash.mk \
                     tests/chaos/chaos.mk tools/check-32.mk tools/arm.mk tests/platforms/platforms.mk sim/whole/whole.mk)
