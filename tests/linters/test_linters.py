@@ -106,3 +106,10 @@ def test_a_missing_program_fails(tree, script, programs):
     (tree / "build/dirname").symlink_to(shutil.which("dirname"))
     status, output = run(tree, f"tools/{script}", PATH=str(tree / "build"))
     assert status == 1 and f"not installed: {programs}" in output and "tools/setup" in output, output
+
+
+def test_a_mistake_in_a_workflow_fails(tmp_path):
+    """Broken when the failure of actionlint is lost."""
+    write(tmp_path / "ci.yml", (ROOT / ".github/workflows/ci.yml").read_text().replace("fetch-depth", "fetch-dept"))
+    status, output = run(ROOT, "tools/lint-workflows", tmp_path / "ci.yml")
+    assert status == 1 and 'input "fetch-dept" is not defined' in output, output
