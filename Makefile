@@ -78,6 +78,7 @@ help:
 #: make                     build/hearsay and the archives
 #: make check               unit tests and the rules of the source tree
 #: make test                unit tests and scenarios; ONLY='core/log|wills' selects them by a pattern
+#: make SAN=1 test-parsers  the unit tests of all parsers, under AddressSanitizer and UBSan
 #: make tidy                the rules of the source tree, and linters for new files (tools/setup --tests --ci)
 #: make format              lays out C, and new Python, JavaScript, CSS and shell files, in place
 #: make golden              rewrites the golden scenarios: read the difference before you commit it
@@ -199,6 +200,13 @@ page-load: $(BUILD)/hearsay
 threads: $(foreach f,io server front client,$(call programs_in,src/$(f)))
 	tools/run-tests $^
 .PHONY: threads
+
+# With SAN=1: the short tests of the folders that parse bytes from outside.  Whole folders are named, so
+# that the test of a new parser is included.
+PARSER_FOLDERS = base codec core/types core/topics io series front server client cli
+test-parsers: $(foreach f,$(PARSER_FOLDERS),$(call programs_in,src/$(f)))
+	tools/run-tests --short $^
+.PHONY: test-parsers
 
 # Random faults in virtual time.
 SEEDS ?= 300
