@@ -14,8 +14,9 @@ KEPT = os.path.join(ROOT, "build", "earlier")
 
 with open(os.path.join(ROOT, "tests", "earlier")) as table:
     ROWS = [line.split() for line in table if line.strip() and not line.startswith("#")]
-SCHEMAS = {commit: int(schema) for commit, schema, _ in ROWS}
-PROGRAMS = [commit for commit, _, tried in ROWS if tried == "program"]
+SCHEMAS = {commit: int(schema) for commit, schema, *_ in ROWS}
+PROGRAMS = [commit for commit, _, tried, *_ in ROWS if tried == "program"]
+STATISTICS = {row[0]: int(row[3]) for row in ROWS if len(row) > 3}
 
 
 def is_in_history(commit: str) -> bool:

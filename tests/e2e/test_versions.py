@@ -13,7 +13,7 @@ from clocks import DAY, HOUR, LOOKS_OFTEN, Machine, kept_without
 import charts
 from cluster import BIN, Broker, clean_env, free_ports, hearsay, wait_for
 from mqtt import V311, Client
-from releases import PROGRAMS, SCHEMAS, build
+from releases import PROGRAMS, SCHEMAS, STATISTICS, build
 from test_access import basic
 from test_groups import done, make, show, take
 
@@ -336,8 +336,24 @@ def test_statistics_beside_and_after_an_earlier_release(cluster):
     old.binary, old.args = BIN, charts.ON
     old.restart()
     wait_for(lambda: charts.rows(old) == charts.rows(new), 90, "equal rows")
-    # Before this version rises, tests/earlier needs a commit that wrote it.
-    assert charts.query(charts.path_of(old), "PRAGMA user_version") == [(1,)]
+
+
+@pytest.mark.parametrize("commit", STATISTICS)
+def test_its_statistics(cluster, commit):
+    # Broken if an upgrade, or the restore of an earlier release's backup, loses a row.
+    [broker] = cluster.make(1, program=build(commit), args=charts.ON)
+    charts.import_years(broker, "meter", 2)
+    charts.publish(broker, [("t", "1"), ("t", "2")])
+    expected, backup = charts.rows(broker), os.path.join(cluster.folder, "backup.db")
+    assert charts.query(charts.path_of(broker), "PRAGMA user_version") == [(STATISTICS[commit],)]
+    subprocess.run([broker.program, "backup", "--data", broker.data, backup], env=clean_env(), timeout=30, check=True)
+    broker.program = BIN
+    assert charts.rows(broker.restart()) == expected
+    [(newest,)] = charts.query(charts.path_of(broker), "PRAGMA user_version")
+    assert set(range(1, newest)) <= set(STATISTICS.values()), "tests/earlier lacks a version"
+    assert broker.stop() == 0
+    assert hearsay("restore", "--data", broker.data, "--force", backup).returncode == 0
+    assert charts.rows(broker.start()) == expected
 
 
 # ---- commands --------------------------------------------------------------
