@@ -211,7 +211,9 @@ cluster_forget(struct broker *b, uint32_t from, const struct member_info *info)
         come_back(b, from, info);
         return;
     }
-    send_forget(b, from, info);
+    const struct member_info *kept = roster_tombstone_to_relay(&b->roster, &info->addr);
+    if (kept)
+        send_forget(b, from, kept);
     close_forgotten(b);
 }
 

@@ -260,6 +260,43 @@ names_outlast_what_happens_in_a_step(void **state)
     close_desk(&d);
 }
 
+/* Fills the table of tombstones, and then lets a member's entry and its old tombstone come in
+ * turns, as they do when two peers pass them on. */
+static void
+check_that_the_exchange_ends(uint32_t tombstones, uint64_t nonce)
+{
+    struct desk              d;
+    const struct member_info member = {at_port(OLD), STR("gone"), 0, 77, 0};
+    const struct frame       forget = {
+              .kind = FRAME_FORGET, .forget = {.addr = member.addr, .version = 3, .nonce = NONCE_LEFT}};
+    open_moved_desk(&d);
+    link_up(&d, 1, PEER, 7);
+    link_up(&d, 2, THIRD, 8);
+    for (uint32_t i = 0; i < tombstones; i++)
+        get_member(&d, 1,
+                   &(struct member_info){at_port((uint16_t)(5000 + i)), STR(""), 46 + i, nonce,
+                                         MEMBER_FORGOTTEN});
+    get_member(&d, 1, &member);
+    get(&d, 2, &forget);
+    if (nonce == NONCE_LEFT) /* the peers get a tombstone that they can keep */
+        assert_true(forgets(&d, 1) && forgets(&d, 1)->version >= 46 + tombstones);
+    forget_seen(&d);
+    get_member(&d, 1, &member);
+    assert_int_equal(count_sent(&d, 2, FRAME_MEMBERS), 0);
+    get(&d, 2, &forget);
+    assert_null(forgets(&d, 1));
+    close_desk(&d);
+}
+
+/* Broken when brokers with many tombstones pass a member and its removal around for ever. */
+static void
+no_entry_is_passed_on_twice(void **state)
+{
+    (void)state;
+    check_that_the_exchange_ends(TOMBSTONES_MAX, 500);
+    check_that_the_exchange_ends(ROSTER_LEFT_MAX, NONCE_LEFT);
+}
+
 int
 main(void)
 {
@@ -272,6 +309,7 @@ main(void)
         cmocka_unit_test(a_link_with_a_forgotten_address_begins_anew),
         cmocka_unit_test(a_link_with_a_superseded_instance_is_closed),
         cmocka_unit_test(names_outlast_what_happens_in_a_step),
+        cmocka_unit_test(no_entry_is_passed_on_twice),
     };
     return cmocka_run_group_tests_name("broker_moved", tests, NULL, NULL);
 }

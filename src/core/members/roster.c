@@ -47,6 +47,12 @@ roster_tombstone(const struct roster *r, const struct addr *addr)
     return at < 0 ? NULL : &r->tombstone[at];
 }
 
+const struct member_info *
+roster_tombstone_to_relay(const struct roster *r, const struct addr *addr)
+{
+    return r->tombstone_count < TOMBSTONES_MAX ? roster_tombstone(r, addr) : NULL;
+}
+
 bool
 roster_has_forgotten_member(const struct roster *r)
 {
@@ -88,6 +94,14 @@ first_left(const struct roster *r, uint32_t *count)
     return first;
 }
 
+static bool
+is_at_tombstone_limit(const struct roster *r)
+{
+    uint32_t left;
+    (void)first_left(r, &left);
+    return r->tombstone_count == TOMBSTONES_MAX || left >= ROSTER_LEFT_MAX;
+}
+
 /* What an operator forgot is kept: addresses that were left make room, the first ones first, and
  * they have half of the list at most.  False: it was left before all that are kept. */
 static bool
@@ -98,7 +112,7 @@ add_tombstone(struct roster *r, const struct addr *addr, uint64_t version, uint6
     uint32_t left;
     int      first   = first_left(r, &left);
     bool     is_full = r->tombstone_count == TOMBSTONES_MAX;
-    if (nonce == NONCE_LEFT && (is_full || left == ROSTER_LEFT_MAX)) {
+    if (nonce == NONCE_LEFT && is_at_tombstone_limit(r)) {
         if (first < 0 || was_left_before(&t, &r->tombstone[first]))
             return false;
         drop_tombstone(r, (uint32_t)first);
@@ -178,7 +192,8 @@ bury(struct roster *r, uint32_t slot, uint64_t version, uint64_t nonce)
     struct addr addr = r->slot[slot].addr;
     CHECK(slot != ROSTER_SELF);
     clear_slot(r, slot);
-    (void)add_tombstone(r, &addr, version, nonce);
+    if (!add_tombstone(r, &addr, version, nonce))
+        (void)add_tombstone(r, &addr, roster_left_version(r, version), nonce);
     r->dirty = true;
 }
 
@@ -482,11 +497,9 @@ roster_merge_frame(struct roster *r, struct mono now, const struct frame_members
     if (count > MEMBERS_MAX + TOMBSTONES_MAX)
         count = MEMBERS_MAX + TOMBSTONES_MAX;
     for (uint32_t i = 0; i < count; i++) {
-        /* Two brokers with too many tombstones would pass them back and forth for ever. */
-        bool     full = r->tombstone_count == TOMBSTONES_MAX;
-        enum err err  = roster_merge(r, now, &frame->member[i]);
+        enum err err = roster_merge(r, now, &frame->member[i]);
         news.changed |= err == ERR_OK;
-        news.members |= err == ERR_OK && !full;
+        news.members |= err == ERR_OK && !is_at_tombstone_limit(r);
         news.forgotten |= err == ERR_REFUSED;
         if (err == ERR_OK && (frame->member[i].flags & MEMBER_FORGOTTEN) &&
             roster_find(r, &frame->member[i].addr) == ROSTER_SELF)

@@ -8,6 +8,15 @@
  * it is a member; sets of members are bitmasks of slots; self is ROSTER_SELF.  At most MEMBERS_MAX
  * members (a further one is refused) and TOMBSTONES_MAX tombstones (the oldest is dropped).
  *
+ * Gossip ends.  A broker passes an entry on at once only if that entry cannot be news to it a
+ * second time.  Each frame that is caused by another one thus stands for a step up in some roster,
+ * and there are only so many steps.  Versions ensure this, except that a dropped tombstone lets the
+ * older entries of its address in again.  Therefore:
+ *  - a roster that is at a limit of tombstones relays no entries of MEMBERS;
+ *  - FORGET is relayed only with a tombstone that the roster keeps, and not while tombstones are
+ *    dropped in the order of their arrival, in which they could push each other out in turns.
+ * Whatever is not relayed reaches the peers with the next periodic MEMBERS.
+ *
  * Instances.  A member's nonce is that of the last instance seen, by HELLO or row.  A
  * nonce not seen before replaces it, unless it comes by a row while the link with the
  * known instance is up (that link is better knowledge; a restart says HELLO anyway).
@@ -88,7 +97,7 @@ MUST_USE enum err roster_look(struct roster *r, struct mono now, const struct ad
 MUST_USE enum err roster_join(struct roster *r, struct mono now, const struct addr *addr,
                               struct str host);
 
-/* One gossiped entry (MEMBERS, FORGET).  OK: something changed, pass it on.  STALE:
+/* One gossiped entry (MEMBERS, FORGET).  OK: something changed.  STALE:
  * known or older.  LIMIT: a member that the full roster has no slot for.  INVALID: nonsense.
  * REFUSED: it forgets this very instance of us; only a restart rejoins. */
 MUST_USE enum err roster_merge(struct roster *r, struct mono now, const struct member_info *info);
@@ -98,6 +107,9 @@ MUST_USE enum err roster_merge(struct roster *r, struct mono now, const struct m
 MUST_USE enum err roster_forget(struct roster *r, const struct addr *addr);
 /* NULL: none for this address.  Valid until the roster changes. */
 const struct member_info *roster_tombstone(const struct roster *r, const struct addr *addr);
+/* Returns the tombstone with which to relay a FORGET that has changed the roster, or NULL. */
+const struct member_info *roster_tombstone_to_relay(const struct roster *r,
+                                                    const struct addr   *addr);
 /* Has an operator forgotten a member that has not returned?  A mere change of address does not
  * count. */
 bool roster_has_forgotten_member(const struct roster *r);

@@ -497,9 +497,9 @@ addresses_that_were_left_make_room(void **state)
         assert_int_equal(merge(&other, 40 + i, "", 1, NONCE_LEFT, MEMBER_FORGOTTEN), ERR_OK);
     for (int i = 0; i < 2; i++) {
         struct frame_members f = roster_frame(&r, now, 0, true, &space);
-        assert_int_equal(roster_merge_frame(&other, now, &f).members, i == 0);
+        assert_int_equal(roster_merge_frame(&other, now, &f).changed, i == 0);
         f = roster_frame(&other, now, 0, true, &space);
-        assert_int_equal(roster_merge_frame(&r, now, &f).members, i == 0); /* the peer itself */
+        assert_int_equal(roster_merge_frame(&r, now, &f).changed, i == 0); /* the peer itself */
     }
     /* With nothing but what operators forgot there is no room for others. */
     for (int i = 0; i < TOMBSTONES_MAX; i++)

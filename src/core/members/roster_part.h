@@ -24,8 +24,9 @@ int find_tombstone(const struct roster *r, const struct addr *addr);
  *
  * If the table of tombstones is full, the NONCE_LEFT tombstone with the lowest version makes room,
  * or the oldest tombstone if there is none of that kind.  A new NONCE_LEFT tombstone also needs
- * room if there are ROSTER_LEFT_MAX of its kind already.  It can replace only an older one of its
- * own kind, and is not stored if there is none. */
+ * room if there are ROSTER_LEFT_MAX of its kind already.  It can replace only one of its own kind.
+ * If its version is too low for that, it gets the next version of roster_left_version(), because
+ * without a tombstone any peer's entry would bring the member back. */
 void bury(struct roster *r, uint32_t slot, uint64_t version, uint64_t nonce);
 /* Calls bury() for a member that seems to have moved to another address.  Its tombstone has the
  * nonce NONCE_LEFT and refuses nobody, in case the member has not moved.  Returns the tombstone's
