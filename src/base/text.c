@@ -180,13 +180,10 @@ bool
 text_to_ms(struct str s, uint64_t *ms)
 {
     static const struct unit table[] = {
-        {"y yr yrs year years", 31536000000},
-        {"w week weeks", 604800000},
-        {"d day days", 86400000},
-        {"h hr hrs hour hours", 3600000},
-        {"m min mins minute minutes", 60000},
-        {"s sec secs second seconds", 1000},
-        {"ms msec msecs millisecond milliseconds", 1},
+        {"y yr yrs year years", 31536000000}, {"mo month months", 2628000000},
+        {"w week weeks", 604800000},          {"d day days", 86400000},
+        {"h hr hrs hour hours", 3600000},     {"m min mins minute minutes", 60000},
+        {"s sec secs second seconds", 1000},  {"ms msec msecs millisecond milliseconds", 1},
     };
     unsigned before = 0, unit;
     uint64_t one, sum = 0;

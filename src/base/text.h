@@ -49,9 +49,9 @@ bool text_next_item(struct str *list, struct str *item);
 bool text_looks_like_list(struct str s);
 
 /* Parses a duration with units into milliseconds: 500ms, 5s, 1m, 2h, 30d, 1w, 10y, 1.5h, 1h30m, "30
- * days", "10 minutes".  A year has 365 days.  Several units must go from larger to smaller.  Units
- * of one or two letters must be in lower case, because M could mean months.  A number may have up
- * to six decimals.
+ * days", "10 minutes".  A year has 365 days, and a month (mo) is a twelfth of that.  Several units
+ * must go from larger to smaller.  Units of one or two letters must be in lower case, because M
+ * could mean months.  A number may have up to six decimals.
  *
  * Returns false, and leaves *ms unchanged, for anything else, including a number without a unit,
  * surrounding blanks, an overflow, and a fraction of a millisecond. */

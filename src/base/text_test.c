@@ -109,6 +109,8 @@ times_have_units(void **state)
                                        {"30 Days", UINT64_C(2592000000)},
                                        {"10min", 600000},
                                        {"2w", 1209600000},
+                                       {"24mo", UINT64_C(63072000000)},
+                                       {"1y 6 months", UINT64_C(47304000000)},
                                        {"1.5 years", UINT64_C(47304000000)},
                                        {"10y", UINT64_C(315360000000)}};
     static const char *const none[] = {"",

@@ -224,7 +224,7 @@ config_number_set(const struct config_row *r, const char *text, uint64_t *n,
         [COUNT] = "it must be a number",
         [SIZE]  = "a size must be a number of bytes, or end in K, M or G",
         [QUOTA] = "a size must be a number of bytes, or end in K, M or G, or be a share like 25%",
-        [TIME]  = "a time must be 0, or a number with ms, s, m, h, d or y",
+        [TIME]  = "a time must be 0, or a number with ms, s, m, h, d or y, or with mo for months",
     };
     uint64_t least, most;
     bool     has_least = parse_number(r->kind, r->least, &least);
