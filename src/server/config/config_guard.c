@@ -30,6 +30,13 @@ report_loss(const struct guard *g, const char *what, const char *effect, const c
                  what, effect);
 }
 
+/* A limit of 0 is no limit. */
+static bool
+is_lower(uint64_t limit, uint64_t other)
+{
+    return limit != 0 && (other == 0 || limit < other);
+}
+
 /* ---- options of the whole broker ---- */
 
 #define NO_LOGIN "clients may need no login"
@@ -38,7 +45,8 @@ report_loss(const struct guard *g, const char *what, const char *effect, const c
 #define NO_PASSWORD "a client's certificate replaces its password"
 #define NO_ROLE "users without a role may connect"
 
-/* Except for the retention, every value of these options but the default protects something. */
+/* Except for the two limits in is_protective(), every value of these options but the default
+ * protects something. */
 static const struct {
     const char *name, *effect;
 } guarded_options[] = {
@@ -55,6 +63,8 @@ static const struct {
     {"tls-client-required", NO_CERTIFICATE},
     {"tls-client-login", NO_PASSWORD},
     {"retention", "messages that are older than 30 days are removed"},
+    {"statistics", "the statistics count no readings, and charts end where the log ends"},
+    {"statistics-bytes", "the statistics lose their oldest rows beyond the default size"},
     {"reload-guard", "a removed line takes effect at the next reload"},
 };
 
@@ -85,6 +95,15 @@ keep_option(const struct guard *g, const struct config_row *r, const struct buf 
     config_set_given(g->fresh, r, (struct config_given){CONFIG_BY_GUARD, 0});
 }
 
+/* A limit protects data only if it is above its default, which `fresh` has. */
+static bool
+is_protective(const struct guard *g, const struct config_row *r)
+{
+    if (strcmp(r->name, "statistics-bytes") == 0)
+        return is_lower(g->fresh->statistics_bytes, g->current->statistics_bytes);
+    return strcmp(r->name, "retention") != 0 || config_has_long_retention(g->current);
+}
+
 static void
 guard_options(const struct guard *g)
 {
@@ -93,8 +112,7 @@ guard_options(const struct guard *g)
     for (size_t i = 0; i < sizeof guarded_options / sizeof *guarded_options; i++) {
         const struct config_row *r = config_row_named(guarded_options[i].name);
         char                     remedy[80];
-        if (!is_removed(g, r, &value) ||
-            (strcmp(r->name, "retention") == 0 && !config_has_long_retention(g->current)))
+        if (!is_removed(g, r, &value) || !is_protective(g, r))
             continue;
         snprintf(remedy, sizeof remedy, "write '%s =%s%s'", r->name, *r->fallback ? " " : "",
                  r->fallback);
@@ -235,18 +253,20 @@ find_rule(const struct config_topics *t, struct str filter)
     return t->count;
 }
 
-/* A limit of 0 is no limit. */
+#define GAINS_STATISTICS "the statistics keep the numbers of its topics"
+
 static bool
-is_lower(uint64_t limit, uint64_t other)
+has_statistics(const struct topic_rule *rule)
 {
-    return limit != 0 && (other == 0 || limit < other);
+    if (rule->statistics != TOPIC_STATISTICS_UNSAID)
+        return rule->statistics == TOPIC_STATISTICS_YES;
+    return rule->retention_ms == 0 && rule->expire_s == 0;
 }
 
 static bool
 keeps_less(const struct topic_rule *rule, const struct topic_rule *other)
 {
-    bool leaves_out =
-        rule->statistics == TOPIC_STATISTICS_NO && other->statistics != TOPIC_STATISTICS_NO;
+    bool leaves_out = !has_statistics(rule) && has_statistics(other);
     return other->store && (!rule->store || leaves_out || is_lower(rule->keep, other->keep) ||
                             is_lower(rule->retention_ms, other->retention_ms) ||
                             is_lower(rule->expire_s, other->expire_s));
@@ -260,37 +280,69 @@ guard_rule(const struct guard *g, uint32_t index)
     struct config_topics       *fresh = &g->fresh->topics;
     const struct topic_rule    *rule = &old->rule[index], *heir = NULL;
     uint32_t                    place = 0;
+    bool is_counted = true; /* some topic of the rule would have statistics without it */
     for (uint32_t i = 0; i < index; i++) {
         uint32_t above = find_rule(fresh, old->rule[i].filter);
         if (above == fresh->count || !filter_overlaps(fresh->rule[above].filter, rule->filter))
             continue;
-        if (filter_covers(fresh->rule[above].filter, rule->filter))
-            heir = NULL;
+        if (filter_covers(fresh->rule[above].filter, rule->filter)) {
+            heir       = NULL;
+            is_counted = false;
+        }
+        is_counted |= has_statistics(&fresh->rule[above]);
         if (keeps_less(&fresh->rule[above], rule))
             heir = &fresh->rule[above];
         place = above + 1 > place ? above + 1 : place;
     }
-    if (!heir)
+    if (!heir && !(is_counted && rule->statistics == TOPIC_STATISTICS_NO))
         return;
     char what[TOPIC_BYTES_MAX + 16], effect[TOPIC_BYTES_MAX + 80];
     snprintf(what, sizeof what, "[topic \"%.*s\"]", STR_ARG(rule->filter));
-    snprintf(effect, sizeof effect, "[topic \"%.*s\"] shortens the retention of its topics",
-             STR_ARG(heir->filter));
+    if (heir)
+        snprintf(effect, sizeof effect, "[topic \"%.*s\"] shortens the retention of its topics",
+                 STR_ARG(heir->filter));
     struct guard able = *g;
     able.is_on &= fresh->count < TOPIC_RULES_MAX;
-    report_loss(&able, what, effect, "write the section with its new settings");
+    report_loss(&able, what, heir ? effect : GAINS_STATISTICS,
+                "write the section with its new settings");
     if (able.is_on)
         config_topics_keep(fresh, place, rule);
+}
+
+/* The line `statistics` of a section keeps private numbers out, or the years of a topic in. */
+static void
+guard_rule_statistics(const struct guard *g, const struct topic_rule *old, uint32_t index)
+{
+    struct topic_rule *rule = &g->fresh->topics.rule[index];
+    if (old->statistics == TOPIC_STATISTICS_UNSAID || rule->statistics != TOPIC_STATISTICS_UNSAID ||
+        has_statistics(old) == has_statistics(rule))
+        return;
+    char what[TOPIC_BYTES_MAX + 40];
+    snprintf(what, sizeof what, "statistics of [topic \"%.*s\"]", STR_ARG(rule->filter));
+    if (has_statistics(rule))
+        report_loss(g, what, GAINS_STATISTICS, "write 'statistics = yes' there");
+    else
+        report_loss(g, what, "the statistics of its topics stop and are hidden",
+                    "write 'statistics = no' there");
+    if (g->is_on) {
+        rule->statistics             = old->statistics;
+        g->fresh->topics.line[index] = 0;
+    }
 }
 
 static void
 guard_rules(const struct guard *g)
 {
     const struct config_topics *old = &g->current->topics, *fresh = &g->fresh->topics;
-    for (uint32_t i = 0; i < old->count; i++)
-        if (find_rule(old, old->rule[i].filter) == i &&
-            find_rule(fresh, old->rule[i].filter) == fresh->count)
+    for (uint32_t i = 0; i < old->count; i++) {
+        if (find_rule(old, old->rule[i].filter) != i)
+            continue;
+        uint32_t same = find_rule(fresh, old->rule[i].filter);
+        if (same == fresh->count)
             guard_rule(g, i);
+        else
+            guard_rule_statistics(g, &old->rule[i], same);
+    }
 }
 
 bool

@@ -2,9 +2,10 @@
  *
  * A line that is removed from the configuration file gives its option the default at the next
  * reload.  For most options that is harmless.  But it may also drop the cluster key, a required
- * login, TLS or a listener's restriction, or shorten a retention, and the line may have been lost
- * by accident.  Each such loss gets a warning.  With reload-guard = yes, the old value also stays,
- * until the broker restarts or the file has a line with the new value.
+ * login, TLS or a listener's restriction, shorten a retention, or change what the statistics keep,
+ * and the line may have been lost by accident.  Each such loss gets a warning.  With reload-guard =
+ * yes, the old value also stays, until the broker restarts or the file has a line with the new
+ * value.
  *
  * A value that the file writes out is never guarded, since no accident writes one. */
 #ifndef SERVER_CONFIG_CONFIG_GUARD_H
