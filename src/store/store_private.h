@@ -339,8 +339,7 @@ enum err commit_end(struct store *s, enum err e);
 
 /* ---- store_foreign.c ---- */
 
-/* Call it outside a transaction, after one has failed with CORRUPT.  Returns true if it has removed
- * or switched off a user's index, column, trigger or view, so that a retry may succeed. */
+/* Calls foreign_clear_in_file() for broker.db. */
 bool foreign_clear_obstacle(struct store *s);
 
 /* ---- store_schema.c ---- */

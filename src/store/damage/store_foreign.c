@@ -15,8 +15,9 @@
 #include "store/store_private.h"
 
 #include "base/trace.h"
+#include "store/store_foreign.h"
 
-/* The schema's rows for objects that are not ours, on tables that are.  ?1 is schema_text(). */
+/* The schema's rows for objects that are not ours, on tables that are.  ?1 is our schema. */
 #define OF_OUR_TABLE                                                                               \
     "(instr(?1, 'TABLE ' || tbl_name || ' (') OR instr(?1, 'EXISTS ' || tbl_name || ' ('))"
 
@@ -40,12 +41,12 @@ static const char columns[] = "SELECT printf('the virtual column %s of %s', c.na
 /* Copies the columns of the query's first row, each with a zero byte.  Returns false if there is no
  * row, or if the schema cannot be read. */
 static bool
-find_suspect(struct store *s, const char *query, struct buf *row)
+find_suspect(const struct own_file *s, const char *query, struct buf *row)
 {
     sqlite3_stmt *q = NULL;
     buf_reset(row);
     if (sqlite3_prepare_v2(s->db, query, -1, &q, NULL) == SQLITE_OK) {
-        sql_bind_text(q, 1, str_of(schema_text()));
+        sql_bind_text(q, 1, str_of(s->schema));
         for (int i = 0, has_row = sqlite3_step(q) == SQLITE_ROW;
              has_row && i < sqlite3_column_count(q); i++)
             buf_sayf(row, "%.*s%c", STR_ARG(sql_bytes(q, i)), '\0');
@@ -56,7 +57,7 @@ find_suspect(struct store *s, const char *query, struct buf *row)
 
 /* SQLite names the object in its error, and skips it only if the schema is writable. */
 static bool
-remove_unparsable(struct store *s)
+remove_unparsable(const struct own_file *s)
 {
     static const char removal[] =
         "DELETE FROM sqlite_schema WHERE type IN ('view', 'trigger') AND rootpage = 0"
@@ -90,21 +91,21 @@ remove_unparsable(struct store *s)
 }
 
 bool
-foreign_clear_obstacle(struct store *s)
+foreign_clear_in_file(const struct own_file *s)
 {
     if (remove_unparsable(s))
         return true;
     struct buf row;
     bool       is_cleared = false;
     buf_init(&row, 0);
-    if (!s->ignores_triggers && find_suspect(s, triggers, &row)) {
+    if (!*s->ignores_triggers && find_suspect(s, triggers, &row)) {
         tracef(
             TRACE_WARN,
             "store: a write to %s has failed, perhaps because of another program's trigger '%s'. "
             "The broker runs no triggers until its next start. Correct or drop that one",
             s->path, (const char *)buf_str(&row).p);
         sqlite3_db_config(s->db, SQLITE_DBCONFIG_ENABLE_TRIGGER, 0, NULL);
-        is_cleared = s->ignores_triggers = true;
+        is_cleared = *s->ignores_triggers = true;
     } else if (find_suspect(s, indexes, &row) || find_suspect(s, columns, &row)) {
         const char *what = (const char *)buf_str(&row).p;
         is_cleared       = sql_exec(s->db, what + strlen(what) + 1) == ERR_OK;
@@ -117,4 +118,11 @@ foreign_clear_obstacle(struct store *s)
     }
     buf_fini(&row);
     return is_cleared;
+}
+
+bool
+foreign_clear_obstacle(struct store *s)
+{
+    return foreign_clear_in_file(
+        &(struct own_file){s->db, s->path, schema_text(), &s->ignores_triggers});
 }
