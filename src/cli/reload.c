@@ -6,15 +6,18 @@
 
 #define NAME "reload"
 
-static const struct option_row   rows[] = {CLI_BROKER_ROWS};
-static const struct command_line usage  = {
-     .name     = NAME,
-     .operands = "",
-     .about    = "Makes a broker read its configuration file, its certificates and its peers\n"
-                  "file again, as SIGHUP does, and prints what has changed. Fails if the broker\n"
-                  "refuses one of them. It needs an administrator.",
-     .examples = "  hearsay reload --data data\n",
-     CLI_ROWS(rows),
+static const struct option_row rows[] = {
+    {"shrink-statistics", OPTION_FLAG, NULL, "",
+     "apply a lowered statistics or statistics-bytes now, instead of after a day"},
+    CLI_BROKER_ROWS};
+static const struct command_line usage = {
+    .name     = NAME,
+    .operands = "",
+    .about    = "Makes a broker read its configuration file, its certificates and its peers\n"
+                "file again, as SIGHUP does, and prints what has changed. Fails if the broker\n"
+                "refuses one of them. It needs an administrator.",
+    .examples = "  hearsay reload --data data\n",
+    CLI_ROWS(rows),
 };
 
 /* Warnings go to standard error. */
@@ -51,7 +54,9 @@ cli_reload(int argc, char **argv)
     struct hearsay *h = cli_open(&o, NAME);
     if (!h)
         return EXIT_USAGE;
-    enum hearsay_status status = hearsay_call(h, "POST", "/reload", &body, &bytes);
+    const char *target =
+        options_flag(&o, "shrink-statistics") ? "/reload/shrink-statistics" : "/reload";
+    enum hearsay_status status = hearsay_call(h, "POST", target, &body, &bytes);
     if (status == HEARSAY_OK && view_open(&answer, str_of(body)))
         print_log(&answer);
     code = status == HEARSAY_OK ? cli_finish(NAME) : cli_fail(NAME, h, status);

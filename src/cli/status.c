@@ -160,6 +160,8 @@ put_statistics(const struct view *all)
         put("; %.*s messages were gone before they were counted", view_get(&sums, "missed"));
     if (has_some(&sums, "refused"))
         put("; a limit has kept out %.*s readings (see the log)", view_get(&sums, "refused"));
+    if (view_get(&sums, "warning"))
+        put("\n             warning: %.*s", view_get(&sums, "warning"));
     printf("\n");
 }
 

@@ -14,8 +14,10 @@ struct reload_result {
 typedef void reload_answer(struct conn *c, const struct reload_result *result);
 
 /* Reloads in the next turn of the loop, as SIGHUP does, and then calls answer() unless the
- * connection has closed.  A connection may wait for one answer at a time.  No right is checked. */
-void server_ask_for_reload(struct conn *c, reload_answer *answer);
+ * connection has closed.  A connection may wait for one answer at a time.  No right is checked.
+ * With `shrinks_statistics`, a successful reload applies lowered limits of the statistics at once.
+ */
+void server_ask_for_reload(struct conn *c, bool shrinks_statistics, reload_answer *answer);
 
 /* Returns the result of the last reload, which is valid until the next one.  Before the first, it
  * has no problem. */

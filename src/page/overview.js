@@ -112,6 +112,7 @@ function checkCluster() {
   const finding = {name: words, detail: `${nameOf(cluster.self)}, version ${cluster.version}`, href};
   brokers.set(checkCluster, [...kind ? [finding] : [],
     ...cluster.refused_reload ? [{name: "The new configuration was refused", detail: cluster.refused_reload.problem, href}] : [],
+    ...cluster.statistics?.warning ? [{name: "The statistics need attention", detail: cluster.statistics.warning, href}] : [],
     ...cluster.statistics?.problem ? [{name: "The statistics are paused", detail: cluster.statistics.problem, href}] : []], "", [finding]);
   find("cluster-name").textContent = `Cluster “${cluster.cluster}”`;
   if (!find("cluster").hidden) picture.show(cluster);

@@ -12,6 +12,7 @@
 #include "server/config/config_reload.h"
 #include "server/sections/runner.h"
 #include "server/server_private.h"
+#include "server/statistics/statistician.h"
 
 #include <stdio.h>
 
@@ -64,6 +65,7 @@ adopt_options(struct server *s, struct config_list *before, const struct config 
     if (pending.n > 0)
         tracef(TRACE_WARN, "restart the broker to change %.*s", STR_ARG(buf_str(&pending)));
     buf_fini(&pending);
+    statistician_review_limits(s, s->reloads.shrinks_statistics);
     runners_log_lone_section(s);
     tracef(TRACE_INFO, "the options were reloaded");
 }
@@ -171,6 +173,7 @@ on_reload_due(void *ctx)
     buf_init(&s->reloads.waiters, 0);
     if (s->life != LIFE_CLOSED)
         server_reload(s);
+    s->reloads.shrinks_statistics     = false;
     const struct reload_result result = server_last_reload(s);
     for (size_t at = 0; s->life != LIFE_CLOSED && at < waiters.n; at += sizeof(struct waiter)) {
         struct waiter waiter;
@@ -186,10 +189,11 @@ on_reload_due(void *ctx)
 
 /* A reload changes the policies and the options of connections, so it cannot run inside one. */
 void
-server_ask_for_reload(struct conn *c, reload_answer *answer)
+server_ask_for_reload(struct conn *c, bool shrinks_statistics, reload_answer *answer)
 {
     struct server      *s      = c->server;
     const struct waiter waiter = {pool_handle(c), answer};
+    s->reloads.shrinks_statistics |= shrinks_statistics;
     render(&s->reloads.waiters, (struct str){(const uint8_t *)&waiter, sizeof waiter});
     loop_timer_set(s->loop, &s->reloads.timer, server_now(s));
 }

@@ -14,8 +14,9 @@
 struct server;
 
 struct reloads {
-    struct loop_timer timer;   /* set while clients wait */
-    struct buf        waiters; /* an array of struct waiter */
+    struct loop_timer timer;              /* set while clients wait */
+    struct buf        waiters;            /* an array of struct waiter */
+    bool              shrinks_statistics; /* one of the waiters confirms lowered limits */
     /* of the last reload */
     struct wall time;
     char        problem[1024];

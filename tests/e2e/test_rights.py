@@ -429,6 +429,13 @@ def reload_options(scene):
     return b"were reloaded" in client.call("POST", "/reload", "")[1]
 
 
+@row("HTTP POST /reload/shrink-statistics", ADMIN)
+def reload_and_shrink(scene):
+    client = scene.http()
+    yield
+    return b"were reloaded" in client.call("POST", "/reload/shrink-statistics", "")[1]
+
+
 @row("HTTP DELETE /sessions/{id}", ADMIN)
 def kick_client(scene):
     client = scene.http()

@@ -260,8 +260,9 @@ SCENARIO(the_readable_rows_of_a_damaged_file_stay)
     start_broker(A);
     get(A, "/series/t?since=30d&step=5m");
     world_run_for(5000);
-    expect_text(state_of(A, "state"), "ok");
+    expect_text(state_of(A, "state"), "damaged");
     expect_that(sum_at(A) > READINGS / 2);
+    expect_that(fs_find(os_machine(A)->fs, "/data/statistics.db.damaged-1") != NULL);
     expect_that(!fs_find(os_machine(A)->fs, "/data/statistics.db.damaged"));
     expect_that(read_metric(A, "statistics_series") == 1);
 }

@@ -17,6 +17,7 @@
 #include <unistd.h>
 
 #define NAME "backup"
+#define KEPT_SUFFIX ".before-damage"
 
 enum { COMMIT_WAIT_MS = 5000 };
 
@@ -142,6 +143,26 @@ request_commit(const struct data_file *file)
     hearsay_close(h);
 }
 
+/* The backup that --force would replace may have the only copy of the lost rows.  The first such
+ * backup stays, since the later ones lack the rows, too. */
+static bool
+keep_earlier_backup(const struct new_file *to)
+{
+    char kept[sizeof to->path + sizeof KEPT_SUFFIX];
+    snprintf(kept, sizeof kept, "%s" KEPT_SUFFIX, to->path);
+    if (!to->force || access(to->path, F_OK) != 0 || access(kept, F_OK) == 0)
+        return true;
+    if (link(to->path, kept) != 0 && rename(to->path, kept) != 0) {
+        fprintf(stderr,
+                "hearsay " NAME
+                ": cannot keep the earlier backup as '%s': %s; choose another file\n",
+                kept, strerror(errno));
+        return false;
+    }
+    fprintf(stderr, "hearsay " NAME ": the earlier backup is kept as '%s'\n", kept);
+    return true;
+}
+
 int
 cli_backup(int argc, char **argv)
 {
@@ -169,6 +190,7 @@ cli_backup(int argc, char **argv)
         to.is_quiet = quiet;
         request_commit(&from);
         ok = !is_in_use(&to) && data_file_copy(&copy, &from, &to, options_flag(&o, "damaged"));
+        ok = ok && (!from.has_lost_rows || keep_earlier_backup(&to));
         ok = ok && (is_pipe ? send_to_stdout(to.fd, quiet) : new_file_finish(&to));
         new_file_close(&to);
     }

@@ -136,8 +136,37 @@ has_room(const struct data_file *from, const struct new_file *to)
     return false;
 }
 
+static void
+ignore_fault(void *ctx, const char *line)
+{
+    (void)ctx, (void)line;
+}
+
+/* Damaged statistics are left out, because the log is most in need of a copy on a failing disk. */
+static enum err
+add_statistics(struct data_file *from, const char *statistics, const struct new_file *to,
+               bool accept_damage, struct buf *problem)
+{
+    struct bundle_report found = {0};
+    enum err             e     = bundle_pack(statistics, to->temp, problem);
+    if (e == ERR_OK)
+        e = bundle_check(to->temp, false, ignore_fault, NULL, &found, problem);
+    bool is_left_out = e == ERR_CORRUPT || (found.faults > 0 && !accept_damage);
+    if (is_left_out)
+        e = bundle_unpack(to->temp, statistics, false, problem);
+    from->has_lost_rows = is_left_out || found.faults > 0 || bundle_may_lack_rows(statistics);
+    progress_clear(&from->progress);
+    if (from->has_lost_rows)
+        fprintf(stderr,
+                "hearsay %s: warning: '%s' %s. Keep your earlier backups, and check the disk\n",
+                to->command, statistics,
+                is_left_out ? "is damaged, so the copy has the log, but no statistics"
+                            : "was damaged, so the statistics in the copy may lack rows");
+    return e;
+}
+
 static bool
-copy_database(struct data_file *from, const struct new_file *to)
+copy_database(struct data_file *from, const struct new_file *to, bool accept_damage)
 {
     struct buf                  problem;
     const struct whole_observer w = make_watch(from, "copying");
@@ -145,7 +174,7 @@ copy_database(struct data_file *from, const struct new_file *to)
     char     statistics[PATH_MAX];
     enum err e = whole_copy(from->whole, to->temp, &w, &problem);
     if (e == ERR_OK && data_file_find_statistics(from->path, statistics))
-        e = bundle_pack(statistics, to->temp, &problem);
+        e = add_statistics(from, statistics, to, accept_damage, &problem);
     return finish_step(from, to->path, e, &problem);
 }
 
@@ -194,7 +223,7 @@ bool
 data_file_copy(struct data_file *d, struct data_file *from, struct new_file *to, bool accept_damage)
 {
     struct buf problem;
-    if (from ? !has_room(from, to) || !copy_database(from, to) : !copy_input(to))
+    if (from ? !has_room(from, to) || !copy_database(from, to, accept_damage) : !copy_input(to))
         return false;
     *d = (struct data_file){.command = to->command, .is_quiet = to->is_quiet};
     snprintf(d->path, sizeof d->path, "%s", from ? from->path : "standard input");

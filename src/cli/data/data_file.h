@@ -25,7 +25,8 @@ struct data_file {
     struct bundle_report statistics; /* its faults are not in `found` */
     const char          *activity;   /* label of the progress line, such as "checking" */
     struct progress      progress;
-    bool                 is_quiet; /* suppresses the progress line */
+    bool                 is_quiet;      /* suppresses the progress line */
+    bool                 has_lost_rows; /* damage may have kept statistics out of its last copy */
 };
 
 /* Initialises `d`, and opens a database for reading.  The database's broker may be running: each
@@ -47,7 +48,7 @@ bool data_file_check(struct data_file *d);
 bool data_file_check_statistics(struct data_file *d, const char *path, bool is_backup);
 /* Copies the open database `from` with its statistics, or standard input if `from` is NULL, into
  * the temporary file of `to`, and checks the copy.  `to` comes from new_file_open(), and must still
- * be empty.
+ * be empty.  Damage to the statistics.db beside `from` gives a warning, and does not stop the copy.
  *
  * The function uses `d` to open, check and close the copy, so the caller neither initialises nor
  * closes `d`, and must not pass the same struct as `from`.  After success, d->found holds the

@@ -221,6 +221,10 @@ render_statistics(struct buf *out, const struct server *s)
         field(out, "problem");
         render_text(out, str_of(r.problem));
     }
+    if (r.warning[0] != '\0') {
+        field(out, "warning");
+        render_text(out, str_of(r.warning));
+    }
     number(out, "series", r.status.series_count);
     number(out, "bytes", r.status.file_bytes);
     number(out, "lag", r.lag);

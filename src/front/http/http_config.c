@@ -40,6 +40,14 @@ enum err
 http_reload(struct conn *c, struct http_conn *h, const struct http_ask *ask)
 {
     (void)h, (void)ask;
-    server_ask_for_reload(c, send_result);
+    server_ask_for_reload(c, false, send_result);
+    return ERR_OK;
+}
+
+enum err
+http_reload_and_shrink(struct conn *c, struct http_conn *h, const struct http_ask *ask)
+{
+    (void)h, (void)ask;
+    server_ask_for_reload(c, true, send_result);
     return ERR_OK;
 }

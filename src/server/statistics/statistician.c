@@ -31,15 +31,29 @@ statistician_is_on(const struct server *s)
     return s->statistician && s->statistician->statistics && s->config->statistics > 0;
 }
 
+static bool
+are_limits_confirmed(const struct server *s)
+{
+    return s->statistician->confirmed_keep_ms == s->config->statistics &&
+           s->statistician->confirmed_bytes_max == s->config->statistics_bytes;
+}
+
+bool
+statistician_shrinks_at_once(const struct server *s)
+{
+    return !s->statistician->has_room || are_limits_confirmed(s);
+}
+
 /* ---- jobs ---- */
 
 static struct statistics_settings
 current_settings(const struct server *s)
 {
-    return (struct statistics_settings){.keep_ms   = s->config->statistics,
-                                        .bytes_max = s->config->statistics_bytes,
-                                        .nonce     = server_nonce(s),
-                                        .rules     = s->statistician->rules,
+    return (struct statistics_settings){.keep_ms         = s->config->statistics,
+                                        .bytes_max       = s->config->statistics_bytes,
+                                        .nonce           = server_nonce(s),
+                                        .shrinks_at_once = statistician_shrinks_at_once(s),
+                                        .rules           = s->statistician->rules,
                                         .deletions =
                                             (struct deletions *)(uintptr_t)server_deletions(s)};
 }
@@ -373,7 +387,9 @@ statistician_open(struct server *s, struct buf *problem)
     x->timer    = (struct loop_timer){.fire = on_timer, .ctx = s};
     list_init(&x->merges);
     list_init(&x->imports);
-    return open_file(s, problem);
+    enum err e = open_file(s, problem);
+    statistician_review_limits(s, false);
+    return e;
 }
 
 void
@@ -383,6 +399,8 @@ statistician_apply_options(struct server *s)
     struct buf           problem = {0};
     blob_drop(x->rules);
     x->rules = reading_rules_new(s->config->topics.rule, s->config->topics.count);
+    if (!are_limits_confirmed(s))
+        x->confirmed_keep_ms = 0;
     if (open_file(s, &problem) != ERR_OK)
         tracef(TRACE_ERROR, "statistics: %.*s, and reload", STR_ARG(buf_str(&problem)));
     buf_fini(&problem);
@@ -487,10 +505,14 @@ server_statistics_report(const struct server *s)
     int64_t since_ms =
         r.lag <= handed && handed > 0 ? waiting->batch->wall.ms : x->status.counted_ms;
     r.lag_ms = r.lag > 0 && since_ms != 0 ? (uint64_t)time_max(0, server_wall(s).ms - since_ms) : 0;
-    r.state  = r.problem                                                       ? "paused"
-               : x->status.is_repairing                                        ? "repairing"
-               : r.lag > handed && (since_ms == 0 || r.lag_ms >= LAG_SHOWN_MS) ? "catching-up"
-                                                                               : "ok";
+    bool lacks_rows =
+        x->status.kept_file_count > 0 && (!server_has_others(s) || !span_is_empty(r.status.hole));
+    warnings_write(s, r.warning, sizeof r.warning);
+    r.state = r.problem                                                       ? "paused"
+              : x->status.is_repairing                                        ? "repairing"
+              : r.lag > handed && (since_ms == 0 || r.lag_ms >= LAG_SHOWN_MS) ? "catching-up"
+              : lacks_rows                                                    ? "damaged"
+                                                                              : "ok";
     if (server_has_others(s) && !span_is_empty(r.status.hole))
         r.hole_hours = (uint64_t)((r.status.hole.until - r.status.hole.from - 1) / HOUR_MS + 1);
     return r;

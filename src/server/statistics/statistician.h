@@ -7,6 +7,7 @@
  * With `statistics = 0`, a file that exists is still opened, so that deletions reach it.
  *
  *     statistician.c   the thread, and the jobs that count
+ *     warnings.c       tells of lowered limits and of damage
  *     requests.c       reads, lists and imports for clients
  *     filling.c        fills the hole from the peers, and answers theirs
  *
@@ -28,6 +29,8 @@ MUST_USE enum err statistician_unpack_backup(struct server *s, struct buf *probl
 /* Call it when the store is open. */
 MUST_USE enum err statistician_open(struct server *s, struct buf *problem);
 void              statistician_apply_options(struct server *s);
+/* Warns if the options lower a limit.  With `is_confirmed`, that takes effect without the wait. */
+void statistician_review_limits(struct server *s, bool is_confirmed);
 /* Ends the thread.  Call it once the server has closed, and before the reader's thread ends. */
 void statistician_stop(struct server *s);
 /* Counts the last batches, commits, and frees everything.  Call it after the store's thread has

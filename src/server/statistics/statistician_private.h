@@ -41,6 +41,7 @@ struct statistician {
     struct worker        *worker;
     struct reading_rules *rules;
     bool                  has_room;
+    uint64_t confirmed_keep_ms, confirmed_bytes_max; /* lowered limits that need not wait */
 
     /* As the last job has left them. */
     struct statistics_status status;
@@ -62,6 +63,7 @@ struct statistician {
 /* ---- statistician.c ---- */
 
 bool statistician_is_on(const struct server *s);
+bool statistician_shrinks_at_once(const struct server *s);
 void statistician_submit(struct server *s, struct statistics_job *j);
 /* First hands over the waiting batches, since `keep` may have erased them from the log already. */
 void statistician_submit_after_batches(struct server *s, struct statistics_job *j);
@@ -81,6 +83,11 @@ void requests_continue(struct server *s);
 /* Repeats the announcement of imports that no peer had fetched before this broker started.  The
  * peers may have forgotten this broker in the meantime, and given up on those rows. */
 void requests_announce_unsent(struct server *s);
+
+/* ---- warnings.c ---- */
+
+/* Writes the warning of the status, which may be empty. */
+void warnings_write(const struct server *s, char *to, size_t bytes);
 
 /* ---- filling.c ---- */
 

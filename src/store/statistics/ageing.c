@@ -1,25 +1,127 @@
 /* ageing.c - closes the hours that have ended, and removes the rows that are too old.
  *
- * A clock that jumps to 2099 must not erase ten years.  So ages count from `aged_ms`, which follows
- * the wall clock at no more than four times the speed of real time, unless the kernel vouches for
- * that clock.  It goes back only for such a clock. */
+ * Only time that has passed removes a row.  As in the log (store/retention/ages.h), that is the
+ * time that CLOCK_BOOTTIME has counted, and the downtime between two synchronised clocks, once the
+ * second one has run steadily for an hour.  Any other advance of the wall clock is in doubt
+ * (doubt.h). Closing an hour loses nothing, so it simply follows the wall clock.
+ *
+ * Nor does a slip in the options remove a row: a lowered limit first waits for a day. */
 #include "store/statistics/keeper.h"
 
 #include "base/trace.h"
 
 #define PLAUSIBLE_MS INT64_C(1000000000000) /* an earlier time shows that no clock was set */
+#define SETTLING_MS HOUR_MS                 /* after a start, in which the clock may still be set */
+#define DOWNTIME_MS_MAX (366 * DAY_MS) /* a wrong time server is more likely than a longer one */
 
 enum {
-    CATCH_UP_FACTOR = 4,
-    CLOSE_DELAY_MS  = 15000, /* for deferred messages */
-    STEPS_DAYS_MIN  = 2,     /* the limit of the file's size spares these days of steps */
-    WARNING_MS      = 86400000,
+    JUMP_MS        = 60000, /* a clock with smaller steps runs steadily */
+    CLOSE_DELAY_MS = 15000, /* for deferred messages */
+    STEPS_DAYS_MIN = 2,     /* the limit of the file's size spares these days of steps */
+    WARNING_MS     = 86400000,
 };
+
+/* ---- the clock ---- */
+
+static int64_t
+read_wall_ms(const struct statistics *st)
+{
+    return time_max(1, time_min(st->now.wall.ms, FAR_MS / 2));
+}
+
+/* A machine without a clock of its own starts in 1970, or at the date of its disk image.  To follow
+ * such a clock would put the years since then in doubt at each start. */
+static bool
+is_clock_unset(const struct statistics *st, int64_t step_ms, bool is_settling)
+{
+    if (step_ms > -JUMP_MS)
+        return false;
+    return read_wall_ms(st) < PLAUSIBLE_MS ||
+           (is_settling && st->state.was_synced && !st->now.is_synced &&
+            read_wall_ms(st) >= st->state.kept_from_ms);
+}
+
+/* Moves aged_ms and the doubts, and returns the running time since the last call. */
+static int64_t
+follow_clock(struct statistics *st)
+{
+    struct saved_state *state    = &st->state;
+    bool                is_start = st->aged_at_ms == 0;
+    if (is_start)
+        st->aged_at_ms = st->began_at_ms = st->now.boot_ms;
+    int64_t ran_ms      = (int64_t)(st->now.boot_ms - st->aged_at_ms);
+    int64_t step_ms     = read_wall_ms(st) - state->aged_ms - ran_ms;
+    bool    is_settling = (int64_t)(st->now.boot_ms - st->began_at_ms) < SETTLING_MS;
+    st->aged_at_ms      = st->now.boot_ms;
+    if (is_start && state->was_synced && step_ms > 0 && step_ms <= DOWNTIME_MS_MAX)
+        st->downtime_ms = step_ms;
+    else if (step_ms <= -JUMP_MS || step_ms >= JUMP_MS)
+        st->downtime_ms = 0;
+    if (is_clock_unset(st, step_ms, is_settling))
+        step_ms = 0;
+    else
+        state->was_synced = st->now.is_synced;
+    state->aged_ms += ran_ms + step_ms;
+    if (step_ms <= -JUMP_MS ||
+        step_ms >= JUMP_MS) /* the next start must not take it for downtime */
+        st->change_count++;
+    if (!is_settling) {
+        step_ms -= st->now.is_synced ? st->downtime_ms : 0;
+        st->downtime_ms = 0;
+    }
+    doubt_advance(&state->steps_doubt, ran_ms, step_ms, STEPS_KEPT_MS);
+    doubt_advance(&state->hours_doubt, ran_ms, step_ms, state->keep_ms);
+    return ran_ms;
+}
+
+/* A clock that was ahead has closed the coming hours.  They open again unless tomorrow has rows,
+ * which shows that the clock is behind instead. */
+static void
+reopen_hours(struct statistics *st)
+{
+    struct saved_state *state    = &st->state;
+    int64_t             tomorrow = time_index(state->aged_ms, DAY_MS) + 1;
+    if (state->closed_until_ms <= tomorrow * DAY_MS)
+        return;
+    rows_flush(st);
+    if (rows_next_key(st, HOURS, tomorrow) == tomorrow)
+        return;
+    state->closed_until_ms = tomorrow * DAY_MS;
+    state->steps_from_ms =
+        time_min(state->steps_from_ms, time_floor(state->aged_ms - STEPS_KEPT_MS, HOUR_MS));
+}
+
+/* ---- the limits ---- */
+
+/* Puts the settings into force: higher ones at once, and lower ones after the wait.  Returns true
+ * if a limit has risen. */
+static bool
+follow_limits(struct statistics *st, int64_t ran_ms)
+{
+    struct saved_state *state = &st->state;
+    int64_t keep_ms = (int64_t)st->settings.keep_ms, bytes_max = (int64_t)st->settings.bytes_max;
+    bool    is_longer = keep_ms > state->keep_ms;
+    bool    is_larger = statistics_is_smaller((uint64_t)state->bytes_max, (uint64_t)bytes_max);
+    bool    is_new    = keep_ms != state->wanted_keep_ms || bytes_max != state->wanted_bytes_max;
+    st->change_count += is_new || state->wait_ms > 0;
+    state->wanted_keep_ms   = keep_ms;
+    state->wanted_bytes_max = bytes_max;
+    state->wait_ms          = is_new ? STATISTICS_LOWERING_MS : state->wait_ms - ran_ms;
+    bool is_due             = state->wait_ms <= 0 || st->settings.shrinks_at_once;
+    if (is_longer || is_due)
+        state->keep_ms = keep_ms;
+    if (is_larger || is_due)
+        state->bytes_max = bytes_max;
+    if (state->keep_ms == keep_ms && state->bytes_max == bytes_max)
+        state->wait_ms = 0;
+    return is_longer || is_larger;
+}
 
 static void
 begin_file(struct statistics *st)
 {
     struct saved_state *state = &st->state;
+    state->aged_ms            = read_wall_ms(st);
     state->closed_until_ms    = time_floor(state->aged_ms, HOUR_MS);
     state->kept_from_ms = state->steps_from_ms = -FAR_MS;
     state->keep_ms                             = (int64_t)st->settings.keep_ms;
@@ -44,41 +146,34 @@ admit_older_rows(struct statistics *st, int64_t from_ms)
 void
 ageing_advance(struct statistics *st)
 {
-    struct saved_state               *state    = &st->state;
-    const struct statistics_settings *settings = &st->settings;
-    int64_t                           wall_ms  = time_max(1, time_min(st->now.wall.ms, FAR_MS / 2));
-    int64_t elapsed_ms = st->aged_at_ms > 0 ? (int64_t)(st->now.boot_ms - st->aged_at_ms) : 0;
-    bool    is_new     = state->aged_ms == 0;
-    st->aged_at_ms     = st->now.boot_ms;
-    if (settings->keep_ms == 0)
+    struct saved_state *state  = &st->state;
+    bool                is_new = state->aged_ms == 0;
+    if (is_new && st->settings.keep_ms == 0)
         return;
-    if (!st->now.is_synced && state->aged_ms >= PLAUSIBLE_MS)
-        wall_ms = time_min(wall_ms, state->aged_ms + CATCH_UP_FACTOR * elapsed_ms);
-    state->aged_ms = time_max(state->aged_ms, wall_ms);
-    bool goes_back = st->now.is_synced && wall_ms < state->aged_ms - DAY_MS;
-    if (is_new) {
+    if (is_new)
         begin_file(st);
-    } else if (goes_back) {
-        rows_flush(st);
-        state->aged_ms         = wall_ms;
-        state->closed_until_ms = time_min(state->closed_until_ms, time_floor(wall_ms, HOUR_MS));
-        state->steps_from_ms   = time_min(state->steps_from_ms, state->closed_until_ms);
-    }
-    int64_t from_ms = time_floor(state->aged_ms - (int64_t)settings->keep_ms, DAY_MS);
-    if (goes_back || (int64_t)settings->keep_ms > state->keep_ms ||
-        settings->bytes_max - 1 > (uint64_t)state->bytes_max - 1)
+    int64_t before_ms = state->aged_ms - state->hours_doubt.ms;
+    int64_t ran_ms    = follow_clock(st);
+    int64_t proven_ms = state->aged_ms - state->hours_doubt.ms;
+    bool    has_risen = st->settings.keep_ms > 0 && follow_limits(st, ran_ms);
+    int64_t from_ms   = time_floor(proven_ms - state->keep_ms, DAY_MS);
+    reopen_hours(st);
+    if (has_risen || proven_ms <= before_ms - JUMP_MS)
         admit_older_rows(st, from_ms);
-    state->keep_ms   = (int64_t)settings->keep_ms;
-    state->bytes_max = (int64_t)settings->bytes_max;
+    if (st->settings.keep_ms == 0)
+        return;
     /* The steps of an hour have to stay until it is closed. */
     state->kept_from_ms  = time_max(state->kept_from_ms,
                                     time_min(from_ms, time_floor(state->closed_until_ms, DAY_MS)));
     state->steps_from_ms = time_max(
         time_max(state->steps_from_ms, state->kept_from_ms),
-        time_min(time_floor(state->aged_ms - STEPS_KEPT_MS, HOUR_MS), state->closed_until_ms));
+        time_min(time_floor(state->aged_ms - state->steps_doubt.ms - STEPS_KEPT_MS, HOUR_MS),
+                 state->closed_until_ms));
     if (is_new)
         keeper_widen_hole(st, (struct span){-FAR_MS, state->aged_ms + READING_LATE_MS});
 }
+
+/* ---- the work ---- */
 
 static bool
 close_next_hour(struct statistics *st)
@@ -91,6 +186,7 @@ close_next_hour(struct statistics *st)
     int64_t step = rows_next_key(st, STEPS, state->closed_until_ms / STEP_MS);
     if (step >= until_ms / STEP_MS) {
         state->closed_until_ms = until_ms;
+        st->change_count++; /* saves the running time of an idle broker */
         return true;
     }
     int64_t             hour = time_index(step, STEPS_AN_HOUR);
@@ -138,14 +234,14 @@ static bool
 keep_size(struct statistics *st)
 {
     struct saved_state *state = &st->state;
-    if (st->settings.bytes_max == 0 || (uint64_t)st->file_bytes <= st->settings.bytes_max)
+    if (state->bytes_max == 0 || st->file_bytes <= state->bytes_max)
         return false;
     int64_t spared_ms = time_floor(state->closed_until_ms, DAY_MS) - (STEPS_DAYS_MIN - 1) * DAY_MS;
     int64_t step = rows_next_key(st, STEPS, INT64_MIN), day = rows_next_key(st, HOURS, INT64_MIN);
     if (step >= spared_ms / STEP_MS && day >= spared_ms / DAY_MS)
         return false;
     keeper_commit(st); /* measures the file */
-    if ((uint64_t)st->file_bytes <= st->settings.bytes_max)
+    if (st->file_bytes <= state->bytes_max)
         return false;
     if (step < spared_ms / STEP_MS)
         state->steps_from_ms = time_floor(step * STEP_MS, DAY_MS) + DAY_MS;

@@ -11,11 +11,18 @@
 
 enum { BUSY_MS = 10000, FILE_MODE = 0640, FAULTS_REPORTED_MAX = 20, WRITE_VERSION_AT = 18 };
 
+/* The columns are named, because a user may have added some. */
 #define EACH_TABLE(X)                                                                              \
-    X("state") X("series") X("steps") X("hours") X("late") X("stale") X("deletions")
-#define COPY_TABLE(name)                                                                           \
-    "INSERT INTO main.statistics_" name " SELECT * FROM source.statistics_" name ";"
-#define DROP_TABLE(name) "DROP TABLE statistics_" name ";"
+    X("state", "name, value")                                                                      \
+    X("series", "id, topic, field, first_day, last_day, is_partial")                               \
+    X("steps", "step, series, count, min, max, sum, last, last_age")                               \
+    X("hours", "day, series, hour, count, min, max, sum, last, last_age")                          \
+    X("late", "topic, hour, from_ms, until_ms")                                                    \
+    X("stale", "topic, from_ms, until_ms, is_pause")                                               \
+    X("deletions", "id")
+#define COPY_TABLE(name, columns)                                                                  \
+    "INSERT INTO main.statistics_" name " SELECT " columns " FROM source.statistics_" name ";"
+#define DROP_TABLE(name, columns) "DROP TABLE statistics_" name ";"
 
 static enum err
 explain(sqlite3 *db, int rc, struct buf *problem)
@@ -30,7 +37,9 @@ explain(sqlite3 *db, int rc, struct buf *problem)
                      : sqlite3_errstr(rc));
     if (is_full)
         return ERR_FULL;
-    return (rc & 0xff) == SQLITE_CORRUPT || rc == SQLITE_NOTADB ? ERR_CORRUPT : ERR_IO;
+    bool is_damaged = rc == SQLITE_CORRUPT || rc == SQLITE_NOTADB || rc == SQLITE_CONSTRAINT ||
+                      rc == SQLITE_ERROR || (rc == SQLITE_IOERR && system == EIO);
+    return is_damaged ? ERR_CORRUPT : ERR_IO;
 }
 
 static int
@@ -63,13 +72,14 @@ find_tables(sqlite3 *db, bool *has_tables)
     return rc;
 }
 
-/* The caller removes the target after a failure, so the target needs no journal. */
+/* A failure leaves the target as it was.  The journal stays small, since the rows go to new pages.
+ */
 static int
 copy_tables(sqlite3 *db, const char *source)
 {
-    char *text =
-        sqlite3_mprintf("PRAGMA main.journal_mode = OFF; ATTACH %Q AS source; BEGIN; %s %s COMMIT",
-                        source, statistics_schema, EACH_TABLE(COPY_TABLE));
+    char *text = sqlite3_mprintf(
+        "PRAGMA main.journal_mode = MEMORY; ATTACH %Q AS source; BEGIN; %s %s COMMIT", source,
+        statistics_schema, EACH_TABLE(COPY_TABLE));
     int rc = text ? sqlite3_exec(db, text, NULL, NULL, NULL) : SQLITE_NOMEM;
     sqlite3_free(text);
     return rc;
@@ -88,6 +98,14 @@ bundle_pack(const char *statistics, const char *backup, struct buf *problem)
     enum err e = explain(db, rc, problem);
     sqlite3_close(db);
     return e;
+}
+
+bool
+bundle_may_lack_rows(const char *statistics)
+{
+    char aside[PATH_MAX];
+    snprintf(aside, sizeof aside, "%s" DAMAGED_SUFFIX, statistics);
+    return access(aside, F_OK) == 0 || damage_count_kept_files(statistics) > 0;
 }
 
 /* ---- unpacking ---- */
@@ -126,7 +144,10 @@ write_statistics(const char *backup, const char *statistics, struct buf *problem
         rc = copy_tables(db, backup);
     enum err e = explain(db, rc, problem);
     sqlite3_close(db);
-    static const char *const suffixes[] = {"-wal", "-shm", DAMAGED_SUFFIX, DAMAGED_SUFFIX "-wal"};
+    snprintf(side, sizeof side, "%s" DAMAGED_SUFFIX, statistics);
+    if (e == ERR_OK && error == 0 && access(side, F_OK) == 0 && !damage_keep_file(statistics, side))
+        error = errno;
+    static const char *const suffixes[] = {"-wal", "-shm"};
     for (size_t i = 0; e == ERR_OK && error == 0 && i < sizeof suffixes / sizeof *suffixes; i++) {
         snprintf(side, sizeof side, "%s%s", statistics, suffixes[i]);
         unlink(side);

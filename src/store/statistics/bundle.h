@@ -13,8 +13,10 @@
 #include <stdint.h>
 
 /* Adds a snapshot of the file `statistics`, whose broker may be running, to the backup.  It does
- * nothing if the backup has statistics already. */
+ * nothing if the backup has statistics already.  After CORRUPT, the backup is as it was. */
 MUST_USE enum err bundle_pack(const char *statistics, const char *backup, struct buf *problem);
+/* Returns true if a damaged file beside `statistics` may have rows that this file lacks. */
+bool bundle_may_lack_rows(const char *statistics);
 /* Removes the statistics from the backup, if it has any.  With `is_wanted`, they first replace the
  * file `statistics`.  No broker may have either file open. */
 MUST_USE enum err bundle_unpack(const char *backup, const char *statistics, bool is_wanted,

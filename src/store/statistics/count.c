@@ -265,7 +265,7 @@ work_with_room(struct statistics *st, const struct statistics_news *news)
         keeper_commit(st);
     st->is_catching_up = false;
     if (st->damaged && st->next_lsn > news->lsn_last) {
-        pages_copy_damaged(st);
+        damage_continue_copy(st);
         return true;
     }
     return false;
@@ -274,6 +274,8 @@ work_with_room(struct statistics *st, const struct statistics_news *news)
 bool
 statistics_work(struct statistics *st, const struct statistics_news *news)
 {
+    if (st->kept_file_count > 0) /* the operator may have taken them away */
+        st->kept_file_count = damage_count_kept_files(st->path);
     if (!st->db)
         return false;
     bool has_more = st->repair.phase != REPAIR_NONE;

@@ -7,10 +7,10 @@
 #include "base/varint.h"
 #include "core/topics/deletions.h"
 #include "core/types/vector.h"
+#include "store/store_foreign.h"
 
 #include <errno.h>
 #include <fcntl.h>
-#include <limits.h>
 #include <stdio.h>
 #include <unistd.h>
 
@@ -32,6 +32,12 @@ static const char pragmas[] = "PRAGMA journal_mode = WAL; PRAGMA synchronous = F
 
 /* ---- statements ---- */
 
+static const char *const statement_text[] = {
+#define STATEMENT(name, sql) sql,
+#include "store/statistics/statements.def"
+#undef STATEMENT
+};
+
 void
 keeper_fail(struct statistics *st, enum err e)
 {
@@ -51,7 +57,8 @@ check_result(struct statistics *st, int rc)
     case SQLITE_CORRUPT:
     case SQLITE_NOTADB:
     case SQLITE_CONSTRAINT:
-    case SQLITE_ERROR: /* a table is missing */
+    case SQLITE_MISMATCH:
+    case SQLITE_ERROR: /* a table is missing, or a user's addition has failed */
         keeper_fail(st, ERR_CORRUPT);
         break;
     case SQLITE_BUSY:
@@ -158,6 +165,7 @@ save_state(struct statistics *st)
     buf_fini(&cursor);
 #define X(name) save_value(st, #name, st->state.name, NULL);
     STATE_NUMBERS(X)
+    STATE_DOUBTS(X)
 #undef X
 }
 
@@ -173,6 +181,7 @@ load_state(struct statistics *st)
     const struct saved_state *state = &st->state;
 #define X(name) st->state.name = keeper_number(st, select_state(st, #name), 0);
     STATE_NUMBERS(X)
+    STATE_DOUBTS(X)
 #undef X
     sqlite3_stmt *q    = select_state(st, "cursor");
     struct str    rest = keeper_next(st, q) ? keeper_text(q, 0) : STR("");
@@ -190,6 +199,11 @@ load_state(struct statistics *st)
         !is_time(state->unsent_from_ms) || !is_time(state->unsent_until_ms) ||
         !is_time(state->counted_ms))
         keeper_fail(st, ERR_CORRUPT);
+#define X(name) keeper_fail(st, state->name >= 0 && is_time(state->name) ? ERR_OK : ERR_CORRUPT);
+    X(keep_ms)
+    X(wait_ms)
+    STATE_DOUBTS(X)
+#undef X
 }
 
 void
@@ -207,13 +221,6 @@ keeper_widen_hole(struct statistics *st, struct span times)
 }
 
 /* ---- opening ---- */
-
-static const char *
-name_beside(const struct statistics *st, const char *suffix, char name[PATH_MAX])
-{
-    snprintf(name, PATH_MAX, "%s%s", st->path, suffix);
-    return name;
-}
 
 static int64_t
 read_pragma(struct statistics *st, const char *text)
@@ -279,19 +286,16 @@ close_file(struct statistics *st)
 static void
 open_file(struct statistics *st)
 {
-    static const char *const text[] = {
-#define STATEMENT(name, sql) sql,
-#include "store/statistics/statements.def"
-#undef STATEMENT
-    };
-    int fd = st->is_damaged ? -1 : open(st->path, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, FILE_MODE);
+    int fd = open(st->path, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, FILE_MODE);
     if (fd >= 0) /* SQLite would give the file another mode */
         close(fd);
     st->error = ERR_OK;
     check_result(st, vfs_open(st->path, &st->db));
-    bool is_new = st->error == ERR_OK && !st->is_damaged && prepare_schema(st);
+    if (st->error == ERR_OK)
+        sqlite3_db_config(st->db, SQLITE_DBCONFIG_ENABLE_TRIGGER, !st->ignores_triggers, NULL);
+    bool is_new = st->error == ERR_OK && prepare_schema(st);
     for (int i = 0; i < STATEMENT_COUNT && st->error == ERR_OK; i++)
-        check_result(st, sqlite3_prepare_v2(st->db, text[i], -1, &st->sql[i], NULL));
+        check_result(st, sqlite3_prepare_v2(st->db, statement_text[i], -1, &st->sql[i], NULL));
     if (st->error != ERR_OK)
         return;
     if (is_new) {
@@ -300,11 +304,10 @@ open_file(struct statistics *st)
         execute(st, "COMMIT; BEGIN");
     }
     sqlite3_stmt *q = select_state(st, "cluster");
-    if (!st->is_damaged && keeper_next(st, q) && !str_eq(keeper_text(q, 0), buf_str(&st->cluster)))
+    if (keeper_next(st, q) && !str_eq(keeper_text(q, 0), buf_str(&st->cluster)))
         keeper_fail(st, ERR_INVALID);
     sqlite3_reset(q);
-    if (!st->is_damaged)
-        load_state(st);
+    load_state(st);
     catalog_load(st);
     repair_load(st);
     measure_file(st);
@@ -322,8 +325,8 @@ make_keeper(const char *path, struct store_reader *log)
     return st;
 }
 
-static void
-free_keeper(struct statistics *st)
+void
+keeper_free(struct statistics *st)
 {
     close_file(st);
     blob_drop(st->settings.rules);
@@ -337,74 +340,21 @@ free_keeper(struct statistics *st)
     mem_free(st);
 }
 
-/* ---- a damaged file ---- */
-
-static void
-remove_file(const struct statistics *st)
+struct statistics *
+keeper_open_damaged(const char *path, struct store_reader *log)
 {
-    char name[PATH_MAX];
-    unlink(name_beside(st, "-wal", name));
-    unlink(name_beside(st, "-shm", name));
-    unlink(st->path);
-}
-
-static void
-rename_file(const struct statistics *st, const char *suffix)
-{
-    char from[PATH_MAX], to[PATH_MAX], wal[sizeof DAMAGED_SUFFIX ".unreadable-wal"];
-    snprintf(wal, sizeof wal, "%s-wal", suffix);
-    (void)rename(name_beside(st, "-wal", from), name_beside(st, wal, to));
-    if (rename(st->path, name_beside(st, suffix, to)) == 0)
-        remove_file(st);
-}
-
-/* Opens the file that was put aside, if there is one. */
-static void
-open_damaged(struct statistics *st)
-{
-    char name[PATH_MAX];
-    if (st->damaged || access(name_beside(st, DAMAGED_SUFFIX, name), F_OK) != 0)
-        return;
-    struct statistics *old = make_keeper(name, st->log);
+    struct statistics *old = make_keeper(path, log);
     old->is_damaged        = true;
-    open_file(old);
-    old->error = ERR_OK;
-    if (old->topics.count > 0) {
-        st->damaged       = old;
-        st->damaged_place = (struct page_place){0};
-        return;
+    if (vfs_open(path, &old->db) == SQLITE_OK) {
+        /* Without this, SQLite reads nothing of a file that is shorter than its header says. */
+        sqlite3_db_config(old->db, SQLITE_DBCONFIG_WRITABLE_SCHEMA, 1, NULL);
+        for (int i = 0; i < STATEMENT_COUNT; i++) /* those of a missing table fail when they run */
+            (void)sqlite3_prepare_v2(old->db, statement_text[i], -1, &old->sql[i], NULL);
     }
-    tracef(TRACE_ERROR,
-           "statistics: nothing can be read from %s, which is now %s.unreadable. Check the disk; "
-           "without other brokers, restore a backup",
-           name, name);
-    close_file(old);
-    rename_file(old, ".unreadable");
-    free_keeper(old);
-}
-
-void
-keeper_drop_damaged(struct statistics *st)
-{
-    close_file(st->damaged);
-    remove_file(st->damaged);
-    free_keeper(st->damaged);
-    st->damaged = NULL;
-}
-
-/* If an earlier damaged file is still being copied, the new one has nothing that would be lost. */
-static void
-put_aside(struct statistics *st)
-{
-    char name[PATH_MAX];
-    tracef(TRACE_ERROR,
-           "statistics: %s is damaged. The broker begins a new file, and copies the readable rows "
-           "into it. Check the disk",
-           st->path);
-    if (access(name_beside(st, DAMAGED_SUFFIX, name), F_OK) == 0)
-        remove_file(st);
-    else
-        rename_file(st, DAMAGED_SUFFIX);
+    catalog_load(old);
+    repair_load(old);
+    old->error = ERR_OK;
+    return old;
 }
 
 /* ---- errors and commits ---- */
@@ -424,21 +374,34 @@ advise(enum err e)
     return "check the disk, and that the broker's user may write to the folder";
 }
 
+/* SQLite reports the failure of a user's trigger or index as it reports damage. */
+static bool
+clear_obstacle(struct statistics *st)
+{
+    for (int i = 0; i < STATEMENT_COUNT; i++)
+        sqlite3_reset(st->sql[i]);
+    (void)sqlite3_exec(st->db, "ROLLBACK", NULL, NULL, NULL);
+    return foreign_clear_in_file(
+        &(struct own_file){st->db, st->path, statistics_schema, &st->ignores_triggers});
+}
+
 enum err
 keeper_settle(struct statistics *st)
 {
     enum err e = st->error;
     if (e == ERR_OK)
         return e;
+    bool is_cleared = e == ERR_CORRUPT && st->db && clear_obstacle(st);
     close_file(st);
-    if (e == ERR_CORRUPT)
-        put_aside(st);
-    else if (e != st->failure)
+    if (e == ERR_CORRUPT && !is_cleared)
+        damage_put_aside(st);
+    if (e != ERR_CORRUPT && e != st->failure)
         tracef(TRACE_WARN, "statistics: they pause, because %s cannot be written: %s", st->path,
                advise(e));
-    st->retry_at_ms = st->now.boot_ms + (e == ERR_CORRUPT && st->failure != e ? 0 : RETRY_MS);
-    st->failure     = e;
-    st->error       = ERR_OK;
+    st->retry_at_ms =
+        st->now.boot_ms + (is_cleared || (e == ERR_CORRUPT && st->failure != e) ? 0 : RETRY_MS);
+    st->failure = e;
+    st->error   = ERR_OK;
     return e;
 }
 
@@ -448,7 +411,7 @@ keeper_is_ready(struct statistics *st)
     if (!st->db && st->now.boot_ms >= st->retry_at_ms) {
         open_file(st);
         if (keeper_settle(st) == ERR_OK)
-            open_damaged(st);
+            damage_begin_copy(st);
     }
     return st->db != NULL;
 }
@@ -509,11 +472,11 @@ statistics_open(struct statistics **out, const char *path, struct str cluster,
     enum err e = st->error;
     if (e == ERR_INVALID || e == ERR_STALE) {
         buf_sayf(problem, "cannot open %s: %s", path, advise(e));
-        free_keeper(st);
+        keeper_free(st);
         return e;
     }
     if (keeper_settle(st) == ERR_OK)
-        open_damaged(st);
+        damage_begin_copy(st);
     *out = st;
     return ERR_OK;
 }
@@ -534,8 +497,8 @@ statistics_close(struct statistics *st)
         return;
     (void)statistics_commit(st);
     if (st->damaged)
-        free_keeper(st->damaged);
-    free_keeper(st);
+        keeper_free(st->damaged);
+    keeper_free(st);
 }
 
 void
@@ -570,8 +533,9 @@ statistics_configure(struct statistics *st, const struct statistics_settings *se
         return;
     if (st->damaged) {
         take_settings(st->damaged, settings, now);
-        repair_plan(st->damaged);
         st->damaged->error = ERR_OK;
+        repair_plan(st->damaged);
+        st->damaged->has_rows_left |= st->damaged->error != ERR_OK;
     }
     ageing_advance(st);
     repair_plan(st);
@@ -594,6 +558,12 @@ statistics_status(const struct statistics *st)
         .counted_ms       = st->state.counted_ms,
         .hole             = {st->state.hole_from_ms, st->state.hole_until_ms},
         .hole_serial      = st->hole_serial,
+        .kept_file_count  = st->kept_file_count,
+        .keep_ms          = (uint64_t)st->state.keep_ms,
+        .bytes_max        = (uint64_t)st->state.bytes_max,
+        .wanted_keep_ms   = (uint64_t)st->state.wanted_keep_ms,
+        .wanted_bytes_max = (uint64_t)st->state.wanted_bytes_max,
+        .wait_ms          = st->state.wait_ms,
         .unsent           = {st->state.unsent_from_ms, st->state.unsent_until_ms},
         .noted_deletions  = st->noted_deletions,
         .erased_deletions = st->erased_deletions,

@@ -7,7 +7,8 @@
  *     ageing.c    closes hours, and removes old rows
  *     repair.c    applies deletions and new rules
  *     query.c     answers reads
- *     pages.c     writes and merges pages, also those of a damaged file
+ *     pages.c     writes and merges pages
+ *     damage.c    puts a damaged file aside, and copies its readable rows
  *     bundle.c    puts the tables into a backup, and takes them out again
  *
  * An hour is *closed* when it has ended and its rows have been summed up from the steps.  Writing
@@ -20,6 +21,7 @@
 #define STORE_STATISTICS_KEEPER_H
 
 #include "base/map.h"
+#include "store/statistics/doubt.h"
 #include "store/statistics/pages.h"
 #include "store/store_walk.h"
 #include "store/wal/store_vfs.h"
@@ -74,7 +76,8 @@ struct stale {
 
 /* The numbers in statistics_state. */
 #define STATE_NUMBERS(X)                                                                           \
-    X(aged_ms)       /* the time from which ages count; see ageing.c */                            \
+    X(aged_ms)       /* the wall clock at its last reading; see ageing.c */                        \
+    X(was_synced)    /* 1: the kernel has vouched for that reading */                              \
     X(kept_from_ms)  /* no older reading counts; the start of a day */                             \
     X(steps_from_ms) /* no older reading gets a step; the start of an hour */                      \
     X(closed_until_ms)                                                                             \
@@ -88,9 +91,15 @@ struct stale {
     X(bytes_max)                                                                                   \
     X(rules_version)                                                                               \
     X(deletions_version)                                                                           \
+    X(wanted_keep_ms) /* these two take effect after wait_ms of running time */                    \
+    X(wanted_bytes_max)                                                                            \
+    X(wait_ms)                                                                                     \
     X(seeks_topics) /* 1: the repair also counts the topics that have no series */
+#define STATE_DOUBT(X, of) X(of.ms) X(of.lasting_ms) X(of.lasted_ms)
+#define STATE_DOUBTS(X) STATE_DOUBT(X, steps_doubt) STATE_DOUBT(X, hours_doubt)
 
 struct saved_state {
+    struct doubt steps_doubt, hours_doubt;
 #define X(name) int64_t name;
     STATE_NUMBERS(X)
 #undef X
@@ -121,14 +130,17 @@ struct statistics {
     sqlite3_stmt        *sql[STATEMENT_COUNT];
     struct meter         meter;
     atomic_bool          is_interrupted;
-    bool                 is_damaged; /* the file is only read, and its errors are skipped */
+    bool                 is_damaged;       /* the file is only read, and its errors are skipped */
+    bool                 has_rows_left;    /* with is_damaged: some rows may not have been copied */
+    bool                 ignores_triggers; /* of other programs; see store/store_foreign.h */
 
     struct statistics_settings settings;
     struct clocks              now;
 
     enum err error, failure; /* of the open transaction; of the last one that was undone */
-    uint64_t retry_at_ms;    /* by clocks.boot_ms, like the next */
-    uint64_t aged_at_ms;
+    uint64_t retry_at_ms;    /* by clocks.boot_ms, like the next two */
+    uint64_t aged_at_ms, began_at_ms;
+    int64_t  downtime_ms;  /* before this start, while it may still turn out to count */
     uint64_t change_count; /* since the last commit */
     int64_t  committed_step, file_bytes;
     uint64_t noted_deletions, erased_deletions;
@@ -153,6 +165,7 @@ struct statistics {
     struct repair      repair;
     struct statistics *damaged; /* the file that was put aside, while its rows are copied */
     struct page_place  damaged_place;
+    uint32_t           kept_file_count;
 };
 
 /* Returns a time that is not before the present, as far as any clock has told. */
@@ -188,8 +201,9 @@ void     keeper_commit(struct statistics *st);
 /* Returns true if neither the file nor its WAL has the bytes of a deleted row any more. */
 bool keeper_empty_wal(struct statistics *st);
 void keeper_widen_hole(struct statistics *st, struct span times);
-/* Ends the copying from the damaged file, and removes that file. */
-void keeper_drop_damaged(struct statistics *st);
+/* Opens a file only to read what is left of it.  That may be nothing. */
+struct statistics *keeper_open_damaged(const char *path, struct store_reader *log);
+void               keeper_free(struct statistics *st);
 
 /* ---- catalog.c ---- */
 
@@ -303,9 +317,16 @@ bool repair_work(struct statistics *st, uint64_t lsn_last);
 struct span query_late_messages(struct statistics *st, const struct kept_topic *t,
                                 struct span readings);
 
-/* ---- pages.c ---- */
+/* ---- damage.c ---- */
 
-/* Copies a page from st->damaged. */
-void pages_copy_damaged(struct statistics *st);
+/* Renames the closed file, so that the next attempt makes a new one. */
+void damage_put_aside(struct statistics *st);
+/* Opens the file that was put aside as st->damaged, if there is one. */
+void damage_begin_copy(struct statistics *st);
+void damage_continue_copy(struct statistics *st);
+/* In these two, `path` is that of statistics.db.  The first gives `file` the next numbered name, or
+ * returns false and sets errno. */
+bool     damage_keep_file(const char *path, const char *file);
+uint32_t damage_count_kept_files(const char *path);
 
 #endif

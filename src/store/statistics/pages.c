@@ -2,7 +2,6 @@
 
 #include "base/big_endian.h"
 #include "base/mem.h"
-#include "base/trace.h"
 #include "base/utf8.h"
 #include "base/varint.h"
 #include "core/topics/filter.h"
@@ -11,10 +10,9 @@
 enum item_kind { ITEM_TOPIC, ITEM_SERIES, ITEM_STEP, ITEM_HOUR };
 
 enum {
-    KIND_BITS          = 2,
-    DOUBLE_FOLLOWS     = 1,
-    ROWS_VISITED_MAX   = 100000, /* for one page, including those outside its times */
-    DAMAGED_PAGE_BYTES = 256 << 10,
+    KIND_BITS        = 2,
+    DOUBLE_FOLLOWS   = 1,
+    ROWS_VISITED_MAX = 100000, /* for one page, including those outside its times */
 };
 
 #define WHOLE_MAX 1e15
@@ -106,7 +104,7 @@ write_rows(struct page_writer *w, struct span times, struct page_place *place, s
                                        place->series, place->hour);
     bool               is_done  = place->key > last_key;
     for (int i = 0; !is_done && i < ROWS_VISITED_MAX && w->page->n < bytes_end; i++) {
-        is_done = !keeper_next(st, q) || (sqlite3_column_int64(q, 0) > last_key && !st->is_damaged);
+        is_done = !keeper_next(st, q) || sqlite3_column_int64(q, 0) > last_key;
         if (is_done)
             break;
         const struct page_place next = {place->part, sqlite3_column_int64(q, 0),
@@ -375,44 +373,4 @@ statistics_shrink_hole(struct statistics *st, uint64_t serial, struct span rest)
     st->state.hole_from_ms  = span_is_empty(rest) ? 0 : rest.from;
     st->state.hole_until_ms = span_is_empty(rest) ? 0 : rest.until;
     st->change_count++;
-}
-
-/* ---- a damaged file ---- */
-
-/* After an error, the copy goes on with the next day or step. */
-void
-pages_copy_damaged(struct statistics *st)
-{
-    struct statistics *old    = st->damaged;
-    struct page_place *place  = &st->damaged_place;
-    struct buf         page   = {0};
-    struct page_writer w      = {.st = old, .page = &page};
-    struct page_result result = {0};
-    struct span        times  = SPAN_NONE;
-    TOPICS_EACH (t, old)
-        times = span_hull(times, series_days(&t->messages));
-    times = span_common(times, (struct span){place->part == PAGES_STEPS ? st->state.steps_from_ms
-                                                                        : st->state.kept_from_ms,
-                                             st->state.aged_ms + DAY_MS});
-    if (place->part == PAGES_STEPS && place->key < times.from / STEP_MS)
-        *place = (struct page_place){PAGES_STEPS, times.from / STEP_MS, 0, 0};
-    const struct page_place before = *place;
-    old->serial++;
-    bool is_done = place->part == PAGES_START || span_is_empty(times) ||
-                   write_rows(&w, times, place, DAMAGED_PAGE_BYTES);
-    if (old->error != ERR_OK ||
-        (!is_done && place->key == before.key && place->series <= before.series))
-        *place = (struct page_place){place->part, place->key + 1, 0, 0};
-    else if (is_done)
-        begin_part(place, times);
-    old->error = ERR_OK;
-    CHECK(merge_page(st, buf_str(&page), &result) == ERR_OK);
-    buf_fini(&page);
-    if (place->part != PAGES_END)
-        return;
-    keeper_commit(st);
-    if (st->error != ERR_OK)
-        return;
-    tracef(TRACE_INFO, "statistics: the readable rows of the damaged file are copied");
-    keeper_drop_damaged(st);
 }

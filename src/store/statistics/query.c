@@ -61,19 +61,22 @@ add_row(struct query *q, const struct chosen_series *c, struct span row,
         series_add_row(q->set, t->name, c->field, row, values);
 }
 
-/* Adds the hours that need no steps, and notes the others. */
+/* Adds the hours that need no steps, and notes the others.  An open hour has a row only if some
+ * clock was ahead, and that row counts only if the hour has no steps. */
 static void
 read_hours(struct query *q, struct chosen_series *c, int64_t day)
 {
     for (sqlite3_stmt *s = BIND(q->st, HOURS_GET, day, c->series->id); keeper_next(q->st, s);) {
         int64_t        hour = sqlite3_column_int64(s, 0);
-        struct summary values;
+        struct summary values, steps[STEPS_AN_HOUR];
         if (hour < 0 || hour >= HOURS_A_DAY) {
             keeper_fail(q->st, ERR_CORRUPT);
             continue;
         }
         const struct span row = row_span(HOURS, day * HOURS_A_DAY + hour);
-        if (!span_meets(row, q->range))
+        if (!span_meets(row, q->range) ||
+            (row.from >= q->st->state.closed_until_ms &&
+             rows_get_steps(q->st, c->series, day * HOURS_A_DAY + hour, steps).count > 0))
             continue;
         if (!series_fits(q->set, row) && row.from >= q->st->state.steps_from_ms)
             c->split_hours |= UINT32_C(1) << hour;
@@ -136,14 +139,16 @@ static void
 read_rows(struct query *q)
 {
     struct statistics *st = q->st;
-    const struct span  closed =
-        span_common(q->times, (struct span){-FAR_MS, st->state.closed_until_ms});
     if (q->count == 0)
         return;
     qsort(q->chosen, q->count, sizeof *q->chosen, compare_ids);
-    for (int64_t day = time_index(closed.from, DAY_MS);
-         !span_is_empty(closed) && day * DAY_MS < closed.until && !is_over(q); day++)
+    for (int64_t day = time_index(q->times.from, DAY_MS); !is_over(q); day++) {
+        if (day * DAY_MS >= st->state.closed_until_ms)
+            day = rows_next_key(st, HOURS, day);
+        if (day > time_index(q->times.until - 1, DAY_MS))
+            break;
         read_day(q, day);
+    }
     int64_t step = time_index(time_max(q->times.from, st->state.closed_until_ms), STEP_MS);
     for (; !is_over(q) &&
            (step = rows_next_key(st, STEPS, step)) <= time_index(q->times.until - 1, STEP_MS);

@@ -30,6 +30,11 @@ struct store_reader;
 /* A message on this topic announces an import.  Its body is "NONCE FROM UNTIL", with the nonce of
  * the process that has the rows, and their times plus FAR_MS. */
 #define STATISTICS_IMPORT_TOPIC "$hearsay/statistics"
+#define STATISTICS_DAMAGE_ADVICE                                                                   \
+    "Get the missing rows from other brokers or a backup (docs/reference/STATISTICS.md), and "     \
+    "then move the file away"
+/* A lowered limit takes effect after this much running time, so that a slip can be taken back. */
+#define STATISTICS_LOWERING_MS DAY_MS
 
 enum {
     STATISTICS_SERIES_MAX = 100000,
@@ -37,13 +42,21 @@ enum {
 };
 
 struct statistics_settings {
-    uint64_t keep_ms;   /* 0: count nothing, and remove only the rows that deletions cover */
-    uint64_t bytes_max; /* beyond it, the oldest rows go; 0: no limit */
-    uint64_t nonce;     /* of this process */
+    uint64_t keep_ms;         /* 0: count nothing, and remove only the rows that deletions cover */
+    uint64_t bytes_max;       /* beyond it, the oldest rows go; 0: no limit */
+    uint64_t nonce;           /* of this process */
+    bool     shrinks_at_once; /* lowered limits need not wait */
     /* The statistics take their own references to these blobs.  `deletions` may be NULL. */
     struct reading_rules *rules;
     struct deletions     *deletions;
 };
+
+/* Compares two values of bytes_max. */
+static inline bool
+statistics_is_smaller(uint64_t bytes_max, uint64_t other)
+{
+    return bytes_max != 0 && (other == 0 || bytes_max < other);
+}
 
 /* Opens or makes the file.  A damaged file is put aside, and its readable rows are copied later.
  * Returns INVALID if the file is not of this cluster, or STALE if a newer release has written it;

@@ -153,6 +153,105 @@ a_wrong_clock_removes_nothing(void **state)
 }
 
 static void
+set_clock(struct file_fixture *f, int64_t day, bool is_synced)
+{
+    f->now = (struct clocks){{START_MS + day * DAY_MS}, f->now.boot_ms, is_synced};
+}
+
+/* Broken if a file that began in the future counted nothing, or went on believing that date. */
+static void
+a_first_start_in_the_future_does_no_harm(void **state)
+{
+    struct file_fixture f;
+    (void)state;
+    open_fixture(&f);
+    count(&f, "t", "1", 0);
+    pass_time(&f, 2 * HOUR_MS);
+    set_clock(&f, -7000, false);
+    reopen(&f);
+    work(&f);
+    count(&f, "t", "2", 0);
+    count(&f, "t", "4", 300 * DAY_MS);
+    assert_int_equal(read_count(&f, DAY_MS), 3);
+    set_clock(&f, 0, true);
+    pass_time(&f, DAY_MS);
+    assert_int_equal(query_file(f.path, STEPS_SUM), 3);
+    assert_int_equal(query_file(f.path, HOURS_SUM), 7);
+    close_fixture(&f);
+}
+
+/* Broken if a machine that starts with an old date each time never removed a row. */
+static void
+rows_age_although_the_clock_is_set_at_each_start(void **state)
+{
+    struct file_fixture f;
+    (void)state;
+    open_fixture(&f);
+    for (int day = 380; day < 420; day++) {
+        set_clock(&f, 0, false);
+        reopen(&f);
+        set_clock(&f, day, true);
+        work(&f);
+        count(&f, "t", "1", 0);
+        pass_time(&f, DAY_MS);
+    }
+    assert_int_equal(query_file(f.path, STEPS_SUM), 30);
+    assert_int_equal(query_file(f.path, HOURS_SUM), 40);
+    close_fixture(&f);
+}
+
+/* Broken if downtime counted by an unchecked or absurd clock, at once, or never. */
+static void
+downtime_counts_between_synchronised_clocks(void **state)
+{
+    static const struct {
+        int64_t day, left;
+        bool    is_synced;
+    } starts[] = {{200, 0, true}, {200, 1, false}, {7000, 1, true}};
+    struct file_fixture f;
+    (void)state;
+    for (size_t i = 0; i < sizeof starts / sizeof *starts; i++) {
+        open_fixture(&f);
+        count(&f, "t", "1", 300 * DAY_MS);
+        set_clock(&f, starts[i].day, starts[i].is_synced);
+        reopen(&f);
+        pass_time(&f, HOUR_MS / 2);
+        assert_int_equal(query_file(f.path, HOURS_SUM), 1);
+        pass_time(&f, HOUR_MS / 2);
+        assert_int_equal(query_file(f.path, HOURS_SUM), starts[i].left);
+        close_fixture(&f);
+    }
+}
+
+/* Broken if any sequence of wrong clocks removed a reading before its time, or hid or doubled it.
+ */
+static void
+no_clock_removes_a_young_reading(void **state)
+{
+    static const int64_t errors[] = {0, 0, 0, 1, -1, 45, -45, 7168, -7168, -19999};
+    struct file_fixture  f;
+    struct prng          r = {1};
+    (void)state;
+    for (int run = 0; run < 10; run++) {
+        uint64_t counted = 0;
+        open_fixture(&f);
+        for (int64_t day = 0; day < 390; day += 13) {
+            int64_t error = errors[prng_next(&r) % (sizeof errors / sizeof *errors)];
+            set_clock(&f, day + error, prng_next(&r) % 2);
+            if (prng_next(&r) % 2 && error > 45)
+                reopen(&f);
+            work(&f);
+            if (error == 0)
+                count(&f, "t", "1", 0);
+            counted += error == 0;
+            pass_time(&f, 13 * DAY_MS);
+            assert_int_equal(read_count(&f, DAY_MS), counted);
+        }
+        close_fixture(&f);
+    }
+}
+
+static void
 fill_days(struct file_fixture *f, int days)
 {
     for (int hour = days * 24; hour > 0; hour--)
@@ -160,7 +259,8 @@ fill_days(struct file_fixture *f, int days)
     work(f);
 }
 
-/* Broken if the file grew beyond its limit, or lost new rows instead of old ones. */
+/* Broken if the file grew beyond its limit, obeyed a lower one at once, or lost new rows instead of
+ * old ones. */
 static void
 the_oldest_rows_make_room(void **state)
 {
@@ -170,6 +270,9 @@ the_oldest_rows_make_room(void **state)
     fill_days(&f, 300);
     f.settings.bytes_max = statistics_status(f.st).file_bytes / 2;
     work(&f);
+    pass_time(&f, DAY_MS - 1);
+    assert_int_equal(read_count(&f, DAY_MS), 300 * 24);
+    pass_time(&f, 1);
     assert_in_range(statistics_status(f.st).file_bytes, 1, f.settings.bytes_max);
     assert_in_range(read_count(&f, DAY_MS), 50 * 24, 200 * 24);
     assert_int_equal(query_file(f.path, "SELECT max(time_ms) FROM statistics"), START_MS - HOUR_MS);
@@ -371,6 +474,10 @@ main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(rows_age_from_steps_to_hours_to_nothing),
         cmocka_unit_test(a_wrong_clock_removes_nothing),
+        cmocka_unit_test(a_first_start_in_the_future_does_no_harm),
+        cmocka_unit_test(rows_age_although_the_clock_is_set_at_each_start),
+        cmocka_unit_test(downtime_counts_between_synchronised_clocks),
+        cmocka_unit_test(no_clock_removes_a_young_reading),
         cmocka_unit_test(the_oldest_rows_make_room),
         cmocka_unit_test(fleeting_series_make_room),
         cmocka_unit_test(pages_can_be_merged_again),

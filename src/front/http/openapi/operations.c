@@ -560,6 +560,11 @@ const struct api_operation api_operations[] = {
         .answers = JSON_ANSWER("the broker has accepted all files", "Reloaded"),
     },
     {
+        .route   = "POST /reload/shrink-statistics",
+        .id      = "reloadAndShrinkStatistics",
+        .answers = JSON_ANSWER("the broker has accepted all files", "Reloaded"),
+    },
+    {
         .route   = "GET /users",
         .id      = "listUsers",
         .answers = JSON_ANSWER("the users", "UserList"),

@@ -183,8 +183,9 @@ static const struct api_field imported[] = {
 };
 
 static const struct api_field statistics[] = {
-    {"state", "'ok'|'catching-up'|'repairing'|'paused'", ""},
+    {"state", "'ok'|'catching-up'|'repairing'|'paused'|'damaged'", ""},
     {"problem?", "string", "why they pause"},
+    {"warning?", "string", "a lowered limit will remove rows, or a damaged file is kept"},
     {"series", "integer", ""},
     {"bytes", "integer", "the size of their file"},
     {"lag", "integer", "stored messages that are not counted yet"},

@@ -1,0 +1,87 @@
+/* warnings.c - tells the operator of rows that are about to go, or that damage may have taken. */
+#include "server/statistics/statistician_private.h"
+
+#include "base/trace.h"
+#include "server/config/config_value.h"
+
+#include <stdio.h>
+
+/* Appends the options that would remove more than the limits in force.  Returns false if there are
+ * none. */
+static bool
+name_lowered_options(const struct server *s, struct buf *out)
+{
+    const struct statistics_status *kept = &s->statistician->status;
+    if (!statistician_is_on(s) || kept->keep_ms == 0)
+        return false;
+    bool is_shorter = s->config->statistics < kept->keep_ms;
+    bool is_smaller = statistics_is_smaller(s->config->statistics_bytes, kept->bytes_max);
+    if (is_shorter) {
+        buf_sayf(out, "statistics was lowered from ");
+        config_time_text(kept->keep_ms, out);
+        buf_sayf(out, " to ");
+        config_time_text(s->config->statistics, out);
+    }
+    if (is_smaller) {
+        buf_sayf(out, "%sstatistics-bytes was lowered to ", is_shorter ? ", and " : "");
+        config_value_text(s->config, config_row_named("statistics-bytes"), out);
+    }
+    return is_shorter || is_smaller;
+}
+
+static void
+explain_wait(int64_t wait_ms, struct buf *out)
+{
+    buf_sayf(out,
+             ". The broker removes the rows beyond that after %d h of running time, or when its "
+             "disk is nearly full. If that is a mistake, correct the option; to remove them now, "
+             "run 'hearsay reload --shrink-statistics'",
+             (int)((wait_ms + HOUR_MS - 1) / HOUR_MS));
+}
+
+/* The thread may not have seen the newest options yet. */
+static int64_t
+find_wait_ms(const struct server *s)
+{
+    const struct statistics_status *kept     = &s->statistician->status;
+    bool                            is_known = kept->wanted_keep_ms == s->config->statistics &&
+                    kept->wanted_bytes_max == s->config->statistics_bytes;
+    return is_known ? kept->wait_ms : STATISTICS_LOWERING_MS;
+}
+
+void
+statistician_review_limits(struct server *s, bool is_confirmed)
+{
+    struct statistician *x    = s->statistician;
+    struct buf           text = {0};
+    if (!x || !name_lowered_options(s, &text))
+        return;
+    if (is_confirmed) {
+        x->confirmed_keep_ms   = s->config->statistics;
+        x->confirmed_bytes_max = s->config->statistics_bytes;
+        statistician_count(s);
+    }
+    if (statistician_shrinks_at_once(s))
+        buf_sayf(&text, ". The broker removes the rows beyond that now, %s",
+                 x->has_room ? "as you have confirmed" : "because its disk is nearly full");
+    else
+        explain_wait(find_wait_ms(s), &text);
+    tracef(TRACE_WARN, "%.*s", STR_ARG(buf_str(&text)));
+    buf_fini(&text);
+}
+
+void
+warnings_write(const struct server *s, char *to, size_t bytes)
+{
+    struct buf text = {0};
+    if (!statistician_shrinks_at_once(s) && name_lowered_options(s, &text))
+        explain_wait(find_wait_ms(s), &text);
+    if (s->statistician->status.kept_file_count > 0)
+        buf_sayf(&text,
+                 "%s" STATISTICS_FILE " was damaged, and could not be read completely. It is kept "
+                 "as " STATISTICS_FILE
+                 ".damaged*, where no deletion reaches it. " STATISTICS_DAMAGE_ADVICE,
+                 text.n > 0 ? ". Also, " : "");
+    snprintf(to, bytes, "%.*s", STR_ARG(text.n > 0 ? buf_str(&text) : STR("")));
+    buf_fini(&text);
+}
