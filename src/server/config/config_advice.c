@@ -30,6 +30,26 @@ advise_on_retention(const struct config *c, const struct topic_rule *rule)
     buf_fini(&limit);
 }
 
+/* series/reading.c decides which topics have statistics. */
+static void
+advise_on_statistics(const struct topic_rule *rule)
+{
+    if (rule->statistics == TOPIC_STATISTICS_NO || str_starts(rule->filter, STR("$")))
+        return;
+    if (rule->statistics == TOPIC_STATISTICS_UNSAID &&
+        (rule->retention_ms > 0 || rule->expire_s > 0))
+        tracef(TRACE_WARN,
+               "[topic \"%.*s\"] sets %s, which hides the statistics of its topics from all "
+               "charts, and stops counting their readings. Add 'statistics = yes' to the section "
+               "to keep them, or 'statistics = no' if you mean that",
+               STR_ARG(rule->filter), rule->retention_ms > 0 ? "retention" : "expire");
+    else if (!rule->store)
+        tracef(rule->statistics == TOPIC_STATISTICS_YES ? TRACE_WARN : TRACE_INFO,
+               "[topic \"%.*s\"] has store = no, so its topics get no new statistics. To count "
+               "their readings, use 'keep = 1' instead",
+               STR_ARG(rule->filter));
+}
+
 static void
 advise_on_rule(const struct config *c, uint32_t index)
 {
@@ -48,6 +68,8 @@ advise_on_rule(const struct config *c, uint32_t index)
                STR_ARG(rule->filter), STR_ARG(c->topics.rule[later].filter));
         return;
     }
+    if (c->statistics > 0)
+        advise_on_statistics(rule);
     if (!rule->store && (rule->keep > 0 || rule->retention_ms > 0))
         tracef(TRACE_WARN,
                "[topic \"%.*s\"] cannot work: with store = no, there are no new messages for keep "

@@ -1,6 +1,7 @@
 /* config_advice.h - warns of settings that are valid, but cannot have the effect that they promise.
  *
- * Earlier releases accept all of them, so none is an error. */
+ * It also warns of settings that end the statistics of a topic as a side effect.  Earlier releases
+ * accept all of these settings, so none is an error. */
 #ifndef SERVER_CONFIG_CONFIG_ADVICE_H
 #define SERVER_CONFIG_CONFIG_ADVICE_H
 
