@@ -3,6 +3,7 @@
 #include "cli/data/data_file.h"
 #include "cli/find_broker.h"
 #include "io/lockdir.h"
+#include "store/statistics/outline.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -18,7 +19,7 @@ enum { RETENTION_DAYS = 30, DAY_S = 24 * 3600, LOG_MODE = 0640 };
 static const struct option_row rows[] = {
     {"data", OPTION_TEXT, DATA_FOLDER, "DIR", "data folder of the broker, which must be stopped"},
     CLI_CONFIG_ROW,
-    {"force", OPTION_FLAG, NULL, "", "replace the log that is there"},
+    {"force", OPTION_FLAG, NULL, "", "replace the log and the statistics that are there"},
     {"damaged", OPTION_FLAG, NULL, "", "restore even if the backup is damaged"},
     {"quiet", OPTION_FLAG, NULL, "", "write only problems"},
 };
@@ -100,6 +101,21 @@ may_remove_wal(const char *wal)
     return false;
 }
 
+/* Says which history the statistics of the backup replace, or would replace with --force. */
+static void
+announce_replacement(const struct options *o, const char *log, const char *backup)
+{
+    char path[PATH_MAX], present[OUTLINE_BYTES], restored[OUTLINE_BYTES];
+    if (options_flag(o, "quiet") || !data_file_find_statistics(log, path) ||
+        !outline_describe(backup, restored))
+        return;
+    (void)outline_describe(path, present);
+    fprintf(stderr,
+            "hearsay " NAME
+            ": --force %s the broker's statistics (%s) with those of the backup (%s)\n",
+            options_flag(o, "force") ? "replaces" : "would replace", present, restored);
+}
+
 /* Statistics that have outlived their log are newer than the backup's, so only --force replaces
  * them.  They also stay if the backup has none. */
 static bool
@@ -108,7 +124,8 @@ unpack_statistics(const struct options *o, const struct new_file *to)
     char       path[PATH_MAX];
     struct buf problem = {0};
     bool       stays   = data_file_find_statistics(to->path, path) && !options_flag(o, "force");
-    enum err   e       = bundle_unpack(to->temp, path, !stays, &problem);
+    announce_replacement(o, to->path, to->temp);
+    enum err e = bundle_unpack(to->temp, path, !stays, &problem);
     if (e != ERR_OK)
         fprintf(stderr, "hearsay " NAME ": %.*s\n", STR_ARG(buf_str(&problem)));
     buf_fini(&problem);
@@ -140,6 +157,8 @@ install_backup(const struct options *o, const char *dir, struct data_file *d)
         ok = ok && (error == 0 || report_write_error(&to, error)) && unpack_statistics(o, &to) &&
              new_file_finish(&to);
         new_file_close(&to);
+    } else if (!force && !is_input) {
+        announce_replacement(o, path, from.path);
     }
     if (!is_input)
         data_file_close(&from);
