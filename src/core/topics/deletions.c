@@ -10,6 +10,37 @@
 #include "core/types/types_delayed.h"
 #include "core/types/types_text.h"
 
+/* ---- kinds ---- */
+
+static const struct {
+    const char *name;
+    bool        removes_readings;
+} kinds[DELETE_KIND_COUNT] = {
+    [DELETE_EVERYTHING]    = {"", true},
+    [DELETE_MESSAGES_ONLY] = {"messages-only", false},
+};
+
+struct str
+deletion_kind_name(enum deletion_kind kind)
+{
+    return str_of(kinds[kind].name);
+}
+
+bool
+deletion_removes_readings(const struct deletion *d)
+{
+    return kinds[d->kind].removes_readings;
+}
+
+static bool
+parse_kind(struct str name, enum deletion_kind *kind)
+{
+    for (*kind = 0; *kind < DELETE_KIND_COUNT; ++*kind)
+        if (str_eq(name, deletion_kind_name(*kind)))
+            return true;
+    return false;
+}
+
 /* ---- sorted marks ---- */
 
 static bool
@@ -90,6 +121,8 @@ deletion_record(const struct deletion *d, char key[DELETION_KEY_BYTES], struct b
         mark_text(d->marks[i], id);
         buf_sayf(body, "%c%s", i == 0 ? '\n' : ',', id);
     }
+    if (d->kind != DELETE_EVERYTHING)
+        buf_sayf(body, "\n%s", kinds[d->kind].name);
     return (struct record){.key     = write_key(d->id, key),
                            .mark    = {d->id, 1},
                            .lamport = 1,
@@ -131,16 +164,19 @@ parse_record(const struct record *r, struct arena *arena, struct deletion *d)
 {
     char       key[DELETION_KEY_BYTES];
     struct str rest = r->body, filter = cut_until(&rest, '\n'), before = cut_until(&rest, '\n');
+    struct str ids       = cut_until(&rest, '\n');
     uint64_t   before_ms = INT64_MAX;
     uint32_t   count     = 0;
-    if (!str_eq(r->key, write_key(r->mark.stream, key)) ||
+
+    enum deletion_kind kind;
+    if (!str_eq(r->key, write_key(r->mark.stream, key)) || !parse_kind(rest, &kind) ||
         (filter.n > 0 && client_filter_problem(filter) &&
          !str_eq(filter, STR(DELETION_RETIREMENT))) ||
         (before.n > 0 && (filter.n == 0 || !str_to_u64(before, &before_ms))))
         return false;
-    struct mark *marks = arena_take(arena, (rest.n / DIGITS_HEX64 + 1) * sizeof *marks);
-    for (; rest.n > 0; count++)
-        if (!mark_parse(cut_until(&rest, ','), &marks[count]) ||
+    struct mark *marks = arena_take(arena, (ids.n / DIGITS_HEX64 + 1) * sizeof *marks);
+    for (; ids.n > 0; count++)
+        if (!mark_parse(cut_until(&ids, ','), &marks[count]) ||
             (count > 0 && !is_below(marks[count - 1], marks[count])))
             return false;
     *d = (struct deletion){.id          = r->mark.stream,
@@ -149,6 +185,7 @@ parse_record(const struct record *r, struct arena *arena, struct deletion *d)
                            .filter      = filter,
                            .marks       = marks,
                            .mark_count  = count,
+                           .kind        = kind,
                            .prefix_hash = hash_prefix(filter)};
     return count > 0;
 }
@@ -158,7 +195,8 @@ parse_record(const struct record *r, struct arena *arena, struct deletion *d)
 static bool
 includes(const struct deletion *wide, const struct deletion *d)
 {
-    if ((wide->filter.n > 0) != (d->filter.n > 0) || wide->before.ms < d->before.ms ||
+    if (wide->kind != d->kind || (wide->filter.n > 0) != (d->filter.n > 0) ||
+        wide->before.ms < d->before.ms ||
         (d->filter.n > 0 && !filter_covers(wide->filter, d->filter)))
         return false;
     for (uint32_t i = 0; i < d->mark_count; i++)
@@ -223,8 +261,9 @@ judge(const struct candidates *all, uint32_t index, uint64_t retirement_hash)
     return verdict;
 }
 
+/* Builds a set in `room`, or in a new blob if that is NULL. */
 static struct deletions *
-copy_into_blob(const struct deletion *list, uint32_t count)
+build_set(const struct deletion *list, uint32_t count, void *room)
 {
     size_t   mark_count = 0, text_bytes = 0;
     uint32_t id_count = 0;
@@ -233,8 +272,9 @@ copy_into_blob(const struct deletion *list, uint32_t count)
         id_count += list[i].filter.n == 0 ? list[i].mark_count : 0;
         text_bytes += list[i].filter.n;
     }
-    struct deletions *set = blob_new(sizeof *set + count * sizeof *list +
-                                     (mark_count + id_count) * sizeof(struct mark) + text_bytes);
+    size_t bytes =
+        count * sizeof *list + (mark_count + id_count) * sizeof(struct mark) + text_bytes;
+    struct deletions *set = room ? room : blob_new(sizeof *set + bytes);
     struct mark      *ids = (struct mark *)(set->at + count), *marks = ids + id_count;
     uint8_t          *text = (uint8_t *)(marks + mark_count);
     for (uint32_t i = 0; i < count; i++) {
@@ -251,6 +291,12 @@ copy_into_blob(const struct deletion *list, uint32_t count)
     set->id_count = deletion_sort_marks(ids, id_count, false);
     set->ids      = ids;
     return set;
+}
+
+const struct deletions *
+deletions_copy(const struct deletions *set, void *room)
+{
+    return build_set(set->at, set->count, room);
 }
 
 struct deletions *
@@ -282,9 +328,20 @@ deletions_add(const struct deletions *set, const struct record *rows, uint32_t r
         else if (verdict == IS_REPLACED)
             note_replaced(replaced, &all.at[index]);
     }
-    struct deletions *made = count > 0 ? copy_into_blob(left, count) : NULL;
+    struct deletions *made = count > 0 ? build_set(left, count, NULL) : NULL;
     arena_fini(&arena);
     return made;
+}
+
+struct deletions *
+deletions_parse_one(struct str body)
+{
+    char                key[DELETION_KEY_BYTES];
+    struct buf          replaced = {0};
+    const struct record record   = {.key = write_key(1, key), .mark = {1, 1}, .body = body};
+    struct deletions   *set      = deletions_add(NULL, &record, 1, &replaced);
+    buf_fini(&replaced);
+    return set;
 }
 
 bool
@@ -391,17 +448,40 @@ has_id(const struct deletion *d, const struct entry *e)
            (is_dead_letter(e->topic) && has_id_of_header(d, e->headers, STR("meta-dead-id: ")));
 }
 
+/* The part of a message that is judged. */
+enum part { PART_MESSAGE, PART_READINGS };
+
+static bool
+removes_part(const struct deletion *d, enum part part)
+{
+    return part == PART_MESSAGE || deletion_removes_readings(d);
+}
+
+/* The deletions by id are the first of a set. */
+static bool
+covers_by_id(const struct deletions *set, const struct entry *e, enum part part)
+{
+    const struct deletion all = {.marks = set->ids, .mark_count = set->id_count};
+    if (set->id_count == 0 || !has_id(&all, e))
+        return false;
+    for (uint32_t i = 0; i < set->count && set->at[i].filter.n == 0; i++)
+        if (removes_part(&set->at[i], part) && has_id(&set->at[i], e))
+            return true;
+    return false;
+}
+
 /* Returns true if a deletion's filter matches `topic`, and if that deletion covers the time and id
  * of `e`, unless `e` is NULL.  Only the filters that begin with levels of the topic are tried. */
 static bool
-covers_by_filter(const struct deletions *set, struct str topic, const struct entry *e)
+covers_by_filter(const struct deletions *set, struct str topic, const struct entry *e,
+                 enum part part)
 {
     for (size_t end = 0; end <= topic.n; end = next_level_end(topic, end)) {
         uint64_t hash = hash64(str_cut(topic, 0, end)) | 1;
         for (uint32_t i = find_first_with_prefix(set, hash);
              i < set->count && set->at[i].prefix_hash == hash; i++) {
             const struct deletion *d = &set->at[i];
-            if (filter_match(d->filter, topic) &&
+            if (removes_part(d, part) && filter_match(d->filter, topic) &&
                 (!e || (e->wall.ms < d->before.ms && has_id(d, e))))
                 return true;
         }
@@ -415,15 +495,15 @@ covers_subject(const struct deletions *set, struct str topic, const struct entry
 {
     return str_starts(topic, STR(ALARM_TOPICS)) &&
            headers_have_line(e->headers, STR(ALARM_STAMP_HEADER)) &&
-           alarm_topic_strip(topic).n > 0 && covers_by_filter(set, alarm_topic_strip(topic), e);
+           alarm_topic_strip(topic).n > 0 &&
+           covers_by_filter(set, alarm_topic_strip(topic), e, PART_MESSAGE);
 }
 
 static bool
 covers_message(const struct deletions *set, const struct entry *e)
 {
-    const struct deletion by_id = {.marks = set->ids, .mark_count = set->id_count};
-    struct str            topic = e->topic, headers = e->headers;
-    if ((set->id_count > 0 && has_id(&by_id, e)) || covers_by_filter(set, topic, e))
+    struct str topic = e->topic, headers = e->headers;
+    if (covers_by_id(set, e, PART_MESSAGE) || covers_by_filter(set, topic, e, PART_MESSAGE))
         return true;
     if (!is_dead_letter(topic))
         return covers_subject(set, topic, e);
@@ -433,7 +513,7 @@ covers_message(const struct deletions *set, const struct entry *e)
     if (topic.n == 0 && !next_header(&headers, STR("meta-dead-topic: "), &topic))
         return false;
     return !topic_problem(topic) &&
-           (covers_by_filter(set, topic, e) || covers_subject(set, topic, e));
+           (covers_by_filter(set, topic, e, PART_MESSAGE) || covers_subject(set, topic, e));
 }
 
 bool
@@ -457,9 +537,19 @@ deletions_cover(const struct deletions *set, const struct entry *e)
     return record_of(e->headers, &r.key) == RECORD_PUT && deletions_cover_record(set, &r);
 }
 
+/* Records, dead letters and the states of alarms have no readings. */
+bool
+deletions_cover_readings(const struct deletions *set, const struct entry *e)
+{
+    return set && e->mark.seq != 0 && e->topic.n > 0 &&
+           (covers_by_id(set, e, PART_READINGS) ||
+            covers_by_filter(set, e->topic, e, PART_READINGS));
+}
+
 bool
 deletions_concern(const struct deletions *set, struct str topic)
 {
     return set && (set->id_count > 0 || topic_is_internal(topic) || is_dead_letter(topic) ||
-                   str_starts(topic, STR(ALARM_TOPICS)) || covers_by_filter(set, topic, NULL));
+                   str_starts(topic, STR(ALARM_TOPICS)) ||
+                   covers_by_filter(set, topic, NULL, PART_MESSAGE));
 }

@@ -11,13 +11,17 @@
  *
  * With an empty filter, the last line lists exactly the ids that are deleted.
  *
+ * Such a deletion removes the messages and their readings in the statistics.  Every other *kind*
+ * has its name in a fourth line.  A release skips the records whose kind it does not know, and so
+ * never removes more than was asked for.
+ *
  * A deletion also covers the copies that brokers make of a message: the record in which it waits
  * while it is delayed, its publication when it is due, its dead letters, and the states of alarms.
  * A copy is judged by the original's topic, by the original's id or its own, and by its own time.
  *
- * A deletion never changes.  If another one covers all that it covers, it is *replaced*, and every
- * broker drops it by itself.  So brokers with the same records have the same set, in whatever order
- * the records have arrived.
+ * A deletion never changes.  If another one of its kind covers all that it covers, it is
+ * *replaced*, and every broker drops it by itself.  So brokers with the same records have the same
+ * set, in whatever order the records have arrived.
  *
  * Deletions of ever new topics replace nothing.  Once there are very many, and all members have
  * erased their messages, a broker writes a *retirement*: a record of the same form, whose filter is
@@ -36,12 +40,15 @@ enum {
 #define DELETION_RETIREMENT "$hearsay/retired"
 #define DELETION_ANY_TIME ((struct wall){INT64_MAX})
 
+enum deletion_kind { DELETE_EVERYTHING, DELETE_MESSAGES_ONLY, DELETE_KIND_COUNT };
+
 struct deletion {
     uint64_t           id; /* the stream of its record's mark */
     struct wall        made, before;
     struct str         filter; /* empty: `marks` are ids */
     const struct mark *marks;
     uint32_t           mark_count;
+    enum deletion_kind kind;
     uint64_t           prefix_hash; /* of the filter's levels before its first wildcard */
 };
 
@@ -55,6 +62,10 @@ struct deletions {
     struct deletion    at[]; /* sorted by prefix_hash */
 };
 
+/* Returns the kind's name in records and requests, which is empty for DELETE_EVERYTHING. */
+struct str deletion_kind_name(enum deletion_kind kind);
+bool       deletion_removes_readings(const struct deletion *d);
+
 /* Sorts marks by stream and seq, and returns how many are left without duplicates.  With
  * `are_heads`, only the highest mark of each stream stays. */
 uint32_t deletion_sort_marks(struct mark *marks, uint32_t count, bool are_heads);
@@ -67,7 +78,11 @@ struct record deletion_record(const struct deletion *d, char key[DELETION_KEY_BY
  * skipped.  The key of each replaced deletion is appended to `replaced`, with a newline. */
 struct deletions *deletions_add(const struct deletions *set, const struct record *rows,
                                 uint32_t row_count, struct buf *replaced);
-bool              deletions_have(const struct deletions *set, uint64_t id);
+/* Returns a set with the deletion whose record has this body, or NULL if the body is malformed. */
+struct deletions *deletions_parse_one(struct str body);
+/* Copies a set into `room`, which has blob_bytes(set) zeroed bytes.  The copy is not a blob. */
+const struct deletions *deletions_copy(const struct deletions *set, void *room);
+bool                    deletions_have(const struct deletions *set, uint64_t id);
 /* Does the same for a deletion of another set, without looking at all deletions. */
 bool deletions_include(const struct deletions *set, const struct deletion *d);
 
@@ -82,6 +97,8 @@ bool deletions_concern(const struct deletions *set, struct str topic);
 /* Reads the entry's mark, time, topic and headers, and the body of a record.  An entry without a
  * mark or a topic is never covered. */
 bool deletions_cover(const struct deletions *set, const struct entry *e);
+/* Does the same for only those deletions that remove readings. */
+bool deletions_cover_readings(const struct deletions *set, const struct entry *e);
 /* Returns true if the record holds a delayed message that the set covers. */
 bool deletions_cover_record(const struct deletions *set, const struct record *r);
 

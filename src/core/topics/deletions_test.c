@@ -94,6 +94,30 @@ a_deletion_covers_what_it_names(void **state)
     blob_drop(set);
 }
 
+/* Broken if a broker that returns finds only one of two kinds, or if the kinds are mixed up. */
+static void
+a_deletion_replaces_only_its_own_kind(void **state)
+{
+    struct deletions *set = NULL;
+    (void)state;
+    add(&set, 1, "t/a\n\n" S1 "5");
+    assert_int_equal(add(&set, 2, "t/#\n\n" S1 "6\nmessages-only"), 0);
+    assert_int_equal(add(&set, 3, "t/#\n\n" S1 "7\nmessages-only"), 1);
+    add(&set, 4, "\n\n" S2 "1");
+    assert_int_equal(add(&set, 5, "\n\n" S2 "1," S2 "2\nmessages-only"), 0);
+    const struct mark removed[] = {{1, 5}, {2, 1}};
+    for (size_t i = 0; i < sizeof removed / sizeof *removed; i++) {
+        struct entry e = {.mark = removed[i], .topic = STR("t/a")};
+        assert_true(deletions_cover_readings(set, &e));
+        e.mark.seq++;
+        assert_true(deletions_cover(set, &e));
+        assert_false(deletions_cover_readings(set, &e));
+    }
+    assert_int_equal(add(&set, 6, "#\n\n" S1 "9"), 1);
+    assert_true(deletions_have(set, 3));
+    blob_drop(set);
+}
+
 /* Broken if a damaged record deletes anything. */
 static void
 malformed_records_are_skipped(void **state)
@@ -101,6 +125,7 @@ malformed_records_are_skipped(void **state)
     static const char *const wrong[] = {"",
                                         "t\n\n",
                                         "t\n\nx",
+                                        "t\n\n" S1 "1\nlater-kind",
                                         "t\nx\n" S1 "1",
                                         "\n5\n" S1 "1",
                                         "#/t\n\n" S1 "1",
@@ -184,6 +209,7 @@ main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_deletion_covers_what_it_names),
+        cmocka_unit_test(a_deletion_replaces_only_its_own_kind),
         cmocka_unit_test(malformed_records_are_skipped),
         cmocka_unit_test(only_covered_deletions_are_replaced),
         cmocka_unit_test(a_record_lists_its_heads_in_order),

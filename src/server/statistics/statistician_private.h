@@ -6,7 +6,7 @@
 #include "server/statistics/statistician.h"
 #include "store/statistics/pages.h"
 
-enum { CLIENT_JOBS_MAX = 64 }; /* lists and imports that may be under way */
+enum { CLIENT_JOBS_MAX = 64 }; /* lists, imports and jobs for deletions that may be under way */
 
 /* A caller embeds this as the first member of a struct of its own. */
 struct statistics_job {
@@ -16,7 +16,7 @@ struct statistics_job {
     /* The settings at the submission, and the state of the statistics after run(). */
     struct statistics_settings settings;
     struct statistics_status   status;
-    struct vector              cursor;
+    struct vector              cursor, committed;
     struct span                touched;
 };
 
@@ -45,7 +45,7 @@ struct statistician {
 
     /* As the last job has left them. */
     struct statistics_status status;
-    struct vector            cursor;
+    struct vector            cursor, committed;
 
     struct buf batches; /* a struct logged_batch for each batch that waits */
     size_t     batch_bytes;
