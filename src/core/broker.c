@@ -178,7 +178,7 @@ on_publish(struct broker *b, const struct fact *f)
     if (!stored && f->publish.after)
         followers_add(&b->followers, b->answer.serial, f->publish.after, &b->journal.visible);
     if (stored)
-        unstored_on_queued(b, &m, b->answer.serial, f->publish.is_deferred);
+        unstored_on_queued(b, b->answer.serial, f->publish.is_deferred);
     else if (bypasses_disk)
         unstored_count(b, 1);
     else
@@ -399,7 +399,9 @@ on_persisted(struct broker *b, const struct fact *f)
     records_persisted(b, &p, err);
     if (err != ERR_OK && p.commit.kind != COMMIT_PROBE)
         disk_failed(b, err);
-    if (err != ERR_OK && p.commit.kind == COMMIT_BATCH && !p.is_visible)
+    if (p.is_copy)
+        unstored_copies_on_persisted(b, &p, err);
+    else if (err != ERR_OK && p.commit.kind == COMMIT_BATCH && !p.is_visible)
         unstored_on_failed(b, &p);
     log_show_deferred(b);
     /* Answers leave in the order of the publishes: what was sealed comes before what
@@ -570,6 +572,7 @@ on_turn(struct broker *b, const struct fact *f)
     log_begin_turn(b);
     live_release(b);
     live_spread(b);
+    unstored_copies_tick(b);
     burn_when_quiet(b);
     if (b->commits.own == 0 || b->commits.bytes <= COMMITS_BYTES_MAX) /* long messages */
         seal(b);

@@ -313,7 +313,7 @@ on_push(struct broker *b, uint32_t i, const struct frame *f)
     if (gossip_on_push(&in, i, &f->push) != ERR_OK)
         link_refuse(b, i, REFUSE_PROTOCOL);
     else if (relayed)
-        unstored_on_push(b, relayed);
+        unstored_on_push(b, relayed, b->link[i].member);
     blob_drop(relayed);
 }
 

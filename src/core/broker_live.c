@@ -39,7 +39,7 @@ live_spread(struct broker *b)
         e.answer.serial  = sealed.serial;
         e.answer.count   = sealed.batch->count;
         e.answer.lamport = sealed.batch->lamport_first;
-        unstored_on_live(b, sealed.batch, true);
+        unstored_on_live(b, sealed.batch, ROSTER_SELF);
         gossip_push_live(&b->gossip, &b->out, sealed.batch);
         sessions_live(&b->sessions, &b->journal, sealed.batch, LIVE_ALL);
         out_add(&b->out, &e);
@@ -87,7 +87,7 @@ live_receive(struct broker *b, uint8_t member, struct batch *batch)
 {
     struct held_queue *q         = &b->held[member];
     bool               must_hold = (q->first || lacks_deps(b, batch)) && batch_has_followers(batch);
-    unstored_on_live(b, batch, false);
+    unstored_on_live(b, batch, member);
     sessions_live(&b->sessions, &b->journal, batch, must_hold ? LIVE_OTHERS : LIVE_ALL);
     if (!must_hold)
         return;

@@ -78,9 +78,9 @@ past_on_link(struct broker *b, uint32_t link)
     uint8_t           slot = b->link[link].member;
     struct past      *p    = &b->past;
     struct past_peer *peer = &p->peer[slot];
+    uint64_t stamp = b->journal.stamp > b->unstored.stamp ? b->journal.stamp : b->unstored.stamp;
     if (b->link[link].capabilities & CAN_CLOCKS)
-        out_send(&b->out, link,
-                 &(struct frame){.kind = FRAME_CLOCKS, .clocks = {b->wall, b->journal.stamp}});
+        out_send(&b->out, link, &(struct frame){.kind = FRAME_CLOCKS, .clocks = {b->wall, stamp}});
     if (p->announced >> slot & 1)
         return;
     /* An older release does not tell its time, so our own has to do. */
@@ -128,17 +128,30 @@ past_on_visible(struct broker *b, const struct batch *batch)
         b->past.last_lsn = b->journal.lsn;
 }
 
+static bool
+needs_higher_stamps(const struct broker *b)
+{
+    const struct past *p = &b->past;
+    return !p->has_caught_up && !p->has_peer_stamp && expects_peers(b) && is_sane(b->wall);
+}
+
+void
+past_raise_clock(struct broker *b)
+{
+    if (needs_higher_stamps(b))
+        stamp_merge(&b->clock, (uint64_t)b->wall.ms * PAST_STAMPS_PER_MS);
+}
+
 void
 past_before_seal(struct broker *b)
 {
-    const struct past *p = &b->past;
-    if (p->has_caught_up || p->has_peer_stamp || !expects_peers(b) || !is_sane(b->wall))
+    if (!needs_higher_stamps(b))
         return;
     uint32_t          count;
     const struct msg *msg = queue_front(&b->own.queue, 0, &count);
     for (uint32_t i = 0; i < count; i++)
         if (!topic_is_internal(msg[i].topic))
-            stamp_merge(&b->clock, (uint64_t)b->wall.ms * PAST_STAMPS_PER_MS);
+            past_raise_clock(b);
 }
 
 /* ---- phases ---- */

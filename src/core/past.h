@@ -79,6 +79,8 @@ void past_on_heads(struct broker *b, uint8_t slot, const struct frame_heads *hea
 void past_on_visible(struct broker *b, const struct batch *batch);
 /* Raises the clock if the next batch of this broker needs that. */
 void past_before_seal(struct broker *b);
+/* Does the same for a message that bypasses the disk (unstored.h). */
+void past_raise_clock(struct broker *b);
 /* Brings the phase up to date.  Call it in each turn. */
 void past_tick(struct broker *b);
 

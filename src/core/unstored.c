@@ -1,5 +1,6 @@
 #include "core/unstored.h"
 
+#include "base/hash.h"
 #include "base/trace.h"
 #include "core/broker_part.h"
 #include "core/log/batch.h"
@@ -20,10 +21,11 @@ unstored_was_relayed(const struct broker *b, const struct entry *e)
 }
 
 bool
-unstored_mark(struct broker *b, struct msg *m)
+unstored_add_line(struct broker *b, struct msg *m, struct str line)
 {
-    const struct str line  = STR(BYPASS_HEADER);
-    size_t           bytes = m->headers.n + line.n;
+    if (headers_have_line(m->headers, line))
+        return true;
+    size_t bytes = m->headers.n + line.n;
     if (bytes > HEADERS_BYTES_MAX)
         return false;
     uint8_t *text = arena_take(&b->out.arena, bytes);
@@ -32,6 +34,13 @@ unstored_mark(struct broker *b, struct msg *m)
     memcpy(text + m->headers.n, line.p, line.n);
     m->headers = (struct str){text, bytes};
     return true;
+}
+
+bool
+unstored_mark(struct broker *b, struct msg *m)
+{
+    past_raise_clock(b);
+    return unstored_add_line(b, m, STR(BYPASS_HEADER));
 }
 
 void
@@ -47,29 +56,64 @@ unstored_count(struct broker *b, uint32_t count)
 
 /* ---- retained messages that wait ---- */
 
+/* Is `e` the waiting message itself, its copy, or newer by its stamp? */
+static bool
+is_settled_by(const struct retained_item *item, const struct entry *e)
+{
+    return !retained_is_older(e, &item->entry) ||
+           (e->lamport == item->entry.lamport && str_eq(e->body, item->entry.body));
+}
+
 /* No disk vouches for the stamp of a waiting message, so its broker may use lower ones after a
  * restart.  A later time therefore replaces another broker's message, too. */
 static bool
 is_replaced_by(const struct retained_item *item, const struct entry *e)
 {
-    return !retained_is_older(e, &item->entry) ||
-           (!item->is_due && e->wall.ms > item->entry.wall.ms);
+    return is_settled_by(item, e) ||
+           (item->sender.member != ROSTER_SELF && e->wall.ms > item->entry.wall.ms);
 }
 
 static void
-keep_if_retained(struct unstored *u, const struct batch *batch, uint32_t i, struct str origin,
-                 bool is_own)
+note_if_settled(struct unstored *u, const struct retained_item *item, const struct entry *by)
 {
-    if (!headers_have_retain(batch->msg[i].headers))
-        return;
-    struct entry          e    = batch_entry(batch, i, origin);
+    uint64_t stamp = item->entry.lamport;
+    if (is_settled_by(item, by))
+        relayed_add(&u->settled, (struct relayed_range){hash64(by->topic), stamp, stamp}, stamp);
+}
+
+/* Is the batch a copy of a message that this broker has delivered, and that waits no more? */
+static bool
+is_settled_copy(const struct unstored *u, const struct batch *batch)
+{
+    uint64_t stamp = batch->lamport_first;
+    return stamp <= u->settled.stamp && batch->count == 1 &&
+           headers_have_line(batch->msg->headers, STR(BYPASS_HEADER)) &&
+           relayed_has(&u->settled, (struct mark){hash64(batch->msg->topic), stamp}, stamp);
+}
+
+/* Takes note of a message that bypasses the disk, and keeps it if it is retained. */
+static void
+note_message(struct broker *b, struct entry e, uint8_t member)
+{
+    struct unstored      *u    = &b->unstored;
     struct retained_item *item = retained_table_find(&u->retained, e.topic);
+    if (e.lamport > u->stamp)
+        u->stamp = e.lamport;
+    if (!headers_have_retain(e.headers)) {
+        if (item)
+            item->is_outdated |= e.lamport > item->entry.lamport;
+        return;
+    }
     if (item && !is_replaced_by(item, &e))
         return;
-    e.live       = batch->stream == 0;
-    item         = retained_table_put(&u->retained, &e);
-    item->is_due = is_own;
-    u->may_have_due |= is_own;
+    if (item && item->sender.member != member)
+        note_if_settled(u, item, &e);
+    uint32_t link       = link_of(b, member);
+    e.live              = e.mark.stream == 0;
+    item                = retained_table_put(&u->retained, &e);
+    item->sender.member = member;
+    item->sender.nonce  = link < LINKS_MAX ? b->link[link].nonce : 0;
+    item->turn_at       = MONO_NEVER;
     if (u->retained.count > UNSTORED_RETAINED_MAX ||
         u->retained.bytes > UNSTORED_RETAINED_BYTES_MAX) {
         retained_table_remove(&u->retained, item);
@@ -78,10 +122,11 @@ keep_if_retained(struct unstored *u, const struct batch *batch, uint32_t i, stru
 }
 
 void
-unstored_on_live(struct broker *b, const struct batch *batch, bool is_own)
+unstored_on_live(struct broker *b, const struct batch *batch, uint8_t member)
 {
     for (uint32_t i = 0; i < batch->count; i++)
-        keep_if_retained(&b->unstored, batch, i, batch->origin, is_own);
+        if (headers_have_line(batch->msg[i].headers, STR(BYPASS_HEADER)))
+            note_message(b, batch_entry(batch, i, batch->origin), member);
 }
 
 /* Returns the waiting message with which `m` competes, or NULL. */
@@ -94,13 +139,9 @@ find_rival(const struct unstored *u, const struct msg *m)
 }
 
 void
-unstored_on_queued(struct broker *b, const struct msg *m, uint64_t serial, bool is_deferred)
+unstored_on_queued(struct broker *b, uint64_t serial, bool is_deferred)
 {
     b->unstored.is_deferred[serial % UNSTORED_SERIALS] = is_deferred;
-
-    struct retained_item *item = find_rival(&b->unstored, m);
-    if (item)
-        item->is_queued = true;
 }
 
 static bool
@@ -116,6 +157,9 @@ void
 unstored_on_visible(struct broker *b, const struct batch *batch)
 {
     struct unstored *u = &b->unstored;
+    if (is_settled_copy(u, batch))
+        relayed_add(&u->relayed, (struct relayed_range){batch->stream, batch->first, batch->first},
+                    batch->lamport_first);
     for (uint32_t i = 0; u->retained.count > 0 && i < batch->count; i++) {
         struct retained_item *item = find_rival(u, &batch->msg[i]);
         if (!item)
@@ -130,6 +174,7 @@ unstored_on_visible(struct broker *b, const struct batch *batch)
         else if (is_copy_of(item, &batch->msg[i]))
             relayed_add(&u->relayed, (struct relayed_range){e.mark.stream, e.mark.seq, e.mark.seq},
                         e.lamport);
+        note_if_settled(u, item, &e);
         retained_table_remove(&u->retained, item);
     }
 }
@@ -140,36 +185,10 @@ unstored_on_disk(struct broker *b)
     struct unstored *u = &b->unstored;
     if (!broker_disk_works(b))
         return;
-    u->is_logged    = false;
-    u->may_have_due = true;
+    u->is_logged       = false;
+    u->copies.check_at = b->now;
     for (uint32_t i = 0; i < u->retained.count; i++)
-        u->retained.at[i]->is_queued = false; /* the disk may have refused it */
-}
-
-/* Is every message visible that this broker has accepted or heard of? */
-static bool
-has_caught_up(const struct broker *b)
-{
-    return b->ready.is_ready &&
-           b->commits.carriers + b->own.queue.count + gossip_lack(&b->gossip) == 0;
-}
-
-bool
-unstored_next_due(struct broker *b, uint32_t *index, struct buf *headers, struct msg *m)
-{
-    struct unstored *u        = &b->unstored;
-    bool             is_first = *index == 0;
-    if (!u->may_have_due || !broker_can_publish(b) || (is_first && !has_caught_up(b)))
-        return false;
-    while (*index < u->retained.count) {
-        const struct retained_item *item = u->retained.at[(*index)++];
-        if (!item->is_due || item->is_queued)
-            continue;
-        *m = retained_make_copy(&item->entry, b->wall, headers);
-        return true;
-    }
-    u->may_have_due = !is_first;
-    return false;
+        u->retained.at[i]->turn_at = MONO_NEVER; /* the brokers take turns anew */
 }
 
 /* ---- messages that were meant for the log ---- */
@@ -213,7 +232,7 @@ deliver_own(struct broker *b, const struct batch *batch, uint64_t serial, bool w
         is_chosen[i] =
             b->unstored.is_deferred[(serial + i) % UNSTORED_SERIALS] && unstored_mark(b, &msg[i]);
         if (is_chosen[i])
-            keep_if_retained(&b->unstored, &marked, i, b->origin, true);
+            note_message(b, batch_entry(&marked, i, b->origin), ROSTER_SELF);
     }
     deliver_chosen(b, &marked, b->origin, is_chosen, was_pushed);
 }
@@ -224,6 +243,8 @@ unstored_drain_queue(struct broker *b, uint64_t *serial)
     struct queue *q     = &b->own.queue;
     uint32_t      count = 0;
     struct sealed sealed;
+    if (q->count > 0)
+        past_before_seal(b);
     while (q->count > 0 && live_seal(q, NULL, b->origin, &b->clock, b->wall, &sealed) == ERR_OK) {
         deliver_own(b, sealed.batch, sealed.serial, false);
         count += sealed.batch->count;
@@ -237,7 +258,7 @@ unstored_drain_queue(struct broker *b, uint64_t *serial)
 /* The range begins where our log ends.  So subscribers also skip the QoS 0 messages whose pushes
  * did not arrive, instead of getting an old ON after a newer OFF. */
 void
-unstored_on_push(struct broker *b, const struct batch *batch)
+unstored_on_push(struct broker *b, const struct batch *batch, uint8_t member)
 {
     struct unstored     *u      = &b->unstored;
     const struct stream *s      = journal_find(&b->journal, batch->stream);
@@ -249,10 +270,10 @@ unstored_on_push(struct broker *b, const struct batch *batch)
         return;
     for (uint32_t i = 0; i < batch->count; i++) {
         const struct msg *m = &batch->msg[i];
-        if (!headers_have_qos_0(m->headers))
+        if (!headers_have_qos_0(m->headers) || is_settled_copy(u, batch))
             continue;
         is_chosen[i] = !is_copy_of(find_rival(u, m), m);
-        keep_if_retained(u, batch, i, origin, false);
+        note_message(b, batch_entry(batch, i, origin), member);
     }
     deliver_chosen(b, batch, origin, is_chosen, true);
 }
@@ -266,6 +287,6 @@ unstored_on_failed(struct broker *b, const struct pending *p)
         relayed_add(&b->unstored.relayed, range, batch_stamp(batch));
         deliver_own(b, batch, p->serial, p->pushed);
     } else if (!p->pulled) {
-        unstored_on_push(b, batch);
+        unstored_on_push(b, batch, b->link[p->link].member);
     }
 }

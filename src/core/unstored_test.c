@@ -114,7 +114,8 @@ push_batch(struct unstored_fixture *f, struct batch *batch, uint8_t flags)
 static void
 push_live_state(struct unstored_fixture *f, uint64_t stamp, const char *body)
 {
-    const struct msg         m = {.topic = STR("t"), .headers = STR(STATE), .body = str_of(body)};
+    const struct msg m = {
+        .topic = STR("t"), .headers = STR(STATE BYPASS_HEADER), .body = str_of(body)};
     const struct batch_parts parts = {
         .lamport_first = stamp, .origin = STR("a:1"), .msg = &m, .count = 1};
     get(&f->d, 0, &(struct frame){.kind = FRAME_LIVE, .live = {.batch = batch_make_live(&parts)}});
@@ -150,23 +151,18 @@ list_states(struct unstored_fixture *f)
     return take_snapshot(f, (struct retained_query){.filter = STR("#"), .bytes_max = SIZE_MAX});
 }
 
-/* Publishes the due messages as the server does.  Returns their count, and leaves the headers of
- * the last one in f->text. */
+/* Runs a turn, and returns the number of copies that are then on their way to the disk. */
 static uint32_t
-publish_due(struct unstored_fixture *f)
+store_due(struct unstored_fixture *f)
 {
-    struct buf headers;
-    struct msg m;
-    uint32_t   count = 0;
-    buf_init(&headers, 0);
-    for (uint32_t i = 0; unstored_next_due(f->d.b, &i, &headers, &m); count++) {
-        snprintf(f->text, sizeof f->text, "%.*s", STR_ARG(m.headers));
-        step(&f->d,
-             &(struct fact){.kind    = FACT_PUBLISH,
-                            .publish = {.topic = m.topic, .headers = m.headers, .body = m.body}});
-    }
-    buf_fini(&headers);
-    return count;
+    turn(&f->d);
+    return f->d.b->commits.carriers;
+}
+
+static const struct batch *
+last_batch(const struct unstored_fixture *f)
+{
+    return tail_at(&f->d.b->journal.tail, f->d.b->journal.lsn)->batch;
 }
 
 /* A deferred publish would be lost, or a refused one would be delivered. */
@@ -258,25 +254,25 @@ own_retained_messages_are_stored_after_catching_up(void **state)
     push_live_state(f, 50, "4");
     assert_string_equal(pull_bodies(f, f->lamp), "1234");
     assert_string_equal(list_states(f), "134");
-    for (uint32_t i = 0; i < 2; i++) /* the wall clock of the desk stands still */
-        f->d.b->unstored.retained.at[i]->entry.wall.ms -= 1000;
-    assert_int_equal(publish_due(f), 0);
+    struct entry *waiting = &f->d.b->unstored.retained.at[1]->entry;
+    waiting->wall.ms -= 1000; /* the wall clock of the desk stands still */
+    const struct entry original = *waiting;
+    assert_int_equal(store_due(f), 0);
     get_heads(&f->d, 0, STREAM, 1);
     set_room(f, true);
-    assert_int_equal(publish_due(f), 0);
+    assert_int_equal(store_due(f), 0);
     get_push(&f->d, 0, seal_at_peer(f, 51, "", "5"));
     commit_all(f);
-    assert_int_equal(publish_due(f), 2);
-    assert_string_equal(f->text, STATE BYPASS_HEADER "meta-message-expiry: 59\n");
+    assert_int_equal(store_due(f), 2);
     commit_all(f);
-    assert_int_equal(publish_due(f), 0);
-    assert_int_equal(publish_due(f), 0);
+    assert_int_equal(last_batch(f)->lamport_first, original.lamport);
+    assert_int_equal(last_batch(f)->wall.ms, original.wall.ms);
+    assert_int_equal(store_due(f), 0);
     assert_string_equal(pull_bodies(f, f->lamp), "5");
     assert_string_equal(list_states(f), "4");
 }
 
-/* The additional line would stop the broker, or a refused copy would be tried without a
- * pause. */
+/* The additional line would stop the broker. */
 static void
 bypassing_stays_within_the_limits(void **state)
 {
@@ -290,14 +286,49 @@ bypassing_stays_within_the_limits(void **state)
     set_room(f, false);
     assert_int_equal(step(&f->d, &too_long), ERR_FULL);
     assert_int_equal(broker_unstored(f->d.b)->count, 0);
+}
+
+/* A copy that the disk refuses would be lost or delivered, or would use up a stream. */
+static void
+a_refused_copy_waits_again(void **state)
+{
+    struct unstored_fixture *f = *state;
+    set_room(f, false);
     publish_deferred(f, "a", STATE, "1");
+    publish_deferred(f, "b", STATE, "2");
     turn(&f->d);
     set_room(f, true);
-    assert_int_equal(publish_due(f), 1);
-    f->d.b->clock.now = STAMP_MAX;
+    assert_int_equal(store_due(f), 2);
+    store_answers_all(&f->d, ERR_FULL);
+    assert_int_equal(store_due(f), 0);
+    assert_string_equal(list_states(f), "12");
+    pass(&f->d, PROBE_MS);
     commit_all(f);
-    assert_int_equal(publish_due(f), 0);
-    assert_string_equal(list_states(f), "1");
+    commit_all(f);
+    assert_int_equal(f->d.b->journal.durable_lsn, 2);
+    assert_int_equal(f->d.b->journal.streams.used, 1);
+    assert_string_equal(pull_bodies(f, f->lamp), "12");
+}
+
+/* Peers would freeze a stream whose stamps do not rise, or each full disk would cost a stream. */
+static void
+copies_share_a_stream_while_their_stamps_rise(void **state)
+{
+    struct unstored_fixture *f = *state;
+    for (int i = 0; i < 3; i++) {
+        set_room(f, false);
+        publish_deferred(f, "b", STATE, "1");
+        publish_deferred(f, "a", STATE, "2");
+        turn(&f->d);
+        set_room(f, true);
+        commit_all(f);
+    }
+    assert_int_equal(last_batch(f)->first, 6);
+    assert_true(str_eq(last_batch(f)->msg->body, STR("2")));
+    push_live_state(f, 1, "3");
+    pass(&f->d, 2 * COPY_CHECK_MS + COPY_TURN_MS);
+    commit_all(f);
+    assert_true(batch_is_valid(last_batch(f)) && str_eq(last_batch(f)->origin, STR("a:1")));
 }
 
 /* A peer would get a frame beyond the protocol's limits, and close the link. */
@@ -328,7 +359,7 @@ an_overtaken_state_is_delivered_again(void **state)
     set_room(f, true);
     get_push(&f->d, 0, seal_at_peer(f, 2, RETAIN_HEADER, "1"));
     commit_all(f);
-    assert_int_equal(publish_due(f), 1);
+    assert_int_equal(store_due(f), 1);
     commit_all(f);
     assert_string_equal(pull_bodies(f, f->lamp), "12");
 }
@@ -478,8 +509,9 @@ a_waiting_message_ends_with_a_stored_one(void **state)
     set_room(f, true);
     get_push(&f->d, 0, seal_at_peer(f, 1000, STATE, "2"));
     commit_all(f);
-    assert_int_equal(publish_due(f), 1);
-    assert_non_null(strstr(f->text, "meta-message-expiry: 60\n"));
+    assert_int_equal(store_due(f), 1);
+    commit_all(f);
+    assert_true(headers_have_line(last_batch(f)->msg->headers, STR("meta-message-expiry: 60\n")));
 }
 
 /* Brokers would choose different retained messages among two with the same stamp. */
@@ -502,6 +534,9 @@ main(void)
                                         close_fixture),
         cmocka_unit_test_setup_teardown(pushes_are_relayed_once, open_fixture, close_fixture),
         cmocka_unit_test_setup_teardown(a_waiting_message_ends_with_a_stored_one, open_fixture,
+                                        close_fixture),
+        cmocka_unit_test_setup_teardown(a_refused_copy_waits_again, open_fixture, close_fixture),
+        cmocka_unit_test_setup_teardown(copies_share_a_stream_while_their_stamps_rise, open_fixture,
                                         close_fixture),
         cmocka_unit_test(the_stream_decides_between_equal_stamps),
         cmocka_unit_test_setup_teardown(a_push_whose_commit_fails_is_relayed, open_fixture,

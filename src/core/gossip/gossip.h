@@ -94,6 +94,8 @@ void gossip_link_down(struct gossip *g, struct journal *j, uint32_t link, struct
 
 /* Send an own batch once to every live peer. */
 void gossip_push(struct gossip *g, struct out *out, struct batch *b, bool is_deferred);
+/* Sends a stored batch of another stream to the peers that cannot pull it, for lack of room. */
+void gossip_push_to_full_peers(struct gossip *g, struct out *out, struct batch *b);
 
 /* Send a live batch once to every linked peer; who does not keep up misses it. */
 void gossip_push_live(struct gossip *g, struct out *out, struct batch *b);

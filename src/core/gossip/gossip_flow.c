@@ -50,6 +50,21 @@ gossip_push(struct gossip *g, struct out *out, struct batch *b, bool is_deferred
 }
 
 void
+gossip_push_to_full_peers(struct gossip *g, struct out *out, struct batch *b)
+{
+    size_t cost = batch_cost(b);
+    for (uint32_t i = next_up(g, 0); i < LINKS_MAX; i = next_up(g, i + 1)) {
+        struct gossip_link *l = &g->link[i];
+        if (!(l->their_flags & HEADS_NO_STORE) || !wants_pushes(l) ||
+            !has_room(l, cost, LINK_QUEUE_BYTES_MAX))
+            continue;
+        l->queued += cost;
+        l->pushes_out++;
+        out_send(out, i, &(struct frame){.kind = FRAME_PUSH, .push = {0, link_fit(g, l, out, b)}});
+    }
+}
+
+void
 gossip_on_sent(struct gossip *g, uint32_t link, size_t bytes_queued)
 {
     struct gossip_link *l = &g->link[link];

@@ -22,6 +22,7 @@ struct pending {
     struct gap_list *gaps;    /* likewise */
     struct batch    *whole;   /* likewise: `batch` with the text that the disk has no room for */
     bool             own;     /* published here */
+    bool             is_copy; /* neither own nor a peer's: see core/unstored_copies.h */
     bool             pushed;  /* own: was sent to peers beside the commit */
     bool             pulled;  /* a peer's: it used up credit */
     uint32_t         link;    /* a peer's: where it came from */

@@ -18,13 +18,20 @@ own_fini(struct own *o)
     mem_free(o->deps);
 }
 
-static enum err
-mint(struct own *o, struct journal *j)
+uint64_t
+own_draw_stream(struct own *o, const struct journal *j)
 {
     uint64_t id;
     do
         id = prng_next(&o->prng) >> 1;
     while (id == 0 || journal_find(j, id));
+    return id;
+}
+
+static enum err
+mint(struct own *o, struct journal *j)
+{
+    uint64_t id = own_draw_stream(o, j);
     if (!journal_mint(j, id, o->origin))
         return ERR_LIMIT;
     o->stream = id;

@@ -19,6 +19,8 @@ struct own;
 void own_init(struct own *o, struct str origin, uint64_t seed);
 void own_fini(struct own *o);
 
+/* Returns a random id that no stream of the journal has. */
+uint64_t own_draw_stream(struct own *o, const struct journal *j);
 /* Cut a batch off the queue (there must be something): stamps it, moves the clock and
  * the journal's held head.  LIMIT: no room for another stream, or no
  * stamps left. */

@@ -9,13 +9,24 @@
 #include "base/buf.h"
 #include "core/types/types.h"
 
-/* The flags belong to the table's owner, and are false in a new item. */
+/* The members after `entry` belong to the table's owner, and are zero in a new item. */
 struct retained_item {
     struct entry entry;
-    bool         is_due;       /* this broker has to publish the message */
-    bool         is_queued;    /* the message, or a newer one, is on its way to the disk */
     bool         is_overtaken; /* an older message of the topic has followed this one */
-    uint8_t      text[];
+
+    /* For core/overruled.h. */
+    bool is_due;    /* this broker has to publish the message */
+    bool is_queued; /* the message, or a newer one, is on its way to the disk */
+
+    /* For core/unstored.h. */
+    bool is_outdated; /* the copy gets OUTDATED_HEADER */
+    struct {
+        uint8_t  member; /* its slot in the roster */
+        uint64_t nonce;  /* of its process */
+    } sender;
+    struct mono turn_at; /* when this broker stores a copy; MONO_NEVER: not decided yet */
+
+    uint8_t text[];
 };
 
 /* A zeroed struct is empty. */

@@ -17,6 +17,9 @@
 /* Marks a message that has bypassed a full disk, and its later copy if it is retained; see
  * core/unstored.h. */
 #define BYPASS_HEADER "bypass: 1\n"
+/* Marks such a copy if a newer message of its topic has bypassed the disk, too, and was not
+ * retained.  The copy is then not the newest reading, although the log may have no newer one. */
+#define OUTDATED_HEADER "outdated: 1\n"
 
 /* Returns true if one of the lines in `headers` begins with `line`.  `headers` are the stored lines
  * of a message, each of which ends with a newline, and may be empty. */

@@ -190,13 +190,23 @@ judge_reading(struct alarm *alarm, const struct alarm_row *r, const struct entry
                                                                                      : WISH_NONE;
 }
 
+/* A reading that has bypassed a full disk and its copy differ in their streams (core/unstored.h).
+ */
+static int
+compare_with_cause(const struct alarm_row *r, const struct entry *e)
+{
+    if (e->lamport == r->cause.lamport && headers_have_line(e->headers, STR(BYPASS_HEADER)))
+        return 0;
+    return rank_compare(rank_of(e), r->cause);
+}
+
 /* The cause of the state is judged again, because the section may have changed since. */
 static void
 take_reading(struct alarm *alarm, const struct entry *e)
 {
     struct automaton *a     = &alarm->base;
     struct alarm_row *r     = automaton_row(a, e->topic);
-    int               order = r ? rank_compare(rank_of(e), r->cause) : -1;
+    int               order = r ? compare_with_cause(r, e) : -1;
     if (order < 0 || (order == 0 && a->silent_ms > 0 && r->wish != WISH_OFF))
         return;
     bool      is_cleared = e->body.n == 0 && headers_have_retain(e->headers);
@@ -204,7 +214,8 @@ take_reading(struct alarm *alarm, const struct entry *e)
                            : a->silent_ms == 0 ? judge_reading(alarm, r, e)
                            : a->is_starting    ? WISH_UNTIMED
                                                : WISH_WAIT;
-    if (wish == WISH_NONE)
+    if (wish == WISH_NONE ||
+        (wish == WISH_OFF && headers_have_line(e->headers, STR(OUTDATED_HEADER))))
         return;
     if (wish == WISH_WAIT && (a->silent_ms > 0 || r->wish != WISH_WAIT))
         rows_set_timer(&a->rows, &r->row, a->now_ms + a->silent_ms + alarm->for_ms);

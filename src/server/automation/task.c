@@ -54,6 +54,7 @@ struct section_task {
     struct position   position; /* from RECALLING on, unless the section has been removed */
     struct checkpoint checkpoint;
     uint64_t          reader;
+    uint64_t          live_stamp; /* the lowest of the live messages that this reader has taken */
     struct scan      *scan;
     bool              is_at_end, needs_rescan;
     /* The numbers of the broker's own publishes: the last before the start, and our last. */
@@ -343,15 +344,25 @@ note_gap(struct section_task *t, struct entry *gap)
            t->automaton->kind->name, t->automaton->name);
 }
 
+/* Is this the copy of a message that the reader took when it bypassed a full disk? */
+static bool
+has_taken_original(const struct section_task *t, const struct entry *e)
+{
+    return e->lamport >= t->live_stamp && server_was_relayed(t->server, e) &&
+           headers_have_line(e->headers, STR(BYPASS_HEADER));
+}
+
 /* An automaton without a survey skips what another broker has finished.  An alarm cannot, because
  * it has to know the newest reading. */
 static void
 take_entry(struct section_task *t, struct entry *e)
 {
     struct automaton *a = t->automaton;
+    if (e->live != 0 && e->lamport < t->live_stamp)
+        t->live_stamp = e->lamport;
     if (e->gap_to != 0)
         note_gap(t, e);
-    else if (!server_is_superseded(t->server, e) &&
+    else if (!server_is_superseded(t->server, e) && !has_taken_original(t, e) &&
              (a->surveyed || e->live != 0 || !vector_has(&t->position.cursor, e->mark)))
         a->kind->take(a, e);
 }
@@ -449,6 +460,7 @@ end_waiting(struct section_task *t)
     if (must_wait(t) || (t->automaton->section && !open_reader(t)))
         return;
     t->refusal      = ERR_OK;
+    t->live_stamp   = UINT64_MAX;
     t->first_number = t->last_number = server_own_publishes(t->server).taken;
     begin_recalling(t);
 }

@@ -11,7 +11,6 @@
 #include "core/types/vector.h"
 #include "core/overruled.h"
 #include "core/types/types_retained.h"
-#include "core/unstored.h"
 #include "server/copied_headers.h"
 #include "io/lockdir.h"
 #include "server/dispatch/delays.h"
@@ -112,21 +111,6 @@ discover_peers(struct server *s, bool is_reload)
     buf_fini(&problem);
 }
 
-/* Publishes the retained messages that have waited for room on the disk. */
-static void
-store_waiting_retained(struct server *s)
-{
-    struct buf headers;
-    struct msg m;
-    buf_init(&headers, 0);
-    for (uint32_t i = 0; unstored_next_due(s->embedded->broker, &i, &headers, &m);) {
-        const struct publish_args args = {.topic = m.topic, .headers = m.headers, .body = m.body};
-        enum err                  e    = server_publish_own(s, &args);
-        (void)e; /* a message that is refused stays due */
-    }
-    buf_fini(&headers);
-}
-
 /* The MQTT server repairs the states of devices by their ranks (front/mqtt/wills/states.h). */
 static void
 repeat_overruled(struct server *s)
@@ -150,7 +134,6 @@ repeat_overruled(struct server *s)
 static void
 run_turn(struct server *s)
 {
-    store_waiting_retained(s);
     repeat_overruled(s);
     if (broker_is_commit_due(s->embedded->broker, server_now(s)))
         mqtt_server_join_commit(s->mqtt);
