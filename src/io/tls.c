@@ -517,6 +517,13 @@ tls_problem(const struct tls *t)
 }
 
 bool
+tls_has_wrong_name(const struct tls *t)
+{
+    long result = SSL_get_verify_result(t->ssl);
+    return result == X509_V_ERR_HOSTNAME_MISMATCH || result == X509_V_ERR_IP_ADDRESS_MISMATCH;
+}
+
+bool
 tls_refuses_client(const struct tls *t)
 {
     return SSL_is_server(t->ssl) && SSL_get_verify_result(t->ssl) != X509_V_OK;

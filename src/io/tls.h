@@ -100,6 +100,8 @@ MUST_USE enum err tls_encrypt(struct tls *t, struct str text, struct buf *out);
 void tls_end(struct tls *t, struct buf *out);
 /* Returns the reason for the last PROTO, as a static string. */
 const char *tls_problem(const struct tls *t);
+/* Returns true if the server's certificate is not valid for the name that the client wanted. */
+bool tls_has_wrong_name(const struct tls *t);
 /* After a failure of a client's connection, returns a static text with the cause and the remedy in
  * plain words, or NULL if OpenSSL's reason does not tell them. */
 const char *tls_handshake_advice(const struct tls *t);

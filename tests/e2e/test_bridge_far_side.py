@@ -222,7 +222,8 @@ def test_each_fault_gives_one_line_and_holds_up_nothing(cluster, tmp_path):
     faults = {
         "password": (hub, "credentials = wrong", "check the user and password"),
         "untrusted": (f"mqtts://localhost:{hub.port}", "", "unable to get local issuer certificate"),
-        "misnamed": (f"mqtts://127.0.0.1:{hub.port}", f"ca-file = {ca.cert}", "mismatch"),
+        "misnamed": (f"mqtts://127.0.0.1:{hub.port}", f"ca-file = {ca.cert}", "set the option server-name"),
+        "renamed": (f"mqtts://localhost:{hub.port}", f"ca-file = {ca.cert}\nserver-name = hub.test", "set the option server-name"),
         "expired": (f"mqtts://localhost:{expired.port}", f"ca-file = {ca.cert}", "certificate has expired"),
         "nameless": ("mqtt://hub.invalid", "", "does not resolve"),
         "closed": ("mqtt://127.0.0.1:1", "", "connection was refused"),

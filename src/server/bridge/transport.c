@@ -119,10 +119,11 @@ transport_receive(struct transport *t, struct str bytes, struct buf *wire)
     struct buf *plain = t->websocket ? &t->plain_in : &t->in;
     enum err    e     = t->tls ? tls_receive(t->tls, bytes, plain, wire) : buf_add(plain, bytes);
     if (e == ERR_PROTO) {
-        snprintf(
-            t->problem, sizeof t->problem,
-            "TLS failed: %s; check the url, its certificate, and the options ca-file and cert-file",
-            tls_problem(t->tls));
+        snprintf(t->problem, sizeof t->problem, "TLS failed: %s; %s", tls_problem(t->tls),
+                 tls_has_wrong_name(t->tls)
+                     ? "its certificate is for another name: check the url, or set the option "
+                       "server-name to a name in that certificate"
+                     : "check the url, its certificate, and the options ca-file and cert-file");
         return TRANSPORT_FAILED;
     }
     enum transport_result result = t->plain_in.n > 0 ? read_websocket(t) : TRANSPORT_OK;
