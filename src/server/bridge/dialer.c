@@ -381,6 +381,14 @@ on_retained(struct conn *c, uint64_t ref, enum err err, const struct page *page,
         retained_on_page(conn_state(c), ref, err == ERR_OK ? page : NULL, next);
 }
 
+static void
+on_latest(struct conn *c, uint64_t ref, enum err err, const struct entry *newest)
+{
+    (void)ref;
+    if (conn_state(c))
+        inherited_on_latest(conn_state(c), err, newest);
+}
+
 static const struct front front_bridge = {
     .name     = "bridge",
     .open     = on_open,
@@ -388,6 +396,7 @@ static const struct front front_bridge = {
     .resume   = on_resume,
     .answer   = on_answer,
     .standing = on_retained,
+    .latest   = on_latest,
     .drained  = conn_again,
     .end      = on_end,
     .close    = on_end,

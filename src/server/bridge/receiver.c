@@ -189,7 +189,8 @@ store_message(struct bridge *b, const struct mqtt_packet *p, uint64_t ref)
     const struct bridge_rule  *rule = find_rule(b, p);
     if (!rule || subscriptions_is_extra_copy(b, p))
         return ERR_STALE;
-    if (m->retain && !retained_takes_incoming(b))
+    if (m->retain && (!retained_takes_incoming(b) ||
+                      !inherited_prepare_row(b, m->topic, buf_str(&b->topic), m->payload)))
         return ERR_BUSY;
     struct trail_verdict trail =
         trail_judge(b->server, p->properties, buf_str(&b->topic), m->payload);

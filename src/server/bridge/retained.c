@@ -101,10 +101,12 @@ request_page(struct bridge *b, enum retained_request request, struct str filter,
 {
     struct retained_sync *r = &b->retained;
     /* A rival may have brought in an empty message, which has won against ours.  An empty message
-     * of ours may have cleared a topic for which the far side still has an older one queued. */
+     * of ours may have cleared a topic for which the far side still has an older one queued.  And
+     * it may be the only sign that an earlier release has brought in a command (inherited.h). */
     bool wants_empty =
         request == REQUEST_LOAD &&
-        (r->load.rule < b->settings->out.count ? b->settings->has_both_ways : r->has_rival);
+        (r->load.rule < b->settings->out.count ? b->settings->has_both_ways
+                                               : r->has_rival || b->position.inherited.n > 0);
     /* After BUSY, the next tick asks again. */
     if (server_standing(b->dialer.conn, filter, from, PAGE_BYTES,
                         wants_empty ? STANDING_CLEARED : STANDING_EARLY,
@@ -241,6 +243,7 @@ end_offering_if_due(struct bridge *b)
         return;
     }
     retained_on_offers_ended(b);
+    inherited_on_offers_ended(b);
     enter(b, RETAINED_SETTLED);
     b->subscriptions.is_fresh = false;
     r->rows_max               = ROWS_MIN + 2 * r->table.rows.count;
@@ -278,8 +281,14 @@ retained_on_connected(struct bridge *b, bool has_session)
     r->request              = REQUEST_NONE;
     retained_reload(b);
     r->first_round = r->round;
-    if (!has_session)
+    r->inherited   = (struct inherited_offers){.has_session = has_session};
+    /* A session that never existed is no sign that the far side has lost its retained messages. */
+    if (b->position.is_sessionless) {
+        b->position.is_sessionless = false;
+        position_save(&b->position, b->server, true);
+    } else if (!has_session) {
         retained_request_resend(b);
+    }
 }
 
 /* The rival has brought in messages, too.  Only this broker's retained messages show which. */
@@ -298,8 +307,8 @@ retained_on_rival(struct bridge *b)
 
 /* ---- the table ---- */
 
-static void
-save_table(struct bridge *b)
+void
+retained_save_table(struct bridge *b)
 {
     struct buf record;
     buf_init(&record, 0);
@@ -316,7 +325,7 @@ retained_tick(struct bridge *b)
     struct retained_sync *r   = &b->retained;
     struct mono           now = server_now(b->server);
     if (r->is_unsaved && mono_reached(now, r->save_at))
-        save_table(b);
+        retained_save_table(b);
     if (r->awaits_peer && !is_behind_peers(b))
         retained_on_rival(b);
     if (r->phase != RETAINED_SETTLED)
@@ -348,7 +357,7 @@ retained_close(struct bridge *b)
 {
     struct retained_sync *r = &b->retained;
     if (r->is_unsaved)
-        save_table(b);
+        retained_save_table(b);
     b->position.is_resend_due |= r->owed.n > 0 || r->awaits_peer;
     crossings_prune(&r->table, NULL, NULL);
     buf_fini(&r->load.from);

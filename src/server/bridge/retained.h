@@ -29,6 +29,7 @@
 #define SERVER_BRIDGE_RETAINED_H
 
 #include "server/bridge/crossings.h"
+#include "server/bridge/inherited.h"
 
 struct bridge;
 struct item;
@@ -66,6 +67,8 @@ struct retained_sync {
     enum retained_request request;   /* the page that is being read */
     uint64_t              request_number;
 
+    struct inherited_offers inherited;
+
     bool        is_unsaved;
     struct mono save_at;
 };
@@ -84,6 +87,7 @@ void retained_request_resend(struct bridge *b);
 /* Moves on to the next phase or page. */
 void retained_work(struct bridge *b);
 void retained_tick(struct bridge *b);
+void retained_save_table(struct bridge *b);
 /* Takes the answer to a request, or NULL if that has failed. */
 void retained_on_page(struct bridge *b, uint64_t ref, const struct page *page, struct str next);
 /* Returns false while incoming retained messages have to wait for the table. */
@@ -100,6 +104,8 @@ enum retained_verdict {
     RETAINED_DROP,
 };
 
+/* Would an incoming retained message count as an offer now?  `row` may be NULL. */
+bool retained_is_offer(const struct bridge *b, const struct crossing *row);
 /* These two take an incoming message with the retain flag and its topic at the far side.  The
  * first changes nothing.  Call the second when the verdict has been carried out.  `has_returned`
  * says that the message has been in this cluster before, and `is_repeat` that the log has refused

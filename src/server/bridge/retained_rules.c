@@ -86,8 +86,8 @@ retained_needs_row(const struct crossing *row, const void *ctx)
 
 /* ---- incoming messages ---- */
 
-static bool
-is_offer(const struct bridge *b, const struct crossing *row)
+bool
+retained_is_offer(const struct bridge *b, const struct crossing *row)
 {
     return b->retained.phase == RETAINED_OFFERING &&
            (!row || row->received_round != b->retained.round);
@@ -98,7 +98,7 @@ static bool
 may_be_overwritten(const struct bridge *b, const struct crossing *row)
 {
     return row->accepted_round == b->retained.round &&
-           (b->retained.phase == RETAINED_DRAINING || is_offer(b, row));
+           (b->retained.phase == RETAINED_DRAINING || retained_is_offer(b, row));
 }
 
 /* The far side's queue outlasts connections, so its messages may be older than our last change,
@@ -118,11 +118,11 @@ retained_judge_incoming(const struct bridge *b, struct str topic, struct str bod
     if (!row)
         return has_returned ? RETAINED_DROP : RETAINED_STORE;
     bool loses = has_unsent_change(b, row) || may_be_overwritten(b, row);
-    if (is_offer(b, row) && (loses || row->body == crossing_hash(body)))
+    if (retained_is_offer(b, row) && (loses || row->body == crossing_hash(body)))
         return RETAINED_DROP;
     /* The far side may have kept a message that has lost here, or was stored without its flag. */
-    if (is_offer(b, row) && (has_returned ? row->has_out_rule && row->way == CROSSED_IN
-                                          : row->has_out_rule || !row->is_foreign))
+    if (retained_is_offer(b, row) && (has_returned ? row->has_out_rule && row->way == CROSSED_IN
+                                                   : row->has_out_rule || !row->is_foreign))
         return RETAINED_STORE_AGAIN;
     return has_returned ? RETAINED_DROP : loses ? RETAINED_STORE_PLAIN : RETAINED_STORE;
 }
@@ -131,11 +131,11 @@ void
 retained_on_incoming(struct bridge *b, struct str topic, struct str local_topic, struct str body,
                      bool has_returned, enum retained_verdict verdict, bool is_repeat)
 {
-    struct retained_sync *r         = &b->retained;
-    struct crossing      *row       = crossings_find_or_add(&r->table, topic);
-    bool                  was_offer = is_offer(b, row), differs = row->body != crossing_hash(body);
-    bool                  is_pending = has_unsent_change(b, row);
-    bool                  has_passed = may_be_overwritten(b, row) ||
+    struct retained_sync *r   = &b->retained;
+    struct crossing      *row = crossings_find_or_add(&r->table, topic);
+    bool was_offer = retained_is_offer(b, row), differs = row->body != crossing_hash(body);
+    bool is_pending = has_unsent_change(b, row);
+    bool has_passed = may_be_overwritten(b, row) ||
                       (row->accepted_round != 0 && !was_offer &&
                        mono_since(server_now(b->server), row->accepted_at) < PASSING_MS);
     /* Even a change in the backlog may not prevail: a Hearsay hub drops it if it is a repeat. */
@@ -332,7 +332,7 @@ retained_load_incoming(struct bridge *b, const struct entry *e, uint32_t rule)
     bool                      is_foreign = !bridge_has_brought(b, e);
     if (!bridge_rule_map(&back, e->topic, &b->far_topic) ||
         bridge_rules_match(&b->settings->in, buf_str(&b->far_topic)) != in ||
-        (is_foreign && e->body.n == 0))
+        (is_foreign && e->body.n == 0 && b->position.inherited.n == 0))
         return;
     struct crossing *row = crossings_find_or_add(&b->retained.table, buf_str(&b->far_topic));
     row->is_foreign      = is_foreign;

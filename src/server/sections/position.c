@@ -44,6 +44,10 @@ read_line(struct position *p, struct str line)
         buf_sayf(&p->out, "%.*s\n", STR_ARG(value));
     else if (str_eq(name, STR("in")))
         buf_sayf(&p->in, "%.*s\n", STR_ARG(value));
+    else if (str_eq(name, STR("inherited")))
+        buf_sayf(&p->inherited, "%.*s\n", STR_ARG(value));
+    else if (str_eq(name, STR("sessionless")))
+        p->is_sessionless = true;
 }
 
 static void
@@ -59,9 +63,13 @@ read_record(struct position *p, struct str body)
     *p = (struct position){0};
     buf_init(&p->out, 0);
     buf_init(&p->in, 0);
-    /* An older release kept no such line, and had a session only for `in` rules. */
-    p->has_used_qos2 = str_holds(body, STR("\nin "));
     read_lines(p, body);
+    if (body.n == 0 || str_holds(body, STR("\nqos2 ")))
+        return;
+    /* Release 0.2.0 wrote no such line, and had a session only for `in` rules. */
+    p->has_used_qos2  = p->in.n > 0;
+    p->is_sessionless = p->in.n == 0;
+    CHECK(buf_add(&p->inherited, buf_str(&p->in)) == ERR_OK);
 }
 
 /* Returns true if `line` has a well-formed client id of the bridge `name`. */
@@ -171,6 +179,7 @@ position_fini(struct position *p)
     vector_fini(&p->saved);
     buf_fini(&p->out);
     buf_fini(&p->in);
+    buf_fini(&p->inherited);
 }
 
 /* `more` gets the lines beyond INLINE_RULES.  It may be NULL if there are none. */
@@ -193,8 +202,11 @@ write_record(const struct position *p, struct buf *body, struct buf *more)
     }
     write_rules(body, more, "out", &p->out);
     write_rules(body, more, "in", &p->in);
+    write_rules(body, NULL, "inherited", &p->inherited);
     buf_sayf(body, "qos2 %s\n%s", p->has_used_qos2 ? "yes" : "no",
              p->is_resend_due ? "resend\n" : "");
+    if (p->is_sessionless)
+        buf_sayf(body, "sessionless\n");
     if (p->is_provisional)
         buf_sayf(body, "provisional\n");
 }
@@ -215,6 +227,7 @@ merge_record(struct position *p, const struct server *s, struct str body)
         p->in     = other.in;
         other.out = out;
         other.in  = in;
+        CHECK(buf_add(&p->inherited, buf_str(&other.inherited)) == ERR_OK);
     }
     p->is_provisional &= !loses;
     p->has_cursor |= loses && other.has_cursor;

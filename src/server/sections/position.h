@@ -8,6 +8,8 @@
  *     in site7/commands/#                  the session at the far side has this subscription
  *     qos2 yes                             that session may hold packet ids (packet_ids.h)
  *     resend                               all retained messages have to be sent again
+ *     inherited site7/commands/#           release 0.2.0 has used this filter (inherited.h)
+ *     sessionless                          that release has connected last, without a session
  *     provisional                          a broker that was behind has made up the client id
  *
  * A record that lags only causes repeats, so most writes wait for the next commit.  It is written
@@ -32,10 +34,10 @@ struct server;
 struct position {
     uint64_t      id; /* of the record */
     char          client[SECTION_NAME_BYTES_MAX + sizeof "hearsay--123456789abc"];
-    bool          has_cursor, is_provisional, has_used_qos2, is_resend_due;
+    bool          has_cursor, is_provisional, has_used_qos2, is_resend_due, is_sessionless;
     struct vector cursor;
     uint64_t      stamp;
-    struct buf    out, in; /* names of rules, each on a line */
+    struct buf    out, in, inherited; /* names of rules, each on a line */
 
     uint64_t      unsaved_count; /* messages that were finished since the last write */
     struct vector saved;         /* the cursor of that write */
