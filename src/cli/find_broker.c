@@ -98,6 +98,14 @@ read_config(const struct options *o, struct found_broker *found)
     struct config config;
     struct buf    problem = {0};
     snprintf(file, sizeof file, "%s", options_text(o, "config"));
+    if (access(file, R_OK) != 0 && errno == EACCES) {
+        cli_sayf(o, "--config: cannot read '%s': %s; run the command with sudo%s\n", file,
+                 strerror(EACCES),
+                 options_has_row(o, "port") && strcmp(o->command, "try") != 0
+                     ? ", or name the broker with --host and --port instead"
+                     : "");
+        return false;
+    }
     bool ok = config_load(&config, 3, word, get_no_variable, &problem) == CONFIG_RUN;
     if (ok) {
         config_use_literal_data(&config);

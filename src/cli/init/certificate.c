@@ -282,7 +282,7 @@ certificate_add_to_broker(struct place *p, const struct option_value *aliases)
         certificate_add_options(&d);
     const char *names = ok ? certificate_write(&d, &c, aliases) : NULL;
     struct str  after = draft_text(&d);
-    ok                = names && (str_eq(before, after) || change_install_config(&c, 0666, after));
+    ok                = names && change_update_config(&c, before, after);
     change_finish(&c, ok);
     if (ok)
         print_next_steps(&d, p, names, is_renewal);

@@ -133,13 +133,54 @@ static bool
 write_candidate(const struct place *p, const char *name, mode_t mode, struct str text)
 {
     struct stat earlier;
-    if (stat(p->config, &earlier) == 0)
+    bool        has_earlier = stat(p->config, &earlier) == 0;
+    if (has_earlier)
         mode &= earlier.st_mode | 0600;
     unlink(name);
-    if (!p->is_service)
-        return create_file(name, mode, text);
-    return create_file(name, 0600, text) && chown(name, 0, p->gid) == 0 &&
-           chmod(name, mode | 0040) == 0;
+    if (p->is_service)
+        return create_file(name, 0600, text) && chown(name, 0, p->gid) == 0 &&
+               chmod(name, mode | 0040) == 0;
+    if (!create_file(name, mode, text))
+        return false;
+    if (has_earlier) /* the broker may read the file as a member of its group */
+        (void)!lchown(name, (uid_t)-1, earlier.st_gid);
+    return true;
+}
+
+static bool
+is_public(const char *name)
+{
+    struct stat found;
+    return stat(name, &found) == 0 && (found.st_mode & S_IRWXO) != 0;
+}
+
+static void
+close_to_others(const struct place *p, const char *name)
+{
+    if (!is_public(name))
+        return;
+    struct stat found;
+    int         fd = open(name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+    if (fd < 0 || fstat(fd, &found) != 0 || (p->is_service && fchown(fd, (uid_t)-1, p->gid) != 0) ||
+        fchmod(fd, (found.st_mode & 0770) | (p->is_service ? 0040 : 0)) != 0)
+        place_say(p,
+                  "every user of this machine can read '%s': if it holds a token, let only the "
+                  "broker's user read it",
+                  name);
+    if (fd >= 0)
+        close(fd);
+}
+
+static void
+close_configs(const struct place *p)
+{
+    char old[PATH_MAX];
+    if (p->is_service)
+        place_act_as_root(p);
+    close_to_others(p, p->config);
+    close_to_others(p, add_ending(old, p->config, CHANGE_OLD));
+    if (p->is_service)
+        place_act_as_owner(p);
 }
 
 static bool
@@ -168,7 +209,24 @@ change_install_config(const struct change *c, mode_t mode, struct str text)
     unlink(next);
     if (p->is_service)
         place_act_as_owner(p);
+    if (ok)
+        close_configs(p);
     return ok;
+}
+
+bool
+change_update_config(const struct change *c, struct str before, struct str after)
+{
+    const struct place *p          = c->place;
+    bool                was_public = is_public(p->config);
+    if (str_eq(before, after))
+        close_configs(p);
+    else if (!change_install_config(c, 0660, after))
+        return false;
+    if (was_public && !is_public(p->config))
+        place_say(p, "%s may hold tokens, so now only its owner and its group can read it",
+                  p->config);
+    return true;
 }
 
 /* ---- the end ---- */

@@ -27,6 +27,9 @@ bool change_set_aside(struct change *c, const char *name);
 /* Checks the options, and makes them the configuration file.  This cannot be undone.  An earlier
  * file passes on its permissions as far as `mode` allows them, and stays as hearsay.conf.old. */
 bool change_install_config(const struct change *c, mode_t mode, struct str text);
+/* Installs the options if they have changed.  In any case, it closes the file and hearsay.conf.old
+ * to other users, as the function above does, because the sections of hooks hold tokens. */
+bool change_update_config(const struct change *c, struct str before, struct str after);
 /* Unless `keeps` is true, undoes all changes, and removes the files in added folders, too. */
 void change_finish(struct change *c, bool keeps);
 

@@ -207,7 +207,7 @@ install_broker(struct setup *s)
     bool ok = (p->is_service ? service_make_room(&room, &change)
                              : change_check_absent(&change, p->config)) &&
               write_files(s, &change) && first_run_add_users(p, &s->admin) &&
-              change_install_config(&change, 0644, draft_text(&s->config));
+              change_install_config(&change, 0600, draft_text(&s->config));
     change_finish(&change, ok);
     service_finish(&room, p, ok);
     if (ok)

@@ -286,8 +286,7 @@ make_invitation(struct invite *v, const char *host, struct buf *invitation)
         return false;
     struct str after = draft_text(&v->draft);
     rewrite_options(v);
-    if (!pack_files(v) ||
-        (!str_eq(before, after) && !change_install_config(&v->change, 0666, after)))
+    if (!pack_files(v) || !change_update_config(&v->change, before, after))
         return false;
     bundle_write_invitation(&v->bundle, invitation);
     if (r.needs_restart || !str_eq(before, after))
