@@ -95,6 +95,16 @@ SCENARIO(a_command_that_was_cleared_here_does_not_come_again)
     expect_text(query(A, "SELECT count(*) FROM log WHERE topic = 'c'"), "2");
 }
 
+/* MQTT 3.1.1 has no subscription identifiers, and each SUBSCRIBE brings its own offer. */
+SCENARIO(overlapping_filters_do_not_bring_a_command_again)
+{
+    start_with_plain_hub(1, "in = +/door\nin = hall/+\nprotocol = 3.1.1");
+    retain(HUB, "hall/door", "open");
+    cut_link();
+    heal_link();
+    expect_text(stored(A, "hall/door"), "open");
+}
+
 /* The empty message has the higher Lamport time, and no other broker has it before the crash. */
 SCENARIO(an_empty_message_that_returns_after_a_crash_does_not_hide_a_later_state)
 {

@@ -215,7 +215,9 @@ void subscriptions_on_suback(struct bridge *b, const struct mqtt_packet *p);
 void subscriptions_request_offers(struct bridge *b);
 /* Does the far side also send this message for another subscription? */
 bool subscriptions_is_extra_copy(const struct bridge *b, const struct mqtt_packet *p);
-void subscriptions_tick(struct bridge *b);
+/* Returns how many further offers of the topic follow its first, and cannot be told from it. */
+uint32_t subscriptions_extra_offer_count(const struct bridge *b, struct str topic);
+void     subscriptions_tick(struct bridge *b);
 
 /* ---- receiver.c: messages from the far side ---- */
 

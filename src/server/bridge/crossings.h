@@ -30,6 +30,7 @@ struct crossing {
 
     uint32_t    received_round, accepted_round; /* see `round` in retained.h */
     struct mono accepted_at;
+    uint32_t    offers_left; /* that further filters will bring in `received_round` */
 
     bool is_foreign;     /* the last scan found a message that this bridge has not brought */
     bool has_out_rule;   /* a message of this broker has been mapped to the topic */

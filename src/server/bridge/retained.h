@@ -11,7 +11,8 @@
  *
  * In.  An offer is stored only if its body differs from the one that has crossed last.  MQTT does
  * not mark offers, and a sensor may well repeat its value.  So only a topic's first retained
- * message during OFFERING counts as one, and that phase waits until the queue has drained.
+ * message during OFFERING counts as one, or one for each of its filters.  That phase waits until
+ * the queue has drained.
  *
  * Out.  A resend is due if the far side has no session, or if another broker may have run the
  * bridge at the same time.  A message that has lost against one that crossed earlier goes without

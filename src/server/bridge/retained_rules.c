@@ -90,7 +90,7 @@ bool
 retained_is_offer(const struct bridge *b, const struct crossing *row)
 {
     return b->retained.phase == RETAINED_OFFERING &&
-           (!row || row->received_round != b->retained.round);
+           (!row || row->received_round != b->retained.round || row->offers_left > 0);
 }
 
 /* Has the far side accepted a change of ours that may be younger than its incoming message? */
@@ -142,8 +142,12 @@ retained_on_incoming(struct bridge *b, struct str topic, struct str local_topic,
     if (((differs || verdict == RETAINED_STORE_PLAIN) && (is_pending || has_passed)) ||
         may_precede_clearing(b, row))
         note_contest(b, row, local_topic, body);
-    if (was_offer)
-        r->active_at = server_now(b->server);
+    if (was_offer) {
+        r->active_at     = server_now(b->server);
+        row->offers_left = row->received_round == r->round
+                               ? row->offers_left - 1
+                               : subscriptions_extra_offer_count(b, topic);
+    }
     row->received_round = r->round;
     tracef(TRACE_DEBUG, "bridge \"%s\": the retained message of '%.*s' is %s%s", bridge_name(b),
            STR_ARG(topic),

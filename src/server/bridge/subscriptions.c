@@ -203,3 +203,15 @@ subscriptions_is_extra_copy(const struct bridge *b, const struct mqtt_packet *p)
             return false;
     return true;
 }
+
+uint32_t
+subscriptions_extra_offer_count(const struct bridge *b, struct str topic)
+{
+    const struct bridge_filters *all   = &b->subscriptions.filters;
+    uint32_t                     count = 0;
+    if (b->dialer.far.has_subscription_ids)
+        return 0;
+    for (const struct bridge_filter *f = all->at; f < all->at + all->count; f++)
+        count += f->id != 0 && f->state != FILTER_REFUSED && filter_match(buf_str(&f->text), topic);
+    return count > 0 ? count - 1 : 0;
+}
