@@ -15,4 +15,7 @@ struct cell csv_next_cell(struct str *rest, uint8_t separator);
  * put before formulas. */
 void csv_unescape_cell(const struct cell *c, struct buf *out);
 
+/* People tidy up titles.  If this column were overlooked, its messages would become empty. */
+#define CSV_BASE64_TITLES "body_base64, body base64, body-base64, bodybase64, body (base64)"
+
 #endif

@@ -204,6 +204,8 @@ read_object(struct history_input *in, struct str line, uint8_t *room, struct buf
     e.headers = buf_str(headers);
     if (!reading_parse_time(read_text(json_given(&m, STR("time")), &room), &e.wall.ms))
         history_complain(in, "it has no time such as \"2026-01-02T03:04:05Z\"");
+    else if (!coded == !json_given(&m, STR("body")))
+        history_complain(in, "it needs either \"body\" or \"body_base64\"");
     else if (coded && base64_decode(coded->raw, room, &e.body) != ERR_OK)
         history_complain(in, "its body_base64 is not base64");
     else

@@ -21,7 +21,7 @@ static const char *const titles_of[ROLES] = {
     [ROLE_TOPIC]  = "topic, entity_id",
     [ROLE_FIELD]  = "field, _field",
     [ROLE_BODY]   = "body, payload",
-    [ROLE_BASE64] = "body_base64",
+    [ROLE_BASE64] = CSV_BASE64_TITLES,
 };
 
 struct table {
@@ -145,7 +145,7 @@ has_role(const struct table *t, size_t column)
 }
 
 static void
-add_message(struct history_input *in, struct table *t, struct entry e)
+add_message(struct history_input *in, struct table *t, size_t count, struct entry e)
 {
     struct str coded = cell_of(t, ROLE_BASE64);
     struct buf room  = {0};
@@ -153,6 +153,10 @@ add_message(struct history_input *in, struct table *t, struct entry e)
     e.body = cell_of(t, ROLE_BODY);
     if (coded.n > 0 && base64_decode(coded, room.p, &e.body) != ERR_OK)
         history_complain(in, "its body_base64 is not base64");
+    else if (coded.n == 0 && t->column[ROLE_BODY] == COLUMNS_MAX)
+        history_complain(in, "its body_base64 is empty, and the table lacks the column 'body'");
+    else if (coded.n == 0 && count <= t->column[ROLE_BODY])
+        history_complain(in, "it ends before the column 'body'; is the file complete?");
     else
         history_add_message(in, &e);
     buf_fini(&room);
@@ -170,7 +174,7 @@ add_row(struct history_input *in, struct table *t, size_t count, int64_t ms)
 {
     struct str topic = t->column[ROLE_TOPIC] < COLUMNS_MAX ? cell_of(t, ROLE_TOPIC) : in->topic;
     if (t->column[ROLE_BODY] < COLUMNS_MAX || t->column[ROLE_BASE64] < COLUMNS_MAX) {
-        add_message(in, t, (struct entry){.topic = topic, .wall = {ms}});
+        add_message(in, t, count, (struct entry){.topic = topic, .wall = {ms}});
         return;
     }
     bool has_topic = t->column[ROLE_TOPIC] < COLUMNS_MAX || topic.n > 0;
@@ -198,21 +202,52 @@ add_row(struct history_input *in, struct table *t, size_t count, int64_t ms)
     }
 }
 
-/* Joined files have their header again. */
+static size_t
+find_column(const struct table *t, enum role role)
+{
+    struct str titles = str_of(titles_of[role]);
+    for (struct str title; str_next_item(&titles, &title);)
+        for (size_t i = 0; i < t->width; i++)
+            if (str_eq_nocase(text_of(&t->title[i]), title))
+                return i;
+    return COLUMNS_MAX;
+}
+
+/* Returns false if the row cannot be a header. */
+static bool
+read_titles(struct table *t, struct str *rest)
+{
+    size_t width = read_cells(rest, t->separator, t->title);
+    if (width > COLUMNS_MAX)
+        return false;
+    t->width = width;
+    for (int role = 0; role < ROLES; role++)
+        t->column[role] = find_column(t, (enum role)role);
+    return width >= 2;
+}
+
+/* Joined files have a header each, and their columns may differ. */
 static void
 read_row(struct history_input *in, struct table *t, struct str *rest)
 {
-    size_t  count    = read_cells(rest, t->separator, t->cell);
-    bool    is_empty = count <= COLUMNS_MAX;
-    int64_t ms;
+    struct str row      = *rest;
+    size_t     count    = read_cells(rest, t->separator, t->cell);
+    bool       is_empty = count <= COLUMNS_MAX;
+    int64_t    ms;
     for (size_t i = count; i < t->width; i++)
         buf_reset(&t->cell[i]);
     for (size_t i = 0; is_empty && i < count; i++)
         is_empty = text_of(&t->cell[i]).n == 0;
     while (count > t->width && count <= COLUMNS_MAX && text_of(&t->cell[count - 1]).n == 0)
         count--;
-    if (is_empty || str_eq(cell_of(t, ROLE_TIME), text_of(&t->title[t->column[ROLE_TIME]])))
+    if (is_empty)
         return;
+    size_t time = t->column[ROLE_TIME];
+    if (count <= COLUMNS_MAX && str_eq(cell_of(t, ROLE_TIME), text_of(&t->title[time]))) {
+        read_titles(t, &row);
+        t->column[ROLE_TIME] = time;
+        return;
+    }
     if (count > t->width)
         history_complain(in, "it has a stray quote, or more cells than the header; put quotes "
                              "around a cell that contains the separator");
@@ -225,27 +260,13 @@ read_row(struct history_input *in, struct table *t, struct str *rest)
 
 /* ---- the header ---- */
 
-static size_t
-find_column(const struct table *t, enum role role)
-{
-    struct str titles = str_of(titles_of[role]);
-    for (struct str title; str_next_item(&titles, &title);)
-        for (size_t i = 0; i < t->width; i++)
-            if (str_eq_nocase(text_of(&t->title[i]), title))
-                return i;
-    return COLUMNS_MAX;
-}
-
 /* A column of times with another title is recognised by the row below the header. */
 static bool
 read_header(struct table *t, struct str text)
 {
     int64_t ms;
-    t->width = read_cells(&text, t->separator, t->title);
-    if (t->width < 2 || t->width > COLUMNS_MAX)
+    if (!read_titles(t, &text))
         return false;
-    for (int role = 0; role < ROLES; role++)
-        t->column[role] = find_column(t, (enum role)role);
     if (t->column[ROLE_TIME] < COLUMNS_MAX)
         return true;
     size_t count = read_cells(&text, t->separator, t->cell);

@@ -8,6 +8,16 @@ enum { TITLE_ROWS_MAX = 20 };
 
 static const char *const column_name[IMPORT_COLUMNS] = {"topic", "type", "body", "body_base64"};
 
+static bool
+is_title_of(int column, struct str title)
+{
+    struct str all = str_of(column == COLUMN_BASE64 ? CSV_BASE64_TITLES : column_name[column]);
+    for (struct str one; str_next_item(&all, &one);)
+        if (str_eq_nocase(title, one))
+            return true;
+    return false;
+}
+
 /* Returns how many of the two necessary columns the line has. */
 static int
 read_header(struct import_table *t, struct str line)
@@ -16,10 +26,12 @@ read_header(struct import_table *t, struct str line)
         c            = csv_next_cell(&line, t->separator);
         t->is_padded = str_starts(c.text, STR(" "));
         t->width++;
-        for (int i = 0; i < IMPORT_COLUMNS; i++)
-            if (t->position[i] == 0 &&
-                str_eq_nocase(text_clean_value(c.text), str_of(column_name[i])))
-                t->position[i] = t->width;
+        for (int i = 0; i < IMPORT_COLUMNS; i++) {
+            if (!is_title_of(i, text_clean_value(c.text)))
+                continue;
+            t->has_doubled_column |= t->position[i] != 0;
+            t->position[i] = t->width;
+        }
     }
     return (t->position[COLUMN_TOPIC] > 0) +
            (t->position[COLUMN_BODY] + t->position[COLUMN_BASE64] > 0);
@@ -77,33 +89,74 @@ write_message(const struct cell cell[IMPORT_COLUMNS], struct buf *object)
     return json_write_end(&w) == ERR_OK;
 }
 
+/* Returns NULL if a row of `width` cells, none of which has a body, stands for an empty message. */
+static const char *
+check_empty_body(const struct import_table *t, size_t width)
+{
+    if (t->position[COLUMN_BODY] == 0)
+        return "its body_base64 is empty, and the table lacks the column 'body': give the column "
+               "with the texts that title, or add an empty one";
+    if (width < t->position[COLUMN_BODY])
+        return "it ends before the column 'body'; is the file complete? For an empty message, add "
+               "the missing separators";
+    return NULL;
+}
+
+/* Tables that were joined have several headers, perhaps with different columns.  If `row` is
+ * one, this function takes its columns and returns true.  A row that keeps the width but names
+ * fewer columns is a message, whose cells happen to be "topic" and "body". */
+static bool
+adopt_header(struct import_table *t, struct str row)
+{
+    struct import_table next = {
+        .rest = t->rest, .is_whole = t->is_whole, .row = t->row, .separator = t->separator};
+    if (text_skip_bom(&row) || read_header(&next, row) < 2)
+        return false;
+    for (int i = 0; next.width == t->width && i < IMPORT_COLUMNS; i++)
+        if (t->position[i] != 0 && next.position[i] == 0)
+            return false;
+    *t = next;
+    return true;
+}
+
 /* Reads one row into `cell`.  Returns NULL, or what is wrong with the row. */
 static const char *
 read_row(struct import_table *t, struct cell cell[IMPORT_COLUMNS], bool *is_empty)
 {
-    struct cell c = {0};
-    *is_empty     = true;
+    struct cell c           = {0};
+    bool        is_too_wide = false;
+    *is_empty               = true;
     t->row++;
-    for (size_t position = 1; !c.ends_row; position++) {
+    size_t position = 0;
+    while (!c.ends_row) {
+        position++;
         c = csv_next_cell(&t->rest, t->separator);
         if (t->is_padded && !c.ends_row && str_starts(t->rest, STR(" ")))
             t->rest = str_cut(t->rest, 1, t->rest.n);
         bool is_blank = str_trim(c.text).n == 0;
         if (c.is_damaged)
             return "a cell begins with a quote but does not end with one; is the file complete?";
-        if (position > t->width && !is_blank)
-            return "it has more cells than the header; put quotes around a cell that contains the "
-                   "separator";
+        is_too_wide |= position > t->width && !is_blank;
         *is_empty &= is_blank;
         for (int i = 0; i < IMPORT_COLUMNS; i++)
             if (t->position[i] == position && (i == COLUMN_BODY || i == COLUMN_TOPIC || !is_blank))
                 cell[i] = c;
     }
-    if (!*is_empty && cell[COLUMN_TOPIC].text.n == 0)
+    if (*is_empty)
+        return NULL;
+    if (is_too_wide)
+        return "it has more cells than the header; put quotes around a cell that contains the "
+               "separator";
+    if (t->has_doubled_column)
+        return "the header has one of the titles topic, type, body and body_base64 twice; rename "
+               "the column that is not meant";
+    if (cell[COLUMN_TOPIC].text.n == 0)
         return "it has no topic; remove the row. If your spreadsheet shows each message in a "
                "single "
                "cell, open the export again and choose the comma as separator";
-    return NULL;
+    return cell[COLUMN_BODY].text.n + cell[COLUMN_BASE64].text.n == 0
+               ? check_empty_body(t, position)
+               : NULL;
 }
 
 enum err
@@ -118,11 +171,11 @@ import_table_next(struct import_table *t, struct buf *object, const char **why)
             *t = before;
             return ERR_MORE;
         }
+        if (adopt_header(t, str_cut(before.rest, 0, before.rest.n - t->rest.n)))
+            continue;
         if (*why)
             return ERR_INVALID;
-        bool is_header = str_eq(cell[COLUMN_TOPIC].text, STR("topic")) &&
-                         str_eq(cell[COLUMN_BASE64].text, STR("body_base64"));
-        if (is_empty || is_header) /* exports that were joined have several headers */
+        if (is_empty)
             continue;
         if (write_message(cell, object))
             return ERR_OK;

@@ -17,7 +17,8 @@ struct import_table {
     bool       is_whole; /* `rest` reaches to the end of the table */
     uint64_t   row;      /* the number of the row that was read last, as a spreadsheet shows it */
     uint8_t    separator;
-    bool       is_padded;                /* the header has a blank after its separators */
+    bool       is_padded; /* the header has a blank after its separators */
+    bool       has_doubled_column;
     size_t     width;                    /* cells in the header */
     size_t     position[IMPORT_COLUMNS]; /* from 1; 0 if the table lacks the column */
 };
