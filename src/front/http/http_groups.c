@@ -9,6 +9,7 @@
 #include "codec/http_url.h"
 #include "front/access.h"
 #include "front/group_request.h"
+#include "front/http/http_form.h"
 #include "front/render.h"
 
 #include <string.h>
@@ -66,16 +67,16 @@ add_ids(struct str form, struct buf *ids)
 static bool
 read_group_request(struct http_conn *h, const struct http_ask *ask, struct group_request *a)
 {
-    struct str query = ask->request->query, raw;
+    struct str query = ask->request->query, form = http_form_of(ask), raw;
     uint8_t   *room;
     buf_reset(&h->text);
-    if (!add_ids(query, &h->text) || !add_ids(ask->body, &h->text))
+    if (!add_ids(query, &h->text) || !add_ids(form, &h->text))
         return false;
     size_t ids = h->text.n;
-    CHECK(buf_room(&h->text, query.n + ask->body.n + 1, &room) == ERR_OK);
+    CHECK(buf_room(&h->text, query.n + form.n + 1, &room) == ERR_OK);
     for (int i = 0; i < GROUP_PARAMETERS; i++) {
         struct str name = str_of(group_parameter_name[i]);
-        if (!http_query_find(query, name, &raw) && !http_query_find(ask->body, name, &raw))
+        if (!http_query_find(query, name, &raw) && !http_query_find(form, name, &raw))
             continue;
         if (http_url_decode(raw, room, &a->given[i]) != ERR_OK)
             return false;
@@ -85,6 +86,16 @@ read_group_request(struct http_conn *h, const struct http_ask *ask, struct group
     }
     a->ids = str_cut(buf_str(&h->text), 0, ids);
     return true;
+}
+
+static const char *
+parameters_of(struct str verb)
+{
+    if (verb.n == 0)
+        return "topic, start, lease, retry, attempts, max-deliver, in_flight, per_worker, "
+               "ordered_by";
+    return str_eq(verb, STR("take")) ? "limit, wait, hold"
+                                     : "id, attempt, lease_token, delay, lease";
 }
 
 /* ---- answers ---- */
@@ -317,7 +328,7 @@ take_messages(struct conn *c, struct http_conn *h, const struct http_ask *ask,
     if (!group_request_read_take(a, &wanted, &refusal))
         return reply_refusal(c, h, &refusal);
     bool is_bound = (http_query_find(ask->request->query, STR("hold"), &hold) ||
-                     http_query_find(ask->body, STR("hold"), &hold)) &&
+                     http_query_find(http_form_of(ask), STR("hold"), &hold)) &&
                     str_eq(hold, STR("1"));
     begin_group_call(h)->is_take = true;
     http_set_timer(c, h, HTTP_TIMER_POLL, mono_after(server_now(conn_server(c)), wanted.wait_ms));
@@ -378,6 +389,8 @@ http_group_call(struct conn *c, struct http_conn *h, const struct http_ask *ask)
                            "the body is longer than 272 KiB: name fewer messages at a time");
         return ERR_OK;
     }
+    if (!http_form_admit(c, ask, parameters_of(verb)))
+        return ERR_OK;
     if (!read_group_request(h, ask, &a)) {
         http_reply_problem(c, h, 400, "bad_parameter",
                            "a % in a parameter must be followed by two hex digits");

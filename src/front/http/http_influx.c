@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "codec/http_url.h"
 #include "front/access.h"
+#include "front/http/http_form.h"
 #include "front/influx/query.h"
 #include "front/influx/syntax.h"
 #include "front/statistics.h"
@@ -135,13 +136,13 @@ enum err
 http_query(struct conn *c, struct http_conn *h, const struct http_ask *ask)
 {
     struct influx_request request = {0};
-    struct str            type    = STR(""), epoch;
-    (void)http_header_find(&ask->request->headers, STR("Content-Type"), &type);
-    bool             is_form = http_type_is(type, STR("application/x-www-form-urlencoded"));
-    const struct str form    = is_form ? ask->body : STR("");
-    const struct str shown   = str_cut(form, 0, HTTP_FORM_BYTES_MAX);
+    struct str            epoch;
+    if (!http_form_admit(c, ask, "q, params, db, epoch"))
+        return ERR_OK;
+    const struct str form   = http_form_is_announced(ask) ? http_form_of(ask) : STR("");
+    const struct str shown  = str_cut(form, 0, HTTP_FORM_BYTES_MAX);
     uint8_t         *memory = mem_new(shown.n + ask->request->query.n + 1), *room = memory;
-    h->as.unread = !is_form && ask->body.n > 0;
+    h->as.unread = form.n < ask->body.n;
     if (!read_parameter(ask, shown, STR("q"), &room, &request.text) ||
         !read_parameter(ask, shown, STR("params"), &room, &request.parameters) ||
         !read_parameter(ask, shown, STR("db"), &room, &request.database) ||

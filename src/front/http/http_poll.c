@@ -11,6 +11,7 @@
 #include "core/types/vector.h"
 #include "front/access.h"
 #include "front/http/http_feature.h"
+#include "front/http/http_form.h"
 #include "front/http/http_groups.h"
 #include "front/http/http_param.h"
 #include "front/http/http_range.h"
@@ -57,20 +58,12 @@ refuse(struct wish *w, const char *code, const char *problem)
     return false;
 }
 
-static bool
-is_form(const struct http_ask *ask)
-{
-    struct str type;
-    return http_header_find(&ask->request->headers, STR("Content-Type"), &type) &&
-           http_type_is(type, STR("application/x-www-form-urlencoded"));
-}
-
 static struct params
 params_of(const struct http_ask *ask)
 {
     struct params p = {.in = {ask->request->query, {NULL, 0}}};
-    if (is_form(ask))
-        p.in[1] = ask->body;
+    if (http_form_is_announced(ask))
+        p.in[1] = http_form_of(ask);
     return p;
 }
 
@@ -160,8 +153,8 @@ static bool
 none_is_lost(const struct http_ask *ask, const struct params *p, bool has_start, struct wish *w)
 {
     struct str any;
-    if (!is_form(ask) || ask->body.n > 0 || has_start || find(p, STR("cursor"), &any) ||
-        find(p, STR("since"), &any) ||
+    if (!http_form_is_announced(ask) || ask->body.n > 0 || has_start ||
+        find(p, STR("cursor"), &any) || find(p, STR("since"), &any) ||
         http_header_find(&ask->request->headers, STR("Last-Event-ID"), &any))
         return true;
     return refuse(w, "body_missing",
@@ -673,7 +666,7 @@ read_and_start(struct conn *c, struct http_conn *h, const struct http_ask *ask, 
 
     struct http_range_request range = {0};
 
-    h->as.unread = h->as.unread && !is_form(ask);
+    h->as.unread = h->as.unread && p.in[1].n == 0;
     buf_reset(&h->text);
     CHECK(buf_room(&h->text, ask->param.n + p.in[0].n + p.in[1].n + 1, &p.room) == ERR_OK);
     struct start first    = find_start(h, ask, &p);
@@ -702,10 +695,14 @@ read_and_start(struct conn *c, struct http_conn *h, const struct http_ask *ask, 
         start(c, h, &w);
 }
 
+#define READ_PARAMETERS                                                                            \
+    "cursor, from, since, until, last, order, page, limit, wait, covered, early, skip_rest"
+
 enum err
 http_poll(struct conn *c, struct http_conn *h, const struct http_ask *ask)
 {
-    read_and_start(c, h, ask, true);
+    if (http_form_admit(c, ask, READ_PARAMETERS))
+        read_and_start(c, h, ask, true);
     return ERR_OK;
 }
 
@@ -715,7 +712,9 @@ http_topics(struct conn *c, struct http_conn *h, const struct http_ask *ask)
     struct params p = params_of(ask);
     struct wish   w = {0};
     struct str    any;
-    h->as.unread = h->as.unread && !is_form(ask);
+    h->as.unread = h->as.unread && p.in[1].n == 0;
+    if (!http_form_admit(c, ask, READ_PARAMETERS ", filter, prefix, after"))
+        return ERR_OK;
     if (find(&p, STR("filter"), &any))
         read_and_start(c, h, ask, false);
     else if (!check_list_names(&p, &w) || !none_is_lost(ask, &p, false, &w))
