@@ -314,7 +314,11 @@ refuse_unknown(const struct config_section *section, const struct section_option
     if (near)
         return config_section_refuse(section, name, problem, "unknown option; did you mean %s?",
                                      near);
-    config_section_refuse(section, name, problem, "unknown option; this section takes");
+    /* A token in base64 that has slipped onto a line of its own looks like a name and '='. */
+    const struct config_setting *setting   = config_section_setting(section, name);
+    bool                         has_value = setting->value[strspn(setting->value, "=')")] != '\0';
+    refuse_line(section, setting->line, has_value ? name : NULL,
+                "unknown option; this section takes", problem);
     for (unsigned i = 0; i < count; i++)
         buf_sayf(problem, "%s %s", i > 0 ? "," : "", names[i]);
     return ERR_INVALID;

@@ -228,6 +228,37 @@ advise_on(const char *error)
     return "docs/reference/EXPRESSIONS.md lists what an expression may contain";
 }
 
+/* SQLite quotes the word at which it has failed, and monitors see why a reload was refused.  That
+ * word may be a token, even without quotes.  So the reason names its position instead, except for
+ * unknown names outside of hooks. */
+static void
+describe_mistake(sqlite3 *db, bool may_show_names, char reason[REASON_BYTES])
+{
+    static const char *const kinds[] = {
+        "syntax error",     "unrecognized token",        "no such column",
+        "no such function", "wrong number of arguments", "not authorized to use function",
+        "not authorized"};
+    const char *error = sqlite3_errmsg(db), *kind = "the expression is not valid";
+    if (strstr(error, "near \")\"")) {
+        snprintf(reason, REASON_BYTES, "the expression or one of its brackets ends too early");
+        return;
+    }
+    if (may_show_names && !strpbrk(error, "\"'")) {
+        printable_copy(str_of(error), reason, REASON_BYTES);
+        return;
+    }
+    for (size_t i = sizeof kinds / sizeof *kinds; i-- > 0;)
+        kind = strstr(error, kinds[i]) ? kinds[i] : kind;
+    int position = 0;
+#if SQLITE_VERSION_NUMBER >= 3038000
+    position = sqlite3_error_offset(db) + 1 - (int)strcspn(STATEMENT, "%");
+#endif
+    if (position > 0)
+        snprintf(reason, REASON_BYTES, "%s at byte %d of the expression", kind, position);
+    else
+        snprintf(reason, REASON_BYTES, "%s", kind);
+}
+
 enum err
 expression_read(const struct config_section *section, const char *option, struct expression **out,
                 struct buf *problem)
@@ -250,12 +281,10 @@ expression_read(const struct config_section *section, const char *option, struct
         *out = x;
         return ERR_OK;
     }
-    const char *error = sqlite3_errmsg(x->db);
-    if (strstr(error, "near \")\""))
-        error = "the expression or one of its brackets ends too early";
-    printable_copy(str_of(error), reason, sizeof reason);
+    const char *advice = advise_on(sqlite3_errmsg(x->db));
+    describe_mistake(x->db, strcmp(section->kind, "hook") != 0, reason);
     expression_free(x);
-    return config_section_refuse(section, option, problem, "%s; %s", reason, advise_on(reason));
+    return config_section_refuse(section, option, problem, "%s; %s", reason, advice);
 }
 
 void
