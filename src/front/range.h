@@ -41,7 +41,9 @@ struct range {
 
 /* All pointers are borrowed for the call of done(). */
 struct range_result {
-    enum err          err; /* BUSY: clients leave too much output unread; others: a read failed */
+    /* BUSY: clients leave too much output unread.  STALE: the client's rights have changed, so it
+     * must not see what was visited.  Others: a read failed. */
+    enum err          err;
     const struct str *filter;
     uint32_t          filter_count;
     uint32_t          last_found; /* how many of the `last` messages exist */

@@ -113,6 +113,9 @@ http_range_end(struct conn *c, const struct range_result *result)
     if (result->err == ERR_BUSY)
         http_reply_problem(c, h, 503, "too_many",
                            "clients have left too many answers unread: try again soon");
+    else if (result->err == ERR_STALE)
+        http_reply_problem(c, h, 503, "unreadable",
+                           "a new alarm has changed the rights to these topics: try again");
     else if (result->err == ERR_UNAVAILABLE)
         http_reply_unavailable(c, h);
     else if (result->err != ERR_OK)

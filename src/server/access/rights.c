@@ -1,6 +1,7 @@
 #include "server/access/rights.h"
 
 #include "base/blob.h"
+#include "base/hash.h"
 #include "base/mem.h"
 #include "core/topics/alarm_topic.h"
 #include "core/topics/deny.h"
@@ -219,6 +220,19 @@ rights_share_reading(const struct conn *c, const struct str *asked, uint32_t ask
     if (r.alarms)
         blob_keep(r.alarms);
     return shared;
+}
+
+uint64_t
+rights_reading_version(const struct conn *c, const struct str *asked, uint32_t asked_count)
+{
+    const struct filters *alarms  = conn_has_right(c, RIGHT_ADMIN) ? NULL : c->server->alarms.known;
+    uint64_t              version = 0;
+    bool                  may_match_states = false;
+    for (uint32_t i = 0; i < asked_count; i++)
+        may_match_states |= str_starts(deny_original(asked[i]), STR(ALARM_TOPICS));
+    for (uint32_t i = 0; may_match_states && alarms && i < alarms->count; i++)
+        version += hash64(alarms->at[i]);
+    return version;
 }
 
 /* ---- the rights of a user who need not be connected ---- */

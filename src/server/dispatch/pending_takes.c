@@ -16,6 +16,7 @@
 #include "core/topics/filter.h"
 #include "core/types/types_expiry.h"
 #include "core/types/vector.h"
+#include "front/access.h"
 #include "front/hook_group.h"
 #include "server/core_access.h"
 
@@ -160,7 +161,8 @@ deliver_message(struct server *s, struct reader *r, struct granted_msg *w, const
         }
     } else if (r->worker & OWN_WORKER_BIT) {
         own_worker_on_fetched(s, r->worker, w->mark, e);
-    } else if (!take || take->is_full) {
+    } else if (!take || take->is_full || !conn_may_read(take->conn, e->topic)) {
+        /* A new alarm changes the rights to its topics while a take waits. */
         settle_message(s, r, w->mark, GROUP_BACK);
     } else {
         take->has_delivered = true;

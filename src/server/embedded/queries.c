@@ -162,7 +162,8 @@ on_latest_done(struct server *s, struct store_job *of)
         find_newer_deferred(broker_journal(s->embedded->broker), buf_str(&j->topic), &newest))
         j->err = ERR_OK;
     if (j->err == ERR_OK &&
-        (entry_is_expired(&newest, server_wall(s)) || server_is_deleted(s, &newest)))
+        (entry_is_expired(&newest, server_wall(s)) || server_is_deleted(s, &newest) ||
+         (wants && !conn_may_read(c, buf_str(&j->topic)))))
         j->err = ERR_NOTFOUND;
     if (j->err == ERR_OK && server_is_output_full(s))
         j->err = ERR_BUSY;

@@ -56,7 +56,7 @@ struct range_job {
     struct background_work work; /* first, so that the callbacks find the struct */
     struct range_job      *next; /* in the queue */
     struct server         *server;
-    uint64_t               conn;
+    uint64_t               conn, rights_version;
     struct range_visitor  *visitor;
     struct range           range; /* its pointers lead to the job's own copies */
     struct wanted_topics  *topics;
@@ -325,6 +325,9 @@ on_step_done(struct background_work *w)
     if (job->visitor->visit && server_is_output_full(s))
         job->result.err = ERR_BUSY;
     struct conn *c = find_client(job);
+    if (c && job->rights_version !=
+                 rights_reading_version(c, job->range.filter, job->range.filter_count))
+        job->result.err = ERR_STALE;
     if (c && job->result.err == ERR_OK && job->phase != PHASE_DONE) {
         submit_step(job);
         return;
@@ -355,6 +358,8 @@ choose_topics(struct range_job *job, const struct conn *c)
     read->literal     = t->asked->wild_count == 0 ? t->literal : NULL;
     job->topics       = t;
     job->range.filter = t->asked->at;
+
+    job->rights_version = rights_reading_version(c, job->range.filter, job->range.filter_count);
 }
 
 enum err

@@ -91,6 +91,16 @@ submit_job(struct server *s, const struct retained_msg_job *job)
     store_job_submit(s, barrier);
 }
 
+static void
+set_rights(struct retained_msg_job *job, const struct conn *c, struct str filter)
+{
+    readable_drop(&job->readable);
+    job->readable       = c->is_clearing || conn_may_read_all(c, filter)
+                              ? (struct readable){0}
+                              : rights_share_reading(c, &filter, 1);
+    job->rights_version = rights_reading_version(c, &filter, 1);
+}
+
 /* The store examines a limited number of topics in one call, and may stop at any of them. If the
  * client must not learn that topic's name, the next page is set to begin right after the last topic
  * of this page, by appending a space, the lowest character that a topic can have. An empty page has
@@ -110,6 +120,13 @@ on_retained_msgs_done(struct server *s, struct read_job *j)
     if (j->err == ERR_OK && j->page->damage_count > 0 && s->life != LIFE_CLOSED) {
         blob_keep(j->page); /* core begins the repair, and drops this reference */
         server_step(s, &(struct fact){.kind = FACT_PAGE, .page = {0, j->page}});
+    }
+    const struct str filter = buf_str(&of->filter);
+    if (is_asked && of->rights_version != rights_reading_version(c, &filter, 1)) {
+        set_rights(of, c, filter);
+        page_drop(j->page);
+        submit_job(s, of);
+        return;
     }
     if (j->err == ERR_OK && is_hidden && j->page->count == 0) {
         buf_reset(&of->from);
@@ -142,8 +159,7 @@ embedded_standing(struct conn *c, struct str filter, struct str from, size_t byt
         return ERR_BUSY;
     struct retained_msg_job job = {
         .conn = pool_handle(c), .ref = ref, .bytes_max = bytes, .scope = scope};
-    if (!c->is_clearing && !conn_may_read_all(c, filter))
-        job.readable = rights_share_reading(c, &filter, 1);
+    set_rights(&job, c, filter);
     buf_init(&job.filter, 0);
     buf_init(&job.from, 0);
     buf_init(&job.next, 0);

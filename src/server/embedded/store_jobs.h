@@ -133,7 +133,7 @@ struct store_job {
  * follows. The job sets `next` to the topic at which the next page begins, or empties it after the
  * last page. */
 struct retained_msg_job {
-    uint64_t                 conn, ref;
+    uint64_t                 conn, ref, rights_version;
     struct buf               filter, from, next;
     size_t                   bytes_max;
     struct readable          readable; /* with one reference of each member */

@@ -107,7 +107,7 @@ answer_latest(struct query *q, struct conn *c)
     struct message *m = !plain || (retained && retained->seq > plain->seq) ? retained : plain;
     struct entry    e = m ? message_entry(m, q->lookup[0].log->id) : (struct entry){0};
     bool is_there     = m && m->topic.n > 0 && !entry_is_expired(&e, server_wall(c->server)) &&
-                    js_is_current(q->lookup[0].log, m, false);
+                    js_is_current(q->lookup[0].log, m, false) && conn_may_read(c, m->topic);
     /* A replica may lag and return an older message.  The reported cursor then points at that
      * message, so that a client that continues from the cursor still receives the newer ones. */
     if (q->lookup[0].is_direct || q->lookup[1].is_direct)

@@ -135,12 +135,14 @@ share_open_reader(struct mqtt_share *s, struct conn *c)
 
 /* Makes the member `to` the owner, unless the current owner has room, and rewinds the reader if
  * necessary.  The owner must be a connection that takes messages, or no event would tell the share
- * to continue.  Returns false if the share is left without a reader. */
+ * to continue.  It also needs the right to all messages, or the reader would skip some.  Returns
+ * false if the share is left without a reader. */
 static bool
 prepare_reader(struct mqtt_share *s, const struct mqtt_session *to)
 {
     const struct share_reader *r = &s->reader;
-    if (!r->owner || (r->owner != to->conn && !conn_has_room(r->owner)))
+    if (!r->owner || (r->owner != to->conn &&
+                      (!conn_has_room(r->owner) || !conn_may_read_all(r->owner, s->filter))))
         return share_open_reader(s, to->conn);
     return !r->must_rewind || share_open_reader(s, r->owner);
 }
