@@ -7,9 +7,9 @@
  * at another broker without losses or repeats.  The stop goes through these phases, and all times
  * count from its beginning:
  *
- *   FINISH     The broker accepts no more connections, and no more publishes from clients.  It
- *              still reads acknowledgements.  The phase ends when all publishes are answered and
- *              every module is idle, or after STOP_FINISH_MS.
+ *   FINISH     The broker accepts no more connections, and only those publishes that it had already
+ *              received (drain.h).  It still reads acknowledgements.  The phase ends when all
+ *              publishes are answered and every module is idle, or after STOP_FINISH_MS.
  *   HAND_OVER  The modules publish what other brokers have to know.  The phase ends when all of
  *              them are done, or after STOP_HAND_OVER_MS.
  *   REPLICATE  The broker waits until all that it has published is on its disk, and on the disk of

@@ -119,9 +119,9 @@ struct handover_reply {
  * It returns BUSY if the log cannot take the client's will or records now, or if a QoS 2 publish of
  * the client is on its way to the disk.  The connection may be closed already; ignore *reply, and
  * repeat the call soon.  It returns MORE, and does nothing, for a restored session until the broker
- * has caught up, and while a CONNECT of the client is about to be accepted here; repeat the call
- * then.  The function publishes, so it must not be called while core's effects are being carried
- * out. */
+ * has caught up, while the client's connection drains (drain.h), and while a CONNECT of the client
+ * is about to be accepted here; repeat the call then.  The function publishes, so it must not be
+ * called while core's effects are being carried out. */
 MUST_USE enum err mqtt_server_hand_over(struct mqtt_server *h, const struct handover_request *d,
                                         struct handover_reply *reply);
 

@@ -17,6 +17,7 @@ struct websocket {
     /* The number of bytes passed to wslay, and the total size of all frames that have begun. */
     uint64_t taken_bytes, frames_bytes;
     uint64_t (*random)(void); /* only for a client */
+    struct buf last_frames;   /* see websocket_postpone_end() */
 };
 
 enum { SHORT_MAX = 125, MASK_BYTES = 4 };
@@ -145,6 +146,7 @@ websocket_free(struct websocket *w)
     if (!w)
         return;
     wslay_event_context_free(w->frames);
+    buf_fini(&w->last_frames);
     mem_free(w);
 }
 
@@ -165,6 +167,18 @@ bool
 websocket_was_closed(const struct websocket *w)
 {
     return wslay_event_get_close_received(w->frames);
+}
+
+void
+websocket_postpone_end(struct websocket *w, struct str last_frames)
+{
+    CHECK(buf_add(&w->last_frames, last_frames) == ERR_OK);
+}
+
+bool
+websocket_is_end_postponed(const struct websocket *w)
+{
+    return w->last_frames.n > 0;
 }
 
 bool
@@ -208,7 +222,9 @@ void
 websocket_end(struct websocket *w, struct buf *out)
 {
     w->out = out;
-    if (wslay_event_queue_close(w->frames, WSLAY_CODE_NORMAL_CLOSURE, NULL, 0) == 0)
+    if (websocket_is_end_postponed(w))
+        CHECK(buf_add(out, buf_str(&w->last_frames)) == ERR_OK);
+    else if (wslay_event_queue_close(w->frames, WSLAY_CODE_NORMAL_CLOSURE, NULL, 0) == 0)
         wslay_event_send(w->frames);
 }
 

@@ -44,6 +44,11 @@ MUST_USE enum err websocket_receive(struct websocket *w, struct str in, struct b
 /* Returns true if the client has sent a close frame. */
 bool websocket_was_closed(const struct websocket *w);
 
+/* After websocket_receive() has ended the connection: keeps its output until websocket_end(), so
+ * that the earlier payload can still be answered. */
+void websocket_postpone_end(struct websocket *w, struct str last_frames);
+bool websocket_is_end_postponed(const struct websocket *w);
+
 /* Finds where the client's next WebSocket message begins, so that websocket_unwrap_frames() can
  * start there.  Returns true, and sets *rest_bytes to the number of input bytes that must still go
  * through websocket_receive() before that position.  The number is 0 if the next byte begins a

@@ -216,15 +216,15 @@ sock_begin_flight(struct sock *s)
     sock_watch(s, s->watched | EPOLLOUT);
 }
 
-/* How much the socket took at once; false: it is broken. */
+/* How much the socket took at once; false: the sock is doomed. */
 static bool
 try_write(struct sock *s, struct str bytes, size_t *taken)
 {
     ssize_t n = send(s->fd, bytes.p, bytes.n, MSG_NOSIGNAL);
     *taken    = n > 0 ? (size_t)n : 0;
     if (n < 0 && errno != EAGAIN && errno != EINTR && errno != ENOBUFS) {
-        sock_doom(s, ERR_IO);
-        return false;
+        *taken = bytes.n;
+        return sock_on_failure(s);
     }
     return true;
 }

@@ -48,6 +48,9 @@ struct sock_events {
     /* For some seconds nothing was read, since the other side sends no more or is paused: it may
      * be gone, which only shows when something is sent.  May be NULL. */
     void (*doubted)(void *ctx);
+    /* The connection has failed.  Returns true if its input is still wanted: the sock then stays
+     * open and discards its output, and asks again at least once a second.  May be NULL. */
+    bool (*wants_input)(void *ctx);
     /* After sock_probe(): the other side is there. */
     void (*present)(void *ctx);
     /* TLS has failed, and the sock closes.  `certificate_remedy` is NULL unless the client's
@@ -128,6 +131,10 @@ bool sock_is_hung_up(const struct sock *s);
 /* The same, but asks the system if the sock is paused, because the poller does not watch it then.
  */
 bool sock_has_fin(const struct sock *s);
+/* Has the connection failed, so that the sock is open only for wants_input()? */
+bool sock_is_broken(const struct sock *s);
+/* Returns an upper bound of the input that has arrived, and that bytes() has yet to get. */
+size_t sock_unread_bytes(const struct sock *s);
 /* Finds out within a round trip whether it still listens: doubted() comes at once, and then
  * present() when its system has acknowledged what was sent, or closed(). */
 void sock_probe(struct sock *s);

@@ -13,6 +13,7 @@
 #include <netinet/tcp.h>
 #include <poll.h>
 #include <sys/ioctl.h>
+#include <sys/socket.h>
 
 enum {
     CHECK_MS         = 1000,
@@ -49,6 +50,27 @@ sock_has_fin(const struct sock *s)
     return sock_is_hung_up(s) ||
            (s->paused && getsockopt(s->fd, IPPROTO_TCP, TCP_INFO, &info, &info_bytes) == 0 &&
             info.tcpi_state != TCP_ESTABLISHED);
+}
+
+/* The kernel keeps the bytes that arrived before a reset. */
+bool
+sock_on_failure(struct sock *s)
+{
+    if (s->state != SOCK_OPEN || !s->events->wants_input || !s->events->wants_input(s->ctx)) {
+        sock_doom(s, ERR_IO);
+        return false;
+    }
+    if (!s->is_broken) /* no later send may succeed, and leave a hole in the output */
+        shutdown(s->fd, SHUT_WR);
+    s->is_broken = s->is_hung_up = true;
+    sock_schedule_liveness_check(s);
+    return true;
+}
+
+bool
+sock_is_broken(const struct sock *s)
+{
+    return s->is_broken;
 }
 
 void
@@ -101,8 +123,8 @@ void
 sock_check_liveness(struct sock *s)
 {
     struct pollfd p = {.fd = s->fd};
-    if (poll(&p, 1, 0) > 0 && p.revents & (POLLERR | POLLHUP | POLLNVAL)) {
-        sock_doom(s, ERR_IO);
+    if (s->is_broken || (poll(&p, 1, 0) > 0 && p.revents & (POLLERR | POLLHUP | POLLNVAL))) {
+        sock_on_failure(s);
         return;
     }
     if (s->is_probed) {

@@ -108,6 +108,7 @@ struct sock {
     /* sock_liveness.c */
     uint8_t     check_count; /* counts the checks modulo 7; doubted() is called at 0 */
     bool        is_hung_up;  /* the poller has reported a FIN; unread bytes may precede it */
+    bool        is_broken;   /* see sock_on_failure() */
     bool        is_probed;   /* sock_probe() is waiting for an answer */
     uint16_t    probe_ms;    /* interval between checks; 0: the probe is not sent yet */
     struct mono probed_at;
@@ -142,6 +143,8 @@ void sock_recycle_buf(struct loop *l, struct buf *b);
 /* Handles the end of the input, and sets `ended`.  Dooms a lingering sock with OK.  For an open
  * sock, starts the liveness checks and calls ended(). */
 void sock_on_end(struct sock *s);
+/* Dooms the sock, or ends its input if sock_on_failure() keeps it. */
+void sock_on_read_error(struct sock *s);
 /* Sends as much of `flight` as the socket accepts, and returns true.  If bytes remain, the caller
  * has to wait for the socket with sock_begin_flight().  If the connection is broken, dooms the sock
  * and returns false. */
@@ -187,11 +190,14 @@ void sock_read_start(struct sock *s);
 void sock_after_read(struct sock *s, uint32_t events, bool is_full);
 
 /* ---- sock_liveness.c ---- */
+/* Call this when the connection has failed or was reset.  Returns true if the sock stays open for
+ * wants_input(); the caller then discards what it could not send.  Otherwise dooms it with IO. */
+bool sock_on_failure(struct sock *s);
 /* Schedules sock_check_liveness() in one second; it is meant for an open sock.  Does nothing if the
  * sock's timer is already running, so the check may come sooner. */
 void sock_schedule_liveness_check(struct sock *s);
-/* Checks whether the other side still exists; the timer of an open sock calls this function.  Dooms
- * the sock with IO if the connection has failed or was reset; a FIN alone is no failure.  Otherwise
+/* Checks whether the other side still exists; the timer of an open sock calls this function.  Calls
+ * sock_on_failure() if the connection has failed or was reset; a FIN alone is no failure. Otherwise
  * continues a sock_probe() if there is one.  Without a probe, the checks go on only while the sock
  * is paused or its input has ended.  The first of those checks, and every seventh after it, calls
  * doubted(); a probe counts as the first. */
@@ -210,8 +216,8 @@ struct outbox *sock_fill_outbox(struct sock *s);
 void sock_send_outbox(struct sock *s);
 /* Handles the result `e` of outbox_send() for s->outbox, which must not be NULL.  After MORE, it
  * calls sock_begin_flight(), so sending resumes when the socket is writable.  After an error, it
- * dooms the sock with `e`.  Whatever `e` is, it then frees the outbox and sets s->outbox to NULL if
- * the outbox is empty. */
+ * dooms the sock, unless sock_on_failure() keeps it.  Whatever `e` is, it then frees the outbox and
+ * sets s->outbox to NULL if the outbox is empty. */
 void sock_on_outbox_sent(struct sock *s, enum err e);
 
 /* ---- sock_task.c ---- */

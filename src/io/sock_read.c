@@ -4,6 +4,8 @@
 #include "io/sock_private.h"
 
 #include <errno.h>
+#include <linux/sockios.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 
 #define FAILED (EPOLLERR | EPOLLHUP)
@@ -42,6 +44,23 @@ sock_on_end(struct sock *s)
     s->events->ended(s->ctx);
 }
 
+void
+sock_on_read_error(struct sock *s)
+{
+    if (s->state == SOCK_LINGERING || sock_on_failure(s))
+        sock_on_end(s);
+}
+
+size_t
+sock_unread_bytes(const struct sock *s)
+{
+    int in_kernel = 0;
+    if (s->ended || ioctl(s->fd, SIOCINQ, &in_kernel) != 0)
+        in_kernel = 0;
+    bool is_reading = s->task && s->task_bytes == 0;
+    return (size_t)in_kernel + (is_reading ? READ_BYTES : s->unread ? s->unread->text.n : 0);
+}
+
 /* Returns false if the read filled the buffer, so that more bytes may be waiting. */
 static bool
 read_some(struct sock *s, void *bytes, size_t bytes_max)
@@ -55,7 +74,7 @@ read_some(struct sock *s, void *bytes, size_t bytes_max)
     else if (n == 0)
         sock_on_end(s);
     else if (n < 0 && errno != EAGAIN && errno != EINTR)
-        sock_doom(s, s->state == SOCK_LINGERING ? ERR_OK : ERR_IO);
+        sock_on_read_error(s);
     return n < (ssize_t)bytes_max;
 }
 

@@ -93,6 +93,12 @@ void
 sock_on_outbox_sent(struct sock *s, enum err e)
 {
     struct outbox *o = s->outbox;
+    if (e == ERR_IO && sock_on_failure(s)) {
+        buf_reset(&s->flight);
+        outbox_free(o);
+        s->outbox = NULL;
+        return;
+    }
     if (e == ERR_MORE) {
         outbox_shrink(o);
         sock_begin_flight(s); /* waits for room in the socket, even if `flight` is empty */

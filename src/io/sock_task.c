@@ -128,7 +128,7 @@ finish_read(struct sock *s, struct task *task)
         s->events->bytes(s->ctx, buf_str(&task->text));
     l->parsed = NULL;
     if (task->err == ERR_IO)
-        sock_doom(s, ERR_IO);
+        sock_on_read_error(s);
     else if (task->err == ERR_PROTO)
         sock_refuse_tls(s);
     else if (task->err == ERR_REFUSED && s->state == SOCK_OPEN && !s->ended)

@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "base/trace.h"
 #include "core/members/ready.h"
+#include "front/drain.h"
 #include "front/past.h"
 #include "io/notify.h"
 #include "server/core_access.h"
@@ -84,6 +85,26 @@ are_hooks_idle(struct server *s)
     return true;
 }
 
+static void
+begin_drains(struct server *s)
+{
+    uint32_t at = 0;
+    for (struct conn *c; (c = pool_next(&s->conns.pool, &at));)
+        if (c->touched && conn_holds_input(c))
+            conn_drain(c, DRAIN_FOR_STOP);
+}
+
+static bool
+are_conns_drained(struct server *s)
+{
+    uint32_t at      = 0;
+    bool     is_done = true;
+    for (struct conn *c; (c = pool_next(&s->conns.pool, &at));)
+        if (conn_drains_for_stop(c) && !conn_drain(c, DRAIN_FOR_STOP))
+            is_done = false;
+    return is_done;
+}
+
 /* Lets every module hand over.  Returns true if all of them are done. */
 static bool
 run_hand_over(struct server *s)
@@ -119,6 +140,7 @@ enter_phase(struct server *s, enum stop_phase phase)
         break;
     case STOP_FINISH:
         l->phase_until = mono_after(l->stop_began, STOP_FINISH_MS);
+        begin_drains(s);
         break;
     case STOP_HAND_OVER:
         l->phase_until = mono_after(l->stop_began, STOP_HAND_OVER_MS);
@@ -142,7 +164,7 @@ run_phase(struct server *s)
         return run_hand_over(s);
     enum publish_progress progress = s->engine->progress(s);
     if (l->phase == STOP_FINISH)
-        return progress != PUBLISHES_PENDING && are_hooks_idle(s);
+        return are_conns_drained(s) && progress != PUBLISHES_PENDING && are_hooks_idle(s);
     if (progress == PUBLISHES_PENDING) /* a slow disk must not use up the time for the peers */
         allow_time_to_replicate(s);
     return progress == PUBLISHES_REPLICATED;

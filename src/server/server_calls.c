@@ -11,6 +11,7 @@
 #include "core/types/vector.h"
 #include "core/unstored.h"
 #include "front/access.h"
+#include "front/drain.h"
 #include "front/inquiry.h"
 #include "front/take.h"
 #include "io/clock.h"
@@ -131,7 +132,7 @@ server_publish(struct conn *c, const struct publish_args *args, uint64_t ref)
     uint32_t       came    = (uint32_t)loop_turns(s->loop)->woke_us;
     if (!topic_is_internal(args->topic) && !conn_may_publish(c, args->topic))
         return ERR_DENIED;
-    if (s->lifecycle.phase != STOP_NONE && !topic_is_internal(args->topic))
+    if (conn_is_stopped(c) && !topic_is_internal(args->topic))
         return ERR_REFUSED;
     bool is_message = !topic_is_internal(args->topic) || args->is_delayed;
     if (is_message && client_rate_holds(c))

@@ -114,12 +114,35 @@ warn_of_client(struct conn *c, struct debt *d)
            printable_quote(conn_is_anonymous(c) ? STR("anonymous") : conn_user(c), user), address);
 }
 
+/* Returns the client's debt if the conn has to wait for it, and otherwise NULL. */
+static struct debt *
+find_excess_debt(struct conn *c)
+{
+    if (!is_limited(c) || conn_is_ahead_of_rate(c))
+        return NULL;
+    struct debt *d = map_get(&c->server->conns.rates.debts, identify_client(c));
+    return mono_reached(server_now(c->server), resume_time(d)) ? NULL : d;
+}
+
+bool
+client_rate_is_exceeded(struct conn *c)
+{
+    return find_excess_debt(c) != NULL;
+}
+
+void
+client_rate_recheck(struct conn *c)
+{
+    if (!list_is_empty(&c->busy))
+        server_timer(c->server, &c->server->conns.rates.timer, server_now(c->server));
+}
+
 bool
 client_rate_holds(struct conn *c)
 {
     struct server *s = c->server;
-    struct debt   *d = is_limited(c) ? map_get(&s->conns.rates.debts, identify_client(c)) : NULL;
-    if (!d || mono_reached(server_now(s), resume_time(d)))
+    struct debt   *d = find_excess_debt(c);
+    if (!d)
         return false;
     warn_of_client(c, d);
     s->counters.publishes_slowed++;
@@ -160,6 +183,7 @@ client_rate_count(struct conn *c, size_t bytes)
     bool is_later = mono_since(now, m->began) >= INTERVAL_MS;
     m->messages[is_later]++;
     m->bytes[is_later] += bytes;
+    c->has_published = true;
     if (is_limited(c))
         add_debt(c, bytes);
 }
@@ -190,13 +214,11 @@ on_timer(void *ctx)
         wake_at(s, all->prune_at);
     LIST_EACH(node, &all->waits)
     {
-        struct conn *c = LIST_OF(node, struct conn, busy);
-        struct mono  at =
-            resume_time(is_limited(c) ? map_get(&all->debts, identify_client(c)) : NULL);
-        if (mono_reached(server_now(s), at))
-            list_move_back(&s->conns.busy, node);
+        const struct debt *d = find_excess_debt(LIST_OF(node, struct conn, busy));
+        if (d)
+            wake_at(s, resume_time(d));
         else
-            wake_at(s, at);
+            list_move_back(&s->conns.busy, node);
     }
     s->answered = true; /* so that the turn resumes them */
     loop_touch(s->loop);

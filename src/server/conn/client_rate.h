@@ -38,6 +38,10 @@ void client_rates_fini(struct client_rates *all);
 /* Returns true if the client has to wait before its next publish.  The caller then answers BUSY,
  * and the front's resume() follows in due time. */
 bool client_rate_holds(struct conn *c);
+/* The same question, without any effect. */
+bool client_rate_is_exceeded(struct conn *c);
+/* Lets a waiting conn try again now, because it may have become exempt (front/drain.h). */
+void client_rate_recheck(struct conn *c);
 /* Counts an accepted publish. */
 void client_rate_count(struct conn *c, size_t bytes);
 

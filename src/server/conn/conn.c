@@ -26,24 +26,26 @@ static void          on_leaving(void *ctx, struct buf *out);
 static void          on_drained(void *ctx);
 static void          on_bulk_sent(void *ctx, size_t bytes_waiting);
 static void          on_doubted(void *ctx);
+static bool          wants_input(void *ctx);
 static void          on_present(void *ctx);
 static bool          on_tls_failed(void *ctx, const char *problem, const char *certificate_remedy,
                                    const char *advice);
 static void          on_closed(void *ctx, enum err why);
 
 static const struct sock_events conn_events = {
-    .opened     = on_opened,
-    .bytes      = on_bytes,
-    .input_room = find_input_room,
-    .parser     = choose_parser,
-    .ended      = on_ended,
-    .leaving    = on_leaving,
-    .drained    = on_drained,
-    .bulk_sent  = on_bulk_sent,
-    .doubted    = on_doubted,
-    .present    = on_present,
-    .tls_failed = on_tls_failed,
-    .closed     = on_closed,
+    .opened      = on_opened,
+    .bytes       = on_bytes,
+    .input_room  = find_input_room,
+    .parser      = choose_parser,
+    .ended       = on_ended,
+    .leaving     = on_leaving,
+    .drained     = on_drained,
+    .bulk_sent   = on_bulk_sent,
+    .doubted     = on_doubted,
+    .wants_input = wants_input,
+    .present     = on_present,
+    .tls_failed  = on_tls_failed,
+    .closed      = on_closed,
 };
 
 static struct conn *
@@ -85,6 +87,7 @@ unmake(struct conn *c)
     conn_free_proxy_header(c);
     s->counters.conns_open--;
     vector_fini(&c->after);
+    mem_free(c->drain);
     pool_give(&s->conns.pool, c);
 }
 
@@ -354,6 +357,8 @@ static void
 feed(struct conn *c, struct str s)
 {
     c->server->counters.client_bytes_in += s.n;
+    if (c->drain)
+        conn_drain_on_input(c, s.n);
     if (c->key_wait == KEY_WAIT_OVER)
         c->key_wait = KEY_WAIT_UNCHECKED;
     settle(c, c->front->bytes(c, s));
@@ -554,6 +559,12 @@ on_doubted(void *ctx)
     struct conn *c = ctx;
     if (c->front && c->front->doubted)
         c->front->doubted(c);
+}
+
+static bool
+wants_input(void *ctx)
+{
+    return conn_holds_input(ctx);
 }
 
 static void

@@ -73,7 +73,7 @@ struct conn {
     bool                  works;      /* what it has of a work group goes back when it leaves */
     bool                  is_slow;    /* the socket did not take at once what was delivered last */
     bool                  shakes;     /* hands, with TLS */
-    bool                  ended, touched;
+    bool                  ended, touched, has_published;
     uint8_t               first; /* a byte that may begin two protocols: the next one tells; or 0 */
     bool                  is_logging_in; /* the front has a login whose check is not finished */
     bool                  is_login_overdue;
@@ -90,6 +90,7 @@ struct conn {
     const char     *end_code;    /* see conn_end_code() */
 
     struct publish_meter meter;
+    struct drain        *drain; /* NULL before conn_drain() */
 };
 
 /* For listener_config, whose ctx is a struct listener_policy. */
@@ -113,6 +114,16 @@ void                  conn_free_pending_login(struct conn *c);
 void conn_count_unsent(struct conn *c);
 /* Output left or may have left: is there room for what stalled? */
 void conn_recheck(struct conn *c);
+
+/* ---- conn_drain.c ---- */
+
+/* Returns true if input has arrived that may contain publishes, and has not been handled yet. */
+bool conn_holds_input(const struct conn *c);
+/* Returns true while a drain exempts the conn from `client-rate`. */
+bool conn_is_ahead_of_rate(const struct conn *c);
+bool conn_drains_for_stop(const struct conn *c);
+/* Call this before the front gets new bytes, if the conn has a `drain`. */
+void conn_drain_on_input(struct conn *c, size_t bytes);
 
 /* ---- conn_admit.c ---- */
 

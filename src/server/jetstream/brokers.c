@@ -30,9 +30,11 @@
 #include <stdio.h>
 
 enum {
-    OTHERS_MAX = MEMBERS_MAX - 1, /* limits only /cluster; any number of brokers can run */
-    SILENT_MS  = 3500,            /* without a heartbeat for this long, a broker is unreachable */
-    FORGET_MS  = 30000,           /* after this long it is forgotten: brokers come and go freely */
+    OTHERS_MAX  = MEMBERS_MAX - 1, /* limits only /cluster; any number of brokers can run */
+    SILENT_MS   = 3500,            /* without a heartbeat for this long, a broker is unreachable */
+    FORGET_MS   = 30000,           /* after this long it is forgotten: brokers come and go freely */
+    RETRY_MS    = 20,
+    WAITING_MAX = 1 << 16, /* further announcements are dropped, as if NATS had lost them */
 };
 
 struct other_broker {
@@ -48,19 +50,53 @@ struct js_brokers {
     /* the last heartbeat of a broker with a lower nonce */
     struct mono lower_nonce_heard_at;
     struct buf  engine_json;
+    /* a struct handover_request for each connection that cannot be closed yet */
+    struct buf        waiting;
+    struct loop_timer retry;
 };
+
+/* Even after BUSY the connection is closed, and the session then ends by itself. */
+static void
+close_older_connection(struct jetstream *js, const struct handover_request *d)
+{
+    struct js_brokers    *all = js->brokers;
+    struct handover_reply left;
+    if (mqtt_server_hand_over(js->server->mqtt, d, &left) == ERR_MORE &&
+        buf_add(&all->waiting, (struct str){(const uint8_t *)d, sizeof *d}) == ERR_OK &&
+        all->retry.slot == 0)
+        server_timer(js->server, &all->retry, mono_after(js_now(js), RETRY_MS));
+}
+
+static void
+on_retry(void *ctx)
+{
+    struct jetstream       *js      = ctx;
+    struct buf             *waiting = &js->brokers->waiting;
+    struct handover_request d;
+    for (size_t count = waiting->n / sizeof d; count > 0; count--) {
+        memcpy(&d, buf_str(waiting).p, sizeof d);
+        buf_consume(waiting, sizeof d);
+        close_older_connection(js, &d);
+    }
+    loop_touch(js->server->loop);
+}
 
 void
 js_brokers_init(struct jetstream *js)
 {
     js->brokers = mem_new(sizeof *js->brokers);
     buf_init(&js->brokers->engine_json, 0);
+    buf_init(&js->brokers->waiting, WAITING_MAX * sizeof(struct handover_request));
+    js->brokers->retry = (struct loop_timer){.fire = on_retry, .ctx = js};
 }
 
 void
 js_brokers_fini(struct jetstream *js)
 {
     buf_fini(&js->brokers->engine_json);
+    if (js->brokers->retry.slot != 0)
+        loop_timer_stop(js->server->loop, &js->brokers->retry);
+    buf_fini(&js->brokers->waiting);
     mem_free(js->brokers);
 }
 
@@ -178,9 +214,8 @@ on_heartbeat(struct jetstream *js, uint64_t nonce, const struct json_members *m)
 void
 js_brokers_on_message(struct jetstream *js, struct str text)
 {
-    struct json_members   m;
-    struct handover_reply left;
-    const char           *why;
+    struct json_members m;
+    const char         *why;
     if (json_parse(text, &m, &why) != ERR_OK)
         return;
     uint64_t nonce = read_hex(api_text(&m, "broker")), client = read_hex(api_text(&m, "client"));
@@ -199,8 +234,7 @@ js_brokers_on_message(struct jetstream *js, struct str text)
     const struct handover_request d = {
         client, api_number(&m, "lamport"), .is_clean = true, .is_late = true,
         .user = {read_hex(api_text(&m, "user")), api_flag(&m, "admin")}};
-    enum err e = mqtt_server_hand_over(js->server->mqtt, &d, &left);
-    (void)e; /* Even after BUSY the connection is closed, and the session then ends by itself. */
+    close_older_connection(js, &d);
 }
 
 bool

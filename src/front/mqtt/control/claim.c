@@ -19,6 +19,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "core/types/vector.h"
+#include "front/drain.h"
 #include "front/mqtt/cluster/checkpoint.h"
 #include "front/mqtt/cluster/snapshot.h"
 #include "front/mqtt/control/install.h"
@@ -513,6 +514,10 @@ step_held(struct client_claim *claim)
 {
     struct server       *server = claim->mqtt->server;
     struct mqtt_session *s      = session_of(claim);
+    if (s && s->conn && claim->asker_count > 0 && !conn_drain(s->conn, DRAIN_FOR_MOVE)) {
+        mqtt_claim_schedule(claim, MQTT_RETRY_MS);
+        return;
+    }
     /* The will travels in the value, and the next broker publishes it if it is due. */
     if (s && s->conn && claim->asker_count > 0)
         yield_connection(s, true);

@@ -10,10 +10,12 @@
  * other broker dies and the client connects again within that time. */
 #include "front/mqtt/cluster/qos2_dedup.h"
 
+#include "front/drain.h"
 #include "front/mqtt/cluster/qos2_replica.h"
 #include "front/mqtt/cluster/records.h"
 #include "front/mqtt/cluster/snapshot.h"
 #include "front/mqtt/control/lifecycle.h"
+#include "front/mqtt/control/restart.h"
 #include "front/mqtt/control/takeover.h"
 #include "front/mqtt/wills/births.h"
 #include "front/mqtt/wills/will.h"
@@ -108,6 +110,10 @@ hand_over_session(struct mqtt_server *mqtt, struct mqtt_session *s,
         reply->doubted_stamp = s->ownership.stamp;
     if (decision != DO_HAND_OVER)
         return ERR_OK;
+    if (s->conn && !conn_drain(s->conn, DRAIN_FOR_MOVE)) {
+        mqtt_timer_within(mqtt->server, &mqtt->restart->retry, MQTT_RETRY_MS);
+        return ERR_MORE;
+    }
     reply->has_published = true;
     if (d->is_late)
         mqtt_dedup_on_late_takeover(s);

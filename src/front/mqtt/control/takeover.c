@@ -6,6 +6,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "front/cluster.h"
+#include "front/drain.h"
 #include "front/mqtt/cluster/packet_ids.h"
 #include "front/mqtt/cluster/qos2_replica.h"
 #include "front/mqtt/cluster/records.h"
@@ -260,6 +261,18 @@ mqtt_takeover_on_login_wait(struct conn *c, struct mqtt_conn *m)
     struct mqtt_takeover *a = takeover_of(c, m);
     if (a->login_wait_at.ms == 0)
         a->login_wait_at = server_now(conn_server(c));
+}
+
+enum err
+mqtt_takeover_await_drain(struct conn *c, struct mqtt_conn *m, struct str client)
+{
+    const struct mqtt_session *s = mqtt_session_find(mqtt_server_of(c), client);
+    if (!s || !s->conn || conn_drain(s->conn, DRAIN_FOR_RECONNECT))
+        return ERR_OK;
+    if (m->takeover && m->is_connect_last && conn_is_hung_up(c))
+        return ERR_STALE;
+    retry_soon(mqtt_server_of(c), takeover_of(c, m));
+    return ERR_BUSY;
 }
 
 bool

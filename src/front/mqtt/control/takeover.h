@@ -48,6 +48,9 @@ MUST_USE enum err mqtt_takeover_run(struct conn *c, struct mqtt_conn *m,
 /* Call this whenever the login of a CONNECT with a client id has to wait.  After a long wait,
  * mqtt_takeover_run() first lets the server read the socket, in case the client has given up. */
 void mqtt_takeover_on_login_wait(struct conn *c, struct mqtt_conn *m);
+/* Drains the client's older connection to this broker, if it has one (front/drain.h).  Returns OK,
+ * BUSY until that is done, or STALE if the client has given up its CONNECT meanwhile. */
+MUST_USE enum err mqtt_takeover_await_drain(struct conn *c, struct mqtt_conn *m, struct str client);
 /* Is the client with this hash connected here, or does it still wait for the other brokers?  A
  * client that has hung up does not count.  If it has abandoned its CONNECT, that will be refused,
  * because the broker that asks keeps the session. */

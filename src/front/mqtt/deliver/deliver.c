@@ -20,6 +20,7 @@
 
 #include "base/mem.h"
 #include "core/types/vector.h"
+#include "front/drain.h"
 #include "front/mqtt/cluster/checkpoint.h"
 #include "front/mqtt/cluster/packet_ids.h"
 #include "front/mqtt/cluster/qos2_replica.h"
@@ -336,7 +337,8 @@ void
 mqtt_deliver(struct conn *c, struct mqtt_conn *m)
 {
     struct entry e;
-    if (!m->session || (m->is_in_doubt && mqtt_packet_ids_must_wait(m->session)))
+    if (!m->session || conn_is_broken(c) ||
+        (m->is_in_doubt && mqtt_packet_ids_must_wait(m->session)))
         return;
     if (m->resend->retained && !mqtt_retained_resend(c, m))
         return;

@@ -411,6 +411,8 @@ find_session(struct conn *c, struct mqtt_conn *m, const struct mqtt_connect *k, 
         return e;
     if (e == ERR_OK)
         e = check_owner_here(c, m, k->client);
+    if (e == ERR_OK)
+        e = mqtt_takeover_await_drain(c, m, k->client);
     if (e == ERR_OK) {
         close_outdated_connection(c, k);
         e = mqtt_takeover_run(c, m, k, is_clean);

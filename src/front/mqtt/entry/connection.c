@@ -421,6 +421,8 @@ front_resume(struct conn *c)
         if (e != ERR_OK)
             return e;
     }
+    if (m->web && !m->is_paused && websocket_is_end_postponed(m->web))
+        return ERR_REFUSED; /* closes the conn */
     if (m->session)
         mqtt_deliver(c, m);
     if (conn_has_ended(c))

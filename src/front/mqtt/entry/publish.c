@@ -12,6 +12,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "core/types/types_record.h"
+#include "front/drain.h"
 #include "front/mqtt/cluster/qos2_dedup.h"
 #include "front/mqtt/cluster/qos2_replica.h"
 #include "front/mqtt/control/lifecycle.h"
@@ -393,7 +394,7 @@ mqtt_publish(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
                 : "its topic alias is 0 or above the maximum; use aliases from 1 to 32");
     /* A refusal would send the client to another broker before its earlier messages are there.  So
      * a stopping broker ignores the packet, and the client resends it after the conn has closed. */
-    if (server_stop_phase(conn_server(c)) != STOP_NONE || m->ignores_publishes)
+    if (conn_is_stopped(c) || m->ignores_publishes)
         return ERR_OK;
     if (mqtt_queued_ack_count(m) >= ACKS_MAX)
         return ERR_BUSY;

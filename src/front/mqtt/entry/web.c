@@ -42,9 +42,13 @@ receive_frames(struct conn *c, struct str s)
     struct mqtt_conn *m       = conn_state(c);
     struct buf       *payload = &mqtt_server_of(c)->payload, answers = {0};
     buf_reset(payload);
-    enum err end = websocket_receive(m->web, s, payload, &answers);
-    enum err e   = payload->n > 0 ? mqtt_receive(c, buf_str(payload)) : ERR_OK;
-    if (answers.n > 0) {
+    enum err end             = websocket_receive(m->web, s, payload, &answers);
+    enum err e               = payload->n > 0 ? mqtt_receive(c, buf_str(payload)) : ERR_OK;
+    bool has_waiting_packets = e == ERR_OK && m->is_paused && (m->session || !m->is_connect_last);
+    if (answers.n > 0 && has_waiting_packets && websocket_was_closed(m->web)) {
+        websocket_postpone_end(m->web, buf_str(&answers));
+        end = ERR_OK;
+    } else if (answers.n > 0) {
         frame_output(c, m);
         conn_write(c, buf_str(&answers));
         m->web_framed = conn_out(c)->n;

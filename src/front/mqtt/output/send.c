@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "core/types/types_retained.h"
 #include "core/types/types_text.h"
+#include "front/drain.h"
 #include "front/mqtt/cluster/packet_ids.h"
 #include "front/mqtt/cluster/qos2_replica.h"
 #include "front/mqtt/output/draft.h"
@@ -310,5 +311,6 @@ bool
 mqtt_is_ready_for_new(const struct conn *c)
 {
     const struct mqtt_conn *m = conn_state(c);
-    return !conn_is_closing(c) && m->session && !m->resend->at && mqtt_may_send(c, m);
+    return !conn_is_closing(c) && !conn_is_broken(c) && m->session && !m->resend->at &&
+           mqtt_may_send(c, m);
 }

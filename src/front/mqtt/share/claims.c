@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "core/types/types_frame.h"
 #include "core/types/vector.h"
+#include "front/drain.h"
 #include "front/mqtt/mqtt.h"
 #include "front/mqtt/share/custody.h"
 #include "front/mqtt/share/share_private.h"
@@ -104,7 +105,7 @@ claims_on_progress(struct mqtt_share *s)
 
 /* ---- this broker's claim ---- */
 
-/* A member whose user has lost the right to read gets no messages, so it does not count. */
+/* A member that has lost its socket or its right to read gets no messages, and does not count. */
 static uint32_t
 count_members(const struct mqtt_share *s)
 {
@@ -114,7 +115,8 @@ count_members(const struct mqtt_share *s)
         (partners && !partners->is_active))
         return 0;
     for (uint32_t i = 0; i < s->count; i++)
-        n += s->member[i]->conn && conn_may_read_all(s->member[i]->conn, s->filter);
+        n += s->member[i]->conn && !conn_is_broken(s->member[i]->conn) &&
+             conn_may_read_all(s->member[i]->conn, s->filter);
     return n;
 }
 
