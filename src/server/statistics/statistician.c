@@ -70,6 +70,7 @@ run_jobs(void *ctx, void *const *jobs, uint32_t count)
         j->status  = statistics_status(st);
         j->touched = statistics_take_touched(st);
         CHECK(vector_copy(&j->cursor, statistics_cursor(st)) == ERR_OK);
+        CHECK(vector_copy(&j->committed, statistics_committed(st)) == ERR_OK);
     }
 }
 
@@ -81,8 +82,10 @@ on_job_done(void *ctx, void *job)
     blob_drop(j->settings.rules);
     blob_drop(j->settings.deletions);
     vector_fini(&x->cursor);
-    x->cursor = j->cursor;
-    x->status = j->status;
+    vector_fini(&x->committed);
+    x->cursor    = j->cursor;
+    x->committed = j->committed;
+    x->status    = j->status;
     filling_note_touched(x->filling, j->touched);
     j->done(j, ctx);
 }
@@ -99,7 +102,7 @@ void
 statistician_submit(struct server *s, struct statistics_job *j)
 {
     j->settings = current_settings(s);
-    j->cursor   = (struct vector){0};
+    j->cursor = j->committed = (struct vector){0};
     blob_keep(j->settings.rules);
     if (j->settings.deletions)
         blob_keep(j->settings.deletions);
@@ -366,6 +369,7 @@ open_file(struct server *s, struct buf *problem)
     x->status      = statistics_status(x->statistics);
     x->unannounced = x->status.unsent;
     CHECK(vector_copy(&x->cursor, statistics_cursor(x->statistics)) == ERR_OK);
+    CHECK(vector_copy(&x->committed, &x->cursor) == ERR_OK);
     x->worker = worker_start(&(struct worker_config){.loop     = s->loop,
                                                      .name     = "statistics",
                                                      .jobs_max = JOBS_MAX,
@@ -449,6 +453,7 @@ statistician_close(struct server *s)
     filling_free(x->filling);
     blob_drop(x->rules);
     vector_fini(&x->cursor);
+    vector_fini(&x->committed);
     mem_free(x);
     s->statistician = NULL;
 }

@@ -93,7 +93,7 @@ count_message(struct statistics *st, const struct entry *e, bool is_repair)
     const struct reading_rule rule = t ? t->rule : reading_rules_find(st->settings.rules, e->topic);
     uint32_t                  count = rule.is_counted ? find_values(st, e->body) : 0;
     if (!rule.is_counted || (!t && count == 0) || !span_has(SPAN_ALL, e->wall.ms) ||
-        deletions_cover(st->settings.deletions, e))
+        deletions_cover_readings(st->settings.deletions, e))
         return;
     int64_t ms     = reading_time(e, rule.time_field);
     bool    is_new = !t;
@@ -163,13 +163,14 @@ skip_to(struct statistics *st, struct mark last)
         keeper_fail(st, ERR_LIMIT);
 }
 
+/* A deletion may have left the readings of its messages alone, so the peers may have them. */
 static void
 note_erased(struct statistics *st, const struct msg *m, struct wall time)
 {
-    if (m->flags & MSG_DELETED || !span_has(SPAN_ALL, time.ms) ||
+    if (!span_has(SPAN_ALL, time.ms) ||
         (msg_has_topic(m) && !reading_rules_find(st->settings.rules, m->topic).is_counted))
         return;
-    st->state.missed++;
+    st->state.missed += !(m->flags & MSG_DELETED);
     keeper_widen_hole(st, (struct span){time.ms - READING_AHEAD_MS, time.ms + READING_LATE_MS});
 }
 

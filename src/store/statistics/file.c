@@ -314,6 +314,7 @@ open_file(struct statistics *st)
     st->change_count    = st->failure != ERR_OK; /* only a commit shows that the failure is over */
     st->noted_deletions = (uint64_t)st->state.deletions_version;
     st->is_catching_up  = true;
+    CHECK(vector_copy(&st->committed, &st->cursor) == ERR_OK);
 }
 
 static struct statistics *
@@ -332,6 +333,7 @@ keeper_free(struct statistics *st)
     blob_drop(st->settings.rules);
     blob_drop(st->settings.deletions);
     vector_fini(&st->cursor);
+    vector_fini(&st->committed);
     buf_fini(&st->cluster);
     buf_fini(&st->dirty);
     buf_fini(&st->values);
@@ -440,6 +442,7 @@ keeper_commit(struct statistics *st)
     st->failure         = ERR_OK;
     st->change_count    = 0;
     st->noted_deletions = (uint64_t)st->state.deletions_version;
+    CHECK(vector_copy(&st->committed, &st->cursor) == ERR_OK);
 }
 
 bool
@@ -576,4 +579,10 @@ const struct vector *
 statistics_cursor(const struct statistics *st)
 {
     return &st->cursor;
+}
+
+const struct vector *
+statistics_committed(const struct statistics *st)
+{
+    return &st->committed;
 }

@@ -5,7 +5,7 @@
  *     rows.c      reads and changes single rows
  *     count.c     follows the log
  *     ageing.c    closes hours, and removes old rows
- *     repair.c    applies deletions and new rules
+ *     repair.c    applies deletions and new rules; deleted_rows.c finds the rows of a deletion
  *     query.c     answers reads
  *     pages.c     writes and merges pages
  *     damage.c    puts a damaged file aside, and copies its readable rows
@@ -146,8 +146,8 @@ struct statistics {
     uint64_t noted_deletions, erased_deletions;
 
     struct saved_state state;
-    struct vector      cursor;
-    uint64_t           next_lsn; /* 0: the cursor has to tell */
+    struct vector      cursor, committed; /* the latter stays while the file is closed */
+    uint64_t           next_lsn;          /* 0: the cursor has to tell */
     uint64_t           hole_serial;
     struct span        touched;
     bool               is_catching_up;

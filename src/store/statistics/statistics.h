@@ -76,6 +76,8 @@ void statistics_configure(struct statistics *st, const struct statistics_setting
 struct statistics_status statistics_status(const struct statistics *st);
 /* The result is valid until the next call of another function. */
 const struct vector *statistics_cursor(const struct statistics *st);
+/* Likewise, for the cursor of the last commit. */
+const struct vector *statistics_committed(const struct statistics *st);
 
 /* ---- counting ---- */
 
