@@ -83,23 +83,31 @@ disk_set_slow(uint32_t broker, uint32_t before_ms, uint32_t after_ms)
         incident_begin(INCIDENT_SLOW_DISK, broker, broker, before_ms + after_ms);
 }
 
+/* Frees the contents of the previous copy, since a run may make hundreds. */
+static void
+replace_copy(struct fs_file **copy, const char *path, const struct fs_file *original)
+{
+    if (*copy) {
+        CHECK((*copy)->sharing.reader_count == 0);
+        buf_fini(&(*copy)->bytes);
+        buf_fini(&(*copy)->undo);
+    }
+    fs_put(fs_current(), path, original ? buf_str(&original->bytes) : STR(""));
+    *copy = fs_find(fs_current(), path);
+}
+
 static sqlite3 *
 open_copy(uint32_t broker, const char *name, const char *wal_name)
 {
-    static unsigned       copy_count;
-    const struct fs_file *file = fs_find(os_machine(broker)->fs, name);
-    const struct fs_file *wal  = fs_find(os_machine(broker)->fs, wal_name);
-    char                  path[32];
-    sqlite3              *db = NULL;
+    static struct fs_file *copy, *wal_copy;
+    const struct fs_file  *file = fs_find(os_machine(broker)->fs, name);
+    sqlite3               *db   = NULL;
     if (!file)
         return NULL;
-    snprintf(path, sizeof path, "/copy-%u-wal", ++copy_count);
-    if (wal)
-        fs_put(fs_current(), path, buf_str(&wal->bytes));
-    snprintf(path, sizeof path, "/copy-%u", copy_count);
-    fs_put(fs_current(), path, buf_str(&file->bytes));
-    fs_current()->synced_names.count = 0; /* this disk never loses its power */
-    CHECK(sqlite3_open_v2(path, &db, SQLITE_OPEN_READWRITE, NULL) == SQLITE_OK);
+    replace_copy(&copy, "/copy", file);
+    replace_copy(&wal_copy, "/copy-wal", fs_find(os_machine(broker)->fs, wal_name));
+    CHECK(sqlite3_open_v2("/copy", &db, SQLITE_OPEN_READWRITE, NULL) == SQLITE_OK);
+    sqlite3_db_config(db, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL);
     sqlite3_exec(db, "PRAGMA temp_store = MEMORY", NULL, NULL, NULL);
     return db;
 }
@@ -161,7 +169,8 @@ void
 disk_flip_bit(uint32_t broker)
 {
     static const char query[] =
-        "SELECT CAST(digest || ifnull(headers, '') || body AS BLOB) FROM messages"
+        "SELECT CAST(digest || ifnull(headers, '') || body AS BLOB),"
+        " ifnull((SELECT name FROM topics WHERE id = messages.topic), ''), body FROM messages"
         " WHERE length(body) BETWEEN 1 AND 1000 ORDER BY (lsn * ?1) % 1009 LIMIT 20";
     struct machine *m    = os_machine(broker);
     sqlite3        *db   = disk_open_database(broker);
@@ -173,7 +182,8 @@ disk_flip_bit(uint32_t broker)
         struct str row = {.p = sqlite3_column_blob(rows, 0)};
         row.n          = (size_t)sqlite3_column_bytes(rows, 0);
         if (row.n > 0 && flip_in_file(fs_find(m->fs, DATABASE), row)) {
-            incident_begin(INCIDENT_FLIPPED_BIT, broker, broker, 0);
+            incident_note_flip(broker, (const char *)sqlite3_column_text(rows, 1),
+                               (const char *)sqlite3_column_text(rows, 2));
             break;
         }
     }

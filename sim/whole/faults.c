@@ -39,6 +39,7 @@ static struct {
     bool        is_on, is_rolling, has_forgotten;
     uint32_t    broker_count; /* with the one that has joined */
     uint32_t    disk_losses;
+    uint32_t    retention_s[WORLD_BROKERS_MAX];
     const char *login;
     struct {
         struct line *line; /* NULL once it is answered */
@@ -668,19 +669,29 @@ inject_any(uint32_t a, uint32_t b)
 void
 faults_prepare(const struct plan *plan)
 {
-    static const char *const retentions[] = {"5s", "15s", "40s"};
-    faults.plan                           = *plan;
-    faults.broker_count                   = plan->world.brokers;
+    static const uint32_t retentions_s[] = {5, 15, 40};
+    faults.plan                          = *plan;
+    faults.broker_count                  = plan->world.brokers;
     list_init(&faults.calendar);
     for (uint32_t i = 0; i < WORLD_BROKERS_MAX; i++) {
         os_machine(i)->has_slow_cpu = has(FAULT_slow_cpu) && draw(0, 2) > 0;
-        if (has(FAULT_retention))
-            machine_set_option(i, "retention", retentions[draw(0, 2)]);
+        if (has(FAULT_retention)) {
+            char value[16];
+            faults.retention_s[i] = retentions_s[draw(0, 2)];
+            snprintf(value, sizeof value, "%us", faults.retention_s[i]);
+            machine_set_option(i, "retention", value);
+        }
     }
     if (has(FAULT_threads)) {
         machine_set_option(ALL_BROKERS, "threads", "2");
         machine_set_option(ALL_BROKERS, "threads-always", "yes");
     }
+}
+
+uint32_t
+faults_retention_ms(uint32_t broker)
+{
+    return 1000 * faults.retention_s[broker];
 }
 
 void

@@ -3,6 +3,8 @@
 
 #include "base/check.h"
 
+#include <stdio.h>
+
 enum { INCIDENTS_MAX = 8192 };
 
 static const struct {
@@ -57,6 +59,16 @@ incident_begin(enum incident_kind kind, uint32_t broker, uint32_t other, int64_t
         .down_ms  = WORLD_NEVER,
     };
     trace_incident(&record[record_count++], "");
+}
+
+void
+incident_note_flip(uint32_t broker, const char *topic, const char *body)
+{
+    incident_begin(INCIDENT_FLIPPED_BIT, broker, broker, 0);
+    struct incident *i = &record[record_count - 1];
+    snprintf(i->topic, sizeof i->topic, "%s", topic);
+    snprintf(i->body, sizeof i->body, "%s", body);
+    world_trace("== the bit is in a message of %s", i->topic);
 }
 
 void

@@ -3,6 +3,7 @@
 #include "sim/whole/world_private.h"
 
 #include "base/mem.h"
+#include "front/take.h"
 #include "server/server.h"
 #include "sim/whole/os/fs.h"
 #include "sim/whole/os/tcp.h"
@@ -160,7 +161,8 @@ run_broker(void *ctx)
         if (kind != INCIDENT_STOP || !lives[m->number].is_stopping)
             incident_end(kind, m->number, m->number);
     server_run(server);
-    int status = server_failed(server) ? EXIT_FAILURE : EXIT_SUCCESS;
+    lives[m->number].server = NULL;
+    int status              = server_failed(server) ? EXIT_FAILURE : EXIT_SUCCESS;
     server_free(server);
     config_free(&config);
     buf_fini(&problem);
@@ -386,6 +388,12 @@ machine_server(uint32_t broker)
 {
     CHECK(machine_is_listening(broker));
     return lives[broker].server;
+}
+
+bool
+machine_is_coordinator(uint32_t broker)
+{
+    return lives[broker].is_listening && lives[broker].server && server_leads(lives[broker].server);
 }
 
 uint32_t

@@ -38,6 +38,8 @@ enum fault fault_class_of(struct str name);
 
 /* Sets the options that the traits of the plan need.  The main program calls it. */
 void faults_prepare(const struct plan *plan);
+/* Returns the broker's retention in a run with the fault `retention`. */
+uint32_t faults_retention_ms(uint32_t broker);
 /* From now on, faults of the plan happen at random times while the world runs. */
 void faults_begin(void);
 /* No more faults happen.  Mends the network and the disks, and runs the world until each broker

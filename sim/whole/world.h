@@ -178,6 +178,8 @@ bool machine_is_member(uint32_t broker);
 
 enum machine_state machine_state(uint32_t broker);
 uint32_t           machine_start_count(uint32_t broker);
+/* Tells what GET /cluster would, without a request that would change the run. */
+bool machine_is_coordinator(uint32_t broker);
 /* The value of its option --host, such as "broker-a". */
 const char *machine_name(uint32_t broker);
 
@@ -205,7 +207,7 @@ bool disk_has_text(uint32_t broker, const char *text);
 /* Returns a number that changes whenever broker.db or its WAL does. */
 uint64_t disk_checksum(uint32_t broker);
 /* Opens a private copy of the broker's broker.db with its WAL, at any time.  Returns NULL if there
- * is none.  The caller closes it with sqlite3_close(). */
+ * is none.  The caller closes it with sqlite3_close() before it opens the next one. */
 struct sqlite3;
 struct sqlite3 *disk_open_database(uint32_t broker);
 /* These two do the same with statistics.db. */
@@ -264,6 +266,8 @@ struct incident {
     int64_t            amount;
     uint64_t           began_ms, ended_ms; /* WORLD_NEVER while it lasts */
     uint64_t           down_ms;            /* when the process ended; WORLD_NEVER if it has not */
+    /* Of INCIDENT_FLIPPED_BIT: the beginnings of the message's topic and of its intact body. */
+    char topic[48], body[32];
 };
 
 /* In the order in which they began. */

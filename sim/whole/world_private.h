@@ -43,6 +43,8 @@ struct server *machine_server(uint32_t broker);
 
 /* Records and traces the beginning of an incident, or all of one that takes no time. */
 void incident_begin(enum incident_kind kind, uint32_t broker, uint32_t other, int64_t amount);
+/* Records an INCIDENT_FLIPPED_BIT in the message that had this topic and body. */
+void incident_note_flip(uint32_t broker, const char *topic, const char *body);
 /* Ends the incidents that last and match, if there are any. */
 void incident_end(enum incident_kind kind, uint32_t broker, uint32_t other);
 /* Notes that the process of the broker has ended. */

@@ -42,12 +42,13 @@ static void
 change_state(void *ctx)
 {
     struct switcher *s = ctx;
-    char             request[TEXT_BYTES], body[TEXT_BYTES] = "";
+    char             name[16], request[TEXT_BYTES], body[TEXT_BYTES] = "";
     if (s->caller.is_waiting || cast.phase != PHASE_BUSY)
         return;
     int      way   = world_chance(30) ? 'b' : s->is_far ? 'i' : 'o';
     uint32_t topic = (uint32_t)world_random(TOPICS);
-    snprintf(request, sizeof request, "POST /topics/bridged/%c%u%s\nHearsay-Retain: 1", way, topic,
+    snprintf(name, sizeof name, "bridged/%c%u", way, topic);
+    snprintf(request, sizeof request, "POST /topics/%s%s\nHearsay-Retain: 1", name,
              !s->is_far && world_chance(20) ? "?acks=0" : "");
     if (topic == 0 && world_chance(30))
         body[0] = '\0';
@@ -55,7 +56,9 @@ change_state(void *ctx)
         snprintf(body, sizeof body, "%s", world_chance(50) ? "open" : "closed");
     else
         snprintf(body, sizeof body, "%u", ++change_count);
-    world_trace("bridged/%c%u becomes \"%s\"", way, topic, body);
+    world_trace("%s becomes \"%s\"", name, body);
+    if (body[0] == '\0')
+        history_find_mirror(cast.history, str_of(name))->emptied_at = cast_now();
     s->caller.secret = s->is_far ? NULL : cast.secret;
     caller_request(&s->caller, s->is_far ? FAR_SIDE : cast_any_broker(), request, str_of(body),
                    ANSWER_MS);

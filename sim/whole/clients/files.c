@@ -21,7 +21,7 @@ find_copy(struct message_id id)
 {
     struct history *h = cast.history;
     for (struct copy *c = h->copies; c < h->copies + h->copies_count; c++)
-        if (c->id.stream == id.stream && c->id.seq == id.seq)
+        if (history_is_same_id(c->id, id))
             return c;
     return NULL;
 }
@@ -40,20 +40,77 @@ struct file {
     uint64_t own_stamp; /* the highest among the broker's own messages so far */
 };
 
+/* Reads a row of LOG_QUERY.  Its message is NULL if nobody has published this topic and body. */
+static struct stay
+parse_row(uint32_t broker, const struct str *columns)
+{
+    struct str      topic   = columns[1];
+    struct message *m       = columns[2].n > 0 ? history_find_message(cast.history, columns[2])
+                                               : history_find_blank(cast.history, topic);
+    int64_t         wall_ms = strtoll((const char *)columns[4].p, NULL, 10);
+    bool            is_dead_letter = str_starts(topic, STR("$dead/"));
+    for (uint32_t level = 0; level < 2 && is_dead_letter; level++)
+        topic = str_cut(topic, str_index(topic, '/') + 1, topic.n);
+    return (struct stay){.message        = m && str_eq(topic, str_of(m->topic)) ? m : NULL,
+                         .id             = history_parse_id(columns[0]),
+                         .broker         = broker,
+                         .origin         = inspect_broker_of(columns[3]),
+                         .is_dead_letter = is_dead_letter,
+                         .stored_at      = wall_ms - (world_wall_ms() - cast_now()),
+                         .seen_at        = cast_now(),
+                         .gone_at        = NEVER};
+}
+
+/* A damaged row has no message, but still prolongs the stay that has its id. */
+static void
+note_stay(void *broker, const struct str *columns)
+{
+    struct history *h   = cast.history;
+    struct stay     row = parse_row(*(const uint32_t *)broker, columns);
+    for (struct stay *s = h->stays + h->stays_count; s-- != h->stays;)
+        if (history_is_same_id(s->id, row.id) && s->broker == row.broker && s->gone_at == NEVER) {
+            s->seen_at = row.seen_at;
+            return;
+        }
+    if (row.message)
+        history_add_stay(h, &row);
+}
+
+static void
+look_at_logs(void)
+{
+    struct history *h = cast.history;
+    for (uint32_t broker = 0; broker < WORLD_BROKERS_MAX; broker++)
+        if (machine_is_member(broker) && h->retention_ms[broker] != NEVER)
+            inspect_file(broker, LOG_QUERY, note_stay, &broker);
+    for (struct stay *s = h->stays; s < h->stays + h->stays_count; s++)
+        if (s->gone_at == NEVER && s->seen_at < cast_now())
+            s->gone_at = cast_now();
+}
+
+static void
+on_look_due(void *timer)
+{
+    look_at_logs();
+    world_timer_set(timer, LOOK_MS);
+}
+
+void
+files_watch_retention(void)
+{
+    static struct world_timer timer = {.fire = on_look_due, .ctx = &timer};
+    for (uint32_t broker = 0; broker < WORLD_BROKERS_MAX; broker++)
+        cast.history->retention_ms[broker] = faults_retention_ms(broker);
+    world_timer_set(&timer, LOOK_MS);
+}
+
 static void
 note_message(void *ctx, const struct str *columns)
 {
-    struct file      *file  = ctx;
-    struct message_id id    = history_parse_id(columns[0]);
-    struct str        topic = columns[1];
-    struct message   *m     = columns[2].n > 0 ? history_find_message(cast.history, columns[2])
-                                               : history_find_blank(cast.history, topic);
-    struct copy      *copy  = find_copy(id);
-    bool              is_dead_letter = str_starts(topic, STR("$dead/"));
-    for (uint32_t level = 0; level < 2 && is_dead_letter; level++)
-        topic = str_cut(topic, str_index(topic, '/') + 1, topic.n);
-    if (m && !str_eq(topic, str_of(m->topic)))
-        m = NULL;
+    struct file    *file = ctx;
+    struct stay     row  = parse_row(file->broker, columns);
+    struct message *m    = row.message;
+    struct copy    *copy = find_copy(row.id);
     /* A broker repairs a damaged message only when it reads it, so the file may still have it. */
     if (!m && has_flipped_bit(file->broker)) {
         if (copy)
@@ -62,11 +119,9 @@ note_message(void *ctx, const struct str *columns)
     }
     if (file->is_second_pass)
         return;
-    if (!copy || copy->message != m) {
-        int64_t at = strtoll((const char *)columns[4].p, NULL, 10) - (world_wall_ms() - cast_now());
-        copy = history_add_copy(cast.history, m, is_dead_letter, id, inspect_broker_of(columns[3]),
-                                at);
-    }
+    if (!copy || copy->message != m)
+        copy = history_add_copy(cast.history, m, row.is_dead_letter, row.id, row.origin,
+                                row.stored_at);
     copy->holders |= 1u << file->broker;
     uint64_t stamp;
     if (m && copy->origin == file->broker && str_to_u64(columns[5], &stamp)) {
@@ -101,6 +156,7 @@ read_users(struct caller *c, uint32_t broker)
 void
 files_read(struct caller *c)
 {
+    look_at_logs();
     for (uint32_t broker = 0; broker < WORLD_BROKERS_MAX; broker++) {
         if (!machine_is_member(broker))
             continue;

@@ -141,12 +141,15 @@ static void
 note_page(struct reader *r)
 {
     const struct caller *c       = &r->caller;
-    struct reading       reading = {.reader = r->client, .at = cast_now()};
+    struct reading       reading = {.reader = r->client, .at = cast_now(), .broker = c->broker};
     struct str           text;
     for (uint32_t i = 0; (text = caller_member(c, "messages.%u.id", i)).n > 0; i++) {
         reading.id = history_parse_id(text);
+        reading.message =
+            history_find_message(cast.history, caller_member(c, "messages.%u.body", i));
         history_add_reading(cast.history, reading);
     }
+    reading.message = NULL;
     for (uint32_t i = 0; (text = caller_member(c, "gaps.%u.stream", i)).n > 0; i++) {
         reading.id = history_parse_id(text);
         if (str_to_u64(caller_member(c, "gaps.%u.from", i), &reading.id.seq) &&

@@ -13,6 +13,7 @@ enum {
     FINISH_MS     = 20000,
     FINISH_MAX_MS = 90000,
     QUIET_MS      = 3000,
+    TERM_STEP_MS  = 10, /* between two looks at who is the coordinator */
 };
 
 #define ADMIN_NAME "boss"
@@ -100,6 +101,22 @@ note_first_starts(void *unused)
     for (uint32_t broker = 0; broker < WORLD_BROKERS_MAX; broker++)
         if (machine_is_member(broker) && cast.history->started_at[broker] == NEVER)
             cast.history->started_at[broker] = cast_now();
+}
+
+static void
+note_coordinators(void *timer)
+{
+    static struct term *terms[WORLD_BROKERS_MAX];
+    world_timer_set(timer, TERM_STEP_MS);
+    for (uint32_t broker = 0; broker < WORLD_BROKERS_MAX; broker++) {
+        if (!machine_is_member(broker) || !machine_is_coordinator(broker))
+            terms[broker] = NULL;
+        else if (terms[broker])
+            terms[broker]->to = cast_now();
+        else
+            terms[broker] =
+                history_add_term(cast.history, (struct term){broker, cast_now(), cast_now()});
+    }
 }
 
 static void
@@ -226,10 +243,13 @@ workload_before_fault(void)
 void
 workload_run(const struct plan *plan)
 {
-    static struct caller  caller;
-    static struct verdict verdict;
+    static struct caller      caller;
+    static struct verdict     verdict;
+    static struct world_timer term_timer = {.fire = note_coordinators, .ctx = &term_timer};
     cast = (struct cast){.plan = plan, .history = history_new(), .mqtt_disks = 1};
-    cast.history->has_retention = plan_has(plan, FAULT_retention);
+    if (plan_has(plan, FAULT_retention))
+        files_watch_retention();
+    world_timer_set(&term_timer, TERM_STEP_MS);
     caller_init(&caller, "operator", SITE_OUTSIDE, NULL, NULL);
     if (!prepare(&caller)) {
         world_violation("preparation", "without any fault, the cluster does not serve its clients");

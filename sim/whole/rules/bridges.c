@@ -1,26 +1,72 @@
 /* The rule about the retained messages at both ends of a bridge (clients/bridges.c). */
-#include "sim/whole/rules/judge.h"
+#include "sim/whole/rules/losses.h"
 
 /* A crash loses deferred messages, which the bridge may have sent already. */
-enum {
-    LOSSES = DISK_LOSSES | CRASHES | 1 << INCIDENT_FULL_DISK | 1 << INCIDENT_FAILING_DISK |
-             1 << INCIDENT_FLIPPED_BIT
-};
+enum { LOSSES = NEW_DISKS | CRASHES | 1 << INCIDENT_FULL_DISK | 1 << INCIDENT_FAILING_DISK };
+
+/* Did a bit flip in this state at a broker that was short of peers?  The history does not show
+ * which brokers had the state, so the absence of any one counts, from before the broker's restart
+ * on. */
+static bool
+was_beyond_repair(const struct judge *j, const char *topic, const char *state)
+{
+    const struct timeline *t       = j->timeline;
+    uint32_t               members = 0, damaged = 0;
+    bool                   lacked_peer = false;
+    for (uint32_t broker = 0; broker < WORLD_BROKERS_MAX; broker++) {
+        int64_t at = losses_damaged_at(j, topic, state, broker, 0),
+                to = at + BOUND_damaged_without_peer;
+        members += j->history->started_at[broker] != NEVER;
+        if (at == NEVER)
+            continue;
+        damaged++;
+        lacked_peer |=
+            timeline_were_apart_from(t, 1u << broker, ANY_BROKER, at - CALM_MS, to) ||
+            timeline_lasted(t, CRASHES | STOPS, ANY_BROKER & ~(1u << broker), at - CALM_MS, to) ||
+            timeline_began(t, NEW_DISKS, ANY_BROKER, at, NEVER);
+    }
+    return lacked_peer || damaged == members;
+}
+
+/* `ours` is from the file of the first broker, which repairs a message only when it reads it.
+ * Returns the states as they were before a bit flipped in that file. */
+static struct mirror
+undo_flip(const struct judge *j, const struct mirror *m)
+{
+    struct mirror intact = *m;
+    if (m->ours[0] == '\0' || strcmp(m->ours, m->theirs) == 0)
+        return *m;
+    intact.ours[strlen(m->ours) - 1] ^= 1;
+    return losses_damaged_at(j, m->topic, intact.ours, 0, 0) != NEVER ? intact : *m;
+}
+
+/* Retention never removes a retained message, but it does remove the empty one that ends it. */
+static bool
+is_end_removed(const struct history *h, const struct mirror *m)
+{
+    for (uint32_t broker = 0; broker < WORLD_BROKERS_MAX; broker++)
+        if (h->started_at[broker] != NEVER &&
+            m->emptied_at + h->retention_ms[broker] <= h->ended_at)
+            return true;
+    return false;
+}
 
 void
 judge_bridges(struct judge *j)
 {
     bool has_lost        = timeline_began(j->timeline, LOSSES, ANY_BROKER, 0, NEVER);
     bool has_two_runners = timeline_were_apart(j->timeline, 0, j->history->ended_at);
-    bool is_damaged = timeline_began(j->timeline, 1 << INCIDENT_FLIPPED_BIT, ANY_BROKER, 0, NEVER);
     EACH_ROW(mirror, m, j->history, mirrors) {
-        char way       = m->topic[strlen("bridged/")];
-        bool is_unseen = m->ours[0] == '\0'
-                             ? way != 'i' && (has_lost || j->history->has_retention)
-                             : way == 'i' && m->theirs[0] == '\0' &&
+        char          way       = m->topic[strlen("bridged/")];
+        bool          is_unseen = m->ours[0] == '\0'
+                                      ? way != 'i' && (has_lost || is_end_removed(j->history, m))
+                                      : way == 'i' && m->theirs[0] == '\0' &&
                                    (j->history->has_emptied_far_side || has_two_runners);
-        if (strcmp(m->ours, m->theirs) == 0 ||
-            judge_excuses(j, EXCEPTION_damaged_without_peer, is_damaged) ||
+        struct mirror intact    = undo_flip(j, m);
+        if (strcmp(intact.ours, m->theirs) == 0 ||
+            judge_excuses(j, EXCEPTION_damaged_without_peer,
+                          was_beyond_repair(j, m->topic, intact.ours) ||
+                              was_beyond_repair(j, m->topic, m->theirs)) ||
             judge_excuses(j, EXCEPTION_absence_is_unseen, is_unseen))
             continue;
         judge_violate(j, RULE_far_side_has_our_state,

@@ -1,12 +1,19 @@
 /* The rules about messages that a broker delivers before they are on its disk. */
-#include "sim/whole/rules/judge.h"
+#include "sim/whole/rules/losses.h"
 
+/* A client got the message from this broker at the time `at`. */
 static bool
-may_be_gone(struct judge *j)
+may_be_gone(struct judge *j, const struct message *m, uint32_t broker, int64_t at)
 {
-    return judge_excuses(j, EXCEPTION_removed_by_retention, j->history->has_retention) ||
+    struct change change = {m, broker, m->attempts->sent_at, at};
+    /* A broker without room delivers a message that it has borrowed from a peer. */
+    if (timeline_lasted(j->timeline, 1 << INCIDENT_FULL_DISK, 1u << broker, change.from, at) &&
+        losses_lost_at(j, change) == NEVER)
+        change.broker = m->attempts->broker;
+    return judge_excuses(j, EXCEPTION_removed_by_retention,
+                         losses_is_removed_everywhere(j, change)) ||
            judge_excuses(j, EXCEPTION_lost_with_disk,
-                         timeline_began(j->timeline, DISK_LOSSES, ANY_BROKER, 0, NEVER));
+                         losses_is_lost_everywhere(j, change, BOUND_lost_with_disk));
 }
 
 static void
@@ -17,15 +24,14 @@ check_read_is_stored(struct judge *j, const struct reading *r)
     EACH_ROW(copy, c, j->history, copies)
         if (c->id.stream == r->id.stream && c->id.seq == r->id.seq)
             return;
-    if (!may_be_gone(j))
+    if (!r->message || !may_be_gone(j, r->message, r->broker, r->at))
         judge_violate(j, RULE_read_is_stored, "%s got %016llx-%llu at %.3f, which is in no log",
                       r->reader->name, (unsigned long long)r->id.stream,
                       (unsigned long long)r->id.seq, SECONDS(r->at));
 }
 
-/* Returns when a commit that is due at `due` is on the broker's disk, unless the broker crashes. */
-static int64_t
-find_commit_end(const struct judge *j, uint32_t broker, int64_t due)
+int64_t
+judge_find_commit_end(const struct judge *j, uint32_t broker, int64_t due)
 {
     while (due < j->history->ended_at &&
            timeline_lasted(j->timeline, 1 << INCIDENT_PAUSE | 1 << INCIDENT_SLOW_DISK, 1u << broker,
@@ -40,10 +46,10 @@ check_delivered_is_stored(struct judge *j, const struct delivery *d)
 {
     const struct attempt *a      = d->message->attempts;
     uint32_t              broker = d->connection->broker;
-    if (d->message->copies || may_be_gone(j))
+    if (d->message->copies || may_be_gone(j, d->message, broker, d->at))
         return;
     int64_t stored_by =
-        find_commit_end(j, broker, d->at + BOUND_deferred_lost_in_crash + LATENCY_MS);
+        judge_find_commit_end(j, broker, d->at + BOUND_deferred_lost_in_crash + LATENCY_MS);
     if (judge_excuses(j, EXCEPTION_deferred_lost_in_crash,
                       timeline_crashed(j->timeline, 1u << broker, a->sent_at, stored_by)) ||
         judge_excuses(j, EXCEPTION_delivered_without_disk,
@@ -80,7 +86,7 @@ check_no_repeat(struct judge *j, const struct delivery *first)
                             again->at))
             continue;
         int64_t saved_by =
-            find_commit_end(j, c->broker, c->accepted_at + BOUND_connection_not_saved);
+            judge_find_commit_end(j, c->broker, c->accepted_at + BOUND_connection_not_saved);
         if (!judge_excuses(j, EXCEPTION_connection_not_saved,
                            timeline_crashed(j->timeline, 1u << c->broker, c->opened_at, saved_by)))
             judge_violate(j, RULE_crash_repeats_no_qos0, "%s got %s from %c at %.3f and at %.3f",

@@ -1,5 +1,5 @@
 /* The rules about a broker that is behind: clean sessions, hooks, retained states and deletions. */
-#include "sim/whole/rules/judge.h"
+#include "sim/whole/rules/losses.h"
 
 static uint32_t
 count_brokers(const struct history *h)
@@ -68,28 +68,47 @@ check_door(struct judge *j, const struct message *m)
                   LETTER(__builtin_ctz(m->predecessor->retained_by)));
 }
 
+/* A hook keeps up with the log while the cluster is calm.  In a fault, any broker may run it. */
 static void
 check_hook(struct judge *j, const struct message *m)
 {
     const struct attempt *a = judge_acknowledged(m);
-    if (!a || !m->copies || m->is_posted ||
-        judge_excuses(j, EXCEPTION_removed_by_retention, j->history->has_retention) ||
-        judge_excuses(
-            j, EXCEPTION_damaged_without_peer,
-            timeline_began(j->timeline, 1 << INCIDENT_FLIPPED_BIT, ANY_BROKER, a->sent_at, NEVER)))
+    if (!a || m->is_posted || !losses_was_stored(j, m))
         return;
+    int64_t removed_at = losses_removed_at(j, m, NULL, ANY_BROKER);
+    if (judge_excuses(j, EXCEPTION_removed_by_retention,
+                      removed_at != NEVER &&
+                          !timeline_was_calm(j->timeline, a->sent_at, removed_at)))
+        return;
+    for (uint32_t broker = 0; broker < WORLD_BROKERS_MAX; broker++)
+        if (judge_excuses(j, EXCEPTION_damaged_without_peer,
+                          losses_was_beyond_repair(j, m, broker, a->sent_at, NEVER)))
+            return;
     judge_violate(j, RULE_hook_gets_each, "%s, acknowledged by %c at %.3f, was never posted",
                   m->text, LETTER(a->broker), SECONDS(a->answered_at));
+}
+
+/* Did the origin lose this very message, so that a peer had to return it? */
+static bool
+was_returned(const struct judge *j, const struct copy *c)
+{
+    struct change change = {c->message, c->origin, c->stored_at, c->stored_at};
+    if (!judge_has_true_time(j, c)) {
+        change.from = c->message->attempts ? c->message->attempts->sent_at : 0;
+        change.to   = NEVER;
+    }
+    int64_t commit_ms = c->message->qos == 0 ? BOUND_deferred_lost_in_crash : 0;
+    return losses_lost_at(j, change) != NEVER ||
+           timeline_lasted(j->timeline, 1 << INCIDENT_FULL_DISK | 1 << INCIDENT_FAILING_DISK,
+                           1u << c->origin, change.from,
+                           judge_find_commit_end(j, c->origin, change.to + commit_ms + LATENCY_MS));
 }
 
 static void
 check_place(struct judge *j, const struct copy *c)
 {
-    if (c->is_misplaced && !judge_excuses(j, EXCEPTION_returned_after_disk_fault,
-                                          timeline_lasted(j->timeline,
-                                                          DISK_LOSSES | 1 << INCIDENT_FULL_DISK |
-                                                              1 << INCIDENT_FAILING_DISK,
-                                                          1u << c->origin, 0, NEVER)))
+    if (c->is_misplaced &&
+        !judge_excuses(j, EXCEPTION_returned_after_disk_fault, was_returned(j, c)))
         judge_violate(j, RULE_broker_keeps_its_order,
                       "%s, stored by %c at %.3f, follows a newer message in its log",
                       c->message->text, LETTER(c->origin), SECONDS(c->stored_at));
@@ -101,7 +120,7 @@ check_removal(struct judge *j, const struct removal *r)
     const struct timeline *t = j->timeline;
     if (judge_excuses(
             j, EXCEPTION_lost_with_disk,
-            timeline_is_lost(t, r->broker, r->answered_at, BOUND_deletion_not_replicated)))
+            losses_is_record_lost(j, r->broker, r->answered_at, BOUND_deletion_not_replicated)))
         return;
     if (r->message->copies || r->message->retained_by != 0)
         judge_violate(j, RULE_deleted_stays_deleted, "%s, deleted by %c at %.3f, is in a file",

@@ -27,7 +27,7 @@ history_new(void)
     HISTORY_TABLES(X)
 #undef X
     for (uint32_t broker = 0; broker < WORLD_BROKERS_MAX; broker++)
-        h->started_at[broker] = NEVER;
+        h->started_at[broker] = h->retention_ms[broker] = NEVER;
     return h;
 }
 
@@ -229,6 +229,22 @@ history_add_account(struct history *h, const char *name)
 }
 
 void
+history_add_stay(struct history *h, const struct stay *row)
+{
+    struct stay *s = NEW_ROW(h, stays);
+    *s             = *row;
+    APPEND(stay, s->message->stays, s);
+}
+
+struct term *
+history_add_term(struct history *h, struct term row)
+{
+    struct term *term = NEW_ROW(h, terms);
+    *term             = row;
+    return term;
+}
+
+void
 history_add_idle_wait(struct history *h, struct idle_wait row)
 {
     *NEW_ROW(h, idle_waits) = row;
@@ -253,7 +269,7 @@ history_find_mirror(struct history *h, struct str topic)
         if (str_eq(topic, str_of(m->topic)))
             return m;
     struct mirror *m = NEW_ROW(h, mirrors);
-    *m               = (struct mirror){0};
+    *m               = (struct mirror){.emptied_at = NEVER};
     snprintf(m->topic, sizeof m->topic, "%.*s", STR_ARG(topic));
     return m;
 }

@@ -1,5 +1,6 @@
 /* history.h - all that the checker may know of a run: what the clients did and saw, the record of
- * the faults, and the brokers' files at the end.  It knows nothing of a broker's memory.
+ * the faults, and the brokers' files.  Of a broker's memory, it knows only whether the broker was
+ * the coordinator.
  *
  * Times are milliseconds since the run began, and NEVER if the event has not happened.  Each table
  * is in the order in which its rows were added, and rows do not move. */
@@ -116,6 +117,7 @@ struct message {
     struct copy     *copies, *dead_letters;
     struct delivery *deliveries;
     struct lease    *leases;
+    struct stay     *stays;
 };
 
 enum answer { ANSWER_NONE, ANSWER_STORED, ANSWER_REFUSED };
@@ -135,6 +137,12 @@ struct message_id {
     uint64_t stream, seq;
 };
 
+static inline bool
+history_is_same_id(struct message_id a, struct message_id b)
+{
+    return a.stream == b.stream && a.seq == b.seq;
+}
+
 /* A message in the brokers' files at the end. */
 struct copy {
     struct message   *message; /* NULL if nobody has published this topic and body */
@@ -144,6 +152,28 @@ struct copy {
     int64_t           stored_at;       /* by the origin's clock */
     /* In its origin's log, it follows a newer message of that origin without the mark `late`. */
     bool is_misplaced;
+};
+
+/* In a run with retention, most messages are gone in the end, so the checker also looks at each log
+ * at this interval. */
+enum { LOOK_MS = 1000 };
+
+/* The time that one copy of a message spent in one broker's log.  A look also sees a commit that is
+ * not synced yet, so a stay alone does not prove that the message was durable. */
+struct stay {
+    struct message   *message;
+    struct stay      *next;
+    struct message_id id;
+    uint32_t          broker, origin;
+    bool              is_dead_letter;
+    int64_t           stored_at;        /* by the origin's clock */
+    int64_t           seen_at, gone_at; /* the last look that found the copy, and the next one */
+};
+
+/* A span in which the broker took itself for the coordinator. */
+struct term {
+    uint32_t broker;
+    int64_t  from, to;
 };
 
 /* A PUBLISH packet that a client received, unless it repeats a QoS 2 message that it still holds.
@@ -199,6 +229,8 @@ struct reading {
     struct message_id id;
     uint64_t          gap_end;
     int64_t           at;
+    uint32_t          broker;
+    struct message   *message; /* NULL for a gap, or if nobody has published it */
 };
 
 /* A request to delete a message, which the broker had shown before and has confirmed. */
@@ -240,7 +272,8 @@ struct probe {
 
 /* The retained messages of a topic at both ends of the bridge, in the end.  "" means none. */
 struct mirror {
-    char topic[16], ours[16], theirs[16];
+    char    topic[16], ours[16], theirs[16];
+    int64_t emptied_at; /* when a client last sent an empty message */
 };
 
 #define HISTORY_TABLES(X)                                                                          \
@@ -250,6 +283,8 @@ struct mirror {
     X(message, messages)                                                                           \
     X(attempt, attempts)                                                                           \
     X(copy, copies)                                                                                \
+    X(stay, stays)                                                                                 \
+    X(term, terms)                                                                                 \
     X(delivery, deliveries)                                                                        \
     X(lease, leases)                                                                               \
     X(idle_wait, idle_waits)                                                                       \
@@ -271,7 +306,8 @@ struct history {
     int64_t started_at[WORLD_BROKERS_MAX]; /* first start of each broker */
     int64_t prepared_at;                   /* all brokers have the users, groups and shares */
     int64_t ended_at;
-    bool    has_recovered, has_retention, has_mqtt_acks, has_hook, has_emptied_far_side;
+    int64_t retention_ms[WORLD_BROKERS_MAX]; /* NEVER if it is longer than any run */
+    bool    has_recovered, has_mqtt_acks, has_hook, has_emptied_far_side;
     /* The settings of both work groups, and the sum of their backlogs at all brokers in the end. */
     int64_t  lease_ms, retry_ms;
     uint32_t attempts_max, backlog;
@@ -306,10 +342,12 @@ struct lease    *history_add_lease(struct history *h, struct message *m, struct 
                                    uint32_t broker, uint32_t attempt, int64_t at);
 struct account  *history_add_account(struct history *h, const char *name);
 /* These copy their row. */
-void history_add_idle_wait(struct history *h, struct idle_wait row);
-void history_add_reading(struct history *h, struct reading row);
-void history_add_removal(struct history *h, struct removal row);
-void history_add_sighting(struct history *h, struct sighting row);
+void         history_add_stay(struct history *h, const struct stay *row);
+struct term *history_add_term(struct history *h, struct term row);
+void         history_add_idle_wait(struct history *h, struct idle_wait row);
+void         history_add_reading(struct history *h, struct reading row);
+void         history_add_removal(struct history *h, struct removal row);
+void         history_add_sighting(struct history *h, struct sighting row);
 /* Adds the row if there is none. */
 struct mirror *history_find_mirror(struct history *h, struct str topic);
 void           history_add_login(struct history *h, struct login row);

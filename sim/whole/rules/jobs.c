@@ -1,8 +1,11 @@
 /* The rules about work groups.  One group has the messages of the kind MESSAGE_JOB, and an ordered
  * one those of MESSAGE_ORDERED_JOB. */
-#include "sim/whole/rules/judge.h"
+#include "sim/whole/rules/losses.h"
 
-enum { IDLE_MS = 1000 }; /* of the rule group_keeps_working */
+enum {
+    IDLE_MS  = 1000, /* of the rule group_keeps_working */
+    GRANT_MS = 5000, /* a coordinator may grant jobs to a dead broker for this long */
+};
 
 static int64_t
 released_at(const struct lease *l)
@@ -43,11 +46,45 @@ first_done_sent_at(const struct message *m)
     return at;
 }
 
+/* Returns the brokers that were the coordinator at some time in the span. */
+static uint32_t
+find_coordinators(const struct history *h, int64_t from, int64_t to)
+{
+    uint32_t brokers = 0;
+    EACH_ROW(term, term, h, terms)
+        brokers |= (uint32_t)(term->from <= to && term->to >= from) << term->broker;
+    return brokers;
+}
+
+/* Has retention removed the job's dead letter, or had it removed the job by the time `by`?  One
+ * broker is enough, because a job counts as done if it is gone at the broker of its next worker. */
+static bool
+was_removed(const struct judge *j, const struct message *m, int64_t by)
+{
+    EACH_LINKED(stay, s, m->stays)
+        if (s->is_dead_letter && losses_has_aged_out(j, s))
+            return true;
+    return losses_removed_at(j, m, NULL, ANY_BROKER) <= by;
+}
+
+/* Did a bit flip in a dead letter of the job?  Call it if no log has an intact one. */
+static bool
+is_dead_letter_damaged(const struct history *h, const struct message *m)
+{
+    EACH_ROW(incident, i, h, incidents)
+        if (str_starts(str_of(i->topic), STR("$dead/")) &&
+            history_find_message(h, str_of(i->body)) == m)
+            return true;
+    return false;
+}
+
 static void
 check_is_finished(struct judge *j, const struct message *m)
 {
     if (m->copies && !m->dead_letters && first_done_sent_at(m) == NEVER &&
-        !judge_excuses(j, EXCEPTION_removed_by_retention, j->history->has_retention))
+        !judge_excuses(j, EXCEPTION_removed_by_retention,
+                       was_removed(j, m, j->history->ended_at)) &&
+        !judge_excuses(j, EXCEPTION_lost_with_disk, is_dead_letter_damaged(j->history, m)))
         judge_violate(j, RULE_job_is_finished, "%s, stored by %c at %.3f, is neither done nor dead",
                       m->text, LETTER(m->copies->origin), SECONDS(m->copies->stored_at));
 }
@@ -136,14 +173,36 @@ overlaps(struct judge *j, const struct lease *first, const struct lease *second)
             timeline_were_two_down(t, from, second->taken_at));
 }
 
+/* Could a fault have kept the count of the job's attempts from a broker that needed it?  The count
+ * is with the brokers that have leased the job or set it aside, and with the coordinator. */
+static bool
+may_have_lost_count(const struct judge *j, const struct message *m)
+{
+    uint32_t brokers = 0;
+    int64_t  from = m->leases ? m->leases->taken_at : m->attempts->sent_at, to = from;
+    EACH_LINKED(lease, l, m->leases) {
+        brokers |= 1u << l->broker | 1u << l->confirmed_by;
+        to = l->taken_at;
+    }
+    EACH_LINKED(copy, c, m->dead_letters) {
+        brokers |= 1u << c->origin;
+        if (c != m->dead_letters)
+            to = later_of(to, judge_has_true_time(j, c) && judge_has_true_time(j, m->dead_letters)
+                                  ? c->stored_at
+                                  : NEVER);
+    }
+    from -= BOUND_attempts_counted_again;
+    brokers |= find_coordinators(j->history, from, to);
+    return timeline_lasted(j->timeline, CRASHES | STOPS | DISK_TROUBLES, brokers, from, to) ||
+           timeline_were_apart_from(j->timeline, brokers, brokers, from, to);
+}
+
 static void
 check_attempts(struct judge *j, const struct message *m)
 {
     uint32_t attempts = 0;
-    int64_t  last_at  = 0;
     EACH_LINKED(lease, l, m->leases) {
         attempts += l->result != JOB_POSTPONED;
-        last_at = l->taken_at;
         if (l->next && overlaps(j, l, l->next))
             judge_violate(j, RULE_job_has_one_worker,
                           "%s took %s at %c at %.3f, and %s at %c at %.3f", l->worker->name,
@@ -153,12 +212,7 @@ check_attempts(struct judge *j, const struct message *m)
     bool is_dead_twice = m->dead_letters && m->dead_letters->next;
     if (attempts <= j->history->attempts_max && !is_dead_twice)
         return;
-    int64_t from = m->attempts->sent_at - BOUND_attempts_counted_again;
-    int64_t to   = is_dead_twice ? NEVER : last_at;
-    if (!judge_excuses(
-            j, EXCEPTION_attempts_counted_again,
-            timeline_lasted(j->timeline, CRASHES | STOPS | DISK_TROUBLES, ANY_BROKER, from, to) ||
-                timeline_were_apart(j->timeline, from, to)))
+    if (!judge_excuses(j, EXCEPTION_attempts_counted_again, may_have_lost_count(j, m)))
         judge_violate(j, RULE_job_has_limited_attempts, "%s had %u attempts%s", m->text, attempts,
                       is_dead_twice ? " and two dead letters" : "");
 }
@@ -171,7 +225,7 @@ was_group_unknown(const struct judge *j, const struct lease *l)
     int64_t made_at = j->history->prepared_at - 2 * BOUND_lost_with_disk;
     bool    began_empty =
         j->history->started_at[l->broker] > j->history->prepared_at ||
-        timeline_began(j->timeline, DISK_LOSSES, 1u << l->broker, made_at, l->taken_at);
+        timeline_began(j->timeline, NEW_DISKS, 1u << l->broker, made_at, l->taken_at);
     return began_empty && timeline_spread(j->timeline, 0, made_at, l->broker, l->taken_at,
                                           BOUND_lost_with_disk) == SPREAD_HELD_UP;
 }
@@ -180,13 +234,16 @@ was_group_unknown(const struct judge *j, const struct lease *l)
 static void
 check_order(struct judge *j, const struct message *before, const struct message *m)
 {
-    const struct lease *first = m->leases;
+    const struct lease   *first  = m->leases;
+    const struct attempt *a      = judge_acknowledged(before);
+    struct change         stored = {before, a->broker, a->sent_at, a->answered_at};
     if (first && before->copies && !before->dead_letters &&
         first_done_sent_at(before) > first->taken_at &&
-        !judge_excuses(j, EXCEPTION_removed_by_retention, j->history->has_retention) &&
+        !judge_excuses(j, EXCEPTION_removed_by_retention,
+                       was_removed(j, before, first->taken_at)) &&
         !judge_excuses(j, EXCEPTION_lost_with_disk,
-                       timeline_began(j->timeline, DISK_LOSSES, 1u << before->copies->origin,
-                                      before->attempts->sent_at, m->attempts->sent_at) ||
+                       losses_lost_at(j, stored) <= m->attempts->sent_at ||
+                           is_dead_letter_damaged(j->history, before) ||
                            was_group_unknown(j, first)))
         judge_violate(j, RULE_jobs_keep_order, "%s took %s at %c at %.3f, before %s was done",
                       first->worker->name, m->text, LETTER(first->broker), SECONDS(first->taken_at),
@@ -205,26 +262,61 @@ check_order(struct judge *j, const struct message *before, const struct message 
 static bool
 may_hide_lost_lease(const struct judge *j, int64_t due_at, int64_t at, const struct lease *next)
 {
-    if (!timeline_began(j->timeline, CRASHES, ANY_BROKER, due_at, next->taken_at) &&
-        !timeline_were_apart(j->timeline, due_at, next->taken_at))
-        return false;
+    const struct history *h = j->history;
+    /* Such a lease, and the delay after it, keep the job from other workers for at most this long.
+     */
+    int64_t kept_ms = h->lease_ms + (h->retry_ms << h->attempts_max) + BOUND_attempts_counted_again;
+    uint32_t coordinators = find_coordinators(h, due_at, next->taken_at);
     EACH_ROW(connection, c, j->history, connections) {
         bool is_silent = c->ending == ENDING_VANISHED || c->ending == ENDING_LEFT_OPEN;
         /* The worker's next connection, or the keep-alive, ends the abandoned one. */
         const struct connection *back      = judge_next_accepted(c);
         int64_t                  closed_at = earlier_of(back ? back->accepted_at : NEVER,
                                        c->ended_at + c->keep_alive_ms * 3 / 2 + PROMPT_MS);
-        if (c->client->role == ROLE_WORKER && is_silent && c->ended_at <= at && closed_at >= due_at)
+        if (c->client->role != ROLE_WORKER || !is_silent || c->ended_at > at ||
+            closed_at < due_at || at > closed_at + kept_ms)
+            continue;
+        uint32_t brokers = 1u << c->broker | 1u << next->broker | coordinators;
+        if (timeline_began(j->timeline, CRASHES, brokers, due_at, next->taken_at) ||
+            timeline_were_apart_from(j->timeline, brokers, brokers, due_at, next->taken_at))
             return true;
     }
     return false;
+}
+
+/* May a fault have kept the job of the lease `next` from the broker during the span? */
+static bool
+may_pause(const struct judge *j, const struct lease *next, int64_t due_at, uint32_t broker,
+          int64_t from, int64_t to)
+{
+    const struct timeline *t            = j->timeline;
+    int64_t                since        = from - BOUND_group_pauses;
+    uint32_t               origin       = next->message->attempts->broker;
+    uint32_t               coordinators = find_coordinators(j->history, since, to);
+    uint32_t               involved     = 1u << broker | 1u << origin | coordinators;
+    for (const struct lease *l = next->message->leases; l != next; l = l->next)
+        involved |= 1u << l->broker;
+    /* A new coordinator waits for a report from every broker. */
+    EACH_ROW(term, term, j->history, terms)
+        if ((term->from >= since && term->from <= to) || (term->to >= since && term->to < to))
+            involved = ANY_BROKER;
+    /* Any other broker matters only if it fell silent with the grant for this job. */
+    int64_t granted_from = later_of(since, due_at - GRANT_MS);
+    if (timeline_crashed(t, ANY_BROKER, granted_from, to) ||
+        timeline_were_apart_from(t, coordinators, ANY_BROKER, later_of(since, due_at), to))
+        return true;
+    /* A paused broker that runs alone is apart from no other broker. */
+    return timeline_lasted(t, 1 << INCIDENT_PAUSE, 1u << broker, from, to) ||
+           timeline_has_changed(t, involved, since, to) ||
+           timeline_were_apart_from(t, involved, involved, since, to) ||
+           timeline_lasted(t, DISK_TROUBLES, involved, since, to) ||
+           timeline_spread(t, origin, due_at, broker, from, IDLE_MS) == SPREAD_HELD_UP;
 }
 
 /* The job was due from `due_at` until a worker took it with the lease `next`. */
 static void
 check_waits(struct judge *j, int64_t due_at, const struct lease *next)
 {
-    const struct timeline *t = j->timeline;
     EACH_ROW(idle_wait, wait, j->history, idle_waits) {
         int64_t from = later_of(wait->from, due_at), to = earlier_of(wait->to, next->taken_at);
         if (to - from <= IDLE_MS + LATENCY_MS)
@@ -233,15 +325,8 @@ check_waits(struct judge *j, int64_t due_at, const struct lease *next)
         if (judge_excuses(j, EXCEPTION_attempts_counted_again,
                           may_hide_lost_lease(j, due_at, to, next)))
             continue;
-        /* A paused broker that runs alone is apart from no other broker. */
-        bool was_paused = timeline_lasted(t, 1 << INCIDENT_PAUSE, 1u << wait->broker, from, to);
-        if (!judge_excuses(
-                j, EXCEPTION_group_pauses,
-                was_paused || timeline_has_changed(t, from - BOUND_group_pauses, to) ||
-                    timeline_were_apart(t, from - BOUND_group_pauses, to) ||
-                    timeline_lasted(t, DISK_TROUBLES, ANY_BROKER, from - BOUND_group_pauses, to) ||
-                    timeline_spread(t, next->message->attempts->broker, due_at, wait->broker, from,
-                                    IDLE_MS) == SPREAD_HELD_UP))
+        if (!judge_excuses(j, EXCEPTION_group_pauses,
+                           may_pause(j, next, due_at, wait->broker, from, to)))
             judge_violate(j, RULE_group_keeps_working,
                           "%s waited at %c from %.3f to %.3f, while %s was due from %.3f",
                           wait->worker->name, LETTER(wait->broker), SECONDS(wait->from),

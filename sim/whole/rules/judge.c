@@ -1,5 +1,7 @@
 #include "sim/whole/rules/judge.h"
 
+#include "sim/whole/rules/losses.h"
+
 #include <stdarg.h>
 #include <stdio.h>
 
@@ -16,16 +18,30 @@ judge_rule_name(enum rule rule)
     return names[rule];
 }
 
+/* Did each of the first brokers get an empty or an old disk after this time? */
+static bool
+were_disks_replaced(const struct judge *j, int64_t from)
+{
+    for (uint32_t broker = 0; broker < WORLD_BROKERS_MAX; broker++)
+        if (j->history->started_at[broker] <= from &&
+            !timeline_began(j->timeline, NEW_DISKS, 1u << broker, from, NEVER))
+            return false;
+    return true;
+}
+
 void
 judge_history(const struct history *h, struct verdict *verdict)
 {
     struct timeline *timeline = timeline_new(h);
     struct judge     j        = {h, timeline, verdict};
     memset(verdict, 0, sizeof *verdict);
-    /* A cluster that has lost its users and groups with all its disks is a new one. */
+    judge_stored(&j);
+    /* A cluster that has lost its users, groups and sessions with all its disks is a new one, or
+     * has gone back in time.  It still has to keep the messages that it acknowledges afterwards. */
+    int64_t made_at = h->prepared_at - 2 * BOUND_lost_with_disk;
     if (!judge_excuses(&j, EXCEPTION_lost_with_disk,
-                       timeline_is_lost(timeline, 0, h->prepared_at - 2 * BOUND_lost_with_disk,
-                                        BOUND_lost_with_disk))) {
+                       timeline_is_lost(timeline, 0, made_at, BOUND_lost_with_disk) &&
+                           were_disks_replaced(&j, made_at))) {
         judge_publishes(&j);
         judge_connections(&j);
         judge_sessions(&j);
@@ -78,7 +94,7 @@ judge_copies_met(const struct judge *j, const struct message *m)
     EACH_LINKED(copy, c, m->copies)
         copies++;
     EACH_LINKED(attempt, a, m->attempts)
-        perhaps_gone += j->history->has_retention ||
+        perhaps_gone += losses_removed_at(j, m, NULL, 1u << a->broker) != NEVER ||
                         timeline_is_lost(j->timeline, a->broker, a->sent_at, BOUND_lost_with_disk);
     if (!m->attempts || !m->attempts->next)
         return copies > 1 ? copies : 1;

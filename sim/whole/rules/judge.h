@@ -44,6 +44,7 @@ struct judge {
     struct verdict        *verdict;
 };
 
+void judge_stored(struct judge *j);
 void judge_publishes(struct judge *j);
 void judge_connections(struct judge *j);
 void judge_sessions(struct judge *j);
@@ -86,6 +87,8 @@ bool judge_were_disks_lost(const struct judge *j, const struct attempt *a);
 /* Returns how many copies of the message subscribers may have met in the log.  Some of them may be
  * gone from the files. */
 uint32_t judge_copies_met(const struct judge *j, const struct message *m);
+/* Returns when a commit that is due at `due` is on the broker's disk, unless the broker crashes. */
+int64_t judge_find_commit_end(const struct judge *j, uint32_t broker, int64_t due);
 /* Is the time of the copy true, since nobody had set its origin's clock? */
 bool judge_has_true_time(const struct judge *j, const struct copy *c);
 /* Could the origin of `second` not know of `first` when it published the same message again? */

@@ -2,7 +2,7 @@
  *
  * Each case builds a small history of two brokers with one anomaly near the time T.  The checker
  * has to name its rule and no other.  If the case has a fault, that fault has to excuse the
- * anomaly. */
+ * anomaly, unless it concerns another message, another broker or another time. */
 #include "sim/whole/rules/judge.h"
 
 #include <setjmp.h>
@@ -11,7 +11,7 @@
 
 #include <cmocka.h>
 
-enum { A, B, T = 50000, END = 200000 };
+enum { A, B, C, T = 50000, END = 200000 };
 
 static struct history *h;
 
@@ -417,30 +417,187 @@ lose_disk_after_cut_with_wrong_clock(void)
     add_fault(INCIDENT_EMPTY_DISK, A, T + 20500, T + 20500);
 }
 
+static struct message *
+last_message(void)
+{
+    return &h->messages[h->messages_count - 1];
+}
+
 static void
 set_retention(void)
 {
-    h->has_retention = true;
+    h->retention_ms[A] = h->retention_ms[B] = 15000;
+}
+
+/* The broker had the message, which A stored at T, until the given time. */
+static void
+keep_until(struct message *m, uint32_t broker, int64_t gone_at)
+{
+    set_retention();
+    history_add_stay(h, &(struct stay){.message   = m,
+                                       .id        = {A + 1, T + 1},
+                                       .broker    = broker,
+                                       .stored_at = T,
+                                       .seen_at   = earlier_of(gone_at - LOOK_MS, END),
+                                       .gone_at   = gone_at});
+}
+
+static void
+remove_when_old(void)
+{
+    keep_until(h->messages, A, T + 16000);
+    keep_until(h->messages, B, T + 16000);
+}
+
+static void
+remove_too_early_at_peer(void)
+{
+    keep_until(h->messages, A, T + 16000);
+    keep_until(h->messages, B, T + 5000);
+}
+
+static void
+remove_only_at_peer(void)
+{
+    keep_until(h->messages, A, NEVER);
+    keep_until(h->messages, B, T + 16000);
+}
+
+static void
+remove_without_replica(void)
+{
+    keep_until(h->messages, A, T + 16000);
+}
+
+static void
+remove_in_cut(void)
+{
+    cut();
+    remove_without_replica();
+}
+
+static void
+flip_in(uint32_t broker, const char *topic, const char *body)
+{
+    add_fault(INCIDENT_FLIPPED_BIT, broker, T + 1, T + 1);
+    struct incident *i = &h->incidents[h->incidents_count - 1];
+    snprintf(i->topic, sizeof i->topic, "%s", topic);
+    snprintf(i->body, sizeof i->body, "%s", body);
 }
 
 static void
 flip_bit(void)
 {
-    add_fault(INCIDENT_FLIPPED_BIT, B, T, T);
+    flip_in(B, last_message()->topic, last_message()->text);
+}
+
+static void
+flip_bit_at_origin(void)
+{
+    flip_in(A, last_message()->topic, last_message()->text);
+}
+
+static void
+flip_other_message(void)
+{
+    flip_in(A, "data/0/client", "other");
+}
+
+static void
+flip_other_messages_everywhere(void)
+{
+    flip_other_message();
+    flip_in(B, "data/0/client", "other");
 }
 
 static void
 flip_bit_while_peer_restarts(void)
 {
-    add_fault(INCIDENT_FLIPPED_BIT, A, T + 1, T + 1);
+    flip_bit_at_origin();
     add_fault(INCIDENT_STOP, B, T - 1000, T + 3000);
 }
 
 static void
 flip_bit_while_peer_is_down(void)
 {
-    add_fault(INCIDENT_FLIPPED_BIT, A, T + 1, T + 1);
+    flip_bit_at_origin();
     stop_peer_for_long();
+}
+
+static void
+flip_other_message_while_peer_is_down(void)
+{
+    flip_other_message();
+    stop_peer_for_long();
+}
+
+static void
+flip_bridged_state(void)
+{
+    flip_in(A, "bridged/o1", "closed");
+}
+
+static void
+flip_bridged_state_while_peer_is_down(void)
+{
+    flip_bridged_state();
+    stop_peer_for_long();
+}
+
+static void
+restore_later_backup_without_peer(void)
+{
+    stop_peer_for_long();
+    restore_later_backup();
+}
+
+static void
+lose_all_disks_earlier(void)
+{
+    restart_both_earlier();
+    add_fault(INCIDENT_EMPTY_DISK, A, T - 2500, T - 2500);
+    add_fault(INCIDENT_EMPTY_DISK, B, T - 2500, T - 2500);
+}
+
+static void
+fill_disk_later(void)
+{
+    add_fault(INCIDENT_FULL_DISK, A, T + 30000, T + 31000);
+}
+
+/* C has all messages, and no client. */
+static void
+disturb_third_broker(enum incident_kind kind)
+{
+    h->started_at[C] = 0;
+    for (struct copy *c = h->copies; c < h->copies + h->copies_count; c++)
+        c->holders |= 1 << C;
+    add_fault(kind, C, T + 500, T + 20000);
+}
+
+static void
+crash_bystander(void)
+{
+    disturb_third_broker(INCIDENT_KILL);
+}
+
+static void
+stop_bystander(void)
+{
+    disturb_third_broker(INCIDENT_STOP);
+}
+
+static void
+pause_bystander(void)
+{
+    disturb_third_broker(INCIDENT_PAUSE);
+}
+
+static void
+stop_coordinator(void)
+{
+    stop_bystander();
+    h->terms->broker = C;
 }
 
 static void
@@ -448,6 +605,13 @@ cut_with_retention(void)
 {
     cut();
     set_retention();
+}
+
+static void
+remove_birth_in_cut(void)
+{
+    cut();
+    keep_until(h->connections->birth, A, T + 16000);
 }
 
 static void
@@ -613,6 +777,23 @@ session_misses_message(void)
 {
     subscribe_as(ROLE_SUBSCRIBER, A);
     publish(MESSAGE_DATA, 1, T);
+}
+
+static void
+session_skips_message(void)
+{
+    struct connection *reader = subscribe_as(ROLE_SUBSCRIBER, A);
+    struct client     *writer = connect_at(add_client(ROLE_SUBSCRIBER), A, 1000)->client;
+    publish_by(writer, MESSAGE_DATA, 1, T);
+    deliver(publish_by(writer, MESSAGE_DATA, 1, T + 100), reader, T + 110);
+}
+
+static void
+share_skips_message(void)
+{
+    struct connection *member = subscribe_as(ROLE_MEMBER, A);
+    publish(MESSAGE_DATA, 1, T);
+    deliver(publish(MESSAGE_DATA, 1, T + 3000), member, T + 3010);
 }
 
 static void
@@ -1094,7 +1275,9 @@ reader_skips(void)
 static void
 read_message_is_missing(void)
 {
-    history_add_reading(h, (struct reading){add_client(ROLE_READER), {1, 1}, 0, T});
+    struct message *m = history_add_message(h, MESSAGE_DATA, add_client(ROLE_POSTER), 0, 0);
+    history_add_attempt(h, m, A, T);
+    history_add_reading(h, (struct reading){add_client(ROLE_READER), {1, 1}, 0, T + 5, A, m});
 }
 
 static void
@@ -1118,7 +1301,8 @@ qos0_comes_again_after_a_short_connection(void)
 static void
 reader_gets_twice(void)
 {
-    struct reading r = {add_client(ROLE_READER), publish(MESSAGE_DATA, 1, T)->copies->id, 0, T + 5};
+    struct message *m = publish(MESSAGE_DATA, 1, T);
+    struct reading  r = {add_client(ROLE_READER), m->copies->id, 0, T + 5, A, m};
     history_add_reading(h, r);
     history_add_reading(h, r);
 }
@@ -1228,13 +1412,14 @@ deleted_message_is_in_file(void)
 static void
 far_side_keeps_old_state(void)
 {
-    *history_find_mirror(h, STR("bridged/o1")) = (struct mirror){"bridged/o1", "open", "closed"};
+    *history_find_mirror(h, STR("bridged/o1")) =
+        (struct mirror){"bridged/o1", "open", "closed", NEVER};
 }
 
 static void
 far_side_keeps_lost_state(void)
 {
-    *history_find_mirror(h, STR("bridged/o1")) = (struct mirror){"bridged/o1", "", "closed"};
+    *history_find_mirror(h, STR("bridged/o1")) = (struct mirror){"bridged/o1", "", "closed", NEVER};
 }
 
 struct damage {
@@ -1251,7 +1436,7 @@ struct damage {
     }
 #define EXCUSED(anomaly, rule, fault, exception)                                                   \
     {                                                                                              \
-#anomaly, anomaly, fault, RULE_##rule, EXCEPTION_##exception                               \
+#anomaly " with " #fault, anomaly, fault, RULE_##rule, EXCEPTION_##exception               \
     }
 #define NOT_EXCUSED(anomaly, rule, fault) EXCUSED(anomaly, rule, fault, END)
 
@@ -1261,7 +1446,7 @@ static const struct damage damages[] = {
     FORBIDDEN(phantom_is_stored, stored_was_published),
     FORBIDDEN(answer_is_late, publish_is_answered),
     EXCUSED(message_is_lost, acknowledged_is_stored, lose_disk, lost_with_disk),
-    EXCUSED(message_is_lost, acknowledged_is_stored, set_retention, removed_by_retention),
+    EXCUSED(message_is_lost, acknowledged_is_stored, remove_when_old, removed_by_retention),
     NOT_EXCUSED(message_is_lost, acknowledged_is_stored, crash),
     EXCUSED(qos2_is_stored_twice, stored_once, cut, unacknowledged_stored_again),
     NOT_EXCUSED(qos2_is_stored_twice, stored_once, stop),
@@ -1355,7 +1540,7 @@ static const struct damage damages[] = {
     EXCUSED(will_comes_twice, will_is_sent_once, stop_both, will_sent_by_two),
     EXCUSED(will_comes_twice, will_is_sent_once, restart_during_stop, will_sent_by_two),
     EXCUSED(will_follows_old_birth, will_is_sent_once, cut, will_repairs_state),
-    EXCUSED(will_is_repeated_by_its_broker, will_is_sent_once, cut_with_retention,
+    EXCUSED(will_is_repeated_by_its_broker, will_is_sent_once, remove_birth_in_cut,
             will_repairs_state),
     NOT_EXCUSED(will_is_repeated_by_its_broker, will_is_sent_once, set_retention),
     EXCUSED(will_is_repeated_by_its_broker, will_is_sent_once, restore_backup_of_that_moment,
@@ -1418,6 +1603,67 @@ static const struct damage damages[] = {
     FORBIDDEN(removed_user_logs_in_at_start, removed_user_is_refused),
     FORBIDDEN(removed_user_stays_connected, removed_user_is_refused),
     EXCUSED(removed_user_is_back, users_are_kept, lose_disk, lost_with_disk),
+
+    /* Retention excuses only the message that it has taken, there and then. */
+    NOT_EXCUSED(message_is_lost, acknowledged_is_stored, set_retention),
+    NOT_EXCUSED(message_is_lost, acknowledged_is_stored, remove_too_early_at_peer),
+    NOT_EXCUSED(message_is_lost, acknowledged_is_stored, remove_without_replica),
+    EXCUSED(message_is_lost, acknowledged_is_stored, remove_in_cut, removed_by_retention),
+    NOT_EXCUSED(copy_is_missing, logs_are_equal, remove_too_early_at_peer),
+    EXCUSED(copy_is_missing, logs_are_equal, remove_only_at_peer, removed_by_retention),
+    NOT_EXCUSED(read_message_is_missing, read_is_stored, set_retention),
+    EXCUSED(read_message_is_missing, read_is_stored, remove_when_old, removed_by_retention),
+    NOT_EXCUSED(delivered_message_is_missing, delivered_is_stored, set_retention),
+    NOT_EXCUSED(session_misses_message, session_misses_nothing, remove_only_at_peer),
+    EXCUSED(session_misses_message, session_misses_nothing, remove_when_old, removed_by_retention),
+    NOT_EXCUSED(session_skips_message, session_misses_nothing, remove_in_cut),
+    NOT_EXCUSED(share_misses_message, share_misses_nothing, remove_only_at_peer),
+    EXCUSED(share_misses_message, share_misses_nothing, remove_when_old, removed_by_retention),
+    NOT_EXCUSED(share_skips_message, share_misses_nothing, remove_when_old),
+    NOT_EXCUSED(will_is_lost, will_is_sent, set_retention),
+    EXCUSED(will_is_lost, will_is_sent, remove_when_old, removed_by_retention),
+    NOT_EXCUSED(will_is_repeated_by_its_broker, will_is_sent_once, cut_with_retention),
+    NOT_EXCUSED(watcher_misses_will, watcher_sees_state, set_retention),
+    EXCUSED(watcher_misses_will, watcher_sees_state, remove_when_old, removed_by_retention),
+    NOT_EXCUSED(job_is_forgotten, job_is_finished, set_retention),
+    EXCUSED(job_is_forgotten, job_is_finished, remove_only_at_peer, removed_by_retention),
+    NOT_EXCUSED(job_overtakes, jobs_keep_order, remove_when_old),
+    NOT_EXCUSED(delayed_is_late, delay_is_kept, set_retention),
+    NOT_EXCUSED(hook_skips, hook_gets_each, remove_when_old),
+    EXCUSED(hook_skips, hook_gets_each, remove_in_cut, removed_by_retention),
+    NOT_EXCUSED(far_side_keeps_lost_state, far_side_has_our_state, set_retention),
+
+    /* A flipped bit excuses only the message that it has taken, there and then. */
+    NOT_EXCUSED(session_misses_message, session_misses_nothing,
+                flip_other_message_while_peer_is_down),
+    NOT_EXCUSED(hook_skips, hook_gets_each, flip_other_message_while_peer_is_down),
+    NOT_EXCUSED(hook_skips, hook_gets_each, flip_bit_while_peer_restarts),
+    EXCUSED(hook_skips, hook_gets_each, flip_bit_while_peer_is_down, damaged_without_peer),
+    NOT_EXCUSED(far_side_keeps_old_state, far_side_has_our_state,
+                flip_other_message_while_peer_is_down),
+    NOT_EXCUSED(far_side_keeps_old_state, far_side_has_our_state, flip_bridged_state),
+    EXCUSED(far_side_keeps_old_state, far_side_has_our_state, flip_bridged_state_while_peer_is_down,
+            damaged_without_peer),
+
+    /* A lost disk excuses only the message that it has taken, there and then. */
+    NOT_EXCUSED(message_is_lost, acknowledged_is_stored, flip_other_message_while_peer_is_down),
+    NOT_EXCUSED(message_is_lost, acknowledged_is_stored, restore_later_backup_without_peer),
+    NOT_EXCUSED(message_is_lost, acknowledged_is_stored, lose_all_disks_earlier),
+    EXCUSED(message_is_lost, acknowledged_is_stored, flip_bit_while_peer_is_down, lost_with_disk),
+    NOT_EXCUSED(read_message_is_missing, read_is_stored, lose_disk_earlier),
+    NOT_EXCUSED(read_message_is_missing, read_is_stored, lose_disk_later),
+    NOT_EXCUSED(delivered_message_is_missing, delivered_is_stored, restore_peer),
+    NOT_EXCUSED(removed_user_is_back, users_are_kept, flip_other_message),
+    NOT_EXCUSED(job_is_forgotten, job_is_finished, flip_other_messages_everywhere),
+    NOT_EXCUSED(older_message_follows_newer, broker_keeps_its_order, lose_disk_earlier),
+    NOT_EXCUSED(older_message_follows_newer, broker_keeps_its_order, fill_disk_later),
+
+    /* A broker that has no part in the session or the job excuses nothing. */
+    NOT_EXCUSED(qos1_comes_again, delivered_once, crash_bystander),
+    NOT_EXCUSED(qos2_comes_again, delivered_once, pause_bystander),
+    NOT_EXCUSED(job_has_many_attempts, job_has_limited_attempts, crash_bystander),
+    NOT_EXCUSED(worker_waits, group_keeps_working, stop_bystander),
+    EXCUSED(worker_waits, group_keeps_working, stop_coordinator, group_pauses),
 };
 #define EACH_DAMAGE(d)                                                                             \
     for (const struct damage *(d) = damages; (d) < damages + sizeof damages / sizeof *damages;     \
@@ -1435,6 +1681,7 @@ judge(void (*anomaly)(void), void (*fault)(void), struct verdict *verdict)
     h->lease_ms                         = 3000;
     h->retry_ms                         = 200;
     h->attempts_max                     = 2;
+    history_add_term(h, (struct term){A, 0, END});
     anomaly();
     if (fault)
         fault();
@@ -1457,12 +1704,12 @@ each_anomaly_violates_its_rule_unless_its_fault_excuses_it(void **state)
     (void)state;
     EACH_DAMAGE(d) {
         if (judge(d->anomaly, NULL, &verdict) != d->rule)
-            fail_msg("%s does not violate %s", d->name, judge_rule_name(d->rule));
+            fail_msg("the anomaly of %s does not violate %s", d->name, judge_rule_name(d->rule));
         enum rule violated = judge(d->anomaly, d->fault, &verdict);
         if (d->exception == EXCEPTION_END
                 ? violated != d->rule
                 : violated != RULE_END || verdict.exceptions[d->exception] == 0)
-            fail_msg("%s is judged wrongly with its fault: %s", d->name,
+            fail_msg("%s is judged wrongly: %s", d->name,
                      violated == RULE_END ? "no violation" : verdict.first_violation[violated]);
     }
 }

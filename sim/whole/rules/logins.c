@@ -1,5 +1,5 @@
 /* The rules about users.  Each account is added once, and perhaps removed later. */
-#include "sim/whole/rules/judge.h"
+#include "sim/whole/rules/losses.h"
 
 static bool
 has_reached(const struct judge *j, uint32_t origin, int64_t made_at, uint32_t broker, int64_t at)
@@ -46,8 +46,8 @@ check_is_kept(struct judge *j, const struct account *a)
     for (uint32_t broker = 0; broker < WORLD_BROKERS_MAX; broker++)
         if (j->history->started_at[broker] != NEVER && (a->holders >> broker & 1) == is_removed &&
             !judge_excuses(j, EXCEPTION_lost_with_disk,
-                           timeline_is_lost(j->timeline, is_removed ? a->removed_by : a->added_by,
-                                            changed_at, BOUND_lost_with_disk)))
+                           losses_is_record_lost(j, is_removed ? a->removed_by : a->added_by,
+                                                 changed_at, BOUND_lost_with_disk)))
             judge_violate(j, RULE_users_are_kept, "%s was %s at %.3f, but %c %s", a->name,
                           is_removed ? "removed" : "added", SECONDS(changed_at), LETTER(broker),
                           is_removed ? "lists it" : "does not list it");

@@ -1,5 +1,5 @@
 /* The rules about idempotency keys, delayed messages and the cursors of HTTP readers. */
-#include "sim/whole/rules/judge.h"
+#include "sim/whole/rules/losses.h"
 
 enum { KEYS_KEPT_MS = 24 * 3600 * 1000 };
 
@@ -62,6 +62,15 @@ check_key(struct judge *j, const struct message *m)
                           LETTER(first->next->origin), SECONDS(first->next->stored_at));
 }
 
+static bool
+is_earlier_copy_removed(const struct judge *j, const struct copy *c)
+{
+    EACH_LINKED(stay, s, c->message->stays)
+        if (s->stored_at < c->stored_at && losses_has_aged_out(j, s))
+            return true;
+    return false;
+}
+
 static void
 check_delay(struct judge *j, const struct message *m)
 {
@@ -82,13 +91,14 @@ check_delay(struct judge *j, const struct message *m)
     /* The message is due by the clock of one broker, and is published by that of another. */
     if (timeline_began(t, CLOCK_STEPS, ANY_BROKER, 0, NEVER))
         return;
-    int64_t due     = a->answered_at + m->delay_ms;
-    bool    is_late = a->answer == ANSWER_STORED && sent->stored_at > due + PROMPT_MS &&
-                   !judge_excuses(j, EXCEPTION_removed_by_retention, j->history->has_retention) &&
-                   !judge_excuses(j, EXCEPTION_delay_waits_for_cluster,
-                                  !timeline_was_calm(t, due, due + PROMPT_MS) &&
-                                      sent->stored_at <=
-                                          timeline_quiet_at(t, due, BOUND_delay_waits_for_cluster));
+    int64_t due = a->answered_at + m->delay_ms;
+    bool    is_late =
+        a->answer == ANSWER_STORED && sent->stored_at > due + PROMPT_MS &&
+        !judge_excuses(j, EXCEPTION_removed_by_retention, is_earlier_copy_removed(j, sent)) &&
+        !judge_excuses(j, EXCEPTION_delay_waits_for_cluster,
+                       !timeline_was_calm(t, due, due + PROMPT_MS) &&
+                           sent->stored_at <=
+                               timeline_quiet_at(t, due, BOUND_delay_waits_for_cluster));
     if (is_late || sent->stored_at < a->sent_at + m->delay_ms - 1)
         judge_violate(j, RULE_delay_is_kept, "%s was due at %.3f, and %c published it at %.3f",
                       m->text, SECONDS(a->sent_at + m->delay_ms), LETTER(sent->origin),

@@ -1,5 +1,5 @@
 /* The rules about the log, and about what becomes of a publish. */
-#include "sim/whole/rules/judge.h"
+#include "sim/whole/rules/losses.h"
 
 /* flows.c has the rules for these messages. */
 static bool
@@ -19,14 +19,18 @@ check_logs(struct judge *j)
     if (!h->has_recovered)
         judge_violate(j, RULE_cluster_recovers, "the cluster is not whole after the faults");
     EACH_ROW(copy, c, h, copies) {
-        if (!c->message)
+        if (!c->message) {
             judge_violate(j, RULE_stored_was_published, "nobody has published %016llx-%llu",
                           (unsigned long long)c->id.stream, (unsigned long long)c->id.seq);
-        else if (c->holders != brokers && !is_erasable(c->message) &&
-                 !judge_excuses(j, EXCEPTION_removed_by_retention, h->has_retention))
-            judge_violate(j, RULE_logs_are_equal, "%s, stored by %c at %.3f, is missing at %c",
-                          c->message->text, LETTER(c->origin), SECONDS(c->stored_at),
-                          LETTER(__builtin_ctz(brokers ^ c->holders)));
+            continue;
+        }
+        for (uint32_t broker = 0; broker < WORLD_BROKERS_MAX; broker++)
+            if ((brokers ^ c->holders) >> broker & 1 && !is_erasable(c->message) &&
+                !judge_excuses(j, EXCEPTION_removed_by_retention,
+                               losses_removed_at(j, c->message, &c->id, 1u << broker) != NEVER))
+                judge_violate(j, RULE_logs_are_equal, "%s, stored by %c at %.3f, is missing at %c",
+                              c->message->text, LETTER(c->origin), SECONDS(c->stored_at),
+                              LETTER(broker));
     }
 }
 
@@ -46,46 +50,35 @@ check_answer(struct judge *j, const struct attempt *a)
                   a->answer == ANSWER_REFUSED ? "was refused" : "got no answer in time");
 }
 
-/* Was the broker down from this time until after the last loss of a disk? */
+/* A working link does not repair a damaged message; only reading the message starts a repair.  So
+ * the copies need not have been lost at the same time if a bit has flipped in one of them. */
 static bool
-has_missed_all_copies(const struct judge *j, uint32_t broker, int64_t from)
+was_last_copy_lost(const struct judge *j, struct change change, int64_t bound_ms)
 {
-    EACH_ROW(incident, i, j->history, incidents)
-        if ((CRASHES | STOPS) >> i->kind & 1 && i->broker == broker &&
-            i->down_ms <= (uint64_t)from && i->ended_ms != WORLD_NEVER &&
-            !timeline_began(j->timeline, DISK_LOSSES, ANY_BROKER, (int64_t)i->ended_ms, NEVER))
-            return true;
-    return false;
-}
-
-/* A working link does not repair a damaged message; only reading the message starts a repair.  Has
- * a bit flipped at one broker, and has every other broker lost its disk or been down? */
-static bool
-was_last_copy_damaged(const struct judge *j, int64_t from)
-{
+    const struct message *m          = change.message;
+    bool                  is_damaged = false;
     for (uint32_t broker = 0; broker < WORLD_BROKERS_MAX; broker++)
-        if (j->history->started_at[broker] <= from && !has_missed_all_copies(j, broker, from) &&
-            !timeline_began(j->timeline, DISK_LOSSES, 1u << broker, from, NEVER))
-            return false;
-    return timeline_began(j->timeline, 1 << INCIDENT_FLIPPED_BIT, ANY_BROKER, from, NEVER);
+        is_damaged |= losses_damaged_at(j, m->topic, m->text, broker, 0) != NEVER;
+    return losses_is_lost_everywhere(j, change, bound_ms) &&
+           (is_damaged || timeline_is_lost(j->timeline, change.broker, change.to, bound_ms));
 }
 
 bool
 judge_were_disks_lost(const struct judge *j, const struct attempt *a)
 {
-    uint32_t lost = 0;
+    const struct message *m    = a->message;
+    uint32_t              lost = 0;
     for (uint32_t broker = 0; broker < WORLD_BROKERS_MAX; broker++)
-        lost += timeline_began(j->timeline, DISK_LOSSES, 1u << broker, a->sent_at, NEVER);
+        lost += losses_lost_at(j, (struct change){m, broker, a->sent_at, NEVER}) != NEVER;
     if (lost < a->disks)
         return false;
-    if (was_last_copy_damaged(j, a->sent_at))
-        return true;
     /* The answer to a repeated message may rest on the copy of an earlier attempt. */
-    EACH_LINKED(attempt, other, a->message->attempts)
-        if (timeline_is_lost(j->timeline, other->broker, other->sent_at,
-                             BOUND_lost_with_disk + LATENCY_MS))
+    EACH_LINKED(attempt, other, m->attempts)
+        if (was_last_copy_lost(j, (struct change){m, other->broker, other->sent_at, other->sent_at},
+                               BOUND_lost_with_disk + LATENCY_MS))
             return true;
-    return timeline_is_lost(j->timeline, a->broker, a->answered_at, BOUND_lost_with_disk);
+    return was_last_copy_lost(j, (struct change){m, a->broker, a->sent_at, a->answered_at},
+                              BOUND_lost_with_disk);
 }
 
 static void
@@ -96,7 +89,9 @@ check_is_stored(struct judge *j, const struct message *m)
     if (!a || m->copies ||
         (m->kind == MESSAGE_DELAYED &&
          timeline_began(j->timeline, CLOCK_STEPS, ANY_BROKER, 0, NEVER)) ||
-        judge_excuses(j, EXCEPTION_removed_by_retention, j->history->has_retention) ||
+        judge_excuses(j, EXCEPTION_removed_by_retention,
+                      losses_is_removed_everywhere(
+                          j, (struct change){m, a->broker, a->sent_at, a->answered_at})) ||
         judge_excuses(j, EXCEPTION_lost_with_disk, judge_were_disks_lost(j, a)))
         return;
     judge_violate(j, RULE_acknowledged_is_stored, "%s, acknowledged by %c at %.3f, is in no log",
@@ -221,6 +216,14 @@ check_order(struct judge *j, const struct attempt *a)
 }
 
 void
+judge_stored(struct judge *j)
+{
+    EACH_ROW(message, m, j->history, messages)
+        if (!is_erasable(m))
+            check_is_stored(j, m);
+}
+
+void
 judge_publishes(struct judge *j)
 {
     check_logs(j);
@@ -229,8 +232,6 @@ judge_publishes(struct judge *j)
         check_order(j, a);
     }
     EACH_ROW(message, m, j->history, messages)
-        if (m->kind != MESSAGE_WILL && m->kind != MESSAGE_BLANK && !is_erasable(m)) {
-            check_is_stored(j, m);
+        if (m->kind != MESSAGE_WILL && m->kind != MESSAGE_BLANK && !is_erasable(m))
             check_copies(j, m);
-        }
 }

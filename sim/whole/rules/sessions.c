@@ -1,5 +1,5 @@
 /* The rules about MQTT sessions: whether they are present, and what they deliver. */
-#include "sim/whole/rules/judge.h"
+#include "sim/whole/rules/losses.h"
 
 #include "base/check.h"
 #include "base/mem.h"
@@ -121,17 +121,27 @@ static bool
 was_damaged_without_peer(const struct judge *j, const struct client *client,
                          const struct message *m)
 {
-    const struct timeline *t = j->timeline;
-    for (const struct connection *c = client->last; c; c = c->previous) {
-        int64_t flipped_at =
-            timeline_next(t, 1 << INCIDENT_FLIPPED_BIT, 1u << c->broker, m->attempts->sent_at);
-        if (flipped_at == NEVER || c->accepted_at == NEVER || flipped_at > c->ended_at)
-            continue;
-        int64_t from = flipped_at > c->accepted_at ? flipped_at : c->accepted_at;
-        if (timeline_was_isolated(t, c->broker, from, from + BOUND_damaged_without_peer))
+    EACH_LINKED(connection, c, client->first)
+        if (losses_was_beyond_repair(j, m, c->broker, c->accepted_at, c->ended_at))
             return true;
-    }
     return false;
+}
+
+/* Returns when the client got a message that was sent after `m` on the same connection, or NEVER.
+ * Its session had skipped `m` by then, so a later removal of `m` explains nothing. */
+static int64_t
+find_skip(const struct history *h, const struct client *client, const struct message *m)
+{
+    const struct attempt *a = m->attempts;
+    if (a->next || !a->connection || a->answer != ANSWER_STORED)
+        return NEVER;
+    EACH_ROW(delivery, d, h, deliveries) {
+        const struct attempt *later = d->message->attempts;
+        if (d->connection->client == client && d->qos > 0 && d->message->lane == m->lane &&
+            later > a && !later->next && later->connection == a->connection)
+            return d->at;
+    }
+    return NEVER;
 }
 
 static void
@@ -142,8 +152,8 @@ check_misses_nothing(struct judge *j, const struct interest *i)
         i->connection->session != client->last->session)
         return;
     EACH_ROW(message, m, j->history, messages) {
-        if (m->kind != MESSAGE_DATA || m->lane != i->lane || m->qos == 0 || !m->copies ||
-            m->attempts->sent_at <= i->granted_at)
+        if (m->kind != MESSAGE_DATA || m->lane != i->lane || m->qos == 0 ||
+            !losses_was_stored(j, m) || m->attempts->sent_at <= i->granted_at)
             continue;
         const struct delivery *swallowed    = NULL;
         bool                   is_delivered = false;
@@ -158,16 +168,18 @@ check_misses_nothing(struct judge *j, const struct interest *i)
             judge_violate(j, RULE_packet_id_is_free,
                           "%s got %s from %c at %.3f with a packet id that it held", client->name,
                           m->text, LETTER(swallowed->connection->broker), SECONDS(swallowed->at));
-        else if (!judge_excuses(j, EXCEPTION_removed_by_retention, j->history->has_retention) &&
+        else if (!judge_excuses(
+                     j, EXCEPTION_removed_by_retention,
+                     losses_was_removed_unread(j, m, client, find_skip(j->history, client, m))) &&
                  !judge_excuses(j, EXCEPTION_session_change_not_replicated,
                                 judge_left_interest_behind(j, i)) &&
                  !is_interest_not_saved(j, i) &&
                  !judge_excuses(j, EXCEPTION_damaged_without_peer,
                                 was_damaged_without_peer(j, client, m)))
             judge_violate(j, RULE_session_misses_nothing,
-                          "%s subscribed at %.3f, and never got %s, stored by %c at %.3f",
-                          client->name, SECONDS(i->granted_at), m->text, LETTER(m->copies->origin),
-                          SECONDS(m->copies->stored_at));
+                          "%s subscribed at %.3f, and never got %s, sent to %c at %.3f",
+                          client->name, SECONDS(i->granted_at), m->text,
+                          LETTER(m->attempts->broker), SECONDS(m->attempts->sent_at));
     }
 }
 
@@ -204,10 +216,39 @@ all_running_at(const struct history *h, int64_t at)
     return at;
 }
 
-static bool
-were_out_of_reach(const struct timeline *t, int64_t from, int64_t to)
+/* Returns the brokers that may have had the session between the two deliveries: those that the
+ * client visited, those that had not heard that it had left them, and their clones. */
+static uint32_t
+find_hosts(const struct judge *j, const struct delivery *first, const struct delivery *again)
 {
-    return timeline_were_apart(t, from, to) || timeline_were_two_down(t, from, to);
+    uint32_t hosts = 0;
+    EACH_LINKED(connection, c, first->connection->client->first) {
+        const struct connection *next = judge_next_accepted(c);
+        if (c->opened_at <= again->at &&
+            (c >= first->connection || !next ||
+             timeline_spread(j->timeline, next->broker, next->accepted_at, c->broker,
+                             first->at - PROMPT_MS,
+                             BOUND_session_change_not_replicated) != SPREAD_REACHED))
+            hosts |= 1u << c->broker;
+    }
+    EACH_ROW(incident, i, j->history, incidents)
+        if (i->kind == INCIDENT_OLD_DISK && (int64_t)i->began_ms <= again->at &&
+            hosts >> i->other & 1)
+            hosts |= 1u << i->broker;
+    return hosts;
+}
+
+/* Hosts that run hand a session over directly.  The other brokers, which keep its replica, matter
+ * only if a host was out of reach at some time before the repeat. */
+static bool
+were_out_of_reach(const struct timeline *t, uint32_t hosts, int64_t from, int64_t to,
+                  int64_t repeated_at)
+{
+    bool needs_replica =
+        timeline_lasted(t, CRASHES | STOPS | DISK_TROUBLES, hosts, from - PROMPT_MS, repeated_at) ||
+        timeline_were_apart_from(t, hosts, hosts, from, repeated_at);
+    return needs_replica && (timeline_were_apart_from(t, hosts, ANY_BROKER, from, to) ||
+                             timeline_were_two_down(t, from, to));
 }
 
 /* A broker that starts from a backup knows as much as one that has been down since the backup, and
@@ -275,22 +316,24 @@ may_repeat(struct judge *j, const struct delivery *first, const struct delivery 
         first->qos < 2 ? BOUND_qos1_repeated_after_fault : BOUND_qos2_repeated_without_replica;
     /* A slow reader gets the last packets of its connection long after the broker has crashed. */
     const struct connection *c = first->connection;
-    int64_t crashed_at         = timeline_next(t, CRASHES, 1u << c->broker, c->accepted_at);
-    int64_t from               = earlier_of(first->at - first->unread_ms, crashed_at) - LATENCY_MS;
-    int64_t to                 = earlier_of(settled_at + bound, again->at);
-    int64_t rival_at           = rival_since(j, first);
-    bool    has_moved          = timeline_began(t, DISK_LOSSES, ANY_BROKER, from, again->at) ||
+    int64_t  crashed_at        = timeline_next(t, CRASHES, 1u << c->broker, c->accepted_at);
+    int64_t  from              = earlier_of(first->at - first->unread_ms, crashed_at) - LATENCY_MS;
+    int64_t  to                = earlier_of(settled_at + bound, again->at);
+    int64_t  rival_at          = rival_since(j, first);
+    uint32_t hosts             = find_hosts(j, first, again);
+    bool     has_moved         = timeline_began(t, NEW_DISKS, hosts, from, again->at) ||
                      judge_has_changed_brokers(first->connection, again->connection) ||
                      rival_at != NEVER;
     /* A broker that is down learns nothing.  So a fault begins when the first broker went down, and
      * lasts until the client's former broker has heard of its move. */
-    int64_t known_at   = earlier_of(all_running_at(j->history, to), again->at);
-    bool lacks_replica = has_moved && (were_out_of_reach(t, earlier_of(from, rival_at), known_at) ||
+    int64_t known_at      = earlier_of(all_running_at(j->history, to), again->at);
+    bool    lacks_replica = has_moved && (were_out_of_reach(t, hosts, earlier_of(from, rival_at),
+                                                            known_at, again->at) ||
                                        is_stuck_at_backup(j, again->connection, known_at));
     lacks_replica |= is_from_second_session(j, first);
     if (first->qos == 2 ? judge_excuses(j, EXCEPTION_qos2_repeated_without_replica, lacks_replica)
                         : judge_excuses(j, EXCEPTION_qos1_repeated_after_fault,
-                                        lacks_replica || timeline_crashed(t, ANY_BROKER, from, to)))
+                                        lacks_replica || timeline_crashed(t, hosts, from, to)))
         return true;
     return judge_excuses(j, EXCEPTION_session_not_saved, was_answer_not_saved(j, first, again));
 }
@@ -374,10 +417,11 @@ was_held_up_twice(const struct judge *j, const struct attempt *first, const stru
                            second->sent_at, BOUND_publisher_moved_in_fault) == SPREAD_HELD_UP;
 }
 
-/* The client got `late`, although it had got `overtaker`, which was published after it. */
+/* The client got `late`, although it had got `early`, which was published after it. */
 static void
-check_overtaking(struct judge *j, const struct delivery *late, const struct message *overtaker)
+check_overtaking(struct judge *j, const struct delivery *late, const struct delivery *early)
 {
+    const struct message    *overtaker  = early->message;
     const struct timeline   *t          = j->timeline;
     const struct message    *m          = late->message;
     const struct connection *connection = sole_connection(m);
@@ -408,7 +452,8 @@ check_overtaking(struct judge *j, const struct delivery *late, const struct mess
     if (!judge_excuses(j, EXCEPTION_publisher_moved_in_fault, is_held_up) &&
         !judge_excuses(j, EXCEPTION_session_change_not_replicated, may_have_skipped(j, late)) &&
         !judge_excuses(j, EXCEPTION_removed_by_retention,
-                       j->history->has_retention && late->connection->previous))
+                       late->connection != early->connection &&
+                           losses_was_removed_unread(j, m, late->connection->client, early->at)))
         judge_violate(j, RULE_delivered_in_order, "%s got %s of %s from %c at %.3f, after %s",
                       late->connection->client->name, m->text, m->publisher->name,
                       LETTER(late->connection->broker), SECONDS(late->at), overtaker->text);
@@ -443,7 +488,7 @@ check_deliveries(struct judge *j, const struct client *client)
             continue;
         const struct delivery **top = &newest[m->publisher - h->clients].of_lane[m->lane];
         if (*top && is_of_same_session(d, *top) && (*top)->message->number > m->number)
-            check_overtaking(j, d, (*top)->message);
+            check_overtaking(j, d, *top);
         else
             *top = d;
     }

@@ -1,6 +1,6 @@
 /* The rules about shared subscriptions.  Each lane has at most one share, so all deliveries of a
  * message to clients with ROLE_MEMBER belong to the same share. */
-#include "sim/whole/rules/judge.h"
+#include "sim/whole/rules/losses.h"
 
 static bool
 is_to_member(const struct delivery *d)
@@ -36,12 +36,23 @@ has_lost_member(const struct history *h, uint32_t lane, int64_t after)
     return false;
 }
 
+/* The share may have kept the message for any of its members. */
+static bool
+was_removed_unread(const struct judge *j, const struct message *m)
+{
+    EACH_ROW(interest, i, j->history, interests)
+        if (i->connection->client->role == ROLE_MEMBER && i->lane == m->lane &&
+            losses_was_removed_unread(j, m, i->connection->client, NEVER))
+            return true;
+    return false;
+}
+
 static void
 check_is_delivered(struct judge *j, const struct message *m)
 {
     const struct history  *h         = j->history;
     const struct delivery *swallowed = NULL;
-    if (m->qos == 0 || !m->copies || m->attempts->sent_at < h->prepared_at)
+    if (m->qos == 0 || !losses_was_stored(j, m) || m->attempts->sent_at < h->prepared_at)
         return;
     EACH_LINKED(delivery, d, m->deliveries) {
         if (is_to_member(d) && !d->is_swallowed)
@@ -54,12 +65,12 @@ check_is_delivered(struct judge *j, const struct message *m)
                       swallowed->connection->client->name, m->text,
                       LETTER(swallowed->connection->broker), SECONDS(swallowed->at));
     else if (find_anchor(h, m->lane) &&
-             !judge_excuses(j, EXCEPTION_removed_by_retention, h->has_retention) &&
+             !judge_excuses(j, EXCEPTION_removed_by_retention, was_removed_unread(j, m)) &&
              !judge_excuses(j, EXCEPTION_lost_with_member_session,
                             m->qos == 2 && has_lost_member(h, m->lane, m->attempts->sent_at)))
         judge_violate(j, RULE_share_misses_nothing,
-                      "no member got %s with QoS %u, stored by %c at %.3f", m->text, m->qos,
-                      LETTER(m->copies->origin), SECONDS(m->copies->stored_at));
+                      "no member got %s with QoS %u, sent to %c at %.3f", m->text, m->qos,
+                      LETTER(m->attempts->broker), SECONDS(m->attempts->sent_at));
 }
 
 /* Returns the latest time at which the delivery may still have been in flight for a broker. */
@@ -162,7 +173,10 @@ may_repeat(struct judge *j, const struct delivery *first, const struct delivery 
                       again->qos == 2 && again->has_dup_flag &&
                           again->connection->client == first->connection->client &&
                           judge_has_changed_brokers(first->connection, again->connection) &&
-                          timeline_were_two_down(t, first->at, again->at)))
+                          timeline_were_two_down(t, first->at, again->at) &&
+                          timeline_lasted(t, CRASHES | STOPS,
+                                          in_flight_at(first, first->at, again->at),
+                                          first->at - PROMPT_MS, again->at)))
         return true;
 
     /* Both sides may have taken the message for theirs long before a member had room for it. */

@@ -1,7 +1,7 @@
 /* The rules about the retained states of devices.  A device publishes "online" on each connection,
  * has the will "offline", and may publish "asleep" before it sends DISCONNECT.  Two states count as
  * equal if they have the same word. */
-#include "sim/whole/rules/judge.h"
+#include "sim/whole/rules/losses.h"
 
 static bool
 are_alike(const struct message *a, const struct message *b)
@@ -58,8 +58,16 @@ has_lost_interest(const struct judge *j, const struct client *watcher)
 static bool
 is_lost_with_disk(const struct judge *j, const struct client *device, const struct delivery *last)
 {
-    return last && timeline_began(j->timeline, DISK_LOSSES, ANY_BROKER, last->at, NEVER) &&
-           (!last->message->copies || judge_may_seem_earlier(j, device->last));
+    if (!last)
+        return false;
+    struct change seen = {last->message, last->connection->broker,
+                          last->at - last->unread_ms - LATENCY_MS, last->at};
+    if (!last->message->copies && losses_lost_at(j, seen) != NEVER)
+        return true;
+    EACH_LINKED(connection, c, device->first)
+        if (timeline_began(j->timeline, NEW_DISKS, 1u << c->broker, last->at, NEVER))
+            return !last->message->copies || judge_may_seem_earlier(j, device->last);
+    return false;
 }
 
 static void
@@ -70,14 +78,16 @@ check_is_seen(struct judge *j, const struct client *device, const struct client 
     EACH_ROW(delivery, d, j->history, deliveries)
         if (d->connection->client == watcher && d->message->publisher == device && !d->is_swallowed)
             last = d;
-    const struct message *seen = last ? last->message : NULL;
+    const struct message *seen      = last ? last->message : NULL;
+    const struct message *published = state ? state : device->blank;
     if (are_alike(seen, state) || !watcher->is_served)
         return;
     if (watcher->role == ROLE_NEWCOMER)
         judge_violate(j, RULE_newcomer_sees_state, "%s has %s, but a new subscriber at %c got %s",
                       device->name, text_or_none(state), LETTER(watcher->last->broker),
                       text_or_none(seen));
-    else if (!judge_excuses(j, EXCEPTION_removed_by_retention, j->history->has_retention) &&
+    else if (!judge_excuses(j, EXCEPTION_removed_by_retention,
+                            published && losses_was_removed_unread(j, published, watcher, NEVER)) &&
              !judge_excuses(j, EXCEPTION_lost_with_disk, is_lost_with_disk(j, device, last)) &&
              !judge_excuses(j, EXCEPTION_session_change_not_replicated,
                             has_lost_interest(j, watcher)))
@@ -87,15 +97,15 @@ check_is_seen(struct judge *j, const struct client *device, const struct client 
                       SECONDS(last ? last->at : NEVER));
 }
 
-/* If a bit flips in a will that no peer has yet, its broker has no state and the peers keep the
+/* If a bit flips in a state that no peer has, its broker has no state and the peers keep the
  * previous one. */
 static bool
-is_only_will_damaged(const struct judge *j, const struct connection *c)
+is_only_copy_damaged(const struct judge *j, const struct connection *c, const struct message *state)
 {
-    return c->will && !c->will->copies && !c->client->state_at[c->broker] && c->ended_at != NEVER &&
-           timeline_began(j->timeline, 1 << INCIDENT_FLIPPED_BIT, 1u << c->broker, c->ended_at,
-                          NEVER) &&
-           timeline_is_lost(j->timeline, c->broker, c->ended_at, BOUND_lost_with_disk);
+    int64_t made_at = state == c->birth ? c->accepted_at : c->ended_at;
+    return state && !state->copies && !c->client->state_at[c->broker] &&
+           losses_damaged_at(j, state->topic, state->text, c->broker, 0) != NEVER &&
+           timeline_is_lost(j->timeline, c->broker, made_at, BOUND_lost_with_disk);
 }
 
 static void
@@ -106,7 +116,10 @@ check_device(struct judge *j, const struct client *device)
     const struct connection *c     = device->last;
     if (c && c->accepted_at == NEVER)
         c = judge_previous_accepted(c);
-    if (c && judge_excuses(j, EXCEPTION_lost_with_disk, is_only_will_damaged(j, c)))
+    if (c && judge_excuses(j, EXCEPTION_lost_with_disk,
+                           is_only_copy_damaged(j, c, c->birth) ||
+                               is_only_copy_damaged(j, c, c->farewell) ||
+                               is_only_copy_damaged(j, c, c->will)))
         return;
     for (uint32_t broker = 1; broker < WORLD_BROKERS_MAX; broker++)
         if (h->started_at[broker] != NEVER && device->state_at[broker] != state) {

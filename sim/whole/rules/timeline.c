@@ -82,6 +82,7 @@ part(struct timeline *t, uint32_t broker, uint32_t others, int64_t from, int64_t
             s->parted[broker] |= (uint8_t)(1u << other);
             s->parted[other] |= (uint8_t)(1u << broker);
             s->apart[broker] |= (uint8_t)((uint32_t)is_apart << other);
+            s->apart[other] |= (uint8_t)((uint32_t)is_apart << broker);
         }
 }
 
@@ -375,22 +376,39 @@ timeline_was_calm(const struct timeline *t, int64_t from, int64_t to)
 /* ---- questions about steps ---- */
 
 bool
-timeline_has_changed(const struct timeline *t, int64_t from, int64_t to)
+timeline_has_changed(const struct timeline *t, uint32_t brokers, int64_t from, int64_t to)
 {
     EACH_STEP(s, t, from, to)
-        if (s->started != 0)
+        if ((s->started & brokers) != 0)
             return true;
-    return timeline_began(t, CRASHES | STOPS, ANY_BROKER, from, to);
+    return timeline_began(t, CRASHES | STOPS, brokers, from, to);
 }
 
 bool
 timeline_were_apart(const struct timeline *t, int64_t from, int64_t to)
 {
+    return timeline_were_apart_from(t, ANY_BROKER, ANY_BROKER, from, to);
+}
+
+bool
+timeline_were_apart_from(const struct timeline *t, uint32_t brokers, uint32_t others, int64_t from,
+                         int64_t to)
+{
     EACH_STEP(s, t, from, to)
         EACH_BROKER(broker)
-            if (s->running >> broker & 1 && (s->apart[broker] & s->running) != 0)
+            if ((s->running & brokers) >> broker & 1 &&
+                (s->apart[broker] & s->running & others) != 0)
                 return true;
     return false;
+}
+
+uint32_t
+timeline_contacts(const struct timeline *t, uint32_t broker, int64_t from, int64_t to)
+{
+    uint32_t contacts = 0;
+    EACH_STEP(s, t, from + STEP_MS, to > from + STEP_MS ? to : from + STEP_MS)
+        contacts |= contacts_of(s, broker);
+    return contacts;
 }
 
 bool
@@ -406,9 +424,8 @@ timeline_stayed_parted(const struct timeline *t, uint32_t broker, uint32_t other
 bool
 timeline_was_isolated(const struct timeline *t, uint32_t broker, int64_t from, int64_t to)
 {
-    EACH_STEP(s, t, from + STEP_MS, to > from + STEP_MS ? to : from + STEP_MS)
-        if (contacts_of(s, broker) != 0)
-            return false;
+    if (timeline_contacts(t, broker, from, to) != 0)
+        return false;
     EACH_BROKER(other)
         if (other != broker && t->history->started_at[other] <= from)
             return true;

@@ -24,7 +24,8 @@ enum {
 enum {
     CRASHES       = 1 << INCIDENT_KILL | 1 << INCIDENT_POWER_CUT,
     STOPS         = 1 << INCIDENT_STOP,
-    DISK_LOSSES   = 1 << INCIDENT_EMPTY_DISK | 1 << INCIDENT_OLD_DISK | 1 << INCIDENT_FLIPPED_BIT,
+    NEW_DISKS     = 1 << INCIDENT_EMPTY_DISK | 1 << INCIDENT_OLD_DISK,
+    DISK_LOSSES   = NEW_DISKS | 1 << INCIDENT_FLIPPED_BIT,
     DISK_TROUBLES = 1 << INCIDENT_FULL_DISK | 1 << INCIDENT_FAILING_DISK | 1 << INCIDENT_SLOW_DISK,
     CLOCK_STEPS   = 1 << INCIDENT_CLOCK_STEP,
 };
@@ -47,10 +48,15 @@ bool timeline_crashed(const struct timeline *t, uint32_t brokers, int64_t from, 
 bool timeline_lasted(const struct timeline *t, uint32_t kinds, uint32_t brokers, int64_t from,
                      int64_t to);
 
-/* Did a broker go down or start in the span? */
-bool timeline_has_changed(const struct timeline *t, int64_t from, int64_t to);
+/* Did one of these brokers go down or start in the span? */
+bool timeline_has_changed(const struct timeline *t, uint32_t brokers, int64_t from, int64_t to);
 /* Were two running brokers apart, as rules.def defines it, at some time in the span? */
 bool timeline_were_apart(const struct timeline *t, int64_t from, int64_t to);
+/* Likewise, for one of the `brokers` and one of the `others`. */
+bool timeline_were_apart_from(const struct timeline *t, uint32_t brokers, uint32_t others,
+                              int64_t from, int64_t to);
+/* Returns the peers with which the broker was in contact at some time in the span. */
+uint32_t timeline_contacts(const struct timeline *t, uint32_t broker, int64_t from, int64_t to);
 /* Did faults part these two brokers during the whole span?  Others may have relayed between them.
  */
 bool timeline_stayed_parted(const struct timeline *t, uint32_t broker, uint32_t other, int64_t from,

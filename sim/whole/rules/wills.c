@@ -1,5 +1,5 @@
 /* The rules about wills.  Each connection of a device has a will with a text of its own. */
-#include "sim/whole/rules/judge.h"
+#include "sim/whole/rules/losses.h"
 
 /* Returns the latest time at which a broker without a fault notices that the connection is lost. */
 static int64_t
@@ -66,7 +66,10 @@ check_is_sent(struct judge *j, const struct connection *c)
     /* If the will's message was lost with the only disk that had it, another broker would send the
      * will again from its record, unless the client returns first. */
     bool is_lost = c->next && timeline_is_lost(t, c->broker, due, BOUND_will_not_saved);
-    if (!judge_excuses(j, EXCEPTION_removed_by_retention, j->history->has_retention) &&
+    if (!judge_excuses(
+            j, EXCEPTION_removed_by_retention,
+            losses_is_removed_everywhere(j, (struct change){c->will, c->broker, c->heard_at,
+                                                            due + BOUND_will_waits_for_cluster})) &&
         !judge_excuses(j, EXCEPTION_will_not_saved, was_never_saved(j, c) || is_lost) &&
         !judge_excuses(j, EXCEPTION_will_dropped_on_return, is_dropped) &&
         !judge_excuses(j, EXCEPTION_clocks_order_connections, judge_may_seem_earlier(j, c)))
@@ -192,9 +195,11 @@ repairs_state(const struct judge *j, const struct copy *first, const struct copy
     if (!judge_has_true_time(j, first) || !judge_has_true_time(j, second))
         return judge_was_unaware(j, first, second, 0);
     /* Retention may have removed the other state, which is older than the will. */
-    if (j->history->has_retention && first->origin == second->origin &&
-        timeline_were_apart(t, first->stored_at, second->stored_at))
-        return true;
+    EACH_ROW(stay, s, j->history, stays)
+        if (s->message != first->message && s->message->publisher == first->message->publisher &&
+            losses_has_aged_out(j, s) && first->origin == second->origin &&
+            timeline_were_apart(t, first->stored_at, second->stored_at))
+            return true;
     EACH_ROW(copy, other, j->history, copies) {
         if (!other->message || other->message == first->message ||
             other->message->publisher != first->message->publisher)
