@@ -339,6 +339,7 @@ gaps_persisted(struct broker *b, const struct gap_list *gaps, uint64_t lsn)
     }
 }
 
+/* long: it has a case for each kind of commit. */
 static enum err
 on_persisted(struct broker *b, const struct fact *f)
 {

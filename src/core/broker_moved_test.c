@@ -267,8 +267,8 @@ check_that_the_exchange_ends(uint32_t tombstones, uint64_t nonce)
 {
     struct desk              d;
     const struct member_info member = {at_port(OLD), STR("gone"), 0, 77, 0};
-    const struct frame       forget = {
-              .kind = FRAME_FORGET, .forget = {.addr = member.addr, .version = 3, .nonce = NONCE_LEFT}};
+    struct frame             forget = {.kind = FRAME_FORGET};
+    forget.forget = (struct frame_forget){.addr = member.addr, .version = 3, .nonce = NONCE_LEFT};
     open_moved_desk(&d);
     link_up(&d, 1, PEER, 7);
     link_up(&d, 2, THIRD, 8);

@@ -8,8 +8,6 @@
 #include "core/types/types_retained.h"
 #include "core/types/vector.h"
 
-#include <stdlib.h>
-
 /* ---- whose turn it is ---- */
 
 /* Is every message visible that this broker has sealed or heard of? */
@@ -139,6 +137,21 @@ store_copy(struct broker *b, const struct stream *s, const struct retained_item 
         &(struct pending){.commit = {.kind = COMMIT_BATCH}, .batch = batch, .is_copy = true});
 }
 
+/* This is Shell's sort.  Core does not call qsort(), whose order of equal items differs by libc. */
+static void
+sort_items(const struct retained_item **at, uint32_t count)
+{
+    for (uint32_t gap = count; gap > 1;) {
+        gap = gap / 3 + 1;
+        for (uint32_t i = gap, k; i < count; i++) {
+            const struct retained_item *item = at[i];
+            for (k = i; k >= gap && compare_origins_and_stamps(&at[k - gap], &item) > 0; k -= gap)
+                at[k] = at[k - gap];
+            at[k] = item;
+        }
+    }
+}
+
 void
 unstored_copies_tick(struct broker *b)
 {
@@ -148,7 +161,7 @@ unstored_copies_tick(struct broker *b)
         return;
     const struct retained_item **due = mem_new(u->retained.count * sizeof(struct retained_item *));
     uint32_t                     count = collect_due(b, due);
-    qsort(due, count, sizeof(struct retained_item *), compare_origins_and_stamps);
+    sort_items(due, count);
     const struct stream *s = count > 0 ? obtain_stream(b, &due[0]->entry) : NULL;
     for (uint32_t i = 0; s && i < count && b->commits.carriers < COPIES_AT_ONCE_MAX; i++)
         if (can_follow(s, &due[i]->entry))
