@@ -3,6 +3,7 @@
 #include "base/text.h"
 #include "base/when.h"
 #include "cli/cli.h"
+#include "cli/delete_preview.h"
 #include "cli/print/progress.h"
 #include "cli/print/view.h"
 
@@ -13,7 +14,7 @@
 
 #define NAME "delete"
 
-enum { POLL_MS = 100, CONNECT_MS = 3000, ANSWER_MS = 600000, PARAMS_MAX = 4 };
+enum { POLL_MS = 100, CONNECT_MS = 3000, ANSWER_MS = 600000, PARAMS_MAX = 5 };
 
 static const struct option_row rows[] = {
     CLI_BROKER_ROWS,
@@ -21,9 +22,10 @@ static const struct option_row rows[] = {
     {"before", OPTION_TEXT, NULL, "TIME",
      "only older messages: 30d, yesterday, \"2026-01-31 14:30\""},
     {"id", OPTION_LIST, NULL, "ID", "delete this message instead; repeatable"},
+    {"messages-only", OPTION_FLAG, NULL, "", "keep the statistics, so that charts stay"},
     {"retained", OPTION_FLAG, NULL, "", "only clear the retained messages; the history stays"},
     {"all", OPTION_FLAG, NULL, "", "allow a filter that has only wildcards, such as '#'"},
-    {"dry-run", OPTION_FLAG, NULL, "", "only count the messages"},
+    {"dry-run", OPTION_FLAG, NULL, "", "only show what would be deleted"},
     {"yes", OPTION_FLAG, NULL, "", "do not ask at a terminal"},
     {"status", OPTION_FLAG, NULL, "", "delete nothing; show how far the brokers have erased"},
     {"timeout", OPTION_TIME, "10m", "TIME", "how long to wait for the brokers to erase"},
@@ -34,11 +36,14 @@ static const struct command_line usage = {
     .about = "Deletes messages for good, at all brokers. Readers stop getting them at once, and\n"
              "the command waits until each reachable broker has erased them from its files.\n"
              "A broker that is away does so when it returns. At a terminal, the command first\n"
-             "shows how many messages it would delete, and asks.\n\n"
+             "shows what it would delete, and asks.\n\n"
+             "The statistics of these topics and times are deleted, too, even if their\n"
+             "messages are long gone. To free space and keep the charts, use --messages-only.\n\n"
              "Deleting needs an administrator; --retained needs only the right to publish.\n"
              "--topic, --id, --all and --yes are never taken from the environment.",
     .examples = "  hearsay delete --topic 'cars/7/#'\n"
                 "  hearsay delete --topic 'cars/+/position' --before 7d --dry-run\n"
+                "  hearsay delete --topic 'home/#' --before 7d --messages-only\n"
                 "  hearsay delete --id 00c0ffee00c0ffee-42\n"
                 "  hearsay delete --topic 'lamps/#' --retained\n",
     CLI_ROWS(rows),
@@ -49,7 +54,7 @@ struct request {
     char                before[WALL_TEXT_BYTES];
     struct hearsay_pair param[PARAMS_MAX];
     size_t              param_count;
-    bool                is_retained;
+    bool                is_retained, is_messages_only;
 };
 
 /* ---- options ---- */
@@ -84,12 +89,17 @@ read_request(const struct options *o, struct request *r)
     const struct option_value *ids    = options_value(o, "id");
     const char                *before = options_text(o, "before");
     r->is_retained                    = options_flag(o, "retained");
+    r->is_messages_only               = options_flag(o, "messages-only");
     if (options_value(o, "topic")->flags + is_typed(o, "id") + options_flag(o, "status") != 1)
         return "give either one --topic FILTER, or --id ID, or --status";
     if ((before != NULL) + r->is_retained > is_typed(o, "topic"))
         return "--before and --retained need --topic, and exclude each other";
     if ((before || is_typed(o, "before")) && !(before && read_before(before, r->before)))
         return "--before takes an age such as 30d, or a moment such as yesterday or 2026-01-31";
+    if (r->is_messages_only && r->is_retained)
+        return "--retained deletes no history, so leave out either it or --messages-only";
+    if (r->is_messages_only)
+        r->param[r->param_count++] = (struct hearsay_pair){"messages-only", "1"};
     if (before)
         r->param[r->param_count++] = (struct hearsay_pair){"before", r->before};
     if (is_typed(o, "all") && options_flag(o, "all"))
@@ -123,7 +133,8 @@ static const struct broker_state {
      "cannot be reached, and deletes when it returns; repeat the command then if it has accepted "
      "such messages meanwhile",
      EXIT_OK},
-    {"unsupported", "runs a release that cannot delete; upgrade it", EXIT_ERROR},
+    {"unsupported", "runs a release that cannot delete, or lacks --messages-only; upgrade it",
+     EXIT_ERROR},
     {"damaged", "cannot erase the messages; see its log", EXIT_ERROR},
 };
 
@@ -210,6 +221,10 @@ send_request(struct hearsay *h, struct request *r, bool is_dry_run, struct view 
     r->param[r->param_count]   = (struct hearsay_pair){"dry-run", "1"};
     enum hearsay_status status = hearsay_delete(h, (const char *)r->path.p, r->param,
                                                 r->param_count + is_dry_run, &body, &bytes);
+    if (status == HEARSAY_REFUSED && r->is_messages_only &&
+        strstr(hearsay_text(h), "a parameter is unknown"))
+        fprintf(stderr, "hearsay " NAME ": this broker lacks --messages-only, and would delete the "
+                        "statistics without that option: upgrade it first\n");
     if (status != HEARSAY_OK)
         return cli_fail(NAME, h, status);
     if (view_open(answer, str_of(body)))
@@ -229,7 +244,10 @@ print_count(FILE *to, const struct request *r, const struct view *answer, const 
     if (delayed > 0)
         fprintf(to, " and %llu delayed message%s", delayed, delayed == 1 ? "" : "s");
     fprintf(to, " %s\n", ending);
-    if (count + delayed == 0 && r->ids.n == 0 && r->before[0] == '\0')
+    if (r->is_messages_only)
+        fprintf(to, "The statistics would stay.\n");
+    bool has_series = !r->is_retained && delete_preview_print(to, answer);
+    if (count + delayed == 0 && !has_series && r->ids.n == 0 && r->before[0] == '\0')
         fprintf(stderr, "hearsay " NAME ": nothing matches at this broker; 'hearsay topics' lists "
                         "the topics, and a filter such as 'home/#' includes subtopics\n");
 }

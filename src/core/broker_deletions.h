@@ -20,5 +20,7 @@ const struct deletions *broker_deletions(const struct broker *b);
 void broker_fetch_deletions(struct broker *b, const struct addr *from);
 /* Returns false if the member in this slot of the roster is known to lack CAN_ERASE. */
 bool broker_knows_deletions(const struct broker *b, uint8_t slot);
+/* Does the same for CAN_KINDS. */
+bool broker_knows_deletion_kinds(const struct broker *b, uint8_t slot);
 
 #endif

@@ -129,6 +129,12 @@ broker_knows_deletions(const struct broker *b, uint8_t slot)
 }
 
 bool
+broker_knows_deletion_kinds(const struct broker *b, uint8_t slot)
+{
+    return member_can(b, slot, CAN_KINDS);
+}
+
+bool
 broker_takes_long(const struct broker *b, uint8_t slot)
 {
     return member_can(b, slot, CAN_PART | CAN_LONG);

@@ -17,11 +17,12 @@ enum {
 };
 
 struct delete_request {
-    struct str  filter; /* valid; empty: `ids` name the messages */
-    struct wall before; /* not negative, or DELETION_ANY_TIME */
-    struct mark ids[DELETE_IDS_MAX];
-    uint32_t    id_count;
-    bool        is_dry_run;
+    struct str         filter; /* valid; empty: `ids` name the messages */
+    struct wall        before; /* not negative, or DELETION_ANY_TIME */
+    struct mark        ids[DELETE_IDS_MAX];
+    uint32_t           id_count;
+    bool               is_dry_run;
+    enum deletion_kind kind;
 };
 
 struct delete_result {
@@ -36,12 +37,16 @@ struct delete_result {
     uint64_t messages, delayed, bytes; /* what a dry run has found at this broker */
     /* The retained messages that the deletion covers.  The engine jetstream does not count them. */
     uint64_t retained;
+    /* After a dry run, the text of the INQUIRY_DELETION that finds what the statistics would lose.
+     * It is empty if the deletion leaves them alone, or the engine has none. */
+    struct str question;
 };
 typedef void delete_done(struct conn *c, const struct delete_result *result);
 
 /* Copies the request and starts it.  After OK, `done` is called later, unless the connection has
  * closed.  BUSY: too many requests are under way.  REFUSED: a reachable broker runs a release that
- * cannot delete.  The caller checks the right. */
+ * cannot delete.  STALE: a member's release does not know this kind of deletion.  The caller checks
+ * the right. */
 MUST_USE enum err server_start_deletion(struct conn *c, const struct delete_request *request,
                                         delete_done *done);
 

@@ -1,4 +1,4 @@
-/* inquiry.h - asks all brokers about their clients.
+/* inquiry.h - asks all brokers about their clients, or about what a deletion would remove.
  *
  * Sessions and refusals are known only to the broker that has them, but an operator should not have
  * to know which one that is.  So the broker that gets the HTTP request sends the same inquiry to
@@ -16,13 +16,20 @@ struct server;
 struct store_reply;
 
 enum {
-    INQUIRY_MS        = 3000,
-    INQUIRY_ROWS_MAX  = 1000,
-    INQUIRY_BYTES_MAX = 500 << 10, /* the rows of one answer, so that it fits into a frame */
+    INQUIRY_MS          = 3000,
+    INQUIRY_DELETION_MS = 15000, /* instead, since 100,000 series may have to be read */
+    INQUIRY_ROWS_MAX    = 1000,
+    INQUIRY_BYTES_MAX   = 500 << 10, /* the rows of one answer, so that it fits into a frame */
 };
 
 /* These numbers are part of the peer protocol. */
-enum inquiry_kind { INQUIRY_SESSIONS = 1, INQUIRY_REFUSALS, INQUIRY_KICK, INQUIRY_END };
+enum inquiry_kind {
+    INQUIRY_SESSIONS = 1,
+    INQUIRY_REFUSALS,
+    INQUIRY_KICK,
+    INQUIRY_END,
+    INQUIRY_DELETION, /* `text` and the only row are those of server_preview_deletion() */
+};
 enum inquiry_flag {
     INQUIRY_ALL   = 1, /* ask all members, and not only this broker */
     INQUIRY_EXACT = 2, /* `text` is a whole client id, and not something to search for */

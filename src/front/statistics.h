@@ -51,4 +51,10 @@ typedef void import_done(struct conn *c, const struct import_result *result);
  * follows in a later turn, unless the connection closes.  The result is as above. */
 MUST_USE enum err server_import_rows(struct conn *c, struct str page, import_done *done);
 
+/* Finds what a deletion would remove from this broker's statistics.  `body` is that of its record.
+ * `done` is called once, perhaps at once, with a borrowed JSON object (docs/operation/DELETE.md),
+ * or with an empty text if the deletion does not concern the statistics. */
+typedef void preview_done(struct server *s, void *ctx, struct str object);
+void server_preview_deletion(struct server *s, struct str body, preview_done *done, void *ctx);
+
 #endif

@@ -15,7 +15,7 @@ deletion_merge_ids(const struct delete_request *r, const struct deletions *set,
     memcpy(ids, r->ids, count * sizeof *ids);
     for (uint32_t i = 0; set && i < set->count; i++) {
         const struct deletion *old = &set->at[i];
-        if (old->filter.n > 0 || old->mark_count > MERGED_IDS_MAX - count)
+        if (old->filter.n > 0 || old->kind != r->kind || old->mark_count > MERGED_IDS_MAX - count)
             continue;
         memcpy(ids + count, old->marks, old->mark_count * sizeof *ids);
         count += old->mark_count;

@@ -9,8 +9,8 @@ enum {
     MERGED_IDS_MAX  = 1024,
 };
 
-/* Deletions are limited in number, so a new deletion by id absorbs the earlier ones that fit into
- * MERGED_IDS_MAX.  Writes the combined ids to `ids`, and returns their count. */
+/* Deletions are limited in number, so a new deletion by id absorbs the earlier ones of its kind
+ * that fit into MERGED_IDS_MAX.  Writes the combined ids to `ids`, and returns their count. */
 uint32_t deletion_merge_ids(const struct delete_request *r, const struct deletions *set,
                             struct mark ids[MERGED_IDS_MAX]);
 /* Returns false if the deletion in `r` would make the set grow beyond its limits. */

@@ -49,7 +49,7 @@ static struct {
     bool                 is_active;
     struct meter_reading reading[READINGS_MAX];
     uint32_t             reading_count;
-    struct meter_client  meter[METERS], eraser, reader;
+    struct meter_client  meter[METERS], eraser, cleaner, reader;
     uint64_t             shared_count[WORLD_BROKERS_MAX][TOPIC_COUNT]; /* of the field "all" */
 } meters;
 
@@ -142,6 +142,15 @@ on_deleted(void *ctx)
                          r->is_acknowledged && r->broker == m->caller.broker;
 }
 
+static void
+send_deletion_of_messages(void *ctx)
+{
+    struct meter_client *m = ctx;
+    if (!m->caller.is_waiting)
+        caller_request(&m->caller, cast_any_broker(), "DELETE /topics/meter/%23?messages-only=1",
+                       STR(""), ANSWER_MS);
+}
+
 /* The statistics commit for a list, and otherwise only every five minutes. */
 static void
 send_read(void *ctx)
@@ -174,6 +183,9 @@ troupe_meters(void)
     add_client(&meters.eraser, "eraser", on_deleted);
     if (world_chance(60))
         cast_repeat(3000, 20000, send_deletion, &meters.eraser);
+    add_client(&meters.cleaner, "cleaner", NULL);
+    if (world_chance(30))
+        cast_repeat(3000, 20000, send_deletion_of_messages, &meters.cleaner);
 }
 
 /* ---- the files at the end ---- */
@@ -270,8 +282,8 @@ judge_reading(uint32_t number, uint32_t members)
     snprintf(field, sizeof field, "r%u_", number);
     world_count("statistics: readings", r->counted_by != 0);
     world_count("statistics: deleted readings", r->is_deleted);
-    if (r->logged_by & ~r->counted_by ||
-        (r->topic == TOPIC_IMPORTED && r->is_acknowledged && !r->counted_by && !has_lost_disk()))
+    if (r->logged_by & ~r->counted_by || ((r->topic == TOPIC_IMPORTED || r->topic == TOPIC_PLAIN) &&
+                                          r->is_acknowledged && !r->counted_by && !has_lost_disk()))
         world_violation("reading_counts_once",
                         "%s of %s is in the logs %#x, but in the statistics %#x", field,
                         topic_names[r->topic], r->logged_by, r->counted_by);

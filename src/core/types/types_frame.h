@@ -80,13 +80,14 @@ enum capability {
     CAN_INQUIRY  = 1 << 27, /* answers inquiries about its clients (front/inquiry.h) */
     CAN_CLOCKS   = 1 << 28, /* reads and sends CLOCKS (core/past.h) */
     CAN_ALARMS   = 1 << 29, /* guards the states of alarms, and reads groups with several filters */
+    CAN_KINDS    = 1 << 30, /* knows DELETE_MESSAGES_ONLY, and answers INQUIRY_DELETION */
 };
 /* Ours. */
 enum {
     CAPABILITIES = CAN_PART | CAN_HOLD_OFF | CAN_RECORDS | CAN_LONG | CAN_USERS | CAN_COMPLETE |
                    CAN_LATER | CAN_TAKE | CAN_SPARE | CAN_GROUP | CAN_RUNS | CAN_NEWCOMER |
                    CAN_OWNER | CAN_RELAY | CAN_SHARE | CAN_DEFER | CAN_ERASE | CAN_DENY |
-                   CAN_INQUIRY | CAN_CLOCKS | CAN_ALARMS
+                   CAN_INQUIRY | CAN_CLOCKS | CAN_ALARMS | CAN_KINDS
 };
 
 struct frame_hello {

@@ -7,6 +7,7 @@
 #include "front/cluster.h"
 #include "front/deletions.h"
 #include "front/http/http_feature.h"
+#include "front/inquiry.h"
 #include "front/partners.h"
 #include "front/past.h"
 #include "front/render.h"
@@ -52,9 +53,14 @@ problem_of(enum err err)
         return (struct http_problem){409, "older_broker",
                                      "a reachable broker runs a release that cannot delete: "
                                      "'hearsay delete --status' names it; upgrade it first"};
+    if (err == ERR_STALE)
+        return (struct http_problem){
+            409, "older_broker",
+            "a member of the cluster runs a release that cannot keep the statistics, so nothing "
+            "was deleted: upgrade all brokers, or 'hearsay forget' one that is gone for good"};
     if (err == ERR_BUSY)
         return (struct http_problem){503, "too_many",
-                                     "8 requests to delete are under way: try again later"};
+                                     "too many requests to delete are under way: try again later"};
     if (err == ERR_LIMIT)
         return (struct http_problem){
             507, "too_many",
@@ -68,6 +74,52 @@ problem_of(enum err err)
     return (struct http_problem){
         503, "unreadable",
         "the messages cannot be read from disk, so nothing was deleted: use another broker"};
+}
+
+static bool
+is_same_answer(const struct inquired_broker *a, const struct inquired_broker *b)
+{
+    return a->problem == b->problem && str_eq(buf_str(&a->answer.rows), buf_str(&b->answer.rows));
+}
+
+/* Appends the object for the first of these brokers, and names all that have the same answer. */
+static void
+render_loss(struct buf *out, const struct inquired_broker *broker, uint32_t count)
+{
+    struct str         rows = buf_str(&broker->answer.rows);
+    struct inquiry_row row;
+    for (uint32_t i = 0; i < count; i++)
+        if (is_same_answer(broker, &broker[i])) {
+            render(out, i == 0 ? STR("{\"brokers\":[") : STR(","));
+            render_text(out, str_of(broker[i].name));
+        }
+    render(out, STR("],"));
+    if (inquiry_get_row(&rows, &row))
+        render(out, str_cut(row.object, 1, row.object.n));
+    else
+        buf_sayf(out, "\"problem\":\"%s\"}", broker->problem);
+}
+
+/* Ends the answer to a dry run.  Each broker has statistics of its own, which may reach further
+ * back than those of this one. */
+static void
+reply_with_losses(struct conn *c, const struct inquiry *q, const struct inquired_broker *broker,
+                  uint32_t count)
+{
+    struct http_conn *h = conn_state(c);
+    (void)q;
+    render(&h->text, STR("\"statistics\":["));
+    for (uint32_t i = 0, shown = 0; i < count; i++) {
+        uint32_t first = 0;
+        while (!is_same_answer(&broker[first], &broker[i]))
+            first++;
+        if (first < i || (!broker[i].problem && broker[i].answer.rows.n == 0))
+            continue;
+        render(&h->text, shown++ > 0 ? STR(",") : STR(""));
+        render_loss(&h->text, broker + i, count - i);
+    }
+    render(&h->text, STR("],"));
+    reply_with_brokers(c, h);
 }
 
 static void
@@ -92,7 +144,15 @@ on_delete_done(struct conn *c, const struct delete_result *result)
     if (server_past(conn_server(c)).is_behind && server_has_others(conn_server(c)) &&
         server_past(conn_server(c)).phase != PAST_FETCHING)
         render(&h->text, STR("\"behind\":true,"));
-    reply_with_brokers(c, h);
+    const struct inquiry q = {
+        .kind = INQUIRY_DELETION, .flags = INQUIRY_ALL, .text = result->question};
+    const struct http_problem busy = problem_of(ERR_BUSY);
+    if (!result->is_dry_run)
+        reply_with_brokers(c, h);
+    else if (q.text.n == 0)
+        reply_with_losses(c, &q, NULL, 0);
+    else if (server_inquire(c, &q, reply_with_losses) != ERR_OK)
+        http_reply_problem_with(c, h, &busy, NULL);
 }
 
 /* Returns NULL or the error message, as does the next function. */
@@ -129,8 +189,11 @@ start_delete(struct conn *c, const struct http_ask *ask, bool has_filter)
     struct http_problem p = http_removal_read(ask, has_filter, has_filter ? "before" : "id", &r);
     if (p.status != 0)
         return p;
-    struct delete_request request = {
-        .filter = r.filter, .before = DELETION_ANY_TIME, .is_dry_run = r.is_dry_run};
+    struct delete_request request = {.filter     = r.filter,
+                                     .before     = DELETION_ANY_TIME,
+                                     .is_dry_run = r.is_dry_run,
+                                     .kind       = r.kind};
+
     const char *wrong = has_filter
                             ? read_before(r.extra, server_wall(conn_server(c)), &request.before)
                             : read_ids(r.extra, &request);
@@ -178,6 +241,8 @@ render_deletion(struct buf *out, const struct deletion *d)
         wall_text(d->before, time);
         buf_sayf(out, "\"before\":\"%s\",", time);
     }
+    if (d->kind != DELETE_EVERYTHING)
+        buf_sayf(out, "\"kind\":\"%.*s\",", STR_ARG(deletion_kind_name(d->kind)));
     if (d->filter.n > 0) {
         render(out, STR("\"filter\":"));
         render_text(out, d->filter);

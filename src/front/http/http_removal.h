@@ -1,10 +1,13 @@
 /* http_removal.h - what the requests that remove messages share.
  *
  * Other routes ignore parameters that they do not know.  These routes refuse them, because a
- * misspelt `dry-run` or `before` would destroy messages that the caller meant to keep. */
+ * misspelt `dry-run` or `before` would destroy messages that the caller meant to keep.  All
+ * releases that can delete do so.  Each further kind of deletion therefore has a parameter of its
+ * own, such as messages-only=1, which makes an older broker refuse the request. */
 #ifndef FRONT_HTTP_HTTP_REMOVAL_H
 #define FRONT_HTTP_HTTP_REMOVAL_H
 
+#include "core/topics/deletions.h"
 #include "front/http/http.h"
 
 #define HTTP_REF_CLEAR (UINT64_MAX - 16)
@@ -12,8 +15,9 @@
 
 /* A parsed request.  Its texts lie in `room` or in the request. */
 struct http_removal {
-    struct str filter;
-    bool       is_dry_run;
+    struct str         filter;
+    bool               is_dry_run;
+    enum deletion_kind kind;
     struct str extra; /* the value of the route's own parameter; empty if it was not given */
     uint8_t    room[HTTP_HEAD_BYTES_MAX];
 };
@@ -21,8 +25,8 @@ struct http_removal {
 /* Decodes the filter of the path into `room`, and checks it.  Status 0 means success. */
 struct http_problem http_read_filter(struct str raw, uint8_t *room, struct str *filter);
 
-/* Reads `dry-run`, `all`, the parameter `extra_name` unless that is NULL, and with `has_filter` the
- * filter of the path.  Status 0 means success. */
+/* Reads `dry-run`, `all`, and with `has_filter` the filter of the path.  Unless `extra_name` is
+ * NULL, it also reads that parameter and the kind of deletion.  Status 0 means success. */
 struct http_problem http_removal_read(const struct http_ask *ask, bool has_filter,
                                       const char *extra_name, struct http_removal *r);
 

@@ -30,7 +30,8 @@ reply_failure(struct conn *c, struct http_conn *h, enum err e)
                            "the body is no page of statistics: use 'hearsay import --history'");
     else if (e == ERR_FULL)
         http_reply_problem(c, h, 507, "disk_full",
-                           "the disk has no room for statistics: free some space");
+                           "the disk has no room for statistics: free some space, for example with "
+                           "'hearsay delete --messages-only'");
     else if (e == ERR_BUSY)
         http_reply_problem(c, h, 503, "too_many",
                            "the statistics are busy, or lag behind the log: try again soon");

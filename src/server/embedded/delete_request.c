@@ -15,6 +15,7 @@
 #include "core/types/page.h"
 #include "core/types/vector.h"
 #include "front/delays.h"
+#include "front/statistics.h"
 #include "io/entropy.h"
 #include "server/embedded/store_jobs.h"
 
@@ -50,10 +51,28 @@ conn_of(const struct delete_job *j)
     return c && !conn_is_closing(c) && j->server->life != LIFE_CLOSED ? c : NULL;
 }
 
+/* The statistics ignore the heads, so any mark can stand for them. */
+static void
+write_question(struct delete_job *j)
+{
+    const struct delete_request *r   = &j->request;
+    const struct mark            any = {1, 1};
+    const struct deletion        d   = {.kind       = r->kind,
+                                        .before     = r->before,
+                                        .filter     = r->filter,
+                                        .marks      = r->filter.n > 0 ? &any : r->ids,
+                                        .mark_count = r->filter.n > 0 ? 1 : r->id_count};
+    buf_reset(&j->body);
+    if (deletion_removes_readings(&d))
+        j->result.question = deletion_record(&d, j->key, &j->body).body;
+}
+
 static void
 finish_job(struct delete_job *j, enum err err)
 {
     j->result.err = err;
+    if (err == ERR_OK && j->request.is_dry_run)
+        write_question(j);
     if (conn_of(j))
         j->done(conn_of(j), &j->result);
     *j->slot = NULL;
@@ -155,10 +174,14 @@ make_deletion(struct delete_job *j)
     struct mark           *heads = (void *)j->heads.p;
     struct mark            ids[MERGED_IDS_MAX];
 
-    struct deletion d = {
-        .id = j->id, .made = j->made, .before = r->before, .filter = r->filter, .marks = heads};
-    d.mark_count = (uint32_t)(j->heads.n / sizeof *heads);
-    r->id_count  = deletion_sort_marks(r->ids, r->id_count, false);
+    struct deletion d = {.id     = j->id,
+                         .kind   = r->kind,
+                         .made   = j->made,
+                         .before = r->before,
+                         .filter = r->filter,
+                         .marks  = heads};
+    d.mark_count      = (uint32_t)(j->heads.n / sizeof *heads);
+    r->id_count       = deletion_sort_marks(r->ids, r->id_count, false);
     if (!knows_all_ids(r, &d)) {
         finish_job(j, ERR_NOTFOUND);
         return;
@@ -209,13 +232,16 @@ add_known_heads(struct delete_job *j)
     /* To replace an older deletion, the new one needs the streams that were forgotten since. */
     for (uint32_t i = 0; set && j->request.filter.n > 0 && i < set->count; i++) {
         const struct deletion *old = &set->at[i];
-        if (old->filter.n == 0 || old->mark_count > RETIRED_HEADS_MAX ||
-            !filter_covers(j->request.filter, old->filter))
+        if (old->filter.n == 0 || old->kind != j->request.kind ||
+            old->mark_count > RETIRED_HEADS_MAX || !filter_covers(j->request.filter, old->filter))
             continue;
         for (uint32_t k = 0; k < old->mark_count; k++)
             if (!vector_has(&j->visible, old->marks[k]))
                 add_head(j, old->marks[k]);
     }
+    /* Statistics may have outlived the whole log, and a deletion needs at least one head. */
+    if (j->heads.n == 0 && server_statistics_report(j->server).state)
+        add_head(j, (struct mark){j->id, 1});
 }
 
 static void
@@ -254,10 +280,9 @@ embedded_start_deletion(struct conn *c, const struct delete_request *request, de
 {
     struct server      *s    = c->server;
     struct delete_job **slot = s->embedded->deleting.jobs;
-    struct erasure      member[MEMBERS_MAX];
-    for (uint32_t i = server_erasures(s, member); i-- > 0;)
-        if (member[i].state == ERASURE_UNSUPPORTED)
-            return ERR_REFUSED;
+    enum err            e    = deleting_check_members(s, request->kind);
+    if (e != ERR_OK)
+        return e;
     while (*slot)
         if (++slot == s->embedded->deleting.jobs + DELETE_JOBS_MAX)
             return ERR_BUSY;

@@ -2,6 +2,7 @@
 
 #include "base/blob.h"
 #include "core/broker_deletions.h"
+#include "core/types/vector.h"
 #include "io/entropy.h"
 #include "server/dispatch/delays.h"
 #include "server/dispatch/dispatch.h"
@@ -82,6 +83,66 @@ covers_entry(const void *set, const struct entry *e)
     return deletions_cover(set, e);
 }
 
+/* What the store may erase while the statistics still need some covered messages.  On a full disk,
+ * this makes the room that they need to count those.  It is a blob, and borrows nothing. */
+struct partial_erasure {
+    const struct deletions *set;
+    struct vector           finished;   /* statistician_finished() */
+    bool                    awaits_ids; /* the statistics have yet to locate the deleted ids */
+    struct mark             marks[];    /* of `finished`; the set follows them */
+};
+
+static bool
+concerns_topic_partly(const void *ctx, struct str topic)
+{
+    return deletions_concern(((const struct partial_erasure *)ctx)->set, topic);
+}
+
+static bool
+covers_entry_partly(const void *ctx, const struct entry *e)
+{
+    const struct partial_erasure *p = ctx;
+    return deletions_cover(p->set, e) &&
+           (deletions_cover_readings(p->set, e) ? !p->awaits_ids
+                                                : vector_has(&p->finished, e->mark));
+}
+
+/* The store begins a pass for each version, so the version changes with the finished messages. */
+static void
+erase_partly(struct server *s, const struct deletions *set, bool awaits_ids)
+{
+    const struct vector *finished = statistician_finished(s);
+    uint64_t             version  = set->version + 1 + !awaits_ids;
+    for (uint32_t i = 0; i < finished->count; i++)
+        version += finished->at[i].seq;
+    version = version % INT64_MAX + 1;
+    if (version == s->embedded->deleting.store_version)
+        return;
+    struct partial_erasure *p =
+        blob_new(sizeof *p + finished->count * sizeof *p->marks + blob_bytes(set));
+    for (uint32_t i = 0; i < finished->count; i++)
+        p->marks[i] = finished->at[i];
+    p->set        = deletions_copy(set, p->marks + finished->count);
+    p->finished   = (struct vector){p->marks, finished->count, finished->count};
+    p->awaits_ids = awaits_ids;
+
+    s->embedded->deleting.store_version = version;
+    server_erase_deleted(
+        s, &(struct store_deletions){p, version, concerns_topic_partly, covers_entry_partly});
+    blob_drop(p);
+}
+
+/* Raises `needed` to the stored messages that may be deleted without their readings. */
+static void
+find_needed_messages(const struct server *s, const struct deletions *set, struct vector *needed)
+{
+    for (const struct deletion *d = set->at; d < set->at + set->count; d++)
+        for (uint32_t i = 0; !deletion_removes_readings(d) && i < d->mark_count; i++)
+            if (vector_seq(server_vector(s), d->marks[i].stream) > 0)
+                CHECK(vector_raise(needed, d->marks[i]) == ERR_OK);
+    vector_lower(needed, server_vector(s));
+}
+
 /* The store wipes the file once for each version.  That has to happen after the obsolete rows are
  * emptied, so until then the store gets the deletions under another version. */
 static void
@@ -93,11 +154,22 @@ continue_erasing(struct server *s)
         return;
     uint64_t version = x->obsolete.n > 0 ? set->version % INT64_MAX + 1 : set->version;
     empty_obsolete_rows(s);
-    if (version == x->store_version ||
-        (set->id_count > 0 && !statistician_has_noted(s, set->version)))
+    if (version == x->store_version)
         return;
-    x->store_version = version;
-    server_erase_deleted(s, &(struct store_deletions){set, version, concerns_topic, covers_entry});
+    struct vector needed = {0};
+    find_needed_messages(s, set, &needed);
+    bool awaits_ids      = set->id_count > 0 && !statistician_has_noted(s, set->version);
+    x->awaits_statistics = !vector_covers(statistician_finished(s), &needed);
+    if (x->awaits_statistics)
+        statistician_commit_if_counted(s, &needed);
+    if (!x->awaits_statistics && !awaits_ids) {
+        x->store_version = version;
+        server_erase_deleted(s,
+                             &(struct store_deletions){set, version, concerns_topic, covers_entry});
+    } else if (needed.count > 0) {
+        erase_partly(s, set, awaits_ids);
+    }
+    vector_fini(&needed);
 }
 
 static void

@@ -9,6 +9,8 @@
  *     this for itself.
  *  3. The store erases the messages, and wipes the WAL and the free pages (store/store_erase.h).
  *     The statistics drop their rows; for a deletion by id, they first have to see the message.
+ *     If a deletion leaves the readings, a message is erased only when the statistics have
+ *     committed it.  They count such messages even on a nearly full disk.
  *  4. The broker reports the version of its deletions, and its progress, to all members.  A member
  *     with another version fetches the deletions of its peers (core/gossip/compare.h).
  *
@@ -38,6 +40,7 @@ struct deleting {
     size_t     storing_bytes; /* the front of `obsolete` that is on its way to the disk */
     uint64_t   store_version; /* as last passed to the store */
     uint32_t   kept_count;    /* DELETIONS_KEPT, unless a test has lowered it */
+    bool       awaits_statistics; /* they have yet to commit messages that are to be erased */
 
     struct erasure_report sent, received[MEMBERS_MAX]; /* the latter by slot in the roster */
     struct mono           repeat_at;
@@ -63,6 +66,8 @@ void deleting_on_rows(struct server *s, const struct commit *c, enum err err);
 
 /* Sends this broker's report if it has changed, or is due again.  Do not call it from an effect. */
 void deleting_report(struct server *s);
+/* Returns OK, or the REFUSED or STALE of server_start_deletion(). */
+enum err deleting_check_members(const struct server *s, enum deletion_kind kind);
 /* Returns true if all members have erased the messages of all deletions, and know retirements. */
 bool deleting_may_retire(const struct server *s);
 void deleting_on_frame(struct server *s, const struct addr *from, struct str text);

@@ -94,6 +94,34 @@ deleting_on_frame(struct server *s, const struct addr *from, struct str text)
         broker_fetch_deletions(server_broker(s), from);
 }
 
+/* A member that is away counts for a newer kind, because it would skip that deletion when it
+ * returns, and could then no longer exchange statistics with the others. */
+enum err
+deleting_check_members(const struct server *s, enum deletion_kind kind)
+{
+    uint32_t reachable = reachable_slots(s);
+    for (uint32_t slot = ROSTER_SELF + 1; slot < MEMBERS_MAX; slot++) {
+        if (reachable >> slot & 1 && !broker_knows_deletions(server_broker(s), (uint8_t)slot))
+            return ERR_REFUSED;
+        if (kind != DELETE_EVERYTHING &&
+            !broker_knows_deletion_kinds(server_broker(s), (uint8_t)slot))
+            return ERR_STALE;
+    }
+    return ERR_OK;
+}
+
+static bool
+knows_all_deletions(const struct server *s, uint8_t slot)
+{
+    const struct deletions *set = server_deletions(s);
+    if (broker_knows_deletion_kinds(server_broker(s), slot))
+        return true;
+    for (uint32_t i = 0; set && i < set->count; i++)
+        if (set->at[i].kind != DELETE_EVERYTHING)
+            return false;
+    return broker_knows_deletions(server_broker(s), slot);
+}
+
 uint32_t
 embedded_erasures(const struct server *s, struct erasure at[MEMBERS_MAX])
 {
@@ -113,7 +141,7 @@ embedded_erasures(const struct server *s, struct erasure at[MEMBERS_MAX])
             e = (struct erasure){m->addr, (enum erasure_state)r->state, (uint32_t)r->percent};
         if (!(reachable >> slot & 1))
             e.state = ERASURE_UNREACHABLE;
-        else if (!broker_knows_deletions(server_broker(s), (uint8_t)slot))
+        else if (!knows_all_deletions(s, (uint8_t)slot))
             e.state = ERASURE_UNSUPPORTED;
         at[count++] = e;
     }

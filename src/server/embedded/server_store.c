@@ -358,7 +358,8 @@ server_on_tend(void *ctx)
     mqtt_server_tick(s->mqtt);
     gate_review(s);
     deleting_tick(s);
-    statistician_tick(s, s->embedded->disk.has_room && !s->embedded->disk.is_scarce);
+    statistician_tick(s, (s->embedded->disk.has_room && !s->embedded->disk.is_scarce) ||
+                             s->embedded->deleting.awaits_statistics);
     if (s->counters.reads != s->embedded->reads_tended) {
         s->embedded->reads_tended = s->counters.reads;
         s->embedded->reader_rests = false;

@@ -132,6 +132,9 @@ js_delete(struct conn *c, const struct delete_request *request, delete_done *don
                                                .request = *request,
                                                .result  = {.is_dry_run = request->is_dry_run}};
     j->request.filter = str_copy(&text, request->filter);
+    /* This engine has no statistics, so the kind that all releases know has the same effect. */
+    if (request->kind == DELETE_MESSAGES_ONLY)
+        j->request.kind = DELETE_EVERYTHING;
     heads_refresh_all(js, &j->wait, on_heads);
     return ERR_OK;
 }

@@ -2,11 +2,13 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
+#include "core/broker_deletions.h"
 #include "core/log/batch.h"
 #include "core/members/roster.h"
 #include "front/inquiry.h"
 #include "front/render.h"
 #include "front/session_store.h"
+#include "front/statistics.h"
 #include "front/take.h"
 #include "server/peers/peers.h"
 #include "server/services.h"
@@ -23,7 +25,7 @@ enum {
 };
 enum frame_type { TYPE_QUESTION = 1, TYPE_ANSWER };
 
-static const char no_answer[]   = "that broker has not answered within 3 s; try again";
+static const char no_answer[]   = "that broker has not answered in time; try again";
 static const char unreachable[] = "that broker cannot be reached; see 'hearsay status'";
 
 struct open_inquiry {
@@ -52,16 +54,23 @@ struct inquiries {
     struct loop_timer    timer;
 };
 
+/* Returns the start of a frame, which the caller frees. */
+static struct buf
+make_frame(const uint64_t *number, size_t count)
+{
+    struct buf text = {0};
+    render(&text, STR(INQUIRY_FRAME));
+    for (size_t i = 0; i < count; i++)
+        inquiry_put_number(&text, number[i]);
+    return text;
+}
+
 /* Sends a frame with these numbers and then `rest`.  Returns false if there is no route. */
 static bool
 send_frame(struct server *s, const struct addr *to, const uint64_t *number, size_t count,
            struct str rest)
 {
-    struct buf text;
-    buf_init(&text, 0);
-    render(&text, STR(INQUIRY_FRAME));
-    for (size_t i = 0; i < count; i++)
-        inquiry_put_number(&text, number[i]);
+    struct buf text = make_frame(number, count);
     render(&text, rest);
     bool is_sent = server_services(s)->send_frame(s, to, buf_str(&text));
     buf_fini(&text);
@@ -82,6 +91,38 @@ answer_here(struct server *s, const struct conn *reader, const struct inquiry *q
         mqtt_answer_kick(s, q, a);
 }
 
+/* The inquiry that a preview answers. */
+struct inquirer {
+    struct addr addr;
+    uint64_t    serial;
+    bool        is_self;
+};
+
+/* The statistics answer later, so this broker awaits its own answer like that of a peer. */
+static void
+on_previewed(struct server *s, void *ctx, struct str object)
+{
+    struct inquirer *asker    = ctx;
+    const uint64_t   number[] = {TYPE_ANSWER, asker->serial, 0, 0};
+    struct buf       text     = make_frame(number, sizeof number / sizeof *number);
+    if (object.n > 0)
+        CHECK(inquiry_put_row(&text, &(struct inquiry_row){0, object, STR("")}, INQUIRY_BYTES_MAX));
+    if (s->life != LIFE_CLOSED && asker->is_self)
+        inquiries_on_frame(s->peers->inquiries, &asker->addr, buf_str(&text));
+    else if (s->life != LIFE_CLOSED)
+        server_services(s)->send_frame(s, &asker->addr, buf_str(&text));
+    buf_fini(&text);
+    mem_free(asker);
+}
+
+static void
+start_preview(struct server *s, const struct inquiry *q, struct inquirer asker)
+{
+    struct inquirer *copy = mem_new(sizeof *copy);
+    *copy                 = asker;
+    server_preview_deletion(s, q->text, on_previewed, copy);
+}
+
 static void
 answer_next_question(struct inquiries *all)
 {
@@ -92,8 +133,11 @@ answer_next_question(struct inquiries *all)
     memcpy(&head, buf_str(&all->questions).p, sizeof head);
     struct str text = str_cut(buf_str(&all->questions), sizeof head, sizeof head + head.bytes);
     buf_init(&a.rows, 0);
-    if (inquiry_get_number(&text, &rank) && inquiry_get(&text, &q) &&
-        peer_longest_queue_bytes(all->server) < LINK_BACKLOG_BYTES_MAX) {
+    bool is_accepted = inquiry_get_number(&text, &rank) && inquiry_get(&text, &q) &&
+                       peer_longest_queue_bytes(all->server) < LINK_BACKLOG_BYTES_MAX;
+    if (is_accepted && q.kind == INQUIRY_DELETION) {
+        start_preview(all->server, &q, (struct inquirer){head.from, head.serial, false});
+    } else if (is_accepted) {
         answer_here(all->server, NULL, &q, rank, &a);
         const uint64_t number[] = {TYPE_ANSWER, head.serial, a.result, a.next};
         send_frame(all->server, &head.from, number, sizeof number / sizeof *number,
@@ -247,16 +291,25 @@ on_timer(void *ctx)
     server_timer(all->server, &all->timer, all->questions.n > 0 ? mono_after(now, 1) : next);
 }
 
+static bool
+can_answer(const struct server *s, const struct cluster_member *m, uint64_t kind)
+{
+    const struct broker *core = server_broker(s);
+    if (!core)
+        return m->shares;
+    uint8_t slot = (uint8_t)roster_find(broker_roster(core), &m->addr);
+    return kind == INQUIRY_DELETION ? broker_knows_deletion_kinds(core, slot)
+                                    : broker_knows_inquiries(core, slot);
+}
+
 /* Returns the member's problem, which is `no_answer` if the question is on its way. */
 static const char *
 ask_member(struct server *s, const struct open_inquiry *o, const struct cluster_member *m,
            uint32_t rank)
 {
-    const struct broker *core = server_broker(s);
     if (!m->reachable && !m->linked)
         return unreachable;
-    if (core ? !broker_knows_inquiries(core, (uint8_t)roster_find(broker_roster(core), &m->addr))
-             : !m->shares)
+    if (!can_answer(s, m, question_of(o).kind))
         return "that broker runs an older release; upgrade it";
     const uint64_t number[] = {TYPE_QUESTION, o->serial, rank};
     return send_frame(s, &o->addr[rank], number, sizeof number / sizeof *number,
@@ -286,12 +339,13 @@ name_broker(struct inquired_broker *b, const struct cluster_member *m)
 enum err
 server_inquire(struct conn *c, const struct inquiry *q, inquiry_done *done)
 {
-    struct server    *s        = c->server;
-    struct inquiries *all      = s->peers->inquiries;
-    bool              asks_all = q->flags & INQUIRY_ALL;
-    uint32_t          slot     = 0;
+    struct server    *s          = c->server;
+    struct inquiries *all        = s->peers->inquiries;
+    bool              asks_all   = q->flags & INQUIRY_ALL;
+    bool              is_preview = q->kind == INQUIRY_DELETION;
+    uint32_t          slot = 0, own_rank = 0;
     uint32_t          count;
-    while (asks_all && all->open[slot])
+    while ((asks_all || is_preview) && all->open[slot])
         if (++slot == OPEN_MAX)
             return ERR_LIMIT;
     struct cluster_member *member = server_services(s)->list_brokers(s, &count);
@@ -301,7 +355,7 @@ server_inquire(struct conn *c, const struct inquiry *q, inquiry_done *done)
     o->serial = server_nonce(s) + ++all->asked_count;
     o->conn   = pool_handle(c);
     o->done   = done;
-    o->until  = mono_after(server_now(s), INQUIRY_MS);
+    o->until  = mono_after(server_now(s), is_preview ? INQUIRY_DELETION_MS : INQUIRY_MS);
     buf_init(&o->question, 0);
     inquiry_put(&o->question, q);
     qsort(member, count, sizeof *member, compare_members);
@@ -313,7 +367,10 @@ server_inquire(struct conn *c, const struct inquiry *q, inquiry_done *done)
         o->addr[rank]                = server_services(s)->frame_address(m);
         name_broker(b, m);
         buf_init(&b->answer.rows, 0);
-        if (m->self)
+        own_rank = m->self ? rank : own_rank;
+        if (m->self && is_preview)
+            b->problem = no_answer;
+        else if (m->self)
             answer_here(s, c, q, rank, &b->answer);
         else
             b->problem = ask_member(s, o, m, rank);
@@ -328,6 +385,8 @@ server_inquire(struct conn *c, const struct inquiry *q, inquiry_done *done)
         return ERR_OK;
     }
     all->open[slot] = o;
+    if (is_preview)
+        start_preview(s, q, (struct inquirer){o->addr[own_rank], o->serial, true});
     server_timer(s, &all->timer, server_now(s));
     return ERR_OK;
 }

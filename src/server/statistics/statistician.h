@@ -9,6 +9,7 @@
  *     statistician.c   the thread, and the jobs that count
  *     warnings.c       tells of lowered limits and of damage
  *     requests.c       reads, lists and imports for clients
+ *     deleted.c        previews deletions, and commits before the log erases messages
  *     filling.c        fills the hole from the peers, and answers theirs
  *
  * Call all functions on the loop's thread.  Those that take no options do nothing with the engine
@@ -46,6 +47,12 @@ void statistician_on_frame(struct server *s, const struct addr *from, struct str
 /* These two compare with the versions in struct statistics_status, and are true without a file. */
 bool statistician_has_noted(const struct server *s, uint64_t deletions_version);
 bool statistician_has_erased(const struct server *s, uint64_t deletions_version);
+
+/* Returns the messages that the statistics no longer need from the log, whatever crashes.  The
+ * result is borrowed for the turn.  The broker must have deletions. */
+const struct vector *statistician_finished(const struct server *s);
+/* Has the statistics commit soon, if they have counted the `needed` messages by then. */
+void statistician_commit_if_counted(struct server *s, const struct vector *needed);
 
 /* Gives the set its rows, and then calls work->done().  It copies *topics, whose pointers have to
  * stay valid until then.  At most 8 such reads may be under way. */

@@ -82,7 +82,8 @@ erase_load_spared(struct store *s)
     if (sql_run(s->db, s->sql[SQL_META]) == ERR_OK && is_first)
         tracef(TRACE_INFO,
                "store: %s comes from an earlier release. Expiry and the present rules with keep "
-               "leave its old messages to retention; 'hearsay delete' removes them sooner",
+               "leave its old messages to retention; 'hearsay delete --messages-only' removes them "
+               "sooner",
                s->path);
     return ERR_OK;
 }

@@ -13,7 +13,7 @@
 #include "base/mem.h"
 #include "core/topics/deletions.h"
 #include "core/topics/filter.h"
-#include "core/types/page.h"
+#include "store/statistics/deleted_rows.h"
 
 enum { DROP_WORK = 20000 }; /* statements in one call, or a hundred times as many comparisons */
 
@@ -86,53 +86,10 @@ repair_load(struct statistics *st)
 
 /* ---- planning ---- */
 
-/* Returns the end of the readings that the deletion may cover.  The time at which it was made does
- * not count, because clocks may be wrong.  The log or the peers have the surviving readings. */
-static int64_t
-find_end(struct statistics *st, const struct kept_topic *t, const struct deletion *d)
-{
-    int64_t       end_ms = time_max(-FAR_MS, time_min(d->before.ms, FAR_MS));
-    sqlite3_stmt *q    = BIND(st, LATE_LATEST, t->messages.id, time_index(end_ms, HOUR_MS), end_ms);
-    int64_t       hour = keeper_number(st, q, INT64_MIN);
-    if (hour > INT64_MIN) /* an earlier message has brought a reading for that hour */
-        return (time_min(hour, FAR_MS / HOUR_MS) + 1) * HOUR_MS;
-    return end_ms;
-}
-
 static void
-mark_by_filter(struct statistics *st, const struct deletion *d)
+mark_deleted(void *st, struct kept_topic *t, struct span times)
 {
-    TOPICS_EACH (t, st)
-        if (filter_match(d->filter, t->name))
-            repair_mark(st, t, (struct span){-FAR_MS, find_end(st, t, d)}, false);
-}
-
-/* Only the log knows the topic and the time of an id, so it erases the message after this. */
-static void
-mark_by_id(struct statistics *st, struct mark id)
-{
-    struct located_list *list = mem_new(sizeof *list + sizeof *list->at);
-    struct read          read = {.start = READ_PLACES, .lsn_last = INT64_MAX - 1, .want_ctx = list};
-    struct page         *place = NULL, *page = NULL;
-    list->at[list->count++].mark = id;
-    enum err          e          = store_read(st->log, &read, &place);
-    uint64_t          lsn        = e == ERR_OK ? place->entry->lsn : 0;
-    const struct read one        = {
-               .start = READ_AT_LSN, .lsn = lsn, .lsn_last = lsn, .bytes_max = 1, .count_max = 1};
-    if (lsn > 0)
-        e = store_read(st->log, &one, &page);
-    const struct entry *m = page && page->count > 0 ? &page->entry[page->count - 1] : NULL;
-    struct kept_topic  *t =
-        m && m->lsn == lsn && span_has(SPAN_ALL, m->wall.ms) ? catalog_topic(st, m->topic) : NULL;
-    if (t) {
-        int64_t ms = reading_time(m, t->rule.time_field);
-        repair_mark(st, t, (struct span){ms, ms + 1}, false);
-    }
-    if (e != ERR_OK && e != ERR_CORRUPT)
-        keeper_fail(st, e);
-    page_drop(page);
-    page_drop(place);
-    mem_free(list);
+    repair_mark(st, t, times, false);
 }
 
 static void
@@ -141,13 +98,10 @@ plan_deletions(struct statistics *st)
     const struct deletions *set = st->settings.deletions;
     for (uint32_t i = 0; set && i < set->count && st->topics.count > 0; i++) {
         const struct deletion *d = &set->at[i];
-        if (deletion_is_retirement(d) ||
+        if (deletion_is_retirement(d) || !deletion_removes_readings(d) ||
             keeper_number(st, BIND(st, DELETION_GET, (int64_t)d->id), 0) != 0)
             continue;
-        if (d->filter.n > 0)
-            mark_by_filter(st, d);
-        for (uint32_t k = 0; d->filter.n == 0 && k < d->mark_count; k++)
-            mark_by_id(st, d->marks[k]);
+        deleted_rows_visit(st, d, mark_deleted, st);
         /* The peers may have counted survivors that this log no longer has. */
         keeper_widen_hole(st,
                           (struct span){time_max(-FAR_MS, time_min(d->made.ms, keeper_now_ms(st))),
@@ -158,6 +112,39 @@ plan_deletions(struct statistics *st)
         keeper_change(st, BIND(st, DELETION_ADD, (int64_t)set->at[i].id));
 }
 
+/* Returns the end of the topic's readings whose messages may have been deleted without them. */
+static int64_t
+find_end_of_spared(const struct statistics *st, const struct kept_topic *t)
+{
+    const struct deletions *set    = st->settings.deletions;
+    int64_t                 end_ms = -FAR_MS;
+    for (uint32_t i = 0; set && i < set->count; i++) {
+        const struct deletion *d = &set->at[i];
+        if (!deletion_removes_readings(d) && (d->filter.n == 0 || filter_match(d->filter, t->name)))
+            end_ms = time_max(end_ms, time_min(d->before.ms, d->made.ms));
+    }
+    return time_min(end_ms, FAR_MS) + READING_AHEAD_MS;
+}
+
+/* The first rows of a pause also have readings from before it.  If their messages are deleted, the
+ * log cannot supply them again, so the repair of the pause begins behind those rows. */
+static void
+shorten_pause(struct statistics *st, struct kept_topic *t)
+{
+    rows_flush(st);
+    keeper_change(st, BIND(st, STALE_DROP, t->messages.id));
+    for (struct stale *stale = t->stale; stale; stale = stale->next) {
+        struct span *times = &stale->times;
+        if (stale->is_pause) {
+            const struct span spared = {times->from, find_end_of_spared(st, t)};
+            times->from =
+                time_max(times->from, deleted_rows_extent(st, &t->messages, spared).until);
+        }
+        keeper_change(
+            st, BIND(st, STALE_ADD, t->messages.id, times->from, times->until, stale->is_pause));
+    }
+}
+
 static void
 plan_rules(struct statistics *st)
 {
@@ -165,6 +152,8 @@ plan_rules(struct statistics *st)
     TOPICS_EACH (t, st)
         if (!t->rule.is_counted)
             repair_mark(st, t, pause, true);
+        else if (t->stale)
+            shorten_pause(st, t);
     if (st->state.rules_version == 0 || st->cursor.count == 0)
         return; /* no topic has been left out */
     st->state.seeks_topics = 1;

@@ -192,7 +192,8 @@ say(const struct store *s, const struct store_disk *d)
                "store: the disk of %s has %.1f MiB free, %.1f MiB more are needed: publishes are "
                "refused until then. The broker keeps --disk-reserve (%.1f MiB) free, or what it "
                "takes to copy broker.db-wal (%.1f MiB) and one more batch into broker.db. Free "
-               "some space, or lower --retention or --retention-bytes",
+               "some space, lower --retention or --retention-bytes, or delete old messages with "
+               "'hearsay delete --messages-only'",
                s->dir, mib(d->free_bytes), mib(d->lack_bytes), mib(s->reserve_bytes),
                mib(d->wal_bytes));
 }

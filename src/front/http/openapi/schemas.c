@@ -235,12 +235,33 @@ static const struct api_field erasure[] = {
     {0},
 };
 
+static const struct api_field deleted_series[] = {
+    {"topic", "string", ""},
+    {"field", "string", ""},
+    {"since", "time", "the start of the first row that would be removed"},
+    {"until", "time", "the end of the last one"},
+    {"hidden?", "boolean", "a section for the topic hides the series from charts"},
+    {0},
+};
+
+static const struct api_field deleted_statistics[] = {
+    {"brokers", "string[]", "the brokers that have given this answer"},
+    {"problem?", "string", "why they cannot tell; the keys below are then absent"},
+    {"count?", "integer", "the number of series that would lose rows"},
+    {"since?", "time", "the start of the first of these rows"},
+    {"until?", "time", "the end of the last one"},
+    {"unlocated?", "integer", "ids whose messages have left the log, so that their readings stay"},
+    {"series?", "DeletedSeries[]", "the 20 series with the oldest of these rows"},
+    {0},
+};
+
 static const struct api_field deleted[] = {
     {"deleted?", "boolean", "absent in a dry run"},
     {"messages?", "integer", "in a dry run: the messages that would be deleted"},
     {"bytes?", "integer", "in a dry run: their size"},
     {"delayed?", "integer", "in a dry run: the delayed messages that would be deleted"},
     {"retained?", "integer", "the retained messages among them; subscribers are not told"},
+    {"statistics?", "DeletedStatistics[]", "in a dry run: what the statistics would lose"},
     {"brokers", "Erasure[]", ""},
     {0},
 };
@@ -249,6 +270,7 @@ static const struct api_field deletion[] = {
     {"id", "string", ""},
     {"time", "time", "when the deletion was made"},
     {"before?", "time", "it covers only older messages"},
+    {"kind?", "'messages-only'", "absent if it removes the statistics, too"},
     {"filter?", "string", ""},
     {"ids?", "integer", "without a filter: how many ids it names"},
     {0},
@@ -673,6 +695,8 @@ const struct api_schema api_schemas[] = {
     {"SizeList", size_list},
     {"Erasure", erasure},
     {"Deleted", deleted},
+    {"DeletedSeries", deleted_series},
+    {"DeletedStatistics", deleted_statistics},
     {"Deletion", deletion},
     {"DeletionList", deletion_list},
     {"Cleared", cleared},

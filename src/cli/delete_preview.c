@@ -1,0 +1,93 @@
+#include "cli/delete_preview.h"
+
+#define WARNING "hearsay delete: "
+
+static void
+add_value(struct buf *out, const char *before, const struct view *v, const char *key)
+{
+    buf_sayf(out, "%s", before);
+    view_show(view_get(v, key), out);
+}
+
+static void
+add_brokers(struct buf *out, const char *before, const struct view *loss)
+{
+    struct json_value name;
+    for (struct str rest = view_items(view_get(loss, "brokers")); view_next(&rest, &name);) {
+        buf_sayf(out, "%s", before);
+        view_show(&name, out);
+        before = ", ";
+    }
+}
+
+static void
+add_series(struct buf *out, const struct view *loss)
+{
+    struct json_value item;
+    struct view       series;
+    uint64_t          count, shown = 0;
+    if (!view_get(loss, "count") || !json_u64(view_get(loss, "count"), &count) || count == 0)
+        return;
+    add_value(out, "The statistics of ", loss, "count");
+    add_value(out, " series would be deleted from ", loss, "since");
+    add_value(out, " to ", loss, "until");
+    add_brokers(out, ", at ", loss);
+    buf_sayf(out, ":\n");
+    for (struct str rest = view_items(view_get(loss, "series"));
+         view_next(&rest, &item) && view_open(&series, item.raw); shown++) {
+        add_value(out, "  ", &series, "since");
+        add_value(out, " to ", &series, "until");
+        add_value(out, "  ", &series, "topic");
+        if (view_get(&series, "field") && !json_text_is(view_get(&series, "field"), STR("")))
+            add_value(out, "#", &series, "field");
+        buf_sayf(out, "%s\n",
+                 view_get(&series, "hidden") ? " (hidden by its [topic] section)" : "");
+    }
+    if (shown < count)
+        buf_sayf(out, "  and %llu more series\n", (unsigned long long)(count - shown));
+}
+
+static void
+add_warnings(struct buf *out, const struct view *loss)
+{
+    if (view_get(loss, "problem")) {
+        add_brokers(out, WARNING "cannot tell which statistics would be deleted at ", loss);
+        add_value(out, ": ", loss, "problem");
+        buf_sayf(out, "\n");
+    }
+    if (view_get(loss, "unlocated")) {
+        add_brokers(out, WARNING "the log at ", loss);
+        add_value(out, " no longer has ", loss, "unlocated");
+        buf_sayf(out, " of these messages, so their readings cannot be removed from the statistics "
+                      "by id; use --topic for that\n");
+    }
+}
+
+bool
+delete_preview_print(FILE *to, const struct view *answer)
+{
+    struct buf        lines = {0}, warnings = {0};
+    struct json_value item;
+    struct view       loss;
+    if (!view_get(answer, "statistics"))
+        buf_sayf(&warnings, WARNING "this broker runs an older release, which would also delete "
+                                    "the statistics of these topics, but cannot name them\n");
+    for (struct str rest = view_items(view_get(answer, "statistics"));
+         view_next(&rest, &item) && view_open(&loss, item.raw);) {
+        add_series(&lines, &loss);
+        add_warnings(&warnings, &loss);
+    }
+    bool has_loss = lines.n > 0;
+    if (has_loss)
+        fprintf(to,
+                "%.*sWhole rows of 5 minutes or an hour are removed; only messages that stay in "
+                "the log are counted again.\n"
+                "To keep the statistics, add --messages-only.\n",
+                STR_ARG(buf_str(&lines)));
+    fflush(to);
+    if (warnings.n > 0)
+        fprintf(stderr, "%.*s", STR_ARG(buf_str(&warnings)));
+    buf_fini(&lines);
+    buf_fini(&warnings);
+    return has_loss;
+}

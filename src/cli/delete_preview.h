@@ -1,0 +1,13 @@
+/* delete_preview.h - shows what a deletion would remove from the statistics. */
+#ifndef CLI_DELETE_PREVIEW_H
+#define CLI_DELETE_PREVIEW_H
+
+#include "cli/print/view.h"
+
+#include <stdio.h>
+
+/* Prints the series and times that the answer to a dry run names.  Brokers that could not tell get
+ * a warning on standard error.  Returns true if any broker would lose rows. */
+bool delete_preview_print(FILE *to, const struct view *answer);
+
+#endif

@@ -1,0 +1,147 @@
+/* deleted.c - tells a dry run what a deletion would remove from the statistics, and has them count
+ * the messages that are deleted without their readings. */
+#include "server/statistics/statistician_private.h"
+
+#include "base/blob.h"
+#include "base/mem.h"
+#include "core/types/types_text.h"
+#include "core/types/vector.h"
+#include "front/deletions.h"
+#include "front/render.h"
+#include "front/statistics.h"
+#include "store/statistics/deleted_rows.h"
+
+/* ---- the preview ---- */
+
+struct preview_job {
+    struct statistics_job job;
+    struct deletions     *set; /* has only the deletion in question */
+    preview_done         *done;
+    void                 *ctx;
+    struct buf            object;
+};
+
+static void
+render_times(struct buf *out, struct span times)
+{
+    char since[WALL_TEXT_BYTES], until[WALL_TEXT_BYTES];
+    wall_text((struct wall){times.from}, since);
+    wall_text((struct wall){times.until}, until);
+    buf_sayf(out, ",\"since\":\"%s\",\"until\":\"%s\"", since, until);
+}
+
+static void
+render_preview(struct buf *out, const struct deletion_preview *p)
+{
+    buf_sayf(out, "{\"count\":%u", p->series_count);
+    if (p->series_count > 0)
+        render_times(out, p->times);
+    if (p->unlocated_count > 0)
+        buf_sayf(out, ",\"unlocated\":%u", p->unlocated_count);
+    render(out, STR(",\"series\":["));
+    for (const struct previewed_series *s = p->named; s < p->named + p->named_count; s++) {
+        buf_sayf(out, "%s{\"topic\":", s > p->named ? "," : "");
+        render_text(out, s->topic);
+        render(out, STR(",\"field\":"));
+        render_text(out, s->field);
+        render_times(out, s->times);
+        render(out, s->is_hidden ? STR(",\"hidden\":true}") : STR("}"));
+    }
+    render(out, STR("]}"));
+}
+
+static void
+run_preview(struct statistics_job *job, struct statistics *st)
+{
+    struct preview_job     *j = (struct preview_job *)job;
+    struct deletion_preview preview;
+    if (statistics_preview_deletion(st, j->set->at, &preview) != ERR_OK)
+        render(&j->object,
+               STR("{\"problem\":\"its statistics cannot be read now; see 'hearsay status'\"}"));
+    else if (preview.series_count > 0 || preview.unlocated_count > 0)
+        render_preview(&j->object, &preview);
+}
+
+static void
+on_previewed(struct statistics_job *job, struct server *s)
+{
+    struct preview_job *j = (struct preview_job *)job;
+    s->statistician->client_job_count--;
+    j->done(s, j->ctx, buf_str(&j->object));
+    blob_drop(j->set);
+    buf_fini(&j->object);
+    mem_free(j);
+}
+
+void
+server_preview_deletion(struct server *s, struct str body, preview_done *done, void *ctx)
+{
+    struct statistician *x = s->statistician;
+    if (!x || !x->statistics) {
+        done(s, ctx, STR(""));
+        return;
+    }
+    if (x->client_job_count >= CLIENT_JOBS_MAX || s->life == LIFE_CLOSED) {
+        done(s, ctx, STR("{\"problem\":\"its statistics are busy; try again\"}"));
+        return;
+    }
+    struct deletions *set = deletions_parse_one(body);
+    if (!set || set->id_count > DELETE_IDS_MAX) {
+        blob_drop(set);
+        done(s, ctx, STR("{\"problem\":\"that broker does not know such deletions; upgrade it\"}"));
+        return;
+    }
+    struct preview_job *j = mem_new(sizeof *j);
+    *j = (struct preview_job){{.run = run_preview, .done = on_previewed}, set, done, .ctx = ctx};
+    x->client_job_count++;
+    statistician_submit_after_batches(s, &j->job);
+}
+
+/* ---- counting before the log erases ---- */
+
+/* A repair reads counted messages again, and deletions that are not noted yet may begin one.  On a
+ * full disk, they cannot be noted until something has been erased. */
+const struct vector *
+statistician_finished(const struct server *s)
+{
+    static const struct vector none;
+    const struct statistician *x = s->statistician;
+    if (!statistician_is_on(s))
+        return server_vector(s);
+    bool may_repair =
+        x->status.is_repairing ||
+        (x->status.failure == ERR_OK && !statistician_has_noted(s, server_deletions(s)->version));
+    return may_repair ? &none : &x->committed;
+}
+
+struct commit_job {
+    struct statistics_job job;
+    struct vector         needed;
+};
+
+static void
+run_commit(struct statistics_job *job, struct statistics *st)
+{
+    if (vector_covers(statistics_cursor(st), &((struct commit_job *)job)->needed))
+        (void)statistics_commit(st);
+}
+
+static void
+on_committed(struct statistics_job *job, struct server *s)
+{
+    s->statistician->client_job_count--;
+    vector_fini(&((struct commit_job *)job)->needed);
+    mem_free(job);
+}
+
+void
+statistician_commit_if_counted(struct server *s, const struct vector *needed)
+{
+    if (!statistician_is_on(s) || s->statistician->client_job_count >= CLIENT_JOBS_MAX)
+        return;
+    struct commit_job *j = mem_new(sizeof *j);
+    j->job               = (struct statistics_job){.run = run_commit, .done = on_committed};
+    CHECK(vector_copy(&j->needed, needed) == ERR_OK);
+    s->statistician->client_job_count++;
+    statistician_submit_after_batches(s, &j->job);
+}

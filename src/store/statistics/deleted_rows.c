@@ -1,0 +1,227 @@
+#include "store/statistics/deleted_rows.h"
+
+#include "base/mem.h"
+#include "core/topics/deletions.h"
+#include "core/topics/filter.h"
+#include "core/types/page.h"
+#include "store/statistics/keeper.h"
+
+#include <stdlib.h>
+
+/* ---- the times that a deletion covers ---- */
+
+/* Returns the end of the readings that the deletion may cover.  The time at which it was made does
+ * not count, because clocks may be wrong.  The log or the peers have the surviving readings. */
+static int64_t
+find_end(struct statistics *st, const struct kept_topic *t, const struct deletion *d)
+{
+    int64_t       end_ms = time_max(-FAR_MS, time_min(d->before.ms, FAR_MS));
+    sqlite3_stmt *q    = BIND(st, LATE_LATEST, t->messages.id, time_index(end_ms, HOUR_MS), end_ms);
+    int64_t       hour = keeper_number(st, q, INT64_MIN);
+    if (hour > INT64_MIN) /* an earlier message has brought a reading for that hour */
+        return (time_min(hour, FAR_MS / HOUR_MS) + 1) * HOUR_MS;
+    return end_ms;
+}
+
+/* Only the log knows the topic and the time of an id, so it erases the message after this.  Returns
+ * false if the log no longer has the message. */
+static bool
+visit_id(struct statistics *st, struct mark id, deleted_rows_visitor *visit, void *ctx)
+{
+    struct located_list *list = mem_new(sizeof *list + sizeof *list->at);
+    struct read          read = {.start = READ_PLACES, .lsn_last = INT64_MAX - 1, .want_ctx = list};
+    struct page         *place = NULL, *page = NULL;
+    list->at[list->count++].mark = id;
+    enum err          e          = store_read(st->log, &read, &place);
+    uint64_t          lsn        = e == ERR_OK ? place->entry->lsn : 0;
+    const struct read one        = {
+               .start = READ_AT_LSN, .lsn = lsn, .lsn_last = lsn, .bytes_max = 1, .count_max = 1};
+    if (lsn > 0)
+        e = store_read(st->log, &one, &page);
+    const struct entry *m = page && page->count > 0 ? &page->entry[page->count - 1] : NULL;
+    bool is_located       = m && m->lsn == lsn && m->gap_to == 0 && span_has(SPAN_ALL, m->wall.ms);
+    struct kept_topic *t  = is_located ? catalog_topic(st, m->topic) : NULL;
+    if (t) {
+        int64_t ms = reading_time(m, t->rule.time_field);
+        visit(ctx, t, (struct span){ms, ms + 1});
+    }
+    if (e != ERR_OK && e != ERR_CORRUPT)
+        keeper_fail(st, e);
+    page_drop(page);
+    page_drop(place);
+    mem_free(list);
+    return is_located;
+}
+
+uint32_t
+deleted_rows_visit(struct statistics *st, const struct deletion *d, deleted_rows_visitor *visit,
+                   void *ctx)
+{
+    uint32_t unlocated_count = 0;
+    if (!deletion_removes_readings(d) || st->topics.count == 0)
+        return 0;
+    if (d->filter.n == 0) {
+        for (uint32_t i = 0; i < d->mark_count; i++)
+            unlocated_count += !visit_id(st, d->marks[i], visit, ctx);
+        return unlocated_count;
+    }
+    TOPICS_EACH (t, st)
+        if (filter_match(d->filter, t->name))
+            visit(ctx, t, (struct span){-FAR_MS, find_end(st, t, d)});
+    return 0;
+}
+
+/* ---- the rows in these times ---- */
+
+/* Returns a bit for each hour of the day in which the series may have rows.  An hour that is still
+ * open has only steps. */
+static uint32_t
+find_hours(struct statistics *st, const struct kept_series *s, int64_t day)
+{
+    uint32_t hours = 0;
+    for (sqlite3_stmt *q = BIND(st, HOURS_GET, day, s->id); keeper_next(st, q);)
+        hours |= UINT32_C(1) << (uint64_t)sqlite3_column_int64(q, 0) % HOURS_A_DAY;
+    int64_t step = time_max(day * DAY_MS, st->state.closed_until_ms) / STEP_MS;
+    while ((step = rows_next_key(st, STEPS, step)) < (day + 1) * (DAY_MS / STEP_MS)) {
+        int64_t hour = time_index(step, STEPS_AN_HOUR);
+        hours |= UINT32_C(1) << (hour - day * HOURS_A_DAY);
+        step = (hour + 1) * STEPS_AN_HOUR;
+    }
+    return hours;
+}
+
+/* An hour with readings that its steps lack can only be removed as a whole. */
+static struct span
+find_rows_in_hour(struct statistics *st, const struct kept_series *s, int64_t hour,
+                  struct span times)
+{
+    struct summary step[STEPS_AN_HOUR];
+    struct span    found = SPAN_NONE;
+    uint64_t       count = rows_get_steps(st, s, hour, step).count;
+    if (rows_get(st, HOURS, s, hour).count > count)
+        return row_span(HOURS, hour);
+    for (int i = 0; i < STEPS_AN_HOUR; i++) {
+        const struct span row = row_span(STEPS, hour * STEPS_AN_HOUR + i);
+        if (step[i].count > 0 && span_meets(row, times))
+            found = span_hull(found, row);
+    }
+    return found;
+}
+
+/* Returns the rows of the first hour that has any in these times, or those of the last. */
+static struct span
+find_outermost_rows(struct statistics *st, const struct kept_series *s, struct span times,
+                    bool is_last)
+{
+    int64_t     first_day = time_index(times.from, DAY_MS);
+    int64_t     last_day  = time_index(times.until - 1, DAY_MS);
+    struct span found     = SPAN_NONE;
+    for (int64_t i = 0; i <= last_day - first_day && span_is_empty(found); i++) {
+        int64_t  day   = is_last ? last_day - i : first_day + i;
+        uint32_t hours = find_hours(st, s, day);
+        for (int k = 0; k < HOURS_A_DAY && span_is_empty(found); k++) {
+            int     bit  = is_last ? HOURS_A_DAY - 1 - k : k;
+            int64_t hour = day * HOURS_A_DAY + bit;
+            if (hours >> bit & 1 && span_meets(row_span(HOURS, hour), times))
+                found = find_rows_in_hour(st, s, hour, times);
+        }
+    }
+    return found;
+}
+
+struct span
+deleted_rows_extent(struct statistics *st, const struct kept_series *s, struct span times)
+{
+    times                   = span_common(times, series_days(s));
+    const struct span first = find_outermost_rows(st, s, times, false);
+    if (span_is_empty(first))
+        return first;
+    times.from = span_around(first.from, HOUR_MS).until;
+    return span_hull(first, find_outermost_rows(st, s, times, true));
+}
+
+/* ---- the preview ---- */
+
+struct covered_times {
+    const struct kept_topic *topic;
+    struct span              times;
+};
+
+static void
+note_times(void *list, struct kept_topic *t, struct span times)
+{
+    const struct covered_times covered = {t, times};
+    CHECK(buf_add(list, (struct str){(const uint8_t *)&covered, sizeof covered}) == ERR_OK);
+}
+
+static int
+compare_topics(const void *a, const void *b)
+{
+    const struct covered_times *x = a, *y = b;
+    return str_compare(x->topic->name, y->topic->name);
+}
+
+/* The order does not depend on ids, so brokers with the same rows give the same preview. */
+static bool
+is_named_before(const struct previewed_series *a, const struct previewed_series *b)
+{
+    if (a->times.from != b->times.from)
+        return a->times.from < b->times.from;
+    int order = str_compare(a->topic, b->topic);
+    return (order != 0 ? order : str_compare(a->field, b->field)) < 0;
+}
+
+static void
+add_series(struct deletion_preview *p, const struct previewed_series *series)
+{
+    uint32_t at = p->named_count;
+    p->series_count++;
+    p->named_count += p->named_count < PREVIEW_SERIES_MAX;
+    p->times = span_hull(p->times, series->times);
+    while (at > 0 && is_named_before(series, &p->named[at - 1]))
+        at--;
+    if (at == PREVIEW_SERIES_MAX)
+        return;
+    memmove(p->named + at + 1, p->named + at, (p->named_count - 1 - at) * sizeof *p->named);
+    p->named[at] = *series;
+}
+
+/* All items of `covered` have the same topic. */
+static void
+preview_topic(struct statistics *st, const struct covered_times *covered, size_t count,
+              struct deletion_preview *preview)
+{
+    const struct kept_topic *t = covered->topic;
+    for (const struct kept_series *s = t->messages.next; s; s = s->next) {
+        struct previewed_series series = {t->name, s->field, SPAN_NONE, !t->rule.is_counted};
+        for (size_t i = 0; i < count; i++)
+            series.times = span_hull(series.times, deleted_rows_extent(st, s, covered[i].times));
+        if (!span_is_empty(series.times))
+            add_series(preview, &series);
+    }
+}
+
+enum err
+statistics_preview_deletion(struct statistics *st, const struct deletion *d,
+                            struct deletion_preview *preview)
+{
+    struct buf list = {0};
+    if (!st->db || st->damaged)
+        return st->db ? ERR_BUSY : st->failure;
+    rows_flush(st);
+    *preview                 = (struct deletion_preview){.times = SPAN_NONE};
+    preview->unlocated_count = deleted_rows_visit(st, d, note_times, &list);
+
+    struct covered_times *covered = (void *)list.p;
+    size_t                count = list.n / sizeof *covered, end = 0;
+    if (count > 0)
+        qsort(covered, count, sizeof *covered, compare_topics);
+    for (size_t first = 0; first < count && !atomic_load(&st->is_interrupted); first = end) {
+        while (end < count && covered[end].topic == covered[first].topic)
+            end++;
+        preview_topic(st, covered + first, end - first, preview);
+    }
+    buf_fini(&list);
+    enum err e = keeper_settle(st);
+    return e == ERR_OK && end < count ? ERR_BUSY : e;
+}
