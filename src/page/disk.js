@@ -16,7 +16,7 @@ export function forecast(disk, heldMs) {
   const {file_bytes: used, free_bytes: free, retention_ms: retentionMs, retention_bytes: quota} = disk;
   const result = (outlook, isTrouble = false) => ({share: used / (used + free), outlook, isTrouble, use: `${bytes(used)} used, ${bytes(free)} free`,
     held: heldMs === undefined ? "" : `Holds ${duration(heldMs / 1000)} of messages`});
-  if (free === 0) return result("The disk is full. Free some space, or delete messages.", true);
+  if (free === 0) return result("The disk is full. Free some space, or delete messages and keep their statistics (hearsay delete --messages-only).", true);
   if (!(heldMs >= HOUR_MS)) return result(heldMs === undefined ? "" : "A forecast needs an hour of messages.");
   const isCapped = quota > 0 && quota < used + free, roomMs = heldMs * (isCapped ? quota : used + free) / used;
   const room = roomMs > 3650 * DAY_MS ? "more than 10 years" : `about ${duration(roomMs / 1000)}`;

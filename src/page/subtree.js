@@ -1,8 +1,8 @@
 // The actions on a subtree: search it, clear its retained messages, or delete its messages.
-// Before anything is removed, the broker counts in a dry run, and the user confirms that number.
+// Before anything is removed, a dry run counts the messages and names the statistics, and the user confirms that.
 
 import {askJson, events, inPath} from "./broker.js";
-import {breakable, button, bytes, find, hashOf, make, many} from "./words.js";
+import {breakable, button, bytes, count, dateAndTime, find, hashOf, make, many, visible} from "./words.js";
 
 const WAIT_S = 600; // a count reads the whole log
 
@@ -25,12 +25,40 @@ const DELETE = {
 };
 
 const dialog = find("removal"), confirmation = find("removal-go");
-let question; // {action, url, run}
+const keepsStatistics = find("removal-keep");
+let question; // {action, url, run, counted}
 
 function tell(words, mayConfirm = false) {
   find("removal-text").textContent = words;
   find("removal-close").textContent = mayConfirm ? "Cancel" : "Close";
   confirmation.hidden = !mayConfirm;
+  find("removal-series").hidden = true;
+}
+
+const times = ({since, until}) => `from ${dateAndTime(since)} to ${dateAndTime(until)}`;
+
+/** Returns the elements for one item of `statistics` in the answer to a dry run. */
+function describeLoss(loss) {
+  const brokers = loss.brokers.join(", ");
+  if (loss.problem) return [make("p", "", `It is unknown which statistics will be deleted at ${brokers}: ${loss.problem}.`)];
+  const items = loss.series.map(series => make("li", "",
+    visible(series.field ? `${series.topic}#${series.field}` : series.topic), series.hidden ? " (hidden from charts)" : "",
+    make("div", "note", times(series))));
+  if (loss.count > items.length) items.push(make("li", "", `and ${count(loss.count - items.length)} more series`));
+  return [make("p", "", make("strong", "", `${count(loss.count)} series ${times(loss)}`), `, at ${brokers}:`), make("ul", "", ...items)];
+}
+
+function showQuestion() {
+  const {action, counted} = question, amount = action.amount(counted), losses = counted.statistics ?? [];
+  const words = amount ? `${amount} ${action.effect}` : action.nothing;
+  find("removal-choice").hidden = losses.length === 0;
+  if (losses.length === 0 || keepsStatistics.checked) {
+    tell(keepsStatistics.checked ? `${words} The statistics stay.` : words, Boolean(amount));
+    return;
+  }
+  tell(`${words} ${amount ? "These statistics will also" : "But these statistics will"} be deleted for good, and vanish from all charts:`, true);
+  find("removal-series").replaceChildren(...losses.flatMap(describeLoss));
+  find("removal-series").hidden = false;
 }
 
 async function askToRemove(action, filter) {
@@ -38,22 +66,26 @@ async function askToRemove(action, filter) {
   const mine = question = {action, run: new AbortController()};
   find("removal-name").replaceChildren(...breakable(`${action.title} ${filter === "#" ? "all topics" : filter}?`));
   confirmation.textContent = action.verb;
+  keepsStatistics.checked = false;
+  find("removal-choice").hidden = true;
   tell("Counting…");
   dialog.showModal();
   try {
     mine.url = `${action.route}/${inPath(filter)}?all=1`;
-    const amount = action.amount(await askJson(`${mine.url}&dry-run=1`, {method: "DELETE", wait: WAIT_S, signal: mine.run.signal}));
-    if (question === mine) tell(amount ? `${amount} ${action.effect}` : action.nothing, Boolean(amount));
+    mine.counted = await askJson(`${mine.url}&dry-run=1`, {method: "DELETE", wait: WAIT_S, signal: mine.run.signal});
+    if (question === mine) showQuestion();
   } catch (problem) {
     if (question === mine) tell(problem.message);
   }
 }
 
+keepsStatistics.addEventListener("change", showQuestion);
 confirmation.addEventListener("click", async () => {
-  const mine = question;
+  const mine = question, url = keepsStatistics.checked ? `${mine.url}&messages-only=1` : mine.url;
+  find("removal-choice").hidden = true;
   tell("Waiting for the broker…");
   find("removal-close").focus();
-  const result = await askJson(mine.url, {method: "DELETE", wait: WAIT_S, once: true}).then(mine.action.result, problem => problem.message);
+  const result = await askJson(url, {method: "DELETE", wait: WAIT_S, once: true}).then(mine.action.result, problem => problem.message);
   if (question === mine) tell(result);
   events.dispatchEvent(new Event("removed"));
 });
