@@ -11,10 +11,10 @@ enum { STREAM = 7 };
 static void
 add_deletion(struct desk *d, uint64_t id, const char *filter, struct wall before)
 {
-    const struct deletion one = {id, {100}, before, str_of(filter), &(struct mark){STREAM, 2},
-                                 1,  0};
-    char                  key[DELETION_KEY_BYTES];
-    struct buf            body, replaced;
+    const struct deletion one = {
+        id, {100}, before, str_of(filter), &(struct mark){STREAM, 2}, .mark_count = 1};
+    char       key[DELETION_KEY_BYTES];
+    struct buf body, replaced;
     buf_init(&body, 0);
     buf_init(&replaced, 0);
     const struct record r   = deletion_record(&one, key, &body);

@@ -54,6 +54,7 @@ ASKED = {
     "GET /sizes": ("/sizes", "", None, 200),
     "GET /config": ("/config", "", None, 200),
     "POST /reload": ("/reload", "", "", 200),
+    "POST /reload/shrink-statistics": ("/reload/shrink-statistics", "", "", 200),
     "GET /users": ("/users", "", None, 200),
     "GET /users/{name}": ("/users/nobody?publish=a", "", None, 200),
     "POST /users/{name}": ("/users/nobody", "", "{}", 404),

@@ -28,7 +28,8 @@ enum {
 static const char *
 add_suffix(const char *path, const char *suffix, char name[PATH_MAX])
 {
-    snprintf(name, PATH_MAX, "%s%s", path, suffix);
+    if (snprintf(name, PATH_MAX, "%s%s", path, suffix) >= PATH_MAX)
+        name[0] = '\0'; /* a name that is cut short could be that of another file */
     return name;
 }
 
