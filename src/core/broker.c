@@ -686,6 +686,7 @@ static enum err
 on_stop(struct broker *b, const struct fact *f)
 {
     b->stopping = true;
+    unstored_copies_on_stop(b);
     awaits_hurry(&b->awaits, mono_after(b->now, f->stop.copies_ms));
     return ERR_OK;
 }
@@ -765,5 +766,6 @@ broker_deadline(const struct broker *b)
     at = mono_min(at, mono_min(b->awaits.deadline, ready_deadline(&b->ready)));
     at = mono_min(at, mono_min(newcomer_deadline(&b->newcomer), live_deadline(b)));
     at = mono_min(at, mono_min(deferral_deadline(&b->deferral, &b->commits), b->recovery_ends));
+    at = mono_min(at, unstored_copies_deadline(b));
     return mono_min(at, mono_min(b->probe_at, mono_min(b->retry_at, b->mended_at)));
 }

@@ -91,6 +91,6 @@ broker_disk_works(const struct broker *b)
 bool
 broker_is_drained(const struct broker *b)
 {
-    return b->own.queue.count == 0 && b->commits.own == 0 &&
+    return b->own.queue.count == 0 && b->commits.own == 0 && !unstored_copies_delay_stop(b) &&
            (!b->stopping || b->commits.visible_bytes == 0 || !b->disk_works);
 }

@@ -13,8 +13,8 @@
  *     that the log gets it or a newer one, and the message keeps its stamp and its time.
  *
  * So the brokers agree in the end, even if the origin restarts: the message is lost only if all
- * that hold it stop.  And it overrides no newer message, whichever broker stores it, and however
- * late.  For example:
+ * that hold it crash, or stop without room.  And it overrides no newer message, whichever broker
+ * stores it, and however late.  For example:
  *
  *     stamp 7   "20", retained, at A, whose disk is full    waits at A and B
  *     stamp 8   "35", not retained, at B                    is stored, and raises an alarm

@@ -44,6 +44,8 @@ find_turn(const struct broker *b, const struct retained_item *item)
 {
     if (item->sender.member == ROSTER_SELF)
         return b->now;
+    if (b->stopping)
+        return item->entry.mark.seq == 0 ? b->now : MONO_NEVER;
     if (awaits_sender(b, item))
         return MONO_NEVER;
     uint64_t wait_ms = COPY_TURN_MS * count_earlier_turns(b, item->sender.member);
@@ -97,6 +99,13 @@ can_follow(const struct stream *s, const struct entry *e)
     return s->held == 0 || (str_eq(s->origin, e->origin) && s->held_stamp < e->lamport);
 }
 
+static const struct stream *
+find_stream(const struct broker *b)
+{
+    uint64_t id = b->unstored.copies.stream;
+    return id != 0 ? journal_find(&b->journal, id) : NULL;
+}
+
 /* Returns a stream that takes the message, or NULL if no further one may begin.  Like the broker's
  * own stream, this one is given up long before a peer may retire it. */
 static const struct stream *
@@ -104,7 +113,7 @@ obtain_stream(struct broker *b, const struct entry *e)
 {
     struct journal      *j  = &b->journal;
     uint64_t            *id = &b->unstored.copies.stream;
-    const struct stream *s  = *id != 0 ? journal_find(j, *id) : NULL;
+    const struct stream *s  = find_stream(b);
     if (s && !stream_is_closed(s) && can_follow(s, e) &&
         (b->retire_ms == 0 || (uint64_t)(j->passed.ms - s->came.ms) < b->retire_ms / 2))
         return s;
@@ -152,12 +161,20 @@ sort_items(const struct retained_item **at, uint32_t count)
     }
 }
 
+/* A broker that stops cannot wait until it has caught up, but only for its earlier copies. */
+static bool
+may_store(const struct broker *b)
+{
+    const struct stream *s = find_stream(b);
+    return broker_disk_works(b) && (b->stopping ? !s || s->visible == s->held : has_caught_up(b));
+}
+
 void
 unstored_copies_tick(struct broker *b)
 {
     struct unstored *u = &b->unstored;
-    if (u->retained.count == 0 || !mono_reached(b->now, u->copies.check_at) ||
-        !broker_disk_works(b) || b->stopping || !has_caught_up(b))
+    if (u->retained.count == 0 || !mono_reached(b->now, u->copies.check_at) || b->said_goodbye ||
+        !may_store(b))
         return;
     const struct retained_item **due = mem_new(u->retained.count * sizeof(struct retained_item *));
     uint32_t                     count = collect_due(b, due);
@@ -167,7 +184,7 @@ unstored_copies_tick(struct broker *b)
         if (can_follow(s, &due[i]->entry))
             store_copy(b, s, due[i]);
     if (!s)
-        u->copies.check_at = mono_after(b->now, COPY_CHECK_MS);
+        u->copies.check_at = b->stopping ? MONO_NEVER : mono_after(b->now, COPY_CHECK_MS);
     mem_free(due);
 }
 
@@ -182,4 +199,39 @@ unstored_copies_on_persisted(struct broker *b, const struct pending *p, enum err
     if (s && s->visible == 0)
         journal_drop(&b->journal, s);
     b->unstored.copies.stream = 0;
+}
+
+/* ---- the stop ---- */
+
+void
+unstored_copies_on_stop(struct broker *b)
+{
+    struct unstored_copies *c       = &b->unstored.copies;
+    uint64_t                wait_ms = COPY_STOP_TURN_MS * (count_earlier_turns(b, ROSTER_SELF) - 1);
+    c->check_at = mono_after(b->now, wait_ms < COPY_STOP_MS / 2 ? wait_ms : COPY_STOP_MS / 2);
+    c->stop_by  = mono_after(b->now, COPY_STOP_MS);
+}
+
+bool
+unstored_copies_delay_stop(const struct broker *b)
+{
+    const struct unstored *u = &b->unstored;
+    if (!b->stopping || b->said_goodbye || !broker_disk_works(b) ||
+        mono_reached(b->now, u->copies.stop_by))
+        return false;
+    const struct stream *s = find_stream(b);
+    for (uint32_t i = 0; s && i < b->link_end; i++)
+        if (b->link[i].state == LINK_UP && !(b->gossip.link[i].their_flags & HEADS_NO_STORE) &&
+            s->known[b->link[i].member] < s->held)
+            return true;
+    return u->retained.count > 0 && u->copies.check_at.ms != MONO_NEVER.ms;
+}
+
+struct mono
+unstored_copies_deadline(const struct broker *b)
+{
+    const struct unstored_copies *c = &b->unstored.copies;
+    if (!unstored_copies_delay_stop(b))
+        return MONO_NEVER;
+    return mono_reached(b->now, c->check_at) ? c->stop_by : mono_min(c->check_at, c->stop_by);
 }

@@ -138,7 +138,7 @@ SCENARIO(the_last_holder_stores_the_state_of_a_dead_broker)
 {
     start_cluster(3);
     bypass_disk(C, "open");
-    stop_broker(A);
+    machine_kill(A);
     start_broker(A);
     world_run_for(SETTLE_MS);
     machine_kill(C);
@@ -214,6 +214,70 @@ SCENARIO(a_hub_agrees_with_a_single_broker_that_has_lost_its_state)
     stop_broker(A);
     start_with_room(A);
     expect_soon(retained(HUB, "t"), retained(A, "t"));
+}
+
+/* A rolling restart would lose the state, because the peer stops before its turn. */
+SCENARIO(a_peer_that_stops_after_the_origin_stores_the_state)
+{
+    start_site_and_hub(2, "out = t");
+    uint32_t peer = find_runner(), full = A + B - peer;
+    bypass_disk(full, "open");
+    stop_broker(full);
+    start_with_room(full);
+    stop_broker(peer);
+    start_broker(peer);
+    expect_state(3, "open");
+    expect_text(stored(full, "t"), "closed open");
+}
+
+/* The peers would leave the state to the full origin, or each would store it. */
+SCENARIO(peers_that_stop_before_the_origin_store_the_state_once)
+{
+    start_cluster(3);
+    bypass_disk(A, "open");
+    stop_broker(B);
+    stop_broker(C);
+    stop_broker(A);
+    start_with_room(A);
+    start_broker(B);
+    start_broker(C);
+    expect_state(3, "open");
+    expect_text(stored(A, "t"), "closed open");
+}
+
+/* The same would happen if they stop at the same time, or if the origin gets room meanwhile. */
+SCENARIO(peers_that_stop_together_store_the_state_once)
+{
+    start_cluster(3);
+    struct actor *watcher = watch_at(A);
+    bypass_disk(A, "open");
+    machine_stop(B);
+    machine_stop(C);
+    world_run_for(SETTLE_MS);
+    expect_text(retained(B, "t"), "open");
+    set_full(A, false);
+    world_run_for(SETTLE_MS);
+    start_broker(B);
+    start_broker(C);
+    world_run_for(SETTLE_MS);
+    expect_text(stored(A, "t"), "closed open");
+    expect_text(payloads(watcher), "closed open");
+    expect_state(3, "open");
+}
+
+/* The hub would keep a state that a crash has taken from its last holder. */
+SCENARIO(a_hub_agrees_with_a_cluster_that_has_lost_its_state)
+{
+    start_site_and_hub(2, "out = t");
+    uint32_t peer = find_runner(), full = A + B - peer;
+    bypass_disk(full, "open");
+    world_run_for(SETTLE_MS);
+    expect_text(retained(HUB, "t"), "open");
+    stop_broker(full);
+    machine_kill(peer);
+    start_with_room(full);
+    start_broker(peer);
+    expect_state(3, "closed");
 }
 
 /* ---- the copy meets newer messages ---- */
