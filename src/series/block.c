@@ -226,7 +226,6 @@ put_section(struct block_coder *c, const struct field *field)
     size_t    count = field->count, scale = choose_scale(field), of_kind[KIND_COUNT] = {0}, i = 0;
     uint64_t *absences = c->table, *kinds = absences + count, *values = kinds + count;
     struct dictionary texts = {0};
-    CHECK(count <= BLOCK_SAMPLES_MAX);
     for (const struct cell *cell = field->first; cell; cell = cell->next, i++) {
         const struct reading *r     = cell->reading;
         size_t                kind  = r->kind;
@@ -280,8 +279,10 @@ put_fields(struct block_coder *c, const struct sample *samples, size_t count, si
     struct field *fields = take_scratch(c, names.count, sizeof *fields);
     for (size_t i = readings; i-- > 0;) {
         struct field *f = &fields[cells[i].field_index];
-        cells[i].next   = f->first;
-        *f              = (struct field){cells[i].reading->field, &cells[i], f->count + 1};
+        if (f->first && f->first->sample_index == cells[i].sample_index)
+            *f = (struct field){.first = f->first->next, .count = f->count - 1};
+        cells[i].next = f->first;
+        *f            = (struct field){cells[i].reading->field, &cells[i], f->count + 1};
     }
     qsort(fields, names.count, sizeof *fields, compare_fields);
     for (size_t i = 0; i < names.count; i++)

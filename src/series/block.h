@@ -21,7 +21,8 @@ struct block_coder *block_coder_new(void);
 void block_coder_free(struct block_coder *c);
 
 /* Appends one block with as many of the first samples as fit, and returns their number, which is at
- * least 1.  The samples must be valid (sample.h), and their times must not fall. */
+ * least 1.  The samples must be valid (sample.h), and their times must not fall.  If a sample
+ * repeats a field, only the first of these readings is kept. */
 size_t block_encode(struct block_coder *c, const struct sample *samples, size_t count,
                     struct buf *out);
 

@@ -270,6 +270,20 @@ a_new_field_in_each_sample_has_a_fixed_cost(void **state)
     assert_in_range(round_trip_list(), 1, 12 * BLOCK_SAMPLES_MAX);
 }
 
+static void
+a_repeated_field_does_not_spoil_the_block(void **state)
+{
+    (void)state;
+    struct buf block               = {0};
+    add_sample(3)->reading->number = 5;
+    assert_int_equal(block_encode(coder, list.at, 1, &block), 1);
+    assert_int_equal(block_decode(coder, buf_str(&block), (struct field_choice){0}, &list), ERR_OK);
+    list.at[0].count = 1;
+    kit_check_decoded(&list.at[0], &list.at[1], (struct field_choice){0});
+    samples_reset(&list);
+    buf_fini(&block);
+}
+
 /* Each step is one of eight, so the readings hold 1500 bytes of information. */
 static void
 add_drifting_samples(void)
@@ -362,6 +376,7 @@ main(void)
         cmocka_unit_test(random_samples_come_back_exactly),
         cmocka_unit_test(the_largest_samples_are_split_into_blocks),
         cmocka_unit_test(a_new_field_in_each_sample_has_a_fixed_cost),
+        cmocka_unit_test(a_repeated_field_does_not_spoil_the_block),
         cmocka_unit_test(odd_values_and_regular_members_cost_little),
         cmocka_unit_test(interleaved_streams_and_repeated_texts_cost_two_bits_each),
     };
