@@ -137,8 +137,8 @@ reading_parse_time(struct str text, int64_t *ms)
     return false;
 }
 
-static struct str
-find_header(struct str headers, struct str name)
+struct str
+reading_find_header(struct str headers, struct str name)
 {
     while (headers.n > 0) {
         struct str line = str_cut(headers, 0, str_index(headers, '\n'));
@@ -173,14 +173,14 @@ reading_time(const struct entry *e, struct str time_field)
 {
     struct time_search search = {.path = time_field};
     int64_t            ms;
-    if (is_plausible(find_header(e->headers, STR("meta-measured: ")), e->wall, MEASURED_BEHIND_MS,
-                     &ms))
+    if (is_plausible(reading_find_header(e->headers, STR("meta-measured: ")), e->wall,
+                     MEASURED_BEHIND_MS, &ms))
         return ms;
     if (time_field.n > 0 && reading_visit(e->body, note_time_field, &search) &&
         is_plausible(search.text, e->wall, MEASURED_BEHIND_MS, &ms))
         return ms;
-    if (is_plausible(find_header(e->headers, STR("meta-bridge-time: ")), e->wall, BRIDGED_BEHIND_MS,
-                     &ms))
+    if (is_plausible(reading_find_header(e->headers, STR("meta-bridge-time: ")), e->wall,
+                     BRIDGED_BEHIND_MS, &ms))
         return ms;
     return e->wall.ms;
 }
@@ -210,6 +210,7 @@ reading_rules_new(const struct topic_rule *rules, uint32_t count)
         to->filter                    = str_copy(&text, from->filter);
         to->time_field                = str_copy(&text, str_of(from->time_field));
         to->is_counted                = is_counted_by(from);
+        to->outlasts_expiry           = from->statistics == TOPIC_STATISTICS_YES;
         const uint64_t part[]         = {all->version, hash64(to->filter), to->is_counted};
         if (all->version != 0 || !to->is_counted)
             all->version = hash64((struct str){(const uint8_t *)part, sizeof part}) >> 1 | 1;

@@ -27,6 +27,9 @@ bool reading_parse(struct str text, double *value);
 /* Parses a date with a time (base/when.h), or the seconds, milliseconds, microseconds or
  * nanoseconds since 1970, which it tells apart by their size. */
 bool reading_parse_time(struct str text, int64_t *ms);
+#define DELAYED_ID_HEADER "meta-delayed-id: "
+/* Returns the rest of the first line that begins with `name`, or an empty text. */
+struct str reading_find_header(struct str headers, struct str name);
 /* Returns the time of the message's readings.  `time_field` may be empty. */
 int64_t reading_time(const struct entry *e, struct str time_field);
 
@@ -34,7 +37,8 @@ int64_t reading_time(const struct entry *e, struct str time_field);
 
 struct reading_rule {
     struct str filter, time_field;
-    bool       is_counted; /* the topic has statistics */
+    bool       is_counted;      /* the topic has statistics */
+    bool       outlasts_expiry; /* its readings stay when their messages expire */
 };
 
 /* An immutable blob. */

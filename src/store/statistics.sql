@@ -1,4 +1,4 @@
--- statistics.sql - the tables of statistics.db (statistics/statistics.h).  A backup has them beside
+-- statistics.sql - the rows of statistics.db (statistics/statistics.h).  A backup has them beside
 -- those of the log, so each name begins with "statistics".  Times are milliseconds since 1970.
 
 CREATE TABLE statistics_state (name TEXT PRIMARY KEY, value) WITHOUT ROWID;
@@ -40,17 +40,8 @@ CREATE TABLE statistics_hours (
     PRIMARY KEY (day, series, hour)
 ) WITHOUT ROWID;
 
--- The times of the messages that have brought late readings for an hour.  In this table and the
--- next, `topic` is the id of the topic's series with the field NULL.
-CREATE TABLE statistics_late (
-    topic    INTEGER NOT NULL,
-    hour     INTEGER NOT NULL, -- counted from 1970
-    from_ms  INTEGER NOT NULL,
-    until_ms INTEGER NOT NULL,
-    PRIMARY KEY (topic, hour)
-) WITHOUT ROWID;
-
--- The rows that have to be dropped, and counted again from the log.
+-- The rows that have to be dropped, and derived again.  `topic` is the id of the topic's series with
+-- the field NULL.
 CREATE TABLE statistics_stale (
     topic    INTEGER NOT NULL,
     from_ms  INTEGER NOT NULL,

@@ -232,6 +232,10 @@ render_statistics(struct buf *out, const struct server *s)
     number(out, "missed", r.status.missed);
     number(out, "refused", r.status.refused);
     number(out, "hole_hours", r.hole_hours);
+    number(out, "hole_messages", r.status.hole_messages);
+    number(out, "readings_bytes", r.status.block_bytes);
+    number(out, "readings_days", r.status.readings_days);
+    number(out, "damaged_blocks", r.status.damaged_blocks);
     render(out, STR("}"));
 }
 

@@ -17,7 +17,9 @@
 #include "front/delays.h"
 #include "front/statistics.h"
 #include "io/entropy.h"
+#include "series/ids.h"
 #include "server/embedded/store_jobs.h"
+#include "server/statistics/statistician.h"
 
 enum {
     PAGE_BYTES        = 1 << 20,
@@ -223,6 +225,9 @@ add_known_heads(struct delete_job *j)
     CHECK(vector_copy(&j->visible, broker_latest(server_broker(j->server))) == ERR_OK);
     for (uint32_t i = 0; i < j->visible.count; i++)
         add_head(j, j->visible.at[i]);
+    const struct ids *seen = statistician_seen(j->server); /* readings outlive their streams */
+    for (size_t i = 0; i < seen->count; i++)
+        add_head(j, (struct mark){seen->at[i].stream, seen->at[i].last});
     for (uint32_t at = 0, n = 0;
          n < RETIRED_HEADS_MAX && (retired = pool_next(&journal->retired, &at)); n++)
         add_head(j, (struct mark){retired->id, retired->head});

@@ -1,4 +1,7 @@
-/* filling.c - fills the hole of the statistics from the peers, and answers their questions.
+/* filling.c - fetches bare rows from the peers, and answers their questions.
+ *
+ * Rows without readings have no ids, and version 0.3.0 has no others.  So here the *hole* is a span
+ * of time.  The readings come first (fetching.c), and leave little for the rows to change.
  *
  * A *pass* fetches the rows of the hole from one peer, page by page.  The peer answers only when it
  * has counted all that this broker had at the start of the pass.  This broker merges a page only
@@ -58,6 +61,7 @@ struct source {
     uint64_t    nonce;
     struct span rest; /* the times that have to be asked of it */
     struct mono retry_at;
+    bool        was_asked; /* a pass has ended, or has got no answer */
 };
 
 enum pass_state { PASS_IDLE, PASS_DUE, PASS_ASKED, PASS_MERGING };
@@ -69,6 +73,7 @@ struct filling {
     uint64_t      hole_serial;
     struct source source[MEMBERS_MAX];
     uint32_t      source_count, current;
+    uint32_t      reachable; /* a bit for each source, as before the last pass */
 
     enum pass_state state;
     struct mono     due_at;   /* of the next question, or of its answer */
@@ -161,7 +166,7 @@ void
 statistician_on_frame(struct server *s, const struct addr *from, struct str text)
 {
     struct filling *f = s->statistician->filling;
-    if (f->received_count >= MEMBERS_MAX)
+    if (fetching_take_frame(s, from, text) || f->received_count >= MEMBERS_MAX)
         return;
     struct received *r = mem_new(sizeof *r);
     r->from            = *from;
@@ -295,8 +300,9 @@ continue_pass(struct server *s)
     struct filling *f    = s->statistician->filling;
     struct span     rest = f->again;
     if (f->question.place.part == PAGES_END) {
-        f->source[f->current].rest     = f->again;
-        f->source[f->current].retry_at = mono_after(server_now(s), AGAIN_MS);
+        f->source[f->current].rest      = f->again;
+        f->source[f->current].was_asked = true;
+        f->source[f->current].retry_at  = mono_after(server_now(s), AGAIN_MS);
     }
     for (uint32_t i = 0; !f->peer_has_all && i < f->source_count; i++)
         rest = span_hull(rest, f->source[i].rest);
@@ -378,7 +384,7 @@ update_sources(struct server *s, struct span hole)
             continue;
         reachable |= (uint32_t)(m->reachable || m->linked) << f->source_count;
         struct source *source = &f->source[f->source_count++];
-        *source               = (struct source){m->addr, m->nonce, hole, {0}};
+        *source               = (struct source){m->addr, m->nonce, .rest = hole};
         for (uint32_t i = 0; i < old_count; i++)
             if (addr_cmp(&old[i].addr, &m->addr) == 0 && old[i].nonce == m->nonce) {
                 *source = old[i];
@@ -397,9 +403,9 @@ begin_pass(struct server *s)
     struct statistician *x = s->statistician;
     struct filling      *f = x->filling;
     if (span_is_empty(x->status.hole) || x->status.is_repairing || x->status.failure != ERR_OK ||
-        !x->has_room || !server_has_caught_up(s))
+        !x->has_room || !server_has_caught_up(s) || fetching_state(s) == EXCHANGE_BUSY)
         return;
-    uint32_t reachable = update_sources(s, x->status.hole);
+    uint32_t reachable = f->reachable = update_sources(s, x->status.hole);
     for (uint32_t i = 0; i < f->source_count && f->state == PASS_IDLE; i++) {
         f->current                  = (f->current + 1) % f->source_count;
         const struct source *source = &f->source[f->current];
@@ -432,8 +438,10 @@ ask_if_due(struct server *s)
     }
     if (!mono_reached(server_now(s), f->due_at))
         return;
-    if (f->state == PASS_ASKED)
+    if (f->state == PASS_ASKED) {
+        f->source[f->current].was_asked = true;
         give_up_pass(s, SILENT_MS);
+    }
     if (f->state == PASS_IDLE)
         begin_pass(s);
     if (f->state != PASS_DUE)
@@ -462,6 +470,17 @@ filling_continue(struct server *s)
     }
     if (statistician_is_on(s))
         ask_if_due(s);
+}
+
+/* A member that has given no answer is not waited for, and neither are the hours that change. */
+bool
+filling_is_done(const struct server *s)
+{
+    const struct filling *f       = s->statistician->filling;
+    bool                  is_done = f->source_count > 0 && f->state == PASS_IDLE;
+    for (uint32_t i = 0; i < f->source_count; i++)
+        is_done &= !(f->reachable >> i & 1) || f->source[i].was_asked;
+    return is_done || span_is_empty(s->statistician->status.hole);
 }
 
 void

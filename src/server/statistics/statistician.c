@@ -16,9 +16,12 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#define READINGS_USUAL_MS (30 * DAY_MS)
+#define READINGS_MS_MAX (36500 * DAY_MS)
+
 enum {
     /* A job that counts may precede each list and each of the 8 reads.  The rest is for peers. */
-    JOBS_MAX        = 2 * (CLIENT_JOBS_MAX + 8 + MEMBERS_MAX),
+    JOBS_MAX        = 2 * (CLIENT_JOBS_MAX + 8 + MEMBERS_MAX + FETCH_JOBS_MAX),
     HANDOVER_BYTES  = 256 << 10,
     BATCH_BYTES_MAX = 4 << 20, /* of those that wait; the thread reads further ones from the disk */
     MERGE_RETRY_MS  = 50,
@@ -31,11 +34,21 @@ statistician_is_on(const struct server *s)
     return s->statistician && s->statistician->statistics && s->config->statistics > 0;
 }
 
+/* Without the option, the blocks last as long as the log, so that no chart needs the log. */
+struct statistics_limits
+statistician_limits(const struct server *s)
+{
+    const struct config *c = s->config;
+    int64_t              usual_ms =
+        c->retention == 0 ? READINGS_MS_MAX : time_max((int64_t)c->retention, READINGS_USUAL_MS);
+    return (struct statistics_limits){(int64_t)c->statistics, (int64_t)c->statistics_bytes,
+                                      c->readings > 0 ? (int64_t)c->readings : usual_ms};
+}
+
 static bool
 are_limits_confirmed(const struct server *s)
 {
-    return s->statistician->confirmed_keep_ms == s->config->statistics &&
-           s->statistician->confirmed_bytes_max == s->config->statistics_bytes;
+    return statistics_limits_are_equal(s->statistician->confirmed, statistician_limits(s));
 }
 
 bool
@@ -49,9 +62,12 @@ statistician_shrinks_at_once(const struct server *s)
 static struct statistics_settings
 current_settings(const struct server *s)
 {
-    return (struct statistics_settings){.keep_ms         = s->config->statistics,
-                                        .bytes_max       = s->config->statistics_bytes,
-                                        .nonce           = server_nonce(s),
+    return (struct statistics_settings){.keep_ms     = s->config->statistics,
+                                        .bytes_max   = s->config->statistics_bytes,
+                                        .readings_ms = (uint64_t)statistician_limits(s).readings_ms,
+                                        .keeps_texts = s->config->readings > 0,
+                                        .disk_bytes  = s->statistician->disk_bytes,
+                                        .nonce       = server_nonce(s),
                                         .shrinks_at_once = statistician_shrinks_at_once(s),
                                         .rules           = s->statistician->rules,
                                         .deletions =
@@ -69,6 +85,8 @@ run_jobs(void *ctx, void *const *jobs, uint32_t count)
         j->run(j, st);
         j->status  = statistics_status(st);
         j->touched = statistics_take_touched(st);
+        j->seen    = (struct ids){0};
+        ids_unite(&j->seen, statistics_seen(st));
         CHECK(vector_copy(&j->cursor, statistics_cursor(st)) == ERR_OK);
         CHECK(vector_copy(&j->committed, statistics_committed(st)) == ERR_OK);
     }
@@ -86,6 +104,8 @@ on_job_done(void *ctx, void *job)
     x->cursor    = j->cursor;
     x->committed = j->committed;
     x->status    = j->status;
+    ids_clear(&x->seen);
+    x->seen = j->seen;
     filling_note_touched(x->filling, j->touched);
     j->done(j, ctx);
 }
@@ -298,6 +318,7 @@ on_timer(void *ctx)
 {
     continue_merges(ctx);
     requests_continue(ctx);
+    fetching_continue(ctx);
     filling_continue(ctx);
 }
 
@@ -323,7 +344,9 @@ statistician_tick(struct server *s, bool has_room)
         return;
     statistician_count(s);
     requests_announce_unsent(s);
+    fetching_continue(s);
     filling_continue(s);
+    x->has_history |= server_has_caught_up(s) && statistician_has_history(s);
 }
 
 /* ---- the start and the stop ---- */
@@ -368,6 +391,9 @@ open_file(struct server *s, struct buf *problem)
                path);
     x->status      = statistics_status(x->statistics);
     x->unannounced = x->status.unsent;
+    x->has_history |= x->status.limits.keep_ms > 0 && span_is_empty(x->status.hole) &&
+                      x->status.hole_messages == 0;
+    ids_unite(&x->seen, statistics_seen(x->statistics));
     CHECK(vector_copy(&x->cursor, statistics_cursor(x->statistics)) == ERR_OK);
     CHECK(vector_copy(&x->committed, &x->cursor) == ERR_OK);
     x->worker = worker_start(&(struct worker_config){.loop     = s->loop,
@@ -385,10 +411,13 @@ statistician_open(struct server *s, struct buf *problem)
 {
     const struct store_disk *disk = store_disk(server_store(s));
     struct statistician     *x = s->statistician = mem_new(sizeof *x);
-    x->rules    = reading_rules_new(s->config->topics.rule, s->config->topics.count);
-    x->has_room = disk->has_room && !disk->is_scarce;
-    x->filling  = filling_new();
-    x->timer    = (struct loop_timer){.fire = on_timer, .ctx = s};
+    x->rules       = reading_rules_new(s->config->topics.rule, s->config->topics.count);
+    x->has_room    = disk->has_room && !disk->is_scarce;
+    x->filling     = filling_new();
+    x->timer       = (struct loop_timer){.fire = on_timer, .ctx = s};
+    x->disk_bytes  = disk->total_bytes;
+    x->has_history = s->config->statistics == 0;
+    list_init(&x->fetching.frames);
     list_init(&x->merges);
     list_init(&x->imports);
     enum err e = open_file(s, problem);
@@ -404,7 +433,7 @@ statistician_apply_options(struct server *s)
     blob_drop(x->rules);
     x->rules = reading_rules_new(s->config->topics.rule, s->config->topics.count);
     if (!are_limits_confirmed(s))
-        x->confirmed_keep_ms = 0;
+        x->confirmed = (struct statistics_limits){0};
     if (open_file(s, &problem) != ERR_OK)
         tracef(TRACE_ERROR, "statistics: %.*s, and reload", STR_ARG(buf_str(&problem)));
     buf_fini(&problem);
@@ -451,6 +480,8 @@ statistician_close(struct server *s)
     statistics_close(x->statistics);
     store_reader_close(x->log);
     filling_free(x->filling);
+    fetching_close(s);
+    ids_clear(&x->seen);
     blob_drop(x->rules);
     vector_fini(&x->cursor);
     vector_fini(&x->committed);
@@ -459,6 +490,21 @@ statistician_close(struct server *s)
 }
 
 /* ---- what others ask ---- */
+
+bool
+statistician_has_history(const struct server *s)
+{
+    const struct statistician *x = s->statistician;
+    return !statistician_is_on(s) || x->has_history || !x->has_room ||
+           x->status.failure != ERR_OK || !server_has_others(s) ||
+           (fetching_state(s) != EXCHANGE_BUSY && filling_is_done(s));
+}
+
+const struct ids *
+statistician_seen(const struct server *s)
+{
+    return &s->statistician->seen;
+}
 
 bool
 statistician_has_noted(const struct server *s, uint64_t deletions_version)
@@ -510,15 +556,25 @@ server_statistics_report(const struct server *s)
     int64_t since_ms =
         r.lag <= handed && handed > 0 ? waiting->batch->wall.ms : x->status.counted_ms;
     r.lag_ms = r.lag > 0 && since_ms != 0 ? (uint64_t)time_max(0, server_wall(s).ms - since_ms) : 0;
-    bool lacks_rows =
-        x->status.kept_file_count > 0 && (!server_has_others(s) || !span_is_empty(r.status.hole));
+    bool is_alone   = !server_has_others(s);
+    bool has_hole   = !is_alone && (!span_is_empty(r.status.hole) || r.status.hole_messages > 0);
+    bool is_lagging = r.lag > handed && (since_ms == 0 || r.lag_ms >= LAG_SHOWN_MS);
+    bool is_fetching =
+        has_hole && (fetching_state(s) != EXCHANGE_DONE || !span_is_empty(r.status.hole));
     warnings_write(s, r.warning, sizeof r.warning);
-    r.state = r.problem                                                       ? "paused"
-              : x->status.is_repairing                                        ? "repairing"
-              : r.lag > handed && (since_ms == 0 || r.lag_ms >= LAG_SHOWN_MS) ? "catching-up"
-              : lacks_rows                                                    ? "damaged"
-                                                                              : "ok";
-    if (server_has_others(s) && !span_is_empty(r.status.hole))
-        r.hole_hours = (uint64_t)((r.status.hole.until - r.status.hole.from - 1) / HOUR_MS + 1);
+    r.state = r.problem                                             ? "paused"
+              : x->status.is_repairing                              ? "repairing"
+              : is_lagging || is_fetching || x->status.is_rereading ? "catching-up"
+              : x->status.kept_file_count > 0 && is_alone           ? "damaged"
+                                                                    : "ok";
+    if (is_alone) {
+        r.status.missed += r.status.skipped;
+        r.status.hole_messages = 0;
+    }
+    if (is_fetching)
+        r.hole_hours = (uint64_t)time_max(0, time_min(r.status.hole.until, server_wall(s).ms) -
+                                                 r.status.hole.from - 1) /
+                           HOUR_MS +
+                       1;
     return r;
 }

@@ -10,7 +10,8 @@
  *     warnings.c       tells of lowered limits and of damage
  *     requests.c       reads, lists and imports for clients
  *     deleted.c        previews deletions, and commits before the log erases messages
- *     filling.c        fills the hole from the peers, and answers theirs
+ *     fetching.c       exchanges readings with the peers
+ *     filling.c        exchanges bare rows, also with version 0.3.0
  *
  * Call all functions on the loop's thread.  Those that take no options do nothing with the engine
  * `jetstream`. */
@@ -43,6 +44,12 @@ void statistician_close(struct server *s);
 void statistician_tick(struct server *s, bool has_room);
 void statistician_on_batch(struct server *s, struct batch *batch, uint64_t lsn);
 void statistician_on_frame(struct server *s, const struct addr *from, struct str text);
+
+/* Returns false while a broker that has started without its years is still fetching them from
+ * reachable members. */
+bool statistician_has_history(const struct server *s);
+/* Returns all ids that the statistics know, borrowed for the turn. */
+const struct ids *statistician_seen(const struct server *s);
 
 /* These two compare with the versions in struct statistics_status, and are true without a file. */
 bool statistician_has_noted(const struct server *s, uint64_t deletions_version);

@@ -2,8 +2,10 @@
 #ifndef SERVER_STATISTICS_STATISTICIAN_PRIVATE_H
 #define SERVER_STATISTICS_STATISTICIAN_PRIVATE_H
 
+#include "series/ids.h"
 #include "server/server_private.h"
 #include "server/statistics/statistician.h"
+#include "store/statistics/exchange.h"
 #include "store/statistics/pages.h"
 
 enum { CLIENT_JOBS_MAX = 64 }; /* lists, imports and jobs for deletions that may be under way */
@@ -18,6 +20,7 @@ struct statistics_job {
     struct statistics_status   status;
     struct vector              cursor, committed;
     struct span                touched;
+    struct ids                 seen;
 };
 
 /* A page that is merged as soon as the statistics have counted the messages that it may include. */
@@ -35,13 +38,27 @@ struct merge {
 };
 #define MERGE_ANY_DELETIONS UINT64_MAX
 
+enum { FETCH_JOBS_MAX = 2 * MEMBERS_MAX }; /* further frames are dropped */
+
+struct fetching {
+    struct list         frames; /* that have come */
+    uint32_t            job_count;
+    struct mono         ask_at;
+    struct vector       first_end; /* of the log, when the broker had caught up */
+    enum exchange_state state;     /* after the last look at the hole */
+    uint64_t            hole_size; /* likewise */
+};
+
 struct statistician {
     struct statistics    *statistics; /* NULL without a file; belongs to the thread while it runs */
     struct store_reader  *log;
     struct worker        *worker;
     struct reading_rules *rules;
     bool                  has_room;
-    uint64_t confirmed_keep_ms, confirmed_bytes_max; /* lowered limits that need not wait */
+    uint64_t              disk_bytes;
+    struct statistics_limits confirmed;   /* lowered limits that need not wait */
+    bool                     has_history; /* see statistician_has_history() */
+    struct ids               seen;        /* as the last job has left them */
 
     /* As the last job has left them. */
     struct statistics_status status;
@@ -58,13 +75,16 @@ struct statistician {
         unannounced; /* the unsent imports of an earlier process, until this one announces them */
     struct loop_timer timer;
     struct filling   *filling;
+    struct fetching   fetching;
 };
 
 /* ---- statistician.c ---- */
 
 bool statistician_is_on(const struct server *s);
-bool statistician_shrinks_at_once(const struct server *s);
-void statistician_submit(struct server *s, struct statistics_job *j);
+/* Returns the limits that the options ask for. */
+struct statistics_limits statistician_limits(const struct server *s);
+bool                     statistician_shrinks_at_once(const struct server *s);
+void                     statistician_submit(struct server *s, struct statistics_job *j);
 /* First hands over the waiting batches, since `keep` may have erased them from the log already. */
 void statistician_submit_after_batches(struct server *s, struct statistics_job *j);
 /* Has the statistics count all that is stored, soon. */
@@ -89,7 +109,19 @@ void requests_announce_unsent(struct server *s);
 /* Writes the warning of the status, which may be empty. */
 void warnings_write(const struct server *s, char *to, size_t bytes);
 
+/* ---- fetching.c ---- */
+
+/* Returns false if the frame is one of filling.c. */
+bool fetching_take_frame(struct server *s, const struct addr *from, struct str text);
+/* Handles the frames that have come, and asks a peer if that is due.  Not from an effect. */
+void                fetching_continue(struct server *s);
+void                fetching_close(struct server *s);
+enum exchange_state fetching_state(const struct server *s);
+
 /* ---- filling.c ---- */
+
+/* Returns true if no reachable member is still to be asked for rows. */
+bool filling_is_done(const struct server *s);
 
 struct filling *filling_new(void);
 void            filling_free(struct filling *f);

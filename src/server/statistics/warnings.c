@@ -6,34 +6,41 @@
 
 #include <stdio.h>
 
-/* Appends the options that would remove more than the limits in force.  Returns false if there are
- * none. */
+static void
+name_lowered_time(const char *option, int64_t old_ms, int64_t new_ms, struct buf *out)
+{
+    if (new_ms >= old_ms)
+        return;
+    buf_sayf(out, "%s%s was lowered from ", out->n > 0 ? ", and " : "", option);
+    config_time_text((uint64_t)old_ms, out);
+    buf_sayf(out, " to ");
+    config_time_text((uint64_t)new_ms, out);
+}
+
+/* Writes the options that would remove more than the limits in force into an empty buffer.  Returns
+ * false if there are none. */
 static bool
 name_lowered_options(const struct server *s, struct buf *out)
 {
-    const struct statistics_status *kept = &s->statistician->status;
-    if (!statistician_is_on(s) || kept->keep_ms == 0)
+    const struct statistics_limits kept   = s->statistician->status.limits,
+                                   wanted = statistician_limits(s);
+    if (!statistician_is_on(s) || kept.keep_ms == 0)
         return false;
-    bool is_shorter = s->config->statistics < kept->keep_ms;
-    bool is_smaller = statistics_is_smaller(s->config->statistics_bytes, kept->bytes_max);
-    if (is_shorter) {
-        buf_sayf(out, "statistics was lowered from ");
-        config_time_text(kept->keep_ms, out);
-        buf_sayf(out, " to ");
-        config_time_text(s->config->statistics, out);
-    }
-    if (is_smaller) {
-        buf_sayf(out, "%sstatistics-bytes was lowered to ", is_shorter ? ", and " : "");
+    name_lowered_time("statistics", kept.keep_ms, wanted.keep_ms, out);
+    name_lowered_time(s->config->readings > 0 ? "readings" : "readings, which is not set,",
+                      kept.readings_ms, wanted.readings_ms, out);
+    if (statistics_is_smaller((uint64_t)wanted.bytes_max, (uint64_t)kept.bytes_max)) {
+        buf_sayf(out, "%sstatistics-bytes was lowered to ", out->n > 0 ? ", and " : "");
         config_value_text(s->config, config_row_named("statistics-bytes"), out);
     }
-    return is_shorter || is_smaller;
+    return out->n > 0;
 }
 
 static void
 explain_wait(int64_t wait_ms, struct buf *out)
 {
     buf_sayf(out,
-             ". The broker removes the rows beyond that after %d h of running time, or when its "
+             ". The broker removes the data beyond that after %d h of running time, or when its "
              "disk is nearly full. If that is a mistake, correct the option; to remove them now, "
              "run 'hearsay reload --shrink-statistics'",
              (int)((wait_ms + HOUR_MS - 1) / HOUR_MS));
@@ -43,9 +50,8 @@ explain_wait(int64_t wait_ms, struct buf *out)
 static int64_t
 find_wait_ms(const struct server *s)
 {
-    const struct statistics_status *kept     = &s->statistician->status;
-    bool                            is_known = kept->wanted_keep_ms == s->config->statistics &&
-                    kept->wanted_bytes_max == s->config->statistics_bytes;
+    const struct statistics_status *kept = &s->statistician->status;
+    bool is_known = statistics_limits_are_equal(kept->wanted, statistician_limits(s));
     return is_known ? kept->wait_ms : STATISTICS_LOWERING_MS;
 }
 
@@ -57,12 +63,11 @@ statistician_review_limits(struct server *s, bool is_confirmed)
     if (!x || !name_lowered_options(s, &text))
         return;
     if (is_confirmed) {
-        x->confirmed_keep_ms   = s->config->statistics;
-        x->confirmed_bytes_max = s->config->statistics_bytes;
+        x->confirmed = statistician_limits(s);
         statistician_count(s);
     }
     if (statistician_shrinks_at_once(s))
-        buf_sayf(&text, ". The broker removes the rows beyond that now, %s",
+        buf_sayf(&text, ". The broker removes the data beyond that now, %s",
                  x->has_room ? "as you have confirmed" : "because its disk is nearly full");
     else
         explain_wait(find_wait_ms(s), &text);

@@ -1,4 +1,4 @@
-/* ageing.c - closes the hours that have ended, and removes the rows that are too old.
+/* ageing.c - closes the hours that have ended, and removes what is too old or has no room.
  *
  * Only time that has passed removes a row.  As in the log (store/retention/ages.h), that is the
  * time that CLOCK_BOOTTIME has counted, and the downtime between two synchronised clocks, once the
@@ -18,6 +18,8 @@ enum {
     JUMP_MS        = 60000, /* a clock with smaller steps runs steadily */
     CLOSE_DELAY_MS = 15000, /* for deferred messages */
     STEPS_DAYS_MIN = 2,     /* the limit of the file's size spares these days of steps */
+    LEVEL_PARTS    = 64,
+    DROPPED_BYTES  = 4 << 20, /* of blocks in one call */
     WARNING_MS     = 86400000,
 };
 
@@ -71,6 +73,7 @@ follow_clock(struct statistics *st)
     }
     doubt_advance(&state->steps_doubt, ran_ms, step_ms, STEPS_KEPT_MS);
     doubt_advance(&state->hours_doubt, ran_ms, step_ms, state->keep_ms);
+    doubt_advance(&state->blocks_doubt, ran_ms, step_ms, state->readings_ms);
     return ran_ms;
 }
 
@@ -93,28 +96,37 @@ reopen_hours(struct statistics *st)
 
 /* ---- the limits ---- */
 
+static bool
+follow_limit(int64_t *limit, int64_t wanted, bool is_due)
+{
+    bool rises = statistics_is_smaller((uint64_t)*limit, (uint64_t)wanted);
+    if (rises || is_due)
+        *limit = wanted;
+    return rises;
+}
+
 /* Puts the settings into force: higher ones at once, and lower ones after the wait.  Returns true
- * if a limit has risen. */
+ * if a limit of the rows has risen. */
 static bool
 follow_limits(struct statistics *st, int64_t ran_ms)
 {
-    struct saved_state *state = &st->state;
-    int64_t keep_ms = (int64_t)st->settings.keep_ms, bytes_max = (int64_t)st->settings.bytes_max;
-    bool    is_longer = keep_ms > state->keep_ms;
-    bool    is_larger = statistics_is_smaller((uint64_t)state->bytes_max, (uint64_t)bytes_max);
-    bool    is_new    = keep_ms != state->wanted_keep_ms || bytes_max != state->wanted_bytes_max;
+    struct saved_state            *state  = &st->state;
+    const struct statistics_limits wanted = {(int64_t)st->settings.keep_ms,
+                                             (int64_t)st->settings.bytes_max,
+                                             (int64_t)st->settings.readings_ms};
+    bool                           is_new = !statistics_limits_are_equal(state->wanted, wanted);
     st->change_count += is_new || state->wait_ms > 0;
-    state->wanted_keep_ms   = keep_ms;
-    state->wanted_bytes_max = bytes_max;
-    state->wait_ms          = is_new ? STATISTICS_LOWERING_MS : state->wait_ms - ran_ms;
-    bool is_due             = state->wait_ms <= 0 || st->settings.shrinks_at_once;
-    if (is_longer || is_due)
-        state->keep_ms = keep_ms;
-    if (is_larger || is_due)
-        state->bytes_max = bytes_max;
-    if (state->keep_ms == keep_ms && state->bytes_max == bytes_max)
+    state->wanted  = wanted;
+    state->wait_ms = is_new ? STATISTICS_LOWERING_MS : state->wait_ms - ran_ms;
+    bool is_due    = state->wait_ms <= 0 || st->settings.shrinks_at_once;
+    bool has_risen = follow_limit(&state->keep_ms, wanted.keep_ms, is_due);
+    has_risen |= follow_limit(&state->bytes_max, wanted.bytes_max, is_due);
+    int64_t blocks_from_ms = state->aged_ms - state->readings_ms;
+    if (follow_limit(&state->readings_ms, wanted.readings_ms, is_due || state->readings_ms == 0))
+        follow_reread(st, blocks_from_ms);
+    if (statistics_limits_are_equal(keeper_limits(st), wanted))
         state->wait_ms = 0;
-    return is_longer || is_larger;
+    return has_risen;
 }
 
 static void
@@ -136,11 +148,8 @@ admit_older_rows(struct statistics *st, int64_t from_ms)
     if (span_is_empty(times))
         return;
     st->state.kept_from_ms = from_ms;
-    st->state.seeks_topics = 1;
-    TOPICS_EACH (t, st)
-        repair_mark(st, t, times, false);
     keeper_widen_hole(st, times);
-    repair_restart(st);
+    follow_reread(st, times.until);
 }
 
 void
@@ -162,6 +171,8 @@ ageing_advance(struct statistics *st)
         admit_older_rows(st, from_ms);
     if (st->settings.keep_ms == 0)
         return;
+    st->blocks_from_ms =
+        time_floor(state->aged_ms - state->blocks_doubt.ms - state->readings_ms, DAY_MS);
     /* The steps of an hour have to stay until it is closed. */
     state->kept_from_ms  = time_max(state->kept_from_ms,
                                     time_min(from_ms, time_floor(state->closed_until_ms, DAY_MS)));
@@ -170,7 +181,7 @@ ageing_advance(struct statistics *st)
         time_min(time_floor(state->aged_ms - state->steps_doubt.ms - STEPS_KEPT_MS, HOUR_MS),
                  state->closed_until_ms));
     if (is_new)
-        keeper_widen_hole(st, (struct span){-FAR_MS, state->aged_ms + READING_LATE_MS});
+        keeper_widen_hole(st, SPAN_ALL);
 }
 
 /* ---- the work ---- */
@@ -182,8 +193,10 @@ close_next_hour(struct statistics *st)
     int64_t             until_ms = time_floor(state->aged_ms - CLOSE_DELAY_MS, HOUR_MS);
     if (state->closed_until_ms >= until_ms)
         return false;
+    buffer_flush(st);
     rows_flush(st);
-    int64_t step = rows_next_key(st, STEPS, state->closed_until_ms / STEP_MS);
+    st->tidying.step = NO_KEY; /* begins a round */
+    int64_t step     = rows_next_key(st, STEPS, state->closed_until_ms / STEP_MS);
     if (step >= until_ms / STEP_MS) {
         state->closed_until_ms = until_ms;
         st->change_count++; /* saves the running time of an idle broker */
@@ -196,6 +209,7 @@ close_next_hour(struct statistics *st)
         if ((s = catalog_by_id(st, sqlite3_column_int64(q, 0))))
             rows_sum_hour(st, s, hour);
     state->closed_until_ms = (hour + 1) * HOUR_MS;
+    tidy_note_day(st, time_index(hour, HOURS_A_DAY));
     return true;
 }
 
@@ -223,18 +237,83 @@ remove_old_rows(struct statistics *st)
     st->change_count += (uint64_t)sqlite3_changes(st->db);
     if (step < first_step || rows_next_key(st, HOURS, day) < first_day)
         return true;
-    TOPICS_EACH (t, st)
-        keeper_change(st, BIND(st, LATE_DROP, t->messages.id, first_day * HOURS_A_DAY));
     catalog_remove(st, has_no_days_left, NULL);
     return true;
 }
 
-/* The oldest steps go first, because their hours remain. */
+static int64_t
+find_blocks_limit(const struct statistics *st)
+{
+    int64_t half = (int64_t)(st->settings.disk_bytes / 2);
+    return statistics_is_smaller((uint64_t)half, (uint64_t)st->state.bytes_max)
+               ? half
+               : st->state.bytes_max;
+}
+
+/* The largest topic pays, so that a flood cannot push out the years of the others.  It takes the
+ * same from all that are nearly as large, or each block would cost a search through all topics. */
+bool
+ageing_limit_blocks(struct statistics *st)
+{
+    const struct kept_topic *largest = NULL;
+    int64_t                  limit = find_blocks_limit(st), before = st->block_bytes;
+    if (limit == 0 || before <= 0 || st->file_bytes <= limit)
+        return false;
+    buffer_flush(st);
+    keeper_measure(st);
+    TOPICS_EACH (t, st)
+        largest = !largest || t->block_bytes > largest->block_bytes ? t : largest;
+    if (!largest || st->file_bytes <= limit)
+        return false;
+    if (st->now.boot_ms >= st->blocks_warning_at_ms) {
+        tracef(TRACE_WARN,
+               "statistics: the file has reached %s, so the largest topics lose their oldest "
+               "single readings early, "
+               "beginning with '%.*s'. Their sums stay. Give the file more room, or leave topics "
+               "out with statistics = no in a [topic] section",
+               limit == st->state.bytes_max ? "statistics-bytes" : "half of its file system",
+               STR_ARG(largest->name));
+        st->blocks_warning_at_ms = st->now.boot_ms + WARNING_MS;
+    }
+    int64_t level = largest->block_bytes - largest->block_bytes / LEVEL_PARTS - 1;
+    int64_t goal  = st->block_bytes - time_min(st->file_bytes - limit, DROPPED_BYTES);
+    TOPICS_EACH (t, st)
+        while (t->block_bytes > level && st->block_bytes > goal &&
+               blocks_drop_oldest(st, t, time_min(t->block_bytes - level, st->block_bytes - goal)))
+            continue;
+    keeper_measure(st);
+    return true;
+}
+
+/* Assumes that each day brings as much as the last one. */
+void
+ageing_forecast(struct statistics *st)
+{
+    int64_t hour = time_index(st->state.aged_ms, HOUR_MS), day = time_index(hour, HOURS_A_DAY);
+    if (hour != st->forecast_hour || st->day_bytes == 0)
+        st->day_bytes = time_max(keeper_number(st, BIND(st, DAY_BYTES, day - 1), 0),
+                                 keeper_number(st, BIND(st, DAY_BYTES, day), 0));
+    st->forecast_hour = hour;
+}
+
+uint64_t
+ageing_readings_days(const struct statistics *st)
+{
+    int64_t days  = time_min(st->state.readings_ms, st->state.keep_ms) / DAY_MS,
+            limit = find_blocks_limit(st);
+    if (limit == 0 || st->day_bytes == 0)
+        return (uint64_t)days;
+    int64_t growth = st->day_bytes + (int64_t)st->fields.count * HOURS_A_DAY * ROW_BYTES;
+    return (uint64_t)time_min(days, st->block_bytes / st->day_bytes +
+                                        time_max(0, limit - st->file_bytes) / growth);
+}
+
+/* Rows go only when no block is left.  The oldest steps go first, because their hours remain. */
 static bool
 keep_size(struct statistics *st)
 {
     struct saved_state *state = &st->state;
-    if (state->bytes_max == 0 || st->file_bytes <= state->bytes_max)
+    if (st->block_bytes > 0 || state->bytes_max == 0 || st->file_bytes <= state->bytes_max)
         return false;
     int64_t spared_ms = time_floor(state->closed_until_ms, DAY_MS) - (STEPS_DAYS_MIN - 1) * DAY_MS;
     int64_t step = rows_next_key(st, STEPS, INT64_MIN), day = rows_next_key(st, HOURS, INT64_MIN);
@@ -266,5 +345,5 @@ keep_size(struct statistics *st)
 bool
 ageing_work(struct statistics *st)
 {
-    return close_next_hour(st) || remove_old_rows(st) || keep_size(st);
+    return close_next_hour(st) || tidy_remove(st) || remove_old_rows(st) || keep_size(st);
 }

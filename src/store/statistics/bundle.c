@@ -12,17 +12,31 @@
 enum { BUSY_MS = 10000, FILE_MODE = 0640, FAULTS_REPORTED_MAX = 20, WRITE_VERSION_AT = 18 };
 
 /* The columns are named, because a user may have added some. */
+#define COPY(name, columns)                                                                        \
+    "INSERT INTO main.statistics_" name " (" columns ") SELECT " columns                           \
+    " FROM source.statistics_" name ";"
+#define VALUES "count, min, max, sum, last, last_age"
+
+static const char copy_any[] =
+    COPY("state", "name, value") COPY("series", "id, topic, field, first_day, last_day, is_partial")
+        COPY("steps", "step, series, " VALUES) COPY("stale", "topic, from_ms, until_ms, is_pause")
+            COPY("deletions", "id");
+static const char copy_version_1[] =
+    COPY("hours", "day, series, hour, " VALUES) "UPDATE main.statistics_state SET value = 2 WHERE "
+                                                "name = 'version';";
+static const char copy_version_2[] =
+    COPY("hours", "day, series, hour, " VALUES
+                  ", first, first_age, area, covered_ms, has_ended, rise, rise_max, falls")
+        COPY("blocks", "id, day, topic, from_ms, until_ms, stage, age_day, expires_ms, data")
+            COPY("untidy", "day") COPY("ids", "hour, stream, first, last")
+                COPY("sizes", "topic, bytes");
+
 #define EACH_TABLE(X)                                                                              \
-    X("state", "name, value")                                                                      \
-    X("series", "id, topic, field, first_day, last_day, is_partial")                               \
-    X("steps", "step, series, count, min, max, sum, last, last_age")                               \
-    X("hours", "day, series, hour, count, min, max, sum, last, last_age")                          \
-    X("late", "topic, hour, from_ms, until_ms")                                                    \
-    X("stale", "topic, from_ms, until_ms, is_pause")                                               \
-    X("deletions", "id")
-#define COPY_TABLE(name, columns)                                                                  \
-    "INSERT INTO main.statistics_" name " SELECT " columns " FROM source.statistics_" name ";"
-#define DROP_TABLE(name, columns) "DROP TABLE statistics_" name ";"
+    X("state")                                                                                     \
+    X("series")                                                                                    \
+    X("steps") X("hours") X("late") X("stale") X("deletions") X("blocks") X("untidy") X("ids")     \
+        X("sizes")
+#define DROP_TABLE(name) "DROP TABLE IF EXISTS main.statistics_" name ";"
 
 static enum err
 explain(sqlite3 *db, int rc, struct buf *problem)
@@ -77,11 +91,19 @@ find_tables(sqlite3 *db, bool *has_tables)
 static int
 copy_tables(sqlite3 *db, const char *source)
 {
-    char *text = sqlite3_mprintf(
-        "PRAGMA main.journal_mode = MEMORY; ATTACH %Q AS source; BEGIN; %s %s COMMIT", source,
-        statistics_schema, EACH_TABLE(COPY_TABLE));
+    uint64_t version = 0;
+    char    *text =
+        sqlite3_mprintf("PRAGMA main.journal_mode = MEMORY; ATTACH %Q AS source; BEGIN; %s %s",
+                        source, statistics_schema, copy_any);
     int rc = text ? sqlite3_exec(db, text, NULL, NULL, NULL) : SQLITE_NOMEM;
     sqlite3_free(text);
+    if (rc == SQLITE_OK)
+        rc = read_number(
+            db, "SELECT max(value) FROM source.statistics_state WHERE name = 'version'", &version);
+    if (rc == SQLITE_OK)
+        rc = sqlite3_exec(db, version == 1 ? copy_version_1 : copy_version_2, NULL, NULL, NULL);
+    if (rc == SQLITE_OK)
+        rc = sqlite3_exec(db, "COMMIT", NULL, NULL, NULL);
     return rc;
 }
 

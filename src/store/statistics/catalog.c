@@ -71,6 +71,13 @@ catalog_by_id(const struct statistics *st, int64_t id)
     return map_get(&st->ids, hash_id(id));
 }
 
+struct kept_topic *
+catalog_topic_by_id(const struct statistics *st, int64_t id)
+{
+    struct kept_series *s = catalog_by_id(st, id);
+    return s && s == &s->topic->messages ? s->topic : NULL;
+}
+
 /* ---- in memory ---- */
 
 static void
@@ -90,6 +97,7 @@ make_topic(struct statistics *st, struct str name, int64_t id)
     struct kept_topic *t    = mem_new(sizeof *t + name.n);
     uint8_t           *text = (uint8_t *)(t + 1);
     t->name                 = str_copy(&text, name);
+    t->first_block_day      = -FAR_MS / DAY_MS;
     if (st->settings.rules)
         t->rule = reading_rules_find(st->settings.rules, name);
     init_series(st, &t->messages, t, id);
@@ -112,8 +120,9 @@ make_series(struct statistics *st, struct kept_topic *t, struct str field, int64
 }
 
 static void
-free_topic(struct kept_topic *t)
+free_topic(struct statistics *st, struct kept_topic *t)
 {
+    buffer_drop(st, t->waiting);
     for (struct kept_series *s = t->messages.next, *next; s; s = next) {
         next = s->next;
         mem_free(s);
@@ -129,13 +138,15 @@ void
 catalog_clear(struct statistics *st)
 {
     TOPICS_EACH (t, st)
-        free_topic(t);
+        free_topic(st, t);
     map_fini(&st->topics);
     map_fini(&st->fields);
     map_fini(&st->ids);
     st->topics = st->fields = st->ids = (struct map){0};
     st->last_id                       = 0;
+    st->block_bytes                   = 0;
     buf_reset(&st->dirty);
+    buf_reset(&st->busy_topics);
 }
 
 /* A topic has a lower id than its series. */
@@ -162,6 +173,12 @@ catalog_load(struct statistics *st)
         s->last_day  = last_day;
         s->topic->is_partial |= sqlite3_column_int64(q, 5) != 0;
     }
+    for (q = st->sql[SIZES_ALL]; keeper_next(st, q);) {
+        struct kept_topic *t = catalog_topic_by_id(st, sqlite3_column_int64(q, 0));
+        if (t)
+            st->block_bytes += t->block_bytes = time_max(
+                0, time_min(sqlite3_column_int64(q, 1), INT64_MAX / STATISTICS_SERIES_MAX));
+    }
 }
 
 /* ---- in the file ---- */
@@ -171,6 +188,16 @@ catalog_save(struct statistics *st, const struct kept_series *s)
 {
     keeper_change(st, BIND(st, SERIES_SET, s->id, s->first_day, s->last_day,
                            s == &s->topic->messages && s->topic->is_partial));
+}
+
+void
+catalog_save_sizes(struct statistics *st)
+{
+    TOPICS_EACH (t, st) {
+        if (t->has_new_size)
+            keeper_change(st, BIND(st, SIZE_PUT, t->messages.id, t->block_bytes));
+        t->has_new_size = false;
+    }
 }
 
 static void
@@ -214,12 +241,14 @@ static void
 remove_topic(struct statistics *st, struct kept_topic *t)
 {
     rows_drop_series(st, &t->messages);
-    keeper_change(st, BIND(st, LATE_DROP, t->messages.id, INT64_MAX));
+    while (blocks_drop_oldest(st, t, INT64_MAX / 2))
+        continue;
+    keeper_change(st, BIND(st, SIZE_DROP, t->messages.id));
     if (t->stale)
         keeper_change(st, BIND(st, STALE_DROP, t->messages.id));
     forget_series(st, &t->messages);
     map_remove(&st->topics, hash64(t->name), t);
-    free_topic(t);
+    free_topic(st, t);
 }
 
 void
@@ -240,7 +269,7 @@ catalog_remove(struct statistics *st, series_test *is_gone, void *ctx)
             map_remove(&st->fields, hash_field(t, s->field), s);
             mem_free(s);
         }
-        if (t->field_count == 0)
+        if (t->field_count == 0 && (t->is_partial || (t->block_bytes <= 0 && !t->waiting)))
             emptied[count++] = t;
     }
     for (size_t i = 0; i < count; i++)

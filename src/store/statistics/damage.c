@@ -10,6 +10,7 @@
  * A crash makes the copy begin again, which is harmless, because the higher count wins. */
 #include "store/statistics/keeper.h"
 
+#include "base/mem.h"
 #include "base/trace.h"
 
 #include <errno.h>
@@ -102,6 +103,7 @@ damage_begin_copy(struct statistics *st)
     char name[PATH_MAX];
     st->kept_file_count = damage_count_kept_files(st->path);
     st->damaged_place   = (struct page_place){0}; /* an error has undone the uncommitted rows */
+    st->damaged_blocks_place = (struct block_place){-FAR_MS / DAY_MS, 0};
     if (!st->damaged && access(add_suffix(st->path, DAMAGED_SUFFIX, name), F_OK) == 0)
         st->damaged = keeper_open_damaged(name, st->log);
 }
@@ -120,10 +122,10 @@ static bool
 has_further_rows(struct statistics *st)
 {
     static const char check[] =
-        "SELECT (SELECT * FROM pragma_quick_check('statistics_hours')) = 'ok'"
-        " AND (SELECT * FROM pragma_quick_check('statistics_steps')) = 'ok' AND NOT EXISTS (SELECT "
-        "1"
-        " FROM sqlite_schema WHERE type = 'table' AND NOT instr(?1, 'TABLE ' || name || ' ('))";
+        "SELECT NOT EXISTS (SELECT 1 FROM sqlite_schema s WHERE type = 'table' AND CASE"
+        " WHEN s.name IN ('statistics_hours', 'statistics_steps', 'statistics_blocks')"
+        " THEN (SELECT * FROM pragma_quick_check(s.name)) <> 'ok'"
+        " ELSE NOT instr(?1, 'TABLE ' || s.name || ' (') AND s.name <> 'statistics_late' END)";
     sqlite3_stmt *q = NULL;
     sqlite3_progress_handler(st->damaged->db, CHECK_STEPS, is_interrupted, st);
     if (sqlite3_prepare_v2(st->damaged->db, check, -1, &q, NULL) != SQLITE_OK)
@@ -235,6 +237,54 @@ copy_rows(struct statistics *st, enum row_table table, struct span days)
     return place->key > days.until / key_ms;
 }
 
+/* ---- blocks ---- */
+
+/* The new file has to know each stream of its readings, or it could not offer them to a peer. */
+static void
+copy_samples(struct statistics *st, struct str topic, const struct samples *list)
+{
+    for (struct sample *s = list->at; s < list->at + list->count; s++) {
+        if (!ids_meet(&st->seen, id_range_of(s->id))) {
+            ids_add(&st->seen, (struct id_range){s->id.stream, 1, s->id.seq});
+            ids_add(&st->hole, (struct id_range){s->id.stream, 1, s->id.seq});
+        }
+        st->damaged->has_rows_left |= !count_sample(st, topic, s, SAMPLE_SALVAGED);
+    }
+}
+
+/* Copies one day of one topic.  Returns false when all are done. */
+static bool
+copy_blocks(struct statistics *st, struct span days)
+{
+    struct statistics   *old   = st->damaged;
+    struct block_place  *place = &st->damaged_blocks_place;
+    struct listed_block *list  = NULL;
+    struct samples       all   = {0};
+    old->error                 = ERR_OK;
+    if (!old->sql[BLOCKS_NEXT]) /* the file has version 1 */
+        return false;
+    if (!blocks_next_place(old, place)) {
+        old->has_rows_left |= old->error != ERR_OK;
+        *place = (struct block_place){
+            time_max(place->day + 1, time_max(days.from, st->state.kept_from_ms) / DAY_MS), 0};
+        return old->error != ERR_OK &&
+               place->day * DAY_MS < time_min(days.until, st->state.aged_ms + DAY_MS);
+    }
+    const struct kept_topic *t = catalog_topic_by_id(old, place->topic++);
+    size_t count = t ? blocks_list(old, t, span_around(place->day * DAY_MS, DAY_MS), &list) : 0;
+    old->has_rows_left |= !t || old->error != ERR_OK;
+    for (size_t i = 0; i < count; i++, samples_reset(&all)) {
+        old->error = ERR_OK;
+        if (blocks_read(old, t, &list[i], (struct field_choice){0}, &all))
+            copy_samples(st, t->name, &all);
+        else
+            old->has_rows_left = true;
+    }
+    samples_fini(&all);
+    mem_free(list);
+    return true;
+}
+
 void
 damage_continue_copy(struct statistics *st)
 {
@@ -243,9 +293,10 @@ damage_continue_copy(struct statistics *st)
     TOPICS_EACH (t, st->damaged)
         days = span_hull(days, series_days(&t->messages));
     rows_flush(st);
-    if (place->part == PAGES_END)
-        end_copy(st);
-    else if (place->part == PAGES_START ||
-             copy_rows(st, place->part == PAGES_HOURS ? HOURS : STEPS, days))
+    if (place->part == PAGES_END) {
+        if (!copy_blocks(st, days))
+            end_copy(st);
+    } else if (place->part == PAGES_START ||
+               copy_rows(st, place->part == PAGES_HOURS ? HOURS : STEPS, days))
         *place = (struct page_place){.part = place->part + 1, .key = INT64_MIN};
 }

@@ -10,21 +10,8 @@
 
 /* ---- the times that a deletion covers ---- */
 
-/* Returns the end of the readings that the deletion may cover.  The time at which it was made does
- * not count, because clocks may be wrong.  The log or the peers have the surviving readings. */
-static int64_t
-find_end(struct statistics *st, const struct kept_topic *t, const struct deletion *d)
-{
-    int64_t       end_ms = time_max(-FAR_MS, time_min(d->before.ms, FAR_MS));
-    sqlite3_stmt *q    = BIND(st, LATE_LATEST, t->messages.id, time_index(end_ms, HOUR_MS), end_ms);
-    int64_t       hour = keeper_number(st, q, INT64_MIN);
-    if (hour > INT64_MIN) /* an earlier message has brought a reading for that hour */
-        return (time_min(hour, FAR_MS / HOUR_MS) + 1) * HOUR_MS;
-    return end_ms;
-}
-
-/* Only the log knows the topic and the time of an id, so it erases the message after this.  Returns
- * false if the log no longer has the message. */
+/* For a bare row, only the log knows the place of an id, so it erases the message after this.
+ * Returns false if the log no longer has the message. */
 static bool
 visit_id(struct statistics *st, struct mark id, deleted_rows_visitor *visit, void *ctx)
 {
@@ -53,21 +40,83 @@ visit_id(struct statistics *st, struct mark id, deleted_rows_visitor *visit, voi
     return is_located;
 }
 
+static bool
+wants_no_field(const void *ctx, struct str field)
+{
+    (void)ctx, (void)field;
+    return false;
+}
+
+struct id_search {
+    struct ids            wanted, found;
+    deleted_rows_visitor *visit;
+    void                 *ctx;
+};
+
+/* Neighbouring steps are visited as one span, since an import has thousands. */
+static void
+search_topic(struct statistics *st, struct kept_topic *t, struct span times,
+             struct id_search *search)
+{
+    struct scan scan = {.times = times, .fields.wants = wants_no_field};
+    struct span run  = SPAN_NONE;
+    while (scan_next(st, t, &scan))
+        for (const struct sample *s = scan.samples.at; s < scan.samples.at + scan.samples.count;
+             s++) {
+            bool is_own = ids_meet(&search->wanted, id_range_of(s->id));
+            if (!is_own && !ids_meet(&search->wanted, id_range_of(s->delayed_id)))
+                continue;
+            ids_add(&search->found, id_range_of(is_own ? s->id : s->delayed_id));
+            const struct span row =
+                span_around(s->ms, s->ms < st->state.steps_from_ms ? HOUR_MS : STEP_MS);
+            if (!span_is_empty(run) && row.from > run.until) {
+                search->visit(search->ctx, t, run);
+                run = SPAN_NONE;
+            }
+            run = span_hull(run, row);
+        }
+    if (!span_is_empty(run))
+        search->visit(search->ctx, t, run);
+    scan_fini(&scan);
+}
+
+/* Returns the number of ids that neither the blocks nor the log can locate. */
+static uint32_t
+visit_ids(struct statistics *st, const struct deletion *d, deleted_rows_visitor *visit, void *ctx)
+{
+    struct id_search search          = {.visit = visit, .ctx = ctx};
+    uint32_t         unlocated_count = 0;
+    for (uint32_t i = 0; i < d->mark_count; i++)
+        ids_add(&search.wanted, id_range_of(d->marks[i]));
+    struct span times;
+    for (int64_t day = -FAR_MS / DAY_MS;
+         !span_is_empty(times = blocks_find_ids(st, &search.wanted, day)); day++) {
+        day = time_index(times.from, DAY_MS);
+        for (struct block_place at = {day, 0}; blocks_next_place(st, &at) && at.day == day;
+             at.topic++)
+            if (catalog_topic_by_id(st, at.topic))
+                search_topic(st, catalog_topic_by_id(st, at.topic), times, &search);
+    }
+    for (uint32_t i = 0; i < d->mark_count; i++)
+        unlocated_count += !ids_meet(&search.found, id_range_of(d->marks[i])) &&
+                           !(st->log && visit_id(st, d->marks[i], visit, ctx));
+    ids_clear(&search.wanted);
+    ids_clear(&search.found);
+    return unlocated_count;
+}
+
 uint32_t
 deleted_rows_visit(struct statistics *st, const struct deletion *d, deleted_rows_visitor *visit,
                    void *ctx)
 {
-    uint32_t unlocated_count = 0;
     if (!deletion_removes_readings(d) || st->topics.count == 0)
         return 0;
-    if (d->filter.n == 0) {
-        for (uint32_t i = 0; i < d->mark_count; i++)
-            unlocated_count += !visit_id(st, d->marks[i], visit, ctx);
-        return unlocated_count;
-    }
+    if (d->filter.n == 0)
+        return visit_ids(st, d, visit, ctx);
     TOPICS_EACH (t, st)
         if (filter_match(d->filter, t->name))
-            visit(ctx, t, (struct span){-FAR_MS, find_end(st, t, d)});
+            visit(ctx, t,
+                  (struct span){-FAR_MS, time_max(-FAR_MS, time_min(d->before.ms, FAR_MS))});
     return 0;
 }
 
@@ -129,8 +178,9 @@ find_outermost_rows(struct statistics *st, const struct kept_series *s, struct s
     return found;
 }
 
-struct span
-deleted_rows_extent(struct statistics *st, const struct kept_series *s, struct span times)
+/* Returns the span from the first to the last row of the series that meets `times`. */
+static struct span
+find_extent(struct statistics *st, const struct kept_series *s, struct span times)
 {
     times                   = span_common(times, series_days(s));
     const struct span first = find_outermost_rows(st, s, times, false);
@@ -195,10 +245,18 @@ preview_topic(struct statistics *st, const struct covered_times *covered, size_t
     for (const struct kept_series *s = t->messages.next; s; s = s->next) {
         struct previewed_series series = {t->name, s->field, SPAN_NONE, !t->rule.is_counted};
         for (size_t i = 0; i < count; i++)
-            series.times = span_hull(series.times, deleted_rows_extent(st, s, covered[i].times));
+            series.times = span_hull(series.times, find_extent(st, s, covered[i].times));
         if (!span_is_empty(series.times))
             add_series(preview, &series);
     }
+    /* A topic that has only texts has no rows, and is named as one series. */
+    struct previewed_series texts = {t->name, STR(""), SPAN_NONE, !t->rule.is_counted};
+    for (size_t i = 0; t->field_count == 0 && i < count; i++)
+        if (blocks_next_day(st, t, covered[i].times) != NO_KEY)
+            texts.times =
+                span_hull(texts.times, span_common(covered[i].times, series_days(&t->messages)));
+    if (!span_is_empty(texts.times))
+        add_series(preview, &texts);
 }
 
 enum err
@@ -208,6 +266,7 @@ statistics_preview_deletion(struct statistics *st, const struct deletion *d,
     struct buf list = {0};
     if (!st->db || st->damaged)
         return st->db ? ERR_BUSY : st->failure;
+    buffer_flush(st);
     rows_flush(st);
     *preview                 = (struct deletion_preview){.times = SPAN_NONE};
     preview->unlocated_count = deleted_rows_visit(st, d, note_times, &list);

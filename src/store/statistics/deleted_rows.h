@@ -20,7 +20,7 @@ struct previewed_series {
 
 struct deletion_preview {
     uint32_t    series_count, named_count;
-    uint32_t    unlocated_count; /* ids whose messages have left the log; their rows stay */
+    uint32_t    unlocated_count; /* ids that no block and no log has; their bare rows stay */
     struct span times;           /* of all series */
     struct previewed_series named[PREVIEW_SERIES_MAX]; /* those with the oldest rows, in order */
 };
@@ -33,17 +33,12 @@ MUST_USE enum err statistics_preview_deletion(struct statistics *st, const struc
 
 /* ---- for this folder ---- */
 
-struct kept_series;
 struct kept_topic;
 
 /* Visits the times of the readings that the deletion may remove, perhaps several for one topic.
- * Returns the number of its ids that the log cannot locate. */
+ * Returns the number of its ids that cannot be located. */
 typedef void deleted_rows_visitor(void *ctx, struct kept_topic *t, struct span times);
 uint32_t     deleted_rows_visit(struct statistics *st, const struct deletion *d,
                                 deleted_rows_visitor *visit, void *ctx);
-/* Returns the span from the first to the last row of the series that meets `times`, which is empty
- * without such a row.  Call rows_flush() first. */
-struct span deleted_rows_extent(struct statistics *st, const struct kept_series *s,
-                                struct span times);
 
 #endif

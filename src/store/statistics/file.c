@@ -23,6 +23,10 @@ enum {
 
 const char statistics_schema[] =
 #include "statistics.inc"
+#include "statistics_blocks.inc"
+    ;
+static const char upgrade[] =
+#include "statistics_blocks.inc"
     ;
 
 static const char pragmas[] = "PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL;"
@@ -129,6 +133,22 @@ keeper_number(struct statistics *st, sqlite3_stmt *q, int64_t otherwise)
     return otherwise;
 }
 
+struct id_range
+keeper_id_range(sqlite3_stmt *q, int column)
+{
+    uint64_t n[3];
+    for (int i = 0; i < 3; i++)
+        n[i] = (uint64_t)time_max(1, sqlite3_column_int64(q, column + i));
+    return (struct id_range){n[0], n[1], n[2]};
+}
+
+int
+keeper_compare_numbers(const void *a, const void *b)
+{
+    return (*(const int64_t *)a > *(const int64_t *)b) -
+           (*(const int64_t *)a < *(const int64_t *)b);
+}
+
 /* ---- the state ---- */
 
 static sqlite3_stmt *
@@ -162,10 +182,15 @@ save_state(struct statistics *st)
               ERR_OK);
     }
     save_value(st, "cursor", 0, &cursor);
+    buf_reset(&cursor);
+    ids_write(&st->seen, &cursor);
+    ids_write(&st->lacking, &cursor);
+    ids_write(&st->hole, &cursor);
+    save_value(st, "ids", 0, &cursor);
     buf_fini(&cursor);
 #define X(name) save_value(st, #name, st->state.name, NULL);
     STATE_NUMBERS(X)
-    STATE_DOUBTS(X)
+    STATE_PARTS(X)
 #undef X
 }
 
@@ -175,13 +200,35 @@ is_time(int64_t ms)
     return ms >= -FAR_MS && ms <= FAR_MS;
 }
 
+/* A file without these sets has only rows: it comes from version 0.3.0, or from a backup without
+ * readings.  The log then supplies the readings that it still has. */
+static void
+load_ids(struct statistics *st)
+{
+    sqlite3_stmt *q = select_state(st, "ids");
+    if (keeper_next(st, q)) {
+        struct str rest = keeper_text(q, 0);
+        if (!ids_read(&st->seen, &rest) || !ids_read(&st->lacking, &rest) ||
+            !ids_read(&st->hole, &rest))
+            keeper_fail(st, ERR_CORRUPT);
+    } else if (st->cursor.count > 0) {
+        for (const struct mark *head = st->cursor.at; head < st->cursor.at + st->cursor.count;
+             head++)
+            ids_add(&st->seen,
+                    (struct id_range){head->stream & INT64_MAX, 1, head->seq & INT64_MAX});
+        ids_unite(&st->lacking, &st->seen);
+        follow_reread(st, -FAR_MS);
+    }
+    sqlite3_reset(q);
+}
+
 static void
 load_state(struct statistics *st)
 {
     const struct saved_state *state = &st->state;
 #define X(name) st->state.name = keeper_number(st, select_state(st, #name), 0);
     STATE_NUMBERS(X)
-    STATE_DOUBTS(X)
+    STATE_PARTS(X)
 #undef X
     sqlite3_stmt *q    = select_state(st, "cursor");
     struct str    rest = keeper_next(st, q) ? keeper_text(q, 0) : STR("");
@@ -202,7 +249,8 @@ load_state(struct statistics *st)
 #define X(name) keeper_fail(st, state->name >= 0 && is_time(state->name) ? ERR_OK : ERR_CORRUPT);
     X(keep_ms)
     X(wait_ms)
-    STATE_DOUBTS(X)
+    X(readings_ms)
+    STATE_PARTS(X)
 #undef X
 }
 
@@ -233,8 +281,8 @@ read_pragma(struct statistics *st, const char *text)
     return number;
 }
 
-static void
-measure_file(struct statistics *st)
+void
+keeper_measure(struct statistics *st)
 {
     st->file_bytes = PAGE_BYTES * keeper_number(st, st->sql[USED_PAGES], 0);
     meter_note_size(&st->meter, (uint64_t)st->file_bytes + (uint64_t)PAGE_BYTES * FREE_PAGES_MAX);
@@ -257,11 +305,11 @@ prepare_schema(struct statistics *st)
     if (st->error == ERR_OK)
         vfs_attach(st->db, &(struct vfs_helpers){.meter = &st->meter});
     execute(st, "BEGIN");
-    if (is_new) {
+    if (is_new || read_pragma(st, "PRAGMA user_version") < STATISTICS_VERSION) {
         snprintf(text, sizeof text, "PRAGMA application_id = %d; PRAGMA user_version = %d",
                  STATISTICS_APPLICATION_ID, STATISTICS_VERSION);
         execute(st, text);
-        execute(st, statistics_schema);
+        execute(st, is_new ? statistics_schema : upgrade);
     }
     return is_new;
 }
@@ -277,7 +325,13 @@ close_file(struct statistics *st)
     st->db = NULL;
     catalog_clear(st);
     vector_reset(&st->cursor);
-    repair_cancel(st);
+    ids_clear(&st->seen);
+    ids_clear(&st->lacking);
+    ids_clear(&st->hole);
+    exchange_free(st);
+    memset(st->noted_ids, 0, sizeof st->noted_ids);
+    st->repair       = (struct repair){0};
+    st->reread_lsn   = 0;
     st->next_lsn     = 0;
     st->change_count = 0;
     st->hole_serial++;
@@ -298,19 +352,24 @@ open_file(struct statistics *st)
         check_result(st, sqlite3_prepare_v2(st->db, statement_text[i], -1, &st->sql[i], NULL));
     if (st->error != ERR_OK)
         return;
-    if (is_new) {
-        save_value(st, "version", STATISTICS_VERSION, NULL);
+    if (is_new)
         save_value(st, "cluster", 0, &st->cluster);
-        execute(st, "COMMIT; BEGIN");
-    }
     sqlite3_stmt *q = select_state(st, "cluster");
     if (keeper_next(st, q) && !str_eq(keeper_text(q, 0), buf_str(&st->cluster)))
         keeper_fail(st, ERR_INVALID);
     sqlite3_reset(q);
+    if (keeper_number(st, select_state(st, "version"), 0) != STATISTICS_VERSION) {
+        save_value(st, "version", STATISTICS_VERSION, NULL);
+        execute(st, "COMMIT; BEGIN");
+    }
+    st->opening = 0;
+    st->tidying = (struct tidying){
+        .place.day = NO_KEY, .noted_day = NO_KEY, .step = NO_KEY, .aged_days = NO_KEY};
     load_state(st);
+    load_ids(st);
     catalog_load(st);
     repair_load(st);
-    measure_file(st);
+    keeper_measure(st);
     st->change_count    = st->failure != ERR_OK; /* only a commit shows that the failure is over */
     st->noted_deletions = (uint64_t)st->state.deletions_version;
     st->is_catching_up  = true;
@@ -323,6 +382,7 @@ make_keeper(const char *path, struct store_reader *log)
     struct statistics *st = mem_new(sizeof *st);
     st->path              = memcpy(mem_new(strlen(path) + 1), path, strlen(path));
     st->log               = log;
+    st->coder             = block_coder_new();
     return st;
 }
 
@@ -336,8 +396,11 @@ keeper_free(struct statistics *st)
     vector_fini(&st->committed);
     buf_fini(&st->cluster);
     buf_fini(&st->dirty);
-    buf_fini(&st->values);
-    buf_fini(&st->paths);
+    buf_fini(&st->busy_topics);
+    buf_fini(&st->block);
+    samples_fini(&st->flushed);
+    decoder_fini(&st->decoder);
+    block_coder_free(st->coder);
     mem_free(st->path);
     mem_free(st);
 }
@@ -422,18 +485,21 @@ void
 keeper_commit(struct statistics *st)
 {
     char text[sizeof "PRAGMA incremental_vacuum(9223372036854775807)"];
+    buffer_flush(st);
     rows_flush(st);
     st->committed_step = time_index(st->now.wall.ms, STEP_MS);
     if (st->change_count == 0)
         return;
     save_state(st);
+    catalog_save_sizes(st);
+    ageing_forecast(st);
     int64_t free_pages = keeper_number(st, st->sql[FREE_PAGES], 0);
     if (free_pages > FREE_PAGES_MAX) {
         snprintf(text, sizeof text, "PRAGMA incremental_vacuum(%lld)",
                  (long long)free_pages - FREE_PAGES_MAX / 2);
         execute(st, text);
     }
-    measure_file(st);
+    keeper_measure(st);
     execute(st, "COMMIT; BEGIN");
     if (st->error != ERR_OK)
         return;
@@ -540,6 +606,8 @@ statistics_configure(struct statistics *st, const struct statistics_settings *se
         repair_plan(st->damaged);
         st->damaged->has_rows_left |= st->damaged->error != ERR_OK;
     }
+    if (st->opening == 0)
+        st->opening = settings->nonce + ++st->serial;
     ageing_advance(st);
     repair_plan(st);
     keeper_settle(st);
@@ -562,10 +630,14 @@ statistics_status(const struct statistics *st)
         .hole             = {st->state.hole_from_ms, st->state.hole_until_ms},
         .hole_serial      = st->hole_serial,
         .kept_file_count  = st->kept_file_count,
-        .keep_ms          = (uint64_t)st->state.keep_ms,
-        .bytes_max        = (uint64_t)st->state.bytes_max,
-        .wanted_keep_ms   = (uint64_t)st->state.wanted_keep_ms,
-        .wanted_bytes_max = (uint64_t)st->state.wanted_bytes_max,
+        .limits           = keeper_limits(st),
+        .wanted           = st->state.wanted,
+        .is_rereading     = st->state.is_rereading != 0,
+        .skipped          = (uint64_t)st->state.skipped,
+        .hole_messages    = ids_size(&st->hole),
+        .damaged_blocks   = (uint64_t)st->state.damaged_blocks,
+        .block_bytes      = (uint64_t)st->block_bytes,
+        .readings_days    = ageing_readings_days(st),
         .wait_ms          = st->state.wait_ms,
         .unsent           = {st->state.unsent_from_ms, st->state.unsent_until_ms},
         .noted_deletions  = st->noted_deletions,

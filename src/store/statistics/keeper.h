@@ -1,15 +1,24 @@
 /* keeper.h - what the files of the statistics share.  Only this folder includes it.
  *
- *     file.c      opens the file, runs statements, commits, and goes back after an error
- *     catalog.c   the topics and series in memory, and their limits
- *     rows.c      reads and changes single rows
- *     count.c     follows the log
- *     ageing.c    closes hours, and removes old rows
- *     repair.c    applies deletions and new rules; deleted_rows.c finds the rows of a deletion
- *     query.c     answers reads
- *     pages.c     writes and merges pages
- *     damage.c    puts a damaged file aside, and copies its readable rows
- *     bundle.c    puts the tables into a backup, and takes them out again
+ *     file.c           opens the file, runs statements, commits, and goes back after an error
+ *     catalog.c        the topics and series in memory, and their limits
+ *     follow.c         follows the log, and orders all work
+ *     count.c          decides which readings are kept
+ *     buffer.c         holds the newest samples, until they become a fragment
+ *     blocks.c         reads and writes single blocks
+ *     scan.c           yields the samples of a topic in their order
+ *     rows.c           reads and writes single rows
+ *     derive.c         computes rows from blocks
+ *     query.c          answers reads
+ *     tidy.c           merges small blocks, and removes old readings
+ *     ageing.c         follows the clock and the limits, closes hours, and removes old rows
+ *     deleted_rows.c   finds the rows that a deletion touches
+ *     repair.c         applies deletions and new rules
+ *     holes.c          knows which ids the blocks lack
+ *     exchange.c       fetches their readings from the peers
+ *     pages.c          carries bare rows between files
+ *     damage.c         puts a damaged file aside, and copies what is readable
+ *     bundle.c         puts the tables into a backup, and takes them out again
  *
  * An hour is *closed* when it has ended and its rows have been summed up from the steps.  Writing
  * those rows with every commit would rewrite the pages of a whole day each time.  A reading for a
@@ -21,9 +30,13 @@
 #define STORE_STATISTICS_KEEPER_H
 
 #include "base/map.h"
+#include "series/block.h"
+#include "series/decode.h"
+#include "series/figures.h"
+#include "series/ids.h"
 #include "store/statistics/doubt.h"
 #include "store/statistics/pages.h"
-#include "store/store_walk.h"
+#include "store/store.h"
 #include "store/wal/store_vfs.h"
 
 #include <sqlite3.h>
@@ -32,7 +45,7 @@
 #define STEPS_KEPT_MS (30 * DAY_MS)
 #define DAMAGED_SUFFIX ".damaged"
 
-enum { STATISTICS_APPLICATION_ID = 0x48727374, STATISTICS_VERSION = 1 };
+enum { STATISTICS_APPLICATION_ID = 0x48727374, STATISTICS_VERSION = 2 };
 
 enum row_table { STEPS, HOURS, ROW_TABLES };
 enum { STEPS_AN_HOUR = 12, HOURS_A_DAY = 24 };
@@ -52,7 +65,17 @@ struct kept_series {
     struct cached_row   row[ROW_TABLES];
     uint64_t            message_serial; /* of the last message that had the field */
     bool                is_listed;      /* in `dirty` */
+    uint32_t            fold_index;     /* while its rows are derived */
     uint64_t page_serial, page_number;  /* the last page that has named it, and its number there */
+};
+
+/* The samples of a topic that are in the buffer. */
+struct waiting {
+    struct buf    packed;
+    struct sample last; /* without its readings */
+    struct span   times;
+    uint32_t      sample_count, reading_count;
+    bool          lacks_rows;
 };
 
 struct kept_topic {
@@ -62,9 +85,12 @@ struct kept_topic {
     struct reading_rule rule;
     uint32_t            field_count;
     bool                is_partial;
-    struct stale       *stale;     /* a list, or NULL */
-    int64_t             late_hour; /* the last row of statistics_late that was written */
-    struct span         late;
+    struct stale       *stale; /* a list, or NULL */
+
+    struct waiting *waiting;   /* in the buffer, or NULL */
+    struct span     underived; /* hours whose blocks have readings that their rows may lack */
+    int64_t         block_bytes, first_block_day; /* no block lies before that day */
+    bool            has_new_size, is_busy;        /* the latter: it is in `busy_topics` */
 };
 
 /* A row of statistics_stale. */
@@ -87,30 +113,56 @@ struct stale {
     X(unsent_until_ms)                                                                             \
     X(missed)                                                                                      \
     X(counted_ms)                                                                                  \
-    X(keep_ms) /* this and the next three are the settings that the rows reflect */                \
+    X(keep_ms) /* this and the next four are the settings that the rows reflect */                 \
     X(bytes_max)                                                                                   \
     X(rules_version)                                                                               \
     X(deletions_version)                                                                           \
-    X(wanted_keep_ms) /* these two take effect after wait_ms of running time */                    \
-    X(wanted_bytes_max)                                                                            \
-    X(wait_ms)                                                                                     \
-    X(seeks_topics) /* 1: the repair also counts the topics that have no series */
+    X(readings_ms)                                                                                 \
+    X(wait_ms) /* the running time after which `wanted` takes effect */                            \
+    X(skipped)                                                                                     \
+    X(damaged_blocks)                                                                              \
+    X(is_rereading)                                                                                \
+    X(reread_until_ms) /* rereading takes all messages before this time */                         \
+    X(seeks_topics)    /* 1: it also takes those of unknown topics */
 #define STATE_DOUBT(X, of) X(of.ms) X(of.lasting_ms) X(of.lasted_ms)
-#define STATE_DOUBTS(X) STATE_DOUBT(X, steps_doubt) STATE_DOUBT(X, hours_doubt)
+#define STATE_PARTS(X)                                                                             \
+    STATE_DOUBT(X, steps_doubt)                                                                    \
+    STATE_DOUBT(X, hours_doubt)                                                                    \
+    STATE_DOUBT(X, blocks_doubt) X(wanted.keep_ms) X(wanted.bytes_max) X(wanted.readings_ms)
 
 struct saved_state {
-    struct doubt steps_doubt, hours_doubt;
+    struct doubt             steps_doubt, hours_doubt, blocks_doubt;
+    struct statistics_limits wanted;
 #define X(name) int64_t name;
     STATE_NUMBERS(X)
 #undef X
 };
 
-enum repair_phase { REPAIR_NONE, REPAIR_DROP_STEPS, REPAIR_DROP_HOURS, REPAIR_COUNT };
+enum repair_phase { REPAIR_NONE, REPAIR_DROP_STEPS, REPAIR_DROP_HOURS, REPAIR_BLOCKS };
 
 struct repair {
     enum repair_phase phase;
-    int64_t           key; /* the next step or day to drop */
-    struct store_walk walk;
+    int64_t           key;      /* the next step or day */
+    size_t            topic_at; /* in st->topics */
+};
+
+/* These numbers are in the file.  A block that is more than half full is not merged again. */
+enum block_stage { STAGE_FRAGMENT, STAGE_MERGED, STAGE_FULL, STAGE_DAMAGED };
+
+struct block_place {
+    int64_t day, topic;
+};
+
+/* A day or step is NO_KEY if there is none. */
+struct tidying {
+    struct block_place place; /* of the current round */
+    int64_t            step,
+        hour_ms;       /* of the last round, and of the last one that has tidied the current day */
+    int64_t noted_day; /* it is in statistics_untidy */
+    bool    has_new_blocks; /* the round's day has got fragments behind its place */
+    int64_t old_day,
+        aged_days; /* the next day to look at for old blocks; changes when more are due */
+    uint64_t expiry_at_ms;
 };
 
 enum statement {
@@ -120,7 +172,8 @@ enum statement {
     STATEMENT_COUNT
 };
 
-enum { BLOCKED_PATTERNS_MAX = 64 };
+enum { BLOCKED_PATTERNS_MAX = 64, NOTED_IDS = 512 };
+enum { ROW_BYTES = 64 }; /* about what a row, or the keys of a block, take in the file */
 
 struct statistics {
     char                *path;
@@ -154,17 +207,36 @@ struct statistics {
 
     struct map topics, fields, ids; /* by name; by topic and field; by id */
     int64_t    last_id, newest_step;
-    uint64_t   serial;        /* numbers messages and pages */
-    struct buf dirty;         /* pointers to the series whose cached rows may be unwritten */
-    struct buf values, paths; /* of one message */
+    uint64_t   serial; /* numbers messages and pages */
+    struct buf dirty;  /* pointers to the series whose cached rows may be unwritten */
     uint64_t   refused;
     uint64_t   blocked[BLOCKED_PATTERNS_MAX]; /* hashes of patterns that get no new series */
     uint32_t   blocked_count;
-    uint64_t   sweep_at_ms, size_warning_at_ms;
+    uint64_t   sweep_at_ms, size_warning_at_ms, blocks_warning_at_ms;
+
+    struct decoder      decoder;
+    struct block_coder *coder;
+    struct buf          block;   /* the one that is being written */
+    struct samples      flushed; /* its samples */
+    struct buf busy_topics; /* the ids of those that may have waiting samples, or underived hours */
+    size_t     buffer_bytes;
+    int64_t    block_bytes, blocks_from_ms; /* older messages get no block */
+    int64_t    day_bytes, forecast_hour; /* the blocks of a recent day, as measured in this hour */
+    int64_t    noted_ids[NOTED_IDS][3];  /* a cache of what statistics_ids covers */
+    struct tidying       tidying;
+    struct points_result derived, points_results[POINTS_RESULTS]; /* the latter is a ring */
+    uint64_t             points_count;
+
+    struct ids      seen, lacking, hole;         /* see holes.c */
+    uint64_t        reread_lsn, reread_lsn_last; /* the first is 0 at the beginning */
+    uint64_t        opening;                     /* differs each time that the file is opened */
+    struct sources *sources;
+    bool            has_stale_sources;
 
     struct repair      repair;
     struct statistics *damaged; /* the file that was put aside, while its rows are copied */
     struct page_place  damaged_place;
+    struct block_place damaged_blocks_place;
     uint32_t           kept_file_count;
 };
 
@@ -173,6 +245,13 @@ static inline int64_t
 keeper_now_ms(const struct statistics *st)
 {
     return time_max(st->state.aged_ms, time_min(st->now.wall.ms, FAR_MS / 2));
+}
+
+static inline struct statistics_limits
+keeper_limits(const struct statistics *st)
+{
+    return (struct statistics_limits){st->state.keep_ms, st->state.bytes_max,
+                                      st->state.readings_ms};
 }
 
 /* ---- file.c ---- */
@@ -187,6 +266,12 @@ sqlite3_stmt *keeper_bind(struct statistics *st, enum statement name, const int6
                           size_t count);
 void          keeper_bind_text(sqlite3_stmt *q, int index, struct str text);
 struct str    keeper_text(sqlite3_stmt *q, int column);
+/* Reads a stream and two seqs, beginning at the column. */
+struct id_range keeper_id_range(sqlite3_stmt *q, int column);
+/* Compares two int64_t for qsort(). */
+int keeper_compare_numbers(const void *a, const void *b);
+/* Sets file_bytes. */
+void keeper_measure(struct statistics *st);
 /* Returns true if the statement has another row.  Otherwise it resets the statement. */
 bool keeper_next(struct statistics *st, sqlite3_stmt *q);
 void keeper_change(struct statistics *st, sqlite3_stmt *q);
@@ -213,6 +298,7 @@ struct kept_topic  *catalog_topic(const struct statistics *st, struct str name);
 struct kept_series *catalog_series(const struct statistics *st, const struct kept_topic *t,
                                    struct str field);
 struct kept_series *catalog_by_id(const struct statistics *st, int64_t id);
+struct kept_topic  *catalog_topic_by_id(const struct statistics *st, int64_t id);
 /* Removes fleeting series if their limit is reached. */
 void catalog_make_room(struct statistics *st);
 /* Finds or adds a series, and its topic.  Returns NULL if a limit keeps it out.  `siblings` is the
@@ -224,7 +310,8 @@ struct kept_series *catalog_admit_topic(struct statistics *st, struct str topic)
 /* Notes that the series has a row at this time. */
 void catalog_extend(struct statistics *st, struct kept_series *s, int64_t ms);
 void catalog_save(struct statistics *st, const struct kept_series *s);
-/* Removes the series for which `is_gone` is true, and the topics that are left without one.  Those
+void catalog_save_sizes(struct statistics *st);
+/* Removes the series for which `is_gone` is true, and the topics that are left with nothing.  Those
  * series must have no rows. */
 typedef bool series_test(struct statistics *st, struct kept_series *s, void *ctx);
 void         catalog_remove(struct statistics *st, series_test *is_gone, void *ctx);
@@ -261,17 +348,22 @@ series_days(const struct kept_series *s)
  * contradict each other. */
 bool rows_read(sqlite3_stmt *q, int column, struct span row, struct summary *values);
 bool rows_are_valid(struct span row, const struct summary *values);
-/* These two bypass the cached rows.  The count is 0 if there is no such row. */
+/* These four bypass the cached rows.  The count is 0 if there is no such row. */
 struct summary rows_get(struct statistics *st, enum row_table table, const struct kept_series *s,
                         int64_t index);
 void rows_put(struct statistics *st, enum row_table table, struct kept_series *s, int64_t index,
               const struct summary *values);
+void rows_put_figures(struct statistics *st, struct kept_series *s, int64_t hour,
+                      const struct figures *f);
+void rows_drop(struct statistics *st, enum row_table table, const struct kept_series *s,
+               int64_t index);
 /* Adds a reading to its rows.  The time must not be before kept_from_ms. */
 void rows_add(struct statistics *st, struct kept_series *s, int64_t ms, double value);
 /* Writes the cached rows if this time begins a new step. */
 void rows_note_time(struct statistics *st, int64_t ms);
 /* Writes the cached rows, and forgets them.  Call it before any other statement uses the tables. */
 void rows_flush(struct statistics *st);
+void rows_flush_series(struct statistics *st, struct kept_series *s);
 /* Reads the steps of an hour, and returns their sum. */
 struct summary rows_get_steps(struct statistics *st, const struct kept_series *s, int64_t hour,
                               struct summary step[STEPS_AN_HOUR]);
@@ -283,10 +375,117 @@ int64_t rows_next_key(struct statistics *st, enum row_table table, int64_t key);
 int64_t rows_first_ms(struct statistics *st, const struct kept_series *s);
 void    rows_drop_series(struct statistics *st, const struct kept_series *s);
 
+/* ---- follow.c ---- */
+
+/* Begins to reread the log.  Besides the lacking and paused messages, it takes all before the time.
+ */
+void follow_reread(struct statistics *st, int64_t until_ms);
+void keeper_commit_if_due(struct statistics *st);
+
 /* ---- count.c ---- */
 
-/* Counts the readings of a message.  For a repair, it counts only those of stale rows. */
-void count_message(struct statistics *st, const struct entry *e, bool is_repair);
+enum sample_source {
+    SAMPLE_NEW,      /* no row can have it */
+    SAMPLE_FETCHED,  /* or reread, or imported */
+    SAMPLE_SALVAGED, /* from a damaged file, so it stays even if the rules leave its topic out */
+};
+
+void count_message(struct statistics *st, const struct entry *e, enum sample_source source);
+/* Changes *s.  Returns false if the rules, a limit or its age have kept a number out. */
+bool count_sample(struct statistics *st, struct str topic, struct sample *s,
+                  enum sample_source source);
+
+/* ---- buffer.c ---- */
+
+/* `series` has that of each reading, or NULL.  With `lacks_rows`, the rows are derived later. */
+void buffer_add(struct statistics *st, struct kept_topic *t, const struct sample *s,
+                struct kept_series *const *series, bool lacks_rows);
+/* Appends the waiting samples.  Their texts are valid until the statistics change. */
+void buffer_read(const struct statistics *st, const struct kept_topic *t,
+                 struct field_choice fields, struct samples *out);
+/* These two write the waiting samples as fragments, and derive the rows that lack readings. */
+void buffer_settle_topic(struct statistics *st, struct kept_topic *t);
+void buffer_flush(struct statistics *st);
+void buffer_drop(struct statistics *st, struct waiting *w);
+
+/* ---- blocks.c ---- */
+
+struct listed_block {
+    int64_t          id;
+    struct span      times;
+    enum block_stage stage;
+};
+
+/* Writes sorted samples as new blocks. */
+void blocks_write(struct statistics *st, struct kept_topic *t, const struct sample *at,
+                  size_t count, enum block_stage stage);
+/* Moves to the first place from there on that has blocks.  Returns false if there is none. */
+bool blocks_next_place(struct statistics *st, struct block_place *place);
+/* Returns the first day that meets the times and has blocks of the topic, or NO_KEY. */
+int64_t blocks_next_day(struct statistics *st, const struct kept_topic *t, struct span times);
+/* Returns the hours that may have some of the ids, on the first such day from `from_day` on. */
+struct span blocks_find_ids(struct statistics *st, const struct ids *ids, int64_t from_day);
+/* Lists the blocks that meet some times of one day, by their beginnings.  The caller frees *list.
+ */
+size_t blocks_list(struct statistics *st, const struct kept_topic *t, struct span times,
+                   struct listed_block **list);
+/* Appends the samples.  Returns false after an error, or if the block is damaged. */
+bool blocks_read(struct statistics *st, const struct kept_topic *t, const struct listed_block *b,
+                 struct field_choice fields, struct samples *out);
+/* `t` may be NULL. */
+void blocks_drop(struct statistics *st, struct kept_topic *t, int64_t id);
+/* Drops about so many bytes of the topic's first day.  Returns false if it has no blocks. */
+bool blocks_drop_oldest(struct statistics *st, struct kept_topic *t, int64_t bytes);
+/* Takes samples out of the blocks that blocks_list() gives.  A damaged block may have them, and
+ * goes. */
+typedef bool sample_test(struct statistics *st, struct kept_topic *t, const struct sample *s,
+                         void *ctx);
+void         blocks_purge(struct statistics *st, struct kept_topic *t, struct span times,
+                          sample_test *is_gone, void *ctx);
+
+/* ---- scan.c ---- */
+
+/* Zero it, and set the first member or two.  The statistics may change between two windows. */
+struct scan {
+    struct span         times;
+    struct field_choice fields;
+    /* The current window: sorted, with hidden readings marked, and with samples that have expired
+     * but are not removed yet.  Its texts are valid until the statistics change. */
+    struct samples samples;
+    struct sample  next; /* the next window begins here; only its order counts */
+    bool           has_begun;
+};
+
+/* Moves to the next window, which is never empty.  Returns false at the end. */
+bool scan_next(struct statistics *st, const struct kept_topic *t, struct scan *scan);
+void scan_fini(struct scan *scan);
+
+/* ---- derive.c ---- */
+
+/* Derives the rows of all hours that meet the times. */
+void derive_rows(struct statistics *st, struct kept_topic *t, struct span times);
+/* Does the same for whole hours, but leaves the last one in t->underived. */
+void derive_soon(struct statistics *st, struct kept_topic *t, struct span hours);
+
+/* ---- tidy.c ---- */
+
+void tidy_note_day(struct statistics *st, int64_t day);
+/* These two do a little work, and return true if more may be waiting. */
+bool tidy_merge(struct statistics *st);
+bool tidy_remove(struct statistics *st);
+
+/* ---- holes.c and exchange.c ---- */
+
+void holes_add(struct statistics *st, struct id_range r);
+/* Notes that the log has supplied these ids. */
+void holes_fill(struct statistics *st, struct id_range r);
+/* Notes that all members were asked for some ids of the hole, and which ids they have supplied. */
+void holes_close(struct statistics *st, const struct ids *asked, const struct ids *supplied);
+/* Forgets the hours and streams of which nothing is left.  The buffer must be empty. */
+void holes_forget_old(struct statistics *st);
+/* Has all members asked again. */
+void exchange_reset(struct statistics *st);
+void exchange_free(struct statistics *st);
 
 /* ---- ageing.c ---- */
 
@@ -294,6 +493,11 @@ void count_message(struct statistics *st, const struct entry *e, bool is_repair)
 void ageing_advance(struct statistics *st);
 /* Closes an hour, or removes some old rows.  Returns false if there was nothing to do. */
 bool ageing_work(struct statistics *st);
+/* Removes some blocks if the file is too large.  Returns false if it is not, or has no blocks. */
+bool ageing_limit_blocks(struct statistics *st);
+/* The first measures what the second needs for statistics_status.readings_days. */
+void     ageing_forecast(struct statistics *st);
+uint64_t ageing_readings_days(const struct statistics *st);
 
 /* ---- repair.c ---- */
 
@@ -304,18 +508,11 @@ void repair_plan(struct statistics *st);
 void repair_mark(struct statistics *st, struct kept_topic *t, struct span times, bool is_pause);
 /* Returns true if rows of the topic in these times wait for the current repair. */
 bool repair_is_due(const struct kept_topic *t, struct span times);
-/* Begins the repair anew, for marks that were added. */
-void repair_restart(struct statistics *st);
-/* Forgets the progress of the repair. */
-void repair_cancel(struct statistics *st);
-/* Does a part of the repair.  Returns false if the log cannot be read at present. */
-bool repair_work(struct statistics *st, uint64_t lsn_last);
-
-/* ---- query.c ---- */
-
-/* Returns the times of the messages that have brought late readings for these times. */
-struct span query_late_messages(struct statistics *st, const struct kept_topic *t,
-                                struct span readings);
+bool repair_is_paused(const struct kept_topic *t, int64_t ms);
+bool repair_is_deleted(const struct statistics *st, struct str topic, const struct sample *s);
+/* Call it when the messages of the pauses have been reread. */
+void repair_end_pauses(struct statistics *st);
+void repair_work(struct statistics *st);
 
 /* ---- damage.c ---- */
 

@@ -3,7 +3,7 @@
 #include "base/big_endian.h"
 #include "base/mem.h"
 #include "base/utf8.h"
-#include "base/varint.h"
+#include "base/varint_buf.h"
 #include "core/topics/filter.h"
 #include "store/statistics/keeper.h"
 
@@ -21,16 +21,9 @@ enum {
 /* ---- writing ---- */
 
 static void
-put_number(struct buf *page, uint64_t number)
-{
-    uint8_t bytes[VARINT_BYTES_MAX];
-    CHECK(buf_add(page, (struct str){bytes, varint_put(bytes, number)}) == ERR_OK);
-}
-
-static void
 put_item(struct buf *page, enum item_kind kind, uint64_t number, struct str text)
 {
-    put_number(page, number << KIND_BITS | kind);
+    varint_append(page, number << KIND_BITS | kind);
     CHECK(buf_add(page, text) == ERR_OK);
 }
 
@@ -40,12 +33,12 @@ put_value(struct buf *page, double value)
     uint64_t bits;
     uint8_t  bytes[sizeof bits];
     if (value > -WHOLE_MAX && value < WHOLE_MAX && (double)(int64_t)value == value) {
-        put_number(page, 2 * zigzag_encode((int64_t)value));
+        varint_append(page, 2 * zigzag_encode((int64_t)value));
         return;
     }
     memcpy(&bits, &value, sizeof bits);
     be_put(bytes, bits, sizeof bytes);
-    put_number(page, DOUBLE_FOLLOWS);
+    varint_append(page, DOUBLE_FOLLOWS);
     CHECK(buf_add(page, (struct str){bytes, sizeof bytes}) == ERR_OK);
 }
 
@@ -75,9 +68,9 @@ put_row(struct page_writer *w, struct kept_series *s, enum row_table table, int6
 {
     name_series(w, s);
     put_item(w->page, table == STEPS ? ITEM_STEP : ITEM_HOUR, s->page_number, STR(""));
-    put_number(w->page, zigzag_encode(index));
-    put_number(w->page, values->count);
-    put_number(w->page, (uint64_t)(row_span(table, index).until - 1 - values->last_ms));
+    varint_append(w->page, zigzag_encode(index));
+    varint_append(w->page, values->count);
+    varint_append(w->page, (uint64_t)(row_span(table, index).until - 1 - values->last_ms));
     put_value(w->page, values->min);
     put_value(w->page, values->max);
     put_value(w->page, values->sum);
@@ -130,8 +123,10 @@ statistics_write_page(struct statistics *st, struct span times, struct page_plac
                       size_t bytes, struct buf *page)
 {
     struct page_writer w = {.st = st, .page = page};
-    if (!st->db || st->repair.phase != REPAIR_NONE || st->damaged)
+    if (!st->db || st->repair.phase != REPAIR_NONE || st->damaged || st->state.is_rereading)
         return ERR_BUSY;
+    if (place->part == PAGES_START)
+        buffer_flush(st);
     rows_flush(st);
     st->serial++;
     if (place->part == PAGES_START ||
@@ -159,14 +154,6 @@ struct page_item {
 };
 
 static bool
-take_number(struct str *page, uint64_t *number)
-{
-    size_t used = varint_get(*page, number);
-    *page       = str_cut(*page, used, page->n);
-    return used > 0;
-}
-
-static bool
 take_text(struct str *page, uint64_t bytes, struct str *text)
 {
     if (bytes > page->n)
@@ -181,7 +168,7 @@ take_value(struct str *page, double *value)
 {
     uint64_t   number;
     struct str bytes;
-    if (!take_number(page, &number))
+    if (!varint_take(page, &number))
         return false;
     *value = (double)zigzag_decode(number / 2);
     if (number != DOUBLE_FOLLOWS)
@@ -198,8 +185,8 @@ take_row(struct str *page, struct page_row *row)
 {
     struct summary *v = &row->values;
     uint64_t        index, age_ms;
-    if (!take_number(page, &index) || !take_number(page, &v->count) ||
-        !take_number(page, &age_ms) || !take_value(page, &v->min) || !take_value(page, &v->max) ||
+    if (!varint_take(page, &index) || !varint_take(page, &v->count) ||
+        !varint_take(page, &age_ms) || !take_value(page, &v->min) || !take_value(page, &v->max) ||
         !take_value(page, &v->sum) || !take_value(page, &v->last) ||
         index / 2 >= (uint64_t)((FAR_MS - DAY_MS) / row_ms(row->table)) || age_ms > HOUR_MS)
         return false;
@@ -213,7 +200,7 @@ static bool
 take_item(struct str *page, struct page_item *item)
 {
     uint64_t number;
-    if (!take_number(page, &number))
+    if (!varint_take(page, &number))
         return false;
     item->kind = (enum item_kind)(number % (1 << KIND_BITS));
     number >>= KIND_BITS;
@@ -332,16 +319,12 @@ statistics_set_unsent(struct statistics *st, struct span times)
 struct span
 statistics_add_late_times(struct statistics *st, struct span times)
 {
-    const int64_t far = FAR_MS / HOUR_MS - 1;
     if (!st->db)
         return times;
-    sqlite3_stmt *q = BIND(st, LATE_HOURS, times.from, times.until);
-    if (keeper_next(st, q) && sqlite3_column_type(q, 0) != SQLITE_NULL)
-        for (int column = 0; column < 2; column++)
-            times = span_hull(
-                times,
-                row_span(HOURS, time_max(-far, time_min(sqlite3_column_int64(q, column), far))));
-    sqlite3_reset(q);
+    buffer_flush(st);
+    int64_t day = time_index(times.from, DAY_MS);
+    day         = time_min(day, keeper_number(st, BIND(st, BLOCK_LATE, day), day));
+    times.from  = time_max(day, -FAR_MS / DAY_MS) * DAY_MS;
     (void)keeper_settle(st);
     return times;
 }

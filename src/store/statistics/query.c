@@ -238,28 +238,6 @@ name_fields(struct query *q, const struct kept_topic *t)
 
 /* ---- a read ---- */
 
-struct span
-query_late_messages(struct statistics *st, const struct kept_topic *t, struct span readings)
-{
-    struct span   times = SPAN_NONE;
-    sqlite3_stmt *q     = BIND(st, LATE_GET, t->messages.id, time_index(readings.from, HOUR_MS),
-                               time_index(readings.until - 1, HOUR_MS));
-    if (!span_is_empty(readings) && keeper_next(st, q))
-        times = span_common(SPAN_ALL,
-                            (struct span){sqlite3_column_int64(q, 0), sqlite3_column_int64(q, 1)});
-    sqlite3_reset(q);
-    return times;
-}
-
-static void
-add_late_messages(struct query *q, const struct kept_topic *t)
-{
-    struct series_source *source = &q->set->source;
-    for (int i = 0; i < SERIES_EDGES; i++)
-        source->late[i] =
-            span_hull(source->late[i], query_late_messages(q->st, t, source->edge[i]));
-}
-
 static void
 visit_topics(struct query *q, const struct topic_choice *topics,
              void (*visit)(struct query *q, const struct kept_topic *t))
@@ -293,7 +271,8 @@ statistics_read(struct statistics *st, const struct topic_choice *topics, struct
     if (set->need == NEEDS_ALL && set->topic_count == 0)
         visit_topics(&q, topics, name_fields);
     series_end_rows(set);
-    visit_topics(&q, topics, add_late_messages);
+    for (int i = 0; i < SERIES_EDGES; i++)
+        set->source.late[i] = (struct span){set->source.edge[i].from - READING_AHEAD_MS, FAR_MS};
     if (keeper_settle(st) != ERR_OK)
         series_clear(set);
 }

@@ -1,35 +1,39 @@
-/* repair.c - brings the rows into line with deletions, and with new rules for topics.
+/* repair.c - brings blocks and rows into line with deletions, and with new rules for topics.
  *
  * A reading cannot be taken out of a minimum.  So a repair marks the rows that may have it as
- * *stale*, drops them, and counts again the messages that the log still has for those times.  The
- * marks are committed first, and are removed last, so a crash only makes the repair begin again.
- * Meanwhile the cursor stands still, and reads of the marked topics go to the log.
+ * *stale*, drops them, takes the deleted readings out of the blocks, and derives the rows again. It
+ * needs no log, but a bare row goes whole.  The marks are committed first, and are removed last, so
+ * a crash only makes the repair begin again.  Meanwhile the cursor stands still, and reads of the
+ * marked topics go to the log.
  *
- * A topic that the rules leave out keeps its rows, and gets a mark for the time from then on.  That
- * *pause* is repaired when the rules take the topic in again. */
+ * A topic that the rules leave out keeps its readings, and gets a mark for the time from then on.
+ * The messages of that *pause* are reread when the rules take the topic in again. */
 #include "store/statistics/keeper.h"
 
-#include "base/blob.h"
 #include "base/mem.h"
 #include "core/topics/deletions.h"
-#include "core/topics/filter.h"
+#include "core/types/types_text.h"
 #include "store/statistics/deleted_rows.h"
 
 enum { DROP_WORK = 20000 }; /* statements in one call, or a hundred times as many comparisons */
+enum { DAYS_AT_ONCE = 8 };  /* of one topic's blocks */
 
 /* ---- marks ---- */
 
-static bool
-is_active(const struct kept_topic *t, const struct stale *stale)
+bool
+repair_is_paused(const struct kept_topic *t, int64_t ms)
 {
-    return !stale->is_pause || t->rule.is_counted;
+    for (const struct stale *stale = t->stale; stale; stale = stale->next)
+        if (stale->is_pause && span_has(stale->times, ms))
+            return true;
+    return false;
 }
 
 bool
 repair_is_due(const struct kept_topic *t, struct span times)
 {
     for (const struct stale *stale = t->stale; stale; stale = stale->next)
-        if (is_active(t, stale) && span_meets(stale->times, times))
+        if (!stale->is_pause && span_meets(stale->times, times))
             return true;
     return false;
 }
@@ -60,10 +64,9 @@ repair_mark(struct statistics *st, struct kept_topic *t, struct span times, bool
     keeper_change(st, BIND(st, STALE_ADD, t->messages.id, times.from, times.until, is_pause));
 }
 
-void
-repair_restart(struct statistics *st)
+static void
+restart_repair(struct statistics *st)
 {
-    repair_cancel(st);
     st->repair = (struct repair){.phase = REPAIR_DROP_STEPS, .key = INT64_MIN};
 }
 
@@ -78,10 +81,8 @@ repair_load(struct statistics *st)
         if (s && span_includes(SPAN_ALL, times) && !span_is_empty(times))
             remember_mark(s->topic, times, sqlite3_column_int64(q, 3) != 0);
         if (sqlite3_column_int64(q, 3) == 0)
-            repair_restart(st);
+            restart_repair(st);
     }
-    if (st->state.seeks_topics)
-        repair_restart(st);
 }
 
 /* ---- planning ---- */
@@ -102,7 +103,7 @@ plan_deletions(struct statistics *st)
             keeper_number(st, BIND(st, DELETION_GET, (int64_t)d->id), 0) != 0)
             continue;
         deleted_rows_visit(st, d, mark_deleted, st);
-        /* The peers may have counted survivors that this log no longer has. */
+        /* The peers may have bare rows that were counted after the deletion. */
         keeper_widen_hole(st,
                           (struct span){time_max(-FAR_MS, time_min(d->made.ms, keeper_now_ms(st))),
                                         keeper_now_ms(st) + 1});
@@ -112,39 +113,6 @@ plan_deletions(struct statistics *st)
         keeper_change(st, BIND(st, DELETION_ADD, (int64_t)set->at[i].id));
 }
 
-/* Returns the end of the topic's readings whose messages may have been deleted without them. */
-static int64_t
-find_end_of_spared(const struct statistics *st, const struct kept_topic *t)
-{
-    const struct deletions *set    = st->settings.deletions;
-    int64_t                 end_ms = -FAR_MS;
-    for (uint32_t i = 0; set && i < set->count; i++) {
-        const struct deletion *d = &set->at[i];
-        if (!deletion_removes_readings(d) && (d->filter.n == 0 || filter_match(d->filter, t->name)))
-            end_ms = time_max(end_ms, time_min(d->before.ms, d->made.ms));
-    }
-    return time_min(end_ms, FAR_MS) + READING_AHEAD_MS;
-}
-
-/* The first rows of a pause also have readings from before it.  If their messages are deleted, the
- * log cannot supply them again, so the repair of the pause begins behind those rows. */
-static void
-shorten_pause(struct statistics *st, struct kept_topic *t)
-{
-    rows_flush(st);
-    keeper_change(st, BIND(st, STALE_DROP, t->messages.id));
-    for (struct stale *stale = t->stale; stale; stale = stale->next) {
-        struct span *times = &stale->times;
-        if (stale->is_pause) {
-            const struct span spared = {times->from, find_end_of_spared(st, t)};
-            times->from =
-                time_max(times->from, deleted_rows_extent(st, &t->messages, spared).until);
-        }
-        keeper_change(
-            st, BIND(st, STALE_ADD, t->messages.id, times->from, times->until, stale->is_pause));
-    }
-}
-
 static void
 plan_rules(struct statistics *st)
 {
@@ -152,12 +120,11 @@ plan_rules(struct statistics *st)
     TOPICS_EACH (t, st)
         if (!t->rule.is_counted)
             repair_mark(st, t, pause, true);
-        else if (t->stale)
-            shorten_pause(st, t);
     if (st->state.rules_version == 0 || st->cursor.count == 0)
         return; /* no topic has been left out */
     st->state.seeks_topics = 1;
-    keeper_widen_hole(st, (struct span){-FAR_MS, keeper_now_ms(st) + READING_AHEAD_MS});
+    follow_reread(st, -FAR_MS);
+    keeper_widen_hole(st, SPAN_ALL);
 }
 
 void
@@ -169,6 +136,7 @@ repair_plan(struct statistics *st)
     if (deletions_version == st->state.deletions_version &&
         rules_version == st->state.rules_version)
         return;
+    buffer_flush(st);
     if (deletions_version != st->state.deletions_version)
         plan_deletions(st);
     if (rules_version != st->state.rules_version && !st->is_damaged)
@@ -178,11 +146,11 @@ repair_plan(struct statistics *st)
     st->change_count++;
     if (st->is_damaged)
         return;
-    bool has_work = st->state.seeks_topics;
+    bool has_work = false;
     TOPICS_EACH (t, st)
         has_work |= repair_is_due(t, SPAN_ALL);
     if (has_work)
-        repair_restart(st);
+        restart_repair(st);
     keeper_commit(st);
 }
 
@@ -213,7 +181,7 @@ drop_key(struct statistics *st, struct kept_topic *const *topics, size_t count,
     for (size_t i = 0; i < count; i++)
         for (const struct stale *stale = topics[i]->stale; stale; stale = stale->next) {
             const struct span times = span_common(stale->times, all);
-            if (span_is_empty(times) || !is_active(topics[i], stale))
+            if (span_is_empty(times) || stale->is_pause)
                 continue;
             SERIES_EACH (s, topics[i])
                 if (span_meets(series_days(s), all) && table == STEPS)
@@ -242,56 +210,71 @@ drop_rows(struct statistics *st, enum row_table table)
     return count == 0 || *key == NO_KEY;
 }
 
-/* ---- counting again ---- */
+/* ---- blocks ---- */
 
+bool
+repair_is_deleted(const struct statistics *st, struct str topic, const struct sample *s)
+{
+    char         line[sizeof DELAYED_ID_HEADER + MARK_TEXT_BYTES] = DELAYED_ID_HEADER;
+    struct entry e = {.mark = s->id, .wall = {time_min(s->ms, s->message_ms)}, .topic = topic};
+    if (s->delayed_id.seq > 0) {
+        (void)mark_text(s->delayed_id, line + strlen(DELAYED_ID_HEADER));
+        e.headers = str_of(line);
+    }
+    return deletions_cover_readings(st->settings.deletions, &e);
+}
+
+/* A deleted message may have brought a reading for a time beyond the marks. */
 static bool
-is_stale_topic(const void *ctx, struct str name)
+drop_if_deleted(struct statistics *st, struct kept_topic *t, const struct sample *s,
+                void *last_step)
 {
-    const struct statistics *st = *(const struct statistics *const *)ctx;
-    const struct kept_topic *t  = catalog_topic(st, name);
-    return t ? t->rule.is_counted && repair_is_due(t, SPAN_ALL)
-             : st->state.seeks_topics && reading_rules_find(st->settings.rules, name).is_counted;
-}
-
-/* Returns the times of the messages that can have readings for the stale rows. */
-static struct span
-find_message_times(struct statistics *st)
-{
-    struct span all = st->state.seeks_topics ? SPAN_ALL : SPAN_NONE;
-    TOPICS_EACH (t, st)
-        for (const struct stale *stale = t->stale; stale && t->rule.is_counted;
-             stale                     = stale->next) {
-            const struct span near = {stale->times.from - READING_LATE_MS,
-                                      stale->times.until + READING_LATE_MS};
-            all = span_hull(all, span_hull(near, query_late_messages(st, t, stale->times)));
-        }
-    return all;
-}
-
-static void
-begin_count(struct statistics *st, uint64_t lsn_last)
-{
-    const struct span   times = find_message_times(st);
-    struct statistics **ctx =
-        blob_new(sizeof(struct statistics *)); /* the log keeps its verdicts by this blob */
-    *ctx             = st;
-    st->repair.phase = REPAIR_COUNT;
-    st->repair.walk  = (struct store_walk){
-         .read           = {.lsn_last = lsn_last, .want = is_stale_topic, .want_ctx = (void *)ctx},
-         .upto           = &st->cursor,
-         .since          = {times.from},
-         .until          = {times.until},
-         .body_bytes_max = READING_BODY_BYTES_MAX,
-         .is_brief       = true};
-    if (span_is_empty(times) || st->cursor.count == 0)
-        st->repair.walk.low = st->repair.walk.high = 1;
-}
-
-static bool
-count_again(void *ctx, const struct entry *e)
-{
-    count_message(ctx, e, true);
+    int64_t step = time_index(s->ms, STEP_MS);
+    if (!repair_is_deleted(st, t->name, s))
+        return false;
+    if (step == *(int64_t *)last_step || repair_is_due(t, row_span(STEPS, step)))
+        return true;
+    *(int64_t *)last_step = step;
+    SERIES_EACH (series, t) {
+        rows_drop(st, STEPS, series, step);
+        drop_hours(st, series, time_index(s->ms, DAY_MS), row_span(STEPS, step));
+    }
     return true;
+}
+
+/* Returns false if the topic has no further day to repair. */
+static bool
+repair_next_day(struct statistics *st, struct kept_topic *t)
+{
+    int64_t day = NO_KEY, last_step = NO_KEY;
+    for (const struct stale *stale = t->stale; stale; stale = stale->next) {
+        const struct span rest = {time_max(stale->times.from, st->repair.key * DAY_MS),
+                                  stale->times.until + READING_AHEAD_MS};
+        day = stale->is_pause ? day : time_min(day, blocks_next_day(st, t, rest));
+    }
+    if (day == NO_KEY)
+        return false;
+    blocks_purge(st, t, span_around(day * DAY_MS, DAY_MS), drop_if_deleted, &last_step);
+    derive_rows(st, t, span_around(day * DAY_MS, DAY_MS));
+    st->repair.key = day + 1;
+    return true;
+}
+
+/* Returns true when all topics are done.  No topic comes or goes during a repair. */
+static bool
+repair_blocks(struct statistics *st)
+{
+    for (int work = 0; work < DAYS_AT_ONCE;) {
+        size_t             next = st->repair.topic_at;
+        struct kept_topic *t    = map_next(&st->topics, &next);
+        if (!t)
+            return true;
+        if (repair_next_day(st, t))
+            work++;
+        else
+            st->repair = (struct repair){REPAIR_BLOCKS, -FAR_MS / DAY_MS, next};
+    }
+    return false;
 }
 
 /* ---- the end ---- */
@@ -310,38 +293,32 @@ has_no_rows(struct statistics *st, struct kept_series *s, void *ctx)
     return false;
 }
 
+/* Ends either the pauses of the topics that count again, or the marks of the repair. */
 static void
-end_repair(struct statistics *st)
+remove_marks(struct statistics *st, bool are_pauses)
 {
-    catalog_remove(st, has_no_rows, NULL);
     keeper_change(st, st->sql[STALE_CLEAR]);
     TOPICS_EACH (t, st) {
         struct stale *stale = t->stale;
         t->stale            = NULL;
         for (struct stale *next; stale; stale = next) {
             next = stale->next;
-            if (!is_active(t, stale))
-                repair_mark(st, t, stale->times, true);
+            if (stale->is_pause != are_pauses || (are_pauses && !t->rule.is_counted))
+                repair_mark(st, t, stale->times, stale->is_pause);
             mem_free(stale);
         }
     }
-    st->state.seeks_topics = 0;
-    st->touched            = SPAN_ALL;
-    repair_cancel(st);
-    keeper_commit(st);
 }
 
 void
-repair_cancel(struct statistics *st)
+repair_end_pauses(struct statistics *st)
 {
-    blob_drop((void *)(uintptr_t)st->repair.walk.read.want_ctx);
-    st->repair = (struct repair){0};
+    remove_marks(st, true);
 }
 
-bool
-repair_work(struct statistics *st, uint64_t lsn_last)
+void
+repair_work(struct statistics *st)
 {
-    struct store_walk *walk = &st->repair.walk;
     switch (st->repair.phase) {
     case REPAIR_NONE:
         break;
@@ -351,14 +328,16 @@ repair_work(struct statistics *st, uint64_t lsn_last)
         break;
     case REPAIR_DROP_HOURS:
         if (drop_rows(st, HOURS))
-            begin_count(st, lsn_last);
+            st->repair = (struct repair){.phase = REPAIR_BLOCKS, .key = -FAR_MS / DAY_MS};
         break;
-    case REPAIR_COUNT:
-        if (walk->high > 0 && walk->low == walk->high)
-            end_repair(st);
-        else
-            return store_walk_step(st->log, walk, count_again, st) == ERR_OK;
+    case REPAIR_BLOCKS:
+        if (!repair_blocks(st))
+            break;
+        catalog_remove(st, has_no_rows, NULL);
+        remove_marks(st, false);
+        st->touched = SPAN_ALL;
+        st->repair  = (struct repair){0};
+        keeper_commit(st);
         break;
     }
-    return true;
 }

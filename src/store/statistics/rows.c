@@ -10,7 +10,7 @@
 #define VALUE_MAX 1e200 /* above any sum of readings, and far from an overflow */
 #define COUNT_MAX (UINT64_C(1) << 40)
 
-enum { FIRST_VALUE_PARAMETER = 6 };
+enum { FIRST_VALUE_PARAMETER = 6, FIRST_FIGURE_PARAMETER = 10 };
 
 bool
 rows_are_valid(struct span row, const struct summary *v)
@@ -56,20 +56,50 @@ rows_get(struct statistics *st, enum row_table table, const struct kept_series *
     return values;
 }
 
-void
-rows_put(struct statistics *st, enum row_table table, struct kept_series *s, int64_t index,
-         const struct summary *values)
+static void
+put_row(struct statistics *st, enum statement name, struct kept_series *s, int64_t index,
+        const struct summary *values)
 {
-    const struct span row = row_span(table, index);
+    enum row_table    table = name == STEP_PUT ? STEPS : HOURS;
+    const struct span row   = row_span(table, index);
     /* The age would only take room in a row that counts messages. */
     int64_t       age_ms    = s == &s->topic->messages ? 0 : row.until - 1 - values->last_ms;
     const double  numbers[] = {values->min, values->max, values->sum, values->last};
-    sqlite3_stmt *q = BIND(st, table == STEPS ? STEP_PUT : HOUR_PUT, key_of(table, index), s->id,
-                           index - time_floor(index, HOURS_A_DAY), (int64_t)values->count, age_ms);
+    sqlite3_stmt *q         = BIND(st, name, key_of(table, index), s->id,
+                                   index - time_floor(index, HOURS_A_DAY), (int64_t)values->count, age_ms);
     for (int i = 0; i < 4; i++)
         sqlite3_bind_double(q, FIRST_VALUE_PARAMETER + i, numbers[i]);
     keeper_change(st, q);
     catalog_extend(st, s, row.from);
+}
+
+void
+rows_put(struct statistics *st, enum row_table table, struct kept_series *s, int64_t index,
+         const struct summary *values)
+{
+    put_row(st, table == STEPS ? STEP_PUT : HOUR_PUT, s, index, values);
+}
+
+void
+rows_put_figures(struct statistics *st, struct kept_series *s, int64_t hour,
+                 const struct figures *f)
+{
+    const double numbers[] = {f->first,     (double)((hour + 1) * HOUR_MS - 1 - f->first_ms),
+                              f->area,      (double)f->covered_ms,
+                              f->has_ended, f->rise,
+                              f->rise_max,  (double)f->fall_count};
+    for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++)
+        sqlite3_bind_double(st->sql[FIGURES_PUT], FIRST_FIGURE_PARAMETER + (int)i, numbers[i]);
+    put_row(st, FIGURES_PUT, s, hour, &f->values);
+}
+
+void
+rows_drop(struct statistics *st, enum row_table table, const struct kept_series *s, int64_t index)
+{
+    int64_t hour = index - time_floor(index, HOURS_A_DAY);
+    keeper_change(st, table == STEPS
+                          ? BIND(st, STEP_DROP, index, s->id)
+                          : BIND(st, HOURS_DROP, key_of(HOURS, index), s->id, hour, hour + 1));
 }
 
 /* ---- cached rows ---- */
@@ -81,6 +111,13 @@ write_cached(struct statistics *st, enum row_table table, struct kept_series *s)
     if (row->values.count > 0)
         rows_put(st, table, s, row->index, &row->values);
     row->values = (struct summary){0};
+}
+
+void
+rows_flush_series(struct statistics *st, struct kept_series *s)
+{
+    write_cached(st, STEPS, s);
+    write_cached(st, HOURS, s);
 }
 
 static int

@@ -1,20 +1,26 @@
-/* statistics.h - keeps the sums of all numbers in the log for years, in the file statistics.db.
+/* statistics.h - keeps every reading of the log for years, in the file statistics.db.
  *
  * A house adds 0.45 GB a day to the log, so an SD card holds two weeks, and a chart reads every
- * message in its range.  The statistics have the minimum, sum, maximum, last value and count of
- * each *series*, which is a field of a topic.  They have a row for each 5 minutes of the last 30
- * days, and one for each hour for as long as the operator wants.
+ * message in its range.  The statistics keep the same readings in about a byte each:
+ *
+ *     message -- decode --> sample --> buffer --> blocks --> rows
+ *     import -----------------^                     '-> peers
+ *
+ * *Blocks* (series/block.h) are a set of samples, so they can be merged, fetched twice, or lose a
+ * deleted reading.  *Rows* have the minimum, sum, maximum, last value and count of each *series*,
+ * which is a field of a topic: for each 5 minutes of the last 30 days, and for each hour.  They
+ * make long charts fast, and outlast the blocks.
  *
  * The statistics are a reader of the log.  Their *cursor* covers the messages that they have
- * counted, and is committed together with the rows.  So each message counts once, whatever crashes.
- * One transaction stays open for about five minutes, and reads see its rows.  After an error, the
- * statistics go back to their last commit, and read the log again from there.
+ * counted, and is committed together with the blocks and rows.  So each message counts once,
+ * whatever crashes.  One transaction stays open for about five minutes, and reads see its changes.
+ * After an error, the statistics go back to their last commit, and read the log again from there.
  *
- * Messages may be gone before they are counted.  The times that may lack readings for that reason
- * are the *hole*.  Peers fill it with *pages* of their rows (pages.h), and so do imports.
+ * Messages may be gone before they are counted.  Their ids are the *hole*, which the peers fill
+ * with their readings (exchange.h).  Rows whose readings no broker has travel as pages (pages.h).
  *
  * One thread at a time may call the functions, except for statistics_interrupt().  keeper.h says
- * which file does what. */
+ * which file does what, and docs/internals/READINGS.md follows a reading to its chart. */
 #ifndef STORE_STATISTICS_STATISTICS_H
 #define STORE_STATISTICS_STATISTICS_H
 
@@ -23,12 +29,13 @@
 #include "series/statistics_status.h"
 
 struct deletions;
+struct ids;
 struct statistics;
 struct store_reader;
 
 #define STATISTICS_FILE "statistics.db"
-/* A message on this topic announces an import.  Its body is "NONCE FROM UNTIL", with the nonce of
- * the process that has the rows, and their times plus FAR_MS. */
+/* A message on this topic announces imported rows.  Its body is "NONCE FROM UNTIL", with the nonce
+ * of the process that has the rows, and their times plus FAR_MS. */
 #define STATISTICS_IMPORT_TOPIC "$hearsay/statistics"
 #define STATISTICS_DAMAGE_ADVICE                                                                   \
     "Get the missing rows from other brokers or a backup (docs/reference/STATISTICS.md), and "     \
@@ -42,8 +49,11 @@ enum {
 };
 
 struct statistics_settings {
-    uint64_t keep_ms;         /* 0: count nothing, and remove only the rows that deletions cover */
-    uint64_t bytes_max;       /* beyond it, the oldest rows go; 0: no limit */
+    uint64_t keep_ms;     /* 0: count nothing, and remove only the rows that deletions cover */
+    uint64_t bytes_max;   /* beyond it, blocks go, and then the oldest rows; 0: no limit */
+    uint64_t readings_ms; /* for how long blocks are kept, within keep_ms */
+    uint64_t disk_bytes;  /* of the file system; beyond half of it, blocks go; 0: unknown */
+    bool     keeps_texts;
     uint64_t nonce;           /* of this process */
     bool     shrinks_at_once; /* lowered limits need not wait */
     /* The statistics take their own references to these blobs.  `deletions` may be NULL. */
@@ -79,6 +89,9 @@ const struct vector *statistics_cursor(const struct statistics *st);
 /* Likewise, for the cursor of the last commit. */
 const struct vector *statistics_committed(const struct statistics *st);
 
+/* Likewise, for all ids that the statistics know, also in streams that have left the log. */
+const struct ids *statistics_seen(const struct statistics *st);
+
 /* ---- counting ---- */
 
 struct logged_batch {
@@ -100,13 +113,33 @@ struct statistics_news {
 /* Does some milliseconds of work: applies deletions, counts messages, removes old rows, and commits
  * if that is due.  Returns true if more work is waiting. */
 bool statistics_work(struct statistics *st, const struct statistics_news *news);
-/* Counts one message, which need not be in any log. */
+/* Counts one message, which need not be in any log.  Without an id, it only adds to the rows. */
 void statistics_count(struct statistics *st, const struct entry *e);
-/* Counts one reading without a message. */
+/* Adds one reading without a message to the rows. */
 void statistics_count_value(struct statistics *st, struct str topic, struct str field, int64_t ms,
                             double value);
 /* Returns OK, or the error that has undone all changes since the last commit. */
 enum err statistics_commit(struct statistics *st);
+
+/* ---- imports ---- */
+
+/* A message on this topic has points for the topic that its header names.  Its body is a list of
+ * blocks, each after its length as a varint.  The points get the id and the times of the message.
+ */
+#define POINTS_TOPIC "$hearsay/points"
+#define POINTS_TOPIC_HEADER "meta-points-topic: "
+enum { POINTS_BLOCKS_MAX = 16, POINTS_RESULTS = 256 };
+
+struct points_result {
+    uint64_t key;                      /* hash64() of the message's headers */
+    uint64_t row_count, changed_count; /* the rows of the hours that have got points */
+    uint64_t bare_count;               /* those that stay, because they count more readings */
+    uint64_t refused_count; /* points that the rules, a limit or their age have kept out */
+};
+
+/* Returns false if the message is not among the last POINTS_RESULTS that were counted. */
+bool statistics_find_points_result(const struct statistics *st, uint64_t key,
+                                   struct points_result *result);
 
 /* ---- reading ---- */
 

@@ -41,9 +41,10 @@ reopen(struct file_fixture *f)
 static void
 open_fixture(struct file_fixture *f)
 {
-    *f = (struct file_fixture){
-        .settings = {.keep_ms = 400 * DAY_MS, .rules = reading_rules_new(NULL, 0)},
-        .now      = {{START_MS}, 1, true}};
+    *f = (struct file_fixture){.settings = {.keep_ms     = 400 * DAY_MS,
+                                            .readings_ms = 400 * DAY_MS,
+                                            .rules       = reading_rules_new(NULL, 0)},
+                               .now      = {{START_MS}, 1, true}};
     kit_folder(f->dir);
     snprintf(f->path, sizeof f->path, "%s/" STATISTICS_FILE, f->dir);
     reopen(f);

@@ -193,6 +193,10 @@ static const struct api_field statistics[] = {
     {"missed", "integer", "messages that were gone before they were counted"},
     {"refused", "integer", "readings that a limit has kept out since the start"},
     {"hole_hours", "integer", "hours that are still to be fetched from peers"},
+    {"hole_messages", "integer", "messages whose readings are still to be fetched from peers"},
+    {"readings_bytes", "integer", "the part of the file that holds single readings"},
+    {"readings_days", "integer", "for how long the options and the disk will keep those"},
+    {"damaged_blocks", "integer", "blocks of readings that were found damaged"},
     {0},
 };
 

@@ -1,0 +1,193 @@
+/* fetching.c - carries the questions and answers of store/statistics/exchange.h between brokers. */
+#include "server/statistics/statistician_private.h"
+
+#include "base/mem.h"
+#include "core/broker_deletions.h"
+#include "core/log/batch.h"
+#include "core/members/roster.h"
+#include "core/types/vector.h"
+#include "front/cluster.h"
+#include "server/core_access.h"
+#include "server/services.h"
+
+enum { BUSY_MS = 100, IDLE_MS = 900 }; /* between two looks at the hole */
+
+/* Version 0.3.0 ignores a frame with one of these types. */
+#define QUESTION STATISTICS_FRAME "\x05"
+#define ANSWER STATISTICS_FRAME "\x06"
+
+struct fetch_job {
+    struct statistics_job job;
+    struct list           link; /* in `frames`, until the timer submits the job */
+    struct addr           peer;
+    struct buf            in, out;
+    struct vector         log_end;
+
+    /* Only for asking. */
+    struct exchange_members members;
+    struct addr             addr[MEMBERS_MAX];
+    enum exchange_state     state;
+};
+
+static void
+end_job(struct statistics_job *job, struct server *s)
+{
+    struct fetch_job *j = (struct fetch_job *)job;
+    if (j->out.n > strlen(QUESTION) && s->life != LIFE_CLOSED)
+        server_services(s)->send_frame(s, &j->peer, buf_str(&j->out));
+    s->statistician->fetching.job_count--;
+    buf_fini(&j->in);
+    buf_fini(&j->out);
+    vector_fini(&j->log_end);
+    mem_free(j);
+}
+
+static struct str
+find_payload(const struct fetch_job *j)
+{
+    return str_cut(buf_str(&j->in), strlen(QUESTION), j->in.n);
+}
+
+/* ---- answering ---- */
+
+static void
+run_answer(struct statistics_job *job, struct statistics *st)
+{
+    struct fetch_job *j = (struct fetch_job *)job;
+    buf_sayf(&j->out, "%s", ANSWER);
+    statistics_answer(st, find_payload(j), &j->log_end, &j->out);
+}
+
+static void
+answer_question(struct server *s, struct fetch_job *j)
+{
+    j->job = (struct statistics_job){.run = run_answer, .done = end_job};
+    CHECK(vector_copy(&j->log_end, server_visible_vector(s)) == ERR_OK);
+    if (statistician_is_on(s)) {
+        statistician_count(s);
+        statistician_submit(s, &j->job);
+    } else {
+        run_answer(&j->job, NULL);
+        end_job(&j->job, s);
+    }
+}
+
+/* ---- asking ---- */
+
+static void
+run_ask(struct statistics_job *job, struct statistics *st)
+{
+    struct fetch_job *j        = (struct fetch_job *)job;
+    struct buf        question = {0};
+    uint32_t          member   = 0;
+    for (uint32_t i = 0; j->in.n > 0 && i < j->members.count; i++)
+        if (addr_cmp(&j->addr[i], &j->peer) == 0)
+            statistics_take_answer(st, j->members.at[i].nonce, find_payload(j));
+    j->state = statistics_ask(st, &j->members, &j->log_end, &question, &member);
+    j->peer  = j->addr[member];
+    buf_sayf(&j->out, "%s", QUESTION);
+    CHECK(question.n == 0 || buf_add(&j->out, buf_str(&question)) == ERR_OK);
+    buf_fini(&question);
+}
+
+static void
+on_asked(struct statistics_job *job, struct server *s)
+{
+    struct fetching *f = &s->statistician->fetching;
+    f->state           = ((struct fetch_job *)job)->state;
+    f->hole_size       = job->status.hole_messages;
+    f->ask_at          = mono_after(server_now(s), f->state == EXCHANGE_BUSY ? BUSY_MS : IDLE_MS);
+    if (f->state == EXCHANGE_BUSY)
+        statistician_wake(s, BUSY_MS);
+    end_job(job, s);
+}
+
+/* The job first takes the answer that it may have. */
+static void
+ask_members(struct server *s, struct fetch_job *j)
+{
+    struct fetching    *f = &s->statistician->fetching;
+    struct cluster_view view;
+    server_cluster(s, &view);
+    for (const struct cluster_member *m = view.member; m < view.member + view.member_count; m++) {
+        int slot = roster_find(broker_roster(server_broker(s)), &m->addr);
+        if (slot <= ROSTER_SELF)
+            continue;
+        j->addr[j->members.count] = m->addr;
+        j->members.at[j->members.count++] =
+            (struct exchange_member){m->nonce, m->reachable || m->linked,
+                                     broker_knows_deletion_kinds(server_broker(s), (uint8_t)slot)};
+    }
+    /* Under load, the statistics never reach the end of the log, but they do reach an earlier end.
+     */
+    if (f->first_end.count == 0)
+        CHECK(vector_copy(&f->first_end, server_vector(s)) == ERR_OK);
+    vector_lower(&f->first_end, server_vector(s));
+    CHECK(vector_copy(&j->log_end, &f->first_end) == ERR_OK);
+    j->job    = (struct statistics_job){.run = run_ask, .done = on_asked};
+    f->ask_at = MONO_NEVER;
+    if (!vector_covers(&s->statistician->cursor, &f->first_end))
+        statistician_count(s);
+    statistician_submit(s, &j->job);
+}
+
+/* ---- what the statistician calls ---- */
+
+/* No frame can be sent from an effect, so the timer handles this one. */
+bool
+fetching_take_frame(struct server *s, const struct addr *from, struct str text)
+{
+    struct fetching *f = &s->statistician->fetching;
+    if (!str_starts(text, STR(QUESTION)) && !str_starts(text, STR(ANSWER)))
+        return false;
+    if (f->job_count >= FETCH_JOBS_MAX)
+        return true;
+    struct fetch_job *j = mem_new(sizeof *j);
+    j->peer             = *from;
+    CHECK(buf_add(&j->in, text) == ERR_OK);
+    f->job_count++;
+    list_push_back(&f->frames, &j->link);
+    statistician_wake(s, 0);
+    return true;
+}
+
+void
+fetching_continue(struct server *s)
+{
+    struct fetching *f       = &s->statistician->fetching;
+    bool             is_open = s->life != LIFE_CLOSED;
+    bool             may_ask = is_open && statistician_is_on(s) && s->statistician->has_room &&
+                   server_has_others(s) && server_has_caught_up(s);
+    while (!list_is_empty(&f->frames)) {
+        struct fetch_job *j = LIST_OF(f->frames.next, struct fetch_job, link);
+        list_remove(&j->link);
+        if (is_open && str_starts(buf_str(&j->in), STR(QUESTION)))
+            answer_question(s, j);
+        else if (may_ask)
+            ask_members(s, j);
+        else
+            end_job(&j->job, s);
+    }
+    if (may_ask && mono_reached(server_now(s), f->ask_at)) {
+        f->job_count++;
+        ask_members(s, mem_new(sizeof(struct fetch_job)));
+    }
+}
+
+void
+fetching_close(struct server *s)
+{
+    struct fetching *f = &s->statistician->fetching;
+    LIST_EACH(node, &f->frames)
+    end_job(&LIST_OF(node, struct fetch_job, link)->job, s);
+    vector_fini(&f->first_end);
+}
+
+enum exchange_state
+fetching_state(const struct server *s)
+{
+    const struct statistician *x = s->statistician;
+    if (!server_has_others(s))
+        return EXCHANGE_DONE;
+    return x->status.hole_messages > x->fetching.hole_size ? EXCHANGE_BUSY : x->fetching.state;
+}

@@ -1,0 +1,133 @@
+/* derive.c - computes the rows of a topic from its blocks.
+ *
+ * A row is *bare* if it counts readings that the blocks lack: it comes from version 0.3.0, or its
+ * readings have aged out, have expired or are damaged.  No flag says so, because the counts tell.
+ * The blocks replace a row only if they have at least as many readings, including those that a
+ * point hides.  So deriving never makes a chart poorer, and may happen any number of times. */
+#include "store/statistics/keeper.h"
+
+#include "base/mem.h"
+
+/* The fold of one series over the current step and the current hour. */
+struct fold {
+    struct kept_series *series;
+    int64_t             step;
+    struct summary      step_values;
+    struct figures      hour;
+    uint64_t surplus[ROW_TABLES]; /* hidden readings for which no visible number stands */
+    uint64_t hidden_count;        /* the most that a row has counted at the current time */
+};
+
+static bool
+are_equal(const struct summary *a, const struct summary *b)
+{
+    double difference = a->sum > b->sum ? a->sum - b->sum : b->sum - a->sum;
+    double largest    = a->max > -a->min ? a->max : -a->min;
+    return a->count == b->count && a->min == b->min && a->max == b->max && a->last == b->last &&
+           difference <=
+               largest * (double)a->count * 1e-15; /* the order of a sum changes its rounding */
+}
+
+static void
+end_row(struct statistics *st, struct fold *f, enum row_table table)
+{
+    const struct summary *values   = table == STEPS ? &f->step_values : &f->hour.values;
+    int64_t               index    = table == STEPS ? f->step : time_index(f->step, STEPS_AN_HOUR);
+    int64_t               from_ms  = row_span(table, index).from;
+    uint64_t              count    = values->count + f->surplus[table];
+    bool                  is_field = f->series != &f->series->topic->messages;
+    f->surplus[table]              = 0;
+    if (count == 0 ||
+        (table == STEPS ? from_ms < st->state.steps_from_ms : from_ms >= st->state.closed_until_ms))
+        return;
+    const struct summary old = rows_get(st, table, f->series, index);
+    st->derived.row_count += is_field;
+    st->derived.bare_count += is_field && old.count > count;
+    if (old.count > count)
+        return;
+    bool is_same = are_equal(&old, values) && (!is_field || old.last_ms == values->last_ms);
+    st->derived.changed_count += is_field && !is_same;
+    if (values->count == 0)
+        rows_drop(st, table, f->series, index);
+    else if (table == HOURS && is_field)
+        rows_put_figures(st, f->series, index, &f->hour);
+    else if (!is_same)
+        rows_put(st, table, f->series, index, values);
+}
+
+static void
+move_to_step(struct statistics *st, struct fold *f, int64_t step)
+{
+    end_row(st, f, STEPS);
+    f->step_values = (struct summary){0};
+    if (time_index(step, STEPS_AN_HOUR) != time_index(f->step, STEPS_AN_HOUR)) {
+        end_row(st, f, HOURS);
+        f->hour = (struct figures){0};
+    }
+    f->step = step;
+}
+
+/* Points of one time never count together, so a repeated import cannot outweigh a bare row. */
+static void
+fold_reading(struct statistics *st, struct fold *f, const struct sample *s, const struct reading *r)
+{
+    bool is_number = reading_is_number(r);
+    if (!span_has(row_span(STEPS, f->step), s->ms))
+        move_to_step(st, f, time_index(s->ms, STEP_MS));
+    if (r->is_hidden) {
+        f->hidden_count += is_number && (!s->is_point || f->hidden_count == 0);
+        return;
+    }
+    for (int table = 0; f->hidden_count > 0 && table < ROW_TABLES; table++)
+        f->surplus[table] += f->hidden_count - is_number;
+    f->hidden_count = 0;
+    figures_add(&f->hour, s->ms, r);
+    if (is_number) {
+        const struct summary one = summary_of(reading_number(r), s->ms);
+        summary_merge(&f->step_values, &one);
+    }
+}
+
+void
+derive_rows(struct statistics *st, struct kept_topic *t, struct span times)
+{
+    times = span_common(times, (struct span){st->state.kept_from_ms, FAR_MS});
+    if (span_is_empty(times))
+        return;
+    struct scan scan = {
+        .times = {time_floor(times.from, HOUR_MS), span_around(times.until - 1, HOUR_MS).until}};
+    struct fold *folds = mem_new((t->field_count + 1) * sizeof *folds);
+    uint32_t     count = 0;
+    SERIES_EACH (s, t) {
+        rows_flush_series(st, s);
+        s->fold_index         = count;
+        folds[count++].series = s;
+    }
+    while (scan_next(st, t, &scan))
+        for (const struct sample *s = scan.samples.at; s < scan.samples.at + scan.samples.count;
+             s++) {
+            if (!s->is_point && t->field_count > 0)
+                fold_reading(st, folds, s, &(struct reading){0});
+            for (uint32_t i = 0; i < s->count; i++) {
+                const struct kept_series *series = catalog_series(st, t, s->reading[i].field);
+                if (series)
+                    fold_reading(st, &folds[series->fold_index], s, &s->reading[i]);
+            }
+        }
+    for (uint32_t i = 0; i < count; i++)
+        move_to_step(st, &folds[i], FAR_MS / STEP_MS);
+    scan_fini(&scan);
+    mem_free(folds);
+}
+
+/* The last hour waits, because the next block of a busy topic will change it again. */
+void
+derive_soon(struct statistics *st, struct kept_topic *t, struct span hours)
+{
+    if (span_is_empty(hours))
+        return;
+    if (!span_meets(hours, t->underived))
+        derive_rows(st, t, t->underived);
+    t->underived = (struct span){hours.until - HOUR_MS, hours.until};
+    derive_rows(st, t, (struct span){hours.from, t->underived.from});
+}

@@ -1,0 +1,45 @@
+-- statistics_blocks.sql - what version 2 of statistics.db adds to statistics.sql.  None of these
+-- statements rewrites a row, so an upgrade takes no time.
+
+-- The readings (docs/internals/BLOCKS.md).  `topic` is the id of the topic's series with the field
+-- NULL.  The blocks of a topic may overlap in time, but none reaches beyond its day.
+CREATE TABLE statistics_blocks (
+    id         INTEGER PRIMARY KEY,
+    day        INTEGER NOT NULL,
+    topic      INTEGER NOT NULL,
+    from_ms    INTEGER NOT NULL,
+    until_ms   INTEGER NOT NULL,
+    stage      INTEGER NOT NULL, -- enum block_stage
+    age_day    INTEGER,          -- the day of its newest message, if that is after `day`
+    expires_ms INTEGER,          -- the first expiry of a message in it
+    data       BLOB    NOT NULL
+);
+CREATE INDEX statistics_places ON statistics_blocks(day, topic, from_ms, until_ms, stage, age_day);
+CREATE INDEX statistics_expiries ON statistics_blocks(expires_ms) WHERE expires_ms NOT NULL;
+
+-- The days that have blocks which are still to be merged, or rows without their figures.
+CREATE TABLE statistics_untidy (day INTEGER PRIMARY KEY);
+
+-- The readings of an hour have no id outside these ranges.
+CREATE TABLE statistics_ids (
+    hour   INTEGER NOT NULL, -- counted from 1970
+    stream INTEGER NOT NULL,
+    first  INTEGER NOT NULL,
+    last   INTEGER NOT NULL,
+    PRIMARY KEY (hour, stream)
+) WITHOUT ROWID;
+
+CREATE TABLE statistics_sizes (topic INTEGER PRIMARY KEY, bytes INTEGER NOT NULL); -- of its blocks
+
+-- The figures of series/figures.h.  `falls` is NULL if they are not known.  A NULL in `first` or
+-- `first_age` otherwise stands for the value of `last` or `last_age`.
+ALTER TABLE statistics_hours ADD COLUMN first REAL;
+ALTER TABLE statistics_hours ADD COLUMN first_age INTEGER;
+ALTER TABLE statistics_hours ADD COLUMN area REAL;
+ALTER TABLE statistics_hours ADD COLUMN covered_ms INTEGER;
+ALTER TABLE statistics_hours ADD COLUMN has_ended INTEGER;
+ALTER TABLE statistics_hours ADD COLUMN rise REAL;
+ALTER TABLE statistics_hours ADD COLUMN rise_max REAL;
+ALTER TABLE statistics_hours ADD COLUMN falls INTEGER;
+
+DROP TABLE IF EXISTS main.statistics_late;
