@@ -188,8 +188,8 @@ reading_time(const struct entry *e, struct str time_field)
 /* ---- rules ---- */
 
 /* A topic whose messages are to vanish early may be private. */
-static bool
-is_counted_by(const struct topic_rule *rule)
+bool
+reading_is_counted_by(const struct topic_rule *rule)
 {
     if (rule->statistics != TOPIC_STATISTICS_UNSAID)
         return rule->statistics == TOPIC_STATISTICS_YES;
@@ -209,7 +209,7 @@ reading_rules_new(const struct topic_rule *rules, uint32_t count)
         struct reading_rule     *to   = &all->at[all->count];
         to->filter                    = str_copy(&text, from->filter);
         to->time_field                = str_copy(&text, str_of(from->time_field));
-        to->is_counted                = is_counted_by(from);
+        to->is_counted                = reading_is_counted_by(from);
         to->outlasts_expiry           = from->statistics == TOPIC_STATISTICS_YES;
         const uint64_t part[]         = {all->version, hash64(to->filter), to->is_counted};
         if (all->version != 0 || !to->is_counted)

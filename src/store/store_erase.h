@@ -23,6 +23,14 @@ struct store_rules {
  * that an upgrade spares (erase/erase_spared.c). */
 void store_set_rules(struct store *s, const struct store_rules *rules);
 
+/* Holds the messages from `lsn` on for the statistics, which would need them after a crash; 0:
+ * none. Retention stops before them.  Rules and expiry spare those of topics that have statistics.
+ * Deletions do not. */
+void store_hold(struct store *s, uint64_t lsn);
+/* Returns true if the hold should move on now: it keeps a message beyond its lifetime or the log
+ * beyond its size, or megabytes are waiting under `keep`. */
+bool store_is_hold_overdue(const struct store *s);
+
 /* All deletions that the broker knows.  A zeroed struct stands for none. */
 struct store_deletions {
     const void *ctx;     /* an immutable blob, or NULL; the store keeps a reference */

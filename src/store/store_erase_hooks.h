@@ -22,9 +22,12 @@ void eraser_on_append(struct store *s, struct topic *topic, const struct batch *
 /* The erased message `m` was written with the lsn, mark and stamp of `e`.  Writes its tombstone, if
  * it has one. */
 enum err eraser_on_erased(struct store *s, const struct msg *m, const struct entry *e);
-/* Erases the message `older` under `keep = 1`, unless it is the topic's
- * retained message. */
+/* Erases the message `older` under `keep = 1`, unless it is held, or is the topic's retained
+ * message. */
 enum err eraser_replace(struct store *s, const struct topic *topic, struct located older);
+/* Returns true if store_hold() keeps retention from the message at `lsn`.  The hold is then
+ * overdue. */
+bool eraser_blocks_retention(struct store *s, uint64_t lsn);
 /* Removes a deleted message from its topic's count, and as the topic's newest message. */
 enum err eraser_detach(struct store *s, struct topic *topic, struct located deleted);
 /* Has the next round look at the message at `lsn`, if it is in the log. */

@@ -161,7 +161,7 @@ continue_erasing(struct server *s)
     bool awaits_ids      = set->id_count > 0 && !statistician_has_noted(s, set->version);
     x->awaits_statistics = !vector_covers(statistician_finished(s), &needed);
     if (x->awaits_statistics)
-        statistician_commit_if_counted(s, &needed);
+        statistician_commit_soon(s);
     if (!x->awaits_statistics && !awaits_ids) {
         x->store_version = version;
         server_erase_deleted(s,

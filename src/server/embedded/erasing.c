@@ -72,6 +72,10 @@ run_erase(struct server *s, struct erase_job *j)
     case ERASE_SET_DELETIONS:
         store_set_deletions(store, &j->deletions);
         break;
+    case ERASE_SET_HOLD:
+        j->was_hold_overdue = store_is_hold_overdue(store);
+        store_hold(store, j->held_lsn);
+        break;
     case ERASE_STEP:
         if (j->begins_round)
             store_begin_erasing(store);
@@ -127,6 +131,8 @@ on_erase_done(struct server *s, struct erase_job *j)
 {
     struct erasing *x = &s->embedded->erasing;
     x->progress       = j->progress;
+    if (j->was_hold_overdue)
+        retention_hurry(s);
     if (j->kind != ERASE_STEP) {
         blob_drop((void *)(uintptr_t)j->rules.ctx);
         blob_drop((void *)(uintptr_t)j->deletions.ctx);
@@ -170,6 +176,13 @@ server_erase_by_rules(struct server *s)
     if (s->life != LIFE_CLOSED)
         pass_to_store(s, (struct erase_job){.kind  = ERASE_SET_RULES,
                                             .rules = copy_rules(&s->config->topics)});
+}
+
+void
+server_hold_log(struct server *s, uint64_t lsn)
+{
+    if (s->life != LIFE_CLOSED)
+        pass_to_store(s, (struct erase_job){.kind = ERASE_SET_HOLD, .held_lsn = lsn});
 }
 
 void

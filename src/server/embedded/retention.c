@@ -101,6 +101,13 @@ retention_review_wait(struct server *s)
         schedule_retention(s, RETAIN_WAIT_MS);
 }
 
+void
+retention_hurry(struct server *s)
+{
+    s->embedded->retain_is_urgent = true;
+    schedule_retention(s, 0);
+}
+
 /* Tells core what a step has removed, and drops `retained`, which may be NULL. Returns true if
  * there is more to remove. */
 static bool

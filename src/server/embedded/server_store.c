@@ -79,7 +79,8 @@ run_tend(struct server *s, struct tick_job *j)
         j->is_tidy = store_tend(s->embedded->store, j->idle) && j->idle;
     store_set_reserve(s->embedded->store, s->embedded->reserve_bytes);
     store_look(s->embedded->store);
-    j->disk = *store_disk(s->embedded->store);
+    j->disk            = *store_disk(s->embedded->store);
+    j->is_hold_overdue = store_is_hold_overdue(s->embedded->store);
 }
 
 static void
@@ -235,6 +236,8 @@ on_tend_done(struct server *s, struct tick_job *j)
         j->is_tidy && !is_read && s->counters.commits == s->embedded->commits_tended;
     server_looked(s, &j->disk);
     retention_review_wait(s);
+    if (j->is_hold_overdue)
+        statistician_commit_soon(s);
     if (s->life != LIFE_CLOSED)
         server_watch(s);
 }

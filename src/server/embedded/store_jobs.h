@@ -69,7 +69,8 @@ struct tick_job {
      * and nothing is left to do, and to false otherwise. */
     bool              is_tidy;
     uint64_t          sync_interval_ms;
-    struct store_disk disk; /* result: the state of the disk */
+    struct store_disk disk;            /* result: the state of the disk */
+    bool              is_hold_overdue; /* result: store_is_hold_overdue() */
 };
 
 /* Requests a retention step. */
@@ -84,12 +85,14 @@ struct retain_job {
 
 /* Runs a step of erasing, or tells the store what to erase. */
 struct erase_job {
-    enum { ERASE_STEP, ERASE_SET_RULES, ERASE_SET_DELETIONS } kind;
+    enum { ERASE_STEP, ERASE_SET_RULES, ERASE_SET_DELETIONS, ERASE_SET_HOLD } kind;
     struct store_rules     rules;     /* ERASE_SET_RULES: with one reference */
     struct store_deletions deletions; /* ERASE_SET_DELETIONS: likewise */
+    uint64_t               held_lsn;  /* ERASE_SET_HOLD */
     bool                   begins_round;
     /* The results. */
     bool                     more;
+    bool                     was_hold_overdue;
     uint64_t                 took_ms;
     struct deletion_progress progress;
 };
@@ -212,6 +215,8 @@ void on_commit_done(struct server *s, struct commit_job *j);
 struct retention retention_of(struct server *s);
 /* Ends the wait of a pending step if the step has become urgent. Call it on the loop's thread. */
 void retention_review_wait(struct server *s);
+/* Schedules an urgent step at once. Call it on the loop's thread. */
+void retention_hurry(struct server *s);
 /* If `j->alone` is set, runs a step now in place of any pending one, and stores the result in
  * `j->retained`. A failure is only logged, and leaves NULL there. Without `j->alone`, it makes a
  * step pending, for commit_group_flush(). */

@@ -1,11 +1,9 @@
-/* deleted.c - tells a dry run what a deletion would remove from the statistics, and has them count
- * the messages that are deleted without their readings. */
+/* deleted.c - tells a dry run what a deletion would remove from the statistics. */
 #include "server/statistics/statistician_private.h"
 
 #include "base/blob.h"
 #include "base/mem.h"
 #include "core/types/types_text.h"
-#include "core/types/vector.h"
 #include "front/deletions.h"
 #include "front/render.h"
 #include "front/statistics.h"
@@ -94,54 +92,5 @@ server_preview_deletion(struct server *s, struct str body, preview_done *done, v
     struct preview_job *j = mem_new(sizeof *j);
     *j = (struct preview_job){{.run = run_preview, .done = on_previewed}, set, done, .ctx = ctx};
     x->client_job_count++;
-    statistician_submit_after_batches(s, &j->job);
-}
-
-/* ---- counting before the log erases ---- */
-
-/* A repair reads counted messages again, and deletions that are not noted yet may begin one.  On a
- * full disk, they cannot be noted until something has been erased. */
-const struct vector *
-statistician_finished(const struct server *s)
-{
-    static const struct vector none;
-    const struct statistician *x = s->statistician;
-    if (!statistician_is_on(s))
-        return server_vector(s);
-    bool may_repair =
-        x->status.is_repairing ||
-        (x->status.failure == ERR_OK && !statistician_has_noted(s, server_deletions(s)->version));
-    return may_repair ? &none : &x->committed;
-}
-
-struct commit_job {
-    struct statistics_job job;
-    struct vector         needed;
-};
-
-static void
-run_commit(struct statistics_job *job, struct statistics *st)
-{
-    if (vector_covers(statistics_cursor(st), &((struct commit_job *)job)->needed))
-        (void)statistics_commit(st);
-}
-
-static void
-on_committed(struct statistics_job *job, struct server *s)
-{
-    s->statistician->client_job_count--;
-    vector_fini(&((struct commit_job *)job)->needed);
-    mem_free(job);
-}
-
-void
-statistician_commit_if_counted(struct server *s, const struct vector *needed)
-{
-    if (!statistician_is_on(s) || s->statistician->client_job_count >= CLIENT_JOBS_MAX)
-        return;
-    struct commit_job *j = mem_new(sizeof *j);
-    j->job               = (struct statistics_job){.run = run_commit, .done = on_committed};
-    CHECK(vector_copy(&j->needed, needed) == ERR_OK);
-    s->statistician->client_job_count++;
     statistician_submit_after_batches(s, &j->job);
 }

@@ -9,7 +9,7 @@
 #include "front/statistics.h"
 #include "front/take.h"
 #include "io/clock.h"
-#include "server/core_access.h"
+#include "server/embedded/embedded.h"
 #include "server/statistics/statistician_private.h"
 #include "store/statistics/bundle.h"
 
@@ -55,6 +55,38 @@ bool
 statistician_shrinks_at_once(const struct server *s)
 {
     return !s->statistician->has_room || are_limits_confirmed(s);
+}
+
+/* ---- what the log has to keep ---- */
+
+/* Paused statistics hold nothing, since erasing may be what ends their pause. */
+static void
+update_hold(struct server *s)
+{
+    struct statistician *x = s->statistician;
+    bool     is_counting   = statistician_is_on(s) && x->has_room && x->status.failure == ERR_OK;
+    uint64_t lsn           = is_counting ? x->status.finished_lsn + 1 : 0;
+    if (lsn != x->held_lsn)
+        server_hold_log(s, lsn);
+    x->held_lsn = lsn;
+}
+
+/* On a full disk, rereading cannot end until something has been erased. */
+const struct vector *
+statistician_finished(const struct server *s)
+{
+    static const struct vector none;
+    const struct statistician *x = s->statistician;
+    if (!statistician_is_on(s))
+        return server_vector(s);
+    return x->status.is_rereading && x->status.failure == ERR_OK ? &none : &x->committed;
+}
+
+void
+statistician_commit_soon(struct server *s)
+{
+    s->statistician->wants_commit = true;
+    statistician_count(s);
 }
 
 /* ---- jobs ---- */
@@ -107,6 +139,7 @@ on_job_done(void *ctx, void *job)
     ids_clear(&x->seen);
     x->seen = j->seen;
     filling_note_touched(x->filling, j->touched);
+    update_hold(ctx);
     j->done(j, ctx);
 }
 
@@ -187,11 +220,13 @@ make_count_job(struct server *s)
     x->batches                    = (struct buf){0};
     x->batch_bytes                = 0;
     CHECK(vector_copy(&j->end, server_vector(s)) == ERR_OK);
-    j->news = (struct statistics_news){.batch    = (const void *)j->batches.p,
-                                       .count    = (uint32_t)(j->batches.n / sizeof *j->news.batch),
-                                       .lsn_last = journal->durable_lsn,
-                                       .end      = &j->end,
-                                       .has_room = x->has_room};
+    j->news         = (struct statistics_news){.batch    = (const void *)j->batches.p,
+                                               .count    = (uint32_t)(j->batches.n / sizeof *j->news.batch),
+                                               .lsn_last = journal->durable_lsn,
+                                               .end      = &j->end,
+                                               .has_room = x->has_room,
+                                               .wants_commit = x->wants_commit};
+    x->wants_commit = false;
     for (uint32_t i = 0; journal->retired.used > 0 && i < x->cursor.count; i++) {
         const struct retired *stream = journal_retired(journal, x->cursor.at[i].stream);
         if (stream)
@@ -339,6 +374,7 @@ statistician_tick(struct server *s, bool has_room)
         tracef(
             TRACE_WARN,
             "statistics: they pause, so that the log gets the rest of the disk; free some space");
+    x->wants_commit |= x->has_room && !has_room; /* the hold ends after that job */
     x->has_room = has_room;
     if (!x->worker)
         return;
@@ -421,6 +457,7 @@ statistician_open(struct server *s, struct buf *problem)
     list_init(&x->merges);
     list_init(&x->imports);
     enum err e = open_file(s, problem);
+    update_hold(s);
     statistician_review_limits(s, false);
     return e;
 }
@@ -437,6 +474,7 @@ statistician_apply_options(struct server *s)
     if (open_file(s, &problem) != ERR_OK)
         tracef(TRACE_ERROR, "statistics: %.*s, and reload", STR_ARG(buf_str(&problem)));
     buf_fini(&problem);
+    update_hold(s);
     statistician_count(s);
 }
 

@@ -4,12 +4,14 @@
  * if there are many.  So a publish costs the loop one reference, and wakes no further thread.  If
  * the thread falls behind, the loop drops the batches, and the thread reads the log instead.
  *
+ * The log holds each message until the statistics have committed it, unless they pause.
+ *
  * With `statistics = 0`, a file that exists is still opened, so that deletions reach it.
  *
  *     statistician.c   the thread, and the jobs that count
  *     warnings.c       tells of lowered limits and of damage
  *     requests.c       reads, lists and imports for clients
- *     deleted.c        previews deletions, and commits before the log erases messages
+ *     deleted.c        previews deletions
  *     fetching.c       exchanges readings with the peers
  *     filling.c        exchanges bare rows, also with version 0.3.0
  *
@@ -56,10 +58,10 @@ bool statistician_has_noted(const struct server *s, uint64_t deletions_version);
 bool statistician_has_erased(const struct server *s, uint64_t deletions_version);
 
 /* Returns the messages that the statistics no longer need from the log, whatever crashes.  The
- * result is borrowed for the turn.  The broker must have deletions. */
+ * result is borrowed for the turn. */
 const struct vector *statistician_finished(const struct server *s);
-/* Has the statistics commit soon, if they have counted the `needed` messages by then. */
-void statistician_commit_if_counted(struct server *s, const struct vector *needed);
+/* Has the statistics count what is stored, and commit before their time. */
+void statistician_commit_soon(struct server *s);
 
 /* Gives the set its rows, and then calls work->done().  It copies *topics, whose pointers have to
  * stay valid until then.  At most 8 such reads may be under way. */

@@ -68,6 +68,8 @@ struct statistician {
     size_t     batch_bytes;
     uint32_t   count_job_count; /* the jobs that count and are under way */
     bool       counts_again;    /* another such job is wanted after them */
+    bool       wants_commit;    /* from the next such job */
+    uint64_t   held_lsn;        /* as last passed to the store */
 
     uint32_t    client_job_count;
     struct list merges, imports; /* that wait for the cursor; for their announcement */
@@ -85,7 +87,7 @@ bool statistician_is_on(const struct server *s);
 struct statistics_limits statistician_limits(const struct server *s);
 bool                     statistician_shrinks_at_once(const struct server *s);
 void                     statistician_submit(struct server *s, struct statistics_job *j);
-/* First hands over the waiting batches, since `keep` may have erased them from the log already. */
+/* First hands over the waiting batches, so that the job sees their readings. */
 void statistician_submit_after_batches(struct server *s, struct statistics_job *j);
 /* Has the statistics count all that is stored, soon. */
 void statistician_count(struct server *s);

@@ -118,6 +118,10 @@ judge_by_rules(struct visit *v, const struct entry *m, struct due_row *row, bool
         due_ms = AGENDA_WAITING;
     if (expiry_ms < due_ms)
         due_ms = expiry_ms;
+    if (due_ms <= now_ms && erase_is_held(s, row->topic, m->lsn)) {
+        int64_t end_ms = erase_retention_due(row->topic, (struct wall){v->batch.since});
+        due_ms         = erase_postpone(s, m->lsn, end_ms < expiry_ms ? end_ms : expiry_ms);
+    }
     row->reason = expiry_ms <= now_ms ? row->reason | MSG_EXPIRED : 0;
     *is_due     = due_ms <= now_ms;
     if (!*is_due && due_ms < v->due_ms)
@@ -177,6 +181,8 @@ write_erased(struct store *s, uint64_t lsn, const struct msg *m)
 enum err
 eraser_replace(struct store *s, const struct topic *topic, struct located older)
 {
+    if (erase_is_held(s, topic, older.lsn)) /* a round erases it later */
+        return ERR_OK;
     bool     is_protected;
     enum err e = is_retained_msg(s, topic, older.mark, &is_protected);
     if (e != ERR_OK || is_protected || (topic->spares_old && erase_is_spared(s, older.lsn)))

@@ -126,6 +126,8 @@ erase_rank(struct store *s, struct topic *topic, const struct entry *e)
     if (!topic->has_rule || w->keep == 0)
         return;
     s->eraser->keep_cost += COST_ERASE + e->body.n / STORE_PAGE_BYTES * COST_PAGE;
+    if (erase_is_held(s, topic, e->lsn))
+        s->eraser->hold.keep_bytes += e->headers.n + e->body.n;
     if (w->count < w->keep) {
         add_rank(topic, rank);
     } else if (is_older(w->heap, &rank)) {
@@ -145,6 +147,13 @@ add_ms(struct wall at, uint64_t ms)
 }
 
 int64_t
+erase_retention_due(const struct topic *topic, struct wall since)
+{
+    uint64_t ms = topic->has_rule ? topic->watch->retention_ms : 0;
+    return ms > 0 ? add_ms(since, ms) : AGENDA_WAITING;
+}
+
+int64_t
 erase_rule_due(const struct store *s, const struct topic *topic, const struct entry *e,
                struct wall since)
 {
@@ -156,7 +165,7 @@ erase_rule_due(const struct store *s, const struct topic *topic, const struct en
     if (w->keep > 0 && w->count == w->keep && !(topic->spares_old && erase_is_spared(s, e->lsn)) &&
         is_older(&(struct rank){e->lamport, e->mark.stream, e->lsn}, w->heap))
         return AGENDA_NOW;
-    return w->retention_ms > 0 ? add_ms(since, w->retention_ms) : AGENDA_WAITING;
+    return erase_retention_due(topic, since);
 }
 
 int64_t

@@ -17,6 +17,7 @@
  *   erase_log.c      a visit to the log           erase_copies.c   a visit to the copies
  *   erase_arrival.c  messages that are written    erase_saved.c    the state in the table `meta`
  *   erase_pages.c    free pages                   erase_spared.c   what an upgrade does not erase
+ *   erase_hold.c     what the statistics still need
  *
  * Functions that return an error pass on SQLite's errors.  After a rollback, the store loads its
  * state again, and with it the agendas. */
@@ -40,7 +41,15 @@ struct deletion_pass {
     uint64_t                 lsn_last;
 };
 
+struct hold {
+    uint64_t lsn;                         /* see store_hold() */
+    uint64_t first_due_lsn, last_due_lsn; /* of the messages that it has spared; 0: none */
+    uint64_t keep_bytes;                  /* of the held messages that have come under `keep` */
+    bool     is_overdue;
+};
+
 struct eraser {
+    struct hold            hold;
     struct store_rules     rules;
     struct store_deletions deletions;
     struct deletion_pass   pass;
@@ -82,6 +91,8 @@ int64_t erase_expiry_due(const struct store *s, const struct entry *e, struct wa
  * does not check whether `e` is the retained message. */
 int64_t erase_rule_due(const struct store *s, const struct topic *topic, const struct entry *e,
                        struct wall since);
+/* Returns the time at which the topic's `retention` ends for a message, or AGENDA_WAITING. */
+int64_t erase_retention_due(const struct topic *topic, struct wall since);
 /* Counts `e` among the newest messages of a topic with `keep`, and has the next round look at the
  * message that drops out.  Call it at most once for each message. */
 void erase_rank(struct store *s, struct topic *topic, const struct entry *e);
@@ -92,6 +103,13 @@ struct wall erase_copy_since(const struct store *s, const struct topic *topic,
                              const struct entry *e);
 /* Brings the topics and the agenda in line with the rules. */
 void erase_adopt_rules(struct store *s);
+
+/* ---- erase_hold.c ---- */
+
+bool erase_is_held(const struct store *s, const struct topic *topic, uint64_t lsn);
+/* Notes that a held message is due, and that its lifetime ends at `end_ms`.  Returns its time for
+ * the agenda. */
+int64_t erase_postpone(struct store *s, uint64_t lsn, int64_t end_ms);
 
 /* ---- erase_spared.c ---- */
 

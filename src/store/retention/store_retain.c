@@ -52,6 +52,7 @@ struct step {
     struct front            behind;      /* the next messages, where gaps lie before them */
     uint32_t                work, work_max;
     bool                    more, has_begun;
+    bool                    is_held;    /* it has stopped at store_hold() */
     bool                    is_carried; /* in the transaction of a group of commits, */
     bool                    is_lost;    /* ... which has to fail with the step */
     enum err                err;        /* of a carried one */
@@ -319,6 +320,9 @@ take_front(struct step *t)
     struct front f;
     enum err     e;
     while ((e = front_look(t->s, t->next, t->is_careful, &f)) == ERR_OK && is_due(t, &f)) {
+        t->is_held = eraser_blocks_retention(t->s, f.lsn + f.lsns - 1);
+        if (t->is_held)
+            return ERR_OK;
         bool is_counted = f.lsn + f.lsns - 1 <= t->s->topics.lsn;
         if (t->has_begun && (t->work + f.lsns > t->work_max || !is_counted)) {
             t->more = true;
@@ -618,7 +622,7 @@ write_step(struct step *t)
     /* A small rest is no backlog, and can wait for the next commit. */
     bool may_wait =
         t->is_carried && t->s->join_tends > 0 && over <= t->policy->bytes / STORE_EXCESS_PARTS;
-    t->more |= over > 0 && !may_wait && t->next <= t->s->lsn;
+    t->more |= over > 0 && !may_wait && !t->is_held && t->next <= t->s->lsn;
     if (e == ERR_OK && !t->is_carried)
         e = room_hold(t->s);
     return e == ERR_OK ? sql_run(t->s->db, t->s->sql[t->is_carried ? SQL_SAVE_END : SQL_COMMIT])

@@ -333,6 +333,7 @@ close_file(struct statistics *st)
     st->repair       = (struct repair){0};
     st->reread_lsn   = 0;
     st->next_lsn     = 0;
+    st->finished_lsn = 0;
     st->change_count = 0;
     st->hole_serial++;
 }
@@ -481,6 +482,14 @@ keeper_is_ready(struct statistics *st)
     return st->db != NULL;
 }
 
+static void
+note_finished_lsn(struct statistics *st)
+{
+    bool     is_behind  = st->state.is_rereading && st->reread_lsn < st->next_lsn;
+    uint64_t needed_lsn = is_behind ? st->reread_lsn : st->next_lsn;
+    st->finished_lsn    = needed_lsn > 0 ? needed_lsn - 1 : 0;
+}
+
 void
 keeper_commit(struct statistics *st)
 {
@@ -488,6 +497,7 @@ keeper_commit(struct statistics *st)
     buffer_flush(st);
     rows_flush(st);
     st->committed_step = time_index(st->now.wall.ms, STEP_MS);
+    note_finished_lsn(st); /* a failure closes the file, which takes that back */
     if (st->change_count == 0)
         return;
     save_state(st);
@@ -642,6 +652,7 @@ statistics_status(const struct statistics *st)
         .unsent           = {st->state.unsent_from_ms, st->state.unsent_until_ms},
         .noted_deletions  = st->noted_deletions,
         .erased_deletions = st->erased_deletions,
+        .finished_lsn     = st->finished_lsn,
         .written_bytes    = st->meter.bytes,
         .read_pages       = (uint64_t)read_pages,
     };

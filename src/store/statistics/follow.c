@@ -167,7 +167,7 @@ follow_reread(struct statistics *st, int64_t until_ms)
     st->state.reread_until_ms =
         st->state.is_rereading ? time_max(st->state.reread_until_ms, until_ms) : until_ms;
     st->state.is_rereading = 1;
-    st->reread_lsn         = 0;
+    st->reread_lsn = st->finished_lsn = 0;
     st->change_count++;
 }
 
@@ -263,6 +263,8 @@ statistics_work(struct statistics *st, const struct statistics_news *news)
         has_more |= (news->has_room && work_with_room(st, news)) || ageing_work(st) ||
                     (news->has_room && tidy_merge(st));
     }
+    if (news->wants_commit)
+        keeper_commit(st);
     keeper_commit_if_due(st);
     if (st->repair.phase == REPAIR_NONE && !st->damaged &&
         st->erased_deletions != (uint64_t)st->state.deletions_version && keeper_empty_wal(st))

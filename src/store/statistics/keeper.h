@@ -201,6 +201,7 @@ struct statistics {
     struct saved_state state;
     struct vector      cursor, committed; /* the latter stays while the file is closed */
     uint64_t           next_lsn;          /* 0: the cursor has to tell */
+    uint64_t           finished_lsn;      /* see struct statistics_status */
     uint64_t           hole_serial;
     struct span        touched;
     bool               is_catching_up;

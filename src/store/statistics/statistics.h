@@ -100,14 +100,14 @@ struct logged_batch {
 };
 
 struct statistics_news {
-    /* The last batches that were stored, in the order of the log.  They save a read, and still
-     * have the messages that `keep` or expiry has erased since. */
+    /* The last batches that were stored, in the order of the log.  They save a read. */
     const struct logged_batch *batch;
     uint32_t                   count;
     uint64_t                   lsn_last; /* the end of the log on disk */
     const struct vector       *end;      /* the same as a vector, or NULL */
-    struct vector retired;  /* the heads of the cursor's streams that the log has retired */
-    bool          has_room; /* without room on the disk, nothing is counted */
+    struct vector retired;      /* the heads of the cursor's streams that the log has retired */
+    bool          has_room;     /* without room on the disk, nothing is counted */
+    bool          wants_commit; /* the log is waiting to erase messages */
 };
 
 /* Does some milliseconds of work: applies deletions, counts messages, removes old rows, and commits
