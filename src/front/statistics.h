@@ -14,6 +14,9 @@ struct server;
 /* Returns the rules for topics, borrowed for the turn, or NULL if the broker has no statistics. */
 struct reading_rules *server_reading_rules(const struct server *s);
 
+/* Returns why the statistics keep the broker from being ready, as a static sentence, or NULL. */
+const char *server_history_problem(const struct server *s);
+
 struct statistics_report {
     const char *state;        /* one of those in STATISTICS.md; NULL without statistics */
     const char *problem;      /* why they pause, or NULL */

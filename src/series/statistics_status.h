@@ -22,6 +22,7 @@ struct statistics_status {
     uint64_t    series_count, file_bytes, block_bytes, damaged_blocks;
     uint64_t    readings_days;   /* for how long the limits will keep single readings */
     bool        is_rereading;    /* they build blocks from the log */
+    bool        is_refilling;    /* as the settings last said, also before a restart */
     uint64_t    hole_messages;   /* ids for which a member is still to be asked */
     uint64_t    skipped;         /* those of them that count as missed unless a member has them */
     uint64_t    missed;          /* messages that were gone before they were counted */

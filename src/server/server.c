@@ -414,12 +414,12 @@ server_apply_options(struct server *s)
 {
     uint32_t at = 0;
     trace_as(s->config);
-    server_store_options(s);
     take_facts(s);
     for (struct conn *c; (c = pool_next(&s->conns.pool, &at));)
         if (c->front && c->front->options)
             c->front->options(c);
     s->engine->options(s);
+    server_store_options(s); /* new statistics hold the log before new limits shorten it */
     server_reload_policies(s);
     access_on_options(s);
     hooks_configure(s);
@@ -634,6 +634,7 @@ embedded_open(struct server *s, struct buf *problem)
     server_listen_local(s);
     server_start_workers(s);
     server_looked(s, &seen);
+    statistician_commit_soon(s); /* before any link, the file notes that the broker began empty */
     server_rebuild_begins(s);
     server_resolve_seeds(s);
     return ERR_OK;

@@ -13,6 +13,7 @@
 #include "front/access.h"
 #include "front/drain.h"
 #include "front/inquiry.h"
+#include "front/statistics.h"
 #include "front/take.h"
 #include "io/clock.h"
 #include "server/embedded/embedded.h"
@@ -574,7 +575,7 @@ embedded_readiness(const struct server *s)
     struct readiness r = broker_readiness(s->embedded->broker, server_now(s));
     if (life_is_ending(s->life)) /* core learns of a stop only in its last phase */
         return (struct readiness){READINESS_STOPPING, 0, r.has_caught_up, r.stream_problem, false};
-    if (r.kind == READINESS_READY && !server_has_caught_up(s))
+    if (r.kind == READINESS_READY && (!server_has_caught_up(s) || server_history_problem(s)))
         r.kind = READINESS_CATCHING_UP;
     return r;
 }

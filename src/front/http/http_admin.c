@@ -342,6 +342,8 @@ detail_of(const struct server *s, const struct readiness *r, char *text, size_t 
                  (unsigned long long)r->missing);
         return text;
     case READINESS_CATCHING_UP:
+        if (r->has_caught_up && server_history_problem(s))
+            return server_history_problem(s);
         if (r->missing == 0)
             return "this broker is linked, and waits to hear what the others have";
         snprintf(text, n,

@@ -26,6 +26,7 @@ struct fetch_job {
     /* Only for asking. */
     struct exchange_members members;
     struct addr             addr[MEMBERS_MAX];
+    uint64_t                link_ups;
     enum exchange_state     state;
 };
 
@@ -95,10 +96,10 @@ on_asked(struct statistics_job *job, struct server *s)
 {
     struct fetching *f = &s->statistician->fetching;
     f->state           = ((struct fetch_job *)job)->state;
+    f->link_ups        = ((struct fetch_job *)job)->link_ups;
     f->hole_size       = job->status.hole_messages;
     f->ask_at          = mono_after(server_now(s), f->state == EXCHANGE_BUSY ? BUSY_MS : IDLE_MS);
-    if (f->state == EXCHANGE_BUSY)
-        statistician_wake(s, BUSY_MS);
+    statistician_wake(s, f->state == EXCHANGE_BUSY ? BUSY_MS : 0); /* the rows are next */
     end_job(job, s);
 }
 
@@ -118,15 +119,12 @@ ask_members(struct server *s, struct fetch_job *j)
             (struct exchange_member){m->nonce, m->reachable || m->linked,
                                      broker_knows_deletion_kinds(server_broker(s), (uint8_t)slot)};
     }
-    /* Under load, the statistics never reach the end of the log, but they do reach an earlier end.
-     */
-    if (f->first_end.count == 0)
-        CHECK(vector_copy(&f->first_end, server_vector(s)) == ERR_OK);
-    vector_lower(&f->first_end, server_vector(s));
-    CHECK(vector_copy(&j->log_end, &f->first_end) == ERR_OK);
-    j->job    = (struct statistics_job){.run = run_ask, .done = on_asked};
-    f->ask_at = MONO_NEVER;
-    if (!vector_covers(&s->statistician->cursor, &f->first_end))
+    vector_lower(&s->statistician->history.first_end, server_vector(s)); /* streams retire */
+    CHECK(vector_copy(&j->log_end, &s->statistician->history.first_end) == ERR_OK);
+    j->link_ups = server_link_ups(s);
+    j->job      = (struct statistics_job){.run = run_ask, .done = on_asked};
+    f->ask_at   = MONO_NEVER;
+    if (!vector_covers(&s->statistician->cursor, &j->log_end))
         statistician_count(s);
     statistician_submit(s, &j->job);
 }
@@ -157,7 +155,8 @@ fetching_continue(struct server *s)
     struct fetching *f       = &s->statistician->fetching;
     bool             is_open = s->life != LIFE_CLOSED;
     bool             may_ask = is_open && statistician_is_on(s) && s->statistician->has_room &&
-                   server_has_others(s) && server_has_caught_up(s);
+                   server_has_others(s) && server_has_caught_up(s) &&
+                   s->statistician->history.phase != HISTORY_AWAITS_LOG;
     while (!list_is_empty(&f->frames)) {
         struct fetch_job *j = LIST_OF(f->frames.next, struct fetch_job, link);
         list_remove(&j->link);
@@ -168,7 +167,8 @@ fetching_continue(struct server *s)
         else
             end_job(&j->job, s);
     }
-    if (may_ask && mono_reached(server_now(s), f->ask_at)) {
+    bool has_new_link = f->job_count == 0 && f->link_ups != server_link_ups(s);
+    if (may_ask && (has_new_link || mono_reached(server_now(s), f->ask_at))) {
         f->job_count++;
         ask_members(s, mem_new(sizeof(struct fetch_job)));
     }
@@ -180,7 +180,6 @@ fetching_close(struct server *s)
     struct fetching *f = &s->statistician->fetching;
     LIST_EACH(node, &f->frames)
     end_job(&LIST_OF(node, struct fetch_job, link)->job, s);
-    vector_fini(&f->first_end);
 }
 
 enum exchange_state
@@ -189,5 +188,7 @@ fetching_state(const struct server *s)
     const struct statistician *x = s->statistician;
     if (!server_has_others(s))
         return EXCHANGE_DONE;
-    return x->status.hole_messages > x->fetching.hole_size ? EXCHANGE_BUSY : x->fetching.state;
+    bool is_outdated = x->status.hole_messages > x->fetching.hole_size ||
+                       x->fetching.link_ups != server_link_ups(s);
+    return is_outdated ? EXCHANGE_BUSY : x->fetching.state;
 }

@@ -16,8 +16,10 @@
 #include "base/mem.h"
 #include "base/trace.h"
 #include "base/varint.h"
+#include "core/broker_deletions.h"
 #include "core/log/batch.h"
 #include "core/log/journal.h"
+#include "core/members/roster.h"
 #include "core/types/types_frame.h"
 #include "core/types/vector.h"
 #include "front/cluster.h"
@@ -61,7 +63,7 @@ struct source {
     uint64_t    nonce;
     struct span rest; /* the times that have to be asked of it */
     struct mono retry_at;
-    bool        was_asked; /* a pass has ended, or has got no answer */
+    bool        was_asked; /* a pass has ended */
 };
 
 enum pass_state { PASS_IDLE, PASS_DUE, PASS_ASKED, PASS_MERGING };
@@ -73,7 +75,6 @@ struct filling {
     uint64_t      hole_serial;
     struct source source[MEMBERS_MAX];
     uint32_t      source_count, current;
-    uint32_t      reachable; /* a bit for each source, as before the last pass */
 
     enum pass_state state;
     struct mono     due_at;   /* of the next question, or of its answer */
@@ -405,7 +406,7 @@ begin_pass(struct server *s)
     if (span_is_empty(x->status.hole) || x->status.is_repairing || x->status.failure != ERR_OK ||
         !x->has_room || !server_has_caught_up(s) || fetching_state(s) == EXCHANGE_BUSY)
         return;
-    uint32_t reachable = f->reachable = update_sources(s, x->status.hole);
+    uint32_t reachable = update_sources(s, x->status.hole);
     for (uint32_t i = 0; i < f->source_count && f->state == PASS_IDLE; i++) {
         f->current                  = (f->current + 1) % f->source_count;
         const struct source *source = &f->source[f->current];
@@ -434,14 +435,12 @@ ask_if_due(struct server *s)
         f->hole_serial  = x->status.hole_serial;
         f->source_count = 0;
         f->state        = PASS_IDLE;
-        f->due_at       = mono_after(server_now(s), QUIET_MS);
+        f->due_at       = mono_after(server_now(s), x->history.is_refilling ? 0 : QUIET_MS);
     }
     if (!mono_reached(server_now(s), f->due_at))
         return;
-    if (f->state == PASS_ASKED) {
-        f->source[f->current].was_asked = true;
-        give_up_pass(s, SILENT_MS);
-    }
+    if (f->state == PASS_ASKED)
+        give_up_pass(s, x->history.is_refilling ? AGAIN_MS : SILENT_MS);
     if (f->state == PASS_IDLE)
         begin_pass(s);
     if (f->state != PASS_DUE)
@@ -472,15 +471,34 @@ filling_continue(struct server *s)
         ask_if_due(s);
 }
 
-/* A member that has given no answer is not waited for, and neither are the hours that change. */
+static bool
+was_asked(const struct filling *f, const struct cluster_member *m)
+{
+    for (const struct source *source = f->source; source < f->source + f->source_count; source++)
+        if (source->nonce == m->nonce && addr_cmp(&source->addr, &m->addr) == 0)
+            return source->was_asked;
+    return false;
+}
+
+/* The hours that change during a pass are not waited for.  Neither are older members if one of them
+ * lacks alarms: such a release has no statistics either, and never answers. */
 bool
 filling_is_done(const struct server *s)
 {
-    const struct filling *f       = s->statistician->filling;
-    bool                  is_done = f->source_count > 0 && f->state == PASS_IDLE;
-    for (uint32_t i = 0; i < f->source_count; i++)
-        is_done &= !(f->reachable >> i & 1) || f->source[i].was_asked;
-    return is_done || span_is_empty(s->statistician->status.hole);
+    const struct statistician *x = s->statistician;
+    const struct filling      *f = x->filling;
+    struct cluster_view        view;
+    if (span_is_empty(x->status.hole))
+        return true;
+    server_cluster(s, &view);
+    for (const struct cluster_member *m = view.member; m < view.member + view.member_count; m++) {
+        int slot = roster_find(broker_roster(server_broker(s)), &m->addr);
+        if (slot > ROSTER_SELF && (m->reachable || m->linked) && !was_asked(f, m) &&
+            (broker_may_alarm(server_broker(s)) ||
+             broker_knows_deletion_kinds(server_broker(s), (uint8_t)slot)))
+            return false;
+    }
+    return f->hole_serial == x->status.hole_serial && f->state != PASS_MERGING;
 }
 
 void

@@ -34,6 +34,12 @@ statistician_is_on(const struct server *s)
     return s->statistician && s->statistician->statistics && s->config->statistics > 0;
 }
 
+bool
+statistician_is_paused(const struct server *s)
+{
+    return !s->statistician->has_room || s->statistician->status.failure != ERR_OK;
+}
+
 /* Without the option, the blocks last as long as the log, so that no chart needs the log. */
 struct statistics_limits
 statistician_limits(const struct server *s)
@@ -63,9 +69,9 @@ statistician_shrinks_at_once(const struct server *s)
 static void
 update_hold(struct server *s)
 {
-    struct statistician *x = s->statistician;
-    bool     is_counting   = statistician_is_on(s) && x->has_room && x->status.failure == ERR_OK;
-    uint64_t lsn           = is_counting ? x->status.finished_lsn + 1 : 0;
+    struct statistician *x           = s->statistician;
+    bool                 is_counting = statistician_is_on(s) && !statistician_is_paused(s);
+    uint64_t             lsn         = is_counting ? x->status.finished_lsn + 1 : 0;
     if (lsn != x->held_lsn)
         server_hold_log(s, lsn);
     x->held_lsn = lsn;
@@ -100,6 +106,7 @@ current_settings(const struct server *s)
                                         .keeps_texts = s->config->readings > 0,
                                         .disk_bytes  = s->statistician->disk_bytes,
                                         .nonce       = server_nonce(s),
+                                        .is_refilling    = s->statistician->history.is_refilling,
                                         .shrinks_at_once = statistician_shrinks_at_once(s),
                                         .rules           = s->statistician->rules,
                                         .deletions =
@@ -141,6 +148,7 @@ on_job_done(void *ctx, void *job)
     filling_note_touched(x->filling, j->touched);
     update_hold(ctx);
     j->done(j, ctx);
+    statistician_review_history(ctx);
 }
 
 /* Each job is slow, so that the loop gets its result before the next one runs. */
@@ -355,6 +363,7 @@ on_timer(void *ctx)
     requests_continue(ctx);
     fetching_continue(ctx);
     filling_continue(ctx);
+    statistician_review_history(ctx);
 }
 
 void
@@ -382,7 +391,6 @@ statistician_tick(struct server *s, bool has_room)
     requests_announce_unsent(s);
     fetching_continue(s);
     filling_continue(s);
-    x->has_history |= server_has_caught_up(s) && statistician_has_history(s);
 }
 
 /* ---- the start and the stop ---- */
@@ -427,8 +435,6 @@ open_file(struct server *s, struct buf *problem)
                path);
     x->status      = statistics_status(x->statistics);
     x->unannounced = x->status.unsent;
-    x->has_history |= x->status.limits.keep_ms > 0 && span_is_empty(x->status.hole) &&
-                      x->status.hole_messages == 0;
     ids_unite(&x->seen, statistics_seen(x->statistics));
     CHECK(vector_copy(&x->cursor, statistics_cursor(x->statistics)) == ERR_OK);
     CHECK(vector_copy(&x->committed, &x->cursor) == ERR_OK);
@@ -447,16 +453,16 @@ statistician_open(struct server *s, struct buf *problem)
 {
     const struct store_disk *disk = store_disk(server_store(s));
     struct statistician     *x = s->statistician = mem_new(sizeof *x);
-    x->rules       = reading_rules_new(s->config->topics.rule, s->config->topics.count);
-    x->has_room    = disk->has_room && !disk->is_scarce;
-    x->filling     = filling_new();
-    x->timer       = (struct loop_timer){.fire = on_timer, .ctx = s};
-    x->disk_bytes  = disk->total_bytes;
-    x->has_history = s->config->statistics == 0;
+    x->rules      = reading_rules_new(s->config->topics.rule, s->config->topics.count);
+    x->has_room   = disk->has_room && !disk->is_scarce;
+    x->filling    = filling_new();
+    x->timer      = (struct loop_timer){.fire = on_timer, .ctx = s};
+    x->disk_bytes = disk->total_bytes;
     list_init(&x->fetching.frames);
     list_init(&x->merges);
     list_init(&x->imports);
-    enum err e = open_file(s, problem);
+    enum err e              = open_file(s, problem);
+    x->history.is_refilling = x->status.is_refilling || server_vector(s)->count == 0;
     update_hold(s);
     statistician_review_limits(s, false);
     return e;
@@ -519,6 +525,7 @@ statistician_close(struct server *s)
     store_reader_close(x->log);
     filling_free(x->filling);
     fetching_close(s);
+    vector_fini(&x->history.first_end);
     ids_clear(&x->seen);
     blob_drop(x->rules);
     vector_fini(&x->cursor);
@@ -528,15 +535,6 @@ statistician_close(struct server *s)
 }
 
 /* ---- what others ask ---- */
-
-bool
-statistician_has_history(const struct server *s)
-{
-    const struct statistician *x = s->statistician;
-    return !statistician_is_on(s) || x->has_history || !x->has_room ||
-           x->status.failure != ERR_OK || !server_has_others(s) ||
-           (fetching_state(s) != EXCHANGE_BUSY && filling_is_done(s));
-}
 
 const struct ids *
 statistician_seen(const struct server *s)

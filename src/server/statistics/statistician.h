@@ -12,6 +12,7 @@
  *     warnings.c       tells of lowered limits and of damage
  *     requests.c       reads, lists and imports for clients
  *     deleted.c        previews deletions
+ *     history.c        delays readiness until the peers' readings are here
  *     fetching.c       exchanges readings with the peers
  *     filling.c        exchanges bare rows, also with version 0.3.0
  *
@@ -47,9 +48,8 @@ void statistician_tick(struct server *s, bool has_room);
 void statistician_on_batch(struct server *s, struct batch *batch, uint64_t lsn);
 void statistician_on_frame(struct server *s, const struct addr *from, struct str text);
 
-/* Returns false while a broker that has started without its years is still fetching them from
- * reachable members. */
-bool statistician_has_history(const struct server *s);
+/* Decides whether server_history_problem() is over.  Call it after each turn of core. */
+void statistician_review_history(struct server *s);
 /* Returns all ids that the statistics know, borrowed for the turn. */
 const struct ids *statistician_seen(const struct server *s);
 

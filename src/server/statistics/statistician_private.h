@@ -44,9 +44,19 @@ struct fetching {
     struct list         frames; /* that have come */
     uint32_t            job_count;
     struct mono         ask_at;
-    struct vector       first_end; /* of the log, when the broker had caught up */
-    enum exchange_state state;     /* after the last look at the hole */
-    uint64_t            hole_size; /* likewise */
+    enum exchange_state state;               /* after the last look at the hole */
+    uint64_t            hole_size, link_ups; /* likewise */
+};
+
+enum history_phase { HISTORY_AWAITS_LOG, HISTORY_FETCHING, HISTORY_COMPLETE };
+
+struct history {
+    enum history_phase phase;
+    bool               is_refilling;
+    struct mono        give_up_at; /* unless it is refilling */
+    /* The end of the log when that had caught up.  Under load, the cursor never reaches the present
+     * end. */
+    struct vector first_end;
 };
 
 struct statistician {
@@ -56,9 +66,8 @@ struct statistician {
     struct reading_rules *rules;
     bool                  has_room;
     uint64_t              disk_bytes;
-    struct statistics_limits confirmed;   /* lowered limits that need not wait */
-    bool                     has_history; /* see statistician_has_history() */
-    struct ids               seen;        /* as the last job has left them */
+    struct statistics_limits confirmed; /* lowered limits that need not wait */
+    struct ids               seen;      /* as the last job has left them */
 
     /* As the last job has left them. */
     struct statistics_status status;
@@ -78,11 +87,13 @@ struct statistician {
     struct loop_timer timer;
     struct filling   *filling;
     struct fetching   fetching;
+    struct history    history;
 };
 
 /* ---- statistician.c ---- */
 
 bool statistician_is_on(const struct server *s);
+bool statistician_is_paused(const struct server *s);
 /* Returns the limits that the options ask for. */
 struct statistics_limits statistician_limits(const struct server *s);
 bool                     statistician_shrinks_at_once(const struct server *s);

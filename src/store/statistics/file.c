@@ -619,6 +619,11 @@ statistics_configure(struct statistics *st, const struct statistics_settings *se
     if (st->opening == 0)
         st->opening = settings->nonce + ++st->serial;
     ageing_advance(st);
+    if (st->state.is_refilling != settings->is_refilling) {
+        st->state.is_refilling = settings->is_refilling;
+        st->change_count++;
+        keeper_commit(st);
+    }
     repair_plan(st);
     keeper_settle(st);
 }
@@ -643,6 +648,7 @@ statistics_status(const struct statistics *st)
         .limits           = keeper_limits(st),
         .wanted           = st->state.wanted,
         .is_rereading     = st->state.is_rereading != 0,
+        .is_refilling     = st->state.is_refilling != 0,
         .skipped          = (uint64_t)st->state.skipped,
         .hole_messages    = ids_size(&st->hole),
         .damaged_blocks   = (uint64_t)st->state.damaged_blocks,

@@ -121,6 +121,7 @@ struct stale {
     X(wait_ms) /* the running time after which `wanted` takes effect */                            \
     X(skipped)                                                                                     \
     X(damaged_blocks)                                                                              \
+    X(is_refilling)                                                                                \
     X(is_rereading)                                                                                \
     X(reread_until_ms) /* rereading takes all messages before this time */                         \
     X(seeks_topics)    /* 1: it also takes those of unknown topics */

@@ -56,6 +56,7 @@ struct statistics_settings {
     bool     keeps_texts;
     uint64_t nonce;           /* of this process */
     bool     shrinks_at_once; /* lowered limits need not wait */
+    bool     is_refilling;    /* the file only remembers it; see server/statistics/history.c */
     /* The statistics take their own references to these blobs.  `deletions` may be NULL. */
     struct reading_rules *rules;
     struct deletions     *deletions;
