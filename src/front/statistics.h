@@ -47,12 +47,18 @@ struct import_result {
      * FULL or IO: they cannot be written. */
     enum err err;
     uint64_t row_count, changed_count, refused_count;
+    /* The rest is only for points. */
+    uint64_t   bare_count;
+    struct str ids; /* of the messages, as the items of a JSON array */
+    bool       keeps_texts;
 };
 typedef void import_done(struct conn *c, const struct import_result *result);
 
 /* Merges a copy of a page of rows (store/statistics/pages.h), and tells the other brokers.  `done`
  * follows in a later turn, unless the connection closes.  The result is as above. */
 MUST_USE enum err server_import_rows(struct conn *c, struct str page, import_done *done);
+/* Does the same for a page of points (store/statistics/points.h), which go through the log. */
+MUST_USE enum err server_import_points(struct conn *c, struct str page, import_done *done);
 
 /* Finds what a deletion would remove from this broker's statistics.  `body` is that of its record.
  * `done` is called once, perhaps at once, with a borrowed JSON object (docs/operation/DELETE.md),

@@ -206,11 +206,12 @@ def query_influx(scene, method, text):
     return scene.is_revealed(client.call(method, "/query?q=" + urllib.parse.quote(scene.fill(text)))[1])
 
 
-@row("HTTP POST /series", ADMIN)
-def import_rows(scene):
+@row("HTTP POST /series", ADMIN, path="/series")
+@row("HTTP POST /readings", ADMIN, path="/readings")
+def import_rows(scene, path):
     client = scene.http()
     yield
-    return b'"rows"' in client.call("POST", "/series", "")[1]
+    return b'"rows"' in client.call("POST", path, "")[1]
 
 
 @row("HTTP GET /latest/{topic}", SUBSCRIBE)

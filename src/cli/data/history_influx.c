@@ -8,6 +8,8 @@
 
 #include "base/text.h"
 
+#define NAME_ESCAPES " ,="
+
 enum { LINES_JUDGED = 20 };
 
 /* Returns the length of the text before the first of `ends` that is neither escaped nor, with
@@ -49,11 +51,11 @@ ends_in_string(struct str line)
 }
 
 static void
-append_unescaped(struct buf *out, struct str text)
+append_unescaped(struct buf *out, struct str text, const char *escaped)
 {
     for (size_t i = 0; i < text.n; i++) {
         i += text.p[i] == '\\' && i + 1 < text.n && text.p[i + 1] != '\0' &&
-             strchr(" ,=", text.p[i + 1]);
+             strchr(escaped, text.p[i + 1]);
         CHECK(buf_add(out, str_cut(text, i, i + 1)) == ERR_OK);
     }
 }
@@ -65,34 +67,61 @@ make_topic(const struct history_input *in, struct str key, struct buf *topic)
     buf_reset(topic);
     if (in->topic.n > 0)
         buf_sayf(topic, "%.*s/", STR_ARG(in->topic));
-    append_unescaped(topic, take_until(&key, ",", false));
+    append_unescaped(topic, take_until(&key, ",", false), NAME_ESCAPES);
     while (key.n > 0) {
         struct str value = take_until(&key, ",", false), name = take_until(&value, "=", false);
         if (str_eq(name, STR("topic"))) {
             buf_reset(topic);
-            append_unescaped(topic, value);
+            append_unescaped(topic, value, NAME_ESCAPES);
             return;
         }
         if (str_eq(name, STR("host")))
             continue;
         buf_sayf(topic, "/");
-        append_unescaped(topic, value);
+        append_unescaped(topic, value, NAME_ESCAPES);
     }
 }
 
-static struct str
-clean_value(struct str text)
+static bool
+parse_integer(struct str text, int64_t *value)
 {
-    if (text.n >= 2 && text.p[0] == '"')
-        return str_cut(text, 1, text.n - 1);
-    if (str_eq_nocase(text, STR("t")) || str_eq_nocase(text, STR("f")))
-        return str_eq_nocase(text, STR("t")) ? STR("1") : STR("0");
-    return str_cut(
-        text, 0, text.n - (text.n > 0 && (text.p[text.n - 1] == 'i' || text.p[text.n - 1] == 'u')));
+    bool     is_negative = str_starts(text, STR("-"));
+    uint64_t size;
+    if (!str_to_u64(str_cut(text, is_negative, text.n), &size) ||
+        size > (uint64_t)INT64_MAX + is_negative)
+        return false;
+    *value = (int64_t)(is_negative ? 0 - size : size);
+    return true;
+}
+
+/* A string such as "ON" is a number, as it is in a message.  A text lies in `plain`. */
+static struct reading
+parse_value(struct str field, struct str text, struct buf *plain)
+{
+    struct reading r = {field, .kind = READING_BOOLEAN};
+    uint8_t        room[READING_TEXT_BYTES_MAX];
+    if (text.n >= 2 && text.p[0] == '"') {
+        buf_reset(plain);
+        buf_reserve(plain, text.n);
+        append_unescaped(plain, str_cut(text, 1, text.n - 1), "\"\\");
+        r = decode_value(field, buf_str(plain), room);
+        if (r.kind == READING_TEXT)
+            r.text = buf_str(plain);
+        return r;
+    }
+    r.integer = str_eq_nocase(text, STR("t")) || str_eq_nocase(text, STR("true"));
+    if (r.integer || str_eq_nocase(text, STR("f")) || str_eq_nocase(text, STR("false")))
+        return r;
+    bool is_integer = text.n > 0 && (text.p[text.n - 1] == 'i' || text.p[text.n - 1] == 'u');
+    text.n -= is_integer;
+    r.kind = is_integer && parse_integer(text, &r.integer) ? READING_INTEGER
+             : reading_parse(text, &r.number)              ? READING_NUMBER
+                                                           : READING_END;
+    return r;
 }
 
 struct point {
-    struct str key, fields;
+    struct str key, fields, time;
     int64_t    ms;
 };
 
@@ -101,8 +130,9 @@ parse_point(struct str line, struct point *p)
 {
     p->key    = take_until(&line, " ", false);
     p->fields = take_until(&line, " ", true);
+    p->time   = text_clean_value(line);
     return p->key.n > 0 && str_index(p->fields, '=') < p->fields.n &&
-           reading_parse_time(text_clean_value(line), &p->ms);
+           reading_parse_time(p->time, &p->ms);
 }
 
 static bool
@@ -127,7 +157,7 @@ is_line_protocol(struct str head)
 bool
 history_read_influx(struct history_input *in, struct str head)
 {
-    struct buf topic = {0}, name = {0};
+    struct buf topic = {0}, name = {0}, plain = {0};
     bool       is_internal = false;
     if (!is_line_protocol(head))
         return false;
@@ -148,11 +178,15 @@ history_read_influx(struct history_input *in, struct str head)
              is_accepted && p.fields.n > 0;) {
             struct str value = take_until(&p.fields, ",", true);
             buf_reset(&name);
-            append_unescaped(&name, take_until(&value, "=", false));
-            history_add_value(in, buf_str(&topic), buf_str(&name), true, p.ms, clean_value(value));
+            append_unescaped(&name, take_until(&value, "=", false), NAME_ESCAPES);
+            const struct reading r = parse_value(
+                history_find_path(in, buf_str(&topic), buf_str(&name), true), value, &plain);
+            in->text_count += r.kind == READING_TEXT;
+            history_add_reading(in, buf_str(&topic), history_time_ns(p.ms, p.time), r);
         }
     }
     buf_fini(&topic);
     buf_fini(&name);
+    buf_fini(&plain);
     return true;
 }

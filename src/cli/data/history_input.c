@@ -15,7 +15,6 @@ enum {
     HEAD_BYTES       = 64 << 10, /* the part of a file from which its kind is judged */
     JOINED_BYTES_MAX = 2 << 20,
     COMPLAINTS_MAX   = 10,
-    COMMIT_LINES     = 500000,
 };
 
 /* ---- lines ---- */
@@ -47,8 +46,8 @@ read_line(struct history_input *in, struct str *line)
     in->bytes += line->n + 1;
     if (in->line == 1)
         (void)text_skip_bom(line);
-    if (in->line % COMMIT_LINES == 0)
-        in->failure = statistics_commit(in->sums);
+    if (in->spool.has_failed)
+        in->failure = ERR_FULL;
     if (in->total_bytes > 0)
         progress_share(&in->progress, "reading", in->bytes, in->total_bytes);
     else
@@ -106,8 +105,8 @@ history_note_series(struct history_input *in, struct str topic, struct str field
     map_add(&in->paths, hash, copy);
 }
 
-static struct str
-find_path(struct history_input *in, struct str topic, struct str name, bool is_key)
+struct str
+history_find_path(struct history_input *in, struct str topic, struct str name, bool is_key)
 {
     const struct str *known = map_get(&in->paths, hash_name(topic, name));
     if (known || str_eq(name, STR("value")))
@@ -134,29 +133,45 @@ history_accepts(struct history_input *in, struct str topic, int64_t ms)
     return !why && topic.p[0] != '$';
 }
 
-void
-history_add_value(struct history_input *in, struct str topic, struct str name, bool is_key,
-                  int64_t ms, struct str text)
+/* A time before 1685 moves to that year, which no broker keeps either. */
+int64_t
+history_time_ns(int64_t ms, struct str text)
 {
-    double value;
-    if (!reading_parse(text, &value))
-        return;
-    struct str path = find_path(in, topic, name, is_key);
-    if (path.n > FIELD_PATH_BYTES_MAX || !utf8_is_valid(path)) {
-        history_complain(in, "the name of a field is longer than 256 bytes, or is not UTF-8");
-        return;
-    }
-    statistics_count_value(in->sums, topic, path, ms, value);
-    in->used_count++;
+    int64_t  ns = time_max(ms, INT64_C(-9000000000000)) * NS_PER_MS;
+    uint64_t whole;
+    if (str_to_u64(text, &whole))
+        return whole / NS_PER_MS == (uint64_t)ms ? (int64_t)whole : ns;
+    text         = str_cut(text, str_index(text, ':'), text.n);
+    text         = str_cut(text, str_index(text, '.') + 1, text.n);
+    int64_t unit = 100 * NS_PER_MS;
+    for (size_t i = 0; i < text.n && text.p[i] >= '0' && text.p[i] <= '9'; i++, unit /= 10)
+        ns += unit < NS_PER_MS ? (text.p[i] - '0') * unit : 0;
+    return ns;
 }
 
 void
+history_add_reading(struct history_input *in, struct str topic, int64_t time_ns, struct reading r)
+{
+    if (r.field.n <= FIELD_PATH_BYTES_MAX && utf8_is_valid(r.field))
+        spool_add(&in->spool, &(struct spooled){topic, time_ns, r});
+    else if (reading_is_number(&r))
+        history_complain(in, "the name of a field is longer than 256 bytes, or is not UTF-8");
+}
+
+/* As in the broker, the first of two fields with one path counts. */
+void
 history_add_message(struct history_input *in, const struct entry *e)
 {
-    if (!history_accepts(in, e->topic, e->wall.ms))
+    if (!history_accepts(in, e->topic, e->wall.ms) || !span_has(SPAN_ALL, e->wall.ms))
         return;
-    statistics_count(in->sums, e);
-    in->used_count++;
+    const struct sample s = decode_message(&in->decoder, e, &in->rule);
+    for (uint32_t i = 0; i < s.count; i++) {
+        const struct reading *first = s.reading;
+        while (!str_eq(first->field, s.reading[i].field))
+            first++;
+        if (first == &s.reading[i])
+            history_add_reading(in, e->topic, history_time_ns(s.ms, STR("")), *first);
+    }
 }
 
 /* ---- the lines of an export ---- */
@@ -264,6 +279,8 @@ history_input_fini(struct history_input *in)
     for (void *path; (path = map_next(&in->paths, &at));)
         mem_free(path);
     map_fini(&in->paths);
+    spool_close(&in->spool);
+    decoder_fini(&in->decoder);
     lines_fini(&in->lines);
     buf_fini(&in->joined);
     buf_fini(&in->path);

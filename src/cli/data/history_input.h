@@ -1,6 +1,6 @@
 /* history_input.h - reads old readings from the files that `hearsay import --history` takes.
  *
- * The readers put the readings into statistics of their own, in a temporary file.  A line that
+ * The readers put the readings into a spool, with times in nanoseconds since 1970.  A line that
  * cannot be used is reported and counted, and the readers go on.  docs/reference/STATISTICS.md
  * describes the formats.
  *
@@ -10,21 +10,25 @@
 #ifndef CLI_DATA_HISTORY_INPUT_H
 #define CLI_DATA_HISTORY_INPUT_H
 
+#include "cli/data/spool.h"
 #include "cli/lines.h"
 #include "cli/print/progress.h"
-#include "store/statistics/statistics.h"
+#include "series/decode.h"
 
 struct history_input {
-    struct lines       lines;
-    struct statistics *sums;
-    struct str         topic; /* of --topic; may be empty */
-    int64_t            now_ms;
-    struct map         paths; /* see history_note_series() */
-    struct progress    progress;
-    uint64_t           bytes, total_bytes; /* `total_bytes` is 0 for a pipe */
+    struct lines        lines;
+    struct spool        spool;
+    struct decoder      decoder;
+    struct reading_rule rule;
+    struct str          topic; /* of --topic; may be empty */
+    int64_t             now_ms;
+    struct map          paths; /* see history_note_series() */
+    struct progress     progress;
+    uint64_t            bytes, total_bytes; /* `total_bytes` is 0 for a pipe */
 
-    uint64_t   line, used_count, bad_count; /* the latter two count lines or rows */
-    enum err   failure;                     /* of reading, or of the temporary file */
+    uint64_t   line, bad_count; /* the latter counts lines or rows */
+    uint64_t   text_count;      /* of values that the file itself marks as texts */
+    enum err   failure;         /* of reading, or of the temporary file */
     struct buf joined, path;
 };
 
@@ -44,10 +48,14 @@ bool history_next_line(struct history_input *in, bool (*is_unfinished)(struct st
 void history_complain(struct history_input *in, const char *why);
 /* Returns false, after complaining, unless readings can have this topic and time. */
 bool history_accepts(struct history_input *in, struct str topic, int64_t ms);
-/* Counts the text, if it is a value.  `name` is a path, or with `is_key` a single key. */
-void history_add_value(struct history_input *in, struct str topic, struct str name, bool is_key,
-                       int64_t ms, struct str text);
-void history_add_message(struct history_input *in, const struct entry *e);
+/* Adds to `ms`, which has to be accepted, the further digits of the text that it was read from. */
+int64_t history_time_ns(int64_t ms, struct str text);
+/* Returns the field that a name stands for.  `name` is a path, or with `is_key` a single key. */
+struct str history_find_path(struct history_input *in, struct str topic, struct str name,
+                             bool is_key);
+void       history_add_reading(struct history_input *in, struct str topic, int64_t time_ns,
+                               struct reading r);
+void       history_add_message(struct history_input *in, const struct entry *e);
 
 /* Both return false, and read nothing, if `head`, the start of the input, has another format. */
 bool history_read_table(struct history_input *in, struct str head);

@@ -1,14 +1,15 @@
 #include "cli/data/history_input.h"
 
-#include "base/blob.h"
 #include "base/prng.h"
+#include "cli/data/point_pages.h"
+#include "store/statistics/points.h"
 #include "tests/unit.h"
 
-#include <sqlite3.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
+#define NOON_NS INT64_C(1746532800000000000)
 #define NOW_MS INT64_C(1767323045000)
 
 enum { TEXT_BYTES = 400 };
@@ -24,43 +25,54 @@ static const char *const samples[] = {
     "1746533400000000000\n",
 };
 
-/* Returns the number of bad lines, and writes the hourly rows as text. */
+static bool
+check_page(void *ctx, struct str bytes)
+{
+    struct points_page page;
+    (void)ctx;
+    assert_true(bytes.n <= 256 && points_check_page(bytes, &page));
+    assert_false(points_check_page(str_cut(bytes, 0, bytes.n - 1), &page));
+    return true;
+}
+
+/* Returns the number of bad lines, and writes the numbers as text. */
 static uint64_t
 import(struct str content, char rows[TEXT_BYTES])
 {
-    struct history_input  in      = {.now_ms = NOW_MS};
-    struct buf            problem = {0};
-    struct reading_rules *rules   = reading_rules_new(NULL, 0);
-    char                  path[]  = "/tmp/history-test-XXXXXX";
-    int                   ends[2];
+    struct history_input in   = {.now_ms = NOW_MS};
+    struct buf           text = {0};
+    int                  ends[2];
     assert_true(pipe(ends) == 0 && write(ends[1], content.p, content.n) == (ssize_t)content.n);
     close(ends[1]);
-    close(mkstemp(path));
     lines_init(&in.lines, ends[0]);
-    assert_int_equal(statistics_open(&in.sums, path, STR("c"), NULL, &problem), ERR_OK);
-    statistics_configure(in.sums,
-                         &(struct statistics_settings){.keep_ms = 999 * DAY_MS, .rules = rules},
-                         &(struct clocks){{NOW_MS}, 1, true});
+    spool_open(&in.spool);
     in.bad_count += !history_read(&in);
-    assert_int_equal(statistics_commit(in.sums), ERR_OK);
-    statistics_close(in.sums);
-
-    sqlite3      *db;
-    sqlite3_stmt *q;
-    sqlite3_open(path, &db);
-    sqlite3_prepare_v2(db,
-                       "SELECT '' || ifnull(group_concat(printf('%s#%s %s %g %d', topic, field, "
-                       "time, sum, count)), '') FROM statistics",
-                       -1, &q, NULL);
-    assert_int_equal(sqlite3_step(q), SQLITE_ROW);
-    snprintf(rows, TEXT_BYTES, "%s", (const char *)sqlite3_column_text(q, 0));
-    sqlite3_finalize(q);
-    sqlite3_close(db);
-    unlink(path);
+    spool_rewind(&in.spool);
+    for (struct spooled item; spool_next(&in.spool, &item);)
+        if (reading_is_number(&item.reading))
+            buf_sayf(&text, "%.*s#%.*s %lld %g;", STR_ARG(item.topic), STR_ARG(item.reading.field),
+                     (long long)(item.time_ns - NOON_NS), reading_number(&item.reading));
+    snprintf(rows, TEXT_BYTES, "%.*s", STR_ARG(text.n > 0 ? buf_str(&text) : STR("")));
+    point_pages_send(&in.spool, 256, check_page, NULL);
+    assert_false(in.spool.has_failed);
+    buf_fini(&text);
     close(ends[0]);
-    blob_drop(rules);
     history_input_fini(&in);
     return in.bad_count;
+}
+
+/* Broken if a reading hid another one of its file, or lost its nanoseconds. */
+static void
+repeats_get_the_following_nanoseconds(void **state)
+{
+    char rows[TEXT_BYTES];
+    (void)state;
+    import(STR("t a=3 1746532800000000001\nu a=5 1746532800000000007\nt a=1 1746532800\n"
+               "t a=2,b=4 1746532800\n"),
+           rows);
+    assert_string_equal(rows, "t#a 0 1;t#a 1 2;t#b 0 4;t#a 2 3;u#a 7 5;");
+    import(STR("time,t\n2025-05-06T14:00:00.1234567891+02:00,1\n"), rows);
+    assert_string_equal(rows, "t# 123456789 1;");
 }
 
 /* Broken if one of the formats gave other topics, fields, times or values. */
@@ -71,7 +83,7 @@ all_formats_give_the_same_row(void **state)
     (void)state;
     for (size_t i = 0; i < sizeof samples / sizeof *samples; i++) {
         assert_int_equal(import(str_of(samples[i]), rows), 0);
-        assert_string_equal(rows, "m#p 2025-05-06T12:00:00Z 3.5 2");
+        assert_string_equal(rows, "m#p 0 1.5;m#p 600000000000 2;");
     }
 }
 
@@ -83,7 +95,7 @@ bad_lines_are_counted(void **state)
     (void)state;
     assert_int_equal(
         import(STR("time,t\n5/6/2025,1\n2099-01-01,1\n1746532800,1,2\n1746532800,4\n"), rows), 3);
-    assert_string_equal(rows, "t# 2025-05-06T12:00:00Z 4 1");
+    assert_string_equal(rows, "t# 0 4;");
     assert_int_equal(
         import(STR("{\n{\"topic\":\"t\"}\n{\"topic\":\"#\",\"time\":1746532800}\n"), rows), 3);
     assert_int_equal(import(STR("t value=1 1746532800\nt value=1\n"), rows), 1);
@@ -91,7 +103,7 @@ bad_lines_are_counted(void **state)
     assert_int_equal(import(STR("PK\3\4"), rows), 1);
 }
 
-/* Broken if a damaged file could crash the command; import() checks that the sums stay valid. */
+/* Broken if a damaged file could crash the command; import() checks that the pages stay valid. */
 static void
 changed_bytes_do_no_harm(void **state)
 {
@@ -114,6 +126,7 @@ main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(all_formats_give_the_same_row),
+        cmocka_unit_test(repeats_get_the_following_nanoseconds),
         cmocka_unit_test(bad_lines_are_counted),
         cmocka_unit_test(changed_bytes_do_no_harm),
     };

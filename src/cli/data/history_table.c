@@ -100,8 +100,13 @@ read_value(const struct table *t, struct buf *cell)
 {
     struct str text  = text_of(cell);
     size_t     comma = str_index(text, ',');
-    if (t->separator != ',' && comma < text.n && str_index(text, '.') == text.n)
-        cell->p[text.p - cell->p + (ptrdiff_t)comma] = '.';
+    double     value;
+    if (t->separator == ',' || comma == text.n || str_index(text, '.') < text.n)
+        return text;
+    uint8_t *mark = cell->p + (text.p - cell->p) + comma;
+    *mark         = '.';
+    if (!reading_parse(text, &value))
+        *mark = ',';
     return text;
 }
 
@@ -177,7 +182,8 @@ add_row(struct history_input *in, struct table *t, size_t count, int64_t ms)
         add_message(in, t, count, (struct entry){.topic = topic, .wall = {ms}});
         return;
     }
-    bool has_topic = t->column[ROLE_TOPIC] < COLUMNS_MAX || topic.n > 0;
+    uint8_t room[READING_TEXT_BYTES_MAX];
+    bool    has_topic = t->column[ROLE_TOPIC] < COLUMNS_MAX || topic.n > 0;
     if (has_topic && !history_accepts(in, topic, ms))
         return;
     for (size_t i = 0; i < count; i++) {
@@ -198,7 +204,9 @@ add_row(struct history_input *in, struct table *t, size_t count, int64_t ms)
             history_complain(in, "a number has separators for thousands, or wide digits; give the "
                                  "column a plain format, and save the table again");
         else if (has_topic || history_accepts(in, topic, ms))
-            history_add_value(in, topic, name, false, ms, value);
+            history_add_reading(
+                in, topic, history_time_ns(ms, cell_of(t, ROLE_TIME)),
+                decode_value(history_find_path(in, topic, name, false), value, room));
     }
 }
 

@@ -1,9 +1,8 @@
 /* import_history.h - `hearsay import --history`: adds old readings to a broker's statistics.
  *
- * Of two rows for the same time, the broker keeps the one with more readings, which is why a second
- * import changes nothing.  The broker never adds two rows, so each row must include all of its
- * readings.  Since the file may have them in any order, the command sums up the whole file first.
- */
+ * The command sorts the whole file (spool.h), and then sends it as points.  These hide the readings
+ * that they repeat, which is why a second import changes nothing.  A broker of version 0.3.0 takes
+ * only rows, so for it the command sums up the readings in temporary statistics. */
 #ifndef CLI_DATA_IMPORT_HISTORY_H
 #define CLI_DATA_IMPORT_HISTORY_H
 

@@ -8,6 +8,7 @@
 #include "core/topics/filter.h"
 #include "core/topics/filter_cover.h"
 #include "core/types/types_delayed.h"
+#include "core/types/types_points.h"
 #include "core/types/types_text.h"
 
 /* ---- kinds ---- */
@@ -516,6 +517,21 @@ covers_message(const struct deletions *set, const struct entry *e)
            (covers_by_filter(set, topic, e, PART_MESSAGE) || covers_subject(set, topic, e));
 }
 
+/* One deleted point is enough, since its bytes have to go.  The statistics have the others. */
+static bool
+covers_points(const struct deletions *set, const struct entry *e)
+{
+    struct entry first   = {.mark = e->mark, .wall = {INT64_MIN}}; /* for a time before 1970 */
+    struct str   headers = e->headers, from;
+    uint64_t     from_ms;
+    if (!next_header(&headers, STR(POINTS_TOPIC_HEADER), &first.topic) ||
+        topic_problem(first.topic))
+        return false;
+    if (next_header(&headers, STR(POINTS_FROM_HEADER), &from) && str_to_u64(from, &from_ms))
+        first.wall.ms = (int64_t)from_ms < e->wall.ms ? (int64_t)from_ms : e->wall.ms;
+    return covers_message(set, &first);
+}
+
 bool
 deletions_cover_record(const struct deletions *set, const struct record *r)
 {
@@ -533,6 +549,8 @@ deletions_cover(const struct deletions *set, const struct entry *e)
         return false;
     if (!topic_is_internal(e->topic))
         return covers_message(set, e);
+    if (str_eq(e->topic, STR(POINTS_TOPIC)))
+        return covers_points(set, e);
     struct record r = {.mark = e->mark, .wall = e->wall, .body = e->body};
     return record_of(e->headers, &r.key) == RECORD_PUT && deletions_cover_record(set, &r);
 }

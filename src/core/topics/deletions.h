@@ -18,6 +18,7 @@
  * A deletion also covers the copies that brokers make of a message: the record in which it waits
  * while it is delayed, its publication when it is due, its dead letters, and the states of alarms.
  * A copy is judged by the original's topic, by the original's id or its own, and by its own time.
+ * A message with imported points is judged by their topic, and by the earliest of their times.
  *
  * A deletion never changes.  If another one of its kind covers all that it covers, it is
  * *replaced*, and every broker drops it by itself.  So brokers with the same records have the same

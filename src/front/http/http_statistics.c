@@ -1,5 +1,5 @@
-/* http_statistics.c - GET /series, which lists the series of the statistics, and POST /series,
- * which imports rows (docs/reference/STATISTICS.md). */
+/* http_statistics.c - the routes that list the series of the statistics, and that import and
+ * export their contents (docs/reference/STATISTICS.md). */
 #include "front/http/http_range.h"
 
 #include "base/mem.h"
@@ -137,21 +137,39 @@ on_imported(struct conn *c, const struct import_result *result)
         return;
     }
     buf_reset(&h->text);
-    buf_sayf(&h->text, "{\"rows\":%llu,\"changed\":%llu,\"refused\":%llu}\n",
+    buf_sayf(&h->text, "{\"rows\":%llu,\"changed\":%llu,\"refused\":%llu",
              (unsigned long long)result->row_count, (unsigned long long)result->changed_count,
              (unsigned long long)result->refused_count);
+    if (result->ids.p)
+        buf_sayf(&h->text, ",\"bare\":%llu,\"keeps_texts\":%s,\"ids\":[%.*s]",
+                 (unsigned long long)result->bare_count, result->keeps_texts ? "true" : "false",
+                 STR_ARG(result->ids));
+    buf_sayf(&h->text, "}\n");
     http_reply(c, h,
                &(struct http_said){.status = 200, .type = HTTP_JSON, .body = buf_str(&h->text)});
 }
 
-enum err
-http_series_import(struct conn *c, struct http_conn *h, const struct http_ask *ask)
+static enum err
+import_page(struct conn *c, struct http_conn *h, const struct http_ask *ask,
+            enum err (*import)(struct conn *c, struct str page, import_done *done))
 {
     if (ask->body.n > BATCH_BODY_BYTES_MAX)
         http_reply_problem(
             c, h, 413, "body_too_large",
             "a page of statistics has at most 1 MiB: use 'hearsay import --history'");
-    else if (has_statistics(c, h) && server_import_rows(c, ask->body, on_imported) != ERR_OK)
+    else if (has_statistics(c, h) && import(c, ask->body, on_imported) != ERR_OK)
         reply_failure(c, h, ERR_BUSY);
     return ERR_OK;
+}
+
+enum err
+http_series_import(struct conn *c, struct http_conn *h, const struct http_ask *ask)
+{
+    return import_page(c, h, ask, server_import_rows);
+}
+
+enum err
+http_readings_import(struct conn *c, struct http_conn *h, const struct http_ask *ask)
+{
+    return import_page(c, h, ask, server_import_points);
 }

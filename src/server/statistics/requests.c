@@ -15,9 +15,8 @@
 
 enum { MERGE_WAIT_MS = 5000, ANNOUNCEMENT_POLL_MS = 10 };
 
-/* Returns NULL if nobody waits for the result any more. */
-static struct conn *
-find_client(struct server *s, uint64_t handle)
+struct conn *
+requests_find_client(struct server *s, uint64_t handle)
 {
     struct conn *c = pool_find(&s->conns.pool, handle);
     return c && !conn_is_closing(c) && s->life != LIFE_CLOSED ? c : NULL;
@@ -96,7 +95,7 @@ static void
 on_listed(struct statistics_job *job, struct server *s)
 {
     struct list_job *j = (struct list_job *)job;
-    struct conn     *c = find_client(s, j->conn);
+    struct conn     *c = requests_find_client(s, j->conn);
     s->statistician->client_job_count--;
     j->lister->done(j->lister, c, j->err);
     if (c)
@@ -137,20 +136,21 @@ static void
 end_import(struct server *s, struct import *i, enum err err)
 {
     const struct page_result *rows = &i->merge.result;
-    struct conn              *c    = find_client(s, i->conn);
+    struct conn              *c    = requests_find_client(s, i->conn);
     s->statistician->client_job_count--;
     if (c)
         i->done(c, &(struct import_result){err, rows->row_count, rows->changed_count,
-                                           rows->refused_count});
+                                           .refused_count = rows->refused_count});
     merge_free(&i->merge);
 }
 
-static enum err
-announce_times(struct server *s, struct span times)
+enum err
+requests_announce(struct server *s, struct span times, bool are_points)
 {
-    char body[3 * sizeof "18446744073709551615"];
-    snprintf(body, sizeof body, "%llu %lld %lld", (unsigned long long)server_nonce(s),
-             (long long)times.from + FAR_MS, (long long)times.until + FAR_MS);
+    char body[4 * sizeof "18446744073709551615"];
+    snprintf(body, sizeof body, "%llu %lld %lld%s", (unsigned long long)server_nonce(s),
+             (long long)times.from + FAR_MS, (long long)times.until + FAR_MS,
+             are_points ? " points" : "");
     return server_publish_own(
         s, &(struct publish_args){.topic = STR(STATISTICS_IMPORT_TOPIC), .body = str_of(body)});
 }
@@ -158,7 +158,7 @@ announce_times(struct server *s, struct span times)
 static enum err
 announce_import(struct server *s, struct import *i)
 {
-    enum err e = announce_times(s, i->merge.result.times);
+    enum err e = requests_announce(s, i->merge.result.times, false);
     if (e == ERR_OK)
         i->announcement = server_own_publishes(s).taken;
     return e;
@@ -169,13 +169,14 @@ requests_announce_unsent(struct server *s)
 {
     struct statistician *x = s->statistician;
     if (!span_is_empty(x->unannounced) && server_has_others(s) && server_has_caught_up(s) &&
-        announce_times(s, x->unannounced) == ERR_OK)
+        requests_announce(s, x->unannounced, false) == ERR_OK)
         x->unannounced = SPAN_NONE;
 }
 
 void
 requests_continue(struct server *s)
 {
+    importing_continue(s);
     LIST_EACH(node, &s->statistician->imports)
     {
         struct import *i = (struct import *)LIST_OF(node, struct merge, link);

@@ -461,6 +461,7 @@ statistician_open(struct server *s, struct buf *problem)
     list_init(&x->fetching.frames);
     list_init(&x->merges);
     list_init(&x->imports);
+    list_init(&x->point_imports);
     enum err e              = open_file(s, problem);
     x->history.is_refilling = x->status.is_refilling || server_vector(s)->count == 0;
     update_hold(s);

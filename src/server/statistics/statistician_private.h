@@ -82,6 +82,7 @@ struct statistician {
 
     uint32_t    client_job_count;
     struct list merges, imports; /* that wait for the cursor; for their announcement */
+    struct list point_imports;
     struct span
         unannounced; /* the unsent imports of an earlier process, until this one announces them */
     struct loop_timer timer;
@@ -111,11 +112,19 @@ void merge_free(struct merge *m);
 
 /* ---- requests.c ---- */
 
+/* Returns NULL if nobody waits for the result any more. */
+struct conn *requests_find_client(struct server *s, uint64_t handle);
+/* Has the peers fetch the rows of these times.  With `are_points`, only version 0.3.0 does. */
+MUST_USE enum err requests_announce(struct server *s, struct span times, bool are_points);
 /* Answers the imports whose announcement is stored. */
 void requests_continue(struct server *s);
 /* Repeats the announcement of imports that no peer had fetched before this broker started.  The
  * peers may have forgotten this broker in the meantime, and given up on those rows. */
 void requests_announce_unsent(struct server *s);
+
+/* ---- importing.c ---- */
+
+void importing_continue(struct server *s);
 
 /* ---- warnings.c ---- */
 

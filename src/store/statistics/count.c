@@ -115,7 +115,7 @@ count_points(struct statistics *st, const struct entry *e)
     if (topic_problem(topic))
         return;
     derive_waiting_rows(st, topic);
-    st->derived = (struct points_result){.key = hash64(e->headers)};
+    st->derived = (struct points_result){.id = e->mark, .key = hash64(e->headers)};
     for (int i = 0; i < POINTS_BLOCKS_MAX && varint_take_text(&rest, &block) &&
                     block_decode(st->coder, block, (struct field_choice){0}, &list) == ERR_OK;
          i++) {
@@ -129,7 +129,8 @@ count_points(struct statistics *st, const struct entry *e)
                                    .is_point = true,
                                    .count    = s->count,
                                    .reading  = s->reading};
-            st->derived.refused_count += !count_sample(st, topic, &point, SAMPLE_FETCHED);
+            st->derived.refused_count += s->ms > e->wall.ms + READING_AHEAD_MS ||
+                                         !count_sample(st, topic, &point, SAMPLE_FETCHED);
         }
         samples_reset(&list);
     }

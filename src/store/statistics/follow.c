@@ -69,7 +69,8 @@ static bool
 has_lost_readings(const struct statistics *st, const struct msg *m)
 {
     return m->flags & MSG_DIGEST_ONLY &&
-           (!msg_has_topic(m) || reading_rules_find(st->settings.rules, m->topic).is_counted);
+           (!msg_has_topic(m) || str_eq(m->topic, STR(POINTS_TOPIC)) ||
+            reading_rules_find(st->settings.rules, m->topic).is_counted);
 }
 
 static struct entry

@@ -25,6 +25,7 @@
 #define STORE_STATISTICS_STATISTICS_H
 
 #include "base/buf.h"
+#include "core/types/types_points.h"
 #include "series/series.h"
 #include "series/statistics_status.h"
 
@@ -124,18 +125,14 @@ enum err statistics_commit(struct statistics *st);
 
 /* ---- imports ---- */
 
-/* A message on this topic has points for the topic that its header names.  Its body is a list of
- * blocks, each after its length as a varint.  The points get the id and the times of the message.
- */
-#define POINTS_TOPIC "$hearsay/points"
-#define POINTS_TOPIC_HEADER "meta-points-topic: "
-enum { POINTS_BLOCKS_MAX = 16, POINTS_RESULTS = 256 };
+enum { POINTS_BLOCKS_MAX = 16, POINTS_RESULTS = 512 }; /* the first is for one message */
 
 struct points_result {
-    uint64_t key;                      /* hash64() of the message's headers */
-    uint64_t row_count, changed_count; /* the rows of the hours that have got points */
-    uint64_t bare_count;               /* those that stay, because they count more readings */
-    uint64_t refused_count; /* points that the rules, a limit or their age have kept out */
+    struct mark id;
+    uint64_t    key;                      /* hash64() of the message's headers */
+    uint64_t    row_count, changed_count; /* the rows of the hours that have got points */
+    uint64_t    bare_count;               /* those that stay, because they count more readings */
+    uint64_t    refused_count; /* points that the rules, a limit or their age have kept out */
 };
 
 /* Returns false if the message is not among the last POINTS_RESULTS that were counted. */

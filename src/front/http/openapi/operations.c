@@ -363,6 +363,12 @@ const struct api_operation api_operations[] = {
         .answers = JSON_ANSWER("the numbers of rows", "Imported"),
     },
     {
+        .route   = "POST /readings",
+        .id      = "importReadings",
+        .body    = API_CONTENT({"application/octet-stream", "bytes"}),
+        .answers = JSON_ANSWER("the readings are stored and counted", "ImportedReadings"),
+    },
+    {
         .route   = "GET /query",
         .id      = "queryInflux",
         .query   = influx_query,

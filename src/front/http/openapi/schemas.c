@@ -175,6 +175,16 @@ static const struct api_field series_names[] = {
     {0},
 };
 
+static const struct api_field imported_readings[] = {
+    {"rows", "integer", "the rows of the hours that have got readings"},
+    {"changed", "integer", "the rows that are new, or have other figures now"},
+    {"bare", "integer", "the rows that stay, because they sum up more readings than are stored"},
+    {"refused", "integer", "the points that their time, a rule or a limit has kept out"},
+    {"keeps_texts", "boolean", "false if the broker lacks the option readings"},
+    {"ids", "string[]", "deleting these messages undoes the request"},
+    {0},
+};
+
 static const struct api_field imported[] = {
     {"rows", "integer", "the rows of the page that this broker has a use for"},
     {"changed", "integer", "those that were new, or had more readings than the stored ones"},
@@ -689,6 +699,7 @@ const struct api_schema api_schemas[] = {
     {"SeriesName", series_name},
     {"SeriesNames", series_names},
     {"Imported", imported},
+    {"ImportedReadings", imported_readings},
     {"InfluxSeries", influx_series},
     {"InfluxResult", influx_result},
     {"InfluxResults", influx_results},

@@ -1,0 +1,122 @@
+#include "cli/data/point_pages.h"
+
+#include "base/mem.h"
+#include "base/varint_buf.h"
+#include "series/block.h"
+#include "store/statistics/points.h"
+
+#include <stdlib.h>
+
+/* A page ends after this many readings, since charts wait while the broker counts them. */
+enum { PAGE_READINGS = 30000, READING_BYTES = 16 }; /* few readings take more than the latter */
+
+struct packer {
+    size_t       bytes_max;
+    page_sender *send;
+    void        *ctx;
+    bool         has_ended;
+
+    struct spooled     *items; /* of one topic, and not packed yet */
+    size_t              item_count;
+    struct samples      points; /* its arena also has the texts of the items */
+    struct block_coder *coder;
+    struct buf          block, part, page;
+    size_t              part_count, reading_count; /* of the page */
+};
+
+static void
+send_page(struct packer *p)
+{
+    p->has_ended  = p->has_ended || (p->page.n > 0 && !p->send(p->ctx, buf_str(&p->page)));
+    p->part_count = p->reading_count = 0;
+    buf_reset(&p->page);
+}
+
+/* Returns the number of points that the part has taken. */
+static size_t
+add_part(struct packer *p, struct str topic, const struct sample *at, size_t count)
+{
+    size_t head_bytes = topic.n + 2 * (size_t)VARINT_BYTES_MAX;
+    for (;;) {
+        size_t taken = 0, cut = count / 2;
+        buf_reset(&p->part);
+        for (int i = 0; i < POINTS_BLOCKS_MAX && taken < count; i++) {
+            buf_reset(&p->block);
+            taken += block_encode(p->coder, at + taken, count - taken, &p->block);
+            varint_append_text(&p->part, buf_str(&p->block));
+        }
+        if (count == 1 || (taken == count && head_bytes + p->part.n <= p->bytes_max))
+            break;
+        while (cut > 0 && at[cut - 1].ms >= time_floor(at[cut].ms, HOUR_MS))
+            cut--;
+        count = cut > 0 ? cut : count / 2;
+    }
+    if (p->page.n + head_bytes + p->part.n > p->bytes_max || p->part_count == POINTS_PARTS_MAX)
+        send_page(p);
+    varint_append_text(&p->page, topic);
+    varint_append_text(&p->page, buf_str(&p->part));
+    p->part_count++;
+    return count;
+}
+
+static int
+compare_times(const void *a, const void *b)
+{
+    const struct spooled *x = a, *y = b;
+    return (x->time_ns > y->time_ns) - (x->time_ns < y->time_ns);
+}
+
+static void
+pack_items(struct packer *p)
+{
+    struct samples *list     = &p->points;
+    struct sample  *point    = NULL;
+    struct reading *readings = arena_take(&list->arena, (p->item_count + 1) * sizeof *readings);
+    qsort(p->items, p->item_count, sizeof *p->items, compare_times);
+    for (size_t i = 0; i < p->item_count; i++) {
+        int64_t ns = p->items[i].time_ns, ms = time_index(ns, NS_PER_MS);
+        if (!point || ns != p->items[i - 1].time_ns || point->count == SAMPLE_READINGS_MAX ||
+            point->count == p->bytes_max / READING_BYTES / 4) {
+            point  = samples_extend(list, 1);
+            *point = (struct sample){ms, (uint32_t)(ns - ms * NS_PER_MS), .is_point = true,
+                                     .reading = readings + i};
+        }
+        point->reading[point->count++] = p->items[i].reading;
+    }
+    for (size_t done = 0; done < list->count && !p->has_ended;)
+        done += add_part(p, p->items->topic, list->at + done, list->count - done);
+    p->reading_count += p->item_count;
+    if (p->reading_count >= PAGE_READINGS)
+        send_page(p);
+    p->item_count = 0;
+    samples_reset(list);
+}
+
+void
+point_pages_send(struct spool *spool, size_t bytes_max, page_sender *send, void *ctx)
+{
+    const size_t  items_usual = bytes_max / READING_BYTES, items_max = 8 * items_usual;
+    struct packer p = {bytes_max, send, ctx, .items = mem_new(items_max * sizeof *p.items),
+                       .coder = block_coder_new()};
+    spool_rewind(spool);
+    for (struct spooled item; !p.has_ended && spool_next(spool, &item);) {
+        if (p.item_count == items_max ||
+            (p.item_count > 0 && !str_eq(item.topic, p.items->topic)) ||
+            (p.item_count >= items_usual &&
+             p.items[p.item_count - 1].time_ns < time_floor(item.time_ns, HOUR_MS * NS_PER_MS)))
+            pack_items(&p);
+        if (item.reading.kind == READING_TEXT) {
+            uint8_t *room     = arena_take(&p.points.arena, item.reading.text.n + 1);
+            item.reading.text = str_copy(&room, item.reading.text);
+        }
+        p.items[p.item_count++] = item;
+    }
+    pack_items(&p);
+    send_page(&p);
+    mem_free(p.items);
+    samples_fini(&p.points);
+    block_coder_free(p.coder);
+    buf_fini(&p.block);
+    buf_fini(&p.part);
+    buf_fini(&p.page);
+}
