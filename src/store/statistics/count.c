@@ -64,6 +64,17 @@ choose_readings(struct statistics *st, struct str name, struct kept_topic **t, s
         *t = catalog_topic(st, name);
 }
 
+/* A late text changes the figures of its hour, although it adds to no row. */
+static bool
+ends_closed_number(const struct statistics *st, const struct sample *s,
+                   struct kept_series *const *series)
+{
+    for (uint32_t i = 0; s->ms < st->state.closed_until_ms && i < s->count; i++)
+        if (series[i] && !reading_is_number(&s->reading[i]))
+            return true;
+    return false;
+}
+
 bool
 count_sample(struct statistics *st, struct str topic, struct sample *s, enum sample_source source)
 {
@@ -80,7 +91,13 @@ count_sample(struct statistics *st, struct str topic, struct sample *s, enum sam
     choose_readings(st, topic, &t, s, series);
     if (!t)
         return st->refused == refused;
-    if (source == SAMPLE_NEW && t->field_count > 0) {
+    /* The buffer comes first, because making room in it may derive the rows of this sample. */
+    bool is_added = source == SAMPLE_NEW;
+    bool is_over =
+        time_max(s->ms, s->message_ms) < st->blocks_from_ms || sample_is_expired(s, st->now.wall);
+    if (s->id.seq > 0 && (!is_added || !is_over))
+        buffer_add(st, t, s, series, !is_added || ends_closed_number(st, s, series));
+    if (is_added && t->field_count > 0) {
         rows_note_time(st, time_min(s->message_ms, st->now.wall.ms));
         for (uint32_t i = 0; i < s->count; i++)
             if (reading_is_number(&s->reading[i]))
@@ -88,10 +105,6 @@ count_sample(struct statistics *st, struct str topic, struct sample *s, enum sam
         rows_add(st, &t->messages, s->ms, 0);
     }
     st->touched = span_hull(st->touched, (struct span){s->ms, s->ms + 1});
-    bool is_over =
-        time_max(s->ms, s->message_ms) < st->blocks_from_ms || sample_is_expired(s, st->now.wall);
-    if (s->id.seq > 0 && (source != SAMPLE_NEW || !is_over))
-        buffer_add(st, t, s, series, source != SAMPLE_NEW);
     return st->refused == refused;
 }
 
