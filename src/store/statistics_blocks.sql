@@ -29,7 +29,11 @@ CREATE TABLE statistics_ids (
     PRIMARY KEY (hour, stream)
 ) WITHOUT ROWID;
 
-CREATE TABLE statistics_sizes (topic INTEGER PRIMARY KEY, bytes INTEGER NOT NULL); -- of its blocks
+CREATE TABLE statistics_sizes (
+    topic        INTEGER PRIMARY KEY,
+    bytes        INTEGER NOT NULL,          -- of its blocks
+    points_until INTEGER NOT NULL DEFAULT 0 -- its points have lower Lamport times
+);
 
 -- The figures of series/figures.h.  `falls` is NULL if they are not known.  A NULL in `first` or
 -- `first_age` otherwise stands for the value of `last` or `last_age`.

@@ -175,9 +175,11 @@ catalog_load(struct statistics *st)
     }
     for (q = st->sql[SIZES_ALL]; keeper_next(st, q);) {
         struct kept_topic *t = catalog_topic_by_id(st, sqlite3_column_int64(q, 0));
-        if (t)
-            st->block_bytes += t->block_bytes = time_max(
-                0, time_min(sqlite3_column_int64(q, 1), INT64_MAX / STATISTICS_SERIES_MAX));
+        if (!t)
+            continue;
+        t->points_until = (uint64_t)sqlite3_column_int64(q, 2);
+        st->block_bytes += t->block_bytes =
+            time_max(0, time_min(sqlite3_column_int64(q, 1), INT64_MAX / STATISTICS_SERIES_MAX));
     }
 }
 
@@ -195,7 +197,8 @@ catalog_save_sizes(struct statistics *st)
 {
     TOPICS_EACH (t, st) {
         if (t->has_new_size)
-            keeper_change(st, BIND(st, SIZE_PUT, t->messages.id, t->block_bytes));
+            keeper_change(
+                st, BIND(st, SIZE_PUT, t->messages.id, t->block_bytes, (int64_t)t->points_until));
         t->has_new_size = false;
     }
 }

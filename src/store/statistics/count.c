@@ -2,7 +2,7 @@
  *
  * A message beyond the cursor is new for sure, so its numbers are simply added to their rows, also
  * to bare ones.  Any other sample may be in a row already, so its rows are derived from the blocks.
- */
+ * So are those of a message that arrives after a later point, which may hide it. */
 #include "store/statistics/keeper.h"
 
 #include "base/varint_buf.h"
@@ -91,8 +91,10 @@ count_sample(struct statistics *st, struct str topic, struct sample *s, enum sam
     choose_readings(st, topic, &t, s, series);
     if (!t)
         return st->refused == refused;
+    if (s->is_point && s->lamport >= t->points_until)
+        t->points_until = s->lamport + 1;
     /* The buffer comes first, because making room in it may derive the rows of this sample. */
-    bool is_added = source == SAMPLE_NEW;
+    bool is_added = source == SAMPLE_NEW && (s->lamport >= t->points_until || s->id.seq == 0);
     bool is_over =
         time_max(s->ms, s->message_ms) < st->blocks_from_ms || sample_is_expired(s, st->now.wall);
     if (s->id.seq > 0 && (!is_added || !is_over))

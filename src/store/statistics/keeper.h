@@ -90,7 +90,8 @@ struct kept_topic {
     struct waiting *waiting;   /* in the buffer, or NULL */
     struct span     underived; /* hours whose blocks have readings that their rows may lack */
     int64_t         block_bytes, first_block_day; /* no block lies before that day */
-    bool            has_new_size, is_busy;        /* the latter: it is in `busy_topics` */
+    uint64_t        points_until; /* above the Lamport times of its points; saved with the size */
+    bool            has_new_size, is_busy; /* the latter: it is in `busy_topics` */
 };
 
 /* A row of statistics_stale. */

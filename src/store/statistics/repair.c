@@ -224,14 +224,25 @@ repair_is_deleted(const struct statistics *st, struct str topic, const struct sa
     return deletions_cover_readings(st->settings.deletions, &e);
 }
 
+/* A series whose numbers were all hidden has no rows, so an earlier repair may have removed it. */
+static void
+restore_series(struct statistics *st, const struct kept_topic *t, const struct sample *s)
+{
+    for (uint32_t i = 0; t->points_until > 0 && !t->is_partial && i < s->count; i++)
+        if (reading_is_number(&s->reading[i]))
+            (void)catalog_admit(st, t->name, s->reading[i].field, STATISTICS_FIELDS_MAX);
+}
+
 /* A deleted message may have brought a reading for a time beyond the marks. */
 static bool
 drop_if_deleted(struct statistics *st, struct kept_topic *t, const struct sample *s,
                 void *last_step)
 {
     int64_t step = time_index(s->ms, STEP_MS);
-    if (!repair_is_deleted(st, t->name, s))
+    if (!repair_is_deleted(st, t->name, s)) {
+        restore_series(st, t, s);
         return false;
+    }
     if (step == *(int64_t *)last_step || repair_is_due(t, row_span(STEPS, step)))
         return true;
     *(int64_t *)last_step = step;
