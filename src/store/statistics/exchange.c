@@ -7,13 +7,14 @@
 #include "store/statistics/keeper.h"
 
 enum {
-    RANGES_SENT_MAX = 4096,     /* of one set in one frame */
-    SEEN_RANGES_MAX = 65536,    /* further streams of an offer are ignored */
-    PAGE_BYTES      = 96 << 10, /* a further block still fits into a frame */
-    PAGE_WORK       = 200000,   /* samples that are looked at for one page */
-    PLACE_WORK      = 100,
-    ANSWER_MS       = 15000,
-    NOT_YET_MS      = 200,
+    RANGES_SENT_MAX    = 4096,     /* of one set in one frame */
+    DECODED_RANGES_MAX = 12288,    /* what the lacking ids may cut those into */
+    SEEN_RANGES_MAX    = 65536,    /* further streams of an offer are ignored */
+    PAGE_BYTES         = 96 << 10, /* a further block still fits into a frame */
+    PAGE_WORK          = 200000,   /* samples that are looked at for one page */
+    PLACE_WORK         = 100,
+    ANSWER_MS          = 15000,
+    NOT_YET_MS         = 200,
 };
 
 /* These numbers are part of the peer protocol. */
@@ -34,11 +35,9 @@ static void
 make_offer(struct statistics *st, const struct vector *log_end, struct bookmark *b,
            struct buf *page)
 {
-    struct ids decoded = {0}, orphans = {0}, part = {0};
-    ids_unite(&decoded, &st->seen);
-    ids_subtract(&decoded, &st->lacking);
+    struct ids orphans = {0}, part = {0};
     b->is_offered = true;
-    IDS_EACH (r, &decoded) {
+    IDS_EACH (r, &st->seen) {
         if (r->stream < b->offered.stream ||
             (r->stream == b->offered.stream && r->last <= b->offered.seq))
             continue;
@@ -50,9 +49,10 @@ make_offer(struct statistics *st, const struct vector *log_end, struct bookmark 
         if (r->last > vector_seq(log_end, r->stream))
             ids_add(&orphans, (struct id_range){r->stream, 1, r->last});
     }
+    ids_subtract(&part, &st->lacking);
+    part.count = part.count < DECODED_RANGES_MAX ? part.count : DECODED_RANGES_MAX;
     ids_write(&part, page);
     ids_write(&orphans, page);
-    ids_clear(&decoded);
     ids_clear(&orphans);
     ids_clear(&part);
 }
@@ -319,8 +319,9 @@ statistics_ask(struct statistics *st, const struct exchange_members *members,
         state = EXCHANGE_BUSY;
         if (question->n > 0 || st->now.boot_ms < s->ask_at_ms)
             continue;
+        if (s->number == 0) /* on a slow link, the answer to a repeated question is still to come */
+            s->number = st->settings.nonce / 2 + ++st->serial;
         *member      = i;
-        s->number    = st->settings.nonce / 2 + ++st->serial;
         s->ask_at_ms = st->now.boot_ms + ANSWER_MS;
         varint_append(question, s->number);
         varint_append_text(question, s->bookmark.n > 0 ? buf_str(&s->bookmark) : STR(""));
