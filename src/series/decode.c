@@ -54,14 +54,20 @@ unescape(struct str text, uint8_t room[ESCAPED_BYTES_MAX])
                : text;
 }
 
+struct decoding {
+    struct decoder *decoder;
+    bool            has_strings; /* a plain body has no escapes */
+};
+
 static void
 add_field(void *ctx, struct str path, struct str text)
 {
-    struct decoder *d = ctx;
-    uint8_t         plain[ESCAPED_BYTES_MAX], room[READING_TEXT_BYTES_MAX];
+    const struct decoding *body = ctx;
+    struct decoder        *d    = body->decoder;
+    uint8_t                plain[ESCAPED_BYTES_MAX], room[READING_TEXT_BYTES_MAX];
     if (d->readings.n >= DECODED_READINGS_MAX * sizeof(struct reading) || !utf8_is_valid(path))
         return;
-    struct reading r = decode_value(path, unescape(text, plain), room);
+    struct reading r = decode_value(path, body->has_strings ? unescape(text, plain) : text, room);
     uint8_t *copy    = arena_take(&d->texts, path.n + (r.kind == READING_TEXT ? r.text.n : 0) + 1);
     r.field          = path.n > 0 ? str_copy(&copy, path) : STR("");
     if (r.kind == READING_TEXT && r.text.n > 0)
@@ -78,7 +84,8 @@ decode_message(struct decoder *d, const struct entry *e, const struct reading_ru
                        .message_ms = e->wall.ms};
     buf_reset(&d->readings);
     arena_reset(&d->texts);
-    if (reading_visit(e->body, add_field, d))
+    if (reading_visit(e->body, add_field,
+                      &(struct decoding){d, str_index(e->body, '"') < e->body.n}))
         s.count = (uint32_t)(d->readings.n / sizeof *s.reading);
     s.reading = (struct reading *)(void *)d->readings.p;
     if (e->headers.n == 0)
