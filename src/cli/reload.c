@@ -8,7 +8,7 @@
 
 static const struct option_row rows[] = {
     {"shrink-statistics", OPTION_FLAG, NULL, "",
-     "apply a lowered statistics or statistics-bytes now, instead of after a day"},
+     "apply a lowered statistics, readings or statistics-bytes now, instead of after a day"},
     CLI_BROKER_ROWS};
 static const struct command_line usage = {
     .name     = NAME,

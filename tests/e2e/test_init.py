@@ -28,7 +28,7 @@ def test_the_printed_commands_work(cluster, tmp_path):
     done = hearsay("init", "--dir", folder, "--host", "127.0.0.2", "--tls", env={"HEARSAY_ENGINE": "jetstream"})
     assert done.returncode == 0 and not done.stderr, done.stderr
     assert {"listen = 1883", "require-login = yes", "mqtt-queue-qos0 = no",
-            "retention-bytes = 25%"} <= set((folder / "hearsay.conf").read_text().split("\n"))
+            "retention-bytes = 25%", "readings = 10y"} <= set((folder / "hearsay.conf").read_text().split("\n"))
     assert not [name for name in ("cluster.key", "admin.secret", "tls/ca.key") if (folder / name).stat().st_mode & 0o077]
     enter, start, *others = [line.strip() for line in done.stdout.split("\n") if line.startswith("  ")]
     assert start == "hearsay broker --config hearsay.conf &"

@@ -63,7 +63,9 @@ write_options(const struct setup *s, struct buf *out)
         "# The oldest messages are removed when they take more of the file system than this.\n"
         "retention-bytes = 25%%\n\n"
         "# Charts outlast the messages: the broker keeps the hourly figures of every number.\n"
-        "statistics = 10y\n\n"
+        "statistics = 10y\n"
+        "# It also keeps every single number and short text, in about a byte each.\n"
+        "readings = 10y\n\n"
         "# If one of these lines is lost, a reload does not open the broker or erase messages.\n"
         "reload-guard = yes\n\n",
         c->host, c->port);

@@ -649,6 +649,8 @@ config_load(struct config *c, int argc, char *const *argv, char *(*env)(const ch
         return CONFIG_BAD;
     if (!load_env(c, &all, env, false, problem) || !load_flags(c, &all, false, problem))
         return CONFIG_USAGE;
+    if (c->given.statistics.source == CONFIG_BY_DEFAULT)
+        c->statistics = c->readings;
     return what;
 }
 

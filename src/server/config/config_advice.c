@@ -2,7 +2,10 @@
 
 #include "base/text.h"
 #include "core/topics/filter_cover.h"
+#include "series/reading.h"
 #include "server/config/config_value.h"
+
+enum { MINUTE_MS = 60000 };
 
 /* Returns the index of the last rule that matches any topic of the filter, or t->count. */
 static uint32_t
@@ -30,14 +33,33 @@ advise_on_retention(const struct config *c, const struct topic_rule *rule)
     buf_fini(&limit);
 }
 
-/* series/reading.c decides which topics have statistics. */
+static void
+advise_on_minutes(const char *option, uint64_t ms)
+{
+    int minutes = (int)(ms / MINUTE_MS);
+    if (ms > 0 && ms < DAY_MS && ms % MINUTE_MS == 0)
+        tracef(TRACE_WARN,
+               "%s is only %d minutes, which is less than a day. If you mean months, write %dmo",
+               option, minutes, minutes);
+}
+
+static void
+advise_on_readings(const struct config *c)
+{
+    if (c->given.statistics.source != CONFIG_BY_DEFAULT)
+        advise_on_minutes("statistics", c->statistics);
+    advise_on_minutes("readings", c->readings);
+    if (c->readings > c->statistics)
+        tracef(TRACE_WARN, "readings cannot work: it is longer than statistics, which also limits "
+                           "the single readings. Raise statistics, or remove that option");
+}
+
 static void
 advise_on_statistics(const struct topic_rule *rule)
 {
     if (rule->statistics == TOPIC_STATISTICS_NO || str_starts(rule->filter, STR("$")))
         return;
-    if (rule->statistics == TOPIC_STATISTICS_UNSAID &&
-        (rule->retention_ms > 0 || rule->expire_s > 0))
+    if (!reading_is_counted_by(rule))
         tracef(TRACE_WARN,
                "[topic \"%.*s\"] sets %s, which hides the statistics of its topics from all "
                "charts, and stops counting their readings. Add 'statistics = yes' to the section "
@@ -118,6 +140,7 @@ config_advise(const struct config *c)
                 advise_on_hook(c, hook, str_of(hook->setting[i].value));
     for (uint32_t i = 0; i < c->sections.count; i++)
         advise_on_commas(c->sections.at[i]);
+    advise_on_readings(c);
     if (c->topic_retention > 0 && c->retention == 0 && c->retention_bytes == 0)
         tracef(TRACE_WARN, "topic-retention cannot work: a topic ends only when the log has none "
                            "of its messages. Set retention or retention-bytes, too");

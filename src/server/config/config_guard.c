@@ -3,6 +3,7 @@
 #include "base/limits.h"
 #include "base/text.h"
 #include "core/topics/filter_cover.h"
+#include "series/reading.h"
 #include "server/config/config_value.h"
 
 #include <stdio.h>
@@ -45,7 +46,7 @@ is_lower(uint64_t limit, uint64_t other)
 #define NO_PASSWORD "a client's certificate replaces its password"
 #define NO_ROLE "users without a role may connect"
 
-/* Except for the two limits in is_protective(), every value of these options but the default
+/* Except for the limits in is_protective(), every value of these options but the default
  * protects something. */
 static const struct {
     const char *name, *effect;
@@ -63,7 +64,8 @@ static const struct {
     {"tls-client-required", NO_CERTIFICATE},
     {"tls-client-login", NO_PASSWORD},
     {"retention", "messages that are older than 30 days are removed"},
-    {"statistics", "the statistics count no readings, and charts end where the log ends"},
+    {"readings", "single readings and texts are no longer kept for that long"},
+    {"statistics", "charts end where the log or the option readings ends"},
     {"statistics-bytes", "the statistics lose their oldest rows beyond the default size"},
     {"reload-guard", "a removed line takes effect at the next reload"},
 };
@@ -99,6 +101,9 @@ keep_option(const struct guard *g, const struct config_row *r, const struct buf 
 static bool
 is_protective(const struct guard *g, const struct config_row *r)
 {
+    if (strcmp(r->name, "statistics") == 0) /* its default is `readings` */
+        return g->current->given.statistics.source != CONFIG_BY_DEFAULT &&
+               g->fresh->readings < g->current->statistics;
     if (strcmp(r->name, "statistics-bytes") == 0)
         return is_lower(g->fresh->statistics_bytes, g->current->statistics_bytes);
     return strcmp(r->name, "retention") != 0 || config_has_long_retention(g->current);
@@ -120,6 +125,8 @@ guard_options(const struct guard *g)
         if (g->is_on)
             keep_option(g, r, &value);
     }
+    if (g->fresh->given.statistics.source == CONFIG_BY_DEFAULT)
+        g->fresh->statistics = g->fresh->readings; /* which may have been kept */
     /* The private key protects nothing by itself, but a certificate that stays needs it. */
     const struct config_row *key = config_row_named("tls-key");
     if (g->fresh->given.tls_cert.source == CONFIG_BY_GUARD && is_removed(g, key, &value))
@@ -256,17 +263,9 @@ find_rule(const struct config_topics *t, struct str filter)
 #define GAINS_STATISTICS "the statistics keep the numbers of its topics"
 
 static bool
-has_statistics(const struct topic_rule *rule)
-{
-    if (rule->statistics != TOPIC_STATISTICS_UNSAID)
-        return rule->statistics == TOPIC_STATISTICS_YES;
-    return rule->retention_ms == 0 && rule->expire_s == 0;
-}
-
-static bool
 keeps_less(const struct topic_rule *rule, const struct topic_rule *other)
 {
-    bool leaves_out = !has_statistics(rule) && has_statistics(other);
+    bool leaves_out = !reading_is_counted_by(rule) && reading_is_counted_by(other);
     return other->store && (!rule->store || leaves_out || is_lower(rule->keep, other->keep) ||
                             is_lower(rule->retention_ms, other->retention_ms) ||
                             is_lower(rule->expire_s, other->expire_s));
@@ -289,7 +288,7 @@ guard_rule(const struct guard *g, uint32_t index)
             heir       = NULL;
             is_counted = false;
         }
-        is_counted |= has_statistics(&fresh->rule[above]);
+        is_counted |= reading_is_counted_by(&fresh->rule[above]);
         if (keeps_less(&fresh->rule[above], rule))
             heir = &fresh->rule[above];
         place = above + 1 > place ? above + 1 : place;
@@ -315,11 +314,11 @@ guard_rule_statistics(const struct guard *g, const struct topic_rule *old, uint3
 {
     struct topic_rule *rule = &g->fresh->topics.rule[index];
     if (old->statistics == TOPIC_STATISTICS_UNSAID || rule->statistics != TOPIC_STATISTICS_UNSAID ||
-        has_statistics(old) == has_statistics(rule))
+        reading_is_counted_by(old) == reading_is_counted_by(rule))
         return;
     char what[TOPIC_BYTES_MAX + 40];
     snprintf(what, sizeof what, "statistics of [topic \"%.*s\"]", STR_ARG(rule->filter));
-    if (has_statistics(rule))
+    if (reading_is_counted_by(rule))
         report_loss(g, what, GAINS_STATISTICS, "write 'statistics = yes' there");
     else
         report_loss(g, what, "the statistics of its topics stop and are hidden",

@@ -161,9 +161,10 @@ check_options(struct server *s, struct buf *problem)
                  "give a size such as 10G instead of a share");
         return ERR_INVALID;
     }
-    if (c->statistics > 0) {
-        buf_sayf(problem,
-                 "statistics: they are a reader of a broker's own log" BUT "remove the option");
+    if (c->statistics > 0 || c->readings > 0) {
+        buf_sayf(problem, "%s a broker's own log" BUT "remove the option",
+                 c->readings > 0 ? "readings: they are taken from"
+                                 : "statistics: they are a reader of");
         return ERR_INVALID;
     }
     enum err e = nats_link_check(problem);
