@@ -156,10 +156,17 @@ put_statistics(const struct view *all)
     }
     if (has_some(&sums, "hole_hours"))
         put("; asking the other brokers for %.*s earlier hours", view_get(&sums, "hole_hours"));
+    if (has_some(&sums, "hole_messages"))
+        put("; the readings of %.*s messages are still to be fetched",
+            view_get(&sums, "hole_messages"));
+    if (has_some(&sums, "damaged_blocks"))
+        put("; blocks of readings found damaged: %.*s", view_get(&sums, "damaged_blocks"));
     if (has_some(&sums, "missed"))
         put("; %.*s messages were gone before they were counted", view_get(&sums, "missed"));
     if (has_some(&sums, "refused"))
         put("; a limit has kept out %.*s readings (see the log)", view_get(&sums, "refused"));
+    if (view_get(&sums, "readings_days"))
+        put("; single readings will last %.*s days", view_get(&sums, "readings_days"));
     if (view_get(&sums, "warning"))
         put("\n             warning: %.*s", view_get(&sums, "warning"));
     printf("\n");

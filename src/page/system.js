@@ -14,6 +14,16 @@ const connections = new Figure("Connections", count), size = new Figure("On disk
 find("figures").append(published.element, delivered.element, connections.element, size.element);
 let run;
 
+function describeStatistics(statistics) {
+  return [
+    `The statistics keep ${count(statistics.series)} series in another ${bytes(statistics.bytes)}.`,
+    statistics.readings_days !== undefined && `Single readings will last ${many(statistics.readings_days, "day")}.`,
+    statistics.hole_messages && `The readings of ${many(statistics.hole_messages, "message")} are still to be fetched.`,
+    statistics.damaged_blocks && `The broker has found ${many(statistics.damaged_blocks, "damaged block")} of readings.`,
+    statistics.problem && `The statistics are paused: ${statistics.problem}`,
+  ].filter(Boolean).join(" ");
+}
+
 async function look(signal) {
   find("system-note").hidden = rights.monitor;
   find("system-parts").hidden = !rights.monitor;
@@ -30,7 +40,7 @@ async function look(signal) {
   find("disk-share").value = forecast.share;
   find("disk-facts").textContent = [`${forecast.use}.`, forecast.held && `${forecast.held}.`, forecast.outlook].filter(Boolean).join(" ");
   find("disk-statistics").textContent = !statistics ? "Charts end where the messages end. The option statistics keeps the numbers for years." :
-    `The statistics keep ${count(statistics.series)} series in another ${bytes(statistics.bytes)}.${statistics.problem ? ` They are paused: ${statistics.problem}` : ""}`;
+    describeStatistics(statistics);
 }
 
 find("sizes-go").addEventListener("click", async ({target}) => {

@@ -31,6 +31,7 @@ struct statistics_status {
     struct span hole;            /* the times of the bare rows that peers may have; may be empty */
     uint64_t    hole_serial;     /* rises when the hole grows, and when changes are undone */
     struct span unsent;          /* the times of imported rows that no peer has fetched yet */
+    struct span damaged;         /* the times of damaged blocks whose readings are not back */
     uint32_t    kept_file_count; /* damaged files that could not be read completely */
     /* The limits in force, and those that replace them after `wait_ms` of running time. */
     struct statistics_limits limits, wanted;

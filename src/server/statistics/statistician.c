@@ -598,12 +598,13 @@ server_statistics_report(const struct server *s)
     bool is_lagging = r.lag > handed && (since_ms == 0 || r.lag_ms >= LAG_SHOWN_MS);
     bool is_fetching =
         has_hole && (fetching_state(s) != EXCHANGE_DONE || !span_is_empty(r.status.hole));
+    bool is_starting = x->history.phase != HISTORY_COMPLETE;
     warnings_write(s, r.warning, sizeof r.warning);
-    r.state = r.problem                                             ? "paused"
-              : x->status.is_repairing                              ? "repairing"
-              : is_lagging || is_fetching || x->status.is_rereading ? "catching-up"
-              : x->status.kept_file_count > 0 && is_alone           ? "damaged"
-                                                                    : "ok";
+    r.state = r.problem                                                            ? "paused"
+              : x->status.is_repairing                                             ? "repairing"
+              : is_starting || is_lagging || is_fetching || x->status.is_rereading ? "catching-up"
+              : x->status.kept_file_count > 0 && is_alone                          ? "damaged"
+                                                                                   : "ok";
     if (is_alone) {
         r.status.missed += r.status.skipped;
         r.status.hole_messages = 0;

@@ -1,7 +1,9 @@
-/* warnings.c - tells the operator of rows that are about to go, or that damage may have taken. */
+/* warnings.c - tells the operator of data that are about to go, or that are missing for now. */
 #include "server/statistics/statistician_private.h"
 
 #include "base/trace.h"
+#include "core/types/types_text.h"
+#include "front/take.h"
 #include "server/config/config_value.h"
 
 #include <stdio.h>
@@ -75,6 +77,34 @@ statistician_review_limits(struct server *s, bool is_confirmed)
     buf_fini(&text);
 }
 
+static const char *
+choose_joint(const struct buf *text)
+{
+    return text->n > 0 ? ". Also, " : "";
+}
+
+static void
+name_missing_readings(const struct server *s, struct buf *text)
+{
+    const struct statistics_status *status = &s->statistician->status;
+    char                            from[WALL_TEXT_BYTES], until[WALL_TEXT_BYTES];
+    if (!span_is_empty(status->damaged)) {
+        wall_text((struct wall){status->damaged.from}, from);
+        wall_text((struct wall){status->damaged.until}, until);
+        buf_sayf(text,
+                 "%ssome single readings between %s and %s were damaged, and neither the log nor a "
+                 "peer has supplied them so far. Their sums remain. Check the disk, and keep your "
+                 "older backups",
+                 choose_joint(text), from, until);
+    }
+    if (server_has_others(s) && status->hole_messages > 0 && fetching_state(s) == EXCHANGE_DONE)
+        buf_sayf(
+            text,
+            "%sthe single readings of %llu messages may be missing, and only brokers of version "
+            "0.3.0 or older are left to ask. Upgrade those brokers",
+            choose_joint(text), (unsigned long long)status->hole_messages);
+}
+
 void
 warnings_write(const struct server *s, char *to, size_t bytes)
 {
@@ -86,7 +116,8 @@ warnings_write(const struct server *s, char *to, size_t bytes)
                  "%s" STATISTICS_FILE " was damaged, and could not be read completely. It is kept "
                  "as " STATISTICS_FILE
                  ".damaged*, where no deletion reaches it. " STATISTICS_DAMAGE_ADVICE,
-                 text.n > 0 ? ". Also, " : "");
+                 choose_joint(&text));
+    name_missing_readings(s, &text);
     snprintf(to, bytes, "%.*s", STR_ARG(text.n > 0 ? buf_str(&text) : STR("")));
     buf_fini(&text);
 }

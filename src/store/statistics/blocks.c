@@ -163,8 +163,7 @@ blocks_list(struct statistics *st, const struct kept_topic *t, struct span times
 static void
 set_block_aside(struct statistics *st, const struct kept_topic *t, const struct listed_block *b)
 {
-    struct ids ids = {0};
-    char       time[WALL_TEXT_BYTES];
+    char time[WALL_TEXT_BYTES];
     wall_text((struct wall){b->times.from}, time);
     tracef(
         TRACE_ERROR,
@@ -172,15 +171,7 @@ set_block_aside(struct statistics *st, const struct kept_topic *t, const struct 
         "broker looks for them in its log and at its peers. Check the disk",
         STR_ARG(t->name), time);
     keeper_change(st, BIND(st, BLOCK_STAGE, b->id, STAGE_DAMAGED));
-    sqlite3_stmt *q = BIND(st, IDS_FROM, time_index(b->times.from, HOUR_MS));
-    while (keeper_next(st, q) &&
-           sqlite3_column_int64(q, 0) <= time_index(b->times.until - 1, HOUR_MS))
-        ids_add(&ids, keeper_id_range(q, 1));
-    sqlite3_reset(q);
-    ids_intersect(&ids, &st->seen);
-    IDS_EACH (r, &ids)
-        holes_add(st, *r);
-    ids_clear(&ids);
+    holes_add_damaged(st, b->times);
     st->state.damaged_blocks++;
     exchange_reset(st);
     follow_reread(st, -FAR_MS);

@@ -500,6 +500,7 @@ keeper_commit(struct statistics *st)
     note_finished_lsn(st); /* a failure closes the file, which takes that back */
     if (st->change_count == 0)
         return;
+    holes_review_damage(st);
     save_state(st);
     catalog_save_sizes(st);
     ageing_forecast(st);
@@ -635,23 +636,25 @@ statistics_status(const struct statistics *st)
     if (st->db)
         sqlite3_db_status(st->db, SQLITE_DBSTATUS_CACHE_MISS, &read_pages, &unused, 0);
     return (struct statistics_status){
-        .failure          = st->failure,
-        .is_repairing     = st->repair.phase != REPAIR_NONE || st->damaged,
-        .series_count     = st->fields.count,
-        .file_bytes       = (uint64_t)st->file_bytes,
-        .missed           = (uint64_t)st->state.missed,
-        .refused          = st->refused,
-        .counted_ms       = st->state.counted_ms,
-        .hole             = {st->state.hole_from_ms, st->state.hole_until_ms},
-        .hole_serial      = st->hole_serial,
-        .kept_file_count  = st->kept_file_count,
-        .limits           = keeper_limits(st),
-        .wanted           = st->state.wanted,
-        .is_rereading     = st->state.is_rereading != 0,
-        .is_refilling     = st->state.is_refilling != 0,
-        .skipped          = (uint64_t)st->state.skipped,
-        .hole_messages    = ids_size(&st->hole),
-        .damaged_blocks   = (uint64_t)st->state.damaged_blocks,
+        .failure         = st->failure,
+        .is_repairing    = st->repair.phase != REPAIR_NONE || st->damaged,
+        .series_count    = st->fields.count,
+        .file_bytes      = (uint64_t)st->file_bytes,
+        .missed          = (uint64_t)st->state.missed,
+        .refused         = st->refused,
+        .counted_ms      = st->state.counted_ms,
+        .hole            = {st->state.hole_from_ms, st->state.hole_until_ms},
+        .hole_serial     = st->hole_serial,
+        .kept_file_count = st->kept_file_count,
+        .limits          = keeper_limits(st),
+        .wanted          = st->state.wanted,
+        .is_rereading    = st->state.is_rereading != 0,
+        .is_refilling    = st->state.is_refilling != 0,
+        .skipped         = (uint64_t)st->state.skipped,
+        .hole_messages   = ids_size(&st->hole),
+        .damaged_blocks  = (uint64_t)st->state.damaged_blocks,
+        .damaged = span_common((struct span){st->state.damaged_from_ms, st->state.damaged_until_ms},
+                               SPAN_ALL),
         .block_bytes      = (uint64_t)st->block_bytes,
         .readings_days    = ageing_readings_days(st),
         .wait_ms          = st->state.wait_ms,

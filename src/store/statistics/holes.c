@@ -59,6 +59,48 @@ holes_close(struct statistics *st, const struct ids *asked, const struct ids *su
     ids_clear(&filled);
 }
 
+static void
+find_ids(struct statistics *st, struct span times, struct ids *ids)
+{
+    sqlite3_stmt *q = BIND(st, IDS_FROM, time_index(times.from, HOUR_MS));
+    while (keeper_next(st, q) && sqlite3_column_int64(q, 0) <= time_index(times.until - 1, HOUR_MS))
+        ids_add(ids, keeper_id_range(q, 1));
+    sqlite3_reset(q);
+}
+
+static struct span
+find_damaged_times(const struct statistics *st)
+{
+    return span_common((struct span){st->state.damaged_from_ms, st->state.damaged_until_ms},
+                       SPAN_ALL);
+}
+
+void
+holes_add_damaged(struct statistics *st, struct span times)
+{
+    struct ids ids = {0};
+    find_ids(st, times, &ids);
+    ids_intersect(&ids, &st->seen);
+    IDS_EACH (r, &ids)
+        holes_add(st, *r);
+    ids_clear(&ids);
+    times                      = span_hull(times, find_damaged_times(st));
+    st->state.damaged_from_ms  = times.from;
+    st->state.damaged_until_ms = times.until;
+}
+
+void
+holes_review_damage(struct statistics *st)
+{
+    struct ids ids = {0};
+    if (!span_is_empty(find_damaged_times(st)))
+        find_ids(st, find_damaged_times(st), &ids);
+    ids_intersect(&ids, &st->lacking);
+    if (ids.count == 0)
+        st->state.damaged_from_ms = st->state.damaged_until_ms = 0;
+    ids_clear(&ids);
+}
+
 void
 holes_forget_old(struct statistics *st)
 {

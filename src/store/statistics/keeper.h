@@ -122,6 +122,8 @@ struct stale {
     X(wait_ms) /* the running time after which `wanted` takes effect */                            \
     X(skipped)                                                                                     \
     X(damaged_blocks)                                                                              \
+    X(damaged_from_ms) /* the times of those whose readings may still be lacking */                \
+    X(damaged_until_ms)                                                                            \
     X(is_refilling)                                                                                \
     X(is_rereading)                                                                                \
     X(reread_until_ms) /* rereading takes all messages before this time */                         \
@@ -484,6 +486,10 @@ void holes_add(struct statistics *st, struct id_range r);
 void holes_fill(struct statistics *st, struct id_range r);
 /* Notes that all members were asked for some ids of the hole, and which ids they have supplied. */
 void holes_close(struct statistics *st, const struct ids *asked, const struct ids *supplied);
+/* Puts the ids of a damaged block with these times into the hole. */
+void holes_add_damaged(struct statistics *st, struct span times);
+/* Forgets such blocks when their readings are back, or would have aged out. */
+void holes_review_damage(struct statistics *st);
 /* Forgets the hours and streams of which nothing is left.  The buffer must be empty. */
 void holes_forget_old(struct statistics *st);
 /* Has all members asked again. */
