@@ -205,9 +205,6 @@ a_hidden_number_returns_with_its_series(void **state)
 static void
 start_from_version_1(struct site *f)
 {
-    static const char tables[] =
-#include "statistics.inc"
-        ;
     static const char rows[] =
         "PRAGMA application_id = 0x48727374; PRAGMA user_version = 1;"
         "CREATE TABLE statistics_late (step);"
@@ -215,6 +212,8 @@ start_from_version_1(struct site *f)
         "INSERT INTO statistics_series VALUES (1, 't', NULL, 19999, 19999, 0), (2, 't', '', 19999, "
         "19999, 0);"
         "INSERT INTO statistics_hours VALUES (19999, 2, 0, 3, 1, 4, 7, 4, 0)";
+    const char *additions = strstr(statistics_schema, "CREATE TABLE statistics_blocks");
+    char *tables = sqlite3_mprintf("%.*s", (int)(additions - statistics_schema), statistics_schema);
     sqlite3 *db;
     site_stop(f);
     assert_int_equal(unlink(f->path), 0);
@@ -222,6 +221,7 @@ start_from_version_1(struct site *f)
     assert_int_equal(sqlite3_exec(db, tables, NULL, NULL, NULL), SQLITE_OK);
     assert_int_equal(sqlite3_exec(db, rows, NULL, NULL, NULL), SQLITE_OK);
     sqlite3_close(db);
+    sqlite3_free(tables);
     site_restart(f);
     assert_int_equal(site_query(f, "PRAGMA user_version"), 2);
 }
