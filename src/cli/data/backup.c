@@ -26,6 +26,7 @@ static const struct option_row rows[] = {
     CLI_CONFIG_ROW,
     {"force", OPTION_FLAG, NULL, "", "replace FILE if it exists"},
     {"damaged", OPTION_FLAG, NULL, "", "keep the copy even if the log is damaged"},
+    {"no-readings", OPTION_FLAG, NULL, "", "of the statistics, copy only the sums"},
     {"quiet", OPTION_FLAG, NULL, "", "write only problems"},
 };
 static const struct command_line usage = {
@@ -187,10 +188,12 @@ cli_backup(int argc, char **argv)
         return EXIT_ERROR;
     bool ok = new_file_open(&to, NAME, path, options_flag(&o, "force"));
     if (ok) {
-        to.is_quiet = quiet;
+        to.is_quiet         = quiet;
+        from.omits_readings = options_flag(&o, "no-readings");
         request_commit(&from);
         ok = !is_in_use(&to) && data_file_copy(&copy, &from, &to, options_flag(&o, "damaged"));
-        ok = ok && (!from.has_lost_rows || keep_earlier_backup(&to));
+        ok = ok && ((!from.has_lost_rows && copy.statistics.damaged_blocks == 0) ||
+                    keep_earlier_backup(&to));
         ok = ok && (is_pipe ? send_to_stdout(to.fd, quiet) : new_file_finish(&to));
         new_file_close(&to);
     }

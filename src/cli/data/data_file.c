@@ -109,7 +109,8 @@ data_file_check_statistics(struct data_file *d, const char *path, bool is_backup
 {
     struct buf problem = {0};
     return finish_step(d, d->path,
-                       bundle_check(path, !is_backup, on_fault, d, &d->statistics, &problem),
+                       bundle_check(path, is_backup ? BUNDLE_BLOCKS : BUNDLE_PAGES, on_fault, d,
+                                    &d->statistics, &problem),
                        &problem);
 }
 
@@ -124,8 +125,10 @@ has_room(const struct data_file *from, const struct new_file *to)
     struct stat    st;
     char           statistics[PATH_MAX];
     uint64_t       want = whole_bytes(from->whole);
-    if (data_file_find_statistics(from->path, statistics) && stat(statistics, &st) == 0)
-        want += (uint64_t)st.st_size;
+    if (data_file_find_statistics(from->path, statistics) && stat(statistics, &st) == 0) {
+        uint64_t omitted = from->omits_readings ? bundle_block_bytes(statistics) : 0;
+        want += (uint64_t)st.st_size > omitted ? (uint64_t)st.st_size - omitted : 0;
+    }
     if (fstatvfs(to->fd, &fs) != 0 || (uint64_t)fs.f_bavail * fs.f_frsize >= want)
         return true;
     fprintf(stderr,
@@ -148,20 +151,27 @@ add_statistics(struct data_file *from, const char *statistics, const struct new_
                bool accept_damage, struct buf *problem)
 {
     struct bundle_report found = {0};
-    enum err             e     = bundle_pack(statistics, to->temp, problem);
+    enum err e = from->omits_readings ? ERR_OK : bundle_pack(statistics, to->temp, problem);
+    bool     has_lost_blocks = e == ERR_CORRUPT;
+    if (from->omits_readings || has_lost_blocks) {
+        buf_reset(problem);
+        e = bundle_pack_rows(statistics, to->temp, problem);
+    }
     if (e == ERR_OK)
-        e = bundle_check(to->temp, false, ignore_fault, NULL, &found, problem);
+        e = bundle_check(to->temp, BUNDLE_ROWS, ignore_fault, NULL, &found, problem);
     bool is_left_out = e == ERR_CORRUPT || (found.faults > 0 && !accept_damage);
     if (is_left_out)
         e = bundle_unpack(to->temp, statistics, false, problem);
-    from->has_lost_rows = is_left_out || found.faults > 0 || bundle_may_lack_rows(statistics);
+    from->has_lost_rows =
+        is_left_out || has_lost_blocks || found.faults > 0 || bundle_may_lack_rows(statistics);
     progress_clear(&from->progress);
     if (from->has_lost_rows)
         fprintf(stderr,
                 "hearsay %s: warning: '%s' %s. Keep your earlier backups, and check the disk\n",
                 to->command, statistics,
-                is_left_out ? "is damaged, so the copy has the log, but no statistics"
-                            : "was damaged, so the statistics in the copy may lack rows");
+                is_left_out       ? "is damaged, so the copy has the log, but no statistics"
+                : has_lost_blocks ? "is damaged, so the copy has its sums, but no single readings"
+                                  : "was damaged, so the statistics in the copy may lack rows");
     return e;
 }
 
@@ -228,6 +238,10 @@ data_file_copy(struct data_file *d, struct data_file *from, struct new_file *to,
     *d = (struct data_file){.command = to->command, .is_quiet = to->is_quiet};
     snprintf(d->path, sizeof d->path, "%s", from ? from->path : "standard input");
     buf_init(&problem, 0);
+    if (!from && bundle_needs_mending(to->temp) &&
+        !finish_step(d, d->path, bundle_mend(to->temp, &problem), &problem))
+        return false;
+    buf_init(&problem, 0);
     bool is =
         finish_step(d, d->path,
                     whole_open(&d->whole, to->temp, from ? WHOLE_COPIED : WHOLE_ALONE, &problem),
@@ -236,6 +250,11 @@ data_file_copy(struct data_file *d, struct data_file *from, struct new_file *to,
     data_file_close(d);
     is = is && (d->found.faults > 0 || data_file_check_statistics(d, to->temp, true));
     d->found.faults += d->statistics.faults;
+    if (is && d->statistics.damaged_blocks > 0)
+        fprintf(stderr,
+                "hearsay %s: warning: damaged blocks: %llu. The copy has their sums, and all other "
+                "readings. Keep your earlier backups, and check the disk\n",
+                to->command, (unsigned long long)d->statistics.damaged_blocks);
     if (is && d->found.faults > 0)
         fprintf(stderr, "hearsay %s: faults in the %s: %llu; %s\n", to->command,
                 d->statistics.faults > 0 ? "statistics" : "log",
@@ -269,7 +288,8 @@ data_file_describe(const struct data_file *d, char text[200])
         n += snprintf(text + n, 200 - (size_t)n, ", from %s to %s UTC", show_time(f->first, first),
                       show_time(f->last, last));
     if (d->statistics.has_statistics)
-        snprintf(text + n, 200 - (size_t)n, ", and statistics of %llu series",
-                 (unsigned long long)d->statistics.series_count);
+        snprintf(text + n, 200 - (size_t)n, ", and statistics of %llu series with %llu readings",
+                 (unsigned long long)d->statistics.series_count,
+                 (unsigned long long)d->statistics.reading_count);
     return text;
 }

@@ -25,8 +25,9 @@ struct data_file {
     struct bundle_report statistics; /* its faults are not in `found` */
     const char          *activity;   /* label of the progress line, such as "checking" */
     struct progress      progress;
-    bool                 is_quiet;      /* suppresses the progress line */
-    bool                 has_lost_rows; /* damage may have kept statistics out of its last copy */
+    bool                 is_quiet;       /* suppresses the progress line */
+    bool                 has_lost_rows;  /* damage may have kept statistics out of its last copy */
+    bool                 omits_readings; /* set by the caller: its copies get only the rows */
 };
 
 /* Initialises `d`, and opens a database for reading.  The database's broker may be running: each

@@ -146,6 +146,9 @@ install_backup(const struct options *o, const char *dir, struct data_file *d)
     snprintf(wal, sizeof wal, "%s/broker.db-wal", dir);
     if (!force && stat(path, &st) != 0 && !may_remove_wal(wal))
         return false;
+    /* SQLite would not copy such a file, so it is copied byte by byte, and then mended. */
+    if (!is_input && bundle_needs_mending(o->operand[0]))
+        is_input = freopen(o->operand[0], "r", stdin) != NULL;
     if (!is_input && !data_file_open(&from, NAME, o->operand[0], options_flag(o, "quiet")))
         return false;
     bool ok = new_file_open(&to, NAME, path, force);

@@ -58,6 +58,13 @@ cli_verify(int argc, char **argv)
             ": faults in the statistics: %llu. A broker that meets one copies the readable rows "
             "into a new file, and gets the others from its log and its peers\n",
             (unsigned long long)d.statistics.faults);
+    if (d.statistics.damaged_blocks > 0)
+        fprintf(stderr,
+                "hearsay " NAME
+                ": damaged blocks: %llu, of which the broker has set %llu aside. Their sums stay, "
+                "and a broker that meets one looks for its readings in its log and at its peers\n",
+                (unsigned long long)d.statistics.damaged_blocks,
+                (unsigned long long)d.statistics.known_blocks);
     if (d.found.expiring > 0)
         fprintf(stderr,
                 "hearsay " NAME ": warning: this version would hide %llu message%s as expired now, "
@@ -73,9 +80,10 @@ cli_verify(int argc, char **argv)
                 d.path, (unsigned long long)d.found.faults);
         return EXIT_ERROR;
     }
-    if (d.statistics.faults > 0)
+    if (d.statistics.faults > 0 || d.statistics.damaged_blocks > d.statistics.known_blocks)
         return EXIT_ERROR;
     if (!quiet)
-        printf("%s: %s; no damage\n", d.path, data_file_describe(&d, text));
+        printf("%s: %s; no %sdamage\n", d.path, data_file_describe(&d, text),
+               d.statistics.known_blocks > 0 ? "new " : "");
     return cli_finish(NAME);
 }

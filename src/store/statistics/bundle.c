@@ -16,27 +16,46 @@ enum { BUSY_MS = 10000, FILE_MODE = 0640, FAULTS_REPORTED_MAX = 20, WRITE_VERSIO
     "INSERT INTO main.statistics_" name " (" columns ") SELECT " columns                           \
     " FROM source.statistics_" name ";"
 #define VALUES "count, min, max, sum, last, last_age"
+#define FIGURES "first, first_age, area, covered_ms, has_ended, rise, rise_max, falls"
+#define INDEXED                                                                                    \
+    "id, day, topic, from_ms, until_ms, stage, age_day" /* the columns of statistics_places */
 
-static const char copy_any[] =
-    COPY("state", "name, value") COPY("series", "id, topic, field, first_day, last_day, is_partial")
-        COPY("steps", "step, series, " VALUES) COPY("stale", "topic, from_ms, until_ms, is_pause")
-            COPY("deletions", "id");
-static const char copy_version_1[] =
-    COPY("hours", "day, series, hour, " VALUES) "UPDATE main.statistics_state SET value = 2 WHERE "
-                                                "name = 'version';";
-static const char copy_version_2[] =
-    COPY("hours", "day, series, hour, " VALUES
-                  ", first, first_age, area, covered_ms, has_ended, rise, rise_max, falls")
-        COPY("blocks", "id, day, topic, from_ms, until_ms, stage, age_day, expires_ms, data")
-            COPY("untidy", "day") COPY("ids", "hour, stream, first, last")
-                COPY("sizes", "topic, bytes");
+/* SALVAGED_BLOCKS is slower, and gives the blocks in unreadable pages no bytes.  They then count as
+ * damaged, so a broker looks for their readings in its log and at its peers. */
+enum content { OLD_ROWS = 1, ROWS = 2, BLOCKS = 4, SALVAGED_BLOCKS = 8 };
+enum { WITH_READINGS = BLOCKS | SALVAGED_BLOCKS, ALWAYS = OLD_ROWS | ROWS | WITH_READINGS };
 
-#define EACH_TABLE(X)                                                                              \
-    X("state")                                                                                     \
-    X("series")                                                                                    \
-    X("steps") X("hours") X("late") X("stale") X("deletions") X("blocks") X("untidy") X("ids")     \
-        X("sizes")
-#define DROP_TABLE(name) "DROP TABLE IF EXISTS main.statistics_" name ";"
+static const struct {
+    unsigned    contents;
+    const char *text;
+} copy_steps[] = {
+    {ALWAYS, COPY("state", "name, value")},
+    {ALWAYS, COPY("series", "id, topic, field, first_day, last_day, is_partial")},
+    {ALWAYS, COPY("steps", "step, series, " VALUES)},
+    {ALWAYS, COPY("stale", "topic, from_ms, until_ms, is_pause")},
+    {ALWAYS, COPY("deletions", "id")},
+    {OLD_ROWS, COPY("hours", "day, series, hour, " VALUES)},
+    {OLD_ROWS, "UPDATE main.statistics_state SET value = 2 WHERE name = 'version'"},
+    {ROWS | WITH_READINGS, COPY("hours", "day, series, hour, " VALUES ", " FIGURES)},
+    /* A broker that misses this row builds blocks from its log. */
+    {ROWS, "DELETE FROM main.statistics_state WHERE name = 'ids'"},
+    {WITH_READINGS, COPY("untidy", "day")},
+    {WITH_READINGS, COPY("ids", "hour, stream, first, last")},
+    {WITH_READINGS, COPY("sizes", "topic, bytes, points_until")},
+    {BLOCKS, COPY("blocks", INDEXED ", expires_ms, data")},
+    {SALVAGED_BLOCKS,
+     "INSERT INTO main.statistics_blocks (" INDEXED ", expires_ms, data) SELECT " INDEXED
+     ", iif(is_readable(id), expires_ms, NULL), iif(is_readable(id), data, x'')"
+     " FROM source.statistics_blocks INDEXED BY statistics_places ORDER BY day, topic"},
+    {ALWAYS, "COMMIT"},
+};
+
+#define DROP(name) "DROP TABLE IF EXISTS main.statistics_" name ";"
+#define DROP_ROWS DROP("steps") DROP("hours") DROP("late") DROP("stale") DROP("deletions")
+#define DROP_BLOCKS DROP("blocks") DROP("untidy") DROP("ids") DROP("sizes")
+#define DROP_ALL                                                                                   \
+    "DROP VIEW statistics; DROP VIEW statistics_keys;" DROP("state") DROP("series")                \
+        DROP_ROWS DROP_BLOCKS
 
 static enum err
 explain(sqlite3 *db, int rc, struct buf *problem)
@@ -86,29 +105,75 @@ find_tables(sqlite3 *db, bool *has_tables)
     return rc;
 }
 
+/* Returns the only value of a query, or 0 after any error. */
+static uint64_t
+ask_file(const char *path, const char *text)
+{
+    sqlite3 *db     = NULL;
+    uint64_t number = 0;
+    if (open_file(path, SQLITE_OPEN_READONLY, &db) == SQLITE_OK)
+        (void)read_number(db, text, &number);
+    sqlite3_close(db);
+    return number;
+}
+
 /* A failure leaves the target as it was.  The journal stays small, since the rows go to new pages.
  */
 static int
-copy_tables(sqlite3 *db, const char *source)
+copy_content(sqlite3 *db, enum content content)
 {
     uint64_t version = 0;
-    char    *text =
-        sqlite3_mprintf("PRAGMA main.journal_mode = MEMORY; ATTACH %Q AS source; BEGIN; %s %s",
-                        source, statistics_schema, copy_any);
-    int rc = text ? sqlite3_exec(db, text, NULL, NULL, NULL) : SQLITE_NOMEM;
-    sqlite3_free(text);
+    int      rc      = sqlite3_exec(db, "BEGIN", NULL, NULL, NULL);
+    if (rc == SQLITE_OK)
+        rc = sqlite3_exec(db, statistics_schema, NULL, NULL, NULL);
     if (rc == SQLITE_OK)
         rc = read_number(
             db, "SELECT max(value) FROM source.statistics_state WHERE name = 'version'", &version);
-    if (rc == SQLITE_OK)
-        rc = sqlite3_exec(db, version == 1 ? copy_version_1 : copy_version_2, NULL, NULL, NULL);
-    if (rc == SQLITE_OK)
-        rc = sqlite3_exec(db, "COMMIT", NULL, NULL, NULL);
+    for (size_t i = 0; rc == SQLITE_OK && i < sizeof copy_steps / sizeof *copy_steps; i++)
+        if (copy_steps[i].contents & (version == 1 ? OLD_ROWS : content))
+            rc = sqlite3_exec(db, copy_steps[i].text, NULL, NULL, NULL);
     return rc;
 }
 
-enum err
-bundle_pack(const char *statistics, const char *backup, struct buf *problem)
+/* The probe has a connection of its own, since a transaction that has met damage cannot commit. */
+static void
+probe_block(sqlite3_context *call, int count, sqlite3_value **id)
+{
+    sqlite3_stmt *probe = sqlite3_user_data(call);
+    (void)count;
+    sqlite3_bind_value(probe, 1, *id);
+    int rc = sqlite3_step(probe);
+    sqlite3_result_int(call, rc == SQLITE_DONE ||
+                                 (rc == SQLITE_ROW && sqlite3_column_bytes(probe, 0) > 0));
+    sqlite3_reset(probe);
+}
+
+static int
+copy_tables(sqlite3 *db, const char *source, enum content content)
+{
+    sqlite3      *reader = NULL;
+    sqlite3_stmt *probe  = NULL;
+    char *text = sqlite3_mprintf("PRAGMA main.journal_mode = MEMORY; ATTACH %Q AS source", source);
+    int   rc   = text ? sqlite3_exec(db, text, NULL, NULL, NULL) : SQLITE_NOMEM;
+    sqlite3_free(text);
+    if (rc == SQLITE_OK)
+        rc = copy_content(db, content);
+    if (content == BLOCKS &&
+        (rc == SQLITE_CORRUPT || rc == SQLITE_CONSTRAINT || rc == SQLITE_IOERR) &&
+        open_file(source, SQLITE_OPEN_READONLY, &reader) == SQLITE_OK &&
+        sqlite3_prepare_v2(reader, "SELECT data FROM statistics_blocks WHERE id = ?", -1, &probe,
+                           NULL) == SQLITE_OK) {
+        (void)sqlite3_exec(db, "ROLLBACK", NULL, NULL, NULL);
+        sqlite3_create_function(db, "is_readable", 1, SQLITE_UTF8, probe, probe_block, NULL, NULL);
+        rc = copy_content(db, SALVAGED_BLOCKS);
+    }
+    sqlite3_finalize(probe);
+    sqlite3_close(reader);
+    return rc;
+}
+
+static enum err
+pack_content(const char *statistics, const char *backup, enum content content, struct buf *problem)
 {
     sqlite3 *db         = NULL;
     bool     has_tables = false;
@@ -116,10 +181,28 @@ bundle_pack(const char *statistics, const char *backup, struct buf *problem)
     if (rc == SQLITE_OK)
         rc = find_tables(db, &has_tables);
     if (rc == SQLITE_OK && !has_tables)
-        rc = copy_tables(db, statistics);
+        rc = copy_tables(db, statistics, content);
     enum err e = explain(db, rc, problem);
     sqlite3_close(db);
     return e;
+}
+
+enum err
+bundle_pack(const char *statistics, const char *backup, struct buf *problem)
+{
+    return pack_content(statistics, backup, BLOCKS, problem);
+}
+
+enum err
+bundle_pack_rows(const char *statistics, const char *backup, struct buf *problem)
+{
+    return pack_content(statistics, backup, ROWS, problem);
+}
+
+uint64_t
+bundle_block_bytes(const char *statistics)
+{
+    return ask_file(statistics, "SELECT total(bytes) FROM statistics_sizes");
 }
 
 bool
@@ -163,7 +246,7 @@ write_statistics(const char *backup, const char *statistics, struct buf *problem
     if (db && rc == SQLITE_OK)
         rc = sqlite3_exec(db, pragmas, NULL, NULL, NULL);
     if (db && rc == SQLITE_OK)
-        rc = copy_tables(db, backup);
+        rc = copy_tables(db, backup, BLOCKS);
     enum err e = explain(db, rc, problem);
     sqlite3_close(db);
     snprintf(side, sizeof side, "%s" DAMAGED_SUFFIX, statistics);
@@ -205,9 +288,8 @@ bundle_unpack(const char *backup, const char *statistics, bool is_wanted, struct
     if (e == ERR_OK)
         e = explain(db,
                     sqlite3_exec(db,
-                                 "PRAGMA secure_delete = FAST; BEGIN; DROP VIEW statistics; DROP "
-                                 "VIEW statistics_keys;" EACH_TABLE(
-                                     DROP_TABLE) "PRAGMA incremental_vacuum; COMMIT",
+                                 "PRAGMA secure_delete = FAST; BEGIN;" DROP_ALL
+                                 "PRAGMA incremental_vacuum; COMMIT",
                                  NULL, NULL, NULL),
                     problem);
     sqlite3_close(db);
@@ -227,6 +309,41 @@ bundle_is_backup(const char *path)
     return is_read && version == 1;
 }
 
+/* ---- mending ---- */
+
+bool
+bundle_needs_mending(const char *backup)
+{
+    return bundle_is_backup(backup) &&
+           ask_file(backup, "SELECT value FROM statistics_state WHERE name = 'version'") ==
+               STATISTICS_VERSION &&
+           !ask_file(
+               backup,
+               "SELECT integrity_check = 'ok' FROM pragma_integrity_check('statistics_blocks')");
+}
+
+/* SQLite can neither copy nor drop a table with a damaged page, but it can forget the table. */
+enum err
+bundle_mend(const char *backup, struct buf *problem)
+{
+    static const char forget[] = "PRAGMA writable_schema = ON;"
+                                 "DELETE FROM sqlite_schema WHERE tbl_name GLOB 'statistics*';"
+                                 "PRAGMA writable_schema = RESET; VACUUM";
+    char              saved[PATH_MAX - sizeof DAMAGED_SUFFIX];
+    sqlite3          *db = NULL;
+    snprintf(saved, sizeof saved, "%s.statistics", backup);
+    enum err e = write_statistics(backup, saved, problem);
+    if (e != ERR_OK)
+        return e;
+    int rc = open_file(backup, SQLITE_OPEN_READWRITE, &db);
+    e = explain(db, rc == SQLITE_OK ? sqlite3_exec(db, forget, NULL, NULL, NULL) : rc, problem);
+    sqlite3_close(db);
+    if (e == ERR_OK)
+        e = bundle_pack(saved, backup, problem);
+    unlink(saved);
+    return e;
+}
+
 /* ---- checking ---- */
 
 struct checker {
@@ -237,7 +354,7 @@ struct checker {
 };
 
 static void
-report_fault(struct checker *c, const char *text, uint64_t count)
+print_fault(struct checker *c, const char *text, uint64_t count)
 {
     char line[300];
     snprintf(line, sizeof line,
@@ -246,8 +363,14 @@ report_fault(struct checker *c, const char *text, uint64_t count)
     for (char *at = line; *at != '\0'; at++)
         if (*at < ' ' || *at > '~')
             *at = ' ';
-    if (c->found->faults < FAULTS_REPORTED_MAX)
+    if (c->found->faults + c->found->damaged_blocks < FAULTS_REPORTED_MAX)
         c->fault(c->ctx, line);
+}
+
+static void
+report_fault(struct checker *c, const char *text, uint64_t count)
+{
+    print_fault(c, text, count);
     c->found->faults += count;
 }
 
@@ -289,8 +412,41 @@ check_rows(struct checker *c, const char *text)
     return rc == SQLITE_ROW ? SQLITE_OK : rc;
 }
 
+static int
+check_blocks(struct checker *c)
+{
+    static const char text[] =
+        "SELECT data, from_ms, until_ms, stage, day, s.topic, printf('the block with readings from "
+        "%s UTC is damaged, in the topic %Q', "
+        "datetime(from_ms / 1000, 'unixepoch'), s.topic) FROM statistics_blocks b LEFT JOIN "
+        "statistics_series s ON s.id = b.topic";
+    struct block_coder *coder = block_coder_new();
+    struct samples      list  = {0};
+    sqlite3_stmt       *q     = NULL;
+    int                 rc    = sqlite3_prepare_v2(c->db, text, -1, &q, NULL);
+    while ((rc == SQLITE_OK || rc == SQLITE_ROW) && (rc = sqlite3_step(q)) == SQLITE_ROW) {
+        samples_reset(&list);
+        if (block_decode(coder, keeper_text(q, 0), (struct field_choice){0}, &list) == ERR_OK &&
+            list.count > 0 && list.at->ms == sqlite3_column_int64(q, 1) &&
+            list.at[list.count - 1].ms + 1 == sqlite3_column_int64(q, 2) &&
+            time_index(list.at->ms, DAY_MS) == sqlite3_column_int64(q, 4) &&
+            keeper_text(q, 5).n > 0) {
+            for (size_t i = 0; i < list.count; i++)
+                c->found->reading_count += list.at[i].count;
+            continue;
+        }
+        print_fault(c, (const char *)sqlite3_column_text(q, 6), 1);
+        c->found->damaged_blocks++;
+        c->found->known_blocks += sqlite3_column_int(q, 3) == STAGE_DAMAGED;
+    }
+    sqlite3_finalize(q);
+    samples_fini(&list);
+    block_coder_free(coder);
+    return rc == SQLITE_DONE ? SQLITE_OK : rc;
+}
+
 enum err
-bundle_check(const char *path, bool checks_pages, void (*fault)(void *ctx, const char *line),
+bundle_check(const char *path, enum bundle_depth depth, void (*fault)(void *ctx, const char *line),
              void *ctx, struct bundle_report *found, struct buf *problem)
 {
     struct checker c = {NULL, fault, ctx, found};
@@ -300,7 +456,7 @@ bundle_check(const char *path, bool checks_pages, void (*fault)(void *ctx, const
         rc = sqlite3_exec(c.db, "BEGIN", NULL, NULL, NULL);
     if (rc == SQLITE_OK)
         rc = find_tables(c.db, &found->has_statistics);
-    if (rc == SQLITE_OK && checks_pages)
+    if (rc == SQLITE_OK && depth == BUNDLE_PAGES)
         rc = check_pages(&c);
     if (rc == SQLITE_OK && found->has_statistics)
         rc = read_number(c.db, "SELECT count(field) FROM statistics_series", &found->series_count);
@@ -308,6 +464,12 @@ bundle_check(const char *path, bool checks_pages, void (*fault)(void *ctx, const
         rc = check_rows(&c, COUNT_ROWS("statistics_steps"));
     if (rc == SQLITE_OK && found->has_statistics)
         rc = check_rows(&c, COUNT_ROWS("statistics_hours"));
+    uint64_t version = 0;
+    if (rc == SQLITE_OK && found->has_statistics && depth != BUNDLE_ROWS)
+        rc = read_number(c.db, "SELECT max(value) FROM statistics_state WHERE name = 'version'",
+                         &version);
+    if (rc == SQLITE_OK && version == STATISTICS_VERSION)
+        rc = check_blocks(&c);
     enum err e = explain(c.db, rc, problem);
     if (e == ERR_CORRUPT) {
         report_fault(&c, sqlite3_errmsg(c.db), 1);

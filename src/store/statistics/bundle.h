@@ -15,6 +15,9 @@
 /* Adds a snapshot of the file `statistics`, whose broker may be running, to the backup.  It does
  * nothing if the backup has statistics already.  After CORRUPT, the backup is as it was. */
 MUST_USE enum err bundle_pack(const char *statistics, const char *backup, struct buf *problem);
+/* Does the same without the readings, which saves about bundle_block_bytes(). */
+MUST_USE enum err bundle_pack_rows(const char *statistics, const char *backup, struct buf *problem);
+uint64_t          bundle_block_bytes(const char *statistics);
 /* Returns true if a damaged file beside `statistics` may have rows that this file lacks. */
 bool bundle_may_lack_rows(const char *statistics);
 /* Removes the statistics from the backup, if it has any.  With `is_wanted`, they first replace the
@@ -23,15 +26,24 @@ MUST_USE enum err bundle_unpack(const char *backup, const char *statistics, bool
                                 struct buf *problem);
 /* Returns true if no broker has run on this broker.db since it was made as a copy. */
 bool bundle_is_backup(const char *path);
+/* Returns true if SQLite finds damage in the pages of a backup's blocks. */
+bool bundle_needs_mending(const char *backup);
+/* Rewrites such a backup, so that only the blocks in these pages are damaged.  Use it on a copy. */
+MUST_USE enum err bundle_mend(const char *backup, struct buf *problem);
 
 struct bundle_report {
     bool     has_statistics;
-    uint64_t series_count, row_count, faults;
+    uint64_t series_count, row_count, reading_count, faults;
+    /* These are not among the faults, since each costs only its own readings. */
+    uint64_t damaged_blocks, known_blocks; /* the latter: those that a broker has set aside */
 };
 
-/* Checks the rows in a statistics.db or in a backup, and with `checks_pages` also SQLite's pages.
+/* Each includes the checks before it. */
+enum bundle_depth { BUNDLE_ROWS, BUNDLE_BLOCKS, BUNDLE_PAGES };
+
+/* Checks a statistics.db, or the statistics in a backup.
  * Damage is no error: fault() gets a line for each of the first faults. */
-MUST_USE enum err bundle_check(const char *path, bool                            checks_pages,
+MUST_USE enum err bundle_check(const char *path, enum bundle_depth               depth,
                                void (*fault)(void *ctx, const char *line), void *ctx,
                                struct bundle_report *found, struct buf *problem);
 

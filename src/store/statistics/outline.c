@@ -6,6 +6,8 @@
 static const char query[] = "SELECT count(*) || ' series' || coalesce("
                             "' from ' || date(min(first_day) * 86400, 'unixepoch') || "
                             "' to ' || date(max(last_day) * 86400, 'unixepoch'), '') "
+                            "|| iif(count(*) > 0 AND 'ids' NOT IN (SELECT name FROM "
+                            "statistics_state), ', without readings', '') "
                             "FROM statistics_series WHERE field IS NOT NULL";
 
 bool
