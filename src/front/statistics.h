@@ -42,6 +42,19 @@ struct series_lister {
 MUST_USE enum err server_list_series(struct conn *c, struct str filter, struct str from,
                                      struct series_lister *lister);
 
+/* The members are those of store/statistics/export.h, and are borrowed for the call. */
+struct export_result {
+    enum err    err;
+    struct str  blocks, bookmark;
+    struct span bare;
+};
+typedef void export_done(struct conn *c, const struct export_result *result);
+
+/* Reads a page of the readings that the client may read.  `done` follows in a later turn, unless
+ * the connection closes.  The result is as above. */
+MUST_USE enum err server_export_readings(struct conn *c, struct str filter, struct span times,
+                                         struct str bookmark, export_done *done);
+
 struct import_result {
     /* PROTO: the page is malformed.  BUSY: the statistics lag or are being repaired, so try again.
      * FULL or IO: they cannot be written. */

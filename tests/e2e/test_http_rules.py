@@ -31,6 +31,7 @@ ASKED = {
     "GET /series/{filter}": ("/series/rules/a", "", None, 200),
     "GET /series": ("/series", "", None, 409),
     "POST /series": ("/series", "", "", 409),
+    "GET /readings": ("/readings", "", None, 409),
     "POST /readings": ("/readings", "", "", 409),
     "GET /query": ("/query?q=SHOW+DATABASES", "", None, 200),
     "POST /query": ("/query?q=SHOW+DATABASES", "", "", 200),

@@ -188,6 +188,7 @@ def read_series(scene, path):
 
 
 @row("HTTP GET /series", SUBSCRIBE, path="/series?filter={name}/%23")
+@row("HTTP GET /readings", SUBSCRIBE, path="/readings?filter={name}/%23")
 def list_series(scene, path):
     ask(scene.broker, "POST", "/topics/" + scene.topic, json.dumps({scene.message: 1}))
     client = scene.http()

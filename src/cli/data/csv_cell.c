@@ -52,3 +52,24 @@ csv_unescape_cell(const struct cell *c, struct buf *out)
         i += c->is_quoted && c->text.p[i] == '"';
     }
 }
+
+void
+csv_append_cell(struct buf *out, struct str text)
+{
+    uint8_t *room;
+    size_t   bytes = 0;
+    CHECK(buf_room(out, 2 * text.n + 2, &room) == ERR_OK);
+    room[bytes++] = '"';
+    for (size_t n; text.n > 0; text = str_cut(text, n + 1, text.n)) {
+        n = formula_part_bytes(text);
+        if (formula_begins(str_cut(text, 0, n)))
+            room[bytes++] = '\'';
+        for (size_t i = 0; i <= n && i < text.n; i++) {
+            room[bytes++] = text.p[i];
+            if (text.p[i] == '"')
+                room[bytes++] = '"';
+        }
+    }
+    room[bytes++] = '"';
+    buf_grew(out, bytes);
+}

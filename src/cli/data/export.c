@@ -4,7 +4,8 @@
 #include "base/utf8.h"
 #include "cli/args/range_options.h"
 #include "cli/cli.h"
-#include "cli/data/formula.h"
+#include "cli/data/csv_cell.h"
+#include "cli/data/export_history.h"
 #include "cli/data/new_file.h"
 #include "cli/print/plain.h"
 #include "cli/print/progress.h"
@@ -27,6 +28,8 @@ static const struct option_row rows[] = {
     RANGE_ROWS,
     {"csv", OPTION_FLAG, NULL, "",
      "write a table for spreadsheets instead, with topic, type and body"},
+    {"history", OPTION_FLAG, NULL, "", "write the readings of the statistics instead, as a table"},
+    {"line-protocol", OPTION_FLAG, NULL, "", "with --history: write InfluxDB's line protocol"},
     {"force", OPTION_FLAG, NULL, "", "replace FILE if it exists"},
     {"quiet", OPTION_FLAG, NULL, "", "write only problems to standard error"},
 };
@@ -41,19 +44,13 @@ static const struct command_line usage = {
     .operands_max = 1,
     .examples     = "  hearsay export messages.ndjson\n"
                     "  hearsay export --since yesterday --until today yesterday.ndjson\n"
-                    "  hearsay export --topic 'sensors/#' --csv > sensors.csv\n",
+                    "  hearsay export --topic 'sensors/#' --csv > sensors.csv\n"
+                    "  hearsay export --history --topic 'home/#' --since 1y readings.csv\n",
     CLI_ROWS(rows),
 };
 
 enum { OUT_BYTES = 64 << 10 };
 
-struct sink {
-    const struct new_file *file; /* NULL for standard output */
-    bool                   is_terminal;
-    struct buf             out;
-};
-
-/* Writes the buffered output.  On failure, it prints the reason and returns false. */
 static bool
 flush_output(struct sink *s)
 {
@@ -107,17 +104,6 @@ static const char *const column[] = {"time", "topic", "id", "type", "body", "bod
 enum { COLUMNS = sizeof column / sizeof *column };
 
 static void
-append_cell(struct sink *s, struct str cell)
-{
-    append_text(s, formula_begins(cell) ? STR("'") : STR(""));
-    for (size_t end; cell.n > 0; cell = str_cut(cell, end + 1, cell.n)) {
-        end = str_index(cell, '"');
-        append_text(s, str_cut(cell, 0, end));
-        append_text(s, end < cell.n ? STR("\"\"") : STR(""));
-    }
-}
-
-static void
 append_field(struct sink *s, const struct json_value *value)
 {
     struct str text = {0};
@@ -126,14 +112,7 @@ append_field(struct sink *s, const struct json_value *value)
     buf_init(&plain, 0);
     if (value && json_text(value, room, &text)) {
         plain_add(&plain, text, PLAIN_TEXT);
-        text = buf_str(&plain);
-        append_text(s, STR("\""));
-        for (size_t n; text.n > 0; text = str_cut(text, n + 1, text.n)) {
-            n = formula_part_bytes(text);
-            append_cell(s, str_cut(text, 0, n));
-            append_text(s, str_cut(text, n, n + 1));
-        }
-        append_text(s, STR("\""));
+        csv_append_cell(&s->out, buf_str(&plain));
     }
     buf_fini(&plain);
     mem_free(room);
@@ -190,19 +169,46 @@ write_all(struct source *from, struct sink *to, const struct options *o)
     return code;
 }
 
+static int
+export_messages(const struct options *o, struct hearsay *h, const struct range_options *part,
+                struct sink *to)
+{
+    struct source from;
+    int           code = part->is_given || part->range.since
+                             ? source_open_range(&from, NAME, h, options_value(o, "topic"), &part->range)
+                             : source_open(&from, NAME, h, options_value(o, "topic"));
+    if (code == EXIT_OK)
+        code = write_all(&from, to, o);
+    source_close(&from);
+    return code;
+}
+
+static bool
+check_form(const struct options *o)
+{
+    if (options_flag(o, "line-protocol") && (!options_flag(o, "history") || options_flag(o, "csv")))
+        cli_sayf(o, "--line-protocol needs --history, and does not go with --csv\n");
+    else if (options_flag(o, "history") && (options_text(o, "last") || options_text(o, "order")))
+        cli_sayf(o, "--history does not go with --last or --order: use --since and --until\n");
+    else
+        return true;
+    return false;
+}
+
 int
 cli_export(int argc, char **argv)
 {
     struct options  o;
-    struct source   from;
     struct new_file file;
-    struct sink     to   = {0};
+    struct sink     to   = {.flush = flush_output};
     int             code = options_parse(&o, &usage, argc, argv);
     if (code >= 0)
         return code;
     struct range_options part;
     if (!range_options_read(&part, &o) ||
         !range_options_read_bound(&o, "since", part.since, &part.range.since))
+        return EXIT_USAGE;
+    if (!check_form(&o))
         return EXIT_USAGE;
     bool            has_file = o.operand_count > 0 && strcmp(o.operand[0], "-") != 0;
     struct hearsay *h        = cli_open(&o, NAME);
@@ -215,17 +221,12 @@ cli_export(int argc, char **argv)
     buf_init(&to.out, 0);
     to.file        = has_file ? &file : NULL;
     to.is_terminal = !has_file && isatty(STDOUT_FILENO);
-    if (part.is_given || part.range.since)
-        code = source_open_range(&from, NAME, h, options_value(&o, "topic"), &part.range);
-    else
-        code = source_open(&from, NAME, h, options_value(&o, "topic"));
-    if (code == EXIT_OK)
-        code = write_all(&from, &to, &o);
+    code           = options_flag(&o, "history") ? export_history(&o, h, &part.range, &to)
+                                                 : export_messages(&o, h, &part, &to);
     if (code == EXIT_OK && has_file && !new_file_finish(&file))
         code = EXIT_ERROR;
     if (has_file)
         new_file_close(&file);
-    source_close(&from);
     buf_fini(&to.out);
     hearsay_close(h);
     return code;

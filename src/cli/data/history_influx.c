@@ -7,6 +7,7 @@
 #include "cli/data/history_input.h"
 
 #include "base/text.h"
+#include "cli/data/reading_text.h"
 
 #define NAME_ESCAPES " ,="
 
@@ -82,57 +83,80 @@ make_topic(const struct history_input *in, struct str key, struct buf *topic)
     }
 }
 
-static bool
-parse_integer(struct str text, int64_t *value)
-{
-    bool     is_negative = str_starts(text, STR("-"));
-    uint64_t size;
-    if (!str_to_u64(str_cut(text, is_negative, text.n), &size) ||
-        size > (uint64_t)INT64_MAX + is_negative)
-        return false;
-    *value = (int64_t)(is_negative ? 0 - size : size);
-    return true;
-}
-
-/* A string such as "ON" is a number, as it is in a message.  A text lies in `plain`. */
+/* A string such as "ON" is a number, as it is in a message, unless an export has written it.  A
+ * text lies in `plain`. */
 static struct reading
-parse_value(struct str field, struct str text, struct buf *plain)
+parse_value(struct str text, bool is_exported, struct buf *plain)
 {
-    struct reading r = {field, .kind = READING_BOOLEAN};
+    struct reading r = {.kind = READING_TEXT};
     uint8_t        room[READING_TEXT_BYTES_MAX];
     if (text.n >= 2 && text.p[0] == '"') {
         buf_reset(plain);
         buf_reserve(plain, text.n);
         append_unescaped(plain, str_cut(text, 1, text.n - 1), "\"\\");
-        r = decode_value(field, buf_str(plain), room);
-        if (r.kind == READING_TEXT)
-            r.text = buf_str(plain);
+        text = is_exported ? reading_text_unescape(plain, buf_str(plain)) : buf_str(plain);
+        if (!is_exported)
+            r = decode_value(STR(""), text, room);
+        if (r.kind == READING_TEXT && !reading_text_parse_value(text, &r))
+            r.kind = READING_END;
         return r;
     }
-    r.integer = str_eq_nocase(text, STR("t")) || str_eq_nocase(text, STR("true"));
-    if (r.integer || str_eq_nocase(text, STR("f")) || str_eq_nocase(text, STR("false")))
-        return r;
     bool is_integer = text.n > 0 && (text.p[text.n - 1] == 'i' || text.p[text.n - 1] == 'u');
     text.n -= is_integer;
-    r.kind = is_integer && parse_integer(text, &r.integer) ? READING_INTEGER
-             : reading_parse(text, &r.number)              ? READING_NUMBER
-                                                           : READING_END;
+    r.kind = is_integer ? READING_INTEGER : READING_BOOLEAN;
+    if (!reading_text_parse_value(text, &r))
+        r.kind = reading_parse(text, &r.number) ? READING_NUMBER : READING_END;
     return r;
 }
 
 struct point {
-    struct str key, fields, time;
-    int64_t    ms;
+    struct str key, fields;
+    struct str exported_field; /* still escaped; p is NULL unless an export has written the line */
+    int64_t    ms, time_ns;
 };
 
 static bool
 parse_point(struct str line, struct point *p)
 {
-    p->key    = take_until(&line, " ", false);
-    p->fields = take_until(&line, " ", true);
-    p->time   = text_clean_value(line);
-    return p->key.n > 0 && str_index(p->fields, '=') < p->fields.n &&
-           reading_parse_time(p->time, &p->ms);
+    const struct str prefix = STR(READING_FIELD_TAG "=#");
+    *p                      = (struct point){.key = take_until(&line, " ", false)};
+    p->fields               = take_until(&line, " ", true);
+    line                    = text_clean_value(line);
+    for (struct str tags = p->key; tags.n > 0;) {
+        const struct str tag = take_until(&tags, ",", false);
+        if (str_starts(tag, prefix))
+            p->exported_field = (struct str){tag.p + prefix.n, tag.n - prefix.n};
+    }
+    if (p->exported_field.p && reading_text_parse_integer(line, &p->time_ns) &&
+        p->time_ns >= spool_time_ns(INT64_MIN))
+        p->ms = time_index(p->time_ns, NS_PER_MS);
+    else if (reading_parse_time(line, &p->ms))
+        p->time_ns = history_time_ns(p->ms, line);
+    else
+        return false;
+    return p->key.n > 0 && str_index(p->fields, '=') < p->fields.n;
+}
+
+/* `name` and `plain` are reusable memory. */
+static void
+add_point(struct history_input *in, struct str topic, struct point p, struct buf *name,
+          struct buf *plain)
+{
+    bool is_exported = p.exported_field.p != NULL;
+    while (p.fields.n > 0) {
+        const struct str pair  = take_until(&p.fields, ",", true);
+        struct str       value = pair, key = take_until(&value, "=", false);
+        struct reading   r = parse_value(value, is_exported, plain);
+        buf_reset(name);
+        append_unescaped(name, is_exported ? p.exported_field : key, NAME_ESCAPES);
+        r.field = is_exported ? reading_text_unescape(name, buf_str(name))
+                              : history_find_path(in, topic, buf_str(name), true);
+        if (is_exported && r.kind == READING_BOOLEAN &&
+            str_holds(pair, STR(READING_END_SUFFIX "=")))
+            r.kind = READING_END;
+        in->text_count += r.kind == READING_TEXT;
+        history_add_reading(in, topic, p.time_ns, r);
+    }
 }
 
 static bool
@@ -174,16 +198,10 @@ history_read_influx(struct history_input *in, struct str head)
             continue;
         }
         make_topic(in, p.key, &topic);
-        for (bool is_accepted = history_accepts(in, buf_str(&topic), p.ms);
-             is_accepted && p.fields.n > 0;) {
-            struct str value = take_until(&p.fields, ",", true);
-            buf_reset(&name);
-            append_unescaped(&name, take_until(&value, "=", false), NAME_ESCAPES);
-            const struct reading r = parse_value(
-                history_find_path(in, buf_str(&topic), buf_str(&name), true), value, &plain);
-            in->text_count += r.kind == READING_TEXT;
-            history_add_reading(in, buf_str(&topic), history_time_ns(p.ms, p.time), r);
-        }
+        if (p.exported_field.p)
+            topic.n = reading_text_unescape(&topic, buf_str(&topic)).n;
+        if (history_accepts(in, buf_str(&topic), p.ms))
+            add_point(in, buf_str(&topic), p, &name, &plain);
     }
     buf_fini(&topic);
     buf_fini(&name);

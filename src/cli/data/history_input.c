@@ -133,11 +133,10 @@ history_accepts(struct history_input *in, struct str topic, int64_t ms)
     return !why && topic.p[0] != '$';
 }
 
-/* A time before 1685 moves to that year, which no broker keeps either. */
 int64_t
 history_time_ns(int64_t ms, struct str text)
 {
-    int64_t  ns = time_max(ms, INT64_C(-9000000000000)) * NS_PER_MS;
+    int64_t  ns = spool_time_ns(ms);
     uint64_t whole;
     if (str_to_u64(text, &whole))
         return whole / NS_PER_MS == (uint64_t)ms ? (int64_t)whole : ns;
@@ -170,7 +169,7 @@ history_add_message(struct history_input *in, const struct entry *e)
         while (!str_eq(first->field, s.reading[i].field))
             first++;
         if (first == &s.reading[i])
-            history_add_reading(in, e->topic, history_time_ns(s.ms, STR("")), *first);
+            history_add_reading(in, e->topic, spool_time_ns(s.ms), *first);
     }
 }
 

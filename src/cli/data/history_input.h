@@ -48,7 +48,7 @@ bool history_next_line(struct history_input *in, bool (*is_unfinished)(struct st
 void history_complain(struct history_input *in, const char *why);
 /* Returns false, after complaining, unless readings can have this topic and time. */
 bool history_accepts(struct history_input *in, struct str topic, int64_t ms);
-/* Adds to `ms`, which has to be accepted, the further digits of the text that it was read from. */
+/* Adds to `ms` the further digits of the text that it was read from. */
 int64_t history_time_ns(int64_t ms, struct str text);
 /* Returns the field that a name stands for.  `name` is a path, or with `is_key` a single key. */
 struct str history_find_path(struct history_input *in, struct str topic, struct str name,

@@ -7,13 +7,14 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "cli/data/csv_cell.h"
+#include "cli/data/reading_text.h"
 #include "codec/base64.h"
 
 #include <stdio.h>
 
 enum { TITLE_ROWS_MAX = 20, COLUMNS_MAX = 2000, TIME_BYTES = 48 };
 
-enum role { ROLE_TIME, ROLE_TOPIC, ROLE_FIELD, ROLE_BODY, ROLE_BASE64, ROLES };
+enum role { ROLE_TIME, ROLE_TOPIC, ROLE_FIELD, ROLE_BODY, ROLE_BASE64, ROLE_KIND, ROLES };
 
 /* The first title in a list is the best. */
 static const char *const titles_of[ROLES] = {
@@ -22,6 +23,7 @@ static const char *const titles_of[ROLES] = {
     [ROLE_FIELD]  = "field, _field",
     [ROLE_BODY]   = "body, payload",
     [ROLE_BASE64] = CSV_BASE64_TITLES,
+    [ROLE_KIND]   = READING_KIND_TITLE ", stored as, stored-as, storedas",
 };
 
 struct table {
@@ -210,6 +212,41 @@ add_row(struct history_input *in, struct table *t, size_t count, int64_t ms)
     }
 }
 
+static struct str
+unescape_cell(struct table *t, size_t column)
+{
+    return reading_text_unescape(&t->cell[column], text_of(&t->cell[column]));
+}
+
+/* Reads a row of `hearsay export --history`. */
+static void
+add_exported_row(struct history_input *in, struct table *t, int64_t ms)
+{
+    size_t value = 0;
+    while (value < t->width && !is_value_title(text_of(&t->title[value])))
+        value++;
+    if (value == t->width || t->column[ROLE_TOPIC] == COLUMNS_MAX ||
+        t->column[ROLE_FIELD] == COLUMNS_MAX) {
+        history_complain(in, "a table with the column " READING_KIND_TITLE
+                             " also needs topic, field and value");
+        return;
+    }
+    const struct str topic = unescape_cell(t, t->column[ROLE_TOPIC]);
+    struct reading   r     = {.field = unescape_cell(t, t->column[ROLE_FIELD])};
+    if (!reading_text_parse_kind(cell_of(t, ROLE_KIND), &r.kind))
+        history_complain(in, "its " READING_KIND_TITLE
+                             " is none of number, integer, boolean, text and end");
+    else if (!reading_text_parse_value(r.kind == READING_TEXT ? unescape_cell(t, value)
+                                                              : read_value(t, &t->cell[value]),
+                                       &r))
+        history_complain(
+            in, "its value does not fit its " READING_KIND_TITLE
+                ": write a plain number, true or false, or a text of at most 64 bytes in UTF-8");
+    else if (history_accepts(in, topic, ms))
+        history_add_reading(in, topic, history_time_ns(ms, cell_of(t, ROLE_TIME)), r);
+    in->text_count += r.kind == READING_TEXT;
+}
+
 static size_t
 find_column(const struct table *t, enum role role)
 {
@@ -262,6 +299,8 @@ read_row(struct history_input *in, struct table *t, struct str *rest)
     else if (!parse_time(cell_of(t, ROLE_TIME), &ms))
         history_complain(in, "it has no time such as 2026-01-02 03:04:05; give the column that "
                              "format, and save the table again");
+    else if (t->column[ROLE_KIND] < COLUMNS_MAX)
+        add_exported_row(in, t, ms);
     else
         add_row(in, t, count, ms);
 }

@@ -15,6 +15,14 @@
 
 #define NS_PER_MS INT64_C(1000000)
 
+/* Nanoseconds cover only the years from 1685 to 2255, so other times move to these. */
+static inline int64_t
+spool_time_ns(int64_t ms)
+{
+    const int64_t limit_ms = INT64_C(9000000000000);
+    return time_max(-limit_ms, time_min(ms, limit_ms)) * NS_PER_MS;
+}
+
 struct spool {
     uint64_t series_count;  /* the fields that have numbers */
     uint64_t refused_count; /* readings beyond the limits on series and fields */

@@ -3,6 +3,8 @@
 #include "front/http/http_range.h"
 
 #include "base/mem.h"
+#include "base/varint_buf.h"
+#include "codec/base64.h"
 #include "codec/http_url.h"
 #include "core/topics/filter.h"
 #include "front/access.h"
@@ -28,6 +30,9 @@ reply_failure(struct conn *c, struct http_conn *h, enum err e)
     if (e == ERR_PROTO)
         http_reply_problem(c, h, 400, "bad_request",
                            "the body is no page of statistics: use 'hearsay import --history'");
+    else if (e == ERR_INVALID)
+        http_reply_problem(c, h, 400, "bad_parameter",
+                           "from must be the member next of the previous answer");
     else if (e == ERR_FULL)
         http_reply_problem(c, h, 507, "disk_full",
                            "the disk has no room for statistics: free some space, for example with "
@@ -39,6 +44,42 @@ reply_failure(struct conn *c, struct http_conn *h, enum err e)
         http_reply_problem(
             c, h, 503, "unreadable",
             "statistics.db cannot be used: see the broker's log, or use another broker");
+}
+
+enum parameter { FILTER, FROM, SINCE, UNTIL, PARAMETERS };
+
+struct parameters {
+    struct str text[PARAMETERS]; /* decoded; p is NULL for a missing time */
+    uint8_t    room[HTTP_HEAD_BYTES_MAX];
+};
+
+/* Reads the parameters up to `last`, and checks the rights.  Returns false if it has answered. */
+static bool
+begin_read(struct conn *c, struct str query, enum parameter last, struct parameters *p)
+{
+    static const char *const names[PARAMETERS] = {"filter", "from", "since", "until"};
+    struct http_conn        *h                 = conn_state(c);
+    size_t                   used              = 0;
+    bool                     is_valid          = true;
+    *p                                         = (struct parameters){.text = {STR("#"), STR("")}};
+    for (enum parameter i = FILTER; i <= last; i++) {
+        struct str raw = {0};
+        if (http_query_find(query, str_of(names[i]), &raw))
+            is_valid &= http_url_decode(raw, p->room + used, &p->text[i]) == ERR_OK;
+        used += raw.n;
+    }
+    if (!is_valid) {
+        http_reply_problem(c, h, 400, "bad_request",
+                           "a % in the URL must be followed by two hex digits");
+    } else if (client_filter_problem(p->text[FILTER])) {
+        http_reply_problem(c, h, 400, "bad_filter", client_filter_problem(p->text[FILTER]));
+    } else if (!conn_may_subscribe(c, p->text[FILTER])) {
+        const struct http_problem problem = http_denied(c, HTTP_NEEDS_SUBSCRIBE);
+        http_reply_problem_with(c, h, &problem, NULL);
+    } else {
+        return has_statistics(c, h);
+    }
+    return false;
 }
 
 /* ---- the list ---- */
@@ -103,26 +144,70 @@ on_listed(struct series_lister *lister, struct conn *c, enum err e)
 enum err
 http_series_list(struct conn *c, struct http_conn *h, const struct http_ask *ask)
 {
-    uint8_t    room[HTTP_HEAD_BYTES_MAX];
-    struct str raw_filter = STR("%23"), raw_from = STR(""), filter, from;
-    (void)http_query_find(ask->request->query, STR("filter"), &raw_filter);
-    (void)http_query_find(ask->request->query, STR("from"), &raw_from);
-    if (http_url_decode(raw_filter, room, &filter) != ERR_OK ||
-        http_url_decode(raw_from, room + raw_filter.n, &from) != ERR_OK) {
-        http_reply_problem(c, h, 400, "bad_request",
-                           "a % in the URL must be followed by two hex digits");
-    } else if (client_filter_problem(filter)) {
-        http_reply_problem(c, h, 400, "bad_filter", client_filter_problem(filter));
-    } else if (!conn_may_subscribe(c, filter)) {
-        const struct http_problem problem = http_denied(c, HTTP_NEEDS_SUBSCRIBE);
-        http_reply_problem_with(c, h, &problem, NULL);
-    } else if (has_statistics(c, h)) {
+    struct parameters p;
+    (void)h;
+    if (begin_read(c, ask->request->query, FROM, &p)) {
         struct series_list *l = mem_new(sizeof *l);
         l->lister             = (struct series_lister){add_series, on_listed};
         render(&l->body, STR("{\"series\":["));
-        if (server_list_series(c, filter, from, &l->lister) != ERR_OK)
+        if (server_list_series(c, p.text[FILTER], p.text[FROM], &l->lister) != ERR_OK)
             on_listed(&l->lister, c, ERR_BUSY);
     }
+    return ERR_OK;
+}
+
+/* ---- exports ---- */
+
+static void
+on_exported(struct conn *c, const struct export_result *result)
+{
+    const char *state = server_statistics_report(conn_server(c)).state;
+    struct buf  body  = {0};
+    struct str  rest  = result->blocks, topic, block;
+    if (result->err != ERR_OK || !state) {
+        reply_failure(c, conn_state(c), state ? result->err : ERR_BUSY);
+        return;
+    }
+    render(&body, STR("{\"blocks\":["));
+    while (rest.n > 0 && varint_take_text(&rest, &topic) && varint_take_text(&rest, &block)) {
+        render(&body, STR("{\"topic\":"));
+        render_text(&body, topic);
+        render(&body, STR(",\"data\":\""));
+        CHECK(base64_encode(&body, block) == ERR_OK);
+        render(&body, rest.n > 0 ? STR("\"},") : STR("\"}"));
+    }
+    buf_sayf(&body, "],\"state\":\"%s\"", state);
+    if (!span_is_empty(result->bare)) {
+        render_time(&body, "bare_since", result->bare.from);
+        render_time(&body, "bare_until", result->bare.until);
+    }
+    if (result->bookmark.n > 0) {
+        render(&body, STR(",\"next\":\""));
+        CHECK(base64_encode(&body, result->bookmark) == ERR_OK);
+        render(&body, STR("\""));
+    }
+    render(&body, STR("}\n"));
+    http_range_reply(c, &(struct http_said){.status = 200, .type = HTTP_JSON}, &body);
+    buf_fini(&body);
+}
+
+enum err
+http_readings_export(struct conn *c, struct http_conn *h, const struct http_ask *ask)
+{
+    struct parameters p;
+    struct range      range;
+    struct str        bookmark;
+    uint8_t           room[sizeof p.room];
+    if (!begin_read(c, ask->request->query, UNTIL, &p) ||
+        !http_range_read_times(c, p.text[SINCE], p.text[UNTIL], server_wall(conn_server(c)),
+                               &range))
+        return ERR_OK;
+    enum err e = base64_decode(p.text[FROM], room, &bookmark);
+    if (e == ERR_OK)
+        e = server_export_readings(c, p.text[FILTER], (struct span){range.since.ms, range.until.ms},
+                                   bookmark, on_exported);
+    if (e != ERR_OK)
+        reply_failure(c, h, e);
     return ERR_OK;
 }
 

@@ -1,4 +1,4 @@
-/* requests.c - reads, lists and imports statistics for clients. */
+/* requests.c - reads, lists, exports and imports statistics for clients. */
 #include "server/statistics/statistician_private.h"
 
 #include "base/blob.h"
@@ -10,6 +10,7 @@
 #include "front/statistics.h"
 #include "front/take.h"
 #include "server/access/rights.h"
+#include "store/statistics/export.h"
 
 #include <stdio.h>
 
@@ -70,8 +71,7 @@ struct list_job {
 static bool
 is_readable(const void *ctx, struct str topic)
 {
-    const struct list_job *j = ctx;
-    return readable_has(&j->readable, topic);
+    return readable_has(ctx, topic);
 }
 
 static bool
@@ -87,8 +87,8 @@ run_list(struct statistics_job *job, struct statistics *st)
     struct list_job *j = (struct list_job *)job;
     j->err             = statistics_commit(st);
     if (j->err == ERR_OK)
-        j->err = statistics_list(st, &(struct topic_choice){j->filter, is_readable, j}, j->from,
-                                 visit_series, j);
+        j->err = statistics_list(st, &(struct topic_choice){j->filter, is_readable, &j->readable},
+                                 j->from, visit_series, j);
 }
 
 static void
@@ -116,6 +116,64 @@ server_list_series(struct conn *c, struct str filter, struct str from, struct se
     *j = (struct list_job){{.run = run_list, .done = on_listed}, pool_handle(c), .lister = lister};
     j->filter = str_copy(&text, filter);
     j->from   = str_copy(&text, from);
+    if (!conn_may_read_all(c, filter))
+        j->readable = rights_share_reading(c, &filter, 1);
+    s->statistician->client_job_count++;
+    statistician_submit_after_batches(s, &j->job);
+    return ERR_OK;
+}
+
+/* ---- exports ---- */
+
+struct export_job {
+    struct statistics_job job;
+    uint64_t              conn;
+    export_done          *done;
+    struct readable       readable;
+    struct str            filter; /* its text follows the struct */
+    struct export_page    page;
+    enum err              err;
+};
+
+static void
+run_export(struct statistics_job *job, struct statistics *st)
+{
+    struct export_job *j = (struct export_job *)job;
+    j->err = statistics_export(st, &(struct topic_choice){j->filter, is_readable, &j->readable},
+                               &j->page);
+}
+
+static void
+on_exported(struct statistics_job *job, struct server *s)
+{
+    struct export_job *j = (struct export_job *)job;
+    struct conn       *c = requests_find_client(s, j->conn);
+    s->statistician->client_job_count--;
+    if (c) {
+        j->done(c, &(struct export_result){j->err, buf_str(&j->page.blocks),
+                                           buf_str(&j->page.bookmark), j->page.bare});
+        conn_count_unsent(c);
+    }
+    readable_drop(&j->readable);
+    buf_fini(&j->page.blocks);
+    buf_fini(&j->page.bookmark);
+    mem_free(j);
+}
+
+enum err
+server_export_readings(struct conn *c, struct str filter, struct span times, struct str bookmark,
+                       export_done *done)
+{
+    struct server *s = conn_server(c);
+    if (s->statistician->client_job_count >= CLIENT_JOBS_MAX || s->life == LIFE_CLOSED ||
+        server_is_output_full(s))
+        return ERR_BUSY;
+    struct export_job *j    = mem_new(sizeof *j + filter.n);
+    uint8_t           *text = (uint8_t *)(j + 1);
+    *j                      = (struct export_job){
+                             {.run = run_export, .done = on_exported}, pool_handle(c), done, .page.times = times};
+    j->filter = str_copy(&text, filter);
+    CHECK(buf_add(&j->page.bookmark, bookmark) == ERR_OK);
     if (!conn_may_read_all(c, filter))
         j->readable = rights_share_reading(c, &filter, 1);
     s->statistician->client_job_count++;

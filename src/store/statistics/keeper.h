@@ -10,6 +10,8 @@
  *     rows.c           reads and writes single rows
  *     derive.c         computes rows from blocks
  *     query.c          answers reads
+ *     export.c         yields the readings for an export
+ *     points.c         checks the pages of an import
  *     tidy.c           merges small blocks, and removes old readings
  *     ageing.c         follows the clock and the limits, closes hours, and removes old rows
  *     deleted_rows.c   finds the rows that a deletion touches

@@ -1,4 +1,4 @@
-/* points.h - the pages in which readings enter and leave a broker.
+/* points.h - the pages in which readings are imported.
  *
  * A page is a list of *parts*.  A part is a topic, followed by the body of a message on
  * POINTS_TOPIC, and each of the two comes after its length as a varint. */

@@ -68,6 +68,13 @@ static const struct api_field series_names_query[] = {
     {0},
 };
 
+static const struct api_field readings_query[] = {
+    {"filter?", "string", "the topics; # by default"},
+    {"since?", "string", "only readings from this time on"},
+    {"until?", "string", "only readings before this time"},
+    {0},
+};
+
 static const struct api_field series_headers[] = {
     {"Hearsay-Skipped?", "integer", "with CSV: how many messages have no value"},
     {"Hearsay-Cursor?", "string", "with CSV: where to continue live"},
@@ -361,6 +368,13 @@ const struct api_operation api_operations[] = {
         .id      = "importSeries",
         .body    = API_CONTENT({"application/octet-stream", "bytes"}),
         .answers = JSON_ANSWER("the numbers of rows", "Imported"),
+    },
+    {
+        .route      = "GET /readings",
+        .id         = "exportReadings",
+        .query      = readings_query,
+        .more_query = from_query,
+        .answers    = JSON_ANSWER("a page of the readings, by topic and time", "Readings"),
     },
     {
         .route   = "POST /readings",

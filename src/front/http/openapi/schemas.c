@@ -175,6 +175,21 @@ static const struct api_field series_names[] = {
     {0},
 };
 
+static const struct api_field block[] = {
+    {"topic", "string", ""},
+    {"data", "string", "in base64; docs/internals/BLOCKS.md has the format"},
+    {0},
+};
+
+static const struct api_field readings[] = {
+    {"blocks", "Block[]", "may be empty, also before the last page"},
+    {"state", "string", "of the statistics; unless it is ok, readings may be missing"},
+    {"bare_since?", "time", "the start of the page's first hour of which only sums are left"},
+    {"bare_until?", "time", "the end of the last such hour"},
+    {"next?", "string", "the parameter from for the next page"},
+    {0},
+};
+
 static const struct api_field imported_readings[] = {
     {"rows", "integer", "the rows of the hours that have got readings"},
     {"changed", "integer", "the rows that are new, or have other figures now"},
@@ -271,6 +286,7 @@ static const struct api_field deleted_statistics[] = {
 
 static const struct api_field deleted[] = {
     {"deleted?", "boolean", "absent in a dry run"},
+    {"behind?", "boolean", "other brokers may have messages that this one has not heard of"},
     {"messages?", "integer", "in a dry run: the messages that would be deleted"},
     {"bytes?", "integer", "in a dry run: their size"},
     {"delayed?", "integer", "in a dry run: the delayed messages that would be deleted"},
@@ -698,6 +714,8 @@ const struct api_schema api_schemas[] = {
     {"SeriesList", series_list},
     {"SeriesName", series_name},
     {"SeriesNames", series_names},
+    {"Block", block},
+    {"Readings", readings},
     {"Imported", imported},
     {"ImportedReadings", imported_readings},
     {"InfluxSeries", influx_series},
