@@ -61,7 +61,7 @@ def test_the_dry_run_and_the_prompt_name_a_year_without_messages(counting: Broke
     assert line in terminal.wait("[y/N]")
     terminal.type("y\n")
     assert terminal.end() == 0
-    assert len(rows(counting)) == 365 - 101
+    assert len(rows(counting)) == 365 - 100, "the reading in the last named hour is later than --before"
 
 
 def test_ids_name_their_whole_rows(counting: Broker) -> None:

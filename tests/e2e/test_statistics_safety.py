@@ -128,7 +128,7 @@ def test_the_readable_rows_of_a_damaged_file_are_saved(broker: Broker) -> None:
     broker.start()
     points(broker, "meter", "since=6y", "count")
     wait_for(lambda: "readable rows of the damaged file are copied" in broker.stderr(), 30, "the repair")
-    assert 1500 < sum(points(broker, "meter", "since=6y", "count")) < 1824
+    wait_for(lambda: sum(points(broker, "meter", "since=6y", "count")) == 1824, 30, "the rows from the blocks and the log")
     assert points(broker, "t", "", "count") == [1]
     assert hearsay("verify", "--data", broker.data).returncode == 0
 
