@@ -34,8 +34,8 @@ struct range {
     bool is_continuation;
     /* If not 0, the visitor needs no origins, and gets longer bodies as empty ones. */
     size_t brief_bytes;
-    /* NULL, or a set with rules, for a read of one filter.  The set first gets the rows of the
-     * statistics, and its passes then replace the times above (series/series.h). */
+    /* NULL, or a set with rules, for a read of one filter.  The statistics fill it first.  The
+     * visitor then gets only the messages that the set lacks, whatever the times above are. */
     struct series_set *series;
 };
 

@@ -65,7 +65,8 @@ add_field(void *ctx, struct str path, struct str text)
     const struct decoding *body = ctx;
     struct decoder        *d    = body->decoder;
     uint8_t                plain[ESCAPED_BYTES_MAX], room[READING_TEXT_BYTES_MAX];
-    if (d->readings.n >= DECODED_READINGS_MAX * sizeof(struct reading) || !utf8_is_valid(path))
+    if (d->readings.n >= DECODED_READINGS_MAX * sizeof(struct reading) ||
+        (d->fields.wants && !d->fields.wants(d->fields.ctx, path)) || !utf8_is_valid(path))
         return;
     struct reading r = decode_value(path, body->has_strings ? unescape(text, plain) : text, room);
     uint8_t *copy    = arena_take(&d->texts, path.n + (r.kind == READING_TEXT ? r.text.n : 0) + 1);

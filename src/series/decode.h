@@ -6,15 +6,16 @@
 #define SERIES_DECODE_H
 
 #include "base/buf.h"
+#include "series/block.h"
 #include "series/reading.h"
-#include "series/sample.h"
 
 enum { DECODED_READINGS_MAX = 4000 }; /* further fields of a body are not looked at */
 
 /* Reusable memory.  A zeroed struct is ready. */
 struct decoder {
-    struct buf   readings;
-    struct arena texts;
+    struct buf          readings;
+    struct arena        texts;
+    struct field_choice fields;
 };
 
 /* The sample is valid until the next call.  It has the fields in the order of the body, also those

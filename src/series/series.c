@@ -2,13 +2,11 @@
 
 #include "base/blob.h"
 #include "base/mem.h"
-#include "core/topics/filter.h"
-#include "core/types/vector.h"
 
 #include <math.h>
+#include <stdlib.h>
 
-/* A split row gives about one point, and each piece begins either a row or a step. */
-enum { PIECES_A_POINT = 3 };
+enum { MOVED_POINTS_MAX = 256 }; /* for one new point of the sum */
 
 /* ---- sorted lists ---- */
 
@@ -52,142 +50,152 @@ find_or_add_name(struct series_topic *list, uint32_t *count, uint32_t count_max,
     return &list[low];
 }
 
-/* Returns true if the point is new. */
-static bool
-merge_point(struct series_points *list, int64_t start_ms, const struct summary *values)
+/* Returns the index of the first point that does not begin before the time. */
+static uint32_t
+find_point(const struct series_point *at, uint32_t count, int64_t start_ms)
 {
-    uint32_t low = 0, high = list->count;
-    if (high > 0 && list->at[high - 1].start_ms <= start_ms)
-        low = high - 1;
+    uint32_t low = 0, high = count;
+    if (count > 0 && at[count - 1].start_ms <= start_ms)
+        return count - (at[count - 1].start_ms == start_ms);
     while (low < high) {
         uint32_t middle = (low + high) / 2;
-        if (list->at[middle].start_ms == start_ms) {
-            summary_merge(&list->at[middle].values, values);
-            return false;
-        }
-        if (list->at[middle].start_ms < start_ms)
+        if (at[middle].start_ms < start_ms)
             low = middle + 1;
         else
             high = middle;
     }
-    if (list->count == list->cap) {
-        list->cap = 2 * list->cap + 16;
+    return low;
+}
+
+static bool
+merge_point_at(struct series_points *list, uint32_t index, int64_t start_ms,
+               const struct summary *values)
+{
+    bool is_new = index == list->count || list->at[index].start_ms != start_ms;
+    if (is_new && list->count == list->cap) {
+        list->cap = 2 * list->cap + 2;
         list->at  = mem_resize(list->at, list->cap * sizeof *list->at);
     }
-    memmove(&list->at[low + 1], &list->at[low], (list->count++ - low) * sizeof *list->at);
-    list->at[low] = (struct series_point){.start_ms = start_ms};
-    summary_merge(&list->at[low].values, values);
-    return true;
+    if (is_new) {
+        memmove(&list->at[index + 1], &list->at[index], (list->count++ - index) * sizeof *list->at);
+        list->at[index] = (struct series_point){.start_ms = start_ms};
+    }
+    summary_merge(&list->at[index].values, values);
+    return is_new;
+}
+
+bool
+series_merge_point(struct series_points *list, int64_t start_ms, const struct summary *values)
+{
+    return merge_point_at(list, find_point(list->at, list->count, start_ms), start_ms, values);
+}
+
+/* The statistics give one topic after another, so keeping their sum sorted would take quadratic
+ * time. */
+static bool
+merge_into_sum(struct series *s, int64_t start_ms, const struct summary *values)
+{
+    struct series_points *list   = &s->points;
+    uint32_t              sorted = list->count - (s->unsorted ? (uint32_t)s->unsorted->count : 0);
+    uint32_t              index  = find_point(list->at, sorted, start_ms);
+    if ((index < sorted && list->at[index].start_ms == start_ms) ||
+        (!s->unsorted && sorted - index <= MOVED_POINTS_MAX))
+        return merge_point_at(list, index, start_ms, values);
+    if (!s->unsorted)
+        s->unsorted = mem_new(sizeof *s->unsorted);
+    uint64_t hash = hash64((struct str){(const uint8_t *)&start_ms, sizeof start_ms});
+    index         = (uint32_t)(uintptr_t)map_get(s->unsorted, hash);
+    if (index == 0)
+        map_add(s->unsorted, hash, (void *)(uintptr_t)list->count);
+    return merge_point_at(list, index > 0 ? index : list->count, start_ms, values);
 }
 
 static void
-free_points(struct series_points *list)
+forget_unsorted(struct series *s)
 {
-    mem_free(list->at);
-    *list = (struct series_points){0};
+    if (s->unsorted)
+        map_fini(s->unsorted);
+    mem_free(s->unsorted);
+    s->unsorted = NULL;
+}
+
+static int
+compare_points(const void *a, const void *b)
+{
+    const struct series_point *x = a, *y = b;
+    return (x->start_ms > y->start_ms) - (x->start_ms < y->start_ms);
+}
+
+void
+series_sort(struct series_set *set)
+{
+    const struct series_topic *sum = series_find_topic(set, STR(""));
+    for (uint32_t i = 0; sum && i < set->field_count; i++) {
+        struct series *s = &sum->field[i];
+        if (s->unsorted)
+            qsort(s->points.at, s->points.count, sizeof *s->points.at, compare_points);
+        forget_unsorted(s);
+    }
 }
 
 /* ---- points ---- */
 
-static uint32_t
-find_points_max(const struct series_set *set)
+/* An empty name stands for the sum. */
+static void
+add_to_topic(struct series_set *set, struct str name, uint32_t field, int64_t start_ms,
+             const struct summary *values)
 {
-    return set->points_max > 0 ? set->points_max : SERIES_POINTS_MAX;
-}
-
-/* Finds or adds the series to which a topic's readings go: its own, the sum, or both.  Returns
- * their number, which is less if there are too many topics; the outcome then says so. */
-static uint32_t
-find_or_add_series(struct series_set *set, struct str topic, uint32_t field,
-                   struct series *found[2])
-{
-    const struct str name[]     = {set->grouping == AS_SUM ? STR("") : topic, STR("")};
-    uint32_t         topics_max = set->topics_max > 0 ? set->topics_max : SERIES_TOPICS_MAX;
-    uint32_t         count      = set->grouping == BY_TOPIC_AND_AS_SUM ? 2 : 1;
+    uint32_t topics_max = set->topics_max > 0 ? set->topics_max : SERIES_TOPICS_MAX;
     if (!set->topic)
         set->topic = mem_new(topics_max * sizeof *set->topic);
-    for (uint32_t i = 0; i < count; i++) {
-        struct series_topic *t =
-            find_or_add_name(set->topic, &set->topic_count, topics_max, name[i]);
-        if (!t) {
-            set->outcome = SERIES_TOO_MANY_TOPICS;
-            return i;
-        }
-        if (!t->field)
-            t->field = mem_new(set->field_count * sizeof *t->field);
-        found[i] = &t->field[field];
-    }
-    return count;
-}
-
-static void
-add_to_step(struct series_set *set, struct series *s, int64_t ms, const struct summary *values)
-{
-    if (!span_has(set->range, ms))
+    struct series_topic *t = find_or_add_name(set->topic, &set->topic_count, topics_max, name);
+    if (!t) {
+        set->outcome = SERIES_TOO_MANY_TOPICS;
         return;
-    set->point_count += merge_point(&s->points, grid_step_at(&set->grid, ms).from, values);
-    if (set->point_count > find_points_max(set))
+    }
+    if (!t->field)
+        t->field = mem_new(set->field_count * sizeof *t->field);
+    set->point_count += name.n > 0 ? series_merge_point(&t->field[field].points, start_ms, values)
+                                   : merge_into_sum(&t->field[field], start_ms, values);
+    if (set->point_count > series_points_max(set))
         set->outcome = SERIES_TOO_MANY_POINTS;
 }
 
-static void
-add_piece(struct series_set *set, struct series_points *list, int64_t ms,
-          const struct summary *values)
+void
+series_add_summary(struct series_set *set, struct str topic, uint32_t field, int64_t ms,
+                   const struct summary *values)
 {
-    set->piece_count += merge_point(list, ms, values);
-    if (set->piece_count > PIECES_A_POINT * find_points_max(set))
-        set->outcome = SERIES_TOO_MANY_POINTS;
+    if (field == SERIES_MESSAGES) {
+        set->message_count += values->count;
+        return;
+    }
+    int64_t start_ms = grid_step_at(&set->grid, ms).from;
+    set->value_count += values->count;
+    if (set->grouping != AS_SUM)
+        add_to_topic(set, topic, field, start_ms, values);
+    if (set->grouping != BY_TOPIC)
+        add_to_topic(set, STR(""), field, start_ms, values);
 }
 
-/* ---- rows ---- */
-
-/* Returns the span of the shortest row that the statistics have for this time. */
-static struct span
-find_row(const struct series_set *set, int64_t ms)
+void
+series_add_values(struct series_set *set, struct str topic, const struct sample *s,
+                  const double *values)
 {
-    return span_around(ms, ms < set->source.steps_from_ms ? HOUR_MS : STEP_MS);
+    set->message_count++;
+    for (uint32_t i = 0, count = set->field_count; i < count; i++) {
+        struct summary reading = summary_of(values[i], s->ms);
+        reading.last_ns        = s->ns;
+        if (!isnan(values[i]))
+            series_add_summary(set, topic, i, s->ms, &reading);
+    }
 }
 
 bool
-series_fits(struct series_set *set, struct span row)
+series_fits(struct series_set *set, struct span times)
 {
-    return span_includes(set->range, row) && span_includes(grid_step_at(&set->grid, row.from), row);
-}
-
-static void
-note_split_row(struct series_set *set, struct span row)
-{
-    struct series_source *from = &set->source;
-    struct span          *hull = row.from < set->range.from     ? &from->edge[0]
-                                 : row.until > set->range.until ? &from->edge[1]
-                                                                : &from->inner;
-    *hull                      = span_hull(*hull, row);
-}
-
-void
-series_add_row(struct series_set *set, struct str topic, uint32_t field, struct span row,
-               const struct summary *values)
-{
-    struct series *s[2];
-    bool           is_whole = series_fits(set, row);
-    if (is_whole)
-        set->source.value_count += values->count;
-    else if (!series_fits(set, (struct span){row.from, values->last_ms + 1}))
-        note_split_row(set, row);
-    for (uint32_t i = find_or_add_series(set, topic, field, s); i-- > 0;)
-        if (is_whole)
-            add_to_step(set, s[i], row.from, values);
-        else
-            add_piece(set, &s[i]->split_rows, row.from, values);
-}
-
-void
-series_add_messages(struct series_set *set, struct span row, uint64_t count)
-{
-    if (series_fits(set, row))
-        set->source.message_count += count;
-    else
-        note_split_row(set, row);
+    return series_has_time(set, times.from, 0) &&
+           series_has_time(set, times.until - 1, MS_NS - 1) &&
+           span_includes(grid_step_at(&set->grid, times.from), times);
 }
 
 void
@@ -197,130 +205,21 @@ series_name_field(struct series_set *set, struct str path)
         find_or_add_name(set->named_field, &set->named_field_count, SERIES_NAMED_FIELDS_MAX, path);
 }
 
-void
-series_claim_topic(struct series_set *set, struct str topic)
+int64_t
+series_last_ms(const struct series_set *set, struct str topic, uint32_t field)
 {
-    map_add(&set->source.topics, hash64(topic), set);
+    const struct series_topic *t =
+        series_find_topic(set, set->grouping == AS_SUM ? STR("") : topic);
+    return t && t->field[field].points.count > 0 ? t->field[field].points.at->values.last_ms
+                                                 : -FAR_MS;
 }
 
-void
-series_end_rows(struct series_set *set)
+/* Imported readings have no messages. */
+uint64_t
+series_skipped(const struct series_set *set)
 {
-    struct series_source *from     = &set->source;
-    uint64_t              expected = from->message_count * set->field_count;
-    /* Imported readings have no messages. */
-    set->skipped  = expected > from->value_count ? expected - from->value_count : 0;
-    from->edge[0] = span_hull(span_hull(from->edge[0], from->inner),
-                              span_common(set->range, (struct span){-FAR_MS, from->kept_from_ms}));
-    if (set->need == NEEDS_MESSAGES || set->need == NEEDS_NAMES)
-        from->edge[0] = set->need == NEEDS_MESSAGES ? set->range : SPAN_NONE;
-    if (!span_is_empty(from->inner) || span_meets(from->edge[0], from->edge[1])) {
-        from->edge[0] = span_hull(from->edge[0], from->edge[1]);
-        from->edge[1] = SPAN_NONE;
-    }
-}
-
-/* ---- passes ---- */
-
-static bool
-is_claimed(const struct series_set *set, struct str topic)
-{
-    return map_get(&set->source.topics, hash64(topic)) != NULL;
-}
-
-static bool
-is_at_edge(const struct series_set *set)
-{
-    return set->pass == PASS_FIRST_EDGE || set->pass == PASS_LAST_EDGE;
-}
-
-bool
-series_wants_topic(const struct series_set *set, struct str topic)
-{
-    return set->pass == PASS_NONE || set->pass == PASS_NEWER ||
-           is_claimed(set, topic) == is_at_edge(set);
-}
-
-/* Adds either each split row or its pieces to the points. */
-static void
-settle_split_rows(struct series_set *set, struct series *s)
-{
-    struct series_point *pieces = s->pieces.at;
-    for (uint32_t i = 0, first = 0; i < s->split_rows.count; i++) {
-        const struct series_point *row   = &s->split_rows.at[i];
-        uint64_t                   count = 0;
-        while (first < s->pieces.count && pieces[first].start_ms < row->start_ms)
-            first++;
-        uint32_t end = first;
-        for (;
-             end < s->pieces.count && span_has(find_row(set, row->start_ms), pieces[end].start_ms);
-             end++)
-            count += pieces[end].values.count;
-        if (count >= row->values.count)
-            continue;
-        add_to_step(set, s, row->start_ms, &row->values);
-        for (; first < end; first++)
-            pieces[first].values.count = 0;
-    }
-    for (uint32_t i = 0; i < s->pieces.count; i++)
-        if (pieces[i].values.count > 0)
-            add_to_step(set, s, pieces[i].start_ms, &pieces[i].values);
-    free_points(&s->split_rows);
-    free_points(&s->pieces);
-}
-
-static void
-free_topic(struct series_set *set, struct series_topic *t)
-{
-    for (uint32_t i = 0; t->field && i < set->field_count; i++) {
-        free_points(&t->field[i].points);
-        free_points(&t->field[i].split_rows);
-        free_points(&t->field[i].pieces);
-    }
-    mem_free(t->field);
-    mem_free((void *)(uintptr_t)t->name.p);
-}
-
-/* A topic goes if all of its readings have turned out to lie outside the range. */
-static void
-settle_edges(struct series_set *set)
-{
-    uint32_t kept = 0;
-    for (uint32_t i = 0; i < set->topic_count; i++) {
-        uint32_t point_count = 0;
-        for (uint32_t k = 0; k < set->field_count; k++) {
-            settle_split_rows(set, &set->topic[i].field[k]);
-            point_count += set->topic[i].field[k].points.count;
-        }
-        if (point_count > 0)
-            set->topic[kept++] = set->topic[i];
-        else
-            free_topic(set, &set->topic[i]);
-    }
-    set->topic_count = kept;
-}
-
-static struct span
-widen(struct span times, int64_t ms)
-{
-    return span_is_empty(times) ? times : (struct span){times.from - ms, times.until + ms};
-}
-
-struct span
-series_next_pass(struct series_set *set, struct str filter)
-{
-    const struct series_source *from = &set->source;
-    while (++set->pass <= PASS_LAST_EDGE) {
-        int edge = (int)set->pass - PASS_FIRST_EDGE;
-        if (!span_is_empty(from->edge[edge]) && from->topics.count > 0)
-            return span_hull(widen(from->edge[edge], READING_LATE_MS), from->late[edge]);
-    }
-    settle_edges(set);
-    if (set->pass == PASS_OTHER_TOPICS && from->cursor.count > 0 &&
-        !(filter_is_literal(filter) && is_claimed(set, filter)))
-        return widen(set->range, READING_LATE_MS);
-    set->pass = PASS_NEWER;
-    return (struct span){set->range.from - READING_AHEAD_MS, FAR_MS};
+    uint64_t expected = set->message_count * set->field_count;
+    return expected > set->value_count ? expected - set->value_count : 0;
 }
 
 /* ---- messages ---- */
@@ -333,7 +232,7 @@ series_field_index(const struct series_set *set, struct str path)
     uint32_t         index = 0;
     while (index < set->field_count && !str_eq(name, set->field[index]))
         index++;
-    return index;
+    return index < set->field_count ? index : SERIES_NO_FIELD;
 }
 
 struct search {
@@ -370,17 +269,42 @@ name_if_value(void *ctx, struct str path, struct str text)
         series_name_field(ctx, path);
 }
 
-bool
-series_find_values(const struct series_set *set, struct str body, double *values)
+static bool
+wants_field(const void *set, struct str path)
+{
+    return series_field_index(set, path) != SERIES_NO_FIELD;
+}
+
+/* Of two fields with one name, the first counts. */
+static int64_t
+decode_values(struct series_set *set, const struct entry *e, double *values)
+{
+    const struct reading_rule rule = reading_rules_find(set->rules, e->topic);
+    set->decoder.fields            = (struct field_choice){wants_field, set};
+    const struct sample s          = decode_message(&set->decoder, e, &rule);
+    for (uint32_t i = s.count; i-- > 0;)
+        values[series_field_index(set, s.reading[i].field)] =
+            reading_is_number(&s.reading[i]) ? reading_number(&s.reading[i]) : NAN;
+    return rule.is_counted ? s.ms : e->wall.ms;
+}
+
+int64_t
+series_find_values(struct series_set *set, const struct entry *e, double *values)
 {
     struct search search;
-    search.set = set;
-    memset(search.text, 0, set->field_count * sizeof *search.text);
-    bool is_valid = visit_fields(set, body, note_if_sought, &search);
-    for (uint32_t i = 0; i < set->field_count; i++)
-        if (!is_valid || !parse_value(set, search.text[i], &values[i]))
+    uint32_t      count = set->field_count;
+    search.set          = set;
+    for (uint32_t i = 0; i < count; i++) {
+        search.text[i] = (struct str){0};
+        values[i]      = NAN;
+    }
+    if (set->rules && span_has(SPAN_ALL, e->wall.ms))
+        return decode_values(set, e, values);
+    bool is_valid = body_fields_visit(e->body, note_if_sought, &search);
+    for (uint32_t i = 0; is_valid && i < count; i++)
+        if (!parse_value(set, search.text[i], &values[i]))
             values[i] = NAN;
-    return is_valid;
+    return e->wall.ms;
 }
 
 int64_t
@@ -391,47 +315,34 @@ series_time_of(const struct series_set *set, const struct entry *e)
     return rule.is_counted ? reading_time(e, rule.time_field) : e->wall.ms;
 }
 
-/* A piece outside the range only serves to count the readings of its row. */
-static int64_t
-find_piece(struct series_set *set, int64_t ms)
-{
-    int64_t start = find_row(set, ms).from;
-    if (ms >= set->range.until)
-        return time_max(start, set->range.until);
-    if (ms < set->range.from)
-        return start;
-    return time_max(time_max(start, set->range.from), grid_step_at(&set->grid, ms).from);
-}
-
 bool
 series_add(struct series_set *set, const struct entry *e)
 {
-    double  values[SERIES_SET_FIELDS_MAX];
-    int64_t ms = series_time_of(set, e);
-    bool    is_piece =
-        is_at_edge(set) && ms >= set->source.kept_from_ms && set->need != NEEDS_MESSAGES;
-    if (!series_wants_topic(set, e->topic) || (!is_piece && !span_has(set->range, ms)) ||
-        (is_at_edge(set) && !span_has(set->source.edge[set->pass - PASS_FIRST_EDGE], ms)) ||
-        (is_piece && series_fits(set, find_row(set, ms))))
+    double              values[SERIES_SET_FIELDS_MAX];
+    const struct sample time = {.ms = series_find_values(set, e, values)};
+    if (!span_has(set->range, time.ms))
         return set->outcome == SERIES_OK;
-    bool is_valid = series_find_values(set, e->body, values);
-    for (uint32_t i = 0, count = set->field_count; i < count; i++) {
-        if (isnan(values[i])) {
-            set->skipped += span_has(set->range, ms);
-            continue;
-        }
-        const struct summary reading = summary_of(values[i], ms);
-        struct series       *s[2];
-        for (uint32_t k = find_or_add_series(set, e->topic, i, s); k-- > 0;)
-            if (is_piece)
-                add_piece(set, &s[k]->pieces, find_piece(set, ms), &reading);
-            else
-                add_to_step(set, s[k], ms, &reading);
-    }
-    if (is_valid && set->need == NEEDS_ALL && set->topic_count == 0 &&
-        set->named_field_count < SERIES_NAMED_FIELDS_MAX)
+    if (set->need == NEEDS_MESSAGES)
+        set->on_values(set->ctx, e->topic, &time, values);
+    else
+        series_add_values(set, e->topic, &time, values);
+    if (set->need == NEEDS_ALL && set->topic_count == 0 &&
+        set->named_field_count < SERIES_NAMED_FIELDS_MAX && visit_fields(set, e->body, NULL, NULL))
         visit_fields(set, e->body, name_if_value, set);
     return set->outcome == SERIES_OK;
+}
+
+/* ---- the end ---- */
+
+static void
+free_topic(struct series_set *set, struct series_topic *t)
+{
+    for (uint32_t i = 0; t->field && i < set->field_count; i++) {
+        mem_free(t->field[i].points.at);
+        forget_unsorted(&t->field[i]);
+    }
+    mem_free(t->field);
+    mem_free((void *)(uintptr_t)t->name.p);
 }
 
 void
@@ -441,12 +352,9 @@ series_clear(struct series_set *set)
         free_topic(set, &set->topic[i]);
     for (uint32_t i = 0; i < set->named_field_count; i++)
         free_topic(set, &set->named_field[i]);
-    vector_fini(&set->source.cursor);
-    map_fini(&set->source.topics);
-    set->source  = (struct series_source){0};
-    set->outcome = SERIES_OK;
-    set->skipped = set->topic_count = set->named_field_count = set->point_count = set->piece_count =
-        0;
+    set->outcome     = SERIES_OK;
+    set->topic_count = set->named_field_count = set->point_count = 0;
+    set->message_count = set->value_count = 0;
 }
 
 void
@@ -455,5 +363,6 @@ series_fini(struct series_set *set)
     series_clear(set);
     mem_free(set->topic);
     mem_free(set->grid.zone);
+    decoder_fini(&set->decoder);
     blob_drop(set->rules);
 }

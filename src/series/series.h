@@ -1,37 +1,28 @@
 /* series.h - sums up the values of some topics and fields for each step of time.
  *
- * Without statistics, the caller adds each message of the range, in any order of their times.
- *
- * With statistics, a set first gets their rows (store/statistics/statistics.h).  A row is *whole*
- * if it lies within the range and within one step; it is then simply added.  Any other row is
- * *split*, and the answer needs its single readings.  So several *passes* over the log follow:
- *
- *     the two edges    the messages that the split rows have counted
- *     other topics     the topics that have no statistics
- *     newer messages   the messages that the statistics have not counted yet
- *
- * For example, a series from 10:02 with steps of an hour takes the rows from 10:05 on, and reads
- * 10:00 to 10:05 from the log.  If the log has fewer readings there than the row, some are gone,
- * and the row counts instead, in the step in which it begins.  A split row needs no pass if
- * all its readings come before the split, as at the end of a range that reaches to the present. */
+ * A set takes readings and sums of readings in any order of their times.  Without statistics, the
+ * caller adds each message of the range.  With statistics, their rows and blocks come first
+ * (store/statistics/query.h), and the log adds only what they lack (remainder.h). */
 #ifndef SERIES_SERIES_H
 #define SERIES_SERIES_H
 
 #include "base/map.h"
+#include "series/decode.h"
 #include "series/grid.h"
-#include "series/reading.h"
 
-#include <stdatomic.h>
+#define MS_NS INT64_C(1000000)
 
 /* The first three are the limits of GET /series.  A set may have others. */
 enum {
     SERIES_TOPICS_MAX       = 100,
     SERIES_FIELDS_MAX       = 16,
-    SERIES_POINTS_MAX       = 100000, /* of all series together; they take 56 bytes each */
+    SERIES_POINTS_MAX       = 100000, /* of all series together; they take 64 bytes each */
     SERIES_SET_FIELDS_MAX   = 256,
     SERIES_NAMED_FIELDS_MAX = 100, /* further paths are not named */
-    SERIES_EDGES            = 2,
 };
+
+/* These stand for the index of a field.  The second is for sums that count a topic's messages. */
+enum { SERIES_NO_FIELD = SERIES_SET_FIELDS_MAX, SERIES_MESSAGES };
 
 struct series_point {
     int64_t        start_ms;
@@ -46,8 +37,8 @@ struct series_points {
 
 struct series {
     struct series_points points;
-    /* The split rows, and their readings from the log, by the parts into which steps cut them. */
-    struct series_points split_rows, pieces;
+    /* The places of the last points, by their times, while those wait for series_sort(). */
+    struct map *unsorted;
 };
 
 struct series_topic {
@@ -56,26 +47,13 @@ struct series_topic {
 };
 
 enum series_outcome { SERIES_OK, SERIES_TOO_MANY_TOPICS, SERIES_TOO_MANY_POINTS };
-enum series_pass { PASS_NONE, PASS_FIRST_EDGE, PASS_LAST_EDGE, PASS_OTHER_TOPICS, PASS_NEWER };
 
-/* The state of the statistics from which a set has got its rows. */
-struct series_source {
-    struct vector cursor;                      /* the messages that they have counted */
-    struct map    topics;                      /* the hashes of the topics that they answer for */
-    int64_t       kept_from_ms, steps_from_ms; /* where their hours begin, and their steps */
-    /* For each edge: the times of its readings, and those of the messages that have late ones. */
-    struct span edge[SERIES_EDGES], late[SERIES_EDGES];
-    struct span inner;                      /* the split rows that lie within the range */
-    uint64_t    message_count, value_count; /* in the whole rows */
-};
-
-/* Says which results the caller needs, so that the statistics and the passes can skip the others.
- */
+/* Says which results the caller needs, so that the statistics can skip the others. */
 enum series_need {
-    NEEDS_ALL,      /* the points, `skipped` and the named fields */
+    NEEDS_ALL,      /* the points, the skipped values and the named fields */
     NEEDS_POINTS,   /* only the points */
-    NEEDS_LAST,     /* only the last reading of each series */
-    NEEDS_MESSAGES, /* no rows: the passes see each message with a reading in the range */
+    NEEDS_LAST,     /* only the last reading of each series; the set must be backward */
+    NEEDS_MESSAGES, /* no rows, but a call of on_values() for each sample in the range */
     NEEDS_NAMES,    /* no rows, but a call of on_name() for each series of the statistics */
 };
 /* The sum of all topics is a topic with an empty name. */
@@ -94,55 +72,87 @@ struct series_set {
     enum series_grouping grouping;
     bool                 has_flat_names;         /* `field` has results of body_field_flatten() */
     uint32_t             topics_max, points_max; /* 0: those of GET /series */
-    const atomic_bool   *is_abandoned;           /* once it is true, the rows may end early */
+    /* Each end of the range lies this much earlier, by less than a millisecond. */
+    uint32_t from_lead_ns, until_lead_ns;
+    bool     shows_ns;     /* with NEEDS_LAST: the caller needs summary.last_ns */
+    bool     is_backward;  /* the statistics begin with the newest day */
+    size_t   caller_bytes; /* the memory that the caller holds for the same request */
+
     void (*on_name)(void *ctx, struct str topic, struct str path);
+    /* Gets a value or NAN for each field.  Only the time of the sample is set for sure. */
+    void (*on_values)(void *ctx, struct str topic, const struct sample *s, const double *values);
+    /* With NEEDS_MESSAGES, returns true if the topic's further times are not needed.  May be NULL.
+     */
+    bool (*has_enough)(void *ctx, struct str topic);
+    void (*on_clear)(void *ctx); /* takes back the calls of on_values(); may be NULL */
     void *ctx;
 
     enum series_outcome  outcome; /* after any but SERIES_OK, the set must not be written */
-    enum series_pass     pass;
-    struct series_source source;
     struct series_topic *topic, named_field[SERIES_NAMED_FIELDS_MAX]; /* sorted */
-    uint32_t             topic_count, named_field_count, point_count, piece_count;
-    uint64_t             skipped; /* how often a message has no value for a field */
+    uint32_t             topic_count, named_field_count, point_count;
+    uint32_t             piece_count; /* that wait in split rows (split_row.h) */
+    uint64_t             message_count, value_count;
+    struct decoder       decoder;
 };
 
-/* Adds the message's values, or counts them as skipped.  Returns true if the outcome is still OK.
- */
-bool series_add(struct series_set *set, const struct entry *e);
+static inline uint32_t
+series_points_max(const struct series_set *set)
+{
+    return set->points_max > 0 ? set->points_max : SERIES_POINTS_MAX;
+}
+
+/* Returns the milliseconds that the range touches. */
+static inline struct span
+series_times(const struct series_set *set)
+{
+    return (struct span){set->range.from - (set->from_lead_ns > 0), set->range.until};
+}
+
+static inline bool
+series_has_time(const struct series_set *set, int64_t ms, uint32_t ns)
+{
+    return ms >= set->range.from - (ns + set->from_lead_ns >= MS_NS) &&
+           ms < set->range.until - (ns + set->until_lead_ns >= MS_NS);
+}
+
+/* Returns true if the times lie within the range and within one step. */
+bool series_fits(struct series_set *set, struct span times);
+/* Returns the index of the field with this path, or SERIES_NO_FIELD. */
+uint32_t series_field_index(const struct series_set *set, struct str path);
 /* Returns the time of the message's readings. */
 int64_t series_time_of(const struct series_set *set, const struct entry *e);
-/* Finds the message's value for each field of the set, or NAN.  Returns false for an invalid body.
+/* Finds the message's value for each field of the set, or NAN.  Returns the time of the readings.
  */
-bool series_find_values(const struct series_set *set, struct str body, double *values);
-/* Returns the index of the field with this path, or the number of fields. */
-uint32_t series_field_index(const struct series_set *set, struct str path);
-/* Returns NULL if the topic has no values. */
-const struct series_topic *series_find_topic(const struct series_set *set, struct str name);
+int64_t series_find_values(struct series_set *set, const struct entry *e, double *values);
+
+/* ---- adding ---- */
+
+/* Adds the message's values if they are in the range.  Returns true if the outcome is still OK. */
+bool series_add(struct series_set *set, const struct entry *e);
+/* Adds a value or NAN for each field, at the time of the sample. */
+void series_add_values(struct series_set *set, struct str topic, const struct sample *s,
+                       const double *values);
+/* Adds to the step that contains the time.  `field` is an index, or SERIES_MESSAGES. */
+void series_add_summary(struct series_set *set, struct str topic, uint32_t field, int64_t ms,
+                        const struct summary *values);
+/* Returns true if the point is new. */
+bool series_merge_point(struct series_points *list, int64_t start_ms, const struct summary *values);
+/* Names a path that has values, for an answer without series. */
+void series_name_field(struct series_set *set, struct str path);
 /* Takes back all that has been added. */
 void series_clear(struct series_set *set);
 void series_fini(struct series_set *set);
 
-/* ---- with statistics ---- */
+/* ---- results ---- */
 
-/* Returns true if the row is whole. */
-bool series_fits(struct series_set *set, struct span row);
-/* Adds a row of the field with this index. */
-void series_add_row(struct series_set *set, struct str topic, uint32_t field, struct span row,
-                    const struct summary *values);
-/* Adds a row that counts the messages of a topic. */
-void series_add_messages(struct series_set *set, struct span row, uint64_t count);
-/* Names a path that has values, for an answer without series. */
-void series_name_field(struct series_set *set, struct str path);
-/* Notes that the statistics answer for the topic. */
-void series_claim_topic(struct series_set *set, struct str topic);
-/* Completes the edges.  Call it after the last row. */
-void series_end_rows(struct series_set *set);
-
-/* Moves on to the next pass that is needed, and returns the times of the messages that it has to
- * see.  The last pass, PASS_NEWER, gets the messages beyond the cursor.  The other passes get the
- * messages that the cursor covers. */
-struct span series_next_pass(struct series_set *set, struct str filter);
-/* Returns true if the current pass needs the topic. */
-bool series_wants_topic(const struct series_set *set, struct str topic);
+/* Call it before reading the points of the sum of all topics. */
+void series_sort(struct series_set *set);
+/* Returns NULL if the topic has no values. */
+const struct series_topic *series_find_topic(const struct series_set *set, struct str name);
+/* For a set with one step, returns the time of the last reading in the series to which the topic
+ * adds, or -FAR_MS. */
+int64_t series_last_ms(const struct series_set *set, struct str topic, uint32_t field);
+/* Returns how often a message has no value for a field. */
+uint64_t series_skipped(const struct series_set *set);
 
 #endif

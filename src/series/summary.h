@@ -94,12 +94,13 @@ struct summary {
     double   min, max, sum, last;
     int64_t  last_ms; /* the time of `last` */
     uint64_t count;
+    int64_t  last_ns; /* within last_ms; the rows of the statistics do not keep it */
 };
 
 static inline struct summary
 summary_of(double value, int64_t ms)
 {
-    return (struct summary){value, value, value, value, ms, 1};
+    return (struct summary){value, value, value, value, ms, 1, 0};
 }
 
 /* Of two readings with the same time, the one in `other` counts as the later one. */
@@ -113,9 +114,11 @@ summary_merge(struct summary *s, const struct summary *other)
         s->min = other->min;
     if (is_new || other->max > s->max)
         s->max = other->max;
-    if (is_new || other->last_ms >= s->last_ms) {
+    if (is_new || other->last_ms > s->last_ms ||
+        (other->last_ms == s->last_ms && other->last_ns >= s->last_ns)) {
         s->last    = other->last;
         s->last_ms = other->last_ms;
+        s->last_ns = other->last_ns;
     }
     s->sum += other->sum;
     s->count += other->count;

@@ -553,7 +553,7 @@ static void
 front_end(struct conn *c)
 {
     const struct http_conn *h = conn_state(c);
-    if (h->query)
+    if (h->is_querying)
         conn_finish(c);
     else
         finish_if_done(c, h);
@@ -760,7 +760,6 @@ front_close(struct conn *c)
     http_group_close(h);
     http_clear_close(h);
     http_values_close(h);
-    http_query_close(h);
     buf_fini(&h->in);
     buf_fini(&h->head);
     buf_fini(&h->body);

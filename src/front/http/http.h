@@ -114,8 +114,8 @@ struct http_conn {
     struct http_clearing *clearing; /* a DELETE of retained messages, or NULL (http_removal.h) */
     struct http_values   *values;   /* a GET /latest of several topics, or NULL (http_values.h) */
 
-    struct http_query *query;            /* a request in InfluxQL, or NULL (http_range.h) */
-    bool               is_reading_range; /* the server reads a range or a series (http_range.h) */
+    bool is_reading_range; /* the server reads a range or a series (http_range.h) */
+    bool is_querying;      /* those reads belong to a request in InfluxQL */
 
     /* The start of "METHOD PATH" of the request with the number `summary_of`, for the log.  The
      * query is left out, because it may hold a secret. */

@@ -17,7 +17,6 @@
 struct http_query {
     struct range_visitor visitor; /* first, so that the callbacks find the struct */
     struct influx_query *query;
-    struct http_conn    *conn; /* which points back to the query; NULL once it has closed */
 };
 
 /* ---- the reads ---- */
@@ -58,8 +57,6 @@ send_answer(struct conn *c, struct influx_query *query)
 static void
 free_query(struct http_query *q)
 {
-    if (q->conn)
-        q->conn->query = NULL;
     influx_query_free(q->query);
     mem_free(q);
 }
@@ -73,18 +70,11 @@ on_read(struct range_visitor *v, struct conn *c, const struct range_result *resu
     v->visit                    = visit_message;
     if (next && http_range_continue(c, next, v))
         return;
+    if (c)
+        ((struct http_conn *)conn_state(c))->is_querying = false;
     if (is_read && !next)
         send_answer(c, q->query);
     free_query(q);
-}
-
-void
-http_query_close(struct http_conn *h)
-{
-    if (!h->query)
-        return;
-    influx_query_abandon(h->query->query);
-    h->query->conn = NULL;
 }
 
 /* ---- the request ---- */
@@ -125,10 +115,10 @@ begin_query(struct conn *c, struct http_conn *h, struct influx_request *request)
     struct http_query *q   = mem_new(sizeof *q);
     request->now           = server_wall(conn_server(c));
     request->rules         = server_reading_rules(conn_server(c));
-    *q = (struct http_query){{NULL, do_work, on_read, wants_topic}, influx_query_new(request), h};
-    h->query = q;
-    if (!http_range_start(c, &(struct range){.filter = &all, .filter_count = 1, .is_early = true},
-                          &q->visitor))
+    *q = (struct http_query){{NULL, do_work, on_read, wants_topic}, influx_query_new(request)};
+    h->is_querying = http_range_start(
+        c, &(struct range){.filter = &all, .filter_count = 1, .is_early = true}, &q->visitor);
+    if (!h->is_querying)
         free_query(q);
 }
 

@@ -37,7 +37,4 @@ bool http_range_end(struct conn *c, const struct range_result *result);
 /* Answers with this body, and may take its memory. */
 void http_range_reply(struct conn *c, struct http_said *said, struct buf *body);
 
-/* Makes the connection's request in InfluxQL, if it has one, end soon (http_influx.c). */
-void http_query_close(struct http_conn *h);
-
 #endif

@@ -118,7 +118,7 @@ send_series(struct conn *c, struct series_request *r, const struct range_result 
         render(&r->body, STR("\"}\n"));
     }
     const struct http_header headers[] = {
-        {STR("Hearsay-Skipped"), {digits, digits_u64((char *)digits, r->set.skipped)}},
+        {STR("Hearsay-Skipped"), {digits, digits_u64((char *)digits, series_skipped(&r->set))}},
         {STR("Hearsay-Cursor"), cursor},
     };
     struct http_said said = {

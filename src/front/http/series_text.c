@@ -93,7 +93,7 @@ static void
 write_json_end(const struct series_set *set, struct buf *out)
 {
     render(out, STR("],\"skipped\":"));
-    render_u64(out, set->skipped);
+    render_u64(out, series_skipped(set));
     if (set->topic_count > 0)
         return;
     render(out, STR(",\"fields\":["));

@@ -86,7 +86,11 @@ parse_time(struct influx_run *r, struct str text, int64_t *ns)
     if (!is_date || !when_has_zone(full) || !when_parse(full, now, &time))
         return influx_fail(r,
                            "invalid timestamp string: write a time such as '2026-01-02T03:04:05Z'");
-    *ns = multiply_saturating(time.ms, MS_NS);
+    *ns             = multiply_saturating(time.ms, MS_NS);
+    int64_t unit_ns = 100 * MS_NS;
+    for (size_t i = str_index(text, '.') + 1; i < text.n && text.p[i] >= '0' && text.p[i] <= '9';
+         i++, unit_ns /= 10)
+        *ns = add_saturating(*ns, unit_ns < MS_NS ? (text.p[i] - '0') * unit_ns : 0);
     return true;
 }
 
@@ -257,7 +261,10 @@ condition_plan(struct influx_run *r)
     r->start_ns          = ns.from == -INT64_MAX ? 0 : ns.from;
     const struct span ms = {-time_index(-ns.from, MS_NS), time_index(ns.until, MS_NS) + 1};
     r->range             = span_common(INFLUX_TIMES, ms);
-    r->filter            = find_only_topic(r, r->condition);
+    r->from_lead_ns      = (uint32_t)((MS_NS - r->start_ns % MS_NS) % MS_NS);
+    r->until_lead_ns =
+        ms.until >= INFLUX_TIMES.until ? 0 : (uint32_t)((MS_NS - 1 - ns.until % MS_NS) % MS_NS);
+    r->filter = find_only_topic(r, r->condition);
     if (!r->has_consumer && s->sources && !s->sources->next && !r->filter.p)
         r->filter = find_literal(r, s->sources);
     if (!r->filter.p || client_topic_problem(r->filter))

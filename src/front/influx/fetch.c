@@ -1,12 +1,12 @@
 /* fetch.c - chooses the reads of a statement, and keeps what they find.
  *
  * Aggregates need one read for each reach, whose set of series has the result.  Single readings
- * need one read, whose set only directs the passes over the log; the rows are kept here.
+ * need one read, whose set only passes their values on; the rows are kept here.
  *
- * last() and LIMIT often need only one end of a long range.  Unless the statistics can answer, a
- * *probe* reads the log from that end until it has seen enough.  The order of the log is not quite
- * that of the readings' times, so the probe only shortens the range, and the ordinary read follows.
- */
+ * last() and LIMIT often need only one end of a long range.  The statistics begin at that end, and
+ * stop when the statement has enough.  Without them, a *probe* reads the log in the same way.  The
+ * order of the log is not quite that of the readings' times, so the probe only shortens the range,
+ * and the ordinary read follows. */
 #include "front/influx/run.h"
 
 #include "base/blob.h"
@@ -37,6 +37,8 @@ compare_rows(const void *a, const void *b)
     const struct influx_row *x = a, *y = b;
     if (x->ms != y->ms)
         return x->ms < y->ms ? -1 : 1;
+    if (x->ns != y->ns)
+        return x->ns < y->ns ? -1 : 1;
     return x->topic != y->topic ? str_compare(*x->topic, *y->topic)
                                 : (x->serial > y->serial) - (x->serial < y->serial);
 }
@@ -96,22 +98,40 @@ fail_for_size(struct influx_run *r, enum series_outcome outcome)
                     INFLUX_POINTS_MAX);
 }
 
+/* Includes the points of the earlier reaches, by which the limit of the current set is lower. */
+static size_t
+count_held_bytes(const struct influx_run *r)
+{
+    return r->query->out.cap + r->names.bytes + r->row_count * row_bytes(r) +
+           (INFLUX_POINTS_MAX - r->reading->points_max) * sizeof(struct series_point);
+}
+
 static void
-keep_row(struct influx_run *r, struct str topic, int64_t ms, const double *values)
+keep_row(struct influx_run *r, struct str topic, const struct sample *s, const double *values)
 {
     enum series_grouping grouping = r->reading->grouping;
     struct influx_name  *own      = names_add(&r->topics, topic, STR(""));
     struct influx_name  *sum = grouping == BY_TOPIC ? own : names_add(&r->topics, STR(""), STR(""));
     if (!own || !sum || (grouping != AS_SUM && r->topics.count > r->reading->topics_max)) {
-        fail_for_size(r, SERIES_TOO_MANY_TOPICS);
+        r->reading->outcome = SERIES_TOO_MANY_TOPICS;
         return;
     }
-    const struct influx_row row = {ms, r->serial++, &own->topic};
+    const struct influx_row row = {s->ms, s->ns, r->serial++, &own->topic};
     append_row(r, sum, &row, values);
     if (grouping == BY_TOPIC_AND_AS_SUM)
         append_row(r, own, &row, values);
     if (r->row_count * r->field_count > INFLUX_POINTS_MAX)
-        fail_for_size(r, SERIES_TOO_MANY_POINTS);
+        r->reading->outcome = SERIES_TOO_MANY_POINTS;
+    r->reading->caller_bytes = count_held_bytes(r);
+}
+
+static void
+forget_rows(void *ctx)
+{
+    struct influx_run *r = ctx;
+    names_fini(&r->topics);
+    r->topics    = (struct influx_names){0};
+    r->row_count = 0;
 }
 
 /* ---- messages ---- */
@@ -124,6 +144,7 @@ note_name(void *ctx, struct str topic, struct str path)
     bool               needs_fields =
         r->statement->kind == STATEMENT_SELECT || r->statement->kind == STATEMENT_FIELD_KEYS;
     (void)names_add(&r->names, topic, needs_fields ? body_field_flatten(path, room) : STR(""));
+    r->reading->caller_bytes = count_held_bytes(r);
 }
 
 struct named_message {
@@ -160,12 +181,46 @@ has_found_enough(const struct influx_run *r)
     return true;
 }
 
+static bool
+has_enough_of_topic(void *ctx, struct str topic)
+{
+    const struct influx_run *r = ctx;
+    if (!r->has_aggregates) {
+        const struct influx_name *found =
+            names_find(&r->topics, r->reading->grouping == AS_SUM ? STR("") : topic, STR(""));
+        return found && found->rows.n / row_bytes(r) >= count_needed_rows(r);
+    }
+    for (uint32_t i = 0; i < r->field_count; i++)
+        if (r->is_selected[i] && series_last_ms(r->reading, topic, i) == -FAR_MS)
+            return false;
+    return true;
+}
+
+static void
+take_values(void *ctx, struct str topic, const struct sample *s, const double *values)
+{
+    struct influx_run *r         = ctx;
+    bool               has_value = false;
+    if (r->has_field_condition && !condition_holds(r, topic, values))
+        return;
+    for (uint32_t i = 0; i < r->field_count; i++) {
+        has_value |= r->is_selected[i] && !isnan(values[i]);
+        r->has_found[i] |= !isnan(values[i]);
+    }
+    if (!has_value)
+        return;
+    if (r->has_aggregates)
+        series_add_values(r->reading, topic, s, values);
+    else if (r->stage == STAGE_READ)
+        keep_row(r, topic, s, values);
+    r->found = span_hull(r->found, (struct span){s->ms, s->ms + 1});
+    r->found_count++;
+}
+
 bool
 fetch_visit(struct influx_run *r, const struct entry *e)
 {
     struct series_set *set = r->reading;
-    double             values[SERIES_SET_FIELDS_MAX];
-    bool               has_value = false;
     /* With a literal filter, the store does not call wants_topic(). */
     if (!condition_wants_topic(r, e->topic))
         return true;
@@ -176,25 +231,7 @@ fetch_visit(struct influx_run *r, const struct entry *e)
             visit(e->body, note_name_of_value, &(struct named_message){r, e->topic});
         return true;
     }
-    if (r->stage == STAGE_READ && r->has_aggregates && !r->has_field_condition)
-        return series_add(set, e);
-    int64_t ms = series_time_of(set, e);
-    if (!span_has(set->range, ms) || !series_find_values(set, e->body, values) ||
-        (r->has_field_condition && !condition_holds(r, e->topic, values)))
-        return true;
-    for (uint32_t i = 0; i < r->field_count; i++) {
-        has_value |= r->is_selected[i] && !isnan(values[i]);
-        r->has_found[i] |= !isnan(values[i]);
-    }
-    if (!has_value)
-        return true;
-    if (r->has_aggregates && !series_add(set, e))
-        return false;
-    if (r->stage == STAGE_READ && !r->has_aggregates)
-        keep_row(r, e->topic, ms, values);
-    r->found = span_hull(r->found, (struct span){ms, ms + 1});
-    r->found_count++;
-    return r->stage == STAGE_READ || !has_found_enough(r);
+    return series_add(set, e) && (r->stage == STAGE_READ || !has_found_enough(r));
 }
 
 /* ---- reads ---- */
@@ -225,7 +262,7 @@ find_need(const struct influx_run *r)
 {
     if (r->stage == STAGE_NAMES)
         return NEEDS_NAMES;
-    if (!r->has_aggregates || r->has_field_condition)
+    if (!r->has_aggregates || r->has_field_condition || r->stage != STAGE_READ)
         return NEEDS_MESSAGES;
     return is_only_last(r) ? NEEDS_LAST : NEEDS_POINTS;
 }
@@ -251,9 +288,16 @@ make_set(struct influx_run *r, struct span range)
     for (uint32_t reach = 0; reach < r->reach; reach++)
         set->points_max -= r->set[reach] ? r->set[reach]->point_count : 0;
     set->points_max += set->points_max == 0;
-    set->is_abandoned = &r->query->is_abandoned;
-    set->on_name      = note_name;
-    set->ctx          = r;
+    bool needs_one_end = is_only_last(r) || count_needed_rows(r) > 0;
+    set->from_lead_ns  = r->from_lead_ns;
+    set->until_lead_ns = r->until_lead_ns;
+    set->shows_ns      = r->query->request.epoch_ns < MS_NS;
+    set->is_backward   = needs_one_end && (r->has_aggregates || r->statement->is_descending);
+    set->has_enough    = needs_one_end && set->need == NEEDS_MESSAGES ? has_enough_of_topic : NULL;
+    set->on_values     = take_values;
+    set->on_clear      = forget_rows;
+    set->on_name       = note_name;
+    set->ctx           = r;
     if (set->rules)
         blob_keep(set->rules);
     return set;
@@ -271,13 +315,13 @@ begin_read(struct influx_run *r, enum influx_stage stage)
     r->reading = r->set[r->reach] = set;
     r->found                      = SPAN_NONE;
     r->found_count                = 0;
+    set->caller_bytes             = count_held_bytes(r);
     memset(r->has_found, 0, sizeof r->has_found);
-    r->read = (struct range){.filter       = &r->filter,
-                             .filter_count = 1,
-                             .since        = {set->range.from},
-                             .until        = {set->range.until},
-                             .is_backward =
-                                 is_probe && (r->has_aggregates || r->statement->is_descending),
+    r->read = (struct range){.filter          = &r->filter,
+                             .filter_count    = 1,
+                             .since           = {set->range.from},
+                             .until           = {set->range.until},
+                             .is_backward     = is_probe && set->is_backward,
                              .is_newest_only  = stage == STAGE_NAMES || stage == STAGE_NEWEST,
                              .is_continuation = true,
                              .brief_bytes     = READING_BODY_BYTES_MAX,
@@ -291,9 +335,8 @@ choose_first_stage(const struct influx_run *r)
     const struct reading_rules *rules        = r->query->request.rules;
     bool                        is_one_topic = filter_is_literal(r->filter);
     bool is_one_series = is_one_topic || (!r->is_by_topic && !r->has_topic_sources);
-    bool has_rows      = rules && !r->has_field_condition &&
-                    (!is_one_topic || reading_rules_find(rules, r->filter).is_counted);
-    if (!is_one_series || (count_needed_rows(r) == 0 && (!is_only_last(r) || has_rows)))
+    bool is_counted = rules && (!is_one_topic || reading_rules_find(rules, r->filter).is_counted);
+    if (is_counted || !is_one_series || (count_needed_rows(r) == 0 && !is_only_last(r)))
         return STAGE_READ;
     return r->has_aggregates && is_one_topic ? STAGE_NEWEST : STAGE_PROBE;
 }
@@ -370,6 +413,7 @@ fetch_advance(struct influx_run *r)
         begin_next_reach(r, 0);
         break;
     case STAGE_READ:
+        series_sort(r->reading);
         begin_next_reach(r, r->reach + 1);
         break;
     case STAGE_WRITE:

@@ -162,12 +162,6 @@ influx_query_wants_topic(struct influx_query *q, struct str topic)
     return condition_wants_topic(q->run, topic);
 }
 
-void
-influx_query_abandon(struct influx_query *q)
-{
-    atomic_store(&q->is_abandoned, true);
-}
-
 struct buf *
 influx_query_answer(struct influx_query *q, const char **problem)
 {

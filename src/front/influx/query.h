@@ -7,8 +7,7 @@
  *     1. It calls influx_query_work() until that returns true.
  *     2. It runs the read of influx_query_next_read(), with influx_query_visit() as its visitor.
  *
- * The work includes the parsing, so all of it can happen off the loop's thread.  Only
- * influx_query_abandon() may be called while another function runs. */
+ * The work includes the parsing, so all of it can happen off the loop's thread. */
 #ifndef FRONT_INFLUX_QUERY_H
 #define FRONT_INFLUX_QUERY_H
 
@@ -36,8 +35,6 @@ const struct range *influx_query_next_read(struct influx_query *q);
 /* These two are the members of struct range_visitor. */
 bool influx_query_visit(struct influx_query *q, const struct entry *e);
 bool influx_query_wants_topic(struct influx_query *q, struct str topic);
-/* Makes a long read of the statistics end soon.  The answer is useless afterwards. */
-void influx_query_abandon(struct influx_query *q);
 
 /* Returns the JSON of a complete query, whose memory the caller may take.  Returns NULL, and sets
  * *problem, if the request cannot be parsed. */

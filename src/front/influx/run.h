@@ -19,7 +19,6 @@
 
 #define CONSUMER STR("mqtt_consumer")
 #define TOPIC_TAG STR("topic")
-#define MS_NS INT64_C(1000000)
 /* InfluxDB's times are nanoseconds in 64 bits. */
 #define INFLUX_TIMES ((struct span){-INT64_MAX / MS_NS, INT64_MAX / MS_NS})
 /* As the time of a point, this stands for the start of the range. */
@@ -72,7 +71,7 @@ influx_looks_back(const struct influx_node *call)
 
 /* The values of one message, for a statement without aggregates. */
 struct influx_row {
-    int64_t           ms;
+    int64_t           ms, ns; /* the latter within that millisecond */
     uint64_t          serial; /* keeps the order of messages with the same time */
     const struct str *topic;
     double            value[];
@@ -99,7 +98,14 @@ struct influx_column {
 struct influx_point {
     int64_t ms;
     double  value;
+    int64_t ns; /* within the millisecond */
 };
+
+static inline int
+influx_compare_times(const struct influx_point *a, const struct influx_point *b)
+{
+    return a->ms != b->ms ? (a->ms > b->ms) - (a->ms < b->ms) : (a->ns > b->ns) - (a->ns < b->ns);
+}
 
 /* The results of one call for one series, in the order of the answer. */
 struct influx_stream {
@@ -134,6 +140,7 @@ struct influx_run {
     struct zone           *zone;
     struct influx_node    *condition; /* without its times; NULL: always true */
     struct span            range;
+    uint32_t               from_lead_ns, until_lead_ns; /* as in struct series_set */
     int64_t    start_ns; /* the lower bound, or 0; a row without an interval has this time */
     bool       has_consumer, has_topic_sources, has_field_condition;
     struct str filter; /* the only topic that can match, or "#" */
@@ -175,7 +182,6 @@ struct influx_run {
 
 struct influx_query {
     struct influx_request request;
-    atomic_bool           is_abandoned;
     struct influx_script *script; /* NULL until the first work */
     bool                  is_valid;
     uint32_t              index; /* of the current statement */

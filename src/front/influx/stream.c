@@ -9,7 +9,7 @@
 #define SECOND_NS (1000 * MS_NS)
 
 static bool
-append_point(struct influx_run *r, struct influx_stream *s, int64_t ms, double value)
+append_point(struct influx_run *r, struct influx_stream *s, int64_t ms, int64_t ns, double value)
 {
     if (++r->value_count > INFLUX_VALUES_MAX)
         return influx_fail(r,
@@ -20,7 +20,7 @@ append_point(struct influx_run *r, struct influx_stream *s, int64_t ms, double v
         s->cap = 2 * s->cap + 16;
         s->at  = mem_resize(s->at, s->cap * sizeof *s->at);
     }
-    s->at[s->count++] = (struct influx_point){ms, value};
+    s->at[s->count++] = (struct influx_point){ms, value, ns};
     return true;
 }
 
@@ -89,7 +89,7 @@ compute_intervals(struct influx_run *r, enum influx_function_id id,
 {
     const struct series_point *p = points->at, *end = points->at + points->count;
     if (r->statement->fill == FILL_NONE) {
-        while (p < end && append_point(r, s, p->start_ms, pick_value(id, &p->values)))
+        while (p < end && append_point(r, s, p->start_ms, 0, pick_value(id, &p->values)))
             p++;
     } else {
         int64_t ms = r->range.from == INFLUX_TIMES.from ? p->start_ms
@@ -99,7 +99,7 @@ compute_intervals(struct influx_run *r, enum influx_function_id id,
             struct summary    values = {0};
             for (; p < end && p->start_ms <= step.from; p++)
                 summary_merge(&values, &p->values);
-            if (!append_point(r, s, step.from, values.count > 0 ? pick_value(id, &values) : NAN))
+            if (!append_point(r, s, step.from, 0, values.count > 0 ? pick_value(id, &values) : NAN))
                 return;
             ms = step.until;
         }
@@ -130,11 +130,13 @@ compute_aggregate(struct influx_run *r, const struct influx_node *call, struct s
     enum influx_function_id     id     = call->function->id;
     if (!points || points->count == 0)
         return;
+    const struct summary *all = &points->at->values;
     if (r->grid.step_ms > 0)
         compute_intervals(r, id, points, fetch_range(r, reach), s);
+    else if (is_one_last(r))
+        append_point(r, s, all->last_ms, all->last_ns, all->last);
     else
-        append_point(r, s, is_one_last(r) ? points->at->values.last_ms : INFLUX_START_MS,
-                     pick_value(id, &points->at->values));
+        append_point(r, s, INFLUX_START_MS, 0, pick_value(id, all));
 }
 
 /* ---- transformations ---- */
@@ -151,15 +153,16 @@ take_differences(const struct influx_run *r, const struct influx_node *call,
     size_t                    kept    = 0;
     for (size_t i = 1; i < s->count; i++) {
         const struct influx_point p = s->at[i];
-        if (p.ms == before.ms)
+        if (influx_compare_times(&p, &before) == 0)
             continue;
-        double change = p.value - before.value, elapsed_ms = fabs((double)(p.ms - before.ms));
-        before = p;
+        double change     = p.value - before.value;
+        double elapsed_ns = fabs((double)(p.ms - before.ms) * MS_NS + (double)(p.ns - before.ns));
+        before            = p;
         if (change < 0 && call->function->is_non_negative)
             continue;
         if (call->function->id == FUNCTION_DERIVATIVE)
-            change /= elapsed_ms * MS_NS / (double)unit_ns;
-        s->at[kept++] = (struct influx_point){p.ms, change};
+            change /= elapsed_ns / (double)unit_ns;
+        s->at[kept++] = (struct influx_point){p.ms, change, p.ns};
     }
     s->count = kept;
 }
@@ -174,7 +177,7 @@ take_moving_averages(struct influx_stream *s, uint64_t window)
         sum += s->at[i].value;
         if (i + 1 < window)
             continue;
-        const struct influx_point average = {s->at[i].ms, sum / (double)window};
+        const struct influx_point average = {s->at[i].ms, sum / (double)window, s->at[i].ns};
         sum -= s->at[kept].value;
         s->at[kept++] = average;
     }
@@ -205,7 +208,7 @@ compute(struct influx_run *r, const struct influx_node *n, struct str topic, uin
     if (n->kind == NODE_NAME) {
         const struct influx_row *row;
         for (size_t i = 0; (row = fetch_row(r, r->rows, i)); i++)
-            if (!append_point(r, s, row->ms, row->value[n->index]))
+            if (!append_point(r, s, row->ms, row->ns, row->value[n->index]))
                 return;
     } else if (influx_is_aggregate(n)) {
         compute_aggregate(r, n, topic, reach, s);

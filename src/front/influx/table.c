@@ -123,7 +123,7 @@ set_value(struct influx_run *r, uint32_t index, double value)
 }
 
 static void
-write_row(struct influx_run *r, int64_t ms, struct str topic)
+write_row(struct influx_run *r, int64_t ms, int64_t ns, struct str topic)
 {
     struct buf *out      = &r->query->out;
     int64_t     start_ms = time_index(r->start_ns, MS_NS);
@@ -133,7 +133,7 @@ write_row(struct influx_run *r, int64_t ms, struct str topic)
     if (ms == INFLUX_START_MS)
         answer_time(r, start_ms, (r->start_ns % MS_NS + MS_NS) % MS_NS);
     else
-        answer_time(r, ms, 0);
+        answer_time(r, ms, ns);
     for (uint32_t i = 0; i < r->column_count; i++) {
         const struct influx_node *n = r->column[i].node;
         render(out, STR(","));
@@ -152,17 +152,18 @@ write_joined_row(struct influx_run *r)
 {
     const struct influx_point *first = NULL;
     for (const struct influx_stream *s = r->stream; s < r->stream + r->call_count; s++)
-        if (s->next < s->count &&
-            (!first || (s->at[s->next].ms < first->ms) != r->statement->is_descending))
+        if (s->next < s->count && (!first || (influx_compare_times(&s->at[s->next], first) < 0) !=
+                                                 r->statement->is_descending))
             first = &s->at[s->next];
     for (uint32_t i = 0; first && i < r->call_count; i++) {
         struct influx_stream *s = &r->stream[i];
         set_value(r, i,
-                  s->next < s->count && s->at[s->next].ms == first->ms ? s->at[s->next++].value
-                                                                       : NAN);
+                  s->next < s->count && influx_compare_times(&s->at[s->next], first) == 0
+                      ? s->at[s->next++].value
+                      : NAN);
     }
     if (first)
-        write_row(r, first->ms, STR(""));
+        write_row(r, first->ms, first->ns, STR(""));
     return first != NULL;
 }
 
@@ -174,7 +175,7 @@ write_reading_row(struct influx_run *r)
         return false;
     for (uint32_t i = 0; i < r->field_count; i++)
         set_value(r, i, row->value[i]);
-    write_row(r, row->ms, *row->topic);
+    write_row(r, row->ms, row->ns, *row->topic);
     return true;
 }
 

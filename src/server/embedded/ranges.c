@@ -1,4 +1,7 @@
-/* ranges.c - runs the reads of front/range.h, one step at a time on the reader's thread. */
+/* ranges.c - runs the reads of front/range.h, one step at a time on the reader's thread.
+ *
+ * Only a few reads run at once, which bounds their memory.  A query of the statistics may take
+ * seconds with little memory, so it is *parked* at the end of the queue after each slice. */
 #include "front/range.h"
 
 #include "base/blob.h"
@@ -17,6 +20,7 @@
 #include "server/access/rights.h"
 #include "server/embedded/store_jobs.h"
 #include "server/statistics/statistician.h"
+#include "store/statistics/query.h"
 #include "store/store_walk.h"
 
 enum {
@@ -24,13 +28,15 @@ enum {
     COUNTED_BODY_BYTES = 4 << 10, /* a longer body is not read just to count its message */
     /* While clients publish, a read pauses before each step for about the time of a commit.  On a
      * machine without a spare core, publishes would otherwise wait for the processor. */
-    PAUSE_US = 600,
+    PAUSE_US         = 600,
+    PARKED_BYTES_MAX = 64 << 20,
+    QUERY_BYTES      = 256 << 10, /* about what a query holds before its first result */
 };
 
 /* A read goes through these phases in this order, and skips those that it does not need. */
 enum phase {
     PHASE_COMMIT, /* waits until the deferred messages are on disk */
-    PHASE_ROWS,   /* reads the statistics, on their thread */
+    PHASE_QUERY,  /* reads the statistics in slices, on their thread */
     PHASE_PASS,   /* prepares the next pass of a series, after which the visit comes back here */
     PHASE_COUNT,  /* walks backwards to the first of the last messages */
     PHASE_VISIT,
@@ -49,7 +55,7 @@ struct wanted_topics {
 /* Likewise for one pass of a series. */
 struct pass_topics {
     const struct wanted_topics *topics;
-    const struct series_set    *series;
+    const struct remainder     *remainder;
 };
 
 struct range_job {
@@ -65,6 +71,11 @@ struct range_job {
     enum phase             phase;
     struct store_walk      walk, counting;
     struct range_result    result;
+
+    /* These belong to a read with a set of series. */
+    struct statistics_query *query;
+    struct remainder         remainder;
+    size_t                   parked_bytes; /* when it was last parked */
 
     /* These belong to one step. */
     uint64_t          commits; /* the server's count when the step was submitted */
@@ -88,34 +99,35 @@ static bool
 is_wanted_in_pass(const void *ctx, struct str topic)
 {
     const struct pass_topics *t = ctx;
-    return is_wanted(t->topics, topic) && series_wants_topic(t->series, topic);
+    return is_wanted(t->topics, topic) && remainder_wants_topic(t->remainder, topic);
 }
 
 static void
 begin_pass(struct range_job *job)
 {
-    struct series_set *set   = job->range.series;
+    struct remainder  *rest  = &job->remainder;
     struct store_walk *w     = &job->walk;
-    const struct span  times = series_next_pass(set, job->range.filter[0]);
+    const struct span  times = remainder_next_pass(rest, job->range.filter[0]);
     blob_drop(job->pass_topics);
     job->pass_topics    = blob_new(sizeof *job->pass_topics);
-    *job->pass_topics   = (struct pass_topics){job->topics, set};
+    *job->pass_topics   = (struct pass_topics){job->topics, rest};
     w->read.want        = is_wanted_in_pass;
     w->read.want_ctx    = job->pass_topics;
     w->since.ms         = times.from;
     w->until.ms         = times.until;
-    w->upto             = set->pass == PASS_NEWER ? NULL : &set->source.cursor;
-    w->expects_no_topic = set->pass == PASS_OTHER_TOPICS;
+    w->upto             = rest->pass == PASS_NEWER ? NULL : &rest->cursor;
+    w->expects_no_topic = rest->pass == PASS_OTHER_TOPICS;
     w->low = w->high = 0;
-    if (set->pass == PASS_NEWER)
-        CHECK(vector_copy(&w->read.have, &set->source.cursor) == ERR_OK);
+    if (rest->pass == PASS_NEWER)
+        CHECK(vector_copy(&w->read.have, &rest->cursor) == ERR_OK);
 }
 
 static bool
 on_message(void *ctx, const struct entry *e)
 {
     struct range_job *job = ctx;
-    if (entry_is_expired(e, job->now) || deletions_cover(job->deletions, e))
+    if (entry_is_expired(e, job->now) || deletions_cover(job->deletions, e) ||
+        (job->query && !remainder_sift(&job->remainder, e)))
         return true;
     if (job->phase == PHASE_VISIT)
         return job->visitor->visit(job->visitor, e);
@@ -184,10 +196,12 @@ run_step(struct background_work *w)
     case PHASE_VISIT:
         if (v->visit && !advance_walk(job, &job->walk))
             break;
-        if (job->range.series && job->range.series->pass != PASS_NEWER && !job->walk.is_stopped) {
+        if (job->range.series && job->remainder.pass != PASS_NEWER && !job->walk.is_stopped) {
             job->phase = PHASE_PASS;
             break;
         }
+        if (job->query)
+            remainder_settle(&job->remainder);
         job->result.err = find_position(job);
         job->phase      = v->finish ? PHASE_FINISH : PHASE_DONE;
         break;
@@ -196,7 +210,7 @@ run_step(struct background_work *w)
             job->phase = PHASE_DONE;
         break;
     case PHASE_COMMIT:
-    case PHASE_ROWS:
+    case PHASE_QUERY:
     case PHASE_DONE:
         break;
     }
@@ -232,19 +246,30 @@ begin_walks(struct range_job *job)
     job->walk.low = job->walk.high = job->walk.read.lsn_last + 1;
 }
 
+static bool
+needs_slice(const struct range_job *job)
+{
+    return job->phase == PHASE_QUERY && !statistics_query_is_done(job->query);
+}
+
 static void
 submit_step(struct range_job *job)
 {
     struct server *s = job->server;
-    job->pauses      = job->phase > PHASE_ROWS && job->commits != s->counters.commits;
+    job->pauses      = job->phase > PHASE_QUERY && job->commits != s->counters.commits;
     job->commits     = s->counters.commits;
-    if (job->phase == PHASE_COMMIT && job->range.series) {
+    bool is_first    = job->phase == PHASE_COMMIT;
+    if (is_first && job->range.series) {
         const struct topic_choice topics = {job->range.filter[0], is_wanted, job->topics};
-        job->phase                       = PHASE_ROWS;
-        statistician_read(s, &topics, job->range.series, &job->work);
+        remainder_init(&job->remainder, job->range.series);
+        job->query = statistics_query_new(&topics, &job->remainder);
+        job->phase = PHASE_QUERY;
+    }
+    if (needs_slice(job)) {
+        statistician_read(s, job->query, is_first, &job->work);
         return;
     }
-    if (job->phase <= PHASE_ROWS)
+    if (job->phase <= PHASE_QUERY)
         begin_walks(job);
     job->now       = server_wall(s);
     job->deletions = (struct deletions *)(uintptr_t)server_deletions(s);
@@ -260,7 +285,7 @@ start_job(struct range_job *job)
     struct server *s             = job->server;
     bool           is_committing = false;
     s->embedded->ranges.running_count++;
-    for (uint32_t i = 0; i < job->range.filter_count && !job->range.is_early; i++)
+    for (uint32_t i = 0; i < job->range.filter_count && !job->range.is_early && !job->query; i++)
         is_committing |= server_commit_deferred(s, job->range.filter[i]) == ERR_OK;
     if (!is_committing) {
         submit_step(job);
@@ -280,6 +305,8 @@ end_job(struct range_job *job, struct conn *c)
     job->result.filter_count = job->range.filter_count;
     job->result.position     = &job->position;
     job->result.end          = &job->end;
+    statistics_query_free(job->query);
+    remainder_fini(&job->remainder);
     job->visitor->done(job->visitor, c, &job->result);
     if (c)
         conn_count_unsent(c);
@@ -295,12 +322,42 @@ end_job(struct range_job *job, struct conn *c)
 }
 
 static void
+enqueue_job(struct range_queue *queue, struct range_job *job, bool is_urgent)
+{
+    struct range_job **link = queue->first && !is_urgent ? &queue->last->next : &queue->first;
+    job->next               = *link;
+    *link                   = job;
+    if (!job->next)
+        queue->last = job;
+    queue->waiting_count++;
+    queue->parked_bytes += job->parked_bytes;
+}
+
+/* Returns false if the job keeps its turn. */
+static bool
+park_job(struct range_queue *queue, struct range_job *job)
+{
+    if (!queue->first || !needs_slice(job))
+        return false;
+    const struct series_set *set = job->range.series;
+    size_t item_count = (size_t)set->point_count + set->piece_count + job->remainder.claims.count +
+                        job->remainder.bare_rows.count;
+    size_t bytes = QUERY_BYTES + set->caller_bytes + 2 * sizeof(struct series_point) * item_count;
+    if (queue->parked_bytes + bytes > PARKED_BYTES_MAX)
+        return false;
+    job->parked_bytes = bytes;
+    enqueue_job(queue, job, false);
+    return true;
+}
+
+static void
 start_waiting_jobs(struct range_queue *queue)
 {
     while (queue->first && queue->running_count < RANGES_RUNNING_MAX) {
         struct range_job *job = queue->first;
         queue->first          = job->next;
         queue->waiting_count--;
+        queue->parked_bytes -= job->parked_bytes;
         if (find_client(job))
             start_job(job);
         else
@@ -328,11 +385,12 @@ on_step_done(struct background_work *w)
     if (c && job->rights_version !=
                  rights_reading_version(c, job->range.filter, job->range.filter_count))
         job->result.err = ERR_STALE;
-    if (c && job->result.err == ERR_OK && job->phase != PHASE_DONE) {
+    if (!c || job->result.err != ERR_OK || job->phase == PHASE_DONE) {
+        end_job(job, c);
+    } else if (!park_job(&s->embedded->ranges, job)) {
         submit_step(job);
         return;
     }
-    end_job(job, c);
     s->embedded->ranges.running_count--;
     start_waiting_jobs(&s->embedded->ranges);
 }
@@ -391,16 +449,9 @@ embedded_read_range(struct conn *c, const struct range *range, struct range_visi
     if (range->upto)
         CHECK(vector_copy(&job->upto, range->upto) == ERR_OK);
     choose_topics(job, c);
-    if (queue->running_count < RANGES_RUNNING_MAX) {
+    if (queue->running_count < RANGES_RUNNING_MAX)
         start_job(job);
-        return ERR_OK;
-    }
-    struct range_job **link =
-        queue->first && !range->is_continuation ? &queue->last->next : &queue->first;
-    job->next = *link;
-    *link     = job;
-    if (!job->next)
-        queue->last = job;
-    queue->waiting_count++;
+    else
+        enqueue_job(queue, job, range->is_continuation);
     return ERR_OK;
 }

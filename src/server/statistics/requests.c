@@ -1,4 +1,4 @@
-/* requests.c - reads, lists, exports and imports statistics for clients. */
+/* requests.c - lists, exports and imports statistics for clients. */
 #include "server/statistics/statistician_private.h"
 
 #include "base/blob.h"
@@ -6,7 +6,6 @@
 #include "core/topics/filters.h"
 #include "core/types/vector.h"
 #include "front/access.h"
-#include "front/background_work.h"
 #include "front/statistics.h"
 #include "front/take.h"
 #include "server/access/rights.h"
@@ -21,40 +20,6 @@ requests_find_client(struct server *s, uint64_t handle)
 {
     struct conn *c = pool_find(&s->conns.pool, handle);
     return c && !conn_is_closing(c) && s->life != LIFE_CLOSED ? c : NULL;
-}
-
-/* ---- series ---- */
-
-struct read_job {
-    struct statistics_job   job;
-    struct topic_choice     topics;
-    struct series_set      *set;
-    struct background_work *work;
-};
-
-static void
-run_read(struct statistics_job *job, struct statistics *st)
-{
-    struct read_job *j = (struct read_job *)job;
-    statistics_read(st, &j->topics, j->set);
-}
-
-static void
-on_read(struct statistics_job *job, struct server *s)
-{
-    struct background_work *work = ((struct read_job *)job)->work;
-    (void)s;
-    mem_free(job);
-    work->done(work);
-}
-
-void
-statistician_read(struct server *s, const struct topic_choice *topics, struct series_set *set,
-                  struct background_work *work)
-{
-    struct read_job *j = mem_new(sizeof *j);
-    *j                 = (struct read_job){{.run = run_read, .done = on_read}, *topics, set, work};
-    statistician_submit_after_batches(s, &j->job);
 }
 
 /* ---- the list of series ---- */

@@ -10,7 +10,8 @@
  *
  *     statistician.c   the thread, and the jobs that count
  *     warnings.c       tells of lowered limits and of damage
- *     requests.c       reads, lists and imports for clients
+ *     querying.c       runs the slices of queries
+ *     requests.c       lists and imports for clients
  *     deleted.c        previews deletions
  *     history.c        delays readiness until the peers' readings are here
  *     fetching.c       exchanges readings with the peers
@@ -25,6 +26,7 @@
 
 struct background_work;
 struct server;
+struct statistics_query;
 
 #define STATISTICS_FRAME "% " /* the text of each of their GROUP frames begins with this */
 
@@ -63,9 +65,9 @@ const struct vector *statistician_finished(const struct server *s);
 /* Has the statistics count what is stored, and commit before their time. */
 void statistician_commit_soon(struct server *s);
 
-/* Gives the set its rows, and then calls work->done().  It copies *topics, whose pointers have to
- * stay valid until then.  At most 8 such reads may be under way. */
-void statistician_read(struct server *s, const struct topic_choice *topics, struct series_set *set,
+/* Runs one slice of the query, and then calls work->done().  The waiting batches are counted before
+ * the first one.  At most 8 slices may be under way. */
+void statistician_read(struct server *s, struct statistics_query *query, bool is_first,
                        struct background_work *work);
 
 #endif

@@ -9,9 +9,11 @@
  *     scan.c           yields the samples of a topic in their order
  *     rows.c           reads and writes single rows
  *     derive.c         computes rows from blocks
- *     query.c          answers reads
  *     export.c         yields the readings for an export
  *     points.c         checks the pages of an import
+ *     query.c          chooses the topics and days of a read
+ *     query_part.c     reads the rows and blocks of one topic and day
+ *     list.c           lists the series
  *     tidy.c           merges small blocks, and removes old readings
  *     ageing.c         follows the clock and the limits, closes hours, and removes old rows
  *     deleted_rows.c   finds the rows that a deletion touches

@@ -1,205 +1,89 @@
-/* query.c - gives a set of series its rows, and lists the series.
- *
- * The keys of both tables begin with the time.  So a read first chooses its series, and then goes
- * through the times once, for all of them together.  It reads each page only once that way. */
-#include "store/statistics/keeper.h"
+#include "store/statistics/query.h"
 
 #include "base/mem.h"
 #include "core/topics/filter.h"
 #include "core/types/vector.h"
+#include "store/statistics/query_part.h"
 
 #include <stdlib.h>
 
-/* Topics that lack the fields only add to `skipped`, which ends after so many of their rows. */
-enum { SKIPPED_ROWS_MAX = 2000000 };
-
-struct chosen_series {
-    const struct kept_series *series;
-    uint32_t                  field;   /* its index in the set */
-    bool                      is_idle; /* it counts the messages of a topic that lacks the fields */
-    struct span               times;
-    /* Both have a bit for each hour of the current day: its steps are needed; a step was found. */
-    uint32_t split_hours, found_hours;
+enum {
+    SLICE_WORK = 16000,
+    /* Topics that lack the fields only add to `skipped`, which ends after this much work. */
+    IDLE_WORK_MAX = 2000000 * ROW_WORK,
+    PERIOD_BLOCKS = 2, /* for a set that may need only a few readings of one topic */
 };
 
-struct query {
-    struct statistics    *st;
-    struct series_set    *set;
-    struct span           range, times; /* of the request; of all chosen series */
-    uint64_t              idle_row_count;
-    struct chosen_series *chosen; /* sorted by id */
-    size_t                count, cap;
+enum query_phase { QUERY_NEW, QUERY_CHOOSING, QUERY_READING, QUERY_DONE };
+
+struct chosen_topic {
+    int64_t       id;      /* first, for keeper_compare_numbers() */
+    struct claim *claim;   /* NULL if the topic is not read */
+    bool          is_idle; /* it lacks the fields */
 };
 
-static bool
-is_over(const struct query *q)
+struct statistics_query {
+    struct topic_choice topics;
+    struct series_set  *set;
+    struct query_part   part;
+
+    enum query_phase     phase;
+    uint64_t             opening; /* of the file, whose ids mean nothing after a rollback */
+    struct chosen_topic *chosen;  /* sorted by id */
+    size_t               count, next;
+    struct span          period, rest; /* the latter has the times after it, in the query's order */
+    uint64_t             idle_work;
+};
+
+/* Returns NULL if the topic has been removed.  Its rows have all readings of its blocks. */
+static struct kept_topic *
+find_topic(struct statistics *st, int64_t id)
 {
-    return q->set->outcome != SERIES_OK || q->st->error != ERR_OK ||
-           atomic_load(&q->st->is_interrupted) ||
-           (q->set->is_abandoned && atomic_load(q->set->is_abandoned));
+    struct kept_topic *t = catalog_topic_by_id(st, id);
+    if (t && ((t->waiting && t->waiting->lacks_rows) || !span_is_empty(t->underived)))
+        buffer_settle_topic(st, t);
+    return t;
 }
 
-/* ---- rows ---- */
-
-static bool
-is_needed(const struct query *q, const struct chosen_series *c, struct span times)
-{
-    return span_meets(c->times, times) && (!c->is_idle || q->idle_row_count < SKIPPED_ROWS_MAX);
-}
+/* ---- choosing the topics ---- */
 
 static void
-add_row(struct query *q, const struct chosen_series *c, struct span row,
-        const struct summary *values)
+begin_query(struct statistics_query *q, struct statistics *st)
 {
-    const struct kept_topic *t = c->series->topic;
-    if (values->count == 0 || !span_meets(row, q->range))
+    struct remainder *r = q->part.remainder;
+    r->kept_from_ms     = st->state.kept_from_ms;
+    CHECK(vector_copy(&r->cursor, &st->cursor) == ERR_OK);
+    ids_unite(&r->decoded, &st->seen);
+    ids_subtract(&r->decoded, &st->lacking);
+    if (st->state.is_rereading && q->set->need == NEEDS_MESSAGES)
+        ids_unite(&r->unread, &st->lacking);
+
+    q->part.st           = st;
+    q->part.is_rereading = st->state.is_rereading && st->log;
+    q->phase             = QUERY_CHOOSING;
+    q->opening           = st->opening;
+    q->rest = span_common(series_times(q->set), (struct span){r->kept_from_ms, FAR_MS});
+    if (filter_is_literal(q->topics.filter)) {
+        const struct kept_topic *t = catalog_topic(st, q->topics.filter);
+        q->chosen                  = mem_new(sizeof *q->chosen);
+        if (t)
+            q->chosen[q->count++].id = t->messages.id;
         return;
-    q->idle_row_count += c->is_idle;
-    if (c->series == &t->messages)
-        series_add_messages(q->set, row, values->count);
-    else
-        series_add_row(q->set, t->name, c->field, row, values);
-}
-
-/* Adds the hours that need no steps, and notes the others.  An open hour has a row only if some
- * clock was ahead, and that row counts only if the hour has no steps. */
-static void
-read_hours(struct query *q, struct chosen_series *c, int64_t day)
-{
-    for (sqlite3_stmt *s = BIND(q->st, HOURS_GET, day, c->series->id); keeper_next(q->st, s);) {
-        int64_t        hour = sqlite3_column_int64(s, 0);
-        struct summary values, steps[STEPS_AN_HOUR];
-        if (hour < 0 || hour >= HOURS_A_DAY) {
-            keeper_fail(q->st, ERR_CORRUPT);
-            continue;
-        }
-        const struct span row = row_span(HOURS, day * HOURS_A_DAY + hour);
-        if (!span_meets(row, q->range) ||
-            (row.from >= q->st->state.closed_until_ms &&
-             rows_get_steps(q->st, c->series, day * HOURS_A_DAY + hour, steps).count > 0))
-            continue;
-        if (!series_fits(q->set, row) && row.from >= q->st->state.steps_from_ms)
-            c->split_hours |= UINT32_C(1) << hour;
-        else if (rows_read(s, 1, row, &values))
-            add_row(q, c, row, &values);
-        else
-            keeper_fail(q->st, ERR_CORRUPT);
     }
-}
-
-/* `hour_bit` is 0 for a step whose hour is still open. */
-static void
-read_step(struct query *q, int64_t step, uint32_t hour_bit)
-{
-    const struct span row = row_span(STEPS, step);
-    for (struct chosen_series *c = q->chosen; c < q->chosen + q->count; c++) {
-        if (hour_bit ? !(c->split_hours & hour_bit) : !is_needed(q, c, row))
-            continue;
-        const struct summary values = rows_get(q->st, STEPS, c->series, step);
-        c->found_hours |= values.count > 0 ? hour_bit : 0;
-        add_row(q, c, row, &values);
-    }
-}
-
-/* An hour from a peer or an import may have no steps.  The hour's own row then counts instead. */
-static void
-read_day(struct query *q, int64_t day)
-{
-    uint32_t split_hours = 0;
-    for (struct chosen_series *c = q->chosen; c < q->chosen + q->count; c++) {
-        c->split_hours = c->found_hours = 0;
-        if (is_needed(q, c, span_around(day * DAY_MS, DAY_MS)))
-            read_hours(q, c, day);
-        split_hours |= c->split_hours;
-    }
-    for (int64_t hour = day * HOURS_A_DAY; split_hours != 0 && !is_over(q); hour++) {
-        uint32_t bit = UINT32_C(1) << (hour - day * HOURS_A_DAY);
-        if (!(split_hours & bit))
-            continue;
-        split_hours &= ~bit;
-        for (int i = 0; i < STEPS_AN_HOUR; i++)
-            read_step(q, hour * STEPS_AN_HOUR + i, bit);
-        for (struct chosen_series *c = q->chosen; c < q->chosen + q->count; c++)
-            if (c->split_hours & ~c->found_hours & bit) {
-                const struct summary values = rows_get(q->st, HOURS, c->series, hour);
-                add_row(q, c, row_span(HOURS, hour), &values);
-            }
-    }
-}
-
-static int
-compare_ids(const void *a, const void *b)
-{
-    int64_t x = ((const struct chosen_series *)a)->series->id,
-            y = ((const struct chosen_series *)b)->series->id;
-    return (x > y) - (x < y);
-}
-
-static void
-read_rows(struct query *q)
-{
-    struct statistics *st = q->st;
-    if (q->count == 0)
-        return;
-    qsort(q->chosen, q->count, sizeof *q->chosen, compare_ids);
-    for (int64_t day = time_index(q->times.from, DAY_MS); !is_over(q); day++) {
-        if (day * DAY_MS >= st->state.closed_until_ms)
-            day = rows_next_key(st, HOURS, day);
-        if (day > time_index(q->times.until - 1, DAY_MS))
-            break;
-        read_day(q, day);
-    }
-    int64_t step = time_index(time_max(q->times.from, st->state.closed_until_ms), STEP_MS);
-    for (; !is_over(q) &&
-           (step = rows_next_key(st, STEPS, step)) <= time_index(q->times.until - 1, STEP_MS);
-         step++)
-        read_step(q, step, 0);
-}
-
-/* ---- choosing the series ---- */
-
-/* Returns the start of the last day on which an hour of the series ends within the times. */
-static int64_t
-find_last_day(struct query *q, const struct kept_series *s, struct span times)
-{
-    for (int64_t day = time_index(times.until - 1, DAY_MS);
-         day * DAY_MS > times.from && !is_over(q); day--) {
-        int64_t hour = keeper_number(q->st, BIND(q->st, HOURS_GET, day, s->id), NO_KEY);
-        if (hour >= 0 && hour < HOURS_A_DAY && day * DAY_MS + (hour + 1) * HOUR_MS <= times.until)
-            return day * DAY_MS;
-    }
-    return times.from;
-}
-
-static void
-choose_series(struct query *q, const struct kept_series *s, uint32_t field, bool is_idle)
-{
-    struct span times = span_common(q->range, series_days(s));
-    if (span_is_empty(times))
-        return;
-    if (q->set->need == NEEDS_LAST)
-        times.from = find_last_day(q, s, times);
-    if (q->count == q->cap) {
-        q->cap    = 2 * q->cap + 16;
-        q->chosen = mem_resize(q->chosen, q->cap * sizeof *q->chosen);
-    }
-    q->chosen[q->count++] = (struct chosen_series){s, field, is_idle, .times = times};
-    q->times              = span_hull(q->times, times);
-}
-
-static bool
-is_chosen(const struct topic_choice *topics, const struct kept_topic *t)
-{
-    return filter_match(topics->filter, t->name) && t->rule.is_counted &&
-           !repair_is_due(t, SPAN_ALL) && topics->allows(topics->ctx, t->name);
+    q->chosen = mem_new((st->topics.count + 1) * sizeof *q->chosen);
+    TOPICS_EACH (t, st)
+        if (filter_match(q->topics.filter, t->name))
+            q->chosen[q->count++].id = t->messages.id;
+    q->chosen = mem_resize(q->chosen, (q->count + 1) * sizeof *q->chosen);
+    qsort(q->chosen, q->count, sizeof *q->chosen, keeper_compare_numbers);
 }
 
 /* A field that a limit has kept out of the statistics comes from the log, with its whole topic. */
 static bool
 lacks_a_field(const struct series_set *set, const struct kept_topic *t)
 {
-    bool     has_field[SERIES_SET_FIELDS_MAX + 1] = {0};
-    uint32_t index                                = 0;
+    bool     has_field[SERIES_NO_FIELD + 1] = {0};
+    uint32_t index                          = 0;
     for (const struct kept_series *s = t->messages.next; s; s = s->next)
         has_field[series_field_index(set, s->field)] = true;
     while (index < set->field_count && has_field[index])
@@ -207,91 +91,228 @@ lacks_a_field(const struct series_set *set, const struct kept_topic *t)
     return index < set->field_count;
 }
 
-static void
-choose_topic(struct query *q, const struct kept_topic *t)
+/* Returns the days of the topic's series that the set needs for the rest of the query. */
+static struct span
+find_needed_days(const struct statistics_query *q, struct kept_topic *t)
 {
-    struct series_set *set     = q->set;
-    bool               has_any = false;
-    if (t->is_partial && lacks_a_field(set, t))
+    struct span days = SPAN_NONE;
+    SERIES_EACH (s, t)
+        if (query_part_find_field(q->set, s, q->rest) != SERIES_NO_FIELD)
+            days = span_hull(days, series_days(s));
+    return days;
+}
+
+/* Until a repair ends, the catalog may have the names of deleted fields. */
+static void
+choose_topic(struct statistics_query *q, struct chosen_topic *chosen)
+{
+    struct series_set *set = q->set;
+    struct kept_topic *t   = find_topic(q->part.st, chosen->id);
+    q->part.work += STATEMENT_WORK;
+    if (!t || !t->rule.is_counted || repair_is_paused(t, FAR_MS - 1) ||
+        !q->topics.allows(q->topics.ctx, t->name) || (t->is_partial && lacks_a_field(set, t)))
         return;
-    series_claim_topic(set, t->name);
-    for (const struct kept_series *s = t->messages.next; s && set->need != NEEDS_MESSAGES;
-         s                           = s->next) {
-        uint32_t field = series_field_index(set, s->field);
-        has_any |= field < set->field_count;
+    bool has_names = !repair_is_due(t, SPAN_ALL);
+    if (set->need == NEEDS_NAMES && !has_names)
+        return;
+    chosen->claim   = remainder_claim(q->part.remainder, t->name, chosen->id);
+    chosen->is_idle = true;
+    for (const struct kept_series *s = t->messages.next; s; s = s->next) {
+        chosen->is_idle &= series_field_index(set, s->field) == SERIES_NO_FIELD;
         if (set->need == NEEDS_NAMES)
             set->on_name(set->ctx, t->name, s->field);
-        else if (field < set->field_count)
-            choose_series(q, s, field, false);
+        else if (set->need == NEEDS_ALL && has_names && span_meets(series_days(s), q->rest))
+            series_name_field(set, s->field);
+        q->part.work += ROW_WORK;
     }
-    if (set->need == NEEDS_ALL)
-        choose_series(q, &t->messages, 0, !has_any);
+    if (set->need != NEEDS_NAMES)
+        chosen->claim->times = find_needed_days(q, t);
+}
+
+/* ---- periods ---- */
+
+static bool
+is_finished(struct statistics_query *q, const struct chosen_topic *chosen)
+{
+    const struct series_set *set = q->set;
+    struct kept_topic       *t   = catalog_topic_by_id(q->part.st, chosen->id);
+    return !t || !span_meets(chosen->claim->times, q->rest) ||
+           (chosen->is_idle && q->idle_work > IDLE_WORK_MAX) ||
+           (set->has_enough && set->has_enough(set->ctx, t->name)) ||
+           (set->need == NEEDS_LAST && span_is_empty(find_needed_days(q, t)));
+}
+
+/* Also shortens the rest to the times of the other topics. */
+static void
+drop_finished_topics(struct statistics_query *q)
+{
+    const struct series_set *set   = q->set;
+    struct remainder        *r     = q->part.remainder;
+    struct span              times = SPAN_NONE, passed = SPAN_NONE;
+    size_t                   kept = 0;
+    if (!span_is_empty(q->period))
+        passed = set->is_backward ? (struct span){q->period.from, FAR_MS}
+                                  : (struct span){-FAR_MS, q->period.until};
+    for (const struct chosen_topic *chosen = q->chosen; chosen < q->chosen + q->count; chosen++)
+        if (chosen->claim && is_finished(q, chosen)) {
+            chosen->claim->times = span_common(chosen->claim->times, passed);
+        } else if (chosen->claim) {
+            times             = span_hull(times, chosen->claim->times);
+            q->chosen[kept++] = *chosen;
+        }
+    if (set->grouping == AS_SUM && set->has_enough && set->has_enough(set->ctx, STR("")))
+        r->times = span_common(r->times, passed);
+    q->part.work += q->count;
+    q->count = kept;
+    q->rest  = span_common(q->rest, times);
+}
+
+/* Returns the first day from this one on that has rows, or a day beyond all readings. */
+static int64_t
+find_day_with_rows(struct statistics *st, int64_t day)
+{
+    const int64_t steps_a_day = DAY_MS / STEP_MS;
+    rows_flush(st);
+    return time_min(time_min(rows_next_key(st, HOURS, day), FAR_MS / DAY_MS),
+                    time_index(rows_next_key(st, STEPS, day * steps_a_day), steps_a_day));
+}
+
+/* A wrong clock may have left a reading after centuries without any, which the query skips. */
+static int64_t
+find_next_day(const struct statistics_query *q)
+{
+    struct statistics *st  = q->part.st;
+    int64_t            low = time_index(st->state.closed_until_ms, DAY_MS) + 1;
+    int64_t day = time_index(q->set->is_backward ? q->rest.until - 1 : q->rest.from, DAY_MS);
+    if (!q->set->is_backward)
+        return day > low ? find_day_with_rows(st, day) : day;
+    while (low < day) {
+        int64_t middle = day - (day - low) / 2;
+        if (find_day_with_rows(st, middle) <= day)
+            low = middle;
+        else
+            day = middle - 1;
+    }
+    return day;
+}
+
+/* A busy topic's day may have millions of readings, of which LIMIT 1 needs one. */
+static void
+shorten_period(struct statistics_query *q, const struct kept_topic *t)
+{
+    struct listed_block *list;
+    q->period    = span_common(q->period, q->rest);
+    size_t count = blocks_list(q->part.st, t, q->period, &list);
+    if (count > PERIOD_BLOCKS && q->set->is_backward)
+        q->period.from = time_max(q->period.from, list[count - PERIOD_BLOCKS].times.from);
+    else if (count > PERIOD_BLOCKS)
+        q->period.until = time_min(q->period.until, list[PERIOD_BLOCKS - 1].times.until);
+    q->part.work += ROW_WORK * count;
+    mem_free(list);
 }
 
 static void
-name_fields(struct query *q, const struct kept_topic *t)
+begin_period(struct statistics_query *q)
 {
-    for (const struct kept_series *s = t->messages.next; s; s = s->next)
-        if (span_meets(series_days(s), q->range))
-            series_name_field(q->set, s->field);
+    drop_finished_topics(q);
+    q->next   = 0;
+    q->period = q->count > 0 ? span_around(find_next_day(q) * DAY_MS, DAY_MS) : SPAN_NONE;
+    q->phase  = span_meets(q->period, q->rest) ? QUERY_READING : QUERY_DONE;
+    if (q->phase == QUERY_READING && q->set->has_enough && q->count == 1)
+        shorten_period(q, catalog_topic_by_id(q->part.st, q->chosen->id));
+    if (q->set->is_backward)
+        q->rest.until = q->period.from;
+    else
+        q->rest.from = q->period.until;
 }
 
-/* ---- a read ---- */
+static void
+read_topic(struct statistics_query *q, const struct chosen_topic *chosen)
+{
+    uint64_t           work_before = q->part.work;
+    struct kept_topic *t;
+    if (q->part.claim)
+        query_part_continue(&q->part);
+    else if (span_meets(chosen->claim->times, q->period) &&
+             (t = find_topic(q->part.st, chosen->id)))
+        query_part_begin(&q->part, chosen->claim, t, q->period);
+    q->idle_work += chosen->is_idle ? q->part.work - work_before : 0;
+    q->next += !q->part.claim;
+}
+
+/* ---- slices ---- */
+
+struct statistics_query *
+statistics_query_new(const struct topic_choice *topics, struct remainder *remainder)
+{
+    struct statistics_query *q = mem_new(sizeof *q);
+    *q = (struct statistics_query){*topics, remainder->set, .part.remainder = remainder};
+    return q;
+}
+
+void
+statistics_query_free(struct statistics_query *q)
+{
+    if (!q)
+        return;
+    query_part_fini(&q->part);
+    mem_free(q->chosen);
+    mem_free(q);
+}
 
 static void
-visit_topics(struct query *q, const struct topic_choice *topics,
-             void (*visit)(struct query *q, const struct kept_topic *t))
+undo_query(struct statistics_query *q, enum query_phase phase)
 {
-    if (filter_is_literal(topics->filter)) {
-        const struct kept_topic *t = catalog_topic(q->st, topics->filter);
-        if (t && is_chosen(topics, t))
-            visit(q, t);
+    struct remainder *r = q->part.remainder;
+    query_part_fini(&q->part);
+    mem_free(q->chosen);
+    remainder_fini(r);
+    series_clear(q->set);
+    if (q->set->on_clear)
+        q->set->on_clear(q->set->ctx);
+    remainder_init(r, q->set);
+    *q = (struct statistics_query){q->topics, q->set, .part.remainder = r, .phase = phase};
+}
+
+bool
+statistics_query_is_done(const struct statistics_query *q)
+{
+    return q->phase == QUERY_DONE || q->set->outcome != SERIES_OK;
+}
+
+void
+statistics_query_continue(struct statistics_query *q, struct statistics *st)
+{
+    if (!st->db || st->settings.keep_ms == 0) {
+        undo_query(q, QUERY_DONE);
         return;
     }
-    TOPICS_EACH (t, q->st)
-        if (!is_over(q) && is_chosen(topics, t))
-            visit(q, t);
+    if (q->phase != QUERY_NEW && q->opening != st->opening)
+        undo_query(q, QUERY_NEW);
+    if (q->phase == QUERY_NEW)
+        begin_query(q, st);
+    for (uint64_t end = q->part.work + SLICE_WORK;
+         q->part.work < end && !statistics_query_is_done(q) && st->error == ERR_OK; q->part.work++)
+        if (q->next == q->count)
+            begin_period(q);
+        else if (q->phase == QUERY_CHOOSING)
+            choose_topic(q, &q->chosen[q->next++]);
+        else
+            read_topic(q, &q->chosen[q->next]);
+    scan_fini(&q->part.scan); /* a query that waits for its turn holds no window */
+    if (keeper_settle(st) != ERR_OK)
+        undo_query(q, QUERY_DONE);
 }
 
 void
 statistics_read(struct statistics *st, const struct topic_choice *topics, struct series_set *set)
 {
-    struct query q = {
-        st, set, .range = span_common(set->range, (struct span){st->state.kept_from_ms, FAR_MS}),
-        .times = SPAN_NONE};
-    if (!st->db || st->settings.keep_ms == 0)
-        return;
-    rows_flush(st);
-    set->source.kept_from_ms  = st->state.kept_from_ms;
-    set->source.steps_from_ms = st->state.steps_from_ms;
-    CHECK(vector_copy(&set->source.cursor, &st->cursor) == ERR_OK);
-    visit_topics(&q, topics, choose_topic);
-    read_rows(&q);
-    mem_free(q.chosen);
-    if (set->need == NEEDS_ALL && set->topic_count == 0)
-        visit_topics(&q, topics, name_fields);
-    series_end_rows(set);
-    for (int i = 0; i < SERIES_EDGES; i++)
-        set->source.late[i] = (struct span){set->source.edge[i].from - READING_AHEAD_MS, FAR_MS};
-    if (keeper_settle(st) != ERR_OK)
-        series_clear(set);
-}
-
-enum err
-statistics_list(struct statistics *st, const struct topic_choice *topics, struct str from,
-                statistics_lister *visit, void *ctx)
-{
-    if (!st->db)
-        return st->failure;
-    sqlite3_stmt *q = st->sql[SERIES_FROM];
-    keeper_bind_text(q, 1, from);
-    while (keeper_next(st, q)) {
-        const struct kept_series *s = catalog_by_id(st, sqlite3_column_int64(q, 0));
-        if (s && is_chosen(topics, s->topic) &&
-            !visit(ctx, s->topic->name, s->field,
-                   span_common(series_days(s), (struct span){st->state.kept_from_ms, FAR_MS})))
-            break;
-    }
-    sqlite3_reset(q);
-    return keeper_settle(st);
+    struct remainder remainder;
+    remainder_init(&remainder, set);
+    struct statistics_query *q = statistics_query_new(topics, &remainder);
+    while (!statistics_query_is_done(q))
+        statistics_query_continue(q, st);
+    statistics_query_free(q);
+    remainder_settle(&remainder);
+    remainder_fini(&remainder);
 }

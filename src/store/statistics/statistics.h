@@ -148,8 +148,7 @@ struct topic_choice {
     const void *ctx;
 };
 
-/* Gives a new set its rows and its source.  After an error, the set is empty again, so that its
- * passes read everything from the log. */
+/* Runs a whole query (query.h) at once, for a caller that does not read the log. */
 void statistics_read(struct statistics *st, const struct topic_choice *topics,
                      struct series_set *set);
 

@@ -98,14 +98,14 @@ allow_all(const void *ctx, struct str topic)
     return true;
 }
 
-/* Returns how many readings a chart of all plain bodies gets from whole rows. */
+/* Returns how many readings a chart of all plain bodies gets. */
 static uint64_t
 read_count(struct file_fixture *f, int64_t step_ms)
 {
     struct series_set set = {
         .field = {STR("")}, .field_count = 1, .grid.step_ms = step_ms, .range = SPAN_ALL};
     statistics_read(f->st, &(struct topic_choice){STR("#"), allow_all, NULL}, &set);
-    uint64_t found = set.source.value_count;
+    uint64_t found = set.value_count;
     series_fini(&set);
     return found;
 }
