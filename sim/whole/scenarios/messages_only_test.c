@@ -137,7 +137,8 @@ SCENARIO(a_dry_run_names_the_rows_that_are_left_and_a_deletion_removes_them)
     expect_text(ask(A, by_id, "statistics.0.series.0.until"), "2026-01-01T00:05:00.000Z");
     expect_http(200, A, DELETE_MESSAGES, "");
     await_erasure(A);
-    expect_text(ask(A, by_id, "statistics.0.unlocated"), "1");
+    expect_text(ask(A, by_id, "statistics.0.series.0.until"), "2026-01-01T00:05:00.000Z");
+    expect_text(ask(A, by_id, "statistics.0.unlocated"), "");
     expect_text(ask(A, DELETE_MESSAGES "&dry-run=1", "statistics"), "[]");
 
     net_isolate(1 << B);

@@ -2,6 +2,7 @@
  */
 #include "sim/whole/scenarios/kit.h"
 
+#include "base/big_endian.h"
 #include "sim/whole/clients/inspect.h"
 #include "sim/whole/os/fs.h"
 #include "sim/whole/os/os.h"
@@ -157,13 +158,14 @@ SCENARIO(a_peer_supplies_the_readings_that_keep_has_erased)
     post(A, "t", "1", TWO_DAYS_MS);
     post(A, "t", "2", 0);
     post(A, "t", "4", 0);
+    expect_number(sum_at(A), 7);
     expect_within(PATIENCE_MS, is_text(stored(A, "t"), "4"));
     stop_broker(A); /* its memory still has the bodies */
     start_broker(A);
     start_broker(B);
     expect_within(PATIENCE_MS, sum_at(B) == 7);
-    expect_text(state_of(B, "missed"), "2");
     expect_within(PATIENCE_MS, is_text(state_of(B, "hole_hours"), "0"));
+    expect_text(state_of(B, "missed"), "0");
 }
 
 SCENARIO(an_import_reaches_the_peers_and_an_empty_broker)
@@ -227,7 +229,7 @@ SCENARIO(deletions_reach_a_broker_that_was_away)
     for (uint32_t broker = A; broker <= B; broker++) {
         expect_within(PATIENCE_MS,
                       sum_at(broker) == 3 && !disk_statistics_have_text(broker, "weight"));
-        expect_text(state_of(broker, "state"), "ok");
+        expect_within(PATIENCE_MS, is_text(state_of(broker, "state"), "ok"));
     }
 }
 
@@ -246,25 +248,193 @@ SCENARIO(a_failing_disk_makes_the_statistics_pause)
 /* One damaged page must not cost the readings whose messages are gone. */
 SCENARIO(the_readable_rows_of_a_damaged_file_stay)
 {
-    enum { PAGE_BYTES = 4096, READINGS = 600 };
+    enum { PAGE_BYTES = 4096, LAST_CHILD_AT = 8, READINGS = 600 };
     start_with_statistics(1, "[topic \"t\"]\nkeep = 1\n");
     for (int i = 1; i <= READINGS; i++) {
         const char *request = text_of("POST /topics/t\nHearsay-Meta-Measured: %lld",
                                       (long long)(world_wall_ms() - i * INT64_C(3600000)));
         hang_up(expect_http(201, A, request, "1"));
     }
+    expect_number(sum_at(A), READINGS);
     expect_within(PATIENCE_MS, is_text(stored(A, "t"), "1"));
     stop_broker(A);
     struct fs_file *file = fs_find(os_machine(A)->fs, "/data/statistics.db");
-    memset(file->bytes.p + file->bytes.n - PAGE_BYTES, 0xff, PAGE_BYTES);
+    int64_t         root = 1;
+    inspect_statistics(A, "SELECT rootpage FROM sqlite_schema WHERE name = 'statistics_steps'",
+                       note_number, &root);
+    uint64_t leaf = be_get(file->bytes.p + (root - 1) * PAGE_BYTES + LAST_CHILD_AT, 4);
+    memset(file->bytes.p + (leaf - 1) * PAGE_BYTES, 0xff, PAGE_BYTES);
     start_broker(A);
     get(A, "/series/t?since=30d&step=5m");
     world_run_for(5000);
     expect_text(state_of(A, "state"), "damaged");
-    expect_that(sum_at(A) > READINGS / 2);
+    expect_number(sum_at(A), READINGS); /* the blocks give the lost rows again */
     expect_that(fs_find(os_machine(A)->fs, "/data/statistics.db.damaged-1") != NULL);
     expect_that(!fs_find(os_machine(A)->fs, "/data/statistics.db.damaged"));
     expect_that(read_metric(A, "statistics_series") == 1);
+}
+
+/* ---- single readings whose messages are gone ---- */
+
+static void
+start_with_short_log(uint32_t brokers)
+{
+    open_cluster(brokers, false);
+    machine_set_option(ALL_BROKERS, "statistics", "10y");
+    machine_set_option(ALL_BROKERS, "readings", "10y");
+    machine_set_option(ALL_BROKERS, "retention", "5s");
+    start_cluster(brokers);
+    for (uint32_t broker = A; broker < brokers; broker++)
+        post(broker, "u?acks=all", "0", 0);
+    world_run_for(3000);
+}
+
+/* Returns the values of the topic "t" in the order of their times, with blanks between them. */
+static const char *
+readings_at(uint32_t broker)
+{
+    struct request *r    = get(broker, "/query?q=SELECT+value+FROM+t");
+    const char     *text = "";
+    for (int i = 0;; i++) {
+        const char *value = member_of(r, text_of("results.0.series.0.values.%d.1", i));
+        if (is_text(value, ""))
+            return text;
+        text = text_of("%s%s%s", text, i > 0 ? " " : "", value);
+    }
+}
+
+static void
+await_empty_log(uint32_t broker)
+{
+    expect_within(4 * PATIENCE_MS, (world_run_for(1000), is_text(stored(broker, "t"), "")));
+}
+
+static void
+await_readings(uint32_t broker, int64_t sum, const char *readings)
+{
+    expect_within(PATIENCE_MS, sum_at(broker) == sum && is_text(state_of(broker, "state"), "ok"));
+    expect_text(readings_at(broker), readings);
+}
+
+/* Neither side's row has the other's readings, so no choice between the rows would be right. */
+SCENARIO(both_sides_of_a_long_partition_end_with_all_readings)
+{
+    start_with_short_log(3);
+    net_isolate(1U << C);
+    post(A, "t", "1", 400);
+    post(C, "t", "2", 300);
+    post(B, "t", "4", 200);
+    post(C, "t", "8", 100);
+    for (uint32_t broker = A; broker <= C; broker++)
+        await_empty_log(broker);
+    world_run_for(PATIENCE_MS); /* the links end, and with them the bytes in flight */
+    net_heal_all();
+    for (uint32_t broker = A; broker <= C; broker++) {
+        await_readings(broker, 15, "1 2 4 8");
+        expect_text(stored(broker, "t"), "");
+        expect_text(state_of(broker, "missed"), "0");
+    }
+}
+
+/* `keep` would erase messages whose readings are only in the open transaction. */
+SCENARIO(a_power_cut_loses_no_reading_of_a_topic_that_keeps_one_message)
+{
+    start_with_statistics(1, "[topic \"t\"]\nkeep = 1\n");
+    post(A, "t", "1", 300);
+    post(A, "t", "2", 200);
+    post(A, "t", "4", 100);
+    world_run_for(PATIENCE_MS);
+    machine_cut_power(A);
+    start_broker(A);
+    expect_within(PATIENCE_MS, sum_at(A) == 7 && is_text(stored(A, "t"), "4"));
+    machine_cut_power(A);
+    start_broker(A);
+    await_readings(A, 7, "1 2 4");
+}
+
+/* Leaves B stopped, and A with the readings 1, 2 and 4 of one step, but without their messages.
+ * Returns the id of the second. */
+static const char *
+outlast_log_without_b(void)
+{
+    stop_broker(B);
+    post(A, "t", "1", 300);
+    const char *id = post(A, "t", "2", 200);
+    post(A, "t", "4", 100);
+    await_empty_log(A);
+    return id;
+}
+
+/* The id would stay, or take its whole row along. */
+SCENARIO(an_id_is_deleted_at_a_broker_that_never_had_the_message)
+{
+    start_with_short_log(2);
+    const char *id = outlast_log_without_b();
+    start_broker(B);
+    await_readings(B, 7, "1 2 4");
+    expect_http(200, B, text_of("DELETE /topics?id=%s", id), "");
+    await_readings(A, 5, "1 4");
+    await_readings(B, 5, "1 4");
+}
+
+/* No gap tells B of these ids, and no log gives the deletion their heads. */
+SCENARIO(streams_that_only_statistics_know_are_fetched_and_deleted)
+{
+    start_with_short_log(2);
+    outlast_log_without_b();
+    stop_broker(A);
+    expect_number(fs_remove(os_machine(A)->fs, "/data/broker.db"), 0);
+    disk_erase(B);
+    start_cluster(2);
+    await_readings(B, 7, "1 2 4");
+    expect_http(200, B, "DELETE /topics/t", "");
+    await_readings(A, 0, "");
+    await_readings(B, 0, "");
+}
+
+static void
+fetch_with_wrong_clock(uint32_t broker, int64_t error_ms)
+{
+    start_with_short_log(2);
+    outlast_log_without_b();
+    machine_step_clock(broker, error_ms);
+    start_broker(B);
+    expect_within(PATIENCE_MS, sum_at(B) == 7 && is_text(state_of(B, "state"), "ok"));
+    machine_step_clock(broker, -error_ms);
+    stop_broker(A);
+    expect_text(readings_at(B), "1 2 4");
+}
+
+SCENARIO(a_broker_fetches_although_its_clock_is_years_behind)
+{
+    fetch_with_wrong_clock(B, -4000 * TWO_DAYS_MS);
+}
+
+SCENARIO(a_broker_fetches_although_its_clock_is_years_ahead)
+{
+    fetch_with_wrong_clock(B, 4000 * TWO_DAYS_MS);
+}
+
+SCENARIO(a_peer_supplies_readings_although_its_clock_is_years_ahead)
+{
+    fetch_with_wrong_clock(A, 4000 * TWO_DAYS_MS);
+}
+
+/* While C is away, it may have the readings that A has lost. */
+SCENARIO(only_what_no_member_has_is_missed)
+{
+    start_with_short_log(3);
+    stop_broker(C);
+    outlast_log_without_b();
+    stop_broker(A);
+    expect_number(fs_remove(os_machine(A)->fs, "/data/statistics.db"), 0);
+    start_broker(A);
+    start_broker(B);
+    world_run_for(PATIENCE_MS);
+    expect_text(state_of(B, "state"), "catching-up");
+    expect_text(state_of(B, "missed"), "0");
+    start_broker(C);
+    expect_within(PATIENCE_MS, is_text(state_of(B, "missed"), "3"));
 }
 
 SCENARIOS_MAIN
