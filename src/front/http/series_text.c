@@ -1,8 +1,9 @@
 #include "front/http/series_text.h"
 
+#include "front/decimal.h"
 #include "front/render.h"
 
-enum { POINTS_PER_WRITE = 512 };
+enum { POINTS_PER_WRITE = 2048 };
 
 static uint32_t
 count_series(const struct series_set *set)
@@ -48,6 +49,18 @@ write_csv_name(struct buf *out, struct str first, struct str second)
 /* ---- a row or an object for each point ---- */
 
 static void
+write_figures(const struct summary *v, bool is_json, struct buf *out)
+{
+    const struct str key[]   = {STR(",\"min\":"), STR(",\"mean\":"), STR(",\"max\":"),
+                                STR(",\"last\":"), STR(",\"count\":")};
+    const double     value[] = {v->min, summary_mean(v), v->max, v->last, (double)v->count};
+    for (size_t i = 0; i < sizeof key / sizeof *key; i++) {
+        render(out, is_json ? key[i] : STR(","));
+        decimal_write_rounded(out, value[i]);
+    }
+}
+
+static void
 write_csv_point(const struct series_set *set, uint32_t series, const struct series_point *p,
                 struct buf *out)
 {
@@ -60,8 +73,8 @@ write_csv_point(const struct series_set *set, uint32_t series, const struct seri
         render(out, STR(","));
         write_csv_name(out, set->field[series % set->field_count], STR(""));
     }
-    buf_sayf(out, ",%.15g,%.15g,%.15g,%.15g,%llu\r\n", v->min, summary_mean(v), v->max, v->last,
-             (unsigned long long)v->count);
+    write_figures(v, false, out);
+    render(out, STR("\r\n"));
 }
 
 static void
@@ -82,11 +95,11 @@ write_json_point(struct series_writer *w, const struct series_set *set, struct b
         w->has_series = true;
     }
     wall_text((struct wall){points->at[index].start_ms}, time);
-    buf_sayf(out,
-             "{\"time\":\"%s\",\"min\":%.15g,\"mean\":%.15g,\"max\":%.15g,\"last\":%.15g,"
-             "\"count\":%llu}",
-             time, v->min, summary_mean(v), v->max, v->last, (unsigned long long)v->count);
-    render(out, index + 1 < points->count ? STR(",") : STR("]}"));
+    render(out, STR("{\"time\":\""));
+    render(out, str_of(time));
+    render(out, STR("\""));
+    write_figures(v, true, out);
+    render(out, index + 1 < points->count ? STR("},") : STR("}]}"));
 }
 
 static void
@@ -173,7 +186,7 @@ write_columns(struct series_writer *w, const struct series_set *set, struct buf 
                                              [VALUE_LAST]  = v->last,
                                              [VALUE_COUNT] = (double)v->count,
                                              [VALUE_SUM]   = v->sum};
-            buf_sayf(out, "%.15g", value[w->value]);
+            decimal_write_rounded(out, value[w->value]);
         }
         render(out, STR("\r\n"));
     }

@@ -2,11 +2,10 @@
 #include "front/influx/run.h"
 
 #include "base/digits.h"
+#include "front/decimal.h"
 #include "front/render.h"
 
 #include <stdlib.h>
-
-enum { DECIMALS_MAX = 6 };
 
 static void
 write_integer(struct buf *out, int64_t value)
@@ -15,30 +14,13 @@ write_integer(struct buf *out, int64_t value)
     render_u64(out, value < 0 ? 0 - (uint64_t)value : (uint64_t)value);
 }
 
-/* Most readings have few decimals.  Those need no printf(), which would take most of a query's
- * time, and would print 21.7 as 21.699999999999999. */
 void
 answer_number(struct buf *out, double value)
 {
-    char     digits[DECIMALS_MAX + 1] = ".";
-    uint64_t unit                     = 1;
-    if (!isfinite(value)) {
+    if (isfinite(value))
+        decimal_write_exact(out, value);
+    else
         render(out, STR("null"));
-        return;
-    }
-    double size = value < 0 ? -value : value;
-    for (unsigned decimals = 0; decimals <= DECIMALS_MAX && size * (double)unit < 1e15;
-         decimals++, unit *= 10) {
-        uint64_t scaled = (uint64_t)(size * (double)unit + 0.5);
-        if ((double)scaled / (double)unit != size)
-            continue;
-        render(out, value < 0 ? STR("-") : STR(""));
-        render_u64(out, scaled / unit);
-        digits_fixed(digits + 1, decimals, scaled % unit);
-        render(out, (struct str){(const uint8_t *)digits, decimals > 0 ? decimals + 1 : 0});
-        return;
-    }
-    buf_sayf(out, "%.17g", value);
 }
 
 void
