@@ -76,6 +76,7 @@ struct range_job {
     struct statistics_query *query;
     struct remainder         remainder;
     size_t                   parked_bytes; /* when it was last parked */
+    bool has_probed; /* whether a client that has ended its side still listens */
 
     /* These belong to one step. */
     uint64_t          commits; /* the server's count when the step was submitted */
@@ -385,6 +386,10 @@ on_step_done(struct background_work *w)
     if (c && job->rights_version !=
                  rights_reading_version(c, job->range.filter, job->range.filter_count))
         job->result.err = ERR_STALE;
+    if (c && job->query && conn_has_ended(c) && !job->has_probed) {
+        job->has_probed = true;
+        sock_probe(c->sock);
+    }
     if (!c || job->result.err != ERR_OK || job->phase == PHASE_DONE) {
         end_job(job, c);
     } else if (!park_job(&s->embedded->ranges, job)) {
