@@ -59,7 +59,7 @@ begin_query(struct statistics_query *q, struct statistics *st)
         ids_unite(&r->unread, &st->lacking);
 
     q->part.st           = st;
-    q->part.is_rereading = st->state.is_rereading && st->log;
+    q->part.is_rereading = st->state.is_rereading != 0;
     q->phase             = QUERY_CHOOSING;
     q->opening           = st->opening;
     q->rest = span_common(series_times(q->set), (struct span){r->kept_from_ms, FAR_MS});
