@@ -19,7 +19,8 @@ struct part_column {
 };
 
 #define COLUMNS_EACH(c, p)                                                                         \
-    for (struct part_column *c = (p)->column; c && c < (p)->column + (p)->column_count; c++)
+    for (struct part_column * (c) = (p)->column; (c) && (c) < (p)->column + (p)->column_count;     \
+         (c)++)
 
 uint32_t
 query_part_find_field(const struct series_set *set, const struct kept_series *s, struct span times)
