@@ -361,7 +361,8 @@ open_file(struct statistics *st)
     sqlite3_reset(q);
     if (keeper_number(st, select_state(st, "version"), 0) != STATISTICS_VERSION) {
         save_value(st, "version", STATISTICS_VERSION, NULL);
-        execute(st, "COMMIT; BEGIN");
+        if (st->failure != ERR_FULL) /* the rows and the cursor are needed before there is room */
+            execute(st, "COMMIT; BEGIN");
     }
     st->opening = 0;
     st->tidying = (struct tidying){
