@@ -184,3 +184,11 @@ def test_what_a_user_has_added_is_no_damage(broker):
     assert days(broker) == DAYS and query(path_of(broker), "SELECT * FROM mine") == [(7,)]
     assert "trigger 'copy'" in broker.stderr() and "damaged" not in broker.stderr()
     assert "statistics of 2 series" in hearsay("backup", "--data", broker.data, f"{broker.folder}/backup.db").stderr
+
+
+def test_an_import_needs_no_right_clock_at_the_broker(broker, machine):
+    # Broken if a broker whose clock is behind leaves out the last days of a file.
+    machine.set_clock(-3 * DAY)
+    import_years(broker, "other", 1)
+    machine.set_clock(0)
+    assert sum(points(broker, "other", "since=2y&step=1y", "count")) == 364

@@ -120,6 +120,8 @@ derive_waiting_rows(struct statistics *st, struct str topic)
         buffer_settle_topic(st, t);
 }
 
+/* Deletions rely on READING_AHEAD_MS.  A point beyond it shows that the broker's clock was behind,
+ * so it gets a later time for its message. */
 static void
 count_points(struct statistics *st, const struct entry *e)
 {
@@ -140,12 +142,11 @@ count_points(struct statistics *st, const struct entry *e)
                                    position++,
                                    e->mark,
                                    e->lamport,
-                                   e->wall.ms,
+                                   time_max(e->wall.ms, s->ms - READING_AHEAD_MS),
                                    .is_point = true,
                                    .count    = s->count,
                                    .reading  = s->reading};
-            st->derived.refused_count += s->ms > e->wall.ms + READING_AHEAD_MS ||
-                                         !count_sample(st, topic, &point, SAMPLE_FETCHED);
+            st->derived.refused_count += !count_sample(st, topic, &point, SAMPLE_FETCHED);
         }
         samples_reset(&list);
     }
