@@ -73,7 +73,8 @@ JOIN topics t ON t.id = r.topic
 LEFT JOIN messages m ON m.lsn = r.lsn
 LEFT JOIN kept k ON k.topic = r.topic AND k.stream = r.stream AND k.seq = r.seq
 LEFT JOIN streams s ON s.stream = r.stream
-WHERE r.place = 1 AND coalesce(m.flags, k.flags, 0) & 8 = 0 AND t.name <> '$hearsay/records'
+WHERE r.place = 1 AND coalesce(m.flags, k.flags, 0) & 8 = 0
+  AND t.name NOT IN ('$hearsay/records', '$hearsay/points')
 ORDER BY t.name;
 
 DROP VIEW IF EXISTS retained;

@@ -68,6 +68,7 @@ def test_points_replace_and_their_ids_undo_them(broker):
     assert "of which 1 were new" in import_values(broker, "t", [1, 2, 9], step=0)
     assert points(broker, "t", "since=1y", "count", "last") == [(3, 9)] and values(broker) == ["1", "2", "9"]
     assert broker.cli("export").stdout == "" and broker.http("GET", "/topics").json()["topics"] == []
+    assert "$hearsay/points" not in broker.sqlite("SELECT topic FROM latest")
     delete(broker, "--id", broker.sqlite("SELECT id FROM log WHERE topic = '$hearsay/points'")[-1])
     assert points(broker, "t", "since=1y", "count", "last") == [(3, 3)] and values(broker) == ["1", "2", "3"]
 

@@ -19,6 +19,8 @@ static const char *const samples[] = {
     "{\"topic\":\"m\",\"time\":\"2025-05-06T13:00:00Z\",\"body_base64\":\"eyJwIjoyfQ==\","
     "\"meta\":{\"measured\":\"2025-05-06T12:10:00Z\"}}\n",
     "Title\r\n\r\nZeit;m#p\r\n06.05.2025 12:00:00Z;1,5\r\n2025/05/06 12:10:00Z;2 W\r\n",
+    "Time;Topic;Field;Value;Stored as\n1746532800; '%6D; p; 1,5; "
+    "number\n1746533400;m;p;2;Integer\n",
     "topic,field,value,time\nm,p,1.5,1746532800\nm,p,2,1746533400000\n",
     "time\ttopic\tbody\n1746532800\tm\t\"{\"\"p\"\":\n1.5}\"\n1746533400\tm\t{\"p\":2}\n",
     "# DML\nm,host=pi p=1.5,note=\"a\nb\" 1746532800000000000\nx,topic=m p=2i "

@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "cli/data/csv_cell.h"
+#include "cli/data/formula.h"
 #include "cli/data/reading_text.h"
 #include "codec/base64.h"
 
@@ -23,7 +24,7 @@ static const char *const titles_of[ROLES] = {
     [ROLE_FIELD]  = "field, _field",
     [ROLE_BODY]   = "body, payload",
     [ROLE_BASE64] = CSV_BASE64_TITLES,
-    [ROLE_KIND]   = READING_KIND_TITLE ", stored as, stored-as, storedas",
+    [ROLE_KIND]   = (READING_KIND_TITLE ", stored as, stored-as, storedas"),
 };
 
 struct table {
@@ -212,10 +213,13 @@ add_row(struct history_input *in, struct table *t, size_t count, int64_t ms)
     }
 }
 
+/* A blank after the separator hides the apostrophe of a formula from csv_unescape_cell(). */
 static struct str
 unescape_cell(struct table *t, size_t column)
 {
-    return reading_text_unescape(&t->cell[column], text_of(&t->cell[column]));
+    const struct str text = text_of(&t->cell[column]), rest = str_cut(text, 1, text.n);
+    return reading_text_unescape(&t->cell[column],
+                                 str_starts(text, STR("'")) && formula_begins(rest) ? rest : text);
 }
 
 /* Reads a row of `hearsay export --history`. */
