@@ -173,10 +173,12 @@ static int
 export_messages(const struct options *o, struct hearsay *h, const struct range_options *part,
                 struct sink *to)
 {
-    struct source from;
-    int           code = part->is_given || part->range.since
-                             ? source_open_range(&from, NAME, h, options_value(o, "topic"), &part->range)
-                             : source_open(&from, NAME, h, options_value(o, "topic"));
+    struct source              from;
+    const struct option_value *topics   = options_value(o, "topic");
+    bool                       is_range = part->is_given || part->range.since;
+
+    int code = is_range ? source_open_range(&from, NAME, h, topics, &part->range)
+                        : source_open(&from, NAME, h, topics);
     if (code == EXIT_OK)
         code = write_all(&from, to, o);
     source_close(&from);

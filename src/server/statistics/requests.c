@@ -135,9 +135,11 @@ server_export_readings(struct conn *c, struct str filter, struct span times, str
         return ERR_BUSY;
     struct export_job *j    = mem_new(sizeof *j + filter.n);
     uint8_t           *text = (uint8_t *)(j + 1);
-    *j                      = (struct export_job){
-                             {.run = run_export, .done = on_exported}, pool_handle(c), done, .page.times = times};
-    j->filter = str_copy(&text, filter);
+    j->job                  = (struct statistics_job){.run = run_export, .done = on_exported};
+    j->conn                 = pool_handle(c);
+    j->done                 = done;
+    j->page.times           = times;
+    j->filter               = str_copy(&text, filter);
     CHECK(buf_add(&j->page.bookmark, bookmark) == ERR_OK);
     if (!conn_may_read_all(c, filter))
         j->readable = rights_share_reading(c, &filter, 1);

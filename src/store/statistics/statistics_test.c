@@ -395,7 +395,8 @@ check_file(const char *path)
 {
     struct bundle_report found;
     struct buf           problem = {0};
-    assert_int_equal(bundle_check(path, BUNDLE_PAGES, ignore_fault, NULL, &found, &problem), ERR_OK);
+    assert_int_equal(bundle_check(path, BUNDLE_PAGES, ignore_fault, NULL, &found, &problem),
+                     ERR_OK);
     buf_fini(&problem);
     return found;
 }
