@@ -4,6 +4,7 @@
 #include "base/when.h"
 #include "codec/json.h"
 #include "core/topics/filter.h"
+#include "core/types/types_statistics.h"
 
 enum { TEXT_BYTES_MAX = 96 }; /* a longer text is no value, and no time */
 
@@ -187,15 +188,6 @@ reading_time(const struct entry *e, struct str time_field)
 
 /* ---- rules ---- */
 
-/* A topic whose messages are to vanish early may be private. */
-bool
-reading_is_counted_by(const struct topic_rule *rule)
-{
-    if (rule->statistics != TOPIC_STATISTICS_UNSAID)
-        return rule->statistics == TOPIC_STATISTICS_YES;
-    return rule->retention_ms == 0 && rule->expire_s == 0;
-}
-
 struct reading_rules *
 reading_rules_new(const struct topic_rule *rules, uint32_t count)
 {
@@ -209,7 +201,7 @@ reading_rules_new(const struct topic_rule *rules, uint32_t count)
         struct reading_rule     *to   = &all->at[all->count];
         to->filter                    = str_copy(&text, from->filter);
         to->time_field                = str_copy(&text, str_of(from->time_field));
-        to->is_counted                = reading_is_counted_by(from);
+        to->is_counted                = topic_rule_has_statistics(from);
         to->outlasts_expiry           = from->statistics == TOPIC_STATISTICS_YES;
         const uint64_t part[]         = {all->version, hash64(to->filter), to->is_counted};
         if (all->version != 0 || !to->is_counted)

@@ -48,9 +48,6 @@ struct reading_rules {
     struct reading_rule at[];
 };
 
-/* Returns true if the topics of this [topic] section have statistics. */
-bool reading_is_counted_by(const struct topic_rule *rule);
-
 struct reading_rules *reading_rules_new(const struct topic_rule *rules, uint32_t count);
 /* Returns the rule that holds for the topic.  Its texts lie in the blob. */
 struct reading_rule reading_rules_find(const struct reading_rules *rules, struct str topic);

@@ -35,6 +35,9 @@ void server_start_background_read(struct server *s, struct background_work *w);
  * the message, the function has the record removed from the store, and returns true. */
 bool server_drop_if_deleted(struct server *s, const struct record *r);
 
+/* Calls store_hold() on the store's thread. */
+void server_hold_log(struct server *s, uint64_t lsn);
+
 /* Reads the newest message of each topic that `filters` match, in pieces between the commits.
  * Deleted and expired messages are among them.  Begin with `slot` at 0. */
 enum { NEWEST_PIECE_MAX = 256 };

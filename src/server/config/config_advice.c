@@ -2,10 +2,10 @@
 
 #include "base/text.h"
 #include "core/topics/filter_cover.h"
-#include "series/reading.h"
+#include "core/types/types_statistics.h"
 #include "server/config/config_value.h"
 
-enum { MINUTE_MS = 60000 };
+enum { MINUTE_MS = 60000, DAY_MS = 86400000 };
 
 /* Returns the index of the last rule that matches any topic of the filter, or t->count. */
 static uint32_t
@@ -59,7 +59,7 @@ advise_on_statistics(const struct topic_rule *rule)
 {
     if (rule->statistics == TOPIC_STATISTICS_NO || str_starts(rule->filter, STR("$")))
         return;
-    if (!reading_is_counted_by(rule))
+    if (!topic_rule_has_statistics(rule))
         tracef(TRACE_WARN,
                "[topic \"%.*s\"] sets %s, which hides the statistics of its topics from all "
                "charts, and stops counting their readings. Add 'statistics = yes' to the section "

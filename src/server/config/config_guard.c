@@ -3,7 +3,7 @@
 #include "base/limits.h"
 #include "base/text.h"
 #include "core/topics/filter_cover.h"
-#include "series/reading.h"
+#include "core/types/types_statistics.h"
 #include "server/config/config_value.h"
 
 #include <stdio.h>
@@ -265,7 +265,7 @@ find_rule(const struct config_topics *t, struct str filter)
 static bool
 keeps_less(const struct topic_rule *rule, const struct topic_rule *other)
 {
-    bool leaves_out = !reading_is_counted_by(rule) && reading_is_counted_by(other);
+    bool leaves_out = !topic_rule_has_statistics(rule) && topic_rule_has_statistics(other);
     return other->store && (!rule->store || leaves_out || is_lower(rule->keep, other->keep) ||
                             is_lower(rule->retention_ms, other->retention_ms) ||
                             is_lower(rule->expire_s, other->expire_s));
@@ -288,7 +288,7 @@ guard_rule(const struct guard *g, uint32_t index)
             heir       = NULL;
             is_counted = false;
         }
-        is_counted |= reading_is_counted_by(&fresh->rule[above]);
+        is_counted |= topic_rule_has_statistics(&fresh->rule[above]);
         if (keeps_less(&fresh->rule[above], rule))
             heir = &fresh->rule[above];
         place = above + 1 > place ? above + 1 : place;
@@ -314,11 +314,11 @@ guard_rule_statistics(const struct guard *g, const struct topic_rule *old, uint3
 {
     struct topic_rule *rule = &g->fresh->topics.rule[index];
     if (old->statistics == TOPIC_STATISTICS_UNSAID || rule->statistics != TOPIC_STATISTICS_UNSAID ||
-        reading_is_counted_by(old) == reading_is_counted_by(rule))
+        topic_rule_has_statistics(old) == topic_rule_has_statistics(rule))
         return;
     char what[TOPIC_BYTES_MAX + 40];
     snprintf(what, sizeof what, "statistics of [topic \"%.*s\"]", STR_ARG(rule->filter));
-    if (reading_is_counted_by(rule))
+    if (topic_rule_has_statistics(rule))
         report_loss(g, what, GAINS_STATISTICS, "write 'statistics = yes' there");
     else
         report_loss(g, what, "the statistics of its topics stop and are hidden",

@@ -228,8 +228,6 @@ void server_store_options(struct server *s);
 void server_erase_by_rules(struct server *s);
 /* Does the same with the deletions.  The function takes its own reference to deletions->ctx. */
 void server_erase_deleted(struct server *s, const struct store_deletions *deletions);
-/* Does the same for store_hold(). */
-void server_hold_log(struct server *s, uint64_t lsn);
 /* The callback of the timer in struct erasing.  It queues the next step. */
 void server_on_erase(void *ctx);
 

@@ -89,9 +89,8 @@ server_history_problem(const struct server *s)
         return NULL;
     if (is_linked(s) || !has_counted_first_end(x))
         return "this broker is still fetching the statistics of the others, so keep their disks. "
-               "If "
-               "that does not end, see 'hearsay status' there; with --accept-empty yes it is ready "
-               "at once";
+               "If that does not end, see 'hearsay status' there; with --accept-empty yes it is "
+               "ready at once";
     if (x->status.hole_messages > 0)
         return "readings that other brokers had are missing in the statistics, and none of those "
                "brokers is linked: start one; with --accept-empty yes this broker is ready at once";

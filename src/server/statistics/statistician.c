@@ -9,7 +9,7 @@
 #include "front/statistics.h"
 #include "front/take.h"
 #include "io/clock.h"
-#include "server/embedded/embedded.h"
+#include "server/core_access.h"
 #include "server/statistics/statistician_private.h"
 #include "store/statistics/bundle.h"
 
@@ -228,11 +228,12 @@ make_count_job(struct server *s)
     x->batches                    = (struct buf){0};
     x->batch_bytes                = 0;
     CHECK(vector_copy(&j->end, server_vector(s)) == ERR_OK);
-    j->news         = (struct statistics_news){.batch    = (const void *)j->batches.p,
-                                               .count    = (uint32_t)(j->batches.n / sizeof *j->news.batch),
-                                               .lsn_last = journal->durable_lsn,
-                                               .end      = &j->end,
-                                               .has_room = x->has_room,
+    uint32_t count  = (uint32_t)(j->batches.n / sizeof *j->news.batch);
+    j->news         = (struct statistics_news){.batch        = (const void *)j->batches.p,
+                                               .count        = count,
+                                               .lsn_last     = journal->durable_lsn,
+                                               .end          = &j->end,
+                                               .has_room     = x->has_room,
                                                .wants_commit = x->wants_commit};
     x->wants_commit = false;
     for (uint32_t i = 0; journal->retired.used > 0 && i < x->cursor.count; i++) {

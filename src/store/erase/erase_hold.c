@@ -5,7 +5,7 @@
  * commit. */
 #include "store/erase/eraser.h"
 
-#include "series/reading.h"
+#include "core/types/types_statistics.h"
 
 enum { KEEP_BYTES_MAX = 8 << 20 }; /* a busy house publishes a fifth of this in five minutes */
 
@@ -47,7 +47,7 @@ erase_is_held(const struct store *s, const struct topic *topic, uint64_t lsn)
         return false;
     const struct topic_rule *rule =
         rules->find ? rules->find(rules->ctx, topics_name(topic)) : NULL;
-    return !rule || reading_is_counted_by(rule);
+    return !rule || topic_rule_has_statistics(rule);
 }
 
 int64_t

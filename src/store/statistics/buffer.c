@@ -86,8 +86,8 @@ unpack_reading(const struct statistics *st, const struct kept_topic *t, struct s
 {
     uint64_t                  head = take_number(packed), form = head % FORM_COUNT;
     const struct kept_series *s = catalog_by_id(st, t->messages.id + (int64_t)(head / FORM_COUNT));
-    *r                          = (struct reading){.field = s ? s->field : STR(""),
-                                                   .kind  = form == FORM_SCALED ? READING_NUMBER : (enum reading_kind)form};
+    *r                          = (struct reading){.field = s ? s->field : STR("")};
+    r->kind                     = form == FORM_SCALED ? READING_NUMBER : (enum reading_kind)form;
     if (head < FORM_COUNT)
         CHECK(varint_take_text(packed, &r->field));
     if (r->kind == READING_TEXT)

@@ -65,8 +65,9 @@ put_row(struct statistics *st, enum statement name, struct kept_series *s, int64
     /* The age would only take room in a row that counts messages. */
     int64_t       age_ms    = s == &s->topic->messages ? 0 : row.until - 1 - values->last_ms;
     const double  numbers[] = {values->min, values->max, values->sum, values->last};
-    sqlite3_stmt *q         = BIND(st, name, key_of(table, index), s->id,
-                                   index - time_floor(index, HOURS_A_DAY), (int64_t)values->count, age_ms);
+    int64_t       hour      = index - time_floor(index, HOURS_A_DAY);
+    sqlite3_stmt *q =
+        BIND(st, name, key_of(table, index), s->id, hour, (int64_t)values->count, age_ms);
     for (int i = 0; i < 4; i++)
         sqlite3_bind_double(q, FIRST_VALUE_PARAMETER + i, numbers[i]);
     keeper_change(st, q);
