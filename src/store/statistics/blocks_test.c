@@ -140,7 +140,8 @@ the_largest_topic_pays_and_blocks_go_before_rows(void **state)
     uint64_t    seq    = 0;
     site_open(&f, 400);
     for (int64_t day = DAYS; day > 0; day--) {
-        count(&f, "quiet", ++seq, START_MS - (DAYS + day) * DAY_MS, 1);
+        for (char quiet[] = "a"; quiet[0] <= 'h'; quiet[0]++)
+            count(&f, quiet, ++seq, START_MS - (DAYS + day) * DAY_MS, 1);
         for (int i = 0; i < FLOOD; i++)
             count(&f, "flood", ++seq, START_MS - day * DAY_MS + i,
                   (int64_t)(prng_next(&random) >> 32));
@@ -150,7 +151,8 @@ the_largest_topic_pays_and_blocks_go_before_rows(void **state)
     f.settings.bytes_max                  = before.file_bytes - before.block_bytes / 2;
     site_restart(&f);
     assert_in_range(statistics_status(f.st).file_bytes, 1, f.settings.bytes_max);
-    assert_int_equal(count_samples(&f, "quiet", SPAN_ALL), DAYS);
+    for (char quiet[] = "a"; quiet[0] <= 'h'; quiet[0]++)
+        assert_int_equal(count_samples(&f, quiet, SPAN_ALL), DAYS);
     assert_in_range(count_samples(&f, "flood", SPAN_ALL), 5 * FLOOD, 15 * FLOOD);
     assert_int_equal(count_samples(&f, "flood", (struct span){START_MS - 5 * DAY_MS, START_MS}),
                      5 * FLOOD);
