@@ -1,14 +1,15 @@
 /* Meters whose readings the statistics count, and an operator who imports and deletes readings.
  *
- * A body is {"all":1,"r17_":1}.  The second field belongs to this reading alone, so its row shows
+ * A body is {"all":17,"r17_":1}.  The second field belongs to this reading alone, so its row shows
  * whether a broker has counted the reading once.  The first one makes rows that many readings
- * share.  A run has these clients only with `--clients meters`.
+ * share, and tells the single readings apart.  A run has these clients only with `--clients
+ * meters`.
  *
  * The rules need only the files at the end, and no history, so they are checked here:
  *
  *     statistics_settle        the statistics of each broker have no lag and no hole
- *     reading_counts_once      they count each reading of the log, and none twice
- *     statistics_are_equal     all brokers have the same rows, also from imports
+ *     reading_counts_once      they have each acknowledged reading once, singly and in their rows
+ *     statistics_are_equal     all brokers have the same readings, also from imports
  *     deleted_reading_is_gone  no broker has a row or a byte of a deleted reading */
 #include "sim/whole/clients/cast.h"
 
@@ -37,7 +38,7 @@ struct meter_reading {
     enum meter_topic topic;
     uint32_t         broker;
     bool             is_acknowledged, is_deleted;
-    uint32_t         logged_by, counted_by; /* a bit for each broker */
+    uint32_t         logged_by, counted_by, listed_by; /* a bit for each broker */
 };
 
 struct meter_client {
@@ -50,13 +51,16 @@ static struct {
     struct meter_reading reading[READINGS_MAX];
     uint32_t             reading_count;
     struct meter_client  meter[METERS], eraser, cleaner, reader;
-    uint64_t             shared_count[WORLD_BROKERS_MAX][TOPIC_COUNT]; /* of the field "all" */
+    struct shared_rows { /* those of the field "all" */
+        uint64_t count, sum;
+    } shared[WORLD_BROKERS_MAX][TOPIC_COUNT];
 } meters;
 
 void
 meters_configure(struct buf *sections)
 {
     machine_set_option(ALL_BROKERS, "statistics", "10y");
+    machine_set_option(ALL_BROKERS, "readings", "10y");
     buf_sayf(sections, "[topic \"meter/brief\"]\nkeep = 1\n");
 }
 
@@ -104,7 +108,7 @@ send_reading(void *ctx)
         snprintf(request, sizeof request, "POST /topics/%s\nHearsay-Meta-Measured: %lld",
                  topic_names[r->topic],
                  (long long)(world_wall_ms() - CAST_ONE_OF(0, 0, 0, 400000, 50 * HOUR_MS)));
-        buf_sayf(&body, "{\"all\":1,\"%s\":1}", field);
+        buf_sayf(&body, "{\"all\":%u,\"%s\":1}", m->reading, field);
     }
     world_trace("%s is the reading %s", topic_names[r->topic], field);
     caller_request(&m->caller, r->broker, request, buf_str(&body), ANSWER_MS);
@@ -192,12 +196,14 @@ troupe_meters(void)
 
 /* An hour may have a row in either table, or in both. */
 #define SUMS_QUERY                                                                                 \
-    "SELECT topic, field, sum(count) FROM (SELECT topic, field, max(count) AS count FROM ("        \
-    "SELECT topic, field, time_ms / 3600000 AS hour, sum(count) AS count FROM statistics "         \
+    "SELECT topic, field, sum(count), sum(sum) FROM (SELECT topic, field, max(count) AS count, "   \
+    "sum FROM ("                                                                                   \
+    "SELECT topic, field, time_ms / 3600000 AS hour, sum(count) AS count, sum(sum) AS sum FROM "   \
+    "statistics "                                                                                  \
     "WHERE topic LIKE 'meter/%' GROUP BY 1, 2, 3, seconds) GROUP BY 1, 2, hour) GROUP BY 1, 2"
 #define LOG_QUERY                                                                                  \
     "SELECT substr(body, instr(body, '\"r') + 1) FROM log WHERE topic LIKE 'meter/%' AND kind IN " \
-    "('message', 'late') AND CAST(body AS TEXT) GLOB '{\"all\":1,\"r*_\":1}'"
+    "('message', 'late') AND CAST(body AS TEXT) GLOB '{\"all\":*,\"r*_\":1}'"
 
 static struct meter_reading *
 find_reading(struct str field)
@@ -221,13 +227,36 @@ note_counted(void *ctx, const struct str *columns)
     if (str_eq(columns[1], STR("all"))) {
         for (int topic = 0; topic < TOPIC_COUNT; topic++)
             if (str_eq(columns[0], str_of(topic_names[topic])))
-                meters.shared_count[broker][topic] = count;
+                meters.shared[broker][topic] =
+                    (struct shared_rows){count, strtoull((const char *)columns[3].p, NULL, 10)};
         return;
     }
     find_reading(columns[1])->counted_by |= 1u << broker;
     if (count != 1)
         world_violation("reading_counts_once", "%c counts %.*s %llu times", LETTER(broker),
                         STR_ARG(columns[1]), (unsigned long long)count);
+}
+
+/* Asks for the single readings of a topic. */
+static void
+note_listed(struct caller *c, uint32_t broker, enum meter_topic topic)
+{
+    char     request[TEXT_BYTES];
+    uint64_t number;
+    snprintf(request, sizeof request, "GET /query?epoch=h&q=SELECT+%%22all%%22+FROM+%%22%s%%22",
+             topic_names[topic]);
+    caller_request(c, broker, request, STR(""), ANSWER_MS);
+    if (caller_await(c) != 200)
+        world_violation("statistics_settle", "%c answers a query with %d", LETTER(broker),
+                        c->status);
+    for (int i = 0; str_to_u64(caller_member(c, "results.0.series.0.values.%d.1", i), &number);
+         i++) {
+        struct meter_reading *r = &meters.reading[number % READINGS_MAX];
+        if (number >= meters.reading_count || r->topic != topic || r->listed_by >> broker & 1)
+            world_violation("reading_counts_once", "%c lists a further reading %llu of %s",
+                            LETTER(broker), (unsigned long long)number, topic_names[topic]);
+        r->listed_by |= 1u << broker;
+    }
 }
 
 /* Returns ALL_BROKERS if the statistics of all brokers have settled. */
@@ -260,6 +289,8 @@ read_files(struct caller *c)
             !inspect_statistics(broker, SUMS_QUERY, note_counted, &broker))
             world_violation("statistics_settle", "the statistics of %c cannot be read",
                             LETTER(broker));
+        for (int topic = 0; topic < TOPIC_IMPORTED; topic++)
+            note_listed(c, broker, (enum meter_topic)topic);
     }
     return members;
 }
@@ -282,11 +313,16 @@ judge_reading(uint32_t number, uint32_t members)
     snprintf(field, sizeof field, "r%u_", number);
     world_count("statistics: readings", r->counted_by != 0);
     world_count("statistics: deleted readings", r->is_deleted);
-    if (r->logged_by & ~r->counted_by || ((r->topic == TOPIC_IMPORTED || r->topic == TOPIC_PLAIN) &&
-                                          r->is_acknowledged && !r->counted_by && !has_lost_disk()))
+    if (r->logged_by & ~r->counted_by ||
+        ((r->topic != TOPIC_PRIVATE || meters.eraser.caller.sent_ms == 0) && r->is_acknowledged &&
+         !r->counted_by && !has_lost_disk()))
         world_violation("reading_counts_once",
                         "%s of %s is in the logs %#x, but in the statistics %#x", field,
                         topic_names[r->topic], r->logged_by, r->counted_by);
+    world_count("statistics: single readings without a message", r->listed_by && !r->logged_by);
+    if (r->topic != TOPIC_IMPORTED && r->listed_by != r->counted_by)
+        world_violation("reading_counts_once", "%s of %s is in the rows %#x, but in the blocks %#x",
+                        field, topic_names[r->topic], r->counted_by, r->listed_by);
     if (r->counted_by != 0 && r->counted_by != members &&
         (r->topic != TOPIC_IMPORTED || r->is_acknowledged))
         world_violation("statistics_are_equal", "%s of %s is in the statistics %#x of %#x", field,
@@ -296,21 +332,20 @@ judge_reading(uint32_t number, uint32_t members)
             world_violation("deleted_reading_is_gone", "%c still has %s", LETTER(broker), field);
 }
 
-/* A shared row lacks readings only if each broker has missed some of its messages. */
 static void
 judge_shared_rows(uint32_t broker, enum meter_topic topic)
 {
-    uint64_t logged = 0, counted = 0, shared = meters.shared_count[broker][topic];
-    for (const struct meter_reading *r = meters.reading; r < meters.reading + meters.reading_count;
-         r++) {
-        logged += r->topic == topic && r->logged_by >> broker & 1;
-        counted += r->topic == topic && r->counted_by >> broker & 1;
-    }
-    if (shared < logged || shared > counted)
-        world_violation("reading_counts_once",
-                        "%c has %llu readings of %s in its log and knows %llu, but counts %llu",
-                        LETTER(broker), (unsigned long long)logged, topic_names[topic],
-                        (unsigned long long)counted, (unsigned long long)shared);
+    struct shared_rows known = {0}, found = meters.shared[broker][topic];
+    for (uint32_t i = 0; i < meters.reading_count; i++)
+        if (meters.reading[i].topic == topic && meters.reading[i].counted_by >> broker & 1)
+            known = (struct shared_rows){known.count + 1, known.sum + i};
+    if (found.count != known.count || found.sum != known.sum)
+        world_violation(
+            "reading_counts_once",
+            "%c knows %llu readings of %s with the sum %llu, but its rows have %llu and %llu",
+            LETTER(broker), (unsigned long long)known.count, topic_names[topic],
+            (unsigned long long)known.sum, (unsigned long long)found.count,
+            (unsigned long long)found.sum);
 }
 
 void
