@@ -149,8 +149,8 @@ end_copy(struct statistics *st)
     add_suffix(st->path, DAMAGED_SUFFIX, name);
     if (!is_kept) {
         unlink(name);
-        unlink(add_suffix(name, "-wal", side));
-        unlink(add_suffix(name, "-shm", side));
+        unlink(add_suffix(st->path, DAMAGED_SUFFIX "-wal", side));
+        unlink(add_suffix(st->path, DAMAGED_SUFFIX "-shm", side));
         tracef(TRACE_INFO, "statistics: all rows of the damaged file are copied, so it is removed");
     } else if (damage_keep_file(st->path, name)) {
         tracef(TRACE_WARN,
