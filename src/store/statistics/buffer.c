@@ -79,15 +79,20 @@ pack_reading(struct buf *out, const struct reading *r, const struct kept_series 
         varint_append(out, zigzag_encode(value));
 }
 
-/* Returns false if the series has been removed in the meantime. */
+/* Returns false if the series has been removed in the meantime.  *last is the series of the
+ * previous reading. */
 static bool
-unpack_reading(const struct statistics *st, const struct kept_topic *t, struct str *packed,
+unpack_reading(const struct statistics *st, const struct kept_series **last, struct str *packed,
                struct reading *r)
 {
     uint64_t                  head = take_number(packed), form = head % FORM_COUNT;
-    const struct kept_series *s = catalog_by_id(st, t->messages.id + (int64_t)(head / FORM_COUNT));
-    *r                          = (struct reading){.field = s ? s->field : STR("")};
-    r->kind                     = form == FORM_SCALED ? READING_NUMBER : (enum reading_kind)form;
+    int64_t                   id = (*last)->topic->messages.id + (int64_t)(head / FORM_COUNT);
+    const struct kept_series *s  = (*last)->next;
+    if (!s || s->id != id)
+        s = catalog_by_id(st, id);
+    *last = s ? s : *last;
+    *r    = (struct reading){.field = s ? s->field : STR(""),
+                             .kind  = form == FORM_SCALED ? READING_NUMBER : (enum reading_kind)form};
     if (head < FORM_COUNT)
         CHECK(varint_take_text(packed, &r->field));
     if (r->kind == READING_TEXT)
@@ -111,9 +116,11 @@ buffer_read(const struct statistics *st, const struct kept_topic *t, struct fiel
         *s               = make_sample(numbers);
         s->reading       = arena_take(&out->arena, s->count * sizeof *s->reading + 1);
         uint32_t left    = s->count;
+
+        const struct kept_series *last = &t->messages;
         for (s->count = 0; left > 0; left--) {
             struct reading *r = &s->reading[s->count];
-            s->count += unpack_reading(st, t, &packed, r) &&
+            s->count += unpack_reading(st, &last, &packed, r) &&
                         (!fields.wants || fields.wants(fields.ctx, r->field));
         }
     }

@@ -111,8 +111,10 @@ make_series(struct statistics *st, struct kept_topic *t, struct str field, int64
     struct kept_series *s    = mem_new(sizeof *s + field.n);
     uint8_t            *text = (uint8_t *)(s + 1);
     s->field                 = field.n > 0 ? str_copy(&text, field) : STR("");
-    s->next                  = t->messages.next;
-    t->messages.next         = s;
+    struct kept_series *last = &t->messages;
+    while (last->next)
+        last = last->next;
+    last->next = s;
     t->field_count++;
     init_series(st, s, t, id);
     map_add(&st->fields, hash_field(t, field), s);

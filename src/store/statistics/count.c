@@ -35,9 +35,13 @@ choose_readings(struct statistics *st, struct str name, struct kept_topic **t, s
     for (uint32_t i = 0; i < s->count; i++)
         number_count += reading_is_number(&s->reading[i]);
     st->serial++;
+    /* A device keeps the order of its fields, and a lookup among all series misses the cache. */
+    struct kept_series *expected = *t ? (*t)->messages.next : NULL;
     for (uint32_t i = 0; i < s->count && kept < SAMPLE_READINGS_MAX; i++) {
         struct reading      r   = s->reading[i];
-        struct kept_series *own = *t ? catalog_series(st, *t, r.field) : NULL;
+        struct kept_series *own = expected;
+        if (*t && !(own && str_eq(own->field, r.field)))
+            own = catalog_series(st, *t, r.field);
         if (r.kind == READING_TEXT && !st->settings.keeps_texts)
             r = (struct reading){.field = r.field, .kind = READING_END};
         bool is_wanted =
@@ -52,6 +56,7 @@ choose_readings(struct statistics *st, struct str name, struct kept_topic **t, s
         if (own) {
             own->message_serial = st->serial;
             *t                  = own->topic;
+            expected            = own->next;
         }
         text_count += !own;
         series[kept]       = own;

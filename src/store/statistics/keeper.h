@@ -64,7 +64,7 @@ struct cached_row {
 struct kept_series {
     int64_t             id, first_day, last_day;
     struct kept_topic  *topic;
-    struct kept_series *next; /* of the same topic */
+    struct kept_series *next; /* of the same topic, in the order of their ids */
     struct str          field;
     struct cached_row   row[ROW_TABLES];
     uint64_t            message_serial; /* of the last message that had the field */
