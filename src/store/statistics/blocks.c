@@ -55,6 +55,8 @@ write_block(struct statistics *st, struct kept_topic *t, const struct sample *at
     st->change_count += st->block.n / ROW_BYTES;
     if (newest_ms < st->blocks_from_ms)
         st->tidying.old_day = time_min(st->tidying.old_day, day);
+    if (t->messages.id == st->shortcut.topic && at[taken - 1].ms >= st->shortcut.at_ms)
+        st->shortcut.from_ms = time_min(st->shortcut.from_ms, at->ms);
     t->first_block_day = time_min(t->first_block_day, day);
     add_bytes(st, t, (int64_t)st->block.n + ROW_BYTES);
     return taken;
@@ -136,22 +138,50 @@ blocks_find_ids(struct statistics *st, const struct ids *ids, int64_t from_day)
     return found;
 }
 
+void
+blocks_stop(struct statistics *st)
+{
+    sqlite3_reset(st->sql[BLOCKS_OF]);
+}
+
+bool
+blocks_next(struct statistics *st, struct listed_block *b)
+{
+    const struct span day = span_around(b->times.from, DAY_MS);
+    for (sqlite3_stmt *q = st->sql[BLOCKS_OF]; keeper_next(st, q);) {
+        *b = (struct listed_block){sqlite3_column_int64(q, 0),
+                                   {sqlite3_column_int64(q, 1), sqlite3_column_int64(q, 2)},
+                                   (enum block_stage)sqlite3_column_int(q, 3)};
+        if (!span_is_empty(b->times) && span_includes(day, b->times))
+            return true;
+        keeper_fail(st, ERR_CORRUPT);
+    }
+    return false;
+}
+
+bool
+blocks_first(struct statistics *st, const struct kept_topic *t, struct span times,
+             struct listed_block *b)
+{
+    bool has_shortcut = st->shortcut.topic == t->messages.id && st->shortcut.at_ms <= times.from;
+    (void)BIND(st, BLOCKS_OF, time_index(times.from, DAY_MS), t->messages.id, times.from,
+               times.until, has_shortcut ? st->shortcut.from_ms : INT64_MIN);
+    b->times = times;
+    if (!blocks_next(st, b))
+        return false;
+    st->shortcut = (struct block_shortcut){t->messages.id, times.from, b->times.from};
+    return true;
+}
+
 size_t
 blocks_list(struct statistics *st, const struct kept_topic *t, struct span times,
             struct listed_block **list)
 {
-    struct buf all = {0};
-    for (sqlite3_stmt *q = BIND(st, BLOCKS_OF, time_index(times.from, DAY_MS), t->messages.id,
-                                times.from, times.until);
-         keeper_next(st, q);) {
-        const struct listed_block b = {sqlite3_column_int64(q, 0),
-                                       {sqlite3_column_int64(q, 1), sqlite3_column_int64(q, 2)},
-                                       (enum block_stage)sqlite3_column_int(q, 3)};
-        if (span_is_empty(b.times) || !span_includes(span_around(times.from, DAY_MS), b.times))
-            keeper_fail(st, ERR_CORRUPT);
-        else
-            CHECK(buf_add(&all, (struct str){(const uint8_t *)&b, sizeof b}) == ERR_OK);
-    }
+    struct buf          all = {0};
+    struct listed_block b;
+    for (bool has_block = blocks_first(st, t, times, &b); has_block;
+         has_block      = blocks_next(st, &b))
+        CHECK(buf_add(&all, (struct str){(const uint8_t *)&b, sizeof b}) == ERR_OK);
     *list = (struct listed_block *)(void *)all.p;
     return all.n / sizeof **list;
 }
@@ -228,18 +258,18 @@ blocks_purge(struct statistics *st, struct kept_topic *t, struct span times, sam
 bool
 blocks_drop_oldest(struct statistics *st, struct kept_topic *t, int64_t bytes)
 {
-    struct listed_block *list;
-    int64_t              day = blocks_next_day(st, t, SPAN_ALL), goal = t->block_bytes - bytes;
+    struct listed_block b;
+    int64_t             day = blocks_next_day(st, t, SPAN_ALL), goal = t->block_bytes - bytes;
     if (day == NO_KEY) {
         add_bytes(st, t, -t->block_bytes);
         return false;
     }
     t->first_block_day = day;
-    size_t count       = blocks_list(st, t, span_around(day * DAY_MS, DAY_MS), &list);
-    if (count == 0)
+    bool has_block     = blocks_first(st, t, span_around(day * DAY_MS, DAY_MS), &b);
+    if (!has_block)
         keeper_fail(st, ERR_CORRUPT);
-    for (size_t i = 0; i < count && t->block_bytes > goal; i++)
-        blocks_drop(st, t, list[i].id);
-    mem_free(list);
+    for (; has_block && t->block_bytes > goal; has_block = blocks_next(st, &b))
+        blocks_drop(st, t, b.id);
+    blocks_stop(st);
     return true;
 }

@@ -364,9 +364,10 @@ open_file(struct statistics *st)
         if (st->failure != ERR_FULL) /* the rows and the cursor are needed before there is room */
             execute(st, "COMMIT; BEGIN");
     }
-    st->opening = 0;
-    st->tidying = (struct tidying){
-        .place.day = NO_KEY, .noted_day = NO_KEY, .step = NO_KEY, .aged_days = NO_KEY};
+    st->opening  = 0;
+    st->shortcut = (struct block_shortcut){0};
+    st->tidying  = (struct tidying){
+         .place.day = NO_KEY, .noted_day = NO_KEY, .step = NO_KEY, .aged_days = NO_KEY};
     load_state(st);
     load_ids(st);
     catalog_load(st);

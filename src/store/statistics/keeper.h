@@ -146,6 +146,12 @@ struct saved_state {
 #undef X
 };
 
+/* Of this topic's blocks, none that begins before `from_ms` has a sample from `at_ms` on.  A flood
+ * makes a million blocks a day, and this saves a scan from passing them again for each window. */
+struct block_shortcut {
+    int64_t topic, at_ms, from_ms;
+};
+
 enum repair_phase { REPAIR_NONE, REPAIR_DROP_STEPS, REPAIR_DROP_HOURS, REPAIR_BLOCKS };
 
 struct repair {
@@ -232,9 +238,10 @@ struct statistics {
     int64_t    block_bytes, blocks_from_ms; /* older messages get no block */
     int64_t    day_bytes, forecast_hour; /* the blocks of a recent day, as measured in this hour */
     int64_t    noted_ids[NOTED_IDS][3];  /* a cache of what statistics_ids covers */
-    struct tidying       tidying;
-    struct points_result derived, points_results[POINTS_RESULTS]; /* the latter is a ring */
-    uint64_t             points_count;
+    struct block_shortcut shortcut;
+    struct tidying        tidying;
+    struct points_result  derived, points_results[POINTS_RESULTS]; /* the latter is a ring */
+    uint64_t              points_count;
 
     struct ids      seen, lacking, hole;         /* see holes.c */
     uint64_t        reread_lsn, reread_lsn_last; /* the first is 0 at the beginning */
@@ -434,8 +441,13 @@ bool blocks_next_place(struct statistics *st, struct block_place *place);
 int64_t blocks_next_day(struct statistics *st, const struct kept_topic *t, struct span times);
 /* Returns the hours that may have some of the ids, on the first such day from `from_day` on. */
 struct span blocks_find_ids(struct statistics *st, const struct ids *ids, int64_t from_day);
-/* Lists the blocks that meet some times of one day, by their beginnings.  The caller frees *list.
- */
+/* These go through the blocks that meet some times of one day, by their beginnings, and return
+ * false after the last one.  Only one such walk can be open, and blocks_stop() ends it early. */
+bool blocks_first(struct statistics *st, const struct kept_topic *t, struct span times,
+                  struct listed_block *b);
+bool blocks_next(struct statistics *st, struct listed_block *b);
+void blocks_stop(struct statistics *st);
+/* Lists the same blocks.  The caller frees *list. */
 size_t blocks_list(struct statistics *st, const struct kept_topic *t, struct span times,
                    struct listed_block **list);
 /* Appends the samples.  Returns false after an error, or if the block is damaged. */

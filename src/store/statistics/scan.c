@@ -6,8 +6,6 @@
  * only the earliest, and reads the others again for the next window. */
 #include "store/statistics/keeper.h"
 
-#include "base/mem.h"
-
 /* A load is a number of samples and readings, weighted by their memory. */
 enum { SAMPLE_LOAD = 2, LOAD_ENOUGH = 8192, LOAD_KEPT = 16384, LOAD_MAX = 65536 };
 
@@ -72,21 +70,21 @@ static void
 fill_window(struct statistics *st, const struct kept_topic *t, struct field_choice fields,
             struct window *w)
 {
-    const struct span    times = {w->from.ms, w->until.ms};
-    struct listed_block *list  = NULL;
-    size_t               count = t->block_bytes > 0 ? blocks_list(st, t, times, &list) : 0;
-    for (size_t i = 0; i < count && list[i].times.from <= w->until.ms; i++) {
-        if (has_enough_before(w, list[i].times.from)) {
-            w->until = (struct sample){.ms = list[i].times.from};
+    const struct span   times = {w->from.ms, w->until.ms};
+    struct listed_block b;
+    for (bool has_block = t->block_bytes > 0 && blocks_first(st, t, times, &b);
+         has_block && b.times.from <= w->until.ms; has_block = blocks_next(st, &b)) {
+        if (has_enough_before(w, b.times.from)) {
+            w->until = (struct sample){.ms = b.times.from};
             break;
         }
         if (w->load > LOAD_MAX)
             shrink_window(w);
         size_t first = w->samples->count;
-        (void)blocks_read(st, t, &list[i], fields, w->samples);
+        (void)blocks_read(st, t, &b, fields, w->samples);
         w->load += trim_samples(w, first);
     }
-    mem_free(list);
+    blocks_stop(st);
     if (t->waiting && span_meets(t->waiting->times, (struct span){w->from.ms, w->until.ms + 1}))
         buffer_read(st, t, fields, w->samples);
     (void)trim_samples(w, 0);
