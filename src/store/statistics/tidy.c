@@ -6,9 +6,8 @@
  * times.  A *round* does this for all untidy days; losing one only costs time. */
 #include "store/statistics/keeper.h"
 
-#include "base/mem.h"
-
 enum { PLACES_AT_ONCE = 16, DROPPED_AT_ONCE = 256, EXPIRY_MS = 10000 };
+enum { MERGED_AT_ONCE = 512, PILE_BLOCKS = 3, WIDTH_CLASSES = 32 };
 
 void
 tidy_note_day(struct statistics *st, int64_t day)
@@ -22,31 +21,84 @@ tidy_note_day(struct statistics *st, int64_t day)
 
 /* ---- merging ---- */
 
+/* Moves the samples of a block into the list, and returns the number of their readings. */
+static size_t
+take_block(struct statistics *st, struct kept_topic *t, const struct listed_block *b,
+           struct samples *all)
+{
+    size_t first = all->count, reading_count = 0;
+    if (blocks_read(st, t, b, (struct field_choice){0}, all))
+        blocks_drop(st, t, b->id);
+    for (; first < all->count; first++)
+        reading_count += all->at[first].count;
+    return reading_count;
+}
+
 /* Makes one block of the first small ones in these times.  Returns false if there were not two. */
 static bool
 merge_blocks(struct statistics *st, struct kept_topic *t, struct span times,
              enum block_stage stage_max)
 {
-    struct listed_block *list;
-    struct samples       all   = {0};
-    size_t               count = 0, taken = 0, reading_count = 0;
-    for (size_t i = 0, listed = blocks_list(st, t, times, &list); i < listed; i++)
-        if (list[i].stage <= stage_max)
-            list[count++] = list[i];
-    for (; count > 1 && taken < count && all.count < BLOCK_SAMPLES_MAX &&
-           reading_count < BLOCK_READINGS_MAX;
-         taken++) {
-        size_t first = all.count;
-        if (blocks_read(st, t, &list[taken], (struct field_choice){0}, &all))
-            blocks_drop(st, t, list[taken].id);
-        for (; first < all.count; first++)
-            reading_count += all.at[first].count;
-    }
+    struct listed_block list[MERGED_AT_ONCE], b;
+    struct samples      all   = {0};
+    size_t              count = 0, reading_count = 0;
+    for (bool has_block = blocks_first(st, t, times, &b); has_block && count < MERGED_AT_ONCE;
+         has_block      = blocks_next(st, &b))
+        if (b.stage <= stage_max)
+            list[count++] = b;
+    blocks_stop(st);
+    if (count < 2)
+        return false;
+    for (size_t i = 0;
+         i < count && all.count < BLOCK_SAMPLES_MAX && reading_count < BLOCK_READINGS_MAX; i++)
+        reading_count += take_block(st, t, &list[i], &all);
     samples_sort(&all);
     blocks_write(st, t, all.at, all.count, STAGE_MERGED);
     samples_fini(&all);
-    mem_free(list);
-    return count > 1;
+    return true;
+}
+
+/* Finds three full blocks that overlap at one time, and whose widths have the same number of bits.
+ */
+static bool
+find_pile(struct statistics *st, const struct kept_topic *t, struct span times,
+          struct listed_block pile[PILE_BLOCKS])
+{
+    struct listed_block open[WIDTH_CLASSES][PILE_BLOCKS] = {0}, b;
+    for (bool has_block = blocks_first(st, t, times, &b); has_block;
+         has_block      = blocks_next(st, &b)) {
+        uint32_t width_ms = (uint32_t)(b.times.until - 1 - b.times.from), i = 0;
+        if (b.stage != STAGE_FULL || width_ms == 0)
+            continue;
+        struct listed_block *alike = open[__builtin_clz(width_ms)];
+        while (span_has(alike[i].times, b.times.from + 1))
+            i++;
+        alike[i] = b;
+        if (i == PILE_BLOCKS - 1) {
+            memcpy(pile, alike, sizeof *open);
+            blocks_stop(st);
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Readings in a random order give full blocks that all cover the same times, and a scan would
+ * decode each of them for each window.  Sorting a pile gives narrower blocks, so this ends, after
+ * O(n log n) work.  Returns false if there was no pile. */
+static bool
+sort_pile(struct statistics *st, struct kept_topic *t, struct span times)
+{
+    struct listed_block pile[PILE_BLOCKS];
+    struct samples      all = {0};
+    if (!find_pile(st, t, times, pile))
+        return false;
+    for (int i = 0; i < PILE_BLOCKS; i++)
+        (void)take_block(st, t, &pile[i], &all);
+    samples_sort(&all);
+    blocks_write(st, t, all.at, all.count, STAGE_FULL);
+    samples_fini(&all);
+    return true;
 }
 
 /* A row loses its figures when a message is added to it. */
@@ -89,10 +141,11 @@ continue_round(struct statistics *st)
         x->place     = (struct block_place){x->place.day + 1, 0};
         return true;
     }
-    struct kept_topic *t = catalog_topic_by_id(st, next.topic);
-    x->place             = next;
-    if (t && merge_blocks(st, t, is_today ? (struct span){day.from, hour_ms} : day,
-                          is_today ? STAGE_FRAGMENT : STAGE_MERGED))
+    struct kept_topic *t    = catalog_topic_by_id(st, next.topic);
+    x->place                = next;
+    const struct span times = {day.from, is_today ? hour_ms : day.until};
+    if (t && (merge_blocks(st, t, times, is_today ? STAGE_FRAGMENT : STAGE_MERGED) ||
+              sort_pile(st, t, times)))
         return true;
     if (t)
         derive_figures(st, t, next.day);
