@@ -91,6 +91,13 @@ init_series(struct statistics *st, struct kept_series *s, struct kept_topic *t, 
     map_add(&st->ids, hash_id(id), s);
 }
 
+static void
+append_topic(struct statistics *st, struct kept_topic *t)
+{
+    *(st->last_topic ? &st->last_topic->next : &st->first_topic) = t;
+    st->last_topic                                               = t;
+}
+
 static struct kept_topic *
 make_topic(struct statistics *st, struct str name, int64_t id)
 {
@@ -102,6 +109,7 @@ make_topic(struct statistics *st, struct str name, int64_t id)
         t->rule = reading_rules_find(st->settings.rules, name);
     init_series(st, &t->messages, t, id);
     map_add(&st->topics, hash64(name), t);
+    append_topic(st, t);
     return t;
 }
 
@@ -139,8 +147,11 @@ free_topic(struct statistics *st, struct kept_topic *t)
 void
 catalog_clear(struct statistics *st)
 {
-    TOPICS_EACH (t, st)
+    for (struct kept_topic *t; (t = st->first_topic);) {
+        st->first_topic = t->next;
         free_topic(st, t);
+    }
+    st->last_topic = NULL;
     map_fini(&st->topics);
     map_fini(&st->fields);
     map_fini(&st->ids);
@@ -259,10 +270,9 @@ remove_topic(struct statistics *st, struct kept_topic *t)
 void
 catalog_remove(struct statistics *st, series_test *is_gone, void *ctx)
 {
-    struct kept_topic **emptied = mem_new((st->topics.count + 1) * sizeof(struct kept_topic *));
-    size_t              count   = 0;
     rows_flush(st);
-    TOPICS_EACH (t, st) {
+    st->last_topic = NULL;
+    for (struct kept_topic **place = &st->first_topic, *t; (t = *place);) {
         for (struct kept_series **link = &t->messages.next, *s; (s = *link);) {
             if (!is_gone(st, s, ctx)) {
                 link = &s->next;
@@ -274,12 +284,14 @@ catalog_remove(struct statistics *st, series_test *is_gone, void *ctx)
             map_remove(&st->fields, hash_field(t, s->field), s);
             mem_free(s);
         }
-        if (t->field_count == 0 && (t->is_partial || (t->block_bytes <= 0 && !t->waiting)))
-            emptied[count++] = t;
+        if (t->field_count == 0 && (t->is_partial || (t->block_bytes <= 0 && !t->waiting))) {
+            *place = t->next;
+            remove_topic(st, t);
+        } else {
+            place          = &t->next;
+            st->last_topic = t;
+        }
     }
-    for (size_t i = 0; i < count; i++)
-        remove_topic(st, emptied[i]);
-    mem_free(emptied);
 }
 
 /* ---- patterns ---- */

@@ -84,8 +84,9 @@ struct waiting {
 
 struct kept_topic {
     struct kept_series
-               messages; /* its rows count the messages, and its `next` is the first field */
-    struct str name;
+        messages;             /* its rows count the messages, and its `next` is the first field */
+    struct kept_topic  *next; /* in the order of their ids */
+    struct str          name;
     struct reading_rule rule;
     uint32_t            field_count;
     bool                is_partial;
@@ -156,8 +157,8 @@ enum repair_phase { REPAIR_NONE, REPAIR_DROP_STEPS, REPAIR_DROP_HOURS, REPAIR_BL
 
 struct repair {
     enum repair_phase phase;
-    int64_t           key;      /* the next step or day */
-    size_t            topic_at; /* in st->topics */
+    int64_t           key;   /* the next step or day */
+    int64_t           topic; /* the id of the next one, or 0 for the first */
 };
 
 /* These numbers are in the file.  A block that is more than half full is not merged again. */
@@ -220,14 +221,15 @@ struct statistics {
     struct span        touched;
     bool               is_catching_up;
 
-    struct map topics, fields, ids; /* by name; by topic and field; by id */
-    int64_t    last_id, newest_step;
-    uint64_t   serial; /* numbers messages and pages */
-    struct buf dirty;  /* pointers to the series whose cached rows may be unwritten */
-    uint64_t   refused;
-    uint64_t   blocked[BLOCKED_PATTERNS_MAX]; /* hashes of patterns that get no new series */
-    uint32_t   blocked_count;
-    uint64_t   sweep_at_ms, size_warning_at_ms, blocks_warning_at_ms;
+    struct map         topics, fields, ids; /* by name; by topic and field; by id */
+    struct kept_topic *first_topic, *last_topic;
+    int64_t            last_id, newest_step;
+    uint64_t           serial; /* numbers messages and pages */
+    struct buf         dirty;  /* pointers to the series whose cached rows may be unwritten */
+    uint64_t           refused;
+    uint64_t blocked[BLOCKED_PATTERNS_MAX]; /* hashes of patterns that get no new series */
+    uint32_t blocked_count;
+    uint64_t sweep_at_ms, size_warning_at_ms, blocks_warning_at_ms;
 
     struct decoder      decoder;
     struct block_coder *coder;
@@ -334,9 +336,8 @@ void         catalog_remove(struct statistics *st, series_test *is_gone, void *c
 /* Appends the pattern of the topics that have the most series. */
 void catalog_name_largest(struct statistics *st, struct buf *out);
 
-#define TOPICS_EACH(t, st)                                                                         \
-    for (size_t at_ = 0, once_ = 1; once_; once_ = 0)                                              \
-        for (struct kept_topic * t; (t = map_next(&(st)->topics, &at_));)
+/* The order of the ids is that of the file, so statements for all topics touch each page once. */
+#define TOPICS_EACH(t, st) for (struct kept_topic *t = (st)->first_topic; t; t = t->next)
 /* Includes the series that counts the messages. */
 #define SERIES_EACH(s, t) for (struct kept_series *s = &(t)->messages; s; s = s->next)
 

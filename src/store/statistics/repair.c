@@ -275,17 +275,14 @@ repair_next_day(struct statistics *st, struct kept_topic *t)
 static bool
 repair_blocks(struct statistics *st)
 {
-    for (int work = 0; work < DAYS_AT_ONCE;) {
-        size_t             next = st->repair.topic_at;
-        struct kept_topic *t    = map_next(&st->topics, &next);
-        if (!t)
-            return true;
+    struct kept_topic *t =
+        st->repair.topic ? catalog_topic_by_id(st, st->repair.topic) : st->first_topic;
+    for (int work = 0; t && work < DAYS_AT_ONCE;)
         if (repair_next_day(st, t))
             work++;
-        else
-            st->repair = (struct repair){REPAIR_BLOCKS, -FAR_MS / DAY_MS, next};
-    }
-    return false;
+        else if ((t = t->next))
+            st->repair = (struct repair){REPAIR_BLOCKS, -FAR_MS / DAY_MS, t->messages.id};
+    return !t;
 }
 
 /* ---- the end ---- */
@@ -344,6 +341,8 @@ repair_work(struct statistics *st)
     case REPAIR_BLOCKS:
         if (!repair_blocks(st))
             break;
+        keeper_change(st,
+                      st->sql[STALE_CLEAR]); /* or each topic that goes would search all marks */
         catalog_remove(st, has_no_rows, NULL);
         remove_marks(st, false);
         st->touched = SPAN_ALL;
