@@ -11,6 +11,7 @@
 enum {
     LOG_PAGE_BYTES = 256 << 10,
     CHANGES_MAX    = 200000, /* in one transaction, which bounds the WAL */
+    SERIES_CHANGES = 4,      /* more for each series, since a commit may write the rows of all */
     /* The messages of a step's end may be deferred, so its commit waits for them. */
     COMMIT_DELAY_MS = 15000,
 };
@@ -228,8 +229,8 @@ void
 keeper_commit_if_due(struct statistics *st)
 {
     int64_t step = time_index(st->now.wall.ms - COMMIT_DELAY_MS, STEP_MS);
-    if (st->change_count >= CHANGES_MAX || step > st->committed_step ||
-        step + 1 < st->committed_step)
+    if (st->change_count >= CHANGES_MAX + SERIES_CHANGES * st->fields.count ||
+        step > st->committed_step || step + 1 < st->committed_step)
         keeper_commit(st);
 }
 
