@@ -9,6 +9,7 @@
 #include "core/topics/filter.h"
 
 enum { TEXTS_MAX = SAMPLE_READINGS_MAX - STATISTICS_FIELDS_MAX }; /* of fields without a series */
+enum { CACHE_LINE_BYTES = 64 };
 
 static bool
 is_kept(const struct statistics *st, int64_t ms)
@@ -23,6 +24,15 @@ has_field(const struct sample *s, uint32_t count, struct str field)
         if (str_eq(s->reading[i].field, field))
             return true;
     return false;
+}
+
+/* With many series, counting mostly waits for memory.  The field's name lies behind its series. */
+static struct kept_series *
+prefetch_series(struct kept_series *s)
+{
+    for (size_t at = 0; s && at < sizeof *s; at += CACHE_LINE_BYTES)
+        __builtin_prefetch((const char *)(s + 1) - at);
+    return s;
 }
 
 /* Takes the other readings out of the sample, and finds the series of each one that stays.  Only a
@@ -56,7 +66,7 @@ choose_readings(struct statistics *st, struct str name, struct kept_topic **t, s
         if (own) {
             own->message_serial = st->serial;
             *t                  = own->topic;
-            expected            = own->next;
+            expected            = prefetch_series(own->next);
         }
         text_count += !own;
         series[kept]       = own;
