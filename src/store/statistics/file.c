@@ -29,9 +29,12 @@ static const char upgrade[] =
 #include "statistics_blocks.inc"
     ;
 
+/* The end of an hour changes up to 5 MB of a house's pages, and the next hour changes the same
+ * ones.  A smaller cache or WAL would write them more often. */
 static const char pragmas[] = "PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL;"
-                              "PRAGMA cache_size = -2000; PRAGMA mmap_size = 0;"
+                              "PRAGMA cache_size = -6000; PRAGMA mmap_size = 0;"
                               "PRAGMA temp_store = MEMORY; PRAGMA secure_delete = ON;"
+                              "PRAGMA wal_autocheckpoint = 4000;"
                               "PRAGMA journal_size_limit = 8388608";
 
 /* ---- statements ---- */

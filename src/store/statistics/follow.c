@@ -14,6 +14,8 @@ enum {
     SERIES_CHANGES = 4,      /* more for each series, since a commit may write the rows of all */
     /* The messages of a step's end may be deferred, so its commit waits for them. */
     COMMIT_DELAY_MS = 15000,
+    /* Closing an hour and deriving its figures change the same pages, so they share a commit. */
+    BUSY_COMMIT_DELAY_MS = 120000,
 };
 
 /* ---- batches ---- */
@@ -225,13 +227,19 @@ continue_rereading(struct statistics *st, uint64_t lsn_last)
 
 /* ---- the order of the work ---- */
 
-void
-keeper_commit_if_due(struct statistics *st)
+static void
+commit_if_due(struct statistics *st, int64_t delay_ms)
 {
-    int64_t step = time_index(st->now.wall.ms - COMMIT_DELAY_MS, STEP_MS);
+    int64_t step = time_index(st->now.wall.ms - delay_ms, STEP_MS);
     if (st->change_count >= CHANGES_MAX + SERIES_CHANGES * st->fields.count ||
         step > st->committed_step || step + 1 < st->committed_step)
         keeper_commit(st);
+}
+
+void
+keeper_commit_if_due(struct statistics *st)
+{
+    commit_if_due(st, COMMIT_DELAY_MS);
 }
 
 /* The rows of a damaged file may include any message of the log, so they come after it. */
@@ -267,7 +275,7 @@ statistics_work(struct statistics *st, const struct statistics_news *news)
     }
     if (news->wants_commit)
         keeper_commit(st);
-    keeper_commit_if_due(st);
+    commit_if_due(st, has_more ? BUSY_COMMIT_DELAY_MS : COMMIT_DELAY_MS);
     if (st->repair.phase == REPAIR_NONE && !st->damaged &&
         st->erased_deletions != (uint64_t)st->state.deletions_version && keeper_empty_wal(st))
         st->erased_deletions = (uint64_t)st->state.deletions_version;
