@@ -65,15 +65,12 @@ bench-history: $(BUILD)/hearsay $(BUILD)/bench/history
 	bench/ranges --build $(BUILD)
 .PHONY: bench-history
 
-#   make bench-statistics TRAFFIC=FILE   the size and the speed of ten years of statistics
-bench-statistics: $(BUILD)/hearsay $(BUILD)/bench/mqtt_load
-	bench/years --build $(BUILD) $(TRAFFIC) $(BENCH)
-.PHONY: bench-statistics
-
-#   make bench-dashboard TRAFFIC=FILE    a dashboard from Hearsay and from InfluxDB
-bench-dashboard: $(BUILD)/hearsay
-	bench/dashboard --build $(BUILD) $(TRAFFIC) $(BENCH)
-.PHONY: bench-dashboard
+#   make bench-readings BENCH='years floods'   the statistics; bench/readings --help lists the parts
+bench-readings: $(BUILD)/hearsay $(BUILD)/bench/replay
+	bench/readings --build $(BUILD) $(BENCH)
+$(BUILD)/bench/replay: $(BUILD)/bench/replay.o $(call lib_of,store codec core base)
+	$(CC) $(LDFLAGS) -o $@ $^ $(LIBS)
+.PHONY: bench-readings
 
 #   make bench-alarms          the rate, delay and memory of alarms and republishing, and the syncs of hooks
 bench-alarms: $(BUILD)/hearsay $(BUILD)/bench/generator
@@ -119,8 +116,7 @@ bench-check bench-check-record: $(BUILD)/bench/paths
 #: make bench-bridge        how fast a bridge is, and what its backlog and a hub take
 #: make bench-delete        how fast a topic is deleted, and what that costs publishers
 #: make bench-history       how fast ranges and series are read, and what that costs publishers
-#: make bench-statistics    the size and the speed of ten years of statistics; needs TRAFFIC=FILE
-#: make bench-dashboard     how fast /query answers a dashboard, beside InfluxDB; needs TRAFFIC=FILE
+#: make bench-readings      the size and the speed of the statistics, beside InfluxDB and VictoriaMetrics
 #: make bench-alarms        what alarms and republishing cost
 #: make bench-hooks         how fast a hook posts, and what its backlog costs
 #: make bench-groups        the memory that work groups take
