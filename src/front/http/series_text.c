@@ -3,7 +3,7 @@
 #include "front/decimal.h"
 #include "front/render.h"
 
-enum { POINTS_PER_WRITE = 2048 };
+enum { POINTS_PER_WRITE = 512 };
 
 static uint32_t
 count_series(const struct series_set *set)
