@@ -352,6 +352,22 @@ SCENARIO(a_power_cut_loses_no_reading_of_a_topic_that_keeps_one_message)
     await_readings(A, 7, "1 2 4");
 }
 
+/* The log works again ten seconds before the statistics do. */
+SCENARIO(a_pause_loses_no_reading_of_a_topic_that_keeps_one_message)
+{
+    start_with_statistics(1, "[topic \"t\"]\nkeep = 1\n");
+    post(A, "t", "1", 300);
+    disk_set_failing(A, 100);
+    expect_http(503, A, "GET /series", "");
+    disk_set_failing(A, 0);
+    world_run_for(2000);
+    post(A, "t", "2", 200);
+    post(A, "t", "4", 100);
+    expect_text(state_of(A, "state"), "paused");
+    expect_within(PATIENCE_MS, is_text(state_of(A, "state"), "ok"));
+    await_readings(A, 7, "1 2 4");
+}
+
 /* Leaves B stopped, and A with the readings 1, 2 and 4 of one step, but without their messages.
  * Returns the id of the second. */
 static const char *

@@ -237,7 +237,7 @@ on_tend_done(struct server *s, struct tick_job *j)
     server_looked(s, &j->disk);
     retention_review_wait(s);
     if (j->is_hold_overdue)
-        statistician_commit_soon(s);
+        statistician_on_overdue_hold(s);
     if (s->life != LIFE_CLOSED)
         server_watch(s);
 }

@@ -65,13 +65,18 @@ statistician_shrinks_at_once(const struct server *s)
 
 /* ---- what the log has to keep ---- */
 
-/* Paused statistics hold nothing, since erasing may be what ends their pause. */
+/* Paused statistics keep their hold until it is overdue.  Then they give it up, since they cannot
+ * commit, and erasing may be what ends their pause. */
 static void
 update_hold(struct server *s)
 {
-    struct statistician *x           = s->statistician;
-    bool                 is_counting = statistician_is_on(s) && !statistician_is_paused(s);
-    uint64_t             lsn         = is_counting ? x->status.finished_lsn + 1 : 0;
+    struct statistician *x   = s->statistician;
+    uint64_t             lsn = x->status.finished_lsn + 1;
+    x->is_hold_overdue &= statistician_is_paused(s);
+    if (!statistician_is_on(s) || x->is_hold_overdue)
+        lsn = 0;
+    else if (statistician_is_paused(s) && lsn < x->held_lsn) /* a closed file knows no place */
+        lsn = x->held_lsn;
     if (lsn != x->held_lsn)
         server_hold_log(s, lsn);
     x->held_lsn = lsn;
@@ -93,6 +98,13 @@ statistician_commit_soon(struct server *s)
 {
     s->statistician->wants_commit = true;
     statistician_count(s);
+}
+
+void
+statistician_on_overdue_hold(struct server *s)
+{
+    s->statistician->is_hold_overdue = true;
+    statistician_commit_soon(s);
 }
 
 /* ---- jobs ---- */
@@ -384,7 +396,7 @@ statistician_tick(struct server *s, bool has_room)
         tracef(
             TRACE_WARN,
             "statistics: they pause, so that the log gets the rest of the disk; free some space");
-    x->wants_commit |= x->has_room && !has_room; /* the hold ends after that job */
+    x->wants_commit |= x->has_room && !has_room; /* the hold may end after that job */
     x->has_room = has_room;
     if (!x->worker)
         return;

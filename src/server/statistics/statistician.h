@@ -4,7 +4,8 @@
  * if there are many.  So a publish costs the loop one reference, and wakes no further thread.  If
  * the thread falls behind, the loop drops the batches, and the thread reads the log instead.
  *
- * The log holds each message until the statistics have committed it, unless they pause.
+ * The log holds each message until the statistics have committed it.  During a pause, only
+ * `keep` waits for that.
  *
  * With `statistics = 0`, a file that exists is still opened, so that deletions reach it.
  *
@@ -64,6 +65,8 @@ bool statistician_has_erased(const struct server *s, uint64_t deletions_version)
 const struct vector *statistician_finished(const struct server *s);
 /* Has the statistics count what is stored, and commit before their time. */
 void statistician_commit_soon(struct server *s);
+/* Does the same because a lifetime or a limit is waiting.  During a pause, it ends the hold. */
+void statistician_on_overdue_hold(struct server *s);
 
 /* Runs one slice of the query, and then calls work->done().  The waiting batches are counted before
  * the first one.  At most 8 slices may be under way. */

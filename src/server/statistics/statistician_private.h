@@ -78,7 +78,8 @@ struct statistician {
     uint32_t   count_job_count; /* the jobs that count and are under way */
     bool       counts_again;    /* another such job is wanted after them */
     bool       wants_commit;    /* from the next such job */
-    uint64_t   held_lsn;        /* as last passed to the store */
+    bool       is_hold_overdue;
+    uint64_t   held_lsn; /* as last passed to the store */
 
     uint32_t    client_job_count;
     struct list merges, imports; /* that wait for the cursor; for their announcement */
