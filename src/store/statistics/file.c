@@ -34,7 +34,7 @@ static const char upgrade[] =
 static const char pragmas[] = "PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL;"
                               "PRAGMA cache_size = -6000; PRAGMA mmap_size = 0;"
                               "PRAGMA temp_store = MEMORY; PRAGMA secure_delete = ON;"
-                              "PRAGMA wal_autocheckpoint = 4000;"
+                              "PRAGMA wal_autocheckpoint = 8000;"
                               "PRAGMA journal_size_limit = 8388608";
 
 /* ---- statements ---- */
