@@ -27,6 +27,7 @@ from readings_kit import (
     read_house,
     time_in_turns,
     time_ms,
+    wait_idle,
 )
 
 YEAR_HOURS = 365 * 24
@@ -86,6 +87,8 @@ def measure_running(results: Results, folder: Path, args: argparse.Namespace) ->
             clock.sleep(max(0, tick * COMMIT_S - int(time.time()) - clock.wrong - clock.slept))
             publish(brokers, ({"topic": topic, "body": body} for _, topic, body in messages))
             seconds += COMMIT_S
+            if tick * COMMIT_S % charts.HOUR == 90:  # in real time, the work on the last hour would be over
+                wait_idle(new)
         clock.sleep(charts.DAY)  # the blocks of the day are merged when it has ended
         for broker in brokers:
             broker.publish("end", "1")

@@ -89,14 +89,16 @@ def time_in_turns(servers: list[Server], paths: list[str], expected: bytes) -> d
     return {"fastest": [min(times) for times in zip(*rounds)], "processor": used}
 
 
+def wait_idle(broker: Broker) -> None:
+    before = 0.0
+    while (seconds := processor_seconds(broker.pid)) - before > 0.003:
+        before = seconds
+        pause(0.3)
+
+
 def finish_work(broker: Broker) -> float:
     """Waits until the broker has nothing left to do, and returns its processor seconds since its start.
     Polling the status all the time would add to them."""
-    before = 0.0
-    while True:
-        pause(0.3)
-        seconds = processor_seconds(broker.pid)
-        if seconds - before < 0.003 and {"state": "ok", "lag": 0}.items() <= charts.status(broker).items():
-            charts.settle(broker)
-            return processor_seconds(broker.pid)
-        before = seconds
+    wait_idle(broker)
+    charts.settle(broker, 300)
+    return processor_seconds(broker.pid)
