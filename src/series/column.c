@@ -17,6 +17,7 @@ enum {
     /* A call of zlib takes longer than all the rest of a small block. */
     INTEGERS_DEFLATED_BYTES_MIN = 48,
     STRINGS_DEFLATED_BYTES_MIN  = 256,
+    PATTERN_BYTES_MIN           = 4096,
     ZLIB_MEMORY_LEVEL           = 8,
     MEDIAN_PICKS_MAX            = 31,
 };
@@ -196,6 +197,15 @@ column_put_integers(struct column_coder *c, struct buf *out, const uint64_t *val
     struct str stored = {room, bytes};
     if (bytes >= INTEGERS_DEFLATED_BYTES_MIN)
         stored = deflate_chunk(c, &c->integer_deflater, Z_RLE, stored);
+    /* Real devices repeat patterns, such as their rhythm of sending.  The slower search for them
+     * pays only in a long column with little noise. */
+    if (bytes >= PATTERN_BYTES_MIN && stored.n < bytes / 3 && stored.n > bytes / 64) {
+        const struct str plain      = {room, bytes};
+        size_t           runs_bytes = stored.n;
+        stored = deflate_chunk(c, &c->string_deflater, Z_DEFAULT_STRATEGY, plain);
+        if (stored.n > runs_bytes)
+            stored = deflate_chunk(c, &c->integer_deflater, Z_RLE, plain);
+    }
     put_chunk(c, out, bytes, stored);
 }
 
