@@ -90,9 +90,9 @@ unpack_reading(const struct statistics *st, const struct kept_series **last, str
     const struct kept_series *s  = (*last)->next;
     if (!s || s->id != id)
         s = catalog_by_id(st, id);
-    *last = s ? s : *last;
-    *r    = (struct reading){.field = s ? s->field : STR(""),
-                             .kind  = form == FORM_SCALED ? READING_NUMBER : (enum reading_kind)form};
+    *last   = s ? s : *last;
+    *r      = (struct reading){.field = s ? s->field : STR("")};
+    r->kind = form == FORM_SCALED ? READING_NUMBER : (enum reading_kind)form;
     if (head < FORM_COUNT)
         CHECK(varint_take_text(packed, &r->field));
     if (r->kind == READING_TEXT)

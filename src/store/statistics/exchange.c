@@ -8,7 +8,7 @@
 
 enum {
     RANGES_SENT_MAX    = 4096,     /* of one set in one frame */
-    DECODED_RANGES_MAX = 12288,    /* what the lacking ids may cut those into */
+    DECODED_RANGES_MAX = 12288,    /* of the decoded ids in one offer */
     SEEN_RANGES_MAX    = 65536,    /* further streams of an offer are ignored */
     PAGE_BYTES         = 96 << 10, /* a further block still fits into a frame */
     PAGE_WORK          = 200000,   /* samples that are looked at for one page */
@@ -208,7 +208,7 @@ enum { BOOKMARK_BYTES_MAX = 1024 };
 struct source {
     uint64_t   nonce;
     bool       has_offered;
-    struct ids done, supplied; /* the ids that it was asked for, and those of them that it had */
+    struct ids done, supplied; /* all ids that were asked for, and those that the member had */
 
     /* The current pass. */
     struct ids asked, offered;
