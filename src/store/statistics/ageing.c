@@ -129,6 +129,22 @@ follow_limits(struct statistics *st, int64_t ran_ms)
     return has_risen;
 }
 
+/* The successor of a damaged file must not trust a clock or a lowered limit any sooner. */
+static void
+inherit_limits(struct saved_state *state, const struct saved_state *old)
+{
+    state->aged_ms      = old->aged_ms;
+    state->was_synced   = old->was_synced;
+    state->keep_ms      = old->keep_ms;
+    state->bytes_max    = old->bytes_max;
+    state->readings_ms  = old->readings_ms;
+    state->wanted       = old->wanted;
+    state->wait_ms      = old->wait_ms;
+    state->steps_doubt  = old->steps_doubt;
+    state->hours_doubt  = old->hours_doubt;
+    state->blocks_doubt = old->blocks_doubt;
+}
+
 static void
 begin_file(struct statistics *st)
 {
@@ -138,6 +154,8 @@ begin_file(struct statistics *st)
     state->kept_from_ms = state->steps_from_ms = -FAR_MS;
     state->keep_ms                             = (int64_t)st->settings.keep_ms;
     state->bytes_max                           = (int64_t)st->settings.bytes_max;
+    if (st->damaged && st->damaged->last_state.aged_ms > 0)
+        inherit_limits(state, &st->damaged->last_state);
 }
 
 /* The log or the peers may have the older readings that a raised option admits. */

@@ -136,6 +136,17 @@ has_further_rows(struct statistics *st)
     return !is_sound;
 }
 
+/* The size limit may be a slip, if the limit before it could not be read. */
+static bool
+exceeds_new_limit(struct statistics *st)
+{
+    struct statistics *old = st->damaged;
+    old->error             = ERR_OK;
+    keeper_measure(old);
+    return st->state.bytes_max > 0 && st->state.bytes_max != old->last_state.bytes_max &&
+           old->file_bytes > st->state.bytes_max;
+}
+
 static void
 end_copy(struct statistics *st)
 {
@@ -143,7 +154,7 @@ end_copy(struct statistics *st)
     keeper_commit(st);
     if (st->error != ERR_OK)
         return;
-    bool is_kept = st->damaged->has_rows_left || has_further_rows(st);
+    bool is_kept = st->damaged->has_rows_left || has_further_rows(st) || exceeds_new_limit(st);
     keeper_free(st->damaged);
     st->damaged = NULL;
     add_suffix(st->path, DAMAGED_SUFFIX, name);
@@ -248,7 +259,8 @@ copy_samples(struct statistics *st, struct str topic, const struct samples *list
             ids_add(&st->seen, (struct id_range){s->id.stream, 1, s->id.seq});
             ids_add(&st->hole, (struct id_range){s->id.stream, 1, s->id.seq});
         }
-        st->damaged->has_rows_left |= !count_sample(st, topic, s, SAMPLE_SALVAGED);
+        st->damaged->has_rows_left |= !count_sample(st, topic, s, SAMPLE_SALVAGED) ||
+                                      time_max(s->ms, s->message_ms) < st->blocks_from_ms;
     }
 }
 

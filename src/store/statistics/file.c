@@ -422,6 +422,11 @@ keeper_open_damaged(const char *path, struct store_reader *log)
         for (int i = 0; i < STATEMENT_COUNT; i++) /* those of a missing table fail when they run */
             (void)sqlite3_prepare_v2(old->db, statement_text[i], -1, &old->sql[i], NULL);
     }
+    load_state(old);
+    if (old->error == ERR_OK)
+        old->last_state = old->state;
+    old->state = (struct saved_state){0};
+    old->error = ERR_OK;
     catalog_load(old);
     repair_load(old);
     old->error = ERR_OK;

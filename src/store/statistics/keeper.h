@@ -238,8 +238,10 @@ struct statistics {
     struct buf busy_topics; /* the ids of those that may have waiting samples, or underived hours */
     size_t     buffer_bytes;
     int64_t    block_bytes, blocks_from_ms; /* older messages get no block */
-    int64_t    day_bytes, forecast_hour; /* the blocks of a recent day, as measured in this hour */
-    int64_t    noted_ids[NOTED_IDS][3];  /* a cache of what statistics_ids covers */
+
+    struct saved_state last_state;    /* of a damaged file; zeroed if that is unreadable */
+    int64_t day_bytes, forecast_hour; /* the blocks of a recent day, as measured in this hour */
+    int64_t noted_ids[NOTED_IDS][3];  /* a cache of what statistics_ids covers */
     struct block_shortcut shortcut;
     struct tidying        tidying;
     struct points_result  derived, points_results[POINTS_RESULTS]; /* the latter is a ring */

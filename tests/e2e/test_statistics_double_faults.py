@@ -1,0 +1,68 @@
+"""Damage costs no readable data, even during a slip, under a wrong clock, or in a backup."""
+
+import pathlib
+
+import pytest
+
+from charts import DAY, import_years, listed, path_of, points, query, status
+from clocks import Machine
+from cluster import hearsay, wait_for
+
+RIGHT = "readings = 10y\n"
+FEW_READINGS = "readings = 24m\nstatistics = 10y\n"
+DAYS = 364
+
+
+@pytest.fixture
+def machine(cluster):
+    return Machine(cluster.folder)
+
+
+@pytest.fixture
+def broker(cluster, machine):
+    """A stopped broker with a year of readings, which its log no longer has."""
+    pathlib.Path(cluster.folder, "conf").write_text(RIGHT)
+    [broker] = cluster.make(1, args=["--config", "conf", "--retention", "1s"], env=machine.env)
+    import_years(broker, "meter", 1)
+    machine.sleep(3 * DAY)
+    listed(broker)
+    wait_for(lambda: not query(broker.db, "SELECT 1 FROM log WHERE length(body) > 0"), 30, "an empty log")
+    assert broker.stop() == 0
+    return broker
+
+
+def zero_root_page(path, table):
+    [(page, size)] = query(
+        path, f"SELECT rootpage, page_size FROM sqlite_schema, pragma_page_size WHERE name = '{table}'"
+    )
+    with open(path, "r+b") as f:
+        f.seek((page - 1) * size)
+        f.write(bytes(size))
+
+
+def start_damaged(broker, options, table):
+    pathlib.Path(broker.folder, "conf").write_text(options)
+    zero_root_page(path_of(broker), table)
+    broker.start()
+    wait_for(lambda: "rows of the damaged file are copied" in broker.stderr(), 30, "the copy")
+
+
+def days(broker):
+    return sum(points(broker, "meter", "since=40y&step=1y", "count"))
+
+
+@pytest.mark.parametrize(("options", "wrong_days"), [("statistics = 24m\n", 0), (FEW_READINGS, 0), (RIGHT, 7300)])
+def test_a_repair_trusts_no_slip_and_no_clock(broker, machine, options, wrong_days):
+    # Broken if the new file forgets the limits and the time that the damaged one knew.
+    machine.set_clock(wrong_days * DAY)
+    start_damaged(broker, options, "statistics_stale")
+    assert days(broker) == DAYS
+    assert ("was lowered" in status(broker).get("warning", "")) == (options != RIGHT)
+    assert broker.stop() == 0
+    assert query(path_of(broker), "SELECT count(*) FROM statistics_blocks") == [(DAYS,)]
+
+
+def test_a_file_with_unknown_limits_is_kept_for_its_older_readings(broker):
+    # Broken if readings count as copied although the new limit removes them at once.
+    start_damaged(broker, FEW_READINGS, "statistics_state")
+    assert query(path_of(broker) + ".damaged-1", "SELECT count(*) FROM statistics_blocks") == [(DAYS,)]
