@@ -66,3 +66,16 @@ def test_a_file_with_unknown_limits_is_kept_for_its_older_readings(broker):
     # Broken if readings count as copied although the new limit removes them at once.
     start_damaged(broker, FEW_READINGS, "statistics_state")
     assert query(path_of(broker) + ".damaged-1", "SELECT count(*) FROM statistics_blocks") == [(DAYS,)]
+
+
+def test_the_log_of_a_backup_with_damaged_sums_can_be_restored(broker):
+    # Broken if a bad page of the statistics costs the backup's log, or the folder's statistics.
+    backup = f"{broker.folder}/backup.db"
+    for table in "statistics_hours", "statistics_series", "statistics_state":
+        assert hearsay("backup", "--force", "--data", broker.data, backup).returncode == 0
+        zero_root_page(backup, table)
+        done = hearsay("restore", "--force", "--data", broker.data, backup)
+        assert done.returncode == 1 and "--damaged" in done.stderr, done.stderr
+        done = hearsay("restore", "--force", "--damaged", "--data", broker.data, backup)
+        assert done.returncode == 0 and "left out" in done.stderr, done.stderr
+    assert days(broker.start()) == DAYS

@@ -238,8 +238,9 @@ data_file_copy(struct data_file *d, struct data_file *from, struct new_file *to,
     *d = (struct data_file){.command = to->command, .is_quiet = to->is_quiet};
     snprintf(d->path, sizeof d->path, "%s", from ? from->path : "standard input");
     buf_init(&problem, 0);
-    if (!from && bundle_needs_mending(to->temp) &&
-        !finish_step(d, d->path, bundle_mend(to->temp, &problem), &problem))
+    bool needs_mending = !from && bundle_needs_mending(to->temp);
+    if (needs_mending &&
+        !finish_step(d, d->path, bundle_mend(to->temp, accept_damage, &problem), &problem))
         return false;
     buf_init(&problem, 0);
     bool is =
@@ -250,6 +251,10 @@ data_file_copy(struct data_file *d, struct data_file *from, struct new_file *to,
     data_file_close(d);
     is = is && (d->found.faults > 0 || data_file_check_statistics(d, to->temp, true));
     d->found.faults += d->statistics.faults;
+    if (is && needs_mending && d->found.faults == 0 && !d->statistics.has_statistics)
+        fprintf(stderr,
+                "hearsay %s: warning: the backup's statistics are damaged, so they are left out\n",
+                to->command);
     if (is && d->statistics.damaged_blocks > 0)
         fprintf(stderr,
                 "hearsay %s: warning: damaged blocks: %llu. The copy has their sums, and all other "

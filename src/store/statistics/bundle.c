@@ -311,20 +311,22 @@ bundle_is_backup(const char *path)
 
 /* ---- mending ---- */
 
+#define OWN_TABLES "FROM sqlite_schema s WHERE type = 'table' AND name GLOB 'statistics_*'"
+
 bool
 bundle_needs_mending(const char *backup)
 {
-    return bundle_is_backup(backup) &&
-           ask_file(backup, "SELECT value FROM statistics_state WHERE name = 'version'") ==
+    return bundle_is_backup(backup) && ask_file(backup, "SELECT count(*) " OWN_TABLES) > 0 &&
+           ask_file(backup, "SELECT value FROM statistics_state WHERE name = 'version'") <=
                STATISTICS_VERSION &&
            !ask_file(
                backup,
-               "SELECT integrity_check = 'ok' FROM pragma_integrity_check('statistics_blocks')");
+               "SELECT min((SELECT * FROM pragma_integrity_check(s.name)) = 'ok') " OWN_TABLES);
 }
 
 /* SQLite can neither copy nor drop a table with a damaged page, but it can forget the table. */
 enum err
-bundle_mend(const char *backup, struct buf *problem)
+bundle_mend(const char *backup, bool may_omit, struct buf *problem)
 {
     static const char forget[] = "PRAGMA writable_schema = ON;"
                                  "DELETE FROM sqlite_schema WHERE tbl_name GLOB 'statistics*';"
@@ -332,13 +334,17 @@ bundle_mend(const char *backup, struct buf *problem)
     char              saved[PATH_MAX - sizeof DAMAGED_SUFFIX];
     sqlite3          *db = NULL;
     snprintf(saved, sizeof saved, "%s.statistics", backup);
-    enum err e = write_statistics(backup, saved, problem);
-    if (e != ERR_OK)
+    enum err e          = write_statistics(backup, saved, problem);
+    bool     is_omitted = e == ERR_CORRUPT && may_omit;
+    if (e == ERR_CORRUPT && !may_omit)
+        buf_sayf(problem, ". Use another backup, or add --damaged to restore only the log");
+    if (e != ERR_OK && !is_omitted)
         return e;
+    buf_reset(problem);
     int rc = open_file(backup, SQLITE_OPEN_READWRITE, &db);
     e = explain(db, rc == SQLITE_OK ? sqlite3_exec(db, forget, NULL, NULL, NULL) : rc, problem);
     sqlite3_close(db);
-    if (e == ERR_OK)
+    if (e == ERR_OK && !is_omitted)
         e = bundle_pack(saved, backup, problem);
     unlink(saved);
     return e;

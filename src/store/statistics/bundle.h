@@ -26,10 +26,11 @@ MUST_USE enum err bundle_unpack(const char *backup, const char *statistics, bool
                                 struct buf *problem);
 /* Returns true if no broker has run on this broker.db since it was made as a copy. */
 bool bundle_is_backup(const char *path);
-/* Returns true if SQLite finds damage in the pages of a backup's blocks. */
+/* Returns true if SQLite finds damage in the pages of a backup's statistics. */
 bool bundle_needs_mending(const char *backup);
-/* Rewrites such a backup, so that only the blocks in these pages are damaged.  Use it on a copy. */
-MUST_USE enum err bundle_mend(const char *backup, struct buf *problem);
+/* Rewrites such a backup, so that only the blocks in these pages are damaged.  Use it on a copy.
+ * Unreadable sums give ERR_CORRUPT, or with `may_omit` a backup without statistics. */
+MUST_USE enum err bundle_mend(const char *backup, bool may_omit, struct buf *problem);
 
 struct bundle_report {
     bool     has_statistics;

@@ -182,7 +182,7 @@ a_bad_page_of_a_backup_costs_only_its_block(void **state)
     assert_false(bundle_needs_mending(backup));
     damage_block_page(&f, backup);
     assert_true(check_file(backup).faults > 0 && bundle_needs_mending(backup));
-    assert_int_equal(bundle_mend(backup, &(struct buf){0}), ERR_OK);
+    assert_int_equal(bundle_mend(backup, false, &(struct buf){0}), ERR_OK);
     const struct bundle_report found = check_file(backup);
     assert_true(found.faults == 0 && found.damaged_blocks == 1);
     assert_int_equal(found.reading_count, READINGS - READINGS / TOPICS);
