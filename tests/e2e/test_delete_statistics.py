@@ -259,3 +259,12 @@ def test_the_dialog_names_the_statistics_and_can_keep_them(counting: Broker) -> 
             page.wait("#removal-text", "Deleted")
             page.click("#removal-close")
             assert bodies(counting) == [] and len(listed(counting)) == (2 if keeps else 0)
+
+
+def test_the_dry_run_names_texts_that_are_older_than_the_numbers(cluster: Cluster) -> None:
+    # Broken if one number in a topic hides the loss of its texts.
+    [broker] = cluster.make(1, args=["--readings", "10y"])
+    publish(broker, [("door", {"visitor": "Ada"}, midnight(3) + HOUR), ("door", {"battery": 90})])
+    settle(broker)
+    assert len(losses(broker, "/topics/door?before=1d")) == 1
+    assert losses(broker, f"/topics/door?before={iso(midnight(3) + 60)}") == []

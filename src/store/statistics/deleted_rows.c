@@ -236,25 +236,46 @@ add_series(struct deletion_preview *p, const struct previewed_series *series)
     p->named[at] = *series;
 }
 
+static bool
+has_text(struct statistics *st, const struct kept_topic *t, struct span times)
+{
+    struct scan scan     = {.times = times};
+    bool        is_found = false;
+    while (!is_found && scan_next(st, t, &scan))
+        for (size_t i = 0; i < scan.samples.count; i++)
+            for (uint32_t k = 0; k < scan.samples.at[i].count; k++)
+                is_found |= scan.samples.at[i].reading[k].kind == READING_TEXT;
+    scan_fini(&scan);
+    return is_found;
+}
+
 /* All items of `covered` have the same topic. */
 static void
 preview_topic(struct statistics *st, const struct covered_times *covered, size_t count,
               struct deletion_preview *preview)
 {
-    const struct kept_topic *t = covered->topic;
+    const struct kept_topic *t       = covered->topic;
+    struct span              numbers = SPAN_NONE;
     for (const struct kept_series *s = t->messages.next; s; s = s->next) {
         struct previewed_series series = {t->name, s->field, SPAN_NONE, !t->rule.is_counted};
         for (size_t i = 0; i < count; i++)
             series.times = span_hull(series.times, find_extent(st, s, covered[i].times));
         if (!span_is_empty(series.times))
             add_series(preview, &series);
+        numbers = span_hull(numbers, series.times);
     }
-    /* A topic that has only texts has no rows, and is named as one series. */
+    /* Texts have no rows.  Those beyond the times of the numbers are named as one series. */
     struct previewed_series texts = {t->name, STR(""), SPAN_NONE, !t->rule.is_counted};
-    for (size_t i = 0; t->field_count == 0 && i < count; i++)
-        if (blocks_next_day(st, t, covered[i].times) != NO_KEY)
-            texts.times =
-                span_hull(texts.times, span_common(covered[i].times, series_days(&t->messages)));
+    if (span_is_empty(numbers))
+        numbers = (struct span){FAR_MS, FAR_MS};
+    const struct span beyond[] = {{-FAR_MS, numbers.from}, {numbers.until, FAR_MS}};
+    for (size_t i = 0; i < count; i++)
+        for (size_t k = 0; k < sizeof beyond / sizeof *beyond; k++) {
+            const struct span times =
+                span_common(span_common(covered[i].times, beyond[k]), series_days(&t->messages));
+            if (!span_is_empty(times) && has_text(st, t, times))
+                texts.times = span_hull(texts.times, times);
+        }
     if (!span_is_empty(texts.times))
         add_series(preview, &texts);
 }
