@@ -79,3 +79,13 @@ def test_the_log_of_a_backup_with_damaged_sums_can_be_restored(broker):
         done = hearsay("restore", "--force", "--damaged", "--data", broker.data, backup)
         assert done.returncode == 0 and "left out" in done.stderr, done.stderr
     assert days(broker.start()) == DAYS
+
+
+def test_an_emptied_file_counts_as_damage(broker):
+    # Broken if the loss hides behind "ok", and the next backup replaces the last good one.
+    backup = f"{broker.folder}/backup.db"
+    assert hearsay("backup", "--data", broker.data, backup).returncode == 0
+    pathlib.Path(path_of(broker)).write_bytes(b"")
+    assert "was damaged" in status(broker.start()).get("warning", "")
+    assert hearsay("backup", "--force", "--data", broker.data, backup).returncode == 0
+    assert query(backup + ".before-damage", "SELECT count(*) FROM statistics_blocks") == [(DAYS,)]

@@ -434,6 +434,8 @@ open_file(struct server *s, struct buf *problem)
     name_file(s, STATISTICS_FILE, path, sizeof path);
     if (x->statistics || (s->config->statistics == 0 && access(path, F_OK) != 0))
         return ERR_OK;
+    if (server_vector(s)->count > 0)
+        statistics_keep_emptied_file(path);
     enum err e = x->log ? ERR_OK : store_reader_open(&x->log, server_store(s));
     if (e != ERR_OK)
         buf_sayf(problem, "the log in '%s' cannot be read: %s", s->data_dir, err_text(e));

@@ -16,6 +16,7 @@
 #include <errno.h>
 #include <limits.h>
 #include <stdio.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 enum {
@@ -75,6 +76,26 @@ damage_keep_file(const char *path, const char *file)
             return move_file(file, name);
     errno = EEXIST;
     return false;
+}
+
+/* SQLite also takes a file of one byte for an empty one. */
+bool
+damage_is_file_empty(const char *path)
+{
+    struct stat file;
+    return stat(path, &file) == 0 && S_ISREG(file.st_mode) && file.st_size <= 1;
+}
+
+void
+statistics_keep_emptied_file(const char *path)
+{
+    char name[PATH_MAX];
+    bool is_copying = access(add_suffix(path, DAMAGED_SUFFIX, name), F_OK) == 0;
+    if (!is_copying && damage_is_file_empty(path) && damage_keep_file(path, path))
+        tracef(TRACE_ERROR,
+               "statistics: %s is empty, so the broker begins a new file, and keeps that one as "
+               "%s-NUMBER. " STATISTICS_DAMAGE_ADVICE,
+               path, name);
 }
 
 /* A file that goes bad during a copy may have readings of its own, so it is kept, too. */

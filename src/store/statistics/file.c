@@ -469,6 +469,8 @@ keeper_settle(struct statistics *st)
         return e;
     bool is_cleared = e == ERR_CORRUPT && st->db && clear_obstacle(st);
     close_file(st);
+    if (e == ERR_FULL && damage_is_file_empty(st->path))
+        unlink(st->path); /* the next start would report it as emptied */
     if (e == ERR_CORRUPT && !is_cleared)
         damage_put_aside(st);
     if (e != ERR_CORRUPT && e != st->failure)

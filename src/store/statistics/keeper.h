@@ -544,6 +544,7 @@ void repair_work(struct statistics *st);
 
 /* ---- damage.c ---- */
 
+bool damage_is_file_empty(const char *path);
 /* Renames the closed file, so that the next attempt makes a new one. */
 void damage_put_aside(struct statistics *st);
 /* Opens the file that was put aside as st->damaged, if there is one. */
