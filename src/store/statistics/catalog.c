@@ -484,6 +484,8 @@ catalog_admit_topic(struct statistics *st, struct str topic)
         st->fields.count < STATISTICS_SERIES_MAX && !is_blocked(st, topic)) {
         t = make_topic(st, topic, st->last_id + 1);
         insert_series(st, &t->messages);
+        if (!t->rule.is_counted) /* its past comes from a peer or a damaged file */
+            repair_mark(st, t, SPAN_ALL, true);
     }
     return t ? &t->messages : NULL;
 }

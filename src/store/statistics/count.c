@@ -97,11 +97,9 @@ count_sample(struct statistics *st, struct str topic, struct sample *s, enum sam
     catalog_make_room(st);
     struct kept_topic *t       = catalog_topic(st, topic);
     uint64_t           refused = st->refused;
-    bool               is_counted =
-        t ? t->rule.is_counted : reading_rules_find(st->settings.rules, topic).is_counted;
     if (repair_is_deleted(st, topic, s))
         return true;
-    if (!is_kept(st, s->ms) || (!is_counted && source != SAMPLE_SALVAGED))
+    if (!is_kept(st, s->ms))
         return false;
     choose_readings(st, topic, &t, s, series);
     if (!t)
@@ -146,6 +144,7 @@ count_points(struct statistics *st, const struct entry *e)
     uint32_t         position = 0;
     if (topic_problem(topic))
         return;
+    bool is_counted = reading_rules_find(st->settings.rules, topic).is_counted;
     derive_waiting_rows(st, topic);
     st->derived = (struct points_result){.id = e->mark, .key = hash64(e->headers)};
     for (int i = 0; i < POINTS_BLOCKS_MAX && varint_take_text(&rest, &block) &&
@@ -161,7 +160,8 @@ count_points(struct statistics *st, const struct entry *e)
                                    .is_point = true,
                                    .count    = s->count,
                                    .reading  = s->reading};
-            st->derived.refused_count += !count_sample(st, topic, &point, SAMPLE_FETCHED);
+            st->derived.refused_count +=
+                !is_counted || !count_sample(st, topic, &point, SAMPLE_FETCHED);
         }
         samples_reset(&list);
     }

@@ -216,9 +216,6 @@ copy_row(struct statistics *st, enum row_table table, const struct page_place *a
                                 : catalog_admit(st, t->name, old->field, STATISTICS_FIELDS_MAX);
     if (!s)
         return false;
-    for (const struct stale *stale = t->stale; stale && !t->rule.is_counted; stale = stale->next)
-        if (stale->is_pause)
-            repair_mark(st, s->topic, stale->times, true);
     if (values.count <= rows_get(st, table, s, index).count)
         return true;
     rows_put(st, table, s, index, &values);
@@ -280,7 +277,7 @@ copy_samples(struct statistics *st, struct str topic, const struct samples *list
             ids_add(&st->seen, (struct id_range){s->id.stream, 1, s->id.seq});
             ids_add(&st->hole, (struct id_range){s->id.stream, 1, s->id.seq});
         }
-        st->damaged->has_rows_left |= !count_sample(st, topic, s, SAMPLE_SALVAGED) ||
+        st->damaged->has_rows_left |= !count_sample(st, topic, s, SAMPLE_FETCHED) ||
                                       time_max(s->ms, s->message_ms) < st->blocks_from_ms;
     }
 }

@@ -404,13 +404,13 @@ void keeper_commit_if_due(struct statistics *st);
 /* ---- count.c ---- */
 
 enum sample_source {
-    SAMPLE_NEW,      /* no row can have it */
-    SAMPLE_FETCHED,  /* or reread, or imported */
-    SAMPLE_SALVAGED, /* from a damaged file, so it stays even if the rules leave its topic out */
+    SAMPLE_NEW,     /* no row can have it */
+    SAMPLE_FETCHED, /* or reread, imported, or copied from a damaged file */
 };
 
 void count_message(struct statistics *st, const struct entry *e, enum sample_source source);
-/* Changes *s.  Returns false if the rules, a limit or its age have kept a number out. */
+/* Changes *s.  Returns false if a limit or its age has kept a number out.  The rules do not apply
+ * here, because a topic that they leave out keeps the readings that it had. */
 bool count_sample(struct statistics *st, struct str topic, struct sample *s,
                   enum sample_source source);
 

@@ -109,7 +109,7 @@ write_rows(struct page_writer *w, struct span times, struct page_place *place, s
         struct kept_series *s     = catalog_by_id(st, next.series);
         int64_t             index = table == HOURS ? next.key * HOURS_A_DAY + next.hour : next.key;
         struct summary      values;
-        if (s && span_meets(times, row_span(table, index)) && s->topic->rule.is_counted &&
+        if (s && span_meets(times, row_span(table, index)) &&
             !repair_is_due(s->topic, row_span(table, index)) &&
             rows_read(q, 3, row_span(table, index), &values))
             put_row(w, s, table, index, &values);
@@ -239,10 +239,12 @@ sum_changed_hour(struct statistics *st, struct named_series *named, int64_t next
     named->unsummed_hour = next_hour;
 }
 
+/* A new disk also takes over the topics that the rules leave out at present. */
 static bool
 find_series(struct statistics *st, struct named_series *named)
 {
-    if (named->series || !reading_rules_find(st->settings.rules, named->topic).is_counted)
+    if (named->series || (!st->settings.is_refilling &&
+                          !reading_rules_find(st->settings.rules, named->topic).is_counted))
         return named->series != NULL;
     named->series = named->field.p
                         ? catalog_admit(st, named->topic, named->field, STATISTICS_FIELDS_MAX)

@@ -1,0 +1,40 @@
+"""Readings stay right when options change, disks are replaced, or messages expire."""
+
+import pathlib
+import shutil
+
+from charts import path_of, points, query, settle
+from clocks import Machine
+from cluster import Broker, Cluster, wait_for
+from test_readings_safety import ON, VALUES, make_without_log, opened, values
+
+
+def exported(broker: Broker) -> str:
+    return str(broker.cli("export", "--history").stdout)
+
+
+def is_on_disk(broker: Broker, trace: bytes) -> bool:
+    return any(trace in path.read_bytes() for path in pathlib.Path(broker.data).glob("statistics.db*"))
+
+
+def test_a_topic_that_is_left_out_outlives_all_disks(cluster: Cluster) -> None:
+    # Broken if a new disk refuses the readings that its peer still keeps, or forgets the pause.
+    brokers = make_without_log(cluster, 2)
+    for broker in brokers:  # u has only its rows, as after an upgrade
+        assert broker.stop() == 0
+        with opened(broker) as db:
+            db.execute("DELETE FROM statistics_blocks WHERE topic = (SELECT min(topic) FROM statistics_blocks)")
+        broker.start()
+    pathlib.Path(cluster.folder, "conf").write_text('[topic "+"]\nstatistics = no')
+    for broker in brokers:
+        broker.kill()
+        shutil.rmtree(broker.data)
+        broker.args = [*ON, "--config", "conf"]
+        broker.start()
+    assert values(broker) == []
+    broker.publish("t", "777.5")
+    broker.args = ON
+    broker.restart()
+    settle(broker)
+    assert values(broker) == VALUES and "777.5" in exported(broker)
+    assert points(broker, "u", "since=9d&step=1d", "count") == [len(VALUES)]
