@@ -38,3 +38,20 @@ def test_a_topic_that_is_left_out_outlives_all_disks(cluster: Cluster) -> None:
     settle(broker)
     assert values(broker) == VALUES and "777.5" in exported(broker)
     assert points(broker, "u", "since=9d&step=1d", "count") == [len(VALUES)]
+
+
+def test_the_bytes_of_an_expired_text_go(cluster: Cluster) -> None:
+    # Broken if the old block stays in the file or its WAL.
+    machine = Machine(cluster.folder)
+    [broker] = cluster.make(1, args=ON, env=machine.env)
+    broker.publish("t", "away", headers={"Hearsay-Expire": "1h"})
+    broker.restart()
+    [(block,)] = query(path_of(broker), "SELECT data FROM statistics_blocks")
+    assert is_on_disk(broker, block)
+    machine.sleep(3600)
+
+    def is_gone_after_a_commit() -> bool:
+        machine.sleep(30)
+        return not is_on_disk(broker, block)
+
+    wait_for(is_gone_after_a_commit, 20, "the erasure")

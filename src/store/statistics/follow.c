@@ -279,5 +279,7 @@ statistics_work(struct statistics *st, const struct statistics_news *news)
     if (st->repair.phase == REPAIR_NONE && !st->damaged &&
         st->erased_deletions != (uint64_t)st->state.deletions_version && keeper_empty_wal(st))
         st->erased_deletions = (uint64_t)st->state.deletions_version;
+    if (st->tidying.has_expired_bytes && st->change_count == 0) /* an expiry causes no commit */
+        st->tidying.has_expired_bytes = !keeper_empty_wal(st);
     return keeper_settle(st) == ERR_OK && has_more;
 }

@@ -178,6 +178,7 @@ struct tidying {
     int64_t old_day,
         aged_days; /* the next day to look at for old blocks; changes when more are due */
     uint64_t expiry_at_ms;
+    bool     has_expired_bytes; /* the file or its WAL may still have removed readings */
 };
 
 enum statement {

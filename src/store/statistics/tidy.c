@@ -195,6 +195,7 @@ remove_expired(struct statistics *st)
     uint64_t before = st->change_count;
     if (t && span_has(SPAN_ALL, from_ms))
         blocks_purge(st, t, (struct span){from_ms, from_ms + 1}, is_expired, NULL);
+    st->tidying.has_expired_bytes = true;
     if (st->change_count == before)
         keeper_fail(st, ERR_CORRUPT);
     return true;
