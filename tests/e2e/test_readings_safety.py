@@ -193,6 +193,7 @@ def test_a_damaged_block_costs_only_its_single_readings(cluster: Cluster) -> Non
     said = broker.cli("status").stdout
     assert "found damaged: 1" in said and "warning: some single readings between" in said
     assert broker.metric("statistics_damaged_blocks_total") == 1
+    wait_for(lambda: status(broker)["state"] == "damaged", 10, "the state")
 
 
 @pytest.mark.parametrize("source", ["log", "peer"])

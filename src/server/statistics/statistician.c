@@ -614,11 +614,13 @@ server_statistics_report(const struct server *s)
     bool is_fetching =
         has_hole && (fetching_state(s) != EXCHANGE_DONE || !span_is_empty(r.status.hole));
     bool is_starting = x->history.phase != HISTORY_COMPLETE;
+    bool is_damaged =
+        (r.status.kept_file_count > 0 && is_alone) || !span_is_empty(r.status.damaged);
     warnings_write(s, r.warning, sizeof r.warning);
     r.state = r.problem                                                            ? "paused"
               : x->status.is_repairing                                             ? "repairing"
               : is_starting || is_lagging || is_fetching || x->status.is_rereading ? "catching-up"
-              : x->status.kept_file_count > 0 && is_alone                          ? "damaged"
+              : is_damaged                                                         ? "damaged"
                                                                                    : "ok";
     if (is_alone) {
         r.status.missed += r.status.skipped;
