@@ -80,8 +80,8 @@ delete_preview_print(FILE *to, const struct view *answer)
     bool has_loss = lines.n > 0;
     if (has_loss)
         fprintf(to,
-                "%.*sWhole rows of 5 minutes or an hour are removed; only messages that stay in "
-                "the log are counted again.\n"
+                "%.*sWhole rows of 5 minutes or an hour are removed where the broker has only "
+                "their sums; other readings in these times stay.\n"
                 "To keep the statistics, add --messages-only.\n",
                 STR_ARG(buf_str(&lines)));
     fflush(to);

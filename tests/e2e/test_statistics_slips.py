@@ -7,7 +7,20 @@ import sqlite3
 
 import pytest
 
-from charts import DAY, HOUR, import_years, listed, path_of, points, publish, query, settle, status
+from charts import (
+    DAY,
+    HOUR,
+    import_text,
+    import_years,
+    listed,
+    midnight,
+    path_of,
+    points,
+    publish,
+    query,
+    settle,
+    status,
+)
 from clocks import Machine
 from cluster import hearsay, wait_for
 
@@ -192,3 +205,28 @@ def test_an_import_needs_no_right_clock_at_the_broker(broker, machine):
     import_years(broker, "other", 1)
     machine.set_clock(0)
     assert sum(points(broker, "other", "since=2y&step=1y", "count")) == 364
+
+
+def test_a_raised_limit_fetches_the_readings_again(cluster):
+    # Broken if a slip that was confirmed at one broker leaves it with only the sums of its peer.
+    options = "retention = 2s\nretention-bytes = 1G\nreadings = 10y\n"
+    pathlib.Path(cluster.folder, "conf").write_text(options)
+    broker, peer = cluster.make(2, args=["--config", "conf"])
+    import_text(broker, f"time,meter\n{midnight(400)},1\n{midnight(400) + 60},2\n")
+    in_log = "SELECT count(*) FROM log WHERE topic = '$hearsay/points'"
+    wait_for(lambda: listed(peer) and broker.sqlite(in_log) == ["0"], 30, "retention")
+    reload(broker, options + "statistics = 1y\n", "--shrink-statistics")
+    wait_for(lambda: status(broker)["readings_bytes"] == 0, 30, "the removal")
+    reload(broker, options + "statistics = 10y\n")
+    minutes = f"since={midnight(400)}000&until={midnight(399)}000&step=1m"
+    wait_for(lambda: points(broker, "meter", minutes, "last") == [1, 2], 15, "the readings")
+
+
+def test_each_damage_keeps_the_backup_before_it(broker):
+    # Broken if the backup from before an earlier damage lets a later good one be replaced.
+    damaged = pathlib.Path(path_of(broker) + ".damaged-1")
+    for _ in range(2):
+        for prepare in lambda: damaged.unlink(missing_ok=True), damaged.touch:
+            prepare()
+            assert hearsay("backup", "--force", "--data", broker.data, f"{broker.folder}/backup.db").returncode == 0
+    assert len(list(pathlib.Path(broker.folder).glob("backup.db.before-damage*"))) == 2

@@ -145,13 +145,20 @@ request_commit(const struct data_file *file)
 }
 
 /* The backup that --force would replace may have the only copy of the lost rows.  The first such
- * backup stays, since the later ones lack the rows, too. */
+ * backup stays, since the later ones lack the rows, too.  When the damage is over, that file gets
+ * its time as a suffix, which frees the name for the next damage. */
 static bool
-keep_earlier_backup(const struct new_file *to)
+keep_earlier_backup(const struct new_file *to, bool has_lost_rows)
 {
     char kept[sizeof to->path + sizeof KEPT_SUFFIX];
     snprintf(kept, sizeof kept, "%s" KEPT_SUFFIX, to->path);
-    if (!to->force || access(to->path, F_OK) != 0 || access(kept, F_OK) == 0)
+    struct stat st;
+    if (!has_lost_rows && stat(kept, &st) == 0) {
+        char dated[sizeof kept + sizeof "-9223372036854775807"];
+        snprintf(dated, sizeof dated, "%s-%lld", kept, (long long)st.st_mtime);
+        (void)rename(kept, dated);
+    }
+    if (!has_lost_rows || !to->force || access(to->path, F_OK) != 0 || access(kept, F_OK) == 0)
         return true;
     if (link(to->path, kept) != 0 && rename(to->path, kept) != 0) {
         fprintf(stderr,
@@ -192,8 +199,8 @@ cli_backup(int argc, char **argv)
         from.omits_readings = options_flag(&o, "no-readings");
         request_commit(&from);
         ok = !is_in_use(&to) && data_file_copy(&copy, &from, &to, options_flag(&o, "damaged"));
-        ok = ok && ((!from.has_lost_rows && copy.statistics.damaged_blocks == 0) ||
-                    keep_earlier_backup(&to));
+        ok = ok &&
+             keep_earlier_backup(&to, from.has_lost_rows || copy.statistics.damaged_blocks > 0);
         ok = ok && (is_pipe ? send_to_stdout(to.fd, quiet) : new_file_finish(&to));
         new_file_close(&to);
     }

@@ -397,7 +397,10 @@ statistician_tick(struct server *s, bool has_room)
             TRACE_WARN,
             "statistics: they pause, so that the log gets the rest of the disk; free some space");
     x->wants_commit |= x->has_room && !has_room; /* the hold may end after that job */
-    x->has_room = has_room;
+    bool had_room = x->has_room;
+    x->has_room   = has_room;
+    if (had_room && !has_room)
+        statistician_review_limits(s, false);
     if (!x->worker)
         return;
     statistician_count(s);

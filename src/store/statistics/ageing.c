@@ -123,7 +123,7 @@ follow_limits(struct statistics *st, int64_t ran_ms)
     has_risen |= follow_limit(&state->bytes_max, wanted.bytes_max, is_due);
     int64_t blocks_from_ms = state->aged_ms - state->readings_ms;
     if (follow_limit(&state->readings_ms, wanted.readings_ms, is_due || state->readings_ms == 0))
-        follow_reread(st, blocks_from_ms);
+        holes_add_older(st, blocks_from_ms);
     if (statistics_limits_are_equal(keeper_limits(st), wanted))
         state->wait_ms = 0;
     return has_risen;
@@ -167,7 +167,7 @@ admit_older_rows(struct statistics *st, int64_t from_ms)
         return;
     st->state.kept_from_ms = from_ms;
     keeper_widen_hole(st, times);
-    follow_reread(st, times.until);
+    holes_add_older(st, times.until);
 }
 
 void

@@ -2,7 +2,7 @@
  *
  *     seen      all ids that the statistics have passed, also in streams that have retired
  *     lacking   those of them that were not decoded, here or by a peer that has sent its readings
- *     hole      those lacking ids for which some member is still to be asked
+ *     hole      the ids for which some member is still to be asked
  *
  * The last two may have more ids than they should, since adding a reading twice changes nothing. */
 #include "store/statistics/keeper.h"
@@ -87,6 +87,16 @@ holes_add_damaged(struct statistics *st, struct span times)
     times                      = span_hull(times, find_damaged_times(st));
     st->state.damaged_from_ms  = times.from;
     st->state.damaged_until_ms = times.until;
+}
+
+/* These ids are not lacking, so the log decodes none of the newer messages again.  An id may be
+ * that of an import, so it does not tell the time of its readings. */
+void
+holes_add_older(struct statistics *st, int64_t until_ms)
+{
+    ids_unite(&st->hole, &st->seen);
+    exchange_reset(st);
+    follow_reread(st, until_ms);
 }
 
 void

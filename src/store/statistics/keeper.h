@@ -502,6 +502,8 @@ bool tidy_remove(struct statistics *st);
 /* ---- holes.c and exchange.c ---- */
 
 void holes_add(struct statistics *st, struct id_range r);
+/* Looks in the log and at the peers for the readings before this time, which a limit now admits. */
+void holes_add_older(struct statistics *st, int64_t until_ms);
 /* Notes that the log has supplied these ids. */
 void holes_fill(struct statistics *st, struct id_range r);
 /* Notes that all members were asked for some ids of the hole, and which ids they have supplied. */
