@@ -35,6 +35,14 @@ CREATE TABLE statistics_sizes (
     points_until INTEGER NOT NULL DEFAULT 0 -- its points have lower Lamport times
 );
 
+-- The hours that have lost a reading to a deletion by id.  A peer that has only a bare row cannot
+-- locate that id, so its rows are refused.  `topic` is a hash, since the name may be gone.
+CREATE TABLE statistics_purged (
+    topic INTEGER NOT NULL,
+    hour  INTEGER NOT NULL,
+    PRIMARY KEY (hour, topic)
+) WITHOUT ROWID;
+
 -- The figures of series/figures.h.  `falls` is NULL if they are not known.  A NULL in `first` or
 -- `first_age` otherwise stands for the value of `last` or `last_age`.
 ALTER TABLE statistics_hours ADD COLUMN first REAL;

@@ -142,3 +142,19 @@ def test_a_mixed_cluster_exchanges_rows_and_later_readings(cluster: Cluster) -> 
     old.restart()
     wait_for(lambda: values(old) == VALUES and "warning" not in status(new), 30, "the readings")
     assert rows(old) == rows(new) == expected
+
+
+def test_a_bare_row_brings_no_deleted_reading_back(cluster: Cluster) -> None:
+    # Broken if the row of a peer that cannot locate a deleted id wins because it counts more.
+    ports = free_ports(2)
+    cluster.write_peers(ports)
+    old, new = (add_old(cluster, port) for port in ports)
+    old.args, new.args, new.binary = [*ON, *BRIEF], [*NEW, *BRIEF], BIN
+    old.start()
+    new.start()
+    ids = [new.publish("t", value)["id"] for value in ("1", "999")]
+    wait_for(lambda: listed(old) and stored(old, "t") == stored(new, "t") == 0, 30, "retention")
+    assert new.cli("delete", "--id", ids[1], "--yes").returncode == 0
+    old.binary = BIN
+    settle(old.restart())
+    assert {row[5] for row in rows(new)} == {1}

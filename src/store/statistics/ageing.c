@@ -250,6 +250,7 @@ remove_old_rows(struct statistics *st)
     if (step < first_step) {
         keeper_change(st, BIND(st, STEPS_DROP, step, time_min(step + STEPS_AN_HOUR, first_step)));
     } else {
+        keeper_change(st, BIND(st, PURGED_DROP, (day + 1) * HOURS_A_DAY));
         keeper_change(st, BIND(st, DAY_DROP, day));
     }
     st->change_count += (uint64_t)sqlite3_changes(st->db);

@@ -37,6 +37,7 @@ static const struct {
     {OLD_ROWS, COPY("hours", "day, series, hour, " VALUES)},
     {OLD_ROWS, "UPDATE main.statistics_state SET value = 2 WHERE name = 'version'"},
     {ROWS | WITH_READINGS, COPY("hours", "day, series, hour, " VALUES ", " FIGURES)},
+    {ROWS | WITH_READINGS, COPY("purged", "hour, topic")},
     /* A broker that misses this row builds blocks from its log. */
     {ROWS, "DELETE FROM main.statistics_state WHERE name = 'ids'"},
     {WITH_READINGS, COPY("untidy", "day")},
@@ -52,7 +53,7 @@ static const struct {
 
 #define DROP(name) "DROP TABLE IF EXISTS main.statistics_" name ";"
 #define DROP_ROWS DROP("steps") DROP("hours") DROP("late") DROP("stale") DROP("deletions")
-#define DROP_BLOCKS DROP("blocks") DROP("untidy") DROP("ids") DROP("sizes")
+#define DROP_BLOCKS DROP("blocks") DROP("untidy") DROP("ids") DROP("sizes") DROP("purged")
 #define DROP_ALL                                                                                   \
     "DROP VIEW statistics; DROP VIEW statistics_keys;" DROP("state") DROP("series")                \
         DROP_ROWS DROP_BLOCKS

@@ -262,7 +262,10 @@ merge_row(struct statistics *st, struct named_series *named, const struct page_r
     if (row->table == STEPS && times.from < st->state.steps_from_ms)
         return;
     result->row_count++;
-    if (times.from < st->state.kept_from_ms || !find_series(st, named)) {
+    sqlite3_stmt *purged =
+        BIND(st, PURGED_GET, time_index(times.from, HOUR_MS), (int64_t)hash64(named->topic));
+    if (times.from < st->state.kept_from_ms || keeper_number(st, purged, 0) != 0 ||
+        !find_series(st, named)) {
         result->refused_count++;
         return;
     }

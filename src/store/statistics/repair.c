@@ -94,6 +94,14 @@ mark_deleted(void *st, struct kept_topic *t, struct span times)
 }
 
 static void
+mark_deleted_id(void *st, struct kept_topic *t, struct span times)
+{
+    repair_mark(st, t, times, false);
+    for (int64_t hour = time_index(times.from, HOUR_MS); hour * HOUR_MS < times.until; hour++)
+        keeper_change(st, BIND(st, PURGED_ADD, hour, (int64_t)hash64(t->name)));
+}
+
+static void
 plan_deletions(struct statistics *st)
 {
     const struct deletions *set = st->settings.deletions;
@@ -102,7 +110,7 @@ plan_deletions(struct statistics *st)
         if (deletion_is_retirement(d) || !deletion_removes_readings(d) ||
             keeper_number(st, BIND(st, DELETION_GET, (int64_t)d->id), 0) != 0)
             continue;
-        deleted_rows_visit(st, d, mark_deleted, st);
+        deleted_rows_visit(st, d, d->filter.n > 0 ? mark_deleted : mark_deleted_id, st);
         /* The peers may have bare rows that were counted after the deletion. */
         keeper_widen_hole(st,
                           (struct span){time_max(-FAR_MS, time_min(d->made.ms, keeper_now_ms(st))),
