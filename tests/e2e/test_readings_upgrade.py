@@ -100,7 +100,7 @@ def test_the_conversion_survives_kills_and_holds_the_log(cluster: Cluster) -> No
 
 
 @runs_as_root
-@pytest.mark.parametrize("free_kib", [2048, 100])
+@pytest.mark.parametrize("free_kib", [2048, 128])  # SQLite needs 32 KiB to open each of the two files
 def test_the_conversion_waits_for_room(cluster: Cluster, free_kib: int) -> None:
     # Broken if the rows cannot be read until the new tables are committed.
     disk = SmallDisk(os.path.join(cluster.folder, "hearsay-data"), 512 * MiB)

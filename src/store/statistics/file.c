@@ -468,6 +468,8 @@ keeper_settle(struct statistics *st)
     if (e == ERR_OK)
         return e;
     bool is_cleared = e == ERR_CORRUPT && st->db && clear_obstacle(st);
+    if (e == ERR_FULL && st->db) /* reads need the WAL's index, whose room the log would take */
+        sqlite3_file_control(st->db, "main", SQLITE_FCNTL_PERSIST_WAL, &(int){1});
     close_file(st);
     if (e == ERR_FULL && damage_is_file_empty(st->path))
         unlink(st->path); /* the next start would report it as emptied */
