@@ -94,8 +94,6 @@ void
 js_brokers_fini(struct jetstream *js)
 {
     buf_fini(&js->brokers->engine_json);
-    if (js->brokers->retry.slot != 0)
-        loop_timer_stop(js->server->loop, &js->brokers->retry);
     buf_fini(&js->brokers->waiting);
     mem_free(js->brokers);
 }
