@@ -225,7 +225,7 @@ random_samples_come_back_exactly(void **state)
     const int64_t times[] = {0, 1, START_MS, -FAR_MS, FAR_MS}, steps[] = {0, 1, 1000, DAY_MS};
     for (uint64_t seed = 0; seed < 400; seed++) {
         struct prng r     = {seed};
-        size_t      count = seed < 2 ? 20000 : 1 + prng_below(&r, seed % 2 ? 4 : 200);
+        size_t      count = seed < 2 ? 20000 : 1 + (size_t)prng_below(&r, seed % 2 ? 4 : 200);
         int64_t     ms    = seed % 3 ? START_MS : 1 + DAY_MS - FAR_MS;
         for (; list.count < count; ms += PICK(&r, steps)) {
             struct sample *s     = add_sample((uint32_t)prng_below(&r, seed % 2 ? 12 : 3));
@@ -240,7 +240,8 @@ random_samples_come_back_exactly(void **state)
             s->delayed_id.stream = draw_integer(&r);
             s->delayed_id.seq    = draw_integer(&r);
             s->is_point          = prng_below(&r, 2) == 0;
-            for (size_t i = 0, name = prng_below(&r, 13); i < s->count; i++, name = (name + 5) % 13)
+            for (size_t i = 0, name = (size_t)prng_below(&r, 13); i < s->count;
+                 i++, name          = (name + 5) % 13)
                 s->reading[i] = draw_reading(&r, name ? make_word(name, 1) : STR(""), s->is_point);
         }
         round_trip_list();

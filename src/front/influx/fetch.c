@@ -102,7 +102,7 @@ fail_for_size(struct influx_run *r, enum series_outcome outcome)
 static size_t
 count_held_bytes(const struct influx_run *r)
 {
-    return r->query->out.cap + r->names.bytes + r->row_count * row_bytes(r) +
+    return r->query->out.cap + (size_t)(r->names.bytes + r->row_count * row_bytes(r)) +
            (INFLUX_POINTS_MAX - r->reading->points_max) * sizeof(struct series_point);
 }
 
