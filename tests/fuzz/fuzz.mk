@@ -17,7 +17,7 @@ FUZZ_CC      ?= clang
 # Only the code that the targets link is instrumented, which is a third of the tree.
 FUZZ_FOLDERS ?= base core/types core/topics core/log codec store server/config front/influx
 FUZZ_FILES    = $(patsubst %,src/%.c,io/entropy io/file io/portable io/resolve io/secret front/websocket front/http/hosts \
-                  front/inquiry front/render front/http/origin server/access/users server/jetstream/message server/jetstream/nats_url \
+                  front/decimal front/inquiry front/render front/http/origin server/access/users server/jetstream/message server/jetstream/nats_url \
                   server/jetstream/notice server/jetstream/subject server/conn/proxy_header server/jwt/jwt server/jwt/jwt_keys)
 FUZZ          = $(BUILD)/fuzz
 FUZZ_FLAGS    = $(LANGUAGE) $(INCLUDES) $(LLHTTP_CFLAGS) -Werror=implicit-function-declaration -O1 -gline-tables-only -MMD -MP \
