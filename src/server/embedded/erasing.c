@@ -111,8 +111,9 @@ server_on_erase(void *ctx)
     struct erasing *x = &s->embedded->erasing;
     if (s->life == LIFE_CLOSED)
         return;
+    /* A running round may have passed the messages that are due now, so a new one follows it. */
     struct store_job *j   = store_job_new(JOB_ERASE);
-    j->erase.begins_round = mono_reached(server_now(s), x->round_at);
+    j->erase.begins_round = !x->is_stepping && mono_reached(server_now(s), x->round_at);
     if (j->erase.begins_round)
         x->round_at = mono_after(server_now(s), round_interval_ms(s->config));
     x->is_stepping = true;
