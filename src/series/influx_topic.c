@@ -1,0 +1,114 @@
+#include "series/influx_topic.h"
+
+#include "base/digits.h"
+#include "base/utf8.h"
+#include "core/topics/filter.h"
+
+enum { ESCAPE_BYTES = 3, FIRST_PRINTABLE_LATIN_1 = 0xa0 };
+
+/* Returns the length of the first character, or 0 if its first byte needs an escape. */
+static inline size_t
+count_plain_bytes(struct str name)
+{
+    uint32_t c = name.p[0];
+    if (c < 0x7f)
+        return c >= ' ' && c != '%' && c != '/' && c != '+' && c != '#' && c != '=';
+    size_t bytes = utf8_decode(name, &c);
+    return bytes > 0 && c >= FIRST_PRINTABLE_LATIN_1 ? bytes : 0;
+}
+
+/* `to` has ESCAPE_BYTES for each byte of the name.  Returns how many it has used. */
+static size_t
+escape_name(struct str name, uint8_t *to)
+{
+    static const uint8_t hex[] = "0123456789ABCDEF";
+    size_t               used  = 0;
+    for (size_t at = 0; at < name.n;) {
+        size_t bytes = count_plain_bytes((struct str){name.p + at, name.n - at});
+        if (bytes == 0) {
+            to[used++] = '%';
+            to[used++] = hex[name.p[at] / 16];
+            to[used++] = hex[name.p[at++] % 16];
+        }
+        while (bytes-- > 0)
+            to[used++] = name.p[at++];
+    }
+    return used;
+}
+
+static void
+add_name_after(struct buf *out, struct str separator, struct str name)
+{
+    uint8_t *room;
+    CHECK(buf_room(out, separator.n + ESCAPE_BYTES * name.n + 1, &room) == ERR_OK);
+    str_copy(&room, separator);
+    buf_grew(out, separator.n + escape_name(name, room));
+}
+
+void
+influx_topic_add_name(struct buf *out, struct str name)
+{
+    add_name_after(out, STR(""), name);
+}
+
+bool
+influx_topic_build(struct buf *out, const struct influx_key *key)
+{
+    size_t start = out->n;
+    add_name_after(out, STR(INFLUX_TOPIC_PREFIX), key->database);
+    add_name_after(out, STR("/"), key->policy);
+    add_name_after(out, STR("/"), key->measurement);
+    for (uint32_t i = 0; i < key->tag_count; i++) {
+        add_name_after(out, STR("/"), key->tag[i].key);
+        add_name_after(out, STR("="), key->tag[i].value);
+    }
+    return out->n - start <= TOPIC_BYTES_MAX;
+}
+
+/* A needless escape is refused, because it would give a series a second topic. */
+static bool
+unescape_name(struct str text, uint8_t **room, struct str *name)
+{
+    uint8_t again[ESCAPE_BYTES * TOPIC_BYTES_MAX];
+    size_t  bytes = 0;
+    for (size_t at = 0; at < text.n; at++) {
+        int high = text.p[at] == '%' && at + 2 < text.n ? digits_hex_value(text.p[at + 1]) : -1;
+        int low  = high >= 0 ? digits_hex_value(text.p[at + 2]) : -1;
+        (*room)[bytes++] = low >= 0 ? (uint8_t)(16 * high + low) : text.p[at];
+        at += low >= 0 ? 2 : 0;
+    }
+    *name = (struct str){*room, bytes};
+    *room += bytes;
+    return bytes > 0 && str_eq(text, (struct str){again, escape_name(*name, again)});
+}
+
+bool
+influx_topic_parse(struct str topic, uint8_t room[TOPIC_BYTES_MAX], struct influx_key *key)
+{
+    struct str rest = str_cut(topic, strlen(INFLUX_TOPIC_PREFIX), topic.n);
+    bool       has_more;
+    if (!influx_topic_has_prefix(topic) || topic.n > TOPIC_BYTES_MAX ||
+        !unescape_name(filter_level(&rest, &has_more), &room, &key->database) ||
+        !unescape_name(filter_level(&rest, &has_more), &room, &key->policy) ||
+        !unescape_name(filter_level(&rest, &has_more), &room, &key->measurement))
+        return false;
+    for (key->tag_count = 0; has_more && key->tag_count < INFLUX_TAGS_MAX; key->tag_count++) {
+        struct influx_tag *tag    = &key->tag[key->tag_count];
+        const struct str   level  = filter_level(&rest, &has_more);
+        size_t             equals = str_index(level, '=');
+        if (!unescape_name(str_cut(level, 0, equals), &room, &tag->key) ||
+            !unescape_name(str_cut(level, equals + 1, level.n), &room, &tag->value) ||
+            (key->tag_count > 0 && str_compare(tag[-1].key, tag->key) >= 0))
+            return false;
+    }
+    return !has_more;
+}
+
+struct str
+influx_key_find_tag(const struct influx_key *key, struct str name)
+{
+    for (uint32_t i = 0; i < key->tag_count; i++)
+        if (str_eq(key->tag[i].key, name))
+            return key->tag[i].value;
+    return STR("");
+}
