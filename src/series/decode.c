@@ -79,7 +79,7 @@ add_field(void *ctx, struct str path, struct str text)
 struct sample
 decode_message(struct decoder *d, const struct entry *e, const struct reading_rule *rule)
 {
-    struct sample s = {.ms         = reading_time(e, rule->time_field),
+    struct sample s = {.ms         = reading_time(e, rule),
                        .id         = e->mark,
                        .lamport    = e->lamport,
                        .message_ms = e->wall.ms};

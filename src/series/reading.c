@@ -1,10 +1,14 @@
 #include "series/reading.h"
 
 #include "base/blob.h"
+#include "base/limits.h"
+#include "base/mem.h"
 #include "base/when.h"
 #include "codec/json.h"
 #include "core/topics/filter.h"
 #include "core/types/types_statistics.h"
+
+#include <stdio.h>
 
 enum { TEXT_BYTES_MAX = 96 }; /* a longer text is no value, and no time */
 
@@ -162,28 +166,72 @@ note_time_field(void *ctx, struct str path, struct str text)
         search->text = text;
 }
 
+/* A date without a zone is read as UTC first, which gives the number on the device's clock. */
 static bool
-is_plausible(struct str text, struct wall message, int64_t behind_ms, int64_t *ms)
+parse_device_time(struct str text, const struct zone *zone, int64_t sent_ms, int64_t *ms)
 {
-    return text.n > 0 && text.n <= TEXT_BYTES_MAX && reading_parse_time(text, ms) &&
-           *ms - READING_AHEAD_MS <= message.ms && *ms + behind_ms >= message.ms;
+    char   utc[TEXT_BYTES_MAX + sizeof "T0:00Z"];
+    size_t day_bytes = strlen("2026-01-02");
+    if (text.n == 0 || text.n > TEXT_BYTES_MAX)
+        return false;
+    text = str_trim(text);
+    if (text.n < day_bytes || text.p[4] != '-' || when_has_zone(text))
+        return reading_parse_time(text, ms);
+    snprintf(utc, sizeof utc, "%.*s%s", STR_ARG(text), text.n == day_bytes ? "T0:00Z" : "Z");
+    if (!reading_parse_time(str_of(utc), ms))
+        return false;
+    *ms = zone_instant_of_message(zone, *ms, sent_ms);
+    return true;
+}
+
+static bool
+is_plausible(int64_t ms, struct wall message, int64_t behind_ms)
+{
+    return ms - READING_AHEAD_MS <= message.ms && ms + behind_ms >= message.ms;
+}
+
+/* Returns the time at which the first broker on its way has received the message. */
+static int64_t
+find_sent_ms(const struct entry *e)
+{
+    const struct str text = reading_find_header(e->headers, STR("meta-bridge-time: "));
+    int64_t          ms;
+    return parse_device_time(text, NULL, e->wall.ms, &ms) &&
+                   is_plausible(ms, e->wall, BRIDGED_BEHIND_MS)
+               ? ms
+               : e->wall.ms;
+}
+
+static bool
+find_body_time(struct str body, const struct reading_rule *rule, int64_t sent_ms, int64_t *ms)
+{
+    struct time_search search = {.path = rule->time_field};
+    return search.path.n > 0 && reading_visit(body, note_time_field, &search) &&
+           parse_device_time(search.text, rule->zone, sent_ms, ms);
 }
 
 int64_t
-reading_time(const struct entry *e, struct str time_field)
+reading_time(const struct entry *e, const struct reading_rule *rule)
 {
-    struct time_search search = {.path = time_field};
-    int64_t            ms;
-    if (is_plausible(reading_find_header(e->headers, STR("meta-measured: ")), e->wall,
-                     MEASURED_BEHIND_MS, &ms))
+    const struct str measured = reading_find_header(e->headers, STR("meta-measured: "));
+    int64_t          sent_ms  = find_sent_ms(e), ms;
+    if (parse_device_time(measured, rule->zone, sent_ms, &ms) &&
+        is_plausible(ms, e->wall, MEASURED_BEHIND_MS))
         return ms;
-    if (time_field.n > 0 && reading_visit(e->body, note_time_field, &search) &&
-        is_plausible(search.text, e->wall, MEASURED_BEHIND_MS, &ms))
+    if (find_body_time(e->body, rule, sent_ms, &ms) &&
+        is_plausible(ms, e->wall, MEASURED_BEHIND_MS))
         return ms;
-    if (is_plausible(reading_find_header(e->headers, STR("meta-bridge-time: ")), e->wall,
-                     BRIDGED_BEHIND_MS, &ms))
-        return ms;
-    return e->wall.ms;
+    return sent_ms;
+}
+
+bool
+reading_clock_offset(const struct entry *e, const struct reading_rule *rule, int64_t *ahead_ms)
+{
+    int64_t sent_ms = find_sent_ms(e);
+    if (!find_body_time(e->body, rule, sent_ms, ahead_ms))
+        return false;
+    *ahead_ms -= sent_ms;
+    return true;
 }
 
 /* ---- rules ---- */
@@ -191,11 +239,15 @@ reading_time(const struct entry *e, struct str time_field)
 struct reading_rules *
 reading_rules_new(const struct topic_rule *rules, uint32_t count)
 {
-    size_t bytes = count * sizeof(struct reading_rule);
-    for (uint32_t i = 0; i < count; i++)
+    struct zone *zone[TOPIC_RULES_MAX] = {0};
+    size_t       bytes = count * sizeof(struct reading_rule), zones_bytes = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        zone[i] = zone_open(str_of(rules[i].time_zone));
+        zones_bytes += zone[i] ? zone_bytes(zone[i]) : 0;
         bytes += rules[i].filter.n + strlen(rules[i].time_field);
-    struct reading_rules *all  = blob_new(sizeof *all + bytes);
-    uint8_t              *text = (uint8_t *)(all->at + count);
+    }
+    struct reading_rules *all   = blob_new(sizeof *all + zones_bytes + bytes);
+    uint8_t              *zones = (uint8_t *)(all->at + count), *text = zones + zones_bytes;
     for (; all->count < count; all->count++) {
         const struct topic_rule *from = &rules[all->count];
         struct reading_rule     *to   = &all->at[all->count];
@@ -203,7 +255,13 @@ reading_rules_new(const struct topic_rule *rules, uint32_t count)
         to->time_field                = str_copy(&text, str_of(from->time_field));
         to->is_counted                = topic_rule_has_statistics(from);
         to->outlasts_expiry           = from->statistics == TOPIC_STATISTICS_YES;
-        const uint64_t part[]         = {all->version, hash64(to->filter), to->is_counted};
+        to->stale_after_ms            = from->stale_after_s * INT64_C(1000);
+        if (zone[all->count]) {
+            to->zone = memcpy(zones, zone[all->count], zone_bytes(zone[all->count]));
+            zones += zone_bytes(to->zone);
+            mem_free(zone[all->count]);
+        }
+        const uint64_t part[] = {all->version, hash64(to->filter), to->is_counted};
         if (all->version != 0 || !to->is_counted)
             all->version = hash64((struct str){(const uint8_t *)part, sizeof part}) >> 1 | 1;
     }

@@ -12,6 +12,7 @@
 #include "core/types/types.h"
 #include "series/body_fields.h"
 #include "series/summary.h"
+#include "series/zone.h"
 
 /* A reading is at most so much later than its message. */
 #define READING_AHEAD_MS HOUR_MS
@@ -30,8 +31,14 @@ bool reading_parse_time(struct str text, int64_t *ms);
 #define DELAYED_ID_HEADER "meta-delayed-id: "
 /* Returns the rest of the first line that begins with `name`, or an empty text. */
 struct str reading_find_header(struct str headers, struct str name);
-/* Returns the time of the message's readings.  `time_field` may be empty. */
-int64_t reading_time(const struct entry *e, struct str time_field);
+
+struct reading_rule;
+/* Returns the time of the message's readings. */
+int64_t reading_time(const struct entry *e, const struct reading_rule *rule);
+/* Finds by how much the time in the body is ahead of the message's, however implausible that is.
+ * Returns false if the body has no time. */
+bool reading_clock_offset(const struct entry *e, const struct reading_rule *rule,
+                          int64_t *ahead_ms);
 
 /* ---- the operator's rules for topics ---- */
 
@@ -39,6 +46,9 @@ struct reading_rule {
     struct str filter, time_field;
     bool       is_counted;      /* the topic has statistics */
     bool       outlasts_expiry; /* its readings stay when their messages expire */
+
+    const struct zone *zone; /* of the times that name none; NULL: that of the process */
+    int64_t stale_after_ms;  /* a value holds for at most this long; 0: until the next reading */
 };
 
 /* An immutable blob. */
@@ -49,7 +59,7 @@ struct reading_rules {
 };
 
 struct reading_rules *reading_rules_new(const struct topic_rule *rules, uint32_t count);
-/* Returns the rule that holds for the topic.  Its texts lie in the blob. */
+/* Returns the rule that holds for the topic.  Its texts and its zone lie in the blob. */
 struct reading_rule reading_rules_find(const struct reading_rules *rules, struct str topic);
 
 #endif

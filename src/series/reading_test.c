@@ -3,6 +3,8 @@
 #include "base/blob.h"
 #include "tests/unit.h"
 
+#include <stdio.h>
+
 #define NOW_MS INT64_C(1767323045000) /* 2026-01-02T03:04:05Z */
 
 /* Broken if a state or a unit is skipped, or if a date, a version or an id becomes a chart. */
@@ -31,7 +33,7 @@ static int64_t
 time_of(const char *headers, const char *body)
 {
     const struct entry e = {.wall = {NOW_MS}, .headers = str_of(headers), .body = str_of(body)};
-    return reading_time(&e, STR("at")) - NOW_MS;
+    return reading_time(&e, &(struct reading_rule){.time_field = STR("at")}) - NOW_MS;
 }
 
 /* Broken if the sources of a time lose their order, or if a wrong clock moves a reading. */
@@ -48,6 +50,43 @@ the_first_plausible_time_counts(void **state)
     assert_int_equal(time_of("meta-measured: 1970-01-01T00:00:09Z\n", "{\"at\":1767323043}"),
                      -2000);
     assert_int_equal(time_of("meta-measured: soon\n", "{\"at\":\"2099-01-01T00:00:00Z\"}"), 0);
+}
+
+/* Broken if a device's local time is read in the broker's zone, or if the two passes of the
+ * repeated hour fall onto each other. */
+static void
+a_local_time_is_read_in_the_zone_of_its_rule(void **state)
+{
+    static const struct {
+        const char *local, *received, *headers, *meant;
+    } cases[] = {
+        {"2026-01-02T04:00:00", "2026-01-02T03:00:01Z", "", "2026-01-02T03:00:00Z"},
+        {"2026-07-02 05:00:00.5", "2026-07-02T03:00:01Z", "", "2026-07-02T03:00:00.5Z"},
+        {"2026-07-02", "2026-07-02T03:00:01Z", "", "2026-07-01T22:00:00Z"},
+        {"2026-07-02T01:00:00-02:00", "2026-07-02T03:00:01Z", "", "2026-07-02T03:00:00Z"},
+        {"2026-10-25T02:10:00", "2026-10-25T00:10:01Z", "", "2026-10-25T00:10:00Z"},
+        {"2026-10-25T02:10:00", "2026-10-25T00:50:00Z", "", "2026-10-25T00:10:00Z"},
+        {"2026-10-25T02:10:00", "2026-10-25T01:08:00Z", "", "2026-10-25T01:10:00Z"},
+        {"2026-10-25T01:59:00", "2026-10-25T01:08:00Z", "", "2026-10-24T23:59:00Z"},
+        {"2026-10-25T02:10:00", "2026-10-26T00:00:00Z", "meta-bridge-time: 2026-10-25T00:10:01Z\n",
+         "2026-10-25T00:10:00Z"},
+        {"2026-03-29T02:01:00", "2026-03-29T01:01:01Z", "", "2026-03-29T01:01:00Z"},
+    };
+    const struct topic_rule section = {
+        .filter = STR("#"), .time_field = "Time", .time_zone = "Europe/Berlin"};
+    struct reading_rules *rules = reading_rules_new(&section, 1);
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        char    body[64];
+        int64_t meant_ms;
+        snprintf(body, sizeof body, "{\"Time\":\"%s\"}", cases[i].local);
+        struct entry e = {.headers = str_of(cases[i].headers), .body = str_of(body)};
+        assert_true(reading_parse_time(str_of(cases[i].received), &e.wall.ms));
+        assert_true(reading_parse_time(str_of(cases[i].meant), &meant_ms));
+        if (reading_time(&e, rules->at) != meant_ms)
+            fail_msg("%s, received at %s", cases[i].local, cases[i].received);
+    }
+    blob_drop(rules);
 }
 
 /* Broken if a topic whose messages are meant to vanish early were kept for years unasked. */
@@ -75,6 +114,7 @@ main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(values_are_told_from_other_texts),
         cmocka_unit_test(the_first_plausible_time_counts),
+        cmocka_unit_test(a_local_time_is_read_in_the_zone_of_its_rule),
         cmocka_unit_test(the_last_matching_rule_counts),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

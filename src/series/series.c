@@ -312,7 +312,7 @@ series_time_of(const struct series_set *set, const struct entry *e)
 {
     struct reading_rule rule =
         set->rules ? reading_rules_find(set->rules, e->topic) : (struct reading_rule){0};
-    return rule.is_counted ? reading_time(e, rule.time_field) : e->wall.ms;
+    return rule.is_counted ? reading_time(e, &rule) : e->wall.ms;
 }
 
 bool

@@ -7,6 +7,7 @@
 #include "series/summary.h"
 
 #include <stdio.h>
+#include <time.h>
 
 #define ZONE_FOLDER "/usr/share/zoneinfo/"
 
@@ -239,6 +240,21 @@ zone_open(struct str name)
     return z;
 }
 
+bool
+zone_exists(struct str name)
+{
+    struct zone *z      = zone_open(name);
+    bool         exists = z != NULL;
+    mem_free(z);
+    return exists;
+}
+
+size_t
+zone_bytes(const struct zone *z)
+{
+    return sizeof *z + z->count * sizeof *z->change;
+}
+
 /* ---- converting ---- */
 
 int64_t
@@ -277,6 +293,32 @@ zone_instant(const struct zone *z, int64_t local_ms)
             low = middle + 1;
     }
     return low;
+}
+
+static int64_t
+find_device_offset_ms(const struct zone *z, int64_t ms)
+{
+    time_t    seconds = (time_t)time_index(ms, 1000);
+    struct tm local;
+    if (z)
+        return zone_offset_ms(z, ms);
+    return localtime_r(&seconds, &local) ? 1000 * (int64_t)local.tm_gmtoff : 0;
+}
+
+int64_t
+zone_instant_of_message(const struct zone *z, int64_t local_ms, int64_t sent_ms)
+{
+    int64_t before = find_device_offset_ms(z, local_ms - DAY_MS);
+    int64_t after  = find_device_offset_ms(z, local_ms + DAY_MS);
+    if (before == after)
+        return local_ms - before;
+    bool fits_before = find_device_offset_ms(z, local_ms - before) == before;
+    bool fits_after  = find_device_offset_ms(z, local_ms - after) == after;
+    if (fits_before != fits_after)
+        return local_ms - (fits_before ? before : after);
+    /* A message is late more often than a clock is fast, so the boundary is not in the middle. */
+    int64_t early = local_ms - time_max(before, after), late = local_ms - time_min(before, after);
+    return late - (late - early) / 4 <= sent_ms ? late : early;
 }
 
 /* The text is completed to a date and a time, and is read as UTC to get the local clock's number.

@@ -19,11 +19,18 @@ struct zone;
 struct zone *zone_open(struct str name);
 /* Does the same with the content of a file of the database. */
 struct zone *zone_parse(struct str file);
+bool         zone_exists(struct str name);
+/* A zone has no pointers, so a copy of this many bytes is a zone, too. */
+size_t zone_bytes(const struct zone *z);
 
 /* Returns the milliseconds by which the local clock is ahead of UTC.  NULL stands for UTC. */
 int64_t zone_offset_ms(const struct zone *z, int64_t ms);
 /* Returns the first instant at which the local clock shows `local_ms` or a later time. */
 int64_t zone_instant(const struct zone *z, int64_t local_ms);
+/* Returns the instant that a device means by `local_ms` in a message that it has sent at `sent_ms`.
+ * A time that the clock repeats or skips has two meanings.  The later one counts unless it is
+ * clearly after the message.  Here, NULL stands for the zone of the process. */
+int64_t zone_instant_of_message(const struct zone *z, int64_t local_ms, int64_t sent_ms);
 
 /* If the text is a local day or time of base/when.h, writes the instant that it means in this zone
  * to `room`, and returns that.  Returns any other text unchanged, and every text if `z` is NULL. */

@@ -126,7 +126,7 @@ struct entry {
 };
 
 enum topic_statistics { TOPIC_STATISTICS_UNSAID, TOPIC_STATISTICS_YES, TOPIC_STATISTICS_NO };
-enum { TIME_FIELD_BYTES = 64 };
+enum { TIME_FIELD_BYTES = 64, TIME_ZONE_BYTES = 64 };
 
 /* What the operator says of some topics; of several rules that match a topic the last counts. */
 struct topic_rule {
@@ -137,7 +137,9 @@ struct topic_rule {
     uint64_t   retention_ms; /* the store erases older messages; 0: it does not */
 
     enum topic_statistics statistics;
-    char time_field[TIME_FIELD_BYTES]; /* the path of the time in a body, or empty */
+    char     time_field[TIME_FIELD_BYTES]; /* the path of the time in a body, or empty */
+    char     time_zone[TIME_ZONE_BYTES];   /* of such times that name none; empty: the broker's */
+    uint32_t stale_after_s; /* a reading's value holds for at most this long; 0: until the next */
 };
 
 /* Marks that several hold; a blob (base/blob.h). */

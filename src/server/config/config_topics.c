@@ -6,6 +6,7 @@
 #include "base/text.h"
 #include "core/topics/filter.h"
 #include "core/types/types_expiry.h"
+#include "series/zone.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -137,9 +138,17 @@ config_topics_line(struct config_topics *t, uint32_t number, const char *name, c
         if (text.n == 0 || text.n >= TIME_FIELD_BYTES)
             return "it must be a path of at most 63 bytes into a JSON body, such as last_seen";
         snprintf(t->rule[number].time_field, TIME_FIELD_BYTES, "%.*s", STR_ARG(text));
+    } else if (str_eq_nocase(str_of(name), STR("time-zone"))) {
+        if (text.n >= TIME_ZONE_BYTES || !zone_exists(text))
+            return "it must be UTC, an offset such as +01:00, or a zone such as Europe/Berlin from "
+                   "the package tzdata";
+        snprintf(t->rule[number].time_zone, TIME_ZONE_BYTES, "%.*s", STR_ARG(text));
+    } else if (str_eq_nocase(str_of(name), STR("stale-after"))) {
+        if (!expiry_read(text, &t->rule[number].stale_after_s))
+            return "it " EXPIRY_TIMES;
     } else if (!str_eq_nocase(str_of(name), STR("store"))) {
-        return "the settings of a topic are store, keep, retention and expire, and statistics and "
-               "time-field";
+        return "the settings of a topic are store, keep, retention and expire, and statistics, "
+               "time-field, time-zone and stale-after";
     } else if (!text_to_flag(text, &t->rule[number].store)) {
         return "it must be yes or no";
     }

@@ -29,7 +29,7 @@ visit_id(struct statistics *st, struct mark id, deleted_rows_visitor *visit, voi
     bool is_located       = m && m->lsn == lsn && m->gap_to == 0 && span_has(SPAN_ALL, m->wall.ms);
     struct kept_topic *t  = is_located ? catalog_topic(st, m->topic) : NULL;
     if (t) {
-        int64_t ms = reading_time(m, t->rule.time_field);
+        int64_t ms = reading_time(m, &t->rule);
         visit(ctx, t, (struct span){ms, ms + 1});
     }
     if (e != ERR_OK && e != ERR_CORRUPT)
