@@ -102,7 +102,10 @@ remainder_take_row(struct remainder *r, const struct claim *claim, struct split_
         return false;
     if (!bare) { /* two paths may have the same flat name, and then share the row */
         bare  = mem_new(sizeof *bare);
-        *bare = (struct bare_row){claim, {.times = row->times, .field = row->field}};
+        *bare = (struct bare_row){claim,
+                                  {.times     = row->times,
+                                   .field     = row->field,
+                                   .is_single = r->set->need == NEEDS_MESSAGES}};
         map_add(&r->bare_rows, hash, bare);
     }
     summary_merge(&bare->row.values, &row->values);
@@ -197,14 +200,14 @@ remainder_sift(struct remainder *r, const struct entry *e)
     if (!claim)
         return true;
     int64_t ms = series_time_of(r->set, e);
-    if (ms < r->kept_from_ms || !was_counted(r, claim, e, ms) ||
-        ids_meet(&r->unread, id_range_of(e->mark)))
+    if (ms < r->kept_from_ms || !was_counted(r, claim, e, ms))
         return true;
+    bool is_unread = ids_meet(&r->unread, id_range_of(e->mark));
     if (!span_has(r->bare_times, ms))
-        return false;
+        return is_unread;
     series_find_values(r->set, e, values);
     for (uint32_t i = 0, count = r->set->field_count; i < count; i++)
         add_to_bare_row(r, claim, i, ms, values[i]);
     add_to_bare_row(r, claim, SERIES_MESSAGES, ms, 0);
-    return false;
+    return is_unread;
 }

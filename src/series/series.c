@@ -2,6 +2,7 @@
 
 #include "base/blob.h"
 #include "base/mem.h"
+#include "series/influx_topic.h"
 
 #include <math.h>
 #include <stdlib.h>
@@ -169,6 +170,11 @@ series_add_summary(struct series_set *set, struct str topic, uint32_t field, int
         set->message_count += values->count;
         return;
     }
+    if (set->on_sum) {
+        set->on_sum(set->ctx, topic,
+                    &(struct series_sum){SUM_EXACT, field, {ms, values->last_ms + 1}, *values});
+        return;
+    }
     int64_t start_ms = grid_step_at(&set->grid, ms).from;
     set->value_count += values->count;
     if (set->grouping != AS_SUM)
@@ -315,17 +321,49 @@ series_time_of(const struct series_set *set, const struct entry *e)
     return rule.is_counted ? reading_time(e, &rule) : e->wall.ms;
 }
 
+/* Without statistics, only a written point has types and a time of its own, and no text is kept. */
+static void
+pass_message_on(struct series_set *set, const struct entry *e)
+{
+    const struct reading *readings[SERIES_SET_FIELDS_MAX];
+    struct reading        plain[SERIES_SET_FIELDS_MAX];
+    struct sample         s = {.ms = e->wall.ms};
+    memset((void *)readings, 0, set->field_count * sizeof(struct reading *));
+    if ((set->rules || influx_topic_has_prefix(e->topic)) && span_has(SPAN_ALL, e->wall.ms)) {
+        const struct reading_rule rule =
+            set->rules ? reading_rules_find(set->rules, e->topic) : (struct reading_rule){0};
+        set->decoder.fields = (struct field_choice){wants_field, set};
+        s                   = decode_message(&set->decoder, e, &rule);
+        s.ms                = rule.is_counted || s.is_point ? s.ms : e->wall.ms;
+        for (uint32_t i = s.count; i-- > 0;)
+            readings[series_field_index(set, s.reading[i].field)] = &s.reading[i];
+    } else {
+        struct search search;
+        search.set = set;
+        memset(search.text, 0, set->field_count * sizeof *search.text);
+        bool is_valid = body_fields_visit(e->body, note_if_sought, &search);
+        for (uint32_t i = 0; is_valid && i < set->field_count; i++) {
+            plain[i].kind =
+                parse_value(set, search.text[i], &plain[i].number) ? READING_NUMBER : READING_END;
+            readings[i] = search.text[i].p ? &plain[i] : NULL;
+        }
+    }
+    if (series_has_time(set, s.ms, s.ns))
+        set->on_sample(set->ctx, e->topic, &s, readings);
+}
+
 bool
 series_add(struct series_set *set, const struct entry *e)
 {
+    if (set->on_sample) {
+        pass_message_on(set, e);
+        return set->outcome == SERIES_OK;
+    }
     double              values[SERIES_SET_FIELDS_MAX];
     const struct sample time = {.ms = series_find_values(set, e, values)};
     if (!span_has(set->range, time.ms))
         return set->outcome == SERIES_OK;
-    if (set->need == NEEDS_MESSAGES)
-        set->on_values(set->ctx, e->topic, &time, values);
-    else
-        series_add_values(set, e->topic, &time, values);
+    series_add_values(set, e->topic, &time, values);
     if (set->need == NEEDS_ALL && set->topic_count == 0 &&
         set->named_field_count < SERIES_NAMED_FIELDS_MAX && visit_fields(set, e->body, NULL, NULL))
         visit_fields(set, e->body, name_if_value, set);

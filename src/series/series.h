@@ -53,11 +53,40 @@ enum series_need {
     NEEDS_ALL,      /* the points, the skipped values and the named fields */
     NEEDS_POINTS,   /* only the points */
     NEEDS_LAST,     /* only the last reading of each series; the set must be backward */
-    NEEDS_MESSAGES, /* no rows, but a call of on_values() for each sample in the range */
+    NEEDS_MESSAGES, /* a call of on_sample() for each sample in the range, and only bare rows */
     NEEDS_NAMES,    /* no rows, but a call of on_name() for each series of the statistics */
 };
 /* The sum of all topics is a topic with an empty name. */
 enum series_grouping { BY_TOPIC, AS_SUM, BY_TOPIC_AND_AS_SUM };
+
+/* These bits are stored in statistics_kinds. */
+enum kind_bit {
+    KIND_NUMBER  = 1 << READING_NUMBER,
+    KIND_INTEGER = 1 << READING_INTEGER,
+    KIND_BOOLEAN = 1 << READING_BOOLEAN,
+    KIND_TEXT    = 1 << READING_TEXT,
+    KIND_END     = 1 << READING_END,
+    KIND_LONG    = 1 << 8, /* an integer that a double may round */
+};
+
+static inline unsigned
+reading_kind_bit(const struct reading *r)
+{
+    return r->kind == READING_INTEGER && r->integer / (INT64_C(1) << 53) != 0 ? KIND_LONG
+                                                                              : 1u << r->kind;
+}
+
+/* Some readings of one field, which count in the step in which `times` begins. */
+struct series_sum {
+    enum {
+        SUM_EXACT, /* they all lie in that step */
+        SUM_BARE,  /* a bare row (split_row.h); it is empty if it begins before the range */
+        SUM_REST,  /* the same, less the count and the sum of those that on_sample() has got */
+    } kind;
+    uint32_t       field;
+    struct span    times;
+    struct summary values;
+};
 
 /* Zero it, and set the first five members, and any of the next group.  series_fini() releases the
  * zone and the rules. */
@@ -78,13 +107,18 @@ struct series_set {
     bool     is_backward;  /* the statistics begin with the newest day */
     size_t   caller_bytes; /* the memory that the caller holds for the same request */
 
-    void (*on_name)(void *ctx, struct str topic, struct str path);
-    /* Gets a value or NAN for each field.  Only the time of the sample is set for sure. */
-    void (*on_values)(void *ctx, struct str topic, const struct sample *s, const double *values);
+    /* On days on which a field has one of these kinds, its topic is read as with NEEDS_MESSAGES. */
+    unsigned single_kinds;
+    void (*on_name)(void *ctx, struct str topic, struct str path, unsigned kinds);
+    /* A caller that sets these two folds the readings itself, and the set gets no points.  The
+     * first gets a reading or NULL for each field.  Only the time of the sample is set for sure. */
+    void (*on_sample)(void *ctx, struct str topic, const struct sample *s,
+                      const struct reading *const *readings);
+    void (*on_sum)(void *ctx, struct str topic, const struct series_sum *sum);
     /* With NEEDS_MESSAGES, returns true if the topic's further times are not needed.  May be NULL.
      */
     bool (*has_enough)(void *ctx, struct str topic);
-    void (*on_clear)(void *ctx); /* takes back the calls of on_values(); may be NULL */
+    void (*on_clear)(void *ctx); /* takes back the calls above; may be NULL */
     void *ctx;
 
     enum series_outcome  outcome; /* after any but SERIES_OK, the set must not be written */

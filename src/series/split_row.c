@@ -11,7 +11,8 @@ split_row_add(struct split_row *row, struct series_set *set, const struct sample
     struct summary reading = summary_of(value, s->ms);
     reading.last_ns        = s->ns;
     row->found_count++;
-    if (!series_has_time(set, s->ms, s->ns))
+    row->found_sum += value;
+    if (row->is_single || !series_has_time(set, s->ms, s->ns))
         return;
     int64_t start_ms =
         row->field == SERIES_MESSAGES ? row->times.from : grid_step_at(&set->grid, s->ms).from;
@@ -27,12 +28,29 @@ split_row_reset(struct split_row *row, struct series_set *set)
     mem_free(row->pieces.at);
     row->pieces      = (struct series_points){0};
     row->found_count = 0;
+    row->found_sum   = 0;
+}
+
+static void
+pass_bare_row_on(const struct split_row *row, struct series_set *set, struct str topic)
+{
+    struct series_sum sum = {SUM_BARE, row->field, row->times, row->values};
+    if (!span_has(set->range, row->times.from)) {
+        sum.values = (struct summary){0};
+    } else if (row->is_single && row->found_count > 0) {
+        sum.kind = SUM_REST;
+        sum.values.count -= row->found_count;
+        sum.values.sum -= row->found_sum;
+    }
+    set->on_sum(set->ctx, topic, &sum);
 }
 
 void
 split_row_settle(struct split_row *row, struct series_set *set, struct str topic)
 {
-    if (split_row_is_bare(row) && span_has(set->range, row->times.from))
+    if (split_row_is_bare(row) && set->on_sum)
+        pass_bare_row_on(row, set, topic);
+    else if (split_row_is_bare(row) && !row->is_single && span_has(set->range, row->times.from))
         series_add_summary(set, topic, row->field, row->times.from, &row->values);
     for (uint32_t i = 0; !split_row_is_bare(row) && i < row->pieces.count; i++) {
         const struct summary *piece = &row->pieces.at[i].values;

@@ -15,6 +15,8 @@ struct split_row {
     uint32_t             field;       /* as for series_add_summary() */
     uint64_t             found_count; /* also of the readings outside the range */
     struct series_points pieces;
+    bool                 is_single; /* on_sample() gets its readings, so it has no pieces */
+    double               found_sum;
 };
 
 static inline bool

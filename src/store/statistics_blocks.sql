@@ -35,6 +35,16 @@ CREATE TABLE statistics_sizes (
     points_until INTEGER NOT NULL DEFAULT 0 -- its points have lower Lamport times
 );
 
+-- The kinds of readings that a field has had, and their days (store/statistics/kinds.h).
+CREATE TABLE statistics_kinds (
+    topic    INTEGER NOT NULL,
+    field    TEXT NOT NULL,
+    kinds    INTEGER NOT NULL,
+    from_ms  INTEGER NOT NULL,
+    until_ms INTEGER NOT NULL,
+    PRIMARY KEY (topic, field)
+) WITHOUT ROWID;
+
 -- The hours that have lost a reading to a deletion by id.  A peer that has only a bare row cannot
 -- locate that id, so its rows are refused.  `topic` is a hash, since the name may be gone.
 CREATE TABLE statistics_purged (

@@ -137,11 +137,13 @@ forget_rows(void *ctx)
 /* ---- messages ---- */
 
 static void
-note_name(void *ctx, struct str topic, struct str path)
+note_name(void *ctx, struct str topic, struct str path, unsigned kinds)
 {
     struct influx_run *r = ctx;
-    uint8_t            room[FIELD_PATH_BYTES_MAX];
-    bool               needs_fields =
+    if (!(kinds & KIND_NUMBER))
+        return;
+    uint8_t room[FIELD_PATH_BYTES_MAX];
+    bool    needs_fields =
         r->statement->kind == STATEMENT_SELECT || r->statement->kind == STATEMENT_FIELD_KEYS;
     (void)names_add(&r->names, topic, needs_fields ? body_field_flatten(path, room) : STR(""));
     r->reading->caller_bytes = count_held_bytes(r);
@@ -158,7 +160,7 @@ note_name_of_value(void *ctx, struct str path, struct str text)
     const struct named_message *m = ctx;
     double                      value;
     if ((m->run->reading->rules ? reading_parse : body_field_parse)(text, &value))
-        note_name(m->run, m->topic, path);
+        note_name(m->run, m->topic, path, KIND_NUMBER);
 }
 
 static bool
@@ -197,10 +199,15 @@ has_enough_of_topic(void *ctx, struct str topic)
 }
 
 static void
-take_values(void *ctx, struct str topic, const struct sample *s, const double *values)
+take_values(void *ctx, struct str topic, const struct sample *s,
+            const struct reading *const *readings)
 {
-    struct influx_run *r         = ctx;
-    bool               has_value = false;
+    struct influx_run *r = ctx;
+    double             values[SERIES_SET_FIELDS_MAX];
+    for (uint32_t i = 0; i < r->field_count; i++)
+        values[i] =
+            readings[i] && reading_is_number(readings[i]) ? reading_number(readings[i]) : NAN;
+    bool has_value = false;
     if (r->has_field_condition && !condition_holds(r, topic, values))
         return;
     for (uint32_t i = 0; i < r->field_count; i++) {
@@ -294,7 +301,7 @@ make_set(struct influx_run *r, struct span range)
     set->shows_ns      = r->query->request.epoch_ns < MS_NS;
     set->is_backward   = needs_one_end && (r->has_aggregates || r->statement->is_descending);
     set->has_enough    = needs_one_end && set->need == NEEDS_MESSAGES ? has_enough_of_topic : NULL;
-    set->on_values     = take_values;
+    set->on_sample     = take_values;
     set->on_clear      = forget_rows;
     set->on_name       = note_name;
     set->ctx           = r;

@@ -7,6 +7,7 @@
 
 #include "base/mem.h"
 #include "base/varint_buf.h"
+#include "store/statistics/kinds.h"
 
 #include <stdlib.h>
 
@@ -258,4 +259,5 @@ buffer_add(struct statistics *st, struct kept_topic *t, const struct sample *s,
     w->reading_count += s->count;
     w->lacks_rows |= lacks_rows;
     catalog_extend(st, &t->messages, s->ms);
+    kinds_note(st, t, s);
 }

@@ -38,6 +38,7 @@ static const struct {
     {OLD_ROWS, "UPDATE main.statistics_state SET value = 2 WHERE name = 'version'"},
     {ROWS | WITH_READINGS, COPY("hours", "day, series, hour, " VALUES ", " FIGURES)},
     {ROWS | WITH_READINGS, COPY("purged", "hour, topic")},
+    {ROWS | WITH_READINGS, COPY("kinds", "topic, field, kinds, from_ms, until_ms")},
     /* A broker that misses this row builds blocks from its log. */
     {ROWS, "DELETE FROM main.statistics_state WHERE name = 'ids'"},
     {WITH_READINGS, COPY("untidy", "day")},
@@ -53,7 +54,8 @@ static const struct {
 
 #define DROP(name) "DROP TABLE IF EXISTS main.statistics_" name ";"
 #define DROP_ROWS DROP("steps") DROP("hours") DROP("late") DROP("stale") DROP("deletions")
-#define DROP_BLOCKS DROP("blocks") DROP("untidy") DROP("ids") DROP("sizes") DROP("purged")
+#define DROP_BLOCKS                                                                                \
+    DROP("blocks") DROP("untidy") DROP("ids") DROP("sizes") DROP("purged") DROP("kinds")
 #define DROP_ALL                                                                                   \
     "DROP VIEW statistics; DROP VIEW statistics_keys;" DROP("state") DROP("series")                \
         DROP_ROWS DROP_BLOCKS

@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "base/trace.h"
 #include "core/topics/filter.h"
+#include "store/statistics/kinds.h"
 
 #include <stdlib.h>
 
@@ -133,6 +134,7 @@ static void
 free_topic(struct statistics *st, struct kept_topic *t)
 {
     buffer_drop(st, t->waiting);
+    kinds_free(st, t);
     for (struct kept_series *s = t->messages.next, *next; s; s = next) {
         next = s->next;
         mem_free(s);
@@ -155,9 +157,10 @@ catalog_clear(struct statistics *st)
     map_fini(&st->topics);
     map_fini(&st->fields);
     map_fini(&st->ids);
-    st->topics = st->fields = st->ids = (struct map){0};
-    st->last_id                       = 0;
-    st->block_bytes                   = 0;
+    map_fini(&st->kinds);
+    st->topics = st->fields = st->ids = st->kinds = (struct map){0};
+    st->last_id                                   = 0;
+    st->block_bytes                               = 0;
     buf_reset(&st->dirty);
     buf_reset(&st->busy_topics);
 }
@@ -194,6 +197,8 @@ catalog_load(struct statistics *st)
         st->block_bytes += t->block_bytes =
             time_max(0, time_min(sqlite3_column_int64(q, 1), INT64_MAX / STATISTICS_SERIES_MAX));
     }
+    if (!st->is_damaged) /* copying the blocks makes the notes again */
+        kinds_load(st);
 }
 
 /* ---- in the file ---- */
@@ -260,6 +265,8 @@ remove_topic(struct statistics *st, struct kept_topic *t)
     while (blocks_drop_oldest(st, t, INT64_MAX / 2))
         continue;
     keeper_change(st, BIND(st, SIZE_DROP, t->messages.id));
+    if (t->kinds)
+        keeper_change(st, BIND(st, KINDS_CLEAR, t->messages.id));
     if (t->stale)
         keeper_change(st, BIND(st, STALE_DROP, t->messages.id));
     forget_series(st, &t->messages);
@@ -288,6 +295,7 @@ catalog_remove(struct statistics *st, series_test *is_gone, void *ctx)
             *place = t->next;
             remove_topic(st, t);
         } else {
+            kinds_prune(st, t);
             place          = &t->next;
             st->last_topic = t;
         }

@@ -18,6 +18,7 @@
  *     ageing.c         follows the clock and the limits, closes hours, and removes old rows
  *     deleted_rows.c   finds the rows that a deletion touches
  *     repair.c         applies deletions and new rules
+ *     kinds.c          notes which fields have texts or other types
  *     holes.c          knows which ids the blocks lack
  *     exchange.c       fetches their readings from the peers
  *     pages.c          carries bare rows between files
@@ -91,6 +92,9 @@ struct kept_topic {
     uint32_t            field_count;
     bool                is_partial;
     struct stale       *stale; /* a list, or NULL */
+
+    struct field_kinds *kinds; /* a list (kinds.h), or NULL */
+    uint32_t            kinds_count;
 
     struct waiting *waiting;   /* in the buffer, or NULL */
     struct span     underived; /* hours whose blocks have readings that their rows may lack */
@@ -222,7 +226,7 @@ struct statistics {
     struct span        touched;
     bool               is_catching_up;
 
-    struct map         topics, fields, ids; /* by name; by topic and field; by id */
+    struct map         topics, fields, ids, kinds; /* by name; by topic and field; by id */
     struct kept_topic *first_topic, *last_topic;
     int64_t            last_id, newest_step;
     uint64_t           serial; /* numbers messages and pages */

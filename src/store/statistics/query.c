@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "core/topics/filter.h"
 #include "core/types/vector.h"
+#include "series/influx_topic.h"
 #include "store/statistics/query_part.h"
 
 #include <stdlib.h>
@@ -99,6 +100,9 @@ find_needed_days(const struct statistics_query *q, struct kept_topic *t)
     SERIES_EACH (s, t)
         if (query_part_find_field(q->set, s, q->rest) != SERIES_NO_FIELD)
             days = span_hull(days, series_days(s));
+    KINDS_EACH (k, t)
+        if (query_part_find_kinds(q->set, t, k, q->rest) != SERIES_NO_FIELD)
+            days = span_hull(days, k->days);
     return days;
 }
 
@@ -119,12 +123,18 @@ choose_topic(struct statistics_query *q, struct chosen_topic *chosen)
     chosen->is_idle = true;
     for (const struct kept_series *s = t->messages.next; s; s = s->next) {
         chosen->is_idle &= series_field_index(set, s->field) == SERIES_NO_FIELD;
-        if (set->need == NEEDS_NAMES)
-            set->on_name(set->ctx, t->name, s->field);
+        if (set->need == NEEDS_NAMES &&
+            !(influx_topic_has_prefix(t->name) && kinds_find(q->part.st, t, s->field)))
+            set->on_name(set->ctx, t->name, s->field, KIND_NUMBER);
         else if (set->need == NEEDS_ALL && has_names && span_meets(series_days(s), q->rest))
             series_name_field(set, s->field);
         q->part.work += ROW_WORK;
     }
+    KINDS_EACH (k, t)
+        if (set->need == NEEDS_NAMES)
+            set->on_name(set->ctx, t->name, k->field, k->kinds);
+        else
+            chosen->is_idle &= query_part_find_kinds(set, t, k, q->rest) == SERIES_NO_FIELD;
     if (set->need != NEEDS_NAMES)
         chosen->claim->times = find_needed_days(q, t);
 }

@@ -1,8 +1,7 @@
 #include "store/statistics/query_part.h"
 
 #include "base/mem.h"
-
-#include <math.h>
+#include "series/influx_topic.h"
 
 enum {
     BUSY_HOUR_READINGS = 2000, /* from there on, the rows of 5 minutes cost less than they save */
@@ -22,6 +21,26 @@ struct part_column {
     for (struct part_column * (c) = (p)->column; (c) && (c) < (p)->column + (p)->column_count;     \
          (c)++)
 
+static uint32_t
+find_needed_field(const struct series_set *set, struct str topic, struct str path,
+                  struct span times)
+{
+    uint32_t field = series_field_index(set, path);
+    return field != SERIES_NO_FIELD && set->need == NEEDS_LAST &&
+                   series_last_ms(set, topic, field) >= times.until
+               ? SERIES_NO_FIELD
+               : field;
+}
+
+uint32_t
+query_part_find_kinds(const struct series_set *set, const struct kept_topic *t,
+                      const struct field_kinds *k, struct span times)
+{
+    return (k->kinds & set->single_kinds) && span_meets(k->days, times)
+               ? find_needed_field(set, t->name, k->field, times)
+               : SERIES_NO_FIELD;
+}
+
 uint32_t
 query_part_find_field(const struct series_set *set, const struct kept_series *s, struct span times)
 {
@@ -29,11 +48,7 @@ query_part_find_field(const struct series_set *set, const struct kept_series *s,
         return SERIES_NO_FIELD;
     if (s == &s->topic->messages)
         return set->need == NEEDS_ALL ? SERIES_MESSAGES : SERIES_NO_FIELD;
-    uint32_t field = series_field_index(set, s->field);
-    return field != SERIES_NO_FIELD && set->need == NEEDS_LAST &&
-                   series_last_ms(set, s->topic->name, field) >= times.until
-               ? SERIES_NO_FIELD
-               : field;
+    return find_needed_field(set, s->topic->name, s->field, times);
 }
 
 /* ---- rows ---- */
@@ -55,8 +70,11 @@ add_row(struct query_part *p, struct part_column *c, struct span row, const stru
     const struct span  used = {row.from, values->last_ms + 1};
     if (values->count == 0 || !span_meets(used, series_times(set)))
         return;
-    if (!series_fits(set, used)) {
+    if (p->mode != PART_SUMS && !span_meets(used, p->period))
+        return;
+    if (p->mode != PART_SUMS || !series_fits(set, used)) {
         ask_for_readings(c, row, values);
+        c->split[c->count - 1].is_single = p->mode != PART_SUMS;
         return;
     }
     series_add_summary(set, p->claim->topic, c->field, row.from, values);
@@ -124,17 +142,29 @@ read_rows(struct query_part *p, struct part_column *c)
     for (int i = 0; i < HOURS_A_DAY && st->error == ERR_OK; i++) {
         const struct span hour    = row_span(HOURS, day * HOURS_A_DAY + i);
         bool              is_open = hour.from >= st->state.closed_until_ms;
-        if (!span_meets(hour, series_times(set)))
+        if (!span_meets(hour, span_common(p->period, series_times(set))))
             continue;
         if (is_open && open_step < hour.from / STEP_MS)
             open_step = rows_next_key(st, STEPS, hour.from / STEP_MS);
-        bool wants_steps =
-            is_open ? open_step < hour.until / STEP_MS : are_steps_useful(set, hour, &values[i]);
+        bool wants_steps = is_open
+                               ? open_step < hour.until / STEP_MS
+                               : p->mode == PART_SUMS && are_steps_useful(set, hour, &values[i]);
+        if (p->mode != PART_SUMS && !has_valid_rows(c->series->topic, hour))
+            continue;
         if (!has_valid_rows(c->series->topic, hour))
             ask_for_readings(c, hour, &(struct summary){0});
         else if (!wants_steps || !add_steps(p, c, hour, is_open ? 0 : values[i].count))
             add_row(p, c, hour, &values[i]);
     }
+}
+
+/* The scan for samples ends with the range, so it cannot tell whether a row across that end is
+ * bare. Such a row gets a scan of its own, unless some of its readings have been found. */
+static bool
+is_cut_off(const struct query_part *p, const struct split_row *row)
+{
+    return p->mode == PART_SAMPLES &&
+           !span_includes(p->scan.times, (struct span){row->times.from, row->values.last_ms + 1});
 }
 
 /* Leaves the column with the split rows of its bare hours. */
@@ -148,10 +178,17 @@ settle_rows(struct query_part *p, struct part_column *c)
         struct split_row *row     = &rows[i];
         bool              is_bare = split_row_is_bare(row);
         p->work += ROW_WORK + row->pieces.count;
-        if (is_bare && row->times.until - row->times.from == HOUR_MS &&
-            add_steps(p, c, row->times, row->values.count))
+        bool is_passed_on = row->is_single && row->found_count > 0;
+        if (is_cut_off(p, row)) {
+            if (!is_passed_on)
+                add_row(p, c, row->times, &row->values);
+        } else if ((is_bare && row->times.until - row->times.from == HOUR_MS &&
+                    add_steps(p, c, row->times, row->values.count)) ||
+                   row->times.from < p->period.from)
             split_row_reset(row, p->remainder->set);
-        else if (!is_bare || !p->is_rereading || !remainder_take_row(p->remainder, p->claim, row))
+        else if (!is_bare || !p->is_rereading ||
+                 (is_passed_on && p->remainder->set->need != NEEDS_MESSAGES) ||
+                 !remainder_take_row(p->remainder, p->claim, row))
             split_row_settle(row, p->remainder->set, p->claim->topic);
     }
     mem_free(rows);
@@ -175,7 +212,10 @@ find_column(const struct query_part *p, struct str path, uint32_t index)
 static bool
 wants_field(const void *part, struct str path)
 {
-    return find_column(part, path, 0) != NULL;
+    const struct query_part *p = part;
+    return find_column(p, path, 0) ||
+           (p->mode == PART_SAMPLES &&
+            series_field_index(p->remainder->set, path) != SERIES_NO_FIELD);
 }
 
 /* Returns the first split row that ends after the time, or NULL.  The times must not fall. */
@@ -195,7 +235,7 @@ add_reading(struct query_part *p, struct part_column *c, const struct sample *s,
         split_row_add(row, p->remainder->set, s, value);
 }
 
-/* Returns false if the sample does not count, or is left to the log, which supplies no points. */
+/* Returns false if the sample does not count, or is left to the log, which supplies no imports. */
 static bool
 take_sample(struct query_part *p, const struct kept_topic *t, const struct sample *s)
 {
@@ -204,7 +244,8 @@ take_sample(struct query_part *p, const struct kept_topic *t, const struct sampl
     struct ids              *unread = &p->remainder->unread;
     if (sample_is_expired(s, st->now.wall) || (t->stale && repair_is_deleted(st, t->name, s)))
         return false;
-    if (s->is_point) /* without the option `readings`, an old import gives only rows, as in 0.3.0 */
+    /* Without the option `readings`, an old import gives only rows, as in 0.3.0. */
+    if (s->is_point && !influx_topic_has_prefix(t->name))
         return st->settings.keeps_texts || s->ms >= st->blocks_from_ms;
     if (st->next_lsn != p->lsn && !ids_meet(&p->seen, id) && ids_meet(&st->seen, id))
         return false;
@@ -218,27 +259,45 @@ take_sample(struct query_part *p, const struct kept_topic *t, const struct sampl
 static void
 add_sample(struct query_part *p, const struct sample *s)
 {
-    struct series_set  *set       = p->remainder->set;
-    struct part_column *last      = &p->column[p->column_count - 1];
-    bool                is_single = set->need == NEEDS_MESSAGES;
-    double              values[SERIES_SET_FIELDS_MAX];
-    for (uint32_t i = 0; is_single && i < set->field_count; i++)
-        values[i] = NAN;
+    struct part_column *last = p->column_count > 0 ? &p->column[p->column_count - 1] : NULL;
     for (uint32_t i = 0; i < s->count; i++) {
         const struct reading *r = &s->reading[i];
         struct part_column   *c = find_column(p, r->field, i);
-        if (!c || r->is_hidden || !reading_is_number(r))
-            continue;
-        if (is_single)
-            values[c->field] = reading_number(r);
-        else
+        if (c && !r->is_hidden && reading_is_number(r))
             add_reading(p, c, s, reading_number(r));
     }
-    if (is_single && series_has_time(set, s->ms, s->ns))
-        set->on_values(set->ctx, p->claim->topic, s, values);
-    else if (last->field == SERIES_MESSAGES && !s->is_point)
+    if (last && last->field == SERIES_MESSAGES && !s->is_point)
         add_reading(p, last, s, 0);
-    p->work += is_single ? ROW_WORK + set->field_count : s->count / 2;
+    p->work += s->count / 2;
+}
+
+/* Points with the same time may have different fields, and become one sample, as in InfluxDB. */
+static void
+pass_samples_on(struct query_part *p, const struct kept_topic *t, const struct samples *list)
+{
+    struct series_set    *set                           = p->remainder->set;
+    const struct reading *readings[SERIES_NO_FIELD + 1] = {0};
+    const struct sample  *end                           = list->at + list->count;
+    bool                  has_readings                  = false;
+    for (const struct sample *s = list->at; s < end && set->outcome == SERIES_OK; s++) {
+        for (uint32_t i = take_sample(p, t, s) ? s->count : 0; i-- > 0;) {
+            const struct reading *r = &s->reading[i];
+            struct part_column   *c = find_column(p, r->field, i);
+            if (r->is_hidden)
+                continue;
+            if (c && reading_is_number(r))
+                add_reading(p, c, s, reading_number(r));
+            readings[c ? c->field : series_field_index(set, r->field)] = r;
+            has_readings                                               = true;
+        }
+        if (!has_readings || (s + 1 < end && s[1].is_point && s[1].ms == s->ms && s[1].ns == s->ns))
+            continue;
+        if (series_has_time(set, s->ms, s->ns))
+            set->on_sample(set->ctx, p->claim->topic, s, readings);
+        memset((void *)readings, 0, set->field_count * sizeof(struct reading *));
+        has_readings = false;
+        p->work += ROW_WORK + set->field_count;
+    }
 }
 
 /* ---- a part ---- */
@@ -262,6 +321,9 @@ static struct span
 find_split_times(struct query_part *p, int64_t from_ms)
 {
     struct span times = SPAN_NONE;
+    if (p->mode == PART_SAMPLES)
+        return span_common((struct span){time_max(from_ms, p->period.from), p->period.until},
+                           series_times(p->remainder->set));
     COLUMNS_EACH (c, p)
         if (move_to_row(c, from_ms))
             times =
@@ -288,10 +350,6 @@ add_column(struct query_part *p, struct kept_series *s)
         return;
     struct part_column *c = &p->column[p->column_count++];
     *c                    = (struct part_column){s->id, s, .field = field};
-    if (set->need == NEEDS_MESSAGES) {
-        ask_for_readings(c, span_common(p->period, series_times(set)), &(struct summary){0});
-        return;
-    }
     rows_flush_series(p->st, s);
     read_rows(p, c);
 }
@@ -308,6 +366,10 @@ query_part_begin(struct query_part *p, const struct claim *claim, struct kept_to
     }
     p->claim  = claim;
     p->period = period;
+    p->mode   = p->remainder->set->need == NEEDS_MESSAGES ? PART_SAMPLES : PART_SUMS;
+    KINDS_EACH (k, t)
+        if (query_part_find_kinds(p->remainder->set, t, k, period) != SERIES_NO_FIELD)
+            p->mode = PART_SAMPLES;
     p->column = mem_new((t->field_count + 1) * sizeof *p->column);
     for (struct kept_series *s = t->messages.next; s; s = s->next)
         add_column(p, s);
@@ -324,7 +386,11 @@ query_part_continue(struct query_part *p)
         c->series = catalog_by_id(p->st, c->id);
     if (t && scan_next(p->st, t, scan)) {
         p->work += WINDOW_WORK + scan->samples.count;
-        for (size_t i = 0; i < scan->samples.count && p->remainder->set->outcome == SERIES_OK; i++)
+        if (p->mode == PART_SAMPLES)
+            pass_samples_on(p, t, &scan->samples);
+        for (size_t i = 0; p->mode != PART_SAMPLES && i < scan->samples.count &&
+                           p->remainder->set->outcome == SERIES_OK;
+             i++)
             if (take_sample(p, t, &scan->samples.at[i]))
                 add_sample(p, &scan->samples.at[i]);
         const struct span rest = find_split_times(p, scan->next.ms);
@@ -335,6 +401,7 @@ query_part_continue(struct query_part *p)
     }
     COLUMNS_EACH (c, p)
         settle_rows(p, c);
+    p->mode = p->mode == PART_SUMS ? PART_SUMS : PART_CHECKS;
     begin_scan(p);
 }
 

@@ -11,10 +11,16 @@
 #define STORE_STATISTICS_QUERY_PART_H
 
 #include "series/remainder.h"
-#include "store/statistics/keeper.h"
+#include "store/statistics/kinds.h"
 
 /* Work is measured in the time that one sample takes. */
 enum { ROW_WORK = 5, STATEMENT_WORK = 20, WINDOW_WORK = 1000 };
+
+enum part_mode {
+    PART_SUMS,
+    PART_SAMPLES, /* on_sample() gets the samples, and all rows are split to find the bare ones */
+    PART_CHECKS,  /* a further scan after that, which only counts */
+};
 
 /* Zero it, and set the first group of members.  It then serves for one part after another. */
 struct query_part {
@@ -27,6 +33,7 @@ struct query_part {
     struct part_column *column;
     uint32_t            column_count;
     struct span         period;
+    enum part_mode      mode;
     struct scan         scan;
     uint64_t            lsn;  /* of the last milestone */
     struct ids          seen; /* by the statistics at that time */
@@ -36,6 +43,9 @@ struct query_part {
  * readings in these times. */
 uint32_t query_part_find_field(const struct series_set *set, const struct kept_series *s,
                                struct span times);
+/* Does the same for the readings that rows cannot stand for. */
+uint32_t query_part_find_kinds(const struct series_set *set, const struct kept_topic *t,
+                               const struct field_kinds *k, struct span times);
 /* Reads the rows.  The part may be over at once. */
 void query_part_begin(struct query_part *p, const struct claim *claim, struct kept_topic *t,
                       struct span period);

@@ -68,9 +68,10 @@ allow_all(const void *ctx, struct str topic)
 }
 
 static void
-add_values(void *set, struct str topic, const struct sample *s, const double *values)
+add_values(void *set, struct str topic, const struct sample *s,
+           const struct reading *const *readings)
 {
-    series_add_values(set, topic, s, values);
+    series_add_values(set, topic, s, &readings[0]->number);
 }
 
 static void
@@ -99,7 +100,7 @@ check_query(struct query_fixture *f, struct series_set set, interlude *between)
     set.field_count         = 1;
     set.range               = (struct span){START_MS - SPREAD_MS + 1234567, START_MS - 7654321};
     set.grouping            = BY_TOPIC_AND_AS_SUM;
-    set.on_values           = add_values;
+    set.on_sample           = set.need == NEEDS_MESSAGES ? add_values : NULL;
     struct series_set plain = set;
     set.ctx                 = &set;
     plain.ctx               = &plain;
