@@ -81,11 +81,24 @@ def test_the_log_of_a_backup_with_damaged_sums_can_be_restored(broker):
     assert days(broker.start()) == DAYS
 
 
-def test_an_emptied_file_counts_as_damage(broker):
+def test_a_file_that_is_removed_while_the_statistics_are_off_is_not_missed(broker):
+    # Broken if the broker complains of the removal that it has suggested.
+    for options in "statistics = 0\n", RIGHT:
+        pathlib.Path(broker.folder, "conf").write_text(options)
+        pathlib.Path(path_of(broker)).unlink(missing_ok=True)
+        assert broker.start().stop() == 0
+    assert "warning" not in status(broker.start())
+
+
+@pytest.mark.parametrize("lose", [lambda file: file.write_bytes(b""), pathlib.Path.unlink], ids=["emptied", "removed"])
+def test_a_lost_file_counts_as_damage(broker, lose):
     # Broken if the loss hides behind "ok", and the next backup replaces the last good one.
     backup = f"{broker.folder}/backup.db"
     assert hearsay("backup", "--data", broker.data, backup).returncode == 0
-    pathlib.Path(path_of(broker)).write_bytes(b"")
+    lose(pathlib.Path(path_of(broker)))
     assert "was damaged" in status(broker.start()).get("warning", "")
+    assert broker.stop() == 0
+    broker.start()
+    wait_for(lambda: status(broker)["state"] == "damaged", 30, "the state damaged")
     assert hearsay("backup", "--force", "--data", broker.data, backup).returncode == 0
     assert query(backup + ".before-damage", "SELECT count(*) FROM statistics_blocks") == [(DAYS,)]

@@ -9,12 +9,16 @@
 #include "front/statistics.h"
 #include "front/take.h"
 #include "io/clock.h"
+#include "io/marker.h"
 #include "server/core_access.h"
 #include "server/statistics/statistician_private.h"
 #include "store/statistics/bundle.h"
 
 #include <stdio.h>
 #include <unistd.h>
+
+/* This marker tells a lost statistics.db from one that has never existed. */
+#define FILE_MARKER "had-statistics"
 
 #define READINGS_USUAL_MS (30 * DAY_MS)
 #define READINGS_MS_MAX (36500 * DAY_MS)
@@ -65,8 +69,9 @@ statistician_shrinks_at_once(const struct server *s)
 
 /* ---- what the log has to keep ---- */
 
-/* Paused statistics keep their hold until it is overdue.  Then they give it up, since they cannot
- * commit, and erasing may be what ends their pause. */
+/* Paused statistics keep their hold on the log until that hold is overdue.  Then the broker
+ * releases the hold, because paused statistics cannot commit, and erasing may free the space that
+ * they need. */
 static void
 update_hold(struct server *s)
 {
@@ -105,6 +110,17 @@ statistician_on_overdue_hold(struct server *s)
 {
     s->statistician->is_hold_overdue = true;
     statistician_commit_soon(s);
+}
+
+/* With `statistics = 0`, the operator may remove the file. */
+static void
+update_marker(const struct server *s)
+{
+    bool exists = marker_read(s->data_dir, FILE_MARKER, NULL);
+    if (exists && s->config->statistics == 0)
+        (void)!marker_remove(s->data_dir, FILE_MARKER);
+    else if (!exists && statistician_is_on(s) && s->statistician->status.failure == ERR_OK)
+        (void)!marker_write(s->data_dir, FILE_MARKER, STR(""));
 }
 
 /* ---- jobs ---- */
@@ -152,9 +168,12 @@ on_job_done(void *ctx, void *job)
     blob_drop(j->settings.deletions);
     vector_fini(&x->cursor);
     vector_fini(&x->committed);
-    x->cursor    = j->cursor;
-    x->committed = j->committed;
-    x->status    = j->status;
+    x->cursor          = j->cursor;
+    x->committed       = j->committed;
+    bool has_recovered = x->status.failure != ERR_OK && j->status.failure == ERR_OK;
+    x->status          = j->status;
+    if (has_recovered)
+        update_marker(ctx);
     ids_clear(&x->seen);
     x->seen = j->seen;
     filling_note_touched(x->filling, j->touched);
@@ -434,11 +453,12 @@ open_file(struct server *s, struct buf *problem)
 {
     struct statistician *x = s->statistician;
     char                 path[sizeof s->data_dir + sizeof "/" STATISTICS_FILE];
+    char                 marker[sizeof s->data_dir + sizeof "/" FILE_MARKER];
     name_file(s, STATISTICS_FILE, path, sizeof path);
     if (x->statistics || (s->config->statistics == 0 && access(path, F_OK) != 0))
         return ERR_OK;
     if (server_vector(s)->count > 0)
-        statistics_keep_emptied_file(path);
+        statistics_keep_lost_file(path, name_file(s, FILE_MARKER, marker, sizeof marker));
     enum err e = x->log ? ERR_OK : store_reader_open(&x->log, server_store(s));
     if (e != ERR_OK)
         buf_sayf(problem, "the log in '%s' cannot be read: %s", s->data_dir, err_text(e));
@@ -482,6 +502,7 @@ statistician_open(struct server *s, struct buf *problem)
     list_init(&x->point_imports);
     enum err e              = open_file(s, problem);
     x->history.is_refilling = x->status.is_refilling || server_vector(s)->count == 0;
+    update_marker(s);
     update_hold(s);
     statistician_review_limits(s, false);
     return e;
@@ -499,6 +520,7 @@ statistician_apply_options(struct server *s)
     if (open_file(s, &problem) != ERR_OK)
         tracef(TRACE_ERROR, "statistics: %.*s, and reload", STR_ARG(buf_str(&problem)));
     buf_fini(&problem);
+    update_marker(s);
     update_hold(s);
     statistician_count(s);
 }

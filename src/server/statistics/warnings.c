@@ -113,7 +113,8 @@ warnings_write(const struct server *s, char *to, size_t bytes)
         explain_wait(find_wait_ms(s), &text);
     if (s->statistician->status.kept_file_count > 0)
         buf_sayf(&text,
-                 "%s" STATISTICS_FILE " was damaged, and could not be read completely. It is kept "
+                 "%s" STATISTICS_FILE
+                 " was damaged or lost, and could not be read completely. It is kept "
                  "as " STATISTICS_FILE
                  ".damaged*, where no deletion reaches it. " STATISTICS_DAMAGE_ADVICE,
                  choose_joint(&text));

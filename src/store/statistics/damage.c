@@ -87,15 +87,17 @@ damage_is_file_empty(const char *path)
 }
 
 void
-statistics_keep_emptied_file(const char *path)
+statistics_keep_lost_file(const char *path, const char *marker)
 {
     char name[PATH_MAX];
     bool is_copying = access(add_suffix(path, DAMAGED_SUFFIX, name), F_OK) == 0;
-    if (!is_copying && damage_is_file_empty(path) && damage_keep_file(path, path))
+    bool is_missing = access(path, F_OK) != 0 && errno == ENOENT;
+    if (!is_copying && (is_missing || damage_is_file_empty(path)) &&
+        damage_keep_file(path, is_missing ? marker : path))
         tracef(TRACE_ERROR,
-               "statistics: %s is empty, so the broker begins a new file, and keeps that one as "
-               "%s-NUMBER. " STATISTICS_DAMAGE_ADVICE,
-               path, name);
+               "statistics: %s is %s, so the broker begins a new file, and leaves an empty "
+               "%s-NUMBER as a reminder. " STATISTICS_DAMAGE_ADVICE,
+               path, is_missing ? "missing" : "empty", name);
 }
 
 /* A file that goes bad during a copy may have readings of its own, so it is kept, too. */

@@ -76,9 +76,10 @@ statistics_is_smaller(uint64_t bytes_max, uint64_t other)
  * may be NULL if nothing is counted from a log, and has to outlive the statistics otherwise. */
 MUST_USE enum err statistics_open(struct statistics **st, const char *path, struct str cluster,
                                   struct store_reader *log, struct buf *problem);
-/* Treats an empty file as damaged, which statistics_open() would take for a new one.  Call it
+/* Treats an empty file as damaged, which statistics_open() would take for a new one.  The same goes
+ * for a missing file if the file `marker` exists, which is then kept instead.  Call this function
  * first, if the broker has run before. */
-void statistics_keep_emptied_file(const char *path);
+void statistics_keep_lost_file(const char *path, const char *marker);
 /* Commits, and frees the statistics.  Accepts NULL. */
 void statistics_close(struct statistics *st);
 /* Makes a long read end soon, and all later ones at once.  Any thread may call it. */
