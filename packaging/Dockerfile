@@ -5,7 +5,7 @@ COPY . .
 RUN tools/setup && apt-get install -y --no-install-recommends libnats-dev && make -s -j4 NATS=1 LIBCURL=1
 
 FROM debian:12-slim
-RUN apt-get update && apt-get install -y --no-install-recommends libuv1 libsqlite3-0 libinih1 libwslay1 libpcre2-8-0 libssl3 \
+RUN apt-get update && apt-get install -y --no-install-recommends libuv1 libsqlite3-0 libwslay1 libpcre2-8-0 libssl3 \
     libcurl4 libnats3.4 ca-certificates tzdata \
     && rm -rf /var/lib/apt/lists/* && install -d -m 750 -o 3000 -g 3000 /data
 COPY --from=build /src/build/hearsay /usr/local/bin/

@@ -5,9 +5,9 @@ PKG_CONFIG ?= pkg-config
 cflags_of = $(patsubst -I%,-isystem %,$(foreach p,$(1),$(shell $(PKG_CONFIG) --cflags $(p) 2>/dev/null)))
 libs_of   = $(strip $(shell $(PKG_CONFIG) --libs $(1) 2>/dev/null || echo $(2)))
 
-LIBS_CFLAGS := $(call cflags_of,libuv sqlite3 zlib inih libwslay libpcre2-8 openssl libxxhash cmocka jansson)
+LIBS_CFLAGS := $(call cflags_of,libuv sqlite3 zlib libwslay libpcre2-8 openssl libxxhash cmocka jansson)
 LIBS        := $(call libs_of,libuv,-luv) $(call libs_of,sqlite3,-lsqlite3) $(call libs_of,zlib,-lz) \
-               $(call libs_of,inih,-linih) $(call libs_of,libwslay,-lwslay) \
+               $(call libs_of,libwslay,-lwslay) \
                $(call libs_of,libpcre2-8,-lpcre2-8) $(call libs_of,openssl,-lssl -lcrypto) -lm -lpthread -ldl
 TEST_LIBS   := $(call libs_of,cmocka,-lcmocka) $(call libs_of,jansson,-ljansson)
 

@@ -26,6 +26,7 @@
 #include "server/dispatch/dispatch.h"
 #include "server/jwt/issuer.h"
 #include "server/peers/peers.h"
+#include "server/sections/reconciler.h"
 #include "server/sections/sections.h"
 #include "server/server_notify.h"
 #include "server/statistics/statistician.h"
@@ -290,8 +291,7 @@ on_turn(void *ctx)
             s->engine->turn(s);
             lifecycle_check_caught_up(s);
         }
-        if (s->hooks)
-            hooks_turn(s);
+        hooks_turn(s);
         mqtt_server_turn(s->mqtt);
         server_answer_asked(s);
         deliver(s);
@@ -401,11 +401,7 @@ server_check_options(struct server *s, struct buf *problem)
     if (e == ERR_OK)
         e = issuers_check(&s->config->sections, problem);
     if (e == ERR_OK)
-        e = hooks_check(s, problem);
-    if (e == ERR_OK)
-        e = automation_check(s, problem);
-    if (e == ERR_OK)
-        e = bridges_check(s, problem);
+        e = reconciler_prepare(s, problem);
     return e;
 }
 
@@ -422,9 +418,7 @@ server_apply_options(struct server *s)
     server_store_options(s); /* new statistics hold the log before new limits shorten it */
     server_reload_policies(s);
     access_on_options(s);
-    hooks_configure(s);
-    bridges_apply(s);
-    automation_apply(s);
+    reconciler_apply(s);
 }
 
 static void
@@ -444,7 +438,7 @@ server_run(struct server *s)
     s->engine->turn(s); /* in which a broker without peers finds that it has caught up */
     lifecycle_check_caught_up(s);
     gate_review(s);
-    hooks_configure(s);
+    hooks_turn(s);
     server_notify_ready(s);
     loop_run(s->loop);
 }
@@ -662,6 +656,7 @@ make(struct config *config)
     take_facts(s);
     server_store_options(s);
     connections_init(s);
+    bridges_open(s);
     s->keys = keys_new();
     s->wall = wall_now();
     return s;
@@ -713,8 +708,8 @@ server_open(struct server **out, struct config *config, const struct endpoint *s
     access_load_issuers(s);
     threads_open(s->loop, threads, config->threads_always);
     life_enter(&s->life, LIFE_SERVING);
-    bridges_apply(s);
-    automation_apply(s);
+    automation_open(s);
+    reconciler_apply(s);
     loop_set_turn(s->loop, on_turn, s);
     loop_on_signals(s->loop, on_signal, s);
     *out = s;
@@ -762,6 +757,7 @@ server_free(struct server *s)
     s->engine->free(s);
     embedded_free(s->embedded);
     mqtt_server_free(s->mqtt);
+    reconciler_free(s);
     sections_close(s);
     access_free(s->access);
     peers_free(s->peers);

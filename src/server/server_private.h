@@ -51,6 +51,7 @@ struct server {
     struct peers         *peers;        /* peers/ */
     struct dispatch_state dispatch;     /* dispatch/ */
     struct sections      *sections;     /* sections/; NULL with the engine jetstream */
+    struct reconciler    *reconciler;   /* sections/ */
     struct bridges       *bridges;      /* bridge/ */
     struct embedded      *embedded;     /* embedded/ */
     struct jetstream     *jetstream;    /* jetstream/; NULL with the other engine */

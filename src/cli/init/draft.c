@@ -3,7 +3,6 @@
 #include "base/text.h"
 #include "server/config/config_row.h"
 
-#include <ctype.h>
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -32,55 +31,9 @@ draft_format(struct draft *d, const char *format, ...)
 /* ---- reading ---- */
 
 static bool
-is_header(const struct draft_line *l)
-{
-    return l->text && l->text[strspn(l->text, " \t")] == '[';
-}
-
-static bool
 is_header_of(const struct draft_line *l, const char *kind)
 {
-    const char *word = l->text ? l->text + strspn(l->text, "[ \t") : "";
-    return strncasecmp(word, kind, strlen(kind)) == 0;
-}
-
-/* Names may be written as PORT, tail_bytes or HEARSAY_PORT. */
-static const char *
-normalize_name(struct draft *d, struct str written)
-{
-    char *name = arena_take(&d->arena, written.n + 1);
-    for (size_t i = 0; i < written.n; i++)
-        name[i] = (char)(written.p[i] == '_' ? '-' : tolower(written.p[i]));
-    return str_starts(str_of(name), STR("hearsay-")) ? name + strlen("hearsay-") : name;
-}
-
-static struct str
-cut_comment(struct str value)
-{
-    bool is_quoted = false;
-    for (size_t i = 0; i < value.n; i++) {
-        is_quoted ^= value.p[i] == '"';
-        if (!is_quoted && (value.p[i] == '#' || value.p[i] == ';') &&
-            (i == 0 || isblank(value.p[i - 1])))
-            return str_cut(value, 0, i);
-    }
-    return value;
-}
-
-static struct draft_line *
-parse_line(struct draft *d, struct str text)
-{
-    struct draft_line *l = arena_take(&d->arena, sizeof *l);
-    l->text              = text.n > 0 ? draft_format(d, "%.*s", STR_ARG(text)) : "";
-    l->name = l->value = "";
-    const char *start  = l->text + strspn(l->text, " \t");
-    size_t      end    = strcspn(start, "=:");
-    if (strchr("#;[", *start) || start[end] == '\0')
-        return l;
-    struct str value = text_clean_value(cut_comment(str_of(start + end + 1)));
-    l->name          = normalize_name(d, text_clean_value(str_cut(str_of(start), 0, end)));
-    l->value         = value.n > 0 ? draft_format(d, "%.*s", STR_ARG(value)) : "";
-    return l;
+    return l->text && strcmp(l->kind->name, kind) == 0;
 }
 
 void
@@ -89,11 +42,19 @@ draft_append(struct draft *d, struct str text)
     struct draft_line **end = &d->first, *header = NULL;
     for (; *end; end = &(*end)->next)
         header = (*end)->header;
-    for (struct str line; text_next_line(&text, &line); end = &(*end)->next) {
-        *end = parse_line(d, line);
-        if (is_header(*end))
-            header = is_header_of(*end, "broker") ? NULL : *end;
-        (*end)->header = header;
+    for (struct config_line line             = {.kind = header ? header->kind : NULL};
+         config_next_line(&text, &line); end = &(*end)->next) {
+        struct str  value = text_clean_value(line.value);
+        const char *name = config_normalize_name(line.name, arena_take(&d->arena, line.name.n + 1));
+        *end             = arena_take(&d->arena, sizeof **end);
+        if (line.type == CONFIG_HEADER)
+            header = line.kind->form == CONFIG_BROKER ? NULL : *end;
+        **end = (struct draft_line){
+            .text   = draft_format(d, "%.*s", STR_ARG(line.text)),
+            .name   = str_starts(str_of(name), STR("hearsay-")) ? name + strlen("hearsay-") : name,
+            .value  = value.n > 0 ? draft_format(d, "%.*s", STR_ARG(value)) : "",
+            .header = header,
+            .kind   = line.kind};
     }
 }
 

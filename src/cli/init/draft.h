@@ -14,6 +14,8 @@ struct draft_line {
     const char        *name, *value; /* "" for a header or a comment; names are in lower case */
     struct draft_line *header;       /* of the line's section; NULL for an option of the broker */
     struct draft_line *next;
+
+    const struct section_kind *kind; /* of the line's section */
 };
 
 /* A zeroed struct is an empty draft. */

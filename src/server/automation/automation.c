@@ -7,6 +7,7 @@
 #include "front/past.h"
 #include "front/take.h"
 #include "server/automation/task.h"
+#include "server/sections/reconciler.h"
 #include "server/sections/runner.h"
 #include "server/sections/sections.h"
 #include "server/sections/start.h"
@@ -109,7 +110,7 @@ update_alarm_topics(struct server *s)
     const struct config_section *section;
     struct label                 l;
     drop_alarm_topics(s);
-    for (uint32_t at = 0; (section = config_sections_next(&s->config->sections, "alarm", &at));) {
+    for (uint32_t at = 0; (section = config_sections_next(server_sections(s), "alarm", &at));) {
         add_alarm_filter(&s->alarms.existing, str_of(section->name));
         add_alarm_filter(&s->alarms.known, str_of(section->name));
     }
@@ -351,37 +352,31 @@ on_tick(void *ctx)
 
 /* ---- the configuration ---- */
 
-enum err
-automation_check(const struct server *s, struct buf *problem)
+static void *
+prepare_section(const struct server *s, struct config_section *section, struct buf *problem)
 {
-    const struct config_sections *all = &s->config->sections;
-    for (uint32_t i = 0; i < all->count; i++) {
-        const struct automaton_kind *kind = automaton_kind_of(all->at[i]->kind);
-        if (kind && s->engine != &engine_embedded)
-            return config_section_refuse(all->at[i], NULL, problem,
-                                         "the engine jetstream has no alarms and no republishing: "
-                                         "remove the section, or use the engine embedded");
-        struct automaton *a = kind ? kind->read(all->at[i], problem) : NULL;
-        if (kind && !a)
-            return ERR_INVALID;
-        automaton_free(a);
-    }
-    return ERR_OK;
+    if (s->engine == &engine_embedded)
+        return automaton_kind_of(section->kind)->read(section, problem);
+    config_section_refuse(section, NULL, problem,
+                          "the engine jetstream has no alarms and no republishing: "
+                          "remove the section, or use the engine embedded");
+    return NULL;
 }
 
 static void
-apply_section(struct server *s, const struct automaton_kind *kind, struct config_section *section)
+discard_section(void *automaton)
 {
-    struct section *x = find_section(s, (struct label){kind, str_of(section->name)});
-    if (x && x->runner && config_section_is_same(x->automaton->section, section))
-        return;
-    struct automaton *a = kind->read(section, &(struct buf){0});
-    CHECK(a);
-    if (!x || !x->runner) {
-        if (x)
+    automaton_free(automaton);
+}
+
+static void *
+apply_section(struct server *s, void *running, void *a)
+{
+    struct section *x = find_section(s, label_of(a));
+    if (!running) {
+        if (x) /* it still ends the states of a removed section */
             free_section(x);
-        add_section(s, a);
-        return;
+        return add_section(s, a);
     }
     bool was_running = x->task;
     stop_task(x);
@@ -389,12 +384,14 @@ apply_section(struct server *s, const struct automaton_kind *kind, struct config
     x->automaton = a;
     if (was_running)
         start_task(x);
+    return x;
 }
 
 static void
-drop_section(struct server *s, struct section *x)
+drop_section(struct server *s, void *running)
 {
-    char name[SECTION_NAME_BYTES_MAX + 1];
+    struct section *x = running;
+    char            name[SECTION_NAME_BYTES_MAX + 1];
     memcpy(name, x->automaton->name, sizeof name);
     const struct label l       = {x->automaton->kind, str_of(name)};
     bool               is_last = x->task && !runner_has_other_candidate(s, l.kind->name, l.name);
@@ -417,9 +414,11 @@ are_tasks_idle(void *ctx)
     return true;
 }
 
-static void
-open_automation(struct server *s)
+void
+automation_open(struct server *s)
 {
+    if (s->engine != &engine_embedded)
+        return;
     struct automation *all = s->automation = mem_new(sizeof *all);
     list_init(&all->sections);
     all->complete_since = MONO_NEVER;
@@ -432,26 +431,20 @@ open_automation(struct server *s)
     s->sections->on_automaton = update_alarm_topics;
 }
 
-void
-automation_apply(struct server *s)
+static void
+settle_sections(struct server *s)
 {
-    const struct config_sections *all = &s->config->sections;
-    if (s->engine != &engine_embedded)
-        return;
     if (!s->automation)
-        open_automation(s);
-    LIST_EACH(node, &s->automation->sections)
-    {
-        const struct automaton *a = SECTION_OF(node)->automaton;
-        if (a->section && !config_sections_find(all, a->kind->name, str_of(a->name)))
-            drop_section(s, SECTION_OF(node));
-    }
-    for (uint32_t i = 0; i < all->count; i++)
-        if (automaton_kind_of(all->at[i]->kind))
-            apply_section(s, automaton_kind_of(all->at[i]->kind), all->at[i]);
+        return;
     update_alarm_topics(s);
     fix_beginnings(s);
 }
+
+const struct section_module alarm_module     = {"alarm",         prepare_section,
+                                                discard_section, apply_section,
+                                                drop_section,    .settle = settle_sections};
+const struct section_module republish_module = {"republish",   prepare_section, discard_section,
+                                                apply_section, drop_section,    .settle = NULL};
 
 void
 automation_free(struct server *s)

@@ -21,10 +21,8 @@
 
 struct server;
 
-/* Checks the sections of the server's configuration, and changes nothing. */
-MUST_USE enum err automation_check(const struct server *s, struct buf *problem);
-/* Adds, changes and removes sections to match the configuration, which has passed the check. */
-void automation_apply(struct server *s);
+/* Call it once the engine is open.  sections/reconciler.h adds, changes and removes sections. */
+void automation_open(struct server *s);
 /* Call it after the threads have stopped. */
 void automation_free(struct server *s);
 /* Handles a ready session whose ref is TASK_SESSION_REF. */

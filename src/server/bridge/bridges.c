@@ -3,13 +3,12 @@
 #include "base/mem.h"
 #include "front/cluster_id.h"
 #include "server/bridge/bridge.h"
+#include "server/sections/reconciler.h"
 #include "server/sections/sections.h"
 
 struct bridges {
-    struct list             all;
-    struct bridge_settings *checked[BRIDGES_MAX];
-    uint32_t                checked_count;
-    struct lifecycle_hook   hook;
+    struct list           all;
+    struct lifecycle_hook hook;
 };
 
 #define BRIDGE_OF(node) LIST_OF(node, struct bridge, link)
@@ -58,93 +57,81 @@ on_orphan(struct server *s, struct str label)
         bridge_publish_state(s, str_cut(label, kind.n, label.n), STR("0"));
 }
 
+static void *
+prepare_bridge(const struct server *s, struct config_section *section, struct buf *problem)
+{
+    (void)s;
+    return bridge_settings_read(section, problem);
+}
+
 static void
-drop_checked(struct bridges *all)
+discard_bridge(void *settings)
 {
-    while (all->checked_count > 0)
-        bridge_settings_free(all->checked[--all->checked_count]);
+    bridge_settings_free(settings);
 }
 
-enum err
-bridges_check(struct server *s, struct buf *problem)
+static const char *
+check_limit(const struct section_plan *plan)
 {
-    if (!s->bridges) {
-        s->bridges       = mem_new(sizeof *s->bridges);
-        s->bridges->hook = (struct lifecycle_hook){.ctx             = s,
-                                                   .on_caught_up    = fix_beginnings,
-                                                   .on_past_arrived = fix_beginnings,
-                                                   .is_idle         = is_idle};
-        list_init(&s->bridges->all);
-        server_add_hook(s, &s->bridges->hook);
-    }
-    struct bridges        *all = s->bridges;
-    struct config_section *section;
-    drop_checked(all);
-    for (uint32_t at = 0; (section = config_sections_next(&s->config->sections, "bridge", &at));) {
-        if (all->checked_count == BRIDGES_MAX)
-            return config_section_refuse(
-                section, NULL, problem,
-                "a broker has at most %d bridges; let the other brokers connect to this one",
-                BRIDGES_MAX);
-        struct bridge_settings *settings = bridge_settings_read(section, problem);
-        if (!settings)
-            return ERR_INVALID;
-        all->checked[all->checked_count++] = settings;
-    }
-    return bridge_check_loops(all->checked, all->checked_count, s->config, problem);
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < plan->sections.count; i++)
+        count += plan->at[i].module == &bridge_module;
+    return count <= BRIDGES_MAX
+               ? NULL
+               : "a broker has at most 256 bridges; let the other brokers connect to this one";
 }
 
-static struct bridge *
-find_bridge(const struct bridges *all, const char *name)
+static void *
+apply_bridge(struct server *s, void *running, void *settings)
 {
-    LIST_EACH(node, &all->all)
-    {
-        if (strcmp(bridge_name(BRIDGE_OF(node)), name) == 0)
-            return BRIDGE_OF(node);
-    }
-    return NULL;
+    struct bridge *b = running ? running : bridge_new(s, settings);
+    if (running)
+        bridge_change(b, settings);
+    else
+        list_push_back(&s->bridges->all, &b->link);
+    position_note_start(s, bridge_as_owner(b));
+    return b;
 }
+
+static void
+remove_bridge(struct server *s, void *running)
+{
+    struct bridge *b = running;
+    if (b->is_running)
+        bridge_publish_state(s, str_of(bridge_name(b)), STR(""));
+    bridge_free(b);
+}
+
+static void
+settle_bridges(struct server *s)
+{
+    s->sections->on_orphan = on_orphan;
+    fix_beginnings(s);
+}
+
+const struct section_module bridge_module = {"bridge",     prepare_bridge,     discard_bridge,
+                                             apply_bridge, remove_bridge,      settle_bridges,
+                                             check_limit,  .reads_files = true};
 
 void
-bridges_apply(struct server *s)
+bridges_open(struct server *s)
 {
-    struct bridges *all    = s->bridges;
-    s->sections->on_orphan = on_orphan;
-    LIST_EACH(node, &all->all)
-    {
-        struct bridge *b    = BRIDGE_OF(node);
-        struct str     name = str_of(bridge_name(b));
-        if (config_sections_find(&s->config->sections, "bridge", name))
-            continue;
-        if (b->is_running)
-            bridge_publish_state(s, name, STR(""));
-        bridge_free(b);
-    }
-    for (uint32_t i = 0; i < all->checked_count; i++) {
-        struct bridge *b = find_bridge(all, all->checked[i]->section->name);
-        if (b)
-            bridge_change(b, all->checked[i]);
-        else
-            list_push_back(&all->all, &bridge_new(s, all->checked[i])->link);
-    }
-    all->checked_count = 0;
-    LIST_EACH(node, &all->all)
-    {
-        position_note_start(s, bridge_as_owner(BRIDGE_OF(node)));
-    }
-    fix_beginnings(s);
+    s->bridges       = mem_new(sizeof *s->bridges);
+    s->bridges->hook = (struct lifecycle_hook){.ctx             = s,
+                                               .on_caught_up    = fix_beginnings,
+                                               .on_past_arrived = fix_beginnings,
+                                               .is_idle         = is_idle};
+    list_init(&s->bridges->all);
+    server_add_hook(s, &s->bridges->hook);
 }
 
 void
 bridges_free(struct server *s)
 {
-    if (!s->bridges)
-        return;
     LIST_EACH(node, &s->bridges->all)
     {
         bridge_free(BRIDGE_OF(node));
     }
-    drop_checked(s->bridges);
     list_remove(&s->bridges->hook.link);
     mem_free(s->bridges);
     s->bridges = NULL;

@@ -13,11 +13,8 @@ struct server;
 /* The `ref` of the sessions with which bridges read the log.  It is no handle of any pool. */
 #define BRIDGE_SESSION_REF UINT64_MAX
 
-/* Reads the bridges' sections and files, and keeps the result for bridges_apply().  Returns INVALID
- * and appends to `problem` if something is wrong.  Running bridges are not affected. */
-MUST_USE enum err bridges_check(struct server *s, struct buf *problem);
-/* Adds, changes and removes bridges after a successful check.  The engine must be open. */
-void bridges_apply(struct server *s);
+/* sections/reconciler.h adds, changes and removes the bridges. */
+void bridges_open(struct server *s);
 /* Call it after the engine's threads have ended, and before the connections are closed. */
 void bridges_free(struct server *s);
 void bridges_on_session_ready(struct server *s, uint64_t session);

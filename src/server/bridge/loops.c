@@ -14,6 +14,7 @@
 #include "base/mem.h"
 #include "core/topics/filter_cover.h"
 #include "server/config/config.h"
+#include "server/sections/reconciler.h"
 
 /* The search gives up after STEPS_MAX rules, so that a reload cannot stall the broker. */
 enum { HOPS_MAX = 9, STEPS_MAX = 200000 };
@@ -35,11 +36,11 @@ struct hop {
 };
 
 struct search {
-    struct bridge_settings *const *bridge;
-    uint32_t                       far_side[BRIDGES_MAX];
-    struct route                  *route;
-    uint32_t                       count, steps;
-    struct hop                     path[HOPS_MAX];
+    const struct bridge_settings *bridge[BRIDGES_MAX];
+    uint32_t                      far_side[BRIDGES_MAX];
+    struct route                 *route;
+    uint32_t                      count, steps;
+    struct hop                    path[HOPS_MAX];
 };
 
 static bool
@@ -149,9 +150,9 @@ read_republish_route(const struct config_section *section)
 }
 
 static enum err
-search_routes(struct search *s, struct buf *problem)
+search_routes(struct search *s, uint32_t first, struct buf *problem)
 {
-    for (const struct route *r = s->route; r < s->route + s->count; r++)
+    for (const struct route *r = s->route + first; r < s->route + s->count; r++)
         for (s->path[0] = (struct hop){r, 0}; s->path[0].rule < r->rules.count; s->path[0].rule++) {
             uint32_t length = extend_path(s, 1, r->rules.at[s->path[0].rule].to);
             if (length > 0)
@@ -161,22 +162,25 @@ search_routes(struct search *s, struct buf *problem)
 }
 
 enum err
-bridge_check_loops(struct bridge_settings *const *all, uint32_t count, const struct config *config,
-                   struct buf *problem)
+section_plan_check_loops(const struct section_plan *plan, uint32_t first,
+                         const struct config *config, struct buf *problem)
 {
-    const struct config_section *section;
-    size_t                       route_count_max = 2 * (size_t)config->sections.count + 1;
-    struct search s = {.bridge = all, .route = mem_new(route_count_max * sizeof *s.route)};
-    for (uint32_t i = 0; i < count; i++) {
-        s.far_side[i] = find_far_side(&s, i, config);
-        s.route[s.count++] =
-            (struct route){all[i]->section, "out", all[i]->out, HERE, s.far_side[i]};
-        s.route[s.count++] = (struct route){all[i]->section, "in", all[i]->in, s.far_side[i], HERE};
+    struct search s = {.route = mem_new((2 * (size_t)plan->sections.count + 1) * sizeof *s.route)};
+    uint32_t      bridge_count = 0, first_route = 0;
+    for (uint32_t i = 0; i < plan->sections.count; i++) {
+        first_route = i == first ? s.count : first_route;
+        if (plan->at[i].module == &republish_module)
+            s.route[s.count++] = read_republish_route(plan->sections.at[i]);
+        if (plan->at[i].module != &bridge_module)
+            continue;
+        const struct bridge_settings *b = s.bridge[bridge_count] = plan->at[i].prepared;
+        uint32_t                      far_side = find_far_side(&s, bridge_count, config);
+        s.far_side[bridge_count++]             = far_side;
+        s.route[s.count++] = (struct route){b->section, "out", b->out, HERE, far_side};
+        s.route[s.count++] = (struct route){b->section, "in", b->in, far_side, HERE};
     }
-    for (uint32_t at = 0; (section = config_sections_next(&config->sections, "republish", &at));)
-        s.route[s.count++] = read_republish_route(section);
-    enum err e = search_routes(&s, problem);
-    for (uint32_t i = 2 * count; i < s.count; i++)
+    enum err e = search_routes(&s, first_route, problem);
+    for (uint32_t i = 2 * bridge_count; i < s.count; i++) /* the bridges come first in a plan */
         mem_free(s.route[i].rules.at);
     mem_free(s.route);
     return e;

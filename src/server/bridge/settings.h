@@ -7,8 +7,6 @@
 #include "server/sections/rule.h"
 #include "server/config/config_sections.h"
 
-struct config;
-
 enum { BRIDGES_MAX = 256, BRIDGE_URLS_MAX = 8, BRIDGE_RULES_MAX = SECTION_VALUES_MAX };
 
 struct bridge_url {
@@ -48,12 +46,5 @@ struct bridge_settings *bridge_settings_read(struct config_section *section, str
 void                    bridge_settings_free(struct bridge_settings *settings);
 /* Can a connection that was made with `a` stay open under `b`? */
 bool bridge_settings_are_same(const struct bridge_settings *a, const struct bridge_settings *b);
-
-/* ---- loops.c ---- */
-
-/* Returns INVALID, and describes the loop in `problem`, if the rules send a message in a circle.
- * The republish sections of `config` count, too, and must be valid. */
-MUST_USE enum err bridge_check_loops(struct bridge_settings *const *all, uint32_t count,
-                                     const struct config *config, struct buf *problem);
 
 #endif

@@ -11,14 +11,13 @@
 
 #include <ctype.h>
 #include <errno.h>
-#include <ini.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
-enum { FILE_BYTES_MAX = 1 << 20, LINE_BYTES_MAX = 4096 };
+enum { FILE_BYTES_MAX = 1 << 20 };
 
 /* The first one is the one to mend. */
 static void __attribute__((format(printf, 2, 3))) say(struct buf *problem, const char *format, ...)
@@ -142,224 +141,95 @@ take(struct source *s, const struct config_row *r, const char *text, const char 
 
 /* ---- the file ---- */
 
-/* What is left of it, for inih, which reads on behind a faulty line, and tells the first that it
- * met; of which line ours was the word, it does not tell. */
-struct reading {
-    struct source source; /* for our handler */
-    const char   *at;
-    int           line, said; /* the one that is read; the first of which something was said */
-    bool          is_in_named_section;
-    struct str    long_value; /* of a line that is too long for inih, or empty */
-};
-
-/* Returns whether the line belongs to a section of config_sections.h, which has then taken it. */
-static bool
-take_named_section_line(struct reading *r, struct str line)
-{
-    struct config *c     = r->source.config;
-    const char    *wrong = NULL;
-    if (config_sections_is_header(line)) {
-        wrong                  = config_sections_add_header(&c->sections, line, c->config, r->line);
-        r->is_in_named_section = !wrong;
-    } else if (!r->is_in_named_section || str_starts(line, STR("["))) {
-        r->is_in_named_section = false;
-        return false;
-    } else if (line.n > 0) {
-        wrong = config_sections_add_setting(&c->sections, line, r->line, c->env);
-    }
-    if (wrong && r->said == 0) {
-        say(r->source.problem, "%s", wrong);
-        r->said = r->line;
-    }
-    return true;
-}
-
-/* inih takes lines of 200 bytes.  Of a longer one, it gets only the name and the separator, whose
- * length is the result. */
-static size_t
-set_value_aside(struct reading *r, struct str line)
-{
-    size_t name_bytes = strcspn((const char *)line.p, "=:\n") + 1, end = name_bytes;
-    while (end < line.n && !(line.p[end] == ';' && isspace(line.p[end - 1])))
-        end++;
-    r->long_value = str_trim(str_cut(line, name_bytes, end));
-    return name_bytes;
-}
-
-/* A line of the file, without what inih would take for more: it goes on with the value above where
- * a line is indented, and takes what is beyond its room for another line. */
-static char *
-read_line(char *to, int room, void *ctx)
-{
-    struct reading *r = ctx;
-    if (*r->at == '\0')
-        return NULL;
-    size_t      whole = strcspn(r->at, "\n"), blank = strspn(r->at, " \t");
-    const char *line = r->at + (blank < whole ? blank : whole);
-    size_t      n    = whole - (size_t)(line - r->at);
-    r->at += whole + (r->at[whole] == '\n');
-    r->line++;
-    if (*line == '#' || *line == ';' ||
-        take_named_section_line(r, (struct str){(const uint8_t *)line, n}))
-        n = 0;
-    r->long_value = STR("");
-    if (n + 2 > (size_t)room && n <= LINE_BYTES_MAX)
-        n = set_value_aside(r, (struct str){(const uint8_t *)line, n});
-    if (n + 2 > (size_t)room) {
-        say(r->source.problem,
-            "the line is longer than %d bytes%s: put each item of a list on a line of its own, or "
-            "give a longer value as a flag",
-            n > LINE_BYTES_MAX ? LINE_BYTES_MAX : room - 2,
-            n > LINE_BYTES_MAX ? "" : " before its =");
-        r->said = r->said == 0 ? r->line : r->said;
-        n       = 0;
-    }
-    struct str text = {(const uint8_t *)line, n};
-    if (config_users_is_header(text)) {
-        const char *wrong = config_users_begin_section(&r->source.config->users, text);
-        if (wrong)
-            say(r->source.problem, "%s", wrong);
-        r->said = wrong && r->said == 0 ? r->line : r->said;
-        line    = "[" CONFIG_USER_SECTION "]";
-        n       = strlen(line);
-    }
-    memcpy(to, line, n);
-    memcpy(to + n, "\n", 2);
-    return to;
-}
-
-static int
-on_topic_line(struct source *s, uint32_t number, const char *name, const char *value)
-{
-    char        text[TOPIC_BYTES_MAX + 32];
-    struct str  filter = s->config->topics.rule[number].filter;
-    const char *wrong  = config_topics_line(&s->config->topics, number, name, value);
-    if (!wrong)
-        return 1;
-    snprintf(text, sizeof text, "[topic \"%.*s\"], %.16s", (int)filter.n, (const char *)filter.p,
-             name);
-    say(s->problem, "%s: %s", text, wrong);
-    return 0;
-}
-
 /* The option of that name as people write it: PORT, tail_bytes. */
 static const struct config_row *
-find_as_written(const char *name)
+find_as_written(struct str name)
 {
-    char   text[64];
-    size_t n = strlen(name);
-    if (n >= sizeof text)
-        return NULL;
-    for (size_t i = 0; i <= n; i++)
-        text[i] = name[i] == '_'                     ? '-'
-                  : name[i] >= 'A' && name[i] <= 'Z' ? (char)(name[i] | 0x20)
-                                                     : name[i];
+    char text[64];
+    config_normalize_name(str_cut(name, 0, sizeof text - 1), text);
     /* The same file may set variables for a service. */
     return config_row_named(strncmp(text, "hearsay-", 8) == 0 ? text + 8 : text);
 }
 
-/* Without a comment behind it; inih takes those that begin with ';'.  *why: a quote stays open. */
-static struct str
-cut_comment(struct str value, const char **why)
-{
-    uint8_t quote = value.n > 0 && (value.p[0] == '"' || value.p[0] == '\'') ? value.p[0] : 0;
-    size_t  close = quote ? 1 + str_index(str_cut(value, 1, value.n), quote) : 0;
-    if (quote == '"' && close == value.n)
-        *why = "the quote is not closed (after a space, ';' begins a comment)";
-    for (size_t i = close < value.n ? close : 0; i < value.n; i++)
-        if (value.p[i] == '#' && (i == 0 || value.p[i - 1] == ' ' || value.p[i - 1] == '\t'))
-            return str_cut(value, 0, i);
-    return value;
-}
-
 static const char *
-take_value(struct source *s, const struct config_row *r, const char *value)
+take_value(struct source *s, const struct config_row *r, const char *value, const char *written)
 {
-    const char *why  = NULL;
-    struct str  rest = cut_comment(str_of(value), &why);
-    if (why)
-        return is_path(r) && access(value, F_OK) == 0 ? take(s, r, value, value) : why;
-    char *text   = mem_new(rest.n + 1);
-    text[rest.n] = '\0';
-    memcpy(text, rest.p, rest.n);
-    why = take(s, r, text, value);
-    mem_free(text);
-    return why;
+    if (s->seen[r - row] && r->kind != LIST)
+        return "it is given twice: remove one of them";
+    if (*written != '"' || strchr(written + 1, '"'))
+        return take(s, r, value, written);
+    return is_path(r) && access(written, F_OK) == 0
+               ? take(s, r, written, written)
+               : "the quote is not closed (after a space, ';' begins a comment)";
 }
 
-static int
-take_line(struct source *s, const char *section, const char *name, const char *value)
+/* Takes a setting outside of the named sections. */
+static void
+take_setting(struct source *s, const struct config_line *l)
 {
-    uint32_t number;
-    if (*name == '\0') {
-        say(s->problem, "the name is missing: write name = value");
-        return 0;
-    }
-    if (config_topics_is(&s->config->topics, section, &number))
-        return on_topic_line(s, number, name, value);
-    if (strcmp(section, CONFIG_USER_SECTION) == 0) {
-        const char *wrong = config_users_add_line(&s->config->users, str_of(name), str_of(value));
-        if (wrong)
-            say(s->problem, "%s: %s", name, wrong);
-        return !wrong;
-    }
-    if (*section != '\0' && !str_eq_nocase(str_of(section), STR("broker"))) {
+    struct config           *c    = s->config;
+    const struct config_row *r    = find_as_written(l->name);
+    char                    *name = config_copy_text(l->name), *value = config_copy_text(l->value);
+    char                    *written = config_copy_text(l->written), near[64];
+    const char              *wrong   = NULL;
+    s->line                          = l->number;
+    if (l->kind->form == CONFIG_TOPIC)
+        wrong = config_topics_line(&c->topics, c->topics.count - 1, name, value);
+    else if (l->kind->form == CONFIG_USER)
+        wrong = config_users_add_line(&c->users, l->name, l->value);
+    else if (l->kind->form == CONFIG_UNKNOWN)
         say(s->problem,
-            "section [%s] is unknown; use [broker], [topic \"FILTER\"], or a bridge, hook, jwt, "
+            "section [%.*s] is unknown; use [broker], [topic \"FILTER\"], or a bridge, hook, jwt, "
             "listener, alarm or republish with its name, such as [hook \"door\"]",
-            section);
-        return 0;
-    }
-    const struct config_row *r = find_as_written(name);
-    if (!r || strcmp(r->name, "config") == 0) {
-        char near[64];
-        say(s->problem, "unknown option '%s'%s; see hearsay broker --help", name,
+            STR_ARG(str_cut(l->section, 0, 64)));
+    else if (!r || strcmp(r->name, "config") == 0)
+        say(s->problem, "unknown option '%.200s'%s; see hearsay broker --help", name,
             r ? "" : guess(name, "", false, near, sizeof near));
-        return 0;
-    }
-    bool        twice = s->seen[r - row] && r->kind != LIST;
-    const char *wrong = twice ? "it is given twice: remove one of them" : take_value(s, r, value);
-    if (wrong)
-        say(s->problem, "%s: %s", name, wrong);
-    return !wrong;
+    else
+        wrong = take_value(s, r, value, written);
+    if (wrong && l->kind->form == CONFIG_TOPIC)
+        say(s->problem, "[topic \"%.*s\"], %.16s: %s", STR_ARG(l->section), name, wrong);
+    else if (wrong)
+        say(s->problem, "%.200s: %s", name, wrong);
+    mem_free(name);
+    mem_free(value);
+    mem_free(written);
 }
 
-static int
-on_ini_line(void *ctx, const char *section, const char *name, const char *value)
+static void
+take_line(struct source *s, const struct config_line *l)
 {
-    struct reading *r = ctx;
-    char            whole[LINE_BYTES_MAX + 1];
-    snprintf(whole, sizeof whole, "%s%.*s", value, STR_ARG(r->long_value));
-    r->source.line = r->line;
-    int fine       = take_line(&r->source, section, name, whole);
-    if (!fine && r->said == 0)
-        r->said = r->line;
-    return fine;
+    struct config *c     = s->config;
+    const char    *wrong = NULL;
+    if (l->problem || l->type == CONFIG_COMMENT)
+        wrong = l->problem;
+    else if (l->kind->form == CONFIG_NAMED)
+        wrong = config_sections_add_line(&c->sections, l, c->config, c->env);
+    else if (l->type == CONFIG_SETTING)
+        take_setting(s, l);
+    else if (l->kind->form == CONFIG_TOPIC)
+        wrong = config_topics_begin_section(&c->topics, l->section, l->number);
+    else if (l->kind->form == CONFIG_USER)
+        wrong = config_users_begin_section(&c->users, l->section);
+    if (wrong)
+        say(s->problem, "%s", wrong);
 }
 
-/* The file with a '\n' behind each line and a zero at its end.  NULL, or what is wrong with it. */
+/* Sets c->file_text.  Returns NULL, or what is wrong with the file. */
 static const char *
-read_file(struct config *c, struct buf *text)
+read_file(struct config *c)
 {
     const char *why = "it is too large";
     struct buf  file;
-    struct str  rest, line;
     buf_init(&file, FILE_BYTES_MAX);
-    enum err e = file_read(c->config, &file, &why);
-    rest       = buf_str(&file);
+    enum err   e    = file_read(c->config, &file, &why);
+    struct str text = buf_str(&file);
     if (e == ERR_OK)
-        why = text_skip_bom(&rest);
-    if (!why && str_index(rest, 0) < rest.n)
+        why = text_skip_bom(&text);
+    if (!why && str_index(text, 0) < text.n)
         why = "it contains a zero byte, so it is not a text file";
-    if (!why) {
-        c->file_text = mem_new(rest.n + 1);
-        str_copy(&(uint8_t *){(uint8_t *)c->file_text}, rest);
-    }
-    while (!why && text_next_line(&rest, &line))
-        if (buf_add(text, line) != ERR_OK || buf_add(text, STR("\n")) != ERR_OK)
-            why = "it is too large";
-    if (!why && buf_add(text, STR("\0")) != ERR_OK)
-        why = "it is too large";
+    if (!why)
+        c->file_text = config_copy_text(text);
     buf_fini(&file);
     return why;
 }
@@ -367,39 +237,24 @@ read_file(struct config *c, struct buf *text)
 static bool
 load_file(struct config *c, const struct sources *all, struct buf *problem)
 {
-    struct buf     text, wrong; /* in a line */
-    struct reading r = {
-        .source = {.config = c, .all = all, .rank = CONFIG_BY_FILE, .problem = &wrong}};
-    const char *why  = NULL;
-    int         line = 0;
+    struct buf         wrong = {0};
+    struct source      s     = {.config = c, .all = all, .rank = CONFIG_BY_FILE, .problem = &wrong};
+    struct config_line line  = {0};
     if (c->config[0] == '\0')
         return true;
-    buf_init(&wrong, 0);
-    buf_init(&text, FILE_BYTES_MAX + 2);
-    why                = read_file(c, &text);
-    const char *advice = why ? NULL : foreign_file_advice(foreign_file_kind(buf_str(&text)));
+    const char *why  = read_file(c);
+    struct str  text = str_of(why ? "" : c->file_text);
+    config_topics_init(&c->topics, text.n);
+    for (struct str rest = text; wrong.n == 0 && config_next_line(&rest, &line);)
+        take_line(&s, &line);
+    config_topics_settle(&c->topics);
+    if (wrong.n > 0)
+        why = foreign_file_advice(foreign_file_kind(text));
     if (why)
         say(problem, "config file '%s': %s", c->config, why);
-    else
-        line = (int)config_topics_heads(&c->topics, &text, &why);
-    if (!why) {
-        why  = "write name = value";
-        r.at = (const char *)text.p + text.start;
-        line = ini_parse_stream(read_line, &r, on_ini_line, &r);
-        if (r.said != 0 && (line == 0 || r.said < line))
-            line = r.said;
-    }
-    config_topics_settle(&c->topics);
-    if (line != 0 && advice) {
-        say(problem, "config file '%s': %s", c->config, advice);
-    } else if (line != 0) {
-        bool     is_said = r.said == line;
-        enum err e       = buf_add(&wrong, (struct str){(const uint8_t *)"", 1});
-        CHECK(e == ERR_OK);
-        say(problem, "config file '%s', line %d: %s", c->config, line,
-            is_said ? (const char *)buf_str(&wrong).p : why);
-    }
-    buf_fini(&text);
+    else if (wrong.n > 0)
+        say(problem, "config file '%s', line %d: %.*s", c->config, line.number,
+            STR_ARG(buf_str(&wrong)));
     buf_fini(&wrong);
     return problem->n == 0;
 }

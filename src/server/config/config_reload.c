@@ -14,11 +14,9 @@ config_file_is_empty(const struct config *c)
 static bool
 has_settings(struct str text)
 {
-    for (struct str line; text_next_line(&text, &line);) {
-        line = str_trim(line);
-        if (line.n > 0 && line.p[0] != '#' && line.p[0] != ';')
+    for (struct config_line line = {0}; config_next_line(&text, &line);)
+        if (line.type != CONFIG_COMMENT)
             return true;
-    }
     return false;
 }
 

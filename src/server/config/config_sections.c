@@ -10,20 +10,18 @@
 
 enum { OPTIONS_MAX = 64 }; /* of one kind of section */
 
-static const char *const kinds[] = {"alarm", "bridge", "hook", "jwt", "listener", "republish"};
-
 /* ---- collecting the lines ---- */
 
-static char *
-copy_text(struct str text)
+char *
+config_copy_text(struct str text)
 {
     char *copy = mem_new(text.n + 1);
-    memcpy(copy, text.p, text.n);
+    str_copy(&(uint8_t *){(uint8_t *)copy}, text);
     return copy;
 }
 
-static void
-append_section(struct config_sections *all, struct config_section *section)
+void
+config_sections_append(struct config_sections *all, struct config_section *section)
 {
     all->at               = mem_resize(all->at, (all->count + 1) * sizeof(struct config_section *));
     all->at[all->count++] = config_section_hold(section);
@@ -45,40 +43,10 @@ config_section_is_name(struct str name)
     return name.n > 0 && name.n <= SECTION_NAME_BYTES_MAX;
 }
 
-/* Returns the kind that the header names, or NULL.  *rest is the text after that word. */
 static const char *
-find_kind(struct str line, struct str *rest)
+add_header(struct config_sections *all, const char *kind, struct str name, const char *file,
+           int number)
 {
-    struct str inside = str_trim(str_cut(line, 1, line.n));
-    size_t     n      = 0;
-    while (n < inside.n && isalpha(inside.p[n]))
-        n++;
-    *rest = str_cut(inside, n, inside.n);
-    for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++)
-        if (str_starts(line, STR("[")) && str_eq_nocase(str_cut(inside, 0, n), str_of(kinds[i])))
-            return kinds[i];
-    return NULL;
-}
-
-bool
-config_sections_is_header(struct str line)
-{
-    struct str rest;
-    return find_kind(line, &rest);
-}
-
-const char *
-config_sections_add_header(struct config_sections *all, struct str line, const char *file,
-                           int number)
-{
-    struct str  rest;
-    const char *kind = find_kind(line, &rest);
-    size_t      end  = str_index(rest, ']');
-    struct str  name = text_clean_value(str_cut(rest, 0, end));
-    struct str  more = str_trim(str_cut(rest, end + 1, rest.n));
-    CHECK(kind);
-    if (end == rest.n || (more.n > 0 && more.p[0] != ';' && more.p[0] != '#'))
-        return "write the header on a line of its own, such as [hook \"door\"]";
     if (!config_section_is_name(name))
         return "the section needs a name of 1 to 48 letters, digits, '-', '_' or '.', as in "
                "[hook \"door\"]";
@@ -88,60 +56,18 @@ config_sections_add_header(struct config_sections *all, struct str line, const c
         return "the file has more than 1024 named sections: remove some";
     struct config_section *section = mem_new(sizeof *section);
     section->kind                  = kind;
-    section->file                  = copy_text(str_of(file));
+    section->file                  = config_copy_text(str_of(file));
     section->line                  = number;
     memcpy(section->name, name.p, name.n);
-    append_section(all, section);
+    config_sections_append(all, section);
     return NULL;
-}
-
-static struct str
-cut_comment(struct str value)
-{
-    bool   is_quoted = str_starts(value, STR("\"")) || str_starts(value, STR("'"));
-    size_t from      = is_quoted ? 1 + str_index(str_cut(value, 1, value.n), value.p[0]) : 1;
-    if (str_starts(value, STR(";")))
-        return str_cut(value, 0, 0);
-    for (size_t i = from; i < value.n; i++) {
-        if ((value.p[i] != ';' && value.p[i] != '#') || !isblank(value.p[i - 1]))
-            continue;
-        struct str before = str_trim(str_cut(value, 0, i));
-        uint8_t    last   = before.p[before.n - 1];
-        if (value.p[i] == ';' || (last != ',' && last != '>'))
-            return before;
-    }
-    return value;
-}
-
-static bool
-is_expression_option(struct str name)
-{
-    for (struct str rest = STR("when, until, message, body, changed"), item;
-         str_next_item(&rest, &item);)
-        if (str_eq_nocase(name, item))
-            return true;
-    return false;
-}
-
-/* In an expression, single quotes belong to the value, and protect ';' and '#' anywhere. */
-static struct str
-cut_expression_comment(struct str value)
-{
-    bool is_in_text = false;
-    for (size_t i = 0; i < value.n; i++) {
-        is_in_text ^= value.p[i] == '\'';
-        if (!is_in_text && (value.p[i] == ';' || value.p[i] == '#') &&
-            (i == 0 || isblank(value.p[i - 1])))
-            return str_trim(str_cut(value, 0, i));
-    }
-    return value;
 }
 
 /* The caller frees the result. */
 static char *
 make_path(const char *config_file, struct str value, char *(*env)(const char *))
 {
-    char       *path  = config_replace_home(env, copy_text(value));
+    char       *path  = config_replace_home(env, config_copy_text(value));
     const char *slash = strrchr(config_file, '/');
     if (!slash || *path == '/' || *path == '\0')
         return path;
@@ -153,49 +79,46 @@ make_path(const char *config_file, struct str value, char *(*env)(const char *))
 }
 
 const char *
-config_sections_add_setting(struct config_sections *all, struct str line, int number,
-                            char *(*env)(const char *))
+config_sections_add_line(struct config_sections *all, const struct config_line *line,
+                         const char *file, char *(*env)(const char *))
 {
-    size_t     equals  = str_index(line, '=');
-    struct str name    = text_clean_value(str_cut(line, 0, equals));
-    struct str value   = str_trim(str_cut(line, equals + 1, line.n));
-    bool       is_bare = is_expression_option(name) && !str_starts(value, STR("\""));
-    value              = is_bare ? cut_expression_comment(value) : cut_comment(value);
-    if (equals == line.n || !config_section_is_name(name))
+    struct str name = line->name, value = line->value;
+    if (line->type == CONFIG_HEADER)
+        return add_header(all, line->kind->name, line->section, file, line->number);
+    if (!config_section_is_name(name))
         return "write name = value";
     if (str_starts(value, STR("\"")) && !str_holds(str_cut(value, 1, value.n), STR("\"")))
         return "the quote is not closed";
-    bool is_quoted = !is_bare && text_clean_value(value).p != value.p;
-    value          = is_bare ? value : text_clean_value(value);
+    value = line->is_bare ? value : text_clean_value(value);
     if (value.n > SECTION_VALUE_BYTES_MAX)
         return "the value is longer than 4096 bytes";
     for (size_t i = 0; i < value.n; i++)
         if (iscntrl(value.p[i]) && value.p[i] != '\t')
             return "the value contains a control character";
 
-    struct config_section *section = all->at[all->count - 1];
-    struct config_setting  setting = {
-         copy_text(name), copy_text(value), make_path(section->file, value, env),
-         number,          is_quoted,        false};
-    for (char *at = setting.name; *at != '\0'; at++)
-        *at = (char)(*at == '_' ? '-' : tolower(*at));
-    append_setting(section, setting);
+    append_setting(all->at[all->count - 1],
+                   (struct config_setting){.name = config_normalize_name(name, mem_new(name.n + 1)),
+                                           .value     = config_copy_text(value),
+                                           .path      = make_path(file, value, env),
+                                           .line      = line->number,
+                                           .is_quoted = value.p != line->value.p});
     return NULL;
 }
 
 void
 config_sections_keep(struct config_sections *all, struct config_section *section)
 {
-    append_section(all, section);
+    config_sections_append(all, section);
     all->kept_count++;
 }
 
 void
 config_section_keep_setting(struct config_section *section, const struct config_setting *old)
 {
-    append_setting(section, (struct config_setting){
-                                copy_text(str_of(old->name)), copy_text(str_of(old->value)),
-                                copy_text(str_of(old->path)), section->line, old->is_quoted, true});
+    append_setting(section, (struct config_setting){config_copy_text(str_of(old->name)),
+                                                    config_copy_text(str_of(old->value)),
+                                                    config_copy_text(str_of(old->path)),
+                                                    section->line, old->is_quoted, true});
 }
 
 void

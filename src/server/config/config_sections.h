@@ -11,15 +11,12 @@
  *         {0},
  *     };
  *
- * These lines bypass the INI library, which would cut long URLs and hide empty sections.  A comment
- * begins at a ';' or '#' that follows a blank.  But '#' is also a topic filter, so it begins no
- * comment at the start of a value, or after "->" or a comma.  Quotes around a value protect both
- * characters.  An expression keeps its single quotes.  The error messages of this module never
- * repeat a value, which may be a secret. */
+ * The error messages of this module never repeat a value, which may be a secret. */
 #ifndef SERVER_CONFIG_CONFIG_SECTIONS_H
 #define SERVER_CONFIG_CONFIG_SECTIONS_H
 
 #include "base/buf.h"
+#include "server/config/config_lexer.h"
 
 enum {
     SECTION_NAME_BYTES_MAX  = 48, /* a name has letters, digits, '-', '_' and '.' */
@@ -41,7 +38,7 @@ struct config_setting {
 struct config_section {
     const char            *kind; /* such as "bridge" or "hook" */
     char                   name[SECTION_NAME_BYTES_MAX + 1];
-    char                  *file;
+    char                  *file; /* NULL if the section comes from no file */
     int                    line;
     struct config_setting *setting;
     uint32_t               setting_count;
@@ -117,14 +114,14 @@ enum err config_section_refuse(const struct config_section *section, const char 
 
 /* ---- for the configuration reader ---- */
 
-/* Lines come without their leading blanks and their newline.  The functions that add a line return
- * NULL, or a static error message. */
-bool        config_sections_is_header(struct str line);
-const char *config_sections_add_header(struct config_sections *all, struct str line,
-                                       const char *file, int number);
-/* Adds a setting to the last section.  `env` is getenv, or a test's replacement. */
-const char *config_sections_add_setting(struct config_sections *all, struct str line, int number,
-                                        char *(*env)(const char *));
+/* The caller frees the copy. */
+char *config_copy_text(struct str text);
+/* Adds the header or a setting of a named section.  Returns NULL, or a static error message.  `env`
+ * is getenv, or a test's replacement. */
+const char *config_sections_add_line(struct config_sections *all, const struct config_line *line,
+                                     const char *file, char *(*env)(const char *));
+/* Takes a reference to the section. */
+void config_sections_append(struct config_sections *all, struct config_section *section);
 /* These two add a section or a setting of an earlier file, for reload-guard.  The section that gets
  * a setting must not be in use yet. */
 void config_sections_keep(struct config_sections *all, struct config_section *section);

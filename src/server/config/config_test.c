@@ -224,7 +224,7 @@ test_lines_are_what_they_look_like(void **state)
     assert_int_equal(config.port, 24020);
     memset(text, '-', sizeof text);
     memcpy(text, "# ", 2);
-    strcpy(text + 199, "port = 24029\nport = 5\n"); /* inih has room for 199 bytes */
+    strcpy(text + 199, "port = 24029\nport = 5\n");
     write_file(text);
     assert_int_equal(LOAD("--config", path), CONFIG_RUN);
     assert_int_equal(config.port, 5);

@@ -3,8 +3,7 @@
  *     [topic "ticks/#"]
  *     store = no
  *
- * In the quotes \" and \\ stand for " and \.  The parser of the file takes names of sections up
- * to 50 bytes, so what is quoted is read before it sees the file. */
+ * In the quotes \" and \\ stand for " and \. */
 #ifndef SERVER_CONFIG_CONFIG_TOPICS_H
 #define SERVER_CONFIG_CONFIG_TOPICS_H
 
@@ -19,11 +18,9 @@ struct config_topics {
     uint8_t           *text; /* the filters */
 };
 
-/* Reads the heads of these sections off the text, which ends with a zero byte, and puts short
- * ones in their place.  0, or the line of a head that is wrong, and why. */
-uint32_t config_topics_heads(struct config_topics *t, struct buf *text, const char **why);
-/* Is this the name of such a section, as it was put there?  Then its number. */
-bool config_topics_is(const struct config_topics *t, const char *section, uint32_t *number);
+void config_topics_init(struct config_topics *t, size_t file_bytes);
+/* Adds a rule for the filter of a header.  Returns NULL, or what is wrong with it. */
+const char *config_topics_begin_section(struct config_topics *t, struct str escaped, int line);
 /* NULL, or what is wrong with a line of section `number`. */
 const char *config_topics_line(struct config_topics *t, uint32_t number, const char *name,
                                const char *value);

@@ -8,26 +8,9 @@
 #include "io/secret.h"
 #include "server/access/users.h"
 
-#define HEAD "[user"
-
-bool
-config_users_is_header(struct str line)
-{
-    return str_starts(line, STR(HEAD " ")) || str_starts(line, STR(HEAD "\t")) ||
-           str_starts(line, STR(HEAD "\"")) || str_starts(line, STR(HEAD "]"));
-}
-
-/* The header may be followed by a comment that begins with ';' or '#'. */
 const char *
-config_users_begin_section(struct config_users *u, struct str line)
+config_users_begin_section(struct config_users *u, struct str name)
 {
-    struct str rest = str_trim(str_cut(line, sizeof HEAD - 1, line.n));
-    struct str name = str_cut(rest, 1, 1 + str_index(str_cut(rest, 1, rest.n), '"'));
-    struct str end  = str_cut(rest, 1 + name.n, rest.n);
-    struct str more = str_trim(str_cut(end, 2, end.n));
-    if (!str_starts(rest, STR("\"")) || !str_starts(end, STR("\"]")) ||
-        (more.n > 0 && more.p[0] != ';' && more.p[0] != '#'))
-        return "write [user \"NAME\"]";
     const char *wrong = user_name_problem(name);
     if (wrong)
         return wrong;
@@ -70,8 +53,6 @@ set_member(struct user *user, enum user_member member, struct str value)
 const char *
 config_users_add_line(struct config_users *u, struct str name, struct str value)
 {
-    if (u->count == 0)
-        return "write [user \"NAME\"] before it";
     for (int member = USER_HASH; member < USER_MEMBERS; member++) {
         if (!str_eq_nocase(name, user_member_word((enum user_member)member)))
             continue;

@@ -8,10 +8,7 @@
  *     publish = lamps/#          one line for each filter
  *
  * A section without lines defines a user without rights; an empty [user "anonymous"] is the way to
- * shut out callers without a login. The INI library, inih, does not report empty sections. So
- * config.c tests each line with config_users_is_header() before inih reads it. It passes a user's
- * header to config_users_begin_section(), and gives inih a header with the name CONFIG_USER_SECTION
- * instead. The settings that inih reports for that section go to config_users_add_line().
+ * shut out callers without a login.
  *
  * The functions copy the texts that they keep. The error messages that they return are static
  * strings. */
@@ -19,9 +16,6 @@
 #define SERVER_CONFIG_CONFIG_USERS_H
 
 #include "base/str.h"
-
-/* The section name that config.c gives to inih in place of every [user "NAME"]. */
-#define CONFIG_USER_SECTION "\1u"
 
 struct user;
 
@@ -31,13 +25,8 @@ struct config_users {
     uint32_t      kept_count; /* the last users, which reload-guard keeps from an earlier file */
 };
 
-/* Returns whether the line begins with "[user", in lower case, followed by a space, a tab, a double
- * quote or ']'. The rest may be malformed; config_users_begin_section() reports that. Pass the line
- * without its leading blanks and its newline. */
-bool config_users_is_header(struct str line);
-/* Parses a section header and adds its user, without a secret or rights. Returns NULL on success,
- * or else an error message for people. */
-const char *config_users_begin_section(struct config_users *u, struct str line);
+/* Adds a user without a secret or rights. Returns NULL, or an error message for people. */
+const char *config_users_begin_section(struct config_users *u, struct str name);
 /* Applies the line `name = value` to the user that was added last. `name` is one of these, in upper
  * or lower case:
  *
@@ -46,9 +35,7 @@ const char *config_users_begin_section(struct config_users *u, struct str line);
  *     publish, subscribe   adds one filter to that list, which holds up to USER_FILTERS_MAX
  *     deny-publish, deny-subscribe   likewise
  *
- * Returns NULL on success. Returns an error message for people if the name is unknown, the value is
- * invalid, or `u` has no user yet. A header that was refused adds no user, so its lines go to the
- * previous user; the caller must reject the whole file after any error. */
+ * Returns NULL, or an error message for people if the name is unknown or the value is invalid. */
 const char *config_users_add_line(struct config_users *u, struct str name, struct str value);
 /* Adds a user of an earlier file, for reload-guard. */
 void config_users_keep(struct config_users *u, struct user *user);

@@ -21,9 +21,10 @@ evaluate(const char *text, struct str body)
     struct config_sections all     = {0};
     struct buf             problem = {0};
     struct expression     *x;
-    snprintf(line, sizeof line, "when = %s", text);
-    assert_null(config_sections_add_header(&all, STR("[alarm \"a\"]"), "f", 1));
-    assert_null(config_sections_add_setting(&all, str_of(line), 2, getenv));
+    snprintf(line, sizeof line, "[alarm a]\nwhen = %s", text);
+    struct str rest = str_of(line);
+    for (struct config_line l = {0}; config_next_line(&rest, &l);)
+        assert_null(config_sections_add_line(&all, &l, "f", getenv));
     if (expression_read(all.at[0], "when", &x, &problem) == ERR_OK) {
         const struct entry       e = {.topic = STR("home/hall/climate"), .body = body};
         struct expression_result r = expression_run(x, &e, &failures);

@@ -7,6 +7,7 @@
 #include "server/dispatch/dispatch.h"
 #include "server/hooks/hook_queue.h"
 #include "server/hooks/hook_sender.h"
+#include "server/sections/reconciler.h"
 #include "server/sections/runner.h"
 #include "server/sections/start.h"
 
@@ -226,6 +227,8 @@ prepare_group(struct hook *h)
 void
 hooks_turn(struct server *s)
 {
+    if (!s->hooks)
+        return;
     LIST_EACH(node, &s->hooks->all)
     {
         struct hook *h = HOOK_OF(node);
@@ -242,7 +245,7 @@ bool
 server_has_hook_of(struct server *s, const struct group *g)
 {
     struct str name = str_cut(group_name(g), str_index(group_name(g), '.') + 1, SIZE_MAX);
-    return config_sections_find(&s->config->sections, KIND, name) ||
+    return config_sections_find(server_sections(s), KIND, name) ||
            runner_has_other_candidate(s, KIND, name);
 }
 
@@ -296,7 +299,7 @@ on_runner_changed(void *ctx, bool runs_here)
     loop_again(h->server->loop);
 }
 
-static void
+static struct hook *
 add_hook(struct server *s, struct hook_options *options)
 {
     struct hook *h = mem_new(sizeof *h);
@@ -314,6 +317,7 @@ add_hook(struct server *s, struct hook_options *options)
     if (hook_options_starts_at_latest(options, server_wall(s), &h->since) &&
         !dispatch_is_group_damaged(s, h->group_name))
         start_note_section(s, group_id_of(h), find_group(h));
+    return h;
 }
 
 static void
@@ -329,82 +333,68 @@ free_hook(struct hook *h)
     mem_free(h);
 }
 
-static void
-apply_section(struct server *s, struct config_section *section)
+static void *
+prepare_hook(const struct server *s, struct config_section *section, struct buf *problem)
 {
-    struct buf problem;
-    buf_init(&problem, 0);
-    struct hook_options *options = hook_options_read(section, &problem);
-    if (!options) /* a file has changed since hooks_check() */
-        tracef(TRACE_ERROR, "%.*s; the options stay as they are", STR_ARG(buf_str(&problem)));
-    buf_fini(&problem);
-    if (!options)
-        return;
-    LIST_EACH(node, &s->hooks->all)
-    {
-        struct hook *h = HOOK_OF(node);
-        if (strcmp(h->options->section->name, section->name) != 0)
-            continue;
-        hook_sender_configure(h->sender, options);
-        hook_options_free(h->options);
-        h->options = options;
-        return;
-    }
-    add_hook(s, options);
+    (void)s;
+    return hook_options_read(section, problem);
 }
 
-void
-hooks_configure(struct server *s)
+static void
+discard_hook(void *options)
 {
-    const struct config_sections *sections = &s->config->sections;
-    uint32_t                      at       = 0;
-    struct config_section        *section  = config_sections_next(sections, KIND, &at);
-    if (!s->hooks && !section)
-        return;
+    hook_options_free(options);
+}
+
+static const char *
+check_limits(const struct section_plan *plan)
+{
+    uint64_t count = 0, window_sum = 0;
+    for (uint32_t i = 0; i < plan->sections.count; i++) {
+        if (plan->at[i].module != &hook_module)
+            continue;
+        const struct hook_options *o = plan->at[i].prepared;
+        window_sum += o->parallel * hook_options_batch_size(o);
+        count++;
+    }
+    if (count > HOOKS_MAX)
+        return "a broker can have 64 hooks: remove some, or move them to another broker";
+    if (window_sum > WINDOW_SUM_MAX)
+        return "parallel times batch, added up over all hooks, is more than 2000: lower them";
+    return http_client_load();
+}
+
+static void *
+apply_hook(struct server *s, void *running, void *options)
+{
+    struct hook *h = running;
     if (!s->hooks) {
         s->hooks = mem_new(sizeof *s->hooks);
         list_init(&s->hooks->all);
     }
-    for (; section; section = config_sections_next(sections, KIND, &at))
-        apply_section(s, section);
-    LIST_EACH(node, &s->hooks->all)
-    {
-        const char *name = HOOK_OF(node)->options->section->name;
-        if (config_sections_find(sections, KIND, str_of(name)))
-            continue;
-        tracef(TRACE_INFO, "hook %s: removed; the group %s keeps its position", name,
-               HOOK_OF(node)->group_name);
-        if (!find_group(HOOK_OF(node)))
-            start_close(s, group_id_of(HOOK_OF(node)));
-        free_hook(HOOK_OF(node));
-    }
-    hooks_turn(s); /* a new hook starts before the next publish */
+    if (!h)
+        return add_hook(s, options);
+    hook_sender_configure(h->sender, options);
+    hook_options_free(h->options);
+    h->options = options;
+    return h;
 }
 
-enum err
-hooks_check(const struct server *s, struct buf *problem)
+static void
+remove_hook(struct server *s, void *running)
 {
-    struct config_section *section;
-    uint32_t               at = 0, count = 0;
-    uint64_t               window_sum = 0;
-    while ((section = config_sections_next(&s->config->sections, KIND, &at))) {
-        struct hook_options *o = hook_options_read(section, problem);
-        const char          *wrong;
-        if (!o)
-            return ERR_INVALID;
-        window_sum += o->parallel * hook_options_batch_size(o);
-        hook_options_free(o);
-        if (++count > HOOKS_MAX)
-            wrong = "a broker can have 64 hooks: remove some, or move them to another broker";
-        else if (window_sum > WINDOW_SUM_MAX)
-            wrong = "parallel times batch, added up over all hooks, is more than 2000: lower them";
-        else
-            wrong = http_client_load();
-        if (wrong)
-            return config_section_refuse(section, NULL, problem, "%s", wrong);
-    }
-    return ERR_OK;
+    struct hook *h = running;
+    tracef(TRACE_INFO, "hook %s: removed; the group %s keeps its position",
+           h->options->section->name, h->group_name);
+    if (!find_group(h))
+        start_close(s, group_id_of(h));
+    free_hook(h);
 }
+
+/* With hooks_turn(), a new hook starts before the next publish. */
+const struct section_module hook_module = {KIND,         prepare_hook,       discard_hook,
+                                           apply_hook,   remove_hook,        hooks_turn,
+                                           check_limits, .reads_files = true};
 
 void
 hooks_close(struct server *s)

@@ -16,12 +16,8 @@
 
 struct server;
 
-/* Checks the sections of the server's configuration and their files, and changes no hook. */
-MUST_USE enum err hooks_check(const struct server *s, struct buf *problem);
-/* Adds, changes and removes hooks to match the configuration, which has passed hooks_check(). */
-void hooks_configure(struct server *s);
-/* Call it in each turn of the loop, after dispatch_turn().  It needs s->hooks, which is NULL until
- * the first hook is added. */
+/* Call it in each turn of the loop, after dispatch_turn().  sections/reconciler.h adds, changes and
+ * removes the hooks. */
 void hooks_turn(struct server *s);
 /* Frees all hooks.  Call it while the loop and the work groups still exist. */
 void hooks_close(struct server *s);

@@ -1,0 +1,60 @@
+/* reconciler.h - makes the running hooks, bridges, alarms and republish sections match the wanted
+ * ones.
+ *
+ * The first step prepares a *plan*: it compiles each wanted section, reads its files and checks the
+ * limits.  That step may fail, and changes nothing.  The second step applies the plan, and cannot
+ * fail.  A section is known by its kind and name, so a changed one keeps its position and states.
+ */
+#ifndef SERVER_SECTIONS_RECONCILER_H
+#define SERVER_SECTIONS_RECONCILER_H
+
+#include "server/config/config_sections.h"
+
+struct config;
+struct server;
+
+struct planned_section {
+    const struct section_module *module;
+    void *prepared; /* belongs to the plan while `is_new`, and otherwise to `running` */
+    void *running;  /* NULL until the section has been added */
+    bool  is_new;
+};
+
+struct section_plan {
+    struct config_sections  sections;
+    struct planned_section *at; /* one for each section */
+};
+
+/* What the module of a kind does for the reconciler. */
+struct section_module {
+    const char *kind;
+    /* Returns the compiled section, or NULL after it has appended the mistake to `problem`. */
+    void *(*prepare)(const struct server *s, struct config_section *section, struct buf *problem);
+    void (*discard)(void *prepared);
+    /* Takes over `prepared`, and returns the running section.  `running` is NULL for a new one. */
+    void *(*apply)(struct server *s, void *running, void *prepared);
+    void (*remove)(struct server *s, void *running);
+    /* Optional.  Called after a plan has been applied. */
+    void (*settle)(struct server *s);
+    /* Optional.  Returns NULL, or says which limit the plan's sections of this kind exceed. */
+    const char *(*check_limits)(const struct section_plan *plan);
+    bool reads_files; /* so a reload prepares even an unchanged section again */
+};
+extern const struct section_module hook_module, bridge_module, alarm_module, republish_module;
+
+/* Prepares a plan for the server's configuration, or returns INVALID and appends to `problem`. */
+MUST_USE enum err reconciler_prepare(struct server *s, struct buf *problem);
+/* Applies that plan.  The engine must be open. */
+void reconciler_apply(struct server *s);
+/* The modules free their running sections themselves. */
+void reconciler_free(struct server *s);
+
+/* Returns INVALID, and describes the loop in `problem`, if a message would go in a circle through a
+ * section from index `first` on.  bridge/loops.c implements it. */
+MUST_USE enum err section_plan_check_loops(const struct section_plan *plan, uint32_t first,
+                                           const struct config *config, struct buf *problem);
+
+/* Returns the hooks, bridges, alarms and republish sections that are in force. */
+const struct config_sections *server_sections(const struct server *s);
+
+#endif
