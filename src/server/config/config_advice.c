@@ -128,6 +128,32 @@ advise_on_commas(const struct config_section *section)
                        section->kind, section->name, s->name, s->value);
 }
 
+/* In the other kinds of section, a repeated option is an error. */
+static void
+advise_on_repeats(struct str text)
+{
+    struct buf seen = {0};
+    for (struct config_line l = {0}; config_next_line(&text, &l);) {
+        bool is_repeated = false;
+        if (l.type == CONFIG_HEADER)
+            buf_reset(&seen);
+        if (l.type != CONFIG_SETTING ||
+            !(l.kind->form == CONFIG_TOPIC ||
+              (l.kind->form == CONFIG_USER && section_kind_lists("hash, role", l.name))))
+            continue;
+        for (struct str rest = buf_str(&seen), name; str_next_item(&rest, &name);)
+            is_repeated |= str_eq_nocase(name, l.name);
+        if (is_repeated)
+            tracef(TRACE_WARN,
+                   "[%s \"%.*s\"]: %.*s is given twice, and line %d replaces the earlier value. "
+                   "Remove one of them",
+                   l.kind->name, STR_ARG(l.section), STR_ARG(l.name), l.number);
+        else
+            buf_sayf(&seen, "%.*s,", STR_ARG(l.name));
+    }
+    buf_fini(&seen);
+}
+
 void
 config_advise(const struct config *c)
 {
@@ -140,6 +166,7 @@ config_advise(const struct config *c)
                 advise_on_hook(c, hook, str_of(hook->setting[i].value));
     for (uint32_t i = 0; i < c->sections.count; i++)
         advise_on_commas(c->sections.at[i]);
+    advise_on_repeats(str_of(c->file_text ? c->file_text : ""));
     advise_on_readings(c);
     if (c->topic_retention > 0 && c->retention == 0 && c->retention_bytes == 0)
         tracef(TRACE_WARN, "topic-retention cannot work: a topic ends only when the log has none "

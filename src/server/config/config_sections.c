@@ -1,5 +1,6 @@
 #include "server/config/config_sections.h"
 
+#include "base/hash.h"
 #include "base/mem.h"
 #include "base/nearest.h"
 #include "base/text.h"
@@ -183,6 +184,20 @@ config_section_is_same(const struct config_section *a, const struct config_secti
             strcmp(a->setting[i].value, b->setting[i].value) != 0)
             return false;
     return true;
+}
+
+uint64_t
+config_section_digest(const struct config_section *section)
+{
+    uint64_t sum = 0;
+    for (uint32_t i = 0; i < section->setting_count; i++) {
+        const struct config_setting *s    = &section->setting[i];
+        uint64_t                     salt = hash64(str_of(s->name));
+        for (uint32_t k = 0; k < i; k++)
+            salt += strcmp(section->setting[k].name, s->name) == 0;
+        sum += (2 * salt + 1) * hash64(str_of(s->value));
+    }
+    return sum;
 }
 
 /* ---- reading a section by a table ---- */

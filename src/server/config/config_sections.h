@@ -72,6 +72,9 @@ struct config_section *config_section_hold(struct config_section *section);
 void                   config_section_drop(struct config_section *section);
 /* Returns whether both have the same settings in the same order. */
 bool config_section_is_same(const struct config_section *a, const struct config_section *b);
+/* Returns a hash of the settings, in which the order of different options does not count.  It
+ * covers secrets, so clients must not see it. */
+uint64_t config_section_digest(const struct config_section *section);
 
 /* The comment names the type of the field. */
 enum section_value {
