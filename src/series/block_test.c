@@ -140,7 +140,7 @@ cut_and_changed_blocks_are_refused(void **state)
         for (unsigned bit = 1; bit < 256; bit *= 2) {
             bytes[at] ^= (uint8_t)bit;
             assert_int_equal(block_decode(coder, block, all, &list), ERR_CORRUPT);
-            /* With a new checksum, it may be another valid block, but not of another version. */
+            /* With a new checksum, the changed bytes may be valid, unless the version changed. */
             assert_true(!kit_is_block_accepted(coder, unsealed) || at > 0);
             bytes[at] ^= (uint8_t)bit;
         }

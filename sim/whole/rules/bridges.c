@@ -28,8 +28,8 @@ was_beyond_repair(const struct judge *j, const char *topic, const char *state)
     return lacked_peer || damaged == members;
 }
 
-/* `ours` is from the file of the first broker, which repairs a message only when it reads it.
- * Returns the states as they were before a bit flipped in that file. */
+/* Returns the mirror's states as they were before a bit flipped in the first broker's file.  The
+ * mirror was read from that file, in which a message stays damaged until the broker reads it. */
 static struct mirror
 undo_flip(const struct judge *j, const struct mirror *m)
 {

@@ -15,7 +15,7 @@ static const uint32_t drain_ms_max[] = {
 struct drain {
     enum drain_cause cause;
     struct mono      asked_at, ends_at;
-    size_t           unread_bytes; /* what is left of the socket's input at the beginning */
+    size_t           unread_bytes; /* still to be read, of the input that preceded the drain */
     bool             is_over;
 };
 

@@ -20,8 +20,8 @@ enum { BUSY_MS = 10000, FILE_MODE = 0640, FAULTS_REPORTED_MAX = 20, WRITE_VERSIO
 #define INDEXED                                                                                    \
     "id, day, topic, from_ms, until_ms, stage, age_day" /* the columns of statistics_places */
 
-/* SALVAGED_BLOCKS is slower, and gives the blocks in unreadable pages no bytes.  They then count as
- * damaged, so a broker looks for their readings in its log and at its peers. */
+/* SALVAGED_BLOCKS is slower, and copies each unreadable block as an empty one.  An empty block
+ * counts as damaged, so a broker looks for its readings in the log and at the peers. */
 enum content { OLD_ROWS = 1, ROWS = 2, BLOCKS = 4, SALVAGED_BLOCKS = 8 };
 enum { WITH_READINGS = BLOCKS | SALVAGED_BLOCKS, ALWAYS = OLD_ROWS | ROWS | WITH_READINGS };
 

@@ -199,8 +199,8 @@ end_copy(struct statistics *st)
 
 /* ---- rows ---- */
 
-/* Returns false if the row has found no place.  A topic that the rules leave out keeps its rows and
- * its pause, as it would without the damage. */
+/* Returns false if the row cannot be stored.  Rows are copied even if the rules give their topic no
+ * statistics at present, because an undamaged file would have kept them, too. */
 static bool
 copy_row(struct statistics *st, enum row_table table, const struct page_place *at, sqlite3_stmt *q)
 {
@@ -270,7 +270,7 @@ copy_rows(struct statistics *st, enum row_table table, struct span days)
 
 /* ---- blocks ---- */
 
-/* The new file has to know each stream of its readings, or it could not offer them to a peer. */
+/* Peers are offered only the ids in `seen`, so the ids of the copied samples join that set. */
 static void
 copy_samples(struct statistics *st, struct str topic, const struct samples *list)
 {
