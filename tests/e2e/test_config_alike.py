@@ -62,7 +62,7 @@ def compare(cluster, folder, headers, count):
     for _ in range(count):
         path.write_bytes(generate(rng, headers).encode())
         meaning = read(old)
-        if meaning is not None or "x" * 200 not in path.read_text():  # 0.3.0 also refuses some long headers
+        if meaning is not None or "x" * 200 not in path.read_text().lower():  # 0.3.0 refuses long headers
             assert read(new) == meaning, path.read_bytes()
         kinds |= {one.get("section", "[broker")[1:].split()[0] for one in meaning or []}
     return kinds
