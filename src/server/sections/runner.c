@@ -158,18 +158,24 @@ runner_take_rival(struct runner *r)
     return has_rival;
 }
 
-/* The record of a broker that is out of reach is soon deleted, so the members have to tell. */
+static bool
+is_apart(const struct cluster_view *view)
+{
+    for (uint32_t i = 0; i < view->member_count; i++)
+        if (!view->member[i].reachable && !view->member[i].away)
+            return true;
+    return false;
+}
+
+/* The record of a broker that is out of reach is soon vacated, so the members have to tell. */
 bool
 runner_may_have_rival(struct runner *r)
 {
     struct cluster_view view;
-    bool                is_apart = false;
     if (!server_has_others(r->server))
         return false;
     server_cluster(r->server, &view);
-    for (uint32_t i = 0; i < view.member_count; i++)
-        is_apart |= !view.member[i].reachable && !view.member[i].away;
-    return is_apart || is_claimed_by_other(r);
+    return is_apart(&view) || is_claimed_by_other(r);
 }
 
 /* ---- the election ---- */
@@ -192,13 +198,16 @@ announce_sections(struct server *s)
         r->may_run_at =
             mono_min(r->may_run_at, mono_after(server_now(s), has_others ? CANDIDACY_MS : 0));
     }
+    if (body.n == 0 && server_has_others(s) && server_stop_phase(s) == STOP_NONE &&
+        sections_get(s, SECTION_BROKER, sections_own_id(s)).n > 0)
+        buf_sayf(&body, "%016llx", (unsigned long long)server_nonce(s));
     sections_put(s, SECTION_BROKER, sections_own_id(s), body.n > 0 ? buf_str(&body) : STR(""),
                  true);
     buf_fini(&body);
 }
 
-/* The coordinator deletes the records of processes that are gone.  A broker that was only cut off
- * writes its record again.  Returns true if any record remains. */
+/* The coordinator vacates the records of processes that are out of reach, and deletes them once all
+ * members are accounted for.  Returns true if any record remains. */
 static bool
 clear_lost_brokers(struct server *s, struct ballot *ballot)
 {
@@ -208,15 +217,20 @@ clear_lost_brokers(struct server *s, struct ballot *ballot)
     {
         const struct section_record *r = LIST_OF(node, struct section_record, link);
         uint64_t                     nonce;
-        struct str                   lines = read_record(r, &nonce), line;
-        has_records |= lines.n > 0;
-        if (lines.n == 0 || find_process(ballot, nonce, &m) || !server_leads(s) ||
+        struct str                   lines                     = read_record(r, &nonce), line;
+        char                         vacated[DIGITS_HEX64 + 1] = "";
+        if (r->body.n < DIGITS_HEX64 || !digits_read_hex64(buf_str(&r->body).p, &nonce))
+            continue;
+        has_records = true;
+        if (find_process(ballot, nonce, &m) || !server_leads(s) ||
             mono_since(server_now(s), r->stored_at) < LOST_MS)
             continue;
         while (s->sections->on_orphan && text_next_line(&lines, &line))
             if (!choose_member(ballot, str_cut(line, 1, line.n)))
                 s->sections->on_orphan(s, str_cut(line, 1, line.n));
-        sections_put(s, SECTION_BROKER, r->id, STR(""), true);
+        if (!server_partners(s) && is_apart(&ballot->view))
+            snprintf(vacated, sizeof vacated, "%016llx", (unsigned long long)nonce);
+        sections_put(s, SECTION_BROKER, r->id, str_of(vacated), true);
     }
     return has_records;
 }

@@ -12,6 +12,11 @@
  * ready and has a working disk comes first, then one that runs the section already, then the lowest
  * address.  A section therefore stays where it is when another broker returns.
  *
+ * The coordinator withdraws the record of a broker that is out of reach, and that broker writes it
+ * again when it learns of this.  A deletion would not do: if a cut outlasts the log, the other side
+ * never hears of it (core/types/types_compare.h).  So the record of a process that may still run is
+ * only *vacated*: it keeps its nonce, without a newline, which all releases read as an empty one.
+ *
  * This is no lock.  Each side of a network cut runs the section, and two brokers may run it for a
  * moment while their views differ. */
 #ifndef SERVER_SECTIONS_RUNNER_H
