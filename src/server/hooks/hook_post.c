@@ -6,6 +6,7 @@
 #include "codec/http_url.h"
 #include "core/types/types_text.h"
 #include "front/render.h"
+#include "io/clock.h"
 #include "series/body_fields.h"
 
 #include <ctype.h>
@@ -13,7 +14,7 @@
 #include <openssl/evp.h>
 #include <stdio.h>
 
-enum { ID_BYTES = MARK_TEXT_BYTES + 20, TYPE_BYTES_MAX = 255 };
+enum { ID_BYTES = MARK_TEXT_BYTES + 40, TYPE_BYTES_MAX = 255, ANSWER_BYTES_MAX = 256 << 10 };
 
 static void
 add_signature(struct buf *out, const struct hook_key *key, struct str prefix, struct str body)
@@ -138,11 +139,10 @@ write_batch(struct hook_post *post, const struct hook_options *o, struct entry *
     buf_fini(&ids);
 }
 
-bool
-hook_post_make(struct hook_post *post, const struct hook_options *o, struct entry *const *messages,
-               uint32_t count, struct wall now)
+static bool
+make_unsigned(struct hook_post *post, const struct hook_options *o, struct entry *const *messages,
+              uint32_t count, char id[ID_BYTES])
 {
-    char id[ID_BYTES];
     CHECK(count > 0 && count <= hook_options_batch_size(o));
     buf_init(&post->url, 0);
     buf_init(&post->headers, 0);
@@ -154,8 +154,72 @@ hook_post_make(struct hook_post *post, const struct hook_options *o, struct entr
         write_batch(post, o, messages, count, id);
     else
         write_single(post, o, messages[0], id);
+    return true;
+}
+
+bool
+hook_post_make(struct hook_post *post, const struct hook_options *o, struct entry *const *messages,
+               uint32_t count, struct wall now)
+{
+    char id[ID_BYTES];
+    if (!make_unsigned(post, o, messages, count, id))
+        return false;
     hook_post_sign(post, o, id, now);
     return true;
+}
+
+bool
+hook_post_make_extra(struct hook_post *post, const struct hook_options *o, struct entry *message,
+                     uint64_t tag)
+{
+    char id[ID_BYTES];
+    if (!make_unsigned(post, o, &message, 1, id))
+        return false;
+    snprintf(id + strlen(id), sizeof id - strlen(id), "_%016llx", (unsigned long long)tag);
+    hook_post_sign(post, o, id, wall_now());
+    return true;
+}
+
+void
+hook_post_send(const struct hook_post *post, const struct hook_options *o,
+               struct http_client *client,
+               void (*on_answer)(void *ctx, const struct http_client_answer *answer), void *ctx)
+{
+    const struct http_client_request request = {
+        .url              = (const char *)buf_str(&post->url).p,
+        .method           = o->method,
+        .headers          = buf_str(&post->headers),
+        .body             = buf_str(&post->body),
+        .ca_file          = o->ca_file,
+        .authorities      = o->authorities,
+        .timeout_ms       = (uint32_t)o->timeout_ms,
+        .answer_bytes_max = ANSWER_BYTES_MAX,
+        .on_answer        = on_answer,
+        .ctx              = ctx,
+    };
+    http_client_send(client, &request);
+}
+
+static const char *
+advise_on_status(int status)
+{
+    if (status < 400)
+        return "; a hook follows no redirect, so set url to the final address";
+    if (status == 401 || status == 403)
+        return "; check the hook's secret and headers";
+    if (status == 404 || status == 405)
+        return "; check the path of the hook's url";
+    return "";
+}
+
+void
+hook_post_note_failure(struct failure_tally *failures, const struct http_client_answer *answer)
+{
+    if (answer->status != 0)
+        failure_tally_add(failures, "the endpoint answered %d%s", answer->status,
+                          advise_on_status(answer->status));
+    else
+        failure_tally_add(failures, "%s", answer->error);
 }
 
 void

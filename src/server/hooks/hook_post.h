@@ -6,6 +6,7 @@
 #define SERVER_HOOKS_HOOK_POST_H
 
 #include "core/types/types.h"
+#include "io/http_client.h"
 #include "server/hooks/hook_options.h"
 
 struct hook_post {
@@ -19,7 +20,21 @@ struct hook_post {
  * calls hook_post_fini() in either case. */
 bool hook_post_make(struct hook_post *post, const struct hook_options *o,
                     struct entry *const *messages, uint32_t count, struct wall now);
+/* Does the same for a correction or a test.  `tag` becomes part of the webhook-id, so that the
+ * endpoint does not drop the request as a repeat. */
+bool hook_post_make_extra(struct hook_post *post, const struct hook_options *o,
+                          struct entry *message, uint64_t tag);
 void hook_post_fini(struct hook_post *post);
+
+/* Begins the request, as http_client_send() does. */
+void hook_post_send(const struct hook_post *post, const struct hook_options *o,
+                    struct http_client *client,
+                    void (*on_answer)(void *ctx, const struct http_client_answer *answer),
+                    void *ctx);
+/* Describes an answer other than 2xx.  Its body is left out, because an endpoint may echo the
+ * request's secrets. */
+void hook_post_note_failure(struct failure_tally            *failures,
+                            const struct http_client_answer *answer);
 
 /* Appends the headers webhook-id, webhook-timestamp and, if there is a secret, webhook-signature.
  */

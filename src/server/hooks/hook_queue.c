@@ -54,6 +54,10 @@ void
 hook_queue_remove(struct hook_queue *q, struct hook_job *job)
 {
     list_remove(&job->link);
+    for (struct list *node = q->jobs.next; job->state.topic != 0 && node != &q->jobs;
+         node              = node->next)
+        if (JOB_OF(node)->state.topic == job->state.topic)
+            JOB_OF(node)->held_until = AT_ONCE;
     list_remove(&job->fetch_link);
     mem_free(job);
     q->count--;
@@ -70,6 +74,23 @@ hook_queue_release(struct hook_queue *q, struct hook_job *job)
 }
 
 /* ---- the next request ---- */
+
+bool
+hook_queue_hold(struct hook_queue *q, struct hook_job *job, struct hook_job *const *preceding,
+                uint32_t count, struct mono now)
+{
+    struct list *earlier = job->state.topic != 0 ? job->link.prev : &q->jobs;
+    while (earlier != &q->jobs && JOB_OF(earlier)->state.topic != job->state.topic)
+        earlier = earlier->prev;
+    if (earlier == &q->jobs)
+        return false;
+    while (count > 0)
+        if (preceding[--count] == JOB_OF(earlier))
+            return false;
+    if (job->held_until.ms == 0)
+        job->held_until = mono_after(now, HOOK_HOLD_MS);
+    return !mono_reached(now, job->held_until);
+}
 
 /* Returns whether the job has failed, and the endpoint has accepted a later request. */
 static bool
@@ -115,6 +136,7 @@ find_due_job(struct hook_queue *q, struct mono now)
     {
         struct hook_job *job = JOB_OF(node);
         struct mono      due = job->is_busy ? MONO_NEVER : due_time(q, job, has_batch);
+        due                  = mono_reached(due, job->held_until) ? due : job->held_until;
         q->wake_at           = mono_min(q->wake_at, due);
         if (!mono_reached(now, due))
             continue;

@@ -11,6 +11,10 @@
  * While the endpoint is not up, the queue releases one request at a time as a probe, at growing
  * intervals.  A batch that fails is halved until the bad message is alone.
  *
+ * The state of an alarm is *held* while the queue has an earlier state of its topic, so that "off"
+ * cannot overtake "on".  But the earlier one may be a suspect that nothing else gets past, and must
+ * not silence the alarm for ever.  So a hold ends after HOOK_HOLD_MS.
+ *
  * A job is one message that the hook has leased.  The queue does no I/O and reads no clock. */
 #ifndef SERVER_HOOKS_HOOK_QUEUE_H
 #define SERVER_HOOKS_HOOK_QUEUE_H
@@ -23,6 +27,7 @@ enum {
      * look past messages that fail. */
     HOOK_LOOKAHEAD          = 64,
     HOOK_PROBE_MS_MAX       = 30000,
+    HOOK_HOLD_MS            = 600000,
     HOOK_RETRY_AFTER_MS_MAX = 3600000,
 };
 
@@ -45,6 +50,13 @@ enum hook_result {
 
 enum hook_verdict { VERDICT_DONE, VERDICT_FAILED_ATTEMPT, VERDICT_KEEP };
 
+/* A message as the state of an alarm. */
+struct hook_state {
+    uint64_t topic; /* a hash; 0: the message is no such state */
+    uint64_t lamport;
+    bool     is_on;
+};
+
 struct hook_job {
     struct list      link;
     struct own_lease lease;
@@ -53,6 +65,9 @@ struct hook_job {
     /* The serials of its first and latest request that failed for an unknown cause; 0: none. */
     uint64_t    first_failure, last_failure;
     struct mono retry_at; /* or, before its first request, the end of its wait for a batch */
+
+    struct hook_state state;      /* zero until the first fetch */
+    struct mono       held_until; /* zero unless the job has been held */
 
     /* For hook_cache.h. */
     struct wall   published;  /* 0 until the first fetch */
@@ -92,6 +107,11 @@ void hook_queue_add(struct hook_queue *q, struct own_lease lease, struct mono no
 void hook_queue_remove(struct hook_queue *q, struct hook_job *job);
 /* Lets a busy job wait again at its old place. */
 void hook_queue_release(struct hook_queue *q, struct hook_job *job);
+
+/* Returns true if a fetched job has to be released, because an earlier state of its topic is open.
+ * The `count` jobs that precede it in its own request are no obstacle. */
+bool hook_queue_hold(struct hook_queue *q, struct hook_job *job, struct hook_job *const *preceding,
+                     uint32_t count, struct mono now);
 
 /* Picks up to `most` jobs for one further request, marks them as busy, and returns their number.
  * Returns 0 and sets `wake_at` if no request is due. */

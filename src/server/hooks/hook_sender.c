@@ -7,6 +7,7 @@
 #include "front/past.h"
 #include "io/clock.h"
 #include "io/http_client.h"
+#include "server/hooks/hook_audit.h"
 #include "server/hooks/hook_cache.h"
 #include "server/hooks/hook_post.h"
 #include "server/server_private.h"
@@ -15,9 +16,8 @@
 #include <stdlib.h>
 
 enum {
-    BATCH_BYTES_MAX  = 512 << 10, /* of a batch's messages; a larger message is sent alone */
-    ANSWER_BYTES_MAX = 256 << 10,
-    WARNING_MS       = 60000, /* the least time between two warnings of one kind */
+    BATCH_BYTES_MAX = 512 << 10, /* of a batch's messages; a larger message is sent alone */
+    WARNING_MS      = 60000,     /* the least time between two warnings of one kind */
     /* Each settlement costs a commit, and an exchange with the coordinator.  So while further
      * requests are open, accepted messages are settled together. */
     UNSETTLED_MAX = HOOK_LOOKAHEAD / 2,
@@ -41,6 +41,7 @@ struct hook_sender {
     struct own_worker          worker;
     struct hook_queue          queue;
     struct hook_cache          cache;
+    struct hook_audit         *audit;
     const char                *group; /* its name */
     struct http_client        *client;
     struct loop_timer          timer;
@@ -72,31 +73,14 @@ may_warn(const struct hook_sender *h, struct mono *allowed_at)
     return true;
 }
 
-static const char *
-advise_on_status(int status)
-{
-    if (status < 400)
-        return "; a hook follows no redirect, so set url to the final address";
-    if (status == 401 || status == 403)
-        return "; check the hook's secret and headers";
-    if (status == 404 || status == 405)
-        return "; check the path of the hook's url";
-    return "";
-}
-
-/* An outage gets one line, however long it lasts, unless the status changes.  The answer's body is
- * never shown, because an endpoint may echo the request's secrets. */
+/* An outage gets one line, however long it lasts, unless the status changes. */
 static void
 note_failure(struct hook_sender *h, const struct request *r,
              const struct http_client_answer *answer, enum hook_result result)
 {
     const char *name = h->options->section->name, *target = h->options->target;
     char        id[MARK_TEXT_BYTES];
-    if (answer->status != 0)
-        failure_tally_add(&h->failures, "the endpoint answered %d%s", answer->status,
-                          advise_on_status(answer->status));
-    else
-        failure_tally_add(&h->failures, "%s", answer->error);
+    hook_post_note_failure(&h->failures, answer);
 
     mark_text(r->job[0]->lease.mark, id);
     bool is_known = h->has_warned && h->warned_status == answer->status;
@@ -135,15 +119,23 @@ hook_report_waiting_message(struct connector_report *report, struct wall publish
         report->oldest_ms = (uint64_t)age_ms;
 }
 
+static bool
+is_paused(const struct hook_sender *h)
+{
+    return h->queue.state == ENDPOINT_GONE ||
+           !mono_reached(server_now(h->server), h->queue.quiet_until);
+}
+
 void
 hook_sender_report(const struct hook_sender *h, struct connector_report *report)
 {
-    if (h->queue.state == ENDPOINT_GONE ||
-        !mono_reached(server_now(h->server), h->queue.quiet_until))
+    if (is_paused(h))
         report->state = CONNECTOR_PAUSED;
     else
-        report->state = h->queue.state == ENDPOINT_UP ? CONNECTOR_UP : CONNECTOR_DOWN;
-    report->backlog         = h->queue.count;
+        report->state = h->queue.state == ENDPOINT_UP && !hook_audit_is_failing(h->audit)
+                            ? CONNECTOR_UP
+                            : CONNECTOR_DOWN;
+    report->backlog         = h->queue.count + hook_audit_backlog(h->audit);
     report->sent            = h->accepted;
     report->dead            = h->dead;
     report->failures        = h->failures.count;
@@ -163,6 +155,7 @@ settle_job(struct hook_sender *h, struct hook_job *job, struct group_ending how)
     const char *name = h->options->section->name;
     if (how.end == GROUP_FAILED && job->lease.attempt >= h->options->attempts) {
         h->dead++;
+        hook_audit_on_dead(h->audit, job->state);
         if (may_warn(h, &h->dead_warning_at))
             tracef(TRACE_WARN, "hook %s: a message goes to $dead/%s/, because %s", name, h->group,
                    how.reason);
@@ -202,8 +195,10 @@ static void
 accept_jobs(struct hook_sender *h, const struct request *r)
 {
     h->accepted += r->count;
-    for (uint32_t i = 0; i < r->count; i++)
+    for (uint32_t i = 0; i < r->count; i++) {
+        hook_audit_on_accepted(h->audit, r->job[i]->state);
         finish_job(h, r->job[i]);
+    }
     if (r->count > 1)
         settle_accepted(h);
 }
@@ -290,7 +285,8 @@ on_fetched(void *ctx, struct mark mark, const struct entry *e)
     struct entry        shaped      = e ? *e : (struct entry){0};
     bool                is_unwanted = e && !hook_options_shape(h->options, &shaped, &h->failures);
     shaped.body.n                   = is_unwanted ? 0 : shaped.body.n;
-    hook_cache_on_fetched(&h->cache, mark, e ? &shaped : NULL, is_unwanted);
+    hook_cache_on_fetched(&h->cache, mark, e ? &shaped : NULL, is_unwanted,
+                          e ? hook_state_of(e) : (struct hook_state){0});
 }
 
 static void
@@ -354,6 +350,8 @@ trim_request(struct hook_sender *h, struct request *r, uint32_t most)
             settle_job(h, job, (struct group_ending){.end = GROUP_DONE});
         } else if (job->is_unwanted) {
             finish_job(h, job);
+        } else if (hook_queue_hold(&h->queue, job, r->job, kept, server_now(h->server))) {
+            hook_queue_release(&h->queue, job);
         } else {
             r->job[kept++] = job;
             bytes += hook_cache_size_of(e);
@@ -371,23 +369,11 @@ send_request(struct hook_sender *h, struct request *r)
     for (uint32_t i = 0; i < r->count; i++)
         messages[i] = r->job[i]->message;
     if (hook_post_make(&post, h->options, messages, r->count, wall_now())) {
-        const struct http_client_request request = {
-            .url              = (const char *)buf_str(&post.url).p,
-            .method           = h->options->method,
-            .headers          = buf_str(&post.headers),
-            .body             = buf_str(&post.body),
-            .ca_file          = h->options->ca_file,
-            .authorities      = h->options->authorities,
-            .timeout_ms       = (uint32_t)h->options->timeout_ms,
-            .answer_bytes_max = ANSWER_BYTES_MAX,
-            .on_answer        = on_answer,
-            .ctx              = r,
-        };
         for (uint32_t i = 0; i < r->count; i++)
             hook_cache_drop(&h->cache, r->job[i]);
         list_remove(&r->link);
         list_push_back(&h->sent, &r->link);
-        http_client_send(h->client, &request);
+        hook_post_send(&post, h->options, h->client, on_answer, r);
     } else { /* never a batch, whose URL has no placeholders */
         settle_job(
             h, r->job[0],
@@ -415,6 +401,7 @@ void
 hook_sender_turn(struct hook_sender *h, enum hook_duty duty)
 {
     struct hook_queue *q = &h->queue;
+    hook_audit_turn(h->audit, duty == DUTY_GIVE_UP || !is_paused(h));
     if (duty == DUTY_GIVE_UP && !list_is_empty(&h->cache.fetching))
         own_worker_cancel_fetches(&h->worker);
     LIST_EACH(node, &h->fetching)
@@ -462,6 +449,7 @@ hook_sender_new(struct server *s, const char *group, const struct hook_options *
                                                 .on_deletion = on_deletion,
                                                 .ctx         = h};
     own_worker_add(s, &h->worker);
+    h->audit = hook_audit_new((struct hook_audit_owner){&h->worker, &h->options, &h->failures});
     hook_queue_init(&h->queue);
     hook_cache_init(&h->cache, &h->queue, &h->worker);
     list_init(&h->fetching);
@@ -496,6 +484,7 @@ void
 hook_sender_free(struct hook_sender *h)
 {
     http_client_free(h->client);
+    hook_audit_free(h->audit);
     settle_accepted(h);
     own_worker_remove(&h->worker);
     loop_timer_stop(h->server->loop, &h->timer);

@@ -1,7 +1,7 @@
 /* hook_sender.h - the worker of a hook's group, which posts the messages and settles them.
  *
  * hook_queue.h chooses the messages of a request and judges its answer, hook_cache.h fetches them
- * from the log, and hook_post.h makes the bytes. */
+ * from the log, and hook_post.h makes the bytes.  hook_audit.h corrects the states of alarms. */
 #ifndef SERVER_HOOKS_HOOK_SENDER_H
 #define SERVER_HOOKS_HOOK_SENDER_H
 

@@ -22,6 +22,7 @@ static const char *const prefix_of[SECTION_RECORD_KINDS] = {
     [SECTION_BROKER]    = SECTION_RECORDS "broker/",
     [SECTION_BRIDGE]    = SECTION_RECORDS "bridge/",
     [SECTION_CLUSTER]   = SECTION_RECORDS "cluster/",
+    [SECTION_POSTED]    = SECTION_RECORDS "posted/",
     [SECTION_START]     = SECTION_RECORDS "start/",
     [SECTION_RULES]     = SECTION_RECORDS "rules/",
     [SECTION_CROSSED]   = SECTION_RECORDS "crossed/",
@@ -198,6 +199,7 @@ sections_on_record(struct server *s, const struct record *stored)
             s->sections->on_automaton(s);
         break;
     case SECTION_CLUSTER:
+    case SECTION_POSTED:
     case SECTION_RULES:
     case SECTION_CROSSED:
     case SECTION_RECORD_KINDS:

@@ -9,6 +9,7 @@
  *     section/rules/HASH     the part of that position that names rules beyond the first 64
  *     section/crossed/HASH   the retained messages that a bridge has brought (bridge/crossings.h)
  *     section/automaton/HASH an alarm or republish section exists (automation/automation.h)
+ *     section/posted/HASH    the states of alarms that a broker has posted (hooks/hook_audit.h)
  *     section/start/HASH     where a section begins at a broker that is behind (start.h)
  *     section/cluster/ID     a random id of this cluster (front/cluster_id.h)
  *
@@ -32,6 +33,7 @@ enum section_record_kind {
     SECTION_BRIDGE,
     SECTION_CLUSTER,
     SECTION_START,
+    SECTION_POSTED,
     SECTION_RULES,
     SECTION_CROSSED,
     SECTION_AUTOMATON,

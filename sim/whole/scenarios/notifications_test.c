@@ -1,0 +1,181 @@
+/* The last state that a hook posts for an alarm has to be the present one. */
+#include "sim/whole/scenarios/kit.h"
+#include "sim/whole/web.h"
+
+enum { MINUTE_MS = 60000, TAKEOVER_MS = 15000 };
+
+#define PHONE "[hook \"phone\"]\ntopic = $alarms/#\nurl = http://web/\nbody = text('state')\n"
+
+static const char *heard = ""; /* the states that the endpoint has accepted */
+static uint32_t    off_failures;
+static int         failure_status = 502;
+static uint32_t    shut_out; /* a bit for each broker whose requests fail */
+
+/* Fails the next `off_failures` requests that contain "off". */
+static struct web_answer
+serve(const struct web_request *r)
+{
+    bool fails = off_failures > 0 && str_holds(r->body, STR("off"));
+    off_failures -= fails;
+    if (fails || shut_out >> r->broker & 1)
+        return (struct web_answer){.status = failure_status, .delay_ms = 500};
+    for (struct str rest = r->body; rest.n > 0;) {
+        struct str line = str_cut(rest, 0, str_index(rest, '\n'));
+        heard           = text_of("%s%s%.*s", heard, *heard != '\0' ? " " : "", STR_ARG(line));
+        rest            = str_cut(rest, line.n + 1, rest.n);
+    }
+    return (struct web_answer){.status = 200, .delay_ms = 5};
+}
+
+static void
+start_with_phone(uint32_t brokers, const char *options)
+{
+    open_cluster(brokers, false);
+    web_set_handler(serve);
+    machine_set_sections(
+        ALL_BROKERS,
+        text_of("[alarm \"leak\"]\ntopic = water\nwhen = value() > 0\n" PHONE "%s\n", options));
+    start_cluster(brokers);
+    world_run_for(5000);
+}
+
+/* Publishes each digit as a reading. */
+static void
+measure(uint32_t broker, const char *digits)
+{
+    for (; *digits != '\0'; digits++) {
+        expect_http(201, broker, "POST /topics/water", text_of("%c", *digits));
+        world_run_for(100);
+    }
+}
+
+#define expect_heard(states) (world_run_for(MINUTE_MS), expect_text(heard, states))
+
+/* ---- the endpoint fails ---- */
+
+SCENARIO(no_state_overtakes_one_that_has_failed)
+{
+    start_with_phone(1, "parallel = 4");
+    off_failures = 7;
+    measure(A, "10101");
+    expect_heard("on off on off on");
+}
+
+SCENARIO(batches_keep_the_order_of_states)
+{
+    start_with_phone(1, "wait = 2s");
+    off_failures = 3;
+    measure(A, "10101");
+    expect_heard("on off on off on");
+}
+
+SCENARIO(other_topics_of_the_same_hook_still_overtake)
+{
+    start_with_phone(1, "topic = lamp");
+    off_failures = 1;
+    expect_http(201, A, "POST /topics/lamp", "{\"state\":\"off\"}");
+    expect_http(201, A, "POST /topics/lamp", "{\"state\":\"on\"}");
+    expect_heard("on off");
+}
+
+SCENARIO(the_present_state_follows_a_late_attempt)
+{
+    start_with_phone(1, "retry = 20s");
+    failure_status = 400;
+    off_failures   = 1;
+    measure(A, "101");
+    expect_heard("on on off on");
+}
+
+SCENARIO(a_state_that_always_fails_does_not_silence_its_alarm)
+{
+    start_with_phone(1, "attempts = 1");
+    off_failures = UINT32_MAX;
+    measure(A, "101");
+    world_run_for(UINT64_C(10) * MINUTE_MS);
+    expect_heard("on on");
+}
+
+SCENARIO(a_dead_letter_is_not_posted_as_a_correction)
+{
+    start_with_phone(1, "attempts = 1");
+    failure_status = 400;
+    off_failures   = 1;
+    measure(A, "10");
+    expect_heard("on");
+}
+
+/* ---- each side of a cut runs the hook ---- */
+
+/* Both sides post a backlog from before the cut.  The `late` side does so when the other one has
+ * posted a newer state. */
+static void
+post_backlog_late(uint32_t late)
+{
+    start_with_phone(2, "");
+    shut_out = 1 << A | 1 << B;
+    measure(A, "10");
+    net_isolate(1 << B);
+    shut_out = 1u << late;
+    world_run_for(TAKEOVER_MS);
+    measure(B - late, "1");
+    expect_heard("on off on");
+    shut_out = 0;
+    heard    = "";
+    expect_heard("on off");
+    /* The late side's alarm could otherwise publish "on" once more, when it gets the reading. */
+    machine_set_sections(late, PHONE);
+    machine_reload(late);
+    world_run_for(1000);
+}
+
+SCENARIO(the_runner_corrects_its_last_word_after_a_cut)
+{
+    post_backlog_late(A);
+    net_heal_all();
+    expect_heard("on off on");
+}
+
+SCENARIO(a_broker_that_gives_the_hook_up_corrects_its_last_word)
+{
+    post_backlog_late(B);
+    net_heal_all();
+    expect_heard("on off on");
+}
+
+SCENARIO(a_correction_survives_a_crash_and_an_outage)
+{
+    start_with_phone(2, "");
+    net_isolate(1 << B);
+    world_run_for(TAKEOVER_MS);
+    measure(A, "00000000000000000000000000000000000000001"); /* for a higher Lamport time */
+    measure(B, "10");
+    expect_heard("on on off");
+    machine_kill(B);
+    shut_out = 1 << B;
+    net_heal_all();
+    start_broker(B);
+    world_run_for(MINUTE_MS);
+    shut_out = 0;
+    expect_heard("on on off on");
+    expect_text(query(A, "SELECT key FROM records WHERE key LIKE 'section/posted/%%' AND "
+                         "length(body) > 0"),
+                "");
+}
+
+SCENARIO(a_change_of_the_runner_repeats_nothing)
+{
+    start_with_phone(2, "");
+    for (uint32_t broker = A; broker <= B; broker++) {
+        measure(broker, "1");
+        world_run_for(3000);
+        stop_broker(broker);
+        measure(B - broker, "0");
+        world_run_for(3000);
+        start_broker(broker);
+        world_run_for(TAKEOVER_MS);
+    }
+    expect_heard("on off on off");
+}
+
+SCENARIOS_MAIN

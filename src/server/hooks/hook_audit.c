@@ -1,0 +1,417 @@
+#include "server/hooks/hook_audit.h"
+
+#include "base/blob.h"
+#include "base/digits.h"
+#include "base/hash.h"
+#include "base/mem.h"
+#include "base/text.h"
+#include "core/topics/alarm_topic.h"
+#include "core/types/page.h"
+#include "core/types/vector.h"
+#include "front/alarm_state.h"
+#include "front/deletions.h"
+#include "front/past.h"
+#include "front/take.h"
+#include "io/entropy.h"
+#include "server/core_access.h"
+#include "server/dispatch/dispatch.h"
+#include "server/hooks/hook_post.h"
+#include "server/sections/sections.h"
+#include "server/server_private.h"
+
+enum {
+    ROUND_MS = 2000,
+    /* Within this time, a broker notices a cut, and gets the records of a peer that is back. */
+    DOUBT_MS = 10000,
+    /* Beyond these limits, the oldest notes are left out. */
+    NOTES_MAX       = 100000,
+    SAVED_NOTES_MAX = 2000,
+};
+
+struct note {
+    struct list       link; /* in `notes` */
+    struct hook_state state;
+    struct mono       accepted_at;
+    /* Right after a cut, the group may hand out a state that the other side has posted already.  An
+     * endpoint that drops repeats by their ids then still has the previous one. */
+    bool may_be_dropped;
+    /* While the note needs a correction: the present state, and the place in `wrong`. */
+    struct page *present;
+    struct list  wrong_link;
+};
+
+/* A scan outlives its audit if the store's thread is still reading for the scan. */
+struct scan {
+    struct newest_scan newest; /* first, so that the callback finds the struct */
+    struct filters    *filters;
+    struct hook_audit *audit;
+    struct mono        began;
+};
+
+struct hook_audit {
+    struct server          *server;
+    struct hook_audit_owner owner;
+    struct map              by_topic;
+    struct list             notes, wrong; /* the oldest first */
+    uint64_t                record_id;    /* 0 until the record has been read */
+    struct loop_timer       timer;
+    struct scan            *scan;
+
+    /* The cluster as it was last observed. */
+    uint64_t      reach; /* changes with the links, and with the set of reachable processes */
+    struct vector announced;
+    struct mono   changed_at, healing_until;
+    bool          is_apart;
+
+    struct http_client *client;
+    struct hook_state   sending; /* the open correction; its topic is 0 if there is none */
+    uint64_t            salt, retry_ms;
+    struct mono         retry_at;
+};
+
+#define NOTE_OF(node) LIST_OF(node, struct note, link)
+
+struct hook_state
+hook_state_of(const struct entry *e)
+{
+    bool is_on = alarm_state_is_on(e->body);
+    if (!str_starts(e->topic, STR(ALARM_TOPICS)) || !headers_have_retain(e->headers) ||
+        !(is_on || str_starts(e->body, STR(ALARM_STATE_OFF))))
+        return (struct hook_state){0};
+    return (struct hook_state){hash64(e->topic) | 1, e->lamport, is_on};
+}
+
+/* ---- the cluster ---- */
+
+static void
+note_change(struct hook_audit *a)
+{
+    a->changed_at = server_now(a->server);
+    if (a->is_apart || !mono_reached(a->changed_at, a->healing_until))
+        a->healing_until = mono_after(a->changed_at, DOUBT_MS);
+}
+
+static void
+observe_members(struct hook_audit *a)
+{
+    uint64_t            reach    = server_link_ups(a->server);
+    bool                is_apart = false;
+    struct cluster_view view;
+    server_cluster(a->server, &view);
+    for (const struct cluster_member *m = view.member; m < view.member + view.member_count; m++) {
+        is_apart |= !m->reachable && !m->away;
+        reach += m->reachable && !m->self ? m->nonce : 0;
+    }
+    if (reach != a->reach)
+        note_change(a);
+    a->reach    = reach;
+    a->is_apart = is_apart;
+}
+
+/* A log that lacks what the peers had a round ago may also lack the present states. */
+static void
+observe_log(struct hook_audit *a)
+{
+    if (!vector_covers(server_visible_vector(a->server), &a->announced))
+        note_change(a);
+    CHECK(vector_copy(&a->announced, server_latest_vector(a->server)) == ERR_OK);
+}
+
+/* ---- notes ---- */
+
+static void
+cancel_correction(struct note *n)
+{
+    page_drop(n->present);
+    n->present = NULL;
+    list_remove(&n->wrong_link);
+}
+
+static void
+drop_note(struct hook_audit *a, struct note *n)
+{
+    cancel_correction(n);
+    list_remove(&n->link);
+    map_remove(&a->by_topic, n->state.topic, n);
+    mem_free(n);
+}
+
+static void
+set_note(struct hook_audit *a, struct hook_state state, bool may_be_dropped)
+{
+    struct note *n = map_get(&a->by_topic, state.topic);
+    if (n || a->by_topic.count == NOTES_MAX)
+        drop_note(a, n ? n : NOTE_OF(a->notes.next));
+    n  = mem_new(sizeof *n);
+    *n = (struct note){
+        .state = state, .accepted_at = server_now(a->server), .may_be_dropped = may_be_dropped};
+    list_init(&n->wrong_link);
+    list_push_back(&a->notes, &n->link);
+    map_add(&a->by_topic, state.topic, n);
+    if (a->timer.slot == 0)
+        server_timer(a->server, &a->timer, mono_after(n->accepted_at, ROUND_MS));
+}
+
+void
+hook_audit_on_accepted(struct hook_audit *a, struct hook_state state)
+{
+    if (state.topic == 0 || !server_broker(a->server)) /* only the embedded engine has alarms */
+        return;
+    const struct note *n       = map_get(&a->by_topic, state.topic);
+    bool               is_news = n && (n->may_be_dropped || n->state.is_on != state.is_on);
+    observe_members(a);
+    set_note(a, state, is_news && !mono_reached(server_now(a->server), a->healing_until));
+}
+
+void
+hook_audit_on_dead(struct hook_audit *a, struct hook_state state)
+{
+    struct note *n = map_get(&a->by_topic, state.topic);
+    if (n && n->state.lamport <= state.lamport)
+        drop_note(a, n);
+}
+
+/* A line of the record has the topic's hash, a sign, and the Lamport time.  The sign is '+' for
+ * "on", '-' for "off", and '?' if the endpoint may have either. */
+static void
+save_notes(struct hook_audit *a)
+{
+    struct buf body  = {0};
+    uint32_t   count = 0;
+    for (struct list *node = a->notes.prev; node != &a->notes && count++ < SAVED_NOTES_MAX;
+         node              = node->prev) {
+        const struct hook_state *state = &NOTE_OF(node)->state;
+        buf_sayf(&body, "%016llx%c%llu\n", (unsigned long long)state->topic,
+                 NOTE_OF(node)->may_be_dropped ? '?'
+                 : state->is_on                ? '+'
+                                               : '-',
+                 (unsigned long long)state->lamport);
+    }
+    sections_put(a->server, SECTION_POSTED, a->record_id, body.n > 0 ? buf_str(&body) : STR(""),
+                 true);
+    buf_fini(&body);
+}
+
+/* In a healthy cluster, notes cost no write. */
+static void
+save_notes_if_needed(struct hook_audit *a)
+{
+    if (a->record_id != 0 && (a->is_apart || !list_is_empty(&a->wrong) ||
+                              sections_get(a->server, SECTION_POSTED, a->record_id).n > 0))
+        save_notes(a);
+}
+
+static void
+load_notes(struct hook_audit *a)
+{
+    a->record_id    = (a->owner.worker->group ^ sections_own_id(a->server)) | 1;
+    struct str rest = sections_get(a->server, SECTION_POSTED, a->record_id), line;
+    while (text_next_line(&rest, &line)) {
+        struct hook_state state;
+        if (line.n <= DIGITS_HEX64 || !digits_read_hex64(line.p, &state.topic) ||
+            !str_to_u64(str_cut(line, DIGITS_HEX64 + 1, line.n), &state.lamport))
+            continue;
+        state.is_on = line.p[DIGITS_HEX64] == '+';
+        set_note(a, state, line.p[DIGITS_HEX64] == '?');
+    }
+}
+
+/* ---- corrections ---- */
+
+static void
+on_answer(void *ctx, const struct http_client_answer *answer)
+{
+    struct hook_audit         *a     = ctx;
+    const struct hook_options *o     = *a->owner.options;
+    struct hook_state          state = a->sending;
+    a->sending.topic                 = 0;
+    if (answer->status / 100 == 2) {
+        a->retry_ms = 0;
+        set_note(a, state, false);
+        return;
+    }
+    hook_post_note_failure(a->owner.failures, answer);
+    if (hook_options_is_rejection(o, answer->status) || answer->status == 410)
+        hook_audit_on_dead(a, state);
+    uint64_t own_ms   = a->retry_ms > 0 ? 2 * a->retry_ms : o->retry_ms;
+    uint64_t asked_ms = answer->retry_after_ms < HOOK_RETRY_AFTER_MS_MAX ? answer->retry_after_ms
+                                                                         : HOOK_RETRY_AFTER_MS_MAX;
+    a->retry_ms       = own_ms < HOOK_PROBE_MS_MAX ? own_ms : HOOK_PROBE_MS_MAX;
+    a->retry_at =
+        mono_after(server_now(a->server), asked_ms > a->retry_ms ? asked_ms : a->retry_ms);
+}
+
+/* The note moves to the end of `wrong`, so that a correction that fails holds up no other. */
+static void
+send_correction(struct hook_audit *a, struct note *n)
+{
+    const struct hook_options *o     = *a->owner.options;
+    struct entry               e     = *n->present->entry;
+    struct hook_state          state = hook_state_of(&e);
+    struct hook_post           post  = {0};
+    if (!server_is_deleted(a->server, &e) && hook_options_shape(o, &e, a->owner.failures) &&
+        hook_post_make_extra(&post, o, &e, a->salt + n->accepted_at.ms)) {
+        a->sending = state;
+        list_remove(&n->wrong_link);
+        list_push_back(&a->wrong, &n->wrong_link);
+        hook_post_send(&post, o, a->client, on_answer, a);
+    } else {
+        drop_note(a, n);
+    }
+    hook_post_fini(&post);
+}
+
+uint64_t
+hook_audit_backlog(const struct hook_audit *a)
+{
+    uint64_t count = 0;
+    LIST_EACH(node, &a->wrong)
+    {
+        count++;
+    }
+    return count;
+}
+
+bool
+hook_audit_is_failing(const struct hook_audit *a)
+{
+    return a->retry_ms > 0 && !list_is_empty(&a->wrong);
+}
+
+/* ---- rounds ---- */
+
+/* Returns true if a note has taken the page over.  A note that is younger than the scan may also be
+ * younger than the state that the scan has read. */
+static bool
+compare_with_note(struct hook_audit *a, struct page *page)
+{
+    const struct group *g = groups_find_by_id(server_groups(a->server), a->owner.worker->group);
+    struct hook_state   present = hook_state_of(page->entry);
+    struct note        *n       = map_get(&a->by_topic, present.topic);
+    if (!n || mono_reached(n->accepted_at, a->scan->began))
+        return false;
+    if ((present.is_on == n->state.is_on && !n->may_be_dropped) ||
+        present.lamport < n->state.lamport || !g || !group_is_done(g, page->entry->mark)) {
+        cancel_correction(n);
+        return false;
+    }
+    if (!n->present)
+        list_push_back(&a->wrong, &n->wrong_link);
+    page_drop(n->present);
+    n->present = page;
+    return true;
+}
+
+/* Returns whether the note has been compared for long enough, as the cluster is now. */
+static bool
+is_beyond_doubt(const struct hook_audit *a, const struct note *n, struct mono now)
+{
+    if (n->present || mono_reached(n->accepted_at, now))
+        return false;
+    return !server_has_others(a->server) || (mono_since(now, n->accepted_at) >= DOUBT_MS &&
+                                             mono_since(now, a->changed_at) >= DOUBT_MS);
+}
+
+static void
+end_round(struct hook_audit *a)
+{
+    LIST_EACH(node, &a->notes)
+    {
+        if (!a->is_apart && is_beyond_doubt(a, NOTE_OF(node), a->scan->began))
+            drop_note(a, NOTE_OF(node));
+    }
+    save_notes_if_needed(a);
+}
+
+static void
+on_piece_read(struct newest_scan *newest)
+{
+    struct scan       *scan      = (struct scan *)newest;
+    struct hook_audit *a         = scan->audit;
+    bool               is_wanted = a && server_stop_phase(a->server) == STOP_NONE;
+    for (uint32_t i = 0; i < newest->count; i++)
+        if (!is_wanted || !compare_with_note(a, newest->page[i]))
+            page_drop(newest->page[i]);
+    if (is_wanted && newest->err == ERR_MORE) {
+        server_scan_newest(a->server, newest);
+        return;
+    }
+    if (is_wanted && newest->err == ERR_OK)
+        end_round(a);
+    if (a)
+        a->scan = NULL;
+    blob_drop(scan->filters);
+    mem_free(scan);
+}
+
+static void
+begin_round(void *ctx)
+{
+    struct hook_audit *a      = ctx;
+    struct mono        now    = server_now(a->server);
+    const struct str   states = STR(ALARM_TOPICS "#");
+    if (server_stop_phase(a->server) != STOP_NONE)
+        return;
+    observe_members(a);
+    observe_log(a);
+    save_notes_if_needed(a);
+    if (list_is_empty(&a->notes))
+        return;
+    server_timer(a->server, &a->timer, mono_after(now, ROUND_MS));
+    bool awaits_peer =
+        a->is_apart && list_is_empty(&a->wrong) && is_beyond_doubt(a, NOTE_OF(a->notes.prev), now);
+    if (a->scan || mono_since(now, a->changed_at) < ROUND_MS || awaits_peer)
+        return;
+    struct filters *filters = filters_new(&states, 1);
+    a->scan                 = mem_new(sizeof *a->scan);
+    *a->scan = (struct scan){{.filters = filters, .done = on_piece_read}, filters, a, now};
+    server_scan_newest(a->server, &a->scan->newest);
+}
+
+void
+hook_audit_turn(struct hook_audit *a, bool may_send)
+{
+    if (server_stop_phase(a->server) != STOP_NONE) {
+        save_notes_if_needed(a);
+        return;
+    }
+    if (a->record_id == 0 && server_broker(a->server) && sections_are_loaded(a->server))
+        load_notes(a);
+    while (!list_is_empty(&a->wrong) && may_send && a->sending.topic == 0 &&
+           mono_reached(server_now(a->server), a->retry_at))
+        send_correction(a, LIST_OF(a->wrong.next, struct note, wrong_link));
+}
+
+/* ---- beginning and end ---- */
+
+struct hook_audit *
+hook_audit_new(struct hook_audit_owner owner)
+{
+    struct hook_audit *a = mem_new(sizeof *a);
+    a->server            = owner.worker->server;
+    a->owner             = owner;
+    a->client            = http_client_new(a->server->loop);
+    a->salt              = entropy_u64();
+    a->timer             = (struct loop_timer){.fire = begin_round, .ctx = a};
+    list_init(&a->notes);
+    list_init(&a->wrong);
+    return a;
+}
+
+void
+hook_audit_free(struct hook_audit *a)
+{
+    LIST_EACH(node, &a->notes)
+    {
+        drop_note(a, NOTE_OF(node));
+    }
+    if (server_stop_phase(a->server) == STOP_NONE) /* the hook has been removed */
+        save_notes_if_needed(a);
+    if (a->scan)
+        a->scan->audit = NULL;
+    http_client_free(a->client);
+    loop_timer_stop(a->server->loop, &a->timer);
+    vector_fini(&a->announced);
+    map_fini(&a->by_topic);
+    mem_free(a);
+}
