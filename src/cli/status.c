@@ -285,26 +285,65 @@ static const struct table_column connector_column[] = {
     {.key = "dead", .title = "DEAD", .right = true},
 };
 
-/* Prints the table of bridges and hooks, and below it the last error of each. */
+static void
+put_section(const char *title, const struct view *one)
+{
+    printf("%-13s", title);
+    put("%.*s", view_get(one, "kind"));
+    put(" %.*s", view_get(one, "name"));
+}
+
+/* Prints what the table does not say about a section. */
+static void
+put_details(const struct view *one, bool is_elsewhere)
+{
+    const struct json_value *error      = view_get(one, "last_error");
+    const struct json_value *value_time = view_get(one, "last_value_time");
+    if (is_elsewhere) {
+        put_section("elsewhere", one);
+        put(" is %.*s", view_get(one, "state"));
+        put(" at %.*s", view_get(one, "broker"));
+        put(", with a backlog of %.*s\n", view_get(one, "backlog"));
+    }
+    if (view_get(one, "watched_topics")) {
+        put_section("watching", one);
+        put(str_eq(view_get(one, "watched_topics")->raw, STR("1")) ? ": %.*s topic"
+                                                                   : ": %.*s topics",
+            view_get(one, "watched_topics"));
+        if (value_time && value_time->kind == JSON_KIND_STRING)
+            put("; its condition last had a value at %.*s\n", value_time);
+        else
+            printf("; its condition has not had a value\n");
+    }
+    if (error && error->kind == JSON_KIND_STRING) {
+        put_section("last error", one);
+        put(" at %.*s", view_get(one, "last_error_time"));
+        put(": %.*s\n", error);
+    }
+}
+
+/* Prints the table of this broker's sections, the details of all, and how the brokers differ. */
 static void
 put_connectors(const struct view *all)
 {
     struct json_value item;
-    struct view       one;
+    struct view       one, runner;
     struct str        rest = view_items(view_get(all, "connectors"));
-    if (!view_get(all, "connectors"))
-        return;
-    table_print(rest, connector_column, sizeof connector_column / sizeof *connector_column);
+    if (view_get(all, "connectors"))
+        table_print(rest, connector_column, sizeof connector_column / sizeof *connector_column);
     while (view_next(&rest, &item) && view_open(&one, item.raw)) {
-        const struct json_value *error = view_get(&one, "last_error");
-        if (!error || error->kind != JSON_KIND_STRING)
-            continue;
-        put("last error   %.*s", view_get(&one, "kind"));
-        put(" %.*s", view_get(&one, "name"));
-        put(" at %.*s", view_get(&one, "last_error_time"));
-        put(": %.*s\n", error);
+        put_details(&one, false);
+        if (view_get(&one, "runner") && view_open(&runner, view_get(&one, "runner")->raw))
+            put_details(&runner, true);
     }
-    putchar('\n');
+    rest = view_items(view_get(all, "remote_connectors"));
+    while (view_next(&rest, &item) && view_open(&one, item.raw))
+        put_details(&one, true);
+    rest = view_items(view_get(all, "differences"));
+    while (view_next(&rest, &item) && view_open(&one, item.raw))
+        put("difference   %.*s\n", view_get(&one, "text"));
+    if (view_get(all, "connectors") || view_get(all, "differences"))
+        putchar('\n');
 }
 
 /* How many there are.  A broker that knows no `limit` has sent them all. */

@@ -7,6 +7,7 @@
 #ifndef FRONT_CONNECTORS_H
 #define FRONT_CONNECTORS_H
 
+#include "base/buf.h"
 #include "base/instant.h"
 #include "base/list.h"
 #include "base/str.h"
@@ -38,6 +39,10 @@ struct connector_report {
     uint64_t             alarms_on;  /* the topics for which an alarm is on */
     const char          *last_error; /* NULL or "" if there was none; it stays after a recovery */
     struct wall          last_error_time;
+
+    /* Only for alarms. */
+    uint64_t    watched_topics;
+    struct wall last_value_time; /* 0: the condition has not had a value */
 };
 
 struct connector {
@@ -55,6 +60,11 @@ void server_remove_connector(struct connector *connector);
  * last one. */
 bool server_next_connector(const struct server *s, const struct connector **at,
                            struct connector_report *report);
+
+/* Appends the report as a JSON object.  `runner` is such an object of another broker, or empty. */
+void connector_render(struct buf *out, const struct connector_report *r, struct str runner);
+/* Appends the keys of GET /cluster about the sections of this broker and of the others. */
+void server_render_connectors(const struct server *s, struct buf *out);
 
 static inline const char *
 connector_state_name(enum connector_state state)

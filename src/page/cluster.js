@@ -1,7 +1,7 @@
 // Watches the cluster in every view: its state is in the header, and its members are where the page continues if this broker fails.
 
 import {askJson, events, isHome, isLost, knows, learnRights, nameOf, rights} from "./broker.js";
-import {isFailing} from "./connectors.js";
+import {conflictsOf, connectorsOf, isFailing} from "./connectors.js";
 import {count, duration, find, many, repeat} from "./words.js";
 
 const LOOK_MS = 2000;
@@ -30,8 +30,9 @@ export function judgeBrokers(c) {
 }
 
 function judge(c) {
-  const verdict = judgeBrokers(c), failing = c.connectors?.find(isFailing);
-  return failing && verdict[0] !== "bad" ? ["warn", `The ${failing.kind} “${failing.name}” is ${failing.state}`] : verdict;
+  const verdict = judgeBrokers(c), failing = connectorsOf(c).find(isFailing);
+  if (failing && verdict[0] !== "bad") return ["warn", `The ${failing.kind} “${failing.name}” is ${failing.state}${failing.place}`];
+  return verdict[0] === "" && conflictsOf(c).length > 0 ? ["warn", "The brokers’ configurations differ"] : verdict;
 }
 
 function say(kind, words) {

@@ -5,7 +5,7 @@ import {Board} from "./board.js";
 import {listBoards, ownBoard} from "./board_store.js";
 import {askJson, events, nameOf, mayList, rights} from "./broker.js";
 import {cluster, judgeBrokers} from "./cluster.js";
-import {isFailing} from "./connectors.js";
+import {conflictsOf, connectorsOf, isFailing} from "./connectors.js";
 import {findByTopics, findLost, findRefused, readClients} from "./devices.js";
 import {readRates} from "./disk.js";
 import {Picture} from "./picture.js";
@@ -72,7 +72,7 @@ async function checkAlarms(signal) {
     found.push(...page.alarms);
     from = page.next;
   }
-  const hasSections = cluster?.connectors?.some(one => one.kind === "alarm") ?? true;
+  const hasSections = !cluster?.connectors || connectorsOf(cluster).some(one => one.kind === "alarm");
   alarms.set(checkAlarms, found.map(({alarm, topic, message, since}) => ({name: String(message || topic), time: String(since), href: hashOf("topic", String(topic).toWellFormed()),
     detail: `“${alarm}” has been on for ${age(since)}${String(message).includes(topic) ? "" : `: ${topic}`}`})), hasSections ? "No alarm is on." : "No alarm is set up. A section [alarm] in the configuration file adds one.");
 }
@@ -104,13 +104,14 @@ function checkCluster() {
   find("cluster").hidden = !(cluster?.members.length > 1);
   if (!cluster) return;
   unanswered.delete(checkCluster);
-  const sections = cluster.connectors ?? [], [kind, words] = judgeBrokers(cluster), href = "#system";
+  const sections = connectorsOf(cluster), [kind, words] = judgeBrokers(cluster), href = "#system";
   const links = sections.filter(one => one.kind === "bridge" || one.kind === "hook");
-  connectors.set(checkCluster, sections.filter(isFailing).map(one => ({name: `The ${one.kind} “${one.name}” is ${one.state}`, href,
+  connectors.set(checkCluster, sections.filter(isFailing).map(one => ({name: `The ${one.kind} “${one.name}” is ${one.state}${one.place}`, href,
     detail: `${many(one.backlog, "message")} waiting${one.last_error ? `: ${one.last_error}` : ""}`})),
   links.length > 0 ? "" : "No bridge or hook is set up.", links.map(one => ({name: `${one.kind} ${one.name}`, detail: one.state, href})));
   const finding = {name: words, detail: `${nameOf(cluster.self)}, version ${cluster.version}`, href};
   brokers.set(checkCluster, [...kind ? [finding] : [],
+    ...conflictsOf(cluster).map(one => ({name: "The brokers’ configurations differ", detail: one.text, href})),
     ...cluster.refused_reload ? [{name: "The new configuration was refused", detail: cluster.refused_reload.problem, href}] : [],
     ...cluster.statistics?.warning ? [{name: "The statistics need attention", detail: cluster.statistics.warning, href}] : [],
     ...cluster.statistics?.problem ? [{name: "The statistics are paused", detail: cluster.statistics.problem, href}] : []], "", [finding]);

@@ -55,7 +55,7 @@ find("sizes-go").addEventListener("click", async ({target}) => {
   }
   target.disabled = false;
 });
-events.addEventListener("cluster", () => showConnectors(cluster?.connectors ?? []));
+events.addEventListener("cluster", () => showConnectors(cluster));
 
 export function show() {
   hide();

@@ -10,6 +10,7 @@
 #include "server/config/config_list.h"
 #include "server/config/config_marker.h"
 #include "server/config/config_reload.h"
+#include "server/sections/announcements.h"
 #include "server/sections/runner.h"
 #include "server/server_private.h"
 #include "server/statistics/statistician.h"
@@ -66,6 +67,7 @@ adopt_options(struct server *s, struct config_list *before, const struct config 
         tracef(TRACE_WARN, "restart the broker to change %.*s", STR_ARG(buf_str(&pending)));
     buf_fini(&pending);
     statistician_review_limits(s, s->reloads.shrinks_statistics);
+    announcements_log_differences(s);
     runners_log_lone_section(s);
     tracef(TRACE_INFO, "the options were reloaded");
 }

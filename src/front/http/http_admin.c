@@ -165,35 +165,6 @@ text_or_null(struct buf *out, const char *name, struct str text)
 }
 
 static void
-render_connectors(struct buf *out, const struct server *s)
-{
-    struct connector_report r;
-    bool                    has_any = false;
-    for (const struct connector *at = NULL; server_next_connector(s, &at, &r); has_any = true) {
-        char time[WALL_TEXT_BYTES];
-        wall_text(r.last_error_time, time);
-        render(out, has_any ? STR(",{\"kind\":") : STR(",\"connectors\":[{\"kind\":"));
-        render_text(out, str_of(r.kind));
-        text_or_null(out, "name", str_of(r.name));
-        text_or_null(out, "target", str_of(r.target));
-        text_or_null(out, "state", str_of(connector_state_name(r.state)));
-        text_or_null(out, "broker", r.broker);
-        number(out, "backlog", r.backlog);
-        number_or_null(out, "oldest_ms", r.oldest_ms > 0 ? r.oldest_ms : CLUSTER_UNKNOWN);
-        number(out, "sent", r.sent);
-        number(out, "received", r.received);
-        number(out, "dead", r.dead);
-        number(out, "removed", r.removed);
-        number(out, "failures", r.failures);
-        text_or_null(out, "last_error", str_of(r.last_error));
-        text_or_null(out, "last_error_time", *r.last_error != '\0' ? str_of(time) : STR(""));
-        render(out, STR("}"));
-    }
-    if (has_any)
-        render(out, STR("]"));
-}
-
-static void
 render_reload(struct buf *out, const struct server *s)
 {
     struct reload_result last = server_last_reload(s);
@@ -269,7 +240,7 @@ http_cluster(struct conn *c, struct http_conn *h, const struct http_ask *ask)
     number(out, "lack", v.lack);
     number(out, "retained", server_totals(s).retained);
     mqtt(out, s);
-    render_connectors(out, s);
+    server_render_connectors(s, out);
     render_statistics(out, s);
     if (server_open_warning(s)) {
         field(out, "warning");

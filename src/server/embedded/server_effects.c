@@ -8,6 +8,7 @@
 #include "server/peers/inquiries.h"
 #include "server/peers/peers.h"
 #include "server/peers/server_take.h"
+#include "server/sections/announcements.h"
 #include "server/statistics/statistician.h"
 
 #include "base/blob.h"
@@ -194,6 +195,8 @@ carry_out(struct server *s, const struct effect *e)
             deleting_on_frame(s, &e->group.route.from, e->group.text);
         else if (str_starts(e->group.text, STR(STATISTICS_FRAME)))
             statistician_on_frame(s, &e->group.route.from, e->group.text);
+        else if (str_starts(e->group.text, STR(ANNOUNCEMENT_FRAME)))
+            announcements_on_frame(s, e->group.text);
         else if (str_starts(e->group.text, STR(INQUIRY_FRAME)))
             inquiries_on_frame(s->peers->inquiries, &e->group.route.from, e->group.text);
         else

@@ -7,6 +7,7 @@
 #include "server/jetstream/records.h"
 #include "server/peers/inquiries.h"
 #include "server/peers/peers.h"
+#include "server/sections/announcements.h"
 
 #include <stdio.h>
 
@@ -204,6 +205,8 @@ js_on_frame(struct jetstream *js, const struct nats_message *m)
     const struct addr from = partner_address(nonce);
     if (str_starts(m->data, STR(MQTT_SHARE_FRAME)))
         mqtt_server_on_share_frame(s->mqtt, &from, m->data);
+    else if (str_starts(m->data, STR(ANNOUNCEMENT_FRAME)))
+        announcements_on_frame(s, m->data);
     else if (str_starts(m->data, STR(INQUIRY_FRAME)))
         inquiries_on_frame(s->peers->inquiries, &from, m->data);
     else

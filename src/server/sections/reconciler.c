@@ -1,6 +1,7 @@
 #include "server/sections/reconciler.h"
 
 #include "base/mem.h"
+#include "server/sections/announcements.h"
 #include "server/server_private.h"
 
 struct reconciler {
@@ -85,6 +86,7 @@ reconciler_apply(struct server *s)
     for (const struct section_module *const *m = modules; *m; m++)
         if ((*m)->settle)
             (*m)->settle(s);
+    announcements_refresh(s);
 }
 
 void

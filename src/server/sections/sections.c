@@ -8,6 +8,7 @@
 #include "front/take.h"
 #include "io/entropy.h"
 #include "server/core_access.h"
+#include "server/sections/announcements.h"
 #include "server/sections/position.h"
 #include "server/sections/runner.h"
 #include "server/sections/start.h"
@@ -375,6 +376,7 @@ sections_open(struct server *s)
                                             .on_past_arrived = on_past_arrived,
                                             .hand_over       = hand_over};
     server_add_hook(s, &all->hook);
+    all->announcements = announcements_new(s);
     if (server_store(s) &&
         store_promises_audit(server_store(s), STR(SECTION_RECORDS), on_record_loaded, s) != ERR_OK)
         add_damaged_position(s, STR(""), STR(""));
@@ -397,6 +399,7 @@ sections_close(struct server *s)
     for (int kind = 0; kind < SECTION_RECORD_KINDS; kind++)
         free_records(&s->sections->records[kind]);
     free_records(&s->sections->damaged);
+    announcements_free(s->sections->announcements);
     mem_free(s->sections);
     s->sections = NULL;
 }

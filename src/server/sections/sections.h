@@ -56,8 +56,9 @@ struct section_record {
 };
 
 struct sections {
-    struct list records[SECTION_RECORD_KINDS], unpublished;
-    struct list runners;
+    struct list           records[SECTION_RECORD_KINDS], unpublished;
+    struct list           runners;
+    struct announcements *announcements;
     /* The positions of bridges that the start found damaged.  The id is 0 if the key is unreadable.
      */
     struct list           damaged;

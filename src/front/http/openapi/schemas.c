@@ -464,6 +464,18 @@ static const struct api_field connector[] = {
     {"failures", "integer", "requests or connections that failed"},
     {"last_error", "string|null", "it stays after a recovery"},
     {"last_error_time", "time|null", ""},
+    {"watched_topics?", "integer", "the topics that an alarm watches"},
+    {"last_value_time?", "time|null", "when the condition of an alarm last had a value"},
+    {"runner?", "Connector", "in standby: the report of the broker that runs it"},
+    {0},
+};
+
+static const struct api_field difference[] = {
+    {"kind", "string", "that of a section; or topic, for all rules for topics; or option"},
+    {"name", "string", "of the section or option"},
+    {"broker", "string", "the other broker"},
+    {"how", "'differs'|'only_here'|'only_there'", ""},
+    {"text", "string", "the same as a sentence"},
     {0},
 };
 
@@ -506,6 +518,8 @@ static const struct api_field cluster[] = {
     {"mqtt", "MqttCounts", ""},
     {"statistics?", "Statistics", "if this broker keeps statistics"},
     {"connectors?", "Connector[]", "the bridges and hooks of this broker, if it has any"},
+    {"remote_connectors?", "Connector[]", "those that other brokers run, and this one lacks"},
+    {"differences?", "Difference[]", "how the configurations of reachable brokers differ"},
     {"warning?", "string", "present if the broker requires no login and listens beyond loopback"},
     {"refused_reload?", "RefusedReload", "present if the last reload was refused"},
     {"kept_settings?", "integer", "removed settings that reload-guard keeps in force"},
@@ -749,6 +763,7 @@ const struct api_schema api_schemas[] = {
     {"Alarm", alarm_state},
     {"AlarmList", alarm_list},
     {"Connector", connector},
+    {"Difference", difference},
     {"EngineStream", engine_stream},
     {"Engine", engine},
     {"Cluster", cluster},

@@ -1,0 +1,134 @@
+/* Which broker runs a section, and what the other brokers say about it. */
+#include "sim/whole/scenarios/kit.h"
+
+#include <string.h>
+
+enum { SOON_MS = 2500, OUTLASTS_LOG_MS = 40000 };
+
+/* The simulated web server refuses all connections. */
+#define HOOK "[hook \"h\"]\ntopic = t\nurl = http://web/\n"
+
+static const char *
+shown(uint32_t broker, const char *path)
+{
+    struct request *r     = http_begin(broker, "GET /cluster", "");
+    const char     *value = member_of(r, path);
+    hang_up(r);
+    return value;
+}
+
+static bool
+runs_hook(uint32_t broker)
+{
+    return is_text(shown(broker, "connectors.0.state"), "up");
+}
+
+static void
+reload_with(uint32_t broker, const char *sections)
+{
+    machine_set_sections(broker, sections);
+    machine_reload(broker);
+    world_run_for(SOON_MS);
+}
+
+/* A runs the hook, and B stands by. */
+static void
+start_with_hook(uint32_t brokers)
+{
+    open_cluster(brokers, false);
+    machine_set_option(ALL_BROKERS, "retention", "10s");
+    machine_set_sections(A, HOOK);
+    start_cluster(brokers);
+    world_run_for(5000);
+    reload_with(B, HOOK);
+    expect_that(runs_hook(A) && !runs_hook(B));
+}
+
+SCENARIO(one_broker_runs_a_section_after_a_cut_that_outlasts_the_log)
+{
+    start_with_hook(2);
+    net_isolate(1 << B);
+    world_run_for(OUTLASTS_LOG_MS);
+    expect_that(runs_hook(A) && runs_hook(B));
+    net_heal_all();
+    await_cluster();
+    world_run_for(10000);
+    expect_number(runs_hook(A) + runs_hook(B), 1);
+}
+
+SCENARIO(a_broker_that_stood_still_learns_that_the_runner_has_dropped_its_section)
+{
+    start_with_hook(2);
+    machine_pause(B);
+    world_run_for(10000);
+    reload_with(A, "");
+    world_run_for(OUTLASTS_LOG_MS);
+    machine_resume(B);
+    await_cluster();
+    world_run_for(10000);
+    expect_that(runs_hook(B));
+}
+
+SCENARIO(every_broker_shows_a_failure_of_the_runner)
+{
+    start_with_hook(3);
+    expect_text(shown(B, "connectors.0.runner.state"), "up");
+    expect_http(201, A, "POST /topics/t", "1");
+    world_run_for(SOON_MS);
+    expect_text(shown(B, "connectors.0.state"), "standby");
+    expect_text(shown(B, "connectors.0.runner.state"), "down");
+    expect_text(shown(B, "connectors.0.runner.last_error"), shown(A, "connectors.0.last_error"));
+    expect_text(shown(B, "remote_connectors"), "");
+    expect_text(shown(C, "remote_connectors.0.state"), "down");
+    expect_text(shown(C, "remote_connectors.1"), "");
+
+    machine_kill(A);
+    world_run_for(15000);
+    expect_text(shown(B, "connectors.0.runner"), "");
+    expect_text(shown(C, "remote_connectors.0.broker"), shown(B, "connectors.0.broker"));
+    expect_text(shown(C, "remote_connectors.1"), "");
+}
+
+SCENARIO(a_runner_with_a_full_disk_still_tells_its_state)
+{
+    start_with_hook(2);
+    reload_with(B, "");
+    disk_set_full(A, true);
+    expect_http(503, A, "POST /topics/t", "1");
+    world_run_for(SOON_MS);
+    expect_text(shown(B, "remote_connectors.0.state"), "paused");
+}
+
+static void
+expect_difference(uint32_t broker, const char *expected)
+{
+    expect_text(text_of("%s %s %s", shown(broker, "differences.0.kind"),
+                        shown(broker, "differences.0.name"), shown(broker, "differences.0.how")),
+                expected);
+    expect_text(shown(broker, "differences.1"), "");
+}
+
+SCENARIO(both_brokers_say_how_they_differ_until_they_agree)
+{
+    start_with_hook(2);
+    expect_text(shown(A, "differences"), "");
+    machine_set_sections(B, HOOK "retry = 2s\n");
+    expect_that(strstr(body_of(http_begin(B, "POST /reload", "")), "differs"));
+    world_run_for(100);
+    expect_difference(A, "hook h differs");
+    expect_difference(B, "hook h differs");
+    reload_with(B, "");
+    expect_difference(A, "hook h only_here");
+    expect_difference(B, "hook h only_there");
+    reload_with(B, HOOK "[topic \"t\"]\nkeep = 1\n");
+    expect_difference(A, "topic rules differs");
+    machine_set_option(B, "readings", "1y");
+    reload_with(B, HOOK);
+    expect_difference(A, "option readings differs");
+    machine_set_option(A, "readings", "365d");
+    reload_with(A, "[hook \"h\"]\nurl = http://web/\ntopic = t\n");
+    expect_text(shown(A, "differences"), "");
+    expect_text(shown(B, "differences"), "");
+}
+
+SCENARIOS_MAIN
