@@ -3,29 +3,87 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "base/utf8.h"
+#include "cli/cli.h"
+#include "cli/print/plain.h"
 #include "cli/stop.h"
+#include "core/types/types_text.h"
 #include "codec/base64.h"
 #include "codec/json.h"
 #include "core/topics/filter.h"
 
 #include <errno.h>
+#include <math.h>
 #include <stdio.h>
 
 enum {
     HEAD_BYTES       = 64 << 10, /* the part of a file from which its kind is judged */
     JOINED_BYTES_MAX = 2 << 20,
     COMPLAINTS_MAX   = 10,
+    MESSAGE_BYTES    = 2000,
+    NOTES_BYTES_MAX  = 1 << 20,
 };
 
-/* ---- lines ---- */
+/* ---- messages ---- */
+
+/* A message may quote the file, whose bytes must not control the terminal. */
+static void
+print_plain(struct history_input *in, const char *prefix, const char *text)
+{
+    struct buf line = {0};
+    plain_add(&line, str_of(text), PLAIN_LINE);
+    progress_clear(&in->progress);
+    fprintf(stderr, "hearsay import: %s%.*s\n", prefix, STR_ARG(buf_str(&line)));
+    buf_fini(&line);
+}
 
 void
 history_complain(struct history_input *in, const char *why)
 {
-    progress_clear(&in->progress);
+    char prefix[32];
+    if (in->failure != ERR_OK || in->bad_line == in->line)
+        return;
+    in->bad_line = in->line;
+    snprintf(prefix, sizeof prefix, "line %llu: ", (unsigned long long)in->line);
     if (in->bad_count++ < COMPLAINTS_MAX)
-        fprintf(stderr, "hearsay import: line %llu: %s\n", (unsigned long long)in->line, why);
+        print_plain(in, prefix, why);
 }
+
+void
+history_refuse(struct history_input *in, const char *format, ...)
+{
+    char    text[MESSAGE_BYTES];
+    va_list args;
+    if (in->failure != ERR_OK)
+        return;
+    va_start(args, format);
+    vsnprintf(text, sizeof text, format, args);
+    va_end(args);
+    print_plain(in, "nothing was imported: ", text);
+    in->failure = ERR_INVALID;
+}
+
+void
+history_note(struct history_input *in, const char *format, ...)
+{
+    char    text[MESSAGE_BYTES];
+    va_list args;
+    if (in->notes.n > NOTES_BYTES_MAX)
+        return;
+    va_start(args, format);
+    vsnprintf(text, sizeof text, format, args);
+    va_end(args);
+    plain_add(&in->notes, str_of(text), PLAIN_LINE);
+    buf_sayf(&in->notes, "\n%s",
+             in->notes.n >= NOTES_BYTES_MAX ? "(further notes are not shown)\n" : "");
+}
+
+void
+history_begin_step(struct history_input *in)
+{
+    in->progress.begun_ms = cli_now_ms();
+}
+
+/* ---- lines ---- */
 
 static bool
 read_line(struct history_input *in, struct str *line)
@@ -85,9 +143,33 @@ hash_name(struct str topic, struct str name)
     return hash64(topic) * 31 + hash64(name);
 }
 
+bool
+history_knows_level(const struct history_input *in, struct str name)
+{
+    return map_get(&in->levels, hash64(name)) != NULL;
+}
+
+/* Without --topic, a name would be the whole topic. */
+static void
+note_levels(struct history_input *in, struct str topic)
+{
+    bool is_below = in->topic.n > 0 && topic.n > in->topic.n && str_starts(topic, in->topic) &&
+                    topic.p[in->topic.n] == '/';
+    struct str rest = is_below           ? str_cut(topic, in->topic.n + 1, topic.n)
+                      : in->topic.n == 0 ? topic
+                                         : STR("");
+    while (rest.n > 0) {
+        const struct str level = str_cut(rest, 0, is_below ? str_index(rest, '/') : rest.n);
+        if (!history_knows_level(in, level))
+            map_add(&in->levels, hash64(level), in);
+        rest = str_cut(rest, level.n + 1, rest.n);
+    }
+}
+
 void
 history_note_series(struct history_input *in, struct str topic, struct str field)
 {
+    note_levels(in, topic);
     buf_reset(&in->path);
     for (size_t i = 0; i < field.n; i++) {
         bool is_escaped = field.p[i] == '\\' && i + 1 < field.n;
@@ -111,9 +193,11 @@ history_find_path(struct history_input *in, struct str topic, struct str name, b
     const struct str *known = map_get(&in->paths, hash_name(topic, name));
     if (known || str_eq(name, STR("value")))
         return known ? *known : STR("");
+    if (!is_key)
+        return name;
     buf_reset(&in->path);
     for (size_t i = 0; i < name.n; i++) {
-        if (is_key && (name.p[i] == '.' || name.p[i] == '[' || name.p[i] == '\\'))
+        if (name.p[i] == '.' || name.p[i] == '[' || name.p[i] == '\\')
             buf_sayf(&in->path, "\\");
         CHECK(buf_add(&in->path, str_cut(name, i, i + 1)) == ERR_OK);
     }
@@ -130,6 +214,7 @@ history_accepts(struct history_input *in, struct str topic, int64_t ms)
         why = "its time lies in the future";
     if (why)
         history_complain(in, why);
+    in->reserved_count += !why && topic.p[0] == '$';
     return !why && topic.p[0] != '$';
 }
 
@@ -149,12 +234,34 @@ history_time_ns(int64_t ms, struct str text)
 }
 
 void
+history_add_measured(struct history_input *in, const struct spooled *item, const struct unit *unit)
+{
+    const struct reading      *r     = &item->reading;
+    const struct spool_series *other = NULL;
+    if (unit && fabs(r->number * unit->factor) > 1e100)
+        history_complain(in, "a number is larger than 1e100");
+    else if (r->field.n <= FIELD_PATH_BYTES_MAX && utf8_is_valid(r->field))
+        other = spool_add(&in->spool, item, unit);
+    else if (reading_is_number(r))
+        history_complain(in, "the name of a field is longer than 256 bytes, or is not UTF-8");
+    if (other && unit && !str_eq(unit->base, other->unit.base))
+        history_refuse(in,
+                       "line %llu: %.*s#%.*s has numbers in %.*s and in %.*s: tell them apart with "
+                       "--name-column, or choose other columns with --column",
+                       (unsigned long long)in->line, STR_ARG(item->topic), STR_ARG(r->field),
+                       STR_ARG(other->unit.name), STR_ARG(unit->name));
+    else if (other)
+        history_refuse(in,
+                       "line %llu: %.*s#%.*s has numbers in %.*s, and others without a unit: give "
+                       "their unit with --unit, or export the numbers unformatted",
+                       (unsigned long long)in->line, STR_ARG(item->topic), STR_ARG(r->field),
+                       STR_ARG(other->unit.name));
+}
+
+void
 history_add_reading(struct history_input *in, struct str topic, int64_t time_ns, struct reading r)
 {
-    if (r.field.n <= FIELD_PATH_BYTES_MAX && utf8_is_valid(r.field))
-        spool_add(&in->spool, &(struct spooled){topic, time_ns, r});
-    else if (reading_is_number(&r))
-        history_complain(in, "the name of a field is longer than 256 bytes, or is not UTF-8");
+    history_add_measured(in, &(struct spooled){topic, time_ns, r}, NULL);
 }
 
 /* As in the broker, the first of two fields with one path counts. */
@@ -251,8 +358,32 @@ advise(struct str head)
         return "it is a workbook or a ZIP archive: save the table as \"CSV UTF-8\"";
     if (str_starts(head, STR("SQLite format 3")))
         return "it is an SQLite file: 'hearsay restore' puts a backup back";
-    return "it is neither the output of 'hearsay export', nor a table with a column of times, nor "
-           "InfluxDB's line protocol";
+    const struct str line = str_cut(head, 0, str_index(head, '\n'));
+    if ((str_starts(line, STR("{")) && str_holds(line, STR("\"series\":[")) &&
+         !str_holds(line, STR("\"body"))) ||
+        (str_starts(line, STR("TIME ")) && str_holds(line, STR(" MEAN "))))
+        return HISTORY_FIGURES_ADVICE;
+    return NULL;
+}
+
+/* Only the sorted readings show whether a series returns to a time (spool.h). */
+static void
+check_returns(struct history_input *in)
+{
+    struct spool *s = &in->spool;
+    char          time[WALL_TEXT_BYTES];
+    history_begin_step(in);
+    spool_rewind(s);
+    for (struct spooled item;
+         s->conflict.topic.n == 0 && stop_signal() == 0 && spool_next(s, &item);)
+        progress_share(&in->progress, "checking", s->read_count, s->added_count);
+    wall_text((struct wall){time_index(s->conflict.time_ns, NS_PER_MS)}, time);
+    if (s->conflict.topic.n > 0)
+        history_refuse(in,
+                       "two parts of the file have different values for %.*s#%.*s at %s. If these "
+                       "are two things, give --name-column, or divide the file; if the clocks were "
+                       "changed, give --tz; to count both, give --keep-repeats",
+                       STR_ARG(s->conflict.topic), STR_ARG(s->conflict.reading.field), time);
 }
 
 bool
@@ -264,11 +395,23 @@ history_read(struct history_input *in)
         return false;
     }
     (void)text_skip_bom(&head);
-    if (text_clean_value(head).n == 0 || str_starts(text_clean_value(head), STR("{")))
+    if (advise(head))
+        history_refuse(in, "%s", advise(head));
+    else if (in->layout.is_given) {
+        if (!history_read_table(in, head))
+            history_refuse(in, "it is not a table, so leave out the options for tables");
+    } else if (text_clean_value(head).n == 0 || str_starts(text_clean_value(head), STR("{")))
         read_objects(in);
     else if (!history_read_influx(in, head) && !history_read_table(in, head))
-        fprintf(stderr, "hearsay import: %s\n", advise(head));
-    return in->line > 0 || head.n == 0;
+        history_refuse(
+            in, "it is neither the output of 'hearsay export' or 'hearsay export --history', nor a "
+                "table with a column of times, nor InfluxDB's line protocol");
+    if (in->failure == ERR_OK && in->spool.checks_returns && in->spool.may_return)
+        check_returns(in);
+    if (in->reserved_count > 0)
+        history_note(in, "left out: %llu entries of topics below $, which have no statistics",
+                     (unsigned long long)in->reserved_count);
+    return in->failure == ERR_OK;
 }
 
 void
@@ -278,6 +421,8 @@ history_input_fini(struct history_input *in)
     for (void *path; (path = map_next(&in->paths, &at));)
         mem_free(path);
     map_fini(&in->paths);
+    map_fini(&in->levels);
+    buf_fini(&in->notes);
     spool_close(&in->spool);
     decoder_fini(&in->decoder);
     lines_fini(&in->lines);

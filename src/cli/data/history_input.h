@@ -5,17 +5,32 @@
  * describes the formats.
  *
  *     history_input.c   the kind of the file, names, and the lines of an export
- *     history_table.c   tables
+ *     table.h           tables
  *     history_influx.c  InfluxDB's line protocol */
 #ifndef CLI_DATA_HISTORY_INPUT_H
 #define CLI_DATA_HISTORY_INPUT_H
 
+#include "cli/args/options.h"
 #include "cli/data/spool.h"
 #include "cli/lines.h"
 #include "cli/print/progress.h"
 #include "series/decode.h"
 
+#define HISTORY_FIGURES_ADVICE                                                                     \
+    "it has a chart's figures for each step, and not the readings: write those with 'hearsay "     \
+    "export --history'"
+
+/* The options for tables.  Those that are not given are zero. */
+struct table_layout {
+    const struct option_value *time_columns, *columns, *name_columns, *units;
+    const char                *time_format, *zone, *header;
+    char                       decimal;
+    bool                       keeps_repeats, is_given; /* the latter: any of them */
+};
+
 struct history_input {
+    struct table_layout layout;
+    struct map          levels; /* hashes of the levels of the broker's topics below --topic */
     struct lines        lines;
     struct spool        spool;
     struct decoder      decoder;
@@ -26,16 +41,18 @@ struct history_input {
     struct progress     progress;
     uint64_t            bytes, total_bytes; /* `total_bytes` is 0 for a pipe */
 
-    uint64_t   line, bad_count; /* the latter counts lines or rows */
-    uint64_t   text_count;      /* of values that the file itself marks as texts */
-    enum err   failure;         /* of reading, or of the temporary file */
+    uint64_t   line, bad_count;          /* the latter counts lines or rows */
+    uint64_t   text_count;               /* of values that the file itself marks as texts */
+    enum err   failure;                  /* of reading or of the temporary file; INVALID: refused */
+    uint64_t   bad_line, reserved_count; /* the last bad line; what is left out below $ */
+    struct buf notes;
     struct buf joined, path;
 };
 
 /* Notes a series of the broker.  Telegraf calls the field ENERGY.Power "ENERGY_Power", and imported
  * readings with that name continue the broker's series. */
 void history_note_series(struct history_input *in, struct str topic, struct str field);
-/* Reads the whole input.  Returns false, after saying why, if it has none of the formats. */
+/* Reads the whole input.  Returns false, after saying why, if nothing is to be imported. */
 bool history_read(struct history_input *in);
 void history_input_fini(struct history_input *in);
 
@@ -46,6 +63,15 @@ void history_input_fini(struct history_input *in);
 bool history_next_line(struct history_input *in, bool (*is_unfinished)(struct str text),
                        struct str           *text);
 void history_complain(struct history_input *in, const char *why);
+/* Says why nothing is imported, and ends the reading.  Only the first call counts. */
+void history_refuse(struct history_input *in, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+/* Adds a line to the report of what was understood. */
+void history_note(struct history_input *in, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+/* Starts the estimate of the remaining time again. */
+void history_begin_step(struct history_input *in);
+bool history_knows_level(const struct history_input *in, struct str name);
 /* Returns false, after complaining, unless readings can have this topic and time. */
 bool history_accepts(struct history_input *in, struct str topic, int64_t ms);
 /* Adds to `ms` the further digits of the text that it was read from. */
@@ -55,7 +81,10 @@ struct str history_find_path(struct history_input *in, struct str topic, struct 
                              bool is_key);
 void       history_add_reading(struct history_input *in, struct str topic, int64_t time_ns,
                                struct reading r);
-void       history_add_message(struct history_input *in, const struct entry *e);
+/* `unit` may be NULL. */
+void history_add_measured(struct history_input *in, const struct spooled *item,
+                          const struct unit *unit);
+void history_add_message(struct history_input *in, const struct entry *e);
 
 /* Both return false, and read nothing, if `head`, the start of the input, has another format. */
 bool history_read_table(struct history_input *in, struct str head);

@@ -1,373 +1,398 @@
-/* history_table.c - reads a table with a column of times, also after a spreadsheet has saved it.
- *
- * The columns "topic", "field" and "body" mean what they say.  Every other column has readings: of
- * a field of the row's topic, or, in a table without topics, of the series that its title names. */
-#include "cli/data/history_input.h"
+/* history_table.c - the two passes over a table (table.h), and the readings of a row. */
+#include "cli/data/table.h"
 
+#include "base/hash.h"
 #include "base/mem.h"
-#include "base/text.h"
-#include "cli/data/csv_cell.h"
 #include "cli/data/formula.h"
 #include "cli/data/reading_text.h"
+#include "cli/stop.h"
 #include "codec/base64.h"
 
-#include <stdio.h>
+#include <ctype.h>
 
-enum { TITLE_ROWS_MAX = 20, COLUMNS_MAX = 2000, TIME_BYTES = 48 };
+#define NO_TIME "it has no time in the form of the other rows; correct it, or give --time-format"
 
-enum role { ROLE_TIME, ROLE_TOPIC, ROLE_FIELD, ROLE_BODY, ROLE_BASE64, ROLE_KIND, ROLES };
+static struct str
+cell_of(const struct table_file *f, enum column_role role)
+{
+    return table_cell(&f->row, f->table.single[role]);
+}
 
-/* The first title in a list is the best. */
-static const char *const titles_of[ROLES] = {
-    [ROLE_TIME]   = "time, _time, timestamp, datetime, last_changed, date/time, date",
-    [ROLE_TOPIC]  = "topic, entity_id",
-    [ROLE_FIELD]  = "field, _field",
-    [ROLE_BODY]   = "body, payload",
-    [ROLE_BASE64] = CSV_BASE64_TITLES,
-    [ROLE_KIND]   = (READING_KIND_TITLE ", stored as, stored-as, storedas"),
+/* ---- Hearsay's own tables ---- */
+
+static void
+add_message(struct table_file *f, struct entry e)
+{
+    const struct str coded = cell_of(f, COLUMN_BASE64);
+    buf_reserve(&f->scratch, coded.n + 1);
+    e.body = cell_of(f, COLUMN_BODY);
+    if (coded.n > 0 && base64_decode(coded, f->scratch.p, &e.body) != ERR_OK)
+        history_complain(f->in, "its body_base64 is not base64");
+    else if (coded.n == 0 && f->table.single[COLUMN_BODY] == NO_COLUMN)
+        history_complain(f->in, "its body_base64 is empty, and the table lacks the column 'body'");
+    else if (coded.n == 0 && f->row.count <= f->table.single[COLUMN_BODY])
+        history_complain(f->in, "it ends before the column 'body'; is the file complete?");
+    else
+        history_add_message(f->in, &e);
+}
+
+/* A blank after the separator hides the apostrophe of a formula from csv_unescape_cell(). */
+static struct str
+unescape_cell(struct table_file *f, struct str text)
+{
+    const struct str rest = str_cut(text, 1, text.n);
+    return reading_text_unescape(&f->row.bytes,
+                                 str_starts(text, STR("'")) && formula_begins(rest) ? rest : text);
+}
+
+/* Without --decimal, a cell may have the other mark if it can be read in only one way. */
+static bool
+choose_number(const struct table_file *f, const struct column *c, const struct cell_number *n,
+              double *value)
+{
+    *value = n->value[n->fits[c->mark] ? c->mark : !c->mark];
+    return n->kind == CELL_NUMBER && (n->fits[c->mark] || f->in->layout.decimal == '\0');
+}
+
+/* Reads a row of `hearsay export --history`. */
+static void
+add_exported_row(struct table_file *f, int64_t ns)
+{
+    const struct table *t     = &f->table;
+    size_t              value = 0;
+    while (value < t->width && !title_is_value(t->column[value].title))
+        value++;
+    if (value == t->width || t->single[COLUMN_TOPIC] == NO_COLUMN ||
+        t->single[COLUMN_FIELD] == NO_COLUMN) {
+        history_refuse(f->in, "a table with the column " READING_KIND_TITLE
+                              " also needs topic, field and value");
+        return;
+    }
+    const struct str topic     = unescape_cell(f, cell_of(f, COLUMN_TOPIC)),
+                     text      = unescape_cell(f, table_cell(&f->row, value));
+    const struct cell_number n = cell_number_parse(text);
+    struct reading           r = {.field = unescape_cell(f, cell_of(f, COLUMN_FIELD))};
+    if (!reading_text_parse_kind(cell_of(f, COLUMN_KIND), &r.kind))
+        history_complain(f->in, "its " READING_KIND_TITLE
+                                " is none of number, integer, boolean, text and end");
+    else if (r.kind == READING_NUMBER
+                 ? n.unit.n > 0 || !choose_number(f, &t->column[value], &n, &r.number)
+                 : !reading_text_parse_value(text, &r))
+        history_complain(
+            f->in, "its value does not fit its " READING_KIND_TITLE
+                   ": write a plain number, true or false, or a text of at most 64 bytes in UTF-8");
+    else if (history_accepts(f->in, topic, time_index(ns, NS_PER_MS)))
+        history_add_reading(f->in, topic, ns, r);
+    f->in->text_count += r.kind == READING_TEXT;
+}
+
+/* ---- other tables ---- */
+
+static void
+append_level(struct buf *topic, struct str name)
+{
+    CHECK(buf_add(topic, topic->n > 0 ? STR("/") : STR("")) == ERR_OK);
+    for (size_t i = 0; i < name.n; i++)
+        if (name.p[i] < ' ' || name.p[i] == '+' || name.p[i] == '#' ||
+            (topic->n == 0 && name.p[i] == '$'))
+            buf_sayf(topic, "%%%02X", name.p[i]);
+        else
+            CHECK(buf_add(topic, str_cut(name, i, i + 1)) == ERR_OK);
+}
+
+/* The column "tags" of the influx shell has cells such as "host=pi,topic=home/hall". */
+static struct str
+make_topic(struct table_file *f)
+{
+    const struct table *t = &f->table;
+    struct str          base =
+        t->single[COLUMN_TOPIC] != NO_COLUMN ? cell_of(f, COLUMN_TOPIC) : f->in->topic;
+    if (base.n == 0 && t->has_dates_in_titles) /* Home Assistant's sums have only a type */
+        base = table_cell(&f->row, 1);
+    if (!t->has_names)
+        return base;
+    buf_reset(&f->topic);
+    CHECK(buf_add(&f->topic, base) == ERR_OK);
+    for (size_t i = 0; i < t->width; i++) {
+        struct str name = table_cell(&f->row, i), tag;
+        if (t->column[i].role != COLUMN_NAME || name.n == 0)
+            continue;
+        if (!str_eq(t->column[i].title, STR("tags")) || str_index(name, '=') == name.n) {
+            append_level(&f->topic, name);
+            continue;
+        }
+        while (str_next_item(&name, &tag)) {
+            if (str_starts(tag, STR("topic=")))
+                return str_cut(tag, strlen("topic="), tag.n);
+            append_level(&f->topic, str_cut(tag, str_index(tag, '=') + 1, tag.n));
+        }
+    }
+    return f->topic.n > 0 ? buf_str(&f->topic) : STR("");
+}
+
+/* Converts a number to the unit of --unit or of its title, if that has the same base. */
+static struct unit
+choose_unit(const struct table_file *f, const struct column *c, struct str name, double *number)
+{
+    const struct option_value *given  = f->in->layout.units;
+    const struct unit          own    = name.n > 0 ? unit_parse(name) : c->title_unit;
+    struct unit                wanted = str_eq(c->title_unit.base, own.base) ? c->title_unit : own;
+    for (unsigned i = 0; given && i < given->count; i++) {
+        const struct unit unit = unit_parse(str_of(given->text[i]));
+        if (own.name.n == 0 && c->has_units && given->count == 1)
+            return unit;
+        wanted = str_eq(unit.base, own.base) ? unit : wanted;
+    }
+    *number = unit_scale(*number, own.factor / wanted.factor);
+    return wanted;
+}
+
+static void
+add_cell(struct table_file *f, const struct column *c, struct str cell, struct spooled item)
+{
+    uint8_t                  room[READING_TEXT_BYTES_MAX];
+    const struct cell_number n = cell_number_parse(cell);
+    struct reading          *r = &item.reading;
+    r->field                   = history_find_path(
+                          f->in, item.topic,
+        f->table.single[COLUMN_FIELD] != NO_COLUMN ? cell_of(f, COLUMN_FIELD) : c->field, false);
+    if (choose_number(f, c, &n, &r->number)) {
+        const struct unit unit = choose_unit(
+            f, c, n.unit.n > 0 ? n.unit : table_cell(&f->row, c->unit_column), &r->number);
+        history_add_measured(f->in, &item, unit.name.n > 0 ? &unit : NULL);
+    } else if (n.kind == CELL_NUMBER || (n.kind == CELL_MALFORMED && c->is_strict)) {
+        char why[200];
+        snprintf(
+            why, sizeof why,
+            "'%.*s' in the column '%.*s' has an unknown unit, or is not a number like the others",
+            STR_ARG(str_cut(cell, 0, 40)), STR_ARG(str_cut(c->title, 0, 40)));
+        history_complain(f->in, why);
+    } else if (!str_eq(cell, STR("-"))) { /* a dash does not end the number before it */
+        history_add_reading(f->in, item.topic, item.time_ns, decode_value(r->field, cell, room));
+    }
+}
+
+static bool
+find_time(struct table_file *f, struct str title, struct spooled *item)
+{
+    struct cell_time time;
+    if (table_parse_time(f, title, &time) &&
+        table_find_instant(f, &time,
+                           time.has_offset && !time.may_be_span
+                               ? 0
+                               : hash64(item->topic) * 31 + hash64(cell_of(f, COLUMN_FIELD)),
+                           &item->time_ns))
+        return true;
+    history_complain(f->in, NO_TIME);
+    return false;
+}
+
+static void
+add_row(struct table_file *f)
+{
+    struct table  *t    = &f->table;
+    struct spooled item = {.topic = make_topic(f)};
+    if (t->title_time.n == 0 && !find_time(f, STR(""), &item))
+        return;
+    if (t->single[COLUMN_KIND] != NO_COLUMN) {
+        add_exported_row(f, item.time_ns);
+        return;
+    }
+    if (table_has_messages(t))
+        add_message(
+            f, (struct entry){.topic = item.topic, .wall = {time_index(item.time_ns, NS_PER_MS)}});
+    bool is_accepted = false;
+    for (size_t i = 0; i < f->row.used_count; i++) {
+        const struct column *c = &t->column[i];
+        if (c->role != COLUMN_VALUES || f->row.cell[i].n == 0)
+            continue;
+        item.topic = c->topic.p ? c->topic : item.topic;
+        if (t->title_time.n > 0 && !find_time(f, c->has_time_title ? c->title : STR(""), &item))
+            continue;
+        if (!is_accepted || c->topic.p || c->has_time_title)
+            is_accepted = history_accepts(f->in, item.topic, time_index(item.time_ns, NS_PER_MS));
+        if (is_accepted)
+            add_cell(f, c, f->row.cell[i], item);
+    }
+}
+
+/* ---- the second pass ---- */
+
+struct copied_row {
+    uint32_t line_step, bytes;
 };
 
-struct table {
-    uint8_t    separator;
-    uint64_t   header_row;
-    size_t     width;
-    size_t     column[ROLES]; /* COLUMNS_MAX: the table has none */
-    struct buf title[COLUMNS_MAX], cell[COLUMNS_MAX];
-};
+static void
+convert_rows(struct table_file *f)
+{
+    struct history_input *in   = f->in;
+    const uint64_t        line = in->line;
+    struct copied_row     head;
+    in->spool.has_failed |= fflush(f->copy) != 0 || fseeko(f->copy, 0, SEEK_SET) != 0;
+    in->line = 0;
+    for (uint64_t i = 0; i < f->table.row_count && in->failure == ERR_OK && !in->spool.has_failed &&
+                         stop_signal() == 0;
+         i++) {
+        uint8_t *room;
+        buf_reset(&f->row.bytes);
+        in->spool.has_failed = fread_unlocked(&head, sizeof head, 1, f->copy) != 1 ||
+                               buf_room(&f->row.bytes, head.bytes, &room) != ERR_OK ||
+                               fread_unlocked(room, head.bytes, 1, f->copy) != 1;
+        if (in->spool.has_failed)
+            break;
+        buf_grew(&f->row.bytes, head.bytes);
+        table_split_row(&f->row);
+        in->line += head.line_step;
+        add_row(f);
+        progress_share(&in->progress, "converting", i, f->table.row_count);
+    }
+    in->line = line;
+    rewind(f->copy);
+}
 
-/* ---- rows ---- */
+static void
+finish_table(struct table_file *f)
+{
+    struct table *t = &f->table;
+    map_fini(&t->first_rows);
+    if (t->row_count > 0 && f->in->failure == ERR_OK && stop_signal() == 0) {
+        table_judge(f);
+        f->in->spool.checks_returns |= !f->in->layout.keeps_repeats && !table_has_messages(t) &&
+                                       t->single[COLUMN_KIND] == NO_COLUMN;
+        history_begin_step(f->in);
+        convert_rows(f);
+    }
+    if (t->skipped_time_count > 0)
+        history_note(f->in,
+                     "warning: %llu times lie in the hour that summer time skips; check the zone",
+                     (unsigned long long)t->skipped_time_count);
+    map_fini(&t->folds);
+    mem_free(t->zone);
+    arena_fini(&t->arena);
+    *t = (struct table){0};
+}
+
+/* ---- the first pass ---- */
+
+/* A row without a time is a further header, a remark, a sum, or an error. */
+static void
+read_other_row(struct table_file *f)
+{
+    const struct str time = table_cell(&f->row, f->table.time[0]), first = f->row.cell[0];
+    size_t           filled_count = 0;
+    bool             has_digits   = time.n > 0 && isdigit(time.p[0]);
+    if (str_eq(buf_str(&f->row.bytes), buf_str(&f->header.bytes)))
+        return;
+    if (table_is_header(f)) {
+        struct buf titles = f->row.bytes;
+        f->row.bytes      = (struct buf){0};
+        finish_table(f);
+        buf_fini(&f->header.bytes);
+        f->header.bytes = titles;
+        f->units.count  = 0;
+        table_split_row(&f->header);
+        return;
+    }
+    for (size_t i = 0; i < f->row.used_count; i++) {
+        filled_count += f->row.cell[i].n > 0;
+        has_digits |= cell_number_parse(f->row.cell[i]).kind == CELL_NUMBER;
+    }
+    if (str_starts(first, STR("#")) ||
+        (title_has_word(first, "total,totals,sum,summe,gesamt,totaal,average") &&
+         (time.n == 0 || time.p == first.p)) ||
+        !(has_digits || (filled_count > 1 && f->row.count >= f->header.count)))
+        f->remark_count++;
+    else
+        history_complain(f->in, NO_TIME);
+}
+
+static void
+survey_row(struct table_file *f)
+{
+    struct table    *t = &f->table;
+    struct cell_time time;
+    if (f->row.used_count == 0 && !f->row.is_damaged)
+        return;
+    if (!t->column && table_choose_time(f))
+        table_begin(f);
+    if (!f->row.is_damaged && (!t->column || !table_parse_time(f, t->title_time, &time))) {
+        read_other_row(f);
+    } else if (f->row.is_damaged || f->row.used_count > t->width) {
+        history_complain(f->in, "it has a stray quote, or more cells than the header; put quotes "
+                                "around a cell that contains the separator");
+    } else {
+        const struct copied_row head = {(uint32_t)(f->in->line - t->copied_line),
+                                        (uint32_t)f->row.bytes.n};
+        t->copied_line               = f->in->line;
+        table_survey_row(f, &time);
+        f->in->spool.has_failed |= fwrite_unlocked(&head, sizeof head, 1, f->copy) != 1 ||
+                                   fwrite_unlocked(f->row.bytes.p, head.bytes, 1, f->copy) != 1;
+    }
+}
 
 static bool
 ends_in_quotes(struct str text)
 {
     size_t count = 0;
-    for (size_t i = 0; i < text.n; i++)
+    for (size_t i = str_index(text, '"'); i < text.n; i++)
         count += text.p[i] == '"';
     return count % 2 == 1;
 }
 
-/* Returns the number of cells, or COLUMNS_MAX + 1 for a damaged row. */
-static size_t
-read_cells(struct str *rest, uint8_t separator, struct buf *cells)
-{
-    size_t count = 0;
-    for (struct cell c = {0}; !c.ends_row;) {
-        c = csv_next_cell(rest, separator);
-        if (count < COLUMNS_MAX)
-            csv_unescape_cell(&c, &cells[count]);
-        count = c.is_damaged || count >= COLUMNS_MAX ? COLUMNS_MAX + 1 : count + 1;
-    }
-    return count;
-}
-
-static struct str
-text_of(const struct buf *cell)
-{
-    return cell->n > 0 ? str_trim(buf_str(cell)) : STR("");
-}
-
-static struct str
-cell_of(const struct table *t, enum role role)
-{
-    return t->column[role] < COLUMNS_MAX ? text_of(&t->cell[t->column[role]]) : STR("");
-}
-
-/* Also takes 02.01.2026 and 2026/01/02.  In 1/2/2026, nothing tells the day from the month. */
-static bool
-parse_time(struct str text, int64_t *ms)
-{
-    char     date[TIME_BYTES], iso[2 * TIME_BYTES];
-    unsigned part[3];
-    uint64_t number;
-    size_t   end = str_index(text, ' ');
-    if (reading_parse_time(text, ms))
-        return true;
-    if (text.n >= sizeof date)
-        return false;
-    uint8_t    separator = str_index(text, '.') < end ? '.' : '/';
-    struct str rest      = str_cut(text, 0, end - (end > 0 && text.p[end - 1] == ','));
-    for (size_t i = 0; i < 3; i++) {
-        if (!str_to_u64(str_cut(rest, 0, str_index(rest, separator)), &number) || number > 9999)
-            return false;
-        part[separator == '.' ? 2 - i : i] = (unsigned)number;
-        rest                               = str_cut(rest, str_index(rest, separator) + 1, rest.n);
-    }
-    snprintf(date, sizeof date, "%04u-%02u-%02u", part[0], part[1], part[2]);
-    snprintf(iso, sizeof iso, "%s%.*s", date, STR_ARG(str_cut(text, end, text.n)));
-    return part[0] >= 1000 && rest.n == 0 && reading_parse_time(str_of(iso), ms);
-}
-
-/* A table whose cells commas do not separate may have decimal commas. */
-static struct str
-read_value(const struct table *t, struct buf *cell)
-{
-    struct str text  = text_of(cell);
-    size_t     comma = str_index(text, ',');
-    double     value;
-    if (t->separator == ',' || comma == text.n || str_index(text, '.') < text.n)
-        return text;
-    uint8_t *mark = cell->p + (text.p - cell->p) + comma;
-    *mark         = '.';
-    if (!reading_parse(text, &value))
-        *mark = ',';
-    return text;
-}
-
-static size_t
-count_digits(struct str text)
-{
-    size_t count = 0;
-    while (count < text.n && text.p[count] >= '0' && text.p[count] <= '9')
-        count++;
-    return count;
-}
-
-/* Returns true for a number that is no value only because of its form, such as 1,250.5.  Skipping
- * it like a word would drop the largest readings unnoticed. */
-static bool
-is_formatted_number(struct str text)
-{
-    static const char *const separators[] = {",", ".", " ", "'", "\xc2\xa0", "\xe2\x80\xaf"};
-    double                   value;
-    if (reading_parse(text, &value))
-        return false;
-    text             = str_cut(text, str_starts(text, STR("-")), text.n);
-    size_t     first = count_digits(text);
-    struct str rest  = str_cut(text, first, text.n);
-    for (size_t i = 0; first >= 1 && first <= 3 && i < sizeof separators / sizeof *separators; i++)
-        if (str_starts(rest, str_of(separators[i])) &&
-            count_digits(str_cut(rest, strlen(separators[i]), rest.n)) == 3)
-            return true;
-    /* The digits of full width are U+FF10 to U+FF19. */
-    return text.n >= 3 && str_starts(text, STR("\xef\xbc")) && text.p[2] >= 0x90 &&
-           text.p[2] <= 0x99;
-}
-
-static bool
-has_role(const struct table *t, size_t column)
-{
-    for (int role = 0; role < ROLES; role++)
-        if (t->column[role] == column)
-            return true;
-    return false;
-}
-
 static void
-add_message(struct history_input *in, struct table *t, size_t count, struct entry e)
+read_rows(struct table_file *f)
 {
-    struct str coded = cell_of(t, ROLE_BASE64);
-    struct buf room  = {0};
-    buf_reserve(&room, coded.n + 1);
-    e.body = cell_of(t, ROLE_BODY);
-    if (coded.n > 0 && base64_decode(coded, room.p, &e.body) != ERR_OK)
-        history_complain(in, "its body_base64 is not base64");
-    else if (coded.n == 0 && t->column[ROLE_BODY] == COLUMNS_MAX)
-        history_complain(in, "its body_base64 is empty, and the table lacks the column 'body'");
-    else if (coded.n == 0 && count <= t->column[ROLE_BODY])
-        history_complain(in, "it ends before the column 'body'; is the file complete?");
-    else
-        history_add_message(in, &e);
-    buf_fini(&room);
-}
-
-static bool
-is_value_title(struct str title)
-{
-    return str_eq_nocase(title, STR("value")) || str_eq_nocase(title, STR("_value")) ||
-           str_eq_nocase(title, STR("state"));
-}
-
-static void
-add_row(struct history_input *in, struct table *t, size_t count, int64_t ms)
-{
-    struct str topic = t->column[ROLE_TOPIC] < COLUMNS_MAX ? cell_of(t, ROLE_TOPIC) : in->topic;
-    if (t->column[ROLE_BODY] < COLUMNS_MAX || t->column[ROLE_BASE64] < COLUMNS_MAX) {
-        add_message(in, t, count, (struct entry){.topic = topic, .wall = {ms}});
-        return;
+    uint64_t number = 0, above_count = 0;
+    for (struct str text;
+         history_next_line(f->in, f->separator == ' ' ? NULL : ends_in_quotes, &text);) {
+        do { /* a file whose lines end with CR alone is one line */
+            struct str row = text;
+            table_take_row(f, &text, &f->row);
+            row.n -= text.n;
+            if (++number > f->header_rows) {
+                survey_row(f);
+            } else if (number + (f->units.count > 0) < f->header_rows && f->row.used_count > 0) {
+                above_count++;
+                if (title_has_word(row, "zone,timezone,tz,zeitzone,times,timestamps"))
+                    buf_sayf(&f->remarks, "%.*s\n", STR_ARG(row));
+            }
+        } while (text.n > 0);
     }
-    uint8_t room[READING_TEXT_BYTES_MAX];
-    bool    has_topic = t->column[ROLE_TOPIC] < COLUMNS_MAX || topic.n > 0;
-    if (has_topic && !history_accepts(in, topic, ms))
-        return;
-    for (size_t i = 0; i < count; i++) {
-        struct str name = text_of(&t->title[i]), value = read_value(t, &t->cell[i]);
-        if (has_role(t, i) || name.n == 0 || value.n == 0)
-            continue;
-        if (!has_topic) {
-            topic = str_cut(name, 0, str_index(name, '#'));
-            name  = str_cut(name, topic.n + 1, name.n);
-        } else if (t->column[ROLE_FIELD] < COLUMNS_MAX) {
-            if (!is_value_title(name))
-                continue;
-            name = cell_of(t, ROLE_FIELD);
-        } else if (is_value_title(name) && t->width <= 3) {
-            name = STR("value");
-        }
-        if (is_formatted_number(value))
-            history_complain(in, "a number has separators for thousands, or wide digits; give the "
-                                 "column a plain format, and save the table again");
-        else if (has_topic || history_accepts(in, topic, ms))
-            history_add_reading(
-                in, topic, history_time_ns(ms, cell_of(t, ROLE_TIME)),
-                decode_value(history_find_path(in, topic, name, false), value, room));
-    }
-}
-
-/* A blank after the separator hides the apostrophe of a formula from csv_unescape_cell(). */
-static struct str
-unescape_cell(struct table *t, size_t column)
-{
-    const struct str text = text_of(&t->cell[column]), rest = str_cut(text, 1, text.n);
-    return reading_text_unescape(&t->cell[column],
-                                 str_starts(text, STR("'")) && formula_begins(rest) ? rest : text);
-}
-
-/* Reads a row of `hearsay export --history`. */
-static void
-add_exported_row(struct history_input *in, struct table *t, int64_t ms)
-{
-    size_t value = 0;
-    while (value < t->width && !is_value_title(text_of(&t->title[value])))
-        value++;
-    if (value == t->width || t->column[ROLE_TOPIC] == COLUMNS_MAX ||
-        t->column[ROLE_FIELD] == COLUMNS_MAX) {
-        history_complain(in, "a table with the column " READING_KIND_TITLE
-                             " also needs topic, field and value");
-        return;
-    }
-    const struct str topic = unescape_cell(t, t->column[ROLE_TOPIC]);
-    struct reading   r     = {.field = unescape_cell(t, t->column[ROLE_FIELD])};
-    if (!reading_text_parse_kind(cell_of(t, ROLE_KIND), &r.kind))
-        history_complain(in, "its " READING_KIND_TITLE
-                             " is none of number, integer, boolean, text and end");
-    else if (!reading_text_parse_value(r.kind == READING_TEXT ? unescape_cell(t, value)
-                                                              : read_value(t, &t->cell[value]),
-                                       &r))
-        history_complain(
-            in, "its value does not fit its " READING_KIND_TITLE
-                ": write a plain number, true or false, or a text of at most 64 bytes in UTF-8");
-    else if (history_accepts(in, topic, ms))
-        history_add_reading(in, topic, history_time_ns(ms, cell_of(t, ROLE_TIME)), r);
-    in->text_count += r.kind == READING_TEXT;
-}
-
-static size_t
-find_column(const struct table *t, enum role role)
-{
-    struct str titles = str_of(titles_of[role]);
-    for (struct str title; str_next_item(&titles, &title);)
-        for (size_t i = 0; i < t->width; i++)
-            if (str_eq_nocase(text_of(&t->title[i]), title))
-                return i;
-    return COLUMNS_MAX;
-}
-
-/* Returns false if the row cannot be a header. */
-static bool
-read_titles(struct table *t, struct str *rest)
-{
-    size_t width = read_cells(rest, t->separator, t->title);
-    if (width > COLUMNS_MAX)
-        return false;
-    t->width = width;
-    for (int role = 0; role < ROLES; role++)
-        t->column[role] = find_column(t, (enum role)role);
-    return width >= 2;
-}
-
-/* Joined files have a header each, and their columns may differ. */
-static void
-read_row(struct history_input *in, struct table *t, struct str *rest)
-{
-    struct str row      = *rest;
-    size_t     count    = read_cells(rest, t->separator, t->cell);
-    bool       is_empty = count <= COLUMNS_MAX;
-    int64_t    ms;
-    for (size_t i = count; i < t->width; i++)
-        buf_reset(&t->cell[i]);
-    for (size_t i = 0; is_empty && i < count; i++)
-        is_empty = text_of(&t->cell[i]).n == 0;
-    while (count > t->width && count <= COLUMNS_MAX && text_of(&t->cell[count - 1]).n == 0)
-        count--;
-    if (is_empty)
-        return;
-    size_t time = t->column[ROLE_TIME];
-    if (count <= COLUMNS_MAX && str_eq(cell_of(t, ROLE_TIME), text_of(&t->title[time]))) {
-        read_titles(t, &row);
-        t->column[ROLE_TIME] = time;
-        return;
-    }
-    if (count > t->width)
-        history_complain(in, "it has a stray quote, or more cells than the header; put quotes "
-                             "around a cell that contains the separator");
-    else if (!parse_time(cell_of(t, ROLE_TIME), &ms))
-        history_complain(in, "it has no time such as 2026-01-02 03:04:05; give the column that "
-                             "format, and save the table again");
-    else if (t->column[ROLE_KIND] < COLUMNS_MAX)
-        add_exported_row(in, t, ms);
-    else
-        add_row(in, t, count, ms);
-}
-
-/* ---- the header ---- */
-
-/* A column of times with another title is recognised by the row below the header. */
-static bool
-read_header(struct table *t, struct str text)
-{
-    int64_t ms;
-    if (!read_titles(t, &text))
-        return false;
-    if (t->column[ROLE_TIME] < COLUMNS_MAX)
-        return true;
-    size_t count = read_cells(&text, t->separator, t->cell);
-    for (size_t i = 0; count == t->width && i < count; i++) {
-        uint64_t number;
-        if (text_of(&t->title[i]).n > 0 && !parse_time(text_of(&t->title[i]), &ms) &&
-            (i == 0 || !str_to_u64(text_of(&t->cell[i]), &number)) &&
-            parse_time(text_of(&t->cell[i]), &ms)) {
-            t->column[ROLE_TIME] = i;
-            return true;
-        }
-    }
-    return false;
-}
-
-static bool
-find_header(struct table *t, struct str head)
-{
-    struct str line;
-    for (t->header_row = 1; t->header_row <= TITLE_ROWS_MAX && head.n > 0; t->header_row++) {
-        for (const char *separator = ";\t,"; *separator != '\0'; separator++) {
-            t->separator = (uint8_t)*separator;
-            if (read_header(t, head))
-                return true;
-        }
-        (void)text_next_line(&head, &line);
-    }
-    return false;
+    finish_table(f);
+    if (f->is_windows_text)
+        history_note(f->in, "texts: not UTF-8, so read as Windows-1252");
+    if (above_count + f->remark_count > 0)
+        history_note(f->in, "left out: %llu rows above the header, and %llu with remarks or sums",
+                     (unsigned long long)above_count, (unsigned long long)f->remark_count);
 }
 
 bool
 history_read_table(struct history_input *in, struct str head)
 {
-    struct table *t          = mem_new(sizeof *t);
-    bool          has_header = find_header(t, head);
-    uint64_t      row        = 0;
-    for (struct str text;
-         has_header &&
-         history_next_line(in, row >= t->header_row ? ends_in_quotes : NULL, &text);) {
-        do { /* a file whose lines end with CR alone is one line */
-            if (++row > t->header_row)
-                read_row(in, t, &text);
-            else
-                (void)read_cells(&text, t->separator, t->cell);
-        } while (text.n > 0);
+    struct table_file *f = mem_new(sizeof *f);
+    f->in                = in;
+    bool has_header      = table_find_header(f, head);
+    if (has_header && !(f->copy = spool_new_file()))
+        in->spool.has_failed = true;
+    if (f->copy) {
+        read_rows(f);
+        fclose(f->copy);
     }
-    for (size_t i = 0; i < COLUMNS_MAX; i++) {
-        buf_fini(&t->title[i]);
-        buf_fini(&t->cell[i]);
-    }
-    mem_free(t);
+    struct buf *all[] = {&f->row.bytes,
+                         &f->header.bytes,
+                         &f->units.bytes,
+                         &f->remarks,
+                         &f->measurement,
+                         &f->tags,
+                         &f->aligned_titles,
+                         &f->dashes,
+                         &f->scratch,
+                         &f->time_text,
+                         &f->topic,
+                         &f->zone_name,
+                         NULL};
+    for (struct buf **b = all; *b; b++)
+        buf_fini(*b);
+    mem_free(f);
     return has_header;
 }

@@ -30,6 +30,19 @@ static const struct option_row rows[] = {
     {"history", OPTION_FLAG, NULL, "",
      "add the readings in FILE to the statistics, with their times"},
     {"time-field", OPTION_TEXT, NULL, "PATH", "with --history: where a JSON body has its time"},
+    {"dry-run", OPTION_FLAG, NULL, "", "with --history: only show how FILE is understood"},
+    {"time-column", OPTION_LIST, NULL, "COLUMN",
+     "a table's column of times, by title or number; repeat it for date and time"},
+    {"time-format", OPTION_TEXT, NULL, "FORMAT",
+     "dmy, mdy, ymd, excel, or a pattern such as '%d/%m/%Y %H:%M'"},
+    {"tz", OPTION_TEXT, NULL, "ZONE", "the zone of a table's times, such as UTC or Europe/Berlin"},
+    {"decimal", OPTION_TEXT, NULL, "MARK", "a table's decimal mark: point or comma"},
+    {"column", OPTION_LIST, NULL, "COLUMN", "import only the values of this column; repeatable"},
+    {"name-column", OPTION_LIST, NULL, "COLUMN",
+     "a column whose names tell series apart, or none; repeatable"},
+    {"unit", OPTION_LIST, NULL, "UNIT", "convert to this unit, such as W; repeatable"},
+    {"header", OPTION_TEXT, NULL, "TITLES", "the titles of a table that has none: time,power"},
+    {"keep-repeats", OPTION_FLAG, NULL, "", "count all rows of a table that repeat a time"},
     {"topic", OPTION_LIST, NULL, "FILTER",
      "with --from: only topics that match; with --history: the topic of a table"},
     {"replace", OPTION_FLAG, NULL, "",
@@ -54,7 +67,8 @@ static const struct command_line usage = {
              "saved it. Its messages keep only topic, type and body.\n\n"
              "With --history, it publishes nothing, and adds old readings to the broker's\n"
              "statistics. FILE may be an export, a table with a column of times, or InfluxDB's\n"
-             "line protocol. A second import changes nothing.\n\n"
+             "line protocol. A second import changes nothing, and a corrected file replaces\n"
+             "the values. --dry-run and the options for tables ignore the environment.\n\n"
              "With --from, it copies the retained messages of another MQTT broker, such as\n"
              "Mosquitto. Topics that have one here keep it, so this may be repeated.",
     .operands_max = 1,
@@ -341,6 +355,12 @@ cli_import(int argc, char **argv)
     if (is_file ? o.operand_count == 0 && isatty(STDIN_FILENO) : o.operand_count > 0) {
         fprintf(stderr, "hearsay " NAME ": name a file, or another MQTT broker with --from "
                         "mqtt://HOST\n");
+        return EXIT_USAGE;
+    }
+    const char *extra =
+        options_value(&o, "dry-run")->flags > 0 ? "dry-run" : import_history_table_option(&o);
+    if (extra && !is_history(&o)) {
+        cli_sayf(&o, "--%s needs --history\n", extra);
         return EXIT_USAGE;
     }
     if (is_history(&o) && (!is_file || options_value(&o, "skip")->flags > 0)) {

@@ -1,7 +1,11 @@
 #include "cli/data/import_history.h"
 
 #include "base/blob.h"
-#include "cli/data/history_input.h"
+#include "base/mem.h"
+#include "cli/data/import_report.h"
+#include "cli/data/table.h"
+#include "core/types/types_text.h"
+#include "series/zone.h"
 #include "cli/data/point_pages.h"
 #include "cli/history_list.h"
 #include "cli/stop.h"
@@ -66,6 +70,7 @@ struct sender {
     enum hearsay_status   status; /* of the last request */
     uint64_t              rows, changed, refused, bare;
     bool                  keeps_texts;
+    struct buf            ids; /* of the stored messages, each followed by a comma */
 };
 
 static uint64_t
@@ -99,9 +104,12 @@ send_page(void *ctx, struct str page)
         s->changed += read_count(&answer, "changed");
         s->refused += read_count(&answer, "refused");
         s->bare += read_count(&answer, "bare");
+        struct str ids = view_get(&answer, "ids") ? view_items(view_get(&answer, "ids")) : STR("");
+        for (struct json_value id; view_next(&ids, &id);)
+            if (mark_parse(id.raw, &(struct mark){0}))
+                buf_sayf(&s->ids, "%.*s,", STR_ARG(id.raw));
     }
-    progress_show(&s->in->progress, s->rows, "rows/s", "sending: %llu rows",
-                  (unsigned long long)s->rows);
+    progress_share(&s->in->progress, "sending", s->in->spool.read_count, s->in->spool.added_count);
     return s->status == HEARSAY_OK && stop_signal() == 0;
 }
 
@@ -177,17 +185,50 @@ send_rows(struct sender *s, const char *temp)
 
 /* ---- the command ---- */
 
+/* Returns NULL unless the option is on the command line.  A variable such as HEARSAY_TZ is meant
+ * for other commands, and must not move the readings. */
+static const struct option_value *
+find_typed(const struct options *o, const char *name)
+{
+    return options_value(o, name)->flags > 0 ? options_value(o, name) : NULL;
+}
+
+static const char *
+find_typed_text(const struct options *o, const char *name)
+{
+    return find_typed(o, name) ? options_text(o, name) : NULL;
+}
+
+static bool
+is_dry_run(const struct options *o)
+{
+    return find_typed(o, "dry-run") && options_flag(o, "dry-run");
+}
+
+const char *
+import_history_table_option(const struct options *o)
+{
+    static const char *const names[] = {"time-column", "time-format", "tz",
+                                        "decimal",     "column",      "name-column",
+                                        "unit",        "header",      "keep-repeats"};
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+        if (find_typed(o, names[i]))
+            return names[i];
+    return NULL;
+}
+
 static int
 report(const struct history_input *in, const struct options *o, const struct sender *sum)
 {
     bool is_useless =
         in->line > 0 && in->spool.series_count == 0 && !(in->text_count > 0 && sum->keeps_texts);
-    if (!options_flag(o, "quiet"))
+    bool is_quiet = options_flag(o, "quiet") || is_dry_run(o);
+    if (!is_quiet)
         cli_sayf(
             o, "%llu lines gave %llu series with %llu rows, of which %llu were new to the broker\n",
             (unsigned long long)in->line, (unsigned long long)in->spool.series_count,
             (unsigned long long)sum->rows, (unsigned long long)sum->changed);
-    if (in->text_count > 0 && !options_flag(o, "quiet"))
+    if (in->text_count > 0 && !is_quiet)
         cli_sayf(o, "the file also has %llu texts%s\n", (unsigned long long)in->text_count,
                  sum->keeps_texts ? "" : ", which a broker keeps only with the option readings");
     if (sum->refused > 0)
@@ -212,29 +253,44 @@ report(const struct history_input *in, const struct options *o, const struct sen
     return in->bad_count > 0 || in->spool.refused_count > 0 || is_useless ? EXIT_ERROR : EXIT_OK;
 }
 
+static void
+send_spool(struct sender *s)
+{
+    struct spool *spool = &s->in->spool;
+    history_begin_step(s->in);
+    if (send_page(s, STR(""))) {
+        do
+            point_pages_send(spool, s->page_bytes, send_page, s);
+        while (shrink_pages(s));
+    }
+    if (s->status != HEARSAY_OK && hearsay_http_status(s->h) == 404 &&
+        !send_rows(s, spool_folder()))
+        spool->has_failed = true;
+    progress_clear(&s->in->progress);
+}
+
 /* A table with nothing but words has probably been misread, and is not sent. */
 static int
 import_input(struct history_input *in, const struct options *o, struct hearsay *h)
 {
-    struct sender s    = {in, h, "/readings", .page_bytes = PAGE_BYTES};
-    const char   *temp = getenv("TMPDIR");
-    temp               = temp && *temp ? temp : "/var/tmp";
-    if (!history_read(in))
-        return EXIT_ERROR;
-    if (in->failure == ERR_OK && stop_signal() == 0 &&
-        in->spool.series_count + in->text_count > 0 && send_page(&s, STR(""))) {
-        do
-            point_pages_send(&in->spool, s.page_bytes, send_page, &s);
-        while (shrink_pages(&s));
-    }
-    bool is_old  = s.status != HEARSAY_OK && hearsay_http_status(h) == 404;
-    bool is_full = in->spool.has_failed || (is_old && !send_rows(&s, temp));
+    struct sender s = {in, h, "/readings", .page_bytes = PAGE_BYTES, .keeps_texts = is_dry_run(o)};
+    bool          is_read = history_read(in) && !in->spool.has_failed && stop_signal() == 0;
+    int           code    = EXIT_ERROR;
     progress_clear(&in->progress);
-    if (is_full)
-        cli_sayf(o, "cannot write to %s: set TMPDIR to a folder with more room\n", temp);
-    if (is_full || in->failure != ERR_OK || stop_signal() > 0)
-        return EXIT_ERROR;
-    return s.status == HEARSAY_OK ? report(in, o, &s) : cli_fail(NAME, h, s.status);
+    if (is_read && (is_dry_run(o) || !options_flag(o, "quiet")))
+        import_report_series(in, is_dry_run(o) ? stdout : stderr);
+    if (is_read && !is_dry_run(o) && in->spool.series_count + in->text_count > 0)
+        send_spool(&s);
+    if (in->spool.has_failed)
+        cli_sayf(o, "cannot write to %s: set TMPDIR to a folder with more room\n", spool_folder());
+    else if (is_read && stop_signal() == 0)
+        code = s.status == HEARSAY_OK ? report(in, o, &s) : cli_fail(NAME, h, s.status);
+    if (s.ids.n > 0 && (in->spool.has_failed || stop_signal() > 0 || s.status != HEARSAY_OK))
+        cli_sayf(o, "the import is incomplete: run the same command again to complete it\n");
+    if (s.ids.n > 0 && !options_flag(o, "quiet"))
+        import_report_undo(o, buf_str(&s.ids));
+    buf_fini(&s.ids);
+    return code;
 }
 
 static bool
@@ -252,6 +308,41 @@ open_input(const struct options *o, struct history_input *in)
     in->total_bytes = S_ISREG(st.st_mode) ? (uint64_t)st.st_size : 0;
     progress_init(&in->progress, !options_flag(o, "quiet") && !isatty(fd));
     return true;
+}
+
+static bool
+read_layout(const struct options *o, struct table_layout *l)
+{
+    const char *decimal = find_typed_text(o, "decimal");
+    *l                  = (struct table_layout){.time_columns = find_typed(o, "time-column"),
+                                                .columns      = find_typed(o, "column"),
+                                                .name_columns = find_typed(o, "name-column"),
+                                                .units        = find_typed(o, "unit"),
+                                                .time_format  = find_typed_text(o, "time-format"),
+                                                .zone         = find_typed_text(o, "tz"),
+                                                .header       = find_typed_text(o, "header"),
+                                                .keeps_repeats =
+                                                    find_typed(o, "keep-repeats") && options_flag(o, "keep-repeats"),
+                                                .is_given = import_history_table_option(o) != NULL};
+    if (decimal && (strcmp(decimal, ",") == 0 || strcmp(decimal, "comma") == 0))
+        l->decimal = ',';
+    if (decimal && word_find(".,point,dot", str_of(decimal)))
+        l->decimal = '.';
+    struct zone *zone    = zone_open(str_of(l->zone ? l->zone : "UTC"));
+    bool         is_zone = zone != NULL;
+    mem_free(zone);
+    if (!is_zone)
+        cli_sayf(o, "--tz takes UTC, an offset such as +01:00, or a zone such as Europe/Berlin\n");
+    else if (decimal && l->decimal == '\0')
+        cli_sayf(o, "--decimal takes point or comma\n");
+    else if (l->time_format && !cell_time_is_format(l->time_format))
+        cli_sayf(o, "--time-format takes dmy, mdy, ymd, excel, or a pattern such as '%%d/%%m/%%Y "
+                    "%%H:%%M'; a zone at the end and seconds since 1970 need no pattern\n");
+    else if (l->time_columns && l->time_columns->count > TIME_COLUMNS_MAX)
+        cli_sayf(o, "give --time-column at most %d times\n", TIME_COLUMNS_MAX);
+    else
+        return true;
+    return false;
 }
 
 static bool
@@ -275,15 +366,21 @@ int
 import_history(const struct options *o, struct hearsay *h)
 {
     struct history_input in = {.now_ms = clocks_now().wall.ms};
-    if (!check_options(o, &in))
+    if (!check_options(o, &in) || !read_layout(o, &in.layout))
         return EXIT_USAGE;
     if (!open_input(o, &in))
         return EXIT_ERROR;
     hearsay_set_timeouts(h, CONNECT_MS,
                          options_ms(o, "timeout") > ANSWER_MS_MIN ? options_ms(o, "timeout")
                                                                   : ANSWER_MS_MIN);
-    /* This also shows, before the file is read, whether the broker has statistics. */
-    int code = history_visit_series(h, o, "#", note_series, &in);
+    const char *body;
+    size_t      bytes;
+    int         code = EXIT_OK;
+    if (is_dry_run(o) && hearsay_get(h, "/series", NULL, 0, &body, &bytes) != HEARSAY_OK)
+        history_note(&in,
+                     "the broker does not list its series, so the import may adapt names to them");
+    else /* this also shows, before the file is read, whether the broker has statistics */
+        code = history_visit_series(h, o, "#", note_series, &in);
     stop_catch();
     spool_open(&in.spool);
     if (code == EXIT_OK)

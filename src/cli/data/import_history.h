@@ -11,5 +11,7 @@
 /* Imports the file that the first operand names, or standard input, and returns the exit code.  A
  * line that cannot be used does not stop the import, but makes the result EXIT_ERROR. */
 int import_history(const struct options *o, struct hearsay *h);
+/* Returns the name of an option for tables that is on the command line, or NULL. */
+const char *import_history_table_option(const struct options *o);
 
 #endif

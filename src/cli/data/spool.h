@@ -1,17 +1,23 @@
 /* spool.h - sorts the readings of an import by topic and time, in bounded memory.
  *
  * A file may have its readings in any order, but a block needs those of one topic in the order of
- * time.  So they go through a temporary database, which SQLite puts into TMPDIR or /var/tmp without
- * a name.  Times are nanoseconds since 1970.
+ * time.  So the spool writes sorted *runs* to a temporary file, and merges them.  Most files have
+ * each topic in order already, which SQLite's sorter cannot exploit.  Times are nanoseconds since
+ * 1970.
  *
  * A point hides the earlier readings of its series and time.  All readings of a file are to count,
- * so those that repeat a time get the following nanoseconds, in the order of the file. */
+ * so those that repeat a time get the following nanoseconds, in the order of the file.  Tables
+ * differ if a series *returns* to a time after it has had other times: with the same value, two
+ * downloads overlap and the copy is dropped; with another value, two things share the series. */
 #ifndef CLI_DATA_SPOOL_H
 #define CLI_DATA_SPOOL_H
 
 #include "base/buf.h"
 #include "base/map.h"
+#include "cli/data/cell_number.h"
 #include "series/sample.h"
+
+#include <stdio.h>
 
 #define NS_PER_MS INT64_C(1000000)
 
@@ -23,20 +29,27 @@ spool_time_ns(int64_t ms)
     return time_max(-limit_ms, time_min(ms, limit_ms)) * NS_PER_MS;
 }
 
-struct spool {
-    uint64_t series_count;  /* the fields that have numbers */
-    uint64_t refused_count; /* readings beyond the limits on series and fields */
-    bool     has_failed;    /* the temporary file cannot be written or read */
+/* The numbers of one field.  The figures are in the base of the unit. */
+struct spool_series {
+    uint64_t    count;
+    int64_t     first_ns, last_ns;
+    double      first, last, min, max;
+    struct unit unit;
+    bool        is_converted; /* its numbers had several units, so they leave in the base */
+    bool        has_bare;     /* a number other than 0 had no unit */
+    bool        has_risen, has_fallen;
+    int64_t     previous_ns; /* of the number that was added or read last */
+    double      previous;    /* while reading, the first number of that time */
+};
 
-    struct sqlite3      *db;
-    struct sqlite3_stmt *insert, *select;
-    struct arena         arena;
-    struct map           names, names_by_id; /* of topics and fields */
-    /* A row of the database has neighbouring readings of one topic and time. */
-    struct spool_name *topic;
-    int64_t            time_ns;
-    struct buf         row;
-    struct str         unread;
+/* A topic, or one of its fields. */
+struct spool_name {
+    struct spool_name   *topic;    /* NULL if it is a topic itself */
+    struct spool_name   *follower; /* the field that was added after this one the last time */
+    struct spool_series *series;   /* NULL without a number */
+    struct str           text;
+    uint32_t             index, series_count, place; /* the last is for sorting a run */
+    int64_t              given_ns;
 };
 
 struct spooled {
@@ -45,9 +58,39 @@ struct spooled {
     struct reading reading;
 };
 
+struct spool {
+    uint64_t series_count;  /* the fields that have numbers */
+    uint64_t refused_count; /* readings beyond the limits on series and fields */
+    uint64_t added_count, read_count;
+    uint64_t repeat_count;   /* numbers with the same time as the one before them */
+    bool     has_failed;     /* the temporary file cannot be written or read */
+    bool     checks_returns; /* set it before adding */
+    bool     may_return;     /* the times of a series neither only rise nor only fall */
+
+    /* What the reading has found since the last rewind. */
+    uint64_t       copy_count;
+    struct spooled conflict; /* its topic is empty if there is none */
+
+    struct spool_name **name, *latest; /* all `names`, by their index */
+    struct map          names;
+    struct arena        arena;
+    FILE               *file;
+    struct buf          waiting, values, runs;
+    struct spool_run  **heap;
+    size_t              heap_count;
+    uint8_t             text[READING_TEXT_BYTES_MAX];
+};
+
+/* Returns TMPDIR or /var/tmp. */
+const char *spool_folder(void);
+/* Returns a file without a name in that folder, or NULL. */
+FILE *spool_new_file(void);
+
 void spool_open(struct spool *s);
 void spool_close(struct spool *s);
-void spool_add(struct spool *s, const struct spooled *item);
+/* `unit` may be NULL.  Returns NULL, or the series if its unit cannot be converted to this one. */
+const struct spool_series *spool_add(struct spool *s, const struct spooled *item,
+                                     const struct unit *unit);
 /* Ends the adding, and goes to the first reading.  It may be called again. */
 void spool_rewind(struct spool *s);
 /* Returns false at the end.  A text is valid until the next call, and names as long as the spool.

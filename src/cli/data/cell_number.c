@@ -1,0 +1,197 @@
+#include "cli/data/cell_number.h"
+
+#include "series/reading.h"
+
+#include <ctype.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+enum { NUMBER_BYTES_MAX = 96, UNIT_BYTES_MAX = 16 };
+
+int
+word_find(const char *list, struct str word)
+{
+    for (int place = 1; *list != '\0'; place++) {
+        const char *end = strchrnul(list, ',');
+        if ((size_t)(end - list) == word.n &&
+            str_eq_nocase((struct str){(const uint8_t *)list, word.n}, word))
+            return place;
+        list = end + (*end == ',');
+    }
+    return 0;
+}
+
+/* ---- units ---- */
+
+struct scale {
+    const char *name, *base;
+    double      factor;
+};
+
+struct unit
+unit_parse(struct str name)
+{
+    static const struct scale prefixes[] = {
+        {"k", "", 1e3},     {"K", "", 1e3},    {"M", "", 1e6},     {"G", "", 1e9},
+        {"T", "", 1e12},    {"h", "", 100},    {"c", "", 1e-2},    {"m", "", 1e-3},
+        {"µ", "", 1e-6},    {"μ", "", 1e-6},   {"Ki", "", 0x1p10}, {"Mi", "", 0x1p20},
+        {"Gi", "", 0x1p30}, {"Ti", "", 0x1p40}};
+    static const struct scale others[] = {{"min", "s", 60}, {"mins", "s", 60},  {"h", "s", 3600},
+                                          {"sec", "s", 1},  {"kwh", "Wh", 1e3}, {"KWH", "Wh", 1e3},
+                                          {"kw", "W", 1e3}, {"l", "L", 1},      {"ml", "L", 1e-3},
+                                          {"m³", "L", 1e3}, {"m3", "L", 1e3},   {"C", "°C", 1},
+                                          {"℃", "°C", 1}};
+    for (size_t i = 0; name.n > 0 && i < sizeof others / sizeof *others; i++)
+        if (name.p[0] == (uint8_t)others[i].name[0] && str_eq(name, str_of(others[i].name)))
+            return (struct unit){name, str_of(others[i].base), others[i].factor};
+    for (size_t i = 0; name.n > 1 && i < sizeof prefixes / sizeof *prefixes; i++) {
+        const struct str prefix = str_of(prefixes[i].name), base = str_cut(name, prefix.n, name.n);
+        if (str_starts(name, prefix) &&
+            word_find("W,Wh,V,A,Ah,VA,VAh,var,varh,J,Hz,Ω,Pa,bar,g,m,L,s,B,B/s,bit,bit/s,bps",
+                      base))
+            return (struct unit){name, base, prefixes[i].factor};
+    }
+    return (struct unit){name, name, 1};
+}
+
+bool
+unit_is_known(struct str name)
+{
+    uint8_t text[UNIT_BYTES_MAX + 2] = "1 ";
+    double  value;
+    if (name.n == 0 || name.n > UNIT_BYTES_MAX)
+        return false;
+    memcpy(text + 2, name.p, name.n);
+    return reading_parse((struct str){text, name.n + 2}, &value) ||
+           word_find("kWh,kW,GW,GWh,µs,mins,b/s,kb/s,Mb/s,Gb/s,therms,ccf,£", name);
+}
+
+struct str
+unit_find_in_title(struct str title)
+{
+    struct str found = STR("");
+    for (size_t from = 0, to = 0; from < title.n; from = ++to) {
+        while (to < title.n && !strchr(" ()[]_", title.p[to]))
+            to++;
+        const struct str word = str_cut(title, from, to);
+        /* A single letter often names a phase, as in "Energy Wh (A)" and "Phase A". */
+        bool is_enclosed =
+            from > 0 && strchr("([", title.p[from - 1]) && to < title.n && title.p[to] != ' ';
+        if (unit_is_known(word) &&
+            (is_enclosed || !word_find("A,B,C,F,K,L,T,H,M,S,G,in,min", word)) &&
+            (found.n == 0 || word.n > 1))
+            found = word;
+    }
+    return found;
+}
+
+double
+unit_scale(double value, double factor)
+{
+    char   text[32];
+    double product = value * factor;
+    if (factor == 1 || (product > -1e15 && product < 1e15 && product == (double)(int64_t)product))
+        return product;
+    snprintf(text, sizeof text, "%.15g", product);
+    return strtod(text, NULL);
+}
+
+/* ---- numbers ---- */
+
+/* Takes one of the texts in a list with bars between them, and returns it. */
+static struct str
+take_any(struct str *at, const char *list)
+{
+    for (const char *end; at->n > 0 && !isdigit(at->p[0]) && *list != '\0';
+         list = end + (*end == '|')) {
+        end                   = strchrnul(list, '|');
+        const struct str head = str_cut(*at, 0, (size_t)(end - list));
+        if (str_eq(head, (struct str){(const uint8_t *)list, (size_t)(end - list)})) {
+            *at = str_cut(*at, head.n, at->n);
+            return head;
+        }
+    }
+    return STR("");
+}
+
+static size_t
+count_digits(struct str text)
+{
+    size_t count = 0;
+    while (count < text.n && isdigit(text.p[count]))
+        count++;
+    return count;
+}
+
+static size_t
+move_digits(struct str *at, uint8_t **to)
+{
+    size_t count = str_copy(to, str_cut(*at, 0, count_digits(*at))).n;
+    *at          = str_cut(*at, count, at->n);
+    return count;
+}
+
+#define BLANKS " |\xc2\xa0|\xe2\x80\xaf|\xe2\x80\x89"
+
+/* Reads an unsigned number, and leaves its unit in *at. */
+static bool
+take_number(struct str *at, enum decimal_mark mark, double *value)
+{
+    uint8_t plain[NUMBER_BYTES_MAX], *end = plain;
+    size_t  first = move_digits(at, &end);
+    for (struct str rest = *at;
+         first >= 1 && first <= 3 && plain[0] != '0' &&
+         take_any(&rest, mark == MARK_POINT ? ",|'|’|" BLANKS : ".|'|’|" BLANKS).n > 0 &&
+         count_digits(rest) == 3;
+         *at = rest)
+        move_digits(&rest, &end);
+    if (take_any(at, mark == MARK_POINT ? "." : ",").n > 0) {
+        *end++ = '.';
+        move_digits(at, &end);
+    }
+    if (at->n > 1 && !isalpha(at->p[1])) {
+        if (str_copy(&end, take_any(at, "e-|E-|e+|E+|e|E")).n > 0)
+            move_digits(at, &end);
+    }
+    take_any(at, BLANKS);
+    *at        = str_trim(*at);
+    bool is_id = first > 1 && plain[0] == '0'; /* such as 007A */
+    return (at->n == 0 || (!is_id && at->p[0] != '.' && at->p[0] != ',' && unit_is_known(*at))) &&
+           body_field_parse((struct str){plain, (size_t)(end - plain)}, value);
+}
+
+struct cell_number
+cell_number_parse(struct str text)
+{
+    struct cell_number n = {CELL_NUMBER, .is_digits = count_digits(text) == text.n};
+    /* Most cells are plain numbers that cannot have a point between thousands. */
+    if ((text.n < 5 || text.p[text.n - 4] != '.') && body_field_parse(text, n.value)) {
+        n.value[MARK_COMMA] = n.value[MARK_POINT];
+        n.fits[MARK_POINT]  = true;
+        n.fits[MARK_COMMA]  = n.is_digits || str_index(text, '.') == text.n;
+        return n;
+    }
+    struct str at          = text;
+    bool       is_negative = take_any(&at, "-|−|–").n > 0;
+    n.unit                 = take_any(&at, "$|€|£");
+    take_any(&at, "+|" BLANKS);
+    is_negative = is_negative || take_any(&at, "-|−").n > 0;
+    for (int mark = 0;
+         mark < DECIMAL_MARKS && at.n > 0 && !isalpha(at.p[0]) && text.n <= NUMBER_BYTES_MAX;
+         mark++) {
+        struct str rest = at;
+        n.fits[mark]    = take_number(&rest, (enum decimal_mark)mark, &n.value[mark]);
+        n.value[mark] *= is_negative ? -1 : 1;
+        n.unit = n.fits[mark] && rest.n > 0 ? rest : n.unit;
+    }
+    if (n.fits[MARK_POINT] || n.fits[MARK_COMMA])
+        return n;
+    if (reading_parse(text, n.value))
+        return (struct cell_number){CELL_NUMBER, {true, true}, .value = {n.value[0], n.value[0]}};
+    take_any(&at, "(|'");
+    if (count_digits(at) > 0 || str_starts(at, STR("\xef\xbc"))) /* the digits of full width */
+        return (struct cell_number){.kind = CELL_MALFORMED};
+    bool is_missing =
+        word_find("-,--,NaN,null,none,n/a,na,#N/A,unavailable,unknown,undefined", text);
+    return (struct cell_number){.kind = is_missing ? CELL_MISSING : CELL_TEXT};
+}

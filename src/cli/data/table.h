@@ -1,0 +1,168 @@
+/* table.h - what the files that import a table of readings share.
+ *
+ * The meaning of a cell depends on its whole column: the last row may be the first to show that
+ * 05/06/2025 is in June.  So a table is read twice.  The *survey* counts the forms of each column's
+ * cells, and copies the rows to a temporary file, since a pipe cannot be read again.  The
+ * *judgement* gives each column a role and a format, or refuses the file.  Only then do the copied
+ * rows become readings.  In joined files, each different header begins another table.
+ *
+ *     table_header.c   rows, the header, and the columns of the time
+ *     table_columns.c  the survey and the judgement
+ *     table_zone.c     from local times to instants
+ *     history_table.c  both passes */
+#ifndef CLI_DATA_TABLE_H
+#define CLI_DATA_TABLE_H
+
+#include "cli/data/cell_time.h"
+#include "cli/data/history_input.h"
+
+enum { COLUMNS_MAX = 2000, NO_COLUMN = COLUMNS_MAX, TIME_COLUMNS_MAX = 7, DISTINCT_BITS = 4096 };
+
+struct table_row {
+    struct buf bytes;             /* each cell after its length */
+    size_t     count, used_count; /* the latter is without the empty cells at the end */
+    bool       is_damaged;
+    struct str cell[COLUMNS_MAX];
+};
+
+enum column_role {
+    /* A table has at most one column with each of these roles. */
+    COLUMN_TOPIC,
+    COLUMN_FIELD,
+    COLUMN_BODY,
+    COLUMN_BASE64,
+    COLUMN_KIND,
+    SINGLE_ROLES,
+    COLUMN_VALUES = SINGLE_ROLES,
+    COLUMN_TIME,
+    COLUMN_NAME, /* its cell becomes a level of the topic */
+    COLUMN_UNIT,
+    COLUMN_UNUSED,
+};
+
+struct column {
+    struct str       title;
+    struct unit      title_unit;
+    bool             is_chosen; /* by an option */
+    enum column_role role;
+    bool             has_name_title, has_time_title; /* the latter: its title is a time itself */
+
+    /* The survey. */
+    uint64_t   filled_count, kind_count[CELL_KINDS];
+    uint64_t   digits_count, hundreds_count; /* cells with only digits, and those with three */
+    uint64_t   mark_count[DECIMAL_MARKS];    /* numbers that fit only this mark */
+    uint64_t   differ_count;                 /* of the table's `clash_count` */
+    uint64_t   distinct_count;               /* too low if hashes collide in the next array */
+    uint8_t    seen[DISTINCT_BITS / 8];
+    struct str first, other_text, two_ways; /* examples: any cell, no number, a number like 1,250 */
+    bool       varies, has_units;
+
+    /* The judgement. */
+    enum decimal_mark mark;
+    size_t            unit_column;
+    bool              is_strict;    /* a malformed number is an error, and not a text */
+    const char       *reason;       /* for COLUMN_UNUSED */
+    struct str        topic, field; /* unless the row gives them */
+};
+
+/* How the times of a table look if its dates have a certain order. */
+struct order_survey {
+    uint64_t count, rise_count, fall_count;
+    int64_t  first_ms, previous_ms, min_ms, max_ms;
+    bool     turns_early; /* in their first hour, the times go back and forth, or repeat */
+};
+
+struct table {
+    struct arena   arena;
+    struct column *column;
+    size_t         width, single[SINGLE_ROLES];
+    size_t         time[TIME_COLUMNS_MAX], time_count;
+    bool           has_dates_in_titles;
+    struct str
+             title_time; /* the first title that is a time, as in a table with a row for each day */
+    uint64_t copied_line;
+
+    /* The survey.  A row *clashes* with an earlier one that has its time and its known names. */
+    uint64_t            row_count, clock_count, offset_count, span_count, zone_count;
+    uint64_t            dots_count, two_ways_count, iso_count; /* of dates */
+    uint64_t            compared_count, clash_count, clash_rows_max;
+    uint64_t            json_count; /* of the bodies */
+    struct map          first_rows;
+    struct order_survey orders[DATE_ORDERS];
+    struct str          two_ways; /* a date that depends on the order */
+    bool                has_number_times;
+
+    /* The judgement. */
+    enum date_order order; /* DATE_ORDERS: only dates that need none are valid */
+    bool            has_names;
+
+    /* table_zone.c */
+    struct zone *zone; /* NULL: that of the process */
+    struct str   zone_name;
+    struct map   folds;
+    int64_t      cached_day, offset_ms[2]; /* before and after that day */
+    uint64_t     skipped_time_count;
+};
+
+struct table_file {
+    struct history_input *in;
+    uint8_t               separator; /* a blank for the aligned columns of the influx shell */
+    uint64_t              header_rows, remark_count;
+    bool                  is_windows_text;
+    struct table          table;
+    struct table_row      row, header, units;
+    struct buf            remarks; /* those above the header that mention a zone */
+    struct buf            measurement, tags, aligned_titles, dashes; /* lines of the influx shell */
+    struct buf            scratch, time_text, topic, zone_name;
+    FILE                 *copy;
+};
+
+static inline struct str
+table_cell(const struct table_row *row, size_t column)
+{
+    return column < row->count ? row->cell[column] : STR("");
+}
+
+static inline bool
+table_has_messages(const struct table *t)
+{
+    return t->single[COLUMN_BODY] != NO_COLUMN || t->single[COLUMN_BASE64] != NO_COLUMN;
+}
+
+/* ---- table_header.c ---- */
+
+/* Moves the first row of *rest to `row`, in UTF-8. */
+void table_take_row(struct table_file *f, struct str *rest, struct table_row *row);
+void table_copy_row(struct table_row *to, const struct table_row *from);
+/* Sets the cells from row->bytes. */
+void table_split_row(struct table_row *row);
+/* Finds the separator and the header.  If it fails, it refuses a file that looks like a table. */
+bool table_find_header(struct table_file *f, struct str head);
+/* Returns true if f->row, which has no time, is a further header. */
+bool table_is_header(const struct table_file *f);
+/* Chooses the columns of the time from f->header and f->row. */
+bool table_choose_time(struct table_file *f);
+/* Parses the time of f->row, followed by `title`.  Leaves that text in f->time_text. */
+bool table_parse_time(struct table_file *f, struct str title, struct cell_time *time);
+/* Returns the column that an option names by its title or its number, or NO_COLUMN. */
+size_t table_find_column(const struct table_row *header, struct str name);
+bool   title_has_word(struct str title, const char *list);
+
+/* ---- table_columns.c ---- */
+
+void table_begin(struct table_file *f);
+void table_survey_row(struct table_file *f, const struct cell_time *time);
+void table_judge(struct table_file *f);
+
+bool title_is_name(struct str title);
+bool title_is_value(struct str title);
+
+/* ---- table_zone.c ---- */
+
+void table_choose_zone(struct table_file *f);
+/* `series` tells apart the rows that may share a time.  Returns false if the date does not fit the
+ * table's order, or after refusing the file. */
+bool table_find_instant(struct table_file *f, const struct cell_time *time, uint64_t series,
+                        int64_t *ns);
+
+#endif

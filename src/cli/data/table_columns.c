@@ -1,0 +1,581 @@
+/* table_columns.c - surveys the columns of a table, and judges what they mean.
+ *
+ * The hardest question is whether a column of words names things ("kitchen"), or is a state of one
+ * thing ("heating").  It has names if its title says so, if it tells apart rows with the same time,
+ * or if the numbers beside it are only called "value". */
+#include "cli/data/table.h"
+
+#include "base/hash.h"
+#include "cli/data/csv_cell.h"
+#include "cli/data/reading_text.h"
+
+#include <float.h>
+
+enum { COMPARED_BYTES = 12 << 20, EXAMPLE_BYTES = 64, ID_DIGITS = 6, LONG_ID_DIGITS = 9 };
+
+#define ID_WORDS "id,ean,serial,nr,nummer,mpan,meternummer,zählernummer"
+#define NAME_WORDS                                                                                 \
+    ID_WORDS ",name,sensor,device,meter,room,location,site,station,register,channel,series,"       \
+             "metric,measurement,parameter,entity,item,tags,gerät,raum,zähler"
+#define STATE_WORDS                                                                                \
+    "status,state,mode,action,quality,flag,note,notes,comment,remark,description,weekday,day"
+#define MESSAGE_TITLES "id,type,qos,retain,retained,dup,mid,size,length,bytes,seq,time_ms"
+#define VALUE_TITLES "value,_value,state"
+
+static const char *const titles_of[SINGLE_ROLES] = {
+    [COLUMN_TOPIC]  = "topic, entity_id",
+    [COLUMN_FIELD]  = "field, _field",
+    [COLUMN_BODY]   = "body, payload",
+    [COLUMN_BASE64] = CSV_BASE64_TITLES,
+    [COLUMN_KIND]   = (READING_KIND_TITLE ", stored as, stored-as, storedas"),
+};
+
+bool
+title_is_value(struct str title)
+{
+    return word_find(VALUE_TITLES, title) > 0;
+}
+
+bool
+title_is_name(struct str title)
+{
+    return title_has_word(title, NAME_WORDS) && !title_has_word(title, STATE_WORDS) &&
+           str_index(title, '#') == title.n && str_index(title, '/') == title.n;
+}
+
+static bool
+is_unit_title(struct str title)
+{
+    return word_find("unit,units,uom,unit_of_measurement,unit of measure,einheit,eenheid,unité",
+                     title) > 0;
+}
+
+static struct str
+keep_text(struct table *t, struct str text, size_t bytes_max)
+{
+    text          = str_cut(text, 0, bytes_max);
+    uint8_t *room = arena_take(&t->arena, text.n + 1);
+    return text.n > 0 ? str_copy(&room, text) : STR("");
+}
+
+/* ---- the titles ---- */
+
+static void
+apply_option(struct table_file *f, const struct option_value *given, enum column_role role)
+{
+    for (unsigned i = 0; given && i < given->count; i++) {
+        size_t at = table_find_column(&f->header, str_of(given->text[i]));
+        if (role == COLUMN_NAME && at == NO_COLUMN && strcmp(given->text[i], "none") == 0)
+            continue;
+        if (at == NO_COLUMN) {
+            history_refuse(f->in,
+                           "the table has no column '%s': give a title, or a number from 1 to %zu, "
+                           "and repeat the option for each column",
+                           given->text[i], f->header.count);
+            return;
+        }
+        f->table.column[at].role      = role;
+        f->table.column[at].is_chosen = true;
+    }
+}
+
+static bool
+has_title(const struct table_file *f, const char *title)
+{
+    return table_find_column(&f->header, str_of(title)) != NO_COLUMN;
+}
+
+/* Recognises `hearsay history --csv`, the SQL view, and the web UI's table of a chart. */
+static bool
+has_only_figures(const struct table_file *f)
+{
+    static const char *const pairs[][2] = {{" min", " max"}, {" increase", " reading"}};
+    const struct str        *title      = f->header.cell;
+    for (size_t i = 2; f->in->topic.n == 0 && str_eq(title[0], STR("time")) && i < f->header.count;
+         i++)
+        for (size_t k = 0; k < 2; k++) {
+            const uint8_t *end =
+                memmem(title[i - 1].p, title[i - 1].n, pairs[k][0], strlen(pairs[k][0]));
+            const struct str name =
+                str_cut(title[i - 1], 0, end ? (size_t)(end - title[i - 1].p) : 0);
+            if (end && str_starts(title[i], name) && (k == 1 || str_starts(title[i - 2], name)) &&
+                str_starts(str_cut(title[i], name.n, SIZE_MAX), str_of(pairs[k][1])))
+                return true;
+        }
+    return has_title(f, "topic") && has_title(f, "min") && has_title(f, "mean") &&
+           has_title(f, "last") && has_title(f, "count");
+}
+
+void
+table_begin(struct table_file *f)
+{
+    struct table    *t = &f->table;
+    struct cell_time time;
+    t->width  = f->header.count;
+    t->column = arena_take(&t->arena, t->width * sizeof *t->column);
+    for (size_t i = 0; i < t->width; i++) {
+        struct column *c      = &t->column[i];
+        c->title              = f->header.cell[i];
+        c->role               = COLUMN_VALUES;
+        c->unit_column        = NO_COLUMN;
+        const struct str unit = table_cell(&f->units, i);
+        c->title_unit         = unit_parse(
+                    unit_is_known(unit) ? unit : unit_find_in_title(unit.n > 0 ? unit : c->title));
+        c->has_name_title = title_is_name(c->title);
+        c->has_time_title = t->has_dates_in_titles ? cell_time_parse(c->title, NULL, &time)
+                                                   : cell_time_is_clock(c->title);
+        t->title_time     = c->has_time_title && t->title_time.n == 0 ? c->title : t->title_time;
+    }
+    apply_option(f, f->in->layout.columns, COLUMN_VALUES);
+    apply_option(f, f->in->layout.name_columns, COLUMN_NAME);
+    for (size_t i = 0; i < t->time_count; i++)
+        t->column[t->time[i]].role = COLUMN_TIME;
+    for (int role = 0; role < SINGLE_ROLES; role++) {
+        size_t *at = &t->single[role];
+        *at        = NO_COLUMN;
+        for (struct str titles = str_of(titles_of[role]), title;
+             *at == NO_COLUMN && str_next_item(&titles, &title);)
+            *at = table_find_column(&f->header, title);
+        if (*at != NO_COLUMN && t->column[*at].is_chosen)
+            *at = NO_COLUMN;
+        if (*at != NO_COLUMN)
+            t->column[*at].role = (enum column_role)role;
+    }
+    if (!f->in->layout.columns && has_only_figures(f))
+        history_refuse(f->in, HISTORY_FIGURES_ADVICE ", or choose one figure with --column");
+}
+
+/* ---- the survey ---- */
+
+static void
+survey_time(struct table_file *f, const struct cell_time *time, bool is_clash)
+{
+    struct table *t = &f->table;
+    t->row_count++;
+    t->clock_count += time->has_clock && time->clock_ns > 0;
+    t->offset_count += time->has_offset;
+    t->zone_count += time->zone.n > 0;
+    t->span_count += time->may_be_span;
+    t->has_number_times |= time->is_number;
+    if (time->day[ORDER_DMY] != time->day[ORDER_MDY] ||
+        (time->day[ORDER_YMD] != NO_DAY && time->day[ORDER_YMD] != time->day[ORDER_DMY])) {
+        t->dots_count += time->has_dots;
+        if (t->two_ways_count++ == 0)
+            t->two_ways = keep_text(t, buf_str(&f->time_text), EXAMPLE_BYTES);
+    }
+    t->iso_count += time->day[ORDER_YMD] == time->day[ORDER_DMY] && time->day[ORDER_YMD] != NO_DAY;
+    for (int order = 0; order < DATE_ORDERS; order++) {
+        struct order_survey *o  = &t->orders[order];
+        int64_t              ms = time->day[order] * DAY_MS + time->clock_ns / NS_PER_MS;
+        if (time->day[order] == NO_DAY)
+            continue;
+        if (o->count++ == 0)
+            o->first_ms = o->previous_ms = o->min_ms = o->max_ms = ms;
+        o->rise_count += ms > o->previous_ms;
+        o->fall_count += ms < o->previous_ms;
+        o->turns_early |= o->max_ms - o->min_ms < HOUR_MS &&
+                          (is_clash || (o->rise_count > 0 && o->fall_count > 0));
+        o->min_ms      = time_min(o->min_ms, ms);
+        o->max_ms      = time_max(o->max_ms, ms);
+        o->previous_ms = ms;
+    }
+}
+
+static enum cell_kind
+survey_cell(struct table *t, struct column *c, struct str cell)
+{
+    const struct cell_number n = cell_number_parse(cell);
+    if (c->filled_count++ == 0)
+        c->first = keep_text(t, cell, FIELD_PATH_BYTES_MAX);
+    c->varies = c->varies || !str_eq(str_cut(cell, 0, FIELD_PATH_BYTES_MAX), c->first);
+    c->kind_count[n.kind]++;
+    c->has_units |= n.unit.n > 0;
+    c->digits_count += n.is_digits;
+    c->hundreds_count += n.is_digits && cell.n == 3;
+    if (n.kind != CELL_NUMBER && c->other_text.n == 0)
+        c->other_text = keep_text(t, cell, EXAMPLE_BYTES);
+    if (n.fits[MARK_POINT] != n.fits[MARK_COMMA])
+        c->mark_count[n.fits[MARK_COMMA]]++;
+    else if (n.value[MARK_POINT] != n.value[MARK_COMMA] && c->two_ways.n == 0)
+        c->two_ways = keep_text(t, cell, EXAMPLE_BYTES);
+    if (n.is_digits || n.kind != CELL_NUMBER) {
+        uint64_t bit = hash64(cell) % DISTINCT_BITS;
+        c->distinct_count += !(c->seen[bit / 8] >> bit % 8 & 1);
+        c->seen[bit / 8] |= (uint8_t)(1u << bit % 8);
+    }
+    return n.kind;
+}
+
+/* Compares the row with the first one that had its key, and returns true if there is one.  Memory
+ * holds only the table's first rows; the spool finds the clashes among the others. */
+static bool
+compare_row(struct table *t, const struct table_row *row, uint64_t key)
+{
+    const size_t bytes = (t->width + 1) * sizeof(uint32_t);
+    uint32_t    *hash  = map_get(&t->first_rows, key);
+    if (!hash && t->first_rows.count * (bytes + 4 * sizeof(struct map_slot)) > COMPARED_BYTES)
+        return false;
+    if (!hash)
+        map_add(&t->first_rows, key, hash = arena_take(&t->arena, bytes));
+    uint32_t row_count = ++hash[t->width];
+    bool     differs   = false;
+    for (size_t i = 0; i < t->width; i++) {
+        uint32_t own = (uint32_t)hash64(table_cell(row, i));
+        hash[i]      = row_count == 1 ? own : hash[i];
+        differs |= own != hash[i];
+        t->column[i].differ_count += own != hash[i];
+    }
+    t->compared_count++;
+    t->clash_count += differs;
+    t->clash_rows_max = row_count > t->clash_rows_max ? row_count : t->clash_rows_max;
+    return row_count > 1;
+}
+
+void
+table_survey_row(struct table_file *f, const struct cell_time *time)
+{
+    struct table *t       = &f->table;
+    uint64_t      key     = hash64(buf_str(&f->time_text));
+    bool is_exported_text = str_eq_nocase(table_cell(&f->row, t->single[COLUMN_KIND]), STR("text"));
+    for (size_t i = 0; i < f->row.used_count; i++) {
+        struct column   *c    = &t->column[i];
+        const struct str cell = f->row.cell[i];
+        bool is_key = c->role == COLUMN_TOPIC || c->role == COLUMN_FIELD || c->role == COLUMN_NAME;
+        if (cell.n > 0 && !is_exported_text && (c->role == COLUMN_VALUES || c->role == COLUMN_BODY))
+            is_key = survey_cell(t, c, cell) != CELL_NUMBER && c->has_name_title &&
+                     t->single[COLUMN_TOPIC] == NO_COLUMN;
+        t->json_count += c->role == COLUMN_BODY && str_starts(cell, STR("{"));
+        key = is_key ? key * 31 + hash64(cell) : key;
+    }
+    survey_time(f, time, compare_row(t, &f->row, key));
+}
+
+/* ---- the judgement of times ---- */
+
+static void
+judge_order(struct table_file *f)
+{
+    struct table              *t = &f->table;
+    const struct order_survey *o = t->orders, *ymd = &o[ORDER_YMD];
+    const struct str title = table_cell(f->units.count > 0 ? &f->units : &f->header, t->time[0]);
+    const uint8_t   *day   = memmem(title.p, title.n, "DD", 2),
+                  *month   = memmem(title.p, title.n, "MM", 2);
+    bool is_tie            = o[ORDER_DMY].count == o[ORDER_MDY].count;
+    t->order = o[ORDER_MDY].count > o[ORDER_DMY].count || (is_tie && day && month && month < day)
+                   ? ORDER_MDY
+                   : ORDER_DMY;
+    const struct order_survey *best = &o[t->order];
+    if (t->two_ways_count == 0 || (t->dots_count == t->two_ways_count && t->order == ORDER_DMY))
+        return;
+    /* With the year first, the days 20/05/25 and 21/05/25 would be a year apart. */
+    bool may_be_ymd = ymd->count >= best->count && ymd->max_ms < f->in->now_ms + DAY_MS &&
+                      ymd->max_ms - ymd->min_ms <= best->max_ms - best->min_ms;
+    if (best->count == t->row_count && !may_be_ymd && (!is_tie || (day && month)))
+        return;
+    t->order = DATE_ORDERS;
+    if (t->iso_count <= t->two_ways_count)
+        history_refuse(f->in,
+                       "the dates, such as '%.*s', do not show one order of day and month: give "
+                       "--time-format dmy, mdy or ymd",
+                       STR_ARG(t->two_ways));
+}
+
+static void
+judge_times(struct table_file *f)
+{
+    static const char *const order_text[] = {", day first", ", month first", "", ""};
+    struct table            *t            = &f->table;
+    struct buf              *text         = &f->scratch;
+    if (t->span_count == t->offset_count)
+        t->offset_count = 0;
+    judge_order(f);
+    table_choose_zone(f);
+    buf_reset(text);
+    for (size_t i = 0; i < t->time_count; i++)
+        buf_sayf(text, "%s'%.*s'", i > 0 ? " and " : "", STR_ARG(t->column[t->time[i]].title));
+    if (t->has_number_times && t->row_count > 1 && t->orders->min_ms == t->orders->max_ms &&
+        !f->in->layout.time_columns &&
+        !title_has_word(buf_str(text), "time,timestamp,datetime,date"))
+        history_refuse(f->in,
+                       "the number in the column %.*s never changes: name the column of the time "
+                       "with --time-column",
+                       STR_ARG(buf_str(text)));
+    buf_sayf(text, "%s%s%s", t->title_time.n > 0 && text->n > 0 ? " and " : "",
+             t->title_time.n > 0 ? "the titles" : "",
+             t->two_ways_count > 0 ? order_text[t->order] : "");
+    if (t->offset_count < t->row_count && t->zone_name.n > 0)
+        buf_sayf(text, ", in the zone %.*s", STR_ARG(t->zone_name));
+    else if (t->offset_count + t->zone_count < t->row_count)
+        buf_sayf(text, ", in this machine's zone (--tz names another)");
+    history_note(f->in, "times: from %.*s", STR_ARG(buf_str(text)));
+}
+
+/* ---- the judgement of roles ---- */
+
+static bool
+has_numbers(const struct column *c)
+{
+    return c->kind_count[CELL_NUMBER] > c->kind_count[CELL_TEXT] + c->kind_count[CELL_MALFORMED];
+}
+
+static bool
+cells_recur(const struct column *c)
+{
+    return 2 * c->distinct_count <= c->filled_count && c->distinct_count < DISTINCT_BITS;
+}
+
+/* A few rows also clash when summer time ends. */
+static bool
+clashes_often(const struct table *t)
+{
+    return t->clash_count > 0 && 10 * t->clash_count >= t->compared_count;
+}
+
+/* Returns true if the column has whole numbers that count through the rows of each time. */
+static bool
+numbers_the_rows(const struct table *t, const struct column *c)
+{
+    return clashes_often(t) && c->digits_count == t->row_count &&
+           c->differ_count == t->clash_count && c->distinct_count <= t->clash_rows_max;
+}
+
+/* A column "meter" may just as well have the meter's readings. */
+static bool
+has_ids(const struct table *t, const struct column *c)
+{
+    bool says_id = c->has_name_title && title_has_word(c->title, ID_WORDS ",number,no");
+    if (c->digits_count < c->filled_count || c->title_unit.name.n > 0)
+        return false;
+    if (c->has_name_title && numbers_the_rows(t, c))
+        return true;
+    if (c->varies && !cells_recur(c))
+        return false;
+    return (says_id && (c->varies || c->first.n >= ID_DIGITS)) || c->first.n > DBL_DIG ||
+           (c->has_name_title && c->first.n >= LONG_ID_DIGITS &&
+            !title_has_word(c->title, "reading,value,total"));
+}
+
+/* `values` is the table's only column of numbers, if it has just one. */
+static bool
+has_names(const struct table_file *f, const struct column *c, const struct column *values)
+{
+    const struct table *t = &f->table;
+    struct cell_time    time;
+    if (c->filled_count == c->kind_count[CELL_MISSING] ||
+        title_has_word(c->title, STATE_WORDS ",value") || cell_time_is_clock(c->first) ||
+        cell_time_parse(c->first, NULL, &time))
+        return false;
+    if (clashes_often(t) && 2 * c->differ_count >= t->clash_count &&
+        (cells_recur(c) || c->distinct_count <= 2 * t->clash_rows_max))
+        return true;
+    if (t->single[COLUMN_TOPIC] != NO_COLUMN || is_unit_title(c->title))
+        return false;
+    if (c->has_name_title)
+        return !c->varies || cells_recur(c) || !word_find("id", c->title);
+    return values && c < values && word_find(VALUE_TITLES ",reading,wert", values->title);
+}
+
+/* With one name, the series are those of a table without the column, unless an earlier part of the
+ * file has brought the name to the broker. */
+static void
+accept_names(struct table_file *f, struct column *c)
+{
+    bool is_needed =
+        c->varies || history_knows_level(f->in, c->first) || str_holds(c->first, STR("topic="));
+    c->role   = is_needed ? COLUMN_NAME : COLUMN_UNUSED;
+    c->reason = "it has only one name; if other files have other names, use --name-column";
+}
+
+static void
+judge_names(struct table_file *f)
+{
+    struct table  *t          = &f->table;
+    struct column *values     = NULL;
+    size_t         count      = 0;
+    bool           has_topics = t->single[COLUMN_TOPIC] != NO_COLUMN;
+    for (struct column *c = t->column; c < t->column + t->width; c++)
+        if (c->role == COLUMN_VALUES && c->kind_count[CELL_NUMBER] > 0 && !has_ids(t, c))
+            values = count++ == 0 ? c : NULL;
+    if (f->in->layout.name_columns || count == 0)
+        return;
+    for (struct column *c = t->column; c < t->column + t->width; c++)
+        if (c->role == COLUMN_VALUES && !c->is_chosen && c != values &&
+            (has_numbers(c) ? has_ids(t, c) && (!has_topics || numbers_the_rows(t, c))
+                            : has_names(f, c, values)))
+            accept_names(f, c);
+    for (struct column *c = t->column; c < t->column + t->width; c++)
+        if (c->role == COLUMN_NAME && c->differ_count > 0)
+            return;
+    if (f->in->layout.keeps_repeats || !clashes_often(t))
+        return;
+    for (struct column *c = t->column; c < t->column + t->width; c++)
+        if (c->role == COLUMN_VALUES && c != values &&
+            ((numbers_the_rows(t, c) &&
+              (cells_recur(c) || title_has_word(c->title, "hour,stunde,time"))) ||
+             (cell_time_is_clock(c->first) && t->clock_count == 0)))
+            history_refuse(f->in,
+                           "rows with the same time differ in the column '%.*s': name it with "
+                           "--name-column, or with a second "
+                           "--time-column after that of the date; or give --keep-repeats",
+                           STR_ARG(c->title));
+}
+
+/* The titles "field" and "payload" may also be ordinary fields, as in a table of InfluxDB. */
+static void
+judge_special_columns(struct table *t)
+{
+    size_t *body = &t->single[COLUMN_BODY], *field = &t->single[COLUMN_FIELD];
+    bool    has_values = false, has_others = false;
+    for (struct column *c = t->column; c < t->column + t->width; c++) {
+        if (c->role != COLUMN_VALUES)
+            continue;
+        has_values |= c->is_chosen || title_is_value(c->title);
+        has_others |= c->kind_count[CELL_NUMBER] > 0 && !word_find(MESSAGE_TITLES, c->title);
+    }
+    if (*body != NO_COLUMN && has_others && t->json_count == 0 &&
+        t->column[*body].filled_count < t->row_count) {
+        t->column[*body].role = COLUMN_VALUES;
+        *body                 = NO_COLUMN;
+    }
+    if (*field != NO_COLUMN && !has_values) {
+        t->column[*field].role = *body == NO_COLUMN ? COLUMN_NAME : COLUMN_UNUSED;
+        *field                 = NO_COLUMN;
+    }
+}
+
+/* Returns why a column of values is not imported, or NULL. */
+static const char *
+find_reason_to_omit(const struct table_file *f, const struct column *c)
+{
+    const struct table *t = &f->table;
+    struct cell_time    time;
+    if (f->in->layout.columns)
+        return c->is_chosen ? NULL : "--column does not name it";
+    if (c->title.n == 0)
+        return "it has no title; --column takes its number";
+    if (t->single[COLUMN_FIELD] != NO_COLUMN ? !title_is_value(c->title)
+                                             : t->title_time.n > 0 && !c->has_time_title)
+        return "the values are in another column";
+    if (table_has_messages(t) &&
+        (c->kind_count[CELL_NUMBER] == 0 || word_find(MESSAGE_TITLES, c->title)))
+        return "the values are in the bodies";
+    if (c->kind_count[CELL_NUMBER] == 0 && !title_is_value(c->title) &&
+        (cell_time_is_clock(c->first) || cell_time_parse(c->first, NULL, &time)))
+        return "it has other times";
+    return NULL;
+}
+
+/* A column of units belongs to the nearest numbers on its left, or else to those on its right. */
+static void
+attach_units(struct table *t, struct column *units)
+{
+    struct column *owner = NULL;
+    for (struct column *c = t->column; c < t->column + t->width; c++) {
+        if (c->role == COLUMN_VALUES && c->kind_count[CELL_NUMBER] > 0 && (c < units || !owner))
+            owner = c;
+        if (c->has_time_title ||
+            (c->role == COLUMN_VALUES && title_is_value(c->title) && c->unit_column == NO_COLUMN))
+            c->unit_column = (size_t)(units - t->column);
+    }
+    if (owner)
+        owner->unit_column = (size_t)(units - t->column);
+    if (owner && units->role == COLUMN_VALUES)
+        units->role = COLUMN_UNIT;
+}
+
+/* ---- the judgement of numbers ---- */
+
+/* The evidence is the column's own, then that of the other columns, and then the separator. */
+static void
+judge_mark(struct table_file *f, struct column *c, const uint64_t all[DECIMAL_MARKS])
+{
+    const uint64_t *count =
+        c->mark_count[MARK_POINT] + c->mark_count[MARK_COMMA] > 0 ? c->mark_count : all;
+    bool has_comma = c->two_ways.n > 0 && str_index(c->two_ways, ',') < c->two_ways.n;
+    bool is_clear  = (count[MARK_POINT] > 0) != (count[MARK_COMMA] > 0);
+    c->mark        = count[MARK_COMMA] > count[MARK_POINT] ? MARK_COMMA : MARK_POINT;
+    if (count[MARK_POINT] + count[MARK_COMMA] == 0) {
+        c->mark  = has_comma ? MARK_COMMA : MARK_POINT;
+        is_clear = f->separator == ',' || f->separator == ' '
+                       ? !has_comma
+                       : c->hundreds_count == 0 && (has_comma || f->table.dots_count == 0);
+    }
+    if (f->in->layout.decimal != '\0')
+        c->mark = f->in->layout.decimal == ',' ? MARK_COMMA : MARK_POINT;
+    else if (c->two_ways.n > 0 && !is_clear)
+        history_refuse(f->in,
+                       "'%.*s' in the column '%.*s' may have decimals or thousands: give --decimal "
+                       "point or --decimal comma",
+                       STR_ARG(c->two_ways), STR_ARG(c->title));
+}
+
+/* Columns with the same title get their numbers, so that they stay apart. */
+static void
+name_series(struct table_file *f, struct column *c)
+{
+    struct table *t = &f->table;
+    c->field        = c->has_time_title ? STR("value") : c->title;
+    bool is_taken   = c->title.n == 0;
+    for (const struct column *other = t->column; other < c && !c->has_time_title; other++)
+        is_taken |= str_eq(other->title, c->title);
+    if (is_taken) {
+        buf_reset(&f->scratch);
+        buf_sayf(&f->scratch, "%.*s (%td)", STR_ARG(c->title.n > 0 ? c->title : STR("column")),
+                 c - t->column + 1);
+        c->field = keep_text(t, buf_str(&f->scratch), SIZE_MAX);
+    }
+    if (t->single[COLUMN_TOPIC] == NO_COLUMN && f->in->topic.n == 0 && !t->has_names) {
+        c->topic = str_cut(c->field, 0, str_index(c->field, '#'));
+        c->field = str_cut(c->field, c->topic.n + 1, c->field.n);
+    } else if (title_is_value(c->field) && t->width <= 3 &&
+               !(has_title(f, "value") && has_title(f, "state"))) {
+        c->field = STR("value");
+    }
+    c->is_strict = t->single[COLUMN_TOPIC] == NO_COLUMN &&
+                   c->kind_count[CELL_NUMBER] > c->kind_count[CELL_TEXT];
+}
+
+static void
+describe_column(struct table_file *f, const struct column *c)
+{
+    unsigned long long other_count = c->filled_count - c->kind_count[CELL_NUMBER];
+    if (c->role == COLUMN_NAME)
+        history_note(f->in, "column '%.*s': its names tell series apart", STR_ARG(c->title));
+    else if (c->role == COLUMN_UNUSED && c->filled_count > 0)
+        history_note(f->in, "column '%.*s': %llu cells are left out, since %s", STR_ARG(c->title),
+                     (unsigned long long)c->filled_count, c->reason);
+    else if (c->role == COLUMN_VALUES && other_count > 0)
+        history_note(f->in, "column '%.*s': %llu cells are not numbers, such as '%.*s'",
+                     STR_ARG(c->title), other_count, STR_ARG(c->other_text));
+}
+
+void
+table_judge(struct table_file *f)
+{
+    struct table *t                    = &f->table;
+    uint64_t      marks[DECIMAL_MARKS] = {0};
+    bool          has_commas           = false;
+    judge_times(f);
+    judge_special_columns(t);
+    if (!table_has_messages(t) && t->single[COLUMN_KIND] == NO_COLUMN)
+        judge_names(f);
+    for (struct column *c = t->column; c < t->column + t->width; c++) {
+        if (is_unit_title(c->title) && !has_numbers(c))
+            attach_units(t, c);
+        t->has_names |= c->role == COLUMN_NAME;
+        marks[MARK_POINT] += c->mark_count[MARK_POINT];
+        marks[MARK_COMMA] += c->mark_count[MARK_COMMA];
+    }
+    for (struct column *c = t->column; c < t->column + t->width; c++) {
+        if (c->role == COLUMN_VALUES && (c->reason = find_reason_to_omit(f, c)))
+            c->role = COLUMN_UNUSED;
+        if (c->role == COLUMN_VALUES) {
+            judge_mark(f, c, marks);
+            name_series(f, c);
+        }
+        has_commas |= c->mark == MARK_COMMA;
+        describe_column(f, c);
+    }
+    if (has_commas)
+        history_note(f->in, "numbers: with decimal commas");
+}
