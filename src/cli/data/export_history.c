@@ -16,6 +16,9 @@
 
 enum { BUSY_US = 100000, FIELDS_REMEMBERED = 100000 };
 
+/* An export of everything includes these topics if the user may read them. */
+static const char written_points[] = "$influx/#";
+
 struct history_export {
     const struct options *options;
     struct hearsay       *h;
@@ -149,6 +152,8 @@ export_filter(struct history_export *x, const char *filter, const struct hearsay
     progress_clear(&x->progress);
     if (status == HEARSAY_OK)
         return is_written && x->to->flush(x->to) ? EXIT_OK : EXIT_ERROR;
+    if (hearsay_http_status(x->h) == 403 && filter == written_points)
+        return EXIT_OK;
     if (hearsay_http_status(x->h) != 404)
         return cli_fail(x->options->command, x->h, status);
     cli_sayf(x->options, "%s runs an older release that keeps no readings: upgrade it\n",
@@ -194,6 +199,8 @@ export_history(const struct options *o, struct hearsay *h, const struct hearsay_
     (void)hearsay_get(h, "/topics", &(struct hearsay_pair){"limit", "1"}, 1, &body, &bytes);
     buf_sayf(&to->out, "%s", x.is_line_protocol ? "" : READING_TITLES);
     int code = topics->count > 0 ? EXIT_OK : export_filter(&x, "#", range);
+    if (code == EXIT_OK && topics->count == 0)
+        code = export_filter(&x, written_points, range);
     for (; code == EXIT_OK && x.filter_index < topics->count; x.filter_index++)
         code = export_filter(&x, topics->text[x.filter_index], range);
     if (code == EXIT_OK)

@@ -261,7 +261,7 @@ history_add_measured(struct history_input *in, const struct spooled *item, const
 void
 history_add_reading(struct history_input *in, struct str topic, int64_t time_ns, struct reading r)
 {
-    history_add_measured(in, &(struct spooled){topic, time_ns, r}, NULL);
+    history_add_measured(in, &(struct spooled){topic, time_ns, .reading = r}, NULL);
 }
 
 /* As in the broker, the first of two fields with one path counts. */

@@ -297,7 +297,8 @@ read_other_row(struct table_file *f)
         filled_count += f->row.cell[i].n > 0;
         has_digits |= cell_number_parse(f->row.cell[i]).kind == CELL_NUMBER;
     }
-    if (str_starts(first, STR("#")) ||
+    bool is_label = str_index(first, ':') < first.n && isalpha(first.p[0]) && !has_digits;
+    if (str_starts(first, STR("#")) || is_label ||
         (title_has_word(first, "total,totals,sum,summe,gesamt,totaal,average") &&
          (time.n == 0 || time.p == first.p)) ||
         !(has_digits || (filled_count > 1 && f->row.count >= f->header.count)))

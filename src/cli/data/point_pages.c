@@ -69,13 +69,19 @@ compare_times(const void *a, const void *b)
 static void
 pack_items(struct packer *p)
 {
-    struct samples *list     = &p->points;
-    struct sample  *point    = NULL;
-    struct reading *readings = arena_take(&list->arena, (p->item_count + 1) * sizeof *readings);
-    qsort(p->items, p->item_count, sizeof *p->items, compare_times);
+    struct samples *list         = &p->points;
+    struct sample  *point        = NULL;
+    struct reading *readings     = arena_take(&list->arena, (p->item_count + 1) * sizeof *readings);
+    size_t          sorted_count = 1;
+    while (sorted_count < p->item_count &&
+           p->items[sorted_count - 1].time_ns <= p->items[sorted_count].time_ns)
+        sorted_count++;
+    if (sorted_count < p->item_count)
+        qsort(p->items, p->item_count, sizeof *p->items, compare_times);
     for (size_t i = 0; i < p->item_count; i++) {
         int64_t ns = p->items[i].time_ns, ms = time_index(ns, NS_PER_MS);
-        if (!point || ns != p->items[i - 1].time_ns || point->count == SAMPLE_READINGS_MAX ||
+        if (!point || p->items[i].replaces || ns != p->items[i - 1].time_ns ||
+            point->count == SAMPLE_READINGS_MAX ||
             point->count == p->bytes_max / READING_BYTES / 4) {
             point  = samples_extend(list, 1);
             *point = (struct sample){ms, (uint32_t)(ns - ms * NS_PER_MS), .is_point = true,

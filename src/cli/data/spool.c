@@ -6,6 +6,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "base/varint_buf.h"
+#include "series/influx_topic.h"
 #include "store/statistics/statistics.h"
 
 #include <limits.h>
@@ -255,7 +256,7 @@ spool_add(struct spool *s, const struct spooled *item, const struct unit *unit)
         append_bytes(&s->values, &factor, sizeof factor);
     s->values.p[w.value_at] = (uint8_t)(s->values.n - w.value_at - 1);
     s->may_return |= x && x->has_risen && x->has_fallen;
-    s->repeat_count += is_repeat;
+    s->repeat_count += is_repeat && !influx_topic_has_prefix(item->topic);
     s->added_count++;
     field->topic->place++;
     if (s->waiting.n + s->values.n >= RUN_BYTES)
@@ -345,9 +346,9 @@ decode_reading(struct spool *s, const struct spool_run *run, struct spooled *ite
     const uint8_t        tag  = run->value.p[0];
     const struct str     data = str_cut(run->value, 1, run->value.n);
     double               factor;
-    *item = (struct spooled){run->field->topic->text,
-                             run->time_ns,
-                             {run->field->text, .kind = (enum reading_kind)(tag & ~TAG_REPEAT)}};
+    *item = (struct spooled){
+        run->field->topic->text, run->time_ns,
+        .reading = {run->field->text, .kind = (enum reading_kind)(tag & ~TAG_REPEAT)}};
     if (r->kind == READING_TEXT)
         r->text = (struct str){memcpy(s->text, data.p, data.n), data.n};
     if (!reading_is_number(r))
@@ -379,7 +380,10 @@ spool_next(struct spool *s, struct spooled *item)
         sift_down(s, 0);
         s->read_count++;
         if (is_new) {
-            item->time_ns = field->given_ns = time_max(item->time_ns, field->given_ns + 1);
+            item->replaces =
+                item->time_ns == field->given_ns && influx_topic_has_prefix(item->topic);
+            item->time_ns = field->given_ns =
+                time_max(item->time_ns, field->given_ns + !item->replaces);
             return true;
         }
     }

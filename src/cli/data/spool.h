@@ -8,7 +8,8 @@
  * A point hides the earlier readings of its series and time.  All readings of a file are to count,
  * so those that repeat a time get the following nanoseconds, in the order of the file.  Tables
  * differ if a series *returns* to a time after it has had other times: with the same value, two
- * downloads overlap and the copy is dropped; with another value, two things share the series. */
+ * downloads overlap and the copy is dropped; with another value, two things share the series.
+ * Below $influx, the last of the repeats wins, as it does in InfluxDB. */
 #ifndef CLI_DATA_SPOOL_H
 #define CLI_DATA_SPOOL_H
 
@@ -56,6 +57,7 @@ struct spooled {
     struct str     topic;
     int64_t        time_ns;
     struct reading reading;
+    bool replaces; /* it has the field and the time of an earlier one, and is to hide that */
 };
 
 struct spool {

@@ -11,7 +11,13 @@
 
 #include <float.h>
 
-enum { COMPARED_BYTES = 12 << 20, EXAMPLE_BYTES = 64, ID_DIGITS = 6, LONG_ID_DIGITS = 9 };
+enum {
+    COMPARED_BYTES = 12 << 20,
+    EXAMPLE_BYTES  = 64,
+    ID_DIGITS      = 6,
+    LONG_ID_DIGITS = 9,
+    SURE_CLASHES   = 20
+};
 
 #define ID_WORDS "id,ean,serial,nr,nummer,mpan,meternummer,zählernummer"
 #define NAME_WORDS                                                                                 \
@@ -292,12 +298,15 @@ judge_times(struct table_file *f)
     table_choose_zone(f);
     buf_reset(text);
     for (size_t i = 0; i < t->time_count; i++)
-        buf_sayf(text, "%s'%.*s'", i > 0 ? " and " : "", STR_ARG(t->column[t->time[i]].title));
+        if (t->column[t->time[i]].title.n > 0)
+            buf_sayf(text, "%s'%.*s'", i > 0 ? " and " : "", STR_ARG(t->column[t->time[i]].title));
+        else
+            buf_sayf(text, "%scolumn %zu", i > 0 ? " and " : "", t->time[i] + 1);
     if (t->has_number_times && t->row_count > 1 && t->orders->min_ms == t->orders->max_ms &&
         !f->in->layout.time_columns &&
         !title_has_word(buf_str(text), "time,timestamp,datetime,date"))
         history_refuse(f->in,
-                       "the number in the column %.*s never changes: name the column of the time "
+                       "the number in %.*s never changes: name the column of the time "
                        "with --time-column",
                        STR_ARG(buf_str(text)));
     buf_sayf(text, "%s%s%s", t->title_time.n > 0 && text->n > 0 ? " and " : "",
@@ -365,7 +374,8 @@ has_names(const struct table_file *f, const struct column *c, const struct colum
         title_has_word(c->title, STATE_WORDS ",value") || cell_time_is_clock(c->first) ||
         cell_time_parse(c->first, NULL, &time))
         return false;
-    if (clashes_often(t) && 2 * c->differ_count >= t->clash_count &&
+    if ((clashes_often(t) ? 2 * c->differ_count >= t->clash_count
+                          : t->clash_count >= SURE_CLASHES && c->differ_count == t->clash_count) &&
         (cells_recur(c) || c->distinct_count <= 2 * t->clash_rows_max))
         return true;
     if (t->single[COLUMN_TOPIC] != NO_COLUMN || is_unit_title(c->title))

@@ -325,10 +325,9 @@ enum finding { FOUND_NOTHING, FOUND_TITLES, FOUND_ROWS, FOUND_TABLE };
 static enum finding
 search_header(struct table_file *f, struct str head)
 {
-    const char  *given     = f->in->layout.header;
-    enum finding found     = FOUND_NOTHING;
-    size_t       fit_count = 0;
-    bool         is_likely = false;
+    const char *given     = f->in->layout.header;
+    size_t      fit_count = 0, bare_count = 0; /* of readings under the header, and without one */
+    bool        is_likely = false;
     f->header_rows = f->header.count = f->units.count = 0;
     if (given)
         take_cells(f, &(struct str){(const uint8_t *)given, strlen(given)},
@@ -346,7 +345,8 @@ search_header(struct table_file *f, struct str head)
                         title_has_word(f->header.cell[f->table.time[0]], TIME_WORDS);
             fit_count += is_likely || s.number_count > 0;
         } else if (s.date_count > 0 && s.number_count > 0 && f->header.count == 0) {
-            found = FOUND_ROWS;
+            if (++bare_count == SURE_ROWS)
+                break;
         } else if (given) {
             f->header_rows = fit_count + s.number_count == 0 ? number : f->header_rows;
         } else if (fit_count == 0 || (s.has_time_word && !is_likely)) {
@@ -354,9 +354,10 @@ search_header(struct table_file *f, struct str head)
             fit_count = f->header_rows == number ? 0 : fit_count;
         }
     }
-    return fit_count > 0                                   ? FOUND_TABLE
-           : found == FOUND_NOTHING && f->header.count > 0 ? FOUND_TITLES
-                                                           : found;
+    return fit_count > 0         ? FOUND_TABLE
+           : bare_count > 0      ? FOUND_ROWS
+           : f->header.count > 0 ? FOUND_TITLES
+                                 : FOUND_NOTHING;
 }
 
 bool
