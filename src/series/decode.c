@@ -4,6 +4,7 @@
 #include "codec/json.h"
 #include "core/types/types_expiry.h"
 #include "core/types/types_text.h"
+#include "series/line_protocol.h"
 
 enum { ESCAPED_BYTES_MAX = 6 * READING_TEXT_BYTES_MAX };
 
@@ -54,9 +55,28 @@ unescape(struct str text, uint8_t room[ESCAPED_BYTES_MAX])
                : text;
 }
 
+/* A point keeps its types, so "21" and "on" are texts. */
+static struct reading
+decode_typed_value(struct str text, bool is_string)
+{
+    struct reading r = {.kind = READING_END};
+    if (is_string && text.n <= READING_TEXT_BYTES_MAX && utf8_is_valid(text))
+        r = (struct reading){.text = text.n > 0 ? text : STR(""), .kind = READING_TEXT};
+    else if (is_string)
+        return r;
+    else if (str_eq(text, STR("true")) || str_eq(text, STR("false")))
+        r = (struct reading){.integer = text.p[0] == 't', .kind = READING_BOOLEAN};
+    else if (line_parse_integer(text, &r.integer))
+        r.kind = READING_INTEGER;
+    else if (body_field_parse(text, &r.number))
+        r.kind = READING_NUMBER;
+    return r;
+}
+
 struct decoding {
     struct decoder *decoder;
     bool            has_strings; /* a plain body has no escapes */
+    bool            is_point;
 };
 
 static void
@@ -68,9 +88,13 @@ add_field(void *ctx, struct str path, struct str text)
     if (d->readings.n >= DECODED_READINGS_MAX * sizeof(struct reading) ||
         (d->fields.wants && !d->fields.wants(d->fields.ctx, path)) || !utf8_is_valid(path))
         return;
-    struct reading r = decode_value(path, body->has_strings ? unescape(text, plain) : text, room);
-    uint8_t *copy    = arena_take(&d->texts, path.n + (r.kind == READING_TEXT ? r.text.n : 0) + 1);
-    r.field          = path.n > 0 ? str_copy(&copy, path) : STR("");
+    bool is_typed = body->is_point && path.n > 0, is_string = is_typed && text.p[-1] == '"';
+    if (is_typed ? is_string : body->has_strings)
+        text = unescape(text, plain);
+    struct reading r =
+        is_typed ? decode_typed_value(text, is_string) : decode_value(path, text, room);
+    uint8_t *copy = arena_take(&d->texts, path.n + (r.kind == READING_TEXT ? r.text.n : 0) + 1);
+    r.field       = path.n > 0 ? str_copy(&copy, path) : STR("");
     if (r.kind == READING_TEXT && r.text.n > 0)
         r.text = str_copy(&copy, r.text);
     CHECK(buf_add(&d->readings, (struct str){(const uint8_t *)&r, sizeof r}) == ERR_OK);
@@ -79,14 +103,18 @@ add_field(void *ctx, struct str path, struct str text)
 struct sample
 decode_message(struct decoder *d, const struct entry *e, const struct reading_rule *rule)
 {
-    struct sample s = {.ms         = reading_time(e, rule),
-                       .id         = e->mark,
-                       .lamport    = e->lamport,
-                       .message_ms = e->wall.ms};
+    struct sample s = {.id = e->mark, .lamport = e->lamport, .message_ms = e->wall.ms};
+    int64_t       ns;
+    s.is_point = reading_find_point_time(e, &ns);
+    s.ms       = s.is_point ? time_index(ns, MS_NS) : reading_time(e, rule);
+    if (s.is_point) { /* deletions rely on READING_AHEAD_MS, which a forecast exceeds */
+        s.ns         = (uint32_t)((ns % MS_NS + MS_NS) % MS_NS);
+        s.message_ms = time_max(s.message_ms, s.ms - READING_AHEAD_MS);
+    }
     buf_reset(&d->readings);
     arena_reset(&d->texts);
     if (reading_visit(e->body, add_field,
-                      &(struct decoding){d, str_index(e->body, '"') < e->body.n}))
+                      &(struct decoding){d, str_index(e->body, '"') < e->body.n, s.is_point}))
         s.count = (uint32_t)(d->readings.n / sizeof *s.reading);
     s.reading = (struct reading *)(void *)d->readings.p;
     if (e->headers.n == 0)

@@ -7,6 +7,7 @@
 #include "codec/json.h"
 #include "core/topics/filter.h"
 #include "core/types/types_statistics.h"
+#include "series/line_protocol.h"
 
 #include <stdio.h>
 
@@ -210,9 +211,19 @@ find_body_time(struct str body, const struct reading_rule *rule, int64_t sent_ms
            parse_device_time(search.text, rule->zone, sent_ms, ms);
 }
 
+bool
+reading_find_point_time(const struct entry *e, int64_t *time_ns)
+{
+    return influx_topic_has_prefix(e->topic) &&
+           line_parse_integer(reading_find_header(e->headers, STR(INFLUX_TIME_HEADER)), time_ns);
+}
+
 int64_t
 reading_time(const struct entry *e, const struct reading_rule *rule)
 {
+    int64_t ns;
+    if (reading_find_point_time(e, &ns))
+        return time_index(ns, MS_NS);
     const struct str measured = reading_find_header(e->headers, STR("meta-measured: "));
     int64_t          sent_ms  = find_sent_ms(e), ms;
     if (parse_device_time(measured, rule->zone, sent_ms, &ms) &&
@@ -268,11 +279,11 @@ reading_rules_new(const struct topic_rule *rules, uint32_t count)
     return all;
 }
 
-/* The topics below '$' have the broker's own messages, and copies of others. */
+/* The other topics below '$' have the broker's own messages, and copies of others. */
 struct reading_rule
 reading_rules_find(const struct reading_rules *rules, struct str topic)
 {
-    bool is_ordinary = topic.n > 0 && topic.p[0] != '$';
+    bool is_ordinary = topic.n > 0 && (topic.p[0] != '$' || influx_topic_has_prefix(topic));
     for (uint32_t i = rules->count; is_ordinary && i-- > 0;)
         if (filter_match(rules->at[i].filter, topic))
             return rules->at[i];

@@ -31,6 +31,8 @@ bool reading_parse_time(struct str text, int64_t *ms);
 #define DELAYED_ID_HEADER "meta-delayed-id: "
 /* Returns the rest of the first line that begins with `name`, or an empty text. */
 struct str reading_find_header(struct str headers, struct str name);
+/* Returns true if the message stands for a line of line protocol (influx_topic.h). */
+bool reading_find_point_time(const struct entry *e, int64_t *time_ns);
 
 struct reading_rule;
 /* Returns the time of the message's readings. */

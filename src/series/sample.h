@@ -3,14 +3,16 @@
  * A *reading* is one number or text of one field.  All readings of a message share their topic,
  * their time and their id, so they travel together as a *sample*.
  *
- * A *point* is a sample that comes from an import.  It keeps its types and its nanoseconds, and
- * hides the earlier readings of the same field and time. */
+ * A *point* is a sample that comes from an import or from /write.  It keeps its types and its
+ * nanoseconds, and hides the earlier readings of the same field and time. */
 #ifndef SERIES_SAMPLE_H
 #define SERIES_SAMPLE_H
 
 #include "base/arena.h"
 #include "core/types/types.h"
 #include "series/summary.h"
+
+#define MS_NS INT64_C(1000000)
 
 enum {
     READING_TEXT_BYTES_MAX = 64,

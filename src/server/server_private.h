@@ -46,20 +46,21 @@ struct alarm_topics {
 };
 
 struct server {
-    struct connections    conns;        /* conn/ */
-    struct access        *access;       /* access/ */
-    struct peers         *peers;        /* peers/ */
-    struct dispatch_state dispatch;     /* dispatch/ */
-    struct sections      *sections;     /* sections/; NULL with the engine jetstream */
-    struct reconciler    *reconciler;   /* sections/ */
-    struct bridges       *bridges;      /* bridge/ */
-    struct embedded      *embedded;     /* embedded/ */
-    struct jetstream     *jetstream;    /* jetstream/; NULL with the other engine */
-    struct config        *config;       /* config/; the loop's alone */
-    struct hooks         *hooks;        /* hooks/ */
-    struct automation    *automation;   /* automation/ */
-    struct statistician  *statistician; /* statistics/; NULL with the engine jetstream */
-    struct mqtt_server   *mqtt;         /* front/mqtt/ */
+    struct connections    conns;         /* conn/ */
+    struct access        *access;        /* access/ */
+    struct peers         *peers;         /* peers/ */
+    struct dispatch_state dispatch;      /* dispatch/ */
+    struct sections      *sections;      /* sections/; NULL with the engine jetstream */
+    struct reconciler    *reconciler;    /* sections/ */
+    struct bridges       *bridges;       /* bridge/ */
+    struct embedded      *embedded;      /* embedded/ */
+    struct jetstream     *jetstream;     /* jetstream/; NULL with the other engine */
+    struct config        *config;        /* config/; the loop's alone */
+    struct hooks         *hooks;         /* hooks/ */
+    struct automation    *automation;    /* automation/ */
+    struct statistician  *statistician;  /* statistics/; NULL with the engine jetstream */
+    int64_t               point_time_ns; /* the last result of server_take_point_time_ns() */
+    struct mqtt_server   *mqtt;          /* front/mqtt/ */
 
     const struct engine *engine;
     struct loop         *loop;

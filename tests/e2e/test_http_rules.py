@@ -33,6 +33,8 @@ ASKED = {
     "POST /series": ("/series", "", "", 409),
     "GET /readings": ("/readings", "", None, 409),
     "POST /readings": ("/readings", "", "", 409),
+    "POST /write": ("/write?db=d", "", "m v=1", 204),
+    "POST /api/v2/write": ("/api/v2/write?bucket=d", "", "m v=1", 204),
     "GET /query": ("/query?q=SHOW+DATABASES", "", None, 200),
     "POST /query": ("/query?q=SHOW+DATABASES", "", "", 200),
     "GET /ping": ("/ping?verbose=true", "", None, 200),

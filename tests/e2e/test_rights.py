@@ -66,7 +66,7 @@ class Scene:
 
     def rights(self, has_the_right):
         """A user without the right has the others, as far as they do not include it."""
-        rights = {PUBLISH: [self.open, self.topic], SUBSCRIBE: [self.open, self.topic], "role": ""}
+        rights = {PUBLISH: [self.open, self.topic, f"$influx/{self.name}/#"], SUBSCRIBE: [self.open, self.topic], "role": ""}
         if self.needs in (PUBLISH, SUBSCRIBE) and not has_the_right:
             rights |= {self.needs: [self.open], "role": MONITOR}
         elif self.needs == ADMIN and not has_the_right:
@@ -205,6 +205,16 @@ def query_influx(scene, method, text):
     client = scene.http()
     yield
     return scene.is_revealed(client.call(method, "/query?q=" + urllib.parse.quote(scene.fill(text)))[1])
+
+
+@row("HTTP POST /write", PUBLISH, path="/write?db={name}")
+@row("HTTP POST /api/v2/write", PUBLISH, path="/api/v2/write?bucket={name}")
+def write_points(scene, path):
+    client = scene.http()
+    yield
+    client.call("POST", scene.fill(path), f'air note="{scene.message}"')
+    scene.topic = f"$influx/{scene.name}/autogen/air"
+    return scene.is_stored()
 
 
 @row("HTTP POST /series", ADMIN, path="/series")

@@ -6,6 +6,7 @@
 #include "core/types/vector.h"
 #include "front/http/http_preparse.h"
 #include "front/http/http_groups.h"
+#include "front/http/http_points.h"
 #include "front/http/http_poll.h"
 #include "front/http/http_range.h"
 #include "front/http/http_refusal.h"
@@ -523,7 +524,7 @@ static size_t
 front_kept(const struct conn *c)
 {
     const struct http_conn *h = conn_state(c);
-    return h->in.n + h->body.n + http_lines_kept(h);
+    return h->in.n + h->body.n + http_lines_kept(h) + http_points_kept(h);
 }
 
 static enum err
@@ -537,6 +538,8 @@ front_resume(struct conn *c)
         http_poll_resume(c, h);
     if (h->clearing)
         http_clear_resume(c, h);
+    if (h->points)
+        http_points_resume(c, h);
     if (h->after == HTTP_AFTER_WAITING || h->busy)
         return ERR_OK;
     if (h->paused) {
@@ -571,6 +574,8 @@ front_answer(struct conn *c, uint64_t ref, const struct outcome *o)
         http_group_answer(c, h, o);
     else if (ref == HTTP_REF_CLEAR)
         http_clear_on_answer(c, h, o);
+    else if (ref == HTTP_REF_POINT)
+        http_points_on_answer(c, h, o);
     else if (ref == HTTP_REF_CANCEL)
         http_cancel_reply(c, h, o->err);
     else if (h->lines)
@@ -596,7 +601,7 @@ front_ousted(struct conn *c)
     if ((h->group && !conn_has_ended(c)) || (h->poll && h->poll->kind == HTTP_POLL_ONCE))
         http_poll_deadline(c, h);
     else if (h->group || h->poll || h->lines || h->topics || h->clearing || h->values ||
-             h->is_reading_range)
+             h->points || h->is_reading_range)
         end_ousted_request(c);
     if (h->busy)
         h->as.keep_alive = false;
@@ -759,6 +764,7 @@ front_close(struct conn *c)
     http_lines_close(h);
     http_group_close(h);
     http_clear_close(h);
+    http_points_close(h);
     http_values_close(h);
     buf_fini(&h->in);
     buf_fini(&h->head);

@@ -112,6 +112,7 @@ struct http_conn {
     struct buf           text; /* scratch: a body being made */
 
     struct http_clearing *clearing; /* a DELETE of retained messages, or NULL (http_removal.h) */
+    struct http_points   *points;   /* a write in line protocol, or NULL (http_points.h) */
     struct http_values   *values;   /* a GET /latest of several topics, or NULL (http_values.h) */
 
     bool is_reading_range; /* the server reads a range or a series (http_range.h) */

@@ -1,7 +1,7 @@
 /* http_login.c - reads the credentials of a request, and checks them against its route.
  *
  * The credentials are Basic (RFC 7617), Bearer (RFC 6750), or ?access_token= for cases in which a
- * browser cannot send a header.  /query also takes the forms of InfluxDB's clients. */
+ * browser cannot send a header.  /query and /write also take the forms of InfluxDB's clients. */
 #include "front/http/http_login.h"
 
 #include "codec/base64.h"
@@ -68,7 +68,8 @@ read_token(struct str value, uint8_t room[LOGIN_TEXT_MAX], struct login *l)
 bool
 http_is_influx(const struct http_request *r)
 {
-    return str_eq(r->path, STR("/query")) || str_eq(r->path, STR("/write"));
+    return str_eq(r->path, STR("/query")) || str_eq(r->path, STR("/write")) ||
+           str_starts(r->path, STR("/api/v2/"));
 }
 
 /* Reads ?u= and ?p=, or "Token user:password", or "Token secret".  Returns false if the request has

@@ -147,8 +147,8 @@ http_route_none(struct conn *c, struct http_conn *h, const struct http_ask *ask)
                                 &(struct http_header){STR("Allow"), buf_str(&allowed)});
     else if (ask->as.is_influx)
         http_reply_problem(c, h, 404, "not_found",
-                           "INSERT and /write are not supported by Hearsay: publish readings as "
-                           "messages, or use 'hearsay import --history'");
+                           "of the API of InfluxDB 2, Hearsay has only /api/v2/write. Flux is not "
+                           "supported: send InfluxQL to /query");
     else
         http_reply_problem(c, h, 404, "not_found",
                            "no such path: see /topics, /latest, /cluster, /healthz, /readyz, "

@@ -77,6 +77,8 @@ blocks_write(struct statistics *st, struct kept_topic *t, const struct sample *a
 void
 blocks_drop(struct statistics *st, struct kept_topic *t, int64_t id)
 {
+    if (t)
+        t->whole_hour_end_ms = 0;
     int64_t bytes = keeper_number(st, BIND(st, BLOCK_BYTES, id), -1);
     if (bytes < 0) /* the index names a row that the table lacks */
         keeper_fail(st, ERR_CORRUPT);

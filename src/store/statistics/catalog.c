@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "base/trace.h"
 #include "core/topics/filter.h"
+#include "series/influx_topic.h"
 #include "store/statistics/kinds.h"
 
 #include <stdlib.h>
@@ -154,6 +155,7 @@ catalog_clear(struct statistics *st)
         free_topic(st, t);
     }
     st->last_topic = NULL;
+    families_forget(st);
     map_fini(&st->topics);
     map_fini(&st->fields);
     map_fini(&st->ids);
@@ -255,6 +257,7 @@ static void
 forget_series(struct statistics *st, struct kept_series *s)
 {
     keeper_change(st, BIND(st, SERIES_DROP, s->id));
+    families_forget(st);
     map_remove(&st->ids, hash_id(s->id), s);
 }
 
@@ -344,7 +347,7 @@ hash_pattern(struct str topic, bool is_wide)
 static bool
 is_fleeting(const struct kept_series *s)
 {
-    return s->first_day >= s->last_day;
+    return s->first_day >= s->last_day && !influx_topic_has_prefix(s->topic->name);
 }
 
 /* The series whose topics have one pattern. */
@@ -489,7 +492,8 @@ catalog_admit_topic(struct statistics *st, struct str topic)
 {
     struct kept_topic *t = catalog_topic(st, topic);
     if (!t && st->topics.count < STATISTICS_SERIES_MAX &&
-        st->fields.count < STATISTICS_SERIES_MAX && !is_blocked(st, topic)) {
+        st->fields.count < STATISTICS_SERIES_MAX && !is_blocked(st, topic) &&
+        families_take_room(st, topic, true)) {
         t = make_topic(st, topic, st->last_id + 1);
         insert_series(st, &t->messages);
         if (!t->rule.is_counted) /* its past comes from a peer or a damaged file */
@@ -514,7 +518,8 @@ catalog_admit(struct statistics *st, struct str topic, struct str field, uint32_
                "body, or leave the topic out with statistics = no in a [topic] section",
                STR_ARG(topic), t->field_count);
     if (is_full || st->fields.count >= STATISTICS_SERIES_MAX || is_blocked(st, topic) ||
-        !catalog_admit_topic(st, topic)) {
+        !catalog_admit_topic(st, topic) ||
+        (t && t->field_count > 0 && !families_take_room(st, topic, false))) {
         if (t)
             mark_partial(st, t);
         st->refused++;

@@ -2,11 +2,14 @@
  *
  * A message beyond the cursor is new for sure, so its numbers are simply added to their rows, also
  * to bare ones.  Any other sample may be in a row already, so its rows are derived from the blocks.
- * So are those of a message that arrives after a later point, which may hide it. */
+ * So are those of a message that arrives after a later point, which may hide it, and those of a
+ * point that may hide an earlier reading. */
 #include "store/statistics/keeper.h"
 
+#include "base/trace.h"
 #include "base/varint_buf.h"
 #include "core/topics/filter.h"
+#include "series/influx_topic.h"
 
 enum { TEXTS_MAX = SAMPLE_READINGS_MAX - STATISTICS_FIELDS_MAX }; /* of fields without a series */
 enum { CACHE_LINE_BYTES = 64 };
@@ -36,11 +39,13 @@ prefetch_series(struct kept_series *s)
 }
 
 /* Takes the other readings out of the sample, and finds the series of each one that stays.  Only a
- * number makes a series.  Of two fields with one path, the first counts. */
+ * number makes a series.  Of two fields with one path, the first counts.  Unlike the texts of a
+ * device, those in line protocol are meant to be stored, so all of them are kept. */
 static void
 choose_readings(struct statistics *st, struct str name, struct kept_topic **t, struct sample *s,
                 struct kept_series **series)
 {
+    bool     is_line = s->is_point && influx_topic_has_prefix(name);
     uint32_t kept = 0, number_count = 0, text_count = 0;
     for (uint32_t i = 0; i < s->count; i++)
         number_count += reading_is_number(&s->reading[i]);
@@ -52,10 +57,10 @@ choose_readings(struct statistics *st, struct str name, struct kept_topic **t, s
         struct kept_series *own = expected;
         if (*t && !(own && str_eq(own->field, r.field)))
             own = catalog_series(st, *t, r.field);
-        if (r.kind == READING_TEXT && !st->settings.keeps_texts)
+        if (r.kind == READING_TEXT && !st->settings.keeps_texts && !is_line)
             r = (struct reading){.field = r.field, .kind = READING_END};
         bool is_wanted =
-            reading_is_number(&r) || (r.kind == READING_TEXT && text_count < TEXTS_MAX);
+            is_line || reading_is_number(&r) || (r.kind == READING_TEXT && text_count < TEXTS_MAX);
         if (own ? own->message_serial == st->serial
                 : !is_wanted || (text_count > 0 && has_field(s, kept, r.field)))
             continue;
@@ -74,9 +79,10 @@ choose_readings(struct statistics *st, struct str name, struct kept_topic **t, s
     }
     s->count = kept;
     /* Topics that have only texts must leave room for those with numbers. */
-    if (!*t && kept > 0 && st->topics.count < STATISTICS_SERIES_MAX / 2 &&
+    if (!*t && kept > 0 && (is_line || st->topics.count < STATISTICS_SERIES_MAX / 2) &&
         catalog_admit_topic(st, name))
         *t = catalog_topic(st, name);
+    st->refused += is_line && !*t && kept > 0;
 }
 
 /* A late text changes the figures of its hour, although it adds to no row. */
@@ -88,6 +94,22 @@ ends_closed_number(const struct statistics *st, const struct sample *s,
         if (series[i] && !reading_is_number(&s->reading[i]))
             return true;
     return false;
+}
+
+/* Returns true if the time is later than all samples of the topic.  Most points are, and deriving
+ * their rows instead would make each query write a fragment, and read the whole hour. */
+static bool
+is_newest(struct statistics *st, struct kept_topic *t, int64_t ms)
+{
+    if (t->samples_until_ms == 0) {
+        const struct span   day = span_around(t->messages.last_day * DAY_MS, DAY_MS);
+        struct listed_block b;
+        t->samples_until_ms = time_max(day.from, t->waiting ? t->waiting->times.until : 1);
+        for (bool has_block = t->block_bytes > 0 && blocks_first(st, t, day, &b); has_block;
+             has_block      = blocks_next(st, &b))
+            t->samples_until_ms = time_max(t->samples_until_ms, b.times.until);
+    }
+    return ms >= t->samples_until_ms;
 }
 
 bool
@@ -106,8 +128,12 @@ count_sample(struct statistics *st, struct str topic, struct sample *s, enum sam
         return st->refused == refused;
     if (s->is_point && s->lamport >= t->points_until)
         t->points_until = s->lamport + 1;
+    bool is_added = source == SAMPLE_NEW &&
+                    (s->is_point ? s->ms >= st->state.closed_until_ms && is_newest(st, t, s->ms)
+                                 : s->lamport >= t->points_until || s->id.seq == 0);
+    if (t->samples_until_ms != 0)
+        t->samples_until_ms = time_max(t->samples_until_ms, s->ms + 1);
     /* The buffer comes first, because making room in it may derive the rows of this sample. */
-    bool is_added = source == SAMPLE_NEW && (s->lamport >= t->points_until || s->id.seq == 0);
     bool is_over =
         time_max(s->ms, s->message_ms) < st->blocks_from_ms || sample_is_expired(s, st->now.wall);
     if (s->id.seq > 0 && (!is_added || !is_over))
@@ -117,7 +143,8 @@ count_sample(struct statistics *st, struct str topic, struct sample *s, enum sam
         for (uint32_t i = 0; i < s->count; i++)
             if (reading_is_number(&s->reading[i]))
                 rows_add(st, series[i], s->ms, reading_number(&s->reading[i]));
-        rows_add(st, &t->messages, s->ms, 0);
+        if (!s->is_point)
+            rows_add(st, &t->messages, s->ms, 0);
     }
     st->touched = span_hull(st->touched, (struct span){s->ms, s->ms + 1});
     return st->refused == refused;
@@ -184,6 +211,19 @@ statistics_find_points_result(const struct statistics *st, uint64_t key,
 
 /* ---- messages ---- */
 
+static void
+warn_of_long_text(struct statistics *st, struct str topic, const struct sample *point)
+{
+    for (uint32_t i = 0; i < point->count && !st->has_named_long_text; i++) {
+        st->has_named_long_text = point->reading[i].kind == READING_END;
+        if (st->has_named_long_text)
+            tracef(TRACE_WARN,
+                   "statistics: strings of more than %d bytes, as in '%.*s', stay only in their "
+                   "messages, and queries do not return them",
+                   READING_TEXT_BYTES_MAX, STR_ARG(topic));
+    }
+}
+
 void
 count_message(struct statistics *st, const struct entry *e, enum sample_source source)
 {
@@ -193,6 +233,8 @@ count_message(struct statistics *st, const struct entry *e, enum sample_source s
         return;
     if (rule.is_counted) {
         struct sample s = decode_message(&st->decoder, e, &rule);
+        if (s.is_point)
+            warn_of_long_text(st, e->topic, &s);
         (void)count_sample(st, e->topic, &s, source);
     } else if (str_eq(e->topic, STR(POINTS_TOPIC))) {
         count_points(st, e);

@@ -2,6 +2,8 @@
  *
  *     file.c           opens the file, runs statements, commits, and goes back after an error
  *     catalog.c        the topics and series in memory, and their limits
+ *     families.c       limits the series that a tag can make
+ *     admit.c          tells a writer which points cannot be kept
  *     follow.c         follows the log, and orders all work
  *     count.c          decides which readings are kept
  *     buffer.c         holds the newest samples, until they become a fragment
@@ -100,6 +102,8 @@ struct kept_topic {
     struct span     underived; /* hours whose blocks have readings that their rows may lack */
     int64_t         block_bytes, first_block_day; /* no block lies before that day */
     uint64_t        points_until; /* above the Lamport times of its points; saved with the size */
+    int64_t         samples_until_ms;  /* above the times of its samples; 0: not known yet */
+    int64_t         whole_hour_end_ms; /* of the last hour that admit.c has found not to be bare */
     bool            has_new_size, is_busy; /* the latter: it is in `busy_topics` */
 };
 
@@ -155,6 +159,12 @@ struct saved_state {
  * makes a million blocks a day, and this saves a scan from passing them again for each window. */
 struct block_shortcut {
     int64_t topic, at_ms, from_ms;
+};
+
+struct families {
+    struct map by_hash;
+    uint32_t   series_count;
+    bool       is_built;
 };
 
 enum repair_phase { REPAIR_NONE, REPAIR_DROP_STEPS, REPAIR_DROP_HOURS, REPAIR_BLOCKS };
@@ -235,6 +245,9 @@ struct statistics {
     uint64_t blocked[BLOCKED_PATTERNS_MAX]; /* hashes of patterns that get no new series */
     uint32_t blocked_count;
     uint64_t sweep_at_ms, size_warning_at_ms, blocks_warning_at_ms;
+
+    struct families families;
+    bool            has_named_long_text;
 
     struct decoder      decoder;
     struct block_coder *coder;
@@ -347,6 +360,16 @@ void catalog_name_largest(struct statistics *st, struct buf *out);
 #define TOPICS_EACH(t, st) for (struct kept_topic *t = (st)->first_topic; t; t = t->next)
 /* Includes the series that counts the messages. */
 #define SERIES_EACH(s, t) for (struct kept_series *s = &(t)->messages; s; s = s->next)
+
+/* ---- families.c ---- */
+
+/* Returns true if a topic below $influx/ may get this many more series. */
+bool families_have_room(struct statistics *st, struct str topic, uint32_t count);
+/* Call it before any topic is made, or gets a further field.  Returns false if there is no room. */
+bool families_take_room(struct statistics *st, struct str topic, bool is_new_topic);
+void families_explain_limit(struct statistics *st, struct str topic, struct buf *out);
+/* Call it when series leave the catalog. */
+void families_forget(struct statistics *st);
 
 /* ---- rows.c ---- */
 

@@ -229,6 +229,20 @@ static const struct api_field influx_query[] = {
     {0},
 };
 
+static const struct api_field write_query[] = {
+    {"precision?", "string", "the unit of the times: ns (the default), us, ms, s, m or h"},
+    {"u?", "string", "the user, instead of the header Authorization"},
+    {"p?", "string", "the user's secret"},
+    {0},
+};
+
+static const struct api_answer write_answers[] = {
+    {"204", "all points are on disk", NULL, NULL},
+    ANSWER("4XX", "the request or some of its lines are refused", {JSON, "Problem"}),
+    ANSWER("5XX", "send the points again later", {JSON, "Problem"}),
+    {0},
+};
+
 static const struct api_answer influx_answers[] = {
     ANSWER("200", "a result or an error for each statement", {JSON, "InfluxResults"}),
     ANSWER("4XX", "the request is refused, or its query cannot be parsed", {JSON, "Problem"}),
@@ -381,6 +395,24 @@ const struct api_operation api_operations[] = {
         .id      = "importReadings",
         .body    = API_CONTENT({"application/octet-stream", "bytes"}),
         .answers = JSON_ANSWER("the readings are stored and counted", "ImportedReadings"),
+    },
+    {
+        .route      = "POST /write",
+        .id         = "writeInflux",
+        .query      = API_FIELDS({"db", "string", "the database"},
+                                 {"rp?", "string", "the retention policy; the default is autogen"}),
+        .more_query = write_query,
+        .body       = API_CONTENT({"text/plain", "bytes"}),
+        .answers    = write_answers,
+    },
+    {
+        .route      = "POST /api/v2/write",
+        .id         = "writeInfluxBucket",
+        .query      = API_FIELDS({"bucket", "string", "DATABASE or DATABASE/POLICY"},
+                                 {"org?", "string", "ignored"}),
+        .more_query = write_query,
+        .body       = API_CONTENT({"text/plain", "bytes"}),
+        .answers    = write_answers,
     },
     {
         .route   = "GET /query",

@@ -1,0 +1,27 @@
+/* offers.h - what the front for InfluxDB's writers asks of the server. */
+#ifndef FRONT_OFFERS_H
+#define FRONT_OFFERS_H
+
+#include "series/offer.h"
+
+struct conn;
+struct server;
+
+/* `c` is NULL if the connection is closing, or has closed. */
+typedef void offer_done(struct offer *offer, struct conn *c);
+
+/* Has the statistics mark the points that they cannot keep, and reserve series for the others.
+ * They first count what is stored, so a writer cannot run ahead of them.
+ *
+ *   OK    No statistics are running, so no point is refused.
+ *   MORE  Another thread has the offer, until `done` is called in a later turn.
+ *   BUSY  Too many requests wait; try again after resume(). */
+MUST_USE enum err server_offer_points(struct conn *c, struct offer *offer, offer_done *done);
+
+/* Returns the time for lines without one.  It differs for each call, although the clock has only
+ * milliseconds, because points of one time would replace each other. */
+int64_t server_take_point_time_ns(struct server *s);
+/* Returns the option influx-drop-tags, borrowed for the turn. */
+struct str server_dropped_tags(const struct server *s);
+
+#endif

@@ -1,0 +1,117 @@
+#include "store/statistics/admit.h"
+
+#include "core/types/types_text.h"
+#include "store/statistics/keeper.h"
+
+enum verdict { ADMITTED, TOO_OLD, BARE_HOUR, TOO_MANY_FIELDS, TOO_MANY_SERIES };
+
+/* Without the readings of a row, nobody can tell whether a point adds to it or replaces one. */
+static bool
+is_bare(struct statistics *st, struct kept_topic *t, int64_t ms)
+{
+    struct scan scan    = {.times = span_around(ms, HOUR_MS)};
+    int64_t     lacking = 0;
+    if (ms >= st->state.closed_until_ms || t->whole_hour_end_ms == scan.times.until)
+        return false;
+    for (struct kept_series *s = t->messages.next; s; s = s->next)
+        lacking += (int64_t)rows_get(st, HOURS, s, time_index(ms, HOUR_MS)).count;
+    while (lacking > 0 && scan_next(st, t, &scan))
+        for (size_t i = 0; i < scan.samples.count; i++)
+            for (uint32_t k = 0; k < scan.samples.at[i].count; k++)
+                lacking -= reading_is_number(&scan.samples.at[i].reading[k]);
+    if (lacking <= 0)
+        t->whole_hour_end_ms = scan.times.until;
+    scan_fini(&scan);
+    return lacking > 0;
+}
+
+static uint32_t
+count_new_fields(const struct statistics *st, const struct kept_topic *t,
+                 const struct offered_point *p)
+{
+    const struct kept_series *expected = t->messages.next;
+    uint32_t                  count    = 0;
+    for (uint32_t i = 0; i < p->field_count; i++) {
+        if (!expected || !str_eq(expected->field, p->field[i]))
+            expected = catalog_series(st, t, p->field[i]);
+        count += !expected;
+        expected = expected ? expected->next : NULL;
+    }
+    return count;
+}
+
+/* A point gets all its series or none. */
+static enum verdict
+admit_point(struct statistics *st, const struct offered_point *p)
+{
+    int64_t ms = time_index(p->time_ns, MS_NS);
+    catalog_make_room(st);
+    struct kept_topic *t = catalog_topic(st, p->topic);
+    if (!(t ? t->rule : reading_rules_find(st->settings.rules, p->topic)).is_counted)
+        return ADMITTED;
+    if (ms < st->state.kept_from_ms)
+        return TOO_OLD;
+    if (t && is_bare(st, t, ms))
+        return BARE_HOUR;
+    uint32_t count = t ? count_new_fields(st, t, p) : p->field_count;
+    if (t && count == 0)
+        return ADMITTED;
+    if (t && t->field_count + count > STATISTICS_FIELDS_MAX)
+        return TOO_MANY_FIELDS;
+    if (!families_have_room(st, p->topic, count + !t) || !catalog_admit_topic(st, p->topic))
+        return TOO_MANY_SERIES;
+    for (uint32_t i = 0; i < p->field_count; i++)
+        if (!catalog_admit(st, p->topic, p->field[i], STATISTICS_FIELDS_MAX))
+            return TOO_MANY_SERIES;
+    return ADMITTED;
+}
+
+/* Telegraf looks for the words "points beyond retention policy". */
+static void
+explain_verdict(struct statistics *st, const struct offered_point *p, enum verdict verdict,
+                struct buf *out)
+{
+    char time[WALL_TEXT_BYTES];
+    wall_text((struct wall){time_index(p->time_ns, MS_NS)}, time);
+    switch (verdict) {
+    case ADMITTED:
+        break;
+    case TOO_OLD:
+        buf_sayf(out,
+                 "points beyond retention policy: %s is older than the option statistics allows; "
+                 "check the parameter precision",
+                 time);
+        break;
+    case BARE_HOUR:
+        buf_sayf(out,
+                 "points beyond retention policy: '%.*s' has only sums left of the hour of %s; "
+                 "replace the whole hour with 'hearsay import --history --database'",
+                 STR_ARG(p->topic), time);
+        break;
+    case TOO_MANY_FIELDS:
+        buf_sayf(out, "'%.*s' would have more than %d fields: use the same names in each line",
+                 STR_ARG(p->topic), STATISTICS_FIELDS_MAX);
+        break;
+    case TOO_MANY_SERIES:
+        buf_sayf(out, "max-series-per-database limit exceeded: '%.*s' gets no new series, because ",
+                 STR_ARG(p->topic));
+        families_explain_limit(st, p->topic, out);
+        break;
+    }
+}
+
+void
+statistics_admit(struct statistics *st, struct offer *offer)
+{
+    if (!st->db)
+        return;
+    for (struct offered_point *p = offer->point; p < offer->point + offer->count; p++) {
+        enum verdict verdict = admit_point(st, p);
+        if (st->error != ERR_OK) /* the statistics pause, and the log keeps the points for them */
+            break;
+        p->is_refused = verdict != ADMITTED;
+        if (p->is_refused && offer->refusal.n == 0)
+            explain_verdict(st, p, verdict, &offer->refusal);
+    }
+    (void)keeper_settle(st);
+}
