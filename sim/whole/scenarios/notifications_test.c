@@ -163,6 +163,20 @@ SCENARIO(a_correction_survives_a_crash_and_an_outage)
                 "");
 }
 
+SCENARIO(a_state_from_after_the_cut_is_posted_once)
+{
+    start_with_phone(2, "");
+    net_isolate(1 << B);
+    world_run_for(TAKEOVER_MS);
+    measure(A, "1");
+    measure(B, "1");
+    net_heal_all();
+    await_cluster();
+    world_run_for(5000);
+    measure(A, "0");
+    expect_heard("on on off");
+}
+
 SCENARIO(a_change_of_the_runner_repeats_nothing)
 {
     start_with_phone(2, "");

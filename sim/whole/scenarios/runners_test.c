@@ -112,9 +112,8 @@ SCENARIO(both_brokers_say_how_they_differ_until_they_agree)
 {
     start_with_hook(2);
     expect_text(shown(A, "differences"), "");
-    machine_set_sections(B, HOOK "retry = 2s\n");
+    reload_with(B, HOOK "retry = 2s\n");
     expect_that(strstr(body_of(http_begin(B, "POST /reload", "")), "differs"));
-    world_run_for(100);
     expect_difference(A, "hook h differs");
     expect_difference(B, "hook h differs");
     reload_with(B, "");
@@ -122,10 +121,10 @@ SCENARIO(both_brokers_say_how_they_differ_until_they_agree)
     expect_difference(B, "hook h only_there");
     reload_with(B, HOOK "[topic \"t\"]\nkeep = 1\n");
     expect_difference(A, "topic rules differs");
-    machine_set_option(B, "readings", "1y");
+    machine_set_option(B, "statistics", "1y");
     reload_with(B, HOOK);
-    expect_difference(A, "option readings differs");
-    machine_set_option(A, "readings", "365d");
+    expect_difference(A, "option statistics differs");
+    machine_set_option(A, "statistics", "365d");
     reload_with(A, "[hook \"h\"]\nurl = http://web/\ntopic = t\n");
     expect_text(shown(A, "differences"), "");
     expect_text(shown(B, "differences"), "");

@@ -60,8 +60,12 @@ struct hook_audit {
     /* The cluster as it was last observed. */
     uint64_t      reach; /* changes with the links, and with the set of reachable processes */
     struct vector announced;
-    struct mono   changed_at, healing_until;
+    struct mono   changed_at;
     bool          is_apart;
+    /* The end of the last cut, and the messages that existed then.  The time is MONO_NEVER from the
+     * return of a peer until its messages have arrived. */
+    struct mono   healed_at;
+    struct vector healed;
 
     struct http_client *client;
     struct hook_state   sending; /* the open correction; its topic is 0 if there is none */
@@ -84,14 +88,6 @@ hook_state_of(const struct entry *e)
 /* ---- the cluster ---- */
 
 static void
-note_change(struct hook_audit *a)
-{
-    a->changed_at = server_now(a->server);
-    if (a->is_apart || !mono_reached(a->changed_at, a->healing_until))
-        a->healing_until = mono_after(a->changed_at, DOUBT_MS);
-}
-
-static void
 observe_members(struct hook_audit *a)
 {
     uint64_t            reach    = server_link_ups(a->server);
@@ -103,18 +99,42 @@ observe_members(struct hook_audit *a)
         reach += m->reachable && !m->self ? m->nonce : 0;
     }
     if (reach != a->reach)
-        note_change(a);
+        a->changed_at = server_now(a->server);
+    if (reach != a->reach && a->is_apart)
+        a->healed_at = MONO_NEVER;
     a->reach    = reach;
     a->is_apart = is_apart;
 }
 
-/* A log that lacks what the peers had a round ago may also lack the present states. */
-static void
+static bool
+is_healing(const struct hook_audit *a)
+{
+    return !mono_reached(server_now(a->server), a->healed_at);
+}
+
+/* Returns false if the log may lack the present states: a peer has just come into reach, or the
+ * log lacks what the peers had a round ago. */
+static bool
 observe_log(struct hook_audit *a)
 {
+    struct mono now = server_now(a->server);
     if (!vector_covers(server_visible_vector(a->server), &a->announced))
-        note_change(a);
+        a->changed_at = now;
     CHECK(vector_copy(&a->announced, server_latest_vector(a->server)) == ERR_OK);
+    if (mono_since(now, a->changed_at) < ROUND_MS)
+        return false;
+    if (is_healing(a)) {
+        a->healed_at = now;
+        CHECK(vector_copy(&a->healed, &a->announced) == ERR_OK);
+    }
+    return true;
+}
+
+/* Returns whether the other side of the last cut may have posted the message. */
+static bool
+precedes_healing(const struct hook_audit *a, struct mark mark)
+{
+    return is_healing(a) || vector_has(&a->healed, mark);
 }
 
 /* ---- notes ---- */
@@ -153,14 +173,14 @@ set_note(struct hook_audit *a, struct hook_state state, bool may_be_dropped)
 }
 
 void
-hook_audit_on_accepted(struct hook_audit *a, struct hook_state state)
+hook_audit_on_accepted(struct hook_audit *a, struct hook_state state, struct mark mark)
 {
     if (state.topic == 0 || !server_broker(a->server)) /* only the embedded engine has alarms */
         return;
     const struct note *n       = map_get(&a->by_topic, state.topic);
     bool               is_news = n && (n->may_be_dropped || n->state.is_on != state.is_on);
     observe_members(a);
-    set_note(a, state, is_news && !mono_reached(server_now(a->server), a->healing_until));
+    set_note(a, state, is_news && precedes_healing(a, mark));
 }
 
 void
@@ -280,18 +300,29 @@ hook_audit_is_failing(const struct hook_audit *a)
 
 /* ---- rounds ---- */
 
+static bool
+needs_correction(const struct hook_audit *a, const struct note *n, const struct entry *present)
+{
+    const struct group *g = groups_find_by_id(server_groups(a->server), a->owner.worker->group);
+    if (alarm_state_is_on(present->body) == n->state.is_on && !n->may_be_dropped)
+        return false;
+    if (present->lamport < n->state.lamport) /* the posted state has been deleted */
+        return false;
+    if (mono_reached(a->healed_at, n->accepted_at) && !precedes_healing(a, present->mark))
+        return false; /* the present state is younger than our request, so its own request is, too
+                       */
+    return g && group_is_done(g, present->mark);
+}
+
 /* Returns true if a note has taken the page over.  A note that is younger than the scan may also be
  * younger than the state that the scan has read. */
 static bool
 compare_with_note(struct hook_audit *a, struct page *page)
 {
-    const struct group *g = groups_find_by_id(server_groups(a->server), a->owner.worker->group);
-    struct hook_state   present = hook_state_of(page->entry);
-    struct note        *n       = map_get(&a->by_topic, present.topic);
+    struct note *n = map_get(&a->by_topic, hook_state_of(page->entry).topic);
     if (!n || mono_reached(n->accepted_at, a->scan->began))
         return false;
-    if ((present.is_on == n->state.is_on && !n->may_be_dropped) ||
-        present.lamport < n->state.lamport || !g || !group_is_done(g, page->entry->mark)) {
+    if (!needs_correction(a, n, page->entry)) {
         cancel_correction(n);
         return false;
     }
@@ -353,14 +384,14 @@ begin_round(void *ctx)
     if (server_stop_phase(a->server) != STOP_NONE)
         return;
     observe_members(a);
-    observe_log(a);
+    bool is_steady = observe_log(a);
     save_notes_if_needed(a);
     if (list_is_empty(&a->notes))
         return;
     server_timer(a->server, &a->timer, mono_after(now, ROUND_MS));
     bool awaits_peer =
         a->is_apart && list_is_empty(&a->wrong) && is_beyond_doubt(a, NOTE_OF(a->notes.prev), now);
-    if (a->scan || mono_since(now, a->changed_at) < ROUND_MS || awaits_peer)
+    if (a->scan || !is_steady || awaits_peer)
         return;
     struct filters *filters = filters_new(&states, 1);
     a->scan                 = mem_new(sizeof *a->scan);
@@ -412,6 +443,7 @@ hook_audit_free(struct hook_audit *a)
     http_client_free(a->client);
     loop_timer_stop(a->server->loop, &a->timer);
     vector_fini(&a->announced);
+    vector_fini(&a->healed);
     map_fini(&a->by_topic);
     mem_free(a);
 }

@@ -36,7 +36,7 @@ struct hook_audit *hook_audit_new(struct hook_audit_owner owner);
 void               hook_audit_free(struct hook_audit *a);
 
 /* The endpoint has accepted this message. */
-void hook_audit_on_accepted(struct hook_audit *a, struct hook_state state);
+void hook_audit_on_accepted(struct hook_audit *a, struct hook_state state, struct mark mark);
 /* The hook has given this message up, so it must not come back as a correction. */
 void hook_audit_on_dead(struct hook_audit *a, struct hook_state state);
 /* Call it in each turn of the loop.  `may_send` is false while the endpoint wants a pause. */

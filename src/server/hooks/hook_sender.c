@@ -196,7 +196,7 @@ accept_jobs(struct hook_sender *h, const struct request *r)
 {
     h->accepted += r->count;
     for (uint32_t i = 0; i < r->count; i++) {
-        hook_audit_on_accepted(h->audit, r->job[i]->state);
+        hook_audit_on_accepted(h->audit, r->job[i]->state, r->job[i]->lease.mark);
         finish_job(h, r->job[i]);
     }
     if (r->count > 1)
