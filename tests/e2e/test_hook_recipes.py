@@ -1,5 +1,6 @@
 """Hooks that choose and shape their requests, and the recipes of docs/reference/HOOKS.md for notifications."""
 
+import contextlib
 import json
 import os
 import re
@@ -12,6 +13,7 @@ from bridges import reports
 from cluster import JETSTREAM, ROOT, Http, clean_env, pause, wait_for
 from endpoint import Endpoint
 from rights import MqttClient
+from test_hook_truth import send_test
 from test_hooks import hook, recipe, start, write
 
 pytestmark = pytest.mark.loopback_only
@@ -30,7 +32,7 @@ def start_with_recipe(cluster, name, url):
 
 @pytest.mark.parametrize("name, path, expected", [
     ("slack", "/services/YOUR/WEBHOOK/PATH", {"text": HOSTILE.replace("&", "&amp;").replace("<", "&lt;").replace(">", "&gt;")}),
-    ("discord", "/api/webhooks/YOUR_ID/YOUR_TOKEN", {"content": HOSTILE, "allowed_mentions": {"parse": []}}),
+    ("discord", "/api/v10/webhooks/YOUR_ID/YOUR_TOKEN?wait=true", {"content": HOSTILE, "allowed_mentions": {"parse": []}}),
     ("assistant", "/api/webhook/YOUR_WEBHOOK_ID", {"state": "on", "topic": "leak/cellar", "message": HOSTILE})])
 def test_a_recipe_posts_what_its_service_documents(cluster, name, path, expected):
     service = Endpoint(cluster, lambda request: 204)
@@ -40,21 +42,48 @@ def test_a_recipe_posts_what_its_service_documents(cluster, name, path, expected
     assert expected.items() <= json.loads(request.body).items() and "X-Evil" not in request.headers
 
 
-@pytest.mark.skipif(not os.path.exists(NTFY), reason="ntfy is not here: tools/setup --long, with micromamba")
-def test_ntfy_shows_an_alarm_that_began_while_it_was_down(cluster):
-    def notifications():
-        with Http(8080) as http:
-            return [json.loads(line) for line in http("GET", "/house/json?poll=1").body.splitlines()]
+def notifications():
+    with Http(8080) as http:
+        return [json.loads(line) for line in http("GET", "/house/json?poll=1").body.splitlines()]
 
-    broker = start_with_recipe(cluster, "phone", "http://127.0.0.1:8080")
-    wait_for(lambda: reports(broker)["phone"]["failures"] > 0, what="a failed request")
+
+def start_ntfy(cluster):
     write(cluster, "server.yml", "listen-http: 127.0.0.1:8080\n")
     ntfy = subprocess.Popen([NTFY, "serve", "--config", "server.yml"], cwd=cluster.folder, env=clean_env(), stderr=subprocess.DEVNULL)
     cluster.closers += [ntfy.kill, ntfy.wait]
+
+
+@pytest.mark.skipif(not os.path.exists(NTFY), reason="ntfy is not here: tools/setup --long, with micromamba")
+def test_ntfy_shows_an_alarm_that_began_while_it_was_down(cluster):
+    broker = start_with_recipe(cluster, "phone", "http://127.0.0.1:8080")
+    wait_for(lambda: reports(broker)["phone"]["failures"] > 0, what="a failed request")
+    start_ntfy(cluster)
     broker.publish("leak/cellar", '{"wet":false}')
     wait_for(lambda: reports(broker)["phone"]["sent"] == 2, 30, "both requests")
     assert [(one["title"], one["priority"], one["message"]) for one in notifications()] == [
         ("water", 4, HOSTILE), ("water", 4, "The alarm water has ended for leak/cellar.")]
+
+
+@pytest.mark.skipif(not os.path.exists(NTFY), reason="ntfy is not here: tools/setup --long, with micromamba")
+def test_ntfy_behind_a_failing_proxy_shows_the_present_state_last_and_then_a_test(cluster):
+    failures = [502, 502]
+
+    def forward(request):
+        if b"has ended" in request.body and failures:
+            return failures.pop()
+        with contextlib.suppress(ConnectionRefusedError), Http(8080) as http:
+            return http("POST", request.path, request.body).status
+        return 502  # ntfy is still starting.
+
+    start_ntfy(cluster)
+    broker = start_with_recipe(cluster, "phone", Endpoint(cluster, forward).url)
+    broker.publish("leak/cellar", '{"wet":false}')
+    broker.publish("leak/cellar", '{"wet":true,"note":"Wet again"}')
+    wait_for(lambda: reports(broker)["phone"]["sent"] == 3, 30, "all states")
+    assert send_test(broker, "phone").returncode == 0
+    assert [(one["title"], one["message"]) for one in notifications()] == [
+        ("water", HOSTILE), ("water", "The alarm water has ended for leak/cellar."), ("water", "Wet again"),
+        ("test", "This is a test from Hearsay.")]
 
 
 def test_when_body_method_and_several_topics(cluster):

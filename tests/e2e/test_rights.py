@@ -434,6 +434,13 @@ def forget_member(scene):
     return b"no such member" in client.call("DELETE", "/cluster/127.0.0.1:1")[1]
 
 
+@row("HTTP POST /hooks/{name}", ADMIN)
+def send_test_of_hook(scene):
+    client = scene.http()
+    yield
+    return b"no hook of this name" in client.call("POST", "/hooks/none/test", "")[1]
+
+
 @row("HTTP POST /reload", ADMIN)
 def reload_options(scene):
     client = scene.http()

@@ -85,8 +85,13 @@ check_content_type(struct str type)
 bool
 hook_options_shape(const struct hook_options *o, struct entry *e, struct failure_tally *failures)
 {
-    if (!expression_allows(o->when, e, failures))
-        return false;
+    return expression_allows(o->when, e, failures) && hook_options_shape_body(o, e, failures);
+}
+
+bool
+hook_options_shape_body(const struct hook_options *o, struct entry *e,
+                        struct failure_tally *failures)
+{
     struct expression_result body = o->body ? expression_run(o->body, e, failures)
                                             : (struct expression_result){.text = e->body};
     e->body                       = body.text;

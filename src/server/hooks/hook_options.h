@@ -50,6 +50,9 @@ hook_options_batch_size(const struct hook_options *o)
  * is the body to post, which is valid until the next call. */
 bool hook_options_shape(const struct hook_options *o, struct entry *e,
                         struct failure_tally *failures);
+/* Does the same without `when`. */
+bool hook_options_shape_body(const struct hook_options *o, struct entry *e,
+                             struct failure_tally *failures);
 
 /* Returns whether `reject-status` lists this HTTP status. */
 bool hook_options_is_rejection(const struct hook_options *o, int status);

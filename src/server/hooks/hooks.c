@@ -7,6 +7,7 @@
 #include "server/dispatch/dispatch.h"
 #include "server/hooks/hook_queue.h"
 #include "server/hooks/hook_sender.h"
+#include "server/hooks/hook_tester.h"
 #include "server/sections/reconciler.h"
 #include "server/sections/runner.h"
 #include "server/sections/start.h"
@@ -25,7 +26,8 @@ _Static_assert(2 * WINDOW_SUM_MAX + HOOKS_MAX * HOOK_LOOKAHEAD < GROUP_LEASES_MA
                "hooks that are all down must leave some leases to clients");
 
 struct hooks {
-    struct list all;
+    struct list        all;
+    struct hook_tester tester;
 };
 
 struct hook {
@@ -249,6 +251,22 @@ server_has_hook_of(struct server *s, const struct group *g)
            runner_has_other_candidate(s, KIND, name);
 }
 
+enum err
+server_post_sample(struct conn *c, const struct hook_sample *sample, hook_sample_done *done,
+                   const char **why)
+{
+    *why = "this broker has no hook of this name that works: see 'hearsay status'";
+    if (!c->server->hooks)
+        return ERR_NOTFOUND;
+    LIST_EACH(node, &c->server->hooks->all)
+    {
+        struct hook *h = HOOK_OF(node);
+        if (str_eq(sample->hook, str_of(h->options->section->name)))
+            return hook_tester_post(&c->server->hooks->tester, h->options, c, sample, done, why);
+    }
+    return ERR_NOTFOUND;
+}
+
 static void
 report_hook(void *ctx, struct connector_report *report)
 {
@@ -405,6 +423,7 @@ hooks_close(struct server *s)
     {
         free_hook(HOOK_OF(node));
     }
+    hook_tester_fini(&s->hooks->tester);
     mem_free(s->hooks);
     s->hooks = NULL;
 }

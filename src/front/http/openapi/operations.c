@@ -619,6 +619,15 @@ const struct api_operation api_operations[] = {
         .answers = JSON_ANSWER("the broker has accepted all files", "Reloaded"),
     },
     {
+        .route     = "POST /hooks/{name}",
+        .id        = "testHook",
+        .path      = "/hooks/{name}/test",
+        .summary   = "make a hook post a test message",
+        .path_help = "the hook's name",
+        .body      = API_CONTENT({JSON, "HookSample"}),
+        .answers   = JSON_ANSWER("the endpoint has accepted the message", "HookTested"),
+    },
+    {
         .route   = "GET /users",
         .id      = "listUsers",
         .answers = JSON_ANSWER("the users", "UserList"),

@@ -470,6 +470,17 @@ static const struct api_field connector[] = {
     {0},
 };
 
+static const struct api_field hook_sample[] = {
+    {"topic?", "string", "by default, one that suits the hook"},
+    {"body?", "string", "likewise"},
+    {0},
+};
+
+static const struct api_field hook_tested[] = {
+    {"status", "integer", "of the endpoint's answer"},
+    {0},
+};
+
 static const struct api_field difference[] = {
     {"kind", "string", "that of a section; or topic, for all rules for topics; or option"},
     {"name", "string", "of the section or option"},
@@ -763,6 +774,8 @@ const struct api_schema api_schemas[] = {
     {"Alarm", alarm_state},
     {"AlarmList", alarm_list},
     {"Connector", connector},
+    {"HookSample", hook_sample},
+    {"HookTested", hook_tested},
     {"Difference", difference},
     {"EngineStream", engine_stream},
     {"Engine", engine},
