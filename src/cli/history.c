@@ -21,6 +21,13 @@
 
 enum { CONNECT_MS = 3000, COLUMNS_DEFAULT = 80, FIELDS_MAX = 16, EPOCH_DIGITS_MIN = 11 };
 
+static const struct table_column figure_columns[] = {
+    {.key = "average", .title = "AVERAGE", .right = true},
+    {.key = "increase", .title = "INCREASE", .right = true},
+    {.key = "integral", .title = "INTEGRAL", .right = true},
+};
+enum { FIGURES = sizeof figure_columns / sizeof *figure_columns };
+
 static const struct option_row rows[] = {
     CLI_BROKER_ROWS,
     {"topic", OPTION_LIST, NULL, "FILTER", "topics to show: + matches one level, # the rest"},
@@ -33,11 +40,14 @@ static const struct option_row rows[] = {
      "the time that one row covers, such as 1h or 1mo [for at most 300 rows]"},
     {"tz", OPTION_TEXT, NULL, "ZONE",
      "begin days, weeks and months as in this zone, such as Europe/Berlin [UTC]"},
+    {"with", OPTION_LIST, NULL, "FIGURES",
+     "add average (over time), increase (of a meter) or integral (value times hours)"},
     {"list", OPTION_FLAG, NULL, "", "list the topics and fields that have statistics"},
     {"chart", OPTION_FLAG, NULL, "", "print only the charts, even without a terminal"},
     {"csv", OPTION_FLAG, NULL, "", "print a table for spreadsheets"},
     {"columns", OPTION_TEXT, NULL, "VALUE",
-     "print CSV with a column for each series: its mean, min, max, last, count or sum"},
+     "print CSV with a column for each series: its mean, min, max, last, count, sum, or a figure "
+     "of --with"},
     {"json", OPTION_FLAG, NULL, "", "print the broker's JSON answer unchanged"},
     {"early", OPTION_FLAG, NULL, "", "leave out QoS 0 messages that are not on disk yet"},
     {"timeout", OPTION_TIME, "1m", "TIME", "how long to wait for the answer"},
@@ -56,6 +66,7 @@ static const struct command_line usage = {
                 "  hearsay history --topic 'tele/+/SENSOR' --field ENERGY.Power --chart\n"
                 "  hearsay history --topic meter --since 30d --step 1d --csv > meter.csv\n"
                 "  hearsay history --topic 'home/+' --since 5y --step 1mo --columns mean\n"
+                "  hearsay history --topic meter --since 7d --step 1d --with increase\n"
                 "  hearsay history --list\n",
     CLI_ROWS(rows),
 };
@@ -63,7 +74,7 @@ static const struct command_line usage = {
 /* ---- the request ---- */
 
 struct query {
-    struct hearsay_pair param[FIELDS_MAX + 7];
+    struct hearsay_pair param[FIELDS_MAX + FIGURES + 7];
     size_t              count;
     char                since[FROM_BOUND_BYTES], until[FROM_BOUND_BYTES], step[FROM_BOUND_BYTES];
     bool                is_json;
@@ -81,6 +92,30 @@ add_parameter(struct query *q, const char *name, const char *value)
 {
     if (value)
         q->param[q->count++] = (struct hearsay_pair){name, value};
+}
+
+static bool
+read_figures(struct query *q, const struct options *o)
+{
+    const struct option_value *with               = options_value(o, "with");
+    bool                       is_wanted[FIGURES] = {0};
+    for (size_t i = 0; i < with->count; i++)
+        for (struct str rest = str_of(with->text[i]), name; rest.n > 0;
+             rest            = str_cut(rest, name.n + 1, rest.n)) {
+            size_t index = 0;
+            name         = str_cut(rest, 0, str_index(rest, ','));
+            while (index < FIGURES && !str_eq(str_trim(name), str_of(figure_columns[index].key)))
+                index++;
+            if (index == FIGURES) {
+                cli_sayf(o, "--with takes average, increase and integral, not '%.*s'\n",
+                         STR_ARG(name));
+                return false;
+            }
+            is_wanted[index] = true;
+        }
+    for (size_t i = 0; i < FIGURES; i++)
+        add_parameter(q, "with", is_wanted[i] ? figure_columns[i].key : NULL);
+    return true;
 }
 
 /* With a zone, the broker has to say when a day begins. */
@@ -140,7 +175,18 @@ read_query(struct query *q, const struct options *o)
     add_parameter(q, "step", step && !is_calendar ? q->step : step);
     add_parameter(q, "format", columns ? "columns" : is_csv(o) ? "csv" : NULL);
     add_parameter(q, "early", options_flag(o, "early") ? "1" : NULL);
-    return true;
+    return read_figures(q, o);
+}
+
+/* A broker that knows `with` refuses an unknown figure.  An older one ignores the parameter. */
+static bool
+ignores_figures(struct hearsay *h, const char *path)
+{
+    static const struct hearsay_pair probe[] = {
+        {"with", "?"}, {"since", "0"}, {"until", "0"}, {"early", "1"}};
+    const char *body;
+    size_t      bytes;
+    return hearsay_get(h, path, probe, sizeof probe / sizeof *probe, &body, &bytes) == HEARSAY_OK;
 }
 
 /* Returns the exit code.  *answer is valid until the next call on `h`. */
@@ -151,6 +197,13 @@ fetch_series(struct hearsay *h, const struct options *o, const struct query *q, 
     const char *body = "";
     buf_init(&path, 0);
     buf_sayf(&path, "/series/%s%c", options_value(o, "topic")->text[0], '\0');
+    if (options_value(o, "with")->count > 0 && ignores_figures(h, (const char *)path.p)) {
+        cli_sayf(o,
+                 "%s runs an older release that has no --with: upgrade it, or use another broker\n",
+                 hearsay_broker(h));
+        buf_fini(&path);
+        return EXIT_REFUSED;
+    }
     /* A broker that knows all parameters refuses a list without a filter with 400. */
     enum hearsay_status status =
         q->is_new
@@ -202,6 +255,26 @@ next_object(struct str *rest, struct view *object)
     return view_next(rest, &item) && view_open(object, item.raw);
 }
 
+static bool
+has_number(const struct view *v, const char *key)
+{
+    return view_get(v, key) && view_get(v, key)->kind == JSON_KIND_NUMBER;
+}
+
+/* Ends a row with the names of the series, and the figures of a point or of the series itself. */
+static void
+end_row(struct buf *table, const struct view *series, const struct view *figures, bool is_terminal)
+{
+    for (const struct table_column *c = figure_columns; c < figure_columns + FIGURES; c++) {
+        double value = number_member(figures, c->key);
+        if (has_number(figures, c->key))
+            buf_sayf(table, ",\"%s\":%.*g", c->key, is_terminal && fabs(value) < 1e6 ? 7 : 15,
+                     value);
+    }
+    buf_sayf(table, ",\"topic\":\"%.*s\",\"field\":\"%.*s\"}", STR_ARG(raw_member(series, "topic")),
+             STR_ARG(raw_member(series, "field")));
+}
+
 /* Appends a row for table_print().  People get local times, and means without a tail of digits. */
 static void
 append_row(struct buf *table, const struct view *series, const struct view *point,
@@ -222,38 +295,49 @@ append_row(struct buf *table, const struct view *series, const struct view *poin
         chart_format_time(ms, time);
     else
         snprintf(time, sizeof time, "%.*s", STR_ARG(raw_member(point, "time")));
-    buf_sayf(
-        table,
-        "%s{\"time\":\"%s\",\"topic\":\"%.*s\",\"field\":\"%.*s\",\"min\":%.15g,\"mean\":%.15g,"
-        "\"max\":%.15g,\"last\":%.15g,\"count\":%.15g}",
-        table->n > 0 ? "," : "", time, STR_ARG(raw_member(series, "topic")),
-        STR_ARG(raw_member(series, "field")), number_member(point, "min"), mean,
-        number_member(point, "max"), number_member(point, "last"), number_member(point, "count"));
+    buf_sayf(table, "%s{\"time\":\"%s\",\"count\":%.15g", table->n > 0 ? "," : "", time,
+             number_member(point, "count"));
+    if (has_number(point, "mean"))
+        buf_sayf(table, ",\"min\":%.15g,\"mean\":%.15g,\"max\":%.15g,\"last\":%.15g",
+                 number_member(point, "min"), mean, number_member(point, "max"),
+                 number_member(point, "last"));
+    end_row(table, series, point, is_terminal);
 }
 
 static void
 print_table(const struct options *o, struct str all_series, bool is_terminal)
 {
-    static const struct table_column column[] = {
+    enum { PLAIN_COLUMNS = 6 };
+    struct table_column column[PLAIN_COLUMNS + FIGURES + 2] = {
         {.key = "time", .title = "TIME"},
         {.key = "min", .title = "MIN", .right = true},
         {.key = "mean", .title = "MEAN", .right = true},
         {.key = "max", .title = "MAX", .right = true},
         {.key = "last", .title = "LAST", .right = true},
         {.key = "count", .title = "COUNT", .right = true},
-        {.key = "topic", .title = "TOPIC"},
-        {.key = "field", .title = "FIELD"},
     };
     struct view  series, point;
     struct buf   table;
     struct zone *zone = options_text(o, "tz") ? zone_open(str_of(options_text(o, "tz"))) : NULL;
     bool         has_fields = options_value(o, "field")->count > 1;
+    unsigned     count      = PLAIN_COLUMNS;
     buf_init(&table, 0);
-    while (next_object(&all_series, &series))
+    while (next_object(&all_series, &series)) {
+        count = PLAIN_COLUMNS;
+        for (size_t i = 0; i < FIGURES; i++)
+            if (view_get(&series, figure_columns[i].key))
+                column[count++] = figure_columns[i];
         for (struct str rest = view_items(view_get(&series, "points")); next_object(&rest, &point);)
             append_row(&table, &series, &point, zone, is_terminal);
+        if (count > PLAIN_COLUMNS && table.n > 0) {
+            buf_sayf(&table, ",{\"time\":\"total\"");
+            end_row(&table, &series, &series, is_terminal);
+        }
+    }
+    column[count++] = (struct table_column){.key = "topic", .title = "TOPIC"};
+    column[count++] = (struct table_column){.key = "field", .title = "FIELD"};
     if (table.n > 0)
-        table_print(buf_str(&table), column, sizeof column / sizeof *column - !has_fields);
+        table_print(buf_str(&table), column, count - !has_fields);
     buf_fini(&table);
     mem_free(zone);
 }
@@ -270,6 +354,7 @@ locale_is_utf8(void)
     return false;
 }
 
+/* Draws the first figure that the series has, or else its mean between its extremes. */
 static void
 print_chart(const struct view *series)
 {
@@ -277,13 +362,21 @@ print_chart(const struct view *series)
     struct winsize window;
     struct view    point;
     struct buf     points, out;
+    const char    *key = "mean";
+    for (size_t i = FIGURES; i-- > 0;)
+        key = view_get(series, figure_columns[i].key) ? figure_columns[i].key : key;
     buf_init(&points, 0);
     buf_init(&out, 0);
     if (ioctl(STDOUT_FILENO, TIOCGWINSZ, &window) == 0 && window.ws_col > 0)
         chart.columns = window.ws_col;
     for (struct str rest = view_items(view_get(series, "points")); next_object(&rest, &point);) {
-        const struct chart_point p = {time_member(&point, "time"), number_member(&point, "min"),
-                                      number_member(&point, "mean"), number_member(&point, "max")};
+        double             value = number_member(&point, key);
+        struct chart_point p     = {time_member(&point, "time"), value, value, value};
+        if (!has_number(&point, key))
+            continue;
+        if (strcmp(key, "mean") == 0)
+            p = (struct chart_point){time_member(&point, "time"), number_member(&point, "min"),
+                                     value, number_member(&point, "max")};
         CHECK(buf_add(&points, (struct str){(const uint8_t *)&p, sizeof p}) == ERR_OK);
         chart.count++;
     }
@@ -328,6 +421,23 @@ explain_missing(const struct options *o, const struct view *all)
     buf_fini(&fields);
 }
 
+static void
+explain_figures(const struct options *o, struct str all_series)
+{
+    struct view series;
+    double      leaps          = 0;
+    bool        is_approximate = false;
+    while (next_object(&all_series, &series)) {
+        leaps += number_member(&series, "leaps");
+        is_approximate |= view_get(&series, "approximate") != NULL;
+    }
+    if (leaps > 0)
+        cli_sayf(o, "the increase leaves out %.0f leap%s, as of a replaced meter\n", leaps,
+                 leaps == 1 ? "" : "s");
+    if (is_approximate)
+        cli_sayf(o, "the figures are approximate, because some single readings are gone\n");
+}
+
 /* Returns the exit code. */
 static int
 print_series(const struct hearsay *h, const struct options *o, struct str answer)
@@ -346,6 +456,7 @@ print_series(const struct hearsay *h, const struct options *o, struct str answer
         print_chart(&series);
     int code = cli_finish(NAME);
     explain_missing(o, &all);
+    explain_figures(o, view_items(view_get(&all, "series")));
     if (code == EXIT_OK && str_to_u64(raw_member(&all, "unreadable"), &unreadable))
         return range_report_unreadable(NAME, unreadable);
     return code;

@@ -28,6 +28,9 @@ struct range {
     uint32_t last; /* if not 0, a forward read begins so many messages before the range's end */
     bool     is_backward;
     bool     is_early; /* deferred messages are not written first, and so are left out */
+    /* The visitor gets the deferred messages from memory, as the newest ones.  Of the result's
+     * places, only `end` is then valid. */
+    bool sees_deferred;
     /* The visitor needs only the newest message of each topic, but may get others, too. */
     bool is_newest_only;
     /* The request has already waited for an earlier read, so this one goes to the queue's front. */

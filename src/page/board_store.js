@@ -6,7 +6,7 @@ import {isFilter} from "./catalog.js";
 import {SOURCES_MAX} from "./chart.js";
 import {readRetained, readValues} from "./messages.js";
 import {resolve} from "./ranges.js";
-import {KINDS} from "./series.js";
+import {KINDS, PERIODS} from "./series.js";
 import {bytes} from "./words.js";
 
 const PREFIX = "$boards/", BYTES_MAX = 64000, ITEMS_MAX = 100, BOARD_SOURCES_MAX = 200, BOARDS_MAX = 200, TEXT_MAX = 100;
@@ -21,7 +21,8 @@ const isTopic = value => isText(value, 512) && /^[^\0-\x1f\x7f-\x9f]+$/.test(val
 function checkSource(source, mayBeFilter) {
   if (!isTopic(source?.topic) || (!mayBeFilter && isFilter(source.topic))) throw new Error(`needs a “topic”${mayBeFilter ? "" : " without + or #"}`);
   if (!isText(source.field ?? "", 256)) throw new Error("has a “field” that is not a text of up to 256 characters");
-  if (source.as && !KINDS.has(source.as)) throw new Error("has an “as” other than line, meter or state");
+  if (source.as && !KINDS.has(source.as)) throw new Error("has an “as” other than line, meter, energy or state");
+  if (source.per && !PERIODS.has(source.per)) throw new Error("has a “per” other than hour, day, month or year");
 }
 
 function checkItem(item) {

@@ -1,16 +1,16 @@
 // A chart: it loads the series of its sources, keeps them current, and shows them as a plot with a legend.
 
 import {csvOf} from "./csv.js";
-import {longestPause, Plot} from "./plot.js";
+import {Plot, stateOf} from "./plot.js";
 import {asChanges, DAY_MS, fixedRange, resolve} from "./ranges.js";
 import {nounOf, unitOf} from "./readings.js";
-import {KINDS, Series} from "./series.js";
-import {changed, count, dateAndTime, dateOf, hashOf, link, make, many, now, repeat, rounded, saveFile, visible} from "./words.js";
+import {KINDS, PERIODS, Series} from "./series.js";
+import {changed, count, dateAndTime, dateOf, hashOf, link, make, many, repeat, rounded, saveFile, visible} from "./words.js";
 
 export const SOURCES_MAX = 16;
 const COLORS = 8, UPDATE_MS_MIN = 1000, UPDATE_MS_MAX = 60000;
 
-// ---- sources in a URL: topic=a&field=x&topic=b&field=y&as=meter ----
+// ---- sources in a URL: topic=a&field=x&topic=b&field=y&as=meter&per=month ----
 
 export function sourcesIn(query) {
   const sources = [];
@@ -18,12 +18,13 @@ export function sourcesIn(query) {
     if (name === "topic") sources.push({topic: value, field: ""});
     else if (name === "field" && sources.length > 0) sources.at(-1).field = value;
     else if (name === "as" && sources.length > 0 && KINDS.has(value)) sources.at(-1).as = value;
+    else if (name === "per" && sources.length > 0 && PERIODS.has(value)) sources.at(-1).per = value;
   }
   return sources.slice(0, SOURCES_MAX);
 }
 
 export const hashOfChart = (sources, range) => hashOf("charts", "", changed(
-  sources.flatMap(({topic, field, as}) => [["topic", topic], ["field", field], ["as", as]].filter(([, value]) => value)), asChanges(range)));
+  sources.flatMap(({topic, field, as, per}) => [["topic", topic], ["field", field], ["as", as], ["per", per]].filter(([, value]) => value)), asChanges(range)));
 
 export const nameOf = ({topic, field}) => visible(field ? `${topic} › ${field}` : topic);
 
@@ -42,30 +43,36 @@ export function suggestName(sources) {
 
 // ---- the legend ----
 
-function shareOn({points}, until) {
-  const total = points.reduce((sum, point, i) => sum + (point.last !== 0) * ((points[i + 1]?.time ?? until) - point.time), 0);
-  return Math.round(100 * total / Math.max(until - points[0].time, 1));
+/** The broker gives the value times hours. People count the energy of watts in kWh, unless it is small. */
+function energyUnitOf({unit, whole}) {
+  if (unit === " W" && Math.abs(whole.integral) >= 1000) return [" kWh", 1000];
+  return [/^ [kM]?(W|VA|A)$/.test(unit) ? `${unit}h` : /h$/.test(unit) ? unit : `${unit} × h`, 1];
 }
 
-/** Returns the value and the remark for a whole track. */
-function summarize(track, until) {
-  const {points, kind, unit} = track, sum = member => points.reduce((total, point) => total + point[member], 0);
-  if (kind === "meter") return [`${rounded(sum("increase"))}${unit}`, "in total"];
-  if (kind === "state") return [points.at(-1).last !== 0 ? "on" : "off", `on for ${shareOn(track, until)} % of the time`];
-  const min = Math.min(...points.map(point => point.min)), max = Math.max(...points.map(point => point.max));
-  const mean = points.reduce((total, point) => total + point.mean * point.count, 0) / sum("count");
-  return [`${rounded(points.at(-1).last)}${unit}`, `min ${rounded(min)} · mean ${rounded(mean)} · max ${rounded(max)}`, many(sum("count"), "reading")];
+function asEnergy(track) {
+  const [unit, divisor] = energyUnitOf(track);
+  return {unit, whole: {...track.whole, increase: track.whole.integral / divisor}, points: track.points.map(point => ({...point, value: point.value / divisor}))};
+}
+
+/** Returns the value and the remarks for a whole track. Only the average of a switch is a share of time. */
+function summarize(track) {
+  const {points, kind, unit, isBinary, whole: {average, increase, integral, leaps, approximate}} = track, {last} = points.at(-1);
+  const remark = (...parts) => [...parts, approximate && "approximate"].filter(Boolean).join(" · ");
+  if (kind === "meter") return [`${rounded(increase)}${unit}`, remark("in total", leaps && `without ${many(leaps, "leap")}`)];
+  if (kind === "state") return [last !== 0 ? "on" : "off", remark(isBinary && average !== null && `on for ${Number((100 * average).toPrecision(3))} % of the time`)];
+  const min = Math.min(...points.map(point => point.min)), max = Math.max(...points.map(point => point.max)), [energyUnit, divisor] = energyUnitOf(track);
+  const energy = /^ [kM]?W$/.test(unit) && integral !== null && `${rounded(integral / divisor)}${energyUnit} in total`;
+  return [`${rounded(last)}${unit}`, remark(`min ${rounded(min)}`, average !== null && `average ${rounded(average)}`, `max ${rounded(max)}`, energy),
+    many(points.reduce((sum, point) => sum + point.count, 0), "reading")];
 }
 
 /** Returns the same for the point under the cursor. */
-function describeAt(track, time) {
-  const {points, kind, unit, stepMs} = track, before = points.findLast(point => point.time <= time);
-  if (kind === "state") return [!before ? "–" : before.min !== before.max && time < before.time + stepMs ? "on and off" : before.last !== 0 ? "on" : "off", ""];
-  if (kind === "meter") return before && time < before.time + 1.05 * stepMs ? [`${rounded(before.increase)}${unit}`, `meter at ${rounded(before.last)}`] : ["–", ""];
-  const distance = point => Math.abs(point.time + stepMs / 2 - time);
-  const nearest = points.reduce((best, point) => distance(point) < distance(best) ? point : best);
-  if (distance(nearest) > (track.pauseMs ??= longestPause(track)) / 2) return ["–", "no readings"];
-  return [`${rounded(nearest.mean)}${unit}`, nearest.min === nearest.max ? "" : `min ${rounded(nearest.min)} · max ${rounded(nearest.max)}`];
+function describeAt({points, kind, unit, isEnergy}, time) {
+  const point = points.find(one => one.time <= time && time < one.end);
+  if (!point) return ["–", "no value"];
+  if (kind === "state") return [{on: "on", off: "off", mixed: "on and off"}[stateOf(point)], ""];
+  if (kind === "meter") return [`${rounded(point.value)}${unit}`, isEnergy || point.count === 0 ? "" : `meter at ${rounded(point.last)}`];
+  return [`${rounded(point.value)}${unit}`, point.count === 0 ? "no new reading" : point.min === point.max ? "" : `min ${rounded(point.min)} · max ${rounded(point.max)}`];
 }
 
 export class Chart {
@@ -103,13 +110,14 @@ export class Chart {
     tracks.forEach((track, i) => Object.assign(track, {color: `color-${i % COLORS}`,
       name: isOneField ? visible(track.topic) : isOneTopic ? visible(track.field) : nameOf(track),
       unit: this.unit ? ` ${visible(this.unit)}` : unitOf(track.topic, track.field)}));
+    for (const track of tracks) if (track.isEnergy) Object.assign(track, asEnergy(track));
     const names = JSON.stringify(tracks.map(track => [track.name, track.kind]));
     if (names !== this.names) this.legend.replaceChildren(...tracks.map((track, i) => this.legendRow(track, i)));
     Object.assign(this, {tracks, names, since, until});
     // A bar covers its whole step, so the axis reaches from the first one's start to the last one's end.
     const meters = tracks.filter(track => track.kind === "meter");
-    this.plot.show({tracks, now: now(), since: Math.min(since, ...meters.map(track => track.points[0].time)),
-      until: Math.max(until, ...meters.map(track => track.points.at(-1).time + track.stepMs))});
+    this.plot.show({tracks, since: Math.min(since, ...meters.map(track => track.points[0].time)),
+      until: Math.max(until, ...meters.map(track => track.points.at(-1).end))});
   }
 
   legendRow(track, index) {
@@ -122,11 +130,12 @@ export class Chart {
 
   paintValues(time) {
     const stepMs = Math.min(...this.tracks.map(track => track.stepMs)), write = stepMs >= DAY_MS ? dateOf : dateAndTime;
-    const ends = [this.since, this.until - 1].map(this.until - this.since > 2 * DAY_MS ? dateOf : ms => dateAndTime(ms).slice(0, -3));
+    const since = Math.min(this.since, ...this.tracks.filter(track => track.period).map(track => track.from));
+    const ends = [since, this.until - 1].map(this.until - since > 2 * DAY_MS ? dateOf : ms => dateAndTime(ms).slice(0, -3));
     this.caption.textContent = this.tracks.length === 0 ? "" : time === undefined ? `${ends.join(" to ")}${this.tracks.length > COLORS ? `, ${count(this.tracks.length)} series` : ""}` : write(time);
     this.legend.classList.toggle("pointed", time !== undefined);
     this.tracks.forEach((track, i) => {
-      const texts = time === undefined ? summarize(track, Math.min(this.until, now())) : describeAt(track, time);
+      const texts = time === undefined ? summarize(track) : describeAt(track, time);
       [...this.legend.children[i].children].slice(1).forEach((cell, k) => { cell.textContent = texts[k] ?? ""; });
     });
   }

@@ -7,7 +7,7 @@ import {findSeries, withValues} from "./finder.js";
 import {pinChart} from "./pin.js";
 import {RangePicker, rangeIn} from "./ranges.js";
 import {nounOf} from "./readings.js";
-import {KINDS} from "./series.js";
+import {hasBars, KINDS, PERIODS} from "./series.js";
 import {button, count, find, make, repeat, visible} from "./words.js";
 
 const TYPING_MS = 150, VALUES_MS = 5000;
@@ -68,7 +68,10 @@ function sourceRow(source, index) {
   const kind = make("select", "", new Option("Automatic", ""), ...[...KINDS].map(([value, text]) => new Option(text, value)));
   Object.assign(kind, {value: source.as ?? "", ariaLabel: `How to draw ${nameOf(source)}`});
   kind.addEventListener("change", () => go(sources.with(index, {...source, as: kind.value})));
-  return make("li", "", make("span", "", nameOf(source)), kind, button("Remove", () => toggle(source), `Remove ${nameOf(source)}`));
+  const period = make("select", "", new Option("Automatic bars", ""), ...[...PERIODS.keys()].map(name => new Option(`By ${name}`, name)));
+  Object.assign(period, {value: source.per ?? "", ariaLabel: `What a bar of ${nameOf(source)} covers`});
+  period.addEventListener("change", () => go(sources.with(index, {...source, per: period.value})));
+  return make("li", "", make("span", "", nameOf(source)), kind, ...hasBars(source) ? [period] : [], button("Remove", () => toggle(source), `Remove ${nameOf(source)}`));
 }
 
 search.addEventListener("input", () => {

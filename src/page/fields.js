@@ -1,8 +1,8 @@
 // Splits a JSON body into lines, and finds the numbers that a chart can show.
 //
 // The lines are made from the tokens of the body, not from parsed values, so that 21.50 and a 64-bit id appear as they
-// were sent. Paths and numbers follow the rules of GET /series (docs/reference/HISTORY.md), because a chart begins with the
-// broker's numbers and continues with these.
+// were sent. Paths and numbers follow the rules of GET /series (docs/reference/HISTORY.md), so that the web UI offers a chart
+// only for fields that have one.
 
 import {rights} from "./broker.js";
 
@@ -61,6 +61,3 @@ export function numberOf(text = "") {
   if (word.length > 63 || !/^[-+]?(\d+\.?\d*|\.\d+)(e[-+]?\d+)?$/.test(word)) return undefined;
   return Math.abs(word) <= 1e100 ? Number(word) : undefined;
 }
-
-/** Returns the number at a path of a body, or undefined. The path "" stands for the whole body. */
-export const numberAt = (body, path) => numberOf(path === "" ? body : jsonLines(body)?.find(line => line.path === path)?.text);

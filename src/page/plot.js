@@ -1,34 +1,29 @@
 // Draws the tracks of a chart (series.js) over one axis of time, and lets the user point at a time and drag a range.
 //
 // Lines share a panel, with an axis on the left for one quantity and one on the right for a second; further quantities get further
-// panels. A line is the mean of each step, and its band reaches from the minimum to the maximum. Meters have a panel of bars,
+// panels. A line is the average of each step, and its band reaches from the minimum to the maximum. Meters have a panel of bars,
 // and each state has a strip. All plots on the page show the same cursor.
 
 import {tickText, timeTicks, valueTicks} from "./axes.js";
-import {DAY_MS} from "./ranges.js";
 import {draw} from "./words.js";
 
 const TITLE = 28, STRIP = 16, TIME_AXIS = 24, LETTER_WIDTH = 6.5, LABEL_WIDTH = 54, LABELS_MAX = 13, DRAG_MIN = 6, BANDS_MAX = 4, KEY_STEPS = 100;
 const plots = new Set();
 
 const grouped = (list, keyOf) => [...list.reduce((map, one) => map.set(keyOf(one), [...map.get(keyOf(one)) ?? [], one]), new Map()).values()];
-const stepName = stepMs => stepMs > DAY_MS ? "week" : stepMs === DAY_MS ? "day" : stepMs >= DAY_MS / 24 ? "hour" : "5 minutes";
 
-/** Returns the longest time between two points that is no outage. */
-export function longestPause({points, stepMs}) {
-  const pauses = points.slice(1).map((point, i) => point.time - points[i].time).sort((a, b) => a - b);
-  return 5 * (pauses[pauses.length >> 1] ?? stepMs);
-}
+/** Returns "on", "off", or "mixed" for a step in which a state has changed. */
+export const stateOf = ({min, max}) => min === 0 && max === 0 ? "off" : min >= 1 || max < 0 || min === max ? "on" : "mixed";
 
 function newAxis(tracks, intervals) {
-  const [{kind, quantity, stepMs}] = tracks;
-  let min = kind === "meter" ? 0 : Infinity, max = -Infinity;
+  const [{kind, quantity, period, isEnergy}] = tracks;
+  let min = kind === "meter" ? 0 : Infinity, max = -min;
   for (const {points} of tracks) for (const point of points) {
-    min = Math.min(min, point.increase ?? point.min);
-    max = Math.max(max, point.increase ?? point.max);
+    min = Math.min(min, kind === "meter" ? point.value : point.min);
+    max = Math.max(max, kind === "meter" ? point.value : point.max);
   }
   const ticks = valueTicks(min, max, intervals), unit = tracks.find(track => track.unit.trim())?.unit.trim();
-  const name = kind === "meter" ? `increase per ${stepName(stepMs)}` : ["other", "state"].includes(quantity.name) ? "" : quantity.name;
+  const name = kind === "meter" ? `${isEnergy ? "energy" : "increase"} per ${period}` : ["other", "state"].includes(quantity.name) ? "" : quantity.name;
   return {tracks, ticks, title: [name, unit !== "°" && unit].filter(Boolean).join(", "), width: 10 + LETTER_WIDTH * Math.max(3, ...ticks.map(tick => tickText(tick).length))};
 }
 
@@ -106,34 +101,29 @@ export class Plot {
   }
 
   drawLine(track, y) {
-    const runs = [], pauseMs = longestPause(track); // an outage interrupts the line
-    track.points.forEach((point, i) => i > 0 && point.time - track.points[i - 1].time <= pauseMs ? runs.at(-1).push(point) : runs.push([point]));
+    const runs = [], read = track.points.filter(point => point.count > 0); // a step without a value interrupts the line
+    track.points.forEach((point, i) => i > 0 && point.time === track.points[i - 1].end ? runs.at(-1).push(point) : runs.push([point]));
     const corners = (run, member) => run.map(point => `${this.x(point.time + track.stepMs / 2)} ${y(point[member])}`);
-    const dots = track.points.length <= 40 ? track.points : runs.filter(run => run.length === 1).flat();
+    const dots = read.length <= 40 ? read : runs.filter(run => run.length === 1).flat();
     return [
       draw("path", {class: "band", d: runs.map(run => `M${[...corners(run, "max"), ...corners(run, "min").reverse()].join("L")}Z`).join("")}),
-      draw("path", {class: "curve", d: runs.map(run => `M${corners(run, "mean").join("L")}`).join("")}),
-      draw("path", {class: "dots", d: corners(dots, "mean").map(corner => `M${corner}h0`).join("")})];
+      draw("path", {class: "curve", d: runs.map(run => `M${corners(run, "value").join("L")}`).join("")}),
+      draw("path", {class: "dots", d: corners(dots, "value").map(corner => `M${corner}h0`).join("")})];
   }
 
   /** The meters of a panel stand side by side within each step. */
   drawBars(track, y, tracks) {
     const bars = track.points.map(point => {
-      const from = this.x(point.time), room = this.x(point.time + track.stepMs) - from, gap = room > 5 ? room * 0.2 : 0, width = (room - gap) / tracks.length;
-      return `M${from + gap / 2 + tracks.indexOf(track) * width} ${y(0)}V${y(point.increase)}h${width.toFixed(2)}V${y(0)}Z`;
+      const from = this.x(point.time), room = this.x(point.end) - from, gap = room > 5 ? room * 0.2 : 0, width = (room - gap) / tracks.length;
+      return `M${from + gap / 2 + tracks.indexOf(track) * width} ${y(0)}V${y(point.value)}h${width.toFixed(2)}V${y(0)}Z`;
     });
     return [draw("path", {class: "bars", d: bars.join("")})];
   }
 
-  /** A state lasts until the next reading. A step in which it has changed is drawn paler. */
+  /** A step in which the state has changed is drawn paler. */
   drawStrip(track, top) {
-    const paths = {on: "", mixed: "", off: ""}, end = Math.min(this.shown.until, this.shown.now);
-    const add = (name, from, to) => { if (to > from) paths[name] += `M${this.x(from)} ${top}H${this.x(to)}v${STRIP}H${this.x(from)}Z`; };
-    track.points.forEach((point, i) => {
-      const next = track.points[i + 1]?.time ?? Math.max(end, point.time + track.stepMs), settled = point.min === point.max ? point.time : Math.min(point.time + track.stepMs, next);
-      add("mixed", point.time, settled);
-      add(point.last !== 0 ? "on" : "off", settled, next);
-    });
+    const paths = {on: "", mixed: "", off: ""};
+    for (const point of track.points) paths[stateOf(point)] += `M${this.x(point.time)} ${top}H${this.x(point.end)}v${STRIP}H${this.x(point.time)}Z`;
     return [draw("text", {x: this.left, y: top - 6}, track.name), ...Object.entries(paths).map(([name, d]) => draw("path", {class: name, d}))];
   }
 
@@ -152,7 +142,7 @@ export class Plot {
     });
   }
 
-  /** `shown` has {since, until, now, tracks}. Each track also has a `name`, a `unit` and the class of its `color`. */
+  /** `shown` has {since, until, tracks}. Each track also has a `name`, a `unit` and the class of its `color`. */
   show(shown) {
     const {since, until, tracks} = this.shown = shown, strips = tracks.filter(track => track.kind === "state");
     const room = parseFloat(getComputedStyle(this.svg).getPropertyValue("--panel")) || 200, panels = arrange(tracks, room < 200 ? 3 : 5);

@@ -1,21 +1,25 @@
-// The numbers of one source of a chart. A source is {topic, field, as}; its topic may be a filter, which gives a track for each topic.
+// The numbers of one source of a chart. A source is {topic, field, as, per}; its topic may be a filter, which gives a track for each topic.
 //
-// A series begins with the answer of GET /series, and adds the messages that follow that answer's cursor, so each value counts once.
+// GET /series computes all numbers. A series asks for them again when a message follows the answer's cursor, or a step has passed.
 // A browser opens only six connections to a host. A series therefore has no long poll, and only a few load at a time.
 
 import {askJson, inPath} from "./broker.js";
 import {isFilter, sortKey} from "./catalog.js";
-import {numberAt} from "./fields.js";
 import {readAfter} from "./messages.js";
 import {DAY_MS, HOUR_MS, MINUTE_MS, resolve, stepStart} from "./ranges.js";
 import {isMeter, quantityOf} from "./readings.js";
 import {now} from "./words.js";
 
 /** The ways to draw a source. Without `as`, its name and its values decide. */
-export const KINDS = new Map([["line", "Line"], ["meter", "Daily increase"], ["state", "On and off"]]);
+export const KINDS = new Map([["line", "Line"], ["meter", "Increase of a meter"], ["energy", "Energy of a power"], ["state", "On and off"]]);
+/** What a bar may cover. Without `per`, the range decides. */
+export const PERIODS = new Map([["hour", {text: "1h", ms: HOUR_MS}], ["day", {text: "1d", ms: DAY_MS}],
+  ["month", {text: "1mo", ms: 30 * DAY_MS, months: 1}], ["year", {text: "1y", ms: 365 * DAY_MS, months: 12}]]);
+export const hasBars = ({topic, field, as}) => as ? as === "meter" || as === "energy" : isMeter(topic, field);
 
 const STEPS_MS = [100, 1000, 2000, 5000, 10000, 30000, ...[1, 5, 10, 30, 60, 120, 360, 720].map(n => n * MINUTE_MS), DAY_MS];
-const POINTS = 400, TRACKS_MAX = 100, MESSAGES_MAX = 1000, LOADS_MAX = 4;
+const POINTS = 400, LOADS_MAX = 4;
+const REST_FACTOR = 5; // after a load, a series rests this many times as long, which leaves the broker time for other work
 const RELOAD_MS = 5 * MINUTE_MS, BUSY_RELOAD_MS = 5000; // a reload also brings the readings that arrived late
 
 let zone = Intl.DateTimeFormat().resolvedOptions().timeZone, loads = 0;
@@ -45,33 +49,33 @@ async function askInZone(path, signal) {
   }
 }
 
-/** A meter has a bar for each day, unless the range is too short for that, or the days would exceed the broker's limit of points. */
-function chooseStep(spanMs, isDrawnAsMeter, topic) {
-  if (!isDrawnAsMeter) return STEPS_MS.find(ms => spanMs / ms <= POINTS) ?? 7 * DAY_MS;
-  if (spanMs <= 2 * DAY_MS) return spanMs <= 3 * HOUR_MS ? 5 * MINUTE_MS : HOUR_MS;
-  return spanMs / DAY_MS <= (isFilter(topic) ? 990 : 9900) ? DAY_MS : 7 * DAY_MS;
+/** Returns {text, ms}, and for bars their `period`. Bars that would exceed the broker's limit of points get a longer period. */
+function chooseStep(spanMs, source) {
+  const ms = STEPS_MS.find(one => spanMs / one <= POINTS) ?? 7 * DAY_MS;
+  if (!hasBars(source)) return {text: `${ms}ms`, ms};
+  if (!source.per && spanMs <= 3 * HOUR_MS) return {text: "5m", ms: 5 * MINUTE_MS, period: "5 minutes"};
+  const wanted = PERIODS.get(source.per || (spanMs <= 2 * DAY_MS ? "hour" : spanMs <= POINTS * DAY_MS ? "day" : "month"));
+  const [period, step] = [...PERIODS].find(([, one]) => one.ms >= wanted.ms && spanMs / one.ms <= (isFilter(source.topic) ? 990 : 9900));
+  return {...step, period};
 }
 
-/** Gives each point the meter's increase since the point before. A meter that goes back was reset, and counts on from its minimum. */
-function withIncreases(points) {
-  return points.map((point, i) => {
-    const before = points[i - 1]?.last ?? point.min;
-    const increase = point.last >= before ? point.last - before : Math.max(0, point.max - before) + point.last - point.min;
-    return {...point, increase: Number(increase.toPrecision(10))};
-  });
+/** Returns the start of the step that contains a time, or of a later one. */
+function startOf(time, {ms, months}, later = 0) {
+  const date = new Date(time);
+  if (!months) return stepStart(later ? time + (later + 0.5) * ms : time, ms);
+  return new Date(date.getFullYear(), (Math.floor(date.getMonth() / months) + later) * months).getTime();
 }
 
 export class Series {
   constructor(source, range, signal) {
-    Object.assign(this, {source, range, signal, pointsOf: new Map(), reloadAt: 0, note: "Loading…"});
-    this.isMeter = source.as ? source.as === "meter" : isMeter(source.topic, source.field);
+    Object.assign(this, {source, range, signal, found: [], reloadAt: 0, restUntil: 0, note: "Loading…"});
   }
 
   /** Fetches what is new. It does not throw: `note` then says what went wrong. */
   async update() {
     try {
-      if (performance.now() >= this.reloadAt) await inTurn(() => this.load());
-      else if (this.cursor) await this.addNewMessages();
+      if (performance.now() < this.restUntil) return;
+      if (performance.now() >= this.reloadAt || await this.hasNews()) await inTurn(() => this.load());
     } catch (problem) {
       this.note = problem.message;
       this.cursor = undefined;
@@ -79,46 +83,44 @@ export class Series {
     }
   }
 
+  async hasNews() {
+    if (!this.cursor) return false;
+    const page = await readAfter(this.source.topic, this.cursor, 1, 0, this.signal);
+    this.cursor = page.cursor;
+    return page.messages.length > 0 || page.skipped > 0;
+  }
+
+  /** A range such as "7 days" begins with a whole bar. */
   async load() {
-    const {topic, field} = this.source, {since, until, isLive} = resolve(this.range);
-    const stepMs = chooseStep(until - since, this.isMeter, topic);
-    const from = this.isMeter ? stepStart(stepStart(since, stepMs) - 1, stepMs) : since; // the first bar needs the reading before it
-    const query = `early=1&step=${stepMs}ms&since=${new Date(from).toISOString()}${isLive ? "" : `&until=${new Date(until).toISOString()}`}${field && `&field=${encodeURIComponent(field)}`}`;
-    const answer = await askInZone(`series/${inPath(topic)}?${query}`, this.signal);
+    const {topic, field, as} = this.source, {since, until, isLive} = resolve(this.range), began = performance.now();
+    const step = chooseStep(until - since, this.source), from = step.period && isLive ? startOf(since, step) : since, isOpen = isLive || until > now();
+    const figures = step.period && as !== "energy" ? "increase" : "average,integral";
+    const query = `early=1&with=${figures}&step=${step.text}&since=${new Date(from).toISOString()}${isLive ? "" : `&until=${new Date(until).toISOString()}`}${field && `&field=${encodeURIComponent(field)}`}`;
+    const answer = await askInZone(`series/${inPath(topic)}?${query}`, this.signal), ended = performance.now();
     const fields = answer.fields?.map(one => one || "the whole body").join(", ");
-    Object.assign(this, {stepMs, from, until: isLive ? Infinity : until, cursor: answer.cursor, reloadAt: performance.now() + RELOAD_MS,
+    Object.assign(this, {stepMs: step.ms, cursor: isOpen ? answer.cursor : undefined, restUntil: ended + REST_FACTOR * (ended - began),
+      reloadAt: ended + (isOpen ? Math.min(Math.max(step.ms, BUSY_RELOAD_MS), RELOAD_MS) : RELOAD_MS),
       note: answer.series.length > 0 ? "" : `${topic} has no values${field && ` of ${field}`} in this range.${fields ? ` These fields have some: ${fields}.` : ""}`});
-    this.pointsOf = new Map(answer.series.map(one => [one.topic, new Map(one.points.map(point => [point.time = Date.parse(point.time), point]))]));
+    this.found = answer.series.sort((a, b) => sortKey(a.topic) < sortKey(b.topic) ? -1 : 1).map(one => this.trackOf(one, step, from));
   }
 
-  /** The first call gets the messages that were not on disk yet. A range that has ended needs no further one. */
-  async addNewMessages() {
-    const page = await readAfter(this.source.topic, this.cursor, MESSAGES_MAX, 0, this.signal);
-    this.cursor = this.until > now() ? page.cursor : undefined;
-    for (const message of page.messages) this.addValue(message.topic, Date.parse(message.time), numberAt(message.body, this.source.field));
-    if (page.skipped === 0) return;
-    this.cursor = undefined; // the broker sums up a busy topic faster than it could send it
-    this.reloadAt = performance.now() + BUSY_RELOAD_MS;
+  /** Each point gets the `value` that is drawn, and the `end` of its step. Its `min` and `max` include a value that has only held. */
+  trackOf({topic, points: all, ...whole}, step, from) {
+    const {field, as} = this.source, quantity = quantityOf(topic, field), isEnergy = as === "energy";
+    const points = all.map((point, i) => {
+      const time = Date.parse(point.time), level = point.average ?? point.mean;
+      const value = !step.period ? level : isEnergy ? point.integral : point.increase;
+      return {time, end: all[i + 1] ? Date.parse(all[i + 1].time) : startOf(time, step, 1), value, count: point.count, last: point.last ?? level,
+        min: Math.min(point.min ?? level, level), max: Math.max(point.max ?? level, level)};
+    }).filter(point => point.value !== null);
+    const isBinary = all.every(({min, max, average}) => [min ?? average, max ?? average].every(n => !n || n === 1));
+    const isSwitch = ["state", "other"].includes(quantity.name) || !points.every(point => point.max === 0); // an idle plug has 0 W
+    const kind = step.period ? "meter" : as || (isSwitch && isBinary ? "state" : "line");
+    return {topic, field, kind, isEnergy, isBinary, quantity, stepMs: step.ms, period: step.period, from, whole, points};
   }
 
-  addValue(topic, at, value) {
-    if (value === undefined || at < this.from || at >= Math.min(this.until, now() + HOUR_MS)) return;
-    if (!this.pointsOf.has(topic) && this.pointsOf.size < TRACKS_MAX) this.pointsOf.set(topic, new Map());
-    const points = this.pointsOf.get(topic), time = stepStart(at, this.stepMs);
-    const {min = value, max = value, mean = 0, count = 0} = points?.get(time) ?? {};
-    points?.set(time, {time, min: Math.min(min, value), max: Math.max(max, value), mean: mean + (value - mean) / (count + 1), last: value, count: count + 1});
-    this.note = "";
-  }
-
-  /** Returns a track {topic, field, kind, quantity, stepMs, points} for each topic, with the sorted points whose steps end after `since`. */
+  /** Returns a track for each topic, with the points whose steps end after `since`. Its `whole` has the figures of the range. */
   tracks(since) {
-    const {stepMs, source: {field, as}} = this;
-    return [...this.pointsOf].sort(([a], [b]) => sortKey(a) < sortKey(b) ? -1 : 1).map(([topic, byTime]) => {
-      const all = [...byTime.values()].sort((a, b) => a.time - b.time), quantity = quantityOf(topic, field);
-      const points = (this.isMeter ? withIncreases(all) : all).filter(point => point.time >= stepStart(since, stepMs));
-      const isSwitch = ["state", "other"].includes(quantity.name) || !points.every(point => point.max === 0); // an idle plug has 0 W
-      const kind = as || (this.isMeter ? "meter" : isSwitch && points.every(({min, max}) => [min, max].every(n => n === 0 || n === 1)) ? "state" : "line");
-      return {topic, field, kind, quantity, stepMs, points};
-    }).filter(track => track.points.length > 0);
+    return this.found.map(track => ({...track, points: track.points.filter(point => point.end > since)})).filter(track => track.points.length > 0);
   }
 }

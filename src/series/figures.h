@@ -1,44 +1,39 @@
 /* figures.h - what an hour keeps besides its sum, for the time when its readings are gone.
  *
- * A value holds until the next reading, or until a text ends it.  The figures cover the time from
- * the hour's first number to its last reading.  With `first` and the summary's `last`, a reader can
- * bridge the time between two hours. */
+ * A value holds until the next reading, until a text ends it, or until it is stale.  The figures
+ * cover the time from the hour's first number to its last reading.  A reader (course.h) bridges the
+ * time between two hours. */
 #ifndef SERIES_FIGURES_H
 #define SERIES_FIGURES_H
 
+#include "series/meter.h"
 #include "series/sample.h"
 
-/* A zeroed struct stands for no readings. */
+/* A zeroed struct stands for no readings.  Free `runs.at`. */
 struct figures {
-    struct summary values;
-    double         first, area; /* the latter in value times milliseconds */
-    int64_t        first_ms, covered_ms;
-    double         rise, rise_max; /* the sum of the steps up, and the largest one */
-    int64_t        fall_count;
-    bool           has_ended; /* a text has followed the last number */
+    int64_t           stale_ms; /* from figures_stale_ms(); set it before the first reading */
+    struct summary    values;
+    double            first, area; /* the latter in value times milliseconds */
+    int64_t           first_ms, covered_ms;
+    bool              has_ended; /* a text has followed the last number */
+    struct meter_runs runs;
 };
 
-/* Call it in the order of time. */
-static inline void
-figures_add(struct figures *f, int64_t ms, const struct reading *r)
+/* Returns the part of a topic's `stale-after` that matters within an hour, or 0. */
+static inline int64_t
+figures_stale_ms(int64_t stale_after_ms)
 {
-    if (f->values.count > 0 && !f->has_ended) {
-        f->area += f->values.last * (double)(ms - f->values.last_ms);
-        f->covered_ms += ms - f->values.last_ms;
-    }
-    f->has_ended = !reading_is_number(r);
-    if (f->has_ended)
-        return;
-    const struct summary one  = summary_of(reading_number(r), ms);
-    double               step = f->values.count > 0 ? one.last - f->values.last : 0;
-    if (f->values.count == 0) {
-        f->first    = one.last;
-        f->first_ms = ms;
-    }
-    f->rise += step > 0 ? step : 0;
-    f->rise_max = step > f->rise_max ? step : f->rise_max;
-    f->fall_count += step < 0;
-    summary_merge(&f->values, &one);
+    return stale_after_ms < HOUR_MS ? stale_after_ms : 0;
 }
+
+/* Call it in the order of time. */
+void figures_add(struct figures *f, int64_t ms, const struct reading *r);
+/* Makes room for the next hour. */
+void figures_reset(struct figures *f);
+
+/* Joins the runs, and appends their bytes (docs/internals/BLOCKS.md). */
+void figures_pack_runs(struct figures *f, struct buf *out);
+/* Needs the other members.  Returns false for malformed bytes. */
+bool figures_unpack_runs(struct figures *f, struct str bytes);
 
 #endif

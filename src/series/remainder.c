@@ -183,6 +183,8 @@ remainder_next_pass(struct remainder *r, struct str filter)
         return widen(r->times);
     }
     r->pass = PASS_NEWER;
+    if (r->set->need == NEEDS_FIGURES) /* any of them may be the last one before the range */
+        return SPAN_ALL;
     return widen_for_late_readings(span_hull(r->times, r->bare_times));
 }
 

@@ -54,7 +54,8 @@ enum series_need {
     NEEDS_POINTS,   /* only the points */
     NEEDS_LAST,     /* only the last reading of each series; the set must be backward */
     NEEDS_MESSAGES, /* a call of on_sample() for each sample in the range, and only bare rows */
-    NEEDS_NAMES,    /* no rows, but a call of on_name() for each series of the statistics */
+    NEEDS_FIGURES, /* the statistics fill `courses`, and on_sample() gets the messages of the log */
+    NEEDS_NAMES,   /* no rows, but a call of on_name() for each series of the statistics */
 };
 /* The sum of all topics is a topic with an empty name. */
 enum series_grouping { BY_TOPIC, AS_SUM, BY_TOPIC_AND_AS_SUM };
@@ -106,6 +107,8 @@ struct series_set {
     bool     shows_ns;     /* with NEEDS_LAST: the caller needs summary.last_ns */
     bool     is_backward;  /* the statistics begin with the newest day */
     size_t   caller_bytes; /* the memory that the caller holds for the same request */
+
+    struct courses *courses; /* with NEEDS_FIGURES; see course.h */
 
     /* On days on which a field has one of these kinds, its topic is read as with NEEDS_MESSAGES. */
     unsigned single_kinds;

@@ -53,15 +53,23 @@ CREATE TABLE statistics_purged (
     PRIMARY KEY (hour, topic)
 ) WITHOUT ROWID;
 
--- The figures of series/figures.h.  `falls` is NULL if they are not known.  A NULL in `first` or
+-- The time of each hour's first text in a series of numbers.  It ends the value before it, also if
+-- the hour has no number and so no row.
+CREATE TABLE statistics_ends (
+    series INTEGER NOT NULL,
+    hour   INTEGER NOT NULL,
+    ms     INTEGER NOT NULL,
+    PRIMARY KEY (series, hour)
+) WITHOUT ROWID;
+
+-- The figures of series/figures.h.  `runs` is NULL if they are not known.  A NULL in `first` or
 -- `first_age` otherwise stands for the value of `last` or `last_age`.
 ALTER TABLE statistics_hours ADD COLUMN first REAL;
 ALTER TABLE statistics_hours ADD COLUMN first_age INTEGER;
 ALTER TABLE statistics_hours ADD COLUMN area REAL;
 ALTER TABLE statistics_hours ADD COLUMN covered_ms INTEGER;
 ALTER TABLE statistics_hours ADD COLUMN has_ended INTEGER;
-ALTER TABLE statistics_hours ADD COLUMN rise REAL;
-ALTER TABLE statistics_hours ADD COLUMN rise_max REAL;
-ALTER TABLE statistics_hours ADD COLUMN falls INTEGER;
+ALTER TABLE statistics_hours ADD COLUMN stale_ms INTEGER;
+ALTER TABLE statistics_hours ADD COLUMN runs BLOB;
 
 DROP TABLE IF EXISTS main.statistics_late;

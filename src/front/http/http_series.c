@@ -9,6 +9,7 @@
 #include "codec/http_url.h"
 #include "core/topics/filter.h"
 #include "front/http/http_param.h"
+#include "front/http/series_figures.h"
 #include "front/http/series_text.h"
 #include "front/render.h"
 #include "front/statistics.h"
@@ -30,6 +31,13 @@ struct series_request {
     struct series_set    set;
     struct series_writer writer;
     struct buf           body;
+
+    struct range           range;   /* of the current read, or of the next one */
+    struct series_figures *figures; /* NULL if none is wanted */
+    bool                   is_last_read;
+    struct str             filter;
+    struct buf             filter_text, cursor; /* the latter is that of the first read */
+    uint64_t               unreadable;
 };
 
 /* ---- steps ---- */
@@ -64,14 +72,21 @@ choose_step(const struct series_request *r, uint64_t points)
 static bool
 add_message(struct range_visitor *v, const struct entry *e)
 {
-    return series_add(&((struct series_request *)v)->set, e);
+    struct series_request *r = (struct series_request *)v;
+    return r->figures && r->figures->read != FIGURES_NONE ? series_figures_visit(r->figures, e)
+                                                          : series_add(&r->set, e);
 }
 
 static bool
-write_points(struct range_visitor *v)
+wants_topic(struct range_visitor *v, struct str topic)
 {
-    struct series_request *r = (struct series_request *)v;
-    char                   since[WALL_TEXT_BYTES], until[WALL_TEXT_BYTES];
+    return series_figures_wants_topic(((struct series_request *)v)->figures, topic);
+}
+
+static bool
+write_points(struct series_request *r)
+{
+    char since[WALL_TEXT_BYTES], until[WALL_TEXT_BYTES];
     if (r->body.n == 0 && r->writer.format == SERIES_JSON) {
         wall_text(r->since, since);
         wall_text(r->until, until);
@@ -81,10 +96,27 @@ write_points(struct range_visitor *v)
     return r->set.outcome != SERIES_OK || series_write(&r->writer, &r->set, &r->body);
 }
 
+static bool
+finish_read(struct range_visitor *v)
+{
+    struct series_request *r = (struct series_request *)v;
+    if (!r->is_last_read && r->figures && r->set.outcome == SERIES_OK &&
+        series_figures_plan_read(r->figures, &r->range))
+        return true;
+    r->is_last_read = true;
+    return (!r->figures || series_figures_fold(r->figures, &r->set)) && write_points(r);
+}
+
 static void
 refuse_size(struct conn *c, struct series_request *r)
 {
     char detail[DETAIL_BYTES_MAX];
+    if (r->figures && r->figures->set.outcome != SERIES_OK) {
+        http_reply_problem(c, conn_state(c), 400, "bad_parameter",
+                           "these figures need too much memory: choose fewer topics or a shorter "
+                           "range, and ask only meters for their increase");
+        return;
+    }
     if (r->set.outcome == SERIES_TOO_MANY_POINTS || r->set.topic_count == 0) {
         snprintf(
             detail, sizeof detail,
@@ -103,29 +135,31 @@ refuse_size(struct conn *c, struct series_request *r)
 }
 
 static void
-send_series(struct conn *c, struct series_request *r, const struct range_result *result)
+send_series(struct conn *c, struct series_request *r)
 {
-    struct http_conn *h      = conn_state(c);
-    struct str        cursor = http_cursor_text(h, result->end, result->stamp);
-    uint8_t           digits[DIGITS_U64_MAX];
+    struct str cursor = buf_str(&r->cursor);
+    uint8_t    digits[DIGITS_U64_MAX];
     if (r->writer.format == SERIES_JSON) {
-        if (result->unreadable > 0) {
+        if (r->unreadable > 0) {
             render(&r->body, STR(",\"unreadable\":"));
-            render_u64(&r->body, result->unreadable);
+            render_u64(&r->body, r->unreadable);
         }
         render(&r->body, STR(",\"cursor\":\""));
         render(&r->body, cursor);
         render(&r->body, STR("\"}\n"));
     }
-    const struct http_header headers[] = {
-        {STR("Hearsay-Skipped"), {digits, digits_u64((char *)digits, series_skipped(&r->set))}},
-        {STR("Hearsay-Cursor"), cursor},
-    };
+    struct http_header headers[3] = {
+        {STR("Hearsay-Skipped"), {digits, digits_u64((char *)digits, series_skipped(&r->set))}}};
+    uint32_t header_count = 1;
+    if (cursor.n <= HTTP_CURSOR_HEADER_MAX)
+        headers[header_count++] = (struct http_header){STR("Hearsay-Cursor"), cursor};
+    if (r->figures && r->figures->is_approximate)
+        headers[header_count++] = (struct http_header){STR("Hearsay-Approximate"), STR("true")};
     struct http_said said = {
         .status      = 200,
         .type        = r->writer.format == SERIES_JSON ? HTTP_JSON : STR("text/csv; charset=utf-8"),
         .extra       = headers,
-        .extra_count = cursor.n <= HTTP_CURSOR_HEADER_MAX ? 2 : 1,
+        .extra_count = header_count,
     };
     http_range_reply(c, &said, &r->body);
 }
@@ -133,7 +167,10 @@ send_series(struct conn *c, struct series_request *r, const struct range_result 
 static void
 free_request(struct series_request *r)
 {
+    series_figures_free(r->figures);
     series_fini(&r->set);
+    buf_fini(&r->filter_text);
+    buf_fini(&r->cursor);
     buf_fini(&r->body);
     mem_free(r);
 }
@@ -143,10 +180,20 @@ on_series_read(struct range_visitor *v, struct conn *c, const struct range_resul
 {
     struct series_request *r       = (struct series_request *)v;
     bool                   is_read = http_range_end(c, result);
-    if (is_read && r->set.outcome == SERIES_OK)
-        send_series(c, r, result);
-    else if (is_read)
+    if (is_read && r->cursor.n == 0)
+        render(&r->cursor, http_cursor_text(conn_state(c), result->end, result->stamp));
+    if (result->unreadable > r->unreadable)
+        r->unreadable = result->unreadable;
+    if (is_read && !r->is_last_read) {
+        r->figures->set.caller_bytes = 2 * sizeof(struct series_point) * r->set.point_count;
+        v->wants_topic               = wants_topic;
+        if (http_range_continue(c, &r->range, v))
+            return;
+    } else if (is_read && r->set.outcome == SERIES_OK) {
+        send_series(c, r);
+    } else if (is_read) {
         refuse_size(c, r);
+    }
     free_request(r);
 }
 
@@ -265,22 +312,58 @@ read_format(struct conn *c, const struct http_ask *ask, const struct parameters 
 {
     static const char *const formats[] = {
         [SERIES_JSON] = "json", [SERIES_CSV] = "csv", [SERIES_COLUMNS] = "columns"};
-    static const char *const values[] = {
-        [VALUE_MEAN] = "mean", [VALUE_MIN] = "min",     [VALUE_MAX] = "max",
-        [VALUE_LAST] = "last", [VALUE_COUNT] = "count", [VALUE_SUM] = "sum"};
     const struct str types[] = {HTTP_JSON, STR("text/csv")};
     size_t format = p->format.p ? find_name(p->format, formats, sizeof formats / sizeof *formats)
                                 : http_accept_pick(&ask->request->headers, types, 2) == 1;
     if (format > SERIES_COLUMNS)
         return refuse_request(c, "bad_parameter", "format must be json or csv, or columns");
     size_t value = format == SERIES_COLUMNS && p->value.p
-                       ? find_name(p->value, values, SERIES_VALUES)
+                       ? find_name(p->value, series_value_names, SERIES_VALUES)
                        : VALUE_MEAN;
     if (value == SERIES_VALUES)
-        return refuse_request(c, "bad_parameter",
-                              "value must be mean, min, max, last, count or sum");
+        return refuse_request(
+            c, "bad_parameter",
+            "value must be mean, min, max, last, count or sum, or average, increase or integral");
     w->format = (enum series_format)format;
     w->value  = (enum series_value)value;
+    return true;
+}
+
+/* Columns have one value, which `with` may name instead of `value`. */
+static bool
+read_figures(struct conn *c, struct str query, struct parameters *p, struct series_request *r)
+{
+    struct series_writer *w     = &r->writer;
+    uint32_t              count = w->with[w->value] = w->value >= VALUE_AVERAGE;
+    for (struct str key, raw, list; http_query_next(&query, &key, &raw);) {
+        if (!http_query_key_is(key, STR("with")))
+            continue;
+        if (!decode_text(p, raw, &list))
+            return refuse_request(c, "bad_request",
+                                  "a % in the URL must be followed by two hex digits");
+        for (size_t comma; list.n > 0; list = str_cut(list, comma + 1, list.n)) {
+            comma = str_index(list, ',');
+            size_t value =
+                find_name(str_trim(str_cut(list, 0, comma)), series_value_names, SERIES_VALUES);
+            if (value < VALUE_AVERAGE || value == SERIES_VALUES)
+                return refuse_request(
+                    c, "bad_parameter",
+                    "with takes average, increase and integral, separated by commas");
+            count += !w->with[value];
+            w->with[value] = true;
+            w->value       = p->value.p ? w->value : (enum series_value)value;
+        }
+    }
+    if (w->format == SERIES_COLUMNS && count > 1 && !p->value.p)
+        return refuse_request(
+            c, "bad_parameter",
+            "columns show one figure: choose it with value=average, or use format=csv");
+    if (count == 0)
+        return true;
+    r->figures             = series_figures_new(&r->set, server_keep_reading_rules(conn_server(c)),
+                                                server_wall(conn_server(c)), w->with[VALUE_INCREASE]);
+    w->courses             = &r->figures->courses;
+    r->range.sees_deferred = r->range.is_early;
     return true;
 }
 
@@ -347,20 +430,25 @@ read_times(struct conn *c, const struct parameters *p, struct series_request *r,
 enum err
 http_series(struct conn *c, struct http_conn *h, const struct http_ask *ask)
 {
-    struct parameters p     = {0};
-    struct range      range = {
-             .filter = &p.filter, .filter_count = 1, .brief_bytes = READING_BODY_BYTES_MAX};
-    struct series_request *r = mem_new(sizeof *r);
+    struct parameters      p     = {0};
+    struct series_request *r     = mem_new(sizeof *r);
+    struct str             query = ask->request->query;
     (void)h;
-    r->visitor   = (struct range_visitor){add_message, write_points, on_series_read, NULL};
+    r->range = (struct range){
+        .filter = &r->filter, .filter_count = 1, .brief_bytes = READING_BODY_BYTES_MAX};
+    r->visitor   = (struct range_visitor){add_message, finish_read, on_series_read, NULL};
     r->set.rules = server_reading_rules(conn_server(c));
     if (r->set.rules) {
         blob_keep(r->set.rules);
-        range.series = &r->set;
+        r->range.series = &r->set;
     }
-    if (!read_parameters(c, ask, &p, &range) || !read_fields(c, ask->request->query, &p, r) ||
-        !read_format(c, ask, &p, &r->writer) || !read_times(c, &p, r, &range) ||
-        !read_step(c, &p, r) || !http_range_start(c, &range, &r->visitor))
+    bool is_valid = read_parameters(c, ask, &p, &r->range) && read_fields(c, query, &p, r) &&
+                    read_format(c, ask, &p, &r->writer) && read_times(c, &p, r, &r->range) &&
+                    read_step(c, &p, r) && read_figures(c, query, &p, r);
+    if (is_valid)
+        render(&r->filter_text, p.filter);
+    r->filter = buf_str(&r->filter_text);
+    if (!is_valid || !http_range_start(c, &r->range, &r->visitor))
         free_request(r);
     return ERR_OK;
 }

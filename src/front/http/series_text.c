@@ -3,7 +3,15 @@
 #include "front/decimal.h"
 #include "front/render.h"
 
-enum { POINTS_PER_WRITE = 512 };
+#include <math.h>
+#include <stdlib.h>
+
+enum { POINTS_PER_WRITE = 512, FIGURE_DIGITS = 12 };
+
+const char *const series_value_names[SERIES_VALUES] = {
+    [VALUE_MEAN] = "mean",       [VALUE_MIN] = "min",           [VALUE_MAX] = "max",
+    [VALUE_LAST] = "last",       [VALUE_COUNT] = "count",       [VALUE_SUM] = "sum",
+    [VALUE_AVERAGE] = "average", [VALUE_INCREASE] = "increase", [VALUE_INTEGRAL] = "integral"};
 
 static uint32_t
 count_series(const struct series_set *set)
@@ -46,26 +54,126 @@ write_csv_name(struct buf *out, struct str first, struct str second)
     render(out, needs_quotes ? STR("\"") : STR(""));
 }
 
+/* ---- values, which are NAN where they are unknown ---- */
+
+static const struct course *
+course_of(const struct series_writer *w, const struct series_set *set, uint32_t series)
+{
+    return w->courses ? courses_find(w->courses, topic_of(set, series), series % set->field_count)
+                      : NULL;
+}
+
+/* Hides the rounding errors of a long sum, so that a constant 21.3 has the average 21.3. */
+static double
+round_figure(double value)
+{
+    if (fabs(value) < 1e-9 || fabs(value) >= 1e12)
+        return value;
+    double scale = pow(10, FIGURE_DIGITS - ceil(log10(fabs(value))));
+    return rint(value * scale) / scale;
+}
+
+/* `f` may be NULL. */
+static void
+list_figures(const struct step_figures *f, double value[SERIES_VALUES])
+{
+    bool has_held         = f && f->covered_ms > 0;
+    value[VALUE_AVERAGE]  = has_held ? round_figure(f->area / (double)f->covered_ms) : NAN;
+    value[VALUE_INTEGRAL] = has_held ? round_figure(f->area / HOUR_MS) : NAN;
+    value[VALUE_INCREASE] = f ? round_figure(f->increase) : NAN;
+}
+
+static int
+compare_with_step(const void *point, const void *step)
+{
+    int64_t a = ((const struct series_point *)point)->start_ms;
+    int64_t b = ((const struct step_figures *)step)->start_ms;
+    return (a > b) - (a < b);
+}
+
+/* `c` may be NULL. */
+static void
+list_values(const struct series_point *p, const struct course *c, double value[SERIES_VALUES])
+{
+    const struct summary *v = &p->values;
+    value[VALUE_MEAN]       = v->count > 0 ? summary_mean(v) : NAN;
+    value[VALUE_MIN]        = v->count > 0 ? v->min : NAN;
+    value[VALUE_MAX]        = v->count > 0 ? v->max : NAN;
+    value[VALUE_LAST]       = v->count > 0 ? v->last : NAN;
+    value[VALUE_COUNT]      = (double)v->count;
+    value[VALUE_SUM]        = v->sum;
+    list_figures(c && c->step
+                     ? bsearch(p, c->step, c->step_count, sizeof *c->step, compare_with_step)
+                     : NULL,
+                 value);
+}
+
 /* ---- a row or an object for each point ---- */
 
 static void
-write_figures(const struct summary *v, bool is_json, struct buf *out)
+write_value(const struct series_writer *w, enum series_value which, double value, struct buf *out)
 {
-    const struct str key[]   = {STR(",\"min\":"), STR(",\"mean\":"), STR(",\"max\":"),
-                                STR(",\"last\":"), STR(",\"count\":")};
-    const double     value[] = {v->min, summary_mean(v), v->max, v->last, (double)v->count};
-    for (size_t i = 0; i < sizeof key / sizeof *key; i++) {
-        render(out, is_json ? key[i] : STR(","));
-        decimal_write_rounded(out, value[i]);
+    if (w->format == SERIES_JSON) {
+        render(out, STR(",\""));
+        render(out, str_of(series_value_names[which]));
+        render(out, isnan(value) ? STR("\":null") : STR("\":"));
+    } else {
+        render(out, STR(","));
     }
+    if (!isnan(value))
+        decimal_write_rounded(out, value);
 }
 
 static void
-write_csv_point(const struct series_set *set, uint32_t series, const struct series_point *p,
-                struct buf *out)
+write_figures(const struct series_writer *w, const double value[SERIES_VALUES], struct buf *out)
 {
-    const struct summary *v = &p->values;
-    char                  time[WALL_TEXT_BYTES];
+    for (enum series_value i = VALUE_AVERAGE; i < SERIES_VALUES; i++)
+        if (w->with[i])
+            write_value(w, i, value[i], out);
+}
+
+static void
+write_values(const struct series_writer *w, const struct series_set *set,
+             const struct series_point *p, struct buf *out)
+{
+    static const enum series_value always[] = {VALUE_MIN, VALUE_MEAN, VALUE_MAX, VALUE_LAST,
+                                               VALUE_COUNT};
+    double                         value[SERIES_VALUES];
+    list_values(p, course_of(w, set, w->series), value);
+    for (size_t i = 0; i < sizeof always / sizeof *always; i++)
+        write_value(w, always[i], value[always[i]], out);
+    write_figures(w, value, out);
+}
+
+static void
+write_whole_range(const struct series_writer *w, const struct course *c, struct buf *out)
+{
+    double value[SERIES_VALUES];
+    list_figures(c ? &c->whole : NULL, value);
+    write_figures(w, value, out);
+    buf_sayf(out, ",\"covered_ms\":%lld", c ? (long long)c->whole.covered_ms : 0);
+    if (w->with[VALUE_INCREASE])
+        buf_sayf(out, ",\"leaps\":%u", c ? c->leap_count : 0);
+    if (c && c->is_approximate)
+        render(out, STR(",\"approximate\":true"));
+}
+
+static void
+write_csv_titles(const struct series_writer *w, const struct series_set *set, struct buf *out)
+{
+    buf_sayf(out, "time,topic%s,min,mean,max,last,count", set->field_count > 1 ? ",field" : "");
+    for (enum series_value i = VALUE_AVERAGE; i < SERIES_VALUES; i++)
+        if (w->with[i])
+            buf_sayf(out, ",%s", series_value_names[i]);
+    render(out, STR("\r\n"));
+}
+
+static void
+write_csv_point(const struct series_writer *w, const struct series_set *set,
+                const struct series_point *p, struct buf *out)
+{
+    uint32_t series = w->series;
+    char     time[WALL_TEXT_BYTES];
     wall_text((struct wall){p->start_ms}, time);
     buf_sayf(out, "%s,", time);
     write_csv_name(out, topic_of(set, series), STR(""));
@@ -73,7 +181,7 @@ write_csv_point(const struct series_set *set, uint32_t series, const struct seri
         render(out, STR(","));
         write_csv_name(out, set->field[series % set->field_count], STR(""));
     }
-    write_figures(v, false, out);
+    write_values(w, set, p, out);
     render(out, STR("\r\n"));
 }
 
@@ -82,7 +190,6 @@ write_json_point(struct series_writer *w, const struct series_set *set, struct b
 {
     const struct series_points *points = points_of(set, w->series);
     uint32_t                    index  = w->point[w->series];
-    const struct summary       *v      = &points->at[index].values;
     char                        time[WALL_TEXT_BYTES];
     if (index == 0) {
         render(out, w->has_series ? STR(",{\"topic\":") : STR("{\"topic\":"));
@@ -91,6 +198,8 @@ write_json_point(struct series_writer *w, const struct series_set *set, struct b
             render(out, STR(",\"field\":"));
             render_text(out, set->field[w->series % set->field_count]);
         }
+        if (w->courses)
+            write_whole_range(w, course_of(w, set, w->series), out);
         render(out, STR(",\"points\":["));
         w->has_series = true;
     }
@@ -98,7 +207,7 @@ write_json_point(struct series_writer *w, const struct series_set *set, struct b
     render(out, STR("{\"time\":\""));
     render(out, str_of(time));
     render(out, STR("\""));
-    write_figures(v, true, out);
+    write_values(w, set, &points->at[index], out);
     render(out, index + 1 < points->count ? STR("},") : STR("}]}"));
 }
 
@@ -126,7 +235,7 @@ write_points(struct series_writer *w, const struct series_set *set, struct buf *
             if (written++ == POINTS_PER_WRITE)
                 return false;
             if (w->format == SERIES_CSV)
-                write_csv_point(set, w->series, &points->at[*index], out);
+                write_csv_point(w, set, &points->at[*index], out);
             else
                 write_json_point(w, set, out);
         }
@@ -179,14 +288,10 @@ write_columns(struct series_writer *w, const struct series_set *set, struct buf 
             render(out, points->count > 0 ? STR(",") : STR(""));
             if (w->point[i] == points->count || points->at[w->point[i]].start_ms != start_ms)
                 continue;
-            const struct summary *v       = &points->at[w->point[i]++].values;
-            const double          value[] = {[VALUE_MEAN]  = summary_mean(v),
-                                             [VALUE_MIN]   = v->min,
-                                             [VALUE_MAX]   = v->max,
-                                             [VALUE_LAST]  = v->last,
-                                             [VALUE_COUNT] = (double)v->count,
-                                             [VALUE_SUM]   = v->sum};
-            decimal_write_rounded(out, value[w->value]);
+            double value[SERIES_VALUES];
+            list_values(&points->at[w->point[i]++], course_of(w, set, i), value);
+            if (!isnan(value[w->value]))
+                decimal_write_rounded(out, value[w->value]);
         }
         render(out, STR("\r\n"));
     }
@@ -199,8 +304,7 @@ series_write(struct series_writer *w, const struct series_set *set, struct buf *
     if (!w->has_begun && w->format == SERIES_COLUMNS)
         write_titles(set, out);
     else if (!w->has_begun && w->format == SERIES_CSV)
-        buf_sayf(out, "time,topic%s,min,mean,max,last,count\r\n",
-                 set->field_count > 1 ? ",field" : "");
+        write_csv_titles(w, set, out);
     else if (!w->has_begun)
         render(out, STR("\"series\":["));
     w->has_begun = true;

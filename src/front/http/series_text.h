@@ -3,6 +3,7 @@
 #define FRONT_HTTP_SERIES_TEXT_H
 
 #include "base/buf.h"
+#include "series/course.h"
 #include "series/series.h"
 
 /* SERIES_CSV has a row for each point, and SERIES_COLUMNS a column for each series. */
@@ -14,13 +15,19 @@ enum series_value {
     VALUE_LAST,
     VALUE_COUNT,
     VALUE_SUM,
+    VALUE_AVERAGE, /* from here on, the figures of series/course.h */
+    VALUE_INCREASE,
+    VALUE_INTEGRAL,
     SERIES_VALUES
 };
+extern const char *const series_value_names[SERIES_VALUES];
 
-/* Zero it, and set the first two members. */
+/* Zero it, and set the first group of members. */
 struct series_writer {
-    enum series_format format;
-    enum series_value  value; /* that the cells of SERIES_COLUMNS have */
+    enum series_format    format;
+    enum series_value     value;               /* that the cells of SERIES_COLUMNS have */
+    bool                  with[SERIES_VALUES]; /* the figures to add */
+    const struct courses *courses;             /* folded; NULL if no figure is wanted */
 
     bool     has_begun, has_series;
     uint32_t series;                                       /* counts the fields of all topics */

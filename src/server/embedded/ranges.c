@@ -7,6 +7,7 @@
 #include "base/blob.h"
 #include "base/check.h"
 #include "base/mem.h"
+#include "core/log/batch.h"
 #include "core/log/journal.h"
 #include "core/topics/deletions.h"
 #include "core/topics/filter.h"
@@ -17,6 +18,7 @@
 #include "front/access.h"
 #include "front/deletions.h"
 #include "io/clock.h"
+#include "series/course.h"
 #include "server/access/rights.h"
 #include "server/embedded/store_jobs.h"
 #include "server/statistics/statistician.h"
@@ -29,6 +31,7 @@ enum {
     /* While clients publish, a read pauses before each step for about the time of a commit.  On a
      * machine without a spare core, publishes would otherwise wait for the processor. */
     PAUSE_US         = 600,
+    DEFERRED_AT_ONCE = 2000,
     PARKED_BYTES_MAX = 64 << 20,
     QUERY_BYTES      = 256 << 10, /* about what a query holds before its first result */
 };
@@ -71,6 +74,8 @@ struct range_job {
     enum phase             phase;
     struct store_walk      walk, counting;
     struct range_result    result;
+    struct buf             deferred;    /* of struct tail_item, each with a reference */
+    size_t                 deferred_at; /* the index of the next one to visit */
 
     /* These belong to a read with a set of series. */
     struct statistics_query *query;
@@ -156,6 +161,41 @@ advance_walk(struct range_job *job, struct store_walk *w)
     return result->err == ERR_OK && (w->is_stopped || store_walk_is_complete(w));
 }
 
+/* Visits some of the deferred messages.  Returns true if none is left. */
+static bool
+advance_deferred(struct range_job *job)
+{
+    const struct tail_item *all   = (const void *)job->deferred.p;
+    struct store_walk      *w     = &job->walk;
+    size_t                  count = job->deferred.n / sizeof *all, work = 0;
+    for (; job->deferred_at < count && work < DEFERRED_AT_ONCE; job->deferred_at++) {
+        const struct tail_item *item =
+            &all[w->is_backward ? count - 1 - job->deferred_at : job->deferred_at];
+        for (uint32_t i = 0; i < item->batch->count && !w->is_stopped; i++, work++) {
+            uint32_t     index = w->is_backward ? item->batch->count - 1 - i : i;
+            struct entry e     = batch_entry(item->batch, index, STR(""));
+            e.lsn              = item->lsn + index;
+            if (e.body.n > w->body_bytes_max)
+                e.body = STR("");
+            if (e.wall.ms >= w->since.ms && e.wall.ms < w->until.ms && e.topic.n > 0 &&
+                is_wanted(job->topics, e.topic))
+                w->is_stopped = !on_message(job, &e);
+        }
+    }
+    return job->deferred_at == count;
+}
+
+/* The deferred messages follow the log, so a series gets them in its last pass. */
+static bool
+advance_visit(struct range_job *job)
+{
+    struct store_walk *w = &job->walk;
+    if (w->is_backward)
+        return advance_deferred(job) && (w->is_stopped || advance_walk(job, w));
+    return (job->deferred_at > 0 || advance_walk(job, w)) &&
+           ((job->range.series && job->remainder.pass != PASS_NEWER) || advance_deferred(job));
+}
+
 static enum err
 find_position(struct range_job *job)
 {
@@ -195,7 +235,7 @@ run_step(struct background_work *w)
             job->phase = PHASE_VISIT;
         break;
     case PHASE_VISIT:
-        if (v->visit && !advance_walk(job, &job->walk))
+        if (v->visit && !advance_visit(job))
             break;
         if (job->range.series && job->remainder.pass != PASS_NEWER && !job->walk.is_stopped) {
             job->phase = PHASE_PASS;
@@ -227,6 +267,19 @@ find_client(const struct range_job *job)
     return c && !conn_is_closing(c) && job->server->life != LIFE_CLOSED ? c : NULL;
 }
 
+static void
+keep_deferred(struct range_job *job)
+{
+    const struct journal *j = broker_journal(job->server->embedded->broker);
+    for (uint64_t lsn = j->durable_lsn + 1; lsn <= j->lsn;) {
+        const struct tail_item *item = tail_at(&j->tail, lsn);
+        blob_keep(item->batch);
+        CHECK(buf_add(&job->deferred, (struct str){(const uint8_t *)item, sizeof *item}) == ERR_OK);
+        lsn = item->lsn + (batch_is_gap(item->batch) ? 1 : item->batch->count);
+    }
+    CHECK(vector_merge(&job->end, &j->visible) == ERR_OK);
+}
+
 /* Fixes the end of the log, so that the read ends however fast new messages arrive. */
 static void
 begin_walks(struct range_job *job)
@@ -235,6 +288,8 @@ begin_walks(struct range_job *job)
     CHECK(vector_copy(&job->end, server_vector(s)) == ERR_OK);
     job->result.stamp       = server_stamp(s);
     job->walk.read.lsn_last = broker_journal(s->embedded->broker)->durable_lsn;
+    if (job->range.sees_deferred)
+        keep_deferred(job);
     job->phase = job->range.series ? PHASE_PASS : job->range.last > 0 ? PHASE_COUNT : PHASE_VISIT;
     if (job->phase == PHASE_VISIT && !job->visitor->visit && job->visitor->finish)
         job->phase = PHASE_FINISH;
@@ -315,6 +370,9 @@ end_job(struct range_job *job, struct conn *c)
     readable_drop(&job->topics->readable);
     blob_drop(job->topics);
     blob_drop(job->pass_topics);
+    for (size_t i = 0; i < job->deferred.n / sizeof(struct tail_item); i++)
+        blob_drop(((struct tail_item *)(void *)job->deferred.p)[i].batch);
+    buf_fini(&job->deferred);
     vector_fini(&job->walk.read.have);
     vector_fini(&job->upto);
     vector_fini(&job->position);
@@ -342,7 +400,8 @@ park_job(struct range_queue *queue, struct range_job *job)
         return false;
     const struct series_set *set = job->range.series;
     size_t item_count = (size_t)set->point_count + set->piece_count + job->remainder.claims.count +
-                        job->remainder.bare_rows.count;
+                        job->remainder.bare_rows.count +
+                        (set->courses ? set->courses->item_count : 0);
     size_t bytes = QUERY_BYTES + set->caller_bytes + 2 * sizeof(struct series_point) * item_count;
     if (queue->parked_bytes + bytes > PARKED_BYTES_MAX)
         return false;

@@ -603,6 +603,15 @@ server_reading_rules(const struct server *s)
     return statistician_is_on(s) ? s->statistician->rules : NULL;
 }
 
+struct reading_rules *
+server_keep_reading_rules(const struct server *s)
+{
+    if (!s->statistician)
+        return reading_rules_new(s->config->topics.rule, s->config->topics.count);
+    blob_keep(s->statistician->rules);
+    return s->statistician->rules;
+}
+
 static const char *
 name_problem(const struct statistician *x)
 {

@@ -256,6 +256,7 @@ remove_old_rows(struct statistics *st)
     st->change_count += (uint64_t)sqlite3_changes(st->db);
     if (step < first_step || rows_next_key(st, HOURS, day) < first_day)
         return true;
+    keeper_change(st, BIND(st, OLD_ENDS_DROP, st->state.kept_from_ms));
     buffer_flush(st); /* a series gets its days only with its rows */
     catalog_remove(st, has_no_days_left, NULL);
     return true;

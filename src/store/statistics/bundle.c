@@ -16,7 +16,7 @@ enum { BUSY_MS = 10000, FILE_MODE = 0640, FAULTS_REPORTED_MAX = 20, WRITE_VERSIO
     "INSERT INTO main.statistics_" name " (" columns ") SELECT " columns                           \
     " FROM source.statistics_" name ";"
 #define VALUES "count, min, max, sum, last, last_age"
-#define FIGURES "first, first_age, area, covered_ms, has_ended, rise, rise_max, falls"
+#define FIGURES "first, first_age, area, covered_ms, has_ended, stale_ms, runs"
 #define INDEXED                                                                                    \
     "id, day, topic, from_ms, until_ms, stage, age_day" /* the columns of statistics_places */
 
@@ -37,6 +37,7 @@ static const struct {
     {OLD_ROWS, COPY("hours", "day, series, hour, " VALUES)},
     {OLD_ROWS, "UPDATE main.statistics_state SET value = 2 WHERE name = 'version'"},
     {ROWS | WITH_READINGS, COPY("hours", "day, series, hour, " VALUES ", " FIGURES)},
+    {ROWS | WITH_READINGS, COPY("ends", "series, hour, ms")},
     {ROWS | WITH_READINGS, COPY("purged", "hour, topic")},
     {ROWS | WITH_READINGS, COPY("kinds", "topic, field, kinds, from_ms, until_ms")},
     /* A broker that misses this row builds blocks from its log. */
@@ -55,7 +56,8 @@ static const struct {
 #define DROP(name) "DROP TABLE IF EXISTS main.statistics_" name ";"
 #define DROP_ROWS DROP("steps") DROP("hours") DROP("late") DROP("stale") DROP("deletions")
 #define DROP_BLOCKS                                                                                \
-    DROP("blocks") DROP("untidy") DROP("ids") DROP("sizes") DROP("purged") DROP("kinds")
+    DROP("blocks")                                                                                 \
+    DROP("untidy") DROP("ids") DROP("sizes") DROP("purged") DROP("ends") DROP("kinds")
 #define DROP_ALL                                                                                   \
     "DROP VIEW statistics; DROP VIEW statistics_keys;" DROP("state") DROP("series")                \
         DROP_ROWS DROP_BLOCKS

@@ -256,6 +256,7 @@ insert_series(struct statistics *st, const struct kept_series *s)
 static void
 forget_series(struct statistics *st, struct kept_series *s)
 {
+    rows_drop_ends(st, s, SPAN_ALL);
     keeper_change(st, BIND(st, SERIES_DROP, s->id));
     families_forget(st);
     map_remove(&st->ids, hash_id(s->id), s);

@@ -143,6 +143,8 @@ count_sample(struct statistics *st, struct str topic, struct sample *s, enum sam
         for (uint32_t i = 0; i < s->count; i++)
             if (reading_is_number(&s->reading[i]))
                 rows_add(st, series[i], s->ms, reading_number(&s->reading[i]));
+            else if (series[i])
+                rows_add_end(st, series[i], s->ms);
         if (!s->is_point)
             rows_add(st, &t->messages, s->ms, 0);
     }

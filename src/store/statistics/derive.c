@@ -62,7 +62,7 @@ move_to_step(struct statistics *st, struct fold *f, int64_t step)
     f->step_values = (struct summary){0};
     if (time_index(step, STEPS_AN_HOUR) != time_index(f->step, STEPS_AN_HOUR)) {
         end_row(st, f, HOURS);
-        f->hour = (struct figures){0};
+        figures_reset(&f->hour);
     }
     f->step = step;
 }
@@ -81,6 +81,8 @@ fold_reading(struct statistics *st, struct fold *f, const struct sample *s, cons
     for (int table = 0; f->hidden_count > 0 && table < ROW_TABLES; table++)
         f->surplus[table] += f->hidden_count - is_number;
     f->hidden_count = 0;
+    if (!is_number && !f->hour.has_ended && f->hour.values.count == 0)
+        rows_add_end(st, f->series, s->ms);
     figures_add(&f->hour, s->ms, r);
     if (is_number) {
         const struct summary one = summary_of(reading_number(r), s->ms);
@@ -100,8 +102,9 @@ derive_rows(struct statistics *st, struct kept_topic *t, struct span times)
     uint32_t     count = 0;
     SERIES_EACH (s, t) {
         rows_flush_series(st, s);
-        s->fold_index         = count;
-        folds[count++].series = s;
+        s->fold_index              = count;
+        folds[count].hour.stale_ms = figures_stale_ms(t->rule.stale_after_ms);
+        folds[count++].series      = s;
     }
     while (scan_next(st, t, &scan))
         for (const struct sample *s = scan.samples.at; s < scan.samples.at + scan.samples.count;
@@ -114,8 +117,10 @@ derive_rows(struct statistics *st, struct kept_topic *t, struct span times)
                     fold_reading(st, &folds[series->fold_index], s, &s->reading[i]);
             }
         }
-    for (uint32_t i = 0; i < count; i++)
+    for (uint32_t i = 0; i < count; i++) {
         move_to_step(st, &folds[i], FAR_MS / STEP_MS);
+        mem_free(folds[i].hour.runs.at);
+    }
     scan_fini(&scan);
     mem_free(folds);
 }

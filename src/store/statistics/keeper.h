@@ -15,6 +15,7 @@
  *     points.c         checks the pages of an import
  *     query.c          chooses the topics and days of a read
  *     query_part.c     reads the rows and blocks of one topic and day
+ *     query_figures.c  does the same for averages and increases
  *     list.c           lists the series
  *     tidy.c           merges small blocks, and removes old readings
  *     ageing.c         follows the clock and the limits, closes hours, and removes old rows
@@ -401,9 +402,15 @@ struct summary rows_get(struct statistics *st, enum row_table table, const struc
 void rows_put(struct statistics *st, enum row_table table, struct kept_series *s, int64_t index,
               const struct summary *values);
 void rows_put_figures(struct statistics *st, struct kept_series *s, int64_t hour,
-                      const struct figures *f);
+                      struct figures *f);
 void rows_drop(struct statistics *st, enum row_table table, const struct kept_series *s,
                int64_t index);
+/* Completes *f, which has its `values`, from FIGURES_GET.  Returns false if the row has no valid
+ * figures. */
+bool rows_read_figures(sqlite3_stmt *q, struct span hour, struct figures *f);
+/* These two change statistics_ends. */
+void rows_add_end(struct statistics *st, const struct kept_series *s, int64_t ms);
+void rows_drop_ends(struct statistics *st, const struct kept_series *s, struct span times);
 /* Adds a reading to its rows.  The time must not be before kept_from_ms. */
 void rows_add(struct statistics *st, struct kept_series *s, int64_t ms, double value);
 /* Writes the cached rows if this time begins a new step. */

@@ -130,9 +130,7 @@ enum {
     AREA,
     COVERED,
     ENDED,
-    RISE,
-    RISE_MAX,
-    FALLS,
+    HAS_RUNS,
     COLUMNS
 };
 
@@ -143,12 +141,9 @@ add_number(double row[COLUMNS], double value, double age)
         row[LOWEST] = row[HIGHEST] = row[FIRST] = row[LAST] = value;
         row[FIRST_AGE]                                      = age;
     }
-    double rise   = value > row[LAST] ? value - row[LAST] : 0;
     row[LOWEST]   = value < row[LOWEST] ? value : row[LOWEST];
     row[HIGHEST]  = value > row[HIGHEST] ? value : row[HIGHEST];
-    row[RISE_MAX] = rise > row[RISE_MAX] ? rise : row[RISE_MAX];
-    row[RISE] += rise;
-    row[FALLS] += value < row[LAST];
+    row[HAS_RUNS] = 1;
     row[SUM] += value;
     row[LAST]     = value;
     row[LAST_AGE] = age;
@@ -223,8 +218,7 @@ check_rows(struct model *m, struct site *f, const char *topic, struct str field,
     static const char *const texts[] = {
         "SELECT step, count, min, max, sum, last, last_age FROM statistics_steps" OF_SERIES,
         "SELECT day * 24 + hour, count, min, max, sum, last, last_age, ifnull(first, last), "
-        "ifnull(first_age, last_age), area, covered_ms, has_ended, rise, rise_max, ifnull(falls, "
-        "-1) "
+        "ifnull(first_age, last_age), area, covered_ms, has_ended, runs NOT NULL "
         "FROM statistics_hours" OF_SERIES};
     struct samples list         = {0};
     double         all[COLUMNS] = {0};

@@ -4,7 +4,7 @@
 #include "core/topics/filter.h"
 #include "core/types/vector.h"
 #include "series/influx_topic.h"
-#include "store/statistics/query_part.h"
+#include "store/statistics/query_figures.h"
 
 #include <stdlib.h>
 
@@ -135,8 +135,12 @@ choose_topic(struct statistics_query *q, struct chosen_topic *chosen)
             set->on_name(set->ctx, t->name, k->field, k->kinds);
         else
             chosen->is_idle &= query_part_find_kinds(set, t, k, q->rest) == SERIES_NO_FIELD;
-    if (set->need != NEEDS_NAMES)
+    if (set->need == NEEDS_FIGURES) {
+        chosen->claim->times = query_figures_find_days(&q->part, t);
+        q->rest              = span_hull(q->rest, chosen->claim->times);
+    } else if (set->need != NEEDS_NAMES) {
         chosen->claim->times = find_needed_days(q, t);
+    }
 }
 
 /* ---- periods ---- */

@@ -2,6 +2,7 @@
 
 #include "base/mem.h"
 #include "series/influx_topic.h"
+#include "store/statistics/query_figures.h"
 
 enum {
     BUSY_HOUR_READINGS = 2000, /* from there on, the rows of 5 minutes cost less than they save */
@@ -116,9 +117,8 @@ are_steps_useful(struct series_set *set, struct span hour, const struct summary 
     return true;
 }
 
-/* A topic with only texts has no rows, and those that wait for a repair count deleted readings. */
-static bool
-has_valid_rows(const struct kept_topic *t, struct span hour)
+bool
+query_part_has_valid_rows(const struct kept_topic *t, struct span hour)
 {
     return t->field_count > 0 &&
            !repair_is_due(t, (struct span){hour.from - READING_AHEAD_MS, hour.until});
@@ -149,9 +149,9 @@ read_rows(struct query_part *p, struct part_column *c)
         bool wants_steps = is_open
                                ? open_step < hour.until / STEP_MS
                                : p->mode == PART_SUMS && are_steps_useful(set, hour, &values[i]);
-        if (p->mode != PART_SUMS && !has_valid_rows(c->series->topic, hour))
+        if (p->mode != PART_SUMS && !query_part_has_valid_rows(c->series->topic, hour))
             continue;
-        if (!has_valid_rows(c->series->topic, hour))
+        if (!query_part_has_valid_rows(c->series->topic, hour))
             ask_for_readings(c, hour, &(struct summary){0});
         else if (!wants_steps || !add_steps(p, c, hour, is_open ? 0 : values[i].count))
             add_row(p, c, hour, &values[i]);
@@ -235,9 +235,8 @@ add_reading(struct query_part *p, struct part_column *c, const struct sample *s,
         split_row_add(row, p->remainder->set, s, value);
 }
 
-/* Returns false if the sample does not count, or is left to the log, which supplies no imports. */
-static bool
-take_sample(struct query_part *p, const struct kept_topic *t, const struct sample *s)
+bool
+query_part_take_sample(struct query_part *p, const struct kept_topic *t, const struct sample *s)
 {
     const struct statistics *st     = p->st;
     const struct id_range    id     = id_range_of(s->id);
@@ -280,7 +279,7 @@ pass_samples_on(struct query_part *p, const struct kept_topic *t, const struct s
     const struct sample  *end                           = list->at + list->count;
     bool                  has_readings                  = false;
     for (const struct sample *s = list->at; s < end && set->outcome == SERIES_OK; s++) {
-        for (uint32_t i = take_sample(p, t, s) ? s->count : 0; i-- > 0;) {
+        for (uint32_t i = query_part_take_sample(p, t, s) ? s->count : 0; i-- > 0;) {
             const struct reading *r = &s->reading[i];
             struct part_column   *c = find_column(p, r->field, i);
             if (r->is_hidden)
@@ -310,6 +309,7 @@ end_part(struct query_part *p)
             split_row_reset(&c->split[i], p->remainder->set);
         mem_free(c->split);
     }
+    query_figures_end(p);
     mem_free(p->column);
     p->claim        = NULL;
     p->column       = NULL;
@@ -366,7 +366,12 @@ query_part_begin(struct query_part *p, const struct claim *claim, struct kept_to
     }
     p->claim  = claim;
     p->period = period;
-    p->mode   = p->remainder->set->need == NEEDS_MESSAGES ? PART_SAMPLES : PART_SUMS;
+    if (p->remainder->set->need == NEEDS_FIGURES) {
+        if (!query_figures_begin(p, t))
+            end_part(p);
+        return;
+    }
+    p->mode = p->remainder->set->need == NEEDS_MESSAGES ? PART_SAMPLES : PART_SUMS;
     KINDS_EACH (k, t)
         if (query_part_find_kinds(p->remainder->set, t, k, period) != SERIES_NO_FIELD)
             p->mode = PART_SAMPLES;
@@ -380,6 +385,11 @@ query_part_begin(struct query_part *p, const struct claim *claim, struct kept_to
 void
 query_part_continue(struct query_part *p)
 {
+    if (p->figures) {
+        if (!query_figures_continue(p))
+            end_part(p);
+        return;
+    }
     const struct kept_topic *t    = catalog_topic_by_id(p->st, p->claim->id);
     struct scan             *scan = &p->scan;
     COLUMNS_EACH (c, p)
@@ -391,7 +401,7 @@ query_part_continue(struct query_part *p)
         for (size_t i = 0; p->mode != PART_SAMPLES && i < scan->samples.count &&
                            p->remainder->set->outcome == SERIES_OK;
              i++)
-            if (take_sample(p, t, &scan->samples.at[i]))
+            if (query_part_take_sample(p, t, &scan->samples.at[i]))
                 add_sample(p, &scan->samples.at[i]);
         const struct span rest = find_split_times(p, scan->next.ms);
         if (rest.from > scan->next.ms)

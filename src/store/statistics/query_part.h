@@ -37,6 +37,8 @@ struct query_part {
     struct scan         scan;
     uint64_t            lsn;  /* of the last milestone */
     struct ids          seen; /* by the statistics at that time */
+
+    struct figures_part *figures; /* with NEEDS_FIGURES, instead of the columns */
 };
 
 /* Returns the index of the series in the set, or SERIES_NO_FIELD if the set needs none of its
@@ -46,6 +48,11 @@ uint32_t query_part_find_field(const struct series_set *set, const struct kept_s
 /* Does the same for the readings that rows cannot stand for. */
 uint32_t query_part_find_kinds(const struct series_set *set, const struct kept_topic *t,
                                const struct field_kinds *k, struct span times);
+/* A topic with only texts has no rows, and those that wait for a repair count deleted readings. */
+bool query_part_has_valid_rows(const struct kept_topic *t, struct span hour);
+/* Returns false if the sample does not count, or is left to the log, which supplies no imports. */
+bool query_part_take_sample(struct query_part *p, const struct kept_topic *t,
+                            const struct sample *s);
 /* Reads the rows.  The part may be over at once. */
 void query_part_begin(struct query_part *p, const struct claim *claim, struct kept_topic *t,
                       struct span period);

@@ -170,6 +170,7 @@ drop_hours(struct statistics *st, struct kept_series *s, int64_t day, struct spa
     int64_t first = time_index(times.from, HOUR_MS), last = time_index(times.until - 1, HOUR_MS);
     keeper_change(st, BIND(st, HOURS_DROP, day, s->id, first - day * HOURS_A_DAY,
                            last + 1 - day * HOURS_A_DAY));
+    rows_drop_ends(st, s, times);
     /* The other steps of these hours have stayed. */
     if (times.from % HOUR_MS != 0 && times.from < st->state.closed_until_ms)
         rows_sum_hour(st, s, first);
@@ -200,6 +201,15 @@ drop_key(struct statistics *st, struct kept_topic *const *topics, size_t count,
     return st->change_count - before + count / 100 + 1;
 }
 
+/* A text may lie on a day without rows. */
+static void
+drop_ends(struct statistics *st, struct kept_topic *t)
+{
+    for (const struct stale *stale = t->stale; stale; stale = stale->next)
+        for (const struct kept_series *s = t->messages.next; s && !stale->is_pause; s = s->next)
+            rows_drop_ends(st, s, stale->times);
+}
+
 /* Returns true when the table is done. */
 static bool
 drop_rows(struct statistics *st, enum row_table table)
@@ -214,6 +224,8 @@ drop_rows(struct statistics *st, enum row_table table)
     for (uint64_t work = 0;
          count > 0 && work < DROP_WORK && (*key = rows_next_key(st, table, *key)) != NO_KEY; ++*key)
         work += drop_key(st, topics, count, table, *key);
+    for (size_t i = 0; table == HOURS && *key == NO_KEY && i < count; i++)
+        drop_ends(st, topics[i]);
     mem_free((void *)topics);
     return count == 0 || *key == NO_KEY;
 }

@@ -10,7 +10,9 @@
 #define VALUE_MAX 1e200 /* above any sum of readings, and far from an overflow */
 #define COUNT_MAX (UINT64_C(1) << 40)
 
-enum { FIRST_VALUE_PARAMETER = 6, FIRST_FIGURE_PARAMETER = 10 };
+enum { FIRST_VALUE_PARAMETER = 6, FIRST_FIGURE_PARAMETER = 10, RUNS_PARAMETER = 16 };
+/* The columns of FIGURES_GET. */
+enum { FIRST = 7, FIRST_AGE, AREA, COVERED_MS, HAS_ENDED, STALE_MS, RUNS };
 
 bool
 rows_are_valid(struct span row, const struct summary *v)
@@ -82,16 +84,50 @@ rows_put(struct statistics *st, enum row_table table, struct kept_series *s, int
 }
 
 void
-rows_put_figures(struct statistics *st, struct kept_series *s, int64_t hour,
-                 const struct figures *f)
+rows_put_figures(struct statistics *st, struct kept_series *s, int64_t hour, struct figures *f)
 {
+    struct buf   runs      = {0};
     const double numbers[] = {f->first,     (double)((hour + 1) * HOUR_MS - 1 - f->first_ms),
                               f->area,      (double)f->covered_ms,
-                              f->has_ended, f->rise,
-                              f->rise_max,  (double)f->fall_count};
+                              f->has_ended, (double)f->stale_ms};
     for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++)
         sqlite3_bind_double(st->sql[FIGURES_PUT], FIRST_FIGURE_PARAMETER + (int)i, numbers[i]);
+    figures_pack_runs(f, &runs);
+    sqlite3_bind_blob(st->sql[FIGURES_PUT], RUNS_PARAMETER, runs.n > 0 ? runs.p : STR("").p,
+                      (int)runs.n, SQLITE_STATIC);
     put_row(st, FIGURES_PUT, s, hour, &f->values);
+    buf_fini(&runs);
+}
+
+bool
+rows_read_figures(sqlite3_stmt *q, struct span hour, struct figures *f)
+{
+    int64_t age_ms = sqlite3_column_int64(q, FIRST_AGE);
+    if (sqlite3_column_type(q, RUNS) != SQLITE_BLOB || age_ms < 0 || age_ms >= HOUR_MS)
+        return false;
+    f->first      = sqlite3_column_double(q, FIRST);
+    f->first_ms   = hour.until - 1 - age_ms;
+    f->area       = sqlite3_column_double(q, AREA);
+    f->covered_ms = sqlite3_column_int64(q, COVERED_MS);
+    f->has_ended  = sqlite3_column_int64(q, HAS_ENDED) != 0;
+    f->stale_ms   = sqlite3_column_int64(q, STALE_MS);
+    return f->first >= f->values.min && f->first <= f->values.max &&
+           f->first_ms <= f->values.last_ms && f->area >= -VALUE_MAX && f->area <= VALUE_MAX &&
+           f->covered_ms >= 0 && f->covered_ms <= age_ms &&
+           figures_unpack_runs(f, keeper_text(q, RUNS));
+}
+
+void
+rows_add_end(struct statistics *st, const struct kept_series *s, int64_t ms)
+{
+    keeper_change(st, BIND(st, END_ADD, s->id, time_index(ms, HOUR_MS), ms));
+}
+
+void
+rows_drop_ends(struct statistics *st, const struct kept_series *s, struct span times)
+{
+    keeper_change(st, BIND(st, ENDS_DROP, s->id, time_index(times.from, HOUR_MS),
+                           time_index(times.until, HOUR_MS), times.from, times.until));
 }
 
 void

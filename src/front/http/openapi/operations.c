@@ -59,7 +59,8 @@ static const struct api_field series_query[] = {
      "a duration, or months or years such as 1mo; by default one that gives at most 300 points"},
     {"tz?", "string", "the time zone whose calendar the steps follow, such as Europe/Berlin"},
     {"format?", "'json'|'csv'|'columns'", "overrides the header Accept"},
-    {"value?", "string", "with format=columns: mean, min, max, last, count or sum"},
+    {"value?", "string", "with format=columns: mean, min, max, last, count, sum, or a figure"},
+    {"with?", "string", "the figures to add: average, increase or integral, separated by commas"},
     {0},
 };
 
@@ -77,6 +78,7 @@ static const struct api_field readings_query[] = {
 
 static const struct api_field series_headers[] = {
     {"Hearsay-Skipped?", "integer", "with CSV: how many messages have no value"},
+    {"Hearsay-Approximate?", "string", "true if the figures of some series are approximate"},
     {"Hearsay-Cursor?", "string", "with CSV: where to continue live"},
     {0},
 };

@@ -113,17 +113,26 @@ static const struct api_field receipt[] = {
 
 static const struct api_field point[] = {
     {"time", "time", "the start of the step"},
-    {"min", "number", ""},
-    {"mean", "number", ""},
-    {"max", "number", ""},
-    {"last", "number", "the value with the latest time"},
+    {"min", "number|null", "null only with `with`, in a step without a reading"},
+    {"mean", "number|null", ""},
+    {"max", "number|null", ""},
+    {"last", "number|null", "the value with the latest time"},
     {"count", "integer", ""},
+    {"average?", "number|null", "each value weighs as much as the time that it has held"},
+    {"increase?", "number|null", "what a meter has counted"},
+    {"integral?", "number|null", "the value times the hours that it has held"},
     {0},
 };
 
 static const struct api_field series[] = {
     {"topic", "string", ""},
     {"field?", "string", "if the request has several fields"},
+    {"average?", "number|null", "of the whole range, like the next four"},
+    {"increase?", "number|null", ""},
+    {"integral?", "number|null", ""},
+    {"covered_ms?", "integer", "the time in which a value has held"},
+    {"leaps?", "integer", "the changes of a meter that were too large to count"},
+    {"approximate?", "boolean", "true if single readings were needed, but are gone"},
     {"points", "Point[]", "one for each step that has a value, the oldest first"},
     {0},
 };

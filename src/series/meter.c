@@ -1,0 +1,387 @@
+/* meter.c - judges the changes between the runs of a meter; meter.h has the rule.
+ *
+ * The pace decides what a detour is, but an inverter that says 0 each night would set its pace with
+ * its returns.  So there are three passes.  The first marks the rises that have the shape of a
+ * detour, the second measures the pace without them, and the third gives the verdicts. */
+#include "series/meter.h"
+
+#include "base/mem.h"
+
+#include <math.h>
+#include <stdlib.h>
+
+enum {
+    /* A return to the old level is strong evidence, so a detour may be much smaller than a leap. */
+    DETOUR_PACES  = 3,
+    DETOUR_DIGITS = 10,
+    LEAP_FACTOR   = 100, /* for both the pace and the last digit */
+    PACE_RANK     = 3,
+    PACE_DAYS     = METER_MARGIN_MS / DAY_MS - 1,
+    SOUGHT_MAX    = 16, /* changes that the search for a return passes */
+};
+#define BRIEF_MS (2 * HOUR_MS)
+#define DIGIT_MIN 0.01 /* further decimals mostly come from converting a unit */
+
+/* What the meter does in one day, or in the days around one. */
+struct habit {
+    int64_t  day, observed_ms;
+    double   largest[PACE_RANK]; /* of the rises between runs; 0 where there are fewer */
+    double   others, run_pace;   /* the sum of all other rises; the highest pace within a run */
+    double   digit;
+    double   pace;       /* only for several days; 0 if the meter has not risen */
+    uint32_t rise_count; /* likewise; up to PACE_RANK */
+};
+
+struct trial {
+    const struct meter_run *run;
+    uint32_t                count;
+    uint32_t               *next_fall;  /* the next run that begins with a fall, or `count` */
+    bool                   *is_suspect; /* the change to this run may begin or end a detour */
+};
+
+static double
+larger(double a, double b)
+{
+    return a > b ? a : b;
+}
+
+static double
+smaller(double a, double b)
+{
+    return a < b ? a : b;
+}
+
+/* Adds without the error of binary fractions, by which 1500.2 - 1500.1 is 0.10000000000013642. */
+static double
+add_decimals(double a, double b)
+{
+    double rounded = rint((a + b) * 1e6) / 1e6;
+    return fabs(rounded - (a + b)) <= 4e-16 * larger(fabs(a), fabs(b)) ? rounded : a + b;
+}
+
+static double
+change_to(const struct trial *t, uint32_t index)
+{
+    return index > 0 && index < t->count ? t->run[index].first - t->run[index - 1].last : 0;
+}
+
+/* ---- the shape of a detour ---- */
+
+/* In these functions, the meter leaves `level` with the run `away`, and `back` is the run with
+ * which it returns.  A search gives 0 if there is no return. */
+
+static bool
+is_return(const struct trial *t, double level, uint32_t away, uint32_t back)
+{
+    double jump = smaller(fabs(t->run[away].first - level), fabs(change_to(t, back)));
+    double miss = t->run[back].first - level;
+    return miss >= -jump / LEAP_FACTOR && miss <= jump / 2 &&
+           t->run[back].at.first_ms - t->run[away].at.first_ms <= METER_MARGIN_MS;
+}
+
+static bool
+is_brief(const struct trial *t, uint32_t away, uint32_t back)
+{
+    return t->run[back - 1].at.last_ms - t->run[away].at.first_ms < BRIEF_MS;
+}
+
+/* A meter that counts on for hours has really been there. */
+static bool
+has_settled(const struct trial *t, uint32_t away, uint32_t back)
+{
+    return t->run[back - 1].last > t->run[away].first && !is_brief(t, away, back);
+}
+
+static uint32_t
+find_return_from_dip(const struct trial *t, double level, uint32_t away)
+{
+    double middle = (level + t->run[away].first) / 2;
+    for (uint32_t back = away + 1, sought = 0; back < t->count && sought < SOUGHT_MAX; back++) {
+        if (t->run[back - 1].last > middle || has_settled(t, away, back))
+            return 0;
+        if (t->run[back].first > middle)
+            return is_return(t, level, away, back) ? back : 0;
+        sought += change_to(t, back) != 0;
+    }
+    return 0;
+}
+
+/* The time between two dips looks like a spike.  The true level is the one that advances. */
+static uint32_t
+find_return_from_spike(const struct trial *t, double level, uint32_t away)
+{
+    double   middle = (level + t->run[away].first) / 2;
+    uint32_t back   = t->next_fall[away];
+    for (int sought = 0; back < t->count && t->run[back].first > middle && sought < SOUGHT_MAX;
+         sought++)
+        back = t->next_fall[back];
+    if (back == t->count || !is_return(t, level, away, back))
+        return 0;
+    if (t->run[back].first > level)
+        return back;
+    uint32_t again = find_return_from_dip(t, t->run[back - 1].last, back);
+    return has_settled(t, away, back) || (again > 0 && t->run[again].first > t->run[away].first)
+               ? 0
+               : back;
+}
+
+static uint32_t
+find_return(const struct trial *t, double level, uint32_t away)
+{
+    if (t->run[away].first == level)
+        return 0;
+    return t->run[away].first < level ? find_return_from_dip(t, level, away)
+                                      : find_return_from_spike(t, level, away);
+}
+
+static void
+mark_suspects(struct trial *t)
+{
+    for (uint32_t i = t->count, fall = t->count; i-- > 0;) {
+        t->next_fall[i] = fall;
+        fall            = change_to(t, i) < 0 ? i : fall;
+    }
+    for (uint32_t i = 1; i < t->count; i++) {
+        uint32_t back = find_return(t, t->run[i - 1].last, i);
+        if (back > 0)
+            t->is_suspect[i] = t->is_suspect[back] = true;
+    }
+}
+
+/* ---- the pace ---- */
+
+static double
+find_last_digit(double value)
+{
+    if (value == rint(value))
+        return 1;
+    return value == rint(value * 10) / 10 ? 0.1 : DIGIT_MIN;
+}
+
+static void
+note_rise(struct habit *h, double rise)
+{
+    for (int i = 0; i < PACE_RANK; i++) {
+        double old    = h->largest[i];
+        h->largest[i] = larger(old, rise);
+        rise          = smaller(old, rise);
+    }
+    h->others += rise;
+}
+
+/* A longer silence says nothing about the meter's rate. */
+static int64_t
+observed_before(const struct trial *t, uint32_t index)
+{
+    return time_min(t->run[index].at.first_ms - t->run[index - 1].at.last_ms, DAY_MS);
+}
+
+/* Appends a habit for each day that has runs. */
+static void
+measure_days(const struct trial *t, struct buf *days)
+{
+    for (uint32_t i = 0; i < t->count;) {
+        struct habit h = {time_index(t->run[i].at.first_ms, DAY_MS), .digit = 1};
+        for (; i < t->count && t->run[i].at.first_ms < (h.day + 1) * DAY_MS; i++) {
+            const struct meter_run *run = &t->run[i];
+            if (!t->is_suspect[i] && change_to(t, i) > 0)
+                note_rise(&h, add_decimals(run->first, -run[-1].last));
+            if (h.digit > DIGIT_MIN)
+                h.digit = smaller(h.digit,
+                                  smaller(find_last_digit(run->first), find_last_digit(run->pace)));
+            h.others += run->rise;
+            h.run_pace = larger(h.run_pace, run->pace);
+            h.observed_ms += run->at.last_ms - run->at.first_ms + (i ? observed_before(t, i) : 0);
+        }
+        CHECK(buf_add(days, (struct str){(const uint8_t *)&h, sizeof h}) == ERR_OK);
+    }
+}
+
+static struct habit
+measure_around(const struct buf *days, size_t index)
+{
+    const struct habit *day = (const void *)days->p;
+    struct habit        h   = {day[index].day, .digit = 1};
+    while (index > 0 && day[index - 1].day >= h.day - PACE_DAYS)
+        index--;
+    for (; index < days->n / sizeof h && day[index].day <= h.day + PACE_DAYS; index++) {
+        for (int i = 0; i < PACE_RANK; i++)
+            note_rise(&h, day[index].largest[i]);
+        h.others += day[index].others;
+        h.observed_ms += day[index].observed_ms;
+        h.run_pace = larger(h.run_pace, day[index].run_pace);
+        h.digit    = smaller(h.digit, day[index].digit);
+    }
+    while (h.rise_count < PACE_RANK && (h.largest[h.rise_count] > 0 || h.run_pace > 0))
+        h.pace = larger(h.largest[h.rise_count++], h.run_pace);
+    return h;
+}
+
+/* Returns what the meter may usually count in the time before a run. */
+static double
+expect_rise(const struct trial *t, const struct habit *h, int64_t since_ms, uint32_t index)
+{
+    int64_t observed_ms = time_max(h->observed_ms - observed_before(t, index), STEP_MS);
+    double  rate        = (h->others + h->rise_count * h->pace) / (double)observed_ms;
+    return larger(h->pace, rate * (double)(t->run[index].at.first_ms - since_ms));
+}
+
+/* ---- verdicts ---- */
+
+static double
+ordinary_max(const struct habit *h)
+{
+    return larger(DETOUR_PACES * h->pace, DETOUR_DIGITS * h->digit);
+}
+
+/* Returns the run with which the meter is back, or 0 if no detour begins here. */
+static uint32_t
+find_detour(const struct trial *t, const struct habit *h, double level, uint32_t away)
+{
+    double   jump = t->run[away].first - level;
+    uint32_t back = fabs(jump) > ordinary_max(h) ? find_return(t, level, away) : 0;
+    if (back == 0)
+        return 0;
+    double size = jump > 0 ? jump : change_to(t, back), miss = t->run[back].first - level;
+    bool   is_sure;
+    if (jump > 0 && t->run[back].first <= ordinary_max(h)) /* it may be a use, and a restart */
+        is_sure = size > LEAP_FACTOR * larger(h->pace, h->digit) &&
+                  (h->pace > 0 || is_brief(t, away, back));
+    else if (h->pace == 0)
+        is_sure = size > LEAP_FACTOR * larger(miss, h->digit);
+    else /* a dip may be a restart, and an outage */
+        is_sure = size > ordinary_max(h) &&
+                  (jump > 0 || miss <= ordinary_max(h) ||
+                   size > DETOUR_PACES * expect_rise(t, h, t->run[back - 1].at.last_ms, back));
+    return is_sure ? back : 0;
+}
+
+/* A rise beside a similar one is a rare use.  Without another rise to compare with, only a reading
+ * that doubles or halves within an hour is a leap. */
+static bool
+is_leap(const struct trial *t, const struct habit *h, const struct meter_run *before,
+        uint32_t index, double size)
+{
+    const struct meter_run *run = &t->run[index];
+    double low = smaller(before->last, run->first), high = larger(before->last, run->first);
+    bool   is_rise = run->first > before->last;
+    if (size <= LEAP_FACTOR * h->digit)
+        return false;
+    if (h->rise_count <= (is_rise && !t->is_suspect[index]))
+        return low > LEAP_FACTOR * h->digit && high > 2 * low &&
+               run->at.first_ms - before->at.last_ms <= HOUR_MS;
+    for (uint32_t i = index - 1; is_rise && i <= index + 1 && i < t->count; i += 2)
+        if (!t->is_suspect[i] && change_to(t, i) > size / 10 && change_to(t, i) < size * 10 &&
+            llabs(t->run[i].at.first_ms - run->at.first_ms) < BRIEF_MS)
+            return false;
+    return size > LEAP_FACTOR * expect_rise(t, h, before->at.last_ms, index);
+}
+
+static struct meter_verdict
+judge_change(const struct trial *t, const struct habit *h, const struct meter_run *before,
+             uint32_t index)
+{
+    double value = t->run[index].first, change = add_decimals(value, -before->last);
+    double counted = value < before->last / 2 ? value : change, gain = larger(counted, 0);
+    bool   is_ordinary =
+        fabs(change) <= (h->rise_count == PACE_RANK ? ordinary_max(h) : DETOUR_DIGITS * h->digit);
+    if (!is_ordinary && is_leap(t, h, before, index, fabs(counted)))
+        return (struct meter_verdict){.change = CHANGE_LEAP};
+    return (struct meter_verdict){is_ordinary ? CHANGE_ORDINARY : CHANGE_LARGE, gain,
+                                  h->pace > 0 ? smaller(gain, h->pace) : gain};
+}
+
+struct meter_verdict *
+meter_judge(const struct meter_runs *list)
+{
+    struct meter_verdict *verdict = mem_new((list->count + 1) * sizeof *verdict);
+    struct trial t     = {list->at, list->count, mem_new((list->count + 1) * sizeof *t.next_fall),
+                          mem_new(list->count + 1)};
+    struct buf   days  = {0};
+    struct habit habit = {.day = -FAR_MS / DAY_MS - 1};
+    mark_suspects(&t);
+    measure_days(&t, &days);
+    for (uint32_t i = 1, before = 0, day_index = 0; i < t.count;) {
+        while (t.run[i].at.first_ms >= (habit.day + 1) * DAY_MS)
+            habit = measure_around(&days, day_index++);
+        uint32_t back = find_detour(&t, &habit, t.run[before].last, i);
+        while (i < back)
+            verdict[i++].change = CHANGE_DETOUR;
+        if (back == 0) {
+            verdict[i] = judge_change(&t, &habit, &t.run[before], i);
+            before     = i++;
+        }
+    }
+    buf_fini(&days);
+    mem_free(t.next_fall);
+    mem_free(t.is_suspect);
+    return verdict;
+}
+
+/* ---- lists ---- */
+
+void
+meter_append(struct meter_runs *list, const struct meter_run *run)
+{
+    if (run->first < 0)
+        return;
+    if (list->count == list->cap) {
+        list->cap += list->cap / 2 + 8;
+        list->at = mem_resize(list->at, list->cap * sizeof *list->at);
+    }
+    list->at[list->count++] = *run;
+}
+
+/* Each of these leaves fewer runs than the one before, and less for a later verdict to correct. */
+enum joining { JOIN_ORDINARY, JOIN_OVER_DETOURS, JOIN_ALL };
+
+/* Writes the joined runs to `out`, which may be NULL, or lie at or before `run`.  Returns their
+ * number. */
+static uint32_t
+join_runs(const struct meter_run *run, const struct meter_verdict *verdict, uint32_t count,
+          enum joining how, struct meter_run *out)
+{
+    uint32_t kept = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        const struct meter_verdict *v = &verdict[i];
+        if (v->change == CHANGE_DETOUR && how != JOIN_ORDINARY)
+            continue;
+        bool joins = how == JOIN_ALL || v->change == CHANGE_ORDINARY;
+        if (how == JOIN_ORDINARY && i > 0 && v[-1].change == CHANGE_DETOUR)
+            joins = v->change == CHANGE_DETOUR && run[i].first == run[i - 1].last;
+        if (kept == 0 || !joins) {
+            if (out)
+                out[kept] = run[i];
+            kept++;
+        } else if (out) {
+            struct meter_run *to = &out[kept - 1];
+            to->at.last_ms       = run[i].at.last_ms;
+            to->last             = run[i].last;
+            to->rise             = add_decimals(to->rise, v->gain + run[i].rise);
+            to->pace             = larger(to->pace, larger(v->pace, run[i].pace));
+            to->leap_count += run[i].leap_count + (v->change == CHANGE_LEAP);
+        }
+    }
+    return kept;
+}
+
+void
+meter_join(struct meter_runs *list, uint32_t runs_max, meter_cut *cut, void *ctx)
+{
+    if (list->count < 2)
+        return;
+    struct meter_verdict *verdict = meter_judge(list);
+    struct meter_run     *run     = list->at;
+    uint32_t              kept    = 0;
+    for (uint32_t first = 0, end; first < list->count; first = end) {
+        int64_t      until_ms = cut ? cut(ctx, run[first].at.first_ms) : FAR_MS;
+        enum joining how      = JOIN_ORDINARY;
+        for (end = first + 1; end < list->count && run[end].at.last_ms < until_ms;)
+            end++;
+        while (join_runs(run + first, verdict + first, end - first, how, NULL) > runs_max)
+            how++;
+        kept += join_runs(run + first, verdict + first, end - first, how, run + kept);
+    }
+    list->count = kept;
+    mem_free(verdict);
+}
