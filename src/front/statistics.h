@@ -16,6 +16,9 @@ struct reading_rules *server_reading_rules(const struct server *s);
 /* Returns a new reference to the same rules, also without statistics. */
 struct reading_rules *server_keep_reading_rules(const struct server *s);
 
+/* Returns true if the statistics keep the texts of messages. */
+bool server_keeps_texts(const struct server *s);
+
 /* Returns why the statistics keep the broker from being ready, as a static sentence, or NULL. */
 const char *server_history_problem(const struct server *s);
 

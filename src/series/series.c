@@ -7,8 +7,6 @@
 #include <math.h>
 #include <stdlib.h>
 
-enum { MOVED_POINTS_MAX = 256 }; /* for one new point of the sum */
-
 /* ---- sorted lists ---- */
 
 /* Returns the index of the first name that is not before this one. */
@@ -68,11 +66,11 @@ find_point(const struct series_point *at, uint32_t count, int64_t start_ms)
     return low;
 }
 
-static bool
-merge_point_at(struct series_points *list, uint32_t index, int64_t start_ms,
-               const struct summary *values)
+bool
+series_merge_point(struct series_points *list, int64_t start_ms, const struct summary *values)
 {
-    bool is_new = index == list->count || list->at[index].start_ms != start_ms;
+    uint32_t index  = find_point(list->at, list->count, start_ms);
+    bool     is_new = index == list->count || list->at[index].start_ms != start_ms;
     if (is_new && list->count == list->cap) {
         list->cap = 2 * list->cap + 2;
         list->at  = mem_resize(list->at, list->cap * sizeof *list->at);
@@ -85,63 +83,8 @@ merge_point_at(struct series_points *list, uint32_t index, int64_t start_ms,
     return is_new;
 }
 
-bool
-series_merge_point(struct series_points *list, int64_t start_ms, const struct summary *values)
-{
-    return merge_point_at(list, find_point(list->at, list->count, start_ms), start_ms, values);
-}
-
-/* The statistics give one topic after another, so keeping their sum sorted would take quadratic
- * time. */
-static bool
-merge_into_sum(struct series *s, int64_t start_ms, const struct summary *values)
-{
-    struct series_points *list   = &s->points;
-    uint32_t              sorted = list->count - (s->unsorted ? (uint32_t)s->unsorted->count : 0);
-    uint32_t              index  = find_point(list->at, sorted, start_ms);
-    if ((index < sorted && list->at[index].start_ms == start_ms) ||
-        (!s->unsorted && sorted - index <= MOVED_POINTS_MAX))
-        return merge_point_at(list, index, start_ms, values);
-    if (!s->unsorted)
-        s->unsorted = mem_new(sizeof *s->unsorted);
-    uint64_t hash = hash64((struct str){(const uint8_t *)&start_ms, sizeof start_ms});
-    index         = (uint32_t)(uintptr_t)map_get(s->unsorted, hash);
-    if (index == 0)
-        map_add(s->unsorted, hash, (void *)(uintptr_t)list->count);
-    return merge_point_at(list, index > 0 ? index : list->count, start_ms, values);
-}
-
-static void
-forget_unsorted(struct series *s)
-{
-    if (s->unsorted)
-        map_fini(s->unsorted);
-    mem_free(s->unsorted);
-    s->unsorted = NULL;
-}
-
-static int
-compare_points(const void *a, const void *b)
-{
-    const struct series_point *x = a, *y = b;
-    return (x->start_ms > y->start_ms) - (x->start_ms < y->start_ms);
-}
-
-void
-series_sort(struct series_set *set)
-{
-    const struct series_topic *sum = series_find_topic(set, STR(""));
-    for (uint32_t i = 0; sum && i < set->field_count; i++) {
-        struct series *s = &sum->field[i];
-        if (s->unsorted)
-            qsort(s->points.at, s->points.count, sizeof *s->points.at, compare_points);
-        forget_unsorted(s);
-    }
-}
-
 /* ---- points ---- */
 
-/* An empty name stands for the sum. */
 static void
 add_to_topic(struct series_set *set, struct str name, uint32_t field, int64_t start_ms,
              const struct summary *values)
@@ -156,8 +99,7 @@ add_to_topic(struct series_set *set, struct str name, uint32_t field, int64_t st
     }
     if (!t->field)
         t->field = mem_new(set->field_count * sizeof *t->field);
-    set->point_count += name.n > 0 ? series_merge_point(&t->field[field].points, start_ms, values)
-                                   : merge_into_sum(&t->field[field], start_ms, values);
+    set->point_count += series_merge_point(&t->field[field].points, start_ms, values);
     if (set->point_count > series_points_max(set))
         set->outcome = SERIES_TOO_MANY_POINTS;
 }
@@ -177,10 +119,7 @@ series_add_summary(struct series_set *set, struct str topic, uint32_t field, int
     }
     int64_t start_ms = grid_step_at(&set->grid, ms).from;
     set->value_count += values->count;
-    if (set->grouping != AS_SUM)
-        add_to_topic(set, topic, field, start_ms, values);
-    if (set->grouping != BY_TOPIC)
-        add_to_topic(set, STR(""), field, start_ms, values);
+    add_to_topic(set, topic, field, start_ms, values);
 }
 
 void
@@ -209,15 +148,6 @@ series_name_field(struct series_set *set, struct str path)
 {
     if (set->named_field_count < SERIES_NAMED_FIELDS_MAX)
         find_or_add_name(set->named_field, &set->named_field_count, SERIES_NAMED_FIELDS_MAX, path);
-}
-
-int64_t
-series_last_ms(const struct series_set *set, struct str topic, uint32_t field)
-{
-    const struct series_topic *t =
-        series_find_topic(set, set->grouping == AS_SUM ? STR("") : topic);
-    return t && t->field[field].points.count > 0 ? t->field[field].points.at->values.last_ms
-                                                 : -FAR_MS;
 }
 
 /* Imported readings have no messages. */
@@ -375,10 +305,8 @@ series_add(struct series_set *set, const struct entry *e)
 static void
 free_topic(struct series_set *set, struct series_topic *t)
 {
-    for (uint32_t i = 0; t->field && i < set->field_count; i++) {
+    for (uint32_t i = 0; t->field && i < set->field_count; i++)
         mem_free(t->field[i].points.at);
-        forget_unsorted(&t->field[i]);
-    }
     mem_free(t->field);
     mem_free((void *)(uintptr_t)t->name.p);
 }

@@ -37,8 +37,6 @@ struct series_points {
 
 struct series {
     struct series_points points;
-    /* The places of the last points, by their times, while those wait for series_sort(). */
-    struct map *unsorted;
 };
 
 struct series_topic {
@@ -57,8 +55,6 @@ enum series_need {
     NEEDS_FIGURES, /* the statistics fill `courses`, and on_sample() gets the messages of the log */
     NEEDS_NAMES,   /* no rows, but a call of on_name() for each series of the statistics */
 };
-/* The sum of all topics is a topic with an empty name. */
-enum series_grouping { BY_TOPIC, AS_SUM, BY_TOPIC_AND_AS_SUM };
 
 /* These bits are stored in statistics_kinds. */
 enum kind_bit {
@@ -98,10 +94,9 @@ struct series_set {
     struct span           range;
     struct reading_rules *rules; /* NULL: the broker has no statistics */
 
-    enum series_need     need;
-    enum series_grouping grouping;
-    bool                 has_flat_names;         /* `field` has results of body_field_flatten() */
-    uint32_t             topics_max, points_max; /* 0: those of GET /series */
+    enum series_need need;
+    bool             has_flat_names;         /* `field` has results of body_field_flatten() */
+    uint32_t         topics_max, points_max; /* 0: those of GET /series */
     /* Each end of the range lies this much earlier, by less than a millisecond. */
     uint32_t from_lead_ns, until_lead_ns;
     bool     shows_ns;     /* with NEEDS_LAST: the caller needs summary.last_ns */
@@ -118,8 +113,10 @@ struct series_set {
     void (*on_sample)(void *ctx, struct str topic, const struct sample *s,
                       const struct reading *const *readings);
     void (*on_sum)(void *ctx, struct str topic, const struct series_sum *sum);
-    /* With NEEDS_MESSAGES, returns true if the topic's further times are not needed.  May be NULL.
-     */
+    /* With NEEDS_LAST, returns the time of the last reading that the caller has, or -FAR_MS. */
+    int64_t (*find_last_ms)(void *ctx, struct str topic, uint32_t field);
+    /* With NEEDS_MESSAGES, returns true if the topic's further times are not needed.  An empty
+     * topic stands for all.  May be NULL. */
     bool (*has_enough)(void *ctx, struct str topic);
     void (*on_clear)(void *ctx); /* takes back the calls above; may be NULL */
     void *ctx;
@@ -182,13 +179,8 @@ void series_fini(struct series_set *set);
 
 /* ---- results ---- */
 
-/* Call it before reading the points of the sum of all topics. */
-void series_sort(struct series_set *set);
 /* Returns NULL if the topic has no values. */
 const struct series_topic *series_find_topic(const struct series_set *set, struct str name);
-/* For a set with one step, returns the time of the last reading in the series to which the topic
- * adds, or -FAR_MS. */
-int64_t series_last_ms(const struct series_set *set, struct str topic, uint32_t field);
 /* Returns how often a message has no value for a field. */
 uint64_t series_skipped(const struct series_set *set);
 

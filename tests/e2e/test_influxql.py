@@ -53,7 +53,7 @@ def test_a_row_of_the_statistics_counts_in_the_interval_in_which_it_begins(clust
         assert rows(http, f"SELECT mean(ENERGY_Power) FROM plug WHERE time >= {start}s AND time < {start + HOUR}s GROUP BY time(30m)") == [
             [start * 1000, 2], [(start + 1800) * 1000, None]]
         assert values(http, "SELECT sum(ENERGY_Power) FROM plug") == [12]
-        assert values(http, "SELECT ENERGY_Power FROM plug") == [8]
+        assert values(http, "SELECT ENERGY_Power FROM plug") == [2, 8]
         assert broker.http("DELETE", "/topics/plug").status == 200
         assert rows(http, "SELECT sum(ENERGY_Power) FROM plug") == []
 
@@ -124,15 +124,14 @@ def test_the_real_shell_and_a_client_library(cluster: Cluster) -> None:
     login = ["-username", user, "-password", secret, "-format", "csv"]
     assert ",21.5,home/hall\n" in shell(broker.port, *login, "-execute", "use telegraf\nprecision rfc3339\nSELECT * FROM mqtt_consumer")
     assert "DROP DATABASE is not supported" in shell(broker.port, *login, "-execute", "DROP DATABASE telegraf")
-    assert "INSERT and /write are not supported" in shell(broker.port, *login, "-database", "telegraf", "-execute", "INSERT t value=1")
+    assert "not authorized to write" in shell(broker.port, *login, "-database", "telegraf", "-execute", "INSERT t value=1")
     assert "log in" in shell(broker.port, "-execute", "SHOW MEASUREMENTS")
     client = library.InfluxDBClient("127.0.0.1", broker.port, user, secret, "telegraf")
     assert client.ping() == "1.8.0-hearsay" and {"name": "home/hall"} in client.get_list_measurements()
     text = "SELECT mean(temperature) FROM mqtt_consumer WHERE topic = $topic GROUP BY topic"
     assert list(client.query(text, bind_params={"topic": "home/hall"}).get_points(tags={"topic": "home/hall"})) == [{"time": "1970-01-01T00:00:00Z", "mean": 21.5}]
     assert [point["temperature"] for chunk in client.query('SELECT * FROM "home/hall"', chunked=True) for point in chunk.get_points()] == [21.5]
-    with pytest.raises(library.exceptions.InfluxDBClientError, match="CREATE DATABASE is not supported"):
-        client.create_database("new")
+    client.create_database("new")
 
 
 def test_readings_move_from_influxdb_with_its_shell(cluster: Cluster) -> None:

@@ -43,6 +43,7 @@ def is_alike(ours: Any, theirs: Any) -> bool:
 def without_listed_differences(text: str, results: Any) -> Any:
     has_one_extreme = len(set(re.findall(r'\b\w+\("[^"]*"', text))) == 1 and re.search(r"\b(min|max|last)\(", text) and "time(" not in text
     for result in results:
+        assert ("messages" not in result) or "MQTT topics have no tag" in result.pop("messages")[0]["text"]
         if "POLICIES" in text:
             result["series"][0]["values"][0][2] = "any length of a shard"
         result["series"] = [series for series in result.get("series", []) if series.get("values")]

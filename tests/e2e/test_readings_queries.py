@@ -53,7 +53,7 @@ def test_the_answers_outlast_their_messages(cluster: Cluster) -> None:
         machine.set_clock(-ago)
         body: dict[str, Any] = {"t": dice.randrange(-50, 50) / 4 if ago % 11 else "unavailable"}
         body |= {"h": 7} if ago % 3 else {}
-        publish(broker, [(f"room/{ago % 4}", body), ("room/plain", ago % 17), ("room/mode", "heat")])
+        publish(broker, [(f"room/{ago % 4}", body), ("room/plain", ago % 17), ("room/mode", "unknown")])
     machine.set_clock(0)
     now = int(time.time() * 1000)
     charts = [choose_chart(dice, now) for _ in range(100)]
@@ -103,7 +103,7 @@ def test_no_single_reading_outlasts_its_expiry_unless_its_topic_says_so(cluster:
     assert readings("kept") == readings("brief") == [[10, 20], [[0, 1]], [10, 20]]
     machine.sleep(2 * HOUR)
     assert readings("kept") == [[10, 20], [[0, 1]], [10, 20]]
-    assert readings("brief") == [[], [], [15]], "only the row is left"
+    assert readings("brief") == [[15], [], [15]], "only the row is left"
 
 
 def test_points_keep_their_nanoseconds_and_hide_earlier_readings(cluster: Cluster) -> None:

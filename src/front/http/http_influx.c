@@ -11,8 +11,16 @@
 #include "front/influx/query.h"
 #include "front/influx/syntax.h"
 #include "front/statistics.h"
+#include "series/influx_topic.h"
 
-#define VERSION_HEADER ((struct http_header){STR("X-Influxdb-Version"), STR("1.8.0-hearsay")})
+#define VERSION "1.8.0-hearsay"
+#define HEADERS                                                                                    \
+    {                                                                                              \
+        {STR("X-Influxdb-Version"), STR(VERSION)},                                                 \
+        {                                                                                          \
+            STR("X-Influxdb-Build"), STR("OSS")                                                    \
+        }                                                                                          \
+    }
 
 struct http_query {
     struct range_visitor visitor; /* first, so that the callbacks find the struct */
@@ -42,13 +50,13 @@ do_work(struct range_visitor *v)
 static void
 send_answer(struct conn *c, struct influx_query *query)
 {
-    const struct http_header version = VERSION_HEADER;
+    const struct http_header headers[] = HEADERS;
     const char              *problem;
     struct buf              *answer = influx_query_answer(query, &problem);
     if (answer)
         http_range_reply(c,
                          &(struct http_said){
-                             .status = 200, .type = HTTP_JSON, .extra = &version, .extra_count = 1},
+                             .status = 200, .type = HTTP_JSON, .extra = headers, .extra_count = 2},
                          answer);
     else
         http_reply_problem(c, conn_state(c), 400, "bad_query", problem);
@@ -108,6 +116,17 @@ find_epoch_ns(struct str name)
     return 1;
 }
 
+/* A writer without the right to read sends CREATE DATABASE when it starts.  Whatever follows that,
+ * each read leaves out the topics that the client may not read. */
+static bool
+is_for_written_series(const struct conn *c, struct str text)
+{
+    const struct str all = STR(INFLUX_TOPIC_PREFIX "#");
+    return conn_may_subscribe(c, all) ||
+           (conn_may_publish_some(c, all) &&
+            str_eq_nocase(str_cut(str_trim(text), 0, strlen("CREATE")), STR("CREATE")));
+}
+
 static void
 begin_query(struct conn *c, struct http_conn *h, struct influx_request *request)
 {
@@ -115,9 +134,11 @@ begin_query(struct conn *c, struct http_conn *h, struct influx_request *request)
     struct http_query *q   = mem_new(sizeof *q);
     request->now           = server_wall(conn_server(c));
     request->rules         = server_reading_rules(conn_server(c));
+    request->keeps_texts   = server_keeps_texts(conn_server(c));
     *q = (struct http_query){{NULL, do_work, on_read, wants_topic}, influx_query_new(request)};
-    h->is_querying = http_range_start(
-        c, &(struct range){.filter = &all, .filter_count = 1, .is_early = true}, &q->visitor);
+    h->is_querying =
+        (is_for_written_series(c, request->text) ? http_range_continue : http_range_start)(
+            c, &(struct range){.filter = &all, .filter_count = 1, .is_early = true}, &q->visitor);
     if (!h->is_querying)
         free_query(q);
 }
@@ -155,13 +176,13 @@ http_query(struct conn *c, struct http_conn *h, const struct http_ask *ask)
 enum err
 http_ping(struct conn *c, struct http_conn *h, const struct http_ask *ask)
 {
-    const struct http_header version = VERSION_HEADER;
-    struct http_said         said    = {.status = 204, .extra = &version, .extra_count = 1};
+    const struct http_header headers[] = HEADERS;
+    struct http_said         said      = {.status = 204, .extra = headers, .extra_count = 2};
     struct str               verbose;
     if (http_query_find(ask->request->query, STR("verbose"), &verbose) &&
         str_eq(verbose, STR("true"))) {
         buf_reset(&h->text);
-        buf_sayf(&h->text, "{\"version\":\"%.*s\"}\n", STR_ARG(version.value));
+        buf_sayf(&h->text, "{\"version\":\"%s\"}\n", VERSION);
         said.status = 200;
         said.type   = HTTP_JSON;
         said.body   = buf_str(&h->text);

@@ -1,4 +1,4 @@
-/* answer.c - writes numbers, times and the frame of a series in InfluxDB's JSON. */
+/* answer.c - writes values, times and the frame of a series in InfluxDB's JSON. */
 #include "front/influx/run.h"
 
 #include "base/digits.h"
@@ -15,23 +15,29 @@ write_integer(struct buf *out, int64_t value)
 }
 
 void
-answer_number(struct buf *out, double value)
+answer_value(struct buf *out, struct influx_value value)
 {
-    if (isfinite(value))
-        decimal_write_exact(out, value);
+    if (value.type == TYPE_FLOAT && isfinite(value.number))
+        decimal_write_exact(out, value.number);
+    else if (value.type == TYPE_INTEGER)
+        write_integer(out, value.integer);
+    else if (value.type == TYPE_BOOLEAN)
+        render(out, value.integer ? STR("true") : STR("false"));
+    else if (value.type == TYPE_TEXT)
+        render_text(out, value_text(value));
     else
         render(out, STR("null"));
 }
 
 void
-answer_time(const struct influx_run *r, int64_t ms, int64_t extra_ns)
+answer_time(const struct influx_run *r, int64_t ns)
 {
     struct buf *out     = &r->query->out;
     int64_t     unit_ns = r->query->request.epoch_ns, offset_ms = 0;
     char        text[WALL_TEXT_BYTES], fraction[]               = ".000000000";
-    ms = time_max(INFLUX_TIMES.from, time_min(ms, INFLUX_TIMES.until - 1));
+    int64_t     ms = time_index(ns, MS_NS), extra_ns = (ns % MS_NS + MS_NS) % MS_NS;
     if (unit_ns > 0) {
-        write_integer(out, unit_ns == MS_NS ? ms : (ms * MS_NS + extra_ns) / unit_ns);
+        write_integer(out, ns / unit_ns);
         return;
     }
     offset_ms = zone_offset_ms(r->zone, ms);

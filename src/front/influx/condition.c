@@ -1,14 +1,14 @@
-/* condition.c - takes WHERE and FROM apart, and decides which topics and messages count.
+/* condition.c - takes WHERE apart, decides which series and samples count, and computes
+ * expressions.
  *
  * As in InfluxDB, all comparisons with `time` must hold, wherever they stand, and a tag that does
- * not exist is the empty text.  A name is a field if it is compared with a number, and else a tag.
+ * not exist is the empty text.  A name that no source has is a tag if it is compared with a text.
  */
 #include "front/influx/run.h"
 
 #include "base/hash.h"
 #include "base/mem.h"
 #include "base/when.h"
-#include "core/topics/filter.h"
 #include "front/influx/pattern.h"
 
 enum { VERDICTS_MAX = 100000 }; /* further topics are judged each time */
@@ -20,12 +20,13 @@ condition_compile(struct influx_run *r, struct influx_node *n)
 {
     if (n->kind != NODE_PATTERN || n->pattern || influx_has_failed(r))
         return !influx_has_failed(r);
-    if (r->pattern_count == INFLUX_PATTERNS_MAX)
+    struct influx_shared *shared = r->query->shared;
+    if (shared->pattern_count == INFLUX_PATTERNS_MAX)
         return influx_fail(r, "a statement may have 100 regular expressions: join them with |");
-    n->pattern = influx_pattern_new(n->text, r->problem, sizeof r->problem);
-    n->index   = r->pattern_count;
+    n->pattern = influx_pattern_new(n->text, shared->problem, sizeof shared->problem);
+    n->index   = shared->pattern_count;
     if (n->pattern)
-        r->pattern[r->pattern_count++] = n->pattern;
+        shared->pattern[shared->pattern_count++] = n->pattern;
     return n->pattern != NULL;
 }
 
@@ -45,12 +46,6 @@ condition_list_matches(struct influx_run *r, const struct influx_node *list, str
     while (list && !condition_node_matches(r, list, text))
         list = list->next;
     return list != NULL;
-}
-
-bool
-condition_has_measurement(struct influx_run *r, struct str name)
-{
-    return !r->statement->sources || condition_list_matches(r, r->statement->sources, name);
 }
 
 /* ---- times ---- */
@@ -150,29 +145,18 @@ is_comparison(const struct influx_node *n)
 }
 
 static bool
-is_about_tag(const struct influx_node *comparison)
+is_about_text(const struct influx_node *comparison)
 {
-    return comparison->right->kind == NODE_STRING || comparison->right->kind == NODE_PATTERN;
+    return comparison->left->kind == NODE_NAME &&
+           (comparison->right->kind == NODE_STRING || comparison->right->kind == NODE_PATTERN);
 }
 
-static void
-plan_arithmetic(struct influx_run *r, struct influx_node *n)
+static bool
+is_topic(const struct influx_node *n)
 {
-    if (n->kind == NODE_NAME) {
-        n->index               = plan_add_field(r, n->text);
-        r->has_field_condition = true;
-    } else if (n->kind == NODE_OPERATION && n->op >= OP_ADD) {
-        plan_arithmetic(r, n->left);
-        plan_arithmetic(r, n->right);
-    } else if (n->kind == NODE_CALL) {
-        influx_fail(r, "invalid function call in condition: %.*s()", STR_ARG(n->text));
-    } else if (n->kind != NODE_NUMBER) {
-        influx_fail(r, "invalid condition: compare topic with a text or a regular expression, or a "
-                       "field with a number");
-    }
+    return n->kind == NODE_NAME && n->type != NAME_FIELD && str_eq(n->text, TOPIC_TAG);
 }
 
-/* Hearsay has numbers for words such as 'ON', so a field can be compared with them. */
 static void
 plan_comparison(struct influx_run *r, struct influx_node *n)
 {
@@ -181,21 +165,11 @@ plan_comparison(struct influx_run *r, struct influx_node *n)
         n->left                  = n->right;
         n->right                 = text;
     }
-    struct influx_node *name = n->left, *value = n->right;
-    bool                is_tag = name->kind == NODE_NAME && name->type != NAME_FIELD &&
-                  (name->type == NAME_TAG || str_eq(name->text, TOPIC_TAG));
-    bool is_word = value->kind == NODE_STRING && value->text.n > 0 && value->text.p[0] > '9';
-    if (!is_tag && value->kind == NODE_STRING && (is_word || name->type == NAME_FIELD) &&
-        reading_parse(value->text, &value->number))
-        value->kind = NODE_NUMBER;
-    if (is_tag && value->kind == NODE_NAME)
+    if (is_topic(n->left) && n->right->kind == NODE_NAME)
         influx_fail(r, "invalid condition: a text needs single quotes, as in topic = 'home/hall'");
-    if (is_about_tag(n) && name->kind == NODE_NAME) {
-        condition_compile(r, value);
-        return;
-    }
-    plan_arithmetic(r, name);
-    plan_arithmetic(r, value);
+    condition_compile(r, n->right);
+    n->has_fields = !is_about_text(n) || !is_topic(n->left);
+    r->compares_texts |= is_about_text(n) && n->has_fields;
 }
 
 /* Returns the condition without its times, or NULL if nothing else is left. */
@@ -219,87 +193,148 @@ plan_condition(struct influx_run *r, struct influx_node *n, struct span *ns)
     return n;
 }
 
-/* Returns the only text that the name, string or pattern stands for; otherwise p is NULL. */
-static struct str
-find_literal(struct influx_run *r, const struct influx_node *n)
+struct str
+condition_find_literal(struct influx_run *r, const struct influx_node *n)
 {
     if (n->kind != NODE_PATTERN)
         return n->text;
     return influx_pattern_literal(n->text, influx_script_new(r->query->script, n->text.n));
 }
 
-static struct str
-find_only_topic(struct influx_run *r, const struct influx_node *n)
+struct str
+condition_find_topic(struct influx_run *r, const struct influx_node *n)
 {
     if (!n || n->kind != NODE_OPERATION)
         return (struct str){0};
-    if ((n->op == OP_EQUAL || n->op == OP_MATCHES) && is_about_tag(n) &&
-        str_eq(n->left->text, TOPIC_TAG))
-        return find_literal(r, n->right);
-    struct str topic = n->op == OP_AND ? find_only_topic(r, n->left) : (struct str){0};
-    return topic.p || n->op != OP_AND ? topic : find_only_topic(r, n->right);
+    if ((n->op == OP_EQUAL || n->op == OP_MATCHES) && is_about_text(n) && is_topic(n->left))
+        return condition_find_literal(r, n->right);
+    struct str topic = n->op == OP_AND ? condition_find_topic(r, n->left) : (struct str){0};
+    return topic.p || n->op != OP_AND ? topic : condition_find_topic(r, n->right);
 }
 
 bool
 condition_plan(struct influx_run *r)
 {
-    const struct influx_statement *s  = r->statement;
-    struct span                    ns = {-INT64_MAX, INT64_MAX};
-    if (s->zone.p && !(r->zone = zone_open(s->zone)))
+    const struct influx_statement *s = r->statement;
+    r->zone = s->zone.p ? zone_open(s->zone) : r->parent ? r->parent->zone : NULL;
+    if (s->zone.p && !r->zone)
         return influx_fail(r, "unable to find time zone: write one such as 'Europe/Berlin'; the "
                               "broker's system needs the package tzdata");
-    r->has_topic_sources = !s->sources;
-    for (struct influx_node *source = s->sources; source && condition_compile(r, source);
-         source                     = source->next)
-        r->has_topic_sources |= !str_eq(find_literal(r, source), CONSUMER);
-    for (struct influx_node *key = s->keys; key; key = key->next)
-        condition_compile(r, key);
-    r->condition = s->condition ? plan_condition(r, s->condition, &ns) : NULL;
-    if (influx_has_failed(r))
+    for (struct influx_node *key = s->keys; key && condition_compile(r, key); key = key->next)
+        if (key->kind == NODE_NAME && !s->has_other_keys)
+            sources_use_tag(r, key->text);
+    r->own_ns    = (struct span){-INT64_MAX, INT64_MAX};
+    r->condition = s->condition ? plan_condition(r, s->condition, &r->own_ns) : NULL;
+    return !influx_has_failed(r);
+}
+
+/* ---- telling tags from fields ---- */
+
+/* Returns true if the expression has a field. */
+static bool
+resolve_arithmetic(struct influx_run *r, struct influx_node *n)
+{
+    bool has_fields = false;
+    r->condition_node_count++;
+    if (n->kind == NODE_NAME) {
+        plan_name(r, n);
+        has_fields = n->type != NAME_TAG;
+    } else if (n->kind == NODE_OPERATION && n->op >= OP_ADD) {
+        has_fields = resolve_arithmetic(r, n->left);
+        has_fields |= resolve_arithmetic(r, n->right);
+    } else if (n->kind == NODE_CALL && plan_function(r, n) && influx_is_math(n)) {
+        for (struct influx_node *argument = n->left; argument; argument = argument->next)
+            has_fields |= resolve_arithmetic(r, argument);
+    } else if (n->kind == NODE_CALL) {
+        influx_fail(r, "invalid function call in condition: %.*s()", STR_ARG(n->text));
+    } else if (n->kind != NODE_NUMBER && n->kind != NODE_STRING) {
+        influx_fail(r, "invalid condition: compare a tag or a field with a number, a text or a "
+                       "regular expression");
+    }
+    return has_fields;
+}
+
+/* MQTT topics have numbers for words such as 'ON', so their fields can be compared with them. */
+static void
+resolve_text_comparison(struct influx_run *r, struct influx_node *name, struct influx_node *text)
+{
+    unsigned kinds  = sources_field_kinds(r, name->text);
+    bool     is_key = names_find(&r->keys, STR(""), name->text) != NULL;
+    text->is_word   = text->kind == NODE_STRING && text->text.n > 0 &&
+                    (text->text.p[0] > '9' || name->type == NAME_FIELD) &&
+                    reading_parse(text->text, &text->number);
+    bool is_field = r->filter[INPUT_MQTT].p ? text->is_word || (kinds & KIND_TEXT) : kinds != 0;
+    if (name->type == NAME_ANY)
+        name->type = is_field && !is_key ? NAME_FIELD : NAME_TAG;
+}
+
+static bool
+resolve(struct influx_run *r, struct influx_node *n)
+{
+    if (n->kind != NODE_OPERATION)
         return false;
-    r->has_consumer      = condition_has_measurement(r, CONSUMER);
-    r->start_ns          = ns.from == -INT64_MAX ? 0 : ns.from;
-    const struct span ms = {-time_index(-ns.from, MS_NS), time_index(ns.until, MS_NS) + 1};
-    r->range             = span_common(INFLUX_TIMES, ms);
-    r->from_lead_ns      = (uint32_t)((MS_NS - r->start_ns % MS_NS) % MS_NS);
-    r->until_lead_ns =
-        ms.until >= INFLUX_TIMES.until ? 0 : (uint32_t)((MS_NS - 1 - ns.until % MS_NS) % MS_NS);
-    r->filter = find_only_topic(r, r->condition);
-    if (!r->has_consumer && s->sources && !s->sources->next && !r->filter.p)
-        r->filter = find_literal(r, s->sources);
-    if (!r->filter.p || client_topic_problem(r->filter))
-        r->filter = STR("#");
-    return true;
+    if (n->op <= OP_AND) {
+        n->has_fields = resolve(r, n->left);
+        n->has_fields |= resolve(r, n->right);
+        return n->has_fields;
+    }
+    if (is_about_text(n))
+        resolve_text_comparison(r, n->left, n->right);
+    n->has_fields = resolve_arithmetic(r, n->left);
+    n->has_fields |= !is_about_text(n) && resolve_arithmetic(r, n->right);
+    return n->has_fields;
+}
+
+void
+condition_resolve(struct influx_run *r)
+{
+    if (r->condition)
+        resolve(r, r->condition);
+}
+
+/* ---- computing ---- */
+
+static struct influx_value
+compute_math(const struct influx_node *call, const struct influx_scope *scope)
+{
+    const struct influx_function *f = call->function;
+    const struct influx_value     x = condition_compute(call->left, scope);
+    const struct influx_value y = call->left->next ? condition_compute(call->left->next, scope) : x;
+    if (!value_is_number(x) || !value_is_number(y))
+        return value_is_null(x) ? x : VALUE_NONE;
+    if (f->id == FUNCTION_ABS)
+        return value_number(x) < 0 ? value_combine(OP_SUBTRACT, VALUE_INTEGER(0), x) : x;
+    if (x.type == TYPE_INTEGER && !(f->traits & GIVES_FLOAT))
+        return x;
+    double result =
+        f->id == FUNCTION_POW ? pow(value_number(x), value_number(y)) : f->compute(value_number(x));
+    return isfinite(result) ? VALUE_FLOAT(result) : VALUE_NONE;
+}
+
+struct influx_value
+condition_compute(const struct influx_node *n, const struct influx_scope *scope)
+{
+    if (n->kind == NODE_OPERATION)
+        return value_combine(n->op, condition_compute(n->left, scope),
+                             condition_compute(n->right, scope));
+    if (n->kind == NODE_CALL)
+        return influx_is_math(n) ? compute_math(n, scope)
+               : scope->call     ? scope->call[n->index]
+                                 : VALUE_NONE;
+    if (n->kind == NODE_NUMBER)
+        return n->is_integer ? VALUE_INTEGER(n->integer) : VALUE_FLOAT(n->number);
+    if (n->kind != NODE_NAME)
+        return value_of_text(n->text);
+    if (n->type == NAME_FIELD)
+        return scope->field ? scope->field[n->index] : VALUE_NONE;
+    const struct str tag = scope->series ? sources_find_tag(scope->series, n->text) : STR("");
+    return tag.n > 0 ? value_of_text(tag) : VALUE_NONE;
 }
 
 /* ---- deciding ---- */
 
-double
-condition_compute(const struct influx_node *n, const double *values)
-{
-    if (n->kind != NODE_OPERATION)
-        return n->kind == NODE_NUMBER ? n->number : values[n->index];
-    double left = condition_compute(n->left, values), right = condition_compute(n->right, values);
-    if (n->op == OP_ADD || n->op == OP_SUBTRACT)
-        return n->op == OP_ADD ? left + right : left - right;
-    if (n->op == OP_DIVIDE) /* in InfluxDB, a division by zero gives 0 */
-        return right == 0 && !isnan(left) ? 0 : left / right;
-    return n->op == OP_MULTIPLY ? left * right : fmod(left, right);
-}
-
-static bool
-is_in_order(enum influx_operator op, double left, double right)
-{
-    return left < right ? op == OP_UNEQUAL || op == OP_LESS || op == OP_AT_MOST
-           : left > right
-               ? op == OP_UNEQUAL || op == OP_GREATER || op == OP_AT_LEAST
-               : left == right && (op == OP_EQUAL || op == OP_AT_MOST || op == OP_AT_LEAST);
-}
-
-/* Each pass of a read asks about the same topics again.  With a condition on fields, each message
- * does so, too.  A map cannot hold a bool, so it has `r` for yes, and its own address for no. */
-static bool
-keep_verdict(struct influx_run *r, uint64_t key, bool is_yes)
+bool
+condition_keep_verdict(struct influx_run *r, uint64_t key, bool is_yes)
 {
     if (r->verdicts.count < VERDICTS_MAX)
         map_add(&r->verdicts, key, is_yes ? (void *)r : &r->verdicts);
@@ -307,59 +342,75 @@ keep_verdict(struct influx_run *r, uint64_t key, bool is_yes)
 }
 
 static bool
-matches_with_cache(struct influx_run *r, const struct influx_node *pattern, struct str tag)
+matches_with_cache(struct influx_run *r, const struct influx_node *pattern, struct str text)
 {
-    uint64_t    key     = hash64(tag) + 1 + pattern->index;
+    uint64_t    key     = hash64(text) + 1 + pattern->index;
     const void *verdict = map_get(&r->verdicts, key);
-    return verdict ? verdict == r : keep_verdict(r, key, condition_node_matches(r, pattern, tag));
+    return verdict ? verdict == r
+                   : condition_keep_verdict(r, key, condition_node_matches(r, pattern, text));
+}
+
+/* A field of an MQTT topic often was a tag in InfluxDB, so without a text it is empty, too. */
+static bool
+compare(struct influx_run *r, const struct influx_node *n, const struct influx_scope *scope)
+{
+    struct influx_value left  = condition_compute(n->left, scope),
+                        right = condition_compute(n->right, scope);
+    bool is_word = n->right->is_word && n->has_fields && scope->series->input != INPUT_WRITTEN;
+    if (is_word && value_is_number(left))
+        right = VALUE_FLOAT(n->right->number);
+    else if (!is_word && is_about_text(n) && left.type != TYPE_TEXT &&
+             (!n->has_fields || scope->series->input == INPUT_MQTT))
+        left = value_of_text(STR(""));
+    if (value_is_null(left) || value_is_null(right) ||
+        value_is_number(left) != value_is_number(right) ||
+        (left.type == TYPE_TEXT && n->op >= OP_LESS))
+        return false;
+    if (n->right->kind == NODE_PATTERN)
+        return (scope->field ? matches_with_cache : condition_node_matches)(
+                   r, n->right, value_text(left)) == (n->op == OP_MATCHES || n->op == OP_EQUAL);
+    int order = value_compare(left, right);
+    if (order == 0)
+        return n->op == OP_EQUAL || n->op == OP_AT_MOST || n->op == OP_AT_LEAST;
+    return n->op == OP_UNEQUAL || (order < 0 ? n->op == OP_LESS || n->op == OP_AT_MOST
+                                             : n->op == OP_GREATER || n->op == OP_AT_LEAST);
 }
 
 /* Without values, each comparison of fields counts as true. */
 static bool
-evaluate(struct influx_run *r, const struct influx_node *n, struct str topic, const double *values)
+evaluate(struct influx_run *r, const struct influx_node *n, const struct influx_scope *scope)
 {
     if (n->kind == NODE_NUMBER)
         return n->number != 0;
     if (n->op == OP_AND)
-        return evaluate(r, n->left, topic, values) && evaluate(r, n->right, topic, values);
+        return evaluate(r, n->left, scope) && evaluate(r, n->right, scope);
     if (n->op == OP_OR)
-        return evaluate(r, n->left, topic, values) || evaluate(r, n->right, topic, values);
-    if (!is_about_tag(n))
-        return !values || is_in_order(n->op, condition_compute(n->left, values),
-                                      condition_compute(n->right, values));
-    struct str tag = str_eq(n->left->text, TOPIC_TAG) ? topic : STR("");
-    if (n->right->kind == NODE_PATTERN)
-        return n->op <= OP_MATCHES_NOT &&
-               (values ? matches_with_cache : condition_node_matches)(r, n->right, tag) ==
-                   (n->op == OP_MATCHES || n->op == OP_EQUAL);
-    if (!values) /* only the choice of topics is charged, and not each message */
-        r->query->steps--;
-    return n->op <= OP_UNEQUAL && str_eq(tag, n->right->text) == (n->op == OP_EQUAL);
+        return evaluate(r, n->left, scope) || evaluate(r, n->right, scope);
+    if (!scope->field) /* only the choice of series is charged, and not each sample */
+        r->query->steps -= n->height;
+    return (n->has_fields && !scope->field) || compare(r, n, scope);
 }
 
 bool
-condition_holds(struct influx_run *r, struct str topic, const double *values)
+condition_allows(struct influx_run *r, const struct influx_series *s)
 {
-    return !r->condition || evaluate(r, r->condition, topic, values);
+    return influx_charge(r, 1) &&
+           (!r->condition || evaluate(r, r->condition, &(struct influx_scope){.series = s}));
+}
+
+/* Skips the parts that have to hold for the series as a whole. */
+static bool
+evaluate_fields(struct influx_run *r, const struct influx_node *n, const struct influx_scope *scope)
+{
+    if (n->has_fields && n->op == OP_AND)
+        return evaluate_fields(r, n->left, scope) && evaluate_fields(r, n->right, scope);
+    return !n->has_fields || evaluate(r, n, scope);
 }
 
 bool
-condition_wants_topic(struct influx_run *r, struct str topic)
+condition_holds(struct influx_run *r, const struct influx_series *s,
+                const struct influx_value *values)
 {
-    uint64_t    hash    = hash64(topic);
-    const void *verdict = map_get(&r->verdicts, hash);
-    if (verdict || !influx_charge(r, 1))
-        return verdict == r;
-    return keep_verdict(r, hash,
-                        (r->has_consumer || condition_has_measurement(r, topic)) &&
-                            condition_holds(r, topic, NULL));
-}
-
-void
-condition_fini(struct influx_run *r)
-{
-    for (uint32_t i = 0; i < r->pattern_count; i++)
-        influx_pattern_free(r->pattern[i]);
-    map_fini(&r->verdicts);
-    mem_free(r->zone);
+    return !r->condition ||
+           evaluate_fields(r, r->condition, &(struct influx_scope){s, values, NULL});
 }

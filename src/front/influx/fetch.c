@@ -1,153 +1,21 @@
-/* fetch.c - chooses the reads of a statement, and keeps what they find.
+/* fetch.c - takes a statement through its stages, and chooses its reads.
  *
- * Aggregates need one read for each reach, whose set of series has the result.  Single readings
- * need one read, whose set only passes their values on; the rows are kept here.
+ * After the names and the plan, each input is read once for each reach, since the reach decides
+ * where the first row of the statistics is split.  A *probe* may shorten the range before that:
  *
- * last() and LIMIT often need only one end of a long range.  The statistics begin at that end, and
- * stop when the statement has enough.  Without them, a *probe* reads the log in the same way.  The
- * order of the log is not quite that of the readings' times, so the probe only shortens the range,
- * and the ordinary read follows. */
+ * - last() and LIMIT often need only one end of a long range.  The statistics begin at that end,
+ * and stop when the statement has enough.  Without them, a probe reads the log in the same way. The
+ *   order of the log is not quite that of the readings' times, so the ordinary read still follows.
+ * - A lone min() or max() has the time of its reading.  A probe finds its hour among the rows. */
 #include "front/influx/run.h"
 
 #include "base/blob.h"
 #include "base/mem.h"
 #include "core/topics/filter.h"
 
-#include <stdlib.h>
-
-/* ---- rows ---- */
-
-static size_t
-row_bytes(const struct influx_run *r)
-{
-    return sizeof(struct influx_row) + r->field_count * sizeof(double);
-}
-
-const struct influx_row *
-fetch_row(const struct influx_run *r, const struct influx_name *topic, size_t index)
-{
-    return index < topic->rows.n / row_bytes(r)
-               ? (const void *)(topic->rows.p + index * row_bytes(r))
-               : NULL;
-}
-
-static int
-compare_rows(const void *a, const void *b)
-{
-    const struct influx_row *x = a, *y = b;
-    if (x->ms != y->ms)
-        return x->ms < y->ms ? -1 : 1;
-    if (x->ns != y->ns)
-        return x->ns < y->ns ? -1 : 1;
-    return x->topic != y->topic ? str_compare(*x->topic, *y->topic)
-                                : (x->serial > y->serial) - (x->serial < y->serial);
-}
-
-static int
-compare_rows_backwards(const void *a, const void *b)
-{
-    return compare_rows(b, a);
-}
-
-size_t
-fetch_sort_rows(const struct influx_run *r, struct influx_name *topic)
-{
-    size_t count = topic->rows.n / row_bytes(r);
-    if (count > 1)
-        qsort(topic->rows.p, count, row_bytes(r),
-              r->statement->is_descending ? compare_rows_backwards : compare_rows);
-    return count;
-}
-
-/* Returns how many rows of a series can be in the answer or before it, or 0 for any number. */
-static size_t
-count_needed_rows(const struct influx_run *r)
-{
-    return r->call_count == 0 && r->statement->limit > 0
-               ? (size_t)r->statement->limit + r->statement->offset
-               : 0;
-}
-
-static void
-append_row(struct influx_run *r, struct influx_name *to, const struct influx_row *row,
-           const double *values)
-{
-    size_t needed = count_needed_rows(r);
-    if (needed > 0 && to->rows.n / row_bytes(r) / 2 >= needed) {
-        r->row_count -= fetch_sort_rows(r, to) - needed;
-        to->rows.n = needed * row_bytes(r);
-    }
-    CHECK(buf_add(&to->rows, (struct str){(const uint8_t *)row, sizeof *row}) == ERR_OK);
-    CHECK(buf_add(&to->rows, (struct str){(const uint8_t *)values,
-                                          r->field_count * sizeof *values}) == ERR_OK);
-    r->row_count++;
-}
-
-static void
-fail_for_size(struct influx_run *r, enum series_outcome outcome)
-{
-    if (outcome == SERIES_TOO_MANY_TOPICS)
-        influx_fail(r,
-                    "max-select-series limit exceeded: more than %u topics have values; add a "
-                    "condition on topic",
-                    r->reading->topics_max);
-    else if (outcome == SERIES_TOO_MANY_POINTS)
-        influx_fail(r,
-                    "max-select-point limit exceeded: more than %d points; shorten the range, "
-                    "choose fewer topics, or use a longer GROUP BY time()",
-                    INFLUX_POINTS_MAX);
-}
-
-/* Includes the points of the earlier reaches, by which the limit of the current set is lower. */
-static size_t
-count_held_bytes(const struct influx_run *r)
-{
-    return r->query->out.cap + (size_t)(r->names.bytes + r->row_count * row_bytes(r)) +
-           (INFLUX_POINTS_MAX - r->reading->points_max) * sizeof(struct series_point);
-}
-
-static void
-keep_row(struct influx_run *r, struct str topic, const struct sample *s, const double *values)
-{
-    enum series_grouping grouping = r->reading->grouping;
-    struct influx_name  *own      = names_add(&r->topics, topic, STR(""));
-    struct influx_name  *sum = grouping == BY_TOPIC ? own : names_add(&r->topics, STR(""), STR(""));
-    if (!own || !sum || (grouping != AS_SUM && r->topics.count > r->reading->topics_max)) {
-        r->reading->outcome = SERIES_TOO_MANY_TOPICS;
-        return;
-    }
-    const struct influx_row row = {s->ms, s->ns, r->serial++, &own->topic};
-    append_row(r, sum, &row, values);
-    if (grouping == BY_TOPIC_AND_AS_SUM)
-        append_row(r, own, &row, values);
-    if (r->row_count * r->field_count > INFLUX_POINTS_MAX)
-        r->reading->outcome = SERIES_TOO_MANY_POINTS;
-    r->reading->caller_bytes = count_held_bytes(r);
-}
-
-static void
-forget_rows(void *ctx)
-{
-    struct influx_run *r = ctx;
-    names_fini(&r->topics);
-    r->topics    = (struct influx_names){0};
-    r->row_count = 0;
-}
+enum { STEPS_A_READ = 100000 }; /* nested subqueries multiply their reads */
 
 /* ---- messages ---- */
-
-static void
-note_name(void *ctx, struct str topic, struct str path, unsigned kinds)
-{
-    struct influx_run *r = ctx;
-    if (!(kinds & KIND_NUMBER))
-        return;
-    uint8_t room[FIELD_PATH_BYTES_MAX];
-    bool    needs_fields =
-        r->statement->kind == STATEMENT_SELECT || r->statement->kind == STATEMENT_FIELD_KEYS;
-    (void)names_add(&r->names, topic, needs_fields ? body_field_flatten(path, room) : STR(""));
-    r->reading->caller_bytes = count_held_bytes(r);
-}
 
 struct named_message {
     struct influx_run *run;
@@ -155,284 +23,327 @@ struct named_message {
 };
 
 static void
-note_name_of_value(void *ctx, struct str path, struct str text)
+note_if_number(void *ctx, struct str path, struct str text)
 {
     const struct named_message *m = ctx;
     double                      value;
-    if ((m->run->reading->rules ? reading_parse : body_field_parse)(text, &value))
-        note_name(m->run, m->topic, path, KIND_NUMBER);
-}
-
-static bool
-is_only_last(const struct influx_run *r)
-{
-    uint32_t i = 0;
-    while (i < r->call_count && r->call[i]->function->id == FUNCTION_LAST)
-        i++;
-    return i > 0 && i == r->call_count && r->grid.step_ms == 0;
-}
-
-static bool
-has_found_enough(const struct influx_run *r)
-{
-    if (!r->has_aggregates)
-        return r->found_count >= count_needed_rows(r);
-    for (uint32_t i = 0; i < r->field_count; i++)
-        if (r->is_selected[i] && !r->has_found[i])
-            return false;
-    return true;
-}
-
-static bool
-has_enough_of_topic(void *ctx, struct str topic)
-{
-    const struct influx_run *r = ctx;
-    if (!r->has_aggregates) {
-        const struct influx_name *found =
-            names_find(&r->topics, r->reading->grouping == AS_SUM ? STR("") : topic, STR(""));
-        return found && found->rows.n / row_bytes(r) >= count_needed_rows(r);
-    }
-    for (uint32_t i = 0; i < r->field_count; i++)
-        if (r->is_selected[i] && series_last_ms(r->reading, topic, i) == -FAR_MS)
-            return false;
-    return true;
+    if (body_field_parse(text, &value))
+        sources_note_name(m->run, m->topic, path, KIND_NUMBER);
 }
 
 static void
-take_values(void *ctx, struct str topic, const struct sample *s,
-            const struct reading *const *readings)
+note_names(struct influx_run *r, const struct entry *e)
 {
-    struct influx_run *r = ctx;
-    double             values[SERIES_SET_FIELDS_MAX];
-    for (uint32_t i = 0; i < r->field_count; i++)
-        values[i] =
-            readings[i] && reading_is_number(readings[i]) ? reading_number(readings[i]) : NAN;
-    bool has_value = false;
-    if (r->has_field_condition && !condition_holds(r, topic, values))
-        return;
-    for (uint32_t i = 0; i < r->field_count; i++) {
-        has_value |= r->is_selected[i] && !isnan(values[i]);
-        r->has_found[i] |= !isnan(values[i]);
+    if ((r->set->rules || r->input == INPUT_WRITTEN) && span_has(SPAN_ALL, e->wall.ms)) {
+        r->set->decoder.fields = (struct field_choice){0};
+        const struct sample s  = decode_message(&r->set->decoder, e, &(struct reading_rule){0});
+        for (uint32_t i = 0; i < s.count; i++)
+            sources_note_name(r, e->topic, s.reading[i].field, reading_kind_bit(&s.reading[i]));
+    } else if (body_fields_visit(e->body, NULL, NULL)) {
+        body_fields_visit(e->body, note_if_number, &(struct named_message){r, e->topic});
     }
-    if (!has_value)
-        return;
-    if (r->has_aggregates)
-        series_add_values(r->reading, topic, s, values);
-    else if (r->stage == STAGE_READ)
-        keep_row(r, topic, s, values);
-    r->found = span_hull(r->found, (struct span){s->ms, s->ms + 1});
-    r->found_count++;
+}
+
+static bool
+has_probed_enough(struct influx_run *r)
+{
+    return r->stage != STAGE_READ && r->input == INPUT_MQTT && r->found_count > 0 &&
+           fold_has_enough(r, r->filter[INPUT_MQTT]);
 }
 
 bool
 fetch_visit(struct influx_run *r, const struct entry *e)
 {
-    struct series_set *set = r->reading;
+    r->is_in_log = true;
     /* With a literal filter, the store does not call wants_topic(). */
-    if (!condition_wants_topic(r, e->topic))
+    if (!sources_want_topic(r, e->topic))
         return true;
-    if (r->stage == STAGE_NAMES) {
-        bool (*visit)(struct str, body_field_visitor *, void *) =
-            set->rules ? reading_visit : body_fields_visit;
-        if (visit(e->body, NULL, NULL))
-            visit(e->body, note_name_of_value, &(struct named_message){r, e->topic});
-        return true;
-    }
-    return series_add(set, e) && (r->stage == STAGE_READ || !has_found_enough(r));
+    if (r->set->need != NEEDS_NAMES)
+        return series_add(r->set, e) && !has_probed_enough(r);
+    note_names(r, e);
+    return true;
 }
 
-/* ---- reads ---- */
+/* ---- one read ---- */
 
 struct span
-fetch_range(const struct influx_run *r, uint32_t reach)
+fetch_times_ns(const struct influx_run *r, int64_t reach)
 {
-    struct span range = r->range;
+    struct span ns       = r->times_ns;
+    int64_t     extra_ns = influx_ns_of(reach * r->grid.step_ms);
     if (r->statement->is_descending)
-        range.until += reach * r->grid.step_ms;
+        ns.until = time_min(ns.until, INT64_MAX - extra_ns) + extra_ns;
     else
-        range.from -= reach * r->grid.step_ms;
-    return span_common(range, INFLUX_TIMES);
+        ns.from = time_max(ns.from, extra_ns - INT64_MAX) - extra_ns;
+    return ns;
 }
 
-static void
-free_set(struct series_set *set)
+static struct span
+find_read_ns(const struct influx_run *r)
 {
-    if (!set)
+    return fetch_times_ns(r, time_min(r->reach, r->read_reach_max));
+}
+
+void
+fetch_free_set(struct influx_run *r)
+{
+    if (!r->set)
         return;
-    set->grid.zone = NULL; /* the run owns it */
-    series_fini(set);
-    mem_free(set);
+    r->set->grid.zone = NULL; /* the run owns it */
+    series_fini(r->set);
+    mem_free(r->set);
+    r->set = NULL;
+}
+
+static bool
+is_lone_extreme(const struct influx_run *r)
+{
+    return r->is_one_selector && (plan_has_only(r, FUNCTION_MIN) || plan_has_only(r, FUNCTION_MAX));
 }
 
 static enum series_need
 find_need(const struct influx_run *r)
 {
-    if (r->stage == STAGE_NAMES)
-        return NEEDS_NAMES;
-    if (!r->has_aggregates || r->has_field_condition || r->stage != STAGE_READ)
-        return NEEDS_MESSAGES;
-    return is_only_last(r) ? NEEDS_LAST : NEEDS_POINTS;
+    bool needs_samples =
+        !r->has_aggregates || condition_has_fields(r) ||
+        (is_lone_extreme(r) && r->input == INPUT_WRITTEN && r->stage == STAGE_READ);
+    for (const struct influx_call *c = r->call; c < r->call + r->call_count; c++)
+        needs_samples |=
+            c->reach == r->reach && (c->uses_rows || c->aggregate->function->id >= FUNCTION_FIRST);
+    return needs_samples                     ? NEEDS_MESSAGES
+           : plan_has_only(r, FUNCTION_LAST) ? NEEDS_LAST
+                                             : NEEDS_POINTS;
 }
 
-static struct series_set *
-make_set(struct influx_run *r, struct span range)
+static unsigned
+find_single_kinds(const struct influx_run *r)
 {
-    struct series_set *set = mem_new(sizeof *set);
+    unsigned kinds = r->set->need == NEEDS_MESSAGES ? KIND_LONG | KIND_TEXT : KIND_LONG;
+    for (uint32_t i = 0; i < r->call_count; i++) {
+        kinds |= r->call[i].types & (1u << TYPE_TEXT) ? KIND_TEXT : 0;
+        kinds |= r->call[i].types & (1u << TYPE_ENDED) ? KIND_END : 0;
+    }
+    return kinds;
+}
+
+static void
+ask_for_readings(struct influx_run *r, struct series_set *set)
+{
+    const struct span ns =
+        span_common(find_read_ns(r),
+                    (struct span){influx_ns_of(r->window.from), influx_ns_of(r->window.until) - 1});
+    bool is_only_last = plan_has_only(r, FUNCTION_LAST);
+    bool needs_one_end =
+        is_only_last || plan_has_only(r, FUNCTION_FIRST) || kept_rows_needed(r) > 0;
     memcpy(set->field, r->field, sizeof set->field);
     set->field_count = r->field_count;
+    set->range       = (struct span){-time_index(-ns.from, MS_NS), time_index(ns.until, MS_NS) + 1};
+    set->from_lead_ns  = (uint32_t)((MS_NS - ns.from % MS_NS) % MS_NS);
+    set->until_lead_ns = (uint32_t)((MS_NS - 1 - ns.until % MS_NS) % MS_NS);
+    set->need          = find_need(r);
+    set->single_kinds  = find_single_kinds(r);
+    set->points_max    = INFLUX_POINTS_MAX;
+    set->shows_ns      = r->query->request.epoch_ns < MS_NS;
+    set->is_backward   = is_only_last || (kept_rows_needed(r) > 0 && r->statement->is_descending);
+    set->has_enough    = needs_one_end && set->need == NEEDS_MESSAGES ? fold_has_enough : NULL;
+}
+
+/* Returns false if the statement does not have this input.  A written point may have any time,
+ * whenever its message came. */
+static bool
+begin_read(struct influx_run *r, enum influx_stage stage, enum influx_input input)
+{
+    bool probes_log = input == INPUT_MQTT && (stage == STAGE_NEWEST || stage == STAGE_PROBE);
+    r->stage        = stage;
+    r->input        = input;
+    if (!r->filter[input].p || !influx_charge(r, STEPS_A_READ))
+        return false;
+    struct series_set *set = r->set = mem_new(sizeof *set);
     set->grid =
         r->grid.step_ms > 0 ? r->grid : (struct grid){.step_ms = 2 * FAR_MS, .offset_ms = -FAR_MS};
-    set->range          = range;
+    set->range          = SPAN_ALL;
     set->rules          = r->query->request.rules;
-    set->need           = find_need(r);
-    set->grouping       = r->is_by_topic || !r->has_consumer ? BY_TOPIC
-                          : r->has_topic_sources             ? BY_TOPIC_AND_AS_SUM
-                                                             : AS_SUM;
+    set->need           = NEEDS_NAMES;
     set->has_flat_names = true;
-    set->topics_max =
-        (uint32_t)time_min(INFLUX_TOPICS_MAX, INFLUX_SERIES_MAX / time_max(1, r->field_count));
-    set->points_max = INFLUX_POINTS_MAX;
-    for (uint32_t reach = 0; reach < r->reach; reach++)
-        set->points_max -= r->set[reach] ? r->set[reach]->point_count : 0;
-    set->points_max += set->points_max == 0;
-    bool needs_one_end = is_only_last(r) || count_needed_rows(r) > 0;
-    set->from_lead_ns  = r->from_lead_ns;
-    set->until_lead_ns = r->until_lead_ns;
-    set->shows_ns      = r->query->request.epoch_ns < MS_NS;
-    set->is_backward   = needs_one_end && (r->has_aggregates || r->statement->is_descending);
-    set->has_enough    = needs_one_end && set->need == NEEDS_MESSAGES ? has_enough_of_topic : NULL;
-    set->on_sample     = take_values;
-    set->on_clear      = forget_rows;
-    set->on_name       = note_name;
-    set->ctx           = r;
     if (set->rules)
         blob_keep(set->rules);
-    return set;
+    if (stage > STAGE_PLAN)
+        ask_for_readings(r, set);
+    fold_connect(r, set);
+    r->found       = SPAN_NONE;
+    r->found_count = 0;
+    r->is_in_log   = false;
+    r->read        = (struct range){
+               .filter          = &r->filter[input],
+               .filter_count    = 1,
+               .since           = input == INPUT_MQTT ? (struct wall){set->range.from} : RANGE_NO_SINCE,
+               .until           = input == INPUT_MQTT ? (struct wall){set->range.until} : RANGE_NO_UNTIL,
+               .is_backward     = probes_log && set->is_backward,
+               .is_newest_only  = set->need == NEEDS_NAMES || stage == STAGE_NEWEST,
+               .is_continuation = true,
+               .brief_bytes     = READING_BODY_BYTES_MAX,
+               .series          = set->rules && !probes_log ? set : NULL};
+    return true;
 }
 
 static void
-begin_read(struct influx_run *r, enum influx_stage stage)
+end_read(struct influx_run *r)
 {
-    bool is_probe = stage == STAGE_NEWEST || stage == STAGE_PROBE;
-    r->stage      = stage;
-    free_set(r->set[r->reach]);
-    struct series_set *set = make_set(
-        r, stage == STAGE_NAMES ? SPAN_ALL
-                                : fetch_range(r, (uint32_t)time_min(r->reach, r->read_reach_max)));
-    r->reading = r->set[r->reach] = set;
-    r->found                      = SPAN_NONE;
-    r->found_count                = 0;
-    set->caller_bytes             = count_held_bytes(r);
-    memset(r->has_found, 0, sizeof r->has_found);
-    r->read = (struct range){.filter          = &r->filter,
-                             .filter_count    = 1,
-                             .since           = {set->range.from},
-                             .until           = {set->range.until},
-                             .is_backward     = is_probe && set->is_backward,
-                             .is_newest_only  = stage == STAGE_NAMES || stage == STAGE_NEWEST,
-                             .is_continuation = true,
-                             .brief_bytes     = READING_BODY_BYTES_MAX,
-                             .series          = set->rules && !is_probe ? set : NULL};
+    if (r->set->outcome != SERIES_OK && !r->is_disordered)
+        influx_fail(r,
+                    "max-select-point limit exceeded: more than %d points; shorten the range, "
+                    "choose fewer series, or use a longer GROUP BY time()",
+                    INFLUX_POINTS_MAX);
+    if (r->set->need == NEEDS_NAMES) { /* the next stage judges topics in another way */
+        map_fini(&r->verdicts);
+        map_init(&r->verdicts);
+    }
+    fold_settle(r);
+    fetch_free_set(r);
 }
 
-/* A probe cannot know when it has seen all series, so it needs a statement with only one. */
-static enum influx_stage
-choose_first_stage(const struct influx_run *r)
-{
-    const struct reading_rules *rules        = r->query->request.rules;
-    bool                        is_one_topic = filter_is_literal(r->filter);
-    bool is_one_series = is_one_topic || (!r->is_by_topic && !r->has_topic_sources);
-    bool is_counted = rules && (!is_one_topic || reading_rules_find(rules, r->filter).is_counted);
-    if (is_counted || !is_one_series || (count_needed_rows(r) == 0 && !is_only_last(r)))
-        return STAGE_READ;
-    return r->has_aggregates && is_one_topic ? STAGE_NEWEST : STAGE_PROBE;
-}
+/* ---- stages ---- */
 
-static void
-begin_next_reach(struct influx_run *r, uint32_t reach)
-{
-    while (r->has_aggregates && reach <= INFLUX_REACH_MAX && !r->has_reach[reach])
-        reach++;
-    r->stage = STAGE_WRITE;
-    if (reach > (r->has_aggregates ? INFLUX_REACH_MAX : 0))
-        return;
-    r->reach = reach;
-    begin_read(r, STAGE_READ);
-}
-
-static void
-begin_select(struct influx_run *r)
-{
-    if (!plan_columns(r))
-        return;
-    enum influx_stage first = choose_first_stage(r);
-    if (r->names.is_partial)
-        influx_fail(r, "the topics have more than 200000 fields, which is too many for a wildcard: "
-                       "add a condition on topic");
-    else if (r->field_count == 0)
-        r->stage = STAGE_WRITE;
-    else if (first == STAGE_READ)
-        begin_next_reach(r, 0);
-    else
-        begin_read(r, first);
-}
-
-static void
+static bool
 begin_statement(struct influx_run *r)
 {
-    enum influx_statement_kind kind = r->statement->kind;
     if (!condition_plan(r) || !plan_dimensions(r))
-        return;
-    if (kind == STATEMENT_DATABASES || kind == STATEMENT_POLICIES)
-        r->stage = STAGE_WRITE;
-    else if (kind != STATEMENT_SELECT || plan_has_wildcard(r->statement))
-        begin_read(r, STAGE_NAMES);
-    else
-        begin_select(r);
+        return false;
+    sources_begin(r);
+    return begin_read(r, STAGE_WRITTEN_NAMES, INPUT_WRITTEN);
 }
 
-void
+static bool
+needs_mqtt_names(const struct influx_run *r)
+{
+    return r->statement->kind != STATEMENT_SELECT || plan_has_wildcard(r->statement) ||
+           r->measurements.count > 0 || (r->compares_texts && r->query->request.keeps_texts);
+}
+
+static void
+continue_plan(struct influx_run *r)
+{
+    uint32_t index = 0;
+    for (const struct influx_node *n = r->statement->sources; n; n = n->next)
+        if (n->kind == NODE_SUBQUERY && index++ == r->child_count) {
+            r->query->run = r->child[r->child_count++] = influx_run_new(r->query, n->subquery, r);
+            return;
+        }
+    sources_collect_names(r);
+    condition_resolve(r);
+    sources_narrow(r);
+    r->stage = r->statement->kind == STATEMENT_SELECT ? STAGE_START : STAGE_WRITE;
+    if (r->stage == STAGE_START && plan_columns(r) && r->query->shared->is_partial)
+        influx_fail(r, "the topics have more than 200000 fields, which is too many for this "
+                       "statement: name a measurement, or add a condition on topic");
+    if (r->parent)
+        r->query->run = r->parent;
+}
+
+/* A probe of the log cannot know when it has seen all groups, so it needs a statement with one. */
+static bool
+start_reading(struct influx_run *r)
+{
+    const struct reading_rules *rules = r->query->request.rules;
+    const struct str            mqtt  = r->filter[INPUT_MQTT];
+    r->times_ns = r->parent ? span_common(r->own_ns, find_read_ns(r->parent)) : r->own_ns;
+    if (r->grid.step_ms > 0 && r->times_ns.until == INT64_MAX)
+        r->times_ns.until = influx_ns_of(r->query->request.now.ms + 1) - 1;
+    r->window     = SPAN_ALL;
+    r->read_count = r->reach = 0;
+    r->stage                 = r->field_count > 0 ? STAGE_READ : STAGE_WRITE;
+    if (r->field_count == 0 || r->child_count > 0 || (mqtt.p && r->filter[INPUT_WRITTEN].p))
+        return false;
+    if (!mqtt.p)
+        return rules && is_lone_extreme(r) && !condition_has_fields(r) && !r->call->uses_rows &&
+               begin_read(r, STAGE_PROBE, INPUT_WRITTEN);
+    bool is_one_topic = filter_is_literal(mqtt);
+    bool is_counted   = rules && (!is_one_topic || reading_rules_find(rules, mqtt).is_counted);
+    if (is_counted || (!is_one_topic && !r->is_one_mqtt_group) ||
+        (kept_rows_needed(r) == 0 && !plan_has_only(r, FUNCTION_LAST)))
+        return false;
+    return begin_read(r, r->has_aggregates && is_one_topic ? STAGE_NEWEST : STAGE_PROBE,
+                      INPUT_MQTT);
+}
+
+static void
+end_probe(struct influx_run *r)
+{
+    if (has_probed_enough(r))
+        r->window = r->read.is_backward ? (struct span){r->found.from, FAR_MS}
+                                        : (struct span){-FAR_MS, r->found.until};
+    if (r->input == INPUT_WRITTEN)
+        r->window = SPAN_NONE;
+    for (uint32_t i = 0; r->input == INPUT_WRITTEN && i < r->groups.count; i++) {
+        const struct influx_group *g = r->groups.at[i]->data;
+        if (g->cells && g->cells->count > 0 && g->cells->at->count > 0)
+            r->window = span_hull(
+                r->window,
+                span_around(time_index(cells_result(r->call, g->cells->at).ns, MS_NS), HOUR_MS));
+    }
+    fold_clear(r);
+    r->stage = span_is_empty(r->window) ? STAGE_WRITE : STAGE_READ;
+}
+
+static bool
+continue_reading(struct influx_run *r)
+{
+    if (r->is_disordered) {
+        for (struct influx_call *c = r->call; c < r->call + r->call_count; c++)
+            c->uses_rows |= c->aggregate->function->id == FUNCTION_INTEGRAL;
+        fold_clear(r);
+        r->is_disordered = false;
+        r->read_count    = 0;
+    }
+    while (r->read_count < (INPUT_SUBQUERY + r->child_count) * (INFLUX_REACH_MAX + 1)) {
+        uint32_t input = r->read_count / (INFLUX_REACH_MAX + 1);
+        r->reach       = r->read_count++ % (INFLUX_REACH_MAX + 1);
+        if (!r->has_reach[r->reach])
+            continue;
+        if (input < INPUT_SUBQUERY)
+            return begin_read(r, STAGE_READ, (enum influx_input)input);
+        r->query->run = r->child[input - INPUT_SUBQUERY];
+        influx_charge(r, STEPS_A_READ);
+        return false;
+    }
+    r->stage = STAGE_WRITE;
+    return false;
+}
+
+bool
 fetch_advance(struct influx_run *r)
 {
-    if (r->reading)
-        fail_for_size(r, r->reading->outcome);
-    if (influx_has_failed(r))
-        return;
-    switch (r->stage) {
+    if (r->set)
+        end_read(r);
+    switch (influx_has_failed(r) ? STAGE_WRITE : r->stage) {
     case STAGE_BEGIN:
-        begin_statement(r);
+        return begin_statement(r);
+    case STAGE_WRITTEN_NAMES:
+        sources_choose(r);
+        r->stage = STAGE_PLAN;
+        return needs_mqtt_names(r) && begin_read(r, STAGE_MQTT_NAMES, INPUT_MQTT);
+    case STAGE_MQTT_NAMES:
+        r->stage = STAGE_PLAN;
         break;
-    case STAGE_NAMES:
-        r->stage = STAGE_WRITE;
-        if (r->statement->kind == STATEMENT_SELECT)
-            begin_select(r);
+    case STAGE_PLAN:
+        continue_plan(r);
         break;
+    case STAGE_START:
+        return start_reading(r);
     case STAGE_NEWEST:
-        r->stage = STAGE_WRITE;
-        if (!has_found_enough(r))
-            begin_read(r, STAGE_PROBE);
-        break;
+        if (has_probed_enough(r)) {
+            r->stage = STAGE_WRITE;
+            break;
+        }
+        fold_clear(r);
+        return begin_read(r, STAGE_PROBE, INPUT_MQTT);
     case STAGE_PROBE:
-        if (has_found_enough(r) && r->read.is_backward)
-            r->range.from = r->found.from;
-        else if (has_found_enough(r))
-            r->range.until = r->found.until;
-        begin_next_reach(r, 0);
+        end_probe(r);
         break;
     case STAGE_READ:
-        series_sort(r->reading);
-        begin_next_reach(r, r->reach + 1);
-        break;
+        return continue_reading(r);
     case STAGE_WRITE:
         break;
     }
-}
-
-void
-fetch_fini(struct influx_run *r)
-{
-    for (uint32_t reach = 0; reach <= INFLUX_REACH_MAX; reach++)
-        free_set(r->set[reach]);
-    names_fini(&r->names);
-    names_fini(&r->topics);
+    return false;
 }

@@ -2,10 +2,13 @@
 
 #include "base/blob.h"
 #include "base/mem.h"
+#include "front/influx/pattern.h"
 #include "front/influx/run.h"
 #include "front/render.h"
 
 #include <stdio.h>
+
+enum { STEPS_A_BYTE = 16 };
 
 bool
 influx_fail(struct influx_run *r, const char *format, ...)
@@ -14,9 +17,21 @@ influx_fail(struct influx_run *r, const char *format, ...)
     if (influx_has_failed(r))
         return false;
     va_start(arguments, format);
-    vsnprintf(r->problem, sizeof r->problem, format, arguments);
+    vsnprintf(r->query->shared->problem, INFLUX_PROBLEM_BYTES, format, arguments);
     va_end(arguments);
     return false;
+}
+
+void
+influx_warn(struct influx_run *r, enum influx_warning kind, const char *format, ...)
+{
+    va_list arguments;
+    char   *text = r->query->shared->warning[kind];
+    if (text[0] != '\0')
+        return;
+    va_start(arguments, format);
+    vsnprintf(text, INFLUX_PROBLEM_BYTES, format, arguments);
+    va_end(arguments);
 }
 
 bool
@@ -29,69 +44,150 @@ influx_charge(struct influx_run *r, int64_t steps)
     return !influx_has_failed(r);
 }
 
+void *
+influx_allocate(struct influx_run *r, size_t bytes)
+{
+    influx_charge(r, STEPS_A_BYTE * (int64_t)bytes);
+    return influx_script_new(r->query->script, bytes);
+}
+
+struct str
+influx_keep_text(struct influx_run *r, struct buf *text)
+{
+    uint8_t         *room = influx_allocate(r, text->n);
+    const struct str kept = str_copy(&room, buf_str(text));
+    buf_fini(text);
+    return kept;
+}
+
 /* ---- one statement ---- */
+
+/* As in InfluxDB, a subquery has its parent's order, and gives no rows of nulls. */
+struct influx_run *
+influx_run_new(struct influx_query *q, struct influx_statement *s, struct influx_run *parent)
+{
+    struct influx_run *r = mem_new(sizeof *r);
+    r->query             = q;
+    r->statement         = s;
+    r->parent            = parent;
+    s->is_descending |= parent && parent->statement->is_descending;
+    if (parent && s->fill == FILL_NULL)
+        s->fill = FILL_NONE;
+    return r;
+}
+
+static void
+free_run(struct influx_run *r)
+{
+    struct influx_names *tables[] = {&r->series[INPUT_WRITTEN],
+                                     &r->series[INPUT_MQTT],
+                                     &r->names[INPUT_WRITTEN],
+                                     &r->names[INPUT_MQTT],
+                                     &r->policies,
+                                     &r->measurements,
+                                     &r->fields,
+                                     &r->keys,
+                                     &r->dimensions,
+                                     &r->groups,
+                                     &r->list};
+    for (uint32_t i = 0; i < r->child_count; i++)
+        free_run(r->child[i]);
+    fetch_free_set(r);
+    fold_clear(r);
+    for (size_t i = 0; i < sizeof tables / sizeof(struct influx_names *); i++)
+        names_fini(tables[i]);
+    for (uint32_t i = 0; i < r->call_count; i++)
+        stream_clear(&r->stream[i]);
+    map_fini(&r->verdicts);
+    if (r->statement->zone.p)
+        mem_free(r->zone);
+    mem_free((void *)r->shown);
+    mem_free(r);
+}
 
 static void
 begin_statement(struct influx_query *q)
 {
-    struct influx_run *r = q->run = mem_new(sizeof *r);
-    r->query                      = q;
-    r->statement                  = &q->script->statement[q->index];
+    struct influx_statement *s = &q->script->statement[q->index];
+    q->shared                  = mem_new(sizeof *q->shared);
+    q->top = q->run = influx_run_new(q, s, NULL);
     buf_sayf(&q->out, "%s{\"statement_id\":%u", q->index > 0 ? "," : "", q->index);
-    r->answer_from = q->out.n;
-    if (r->statement->kind == STATEMENT_REFUSED)
-        influx_fail(r, "%s", q->script->problem);
+    q->shared->answer_from = q->out.n;
+    if (s->kind == STATEMENT_REFUSED)
+        influx_fail(q->run, "%s", q->script->problem);
+    if (s->has_duration)
+        influx_warn(q->run, WARNING_POLICY,
+                    "Hearsay does not apply the duration of a retention policy: set its options "
+                    "readings and statistics instead");
 }
 
 static void
-free_run(struct influx_query *q)
+free_statement(struct influx_query *q)
 {
-    struct influx_run *r = q->run;
-    fetch_fini(r);
-    condition_fini(r);
-    for (uint32_t i = 0; i < r->call_count; i++)
-        mem_free(r->stream[i].at);
-    mem_free(r->group);
-    mem_free(r);
-    q->run = NULL;
+    free_run(q->top);
+    for (uint32_t i = 0; i < q->shared->pattern_count; i++)
+        influx_pattern_free(q->shared->pattern[i]);
+    names_fini(&q->shared->texts);
+    mem_free(q->shared);
+    q->top = q->run = NULL;
+}
+
+static void
+write_warnings(struct influx_query *q)
+{
+    int count = 0;
+    for (int i = 0; i < WARNING_COUNT; i++) {
+        if (q->shared->warning[i][0] == '\0')
+            continue;
+        render(&q->out, count++ > 0 ? STR("},") : STR(",\"messages\":["));
+        render(&q->out, STR("{\"level\":\"warning\",\"text\":"));
+        render_text(&q->out, str_of(q->shared->warning[i]));
+    }
+    render(&q->out, count > 0 ? STR("}]") : STR(""));
 }
 
 /* As in InfluxDB, no statement runs after one that has failed. */
 static void
 end_statement(struct influx_query *q)
 {
-    const struct influx_run *r = q->run;
     q->index++;
-    if (influx_has_failed(r)) {
-        q->out.n = r->answer_from;
+    if (influx_has_failed(q->top)) {
+        q->out.n = q->shared->answer_from;
         render(&q->out, STR(",\"error\":"));
-        render_text(&q->out, str_of(r->problem));
+        render_text(&q->out, str_of(q->shared->problem));
         for (; q->index < q->script->count; q->index++)
             buf_sayf(&q->out, "},{\"statement_id\":%u,\"error\":\"not executed\"", q->index);
     } else {
-        render(&q->out, r->has_series ? STR("]") : STR(""));
-        render(&q->out, r->names.is_partial ? STR(",\"partial\":true") : STR(""));
+        render(&q->out, q->top->has_series ? STR("]") : STR(""));
+        write_warnings(q);
+        render(&q->out, q->shared->is_partial ? STR(",\"partial\":true") : STR(""));
     }
     render(&q->out, STR("}"));
-    free_run(q);
+    free_statement(q);
 }
 
 /* Returns true if the statement needs a read. */
 static bool
 continue_statement(struct influx_query *q)
 {
+    bool is_done = q->top->statement->kind == STATEMENT_CREATE;
+    while (!is_done && q->run->stage != STAGE_WRITE && !influx_has_failed(q->run))
+        if (fetch_advance(q->run))
+            return true;
     struct influx_run *r = q->run;
-    if (r->stage != STAGE_WRITE && !influx_has_failed(r))
-        fetch_advance(r);
-    if (r->stage != STAGE_WRITE && !influx_has_failed(r))
-        return true;
-    bool is_written = influx_has_failed(r) ||
-                      (r->statement->kind == STATEMENT_SELECT ? table_write(r) : show_write(r));
+    if (!is_done && !influx_has_failed(r))
+        is_done = r->statement->kind == STATEMENT_SELECT ? table_write(r) : show_write(r);
+    sources_warn_of_tag(r);
     if (q->out.n > INFLUX_ANSWER_BYTES_MAX)
         influx_fail(r,
                     "the answer has more than 64 MiB: shorten the range, or use a longer interval");
-    if (is_written || influx_has_failed(r))
+    if (influx_has_failed(r) || (is_done && !r->parent)) {
         end_statement(q);
+    } else if (is_done) {
+        fold_clear(r);
+        r->stage = STAGE_START;
+        q->run   = r->parent;
+    }
     return false;
 }
 
@@ -117,7 +213,7 @@ void
 influx_query_free(struct influx_query *q)
 {
     if (q->run)
-        free_run(q);
+        free_statement(q);
     if (q->script)
         influx_script_fini(q->script);
     mem_free(q->script);
@@ -159,7 +255,7 @@ influx_query_visit(struct influx_query *q, const struct entry *e)
 bool
 influx_query_wants_topic(struct influx_query *q, struct str topic)
 {
-    return condition_wants_topic(q->run, topic);
+    return sources_want_topic(q->run, topic);
 }
 
 struct buf *

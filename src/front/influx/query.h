@@ -21,7 +21,8 @@ struct influx_request {
     struct str            text, parameters, database;
     int64_t               epoch_ns; /* the unit of the answer's times; 0: RFC 3339 */
     struct wall           now;
-    struct reading_rules *rules; /* NULL: the broker has no statistics */
+    struct reading_rules *rules;       /* NULL: the broker has no statistics */
+    bool                  keeps_texts; /* of MQTT topics, by the option `readings` */
 };
 
 /* Copies the texts, and takes its own reference to the rules. */

@@ -1,40 +1,68 @@
 /* run.h - the state of one statement, which all files of this folder share.
  *
- * query.c runs the statements of a request one after another.  For each statement, condition.c
- * takes WHERE and FROM apart, and plan.c finds the columns of a SELECT.  Then fetch.c reads the
- * data, and keeps topics and fields in the tables of names.c.  Finally, show.c writes the answer to
- * a SHOW, and table.c the answer to a SELECT, whose functions stream.c computes.  Both use answer.c
- * for the JSON.
+ *     written points ─┐                  ┌─ cells ─┐
+ *     MQTT topics ────┼─ series ─ groups ┤         ├─ streams ─ table ─ answer
+ *     a subquery ─────┘                  └─ rows ──┘
  *
- * Each topic belongs to two measurements: to mqtt_consumer, and to one of its own name.  A missing
- * value is NAN.  After influx_fail(), the functions may go on, but their results are not used. */
+ *     query.c       runs the statements of a request one after another
+ *     fetch.c       takes a statement through its stages, and chooses its reads
+ *     sources.c     finds the *series* that FROM stands for, each with a measurement and tags
+ *     condition.c   takes WHERE apart, and evaluates expressions
+ *     plan.c        finds the columns and calls of a SELECT
+ *     fold.c        brings each reading to its *group*, which is a series of the answer
+ *     cells.c       sums up a group's readings for one call and interval, in any order
+ *     kept_rows.c   keeps single readings, for a plain SELECT and for ranks.c, which has median()
+ *     stream.c      computes the results of a call for one group
+ *     table.c       joins the streams; show.c makes lists instead; answer.c writes the JSON
+ *
+ * A subquery is a run of its own, whose table goes into the fold of its parent.  After
+ * influx_fail(), the functions may go on, but their results are not used. */
 #ifndef FRONT_INFLUX_RUN_H
 #define FRONT_INFLUX_RUN_H
 
 #include "front/influx/query.h"
-#include "front/influx/syntax.h"
+#include "front/influx/value.h"
+#include "series/influx_topic.h"
 #include "series/series.h"
 
 #include <math.h>
 
 #define CONSUMER STR("mqtt_consumer")
 #define TOPIC_TAG STR("topic")
-/* InfluxDB's times are nanoseconds in 64 bits. */
+#define DEFAULT_POLICY STR(INFLUX_DEFAULT_POLICY)
+#define SECOND_NS (1000 * MS_NS)
+/* InfluxDB's times are nanoseconds in 64 bits.  These are their milliseconds. */
 #define INFLUX_TIMES ((struct span){-INT64_MAX / MS_NS, INT64_MAX / MS_NS})
-/* As the time of a point, this stands for the start of the range. */
-#define INFLUX_START_MS INT64_MIN
 
+/* The first five hold for a statement together with its subqueries. */
 enum {
-    INFLUX_TOPICS_MAX       = 10000,   /* of one statement, like the next three */
-    INFLUX_SERIES_MAX       = 200000,  /* topics times fields; the names in a list */
-    INFLUX_POINTS_MAX       = 500000,  /* that a statement reads */
-    INFLUX_VALUES_MAX       = 1000000, /* that its functions give, including the filled ones */
-    INFLUX_COLUMNS_MAX      = 512,
-    INFLUX_REACH_MAX        = 4, /* nested functions that each need one more interval */
+    INFLUX_POINTS_MAX       = 500000,  /* single values that are kept without an aggregate */
+    INFLUX_RANKED_MAX       = 2000000, /* the same, for median() and for subqueries */
+    INFLUX_VALUES_MAX       = 1000000, /* the cells; also the results, including the filled ones */
     INFLUX_PATTERNS_MAX     = 100,
+    INFLUX_NAMES_BYTES_MAX  = 128 << 20, /* of all tables of names */
+    INFLUX_GROUPS_MAX       = 10000,
+    INFLUX_SERIES_MAX       = 200000, /* groups times fields; the fields of all topics in a list */
+    INFLUX_COLUMNS_MAX      = 512,
+    INFLUX_REACH_MAX        = 4,         /* nested functions that each need one more interval */
     INFLUX_STEPS_MAX        = 200000000, /* of all patterns and expressions of a request */
     INFLUX_ANSWER_BYTES_MAX = 64 << 20,
 };
+
+static inline int64_t
+influx_ns_of(int64_t ms)
+{
+    return time_max(INFLUX_TIMES.from, time_min(ms, INFLUX_TIMES.until)) * MS_NS;
+}
+
+/* Two times may be further apart than a signed number can say. */
+static inline double
+influx_distance_ns(int64_t a, int64_t b)
+{
+    return (double)((uint64_t)time_max(a, b) - (uint64_t)time_min(a, b));
+}
+
+/* ---- functions ---- */
 
 enum influx_function_id {
     FUNCTION_MEAN,
@@ -44,16 +72,42 @@ enum influx_function_id {
     FUNCTION_COUNT,
     FUNCTION_LAST,
     FUNCTION_SPREAD,
-    FUNCTION_DIFFERENCE, /* this and the next ones are *transformations* of a stream */
+    FUNCTION_FIRST, /* this and the next aggregates need single readings */
+    FUNCTION_INTEGRAL,
+    FUNCTION_MEDIAN, /* this and the next ones need all readings of an interval at once */
+    FUNCTION_PERCENTILE,
+    FUNCTION_STDDEV,
+    FUNCTION_MODE,
+    FUNCTION_COUNT_DISTINCT,
+    FUNCTION_DISTINCT,
+    FUNCTION_TOP,
+    FUNCTION_BOTTOM,
+    FUNCTION_DIFFERENCE, /* this and the next four are *transformations* of a stream */
     FUNCTION_DERIVATIVE,
+    FUNCTION_ELAPSED,
     FUNCTION_MOVING_AVERAGE,
     FUNCTION_CUMULATIVE_SUM,
+    FUNCTION_ABS, /* this and the next ones are arithmetic */
+    FUNCTION_POW,
+    FUNCTION_MATH,
+};
+
+enum influx_trait {
+    TAKES_TEXTS     = 1 << 0,
+    TAKES_UNIT      = 1 << 1, /* as an optional second argument */
+    NEEDS_NUMBER    = 1 << 2, /* as its last argument */
+    GIVES_FLOAT     = 1 << 3, /* without this and the next, it gives the type of its argument */
+    GIVES_INTEGER   = 1 << 4,
+    GIVES_SEVERAL   = 1 << 5, /* values for one interval */
+    IS_SELECTOR     = 1 << 6, /* its result is one of the readings */
+    IS_NON_NEGATIVE = 1 << 7,
 };
 
 struct influx_function {
     const char             *name;
     enum influx_function_id id;
-    bool                    is_non_negative;
+    unsigned                traits;
+    double (*compute)(double); /* of FUNCTION_MATH */
 };
 
 static inline bool
@@ -62,223 +116,416 @@ influx_is_aggregate(const struct influx_node *n)
     return n->kind == NODE_CALL && n->function->id < FUNCTION_DIFFERENCE;
 }
 
-/* Returns true if the transformation also reads the interval before its range. */
 static inline bool
-influx_looks_back(const struct influx_node *call)
+influx_is_math(const struct influx_node *n)
 {
-    return call->function->id != FUNCTION_CUMULATIVE_SUM;
+    return n->kind == NODE_CALL && n->function->id >= FUNCTION_ABS;
 }
 
-/* The values of one message, for a statement without aggregates. */
-struct influx_row {
-    int64_t           ms, ns; /* the latter within that millisecond */
-    uint64_t          serial; /* keeps the order of messages with the same time */
-    const struct str *topic;
-    double            value[];
+/* A call that only arithmetic encloses, such as derivative(max(x)). */
+struct influx_call {
+    const struct influx_node *node;
+    const struct influx_node *aggregate; /* the innermost call, or NULL if that is none */
+    uint32_t                  field;
+    uint32_t                  reach; /* the number of intervals that it needs before the range */
+    bool                      uses_rows; /* instead of cells */
+    unsigned                  types;     /* a bit for each type of value that it takes */
 };
 
+static inline bool
+influx_takes(const struct influx_call *call, struct influx_value value)
+{
+    return (call->types & (1u << value.type)) != 0;
+}
+
+/* ---- data ---- */
+
+/* A pair of texts, such as a topic and a field. */
 struct influx_name {
-    struct str topic, field;
-    struct buf rows;
+    struct str owner, text;
+    unsigned   kinds;     /* of a field: bits of enum kind_bit */
+    uint32_t   key_bytes; /* of a text that joins the key and the value of a tag */
+    void      *data;      /* NULL, or memory that the table frees */
 };
 
 struct influx_names {
     struct map           by_name;
     struct influx_name **at;
     uint32_t             count, cap;
-    size_t               bytes;
-    bool                 is_partial; /* a limit has kept out some names */
 };
 
-struct influx_column {
-    struct str          name;
-    struct influx_node *node;
+enum influx_input { INPUT_WRITTEN, INPUT_MQTT, INPUT_SUBQUERY };
+
+struct influx_series {
+    enum influx_input  input;
+    struct str         name; /* orders readings of the same time */
+    struct str         database, policy, measurement;
+    struct influx_tag *tag; /* sorted by their keys */
+    uint32_t           tag_count;
+    bool               is_chosen; /* FROM stands for this written series */
+    /* An MQTT topic belongs to mqtt_consumer, and to a measurement of its own name. */
+    struct influx_group *group[2];
+    uint32_t             group_count; /* 0 until the fold needs them */
+};
+
+/* The values of one sample, by field. */
+struct influx_row {
+    int64_t               ns;
+    struct influx_series *series;
+    uint32_t              serial;  /* keeps the order of samples with the same time */
+    bool                  is_part; /* it merges with other parts of the same series and time */
+    struct influx_value   value[];
+};
+
+struct influx_reading {
+    int64_t             ns;
+    struct influx_value value;
+};
+
+/* What one aggregate needs of the readings of one interval. */
+struct influx_cell {
+    int64_t  start_ms, bare_until_ms; /* a bare row reaches from this interval to the latter */
+    uint64_t count;
+    struct influx_value sum; /* for integral(), the area between `low` and `high`, in ns */
+    /* The extremes by time for first(), last() and integral(), and otherwise by value. */
+    struct influx_reading low, high;
+};
+
+struct influx_cells {
+    struct influx_cell *at;
+    uint32_t            count, cap, recent; /* the last is the index of the latest change */
+    struct map         *places; /* by their times, once the cells are out of order; else NULL */
+};
+
+struct influx_group {
+    struct influx_series series; /* as the parent of a subquery sees it */
+    enum influx_input    input;  /* of its readings */
+    struct influx_cells *cells;  /* for each call; NULL until the group has a reading */
+    struct buf           rows[INFLUX_REACH_MAX + 1];
 };
 
 struct influx_point {
-    int64_t ms;
-    double  value;
-    int64_t ns; /* within the millisecond */
+    int64_t                  ns;
+    struct influx_value      value;
+    const struct influx_row *row; /* from which a selector has taken the value, or NULL */
 };
 
-static inline int
-influx_compare_times(const struct influx_point *a, const struct influx_point *b)
-{
-    return a->ms != b->ms ? (a->ms > b->ms) - (a->ms < b->ms) : (a->ns > b->ns) - (a->ns < b->ns);
-}
-
-/* The results of one call for one series, in the order of the answer. */
+/* The results of one call for one group, in the order of the answer. */
 struct influx_stream {
     struct influx_point *at;
     size_t               count, cap, next;
 };
 
-/* A series of the answer.  Its topic is empty if it sums up all topics. */
-struct influx_group {
-    struct str measurement, topic;
+struct influx_column {
+    struct str          name;
+    struct influx_node *node;
+    uint32_t            outer_field; /* in the parent, or SERIES_NO_FIELD */
 };
+
+/* What the names and calls of an expression stand for. */
+struct influx_scope {
+    const struct influx_series *series;
+    const struct influx_value  *field, *call;
+};
+
+/* ---- runs ---- */
 
 enum influx_stage {
     STAGE_BEGIN,
-    STAGE_NAMES,  /* reads the topics and fields, for SHOW or a wildcard */
-    STAGE_NEWEST, /* looks for last() among the newest messages */
-    STAGE_PROBE,  /* reads from one end of the log, to find how much of it the statement needs */
-    STAGE_READ,   /* once for each reach */
+    STAGE_WRITTEN_NAMES, /* lists the written series and their fields */
+    STAGE_MQTT_NAMES,    /* does the same for MQTT topics, if the plan depends on them */
+    STAGE_PLAN,          /* of the subqueries, and then of the statement */
+    STAGE_START,         /* a subquery comes back here each time that its parent reads it */
+    STAGE_NEWEST,        /* looks for last() among the newest messages */
+    STAGE_PROBE,         /* finds out which part of the range the statement needs */
+    STAGE_READ,          /* once for each input and reach */
     STAGE_WRITE,
 };
 
 struct influx_run {
-    struct influx_query           *query;
-    const struct influx_statement *statement;
-    enum influx_stage              stage;
-    char                           problem[INFLUX_PROBLEM_BYTES];
-    size_t                         answer_from; /* where its part of the answer begins */
+    struct influx_query     *query;
+    struct influx_statement *statement;
+    struct influx_run       *parent, *child[INFLUX_SUBQUERIES_MAX];
+    uint32_t                 child_count;
+    enum influx_stage        stage;
+
+    /* sources.c */
+    struct influx_names series[INPUT_SUBQUERY],
+        names[INPUT_SUBQUERY];                  /* the latter: their fields */
+    struct influx_names policies;               /* by database */
+    struct influx_names measurements;           /* the written ones, by database */
+    struct influx_names fields, keys;           /* of all sources, without an owner */
+    struct str          filter[INPUT_SUBQUERY]; /* p is NULL if the input is not read */
+    bool                has_consumer, has_topic_sources;
+    bool                has_mqtt_topic; /* a topic has matched FROM */
+    struct map          verdicts;       /* on topics and on patterns */
 
     /* condition.c */
-    struct influx_pattern *pattern[INFLUX_PATTERNS_MAX];
-    uint32_t               pattern_count;
-    struct zone           *zone;
-    struct influx_node    *condition; /* without its times; NULL: always true */
-    struct span            range;
-    uint32_t               from_lead_ns, until_lead_ns; /* as in struct series_set */
-    int64_t    start_ns; /* the lower bound, or 0; a row without an interval has this time */
-    bool       has_consumer, has_topic_sources, has_field_condition;
-    struct str filter; /* the only topic that can match, or "#" */
-    struct map verdicts;
+    struct zone        *zone;      /* may be the parent's */
+    struct influx_node *condition; /* without its times; NULL: always true */
+    struct span         own_ns;    /* its times; both bounds are inclusive */
+    uint32_t            condition_node_count;
+    bool                compares_texts; /* with another name than `topic` */
+    struct str          foreign_tag;    /* a tag other than `topic` that the statement uses */
 
     /* plan.c */
     struct str           field[SERIES_SET_FIELDS_MAX];
-    bool                 is_selected[SERIES_SET_FIELDS_MAX]; /* a column uses the field */
+    enum influx_type     field_type[SERIES_SET_FIELDS_MAX];
+    bool                 is_selected[SERIES_SET_FIELDS_MAX]; /* its value makes a sample count */
     struct influx_column column[INFLUX_COLUMNS_MAX];
-    struct influx_node  *call[INFLUX_COLUMNS_MAX]; /* those that no other call encloses */
+    struct influx_call   call[INFLUX_COLUMNS_MAX];
     uint32_t             field_count, column_count, call_count, node_count;
     struct str           time_name;
-    struct grid          grid; /* step_ms is 0 without GROUP BY time() */
-    bool                 is_by_topic, has_aggregates;
+    struct influx_names  dimensions; /* the sorted keys of GROUP BY */
+    struct grid          grid;       /* step_ms is 0 without GROUP BY time() */
+    bool                 has_own_interval, has_aggregates;
+    bool                 is_one_selector; /* so a row without an interval has the reading's time */
+    bool                 is_one_mqtt_group; /* all MQTT topics go into the same group */
     bool                 has_reach[INFLUX_REACH_MAX + 1];
     /* InfluxDB reads one interval before the range, or as many as the longest moving average has.
      * Calls that reach further back get empty intervals there. */
     int64_t read_reach_max;
 
-    /* fetch.c.  A call's *reach* is the number of intervals that it needs before the range. */
-    struct range        read;
-    struct influx_names names;  /* the result of STAGE_NAMES */
-    struct influx_names topics; /* the topics that have single readings, with their rows */
-    struct series_set  *set[INFLUX_REACH_MAX + 1], *reading;
-    uint32_t            reach, found_count;
-    uint64_t            row_count, serial;
-    struct span         found; /* the times that a probe has seen */
-    bool                has_found[SERIES_SET_FIELDS_MAX];
+    /* fetch.c */
+    struct span        times_ns; /* `own_ns`, within the times that the parent reads */
+    struct span        window;   /* the milliseconds that a probe has left */
+    struct range       read;
+    struct series_set *set;
+    uint32_t           read_count, reach;
+    enum influx_input  input;
+    bool               is_in_log; /* the read is past the statistics */
+
+    /* fold.c */
+    struct influx_names   groups; /* by measurement and the values of their tags */
+    struct influx_series *recent;
+    struct buf            logged; /* rows of points from the log, which may replace each other */
+    uint32_t              used_group_count, serial, found_count;
+    struct span           found;         /* the times that a probe of the log has seen */
+    bool                  is_disordered; /* integral() needs another read, which keeps rows */
 
     /* table.c and show.c */
-    struct influx_group *group;
-    uint32_t             group_count, group_index;
-    struct influx_stream stream[INFLUX_COLUMNS_MAX];
-    double               value[INFLUX_COLUMNS_MAX]; /* of the current row, by field or by call */
-    struct influx_name  *rows; /* of the current series, if the statement has no aggregates */
-    size_t               row_index, value_count, written_rows;
-    bool                 is_in_group, has_series;
+    struct influx_names   list;
+    struct influx_group **shown, *group; /* the latter is being written */
+    uint32_t              shown_count, shown_index, stream_count;
+    struct influx_stream  stream[INFLUX_COLUMNS_MAX];
+    struct influx_value   value[INFLUX_COLUMNS_MAX]; /* of the current row, by field or by call */
+    size_t                row_index, written_rows, value_count;
+    bool                  has_series;
+};
+
+enum influx_warning { WARNING_TAG, WARNING_ROWS, WARNING_POLICY, WARNING_COUNT };
+
+/* What a statement shares with its subqueries. */
+struct influx_shared {
+    char   problem[INFLUX_PROBLEM_BYTES], warning[WARNING_COUNT][INFLUX_PROBLEM_BYTES];
+    size_t answer_from; /* where its part of the answer begins */
+    struct influx_pattern *pattern[INFLUX_PATTERNS_MAX];
+    uint32_t               pattern_count;
+    struct influx_names    texts; /* those of the values that are kept */
+    size_t                 names_bytes, cell_count, kept_count;
+    bool                   is_partial; /* a limit has kept names out of a list */
 };
 
 struct influx_query {
     struct influx_request request;
     struct influx_script *script; /* NULL until the first work */
     bool                  is_valid;
-    uint32_t              index; /* of the current statement */
-    struct influx_run    *run;
+    uint32_t              index;     /* of the current statement */
+    struct influx_run    *top, *run; /* its run, and the one that works, which may be a subquery */
+    struct influx_shared *shared;
     int64_t               steps; /* that are left */
     struct buf            out;
 };
 
 /* ---- query.c ---- */
 
+struct influx_run *influx_run_new(struct influx_query *q, struct influx_statement *s,
+                                  struct influx_run *parent);
 /* Ends the statement with this error, unless it has one.  Returns false. */
 bool influx_fail(struct influx_run *r, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
+/* Adds a message to the answer, unless it has one of this kind. */
+void influx_warn(struct influx_run *r, enum influx_warning kind, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
 /* Takes steps from the request's budget.  Returns false if the statement has failed. */
 bool influx_charge(struct influx_run *r, int64_t steps);
+/* These two return memory that lasts as long as the request.  The second frees the buffer. */
+void      *influx_allocate(struct influx_run *r, size_t bytes);
+struct str influx_keep_text(struct influx_run *r, struct buf *text);
 
 static inline bool
 influx_has_failed(const struct influx_run *r)
 {
-    return r->problem[0] != '\0';
+    return r->query->shared->problem[0] != '\0';
 }
+
+/* ---- names.c ---- */
+
+/* Finds or adds a name.  If the tables become too large, it also fails the statement. */
+struct influx_name *names_add(struct influx_run *r, struct influx_names *names, struct str owner,
+                              struct str text);
+struct influx_name *names_find(const struct influx_names *names, struct str owner, struct str text);
+/* Gives the name zeroed data, and returns them. */
+void *names_attach(struct influx_run *r, struct influx_name *name, size_t bytes);
+void  names_sort(struct influx_names *names);
+void  names_fini(struct influx_names *names);
+/* Returns the value with a text that lasts as long as the statement. */
+struct influx_value names_keep_value(struct influx_run *r, struct influx_value value);
+
+/* ---- sources.c ---- */
+
+/* Sets the filter for STAGE_WRITTEN_NAMES. */
+void sources_begin(struct influx_run *r);
+/* After that stage, chooses among the written series, and sets the filter for MQTT topics. */
+void sources_choose(struct influx_run *r);
+/* Collects the fields and the keys of all sources, whose subqueries must have their plans. */
+void sources_collect_names(struct influx_run *r);
+/* Narrows the reads to the series that the resolved condition allows. */
+void sources_narrow(struct influx_run *r);
+/* These three concern the input that is being read. */
+bool sources_want_topic(struct influx_run *r, struct str topic);
+void sources_note_name(void *run, struct str topic, struct str path, unsigned kinds);
+struct influx_series *sources_find_series(struct influx_run *r, struct str topic);
+/* Finds the measurements under which the statement sees the series, and returns their number. */
+uint32_t sources_find_measurements(struct influx_run *r, const struct influx_series *s,
+                                   struct str names[2]);
+/* Returns the value of a tag, or an empty text. */
+struct str sources_find_tag(const struct influx_series *s, struct str key);
+/* Returns the kinds that the sources are known to have for the field, or 0. */
+unsigned         sources_field_kinds(const struct influx_run *r, struct str field);
+enum influx_type sources_type_of(unsigned kinds);
+/* Notes that the statement uses the name as a tag. */
+void sources_use_tag(struct influx_run *r, struct str key);
+void sources_warn_of_tag(struct influx_run *r);
 
 /* ---- condition.c ---- */
 
-/* Sets this file's members of the run. */
+/* Sets this file's members of the run.  Until condition_resolve(), only `topic` is a tag. */
 bool condition_plan(struct influx_run *r);
+void condition_resolve(struct influx_run *r);
 bool condition_compile(struct influx_run *r, struct influx_node *pattern);
 /* Returns true if the name, compiled pattern or star stands for the text. */
 bool condition_node_matches(struct influx_run *r, const struct influx_node *n, struct str text);
 bool condition_list_matches(struct influx_run *r, const struct influx_node *list, struct str text);
-bool condition_has_measurement(struct influx_run *r, struct str name);
-/* Returns true if some values of the fields would let a message of the topic count. */
-bool condition_wants_topic(struct influx_run *r, struct str topic);
-bool condition_holds(struct influx_run *r, struct str topic, const double *values);
-/* Computes an expression, whose names or calls have their index in `values`. */
-double condition_compute(const struct influx_node *n, const double *values);
+/* Returns the only text that the name, string or pattern stands for; otherwise p is NULL. */
+struct str condition_find_literal(struct influx_run *r, const struct influx_node *n);
+/* Does the same for the values of `topic` that the condition allows. */
+struct str condition_find_topic(struct influx_run *r, const struct influx_node *n);
+/* Returns true if some values of the fields would let a sample of the series count. */
+bool condition_allows(struct influx_run *r, const struct influx_series *s);
+/* Returns true if the sample counts.  The condition must allow its series. */
+bool condition_holds(struct influx_run *r, const struct influx_series *s,
+                     const struct influx_value *values);
+/* Remembers and returns a verdict.  r->verdicts then has `r` for yes, and another address for no.
+ */
+bool                condition_keep_verdict(struct influx_run *r, uint64_t key, bool is_yes);
+struct influx_value condition_compute(const struct influx_node  *n,
+                                      const struct influx_scope *scope);
 /* Computes a time or a duration.  Returns false if the statement has failed. */
 bool condition_compute_ns(struct influx_run *r, const struct influx_node *n, int64_t *ns);
-void condition_fini(struct influx_run *r);
 
-/* ---- names.c ---- */
-
-/* Finds or adds a name.  Returns NULL if the table is full. */
-struct influx_name *names_add(struct influx_names *names, struct str topic, struct str field);
-struct influx_name *names_find(const struct influx_names *names, struct str topic,
-                               struct str field);
-void                names_sort(struct influx_names *names);
-void                names_fini(struct influx_names *names);
-/* Sorts the texts, removes repeated ones, and returns the new count. */
-uint32_t names_sort_texts(struct str *texts, uint32_t count);
-/* Sets r->group from sorted, distinct topics, in the order of measurements and topics.  An empty
- * topic stands for the sum of all topics, which is then the only series of mqtt_consumer. */
-void names_make_groups(struct influx_run *r, const struct str *topics, uint32_t count);
-
-/* ---- show.c ---- */
-
-/* Writes a part of the answer.  Returns true once all of it is written. */
-bool show_write(struct influx_run *r);
+static inline bool
+condition_has_fields(const struct influx_run *r)
+{
+    return r->condition && r->condition->has_fields;
+}
 
 /* ---- plan.c ---- */
 
-/* Returns the index of the field, which it adds if necessary. */
-uint32_t plan_add_field(struct influx_run *r, struct str name);
+/* Makes the name a tag, or gives it the index of its field. */
+void plan_name(struct influx_run *r, struct influx_node *name);
+/* Sets call->function, and checks the arguments. */
+bool plan_function(struct influx_run *r, struct influx_node *call);
 /* Returns true if the columns depend on the fields that exist. */
 bool plan_has_wildcard(const struct influx_statement *s);
-bool plan_dimensions(struct influx_run *r);
-bool plan_columns(struct influx_run *r);
+/* Plans the part of GROUP BY that needs no names, and that subqueries inherit. */
+bool             plan_dimensions(struct influx_run *r);
+bool             plan_columns(struct influx_run *r);
+enum influx_type plan_type_of(const struct influx_run *r, const struct influx_node *n);
+/* Returns what fill(NUMBER) gives for a column of this type. */
+struct influx_value plan_fill_value(const struct influx_run *r, enum influx_type type);
+/* Returns true if the statement has no interval, and only calls of this function. */
+bool plan_has_only(const struct influx_run *r, enum influx_function_id id);
 
 /* ---- fetch.c ---- */
 
-/* Moves on to the next stage that the statement needs, and sets r->read if that stage reads. */
-void fetch_advance(struct influx_run *r);
+/* Moves on to the next stage, or passes the work to another run.  Returns true if r->read is due.
+ */
+bool fetch_advance(struct influx_run *r);
 bool fetch_visit(struct influx_run *r, const struct entry *e);
-/* Returns the times that calls with this reach cover. */
-struct span fetch_range(const struct influx_run *r, uint32_t reach);
-/* Sorts the rows into the order of the answer, and returns their number. */
-size_t fetch_sort_rows(const struct influx_run *r, struct influx_name *topic);
-/* Returns NULL after the last row. */
-const struct influx_row *fetch_row(const struct influx_run *r, const struct influx_name *topic,
-                                   size_t index);
-void                     fetch_fini(struct influx_run *r);
+/* Returns the nanoseconds that calls with this reach cover; both bounds are inclusive. */
+struct span fetch_times_ns(const struct influx_run *r, int64_t reach);
+void        fetch_free_set(struct influx_run *r);
+
+/* ---- fold.c ---- */
+
+/* Sets the callbacks of a set. */
+void fold_connect(struct influx_run *r, struct series_set *set);
+/* Adds a sample of a series that the condition allows.  It has a value for each field. */
+void fold_add(struct influx_run *r, struct influx_series *s, int64_t ns,
+              const struct influx_value *values);
+/* Call it after each read. */
+void fold_settle(struct influx_run *r);
+/* Returns true if a read from one end of the range has found all that the topic's groups need. */
+bool fold_has_enough(void *run, struct str topic);
+/* Empties all groups. */
+void fold_clear(struct influx_run *r);
+
+/* ---- cells.c ---- */
+
+/* Returns the start of the interval that contains the time, or 0 without GROUP BY time(). */
+int64_t cells_start_ms(struct influx_run *r, int64_t ns);
+/* Finds or adds the cell for the time.  The pointer is valid until the next call. */
+struct influx_cell *cells_find(struct influx_run *r, struct influx_cells *cells, int64_t ns);
+/* Adds a reading.  Returns true if a selector has picked it. */
+bool cells_add(struct influx_run *r, const struct influx_call *call, const struct influx_series *s,
+               struct influx_cell *cell, struct influx_reading reading);
+void cells_add_sum(struct influx_run *r, const struct influx_call *call,
+                   const struct influx_series *s, struct influx_cell *cell,
+                   const struct series_sum *sum);
+/* The cell must have readings.  Only a selector's result has a time. */
+struct influx_reading cells_result(const struct influx_call *call, const struct influx_cell *cell);
+void                  cells_sort(struct influx_cells *cells);
+void                  cells_clear(struct influx_run *r, struct influx_cells *cells);
+
+/* ---- kept_rows.c ---- */
+
+size_t             kept_rows_count(const struct influx_run *r, const struct buf *rows);
+struct influx_row *kept_rows_at(const struct influx_run *r, const struct buf *rows, size_t index);
+void kept_rows_append(struct influx_run *r, struct buf *rows, const struct influx_row *head,
+                      const struct influx_value *values);
+/* Sorts the rows by time, merges their parts, and returns their number. */
+size_t kept_rows_sort(struct influx_run *r, struct buf *rows);
+/* Returns how many rows of a group can be in the answer or before it, or 0 for any number. */
+size_t kept_rows_needed(const struct influx_run *r);
+/* Drops the rows beyond those, once there are many. */
+void kept_rows_trim(struct influx_run *r, struct buf *rows);
+void kept_rows_clear(struct influx_run *r, struct buf *rows);
+
+/* ---- ranks.c ---- */
+
+/* Appends the results of an aggregate that uses rows, which must be sorted. */
+void ranks_compute(struct influx_run *r, const struct influx_call *call, const struct buf *rows,
+                   struct influx_stream *s);
 
 /* ---- stream.c ---- */
 
-/* Replaces the stream by the results of the call for the topic.  r->rows must be sorted. */
-void stream_compute(struct influx_run *r, const struct influx_node *call, struct str topic,
-                    struct influx_stream *s);
+/* Returns false if the statement has failed. */
+bool stream_append(struct influx_run *r, struct influx_stream *s, struct influx_point point);
+/* Fills the empty stream of a call with its results for r->group, whose rows must be sorted. */
+void stream_compute(struct influx_run *r, uint32_t call_index);
+void stream_clear(struct influx_stream *s);
 
-/* ---- table.c ---- */
+/* ---- table.c and show.c ---- */
 
-/* Writes a part of the answer.  Returns true once all of it is written. */
+/* Each writes a part of the answer, and returns true once all of it is written. */
 bool table_write(struct influx_run *r);
+bool show_write(struct influx_run *r);
 
 /* ---- answer.c ---- */
 
-void answer_number(struct buf *out, double value);
-void answer_time(const struct influx_run *r, int64_t ms, int64_t extra_ns);
+void answer_value(struct buf *out, struct influx_value value);
+void answer_time(const struct influx_run *r, int64_t ns);
 /* Opens a series, and writes its name unless that is empty. */
 void answer_begin_series(struct influx_run *r, struct str name);
 /* Opens the next row of the series.  For the first row, it also opens the list of rows. */

@@ -1,143 +1,164 @@
-/* show.c - answers SHOW from the table of names.  Each row goes through add_row(), which applies
- * LIMIT and OFFSET, and opens its series.  A series without rows would crash some of Grafana's
- * parsers. */
+/* show.c - answers SHOW.  It first collects the items of all series in r->list, by measurement,
+ * which sorts them and removes repetitions.  A series of the answer opens with its first row, since
+ * one without rows would crash some of Grafana's parsers. */
 #include "front/influx/run.h"
 
-#include "base/mem.h"
 #include "front/render.h"
 
-enum { GROUPS_A_CALL = 4096 };
+enum { ITEMS_A_CALL = 4096 };
 
-/* Writes a row with a text between two pieces of JSON. */
-static void
-add_row(struct influx_run *r, struct str series, const char *columns, struct str before,
-        struct str text, struct str after)
-{
-    const struct influx_statement *s   = r->statement;
-    struct buf                    *out = &r->query->out;
-    if (r->row_index++ < s->offset || (s->limit > 0 && r->written_rows == s->limit))
-        return;
-    if (r->written_rows == 0) {
-        answer_begin_series(r, series);
-        buf_sayf(out, "\"columns\":[%s]", columns);
-    }
-    answer_begin_row(r);
-    render(out, before);
-    render_text(out, text);
-    render(out, after);
-}
+static const struct {
+    const char *name; /* of the only series; NULL if each measurement has its own */
+    const char *columns;
+} forms[] = {
+    [STATEMENT_DATABASES] = {"databases", "\"name\""},
+    [STATEMENT_POLICIES] =
+        {"", "\"name\",\"duration\",\"shardGroupDuration\",\"replicaN\",\"default\""},
+    [STATEMENT_MEASUREMENTS] = {"measurements", "\"name\""},
+    [STATEMENT_FIELD_KEYS]   = {NULL, "\"fieldKey\",\"fieldType\""},
+    [STATEMENT_TAG_KEYS]     = {NULL, "\"tagKey\""},
+    [STATEMENT_TAG_VALUES]   = {NULL, "\"key\",\"value\""},
+    [STATEMENT_SERIES]       = {"", "\"key\""},
+};
 
-/* Any name of a database works, but the shell's `use` only takes one that is listed. */
-static void
-add_databases(struct influx_run *r)
-{
-    struct str names[] = {STR("hearsay"), STR("telegraf"), r->query->request.database};
-    uint32_t   count   = names_sort_texts(names, names[2].n > 0 ? 3 : 2);
-    for (uint32_t i = 0; i < count; i++)
-        add_row(r, STR("databases"), "\"name\"", STR(""), names[i], STR(""));
-}
-
-static void
-add_field(struct influx_run *r, struct str measurement, struct str field)
-{
-    add_row(r, measurement, "\"fieldKey\",\"fieldType\"", STR(""), field, STR(",\"float\""));
-}
-
-static void
-add_fields(struct influx_run *r, const struct influx_group *g)
-{
-    const struct influx_names *names = &r->names;
-    uint32_t                   low = 0, high = names->count;
-    if (str_eq(g->measurement, CONSUMER)) {
-        struct str *fields = mem_new((names->count + 1) * sizeof *fields);
-        for (uint32_t i = 0; i < names->count; i++)
-            fields[i] = names->at[i]->field;
-        for (uint32_t i = 0, count = names_sort_texts(fields, names->count); i < count; i++)
-            add_field(r, CONSUMER, fields[i]);
-        mem_free(fields);
-        return;
-    }
-    while (low < high)
-        if (str_compare(names->at[(low + high) / 2]->topic, g->topic) < 0)
-            low = (low + high) / 2 + 1;
-        else
-            high = (low + high) / 2;
-    for (; low < names->count && str_eq(names->at[low]->topic, g->topic); low++)
-        add_field(r, g->measurement, names->at[low]->field);
-}
+/* ---- collecting ---- */
 
 /* Appends a name as the line protocol has it. */
 static void
 append_escaped(struct buf *key, struct str name, const char *special)
 {
     for (size_t i = 0; i < name.n; i++) {
-        render(key, strchr(special, name.p[i]) ? STR("\\") : STR(""));
+        render(key, name.p[i] != 0 && strchr(special, name.p[i]) ? STR("\\") : STR(""));
         render(key, str_cut(name, i, i + 1));
     }
 }
 
 static void
-add_series_key(struct influx_run *r, const struct influx_group *g)
+add_series_key(struct influx_run *r, const struct influx_series *s, struct str measurement)
 {
     struct buf key = {0};
-    append_escaped(&key, g->measurement, ", ");
-    render(&key, STR(",topic="));
-    append_escaped(&key, g->topic, ", =");
-    add_row(r, STR(""), "\"key\"", STR(""), buf_str(&key), STR(""));
+    append_escaped(&key, measurement, ", ");
+    for (uint32_t i = 0; i < s->tag_count; i++) {
+        render(&key, STR(","));
+        append_escaped(&key, s->tag[i].key, ", =");
+        render(&key, STR("="));
+        append_escaped(&key, s->tag[i].value, ", =");
+    }
+    names_add(r, &r->list, measurement, buf_str(&key));
     buf_fini(&key);
 }
 
 static void
-add_group(struct influx_run *r, const struct influx_group *g)
+add_tags(struct influx_run *r, const struct influx_series *s, struct str measurement)
 {
-    enum influx_statement_kind kind   = r->statement->kind;
-    bool                       is_new = g == r->group || !str_eq(g->measurement, g[-1].measurement);
-    if (is_new && kind != STATEMENT_MEASUREMENTS && kind != STATEMENT_SERIES) {
-        answer_end_series(r);
-        r->row_index = 0;
+    const struct influx_statement *statement = r->statement;
+    struct buf                     item      = {0};
+    for (const struct influx_tag *tag = s->tag; tag < s->tag + s->tag_count; tag++) {
+        if (statement->keys &&
+            condition_list_matches(r, statement->keys, tag->key) == statement->has_other_keys)
+            continue;
+        buf_reset(&item);
+        render(&item, tag->key);
+        if (statement->kind == STATEMENT_TAG_VALUES) {
+            render(&item, STR("\0"));
+            render(&item, tag->value);
+        }
+        names_add(r, &r->list, measurement, buf_str(&item))->key_bytes = (uint32_t)tag->key.n;
     }
-    if (kind == STATEMENT_SERIES)
-        add_series_key(r, g);
-    else if (kind == STATEMENT_TAG_VALUES)
-        add_row(r, g->measurement, "\"key\",\"value\"", STR("\"topic\","), g->topic, STR(""));
-    else if (is_new && kind == STATEMENT_MEASUREMENTS)
-        add_row(r, STR("measurements"), "\"name\"", STR(""), g->measurement, STR(""));
-    else if (is_new && kind == STATEMENT_TAG_KEYS)
-        add_row(r, g->measurement, "\"tagKey\"", STR(""), TOPIC_TAG, STR(""));
-    else if (is_new)
-        add_fields(r, g);
+    buf_fini(&item);
 }
 
 static void
-make_groups(struct influx_run *r)
+add_items(struct influx_run *r, enum influx_input input, const struct influx_name *field)
 {
-    const struct influx_statement *s      = r->statement;
-    struct str                    *topics = mem_new((r->names.count + 1) * sizeof *topics);
-    uint32_t                       count  = 0;
-    names_sort(&r->names);
-    for (uint32_t i = 0; i < r->names.count; i++)
-        if (count == 0 || !str_eq(topics[count - 1], r->names.at[i]->topic))
-            topics[count++] = r->names.at[i]->topic;
-    if (s->keys && condition_list_matches(r, s->keys, TOPIC_TAG) == s->has_other_keys)
-        count = 0;
-    names_make_groups(r, topics, count);
-    mem_free(topics);
+    const struct influx_series *s    = names_find(&r->series[input], field->owner, STR(""))->data;
+    enum influx_statement_kind  kind = r->statement->kind;
+    struct str                  measurements[2];
+    if (input == INPUT_WRITTEN ? !s->is_chosen : !condition_allows(r, s))
+        return;
+    for (uint32_t i = 0, count = sources_find_measurements(r, s, measurements); i < count; i++)
+        if (kind == STATEMENT_DATABASES || kind == STATEMENT_POLICIES)
+            names_add(r, &r->list, STR(""), kind == STATEMENT_POLICIES ? s->policy : s->database);
+        else if (kind == STATEMENT_MEASUREMENTS)
+            names_add(r, &r->list, STR(""), measurements[i]);
+        else if (kind == STATEMENT_FIELD_KEYS)
+            names_add(r, &r->list, measurements[i], field->text)->kinds |= field->kinds;
+        else if (kind == STATEMENT_SERIES)
+            add_series_key(r, s, measurements[i]);
+        else
+            add_tags(r, s, measurements[i]);
 }
 
+/* Any name of a database works, but the shell's `use` only takes one that is listed. */
+static void
+add_defaults(struct influx_run *r)
+{
+    const struct str databases[] = {STR("hearsay"), STR("telegraf"), r->query->request.database};
+    for (int i = 0; i < 3 && r->statement->kind == STATEMENT_DATABASES; i++)
+        if (databases[i].n > 0)
+            names_add(r, &r->list, STR(""), databases[i]);
+    if (r->statement->kind == STATEMENT_POLICIES && r->list.count != 1)
+        names_add(r, &r->list, STR(""), DEFAULT_POLICY);
+}
+
+/* ---- writing ---- */
+
+static void
+write_item(struct influx_run *r, const struct influx_name *item)
+{
+    static const char *const       types[] = {[TYPE_TEXT]    = "string",
+                                              [TYPE_BOOLEAN] = "boolean",
+                                              [TYPE_INTEGER] = "integer",
+                                              [TYPE_FLOAT]   = "float"};
+    const struct influx_statement *s       = r->statement;
+    struct buf                    *out     = &r->query->out;
+    struct str                     text    = item->text;
+    if (r->row_index++ < s->offset || (s->limit > 0 && r->written_rows == s->limit))
+        return;
+    if (r->written_rows == 0) {
+        answer_begin_series(r, forms[s->kind].name ? str_of(forms[s->kind].name) : item->owner);
+        buf_sayf(out, "\"columns\":[%s]", forms[s->kind].columns);
+    }
+    answer_begin_row(r);
+    if (s->kind == STATEMENT_TAG_VALUES) {
+        render_text(out, str_cut(text, 0, item->key_bytes));
+        render(out, STR(","));
+        text = str_cut(text, item->key_bytes + 1, text.n);
+    }
+    render_text(out, text);
+    if (s->kind == STATEMENT_FIELD_KEYS)
+        buf_sayf(out, ",\"%s\"", types[sources_type_of(item->kinds)]);
+    else if (s->kind == STATEMENT_POLICIES)
+        buf_sayf(out, ",\"0s\",\"168h0m0s\",1,%s",
+                 r->list.count == 1 || str_eq(text, DEFAULT_POLICY) ? "true" : "false");
+}
+
+/* r->shown_index runs through the names of both inputs, one step for sorting, and then the list. */
 bool
 show_write(struct influx_run *r)
 {
-    if (r->statement->kind == STATEMENT_DATABASES)
-        add_databases(r);
-    else if (r->statement->kind == STATEMENT_POLICIES)
-        add_row(r, STR(""), "\"name\",\"duration\",\"shardGroupDuration\",\"replicaN\",\"default\"",
-                STR(""), STR("autogen"), STR(",\"0s\",\"168h0m0s\",1,true"));
-    else if (!r->group)
-        make_groups(r);
-    for (uint32_t i = 0; r->group_index < r->group_count; i++) {
-        if (i == GROUPS_A_CALL)
+    uint32_t written_count = r->names[INPUT_WRITTEN].count,
+             name_count    = written_count + r->names[INPUT_MQTT].count;
+    for (int work = 0; r->shown_index <= name_count + r->list.count; work++, r->shown_index++) {
+        uint32_t i = r->shown_index;
+        if (work == ITEMS_A_CALL || influx_has_failed(r))
             return false;
-        add_group(r, &r->group[r->group_index++]);
+        if (i < written_count) {
+            add_items(r, INPUT_WRITTEN, r->names[INPUT_WRITTEN].at[i]);
+        } else if (i < name_count) {
+            add_items(r, INPUT_MQTT, r->names[INPUT_MQTT].at[i - written_count]);
+        } else if (i == name_count) {
+            add_defaults(r);
+            names_sort(&r->list);
+        } else {
+            struct influx_name **item = &r->list.at[i - name_count - 1];
+            if (!forms[r->statement->kind].name && item > r->list.at &&
+                !str_eq(item[-1]->owner, item[0]->owner)) {
+                answer_end_series(r);
+                r->row_index = 0;
+            }
+            write_item(r, *item);
+        }
     }
     answer_end_series(r);
     return true;

@@ -1,4 +1,4 @@
-/* stream.c - computes the results of a call for one series.
+/* stream.c - computes the results of a call for one group.
  *
  * As in InfluxDB, fill() applies to the aggregate, before any transformation, and both work in the
  * order of the answer.  A transformation skips the intervals that are left without a value. */
@@ -6,137 +6,213 @@
 
 #include "base/mem.h"
 
-#define SECOND_NS (1000 * MS_NS)
+enum { STEPS_A_ROW = 10 };
 
-static bool
-append_point(struct influx_run *r, struct influx_stream *s, int64_t ms, int64_t ns, double value)
+/* A subquery may give more, since the answer shows only what becomes of its values. */
+bool
+stream_append(struct influx_run *r, struct influx_stream *s, struct influx_point point)
 {
-    if (++r->value_count > INFLUX_VALUES_MAX)
+    size_t count_max = r->parent ? INFLUX_RANKED_MAX : INFLUX_VALUES_MAX;
+    if (++r->value_count > count_max)
         return influx_fail(r,
-                           "max-select-buckets limit exceeded: more than %d values; shorten the "
+                           "max-select-buckets limit exceeded: more than %zu values; shorten the "
                            "range, or use a longer GROUP BY time() or fill(none)",
-                           INFLUX_VALUES_MAX);
+                           count_max);
     if (s->count == s->cap) {
         s->cap = 2 * s->cap + 16;
         s->at  = mem_resize(s->at, s->cap * sizeof *s->at);
     }
-    s->at[s->count++] = (struct influx_point){ms, value, ns};
+    s->at[s->count++] = point;
     return true;
 }
 
-/* ---- aggregates ---- */
-
-static double
-pick_value(enum influx_function_id id, const struct summary *v)
+void
+stream_clear(struct influx_stream *s)
 {
-    const double values[] = {[FUNCTION_MEAN]   = summary_mean(v),
-                             [FUNCTION_MIN]    = v->min,
-                             [FUNCTION_MAX]    = v->max,
-                             [FUNCTION_SUM]    = v->sum,
-                             [FUNCTION_COUNT]  = (double)v->count,
-                             [FUNCTION_LAST]   = v->last,
-                             [FUNCTION_SPREAD] = v->max - v->min};
-    return values[id];
+    mem_free(s->at);
+    *s = (struct influx_stream){0};
 }
 
 static void
-reverse(struct influx_stream *s)
+put_in_order(const struct influx_run *r, struct influx_stream *s)
 {
-    for (size_t i = 0; i < s->count / 2; i++) {
+    for (size_t i = 0; r->statement->is_descending && i < s->count / 2; i++) {
         const struct influx_point first = s->at[i];
         s->at[i]                        = s->at[s->count - 1 - i];
         s->at[s->count - 1 - i]         = first;
     }
 }
 
-static double
-interpolate(const struct influx_run *r, const struct influx_point *before,
-            const struct influx_point *after, int64_t ms)
+static int64_t
+find_unit_ns(const struct influx_node *call, int64_t default_ns)
 {
-    int64_t first = before->ms / r->grid.step_ms, last = after->ms / r->grid.step_ms,
-            now = ms / r->grid.step_ms;
-    return (after->value - before->value) / (double)(last - first) * (double)(now - first) +
-           before->value;
+    return call->left->next ? call->left->next->integer : default_ns;
 }
 
-/* Counts stay whole numbers, and are 0 instead of null. */
+/* Returns the time of a row without an interval. */
+static int64_t
+find_start_ns(const struct influx_run *r)
+{
+    return r->times_ns.from == -INT64_MAX ? 0 : r->times_ns.from;
+}
+
+/* ---- fill() ---- */
+
+/* Adds the intervals without a result.  Without a lower bound, they begin with the first result.
+ * Even with fill(none), a subquery tells its parent which ones lie inside bare rows. */
 static void
-fill_gaps(const struct influx_run *r, struct influx_stream *s, bool is_count)
+add_empty_intervals(struct influx_run *r, const struct influx_call *call,
+                    const struct influx_cells *cells, struct influx_stream *s)
+{
+    struct influx_stream results = *s;
+    const struct span    ns      = fetch_times_ns(r, call->reach);
+    bool                 is_none = r->statement->fill == FILL_NONE;
+    int64_t              ms =
+        time_index(ns.from == -INT64_MAX ? s->at->ns : time_min(s->at->ns, ns.from), MS_NS);
+    int64_t bare_until_ms = -FAR_MS;
+    r->value_count -= s->count;
+    *s = (struct influx_stream){0};
+    for (uint32_t cell = 0; ms <= time_index(ns.until, MS_NS) && !influx_has_failed(r);) {
+        const struct span step = grid_step_at(&r->grid, ms);
+        for (; cell < cells->count && cells->at[cell].start_ms <= step.from; cell++)
+            bare_until_ms = time_max(bare_until_ms, cells->at[cell].bare_until_ms);
+        struct influx_point point    = {influx_ns_of(step.from),
+                                        .value.type =
+                                         step.from < bare_until_ms ? TYPE_UNKNOWN : TYPE_NONE};
+        bool                has_more = results.next < results.count;
+        ms                           = step.until;
+        if (has_more && results.at[results.next].ns <= point.ns)
+            stream_append(r, s, results.at[results.next++]);
+        else if (!is_none || point.value.type == TYPE_UNKNOWN)
+            stream_append(r, s, point);
+        else
+            ms = has_more ? time_max(ms, results.at[results.next].ns / MS_NS) : FAR_MS;
+    }
+    stream_clear(&results);
+}
+
+static struct influx_value
+interpolate(const struct influx_run *r, const struct influx_point *before,
+            const struct influx_point *after, int64_t ns)
+{
+    int64_t step_ns = r->grid.step_ms * MS_NS;
+    int64_t first = before->ns / step_ns, last = after->ns / step_ns, now = ns / step_ns;
+    if (before->value.type < TYPE_INTEGER || after->value.type < TYPE_INTEGER)
+        return VALUE_NONE;
+    double from = value_number(before->value), to = value_number(after->value);
+    return value_cast((to - from) / (double)(last - first) * (double)(now - first) + from,
+                      before->value.type);
+}
+
+/* Counts are 0 instead of null. */
+static void
+fill_gaps(const struct influx_run *r, const struct influx_node *aggregate, struct influx_stream *s)
 {
     const struct influx_point *before = NULL, *after = s->at, *end = s->at + s->count;
-    enum influx_fill           fill = r->statement->fill;
+    enum influx_fill           fill   = r->statement->fill;
+    const struct influx_value  number = plan_fill_value(r, plan_type_of(r, aggregate));
     for (struct influx_point *p = s->at; p < end; p++) {
-        if (!isnan(p->value)) {
-            before = p;
+        if (p->value.type != TYPE_NONE) {
+            before = p->value.type == TYPE_UNKNOWN ? before : p;
             continue;
         }
-        while (after < end && (after <= p || isnan(after->value)))
+        while (after < end && (after <= p || after->value.type == TYPE_NONE))
             after++;
-        if (fill == FILL_NUMBER || (fill == FILL_NULL && is_count))
-            p->value = r->statement->fill_value;
+        if (fill == FILL_NUMBER ||
+            (fill == FILL_NULL && (aggregate->function->traits & GIVES_INTEGER)))
+            p->value = number;
         else if (fill == FILL_PREVIOUS && before)
             p->value = before->value;
         else if (fill == FILL_LINEAR && before && after < end)
-            p->value = interpolate(r, before, after, p->ms);
-        p->value = is_count ? trunc(p->value) : p->value;
+            p->value = interpolate(r, before, after, p->ns);
     }
 }
 
-/* Without a lower bound, the intervals begin with the series' first reading. */
+/* ---- aggregates ---- */
+
+/* The line between two readings is cut at the end of the earlier one's interval.  As in InfluxDB,
+ * the rest counts for the later one's, and the intervals between them get no row. */
 static void
-compute_intervals(struct influx_run *r, enum influx_function_id id,
-                  const struct series_points *points, struct span range, struct influx_stream *s)
+compute_integrals(struct influx_run *r, const struct influx_call *call, struct influx_cells *cells,
+                  struct influx_stream *s)
 {
-    const struct series_point *p = points->at, *end = points->at + points->count;
-    if (r->statement->fill == FILL_NONE) {
-        while (p < end && append_point(r, s, p->start_ms, 0, pick_value(id, &p->values)))
-            p++;
-    } else {
-        int64_t ms = r->range.from == INFLUX_TIMES.from ? p->start_ms
-                                                        : range.from - (r->start_ns % MS_NS != 0);
-        while (ms < range.until) {
-            const struct span step   = grid_step_at(&r->grid, ms);
-            struct summary    values = {0};
-            for (; p < end && p->start_ms <= step.from; p++)
-                summary_merge(&values, &p->values);
-            if (!append_point(r, s, step.from, 0, values.count > 0 ? pick_value(id, &values) : NAN))
-                return;
-            ms = step.until;
+    const struct buf         *rows    = &r->group->rows[call->reach];
+    const struct influx_cell *before  = NULL;
+    double                    unit_ns = (double)find_unit_ns(call->aggregate, SECOND_NS);
+    for (size_t i = 0; call->uses_rows && i < kept_rows_count(r, rows); i++) {
+        const struct influx_row *row = kept_rows_at(r, rows, i);
+        if (influx_takes(call, row->value[call->field]))
+            cells_add(r, call, row->series, cells_find(r, cells, row->ns),
+                      (struct influx_reading){row->ns, row->value[call->field]});
+    }
+    cells_sort(cells);
+    for (uint32_t i = 0; i < cells->count; i++) {
+        const struct influx_cell *cell = &cells->at[i];
+        double                    area = value_number(cell->sum);
+        if (cell->count == 0)
+            continue;
+        if (before) {
+            int64_t cut_ns = influx_ns_of(
+                time_min(cell->start_ms, time_max(before->bare_until_ms,
+                                                  grid_step_at(&r->grid, before->start_ms).until)));
+            double from = value_number(before->high.value), to = value_number(cell->low.value);
+            double head_ns = influx_distance_ns(before->high.ns, cut_ns),
+                   tail_ns = influx_distance_ns(cut_ns, cell->low.ns);
+            double at_cut  = from + (to - from) * head_ns / (head_ns + tail_ns);
+            s->at[s->count - 1].value.number += (from + at_cut) / 2 * head_ns / unit_ns;
+            area += (at_cut + to) / 2 * tail_ns;
         }
+        int64_t ns = r->grid.step_ms == 0 && cell->low.value.type == TYPE_INTEGER
+                         ? find_start_ns(r)
+                         : influx_ns_of(cell->start_ms);
+        if (!stream_append(r, s, (struct influx_point){ns, VALUE_FLOAT(area / unit_ns), NULL}))
+            return;
+        before = cell;
     }
-    if (r->statement->is_descending)
-        reverse(s);
-    fill_gaps(r, s, id == FUNCTION_COUNT);
+    s->count -= before && before->high.ns == s->at[s->count - 1].ns;
+    put_in_order(r, s);
 }
 
-/* Returns true if all calls are last() of the same field.  Only then does the row have the time of
- * that reading. */
+/* For MQTT topics, min() and max() keep the start of the range, which needs no single readings. */
 static bool
-is_one_last(const struct influx_run *r)
+keeps_times(const struct influx_run *r, const struct influx_call *call)
 {
-    uint32_t i = 0;
-    while (i < r->call_count && r->call[i]->function->id == FUNCTION_LAST &&
-           r->call[i]->left->index == r->call[0]->left->index)
-        i++;
-    return i == r->call_count;
+    enum influx_function_id id = call->aggregate->function->id;
+    if ((id == FUNCTION_MIN || id == FUNCTION_MAX) && r->group->input == INPUT_MQTT &&
+        !call->uses_rows)
+        return false;
+    return id == FUNCTION_TOP || id == FUNCTION_BOTTOM ||
+           (r->is_one_selector && r->grid.step_ms == 0);
 }
 
 static void
-compute_aggregate(struct influx_run *r, const struct influx_node *call, struct str topic,
-                  uint32_t reach, struct influx_stream *s)
+compute_aggregate(struct influx_run *r, const struct influx_call *call, struct influx_cells *cells,
+                  struct influx_stream *s)
 {
-    const struct series_topic  *found  = series_find_topic(r->set[reach], topic);
-    const struct series_points *points = found ? &found->field[call->left->index].points : NULL;
-    enum influx_function_id     id     = call->function->id;
-    if (!points || points->count == 0)
-        return;
-    const struct summary *all = &points->at->values;
-    if (r->grid.step_ms > 0)
-        compute_intervals(r, id, points, fetch_range(r, reach), s);
-    else if (is_one_last(r))
-        append_point(r, s, all->last_ms, all->last_ns, all->last);
-    else
-        append_point(r, s, INFLUX_START_MS, 0, pick_value(id, all));
+    cells_sort(cells);
+    if (call->uses_rows)
+        ranks_compute(r, call, &r->group->rows[call->reach], s);
+    bool has_times = keeps_times(r, call);
+    for (size_t i = 0; !has_times && i < s->count; i++)
+        s->at[i].ns = influx_ns_of(cells_start_ms(r, s->at[i].ns));
+    for (uint32_t i = 0; i < cells->count; i++) {
+        if (cells->at[i].count == 0)
+            continue;
+        const struct influx_reading result = cells_result(call, &cells->at[i]);
+        stream_append(
+            r, s,
+            (struct influx_point){has_times ? result.ns : influx_ns_of(cells->at[i].start_ms),
+                                  result.value, NULL});
+    }
+    for (size_t i = 0; !has_times && r->grid.step_ms == 0 && i < s->count; i++)
+        s->at[i].ns = find_start_ns(r);
+    bool is_filled =
+        r->grid.step_ms > 0 && s->count > 0 && !(call->aggregate->function->traits & GIVES_SEVERAL);
+    if (is_filled && (r->statement->fill != FILL_NONE || r->parent))
+        add_empty_intervals(r, call, cells, s);
+    put_in_order(r, s);
+    if (is_filled && s->count > 0)
+        fill_gaps(r, call->aggregate, s);
 }
 
 /* ---- transformations ---- */
@@ -145,24 +221,26 @@ static void
 take_differences(const struct influx_run *r, const struct influx_node *call,
                  struct influx_stream *s)
 {
-    const struct influx_node *unit    = call->left->next;
-    int64_t                   unit_ns = unit                  ? unit->integer
-                                        : r->grid.step_ms > 0 ? r->grid.step_ms * MS_NS
-                                                              : SECOND_NS;
-    struct influx_point       before  = s->at[0];
-    size_t                    kept    = 0;
+    enum influx_function_id id      = call->function->id;
+    int64_t                 unit_ns = find_unit_ns(call, id == FUNCTION_ELAPSED ? 1
+                                                         : r->grid.step_ms > 0 ? r->grid.step_ms * MS_NS
+                                                                               : SECOND_NS);
+    struct influx_point     before  = s->at[0];
+    size_t                  kept    = 0;
     for (size_t i = 1; i < s->count; i++) {
         const struct influx_point p = s->at[i];
-        if (influx_compare_times(&p, &before) == 0)
+        if (p.ns == before.ns && id != FUNCTION_ELAPSED)
             continue;
-        double change     = p.value - before.value;
-        double elapsed_ns = fabs((double)(p.ms - before.ms) * MS_NS + (double)(p.ns - before.ns));
-        before            = p;
-        if (change < 0 && call->function->is_non_negative)
+        struct influx_value change = value_combine(OP_SUBTRACT, p.value, before.value);
+        double              units  = influx_distance_ns(before.ns, p.ns) / (double)unit_ns;
+        before                     = p;
+        if ((call->function->traits & IS_NON_NEGATIVE) && value_number(change) < 0)
             continue;
-        if (call->function->id == FUNCTION_DERIVATIVE)
-            change /= elapsed_ns / (double)unit_ns;
-        s->at[kept++] = (struct influx_point){p.ms, change, p.ns};
+        if (id == FUNCTION_DERIVATIVE)
+            change = value_combine(OP_DIVIDE, change, VALUE_FLOAT(units));
+        else if (id == FUNCTION_ELAPSED)
+            change = value_cast(r->statement->is_descending ? -units : units, TYPE_INTEGER);
+        s->at[kept++] = (struct influx_point){p.ns, change, NULL};
     }
     s->count = kept;
 }
@@ -174,59 +252,61 @@ take_moving_averages(struct influx_stream *s, uint64_t window)
     double sum  = 0;
     size_t kept = 0;
     for (size_t i = 0; i < s->count; i++) {
-        sum += s->at[i].value;
+        sum += value_number(s->at[i].value);
         if (i + 1 < window)
             continue;
-        const struct influx_point average = {s->at[i].ms, sum / (double)window, s->at[i].ns};
-        sum -= s->at[kept].value;
+        const struct influx_point average = {s->at[i].ns, VALUE_FLOAT(sum / (double)window), NULL};
+        sum -= value_number(s->at[kept].value);
         s->at[kept++] = average;
     }
     s->count = kept;
 }
 
+/* Applies the transformations from the innermost one up to this one. */
 static void
 transform(const struct influx_run *r, const struct influx_node *call, struct influx_stream *s)
 {
     size_t kept = 0;
+    if (call->kind != NODE_CALL || influx_is_aggregate(call))
+        return;
+    transform(r, call->left, s);
     for (size_t i = 0; i < s->count; i++)
-        if (!isnan(s->at[i].value))
+        if (s->at[i].value.type >=
+            (call->function->traits & TAKES_TEXTS ? TYPE_TEXT : TYPE_BOOLEAN))
             s->at[kept++] = s->at[i];
     s->count = kept;
     if (call->function->id == FUNCTION_MOVING_AVERAGE)
         take_moving_averages(s, (uint64_t)call->left->next->integer);
     else if (call->function->id == FUNCTION_CUMULATIVE_SUM)
         for (size_t i = 1; i < s->count; i++)
-            s->at[i].value += s->at[i - 1].value;
+            s->at[i].value = value_combine(OP_ADD, s->at[i].value, s->at[i - 1].value);
     else if (s->count > 0)
         take_differences(r, call, s);
 }
 
-static void
-compute(struct influx_run *r, const struct influx_node *n, struct str topic, uint32_t reach,
-        struct influx_stream *s)
-{
-    if (n->kind == NODE_NAME) {
-        const struct influx_row *row;
-        for (size_t i = 0; (row = fetch_row(r, r->rows, i)); i++)
-            if (!append_point(r, s, row->ms, row->ns, row->value[n->index]))
-                return;
-    } else if (influx_is_aggregate(n)) {
-        compute_aggregate(r, n, topic, reach, s);
-    } else {
-        compute(r, n->left, topic, reach + influx_looks_back(n), s);
-        transform(r, n, s);
-    }
-}
-
 void
-stream_compute(struct influx_run *r, const struct influx_node *call, struct str topic,
-               struct influx_stream *s)
+stream_compute(struct influx_run *r, uint32_t call_index)
 {
     const struct influx_statement *statement = r->statement;
-    mem_free(s->at);
-    *s = (struct influx_stream){0};
-    if (!influx_has_failed(r))
-        compute(r, call, topic, 0, s);
+    const struct influx_call      *call      = &r->call[call_index];
+    const struct buf              *rows      = &r->group->rows[call->reach];
+    struct influx_cells           *cells     = &r->group->cells[call_index];
+    struct influx_stream          *s         = &r->stream[call_index];
+    size_t                         count     = call->uses_rows ? kept_rows_count(r, rows) : 0;
+    if (!influx_charge(r, STEPS_A_ROW * (int64_t)count))
+        return;
+    for (size_t i = 0; !call->aggregate && i < count; i++) {
+        const struct influx_row *row =
+            kept_rows_at(r, rows, statement->is_descending ? count - 1 - i : i);
+        stream_append(r, s, (struct influx_point){row->ns, row->value[call->field], NULL});
+    }
+    if (call->aggregate && call->aggregate->function->id == FUNCTION_INTEGRAL)
+        compute_integrals(r, call, cells, s);
+    else if (call->aggregate)
+        compute_aggregate(r, call, cells, s);
+    cells_clear(r, cells);
+    influx_charge(r, (int64_t)s->count);
+    transform(r, call->node, s);
     s->next = statement->offset;
     if (statement->limit > 0 && s->count > s->next + statement->limit)
         s->count = s->next + statement->limit;

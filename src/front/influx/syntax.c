@@ -18,7 +18,7 @@ struct parser {
     struct influx_token   token;
     struct json_members   parameters;
     struct str            parameter_text[JSON_MEMBERS_MAX];
-    uint32_t              node_count, nesting;
+    uint32_t              node_count, nesting, subquery_count;
     enum { PARSING, HAS_FAILED, HAS_REFUSED } state;
 };
 
@@ -41,8 +41,8 @@ influx_script_fini(struct influx_script *script)
 
 /* ---- problems ---- */
 
-static struct str
-shorten(struct str text)
+struct str
+influx_shorten(struct str text)
 {
     size_t bytes = text.n < SHOWN_BYTES ? text.n : SHOWN_BYTES;
     while (!utf8_is_valid(str_cut(text, 0, bytes)))
@@ -73,7 +73,7 @@ static void
 fail_expecting(struct parser *p, const char *expected)
 {
     char text[INFLUX_PROBLEM_BYTES / 2];
-    snprintf(text, sizeof text, "found %.*s, expected %s", STR_ARG(shorten(p->token.text)),
+    snprintf(text, sizeof text, "found %.*s, expected %s", STR_ARG(influx_shorten(p->token.text)),
              expected);
     stop_parsing(p, false, text);
 }
@@ -99,7 +99,7 @@ bind_parameter(struct parser *p)
             t->integer = (int64_t)t->number;
         return;
     }
-    snprintf(text, sizeof text, "missing parameter: %.*s", STR_ARG(shorten(t->text)));
+    snprintf(text, sizeof text, "missing parameter: %.*s", STR_ARG(influx_shorten(t->text)));
     stop_parsing(p, false, text);
 }
 
@@ -170,6 +170,8 @@ take_node(struct parser *p, enum influx_node_kind kind)
     struct influx_node *n = influx_script_new(p->script, sizeof *n);
     *n = (struct influx_node){kind, .text = p->token.text, .number = p->token.number,
                               .integer = p->token.integer};
+    n->is_integer =
+        kind == NODE_NUMBER && n->number == (double)n->integer && !str_holds(n->text, STR("."));
     if (++p->node_count > INFLUX_NODES_MAX)
         stop_parsing(p, false, "more than 10000 names, values and operators: split the query");
     advance(p);
@@ -253,18 +255,20 @@ static struct influx_node *
 parse_name_or_call(struct parser *p)
 {
     struct influx_node *n = take_node(p, NODE_NAME);
-    if (!skip(p, "(")) {
-        if (str_eq_nocase(n->text, STR("distinct")) && is_at_name(p))
-            stop_parsing(p, true, "DISTINCT is not supported by Hearsay");
-        return parse_type(p, n);
+    if (str_eq_nocase(n->text, STR("distinct")) && is_at_name(p)) {
+        *n = (struct influx_node){NODE_CALL, .text = STR("distinct"), .left = parse_name(p)};
+        return n;
     }
+    if (!skip(p, "("))
+        return parse_type(p, n);
     uint8_t *name = influx_script_new(p->script, n->text.n);
     for (size_t i = 0; i < n->text.n; i++)
         name[i] = n->text.p[i] >= 'A' && n->text.p[i] <= 'Z' ? n->text.p[i] | 0x20 : n->text.p[i];
     n->kind   = NODE_CALL;
     n->text.p = name;
     n->left   = is_at(p, ")") ? NULL : parse_list(p, parse_expression);
-    n->height = n->left ? n->left->height + 1 : 0;
+    for (const struct influx_node *argument = n->left; argument; argument = argument->next)
+        n->height = argument->height < n->height ? n->height : argument->height + 1;
     expect(p, ")");
     return n;
 }
@@ -357,17 +361,37 @@ parse_column(struct parser *p)
     return column;
 }
 
-/* The database and the retention policy before the measurement do not matter. */
+/* Parses MEASUREMENT, POLICY.MEASUREMENT or DATABASE.[POLICY].MEASUREMENT. */
 static struct influx_node *
 parse_source(struct parser *p)
 {
-    if (is_at(p, "("))
-        stop_parsing(p, true,
-                     "subqueries are not supported by Hearsay: use a transformation or an "
-                     "expression in Grafana");
     struct influx_node *source = parse_name_or_pattern(p);
-    for (int dots = 0; dots < 2 && source->kind == NODE_NAME && skip(p, "."); dots++)
-        source = is_at(p, ".") ? source : parse_name_or_pattern(p);
+    for (int dots = 0; dots < 2 && source->kind == NODE_NAME && skip(p, "."); dots++) {
+        const struct str database = source->policy, policy = source->text;
+        if (dots == 0 && is_at(p, "."))
+            source->text = STR("");
+        else
+            source = parse_name_or_pattern(p);
+        source->database = database;
+        source->policy   = policy;
+    }
+    return source;
+}
+
+static void parse_select(struct parser *p, struct influx_statement *s);
+
+static struct influx_node *
+parse_source_or_subquery(struct parser *p)
+{
+    if (!is_at(p, "("))
+        return parse_source(p);
+    if (++p->subquery_count > INFLUX_SUBQUERIES_MAX)
+        stop_parsing(p, false, "more than 32 subqueries in a statement");
+    struct influx_node *source = take_node(p, NODE_SUBQUERY);
+    source->subquery           = influx_script_new(p->script, sizeof *source->subquery);
+    expect(p, "SELECT");
+    parse_select(p, source->subquery);
+    expect(p, ")");
     return source;
 }
 
@@ -418,7 +442,7 @@ parse_select(struct parser *p, struct influx_statement *s)
     if (is_at(p, "INTO"))
         stop_parsing(p, true, "SELECT INTO is not supported by Hearsay, whose /query only reads");
     expect(p, "FROM");
-    s->sources   = parse_list(p, parse_source);
+    s->sources   = parse_list(p, parse_source_or_subquery);
     s->condition = skip(p, "WHERE") ? parse_expression(p) : NULL;
     if (skip(p, "GROUP")) {
         expect(p, "BY");
@@ -446,7 +470,7 @@ static void
 refuse_statement(struct parser *p, const char *before, const char *why)
 {
     char       text[INFLUX_PROBLEM_BYTES];
-    struct str first = shorten(p->token.text);
+    struct str first = influx_shorten(p->token.text);
     if (p->token.kind != TOKEN_WORD) {
         fail_expecting(p, "MEASUREMENTS, FIELD KEYS, TAG KEYS, TAG VALUES, SERIES, DATABASES");
         return;
@@ -454,7 +478,7 @@ refuse_statement(struct parser *p, const char *before, const char *why)
     const struct influx_token second = influx_scan(&p->scanner);
     snprintf(text, sizeof text, "%s%.*s%s%.*s is not supported by Hearsay, %s", before,
              STR_ARG(first), second.kind == TOKEN_WORD ? " " : "",
-             STR_ARG(second.kind == TOKEN_WORD ? shorten(second.text) : STR("")), why);
+             STR_ARG(second.kind == TOKEN_WORD ? influx_shorten(second.text) : STR("")), why);
     stop_parsing(p, true, text);
 }
 
@@ -507,7 +531,9 @@ parse_show(struct parser *p, struct influx_statement *s)
     if (is_at(p, "CARDINALITY") || is_at(p, "EXACT"))
         stop_parsing(p, true, "CARDINALITY is not supported by Hearsay");
     if (skip(p, "ON"))
-        (void)parse_name(p);
+        s->database = parse_name(p)->text;
+    s->sources       = influx_script_new(p->script, sizeof *s->sources);
+    s->sources->kind = NODE_STAR;
     if (skip(p, "FROM"))
         s->sources = parse_list(p, parse_source);
     if (s->kind == STATEMENT_TAG_VALUES)
@@ -523,13 +549,55 @@ parse_show(struct parser *p, struct influx_statement *s)
     s->offset    = parse_count(p, "OFFSET");
 }
 
+/* Writers send these when they start.  The first word is CREATE or ALTER. */
+static void
+parse_create(struct parser *p, struct influx_statement *s)
+{
+    s->kind = STATEMENT_CREATE;
+    advance(p);
+    if (!skip(p, "DATABASE")) {
+        expect(p, "RETENTION");
+        expect(p, "POLICY");
+        (void)parse_name(p);
+        expect(p, "ON");
+    }
+    s->database = parse_name(p)->text;
+    (void)skip(p, "WITH");
+    for (;;) {
+        bool is_of_shard = skip(p, "SHARD");
+        if (skip(p, "DURATION")) {
+            if (p->token.kind != TOKEN_DURATION && !is_at(p, "INF"))
+                fail_expecting(p, "duration");
+            s->has_duration |= !is_of_shard && p->token.integer > 0;
+            advance(p);
+        } else if (skip(p, "NAME")) {
+            (void)parse_name(p);
+        } else if (parse_count(p, "REPLICATION") == 0 && !skip(p, "DEFAULT")) {
+            return;
+        }
+    }
+}
+
 static void
 parse_statement(struct parser *p, struct influx_statement *s)
 {
     static const char *const others[] = {"CREATE", "DROP", "DELETE", "ALTER",   "GRANT", "REVOKE",
                                          "SET",    "KILL", "INSERT", "EXPLAIN", NULL};
+    struct influx_scanner    ahead    = p->scanner;
+    const struct str         second   = influx_scan(&ahead).text;
+    p->subquery_count                 = 0;
     if (skip(p, "SELECT"))
         parse_select(p, s);
+    else if (str_eq_nocase(second, STR("CONTINUOUS")))
+        stop_parsing(
+            p, true,
+            "continuous queries are not supported by Hearsay, which keeps hourly sums by itself: "
+            "instead of a CONTINUOUS QUERY, use GROUP BY time() on the original measurement");
+    else if (is_at(p, "from") || is_at(p, "import") || str_holds(p->scanner.in, STR("|> range(")))
+        stop_parsing(p, false, INFLUX_NO_FLUX);
+    else if ((is_at(p, "CREATE") && str_eq_nocase(second, STR("DATABASE"))) ||
+             ((is_at(p, "CREATE") || is_at(p, "ALTER")) && str_eq_nocase(second, STR("RETENTION"))))
+        parse_create(p, s);
     else if (skip(p, "SHOW"))
         parse_show(p, s);
     else if (is_at_any(p, others))

@@ -13,8 +13,11 @@ enum {
     INFLUX_NODES_MAX       = 10000, /* of all statements */
     INFLUX_NESTING_MAX     = 32,    /* of parentheses and calls */
     INFLUX_HEIGHT_MAX      = 1000,  /* of an expression, and so the length of a chain of ORs */
-    INFLUX_PROBLEM_BYTES   = 400,
+    INFLUX_SUBQUERIES_MAX  = 32,    /* of one statement, at all depths */
+    INFLUX_PROBLEM_BYTES   = 500,
 };
+
+#define INFLUX_NO_FLUX "Flux is not supported by Hearsay: use InfluxQL"
 
 enum influx_node_kind {
     NODE_NUMBER,
@@ -25,6 +28,7 @@ enum influx_node_kind {
     NODE_STAR,
     NODE_CALL,
     NODE_OPERATION,
+    NODE_SUBQUERY,
 };
 
 /* In the order of their precedence. */
@@ -56,14 +60,20 @@ struct influx_node {
     struct str            alias;
     double                number;
     int64_t               integer; /* the whole part of a number; the nanoseconds of a duration */
-    uint32_t              height;
-    struct influx_node   *left, *right; /* of a call, `left` is the list of its arguments */
-    struct influx_node   *next;         /* in a list */
+    bool                  is_integer;       /* a number without a point */
+    struct str            database, policy; /* of a source; may be empty */
+    struct influx_statement *subquery;
+    uint32_t                 height;
+    struct influx_node      *left, *right; /* of a call, `left` is the list of its arguments */
+    struct influx_node      *next;         /* in a list */
 
     /* These are set when the statement runs. */
     uint32_t                      index; /* among the fields, the calls or the patterns */
     const struct influx_function *function;
     struct influx_pattern        *pattern;
+    struct str                    literal;    /* the only measurement of a source, or p is NULL */
+    bool                          has_fields; /* a condition that tags alone do not decide */
+    bool                          is_word;    /* a string such as 'ON', which has a `number` */
 };
 
 enum influx_statement_kind {
@@ -75,6 +85,7 @@ enum influx_statement_kind {
     STATEMENT_TAG_KEYS,
     STATEMENT_TAG_VALUES,
     STATEMENT_SERIES,
+    STATEMENT_CREATE,  /* of a database or a policy, which exist without that */
     STATEMENT_REFUSED, /* the script's `problem` says why */
 };
 
@@ -82,10 +93,12 @@ enum influx_fill { FILL_NULL, FILL_NONE, FILL_PREVIOUS, FILL_LINEAR, FILL_NUMBER
 
 struct influx_statement {
     enum influx_statement_kind kind;
-    /* Lists.  Sources and keys are names or patterns.  Without sources, all measurements count. */
+    /* Lists.  Keys are names or patterns, and sources also subqueries, or a star without FROM. */
     struct influx_node *columns, *sources, *dimensions, *keys;
     struct influx_node *condition;
     bool                has_other_keys; /* WITH KEY != or !~ */
+    struct str          database;       /* after ON */
+    bool                has_duration;   /* a policy would remove old points */
     bool                is_descending;
     enum influx_fill    fill;
     double              fill_value;
@@ -104,6 +117,8 @@ struct influx_script {
  * the values of $NAME.  Returns false if `problem` has the error.  Call influx_script_fini() in
  * any case. */
 bool influx_parse(struct influx_script *script, struct str text, struct str parameters);
+/* Returns the beginning of a text, for a message. */
+struct str influx_shorten(struct str text);
 /* Returns zeroed memory that the script owns. */
 void *influx_script_new(struct influx_script *script, size_t bytes);
 void  influx_script_fini(struct influx_script *script);

@@ -1,4 +1,5 @@
-/* table.c - writes the series of the answer to a SELECT, a few thousand values at a time.
+/* table.c - makes the rows of a SELECT, a few thousand values at a time.  They go into the answer,
+ * or from a subquery into the fold of its parent.
  *
  * A row of a statement with calls joins the points of their streams that have the same time. */
 #include "front/influx/run.h"
@@ -8,90 +9,69 @@
 
 enum { STEPS_A_CALL = 20000, STEPS_A_VALUE = 4 };
 
-/* ---- the series ---- */
+/* ---- groups ---- */
 
 /* SLIMIT and SOFFSET count within each measurement, before ORDER BY. */
 static void
-limit_groups(struct influx_run *r)
+choose_groups(struct influx_run *r)
 {
-    const struct influx_statement *s    = r->statement;
-    uint32_t                       kept = 0, index = 0;
-    struct str                     last = STR("");
-    for (uint32_t i = 0; i < r->group_count; i++) {
-        index = str_eq(r->group[i].measurement, last) ? index + 1 : 0;
-        last  = r->group[i].measurement;
+    const struct influx_statement *s     = r->statement;
+    uint32_t                       index = 0;
+    struct str                     last  = STR("");
+    names_sort(&r->groups);
+    r->shown =
+        (struct influx_group **)mem_new((r->groups.count + 1) * sizeof(struct influx_group *));
+    r->shown_count = r->shown_index = 0;
+    for (uint32_t i = 0; i < r->groups.count; i++) {
+        struct influx_group *g = r->groups.at[i]->data;
+        if (!g->cells)
+            continue;
+        index = str_eq(g->series.measurement, last) ? index + 1 : 0;
+        last  = g->series.measurement;
         if (index >= s->series_offset &&
-            (s->series_limit == 0 || index - s->series_offset < s->series_limit))
-            r->group[kept++] = r->group[i];
+            (s->series_limit == 0 || index - s->series_offset < s->series_limit) &&
+            (!r->parent || condition_allows(r->parent, &g->series)))
+            r->shown[r->shown_count++] = g;
     }
-    r->group_count = kept;
-}
-
-static void
-make_groups(struct influx_run *r)
-{
-    uint32_t count = r->topics.count;
-    for (uint32_t reach = 0; reach <= INFLUX_REACH_MAX; reach++)
-        count += r->set[reach] ? r->set[reach]->topic_count : 0;
-    struct str *topics = mem_new((count + 1) * sizeof *topics);
-    for (count = 0; count < r->topics.count; count++)
-        topics[count] = r->topics.at[count]->topic;
-    for (uint32_t reach = 0; reach <= INFLUX_REACH_MAX; reach++)
-        for (uint32_t i = 0; r->set[reach] && i < r->set[reach]->topic_count; i++)
-            topics[count++] = r->set[reach]->topic[i].name;
-    names_make_groups(r, topics, names_sort_texts(topics, count));
-    mem_free(topics);
-    limit_groups(r);
-}
-
-static const struct influx_group *
-current_group(const struct influx_run *r)
-{
-    return &r->group[r->statement->is_descending ? r->group_count - 1 - r->group_index
-                                                 : r->group_index];
 }
 
 static void
 begin_group(struct influx_run *r)
 {
-    const struct str topic = current_group(r)->topic;
-    r->rows                = names_find(&r->topics, topic, STR(""));
-    if (r->rows)
-        fetch_sort_rows(r, r->rows);
-    for (uint32_t i = 0; i < r->call_count; i++)
-        stream_compute(r, r->call[i], topic, &r->stream[i]);
+    r->group = r->shown[r->statement->is_descending ? r->shown_count - 1 - r->shown_index
+                                                    : r->shown_index];
+    for (uint32_t reach = 0; reach <= INFLUX_REACH_MAX; reach++)
+        kept_rows_sort(r, &r->group->rows[reach]);
     for (uint32_t i = 0; i < r->call_count || i < r->field_count; i++)
-        r->value[i] = NAN;
-    r->row_index   = r->statement->offset;
-    r->is_in_group = true;
+        r->value[i] = VALUE_NONE;
+    r->row_index    = r->statement->offset;
+    r->stream_count = 0;
 }
 
-/* A tag other than `topic` is empty in each series. */
 static void
-write_tags(struct influx_run *r, struct str topic)
+end_group(struct influx_run *r)
 {
-    struct buf *out   = &r->query->out;
-    uint32_t    count = 0;
-    for (const struct influx_node *n = r->statement->dimensions; n; n = n->next)
-        if (n->kind == NODE_NAME && !str_eq(n->text, TOPIC_TAG)) {
-            render(out, count++ > 0 ? STR(",") : STR("\"tags\":{"));
-            render_text(out, n->text);
-            render(out, STR(":\"\""));
-        }
-    if (r->is_by_topic) {
-        render(out, count++ > 0 ? STR(",\"topic\":") : STR("\"tags\":{\"topic\":"));
-        render_text(out, topic);
-    }
-    render(out, count > 0 ? STR("},") : STR(""));
+    for (uint32_t i = 0; i < r->call_count; i++)
+        stream_clear(&r->stream[i]);
+    answer_end_series(r);
+    r->value_count = r->parent ? 0 : r->value_count;
+    r->group       = NULL;
+    r->shown_index++;
 }
 
 static void
 write_head(struct influx_run *r)
 {
-    struct buf *out = &r->query->out;
-    answer_begin_series(r, current_group(r)->measurement);
-    write_tags(r, current_group(r)->topic);
-    render(out, STR("\"columns\":["));
+    const struct influx_series *s   = &r->group->series;
+    struct buf                 *out = &r->query->out;
+    answer_begin_series(r, s->measurement);
+    for (uint32_t i = 0; i < s->tag_count; i++) {
+        render(out, i > 0 ? STR(",") : STR("\"tags\":{"));
+        render_text(out, s->tag[i].key);
+        render(out, STR(":"));
+        render_text(out, s->tag[i].value);
+    }
+    render(out, s->tag_count > 0 ? STR("},\"columns\":[") : STR("\"columns\":["));
     render_text(out, r->time_name);
     for (uint32_t i = 0; i < r->column_count; i++) {
         render(out, STR(","));
@@ -102,101 +82,110 @@ write_head(struct influx_run *r)
 
 /* ---- rows ---- */
 
-static bool
-gives_integers(const struct influx_node *n)
-{
-    while (n->kind == NODE_CALL &&
-           (n->function->id == FUNCTION_DIFFERENCE || n->function->id == FUNCTION_CUMULATIVE_SUM))
-        n = n->left;
-    return n->kind == NODE_CALL && n->function->id == FUNCTION_COUNT;
-}
-
 /* fill() also applies to a column that has no point at the time of a row. */
 static void
-set_value(struct influx_run *r, uint32_t index, double value)
+set_value(struct influx_run *r, uint32_t index, struct influx_value value)
 {
-    double number = r->statement->fill_value;
-    if (isnan(value) && r->statement->fill == FILL_NUMBER)
-        value = r->call_count > 0 && gives_integers(r->call[index]) ? trunc(number) : number;
-    if (!isnan(value) || r->statement->fill != FILL_PREVIOUS)
+    if (value.type == TYPE_NONE && r->statement->fill == FILL_NUMBER)
+        value = plan_fill_value(r, r->call_count > 0 ? plan_type_of(r, r->call[index].node)
+                                                     : r->field_type[index]);
+    if (value.type != TYPE_NONE || r->statement->fill != FILL_PREVIOUS)
         r->value[index] = value;
 }
 
 static void
-write_row(struct influx_run *r, int64_t ms, int64_t ns, struct str topic)
+pass_row_to_parent(struct influx_run *r, int64_t ns, const struct influx_scope *scope)
 {
-    struct buf *out      = &r->query->out;
-    int64_t     start_ms = time_index(r->start_ns, MS_NS);
+    struct influx_run *parent = r->parent;
+    for (uint32_t i = 0; i < parent->field_count; i++)
+        parent->value[i] = VALUE_NONE;
+    for (uint32_t i = r->column_count; i-- > 0;)
+        if (r->column[i].outer_field < parent->field_count)
+            parent->value[r->column[i].outer_field] = condition_compute(r->column[i].node, scope);
+    influx_charge(r, parent->node_count + parent->condition_node_count);
+    fold_add(parent, &r->group->series, ns, parent->value);
+}
+
+static void
+write_row(struct influx_run *r, int64_t ns, const struct influx_scope *scope)
+{
+    if (r->parent) {
+        pass_row_to_parent(r, ns, scope);
+        return;
+    }
     if (r->written_rows == 0)
         write_head(r);
     answer_begin_row(r);
-    if (ms == INFLUX_START_MS)
-        answer_time(r, start_ms, (r->start_ns % MS_NS + MS_NS) % MS_NS);
-    else
-        answer_time(r, ms, ns);
+    answer_time(r, ns);
     for (uint32_t i = 0; i < r->column_count; i++) {
-        const struct influx_node *n = r->column[i].node;
-        render(out, STR(","));
-        if (n->kind != NODE_NAME || n->type != NAME_TAG)
-            answer_number(out, condition_compute(n, r->value));
-        else if (str_eq(n->text, TOPIC_TAG))
-            render_text(out, topic);
-        else
-            render(out, STR("null"));
+        render(&r->query->out, STR(","));
+        answer_value(&r->query->out, condition_compute(r->column[i].node, scope));
     }
 }
 
-/* These two return false if the series has no further row. */
+/* These two return false if the group has no further row. */
 static bool
 write_joined_row(struct influx_run *r)
 {
     const struct influx_point *first = NULL;
     for (const struct influx_stream *s = r->stream; s < r->stream + r->call_count; s++)
-        if (s->next < s->count && (!first || (influx_compare_times(&s->at[s->next], first) < 0) !=
-                                                 r->statement->is_descending))
+        if (s->next < s->count &&
+            (!first || (s->at[s->next].ns == first->ns
+                            ? s->at[s->next].value.type == TYPE_UNKNOWN
+                            : (s->at[s->next].ns < first->ns) != r->statement->is_descending)))
             first = &s->at[s->next];
-    for (uint32_t i = 0; first && i < r->call_count; i++) {
+    if (!first)
+        return false;
+    const struct influx_value missing =
+        first->value.type == TYPE_UNKNOWN ? first->value : VALUE_NONE;
+    for (uint32_t i = 0; i < r->call_count; i++) {
         struct influx_stream *s = &r->stream[i];
         set_value(r, i,
-                  s->next < s->count && influx_compare_times(&s->at[s->next], first) == 0
-                      ? s->at[s->next++].value
-                      : NAN);
+                  s->next < s->count && s->at[s->next].ns == first->ns ? s->at[s->next++].value
+                                                                       : missing);
     }
-    if (first)
-        write_row(r, first->ms, first->ns, STR(""));
-    return first != NULL;
+    const struct influx_row *row = first->row;
+    write_row(r, first->ns,
+              &(struct influx_scope){row ? row->series : NULL, row ? row->value : NULL, r->value});
+    return true;
 }
 
 static bool
 write_reading_row(struct influx_run *r)
 {
-    const struct influx_row *row = fetch_row(r, r->rows, r->row_index++);
-    if (!row || (r->statement->limit > 0 && r->written_rows == r->statement->limit))
+    size_t count = kept_rows_count(r, r->group->rows), index = r->row_index++;
+    if (index >= count || (r->statement->limit > 0 && index >= kept_rows_needed(r)))
         return false;
+    const struct influx_row *row =
+        kept_rows_at(r, r->group->rows, r->statement->is_descending ? count - 1 - index : index);
     for (uint32_t i = 0; i < r->field_count; i++)
-        set_value(r, i, row->value[i]);
-    write_row(r, row->ms, row->ns, *row->topic);
+        set_value(r, i, value_is_null(row->value[i]) ? VALUE_NONE : row->value[i]);
+    write_row(r, row->ns, &(struct influx_scope){row->series, r->value, NULL});
     return true;
 }
 
 bool
 table_write(struct influx_run *r)
 {
-    int64_t row_steps     = r->node_count + STEPS_A_VALUE * ((int64_t)r->column_count + 1);
-    size_t  values_before = r->value_count, bytes_before = r->query->out.n;
-    if (!r->group)
-        make_groups(r);
-    for (int64_t steps = 0; r->group_index < r->group_count; steps += row_steps) {
-        size_t other_steps = r->value_count - values_before + (r->query->out.n - bytes_before) / 64;
-        if (steps + (int64_t)other_steps > STEPS_A_CALL || !influx_charge(r, row_steps))
+    const struct influx_query *q = r->query;
+    int64_t row_steps            = r->node_count + STEPS_A_VALUE * ((int64_t)r->column_count + 1),
+            steps_before         = q->steps;
+    size_t bytes_before          = q->out.n;
+    if (!r->shown)
+        choose_groups(r);
+    while (r->shown_index < r->shown_count) {
+        if (steps_before - q->steps + (int64_t)(q->out.n - bytes_before) / 64 > STEPS_A_CALL ||
+            influx_has_failed(r))
             return false;
-        if (!r->is_in_group) {
+        if (!r->group)
             begin_group(r);
-        } else if (!(r->call_count > 0 ? write_joined_row(r) : write_reading_row(r))) {
-            answer_end_series(r);
-            r->is_in_group = false;
-            r->group_index++;
-        }
+        else if (r->stream_count < r->call_count)
+            stream_compute(r, r->stream_count++);
+        else if (influx_charge(r, row_steps) &&
+                 !(r->call_count > 0 ? write_joined_row(r) : write_reading_row(r)))
+            end_group(r);
     }
+    mem_free((void *)r->shown);
+    r->shown = NULL;
     return true;
 }

@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "front/background_work.h"
+#include "front/statistics.h"
 #include "store/statistics/query.h"
 
 struct slice_job {
@@ -24,6 +25,12 @@ on_slice_done(struct statistics_job *job, struct server *s)
     (void)s;
     mem_free(job);
     work->done(work);
+}
+
+bool
+server_keeps_texts(const struct server *s)
+{
+    return statistician_is_on(s) && s->config->readings > 0;
 }
 
 void

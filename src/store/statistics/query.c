@@ -174,7 +174,7 @@ drop_finished_topics(struct statistics_query *q)
             times             = span_hull(times, chosen->claim->times);
             q->chosen[kept++] = *chosen;
         }
-    if (set->grouping == AS_SUM && set->has_enough && set->has_enough(set->ctx, STR("")))
+    if (set->has_enough && set->has_enough(set->ctx, STR("")))
         r->times = span_common(r->times, passed);
     q->part.work += q->count;
     q->count = kept;

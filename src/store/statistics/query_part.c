@@ -28,7 +28,7 @@ find_needed_field(const struct series_set *set, struct str topic, struct str pat
 {
     uint32_t field = series_field_index(set, path);
     return field != SERIES_NO_FIELD && set->need == NEEDS_LAST &&
-                   series_last_ms(set, topic, field) >= times.until
+                   set->find_last_ms(set->ctx, topic, field) >= times.until
                ? SERIES_NO_FIELD
                : field;
 }

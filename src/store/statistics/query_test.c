@@ -99,7 +99,6 @@ check_query(struct query_fixture *f, struct series_set set, interlude *between)
     set.field[0]            = STR("");
     set.field_count         = 1;
     set.range               = (struct span){START_MS - SPREAD_MS + 1234567, START_MS - 7654321};
-    set.grouping            = BY_TOPIC_AND_AS_SUM;
     set.on_sample           = set.need == NEEDS_MESSAGES ? add_values : NULL;
     struct series_set plain = set;
     set.ctx                 = &set;
@@ -116,8 +115,6 @@ check_query(struct query_fixture *f, struct series_set set, interlude *between)
 
     for (uint64_t i = 0; i < f->count; i++)
         assert_true(series_add(&plain, &f->log[i]));
-    series_sort(&set);
-    series_sort(&plain);
     assert_int_equal(set.topic_count, plain.topic_count);
     assert_int_equal(series_skipped(&set), series_skipped(&plain));
     for (uint32_t i = 0; i < set.topic_count; i++) {

@@ -149,6 +149,7 @@ static const struct api_field influx_result[] = {
     {"statement_id", "integer", "counted from 0"},
     {"series?", "InfluxSeries[]", "missing if there are no rows"},
     {"error?", "string", ""},
+    {"messages?", "pairs[]", "warnings, each with a level and a text"},
     {"partial?", "boolean", "a list has more than 200,000 names, and lacks the others"},
     {0},
 };
