@@ -61,6 +61,8 @@ plan_of(uint64_t seed)
 {
     struct plan plan = plan_draw(seed);
     plan.clients     = arg.clients;
+    /* Brokers share sections only if they have the key. */
+    plan.world.has_cluster_key |= arg.clients && strstr(arg.clients, "editors");
     if (arg.has_only) {
         plan.profile = "chosen";
         plan.faults  = arg.only;

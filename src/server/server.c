@@ -656,6 +656,7 @@ make(struct config *config)
     take_facts(s);
     server_store_options(s);
     connections_init(s);
+    reconciler_open(s);
     bridges_open(s);
     s->keys = keys_new();
     s->wall = wall_now();

@@ -26,7 +26,7 @@ class Sample:
         self.kinds = collections.defaultdict(dict)
 
     def add(self, method, target, status, headers, body):
-        if method not in ("GET", "POST", "DELETE") or not target.startswith("/") or status == 100 or len(body) > BODY_BYTES_MAX:
+        if method not in ("GET", "POST", "PUT", "DELETE") or not target.startswith("/") or status == 100 or len(body) > BODY_BYTES_MAX:
             return
         path = target.partition("?")[0].partition("#")[0]
         kind = self.kinds[method, path.split("/", 2)[1], status]

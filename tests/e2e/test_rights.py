@@ -40,7 +40,7 @@ def row(name, needs, **arguments):
 def broker(tmp_path_factory):
     cluster = harness.Cluster(tmp_path_factory.mktemp("rights"))
     config = tmp_path_factory.mktemp("config") / "hearsay.conf"
-    config.write_text("statistics = 10y\n[alarm \"any\"]\ntopic = +/hidden\nwhen = body = 'alarming'\n")
+    config.write_text("statistics = 10y\nshared-sections = yes\n[alarm \"any\"]\ntopic = +/hidden\nwhen = body = 'alarming'\n")
     yield start_closed(cluster, *([] if harness.JETSTREAM else ["--config", str(config)]))
     problems = cluster.close()
     assert not problems, "\n".join(problems)
@@ -411,6 +411,8 @@ def remove_group(scene):
 @row("HTTP GET /rates", MONITOR, path="/rates", sign='"intervals"')
 @row("HTTP GET /sizes", ADMIN, path="/sizes", sign='"sizes"')
 @row("HTTP GET /config", ADMIN, path="/config", sign='"options"')
+@row("HTTP GET /section-kinds", ADMIN, path="/section-kinds", sign='"kinds"')
+@row("HTTP GET /sections", ADMIN, path="/sections", sign='"sections"')
 @row("HTTP GET /users", ADMIN, path="/users", sign='"users"')
 @row("HTTP GET /users/{name}", ADMIN, path="/users/anonymous?publish=a", sign='"allowed"')
 @row("HTTP GET /healthz", NOTHING, path="/healthz", sign="ok")
@@ -460,6 +462,17 @@ def kick_client(scene):
     client = scene.http()
     yield
     return b"no broker has a session" in client.call("DELETE", "/sessions/nobody")[1]
+
+
+@row("HTTP GET /sections/{section}", ADMIN, method="GET", status=404)
+@row("HTTP PUT /sections/{section}", ADMIN, method="PUT", status=200)
+@row("HTTP DELETE /sections/{section}", ADMIN, method="DELETE", status=404)
+def use_section(scene, method, status):
+    client = scene.http()
+    yield
+    body = ['{"topic":"unused","silent":"1d"}'] if method == "PUT" else []
+    expected = 501 if harness.JETSTREAM and method != "GET" else status
+    return client.call(method, "/sections/alarm/" + scene.name, *body)[0] == expected
 
 
 @row("HTTP POST /users/{name}", ADMIN)

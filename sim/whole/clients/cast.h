@@ -37,6 +37,7 @@ void troupe_flows(void);   /* flows.c */
 void troupe_bridges(void); /* bridges.c */
 void troupe_meters(void);  /* meters.c */
 void troupe_rooms(void);   /* rooms.c */
+void troupe_editors(void); /* editors.c */
 void troupe_logins(void);  /* admins.c */
 void troupe_probes(void);  /* probes.c */
 
@@ -49,6 +50,8 @@ void meters_judge(struct caller *c);
 /* These two do the same for alarms and republishing, if the run has rooms. */
 void rooms_configure(struct buf *sections);
 void rooms_judge(void);
+/* Checks the shared sections, if the run has editors. */
+void editors_judge(struct caller *c);
 /* Records the retained messages at both ends of the bridge, if the run has one. */
 void bridges_read_states(void);
 /* Adds a client for each broker that subscribes to the states of all devices. */

@@ -26,10 +26,13 @@ struct troupe {
 };
 
 static const struct troupe troupes[] = {
-    {"sessions", troupe_sessions, 5}, {"shares", troupe_shares, 4}, {"devices", troupe_devices, 4},
-    {"jobs", troupe_jobs, 3},         {"posts", troupe_posts, 2},   {"logins", troupe_logins, 2},
-    {"probes", troupe_probes, 1},     {"house", troupe_house, 4},   {"meters", troupe_meters, 0},
-    {"rooms", troupe_rooms, 0},       {"flows", troupe_flows, 0},   {"bridges", troupe_bridges, 0},
+    {"sessions", troupe_sessions, 5}, {"shares", troupe_shares, 4},
+    {"devices", troupe_devices, 4},   {"jobs", troupe_jobs, 3},
+    {"posts", troupe_posts, 2},       {"logins", troupe_logins, 2},
+    {"probes", troupe_probes, 1},     {"house", troupe_house, 4},
+    {"meters", troupe_meters, 0},     {"rooms", troupe_rooms, 0},
+    {"editors", troupe_editors, 0},   {"flows", troupe_flows, 0},
+    {"bridges", troupe_bridges, 0},
 };
 enum { TROUPE_COUNT = sizeof troupes / sizeof *troupes };
 
@@ -56,11 +59,11 @@ choose_troupes(const struct plan *plan)
         while (i < TROUPE_COUNT && !str_eq(name, str_of(troupes[i].name)))
             i++;
         if (i == TROUPE_COUNT)
-            world_violation(
-                "preparation",
-                "there are no clients \"%.*s\"; use sessions, shares, "
-                "devices, jobs, posts, logins, probes, house, meters, rooms, flows or bridges",
-                STR_ARG(name));
+            world_violation("preparation",
+                            "there are no clients \"%.*s\"; use sessions, shares, "
+                            "devices, jobs, posts, logins, probes, house, meters, rooms, editors, "
+                            "flows or bridges",
+                            STR_ARG(name));
         chosen |= 1u << i;
     }
     return chosen;
@@ -159,7 +162,7 @@ prepare(struct caller *caller)
     cast_repeat(10, 10, note_first_starts, NULL);
     if (!inspect_await_cluster(caller, RECOVERY_MS))
         return false;
-    if (has_troupe(chosen, troupe_logins) || world_chance(25))
+    if (has_troupe(chosen, troupe_logins) || has_troupe(chosen, troupe_editors) || world_chance(25))
         close_cluster();
     caller->secret = cast.secret;
     for (uint32_t i = 0; i < TROUPE_COUNT; i++)
@@ -211,6 +214,7 @@ finish(struct caller *caller)
     agents_are_served();
     meters_judge(caller);
     rooms_judge();
+    editors_judge(caller);
     files_read(caller);
     h->ended_at = cast_now();
     for (uint32_t i = 0; i < incident_count(); i++)

@@ -12,6 +12,7 @@
 #include "front/http/http_refusal.h"
 #include "front/http/http_removal.h"
 #include "front/access.h"
+#include "front/http/http_sections.h"
 #include "front/http/http_values.h"
 #include "front/refusal.h"
 #include "front/render.h"
@@ -570,6 +571,8 @@ front_answer(struct conn *c, uint64_t ref, const struct outcome *o)
     struct http_conn *h = conn_state(c);
     if (ref == HTTP_REF_USER)
         http_users_answer(c, h, o);
+    else if (ref == HTTP_REF_SECTION || ref == HTTP_REF_SECTION_REMOVAL)
+        http_section_answer(c, h, ref, o);
     else if (ref == HTTP_REF_GROUP)
         http_group_answer(c, h, o);
     else if (ref == HTTP_REF_CLEAR)

@@ -55,16 +55,19 @@ http_route_find(const struct http_request *r, struct str *param)
 static const char *
 method_text(enum http_method m)
 {
-    return m == METHOD_GET ? "GET, HEAD" : m == METHOD_POST ? "POST" : "DELETE";
+    return m == METHOD_GET    ? "GET, HEAD"
+           : m == METHOD_POST ? "POST"
+           : m == METHOD_PUT  ? "PUT"
+                              : "DELETE";
 }
 
 /* Appends the value of the header Allow for `path`; for the path "*", that is every method of any
- * route.  Returns false if no route has this path. */
+ * route but PUT, which only sections take.  Returns false if no route has this path. */
 static bool
 find_allowed(struct str path, struct buf *allowed)
 {
     bool       any   = str_eq(path, STR("*")), known;
-    unsigned   added = 0; /* a bit for each enum http_method */
+    unsigned   added = any ? 1u << METHOD_PUT : 0; /* a bit for each enum http_method */
     struct str param;
     for (size_t i = 0; i < ROUTES; i++) {
         unsigned bit = 1u << route[i].method;
@@ -95,7 +98,7 @@ static void
 answer_preflight(struct conn *c, struct http_conn *h, const struct http_headers *headers)
 {
     const struct http_header extra[] = {
-        {STR("Access-Control-Allow-Methods"), STR("GET, HEAD, POST, DELETE")},
+        {STR("Access-Control-Allow-Methods"), STR("GET, HEAD, POST, DELETE, PUT")},
         {STR("Access-Control-Max-Age"), STR("600")},
     };
     struct str value;

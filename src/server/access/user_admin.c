@@ -288,6 +288,9 @@ server_change_user(struct conn *c, const struct user_change *change, uint64_t re
                "and send the brokers SIGHUP";
     if (old && old == all->file_admin)
         *why = "this user comes from admin-password-file: change that file, and restart the broker";
+    if (c->server->config->shared_sections && conn_is_anonymous(c) && !conn_is_local(c))
+        *why = "with shared-sections, an administrator can make the broker send requests, so users "
+               "are not changed without a login: run 'hearsay user' on the broker's machine";
     if (*why)
         return ERR_INVALID;
     /* A newcomer admits only its local administrator, who may be setting up a new cluster. */

@@ -343,7 +343,7 @@ check_topic(struct str filter)
 }
 
 #define AT(field) .offset = offsetof(struct alarm_options, field)
-static const struct section_option options[] = {
+const struct section_option alarm_option_table[] = {
     {"topic", SECTION_REPEATED, AT(topic), .is_required = true, .check = check_topic,
      .refuses_list = true},
     {"when", SECTION_TEXT, AT(when)},
@@ -366,7 +366,7 @@ read_options(struct alarm *alarm, struct config_section *section, struct buf *pr
 {
     struct automaton    *a = &alarm->base;
     struct alarm_options o;
-    if (config_section_read(section, options, &o, problem) != ERR_OK ||
+    if (config_section_read(section, alarm_option_table, &o, problem) != ERR_OK ||
         automaton_hold_section(a, section, &o.topic, problem) != ERR_OK ||
         expression_read(section, "when", &alarm->when, problem) != ERR_OK ||
         expression_read(section, "until", &alarm->until, problem) != ERR_OK ||

@@ -31,6 +31,10 @@ struct automation {
     struct loop_timer     timer;
     struct lifecycle_hook hook;
     struct mono           complete_since; /* all members are able; MONO_NEVER: they are not */
+    /* The ids of the sections that ran here until a moment ago.  All brokers lose a shared section
+     * at once, but learn only a little later that the others have lost it, too. */
+    struct buf  dropped;
+    struct mono dropped_at;
 };
 
 struct section {
@@ -305,6 +309,15 @@ knows_all_sections(struct server *s)
     return mono_since(server_now(s), all->complete_since) >= ANNOUNCING_MS;
 }
 
+static bool
+was_just_dropped(const struct server *s, uint64_t id)
+{
+    struct automation *all = s->automation;
+    if (mono_since(server_now(s), all->dropped_at) > ANNOUNCING_MS)
+        buf_reset(&all->dropped);
+    return str_holds(buf_str(&all->dropped), (struct str){(const uint8_t *)&id, sizeof id});
+}
+
 /* Returns true if there is a section that this broker lacks. */
 static bool
 remove_orphans(struct server *s)
@@ -317,7 +330,8 @@ remove_orphans(struct server *s)
             find_section(s, l))
             continue;
         has_foreign = true;
-        if (knows_all && !runner_has_other_candidate(s, l.kind->name, l.name))
+        if ((knows_all || was_just_dropped(s, id_of(l))) &&
+            !runner_has_other_candidate(s, l.kind->name, l.name))
             begin_removal(s, l);
     }
     return has_foreign;
@@ -395,6 +409,12 @@ drop_section(struct server *s, void *running)
     memcpy(name, x->automaton->name, sizeof name);
     const struct label l       = {x->automaton->kind, str_of(name)};
     bool               is_last = x->task && !runner_has_other_candidate(s, l.kind->name, l.name);
+    uint64_t           id      = id_of(l);
+    if (x->task && !was_just_dropped(s, id)) {
+        CHECK(buf_add(&s->automation->dropped, (struct str){(const uint8_t *)&id, sizeof id}) ==
+              ERR_OK);
+        s->automation->dropped_at = server_now(s);
+    }
     free_section(x);
     if (is_last)
         begin_removal(s, l);
@@ -440,11 +460,16 @@ settle_sections(struct server *s)
     fix_beginnings(s);
 }
 
-const struct section_module alarm_module     = {"alarm",         prepare_section,
+const struct section_module alarm_module     = {"alarm",
+                                                prepare_section,
+                                                discard_section,
+                                                apply_section,
+                                                drop_section,
+                                                settle_sections,
+                                                .options = alarm_option_table};
+const struct section_module republish_module = {"republish",     prepare_section,
                                                 discard_section, apply_section,
-                                                drop_section,    .settle = settle_sections};
-const struct section_module republish_module = {"republish",   prepare_section, discard_section,
-                                                apply_section, drop_section,    .settle = NULL};
+                                                drop_section,    .options = republish_option_table};
 
 void
 automation_free(struct server *s)
@@ -458,6 +483,7 @@ automation_free(struct server *s)
     drop_alarm_topics(s);
     loop_timer_stop(s->loop, &s->automation->timer);
     list_remove(&s->automation->hook.link);
+    buf_fini(&s->automation->dropped);
     map_fini(&s->automation->by_session);
     mem_free(s->automation);
     s->automation = NULL;

@@ -54,6 +54,7 @@ struct automaton_kind {
     const struct entry *(*held)(const struct row *row);
 };
 extern const struct automaton_kind alarm_kind, republish_kind;
+extern const struct section_option alarm_option_table[], republish_option_table[];
 
 /* Each kind begins its own struct with this one. */
 struct automaton {

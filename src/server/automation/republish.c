@@ -347,7 +347,7 @@ check_rule(struct str text)
 }
 
 #define AT(field) .offset = offsetof(struct republish_options, field)
-static const struct section_option options[] = {
+const struct section_option republish_option_table[] = {
     {"topic", SECTION_REPEATED, AT(topic), .is_required = true, .check = check_rule},
     {"when", SECTION_TEXT, AT(when)},
     {"body", SECTION_TEXT, AT(body)},
@@ -363,7 +363,7 @@ read_options(struct republish *r, struct config_section *section, struct buf *pr
     struct automaton        *a = &r->base;
     struct republish_options o;
     char                    *end;
-    if (config_section_read(section, options, &o, problem) != ERR_OK ||
+    if (config_section_read(section, republish_option_table, &o, problem) != ERR_OK ||
         automaton_hold_section(a, section, &o.topic, problem) != ERR_OK ||
         expression_read(section, "when", &r->when, problem) != ERR_OK ||
         expression_read(section, "body", &r->body, problem) != ERR_OK ||

@@ -74,6 +74,13 @@ struct config {
     char *(*env)(const char *);
 };
 
+/* Returns whether the broker refuses peers without the cluster key. */
+static inline bool
+config_demands_key(const struct config *c)
+{
+    return c->cluster_key[0] != '\0' && !c->cluster_key_optional;
+}
+
 enum config_do {
     CONFIG_RUN,
     CONFIG_CHECK,   /* --check-config: it is fine, do not run */

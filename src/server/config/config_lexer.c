@@ -78,7 +78,9 @@ cut_comment(const struct config_line *l, struct str value)
     bool   is_quoted = !l->is_bare && (str_starts(value, STR("\"")) || str_starts(value, STR("'")));
     size_t close     = is_quoted ? 1 + str_index(str_cut(value, 1, value.n), value.p[0]) : 0;
     for (size_t i = is_named || close < value.n ? close : 0; i < value.n; i++) {
-        is_in_text ^= l->is_bare && value.p[i] == '\'';
+        /* The apostrophe of "the freezer's door" is never closed, and opens no text. */
+        if (l->is_bare && value.p[i] == '\'')
+            is_in_text = !is_in_text && str_holds(str_cut(value, i + 1, value.n), STR("'"));
         if (is_in_text || (value.p[i] != '#' && !(is_named && value.p[i] == ';')) ||
             (i > 0 && !isblank(value.p[i - 1])))
             continue;
@@ -157,6 +159,9 @@ read_setting(struct config_line *l, struct str text)
         l->problem = "write name = value";
     else if (l->name.n == 0)
         l->problem = "the name is missing: write name = value";
+    else if (is_named && str_starts(l->value, STR("\"")) &&
+             !str_holds(str_cut(l->value, 1, l->value.n), STR("\"")))
+        l->problem = "the quote is not closed";
 }
 
 bool

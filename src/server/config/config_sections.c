@@ -57,7 +57,7 @@ add_header(struct config_sections *all, const char *kind, struct str name, const
         return "the file has more than 1024 named sections: remove some";
     struct config_section *section = mem_new(sizeof *section);
     section->kind                  = kind;
-    section->file                  = config_copy_text(str_of(file));
+    section->file                  = file ? config_copy_text(str_of(file)) : NULL;
     section->line                  = number;
     memcpy(section->name, name.p, name.n);
     config_sections_append(all, section);
@@ -88,8 +88,6 @@ config_sections_add_line(struct config_sections *all, const struct config_line *
         return add_header(all, line->kind->name, line->section, file, line->number);
     if (!config_section_is_name(name))
         return "write name = value";
-    if (str_starts(value, STR("\"")) && !str_holds(str_cut(value, 1, value.n), STR("\"")))
-        return "the quote is not closed";
     value = line->is_bare ? value : text_clean_value(value);
     if (value.n > SECTION_VALUE_BYTES_MAX)
         return "the value is longer than 4096 bytes";
@@ -100,7 +98,8 @@ config_sections_add_line(struct config_sections *all, const struct config_line *
     append_setting(all->at[all->count - 1],
                    (struct config_setting){.name = config_normalize_name(name, mem_new(name.n + 1)),
                                            .value     = config_copy_text(value),
-                                           .path      = make_path(file, value, env),
+                                           .path      = file ? make_path(file, value, env)
+                                                             : config_copy_text(STR("")),
                                            .line      = line->number,
                                            .is_quoted = value.p != line->value.p});
     return NULL;
@@ -215,9 +214,18 @@ static enum err
 refuse_line(const struct config_section *section, int line, const char *option, const char *text,
             struct buf *problem)
 {
-    buf_sayf(problem, "config file '%s', line %d: [%s \"%s\"]%s%s: %s", section->file, line,
-             section->kind, section->name, option ? ", " : "", option ? option : "", text);
+    if (section->file)
+        buf_sayf(problem, "config file '%s', line %d: ", section->file, line);
+    buf_sayf(problem, "[%s \"%s\"]%s%s: %s", section->kind, section->name, option ? ", " : "",
+             option ? option : "", text);
     return ERR_INVALID;
+}
+
+struct str
+config_section_refused_option(struct str problem)
+{
+    struct str head = str_cut(problem, 0, str_index(problem, ':'));
+    return str_cut(head, str_index(head, ',') + 2, head.n);
 }
 
 enum err
@@ -243,7 +251,7 @@ refuse_unknown(const struct config_section *section, const struct section_option
         CHECK(count < OPTIONS_MAX);
         names[count] = options[count].name;
     }
-    for (unsigned i = 0; i < CONFIG_ROWS; i++)
+    for (unsigned i = 0; i < CONFIG_ROWS && section->file; i++)
         if (strcmp(row[i].name, name) == 0)
             return config_section_refuse(section, name, problem,
                                          "this is an option of the whole broker: move it above "
@@ -338,6 +346,8 @@ config_section_read(const struct config_section *section, const struct section_o
     for (option = options; option->name; option++) {
         if (config_section_setting(section, option->name))
             continue;
+        if (option->is_required && !section->file)
+            return config_section_refuse(section, option->name, problem, "it needs a value");
         if (option->is_required)
             return config_section_refuse(section, NULL, problem, "add the line %s = ...",
                                          option->name);

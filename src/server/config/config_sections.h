@@ -114,13 +114,15 @@ MUST_USE enum err config_section_read(const struct config_section *section,
 enum err config_section_refuse(const struct config_section *section, const char *option,
                                struct buf *problem, const char *format, ...)
     __attribute__((format(printf, 4, 5)));
+/* Returns the option that such a message about a shared section names, or an empty text. */
+struct str config_section_refused_option(struct str problem);
 
 /* ---- for the configuration reader ---- */
 
 /* The caller frees the copy. */
 char *config_copy_text(struct str text);
 /* Adds the header or a setting of a named section.  Returns NULL, or a static error message.  `env`
- * is getenv, or a test's replacement. */
+ * is getenv, or a test's replacement.  A shared section has neither `file` nor `env`. */
 const char *config_sections_add_line(struct config_sections *all, const struct config_line *line,
                                      const char *file, char *(*env)(const char *));
 /* Takes a reference to the section. */

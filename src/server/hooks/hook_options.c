@@ -214,7 +214,7 @@ load_authorities(struct hook_options *o, struct buf *problem)
 /* ---- the section ---- */
 
 #define AT(field) .offset = offsetof(struct hook_options, field)
-static const struct section_option options[] = {
+const struct section_option hook_option_table[] = {
     {"topic", SECTION_REPEATED, AT(topic), .is_required = true, .check = client_filter_problem,
      .refuses_list = true},
     {"url", SECTION_TEXT, AT(url), .is_required = true, .check = hook_url_problem},
@@ -267,7 +267,7 @@ hook_options_read(struct config_section *section, struct buf *problem)
     struct hook_options *o = mem_new(sizeof *o);
     o->section             = config_section_hold(section);
     buf_init(&o->headers, 0);
-    enum err e = config_section_read(section, options, o, problem);
+    enum err e = config_section_read(section, hook_option_table, o, problem);
     if (o->wait_ms > 0 && !config_section_setting(section, "batch"))
         o->batch = BATCH_FOR_WAIT;
     if (e == ERR_OK)

@@ -34,6 +34,8 @@ struct hook_options {
     uint32_t              key_count;
 };
 
+extern const struct section_option hook_option_table[];
+
 /* Returns new options, or NULL after appending a message without secrets to `problem`. */
 struct hook_options *hook_options_read(struct config_section *section, struct buf *problem);
 /* Ignores NULL. */

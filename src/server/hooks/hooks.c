@@ -410,9 +410,15 @@ remove_hook(struct server *s, void *running)
 }
 
 /* With hooks_turn(), a new hook starts before the next publish. */
-const struct section_module hook_module = {KIND,         prepare_hook,       discard_hook,
-                                           apply_hook,   remove_hook,        hooks_turn,
-                                           check_limits, .reads_files = true};
+const struct section_module hook_module = {KIND,
+                                           prepare_hook,
+                                           discard_hook,
+                                           apply_hook,
+                                           remove_hook,
+                                           hooks_turn,
+                                           check_limits,
+                                           .options     = hook_option_table,
+                                           .reads_files = true};
 
 void
 hooks_close(struct server *s)

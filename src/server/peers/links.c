@@ -13,9 +13,11 @@
 #include "codec/http_write.h"
 #include "codec/parts.h"
 #include "core/log/batch.h"
+#include "front/access.h"
 #include "server/peers/peer_queue.h"
 #include "server/access/access.h"
 #include "server/peers/peers.h"
+#include "server/sections/shared.h"
 
 #include <string.h>
 
@@ -535,6 +537,10 @@ server_become_peer(struct conn *c, struct str rest)
         return refuse_keyless(
             c, STR("this broker requires a login: set the same cluster-key at both brokers"),
             "with admin-password-file, both brokers need the same cluster-key");
+    if (s->config->cluster_key[0] == '\0' && !shared_obstacle(s) && !conn_is_local(c))
+        return refuse_keyless(
+            c, STR("this broker shares sections: set the same cluster-key at both brokers"),
+            "with shared-sections, both brokers need the same cluster-key");
     if (link == LINKS_MAX)
         return ERR_LIMIT;
     /* `rest` lies in the state of the front that is about to go. */

@@ -1,32 +1,153 @@
 #include "server/sections/reconciler.h"
 
 #include "base/mem.h"
+#include "front/connectors.h"
 #include "server/sections/announcements.h"
+#include "server/sections/shared.h"
 #include "server/server_private.h"
+
+enum { MEMBERS_LOOK_MS = 1000 };
 
 struct reconciler {
     struct section_plan current, next;
+    struct list         broken;
+    struct loop_timer   timer;
+    bool                has_shared_news;
+    const char         *obstacle; /* shared_obstacle() of the current plan */
 };
 
-static const struct section_module *const modules[] = {&hook_module, &bridge_module, &alarm_module,
-                                                       &republish_module, NULL};
+struct broken_section {
+    struct list            link;
+    struct connector       connector;
+    struct config_section *section;
+    char                  *problem;
+    struct wall            since;
+    bool                   is_confirmed; /* by the plan that is being made */
+};
+
+#define BROKEN_OF(node) LIST_OF(node, struct broken_section, link)
+
+const struct section_module *const section_modules[] = {&hook_module, &bridge_module, &alarm_module,
+                                                        &republish_module, NULL};
+
+const struct section_module *
+section_module_shared(struct str kind)
+{
+    for (const struct section_module *const *m = section_modules; *m; m++)
+        if ((*m)->options && str_eq(kind, str_of((*m)->kind)))
+            return *m;
+    return NULL;
+}
+
+static bool
+has_same_name(const struct config_section *a, const struct config_section *b)
+{
+    return b && a->kind == b->kind && strcmp(a->name, b->name) == 0;
+}
+
+/* ---- broken sections ---- */
+
+static void
+report_broken(void *ctx, struct connector_report *report)
+{
+    const struct broken_section *b = ctx;
+    *report                        = (struct connector_report){.kind            = b->section->kind,
+                                                               .name            = b->section->name,
+                                                               .target          = "",
+                                                               .broker          = STR(""),
+                                                               .state           = CONNECTOR_DOWN,
+                                                               .last_error      = b->problem,
+                                                               .last_error_time = b->since};
+}
+
+static struct broken_section *
+find_broken(const struct server *s, const struct config_section *section)
+{
+    LIST_EACH(node, &s->reconciler->broken)
+    {
+        if (has_same_name(BROKEN_OF(node)->section, section))
+            return BROKEN_OF(node);
+    }
+    return NULL;
+}
+
+const char *
+reconciler_problem(const struct server *s, const struct config_section *section)
+{
+    const struct broken_section *b = find_broken(s, section);
+    return b ? b->problem : NULL;
+}
+
+static void
+note_broken(struct server *s, struct config_section *section, struct str problem)
+{
+    struct broken_section *b = find_broken(s, section);
+    if (!b || !str_eq(problem, str_of(b->problem))) {
+        b  = mem_new(sizeof *b);
+        *b = (struct broken_section){.connector = {.report = report_broken, .ctx = b},
+                                     .section   = config_section_hold(section),
+                                     .problem   = config_copy_text(problem),
+                                     .since     = server_wall(s)};
+        list_push_back(&s->reconciler->broken, &b->link);
+        server_add_connector(s, &b->connector);
+        tracef(TRACE_WARN, "%s %s: this shared section is broken: %s", section->kind, section->name,
+               b->problem);
+    }
+    b->is_confirmed = true;
+}
+
+static void
+forget_unconfirmed(struct reconciler *r)
+{
+    LIST_EACH(node, &r->broken)
+    {
+        struct broken_section *b = BROKEN_OF(node);
+        if (b->is_confirmed) {
+            b->is_confirmed = false;
+            continue;
+        }
+        list_remove(node);
+        server_remove_connector(&b->connector);
+        config_section_drop(b->section);
+        mem_free(b->problem);
+        mem_free(b);
+    }
+}
+
+/* ---- making a plan ---- */
 
 static struct planned_section *
 find_planned(const struct section_plan *plan, const struct config_section *section)
 {
     for (uint32_t i = 0; i < plan->sections.count; i++)
-        if (plan->sections.at[i]->kind == section->kind &&
-            strcmp(plan->sections.at[i]->name, section->name) == 0)
+        if (has_same_name(plan->sections.at[i], section))
             return &plan->at[i];
     return NULL;
 }
 
 static void
+extend_plan(struct section_plan *plan, struct config_section *section, struct planned_section p)
+{
+    plan->at                       = mem_resize(plan->at, (plan->sections.count + 1) * sizeof p);
+    plan->at[plan->sections.count] = p;
+    config_sections_append(&plan->sections, section);
+}
+
+static void
+shorten_plan(struct section_plan *plan, uint32_t count)
+{
+    while (plan->sections.count > count) {
+        const struct planned_section *p = &plan->at[--plan->sections.count];
+        if (p->is_new)
+            p->module->discard(p->prepared);
+        config_section_drop(plan->sections.at[plan->sections.count]);
+    }
+}
+
+static void
 free_plan(struct section_plan *plan)
 {
-    for (uint32_t i = 0; i < plan->sections.count; i++)
-        if (plan->at[i].is_new)
-            plan->at[i].module->discard(plan->at[i].prepared);
+    shorten_plan(plan, 0);
     config_sections_free(&plan->sections);
     mem_free(plan->at);
     *plan = (struct section_plan){0};
@@ -34,20 +155,18 @@ free_plan(struct section_plan *plan)
 
 static enum err
 plan_section(struct server *s, const struct section_module *module, struct config_section *section,
-             struct buf *problem)
+             bool is_reload, struct buf *problem)
 {
     struct section_plan          *current = &s->reconciler->current, *plan = &s->reconciler->next;
     const struct planned_section *old = find_planned(current, section);
     struct planned_section        p   = old ? *old : (struct planned_section){.module = module};
-    p.is_new                          = !old || module->reads_files ||
+    p.is_new                          = !old || (module->reads_files && is_reload) ||
                !config_section_is_same(current->sections.at[old - current->at], section);
     if (p.is_new)
         p.prepared = module->prepare(s, section, problem);
     if (!p.prepared)
         return ERR_INVALID;
-    plan->at                       = mem_resize(plan->at, (plan->sections.count + 1) * sizeof p);
-    plan->at[plan->sections.count] = p;
-    config_sections_append(&plan->sections, section);
+    extend_plan(plan, section, p);
     const char *excess = module->check_limits ? module->check_limits(plan) : NULL;
     return excess ? config_section_refuse(section, NULL, problem, "%s", excess) : ERR_OK;
 }
@@ -56,20 +175,108 @@ enum err
 reconciler_prepare(struct server *s, struct buf *problem)
 {
     struct config_section *section;
-    if (!s->reconciler)
-        s->reconciler = mem_new(sizeof *s->reconciler);
     free_plan(&s->reconciler->next);
-    for (const struct section_module *const *m = modules; *m; m++)
+    for (const struct section_module *const *m = section_modules; *m; m++)
         for (uint32_t at = 0;
              (section = config_sections_next(&s->config->sections, (*m)->kind, &at));)
-            if (plan_section(s, *m, section, problem) != ERR_OK)
+            if (plan_section(s, *m, section, true, problem) != ERR_OK)
                 return ERR_INVALID;
     return section_plan_check_loops(&s->reconciler->next, 0, s->config, problem);
 }
 
-void
-reconciler_apply(struct server *s)
+/* Begins a plan with the running sections of the file, except for `left_out`, which may be NULL. */
+static void
+plan_running_file(struct reconciler *r, const struct config_section *left_out)
 {
+    free_plan(&r->next);
+    for (uint32_t i = 0; i < r->current.sections.count - r->current.shared_count; i++)
+        if (!has_same_name(r->current.sections.at[i], left_out))
+            extend_plan(&r->next, r->current.sections.at[i], r->current.at[i]);
+}
+
+/* Sections that are running together have no loop. */
+static bool
+has_new_route(const struct section_plan *plan)
+{
+    for (uint32_t i = 0; i < plan->sections.count; i++)
+        if (plan->at[i].is_new &&
+            (plan->at[i].module == &republish_module || plan->at[i].module == &bridge_module))
+            return true;
+    return false;
+}
+
+/* Leaves the plan as it is if the section cannot run. */
+static enum err
+plan_shared(struct server *s, struct config_section *section, bool is_reload, struct buf *problem)
+{
+    const struct section_module *module = section_module_shared(str_of(section->kind));
+    struct section_plan         *plan   = &s->reconciler->next;
+    uint32_t                     index  = plan->sections.count;
+    if (plan->shared_count == SECTIONS_MAX)
+        return config_section_refuse(section, NULL, problem, SHARED_TOO_MANY);
+    for (const struct section_option *o = module->options; o->name; o++)
+        if (o->kind == SECTION_FILE && config_section_setting(section, o->name))
+            return config_section_refuse(section, o->name, problem,
+                                         "a shared section names no file: remove this option, or "
+                                         "keep the section in the brokers' files");
+    enum err e = plan_section(s, module, section, is_reload, problem);
+    if (e == ERR_OK && module == &republish_module && has_new_route(plan))
+        e = section_plan_check_loops(plan, index, s->config, problem);
+    if (e != ERR_OK)
+        shorten_plan(plan, index);
+    plan->shared_count += e == ERR_OK;
+    return e;
+}
+
+struct planning {
+    struct server               *server;
+    const struct config_section *tried; /* NULL if the plan will be applied */
+    bool                         is_reload;
+};
+
+static void
+plan_record(void *ctx, struct config_section *section, struct buf *problem)
+{
+    const struct planning *p = ctx;
+    struct server         *s = p->server;
+    if (has_same_name(section, p->tried) || find_planned(&s->reconciler->next, section))
+        return;
+    if (problem->n == 0 && shared_obstacle(s))
+        buf_sayf(problem, "%s", shared_obstacle(s));
+    if ((problem->n > 0 || plan_shared(s, section, p->is_reload, problem) != ERR_OK) && !p->tried)
+        note_broken(s, section, buf_str(problem));
+}
+
+enum err
+reconciler_try(struct server *s, struct config_section *section, struct buf *problem)
+{
+    plan_running_file(s->reconciler, section);
+    shared_visit(s, plan_record, &(struct planning){s, .tried = section});
+    enum err e = plan_shared(s, section, false, problem);
+    free_plan(&s->reconciler->next);
+    return e;
+}
+
+/* ---- applying a plan ---- */
+
+/* Without the cluster key, the members decide whether shared sections run. */
+static void
+watch_members(struct server *s)
+{
+    if (s->config->shared_sections && !config_demands_key(s->config))
+        server_timer(s, &s->reconciler->timer, mono_after(server_now(s), MEMBERS_LOOK_MS));
+}
+
+static void
+apply_plan(struct server *s, bool is_reload)
+{
+    if (s->config->shared_sections)
+        shared_visit(s, plan_record, &(struct planning){s, .is_reload = is_reload});
+    forget_unconfirmed(s->reconciler);
+    s->reconciler->has_shared_news = false;
+    s->reconciler->obstacle        = shared_obstacle(s);
+    watch_members(s);
+
     struct section_plan *plan = &s->reconciler->current, old = *plan;
     *plan               = s->reconciler->next;
     s->reconciler->next = (struct section_plan){0};
@@ -83,17 +290,52 @@ reconciler_apply(struct server *s)
             p->running = p->module->apply(s, p->running, p->prepared);
         p->is_new = false;
     }
-    for (const struct section_module *const *m = modules; *m; m++)
+    for (const struct section_module *const *m = section_modules; *m; m++)
         if ((*m)->settle)
             (*m)->settle(s);
     announcements_refresh(s);
 }
 
 void
+reconciler_apply(struct server *s)
+{
+    apply_plan(s, true);
+}
+
+static void
+on_timer(void *ctx)
+{
+    struct server *s = ctx;
+    if (server_stop_phase(s) != STOP_NONE || !s->config->shared_sections)
+        return;
+    if (!s->reconciler->has_shared_news && s->reconciler->obstacle == shared_obstacle(s)) {
+        watch_members(s);
+        return;
+    }
+    plan_running_file(s->reconciler, NULL);
+    apply_plan(s, false);
+    loop_touch(s->loop);
+}
+
+void
+reconciler_on_shared(struct server *s)
+{
+    s->reconciler->has_shared_news = true;
+    server_timer(s, &s->reconciler->timer, server_now(s));
+}
+
+void
+reconciler_open(struct server *s)
+{
+    s->reconciler        = mem_new(sizeof *s->reconciler);
+    s->reconciler->timer = (struct loop_timer){.fire = on_timer, .ctx = s};
+    list_init(&s->reconciler->broken);
+}
+
+void
 reconciler_free(struct server *s)
 {
-    if (!s->reconciler)
-        return;
+    forget_unconfirmed(s->reconciler);
     free_plan(&s->reconciler->current);
     free_plan(&s->reconciler->next);
     mem_free(s->reconciler);

@@ -22,7 +22,8 @@ struct planned_section {
 
 struct section_plan {
     struct config_sections  sections;
-    struct planned_section *at; /* one for each section */
+    struct planned_section *at;           /* one for each section */
+    uint32_t                shared_count; /* the last sections, which belong to the cluster */
 };
 
 /* What the module of a kind does for the reconciler. */
@@ -38,14 +39,26 @@ struct section_module {
     void (*settle)(struct server *s);
     /* Optional.  Returns NULL, or says which limit the plan's sections of this kind exceed. */
     const char *(*check_limits)(const struct section_plan *plan);
-    bool reads_files; /* so a reload prepares even an unchanged section again */
+    const struct section_option *options; /* NULL if sections of this kind cannot be shared */
+    bool reads_files;                     /* so a reload prepares even an unchanged section again */
 };
 extern const struct section_module hook_module, bridge_module, alarm_module, republish_module;
+extern const struct section_module *const section_modules[]; /* ends with NULL */
+/* Returns the module of a kind that can be shared, or NULL. */
+const struct section_module *section_module_shared(struct str kind);
 
+void reconciler_open(struct server *s);
 /* Prepares a plan for the server's configuration, or returns INVALID and appends to `problem`. */
 MUST_USE enum err reconciler_prepare(struct server *s, struct buf *problem);
-/* Applies that plan.  The engine must be open. */
+/* Adds the shared sections (shared.h) to that plan, and applies it.  The engine must be open. */
 void reconciler_apply(struct server *s);
+/* Applies the shared sections again in the next turn, without reading any file. */
+void reconciler_on_shared(struct server *s);
+/* Checks whether the section would run as a shared one, in the place of any with its name. */
+MUST_USE enum err reconciler_try(struct server *s, struct config_section *section,
+                                 struct buf *problem);
+/* Returns why the shared section of this kind and name is broken, or NULL. */
+const char *reconciler_problem(const struct server *s, const struct config_section *section);
 /* The modules free their running sections themselves. */
 void reconciler_free(struct server *s);
 

@@ -10,6 +10,7 @@
 #include "server/core_access.h"
 #include "server/sections/announcements.h"
 #include "server/sections/position.h"
+#include "server/sections/reconciler.h"
 #include "server/sections/runner.h"
 #include "server/sections/start.h"
 #include "server/server_private.h"
@@ -24,6 +25,7 @@ static const char *const prefix_of[SECTION_RECORD_KINDS] = {
     [SECTION_BRIDGE]    = SECTION_RECORDS "bridge/",
     [SECTION_CLUSTER]   = SECTION_RECORDS "cluster/",
     [SECTION_POSTED]    = SECTION_RECORDS "posted/",
+    [SECTION_SHARED]    = SHARED_RECORDS,
     [SECTION_START]     = SECTION_RECORDS "start/",
     [SECTION_RULES]     = SECTION_RECORDS "rules/",
     [SECTION_CROSSED]   = SECTION_RECORDS "crossed/",
@@ -32,8 +34,8 @@ static const char *const prefix_of[SECTION_RECORD_KINDS] = {
 
 #define RECORD_OF(node) LIST_OF(node, struct section_record, link)
 
-static struct section_record *
-find_record(const struct server *s, enum section_record_kind kind, uint64_t id)
+struct section_record *
+sections_find(const struct server *s, enum section_record_kind kind, uint64_t id)
 {
     LIST_EACH(node, &s->sections->records[kind])
     {
@@ -46,7 +48,7 @@ find_record(const struct server *s, enum section_record_kind kind, uint64_t id)
 static struct section_record *
 find_or_add_record(struct server *s, enum section_record_kind kind, uint64_t id)
 {
-    struct section_record *r = find_record(s, kind, id);
+    struct section_record *r = sections_find(s, kind, id);
     if (r)
         return r;
     r       = mem_new(sizeof *r);
@@ -90,7 +92,7 @@ sections_own_id(const struct server *s)
 struct str
 sections_get(const struct server *s, enum section_record_kind kind, uint64_t id)
 {
-    const struct section_record *r = find_record(s, kind, id);
+    const struct section_record *r = sections_find(s, kind, id);
     return r && r->body.n > 0 ? buf_str(&r->body) : STR("");
 }
 
@@ -190,6 +192,10 @@ sections_on_record(struct server *s, const struct record *stored)
             break;
         merge_position(s, r, wins ? buf_str(&before) : stored->body);
         start_on_position(s, start_subject_of_bridge(r->id), stored, true);
+        break;
+    case SECTION_SHARED:
+        if (wins && s->life != LIFE_STARTING)
+            reconciler_on_shared(s);
         break;
     case SECTION_START:
         if (wins)
@@ -294,7 +300,7 @@ server_cluster_id(struct server *s)
 bool
 server_is_own_cluster(const struct server *s, uint64_t id)
 {
-    return find_record(s, SECTION_CLUSTER, id);
+    return sections_find(s, SECTION_CLUSTER, id);
 }
 
 /* ---- the start and the stop ---- */
@@ -358,6 +364,9 @@ on_record_loaded(void *ctx, const struct record *r, bool is_damaged)
     else if (str_starts(r->key, str_of(prefix_of[SECTION_BRIDGE])) ||
              str_starts(r->body, STR("client ")))
         add_damaged_position(ctx, r->key, r->body);
+    else if (str_starts(r->key, STR(SHARED_RECORDS)))
+        tracef(TRACE_ERROR, "a shared section is damaged and does not run here: check the disk, "
+                            "and apply the sections again");
 }
 
 void

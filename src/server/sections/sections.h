@@ -10,6 +10,7 @@
  *     section/crossed/HASH   the retained messages that a bridge has brought (bridge/crossings.h)
  *     section/automaton/HASH an alarm or republish section exists (automation/automation.h)
  *     section/posted/HASH    the states of alarms that a broker has posted (hooks/hook_audit.h)
+ *     section/shared/HASH    a section that belongs to the cluster (shared.h)
  *     section/start/HASH     where a section begins at a broker that is behind (start.h)
  *     section/cluster/ID     a random id of this cluster (front/cluster_id.h)
  *
@@ -27,11 +28,13 @@
 #include "io/loop.h"
 
 #define SECTION_RECORDS "section/"
+#define SHARED_RECORDS SECTION_RECORDS "shared/"
 
 enum section_record_kind {
     SECTION_BROKER,
     SECTION_BRIDGE,
     SECTION_CLUSTER,
+    SECTION_SHARED,
     SECTION_START,
     SECTION_POSTED,
     SECTION_RULES,
@@ -72,6 +75,7 @@ struct sections {
     void (*on_orphan)(struct server *s, struct str label);
     /* Called when a SECTION_AUTOMATON record has arrived.  May be NULL. */
     void (*on_automaton)(struct server *s);
+    uint64_t shared_writer;    /* the connection whose shared section is not stored yet, or 0 */
     uint64_t position_changes; /* counts the writes and arrivals of positions */
     /* A peer had a position of a bridge or group that this broker lacked, and may have further. */
     bool has_past_positions;
@@ -89,6 +93,9 @@ void sections_on_record(struct server *s, const struct record *r);
 bool sections_are_loaded(const struct server *s);
 /* Returns the id of this broker's SECTION_BROKER record. */
 uint64_t sections_own_id(const struct server *s);
+/* Returns the record, or NULL. */
+struct section_record *sections_find(const struct server *s, enum section_record_kind kind,
+                                     uint64_t id);
 /* Returns the record's body, which is valid until the next call of the server, or an empty text. */
 struct str sections_get(const struct server *s, enum section_record_kind kind, uint64_t id);
 /* Sets the record, unless it has this body already.  A record that is not urgent joins the next

@@ -222,15 +222,17 @@ struct call {
 static void
 write_call(struct json_writer *w, const struct call *call)
 {
-    static const char *const method[] = {
-        [METHOD_GET] = "get", [METHOD_POST] = "post", [METHOD_DELETE] = "delete"};
-    static const char *const right[] = {
-        [HTTP_NEEDS_NOTHING]   = "Needs no login.",
-        [HTTP_NEEDS_PUBLISH]   = "Needs the right to publish to the topics.",
-        [HTTP_NEEDS_ANY_LOGIN] = "Needs no right; a wrong login is refused.",
-        [HTTP_NEEDS_SUBSCRIBE] = "Needs the right to subscribe to the topics.",
-        [HTTP_NEEDS_MONITOR]   = "Needs the role monitor or admin.",
-        [HTTP_NEEDS_ADMIN]     = "Needs the role admin.",
+    static const char *const method[] = {[METHOD_GET]    = "get",
+                                         [METHOD_POST]   = "post",
+                                         [METHOD_PUT]    = "put",
+                                         [METHOD_DELETE] = "delete"};
+    static const char *const right[]  = {
+         [HTTP_NEEDS_NOTHING]   = "Needs no login.",
+         [HTTP_NEEDS_PUBLISH]   = "Needs the right to publish to the topics.",
+         [HTTP_NEEDS_ANY_LOGIN] = "Needs no right; a wrong login is refused.",
+         [HTTP_NEEDS_SUBSCRIBE] = "Needs the right to subscribe to the topics.",
+         [HTTP_NEEDS_MONITOR]   = "Needs the role monitor or admin.",
+         [HTTP_NEEDS_ADMIN]     = "Needs the role admin.",
     };
     const struct api_operation *o     = call->operation;
     const char                 *brace = strchr(call->path, '{');
@@ -242,7 +244,7 @@ write_call(struct json_writer *w, const struct call *call)
         write_json(w, "security", STR("[]"));
 
     open_member(w, "parameters", '[');
-    if (brace) {
+    for (; brace; brace = strchr(brace + 1, '{')) {
         char name[32];
         snprintf(name, sizeof name, "%.*s", (int)strcspn(brace + 1, "}"), brace + 1);
         write_parameters(w, "path",

@@ -43,6 +43,22 @@ static const struct api_field topics_query[] = {
     {0},
 };
 
+static const struct api_field section_query[] = {
+    {"dry-run?", "0..1", "only check the change"},
+    {0},
+};
+
+static const struct api_field section_headers[] = {
+    {"If-Match?", "string", "the ETag of the version that the change replaces"},
+    {"If-None-Match?", "string", "*: refuse if the shared section exists"},
+    {0},
+};
+
+static const struct api_field section_tag[] = {
+    {"ETag?", "string", "the version of the shared section"},
+    {0},
+};
+
 static const struct api_field right_query[] = {
     {"publish?", "string", "a topic; give either this or subscribe"},
     {"subscribe?", "string", "a topic or a filter"},
@@ -633,6 +649,40 @@ const struct api_operation api_operations[] = {
         .route   = "GET /users",
         .id      = "listUsers",
         .answers = JSON_ANSWER("the users", "UserList"),
+    },
+    {
+        .route   = "GET /section-kinds",
+        .id      = "listSectionKinds",
+        .answers = JSON_ANSWER("the kinds", "SectionKindList"),
+    },
+    {
+        .route   = "GET /sections",
+        .id      = "listSections",
+        .answers = JSON_ANSWER("the sections", "SectionList"),
+    },
+    {
+        .route   = "GET /sections/{section}",
+        .id      = "showSection",
+        .path    = "/sections/{kind}/{name}",
+        .answers = API_ANSWERS({"200", "the options", API_CONTENT({JSON, "object"}), section_tag}),
+    },
+    {
+        .route   = "PUT /sections/{section}",
+        .id      = "putSection",
+        .path    = "/sections/{kind}/{name}",
+        .query   = section_query,
+        .headers = section_headers,
+        .body    = API_CONTENT({JSON, "object"}, {"text/plain", "string"}),
+        .answers = API_ANSWERS(
+            {"200", "the section is on disk", API_CONTENT({JSON, "Changed"}), section_tag}),
+    },
+    {
+        .route   = "DELETE /sections/{section}",
+        .id      = "removeSection",
+        .path    = "/sections/{kind}/{name}",
+        .query   = section_query,
+        .headers = section_headers,
+        .answers = JSON_ANSWER("the section is removed", "Removed"),
     },
     {
         .route     = "GET /users/{name}",

@@ -8,6 +8,7 @@ static const struct api_field problem[] = {
     {"code", "string", "the stable name of the error, such as bad_topic"},
     {"detail", "string", "what is wrong, and what to do"},
     {"id?", "string", "with outcome_unknown: the id that the message may have"},
+    {"option?", "string", "with bad_section: the option that is wrong"},
     {"missing?", "integer", "in a check of readiness: the messages still to be fetched"},
     {"error?", "string", "at /query: the detail, for clients of InfluxDB"},
     {"message?", "string", "at /query: the same, for Grafana"},
@@ -724,6 +725,48 @@ static const struct api_field user_change[] = {
     {0},
 };
 
+static const struct api_field section[] = {
+    {"kind", "'alarm'|'republish'|'hook'", ""},
+    {"name", "string", ""},
+    {"source", "'cluster'|'file'", ""},
+    {"status", "'active'|'overridden'|'broken'|'ignored'", "what this broker does with it"},
+    {"version?", "string", "of a shared section, for If-Match"},
+    {"error?", "string", "why it is broken or ignored"},
+    {"options", "object", "strings, and arrays of strings for repeated options"},
+    {"text", "string", "the same in the form of the file"},
+    {0},
+};
+
+static const struct api_field section_list[] = {
+    {"sections", "Section[]", ""},
+    {"not_sharing?", "string", "why this broker runs no shared sections"},
+    {0},
+};
+
+static const struct api_field section_option[] = {
+    {"name", "string", ""},
+    {"type", "'text'|'expression'|'path'|'flag'|'count'|'size'|'duration'",
+     "a shared section has no path"},
+    {"required", "boolean", ""},
+    {"repeated", "boolean", "its value may be an array"},
+    {"secret", "boolean", "its value is shown as (hidden)"},
+    {"default?", "string", ""},
+    {"min?", "string", ""},
+    {"max?", "string", ""},
+    {0},
+};
+
+static const struct api_field section_kind[] = {
+    {"kind", "string", ""},
+    {"options", "SectionOption[]", ""},
+    {0},
+};
+
+static const struct api_field section_kind_list[] = {
+    {"kinds", "SectionKind[]", ""},
+    {0},
+};
+
 static const struct api_field changed[] = {
     {"changed", "boolean", ""},
     {0},
@@ -810,6 +853,11 @@ const struct api_schema api_schemas[] = {
     {"Right", right},
     {"UserList", user_list},
     {"UserChange", user_change},
+    {"Section", section},
+    {"SectionList", section_list},
+    {"SectionOption", section_option},
+    {"SectionKind", section_kind},
+    {"SectionKindList", section_kind_list},
     {"Changed", changed},
     {"Removed", removed},
     {0},
