@@ -1,15 +1,12 @@
 /* `hearsay delete`: deletes messages at all brokers, and reports where their bytes are gone. */
 #include "base/hash.h"
-#include "base/text.h"
-#include "base/when.h"
-#include "cli/cli.h"
+#include "cli/correction.h"
 #include "cli/delete_preview.h"
 #include "cli/print/progress.h"
 #include "cli/print/view.h"
 
 #include <poll.h>
 #include <stdio.h>
-#include <time.h>
 #include <unistd.h>
 
 #define NAME "delete"
@@ -23,6 +20,11 @@ static const struct option_row rows[] = {
      "only older messages: 30d, yesterday, \"2026-01-31 14:30\""},
     {"id", OPTION_LIST, NULL, "ID", "delete this message instead; repeatable"},
     {"messages-only", OPTION_FLAG, NULL, "", "keep the statistics, so that charts stay"},
+    {"readings", OPTION_FLAG, NULL, "", "only remove readings from charts; the messages stay"},
+    {"field", OPTION_PATH, NULL, "PATH",
+     "with --readings: the value in a JSON body [the whole body]"},
+    {"since", OPTION_PATH, NULL, "TIME", "with --readings: the start of their span"},
+    {"until", OPTION_PATH, NULL, "TIME", "with --readings: its end, from which readings stay"},
     {"retained", OPTION_FLAG, NULL, "", "only clear the retained messages; the history stays"},
     {"all", OPTION_FLAG, NULL, "", "allow a filter that has only wildcards, such as '#'"},
     {"dry-run", OPTION_FLAG, NULL, "", "only show what would be deleted"},
@@ -38,23 +40,26 @@ static const struct command_line usage = {
              "A broker that is away does so when it returns. At a terminal, the command first\n"
              "shows what it would delete, and asks.\n\n"
              "The statistics of these topics and times are deleted, too, even if their\n"
-             "messages are long gone. To free space and keep the charts, use --messages-only.\n\n"
+             "messages are long gone. To free space and keep the charts, use --messages-only.\n"
+             "To take wrong values of one field out of the charts, use --readings.\n\n"
              "Deleting needs an administrator; --retained needs only the right to publish.\n"
              "--topic, --id, --all and --yes are never taken from the environment.",
-    .examples = "  hearsay delete --topic 'cars/7/#'\n"
-                "  hearsay delete --topic 'cars/+/position' --before 7d --dry-run\n"
-                "  hearsay delete --topic 'home/#' --before 7d --messages-only\n"
-                "  hearsay delete --id 00c0ffee00c0ffee-42\n"
-                "  hearsay delete --topic 'lamps/#' --retained\n",
+    .examples =
+        "  hearsay delete --topic 'cars/7/#'\n"
+        "  hearsay delete --topic 'cars/+/position' --before 7d --dry-run\n"
+        "  hearsay delete --topic 'home/#' --before 7d --messages-only\n"
+        "  hearsay delete --readings --topic attic --field temp --since 14:30 --until 14:35\n"
+        "  hearsay delete --id 00c0ffee00c0ffee-42\n"
+        "  hearsay delete --topic 'lamps/#' --retained\n",
     CLI_ROWS(rows),
 };
 
 struct request {
     struct buf          path, ids; /* zero-terminated */
-    char                before[WALL_TEXT_BYTES];
+    char                since[WALL_TEXT_BYTES], before[WALL_TEXT_BYTES];
     struct hearsay_pair param[PARAMS_MAX];
     size_t              param_count;
-    bool                is_retained, is_messages_only;
+    bool                is_retained, is_messages_only, is_readings;
 };
 
 /* ---- options ---- */
@@ -66,23 +71,30 @@ is_typed(const struct options *o, const char *name)
     return options_value(o, name)->flags > 0;
 }
 
-/* An age becomes a moment, so that the limit does not move while the user thinks it over. */
-static bool
-read_before(const char *given, char text[WALL_TEXT_BYTES])
+/* Returns NULL, or what is wrong with the options, like the next function. */
+static const char *
+read_readings_request(const struct options *o, struct request *r)
 {
-    struct timespec t;
-    uint64_t        age_ms;
-    clock_gettime(CLOCK_REALTIME, &t);
-    struct wall now = {(int64_t)t.tv_sec * 1000 + t.tv_nsec / 1000000}, before;
-    if (str_to_u64(text_clean_value(str_of(given)), &age_ms))
-        return false; /* 2025 may be a year, and 30 may be days */
-    if (!when_parse_past(str_of(given), now, &before))
-        return false;
-    wall_text(before, text);
-    return true;
+    const char *since = options_text(o, "since"), *until = options_text(o, "until");
+    if (is_typed(o, "id") || is_typed(o, "before") || is_typed(o, "status") || r->is_retained ||
+        r->is_messages_only)
+        return "--readings excludes --id, --before, --status, --retained and --messages-only";
+    if (options_value(o, "topic")->flags != 1 || options_value(o, "field")->flags > 1 || !since ||
+        !until)
+        return "--readings needs one --topic, --since and --until, and one --field for a JSON body";
+    if (!correction_read_time(since, r->since) || !correction_read_time(until, r->before))
+        return "--since and --until take " CORRECTION_TIMES;
+    if (strcmp(r->since, r->before) >= 0)
+        return "the span ends before it begins, or is empty: --until must be later than --since "
+               "(an age counts back from now)";
+    buf_sayf(&r->path, "/series/%s%c", options_text(o, "topic"), '\0');
+    r->param[r->param_count++] = (struct hearsay_pair){"since", r->since};
+    r->param[r->param_count++] = (struct hearsay_pair){"until", r->before};
+    if (options_text(o, "field"))
+        r->param[r->param_count++] = (struct hearsay_pair){"field", options_text(o, "field")};
+    return NULL;
 }
 
-/* Returns NULL, or what is wrong with the options. */
 static const char *
 read_request(const struct options *o, struct request *r)
 {
@@ -90,11 +102,16 @@ read_request(const struct options *o, struct request *r)
     const char                *before = options_text(o, "before");
     r->is_retained                    = options_flag(o, "retained");
     r->is_messages_only               = options_flag(o, "messages-only");
+    r->is_readings                    = is_typed(o, "readings") && options_flag(o, "readings");
+    if (r->is_readings)
+        return read_readings_request(o, r);
+    if (is_typed(o, "field") || is_typed(o, "since") || is_typed(o, "until"))
+        return "--field, --since and --until need --readings; for older messages, use --before";
     if (options_value(o, "topic")->flags + is_typed(o, "id") + options_flag(o, "status") != 1)
         return "give either one --topic FILTER, or --id ID, or --status";
     if ((before != NULL) + r->is_retained > is_typed(o, "topic"))
         return "--before and --retained need --topic, and exclude each other";
-    if ((before || is_typed(o, "before")) && !(before && read_before(before, r->before)))
+    if ((before || is_typed(o, "before")) && !(before && correction_read_time(before, r->before)))
         return "--before takes an age such as 30d, or a moment such as yesterday or 2026-01-31";
     if (r->is_messages_only && r->is_retained)
         return "--retained deletes no history, so leave out either it or --messages-only";
@@ -160,7 +177,7 @@ state_of(const struct view *broker)
 /* Writes a line for each broker, and the progress of the slowest.  Returns the highest exit code.
  */
 static int
-describe_brokers(const struct view *answer, struct buf *lines, uint64_t *percent)
+describe_brokers(const struct view *answer, bool is_readings, struct buf *lines, uint64_t *percent)
 {
     struct str        rest = view_items(view_get(answer, "brokers"));
     struct json_value item;
@@ -171,7 +188,9 @@ describe_brokers(const struct view *answer, struct buf *lines, uint64_t *percent
     while (view_next(&rest, &item) && view_open(&broker, item.raw)) {
         const struct broker_state *state = state_of(&broker);
         view_show(view_get(&broker, "address"), lines);
-        buf_sayf(lines, ": %s\n", state->meaning);
+        buf_sayf(lines, ": %s\n",
+                 is_readings && state == states ? "has removed any matching readings"
+                                                : state->meaning);
         code = state->code > code ? state->code : code;
         if (state->code == EXIT_TIMEOUT && number_of(&broker, "percent") < *percent)
             *percent = number_of(&broker, "percent");
@@ -182,7 +201,7 @@ describe_brokers(const struct view *answer, struct buf *lines, uint64_t *percent
 /* A broker reports on its own deletions.  So if the handle has moved on to another broker, which
  * may not have the new deletion, the answer proves nothing. */
 static int
-await_brokers(struct hearsay *h, uint64_t timeout_ms)
+await_brokers(struct hearsay *h, bool is_readings, uint64_t timeout_ms)
 {
     struct progress progress;
     struct buf      lines;
@@ -198,7 +217,7 @@ await_brokers(struct hearsay *h, uint64_t timeout_ms)
             code = EXIT_UNREACHABLE;
             break;
         }
-        code = describe_brokers(&answer, &lines, &percent);
+        code = describe_brokers(&answer, is_readings, &lines, &percent);
         if (code != EXIT_TIMEOUT || cli_now_ms() >= end_ms)
             break;
         progress_share(&progress, "erasing", percent, 100);
@@ -226,7 +245,7 @@ send_request(struct hearsay *h, struct request *r, bool is_dry_run, struct view 
         fprintf(stderr, "hearsay " NAME ": this broker lacks --messages-only, and would delete the "
                         "statistics without that option: upgrade it first\n");
     if (status != HEARSAY_OK)
-        return cli_fail(NAME, h, status);
+        return (r->is_readings ? correction_fail : cli_fail)(NAME, h, status);
     if (view_open(answer, str_of(body)))
         return -1;
     fprintf(stderr, "hearsay " NAME ": %s does not answer like a Hearsay broker\n",
@@ -287,16 +306,21 @@ run_request(struct hearsay *h, const struct options *o, struct request *r)
     bool        is_dry_run = options_flag(o, "dry-run");
     int         code;
     hearsay_set_timeouts(h, CONNECT_MS, ANSWER_MS); /* counting reads the whole log */
-    if (is_dry_run || (isatty(STDIN_FILENO) && !(is_typed(o, "yes") && options_flag(o, "yes")))) {
+    bool asks = isatty(STDIN_FILENO) && !(is_typed(o, "yes") && options_flag(o, "yes"));
+    if (is_dry_run || asks || r->is_readings) {
         code = send_request(h, r, true, &answer);
         if (code >= 0)
             return code;
-        print_count(is_dry_run ? stdout : stderr, r, &answer,
-                    r->is_retained ? "would be cleared" : "would be deleted");
+        if (r->is_readings)
+            delete_preview_print_readings(is_dry_run || !asks ? stdout : stderr, &answer,
+                                          is_dry_run ? "would" : "will");
+        else
+            print_count(is_dry_run ? stdout : stderr, r, &answer,
+                        r->is_retained ? "would be cleared" : "would be deleted");
         warn_of_retained(r, &answer, false);
         if (is_dry_run)
             return cli_finish(NAME);
-        if (!is_confirmed())
+        if (asks && !is_confirmed())
             return EXIT_ERROR;
     }
     code = send_request(h, r, false, &answer);
@@ -309,7 +333,7 @@ run_request(struct hearsay *h, const struct options *o, struct request *r)
                 ": this broker has met no other one since its start, so the deletion misses the "
                 "messages that only they have. Repeat the command when they are linked\n");
     if (!r->is_retained)
-        return await_brokers(h, (uint64_t)options_ms(o, "timeout"));
+        return await_brokers(h, r->is_readings, (uint64_t)options_ms(o, "timeout"));
     print_count(stdout, r, &answer, "cleared");
     return cli_finish(NAME);
 }
@@ -330,7 +354,7 @@ cli_delete(int argc, char **argv)
     if (wrong)
         cli_sayf(&o, "%s\n", wrong);
     if (h)
-        code = options_flag(&o, "status") ? await_brokers(h, 0) : run_request(h, &o, &r);
+        code = options_flag(&o, "status") ? await_brokers(h, false, 0) : run_request(h, &o, &r);
     hearsay_close(h);
     buf_fini(&r.path);
     buf_fini(&r.ids);

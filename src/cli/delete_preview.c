@@ -91,3 +91,58 @@ delete_preview_print(FILE *to, const struct view *answer)
     buf_fini(&warnings);
     return has_loss;
 }
+
+static void
+add_removed_series(struct buf *out, const struct view *loss)
+{
+    struct json_value item;
+    struct view       series;
+    for (struct str rest = view_items(view_get(loss, "series"));
+         view_next(&rest, &item) && view_open(&series, item.raw);) {
+        add_value(out, "  ", &series, "topic");
+        add_value(out, "#", &series, "field");
+        add_brokers(out, " at ", loss);
+        if (view_get(&series, "widened")) {
+            add_value(out, ": only sums are left there, so whole rows go, from ", &series, "since");
+            add_value(out, " to ", &series, "until");
+        }
+        buf_sayf(out, "\n");
+    }
+}
+
+void
+delete_preview_print_readings(FILE *to, const struct view *answer, const char *verb)
+{
+    struct buf        lines = {0}, warnings = {0};
+    struct json_value item;
+    struct view       loss;
+    add_value(&lines, "", answer, "readings");
+    add_value(&lines, str_eq(buf_str(&lines), STR("1")) ? " reading from " : " readings from ",
+              answer, "since");
+    add_value(&lines, " to ", answer, "until");
+    buf_sayf(&lines, " %s be removed", verb);
+    if (view_get(answer, "min")) {
+        add_value(&lines, ": min ", answer, "min");
+        add_value(&lines, ", max ", answer, "max");
+    }
+    buf_sayf(&lines, "\n");
+    size_t first_line_bytes = lines.n;
+    for (struct str rest = view_items(view_get(answer, "statistics"));
+         view_next(&rest, &item) && view_open(&loss, item.raw);) {
+        add_removed_series(&lines, &loss);
+        add_warnings(&warnings, &loss);
+    }
+    if (view_get(answer, "fields") && lines.n == first_line_bytes) {
+        add_value(&warnings,
+                  WARNING "no number matches; check the topic, the span and --field. The fields in "
+                          "these times are ",
+                  answer, "fields");
+        buf_sayf(&warnings, "\n");
+    }
+    fprintf(to, "%.*s", STR_ARG(buf_str(&lines)));
+    fflush(to);
+    if (warnings.n > 0)
+        fprintf(stderr, "%.*s", STR_ARG(buf_str(&warnings)));
+    buf_fini(&lines);
+    buf_fini(&warnings);
+}

@@ -9,5 +9,7 @@
 /* Prints the series and times that the answer to a dry run names.  Brokers that could not tell get
  * a warning on standard error.  Returns true if any broker would lose rows. */
 bool delete_preview_print(FILE *to, const struct view *answer);
+/* Does the same for the dry run of --readings.  `verb` is "will" or "would". */
+void delete_preview_print_readings(FILE *to, const struct view *answer, const char *verb);
 
 #endif

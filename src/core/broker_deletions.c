@@ -22,7 +22,8 @@ void
 broker_set_deletions(struct broker *b, struct deletions *set)
 {
     for (uint32_t i = 0; b->unstored.retained.count > 0 && i < set->count; i++)
-        if (set->at[i].filter.n > 0 && !deletions_include(b->deletions, &set->at[i]))
+        if (set->at[i].filter.n > 0 && set->at[i].kind != DELETE_READINGS &&
+            !deletions_include(b->deletions, &set->at[i]))
             drop_waiting_retained(&b->unstored.retained, &set->at[i]);
     blob_keep(set);
     blob_drop(b->deletions);

@@ -14,6 +14,9 @@ enum {
     /* A member that is away prevents that.  Beyond these limits, a new deletion is refused. */
     DELETIONS_MAX       = 4 * DELETIONS_KEPT,
     DELETIONS_BYTES_MAX = 4 * DELETIONS_KEPT_BYTES,
+    /* Removals of readings are never retired, so they must leave room for the others. */
+    READING_REMOVALS_MAX       = DELETIONS_KEPT / 2,
+    READING_REMOVALS_BYTES_MAX = DELETIONS_KEPT_BYTES / 2,
 };
 
 struct delete_request {
@@ -23,6 +26,10 @@ struct delete_request {
     uint32_t           id_count;
     bool               is_dry_run;
     enum deletion_kind kind;
+    /* With DELETE_READINGS, the filter is a topic, and the earlier names of its series are covered,
+     * too. */
+    struct wall since;
+    struct str  field; /* of at most FIELD_PATH_BYTES_MAX, without a zero byte */
 };
 
 struct delete_result {

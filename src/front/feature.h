@@ -9,11 +9,12 @@
 #define FRONT_FEATURE_H
 
 enum feature {
-    FEATURE_GROUPS, /* work groups */
-    FEATURE_DELAYS, /* delayed messages */
-    FEATURE_PEERS,  /* links with other brokers, and forgetting a member */
-    FEATURE_SHARES, /* MQTT shared subscriptions */
-    FEATURE_COPIES, /* waiting for all copies, or for more than `copies_max` (AWAIT_COPIES) */
+    FEATURE_GROUPS,      /* work groups */
+    FEATURE_DELAYS,      /* delayed messages */
+    FEATURE_PEERS,       /* links with other brokers, and forgetting a member */
+    FEATURE_SHARES,      /* MQTT shared subscriptions */
+    FEATURE_COPIES,      /* waiting for all copies, or for more than `copies_max` (AWAIT_COPIES) */
+    FEATURE_CORRECTIONS, /* removing readings, and renaming series */
     FEATURE_COUNT
 };
 

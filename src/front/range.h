@@ -40,6 +40,9 @@ struct range {
     /* NULL, or a set with rules, for a read of one filter.  The statistics fill it first.  The
      * visitor then gets only the messages that the set lacks, whatever the times above are. */
     struct series_set *series;
+    /* NULL, or the set to which the visitor adds, with or without rules.  It leaves out removed
+     * readings, and the visitor gets the messages of renamed topics under their new names. */
+    struct series_set *corrected;
 };
 
 /* All pointers are borrowed for the call of done(). */

@@ -1,8 +1,9 @@
 // The view Charts: one chart of any topics and fields. The URL holds its whole state, and the controls only change the URL.
 
-import {mayList} from "./broker.js";
+import {events, mayList} from "./broker.js";
 import {isFilter} from "./catalog.js";
 import {Chart, hashOfChart, nameOf, SOURCES_MAX, sourcesIn, titleOf} from "./chart.js";
+import {offerCorrection} from "./correction.js";
 import {findSeries, withValues} from "./finder.js";
 import {pinChart} from "./pin.js";
 import {RangePicker, rangeIn} from "./ranges.js";
@@ -100,10 +101,16 @@ export function show(_, query) {
   find("chart-sources").querySelector("ul").replaceChildren(...sources.map(sourceRow));
   paintChecks();
   if (sources.length > 0 && !mayList()) find("chart-name").textContent = "Sign in to see this chart";
-  if (sources.length === 0 || !mayList()) return;
+  if (sources.length > 0 && mayList()) openChart();
+}
+
+function openChart() {
+  chart?.close();
   chart = new Chart(sources, range, {onZoom: next => go(sources, next)});
   find("chart-plot").append(chart.element);
+  offerCorrection(find("chart-correct"), chart);
 }
+events.addEventListener("removed", () => chart && openChart());
 
 export function hide() {
   chart?.close();

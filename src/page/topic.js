@@ -7,6 +7,7 @@ import {download, openWhole, previewOf, sizeOf} from "./body.js";
 import {events, keepTrying, mayList} from "./broker.js";
 import {filterOf, isFilter} from "./catalog.js";
 import {Chart, hashOfChart, SOURCES_MAX, titleOf} from "./chart.js";
+import {offerCorrection} from "./correction.js";
 import {watchSilence} from "./devices.js";
 import {numberOf} from "./fields.js";
 import {readAfter, readLatest, readRange, readValues} from "./messages.js";
@@ -61,6 +62,7 @@ function paintChart() {
   if (fields.length === 0) return;
   chart = new Chart(sources(), range, {onZoom: next => navigate(asChanges(next))});
   find("plots").append(chart.element);
+  offerCorrection(find("topic-correct"), chart);
 }
 
 function paintRange() {

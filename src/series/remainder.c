@@ -25,7 +25,10 @@ remainder_fini(struct remainder *r)
     for (struct bare_row *bare; (bare = map_next(&r->bare_rows, &row_at)); mem_free(bare))
         split_row_reset(&bare->row, r->set);
     for (struct claim *claim; (claim = map_next(&r->claims, &claim_at));)
-        mem_free(claim);
+        for (struct claim *next; claim; claim = next) {
+            next = claim->next;
+            mem_free(claim);
+        }
     map_fini(&r->bare_rows);
     map_fini(&r->claims);
     buf_fini(&r->milestones);
@@ -36,26 +39,40 @@ remainder_fini(struct remainder *r)
 
 /* ---- what the statistics have given ---- */
 
-struct claim *
-remainder_claim(struct remainder *r, struct str topic, int64_t id)
-{
-    struct claim *claim = mem_new(sizeof *claim + topic.n);
-    uint8_t      *text  = (uint8_t *)(claim + 1);
-    *claim              = (struct claim){str_copy(&text, topic), id, SPAN_NONE};
-    map_add(&r->claims, hash64(topic), claim);
-    return claim;
-}
-
 static bool
 has_topic(const void *claim, const void *topic)
 {
-    return str_eq(((const struct claim *)claim)->topic, *(const struct str *)topic);
+    return str_eq(((const struct claim *)claim)->leg.from, *(const struct str *)topic);
 }
 
-static const struct claim *
+static struct claim *
 find_claim(const struct remainder *r, struct str topic)
 {
     return map_find(&r->claims, hash64(topic), has_topic, &topic);
+}
+
+struct claim *
+remainder_claim(struct remainder *r, const struct leg *leg, int64_t id)
+{
+    struct claim *first = find_claim(r, leg->from);
+    struct claim *claim = mem_new(sizeof *claim + leg->from.n + leg->to.n);
+    uint8_t      *text  = (uint8_t *)(claim + 1);
+    *claim              = (struct claim){
+                     .id = id, .times = SPAN_NONE, .leg.times = leg->times, .next = first ? first->next : NULL};
+    claim->topic = claim->leg.from = str_copy(&text, leg->from);
+    if (leg->to.n > 0)
+        claim->topic = claim->leg.to = str_copy(&text, leg->to);
+    if (first)
+        first->next = claim;
+    else
+        map_add(&r->claims, hash64(leg->from), claim);
+    return claim;
+}
+
+void
+remainder_enter_claim(struct remainder *r, const struct claim *claim)
+{
+    series_enter_leg(r->set, claim && claim->leg.to.n > 0 ? &claim->leg : NULL);
 }
 
 void
@@ -89,7 +106,9 @@ was_counted(const struct remainder *r, const struct claim *claim, const struct e
 static uint64_t
 hash_row(const struct claim *claim, uint32_t field, struct span times)
 {
-    const int64_t key[] = {claim->id, field, times.from, times.until};
+    const int64_t key[] = {
+        claim->id,  claim->leg.times.from, (int64_t)hash64(claim->topic), field, times.from,
+        times.until};
     return hash64((struct str){(const uint8_t *)key, sizeof key});
 }
 
@@ -144,8 +163,11 @@ remainder_settle(struct remainder *r)
     for (size_t i = 0, at = 0; i < count; i++)
         all[i] = map_next(&r->bare_rows, &at);
     qsort((void *)all, count, sizeof(struct bare_row *), compare_rows);
-    for (size_t i = 0; i < count; i++)
+    for (size_t i = 0; i < count; i++) {
+        remainder_enter_claim(r, all[i]->claim);
         split_row_settle(&all[i]->row, r->set, all[i]->claim->topic);
+    }
+    series_enter_leg(r->set, NULL);
     mem_free((void *)all);
 }
 
@@ -178,7 +200,7 @@ remainder_next_pass(struct remainder *r, struct str filter)
         return unkept;
     }
     if (r->pass < PASS_OTHER_TOPICS && r->cursor.count > 0 &&
-        !(filter_is_literal(filter) && find_claim(r, filter))) {
+        !(filter_is_literal(filter) && !r->set->renames && find_claim(r, filter))) {
         r->pass = PASS_OTHER_TOPICS;
         return widen(r->times);
     }
@@ -199,6 +221,10 @@ remainder_sift(struct remainder *r, const struct entry *e)
 {
     double              values[SERIES_SET_FIELDS_MAX];
     const struct claim *claim = find_claim(r, e->topic);
+    const struct leg   *leg   = r->set->leg;
+    while (leg && claim &&
+           !(str_eq(claim->leg.to, leg->to) && span_meets(claim->leg.times, leg->times)))
+        claim = claim->next;
     if (!claim)
         return true;
     int64_t ms = series_time_of(r->set, e);

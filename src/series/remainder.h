@@ -17,9 +17,11 @@
 #include "series/split_row.h"
 
 struct claim {
-    struct str  topic;
-    int64_t     id;    /* of the topic, in the statistics */
-    struct span times; /* the query reads nothing of the topic outside them */
+    struct str    topic; /* under which the set gets the readings */
+    int64_t       id;    /* of the topic, in the statistics */
+    struct span   times; /* the query reads nothing of the topic outside them */
+    struct leg    leg;   /* `from` is the stored topic; `to` is empty unless that is renamed */
+    struct claim *next;  /* of another leg of the topic */
 };
 
 /* From this topic of this period on, the query has seen the messages below the lsn. */
@@ -57,7 +59,8 @@ void remainder_init(struct remainder *r, struct series_set *set);
 void remainder_fini(struct remainder *r);
 
 /* The result belongs to the remainder. */
-struct claim *remainder_claim(struct remainder *r, struct str topic, int64_t id);
+struct claim *remainder_claim(struct remainder *r, const struct leg *leg, int64_t id);
+void          remainder_enter_claim(struct remainder *r, const struct claim *claim);
 /* Milestones have to come in the order of the query. */
 void remainder_add_milestone(struct remainder *r, const struct milestone *m);
 /* Takes over a bare row.  Returns false if too many wait. */
@@ -67,7 +70,8 @@ bool remainder_take_row(struct remainder *r, const struct claim *claim, struct s
  * see.  The last one is PASS_NEWER. */
 struct span remainder_next_pass(struct remainder *r, struct str filter);
 bool        remainder_wants_topic(const struct remainder *r, struct str topic);
-/* Call it once for each message of a pass.  Returns true if the caller has to add it to the set. */
+/* Call it once for each stored message of a pass, and each of its legs.  Returns true if the caller
+ * has to add it to the set. */
 bool remainder_sift(struct remainder *r, const struct entry *e);
 /* Call it after the last pass. */
 void remainder_settle(struct remainder *r);

@@ -3,6 +3,7 @@
 #include "base/hash.h"
 #include "base/map.h"
 #include "base/mem.h"
+#include "core/topics/deletions.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -18,6 +19,18 @@ sample_compare(const struct sample *a, const struct sample *b)
         if (x[i] != y[i])
             return x[i] < y[i] ? -1 : 1;
     return 0;
+}
+
+void
+sample_drop_removed(struct sample *s, struct str topic, const struct deletions *set)
+{
+    uint32_t kept = 0;
+    if (!deletions_cover_field(set, topic, (struct str){0}, s->id, s->ms))
+        return;
+    for (const struct reading *r = s->reading; r && r < s->reading + s->count; r++)
+        if (!deletions_cover_field(set, topic, r->field.n > 0 ? r->field : STR(""), s->id, s->ms))
+            s->reading[kept++] = *r;
+    s->count = kept;
 }
 
 struct sample *

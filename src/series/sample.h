@@ -81,6 +81,10 @@ sample_is_expired(const struct sample *s, struct wall now)
 /* Orders by time, Lamport time, id and position.  Returns 0 for two copies of one sample. */
 int sample_compare(const struct sample *a, const struct sample *b);
 
+struct deletions;
+/* Takes out the readings that an administrator has removed.  `set` may be NULL. */
+void sample_drop_removed(struct sample *s, struct str topic, const struct deletions *set);
+
 /* Appends so many zeroed samples, and returns the first.  Earlier pointers become invalid. */
 struct sample *samples_extend(struct samples *list, size_t count);
 /* Appends a copy, with its readings and texts. */

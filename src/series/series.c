@@ -2,6 +2,7 @@
 
 #include "base/blob.h"
 #include "base/mem.h"
+#include "core/topics/deletions.h"
 #include "series/influx_topic.h"
 
 #include <math.h>
@@ -126,7 +127,7 @@ void
 series_add_values(struct series_set *set, struct str topic, const struct sample *s,
                   const double *values)
 {
-    set->message_count++;
+    set->message_count += series_counts_messages(set);
     for (uint32_t i = 0, count = set->field_count; i < count; i++) {
         struct summary reading = summary_of(values[i], s->ms);
         reading.last_ns        = s->ns;
@@ -146,7 +147,7 @@ series_fits(struct series_set *set, struct span times)
 void
 series_name_field(struct series_set *set, struct str path)
 {
-    if (set->named_field_count < SERIES_NAMED_FIELDS_MAX)
+    if (set->named_field_count < SERIES_NAMED_FIELDS_MAX && series_rename_path(set, &path))
         find_or_add_name(set->named_field, &set->named_field_count, SERIES_NAMED_FIELDS_MAX, path);
 }
 
@@ -158,10 +159,10 @@ series_skipped(const struct series_set *set)
     return expected > set->value_count ? expected - set->value_count : 0;
 }
 
-/* ---- messages ---- */
+/* ---- fields and their renames ---- */
 
-uint32_t
-series_field_index(const struct series_set *set, struct str path)
+static uint32_t
+find_field(const struct series_set *set, struct str path)
 {
     uint8_t          room[FIELD_PATH_BYTES_MAX];
     const struct str name  = set->has_flat_names ? body_field_flatten(path, room) : path;
@@ -171,17 +172,81 @@ series_field_index(const struct series_set *set, struct str path)
     return index < set->field_count ? index : SERIES_NO_FIELD;
 }
 
+static bool
+has_field(const void *set, struct str path)
+{
+    return find_field(set, path) != SERIES_NO_FIELD;
+}
+
+uint32_t
+series_field_index(const struct series_set *set, struct str path)
+{
+    path = path.n > 0 ? path : STR("");
+    return !set->leg || renames_follow(set->renames, set->leg, &path, has_field, set)
+               ? find_field(set, path)
+               : SERIES_NO_FIELD;
+}
+
+bool
+series_rename_path(const struct series_set *set, struct str *path)
+{
+    *path = path->n > 0 ? *path : STR("");
+    return !set->leg || renames_follow(set->renames, set->leg, path, NULL, NULL);
+}
+
+bool
+series_counts_messages(const struct series_set *set)
+{
+    return !set->leg || renames_follow(set->renames, set->leg, &(struct str){0}, NULL, NULL);
+}
+
+void
+series_enter_leg(struct series_set *set, const struct leg *leg)
+{
+    if (set->leg) {
+        set->range         = set->outside_leg.range;
+        set->from_lead_ns  = set->outside_leg.from_lead_ns;
+        set->until_lead_ns = set->outside_leg.until_lead_ns;
+    }
+    set->leg = leg;
+    if (!leg)
+        return;
+    set->outside_leg.range         = set->range;
+    set->outside_leg.from_lead_ns  = set->from_lead_ns;
+    set->outside_leg.until_lead_ns = set->until_lead_ns;
+    if (leg->times.from >= set->range.from)
+        set->from_lead_ns = 0;
+    if (leg->times.until < set->range.until)
+        set->until_lead_ns = 0;
+    set->range = span_common(set->range, leg->times);
+}
+
+/* ---- messages ---- */
+
+/* Rules and removals know a message by the topic under which it is stored. */
+static struct entry
+restore_topic(const struct series_set *set, const struct entry *e)
+{
+    struct entry stored = *e;
+    stored.topic        = set->leg ? set->leg->from : e->topic;
+    return stored;
+}
+
 struct search {
     const struct series_set *set;
+    const struct entry      *message;
     struct str               text[SERIES_SET_FIELDS_MAX];
 };
 
 static void
 note_if_sought(void *ctx, struct str path, struct str text)
 {
-    struct search *search = ctx;
-    uint32_t       index  = series_field_index(search->set, path);
-    if (index < search->set->field_count && !search->text[index].p)
+    struct search      *search = ctx;
+    const struct entry *e      = search->message;
+    uint32_t            index  = series_field_index(search->set, path);
+    if (index < search->set->field_count && !search->text[index].p &&
+        !deletions_cover_field(search->set->deletions, e->topic, path.n > 0 ? path : STR(""),
+                               e->mark, e->wall.ms))
         search->text[index] = text;
 }
 
@@ -211,17 +276,28 @@ wants_field(const void *set, struct str path)
     return series_field_index(set, path) != SERIES_NO_FIELD;
 }
 
+/* Decodes the fields of the set, without the readings that are removed. */
+static struct sample
+decode_wanted(struct series_set *set, const struct entry *e)
+{
+    const struct reading_rule rule =
+        set->rules ? reading_rules_find(set->rules, e->topic) : (struct reading_rule){0};
+    set->decoder.fields = (struct field_choice){wants_field, set};
+    struct sample s     = decode_message(&set->decoder, e, &rule);
+    s.ms                = rule.is_counted || s.is_point ? s.ms : e->wall.ms;
+    sample_drop_removed(&s, e->topic, set->deletions);
+    return s;
+}
+
 /* Of two fields with one name, the first counts. */
 static int64_t
 decode_values(struct series_set *set, const struct entry *e, double *values)
 {
-    const struct reading_rule rule = reading_rules_find(set->rules, e->topic);
-    set->decoder.fields            = (struct field_choice){wants_field, set};
-    const struct sample s          = decode_message(&set->decoder, e, &rule);
+    const struct sample s = decode_wanted(set, e);
     for (uint32_t i = s.count; i-- > 0;)
         values[series_field_index(set, s.reading[i].field)] =
             reading_is_number(&s.reading[i]) ? reading_number(&s.reading[i]) : NAN;
-    return rule.is_counted ? s.ms : e->wall.ms;
+    return s.ms;
 }
 
 int64_t
@@ -230,11 +306,12 @@ series_find_values(struct series_set *set, const struct entry *e, double *values
     struct search search;
     uint32_t      count = set->field_count;
     search.set          = set;
+    search.message      = e;
     for (uint32_t i = 0; i < count; i++) {
         search.text[i] = (struct str){0};
         values[i]      = NAN;
     }
-    if (set->rules && span_has(SPAN_ALL, e->wall.ms))
+    if ((set->rules || influx_topic_has_prefix(e->topic)) && span_has(SPAN_ALL, e->wall.ms))
         return decode_values(set, e, values);
     bool is_valid = body_fields_visit(e->body, note_if_sought, &search);
     for (uint32_t i = 0; is_valid && i < count; i++)
@@ -248,28 +325,26 @@ series_time_of(const struct series_set *set, const struct entry *e)
 {
     struct reading_rule rule =
         set->rules ? reading_rules_find(set->rules, e->topic) : (struct reading_rule){0};
-    return rule.is_counted ? reading_time(e, &rule) : e->wall.ms;
+    return rule.is_counted || influx_topic_has_prefix(e->topic) ? reading_time(e, &rule)
+                                                                : e->wall.ms;
 }
 
 /* Without statistics, only a written point has types and a time of its own, and no text is kept. */
 static void
-pass_message_on(struct series_set *set, const struct entry *e)
+pass_message_on(struct series_set *set, const struct entry *e, struct str topic)
 {
     const struct reading *readings[SERIES_SET_FIELDS_MAX];
     struct reading        plain[SERIES_SET_FIELDS_MAX];
     struct sample         s = {.ms = e->wall.ms};
     memset((void *)readings, 0, set->field_count * sizeof(struct reading *));
     if ((set->rules || influx_topic_has_prefix(e->topic)) && span_has(SPAN_ALL, e->wall.ms)) {
-        const struct reading_rule rule =
-            set->rules ? reading_rules_find(set->rules, e->topic) : (struct reading_rule){0};
-        set->decoder.fields = (struct field_choice){wants_field, set};
-        s                   = decode_message(&set->decoder, e, &rule);
-        s.ms                = rule.is_counted || s.is_point ? s.ms : e->wall.ms;
+        s = decode_wanted(set, e);
         for (uint32_t i = s.count; i-- > 0;)
             readings[series_field_index(set, s.reading[i].field)] = &s.reading[i];
     } else {
         struct search search;
-        search.set = set;
+        search.set     = set;
+        search.message = e;
         memset(search.text, 0, set->field_count * sizeof *search.text);
         bool is_valid = body_fields_visit(e->body, note_if_sought, &search);
         for (uint32_t i = 0; is_valid && i < set->field_count; i++) {
@@ -279,18 +354,19 @@ pass_message_on(struct series_set *set, const struct entry *e)
         }
     }
     if (series_has_time(set, s.ms, s.ns))
-        set->on_sample(set->ctx, e->topic, &s, readings);
+        set->on_sample(set->ctx, topic, &s, readings);
 }
 
 bool
 series_add(struct series_set *set, const struct entry *e)
 {
+    const struct entry stored = restore_topic(set, e);
     if (set->on_sample) {
-        pass_message_on(set, e);
+        pass_message_on(set, &stored, e->topic);
         return set->outcome == SERIES_OK;
     }
     double              values[SERIES_SET_FIELDS_MAX];
-    const struct sample time = {.ms = series_find_values(set, e, values)};
+    const struct sample time = {.ms = series_find_values(set, &stored, values)};
     if (!span_has(set->range, time.ms))
         return set->outcome == SERIES_OK;
     series_add_values(set, e->topic, &time, values);

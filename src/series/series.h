@@ -9,6 +9,7 @@
 #include "base/map.h"
 #include "series/decode.h"
 #include "series/grid.h"
+#include "series/renames.h"
 
 #define MS_NS INT64_C(1000000)
 
@@ -127,6 +128,15 @@ struct series_set {
     uint32_t             piece_count; /* that wait in split rows (split_row.h) */
     uint64_t             message_count, value_count;
     struct decoder       decoder;
+
+    /* The read that fills the set lends it the corrections of history.  All three may be NULL. */
+    const struct deletions   *deletions;
+    const struct rename_view *renames;
+    const struct leg         *leg; /* see series_enter_leg() */
+    struct {
+        struct span range;
+        uint32_t    from_lead_ns, until_lead_ns;
+    } outside_leg;
 };
 
 static inline uint32_t
@@ -158,6 +168,28 @@ int64_t series_time_of(const struct series_set *set, const struct entry *e);
 /* Finds the message's value for each field of the set, or NAN.  Returns the time of the readings.
  */
 int64_t series_find_values(struct series_set *set, const struct entry *e, double *values);
+
+/* ---- renames ---- */
+
+static inline bool
+series_is_renamed(const struct series_set *set, struct str topic)
+{
+    return set->renames && renames_concern(set->renames->all, topic);
+}
+
+static inline struct span
+series_leg_times(const struct series_set *set)
+{
+    return set->leg ? set->leg->times : SPAN_ALL;
+}
+
+/* A renamed topic is added leg by leg, under the name leg->to.  While a leg is entered, the set has
+ * only its times, and finds fields by their old paths.  NULL leaves the leg. */
+void series_enter_leg(struct series_set *set, const struct leg *leg);
+/* Replaces a stored path with its newest name.  Returns false if it belongs to another leg. */
+bool series_rename_path(const struct series_set *set, struct str *path);
+/* Returns false if another leg counts the messages of the current one. */
+bool series_counts_messages(const struct series_set *set);
 
 /* ---- adding ---- */
 

@@ -598,6 +598,8 @@ recover(struct server *s, struct buf *problem)
     access_open(s);
     recall_sessions(s);
     e = statistician_open(s, problem);
+    if (e == ERR_OK)
+        e = renaming_open(s, problem);
     return e == ERR_OK ? deleting_open(s, problem) : e;
 }
 

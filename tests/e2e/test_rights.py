@@ -296,10 +296,20 @@ def delete(scene, path):
 
 @row("HTTP DELETE /topics/{filter}", ADMIN, method="DELETE", path="/topics/{topic}?dry-run=1")
 @row("HTTP GET /deletions", ADMIN, method="GET", path="/deletions")
+@row("HTTP DELETE /series/{filter}", ADMIN, method="DELETE", path="/series/{topic}?since=1h&until=now&dry-run=1")
+@row("HTTP GET /renames", ADMIN, method="GET", path="/renames")
+@row("HTTP DELETE /renames", ADMIN, method="DELETE", path="/renames?from={topic}")
 def count_or_list_deletions(scene, method, path):
     client = scene.http()
     yield
     return client.call(method, scene.fill(path))[0] not in (401, 403)
+
+
+@row("HTTP POST /renames", ADMIN)
+def rename(scene):
+    client = scene.http()
+    yield
+    return client.call("POST", scene.fill("/renames?from={topic}&to={topic}/new"), "")[0] not in (401, 403)
 
 
 @row("HTTP GET /delayed/{filter}", SUBSCRIBE)

@@ -19,6 +19,7 @@ static const struct {
 } kinds[DELETE_KIND_COUNT] = {
     [DELETE_EVERYTHING]    = {"", true},
     [DELETE_MESSAGES_ONLY] = {"messages-only", false},
+    [DELETE_READINGS]      = {"readings", true},
 };
 
 struct str
@@ -124,6 +125,8 @@ deletion_record(const struct deletion *d, char key[DELETION_KEY_BYTES], struct b
     }
     if (d->kind != DELETE_EVERYTHING)
         buf_sayf(body, "\n%s", kinds[d->kind].name);
+    if (d->kind == DELETE_READINGS)
+        buf_sayf(body, "\n%lld\n%.*s", (long long)d->since.ms, STR_ARG(d->field));
     return (struct record){.key     = write_key(d->id, key),
                            .mark    = {d->id, 1},
                            .lamport = 1,
@@ -161,19 +164,35 @@ next_level_end(struct str levels, size_t end)
 }
 
 static bool
+parse_time(struct str text, struct wall *time)
+{
+    bool     is_negative = str_starts(text, STR("-"));
+    uint64_t ms;
+    if (!str_to_u64(str_cut(text, is_negative, text.n), &ms) || ms > INT64_MAX)
+        return false;
+    time->ms = is_negative ? -(int64_t)ms : (int64_t)ms;
+    return true;
+}
+
+static bool
 parse_record(const struct record *r, struct arena *arena, struct deletion *d)
 {
-    char       key[DELETION_KEY_BYTES];
-    struct str rest = r->body, filter = cut_until(&rest, '\n'), before = cut_until(&rest, '\n');
-    struct str ids       = cut_until(&rest, '\n');
-    uint64_t   before_ms = INT64_MAX;
-    uint32_t   count     = 0;
+    char        key[DELETION_KEY_BYTES];
+    struct str  rest = r->body, filter = cut_until(&rest, '\n'), before = cut_until(&rest, '\n');
+    struct str  ids   = cut_until(&rest, '\n');
+    struct wall since = {0}, until = DELETION_ANY_TIME;
+    uint32_t    count = 0;
 
     enum deletion_kind kind;
-    if (!str_eq(r->key, write_key(r->mark.stream, key)) || !parse_kind(rest, &kind) ||
+    if (!str_eq(r->key, write_key(r->mark.stream, key)) ||
+        !parse_kind(cut_until(&rest, '\n'), &kind) ||
         (filter.n > 0 && client_filter_problem(filter) &&
          !str_eq(filter, STR(DELETION_RETIREMENT))) ||
-        (before.n > 0 && (filter.n == 0 || !str_to_u64(before, &before_ms))))
+        (before.n > 0 && (filter.n == 0 || !parse_time(before, &until))))
+        return false;
+    if (kind == DELETE_READINGS
+            ? topic_problem(filter) || !parse_time(cut_until(&rest, '\n'), &since)
+            : rest.n > 0 || until.ms < 0)
         return false;
     struct mark *marks = arena_take(arena, (ids.n / DIGITS_HEX64 + 1) * sizeof *marks);
     for (; ids.n > 0; count++)
@@ -182,12 +201,14 @@ parse_record(const struct record *r, struct arena *arena, struct deletion *d)
             return false;
     *d = (struct deletion){.id          = r->mark.stream,
                            .made        = r->wall,
-                           .before      = {(int64_t)before_ms},
+                           .before      = until,
                            .filter      = filter,
                            .marks       = marks,
                            .mark_count  = count,
                            .kind        = kind,
-                           .prefix_hash = hash_prefix(filter)};
+                           .prefix_hash = hash_prefix(filter),
+                           .since       = since,
+                           .field       = rest};
     return count > 0;
 }
 
@@ -197,7 +218,8 @@ static bool
 includes(const struct deletion *wide, const struct deletion *d)
 {
     if (wide->kind != d->kind || (wide->filter.n > 0) != (d->filter.n > 0) ||
-        wide->before.ms < d->before.ms ||
+        wide->before.ms < d->before.ms || wide->since.ms > d->since.ms ||
+        !str_eq(wide->field, d->field) ||
         (d->filter.n > 0 && !filter_covers(wide->filter, d->filter)))
         return false;
     for (uint32_t i = 0; i < d->mark_count; i++)
@@ -271,7 +293,7 @@ build_set(const struct deletion *list, uint32_t count, void *room)
     for (uint32_t i = 0; i < count; i++) {
         mark_count += list[i].mark_count;
         id_count += list[i].filter.n == 0 ? list[i].mark_count : 0;
-        text_bytes += list[i].filter.n;
+        text_bytes += list[i].filter.n + list[i].field.n;
     }
     size_t bytes =
         count * sizeof *list + (mark_count + id_count) * sizeof(struct mark) + text_bytes;
@@ -283,7 +305,9 @@ build_set(const struct deletion *list, uint32_t count, void *room)
         *d                 = list[i];
         d->filter          = str_copy(&text, d->filter);
         d->marks           = memcpy(marks, d->marks, d->mark_count * sizeof *marks);
+        d->field           = str_copy(&text, d->field);
         marks += d->mark_count;
+        set->removal_count += d->kind == DELETE_READINGS;
         set->version += d->id;
         for (uint32_t k = 0; d->filter.n == 0 && k < d->mark_count; k++)
             ids[set->id_count++] = d->marks[k];
@@ -335,12 +359,18 @@ deletions_add(const struct deletions *set, const struct record *rows, uint32_t r
 }
 
 struct deletions *
-deletions_parse_one(struct str body)
+deletions_parse(struct str bodies)
 {
-    char                key[DELETION_KEY_BYTES];
-    struct buf          replaced = {0};
-    const struct record record   = {.key = write_key(1, key), .mark = {1, 1}, .body = body};
-    struct deletions   *set      = deletions_add(NULL, &record, 1, &replaced);
+    char              key[DELETION_KEY_BYTES];
+    struct buf        replaced = {0};
+    struct deletions *set      = NULL;
+    for (uint64_t id = 1; bodies.n > 0 && id <= REMOVALS_AT_ONCE; id++) {
+        const struct record record = {
+            .key = write_key(id, key), .mark = {id, 1}, .body = cut_until(&bodies, '\0')};
+        struct deletions *grown = deletions_add(set, &record, 1, &replaced);
+        blob_drop(set);
+        set = grown;
+    }
     buf_fini(&replaced);
     return set;
 }
@@ -386,24 +416,31 @@ deletion_is_retirement(const struct deletion *d)
     return str_eq(d->filter, STR(DELETION_RETIREMENT));
 }
 
+size_t
+deletion_bytes(const struct deletion *d)
+{
+    return sizeof *d + d->filter.n + d->field.n +
+           (d->filter.n > 0 ? 1 : 2) * sizeof *d->marks * d->mark_count;
+}
+
 uint32_t
 deletions_choose_retired(const struct deletions *set, uint32_t count_max, size_t bytes_max,
                          struct mark *marks)
 {
     size_t   bytes = blob_bytes(set);
-    uint32_t count = 0;
+    uint32_t count = 0, candidate_count = 0;
     for (uint32_t i = 0; i < set->count; i++) { /* by age, with earlier retirements first */
         const struct deletion *d        = &set->at[i];
         bool                   is_first = deletion_is_retirement(d) || d->made.ms < 0;
-        marks[i]                        = (struct mark){is_first ? 0 : (uint64_t)d->made.ms, i};
+        if (d->kind != DELETE_READINGS)
+            marks[candidate_count++] = (struct mark){is_first ? 0 : (uint64_t)d->made.ms, i};
     }
-    deletion_sort_marks(marks, set->count, false);
-    for (; count < set->count && count < DELETION_MARKS_MAX &&
+    deletion_sort_marks(marks, candidate_count, false);
+    for (; count < candidate_count && count < DELETION_MARKS_MAX &&
            (set->count - count > count_max || bytes > bytes_max);
          count++) {
         const struct deletion *d = &set->at[marks[count].seq];
-        bytes -=
-            sizeof *d + d->filter.n + (d->filter.n > 0 ? 1 : 2) * sizeof *d->marks * d->mark_count;
+        bytes -= deletion_bytes(d);
         marks[count] = (struct mark){d->id, 1};
     }
     return deletion_sort_marks(marks, count, false);
@@ -455,7 +492,7 @@ enum part { PART_MESSAGE, PART_READINGS };
 static bool
 removes_part(const struct deletion *d, enum part part)
 {
-    return part == PART_MESSAGE || deletion_removes_readings(d);
+    return d->kind != DELETE_READINGS && (part == PART_MESSAGE || deletion_removes_readings(d));
 }
 
 /* The deletions by id are the first of a set. */
@@ -562,6 +599,21 @@ deletions_cover_readings(const struct deletions *set, const struct entry *e)
     return set && e->mark.seq != 0 && e->topic.n > 0 &&
            (covers_by_id(set, e, PART_READINGS) ||
             covers_by_filter(set, e->topic, e, PART_READINGS));
+}
+
+bool
+deletions_cover_field(const struct deletions *set, struct str topic, struct str field,
+                      struct mark id, int64_t ms)
+{
+    if (!set || set->removal_count == 0 || id.seq == 0)
+        return false;
+    uint64_t hash = hash64(topic) | 1;
+    for (const struct deletion *d = set->at + find_first_with_prefix(set, hash);
+         d < set->at + set->count && d->prefix_hash == hash; d++)
+        if (d->kind == DELETE_READINGS && ms >= d->since.ms && ms < d->before.ms &&
+            (!field.p || str_eq(d->field, field)) && str_eq(d->filter, topic) && has_mark(d, id))
+            return true;
+    return false;
 }
 
 bool

@@ -15,6 +15,10 @@
  * has its name in a fourth line.  A release skips the records whose kind it does not know, and so
  * never removes more than was asked for.
  *
+ * A *removal*, the kind DELETE_READINGS, covers no message, but only the readings of one field of
+ * one topic.  Its times are those of the readings.  A fifth line has the first time, and a sixth
+ * the field.  The log still has these readings, so a removal is never retired.
+ *
  * A deletion also covers the copies that brokers make of a message: the record in which it waits
  * while it is delayed, its publication when it is due, its dead letters, and the states of alarms.
  * A copy is judged by the original's topic, by the original's id or its own, and by its own time.
@@ -37,11 +41,12 @@
 enum {
     DELETION_MARKS_MAX = 24576, /* so many fit into a record of 1 MiB */
     DELETION_KEY_BYTES = sizeof DELETION_RECORDS + 16,
+    REMOVALS_AT_ONCE   = 64, /* for a series and its earlier names */
 };
 #define DELETION_RETIREMENT "$hearsay/retired"
 #define DELETION_ANY_TIME ((struct wall){INT64_MAX})
 
-enum deletion_kind { DELETE_EVERYTHING, DELETE_MESSAGES_ONLY, DELETE_KIND_COUNT };
+enum deletion_kind { DELETE_EVERYTHING, DELETE_MESSAGES_ONLY, DELETE_READINGS, DELETE_KIND_COUNT };
 
 struct deletion {
     uint64_t           id; /* the stream of its record's mark */
@@ -51,6 +56,8 @@ struct deletion {
     uint32_t           mark_count;
     enum deletion_kind kind;
     uint64_t           prefix_hash; /* of the filter's levels before its first wildcard */
+    struct wall        since;       /* only in a removal, like the next */
+    struct str         field;
 };
 
 /* An immutable blob.  In all functions below, NULL stands for the empty set. */
@@ -59,7 +66,7 @@ struct deletions {
     /* The ids of all deletions by id, in ascending order. */
     const struct mark *ids;
     uint32_t           id_count;
-    uint32_t           count;
+    uint32_t           count, removal_count;
     struct deletion    at[]; /* sorted by prefix_hash */
 };
 
@@ -79,8 +86,9 @@ struct record deletion_record(const struct deletion *d, char key[DELETION_KEY_BY
  * skipped.  The key of each replaced deletion is appended to `replaced`, with a newline. */
 struct deletions *deletions_add(const struct deletions *set, const struct record *rows,
                                 uint32_t row_count, struct buf *replaced);
-/* Returns a set with the deletion whose record has this body, or NULL if the body is malformed. */
-struct deletions *deletions_parse_one(struct str body);
+/* Returns a set with the deletion whose record has this body, or NULL if the body is malformed.
+ * Several bodies may follow each other, with a zero byte between them. */
+struct deletions *deletions_parse(struct str bodies);
 /* Copies a set into `room`, which has blob_bytes(set) zeroed bytes.  The copy is not a blob. */
 const struct deletions *deletions_copy(const struct deletions *set, void *room);
 bool                    deletions_have(const struct deletions *set, uint64_t id);
@@ -98,8 +106,14 @@ bool deletions_concern(const struct deletions *set, struct str topic);
 /* Reads the entry's mark, time, topic and headers, and the body of a record.  An entry without a
  * mark or a topic is never covered. */
 bool deletions_cover(const struct deletions *set, const struct entry *e);
-/* Does the same for only those deletions that remove readings. */
+/* Does the same for only those deletions that remove all readings of a message. */
 bool deletions_cover_readings(const struct deletions *set, const struct entry *e);
+/* Returns true if a removal covers the reading with this id and time.  A field whose `p` is NULL
+ * stands for any field. */
+bool deletions_cover_field(const struct deletions *set, struct str topic, struct str field,
+                           struct mark id, int64_t ms);
+/* Returns the memory that the deletion takes in a set. */
+size_t deletion_bytes(const struct deletion *d);
 /* Returns true if the record holds a delayed message that the set covers. */
 bool deletions_cover_record(const struct deletions *set, const struct record *r);
 

@@ -204,10 +204,47 @@ a_retirement_replaces_the_deletions_that_it_lists(void **state)
     blob_drop(set);
 }
 
+/* Broken if a removal hits a message, another field or a later reading, or if it is ever retired.
+ */
+static void
+a_removal_covers_only_its_readings(void **state)
+{
+    const struct entry e   = {.mark = {1, 5}, .topic = STR("t")};
+    struct deletions  *set = deletions_parse(STR("t\n20\n" S1 "5\nreadings\n-10\nx\0"
+                                                  "t\n20\n" S1 "5\nreadings\n15\n\0"
+                                                  "#\n20\n" S1 "5\nreadings\n0\nx\0"
+                                                  "t\n20\n" S1 "5\nreadings\n\nx"));
+    struct mark        marks[2];
+    (void)state;
+    assert_int_equal(set->count, 2);
+    assert_false(deletions_cover(set, &e) || deletions_cover_readings(set, &e) ||
+                 deletions_concern(set, e.topic));
+    for (int64_t ms = -11; ms <= 20; ms++) {
+        assert_int_equal(deletions_cover_field(set, e.topic, STR("x"), e.mark, ms),
+                         ms >= -10 && ms < 20);
+        assert_int_equal(deletions_cover_field(set, e.topic, STR(""), e.mark, ms),
+                         ms >= 15 && ms < 20);
+        assert_false(deletions_cover_field(set, e.topic, STR("x"), (struct mark){1, 6}, ms));
+    }
+    assert_int_equal(deletions_choose_retired(set, 0, 0, marks), 0);
+
+    char            key[DELETION_KEY_BYTES];
+    struct buf      body  = {0};
+    struct deletion wider = set->at[0];
+    wider.since.ms        = -11;
+    (void)deletion_record(&wider, key, &body);
+    buf_sayf(&body, "%c", '\0');
+    assert_int_equal(add(&set, 7, (const char *)body.p), 1);
+    assert_int_equal(add(&set, 8, "t\n30\n" S1 "5\nreadings\n0\nx"), 0);
+    buf_fini(&body);
+    blob_drop(set);
+}
+
 int
 main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_removal_covers_only_its_readings),
         cmocka_unit_test(a_deletion_covers_what_it_names),
         cmocka_unit_test(a_deletion_replaces_only_its_own_kind),
         cmocka_unit_test(malformed_records_are_skipped),

@@ -132,6 +132,7 @@ enum { TIME_FIELD_BYTES = 64, TIME_ZONE_BYTES = 64 };
 struct topic_rule {
     struct str filter;
     bool       store;
+    bool       keeps_all;    /* the section says so, instead of leaving `keep` out */
     uint32_t   expire_s;     /* of messages that do not say it themselves; 0: they never expire */
     uint32_t   keep;         /* the store keeps only so many messages of each topic; 0: all */
     uint64_t   retention_ms; /* the store erases older messages; 0: it does not */

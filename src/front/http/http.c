@@ -579,6 +579,8 @@ front_answer(struct conn *c, uint64_t ref, const struct outcome *o)
         http_clear_on_answer(c, h, o);
     else if (ref == HTTP_REF_POINT)
         http_points_on_answer(c, h, o);
+    else if (ref == HTTP_REF_RENAME)
+        http_rename_reply(c, h, o->err);
     else if (ref == HTTP_REF_CANCEL)
         http_cancel_reply(c, h, o->err);
     else if (h->lines)

@@ -122,8 +122,8 @@ reply_with_losses(struct conn *c, const struct inquiry *q, const struct inquired
     reply_with_brokers(c, h);
 }
 
-static void
-on_delete_done(struct conn *c, const struct delete_result *result)
+void
+http_delete_reply(struct conn *c, const struct delete_result *result)
 {
     struct http_conn *h = conn_state(c);
     if (result->err != ERR_OK) {
@@ -132,13 +132,6 @@ on_delete_done(struct conn *c, const struct delete_result *result)
         http_reply_problem_with(c, h, &p, NULL);
         return;
     }
-    buf_reset(&h->text);
-    if (result->is_dry_run)
-        buf_sayf(&h->text, "{\"messages\":%llu,\"bytes\":%llu,\"delayed\":%llu,",
-                 (unsigned long long)result->messages, (unsigned long long)result->bytes,
-                 (unsigned long long)result->delayed);
-    else
-        render(&h->text, STR("{\"deleted\":true,"));
     if (result->retained > 0)
         buf_sayf(&h->text, "\"retained\":%llu,", (unsigned long long)result->retained);
     if (server_past(conn_server(c)).is_behind && server_has_others(conn_server(c)) &&
@@ -153,6 +146,20 @@ on_delete_done(struct conn *c, const struct delete_result *result)
         reply_with_losses(c, &q, NULL, 0);
     else if (server_inquire(c, &q, reply_with_losses) != ERR_OK)
         http_reply_problem_with(c, h, &busy, NULL);
+}
+
+static void
+on_delete_done(struct conn *c, const struct delete_result *result)
+{
+    struct http_conn *h = conn_state(c);
+    buf_reset(&h->text);
+    if (result->is_dry_run)
+        buf_sayf(&h->text, "{\"messages\":%llu,\"bytes\":%llu,\"delayed\":%llu,",
+                 (unsigned long long)result->messages, (unsigned long long)result->bytes,
+                 (unsigned long long)result->delayed);
+    else
+        render(&h->text, STR("{\"deleted\":true,"));
+    http_delete_reply(c, result);
 }
 
 /* Returns NULL or the error message, as does the next function. */
@@ -205,14 +212,21 @@ start_delete(struct conn *c, const struct http_ask *ask, bool has_filter)
 
 /* A deletion covers the messages that the peers have announced, so it waits for a broker's first
  * link as long as work groups do. */
+bool
+http_delete_must_wait(struct conn *c, struct http_conn *h)
+{
+    if (!server_past(conn_server(c)).is_behind || server_has_caught_up(conn_server(c)))
+        return false;
+    conn_wait_for_engine(c);
+    h->busy = false;
+    return true;
+}
+
 static enum err
 handle_delete(struct conn *c, struct http_conn *h, const struct http_ask *ask, bool has_filter)
 {
-    if (server_past(conn_server(c)).is_behind && !server_has_caught_up(conn_server(c))) {
-        conn_wait_for_engine(c);
-        h->busy = false;
+    if (http_delete_must_wait(c, h))
         return ERR_BUSY;
-    }
     const struct http_problem p = start_delete(c, ask, has_filter);
     if (p.status != 0)
         http_reply_problem_with(c, h, &p, NULL);
@@ -243,6 +257,12 @@ render_deletion(struct buf *out, const struct deletion *d)
     }
     if (d->kind != DELETE_EVERYTHING)
         buf_sayf(out, "\"kind\":\"%.*s\",", STR_ARG(deletion_kind_name(d->kind)));
+    if (d->kind == DELETE_READINGS) {
+        wall_text(d->since, time);
+        buf_sayf(out, "\"since\":\"%s\",\"field\":", time);
+        render_text(out, d->field);
+        render(out, STR(","));
+    }
     if (d->filter.n > 0) {
         render(out, STR("\"filter\":"));
         render_text(out, d->filter);

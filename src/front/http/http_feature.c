@@ -16,6 +16,8 @@ http_call_feature_problem(const struct server *s, const struct http_request *r)
         return http_feature_problem(s, FEATURE_GROUPS);
     if (str_starts(r->path, STR("/delayed/")))
         return http_feature_problem(s, FEATURE_DELAYS);
+    if (str_eq(r->path, STR("/renames")))
+        return http_feature_problem(s, FEATURE_CORRECTIONS);
     if (str_starts(r->path, STR("/cluster/")) || str_eq(r->path, STR("/peer")))
         return http_feature_problem(s, FEATURE_PEERS);
     return FINE;

@@ -36,7 +36,7 @@ read_flag(struct str value, bool *flag)
 static bool
 find_kind(struct str key, enum deletion_kind *found)
 {
-    for (enum deletion_kind kind = DELETE_EVERYTHING + 1; kind < DELETE_KIND_COUNT; kind++)
+    for (enum deletion_kind kind = DELETE_EVERYTHING + 1; kind < DELETE_READINGS; kind++)
         if (http_query_key_is(key, deletion_kind_name(kind))) {
             *found = kind;
             return true;

@@ -12,6 +12,7 @@
 
 #define HTTP_REF_CLEAR (UINT64_MAX - 16)
 #define HTTP_REF_CANCEL (UINT64_MAX - 17)
+#define HTTP_REF_RENAME (UINT64_MAX - 18)
 
 /* A parsed request.  Its texts lie in `room` or in the request. */
 struct http_removal {
@@ -29,6 +30,14 @@ struct http_problem http_read_filter(struct str raw, uint8_t *room, struct str *
  * NULL, it also reads that parameter and the kind of deletion.  Status 0 means success. */
 struct http_problem http_removal_read(const struct http_ask *ask, bool has_filter,
                                       const char *extra_name, struct http_removal *r);
+
+struct delete_result;
+/* Completes the JSON object that h->text has begun with the outcome of a deletion, and sends it. */
+void http_delete_reply(struct conn *c, const struct delete_result *result);
+/* Returns true if the handler has to return BUSY, because the broker has yet to catch up. */
+bool http_delete_must_wait(struct conn *c, struct http_conn *h);
+/* Answers POST and DELETE /renames with the outcome of their publish (http_renames.c). */
+void http_rename_reply(struct conn *c, struct http_conn *h, enum err err);
 
 /* ---- events for DELETE /retained/{filter}, while h->clearing is set (http_clear.c) ---- */
 

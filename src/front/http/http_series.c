@@ -434,8 +434,10 @@ http_series(struct conn *c, struct http_conn *h, const struct http_ask *ask)
     struct series_request *r     = mem_new(sizeof *r);
     struct str             query = ask->request->query;
     (void)h;
-    r->range = (struct range){
-        .filter = &r->filter, .filter_count = 1, .brief_bytes = READING_BODY_BYTES_MAX};
+    r->range     = (struct range){.filter       = &r->filter,
+                                  .filter_count = 1,
+                                  .brief_bytes  = READING_BODY_BYTES_MAX,
+                                  .corrected    = &r->set};
     r->visitor   = (struct range_visitor){add_message, finish_read, on_series_read, NULL};
     r->set.rules = server_reading_rules(conn_server(c));
     if (r->set.rules) {

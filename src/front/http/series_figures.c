@@ -18,7 +18,8 @@ add_sample(void *figures, struct str topic, const struct sample *s,
         struct course *c = f->read == FIGURES_EARLIER ? courses_find(&f->courses, topic, i)
                                                       : courses_open(&f->courses, topic, i);
         if (!c || (f->read == FIGURES_EARLIER && c->has_start) ||
-            (f->read == FIGURES_NEWEST && s->ms >= courses_window(&f->courses).from))
+            (f->read == FIGURES_NEWEST &&
+             (f->set.leg || s->ms >= courses_window(&f->courses).from)))
             continue;
         course_add_reading(&f->courses, c, s->ms, reading_is_number(r) ? reading_number(r) : NAN);
         f->lacking_count -= f->read == FIGURES_EARLIER && c->has_start;
@@ -117,6 +118,7 @@ series_figures_plan_read(struct series_figures *f, struct range *range)
     range->since.ms        = times.from > -FAR_MS ? times.from : RANGE_NO_SINCE.ms;
     range->until.ms        = times.until < FAR_MS ? times.until : RANGE_NO_UNTIL.ms;
     range->series          = f->read == FIGURES_WINDOW && f->set.rules ? &f->set : NULL;
+    range->corrected       = &f->set;
     range->is_newest_only  = f->read == FIGURES_NEWEST;
     range->is_backward     = f->read == FIGURES_EARLIER;
     range->is_early = range->is_continuation = true;
@@ -130,7 +132,7 @@ series_figures_wants_topic(const struct series_figures *f, struct str topic)
         return f->read != FIGURES_NEWEST || !is_counted(f, topic);
     for (uint32_t i = 0; i < f->set.field_count; i++) {
         const struct course *c = courses_find(&f->courses, topic, i);
-        if (c && !c->has_start)
+        if (c && (!c->has_start || f->set.renames)) /* a reading must not go back to its old name */
             return true;
     }
     return false;

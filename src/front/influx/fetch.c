@@ -27,7 +27,7 @@ note_if_number(void *ctx, struct str path, struct str text)
 {
     const struct named_message *m = ctx;
     double                      value;
-    if (body_field_parse(text, &value))
+    if (body_field_parse(text, &value) && series_rename_path(m->run->set, &path))
         sources_note_name(m->run, m->topic, path, KIND_NUMBER);
 }
 
@@ -38,7 +38,8 @@ note_names(struct influx_run *r, const struct entry *e)
         r->set->decoder.fields = (struct field_choice){0};
         const struct sample s  = decode_message(&r->set->decoder, e, &(struct reading_rule){0});
         for (uint32_t i = 0; i < s.count; i++)
-            sources_note_name(r, e->topic, s.reading[i].field, reading_kind_bit(&s.reading[i]));
+            if (series_rename_path(r->set, &s.reading[i].field))
+                sources_note_name(r, e->topic, s.reading[i].field, reading_kind_bit(&s.reading[i]));
     } else if (body_fields_visit(e->body, NULL, NULL)) {
         body_fields_visit(e->body, note_if_number, &(struct named_message){r, e->topic});
     }
@@ -182,6 +183,7 @@ begin_read(struct influx_run *r, enum influx_stage stage, enum influx_input inpu
                .is_newest_only  = set->need == NEEDS_NAMES || stage == STAGE_NEWEST,
                .is_continuation = true,
                .brief_bytes     = READING_BODY_BYTES_MAX,
+               .corrected       = set,
                .series          = set->rules && !probes_log ? set : NULL};
     return true;
 }

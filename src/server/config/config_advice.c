@@ -72,6 +72,46 @@ advise_on_statistics(const struct topic_rule *rule)
                STR_ARG(rule->filter));
 }
 
+/* Returns true if a third section decides for all topics that these two have in common. */
+static bool
+is_overlap_taken(const struct config_topics *t, uint32_t earlier, uint32_t later)
+{
+    for (uint32_t i = earlier + 1; i < t->count; i++)
+        if (i != later && (filter_covers(t->rule[i].filter, t->rule[later].filter) ||
+                           filter_covers(t->rule[i].filter, t->rule[earlier].filter)))
+            return true;
+    return false;
+}
+
+static void
+advise_on_cancelled(const struct config_topics *t, uint32_t earlier, uint32_t later)
+{
+    const struct topic_rule *old = &t->rule[earlier], *rule = &t->rule[later];
+    struct buf               lines = {0};
+    if (!rule->store || !filter_overlaps(old->filter, rule->filter))
+        return;
+    if (old->retention_ms > 0 && rule->retention_ms == 0 && !rule->keeps_all) {
+        buf_sayf(&lines, "'retention = ");
+        config_time_text(old->retention_ms, &lines);
+        buf_sayf(&lines, "'");
+    }
+    if (old->keep > 0 && rule->keep == 0 && !rule->keeps_all)
+        buf_sayf(&lines, "%s'keep = %u'", lines.n > 0 ? " and " : "", old->keep);
+    if (old->statistics != TOPIC_STATISTICS_UNSAID && rule->statistics == TOPIC_STATISTICS_UNSAID &&
+        topic_rule_has_statistics(old) != topic_rule_has_statistics(rule))
+        buf_sayf(&lines, "%s'statistics = %s'", lines.n > 0 ? " and " : "",
+                 topic_rule_has_statistics(old) ? "yes" : "no");
+    if (lines.n > 0 && !is_overlap_taken(t, earlier, later))
+        tracef(
+            TRACE_WARN,
+            "[topic \"%.*s\"] cancels %.*s of [topic \"%.*s\"], because only the last section that "
+            "matches a topic counts. Repeat that in the later section, or give it another value "
+            "there "
+            "('keep = all' for no limit)",
+            STR_ARG(rule->filter), STR_ARG(buf_str(&lines)), STR_ARG(old->filter));
+    buf_fini(&lines);
+}
+
 static void
 advise_on_rule(const struct config *c, uint32_t index)
 {
@@ -82,6 +122,7 @@ advise_on_rule(const struct config *c, uint32_t index)
                "section for each filter",
                STR_ARG(rule->filter));
     for (uint32_t later = index + 1; later < c->topics.count; later++) {
+        advise_on_cancelled(&c->topics, index, later);
         if (!filter_covers(c->topics.rule[later].filter, rule->filter))
             continue;
         tracef(TRACE_WARN,

@@ -48,7 +48,8 @@ config_topics_line(struct config_topics *t, uint32_t number, const char *name, c
         if (!str_eq_nocase(text, STR("all")) &&
             (!str_to_u64(text, &keep) || keep == 0 || keep > KEEP_MAX))
             return "it must be a number of messages from 1 to 1000000, or all";
-        t->rule[number].keep = (uint32_t)keep;
+        t->rule[number].keep      = (uint32_t)keep;
+        t->rule[number].keeps_all = keep == 0;
     } else if (str_eq_nocase(str_of(name), STR("retention"))) {
         uint32_t seconds;
         if (!expiry_read(text, &seconds))

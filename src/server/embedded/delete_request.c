@@ -15,7 +15,9 @@
 #include "core/types/page.h"
 #include "core/types/vector.h"
 #include "front/delays.h"
+#include "front/renames.h"
 #include "front/statistics.h"
+#include "front/users.h"
 #include "io/entropy.h"
 #include "series/ids.h"
 #include "server/embedded/store_jobs.h"
@@ -43,7 +45,7 @@ struct delete_job {
     struct record          record;
     char                   key[DELETION_KEY_BYTES];
     struct census_cursor   census;
-    uint8_t                filter[TOPIC_BYTES_MAX];
+    uint8_t                texts[TOPIC_BYTES_MAX + FIELD_PATH_BYTES_MAX];
 };
 
 static struct conn *
@@ -73,7 +75,7 @@ static void
 finish_job(struct delete_job *j, enum err err)
 {
     j->result.err = err;
-    if (err == ERR_OK && j->request.is_dry_run)
+    if (err == ERR_OK && j->request.is_dry_run && j->request.kind != DELETE_READINGS)
         write_question(j);
     if (conn_of(j))
         j->done(conn_of(j), &j->result);
@@ -170,6 +172,51 @@ knows_all_ids(const struct delete_request *r, const struct deletion *heads)
 }
 
 static void
+store_removals(struct delete_job *j, const struct record *rows, uint32_t count)
+{
+    const struct str user = conn_caller_name(conn_of(j));
+    if (count == 0 || !deletion_removals_fit(server_deletions(j->server), rows, count)) {
+        finish_job(j, ERR_LIMIT);
+    } else if (j->request.is_dry_run) {
+        for (uint32_t i = 0; i < count; i++)
+            buf_sayf(&j->body, "%.*s%c", STR_ARG(rows[i].body), '\0');
+        j->result.question = buf_str(&j->body);
+        finish_job(j, ERR_OK);
+    } else {
+        tracef(TRACE_INFO, "%.*s removes readings with the record %.*s", STR_ARG(user),
+               STR_ARG(rows->key));
+        deleting_store_rows(j->server, rows, count);
+    }
+}
+
+/* Each name that the series has had gets a removal of its own, and one commit stores them all.  A
+ * preview ignores the heads, so a dry run sends only one. */
+static void
+make_removals(struct delete_job *j, struct deletion d)
+{
+    const struct delete_request *r                      = &j->request;
+    struct series_part           part[REMOVALS_AT_ONCE] = {
+                  {{r->filter, r->field}, {r->since.ms, r->before.ms}}};
+    struct record rows[REMOVALS_AT_ONCE];
+    struct buf    body[REMOVALS_AT_ONCE] = {0};
+    char          key[REMOVALS_AT_ONCE][DELETION_KEY_BYTES];
+    uint32_t      count = renames_find_parts(server_renames(j->server), part, REMOVALS_AT_ONCE);
+    d.mark_count        = r->is_dry_run ? 1 : d.mark_count;
+    for (uint32_t i = 0; i < count; i++) {
+        d.id           = i == 0 ? j->id : entropy_u64() >> 1 | 1;
+        d.filter       = part[i].name.topic;
+        d.field        = part[i].name.field;
+        d.since.ms     = part[i].times.from;
+        d.before.ms    = part[i].times.until;
+        rows[i]        = deletion_record(&d, key[i], &body[i]);
+        rows[i].origin = server_origin(j->server);
+    }
+    store_removals(j, rows, count);
+    for (uint32_t i = 0; i < count; i++)
+        buf_fini(&body[i]);
+}
+
+static void
 make_deletion(struct delete_job *j)
 {
     struct delete_request *r     = &j->request;
@@ -195,6 +242,10 @@ make_deletion(struct delete_job *j)
     }
     if (d.mark_count == 0 || d.mark_count > DELETION_MARKS_MAX) { /* 0: the broker is empty */
         finish_job(j, d.mark_count == 0 ? ERR_OK : ERR_LIMIT);
+        return;
+    }
+    if (r->kind == DELETE_READINGS) {
+        make_removals(j, d);
         return;
     }
     struct buf replaced;
@@ -292,7 +343,7 @@ embedded_start_deletion(struct conn *c, const struct delete_request *request, de
         if (++slot == s->embedded->deleting.jobs + DELETE_JOBS_MAX)
             return ERR_BUSY;
     struct delete_job *j = *slot = mem_new(sizeof *j);
-    uint8_t           *text      = j->filter;
+    uint8_t           *text      = j->texts;
 
     *j                = (struct delete_job){.work    = {run_search, on_searched},
                                             .server  = s,
@@ -304,6 +355,7 @@ embedded_start_deletion(struct conn *c, const struct delete_request *request, de
                                             .result  = {.is_dry_run = request->is_dry_run},
                                             .made    = server_wall(s)};
     j->request.filter = str_copy(&text, request->filter);
+    j->request.field  = request->field.n > 0 ? str_copy(&text, request->field) : STR("");
     vector_init(&j->visible);
     buf_init(&j->heads, 0);
     buf_init(&j->body, 0);

@@ -51,6 +51,7 @@ embedded_free(struct embedded *e)
     if (e->lock_fd >= 0)
         lockdir_release(e->lock_fd);
     buf_fini(&e->deleting.obsolete);
+    renaming_fini(&e->renaming);
     mem_free(e->askers.at);
     mem_free(e->live_askers.at);
     buf_fini(&e->live_answers);

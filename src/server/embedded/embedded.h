@@ -13,6 +13,7 @@
 
 #include "server/core_access.h"
 #include "server/embedded/deleting.h"
+#include "server/embedded/renaming.h"
 #include "server/embedded/lost_records.h"
 #include "server/server_private.h"
 #include "store/store_erase.h"
@@ -89,6 +90,7 @@ struct embedded {
     struct lost_records lost_records;
 
     struct deleting deleting;
+    struct renaming renaming;
 
     /* The last of the jobs that wait for the timer `release`, or NULL: see store_job_hold(). */
     struct store_job *held_job;

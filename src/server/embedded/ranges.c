@@ -17,8 +17,10 @@
 #include "core/types/vector.h"
 #include "front/access.h"
 #include "front/deletions.h"
+#include "front/renames.h"
 #include "io/clock.h"
 #include "series/course.h"
+#include "series/influx_topic.h"
 #include "server/access/rights.h"
 #include "server/embedded/store_jobs.h"
 #include "server/statistics/statistician.h"
@@ -53,6 +55,7 @@ struct wanted_topics {
     struct readable       readable;
     struct range_visitor *visitor;
     struct str            literal[FILTERS_MAX];
+    struct rename_view   *renames; /* NULL if none leads to a topic that is asked for */
 };
 
 /* Likewise for one pass of a series. */
@@ -94,11 +97,20 @@ struct range_job {
 /* ---- on the reader's thread ---- */
 
 static bool
-is_wanted(const void *ctx, struct str topic)
+is_shown(const void *ctx, struct str topic)
 {
     const struct wanted_topics *t = ctx;
     return filters_match(t->asked, topic) && readable_has(&t->readable, topic) &&
            (!t->visitor->wants_topic || t->visitor->wants_topic(t->visitor, topic));
+}
+
+static bool
+is_wanted(const void *ctx, struct str topic)
+{
+    const struct wanted_topics *t = ctx;
+    if (t->renames && renames_concern(t->renames->all, topic))
+        return renames_next_leg(t->renames, &(struct leg){topic, .times.from = -FAR_MS}, FAR_MS);
+    return is_shown(t, topic);
 }
 
 static bool
@@ -128,12 +140,38 @@ begin_pass(struct range_job *job)
         CHECK(vector_copy(&w->read.have, &rest->cursor) == ERR_OK);
 }
 
+/* A bare row that waits for its readings also counts those beyond its leg, so all legs sift. */
+static bool
+visit_legs(struct range_job *job, const struct entry *e)
+{
+    struct series_set *set       = job->range.corrected;
+    int64_t            ms        = series_time_of(set, e);
+    bool               needs_all = set->need == NEEDS_NAMES;
+    const struct span  times =
+        needs_all ? SPAN_ALL : span_around(time_max(-FAR_MS, time_min(ms, FAR_MS)), HOUR_MS);
+    struct entry renamed = *e;
+    bool         goes_on = true;
+    for (struct leg leg = {e->topic, .times.from = times.from};
+         goes_on && renames_next_leg(set->renames, &leg, times.until);) {
+        renamed.topic = leg.to;
+        series_enter_leg(set, &leg);
+        if ((!job->query || remainder_sift(&job->remainder, e)) &&
+            (needs_all || span_has(leg.times, ms)))
+            goes_on = job->visitor->visit(job->visitor, &renamed);
+        series_enter_leg(set, NULL);
+    }
+    return goes_on;
+}
+
 static bool
 on_message(void *ctx, const struct entry *e)
 {
     struct range_job *job = ctx;
-    if (entry_is_expired(e, job->now) || deletions_cover(job->deletions, e) ||
-        (job->query && !remainder_sift(&job->remainder, e)))
+    if (entry_is_expired(e, job->now) || deletions_cover(job->deletions, e))
+        return true;
+    if (job->range.corrected && series_is_renamed(job->range.corrected, e->topic))
+        return visit_legs(job, e);
+    if (job->query && !remainder_sift(&job->remainder, e))
         return true;
     if (job->phase == PHASE_VISIT)
         return job->visitor->visit(job->visitor, e);
@@ -331,6 +369,8 @@ submit_step(struct range_job *job)
     job->deletions = (struct deletions *)(uintptr_t)server_deletions(s);
     if (job->deletions)
         blob_keep(job->deletions);
+    if (job->range.corrected && job->phase < PHASE_FINISH)
+        job->range.corrected->deletions = job->deletions;
     s->counters.reads++;
     server_start_background_read(s, &job->work);
 }
@@ -366,6 +406,9 @@ end_job(struct range_job *job, struct conn *c)
     job->visitor->done(job->visitor, c, &job->result);
     if (c)
         conn_count_unsent(c);
+    if (job->topics->renames)
+        blob_drop((void *)(uintptr_t)job->topics->renames->all);
+    mem_free(job->topics->renames);
     blob_drop(job->topics->asked);
     readable_drop(&job->topics->readable);
     blob_drop(job->topics);
@@ -484,6 +527,40 @@ choose_topics(struct range_job *job, const struct conn *c)
     job->rights_version = rights_reading_version(c, job->range.filter, job->range.filter_count);
 }
 
+static void
+choose_renames(struct range_job *job, const struct conn *c)
+{
+    struct wanted_topics *t          = job->topics;
+    struct series_set    *set        = job->range.corrected;
+    struct renames       *all        = server_renames(job->server);
+    bool                  has_effect = false;
+    for (uint32_t i = 0; all && i < all->count && !has_effect; i++)
+        has_effect = filters_match(t->asked, all->at[i].to.topic);
+    set->renames = t->renames = has_effect ? mem_new(sizeof *t->renames) : NULL;
+    if (!has_effect)
+        return;
+    blob_keep(all);
+    *t->renames = (struct rename_view){all, is_shown, .ctx = t};
+    for (uint32_t i = 0; i < all->count && i < RENAMES_MAX; i++)
+        t->renames->is_hidden[i] =
+            !conn_may_read(c, all->at[i].from.topic) || !conn_may_read(c, all->at[i].to.topic);
+    job->walk.read.literal = NULL;
+    /* The newest message of an old topic need not be the last one that counts for the new name. */
+    job->walk.is_newest_only &= set->need == NEEDS_NAMES || set->need == NEEDS_FIGURES;
+}
+
+/* A written point may have any time, whenever its message came. */
+static bool
+may_read_points(const struct wanted_topics *t)
+{
+    for (uint32_t i = 0; t->renames && i < t->renames->all->count; i++) {
+        const struct str old = t->renames->all->at[i].from.topic;
+        if (influx_topic_has_prefix(old) && is_wanted(t, old))
+            return true;
+    }
+    return influx_topic_has_prefix(t->asked->at[0]);
+}
+
 enum err
 embedded_read_range(struct conn *c, const struct range *range, struct range_visitor *visitor)
 {
@@ -513,6 +590,14 @@ embedded_read_range(struct conn *c, const struct range *range, struct range_visi
     if (range->upto)
         CHECK(vector_copy(&job->upto, range->upto) == ERR_OK);
     choose_topics(job, c);
+    if (range->series)
+        job->range.corrected = range->series;
+    if (job->range.corrected)
+        choose_renames(job, c);
+    if (job->range.corrected && may_read_points(job->topics)) {
+        job->walk.since = RANGE_NO_SINCE;
+        job->walk.until = RANGE_NO_UNTIL;
+    }
     if (queue->running_count < RANGES_RUNNING_MAX)
         start_job(job);
     else

@@ -44,6 +44,8 @@ static const struct engine_facts facts = {
         {
             [FEATURE_PEERS] = "brokers have no links and need not be forgotten" BUT
                               "start and stop them as you like",
+            [FEATURE_CORRECTIONS] = "history cannot be corrected" BUT
+                                    "delete the wrong messages, or use the embedded engine",
         },
     .sessions = &js_session_store,
     .unknown  = "outcome unknown: the NATS servers did not answer in time; the message may be "

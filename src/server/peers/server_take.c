@@ -20,6 +20,7 @@
 #include "front/deletions.h"
 #include "server/dispatch/delays.h"
 #include "server/dispatch/dispatch.h"
+#include "server/embedded/renaming.h"
 #include "server/peers/peers.h"
 #include "server/sections/sections.h"
 
@@ -272,7 +273,7 @@ is_watched_record(const struct msg *m)
     return kind == RECORD_PUT &&
            (str_starts(key, STR(MQTT_WILLS)) || str_starts(key, STR(MQTT_SHARES)) ||
             str_starts(key, STR(GROUP_RECORDS)) || str_starts(key, STR(DELAY_RECORDS)) ||
-            str_starts(key, STR(SECTION_RECORDS)));
+            str_starts(key, STR(SECTION_RECORDS)) || str_starts(key, STR(RENAME_RECORDS)));
 }
 
 void
@@ -320,6 +321,8 @@ dispatch_record(struct server *s, const struct record *r, struct str headers)
         mqtt_server_on_session_record(s->mqtt, r);
     else if (str_starts(r->key, STR(MQTT_WILLS)))
         mqtt_server_on_will_record(s->mqtt, r, headers);
+    else if (str_starts(r->key, STR(RENAME_RECORDS)))
+        renaming_on_record(s, r);
     else if (str_starts(r->key, STR(GROUP_RECORDS)))
         dispatch_on_record(s, r);
     else if (str_starts(r->key, STR(DELAY_RECORDS)) && !server_drop_if_deleted(s, r))

@@ -13,7 +13,7 @@
 
 struct preview_job {
     struct statistics_job job;
-    struct deletions     *set; /* has only the deletion in question */
+    struct deletions     *set; /* has only the deletion or the removals in question */
     preview_done         *done;
     void                 *ctx;
     struct buf            object;
@@ -43,6 +43,7 @@ render_preview(struct buf *out, const struct deletion_preview *p)
         render(out, STR(",\"field\":"));
         render_text(out, s->field);
         render_times(out, s->times);
+        render(out, s->is_widened ? STR(",\"widened\":true") : STR(""));
         render(out, s->is_hidden ? STR(",\"hidden\":true}") : STR("}"));
     }
     render(out, STR("]}"));
@@ -53,7 +54,9 @@ run_preview(struct statistics_job *job, struct statistics *st)
 {
     struct preview_job     *j = (struct preview_job *)job;
     struct deletion_preview preview;
-    if (statistics_preview_deletion(st, j->set->at, &preview) != ERR_OK)
+    enum err e = j->set->removal_count > 0 ? statistics_preview_removals(st, j->set, &preview)
+                                           : statistics_preview_deletion(st, j->set->at, &preview);
+    if (e != ERR_OK)
         render(&j->object,
                STR("{\"problem\":\"its statistics cannot be read now; see 'hearsay status'\"}"));
     else if (preview.series_count > 0 || preview.unlocated_count > 0)
@@ -83,7 +86,7 @@ server_preview_deletion(struct server *s, struct str body, preview_done *done, v
         done(s, ctx, STR("{\"problem\":\"its statistics are busy; try again\"}"));
         return;
     }
-    struct deletions *set = deletions_parse_one(body);
+    struct deletions *set = deletions_parse(body);
     if (!set || set->id_count > DELETE_IDS_MAX) {
         blob_drop(set);
         done(s, ctx, STR("{\"problem\":\"that broker does not know such deletions; upgrade it\"}"));

@@ -243,11 +243,14 @@ blocks_purge(struct statistics *st, struct kept_topic *t, struct span times, sam
     for (size_t i = 0, count = blocks_list(st, t, times, &list); i < count; i++) {
         size_t kept = 0;
         samples_reset(&all);
-        bool is_read = blocks_read(st, t, &list[i], (struct field_choice){0}, &all);
-        for (size_t k = 0; k < all.count; k++)
+        bool is_same = blocks_read(st, t, &list[i], (struct field_choice){0}, &all);
+        for (size_t k = 0; k < all.count; k++) {
+            uint32_t reading_count = all.at[k].count;
             if (!is_gone(st, t, &all.at[k], ctx))
                 all.at[kept++] = all.at[k];
-        if (is_read && kept == all.count)
+            is_same &= all.at[k].count == reading_count;
+        }
+        if (is_same && kept == all.count)
             continue;
         blocks_drop(st, t, list[i].id);
         blocks_write(st, t, all.at, kept,

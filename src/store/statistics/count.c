@@ -123,6 +123,7 @@ count_sample(struct statistics *st, struct str topic, struct sample *s, enum sam
         return true;
     if (!is_kept(st, s->ms))
         return false;
+    sample_drop_removed(s, topic, st->settings.deletions);
     choose_readings(st, topic, &t, s, series);
     if (!t)
         return st->refused == refused;
@@ -229,7 +230,7 @@ warn_of_long_text(struct statistics *st, struct str topic, const struct sample *
 void
 count_message(struct statistics *st, const struct entry *e, enum sample_source source)
 {
-    const struct kept_topic  *t    = catalog_topic(st, e->topic);
+    struct kept_topic        *t    = catalog_topic(st, e->topic);
     const struct reading_rule rule = t ? t->rule : reading_rules_find(st->settings.rules, e->topic);
     if (!span_has(SPAN_ALL, e->wall.ms))
         return;
@@ -237,6 +238,8 @@ count_message(struct statistics *st, const struct entry *e, enum sample_source s
         struct sample s = decode_message(&st->decoder, e, &rule);
         if (s.is_point)
             warn_of_long_text(st, e->topic, &s);
+        if (t && source == SAMPLE_NEW)
+            clock_watch_note(&t->clock, e, &rule, s.ms, &st->clock_warning_count);
         (void)count_sample(st, e->topic, &s, source);
     } else if (str_eq(e->topic, STR(POINTS_TOPIC))) {
         count_points(st, e);

@@ -211,7 +211,7 @@ copy_row(struct statistics *st, enum row_table table, const struct page_place *a
     if (!old || !rows_read(q, 3, times, &values) || times.from < st->state.kept_from_ms)
         return false;
     const struct kept_topic *t = old->topic;
-    if (repair_is_due(t, times))
+    if (repair_is_due_for(old, times))
         return true; /* a deletion covers it */
     struct kept_series *s = old == &t->messages
                                 ? catalog_admit_topic(st, t->name)

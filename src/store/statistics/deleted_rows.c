@@ -257,7 +257,8 @@ preview_topic(struct statistics *st, const struct covered_times *covered, size_t
     const struct kept_topic *t       = covered->topic;
     struct span              numbers = SPAN_NONE;
     for (const struct kept_series *s = t->messages.next; s; s = s->next) {
-        struct previewed_series series = {t->name, s->field, SPAN_NONE, !t->rule.is_counted};
+        struct previewed_series series = {t->name, s->field, SPAN_NONE,
+                                          .is_hidden = !t->rule.is_counted};
         for (size_t i = 0; i < count; i++)
             series.times = span_hull(series.times, find_extent(st, s, covered[i].times));
         if (!span_is_empty(series.times))
@@ -265,7 +266,7 @@ preview_topic(struct statistics *st, const struct covered_times *covered, size_t
         numbers = span_hull(numbers, series.times);
     }
     /* Texts have no rows.  Those beyond the times of the numbers are named as one series. */
-    struct previewed_series texts = {t->name, STR(""), SPAN_NONE, !t->rule.is_counted};
+    struct previewed_series texts = {t->name, STR(""), SPAN_NONE, .is_hidden = !t->rule.is_counted};
     if (span_is_empty(numbers))
         numbers = (struct span){FAR_MS, FAR_MS};
     const struct span beyond[] = {{-FAR_MS, numbers.from}, {numbers.until, FAR_MS}};
@@ -304,4 +305,53 @@ statistics_preview_deletion(struct statistics *st, const struct deletion *d,
     buf_fini(&list);
     enum err e = keeper_settle(st);
     return e == ERR_OK && end < count ? ERR_BUSY : e;
+}
+
+/* ---- the preview of a removal ---- */
+
+static bool
+is_field_of(const void *series, struct str field)
+{
+    return str_eq(((const struct kept_series *)series)->field, field);
+}
+
+/* Returns the row around this time if the blocks cannot give it back, or else no times. */
+static struct span
+find_bare_row(struct statistics *st, const struct kept_series *s, int64_t ms)
+{
+    const struct span row   = find_rows_in_hour(st, s, time_index(ms, HOUR_MS), span_around(ms, 1));
+    enum row_table    table = row.until - row.from == HOUR_MS ? HOURS : STEPS;
+    struct scan       scan  = {.times = row, .fields = {is_field_of, s}};
+    uint64_t          count = 0;
+    while (!span_is_empty(row) && scan_next(st, s->topic, &scan))
+        for (size_t i = 0; i < scan.samples.count; i++)
+            count += scan.samples.at[i].count > 0 && reading_is_number(scan.samples.at[i].reading);
+    scan_fini(&scan);
+    return rows_get(st, table, s, time_index(ms, row_ms(table))).count > count ? row : SPAN_NONE;
+}
+
+enum err
+statistics_preview_removals(struct statistics *st, const struct deletions *set,
+                            struct deletion_preview *preview)
+{
+    if (!st->db || st->damaged)
+        return st->db ? ERR_BUSY : st->failure;
+    buffer_flush(st);
+    rows_flush(st);
+    *preview = (struct deletion_preview){.times = SPAN_NONE};
+    for (const struct deletion *d = set->at; d < set->at + set->count; d++) {
+        const struct kept_topic  *t = catalog_topic(st, d->filter);
+        const struct kept_series *s = t ? catalog_series(st, t, d->field) : NULL;
+        const struct span asked = span_common((struct span){d->since.ms, d->before.ms}, SPAN_ALL);
+        struct span       times =
+            s && !span_is_empty(asked) ? span_common(find_extent(st, s, asked), asked) : SPAN_NONE;
+        if (!s || span_is_empty(times))
+            continue;
+        times = span_hull(times, span_hull(find_bare_row(st, s, times.from),
+                                           find_bare_row(st, s, times.until - 1)));
+        add_series(preview,
+                   &(struct previewed_series){t->name, s->field, times, !t->rule.is_counted,
+                                              !span_includes(asked, times)});
+    }
+    return keeper_settle(st);
 }

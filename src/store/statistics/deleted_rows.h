@@ -14,8 +14,9 @@ enum { PREVIEW_SERIES_MAX = 20 }; /* further series are only counted */
 
 struct previewed_series {
     struct str  topic, field;
-    struct span times;     /* from the start of the first removed row to the end of the last */
-    bool        is_hidden; /* the rules leave its topic out, so no chart shows it */
+    struct span times;      /* from the start of the first removed row to the end of the last */
+    bool        is_hidden;  /* the rules leave its topic out, so no chart shows it */
+    bool        is_widened; /* a removal takes a bare row that reaches beyond its span */
 };
 
 struct deletion_preview {
@@ -29,6 +30,10 @@ struct deletion_preview {
  * function.  Returns BUSY while a damaged file is being copied, or the error that has paused the
  * statistics. */
 MUST_USE enum err statistics_preview_deletion(struct statistics *st, const struct deletion *d,
+                                              struct deletion_preview *preview);
+
+/* Does the same for a set of removals of readings. */
+MUST_USE enum err statistics_preview_removals(struct statistics *st, const struct deletions *set,
                                               struct deletion_preview *preview);
 
 /* ---- for this folder ---- */

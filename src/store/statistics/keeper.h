@@ -39,6 +39,7 @@
 
 #include "base/map.h"
 #include "series/block.h"
+#include "series/clock_watch.h"
 #include "series/decode.h"
 #include "series/figures.h"
 #include "series/ids.h"
@@ -94,6 +95,7 @@ struct kept_topic {
     struct reading_rule rule;
     uint32_t            field_count;
     bool                is_partial;
+    struct clock_watch  clock;
     struct stale       *stale; /* a list, or NULL */
 
     struct field_kinds *kinds; /* a list (kinds.h), or NULL */
@@ -113,6 +115,9 @@ struct stale {
     struct stale *next;
     struct span   times;
     bool          is_pause;
+    /* The id of the series whose rows are stale.  The topic's own id stands for all its series, and
+     * its negative for none: a field that has only texts has no rows. */
+    int64_t series;
 };
 
 /* The numbers in statistics_state. */
@@ -246,6 +251,7 @@ struct statistics {
     uint64_t blocked[BLOCKED_PATTERNS_MAX]; /* hashes of patterns that get no new series */
     uint32_t blocked_count;
     uint64_t sweep_at_ms, size_warning_at_ms, blocks_warning_at_ms;
+    uint32_t clock_warning_count;
 
     struct families families;
     bool            has_named_long_text;
@@ -495,10 +501,9 @@ bool blocks_read(struct statistics *st, const struct kept_topic *t, const struct
 void blocks_drop(struct statistics *st, struct kept_topic *t, int64_t id);
 /* Drops about so many bytes of the topic's first day.  Returns false if it has no blocks. */
 bool blocks_drop_oldest(struct statistics *st, struct kept_topic *t, int64_t bytes);
-/* Takes samples out of the blocks that blocks_list() gives.  A damaged block may have them, and
- * goes. */
-typedef bool sample_test(struct statistics *st, struct kept_topic *t, const struct sample *s,
-                         void *ctx);
+/* Takes samples out of the blocks that blocks_list() gives.  The test may also shorten a sample.
+ * A damaged block may have them, and goes. */
+typedef bool sample_test(struct statistics *st, struct kept_topic *t, struct sample *s, void *ctx);
 void         blocks_purge(struct statistics *st, struct kept_topic *t, struct span times,
                           sample_test *is_gone, void *ctx);
 
@@ -573,6 +578,8 @@ void repair_plan(struct statistics *st);
 void repair_mark(struct statistics *st, struct kept_topic *t, struct span times, bool is_pause);
 /* Returns true if rows of the topic in these times wait for the current repair. */
 bool repair_is_due(const struct kept_topic *t, struct span times);
+/* Does the same for the rows of one series. */
+bool repair_is_due_for(const struct kept_series *s, struct span times);
 bool repair_is_paused(const struct kept_topic *t, int64_t ms);
 bool repair_is_deleted(const struct statistics *st, struct str topic, const struct sample *s);
 /* Call it when the messages of the pauses have been reread. */

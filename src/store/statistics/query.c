@@ -18,9 +18,10 @@ enum {
 enum query_phase { QUERY_NEW, QUERY_CHOOSING, QUERY_READING, QUERY_DONE };
 
 struct chosen_topic {
-    int64_t       id;      /* first, for keeper_compare_numbers() */
-    struct claim *claim;   /* NULL if the topic is not read */
-    bool          is_idle; /* it lacks the fields */
+    int64_t       id;        /* first, for keeper_compare_numbers() */
+    struct claim *claim;     /* NULL if the topic is not read */
+    bool          is_idle;   /* it lacks the fields */
+    uint32_t      leg_index; /* a renamed topic is chosen once for each leg */
 };
 
 struct statistics_query {
@@ -48,6 +49,27 @@ find_topic(struct statistics *st, int64_t id)
 
 /* ---- choosing the topics ---- */
 
+/* Figures also need the last reading before their range. */
+static struct leg
+begin_legs(const struct statistics_query *q, const struct kept_topic *t)
+{
+    return (struct leg){
+        t->name, .times.from = q->set->need == NEEDS_FIGURES ? -FAR_MS : series_times(q->set).from};
+}
+
+static void
+list_topic(const struct statistics_query *q, const struct kept_topic *t, struct buf *list)
+{
+    struct chosen_topic chosen = {.id = t->messages.id};
+    const struct str    bytes  = {(const uint8_t *)&chosen, sizeof chosen};
+    if (series_is_renamed(q->set, t->name))
+        for (struct leg leg = begin_legs(q, t);
+             renames_next_leg(q->set->renames, &leg, q->set->range.until); chosen.leg_index++)
+            CHECK(buf_add(list, bytes) == ERR_OK);
+    else if (filter_match(q->topics.filter, t->name))
+        CHECK(buf_add(list, bytes) == ERR_OK);
+}
+
 static void
 begin_query(struct statistics_query *q, struct statistics *st)
 {
@@ -64,18 +86,16 @@ begin_query(struct statistics_query *q, struct statistics *st)
     q->phase             = QUERY_CHOOSING;
     q->opening           = st->opening;
     q->rest = span_common(series_times(q->set), (struct span){r->kept_from_ms, FAR_MS});
-    if (filter_is_literal(q->topics.filter)) {
-        const struct kept_topic *t = catalog_topic(st, q->topics.filter);
-        q->chosen                  = mem_new(sizeof *q->chosen);
-        if (t)
-            q->chosen[q->count++].id = t->messages.id;
-        return;
+
+    struct buf list = {0};
+    if (!filter_is_literal(q->topics.filter) || q->set->renames) {
+        TOPICS_EACH (t, st)
+            list_topic(q, t, &list);
+    } else if (catalog_topic(st, q->topics.filter)) {
+        list_topic(q, catalog_topic(st, q->topics.filter), &list);
     }
-    q->chosen = mem_new((st->topics.count + 1) * sizeof *q->chosen);
-    TOPICS_EACH (t, st)
-        if (filter_match(q->topics.filter, t->name))
-            q->chosen[q->count++].id = t->messages.id;
-    q->chosen = mem_resize(q->chosen, (q->count + 1) * sizeof *q->chosen);
+    q->count  = list.n / sizeof *q->chosen;
+    q->chosen = mem_resize(list.p, list.n + sizeof *q->chosen);
     qsort(q->chosen, q->count, sizeof *q->chosen, keeper_compare_numbers);
 }
 
@@ -103,36 +123,50 @@ find_needed_days(const struct statistics_query *q, struct kept_topic *t)
     KINDS_EACH (k, t)
         if (query_part_find_kinds(q->set, t, k, q->rest) != SERIES_NO_FIELD)
             days = span_hull(days, k->days);
-    return days;
+    return span_common(days, series_leg_times(q->set));
+}
+
+static void
+name_series(const struct series_set *set, const struct claim *claim, struct str path,
+            unsigned kinds)
+{
+    if (series_rename_path(set, &path))
+        set->on_name(set->ctx, claim->topic, path, kinds);
 }
 
 /* Until a repair ends, the catalog may have the names of deleted fields. */
 static void
 choose_topic(struct statistics_query *q, struct chosen_topic *chosen)
 {
-    struct series_set *set = q->set;
-    struct kept_topic *t   = find_topic(q->part.st, chosen->id);
+    struct series_set *set        = q->set;
+    struct kept_topic *t          = find_topic(q->part.st, chosen->id);
+    bool               is_renamed = t && series_is_renamed(set, t->name);
     q->part.work += STATEMENT_WORK;
     if (!t || !t->rule.is_counted || repair_is_paused(t, FAR_MS - 1) ||
-        !q->topics.allows(q->topics.ctx, t->name) || (t->is_partial && lacks_a_field(set, t)))
+        !q->topics.allows(q->topics.ctx, t->name) ||
+        (t->is_partial && !is_renamed && lacks_a_field(set, t)))
         return;
     bool has_names = !repair_is_due(t, SPAN_ALL);
     if (set->need == NEEDS_NAMES && !has_names)
         return;
-    chosen->claim   = remainder_claim(q->part.remainder, t->name, chosen->id);
+    struct leg leg = begin_legs(q, t);
+    for (uint32_t i = 0; is_renamed && i <= chosen->leg_index; i++)
+        (void)renames_next_leg(set->renames, &leg, set->range.until);
+    chosen->claim = remainder_claim(q->part.remainder, &leg, chosen->id);
+    remainder_enter_claim(q->part.remainder, chosen->claim);
     chosen->is_idle = true;
     for (const struct kept_series *s = t->messages.next; s; s = s->next) {
         chosen->is_idle &= series_field_index(set, s->field) == SERIES_NO_FIELD;
         if (set->need == NEEDS_NAMES &&
             !(influx_topic_has_prefix(t->name) && kinds_find(q->part.st, t, s->field)))
-            set->on_name(set->ctx, t->name, s->field, KIND_NUMBER);
+            name_series(set, chosen->claim, s->field, KIND_NUMBER);
         else if (set->need == NEEDS_ALL && has_names && span_meets(series_days(s), q->rest))
             series_name_field(set, s->field);
         q->part.work += ROW_WORK;
     }
     KINDS_EACH (k, t)
         if (set->need == NEEDS_NAMES)
-            set->on_name(set->ctx, t->name, k->field, k->kinds);
+            name_series(set, chosen->claim, k->field, k->kinds);
         else
             chosen->is_idle &= query_part_find_kinds(set, t, k, q->rest) == SERIES_NO_FIELD;
     if (set->need == NEEDS_FIGURES) {
@@ -150,9 +184,10 @@ is_finished(struct statistics_query *q, const struct chosen_topic *chosen)
 {
     const struct series_set *set = q->set;
     struct kept_topic       *t   = catalog_topic_by_id(q->part.st, chosen->id);
+    remainder_enter_claim(q->part.remainder, chosen->claim);
     return !t || !span_meets(chosen->claim->times, q->rest) ||
            (chosen->is_idle && q->idle_work > IDLE_WORK_MAX) ||
-           (set->has_enough && set->has_enough(set->ctx, t->name)) ||
+           (set->has_enough && set->has_enough(set->ctx, chosen->claim->topic)) ||
            (set->need == NEEDS_LAST && span_is_empty(find_needed_days(q, t)));
 }
 
@@ -229,6 +264,7 @@ static void
 begin_period(struct statistics_query *q)
 {
     drop_finished_topics(q);
+    series_enter_leg(q->set, NULL);
     q->next   = 0;
     q->period = q->count > 0 ? span_around(find_next_day(q) * DAY_MS, DAY_MS) : SPAN_NONE;
     q->phase  = span_meets(q->period, q->rest) ? QUERY_READING : QUERY_DONE;
@@ -245,6 +281,7 @@ read_topic(struct statistics_query *q, const struct chosen_topic *chosen)
 {
     uint64_t           work_before = q->part.work;
     struct kept_topic *t;
+    remainder_enter_claim(q->part.remainder, chosen->claim);
     if (q->part.claim)
         query_part_continue(&q->part);
     else if (span_meets(chosen->claim->times, q->period) &&
@@ -306,13 +343,16 @@ statistics_query_continue(struct statistics_query *q, struct statistics *st)
     if (q->phase == QUERY_NEW)
         begin_query(q, st);
     for (uint64_t end = q->part.work + SLICE_WORK;
-         q->part.work < end && !statistics_query_is_done(q) && st->error == ERR_OK; q->part.work++)
+         q->part.work < end && !statistics_query_is_done(q) && st->error == ERR_OK;
+         q->part.work++) {
         if (q->next == q->count)
             begin_period(q);
         else if (q->phase == QUERY_CHOOSING)
             choose_topic(q, &q->chosen[q->next++]);
         else
             read_topic(q, &q->chosen[q->next]);
+        series_enter_leg(q->set, NULL);
+    }
     scan_fini(&q->part.scan); /* a query that waits for its turn holds no window */
     if (keeper_settle(st) != ERR_OK)
         undo_query(q, QUERY_DONE);

@@ -45,7 +45,7 @@ find_day_before(struct query_part *p, const struct kept_series *s, int64_t ms)
         int64_t           first = keeper_number(p->st, BIND(p->st, HOURS_GET, day, s->id), -1);
         const struct span hour  = row_span(HOURS, day * HOURS_A_DAY + first % HOURS_A_DAY);
         p->work += STATEMENT_WORK;
-        if (first >= 0 && hour.until <= ms && query_part_has_valid_rows(s->topic, hour))
+        if (first >= 0 && hour.until <= ms && query_part_has_valid_rows(s, hour))
             return day;
     }
     return s->first_day;
@@ -54,9 +54,10 @@ find_day_before(struct query_part *p, const struct kept_series *s, int64_t ms)
 struct span
 query_figures_find_days(struct query_part *p, struct kept_topic *t)
 {
-    const struct series_set *set       = p->remainder->set;
-    struct span              days      = {FAR_MS, set->range.until};
-    int64_t                  before_ms = time_min(set->range.from, p->st->state.closed_until_ms);
+    const struct series_set *set  = p->remainder->set;
+    struct span              days = {FAR_MS, set->range.until};
+    int64_t                  before_ms =
+        time_min(time_min(set->range.from, days.until), p->st->state.closed_until_ms);
     for (struct kept_series *s = t->messages.next; s; s = s->next) {
         if (series_field_index(set, s->field) == SERIES_NO_FIELD)
             continue;
@@ -64,7 +65,7 @@ query_figures_find_days(struct query_part *p, struct kept_topic *t)
         days.from = time_min(days.from, find_day_before(p, s, before_ms) * DAY_MS);
     }
     days.from = time_max(days.from, p->st->state.kept_from_ms);
-    return days;
+    return span_common(days, series_leg_times(set));
 }
 
 /* ---- rows ---- */
@@ -98,9 +99,10 @@ choose_source(struct query_part *p, struct figures_column *c, struct span times,
 {
     struct series_set *set = p->remainder->set;
     struct summary     step[STEPS_AN_HOUR];
-    if (times.from >= set->range.until || !query_part_has_valid_rows(c->series->topic, times)) {
-        *h =
-            (struct hour){.row.runs = h->row.runs, .needs_readings = times.from < set->range.until};
+    const struct span  leg       = series_leg_times(set);
+    bool               is_needed = times.from < set->range.until && times.until > leg.from;
+    if (!is_needed || times.from < leg.from || !query_part_has_valid_rows(c->series, times)) {
+        *h = (struct hour){.row.runs = h->row.runs, .needs_readings = is_needed};
         return;
     }
     if (times.from >= p->st->state.closed_until_ms) {
@@ -113,6 +115,7 @@ choose_source(struct query_part *p, struct figures_column *c, struct span times,
         h->row.values.count > 0 &&
         (!h->has_figures || !courses_fit(set->courses, course_hour_times(&h->row)) ||
          h->row.stale_ms != figures_stale_ms(c->course->stale_after_ms));
+    h->needs_readings |= times.until > leg.until;
 }
 
 /* Rows of 5 minutes say more than their hour, if they are complete. */
@@ -196,8 +199,9 @@ add_sample(struct query_part *p, const struct sample *s)
         if (!c->hour[c->next].needs_readings)
             continue;
         c->number_count += reading_is_number(r);
-        course_add_reading(p->remainder->set->courses, &c->found, s->ms,
-                           reading_is_number(r) ? reading_number(r) : NAN);
+        if (span_has(series_leg_times(p->remainder->set), s->ms))
+            course_add_reading(p->remainder->set->courses, &c->found, s->ms,
+                               reading_is_number(r) ? reading_number(r) : NAN);
         p->work += 2;
     }
 }

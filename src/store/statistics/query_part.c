@@ -28,7 +28,8 @@ find_needed_field(const struct series_set *set, struct str topic, struct str pat
 {
     uint32_t field = series_field_index(set, path);
     return field != SERIES_NO_FIELD && set->need == NEEDS_LAST &&
-                   set->find_last_ms(set->ctx, topic, field) >= times.until
+                   set->find_last_ms(set->ctx, set->leg ? set->leg->to : topic, field) >=
+                       times.until
                ? SERIES_NO_FIELD
                : field;
 }
@@ -48,7 +49,8 @@ query_part_find_field(const struct series_set *set, const struct kept_series *s,
     if (!span_meets(series_days(s), times))
         return SERIES_NO_FIELD;
     if (s == &s->topic->messages)
-        return set->need == NEEDS_ALL ? SERIES_MESSAGES : SERIES_NO_FIELD;
+        return set->need == NEEDS_ALL && series_counts_messages(set) ? SERIES_MESSAGES
+                                                                     : SERIES_NO_FIELD;
     return find_needed_field(set, s->topic->name, s->field, times);
 }
 
@@ -118,10 +120,10 @@ are_steps_useful(struct series_set *set, struct span hour, const struct summary 
 }
 
 bool
-query_part_has_valid_rows(const struct kept_topic *t, struct span hour)
+query_part_has_valid_rows(const struct kept_series *s, struct span hour)
 {
-    return t->field_count > 0 &&
-           !repair_is_due(t, (struct span){hour.from - READING_AHEAD_MS, hour.until});
+    return s->topic->field_count > 0 &&
+           !repair_is_due_for(s, (struct span){hour.from - READING_AHEAD_MS, hour.until});
 }
 
 /* An open hour has a row only if some clock was ahead, and that row counts only without steps. */
@@ -149,9 +151,9 @@ read_rows(struct query_part *p, struct part_column *c)
         bool wants_steps = is_open
                                ? open_step < hour.until / STEP_MS
                                : p->mode == PART_SUMS && are_steps_useful(set, hour, &values[i]);
-        if (p->mode != PART_SUMS && !query_part_has_valid_rows(c->series->topic, hour))
+        if (p->mode != PART_SUMS && !query_part_has_valid_rows(c->series, hour))
             continue;
-        if (!query_part_has_valid_rows(c->series->topic, hour))
+        if (!query_part_has_valid_rows(c->series, hour))
             ask_for_readings(c, hour, &(struct summary){0});
         else if (!wants_steps || !add_steps(p, c, hour, is_open ? 0 : values[i].count))
             add_row(p, c, hour, &values[i]);

@@ -49,7 +49,7 @@ uint32_t query_part_find_field(const struct series_set *set, const struct kept_s
 uint32_t query_part_find_kinds(const struct series_set *set, const struct kept_topic *t,
                                const struct field_kinds *k, struct span times);
 /* A topic with only texts has no rows, and those that wait for a repair count deleted readings. */
-bool query_part_has_valid_rows(const struct kept_topic *t, struct span hour);
+bool query_part_has_valid_rows(const struct kept_series *s, struct span hour);
 /* Returns false if the sample does not count, or is left to the log, which supplies no imports. */
 bool query_part_take_sample(struct query_part *p, const struct kept_topic *t,
                             const struct sample *s);

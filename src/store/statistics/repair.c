@@ -6,6 +6,8 @@
  * a crash only makes the repair begin again.  Meanwhile the cursor stands still, and reads of the
  * marked topics go to the log.
  *
+ * A removal of one field's readings marks only that series, so the others keep their bare rows.
+ *
  * A topic that the rules leave out keeps its readings, and gets a mark for the time from then on.
  * The messages of that *pause* are reread when the rules take the topic in again. */
 #include "store/statistics/keeper.h"
@@ -38,17 +40,33 @@ repair_is_due(const struct kept_topic *t, struct span times)
     return false;
 }
 
+static bool
+has_series(const struct stale *stale, const struct kept_series *s)
+{
+    return stale->series == s->id || stale->series == s->topic->messages.id;
+}
+
+bool
+repair_is_due_for(const struct kept_series *s, struct span times)
+{
+    for (const struct stale *stale = s->topic->stale; stale; stale = stale->next)
+        if (!stale->is_pause && span_meets(stale->times, times) && has_series(stale, s))
+            return true;
+    return false;
+}
+
 static void
-remember_mark(struct kept_topic *t, struct span times, bool is_pause)
+remember_mark(struct kept_topic *t, int64_t series, struct span times, bool is_pause)
 {
     struct stale *stale = mem_new(sizeof *stale);
-    *stale              = (struct stale){t->stale, times, is_pause};
+    *stale              = (struct stale){t->stale, times, is_pause, series};
     t->stale            = stale;
 }
 
 /* The mark grows to whole rows. */
-void
-repair_mark(struct statistics *st, struct kept_topic *t, struct span times, bool is_pause)
+static void
+add_mark(struct statistics *st, struct kept_topic *t, int64_t series, struct span times,
+         bool is_pause)
 {
     int64_t steps_from_ms = st->is_damaged ? FAR_MS : st->state.steps_from_ms;
     times                 = span_common(times, SPAN_ALL);
@@ -58,10 +76,18 @@ repair_mark(struct statistics *st, struct kept_topic *t, struct span times, bool
     times.until =
         span_around(times.until - 1, times.until <= steps_from_ms ? HOUR_MS : STEP_MS).until;
     for (const struct stale *stale = t->stale; stale; stale = stale->next)
-        if (stale->is_pause ? is_pause : span_includes(stale->times, times) && !is_pause)
+        if (stale->is_pause
+                ? is_pause
+                : span_includes(stale->times, times) && !is_pause && stale->series == series)
             return;
-    remember_mark(t, times, is_pause);
-    keeper_change(st, BIND(st, STALE_ADD, t->messages.id, times.from, times.until, is_pause));
+    remember_mark(t, series, times, is_pause);
+    keeper_change(st, BIND(st, STALE_ADD, series, times.from, times.until, is_pause));
+}
+
+void
+repair_mark(struct statistics *st, struct kept_topic *t, struct span times, bool is_pause)
+{
+    add_mark(st, t, t->messages.id, times, is_pause);
 }
 
 static void
@@ -76,10 +102,11 @@ repair_load(struct statistics *st)
     if (st->is_damaged)
         st->error = ERR_OK;
     for (sqlite3_stmt *q = st->sql[STALE_ALL]; keeper_next(st, q);) {
-        const struct kept_series *s     = catalog_by_id(st, sqlite3_column_int64(q, 0));
+        int64_t                   id    = time_max(-INT64_MAX, sqlite3_column_int64(q, 0));
+        const struct kept_series *s     = catalog_by_id(st, id < 0 ? -id : id);
         const struct span         times = {sqlite3_column_int64(q, 1), sqlite3_column_int64(q, 2)};
         if (s && span_includes(SPAN_ALL, times) && !span_is_empty(times))
-            remember_mark(s->topic, times, sqlite3_column_int64(q, 3) != 0);
+            remember_mark(s->topic, id, times, sqlite3_column_int64(q, 3) != 0);
         if (sqlite3_column_int64(q, 3) == 0)
             restart_repair(st);
     }
@@ -102,6 +129,16 @@ mark_deleted_id(void *st, struct kept_topic *t, struct span times)
 }
 
 static void
+mark_removed(struct statistics *st, const struct deletion *d)
+{
+    struct kept_topic        *t = catalog_topic(st, d->filter);
+    const struct kept_series *s = t ? catalog_series(st, t, d->field) : NULL;
+    if (t)
+        add_mark(st, t, s ? s->id : -t->messages.id, (struct span){d->since.ms, d->before.ms},
+                 false);
+}
+
+static void
 plan_deletions(struct statistics *st)
 {
     const struct deletions *set = st->settings.deletions;
@@ -110,7 +147,10 @@ plan_deletions(struct statistics *st)
         if (deletion_is_retirement(d) || !deletion_removes_readings(d) ||
             keeper_number(st, BIND(st, DELETION_GET, (int64_t)d->id), 0) != 0)
             continue;
-        deleted_rows_visit(st, d, d->filter.n > 0 ? mark_deleted : mark_deleted_id, st);
+        if (d->kind == DELETE_READINGS)
+            mark_removed(st, d);
+        else
+            deleted_rows_visit(st, d, d->filter.n > 0 ? mark_deleted : mark_deleted_id, st);
         /* The peers may have bare rows that were counted after the deletion. */
         keeper_widen_hole(st,
                           (struct span){time_max(-FAR_MS, time_min(d->made.ms, keeper_now_ms(st))),
@@ -192,11 +232,14 @@ drop_key(struct statistics *st, struct kept_topic *const *topics, size_t count,
             const struct span times = span_common(stale->times, all);
             if (span_is_empty(times) || stale->is_pause)
                 continue;
-            SERIES_EACH (s, topics[i])
-                if (span_meets(series_days(s), all) && table == STEPS)
+            SERIES_EACH (s, topics[i]) {
+                if (!has_series(stale, s) || !span_meets(series_days(s), all))
+                    continue;
+                if (table == STEPS)
                     keeper_change(st, BIND(st, STEP_DROP, key, s->id));
-                else if (span_meets(series_days(s), all))
+                else
                     drop_hours(st, s, key, times);
+            }
         }
     return st->change_count - before + count / 100 + 1;
 }
@@ -207,7 +250,8 @@ drop_ends(struct statistics *st, struct kept_topic *t)
 {
     for (const struct stale *stale = t->stale; stale; stale = stale->next)
         for (const struct kept_series *s = t->messages.next; s && !stale->is_pause; s = s->next)
-            rows_drop_ends(st, s, stale->times);
+            if (has_series(stale, s))
+                rows_drop_ends(st, s, stale->times);
 }
 
 /* Returns true when the table is done. */
@@ -255,15 +299,15 @@ restore_series(struct statistics *st, const struct kept_topic *t, const struct s
 
 /* A deleted message may have brought a reading for a time beyond the marks. */
 static bool
-drop_if_deleted(struct statistics *st, struct kept_topic *t, const struct sample *s,
-                void *last_step)
+drop_if_deleted(struct statistics *st, struct kept_topic *t, struct sample *s, void *last_step)
 {
     int64_t step = time_index(s->ms, STEP_MS);
     if (!repair_is_deleted(st, t->name, s)) {
+        sample_drop_removed(s, t->name, st->settings.deletions);
         restore_series(st, t, s);
-        return false;
+        return s->is_point && s->count == 0;
     }
-    if (step == *(int64_t *)last_step || repair_is_due(t, row_span(STEPS, step)))
+    if (step == *(int64_t *)last_step || repair_is_due_for(&t->messages, row_span(STEPS, step)))
         return true;
     *(int64_t *)last_step = step;
     SERIES_EACH (series, t) {
@@ -332,7 +376,7 @@ remove_marks(struct statistics *st, bool are_pauses)
         for (struct stale *next; stale; stale = next) {
             next = stale->next;
             if (stale->is_pause != are_pauses || (are_pauses && !t->rule.is_counted))
-                repair_mark(st, t, stale->times, stale->is_pause);
+                add_mark(st, t, stale->series, stale->times, stale->is_pause);
             mem_free(stale);
         }
     }

@@ -126,6 +126,8 @@ scan_next(struct statistics *st, const struct kept_topic *t, struct scan *scan)
         fill_window(st, t, scan->fields, &w);
         scan->next = w.until;
     } while (scan->samples.count == 0);
+    for (size_t i = 0; t->stale && i < scan->samples.count; i++)
+        sample_drop_removed(&scan->samples.at[i], t->name, st->settings.deletions);
     samples_sort(&scan->samples);
     samples_hide(&scan->samples);
     return true;

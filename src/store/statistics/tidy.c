@@ -170,7 +170,7 @@ tidy_merge(struct statistics *st)
 /* ---- removing ---- */
 
 static bool
-is_expired(struct statistics *st, struct kept_topic *t, const struct sample *s, void *ctx)
+is_expired(struct statistics *st, struct kept_topic *t, struct sample *s, void *ctx)
 {
     (void)t, (void)ctx;
     return sample_is_expired(s, st->now.wall);

@@ -389,6 +389,38 @@ const struct api_operation api_operations[] = {
         .answers    = series_answers,
     },
     {
+        .route     = "DELETE /series/{filter}",
+        .id        = "removeReadings",
+        .path_help = "one topic, without wildcards",
+        .query =
+            API_FIELDS({"field?", "string", "the path in a JSON body; without it, the whole body"},
+                       {"since", "string", "the time of the first reading to remove"},
+                       {"until", "string", "readings from this time on stay"},
+                       {"dry-run?", "0..1", "1 only shows what would be removed"}),
+        .answers = JSON_ANSWER("the readings, and the progress at each broker", "RemovedReadings"),
+    },
+    {
+        .route   = "GET /renames",
+        .id      = "listRenames",
+        .answers = JSON_ANSWER("the renames", "RenameList"),
+    },
+    {
+        .route = "POST /renames",
+        .id    = "renameSeries",
+        .query = API_FIELDS(
+            {"from", "string", "the old name: TOPIC or TOPIC#FIELD"},
+            {"to", "string", "the new name"},
+            {"at?", "string",
+             "the old name counts until this time; by default, the new one's first reading"}),
+        .answers = JSON_ANSWER("the rename", "Rename"),
+    },
+    {
+        .route   = "DELETE /renames",
+        .id      = "undoRename",
+        .query   = API_FIELDS({"from", "string", "the old name"}),
+        .answers = JSON_ANSWER("the rename that is undone", "Rename"),
+    },
+    {
         .route      = "GET /series",
         .id         = "listSeries",
         .query      = series_names_query,

@@ -281,6 +281,7 @@ static const struct api_field deleted_series[] = {
     {"since", "time", "the start of the first row that would be removed"},
     {"until", "time", "the end of the last one"},
     {"hidden?", "boolean", "a section for the topic hides the series from charts"},
+    {"widened?", "boolean", "sums without their readings go whole, and reach beyond the span"},
     {0},
 };
 
@@ -307,11 +308,43 @@ static const struct api_field deleted[] = {
     {0},
 };
 
+static const struct api_field removed_readings[] = {
+    {"deleted?", "boolean", "absent in a dry run"},
+    {"since", "time", ""},
+    {"until", "time", ""},
+    {"readings", "integer", "the numbers that this broker has found in the span"},
+    {"min?", "number", ""},
+    {"max?", "number", ""},
+    {"fields?", "string[]", "without readings: the fields that the topic has"},
+    {"behind?", "boolean", "other brokers may have readings that this one has not heard of"},
+    {"statistics?", "DeletedStatistics[]", "in a dry run: what each broker would lose"},
+    {"brokers", "Erasure[]", ""},
+    {0},
+};
+
+static const struct api_field rename_object[] = {
+    {"from", "string", "TOPIC or TOPIC#FIELD"},
+    {"to", "string", ""},
+    {"at", "time", "the old name's readings before this time count for the new name"},
+    {"time", "time", "when the rename was made"},
+    {"problem?", "string", "why it has no effect"},
+    {"readings?", "integer", "for a new rename: the numbers that the new name has gained"},
+    {"later?", "integer", "for a new rename: those that stay with the old name"},
+    {0},
+};
+
+static const struct api_field rename_list[] = {
+    {"renames", "Rename[]", ""},
+    {0},
+};
+
 static const struct api_field deletion[] = {
     {"id", "string", ""},
     {"time", "time", "when the deletion was made"},
     {"before?", "time", "it covers only older messages"},
-    {"kind?", "'messages-only'", "absent if it removes the statistics, too"},
+    {"kind?", "'messages-only'|'readings'", "absent if it removes both"},
+    {"since?", "time", "for readings: the time of the first"},
+    {"field?", "string", "for readings"},
     {"filter?", "string", ""},
     {"ids?", "integer", "without a filter: how many ids it names"},
     {0},
@@ -808,6 +841,9 @@ const struct api_schema api_schemas[] = {
     {"Deleted", deleted},
     {"DeletedSeries", deleted_series},
     {"DeletedStatistics", deleted_statistics},
+    {"RemovedReadings", removed_readings},
+    {"Rename", rename_object},
+    {"RenameList", rename_list},
     {"Deletion", deletion},
     {"DeletionList", deletion_list},
     {"Cleared", cleared},

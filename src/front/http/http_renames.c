@@ -1,0 +1,281 @@
+/* http_renames.c - GET, POST and DELETE /renames.
+ *
+ * An old and a new sensor often run side by side for a while, and two meters must never be mixed.
+ * So unless the request names a time, the old name counts until the new one's first reading.  Each
+ * read narrows the search for that reading to the first of its steps that has one.  A last read
+ * counts the old readings on both sides of the time, so that the answer reveals a misspelt name. */
+#include "front/http/http_correction.h"
+
+#include "base/mem.h"
+#include "core/types/types_text.h"
+#include "front/http/http_form.h"
+#include "front/http/http_removal.h"
+#include "front/renames.h"
+#include "front/render.h"
+
+enum { SEARCH_STEPS = 400, NAME_BYTES_MAX = TOPIC_BYTES_MAX + 1 + FIELD_PATH_BYTES_MAX };
+
+/* The first and the third phase find the fields of a whole topic. */
+enum rename_phase { NAMING_NEW, SEARCHING_NEW, NAMING_OLD, COUNTING_OLD };
+
+struct rename_request {
+    struct correction_read read;
+    enum rename_phase      phase;
+    struct rename          rename;
+    uint8_t names[2 * NAME_BYTES_MAX], fields[SERIES_NAMED_FIELDS_MAX * FIELD_PATH_BYTES_MAX];
+};
+
+/* ---- answers ---- */
+
+static void
+render_name(struct buf *out, const char *key, struct series_name name)
+{
+    struct buf text = {0};
+    series_name_write(name, &text);
+    buf_sayf(out, "\"%s\":", key);
+    render_text(out, buf_str(&text));
+    render(out, STR(","));
+    buf_fini(&text);
+}
+
+/* Leaves the object open. */
+static void
+render_rename(struct buf *out, const struct rename *r)
+{
+    char at[WALL_TEXT_BYTES], made[WALL_TEXT_BYTES];
+    wall_text((struct wall){r->until_ms}, at);
+    wall_text(r->made, made);
+    render(out, STR("{"));
+    render_name(out, "from", r->from);
+    render_name(out, "to", r->to);
+    buf_sayf(out, "\"at\":\"%s\",\"time\":\"%s\"", at, made);
+    if (r->state != RENAME_WORKS)
+        buf_sayf(out,
+                 ",\"problem\":\"it has no effect, because it %s with renames that another broker "
+                 "accepted: undo one\"",
+                 r->state == RENAME_IN_CIRCLE ? "forms a circle" : "exceeds a limit");
+}
+
+/* Closes and sends the object in h->text. */
+void
+http_rename_reply(struct conn *c, struct http_conn *h, enum err err)
+{
+    render(&h->text, STR("}\n"));
+    if (err == ERR_OK) {
+        http_reply(
+            c, h, &(struct http_said){.status = 200, .type = HTTP_JSON, .body = buf_str(&h->text)});
+    } else if (err == ERR_BUSY) {
+        http_reply_problem(c, h, 503, "too_many",
+                           "the log is busy, so nothing was changed: try again");
+    } else {
+        const struct http_problem p = http_publish_problem(c, err);
+        http_reply_problem_with(c, h, &p, NULL);
+    }
+}
+
+static void
+publish_rename(struct conn *c, const struct rename *r)
+{
+    enum err e = server_rename(c, r, HTTP_REF_RENAME);
+    if (e != ERR_OK)
+        http_rename_reply(c, conn_state(c), e);
+}
+
+enum err
+http_renames(struct conn *c, struct http_conn *h, const struct http_ask *ask)
+{
+    const struct renames *all = server_renames(conn_server(c));
+    (void)ask;
+    buf_reset(&h->text);
+    render(&h->text, STR("{\"renames\":["));
+    for (uint32_t i = 0; all && i < all->count; i++) {
+        render_rename(&h->text, &all->at[i]);
+        render(&h->text, i + 1 < all->count ? STR("},") : STR("}"));
+    }
+    render(&h->text, STR("]"));
+    http_rename_reply(c, h, ERR_OK);
+    return ERR_OK;
+}
+
+/* ---- renaming ---- */
+
+static bool
+check_rename(struct conn *c, const struct rename *r)
+{
+    const char *wrong = server_check_rename(conn_server(c), r);
+    if (wrong)
+        http_reply_problem(c, conn_state(c), 409, "bad_rename", wrong);
+    return !wrong && http_correction_admit(c);
+}
+
+/* A set names the fields that it meets as long as it finds no value, and no path has a newline. */
+static void
+choose_fields(struct rename_request *r, struct series_name name)
+{
+    struct series_set *set  = &r->read.set;
+    uint8_t           *text = r->fields;
+    bool     has_names = !name.field.p && (r->phase == SEARCHING_NEW || r->phase == COUNTING_OLD);
+    uint32_t count     = has_names ? set->named_field_count : 0;
+    set->field[0]      = name.field.p ? name.field : STR("\n");
+    for (uint32_t i = 0; i < count; i++)
+        set->field[i] = str_copy(&text, set->named_field[i].name);
+    series_clear(set);
+    set->field_count = count > 0 ? count : 1;
+}
+
+static bool
+begin_phase(struct conn *c, struct rename_request *r, enum rename_phase phase)
+{
+    const struct series_name name = phase < NAMING_OLD ? r->rename.to : r->rename.from;
+    const int64_t            ms = r->rename.until_ms, reach_ms = FAR_MS - time_max(ms, -ms);
+    r->phase = name.field.p && phase == NAMING_NEW   ? SEARCHING_NEW
+               : name.field.p && phase == NAMING_OLD ? COUNTING_OLD
+                                                     : phase;
+    choose_fields(r, name);
+    if (phase < NAMING_OLD)
+        return http_correction_read(c, &r->read, name.topic, (struct span){0, time_max(ms, 1)},
+                                    SEARCH_STEPS);
+    return http_correction_read(c, &r->read, name.topic,
+                                (struct span){ms - reach_ms, ms + reach_ms}, 2);
+}
+
+static bool
+continue_search(struct conn *c, struct rename_request *r)
+{
+    const struct series_set *set      = &r->read.set;
+    int64_t                 *ms       = &r->rename.until_ms;
+    int64_t                  first_ms = FAR_MS;
+    for (uint32_t i = 0; set->topic_count > 0 && i < set->field_count; i++)
+        if (set->topic->field[i].points.count > 0)
+            first_ms = time_min(first_ms, set->topic->field[i].points.at->start_ms);
+    *ms = first_ms < FAR_MS ? first_ms : *ms;
+    if (first_ms == FAR_MS || set->grid.step_ms == 1)
+        return begin_phase(c, r, NAMING_OLD);
+    return http_correction_read(c, &r->read, r->rename.to.topic,
+                                (struct span){*ms, *ms + set->grid.step_ms}, SEARCH_STEPS);
+}
+
+static void
+finish_rename(struct conn *c, const struct rename_request *r)
+{
+    const struct series_set *set      = &r->read.set;
+    struct http_conn        *h        = conn_state(c);
+    unsigned long long       count[2] = {0}; /* before the time, and from then on */
+    for (uint32_t i = 0; set->topic_count > 0 && i < set->field_count; i++) {
+        const struct series_points *points = &set->topic->field[i].points;
+        for (uint32_t k = 0; k < points->count; k++)
+            count[points->at[k].start_ms >= r->rename.until_ms] += points->at[k].values.count;
+    }
+    buf_reset(&h->text);
+    render_rename(&h->text, &r->rename);
+    buf_sayf(&h->text, ",\"readings\":%llu,\"later\":%llu", count[0], count[1]);
+    publish_rename(c, &r->rename);
+}
+
+/* Returns true if another read has begun. */
+static bool
+continue_rename(struct conn *c, struct rename_request *r)
+{
+    switch (r->phase) {
+    case NAMING_NEW:
+        return begin_phase(c, r, SEARCHING_NEW);
+    case SEARCHING_NEW:
+        return continue_search(c, r);
+    case NAMING_OLD:
+        return begin_phase(c, r, COUNTING_OLD);
+    case COUNTING_OLD:
+        if (check_rename(c, &r->rename))
+            finish_rename(c, r);
+        break;
+    }
+    return false;
+}
+
+static void
+free_request(struct rename_request *r)
+{
+    series_fini(&r->read.set);
+    mem_free(r);
+}
+
+static void
+on_read(struct range_visitor *v, struct conn *c, const struct range_result *result)
+{
+    struct rename_request *r = (struct rename_request *)v;
+    if (!http_range_end(c, result) || !continue_rename(c, r))
+        free_request(r);
+}
+
+/* The name gets a copy of the text in `room`, which has NAME_BYTES_MAX. */
+static bool
+read_name(struct conn *c, struct str text, uint8_t *room, struct series_name *name)
+{
+    const char *wrong =
+        text.p ? series_name_parse(text, name)
+               : "a name is missing: a rename needs from and to, and its undoing needs from";
+    return wrong ? http_correction_refuse(c, wrong)
+                 : !series_name_parse(str_copy(&room, text), name);
+}
+
+static bool
+begin_rename(struct conn *c, const struct http_ask *ask, struct rename_request *r)
+{
+    enum { FROM, TO, AT, COUNT };
+    static const char *const names[COUNT + 1] = {"from", "to", "at"};
+    const struct str         query            = ask->request->query;
+    struct str               value[COUNT]     = {0};
+    uint8_t                  room[2 * HTTP_HEAD_BYTES_MAX];
+    struct wall              at = {r->rename.made.ms + 1};
+    if (ask->body.n > HTTP_HEAD_BYTES_MAX)
+        return http_correction_refuse(c, "the body is too long: send a form with from and to");
+    if (!http_form_admit(c, ask, "from, to, at") ||
+        !http_correction_parse(c, query, names, value, room) ||
+        !http_correction_parse(c, ask->body, names, value, room + query.n) ||
+        !read_name(c, value[FROM], r->names, &r->rename.from) ||
+        !read_name(c, value[TO], r->names + NAME_BYTES_MAX, &r->rename.to) ||
+        (value[AT].p && !http_correction_parse_time(c, value[AT], &at)))
+        return false;
+    if (!r->rename.from.field.p != !r->rename.to.field.p)
+        return http_correction_refuse(c, "give two topics, or two names of the form TOPIC#FIELD; "
+                                         "'TOPIC#' means a body that is a plain value");
+    r->rename.until_ms = at.ms;
+    return check_rename(c, &r->rename) && begin_phase(c, r, value[AT].p ? NAMING_OLD : NAMING_NEW);
+}
+
+enum err
+http_rename(struct conn *c, struct http_conn *h, const struct http_ask *ask)
+{
+    if (http_delete_must_wait(c, h))
+        return ERR_BUSY;
+    struct rename_request *r = mem_new(sizeof *r);
+    r->read.visitor.done     = on_read;
+    r->rename.made           = server_wall(conn_server(c));
+    if (!begin_rename(c, ask, r))
+        free_request(r);
+    return ERR_OK;
+}
+
+/* An older member shows the history without the rename anyway, so it is no obstacle here. */
+enum err
+http_rename_undo(struct conn *c, struct http_conn *h, const struct http_ask *ask)
+{
+    static const char *const names[] = {"from", NULL};
+    struct str               from    = {0};
+    struct rename            undone  = {0};
+    uint8_t                  room[HTTP_HEAD_BYTES_MAX], name[NAME_BYTES_MAX];
+    if (http_delete_must_wait(c, h))
+        return ERR_BUSY;
+    if (!http_correction_parse(c, ask->request->query, names, &from, room) ||
+        !read_name(c, from, name, &undone.from))
+        return ERR_OK;
+    const struct rename *old = renames_find(server_renames(conn_server(c)), undone.from);
+    if (!old) {
+        http_reply_problem(c, h, 404, "not_found",
+                           "no rename has this old name: 'hearsay rename --list' shows them");
+        return ERR_OK;
+    }
+    buf_reset(&h->text);
+    render_rename(&h->text, old);
+    publish_rename(c, &undone);
+    return ERR_OK;
+}

@@ -1,0 +1,125 @@
+// The dialog that removes wrong readings from a chart. The user selects them by dragging over the chart, and may
+// adjust the times here. A dry run shows what will go, and the button sends exactly the request that was shown.
+
+import {askJson, events, inPath, rights} from "./broker.js";
+import {dateAndTime, find, make, many, rounded, visible} from "./words.js";
+
+/**
+ * @typedef {{topic: string, field: string}} Source
+ * @typedef {{tracks?: Source[], since?: number, until?: number}} Selection
+ * @typedef {Source & {since: string, until: string, widened?: boolean}} LostSeries
+ * @typedef {{brokers: string[], problem?: string, series?: LostSeries[]}} Loss
+ * @typedef {{readings: number, min: number, max: number, statistics: Loss[]}} Preview
+ */
+
+const WAIT_S = 600; // without statistics, the broker reads its log
+
+const dialog = /** @type {HTMLDialogElement} */ (find("correction"));
+const series = /** @type {HTMLSelectElement} */ (find("correction-series"));
+const ends = ["since", "until"].map(id => /** @type {HTMLInputElement} */ (find(`correction-${id}`)));
+const text = /** @type {HTMLElement} */ (find("correction-text"));
+const confirmation = /** @type {HTMLButtonElement} */ (find("correction-go"));
+
+/** @type {Source[]} */
+let sources = [];
+/** The inputs cannot tell the two passes of a repeated hour apart, so the times are kept here. */
+let span = [0, 0];
+let shownUrl = "";
+let run = new AbortController();
+
+/** @param {Source} source */
+const nameOf = ({topic, field}) => visible(field ? `${topic} › ${field}` : topic);
+
+/** @param {number} ms */
+const asInputValue = ms => new Date(ms - 60000 * new Date(ms).getTimezoneOffset()).toISOString().slice(0, 19);
+
+/**
+ * @param {string[]} paragraphs
+ * @param {string} url the request that the user may now confirm, if any
+ */
+function tell(paragraphs, url = "") {
+  text.replaceChildren(...paragraphs.map(words => make("p", "", words)));
+  shownUrl = url;
+  confirmation.disabled = !url;
+}
+
+/** @param {Loss} loss */
+function describeRisks({brokers, problem, series: lost = []}) {
+  if (problem) return [`It is unknown what will be removed at ${brokers.join(", ")}: ${problem}.`];
+  return lost
+    .filter(one => one.widened)
+    .map(
+      one =>
+        `At ${brokers.join(", ")}, only sums are left of ${nameOf(one)}, so all from ${dateAndTime(one.since)} to ${dateAndTime(one.until)} will go.`,
+    );
+}
+
+async function showPreview() {
+  run.abort();
+  const {signal} = (run = new AbortController());
+  const source = sources[series.selectedIndex];
+  if (!source) return tell(["This chart has no readings."]);
+  if (!(span[0] < span[1])) return tell(["Choose an end that is later than the start."]);
+  tell(["Counting…"]);
+  try {
+    const [since, until] = span.map(ms => new Date(ms).toISOString());
+    const url = `series/${inPath(source.topic)}?field=${encodeURIComponent(source.field)}&since=${since}&until=${until}`;
+    /** @type {Preview} */
+    const {readings, min, max, statistics} = await askJson(`${url}&dry-run=1`, {
+      method: "DELETE",
+      wait: WAIT_S,
+      signal,
+    });
+    if (signal.aborted) return;
+    const risks = statistics.flatMap(describeRisks);
+    if (readings === 0 && risks.length === 0) return tell(["There are no readings in this span."]);
+    const values = readings === 0 ? "" : min === max ? ` (${rounded(min)})` : ` (${rounded(min)} to ${rounded(max)})`;
+    const effect = "will be removed at all brokers. The messages stay. This cannot be undone.";
+    tell([`${many(readings, "reading")}${values} ${effect}`, ...risks], url);
+  } catch (problem) {
+    if (!signal.aborted) tell([/** @type {Error} */ (problem).message]);
+  }
+}
+
+async function removeShown() {
+  const url = shownUrl;
+  const {signal} = run;
+  tell(["Waiting for the broker…"]);
+  try {
+    await askJson(url, {method: "DELETE", wait: WAIT_S, once: true});
+    if (!signal.aborted) dialog.close();
+  } catch (problem) {
+    tell([/** @type {Error} */ (problem).message]);
+  }
+  events.dispatchEvent(new Event("removed"));
+}
+
+/** @param {Selection} selection */
+function open({tracks = [], since = 0, until = 0}) {
+  sources = [...new Map(tracks.map(({topic, field}) => [`${topic}#${field}`, {topic, field}])).values()];
+  span = [Math.floor(since / 1000) * 1000, Math.ceil(until / 1000) * 1000];
+  series.replaceChildren(...sources.map(source => new Option(nameOf(source))));
+  ends.forEach((input, i) => (input.value = asInputValue(span[i])));
+  dialog.showModal();
+  showPreview();
+}
+
+ends.forEach((input, i) =>
+  input.addEventListener("input", () => {
+    span[i] = new Date(input.value).getTime();
+    showPreview();
+  }),
+);
+series.addEventListener("change", showPreview);
+confirmation.addEventListener("click", removeShown);
+dialog.addEventListener("close", () => dialog.open || run.abort());
+
+/**
+ * Shows the button to administrators, and lets it open the dialog for what the chart shows at that moment.
+ * @param {HTMLElement} button
+ * @param {Selection} chart
+ */
+export function offerCorrection(button, chart) {
+  button.hidden = !rights.admin;
+  button.onclick = () => open(chart);
+}
