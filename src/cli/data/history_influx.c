@@ -1,101 +1,169 @@
 /* history_influx.c - reads InfluxDB's line protocol, as `influx_inspect export` writes it:
  *
+ *     # CONTEXT-DATABASE:telegraf
+ *     # CONTEXT-RETENTION-POLICY:autogen
  *     mqtt_consumer,host=pi,topic=home/hall temperature=21.5,battery=97i 1767323045000000000
  *
- * The tag `topic` is the topic.  Without it, the measurement and the values of the other tags form
- * the levels of the topic. */
+ * With --database, a line gets the topic and the types that /write would give it.
+ *
+ * Without that option, the readings continue those of MQTT topics.  The tag `topic` is the topic,
+ * or else the measurement and the values of the other tags form its levels.  That loses names, so
+ * origins.h checks that no two series end in one. */
 #include "cli/data/history_input.h"
 
+#include "base/hash.h"
 #include "base/text.h"
+#include "cli/data/origins.h"
 #include "cli/data/reading_text.h"
+#include "series/line_protocol.h"
 
-#define NAME_ESCAPES " ,="
+#define DATABASE_CONTEXT "# CONTEXT-DATABASE:"
+#define POLICY_CONTEXT "# CONTEXT-RETENTION-POLICY:"
 
 enum { LINES_JUDGED = 20 };
 
-/* Returns the length of the text before the first of `ends` that is neither escaped nor, with
- * `has_strings`, within the quotes of a value. */
-static size_t
-find_end(struct str text, const char *ends, bool has_strings, bool *is_in_string)
-{
-    size_t at     = 0;
-    *is_in_string = false;
-    for (; at < text.n && (*is_in_string || text.p[at] == '\0' || !strchr(ends, text.p[at]));
-         at++) {
-        if (text.p[at] == '\\')
-            at++;
-        else if (has_strings && text.p[at] == '"' &&
-                 (*is_in_string || (at > 0 && text.p[at - 1] == '=')))
-            *is_in_string = !*is_in_string;
-    }
-    return at < text.n ? at : text.n;
-}
+struct reader {
+    struct history_input *in;
+    struct line_parser    parser;
+    struct buf            database, policy; /* of the current part of the file; may be empty */
+    struct buf            taken_database;   /* of the lines that go to --database */
+    struct origins        origins;
+    uint64_t              own_policy_count, default_policy_count, autogen_count; /* of lines */
+    uint64_t              long_text_count;
+    struct buf            topic, name, plain; /* reusable memory */
+};
 
 static struct str
-take_until(struct str *text, const char *ends, bool has_strings)
+set_text(struct buf *to, struct str text)
 {
-    bool       is_in_string;
-    struct str part = str_cut(*text, 0, find_end(*text, ends, has_strings, &is_in_string));
-    *text           = str_cut(*text, part.n + 1, text->n);
-    return part;
+    buf_reset(to);
+    buf_reserve(to, text.n + 1);
+    CHECK(buf_add(to, text) == ERR_OK);
+    return buf_str(to);
 }
 
-static bool
-ends_in_string(struct str line)
+/* ---- with --database ---- */
+
+static struct str
+choose_policy(struct reader *r)
 {
-    bool is_in_string;
-    if (str_starts(line, STR("#")))
-        return false;
-    take_until(&line, " ", false);
-    find_end(line, "", true, &is_in_string);
-    return is_in_string;
+    const struct str policy = buf_str(&r->policy), autogen = STR(INFLUX_DEFAULT_POLICY);
+    bool             is_default = policy.n == 0 || str_eq(policy, r->in->default_policy);
+    if (is_default)
+        r->default_policy_count++;
+    else if (str_eq(policy, autogen))
+        r->autogen_count++;
+    else
+        r->own_policy_count++;
+    return is_default ? autogen : policy;
 }
 
+/* An export has nanoseconds.  In other files, the size of a time tells its unit. */
 static void
-append_unescaped(struct buf *out, struct str text, const char *escaped)
+add_to_database(struct reader *r, struct str line, struct str time)
 {
-    for (size_t i = 0; i < text.n; i++) {
-        i += text.p[i] == '\\' && i + 1 < text.n && text.p[i + 1] != '\0' &&
-             strchr(escaped, text.p[i + 1]);
-        CHECK(buf_add(out, str_cut(text, i, i + 1)) == ERR_OK);
+    struct line_parser *p = &r->parser;
+    int64_t             ms;
+    if (r->taken_database.n == 0)
+        set_text(&r->taken_database, buf_str(&r->database));
+    if (!str_eq(buf_str(&r->database), buf_str(&r->taken_database))) {
+        history_refuse(r->in,
+                       "the file has several databases, whose series would mix. Export one at "
+                       "a time, with -database NAME");
+        return;
+    }
+    p->key.policy   = choose_policy(r);
+    const char *why = line_parse(p, line);
+    buf_reset(&r->topic);
+    if (!why)
+        why = p->has_time ? line_make_topic(p, &r->topic) : "it has no time";
+    if (why) {
+        history_complain(r->in, why);
+        return;
+    }
+    if (r->database.n == 0 && reading_parse_time(time, &ms))
+        p->time_ns = p->time_ns / 1000 == ms && ms < INT64_MAX / MS_NS ? p->time_ns * 1000
+                                                                       : history_time_ns(ms, time);
+    for (uint32_t i = 0; i < p->field_count; i++) {
+        struct reading reading = p->field[i].reading;
+        if (reading.kind == READING_TEXT && reading.text.n > READING_TEXT_BYTES_MAX)
+            reading = (struct reading){.field = reading.field, .kind = READING_END};
+        r->long_text_count += reading.kind == READING_END;
+        r->in->text_count += reading.kind == READING_TEXT;
+        history_add_reading(r->in, buf_str(&r->topic), p->time_ns, reading);
     }
 }
 
-/* The tag `host` only names the machine on which Telegraf ran. */
 static void
-make_topic(const struct history_input *in, struct str key, struct buf *topic)
+review_database(const struct reader *r)
 {
-    buf_reset(topic);
-    if (in->topic.n > 0)
-        buf_sayf(topic, "%.*s/", STR_ARG(in->topic));
-    append_unescaped(topic, take_until(&key, ",", false), NAME_ESCAPES);
+    bool has_option = r->in->default_policy.n > 0;
+    if (has_option && r->default_policy_count == 0)
+        history_refuse(r->in, "no line has the policy that --default-policy names");
+    else if (has_option && r->autogen_count > 0)
+        history_refuse(r->in,
+                       "--default-policy would mix that policy with autogen. Export one at a "
+                       "time, with -retention NAME");
+    else if (r->own_policy_count > 0 && r->default_policy_count + r->autogen_count == 0)
+        history_note(
+            r->in,
+            "a writer that names no retention policy writes to autogen, which the file lacks. If "
+            "such a writer is to continue these series, add --default-policy NAME");
+    if (r->long_text_count > 0)
+        history_note(r->in, "left out: %llu strings of more than %d bytes",
+                     (unsigned long long)r->long_text_count, READING_TEXT_BYTES_MAX);
+}
+
+/* ---- without it ---- */
+
+static void
+append_name(struct reader *r, struct str name)
+{
+    CHECK(buf_add(&r->topic, line_unescape(&r->parser.arena, name, LINE_TAG_ESCAPES)) == ERR_OK);
+}
+
+/* Beside the tag `topic`, the tag `host` only names the machine on which Telegraf ran. */
+static struct origin
+make_topic(struct reader *r, struct str key)
+{
+    const struct str measurement = line_take_name(&key, ',');
+    struct origin    origin      = {.line = r->in->line};
+    bool             has_topic   = false;
+    origin.series                = 3 * hash64(measurement) + 5 * hash64(buf_str(&r->database)) +
+                    7 * hash64(buf_str(&r->policy));
+    buf_reset(&r->topic);
+    if (r->in->topic.n > 0)
+        buf_sayf(&r->topic, "%.*s/", STR_ARG(r->in->topic));
+    append_name(r, measurement);
     while (key.n > 0) {
-        struct str value = take_until(&key, ",", false), name = take_until(&value, "=", false);
-        if (str_eq(name, STR("topic"))) {
-            buf_reset(topic);
-            append_unescaped(topic, value, NAME_ESCAPES);
-            return;
-        }
-        if (str_eq(name, STR("host")))
+        struct str value   = line_take_name(&key, ',');
+        bool       is_host = str_starts(value, STR("host="));
+        *(is_host ? &origin.collector : &origin.series) += hash64(value);
+        if (is_host || has_topic)
             continue;
-        buf_sayf(topic, "/");
-        append_unescaped(topic, value, NAME_ESCAPES);
+        has_topic = str_eq(line_take_name(&value, '='), STR("topic"));
+        if (has_topic)
+            buf_reset(&r->topic);
+        else
+            buf_sayf(&r->topic, "/");
+        append_name(r, value);
     }
+    origin.series += has_topic ? 0 : origin.collector;
+    return origin;
 }
 
-/* A string such as "ON" is a number, as it is in a message, unless an export has written it.  A
- * text lies in `plain`. */
+/* A string such as "ON" is a number, as it is in a message, unless an export has written it. */
 static struct reading
-parse_value(struct str text, bool is_exported, struct buf *plain)
+parse_value(struct reader *reader, struct str text, bool is_exported)
 {
     struct reading r = {.kind = READING_TEXT};
     uint8_t        room[READING_TEXT_BYTES_MAX];
     if (text.n >= 2 && text.p[0] == '"') {
-        buf_reset(plain);
-        buf_reserve(plain, text.n);
-        append_unescaped(plain, str_cut(text, 1, text.n - 1), "\"\\");
-        text = is_exported ? reading_text_unescape(plain, buf_str(plain)) : buf_str(plain);
-        if (!is_exported)
+        text =
+            line_unescape(&reader->parser.arena, str_cut(text, 1, text.n - 1), LINE_STRING_ESCAPES);
+        if (is_exported)
+            text = reading_text_unescape(&reader->plain, set_text(&reader->plain, text));
+        else
             r = decode_value(STR(""), text, room);
         if (r.kind == READING_TEXT && !reading_text_parse_value(text, &r))
             r.kind = READING_END;
@@ -110,8 +178,8 @@ parse_value(struct str text, bool is_exported, struct buf *plain)
 }
 
 struct point {
-    struct str key, fields;
-    struct str exported_field; /* still escaped; p is NULL unless an export has written the line */
+    struct line_parts parts;
+    struct str exported_field; /* still escaped; p is NULL unless `hearsay export` has written it */
     int64_t    ms, time_ns;
 };
 
@@ -119,51 +187,71 @@ static bool
 parse_point(struct str line, struct point *p)
 {
     const struct str prefix = STR(READING_FIELD_TAG "=#");
-    *p                      = (struct point){.key = take_until(&line, " ", false)};
-    p->fields               = take_until(&line, " ", true);
-    line                    = text_clean_value(line);
-    for (struct str tags = p->key; tags.n > 0;) {
-        const struct str tag = take_until(&tags, ",", false);
+    *p                      = (struct point){.parts = line_split(line)};
+    for (struct str tags = p->parts.key; tags.n > 0;) {
+        const struct str tag = line_take_name(&tags, ',');
         if (str_starts(tag, prefix))
             p->exported_field = (struct str){tag.p + prefix.n, tag.n - prefix.n};
     }
-    if (p->exported_field.p && reading_text_parse_integer(line, &p->time_ns) &&
+    if (p->exported_field.p && line_parse_integer(p->parts.time, &p->time_ns) &&
         p->time_ns >= spool_time_ns(INT64_MIN))
-        p->ms = time_index(p->time_ns, NS_PER_MS);
-    else if (reading_parse_time(line, &p->ms))
-        p->time_ns = history_time_ns(p->ms, line);
+        p->ms = time_index(p->time_ns, MS_NS);
+    else if (reading_parse_time(p->parts.time, &p->ms))
+        p->time_ns = history_time_ns(p->ms, p->parts.time);
     else
         return false;
-    return p->key.n > 0 && str_index(p->fields, '=') < p->fields.n;
+    return p->parts.key.n > 0 && str_index(p->parts.fields, '=') < p->parts.fields.n;
 }
 
-/* `name` and `plain` are reusable memory. */
 static void
-add_point(struct history_input *in, struct str topic, struct point p, struct buf *name,
-          struct buf *plain)
+add_to_topic(struct reader *r, struct point p)
 {
-    bool is_exported = p.exported_field.p != NULL;
-    while (p.fields.n > 0) {
-        const struct str pair  = take_until(&p.fields, ",", true);
-        struct str       value = pair, key = take_until(&value, "=", false);
-        struct reading   r = parse_value(value, is_exported, plain);
-        buf_reset(name);
-        append_unescaped(name, is_exported ? p.exported_field : key, NAME_ESCAPES);
-        r.field = is_exported ? reading_text_unescape(name, buf_str(name))
-                              : history_find_path(in, topic, buf_str(name), true);
-        if (is_exported && r.kind == READING_BOOLEAN &&
+    const struct origin origin      = make_topic(r, p.parts.key);
+    bool                is_exported = p.exported_field.p != NULL;
+    const struct str    topic =
+        is_exported ? reading_text_unescape(&r->topic, buf_str(&r->topic)) : buf_str(&r->topic);
+    if (!history_accepts(r->in, topic, p.ms))
+        return;
+    while (p.parts.fields.n > 0) {
+        const struct str pair  = line_take_field(&p.parts.fields);
+        struct str       value = pair, name = line_take_name(&value, '=');
+        struct reading   reading = parse_value(r, value, is_exported);
+        name          = line_unescape(&r->parser.arena, is_exported ? p.exported_field : name,
+                                      LINE_TAG_ESCAPES);
+        reading.field = is_exported ? reading_text_unescape(&r->name, set_text(&r->name, name))
+                                    : history_find_path(r->in, topic, name, true);
+        if (is_exported && reading.kind == READING_BOOLEAN &&
             str_holds(pair, STR(READING_END_SUFFIX "=")))
-            r.kind = READING_END;
-        in->text_count += r.kind == READING_TEXT;
-        history_add_reading(in, topic, p.time_ns, r);
+            reading.kind = READING_END;
+        if (!is_exported && reading.kind != READING_END)
+            origins_note(&r->origins, topic, reading.field, origin, p.ms);
+        r->in->text_count += reading.kind == READING_TEXT;
+        history_add_reading(r->in, topic, p.time_ns, reading);
     }
+    if (r->origins.mixed_line > 0)
+        history_refuse(r->in,
+                       "the lines %llu and %llu differ in their measurement, tags, retention "
+                       "policy or database, but would mix in one series of the topic '%.*s'. To "
+                       "keep them apart, add --database NAME",
+                       (unsigned long long)r->origins.mixed_line, (unsigned long long)r->in->line,
+                       STR_ARG(topic));
+}
+
+/* ---- the file ---- */
+
+static bool
+ends_in_string(struct str line)
+{
+    bool is_in_string;
+    line_find_end(line, &is_in_string);
+    return is_in_string;
 }
 
 static bool
 is_comment(struct str line)
 {
-    return text_clean_value(line).n == 0 || str_starts(line, STR("#")) ||
-           str_starts(line, STR("CREATE ")) || str_starts(line, STR("writing out "));
+    return line_is_comment(line) || str_starts(line, STR("CREATE ")) ||
+           str_starts(line, STR("writing out "));
 }
 
 static bool
@@ -178,33 +266,51 @@ is_line_protocol(struct str head)
     return false;
 }
 
+static void
+read_context(struct str line, struct str prefix, struct buf *name)
+{
+    if (str_starts(line, prefix))
+        set_text(name, text_clean_value(str_cut(line, prefix.n, line.n)));
+}
+
+/* The database _internal has InfluxDB's figures about itself. */
+static void
+read_line(struct reader *r, struct str line)
+{
+    struct point p;
+    read_context(line, STR(DATABASE_CONTEXT), &r->database);
+    read_context(line, STR(POLICY_CONTEXT), &r->policy);
+    if (is_comment(line) || str_eq(buf_str(&r->database), STR("_internal")))
+        return;
+    arena_reset(&r->parser.arena);
+    bool is_valid = parse_point(line, &p);
+    if (r->in->database.n > 0 && p.exported_field.p)
+        history_refuse(r->in, "'hearsay export' has written the file: leave out --database");
+    else if (r->in->database.n > 0)
+        add_to_database(r, line, p.parts.time);
+    else if (is_valid)
+        add_to_topic(r, p);
+    else
+        history_complain(r->in, "it is not of the form MEASUREMENT,TAG=TEXT FIELD=VALUE TIME");
+}
+
 bool
 history_read_influx(struct history_input *in, struct str head)
 {
-    struct buf topic = {0}, name = {0}, plain = {0};
-    bool       is_internal = false;
+    struct reader r = {
+        in,
+        .parser = {.unit_ns = 1, .dropped_tags = in->dropped_tags, .key.database = in->database}};
     if (!is_line_protocol(head))
         return false;
-    for (struct str line; history_next_line(in, ends_in_string, &line);) {
-        struct point p;
-        if (str_starts(line, STR("# CONTEXT-DATABASE:"))) /* InfluxDB's figures about itself */
-            is_internal =
-                str_eq(text_clean_value(str_cut(line, strlen("# CONTEXT-DATABASE:"), line.n)),
-                       STR("_internal"));
-        if (is_comment(line) || is_internal)
-            continue;
-        if (!parse_point(line, &p)) {
-            history_complain(in, "it is not of the form MEASUREMENT,TAG=TEXT FIELD=VALUE TIME");
-            continue;
-        }
-        make_topic(in, p.key, &topic);
-        if (p.exported_field.p)
-            topic.n = reading_text_unescape(&topic, buf_str(&topic)).n;
-        if (history_accepts(in, buf_str(&topic), p.ms))
-            add_point(in, buf_str(&topic), p, &name, &plain);
-    }
-    buf_fini(&topic);
-    buf_fini(&name);
-    buf_fini(&plain);
+    for (struct str line; history_next_line(in, ends_in_string, &line);)
+        read_line(&r, line);
+    if (in->database.n > 0 && in->failure == ERR_OK)
+        review_database(&r);
+    struct buf *const all[] = {&r.database, &r.policy, &r.taken_database,
+                               &r.topic,    &r.name,   &r.plain};
+    for (size_t i = 0; i < sizeof all / sizeof *all; i++)
+        buf_fini(all[i]);
+    origins_fini(&r.origins);
+    line_parser_fini(&r.parser);
     return true;
 }

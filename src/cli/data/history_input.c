@@ -10,6 +10,7 @@
 #include "codec/base64.h"
 #include "codec/json.h"
 #include "core/topics/filter.h"
+#include "series/influx_topic.h"
 
 #include <errno.h>
 #include <math.h>
@@ -210,6 +211,8 @@ bool
 history_accepts(struct history_input *in, struct str topic, int64_t ms)
 {
     const char *why = client_topic_problem(topic);
+    if (!why && influx_topic_has_prefix(topic)) /* a forecast lies in the future */
+        return true;
     if (!why && ms > in->now_ms + READING_AHEAD_MS)
         why = "its time lies in the future";
     if (why)
@@ -397,7 +400,11 @@ history_read(struct history_input *in)
     (void)text_skip_bom(&head);
     if (advise(head))
         history_refuse(in, "%s", advise(head));
-    else if (in->layout.is_given) {
+    else if (in->database.n > 0) {
+        if (in->layout.is_given || !history_read_influx(in, head))
+            history_refuse(in, "--database takes only line protocol with times, as influx_inspect "
+                               "or influx_export.py writes it (docs/guides/GRAFANA.md)");
+    } else if (in->layout.is_given) {
         if (!history_read_table(in, head))
             history_refuse(in, "it is not a table, so leave out the options for tables");
     } else if (text_clean_value(head).n == 0 || str_starts(text_clean_value(head), STR("{")))

@@ -35,7 +35,8 @@ struct history_input {
     struct spool        spool;
     struct decoder      decoder;
     struct reading_rule rule;
-    struct str          topic; /* of --topic; may be empty */
+    struct str          topic;                                  /* of --topic; may be empty */
+    struct str          database, default_policy, dropped_tags; /* likewise, for line protocol */
     int64_t             now_ms;
     struct map          paths; /* see history_note_series() */
     struct progress     progress;

@@ -30,6 +30,11 @@ static const struct option_row rows[] = {
     {"history", OPTION_FLAG, NULL, "",
      "add the readings in FILE to the statistics, with their times"},
     {"time-field", OPTION_TEXT, NULL, "PATH", "with --history: where a JSON body has its time"},
+    {"database", OPTION_TEXT, NULL, "NAME",
+     "with --history: keep the measurements and tags of line protocol"},
+    {"default-policy", OPTION_TEXT, NULL, "NAME",
+     "with --database: the retention policy that becomes autogen"},
+    {"influx-drop-tags", OPTION_TEXT, NULL, "TAG,TAG", "with --database: leave these tags out"},
     {"dry-run", OPTION_FLAG, NULL, "", "with --history: only show how FILE is understood"},
     {"time-column", OPTION_LIST, NULL, "COLUMN",
      "a table's column of times, by title or number; repeat it for date and time"},
@@ -357,8 +362,10 @@ cli_import(int argc, char **argv)
                         "mqtt://HOST\n");
         return EXIT_USAGE;
     }
-    const char *extra =
-        options_value(&o, "dry-run")->flags > 0 ? "dry-run" : import_history_table_option(&o);
+    const char *extra = options_value(&o, "dry-run")->flags > 0 ? "dry-run"
+                        : options_value(&o, "database")->flags > 0
+                            ? "database"
+                            : import_history_table_option(&o);
     if (extra && !is_history(&o)) {
         cli_sayf(&o, "--%s needs --history\n", extra);
         return EXIT_USAGE;

@@ -99,7 +99,7 @@ send_page(void *ctx, struct str page)
     }
     if (s->status == HEARSAY_OK && view_open(&answer, (struct str){(const uint8_t *)body, bytes})) {
         const struct json_value *texts = view_get(&answer, "keeps_texts");
-        s->keeps_texts                 = texts && str_eq(texts->raw, STR("true"));
+        s->keeps_texts = s->in->database.n > 0 || (texts && str_eq(texts->raw, STR("true")));
         s->rows += read_count(&answer, "rows");
         s->changed += read_count(&answer, "changed");
         s->refused += read_count(&answer, "refused");
@@ -310,6 +310,27 @@ open_input(const struct options *o, struct history_input *in)
     return true;
 }
 
+static struct str
+read_flag(const struct options *o, const char *name)
+{
+    return str_of(find_typed(o, name) ? options_text(o, name) : "");
+}
+
+static bool
+check_database_options(const struct options *o, struct history_input *in)
+{
+    in->database       = read_flag(o, "database");
+    in->default_policy = read_flag(o, "default-policy");
+    in->dropped_tags   = read_flag(o, "influx-drop-tags");
+    if (in->database.n > 0 && in->topic.n > 0)
+        cli_sayf(o, "--database makes the topics from measurements and tags: leave out --topic\n");
+    else if (in->database.n == 0 && in->default_policy.n + in->dropped_tags.n > 0)
+        cli_sayf(o, "--default-policy and --influx-drop-tags need --database NAME\n");
+    else
+        return true;
+    return false;
+}
+
 static bool
 read_layout(const struct options *o, struct table_layout *l)
 {
@@ -366,7 +387,7 @@ int
 import_history(const struct options *o, struct hearsay *h)
 {
     struct history_input in = {.now_ms = clocks_now().wall.ms};
-    if (!check_options(o, &in) || !read_layout(o, &in.layout))
+    if (!check_options(o, &in) || !read_layout(o, &in.layout) || !check_database_options(o, &in))
         return EXIT_USAGE;
     if (!open_input(o, &in))
         return EXIT_ERROR;
