@@ -75,6 +75,14 @@ check_method(struct str method)
 }
 
 static const char *
+check_format(struct str format)
+{
+    return str_eq(format, STR("message")) || str_eq(format, STR("line-protocol"))
+               ? NULL
+               : "it must be message or line-protocol";
+}
+
+static const char *
 check_content_type(struct str type)
 {
     return str_eq(type, STR("auto")) || str_holds(type, STR("/"))
@@ -221,6 +229,7 @@ const struct section_option hook_option_table[] = {
     {"method", SECTION_TEXT, AT(method), .fallback = "POST", .check = check_method},
     {"when", SECTION_TEXT, AT(when_text)},
     {"body", SECTION_TEXT, AT(body_text)},
+    {"format", SECTION_TEXT, AT(format), .fallback = "message", .check = check_format},
     {"content-type", SECTION_TEXT, AT(content_type), .check = check_content_type},
     {"secret-file", SECTION_FILE, AT(secret_file)},
     {"header", SECTION_REPEATED, AT(header), .check = check_header},
@@ -242,13 +251,15 @@ const struct section_option hook_option_table[] = {
 static enum err
 check_combination(const struct hook_options *o, struct buf *problem)
 {
-    const char *batch_option = config_section_setting(o->section, "batch") ? "batch" : "wait";
+    const char *batch_option = config_section_setting(o->section, "batch") ? "batch"
+                               : o->is_line_protocol                       ? "format"
+                                                                           : "wait";
     if (o->topic.count > FILTERS_MAX)
         return config_section_refuse(
             o->section, "topic", problem,
             "it may be given at most %d times: use wildcards, or another hook", FILTERS_MAX);
-    if (o->wait_ms > 0 && o->batch == 0)
-        return config_section_refuse(o->section, "wait", problem,
+    if ((o->wait_ms > 0 || o->is_line_protocol) && o->batch == 0)
+        return config_section_refuse(o->section, o->is_line_protocol ? "format" : "wait", problem,
                                      "it collects a batch, so remove `batch = 0`");
     if (o->batch > 0 && strchr(o->url, '{'))
         return config_section_refuse(o->section, batch_option, problem,
@@ -267,8 +278,9 @@ hook_options_read(struct config_section *section, struct buf *problem)
     struct hook_options *o = mem_new(sizeof *o);
     o->section             = config_section_hold(section);
     buf_init(&o->headers, 0);
-    enum err e = config_section_read(section, hook_option_table, o, problem);
-    if (o->wait_ms > 0 && !config_section_setting(section, "batch"))
+    enum err e          = config_section_read(section, hook_option_table, o, problem);
+    o->is_line_protocol = e == ERR_OK && strcmp(o->format, "line-protocol") == 0;
+    if ((o->wait_ms > 0 || o->is_line_protocol) && !config_section_setting(section, "batch"))
         o->batch = BATCH_FOR_WAIT;
     if (e == ERR_OK)
         e = check_combination(o, problem);

@@ -18,7 +18,7 @@ struct hook_key {
 
 struct hook_options {
     struct config_section *section; /* a reference, which keeps the texts below alive */
-    const char            *method, *content_type, *when_text, *body_text;
+    const char            *method, *format, *content_type, *when_text, *body_text;
     const char            *url, *start, *reject_status, *secret_file, *header_file, *ca_file;
     struct section_values  topic, header;
     uint64_t               parallel, ordered_by, attempts, timeout_ms, retry_ms, wait_ms;
@@ -29,7 +29,7 @@ struct hook_options {
     char                  target[HOOK_TARGET_BYTES];
     struct buf            headers; /* those of `header` and `header_file`, each followed by '\n' */
     struct x509_store_st *authorities; /* NULL for an endpoint without TLS */
-    bool                  has_content_type;
+    bool                  has_content_type, is_line_protocol;
     struct hook_key       key[HOOK_KEYS_MAX];
     uint32_t              key_count;
 };

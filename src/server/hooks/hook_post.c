@@ -121,10 +121,12 @@ write_batch(struct hook_post *post, const struct hook_options *o, struct entry *
 {
     struct buf ids;
     buf_init(&ids, 0);
-    bool is_ndjson = true;
+    bool is_ndjson = !o->is_line_protocol;
     for (uint32_t i = 0; i < count; i++) {
         render_mark(&ids, messages[i]->mark);
-        if (o->body)
+        if (o->is_line_protocol)
+            render(&post->body, messages[i]->body);
+        else if (o->body)
             add_line(&post->body, messages[i]->body);
         else
             render_message(&post->body, messages[i], STR(""));

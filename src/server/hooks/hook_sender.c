@@ -9,6 +9,7 @@
 #include "io/http_client.h"
 #include "server/hooks/hook_audit.h"
 #include "server/hooks/hook_cache.h"
+#include "server/hooks/hook_lines.h"
 #include "server/hooks/hook_post.h"
 #include "server/server_private.h"
 
@@ -41,6 +42,7 @@ struct hook_sender {
     struct own_worker          worker;
     struct hook_queue          queue;
     struct hook_cache          cache;
+    struct hook_lines          lines;
     struct hook_audit         *audit;
     const char                *group; /* its name */
     struct http_client        *client;
@@ -284,7 +286,10 @@ on_fetched(void *ctx, struct mark mark, const struct entry *e)
     struct hook_sender *h           = ctx;
     struct entry        shaped      = e ? *e : (struct entry){0};
     bool                is_unwanted = e && !hook_options_shape(h->options, &shaped, &h->failures);
-    shaped.body.n                   = is_unwanted ? 0 : shaped.body.n;
+    if (e && !is_unwanted && h->options->is_line_protocol)
+        is_unwanted = !hook_lines_shape(&h->lines, h->server->config->topics.rule,
+                                        h->server->config->topics.count, &shaped);
+    shaped.body.n = is_unwanted ? 0 : shaped.body.n;
     hook_cache_on_fetched(&h->cache, mark, e ? &shaped : NULL, is_unwanted,
                           e ? hook_state_of(e) : (struct hook_state){0});
 }
@@ -484,6 +489,7 @@ void
 hook_sender_free(struct hook_sender *h)
 {
     http_client_free(h->client);
+    hook_lines_fini(&h->lines);
     hook_audit_free(h->audit);
     settle_accepted(h);
     own_worker_remove(&h->worker);

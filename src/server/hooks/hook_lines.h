@@ -1,0 +1,29 @@
+/* hook_lines.h - turns the readings of a message into a line of InfluxDB's line protocol.
+ *
+ * A message below $influx/ gets its measurement, tags and types back.  Any other one has the names
+ * that /query and Telegraf give to it:
+ *
+ *     mqtt_consumer,topic=tele/plug/SENSOR ENERGY_Power=41.5 1767323045000000017
+ *
+ * Its texts are left out: for a sensor that says "unavailable", InfluxDB would refuse the line, and
+ * VictoriaMetrics would store 0.  A repeated message gives the same line. */
+#ifndef SERVER_HOOKS_HOOK_LINES_H
+#define SERVER_HOOKS_HOOK_LINES_H
+
+#include "series/decode.h"
+
+/* Reusable memory.  A zeroed struct is ready. */
+struct hook_lines {
+    struct decoder        decoder;
+    struct buf            line;
+    struct reading_rules *rules;
+    uint64_t              rules_hash;
+};
+
+/* Returns false if the message has no readings.  Otherwise e->body is the line, without a newline,
+ * and is valid until the next call.  The rules say where a body has its time. */
+bool hook_lines_shape(struct hook_lines *l, const struct topic_rule *rules, uint32_t rule_count,
+                      struct entry *e);
+void hook_lines_fini(struct hook_lines *l);
+
+#endif

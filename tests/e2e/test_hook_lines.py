@@ -1,0 +1,75 @@
+"""Broken if a hook with `format = line-protocol` loses or changes a reading, or gives it another time."""
+
+import contextlib
+import json
+import re
+import subprocess
+import time
+
+import pytest
+
+import influx
+from cluster import ROOT, Http, port_is_free, wait_for
+from endpoint import Endpoint
+from test_hooks import hook, recipe, reports, start
+from test_line_protocol import write
+
+pytestmark = pytest.mark.loopback_only
+
+VICTORIA = f"{ROOT}/build/victoria-metrics/usr/bin/victoria-metrics"
+EARLIER = int(time.time()) - 7200
+
+
+def test_each_message_with_readings_becomes_a_line(cluster):
+    endpoint = Endpoint(cluster)
+    section = hook("h", endpoint.url, "topic = $influx/#", "format = line-protocol", "batch = 5", "wait = 100ms")
+    broker = start(cluster, '[topic "t/#"]\ntime-field = time\n', section)
+    point = rf'a\ b,k=m/s\,x f.g=0.1,i=9007199254740993i,b=true,s="\"" {EARLIER}000000007'
+    write(broker, point, "db=home")
+    broker.publish("t/none", "unavailable")
+    broker.publish("t/a b\\", json.dumps({"time": EARLIER, "E": {"P": 41.5}, "E_P": 0, "x\nm v": "ON", "s": "eco"}))
+    broker.http("POST", "/topics/t/burst", "1\n2\n", {"Content-Type": "application/x-ndjson"})
+    wait_for(lambda: reports(broker)["h"]["sent"] == 4, what="four lines")
+    lines = b"".join(request.body for request in endpoint.wait(1)).decode().splitlines()
+    assert lines[:2] == [point, rf"mqtt_consumer,topic=t/a\ b%5C E_P=41.5,x%0Am\ v=1 {EARLIER}000000000"]
+    first, second = (int(re.fullmatch(r"mqtt_consumer,topic=t/burst value=\d (\d+)", line)[1]) for line in lines[2:])
+    assert first < second and abs(first / 1e9 - time.time()) < 60
+
+
+@contextlib.contextmanager
+def run_victoria(folder):
+    options = ["-httpListenAddr=127.0.0.1:8428", f"-storageDataPath={folder}/victoria", "-loggerLevel=ERROR"]
+    with subprocess.Popen([influx.need(VICTORIA), *options, "-dedup.minScrapeInterval=1ms"]) as process:
+        try:
+            wait_for(lambda: not port_is_free(8428), 60, "VictoriaMetrics")
+            yield
+        finally:
+            process.terminate()
+
+
+def test_victoria_metrics_gets_each_reading_through_outages(cluster):
+    def send(numbers):
+        write(broker, "\n".join(f"air,room=hall speed={i} {EARLIER + i}" for i in numbers))
+        lines = ({"topic": "plug", "body": str(i), "meta": {"measured": str(EARLIER + i)}} for i in numbers)
+        broker.http("POST", "/topics", "\n".join(map(json.dumps, lines)), {"Content-Type": "application/x-ndjson"})
+
+    def has_all(count):
+        with Http(8428) as http:
+            http("GET", "/internal/force_flush")
+            body = http("GET", "/api/v1/export?match[]=air_speed&match[]=mqtt_consumer_value").body
+        found = [list(zip(series["timestamps"], series["values"])) for series in map(json.loads, body.splitlines())]
+        return found == 2 * [[(1000 * (EARLIER + i), i) for i in range(count)]]
+
+    section = recipe("archive").replace("archive.local", "127.0.0.1").replace("wait = 10s", "retry = 50ms")
+    broker = start(cluster, section)
+    with run_victoria(cluster.folder):
+        send(range(500))
+        wait_for(lambda: has_all(500), 60, "the first readings")
+    send(range(500, 1500))
+    wait_for(lambda: reports(broker)["archive"]["state"] == "down", what="the outage")
+    with run_victoria(cluster.folder):
+        wait_for(lambda: has_all(1500), 60, "the readings of the outage")
+        send(range(1500, 4000))
+        broker.kill()
+        broker.start()
+        wait_for(lambda: has_all(4000), 120, "the readings from before the crash")
