@@ -1,0 +1,47 @@
+"""Broken if an import of line protocol mixes series, or keeps them apart from those of /write."""
+
+from test_line_protocol import OLD, select, start, write
+
+NS = OLD * 10**9
+
+
+def part(policy, *lines, database="old"):
+    return "\n".join([f"# CONTEXT-DATABASE:{database}", f"# CONTEXT-RETENTION-POLICY:{policy}", *lines, ""])
+
+
+def run_import(broker, text, *options, code=0):
+    ran = broker.cli("import", "--history", *options, stdin=text)
+    assert ran.returncode == code, ran.stderr
+    return ran.stderr
+
+
+def test_old_and_new_points_are_one_series(cluster):
+    broker = start(cluster)
+    write(broker, f"rain,at=roof,host=pi value=2 {OLD + 1}\nrain,at=roof,host=pi value=4")
+    lines = [f"rain,host=pi,id=7,at=roof value={value} {ns}" for value, ns in ((9, NS), (2, NS + 10**9), (1, NS))]
+    text = part("month", *lines, f'rain state="on" {NS}') + part("forever", f"rain,at=roof,host=pi value=30 {NS}")
+    for _ in range(2):
+        run_import(broker, text, "--database", "home", "--default-policy", "month", "--influx-drop-tags", "id")
+        assert select(broker, "SELECT count(value), sum(value) FROM rain GROUP BY *") == [[0, 3, 7]]
+    assert select(broker, "SELECT value FROM forever.rain") == [[OLD, 30]]
+    assert select(broker, "SELECT state FROM rain") == [[OLD, "on"]]
+    assert "--default-policy" in run_import(broker, text, "--database", "other")
+
+
+def test_series_that_were_apart_are_not_mixed(cluster):
+    broker, line = start(cluster), f"m,host=a,topic=t v=1 {NS}"
+    for text in [
+        part("autogen", line) + part("forever", line),
+        part("autogen", line) + part("autogen", line, database="other"),
+        f"{line}\nn,host=a,topic=t v=1 {NS + 10**9}",
+        f"{line}\nm,host=a,topic=t,type=x v=1 {NS + 10**9}",
+        f"{line}\nm,host=b,topic=t v=1 {NS + 10**9}\nm,host=a,topic=t v=1 {NS + 10**10}",
+        f"cpu,host=a v=1 {NS}\ncpu,host=b v=1 {NS + 10**9}",
+    ]:
+        assert "--database" in run_import(broker, text, code=1)
+    text = part("autogen", line) + part("month", line)
+    assert "several databases" in run_import(broker, text + part("x", line, database="y"), "--database", "d", code=1)
+    assert "would mix" in run_import(broker, text, "--database", "d", "--default-policy", "month", code=1)
+    assert broker.sqlite("SELECT count(*) FROM log WHERE topic = '$hearsay/points'").strip() == "0"
+    run_import(broker, f"{line}\nm,host=renamed,topic=t v=2 {NS + 10**9}\nn,topic=t w=1 {NS}")
+    assert select(broker, "SELECT sum(v), sum(w) FROM mqtt_consumer") == [[0, 3, 1]]
