@@ -3,9 +3,11 @@
 #include "base/blob.h"
 #include "base/hash.h"
 #include "base/map.h"
+#include "base/mem.h"
 #include "front/decimal.h"
 #include "front/render.h"
 #include "series/line_protocol.h"
+#include "server/config/config.h"
 
 /* Line protocol cannot express a control character, a backslash before a separator, or a # at the
  * start of a line.  Such a byte becomes %XX, so that no name can forge a tag or a line. */
@@ -88,9 +90,11 @@ write_fields(struct buf *out, const struct sample *s)
 
 /* Making the rules reads the files of their time zones, so it happens only after a change. */
 static void
-update_rules(struct hook_lines *l, const struct topic_rule *rules, uint32_t count)
+update_rules(struct hook_lines *l)
 {
-    uint64_t hash = 0;
+    const struct topic_rule *rules = l->topics ? l->topics->rule : NULL;
+    uint32_t                 count = l->topics ? l->topics->count : 0;
+    uint64_t                 hash  = 0;
     for (uint32_t i = 0; i < count; i++)
         hash = 31 * hash + hash64(rules[i].filter) + 3 * hash64(str_of(rules[i].time_field)) +
                5 * hash64(str_of(rules[i].time_zone));
@@ -104,12 +108,11 @@ update_rules(struct hook_lines *l, const struct topic_rule *rules, uint32_t coun
 /* The messages of a burst have the same millisecond, and would replace each other in InfluxDB.  So
  * readings that have only the time of their message get nanoseconds from its Lamport time. */
 bool
-hook_lines_shape(struct hook_lines *l, const struct topic_rule *rules, uint32_t rule_count,
-                 struct entry *e)
+hook_lines_shape(struct hook_lines *l, struct entry *e)
 {
     if (e->wall.ms < 0 || e->wall.ms >= INT64_MAX / MS_NS - READING_AHEAD_MS)
         return false;
-    update_rules(l, rules, rule_count);
+    update_rules(l);
     const struct reading_rule rule = reading_rules_find(l->rules, e->topic);
     const struct sample       s    = decode_message(&l->decoder, e, &rule);
     int64_t                   ns;
@@ -125,9 +128,12 @@ hook_lines_shape(struct hook_lines *l, const struct topic_rule *rules, uint32_t 
 }
 
 void
-hook_lines_fini(struct hook_lines *l)
+hook_lines_free(struct hook_lines *l)
 {
+    if (!l)
+        return;
     decoder_fini(&l->decoder);
     buf_fini(&l->line);
     blob_drop(l->rules);
+    mem_free(l);
 }

@@ -12,18 +12,19 @@
 
 #include "series/decode.h"
 
-/* Reusable memory.  A zeroed struct is ready. */
+/* A zeroed struct from mem_new() is ready. */
 struct hook_lines {
-    struct decoder        decoder;
-    struct buf            line;
-    struct reading_rules *rules;
-    uint64_t              rules_hash;
+    const struct config_topics *topics; /* the running broker's, for `time-field`; may be NULL */
+    struct decoder              decoder;
+    struct buf                  line;
+    struct reading_rules       *rules;
+    uint64_t                    rules_hash;
 };
 
 /* Returns false if the message has no readings.  Otherwise e->body is the line, without a newline,
- * and is valid until the next call.  The rules say where a body has its time. */
-bool hook_lines_shape(struct hook_lines *l, const struct topic_rule *rules, uint32_t rule_count,
-                      struct entry *e);
-void hook_lines_fini(struct hook_lines *l);
+ * and is valid until the next call. */
+bool hook_lines_shape(struct hook_lines *l, struct entry *e);
+/* Ignores NULL. */
+void hook_lines_free(struct hook_lines *l);
 
 #endif

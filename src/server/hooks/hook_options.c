@@ -7,6 +7,7 @@
 #include "core/topics/filter.h"
 #include "io/file.h"
 #include "io/tls_authorities.h"
+#include "server/hooks/hook_lines.h"
 
 #include <ctype.h>
 
@@ -103,7 +104,7 @@ hook_options_shape_body(const struct hook_options *o, struct entry *e,
     struct expression_result body = o->body ? expression_run(o->body, e, failures)
                                             : (struct expression_result){.text = e->body};
     e->body                       = body.text;
-    return !body.is_null;
+    return !body.is_null && (!o->lines || hook_lines_shape(o->lines, e));
 }
 
 static bool
@@ -252,14 +253,14 @@ static enum err
 check_combination(const struct hook_options *o, struct buf *problem)
 {
     const char *batch_option = config_section_setting(o->section, "batch") ? "batch"
-                               : o->is_line_protocol                       ? "format"
+                               : o->lines                                  ? "format"
                                                                            : "wait";
     if (o->topic.count > FILTERS_MAX)
         return config_section_refuse(
             o->section, "topic", problem,
             "it may be given at most %d times: use wildcards, or another hook", FILTERS_MAX);
-    if ((o->wait_ms > 0 || o->is_line_protocol) && o->batch == 0)
-        return config_section_refuse(o->section, o->is_line_protocol ? "format" : "wait", problem,
+    if ((o->wait_ms > 0 || o->lines) && o->batch == 0)
+        return config_section_refuse(o->section, o->lines ? "format" : "wait", problem,
                                      "it collects a batch, so remove `batch = 0`");
     if (o->batch > 0 && strchr(o->url, '{'))
         return config_section_refuse(o->section, batch_option, problem,
@@ -278,9 +279,10 @@ hook_options_read(struct config_section *section, struct buf *problem)
     struct hook_options *o = mem_new(sizeof *o);
     o->section             = config_section_hold(section);
     buf_init(&o->headers, 0);
-    enum err e          = config_section_read(section, hook_option_table, o, problem);
-    o->is_line_protocol = e == ERR_OK && strcmp(o->format, "line-protocol") == 0;
-    if ((o->wait_ms > 0 || o->is_line_protocol) && !config_section_setting(section, "batch"))
+    enum err e = config_section_read(section, hook_option_table, o, problem);
+    if (e == ERR_OK && strcmp(o->format, "line-protocol") == 0)
+        o->lines = mem_new(sizeof *o->lines);
+    if ((o->wait_ms > 0 || o->lines) && !config_section_setting(section, "batch"))
         o->batch = BATCH_FOR_WAIT;
     if (e == ERR_OK)
         e = check_combination(o, problem);
@@ -317,6 +319,7 @@ hook_options_free(struct hook_options *o)
     config_section_drop(o->section);
     buf_fini(&o->headers);
     buf_fini(&o->filters);
+    hook_lines_free(o->lines);
     expression_free(o->when);
     expression_free(o->body);
     tls_authorities_drop(o->authorities);

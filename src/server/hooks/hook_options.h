@@ -26,10 +26,11 @@ struct hook_options {
 
     struct buf            filters;     /* the lines `topic`, as group_filter() has them */
     struct expression    *when, *body; /* may be NULL */
+    struct hook_lines    *lines;       /* NULL unless the format is line-protocol */
     char                  target[HOOK_TARGET_BYTES];
     struct buf            headers; /* those of `header` and `header_file`, each followed by '\n' */
     struct x509_store_st *authorities; /* NULL for an endpoint without TLS */
-    bool                  has_content_type, is_line_protocol;
+    bool                  has_content_type;
     struct hook_key       key[HOOK_KEYS_MAX];
     uint32_t              key_count;
 };
@@ -48,8 +49,8 @@ hook_options_batch_size(const struct hook_options *o)
     return o->batch > 0 ? (uint32_t)o->batch : 1;
 }
 
-/* Applies `when` and `body`.  Returns false if the message is not to be posted.  Otherwise e->body
- * is the body to post, which is valid until the next call. */
+/* Applies `when`, `body` and `format`.  Returns false if the message is not to be posted. Otherwise
+ * e->body is the body to post, which is valid until the next call. */
 bool hook_options_shape(const struct hook_options *o, struct entry *e,
                         struct failure_tally *failures);
 /* Does the same without `when`. */

@@ -121,10 +121,10 @@ write_batch(struct hook_post *post, const struct hook_options *o, struct entry *
 {
     struct buf ids;
     buf_init(&ids, 0);
-    bool is_ndjson = !o->is_line_protocol;
+    bool is_ndjson = !o->lines;
     for (uint32_t i = 0; i < count; i++) {
         render_mark(&ids, messages[i]->mark);
-        if (o->is_line_protocol)
+        if (o->lines)
             render(&post->body, messages[i]->body);
         else if (o->body)
             add_line(&post->body, messages[i]->body);

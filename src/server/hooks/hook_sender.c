@@ -42,7 +42,6 @@ struct hook_sender {
     struct own_worker          worker;
     struct hook_queue          queue;
     struct hook_cache          cache;
-    struct hook_lines          lines;
     struct hook_audit         *audit;
     const char                *group; /* its name */
     struct http_client        *client;
@@ -286,10 +285,7 @@ on_fetched(void *ctx, struct mark mark, const struct entry *e)
     struct hook_sender *h           = ctx;
     struct entry        shaped      = e ? *e : (struct entry){0};
     bool                is_unwanted = e && !hook_options_shape(h->options, &shaped, &h->failures);
-    if (e && !is_unwanted && h->options->is_line_protocol)
-        is_unwanted = !hook_lines_shape(&h->lines, h->server->config->topics.rule,
-                                        h->server->config->topics.count, &shaped);
-    shaped.body.n = is_unwanted ? 0 : shaped.body.n;
+    shaped.body.n                   = is_unwanted ? 0 : shaped.body.n;
     hook_cache_on_fetched(&h->cache, mark, e ? &shaped : NULL, is_unwanted,
                           e ? hook_state_of(e) : (struct hook_state){0});
 }
@@ -471,6 +467,8 @@ hook_sender_configure(struct hook_sender *h, const struct hook_options *options)
     h->options            = options;
     h->warned_status      = -1;
     h->failure_warning_at = (struct mono){0};
+    if (options->lines)
+        options->lines->topics = &h->server->config->topics;
     hook_cache_drop_all(&h->cache); /* the topic may have changed */
     hook_queue_configure(&h->queue, (uint32_t)options->parallel, hook_options_batch_size(options),
                          options->retry_ms, options->wait_ms);
@@ -489,7 +487,6 @@ void
 hook_sender_free(struct hook_sender *h)
 {
     http_client_free(h->client);
-    hook_lines_fini(&h->lines);
     hook_audit_free(h->audit);
     settle_accepted(h);
     own_worker_remove(&h->worker);
