@@ -11,6 +11,8 @@ static inline size_t
 count_plain_bytes(struct str name)
 {
     uint32_t c = name.p[0];
+    if (c > '=' && c < 0x7f)
+        return 1;
     if (c < 0x7f)
         return c >= ' ' && c != '%' && c != '/' && c != '+' && c != '#' && c != '=';
     size_t bytes = utf8_decode(name, &c);

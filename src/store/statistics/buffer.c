@@ -259,5 +259,5 @@ buffer_add(struct statistics *st, struct kept_topic *t, const struct sample *s,
     w->reading_count += s->count;
     w->lacks_rows |= lacks_rows;
     catalog_extend(st, &t->messages, s->ms);
-    kinds_note(st, t, s);
+    kinds_note(st, t, s, series);
 }

@@ -129,9 +129,9 @@ count_sample(struct statistics *st, struct str topic, struct sample *s, enum sam
         return st->refused == refused;
     if (s->is_point && s->lamport >= t->points_until)
         t->points_until = s->lamport + 1;
-    bool is_added = source == SAMPLE_NEW &&
-                    (s->is_point ? s->ms >= st->state.closed_until_ms && is_newest(st, t, s->ms)
-                                 : s->lamport >= t->points_until || s->id.seq == 0);
+    bool is_added =
+        source == SAMPLE_NEW &&
+        (s->is_point ? is_newest(st, t, s->ms) : s->lamport >= t->points_until || s->id.seq == 0);
     if (t->samples_until_ms != 0)
         t->samples_until_ms = time_max(t->samples_until_ms, s->ms + 1);
     /* The buffer comes first, because making room in it may derive the rows of this sample. */

@@ -71,6 +71,7 @@ struct kept_series {
     struct kept_topic  *topic;
     struct kept_series *next; /* of the same topic, in the order of their ids */
     struct str          field;
+    struct field_kinds *kinds; /* its note in kinds.c, which saves a lookup; may be NULL */
     struct cached_row   row[ROW_TABLES];
     uint64_t            message_serial; /* of the last message that had the field */
     bool                is_listed;      /* in `dirty` */

@@ -77,13 +77,18 @@ admit_field(struct statistics *st, struct kept_topic *t, struct str field)
 }
 
 void
-kinds_note(struct statistics *st, struct kept_topic *t, const struct sample *s)
+kinds_note(struct statistics *st, struct kept_topic *t, const struct sample *s,
+           struct kept_series *const *series)
 {
     bool has_types = influx_topic_has_prefix(t->name);
     for (uint32_t i = 0; i < s->count; i++) {
         const struct reading *r = &s->reading[i];
-        struct field_kinds   *k =
-            has_types || !reading_is_number(r) ? admit_field(st, t, r->field) : NULL;
+        if (!has_types && reading_is_number(r))
+            continue;
+        struct field_kinds *k = series[i] ? series[i]->kinds : NULL;
+        k                     = k ? k : admit_field(st, t, r->field);
+        if (series[i])
+            series[i]->kinds = k;
         if (!k || ((k->kinds & reading_kind_bit(r)) && span_has(k->days, s->ms)))
             continue;
         k->kinds |= reading_kind_bit(r);

@@ -21,7 +21,8 @@ struct field_kinds {
 
 /* The catalog must be loaded. */
 void kinds_load(struct statistics *st);
-void kinds_note(struct statistics *st, struct kept_topic *t, const struct sample *s);
+void kinds_note(struct statistics *st, struct kept_topic *t, const struct sample *s,
+                struct kept_series *const *series);
 /* Returns NULL if the field has no note. */
 struct field_kinds *kinds_find(const struct statistics *st, const struct kept_topic *t,
                                struct str field);
