@@ -12,7 +12,7 @@ def part(policy, *lines, database="old"):
 def run_import(broker, text, *options, code=0):
     ran = broker.cli("import", "--history", *options, stdin=text)
     assert ran.returncode == code, ran.stderr
-    return ran.stderr
+    return ran.stdout + ran.stderr
 
 
 def test_old_and_new_points_are_one_series(cluster):
@@ -26,6 +26,16 @@ def test_old_and_new_points_are_one_series(cluster):
     assert select(broker, "SELECT value FROM forever.rain") == [[OLD, 30]]
     assert select(broker, "SELECT state FROM rain") == [[OLD, "on"]]
     assert "--default-policy" in run_import(broker, text, "--database", "other")
+
+
+def test_each_export_of_points_can_be_imported_again(cluster):
+    broker = start(cluster)
+    write(broker, f'%,a=b\\ c value=1.5,n.m=2i,on=t,s="21" {NS + 7}', "db=home")
+    wanted = broker.cli("export", "--history").stdout
+    for text in wanted, broker.cli("export", "--history", "--line-protocol").stdout, broker.cli("export").stdout:
+        run_import(broker, text)
+        assert sorted(broker.cli("export", "--history").stdout.splitlines()) == sorted(wanted.splitlines())
+    assert len(wanted.splitlines()) == 5
 
 
 def test_series_that_were_apart_are_not_mixed(cluster):
@@ -42,6 +52,6 @@ def test_series_that_were_apart_are_not_mixed(cluster):
     text = part("autogen", line) + part("month", line)
     assert "several databases" in run_import(broker, text + part("x", line, database="y"), "--database", "d", code=1)
     assert "would mix" in run_import(broker, text, "--database", "d", "--default-policy", "month", code=1)
-    assert broker.sqlite("SELECT count(*) FROM log WHERE topic = '$hearsay/points'").strip() == "0"
+    assert broker.sqlite("SELECT topic FROM log WHERE topic = '$hearsay/points'") == []
     run_import(broker, f"{line}\nm,host=renamed,topic=t v=2 {NS + 10**9}\nn,topic=t w=1 {NS}")
     assert select(broker, "SELECT sum(v), sum(w) FROM mqtt_consumer") == [[0, 3, 1]]

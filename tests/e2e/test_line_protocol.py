@@ -9,7 +9,8 @@ import urllib.parse
 
 import pytest
 
-from cluster import wait_for
+from cluster import JETSTREAM, wait_for
+from disk import SmallDisk, runs_as_root
 from rights import add_user, ask, authorization, start_closed
 
 GZIP = {"Content-Encoding": "gzip"}
@@ -59,7 +60,8 @@ def test_a_bad_request_stores_nothing(cluster):
     assert "too long" in write(broker, "m v=1", "db=" + "d" * 600, status=400)
     assert "max-message" in write(broker, gzip.compress(b"m v=1\n" * 400000), headers=GZIP, status=413)
     assert "gzip" in write(broker, gzip.compress(b"m v=1\n" * 100000)[:-1], headers=GZIP, status=400)
-    assert "1 MiB" in write(broker, gzip.compress(b'm v="\n' + b"m v=1\n" * 200000), headers=GZIP, status=400)
+    if not JETSTREAM:  # NATS limits the whole body to less
+        assert "1 MiB" in write(broker, gzip.compress(b'm v="\n' + b"m v=1\n" * 200000), headers=GZIP, status=400)
     assert write(broker, b"\xff\x1b\rm", status=400) == "unable to parse '???m': missing fields"
     assert write(broker, "m\n" * 1000, status=400).endswith("unable to parse 995 more lines")
     assert messages(broker) == []
@@ -128,6 +130,19 @@ def test_a_tag_that_differs_in_each_line_leaves_room_for_others(cluster):
     assert "tag 'request'" in write(broker, f"web,host=pi,request=new,zone=a {fields}", status=400)
     write(broker, f'web,host=pi,request=0,zone=a f0=2 {OLD}\nweb,host=nas v=3 {OLD}\ndoor state="open" {OLD}')
     assert select(broker, "SELECT state FROM door") == [[OLD, "open"]]
+
+
+@runs_as_root
+def test_a_full_disk_makes_the_writer_try_again(cluster):
+    disk = SmallDisk(f"{cluster.folder}/hearsay-data", 64 << 20)
+    cluster.closers.append(disk.close)
+    broker = start(cluster, "--disk-reserve", "8M")
+    lines = "\n".join(f"m v=1 {OLD + i}000000000" for i in range(3000))
+    disk.eat(leave=4 << 20)
+    wait_for(lambda: broker.http("POST", "/write?db=home", lines).status == 507, 30, "the refusal")
+    disk.give_back()
+    wait_for(lambda: broker.http("POST", "/write?db=home", lines).status == 204, 30, "room")
+    wait_for(lambda: select(broker, "SELECT sum(v) FROM m") == [[0, 3000]], 60, "each point to count once")
 
 
 def test_a_user_writes_only_what_its_rules_allow(cluster):

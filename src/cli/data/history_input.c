@@ -274,12 +274,16 @@ history_add_message(struct history_input *in, const struct entry *e)
     if (!history_accepts(in, e->topic, e->wall.ms) || !span_has(SPAN_ALL, e->wall.ms))
         return;
     const struct sample s = decode_message(&in->decoder, e, &in->rule);
+    if (!s.is_point && influx_topic_has_prefix(e->topic)) {
+        history_complain(in, "the point lacks its own time: use 'hearsay export --history'");
+        return;
+    }
     for (uint32_t i = 0; i < s.count; i++) {
         const struct reading *first = s.reading;
         while (!str_eq(first->field, s.reading[i].field))
             first++;
         if (first == &s.reading[i])
-            history_add_reading(in, e->topic, spool_time_ns(s.ms), *first);
+            history_add_reading(in, e->topic, spool_time_ns(s.ms) + s.ns, *first);
     }
 }
 
@@ -298,7 +302,7 @@ read_text(const struct json_value *value, uint8_t **room)
 static void
 read_time_headers(const struct json_value *meta, struct buf *headers)
 {
-    static const char *const names[] = {"measured", "bridge-time"};
+    static const char *const names[] = {"measured", "bridge-time", "time-ns"};
     struct json_members      members;
     const char              *why;
     buf_reset(headers);
