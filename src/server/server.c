@@ -13,6 +13,7 @@
 #include "io/portable.h"
 #include "server/access/gate.h"
 #include "server/automation/automation.h"
+#include "server/automation/flaws.h"
 #include "server/automation/task.h"
 #include "server/bridge/bridges.h"
 #include "server/config/config_advice.h"
@@ -402,6 +403,8 @@ server_check_options(struct server *s, struct buf *problem)
         e = issuers_check(&s->config->sections, problem);
     if (e == ERR_OK)
         e = reconciler_prepare(s, problem);
+    if (e == ERR_OK)
+        automation_warn_of_flaws(s->config);
     return e;
 }
 

@@ -43,6 +43,7 @@ struct asker {
 struct alarm_topics {
     struct filters *existing;
     struct filters *known; /* also of removed alarms, whose states may still be in the log */
+    struct filters *reads; /* "$alarms/NAME/TOPIC" for each other topic that an alarm has read */
 };
 
 struct server {

@@ -467,6 +467,14 @@ def reload_and_shrink(scene):
     return b"were reloaded" in client.call("POST", "/reload/shrink-statistics", "")[1]
 
 
+@row("HTTP POST /alarms/{name}", ADMIN, method="POST", query="?for=1s")
+@row("HTTP DELETE /alarms/{name}", ADMIN, method="DELETE", query="")
+def mute_alarm(scene, method, query):
+    client = scene.http()
+    yield
+    return b"no alarm has this name" in client.call(method, "/alarms/unknown/mute" + query, "")[1]
+
+
 @row("HTTP DELETE /sessions/{id}", ADMIN)
 def kick_client(scene):
     client = scene.http()

@@ -113,4 +113,44 @@ SCENARIO(reads_that_wait_for_the_disk_are_judged_again)
     expect_that(status_of(standing) == 200 && !strstr(body_of(standing), "open"));
 }
 
+static void
+expect_state_shown(const char *secret, bool is_shown)
+{
+    static const char *const requests[] = {
+        "GET /alarms", "GET /retained/$alarms/a/door", "GET /latest/$alarms/a/door",
+        "GET /topics/$alarms/a/door?last=5", "GET /topics/$alarms/%23?cursor=earliest&wait=0"};
+    log_in(secret);
+    for (size_t i = 0; i < sizeof requests / sizeof *requests; i++) {
+        struct request *r = http_begin(B, requests[i], "");
+        expect_number(status_of(r) == 200 && strstr(body_of(r), "gold"), is_shown);
+    }
+}
+
+/* Broker B lacks the section, and the old state still quotes the topic after a change. */
+SCENARIO(a_state_needs_the_right_to_each_topic_that_its_alarm_has_read)
+{
+    static const char alarm[] = "[alarm \"a\"]\ntopic = door\nwhen = value() > 0\n";
+    open_cluster(2, true);
+    machine_set_sections(A, text_of("%smessage = text_of('safe')\n", alarm));
+    start_cluster(2);
+    expect_http(200, A, "POST /users/admin", new_user("admin-secret", "\"role\":\"admin\""));
+    log_in("admin-secret");
+    expect_http(200, A, "POST /users/guest", new_user("guest-secret", "\"subscribe\":[\"door\"]"));
+    expect_http(200, A, "POST /users/owner",
+                new_user("owner-secret", "\"subscribe\":[\"door\",\"safe\"]"));
+    expect_http(201, A, "POST /topics/safe", "gold");
+    expect_http(201, A, "POST /topics/door", "1");
+    expect_within(PATIENCE_MS, *stored(B, "$alarms/a/door") != '\0');
+    expect_state_shown("owner-secret", true);
+    expect_state_shown("guest-secret", false);
+    machine_set_sections(A, alarm);
+    for (uint32_t broker = A; broker <= B; broker++) {
+        stop_broker(broker);
+        start_broker(broker);
+        world_run_for(UINT64_C(3) * SETTLE_MS);
+    }
+    expect_state_shown("owner-secret", true);
+    expect_state_shown("guest-secret", false);
+}
+
 SCENARIOS_MAIN

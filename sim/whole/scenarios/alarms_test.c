@@ -290,4 +290,242 @@ SCENARIO(a_state_that_a_full_disk_refuses_follows_later)
     expect_within(UINT64_C(2) * MINUTE_MS, is_text(states(A), "on"));
 }
 
+static void
+set_full(bool is_full)
+{
+    disk_set_full(A, is_full);
+    expect_within(PATIENCE_MS,
+                  status_of(http_begin(A, "POST /topics/u", "x")) == (is_full ? 507 : 201));
+    world_run_for(UINT64_C(2) * SECOND_MS);
+}
+
+SCENARIO(a_full_disk_is_no_silence)
+{
+    start_with_alarm(1, "silent = 1m");
+    measure(A, 20);
+    set_full(true);
+    world_run_for(UINT64_C(3) * MINUTE_MS);
+    set_full(false);
+    world_run_for(MINUTE_MS / 4);
+    restart(A, SECOND_MS);
+    world_run_for(MINUTE_MS / 4);
+    expect_text(states(A), "");
+    expect_within(MINUTE_MS, is_text(states(A), "on"));
+}
+
+SCENARIO(an_alarm_that_comes_and_goes_on_a_full_disk_is_reported)
+{
+    start_with_alarm(1, WARM);
+    struct actor *sensor = connects(A, "client=sensor"), *phone = connects(A, "client=phone");
+    subscribes(phone, "filter=$alarms/# qos=0");
+    set_full(true);
+    expect_text(reported(A, "state"), "paused");
+    sends(sensor, "PUBLISH topic=room/1 payload={\"t\":31} qos=0");
+    receives(phone, "PUBLISH topic=$alarms/a/room/1");
+    expect_text(listed(A, "topic"), "room/1");
+    sends(sensor, "PUBLISH topic=room/1 payload={\"t\":20} qos=0");
+    world_run_for(SECOND_MS);
+    set_full(false);
+    world_run_for(MINUTE_MS / 4);
+    expect_text(states(A), "on off");
+    expect_that(strstr(reported(A, "last_error"), "disk is full"));
+}
+
+static void
+keep_reporting(uint32_t broker, const char *topic, int seconds)
+{
+    for (int i = 0; i < seconds; i++) {
+        hang_up(expect_http(201, broker, text_of("POST /topics/%s?acks=1", topic), "1"));
+        world_run_for(SECOND_MS);
+    }
+}
+
+SCENARIO(an_unplugged_broker_invents_no_silence)
+{
+    start_with_alarm(2, "silent = 5s");
+    for (uint32_t unplugged = A; unplugged <= B; unplugged++) {
+        keep_reporting(1 - unplugged, "room/1", 2);
+        net_isolate(1u << unplugged);
+        keep_reporting(1 - unplugged, "room/1", 60);
+        expect_that(strstr(reported(unplugged, "last_error"), "neither a peer nor a device"));
+        net_heal_all();
+        keep_reporting(1 - unplugged, "room/1", 20);
+        expect_text(states(A), "");
+    }
+}
+
+SCENARIO(a_device_that_is_lost_with_its_broker_is_reported_after_a_doubt)
+{
+    start_with_alarm(2, "silent = 5s");
+    measure(A, 20);
+    machine_kill(A);
+    keep_reporting(B, "other", 25);
+    expect_text(states(B), "");
+    keep_reporting(B, "other", 25);
+    expect_text(states(B), "on");
+    measure(B, 20);
+    expect_within(UINT64_C(6) * SECOND_MS, is_text(states(B), "on off on"));
+}
+
+SCENARIO(a_silent_field_is_noticed_also_after_a_restart)
+{
+    start_with_alarm(1, "silent = 20s\nfield = t");
+    measure(A, 20);
+    keep_reporting(A, "room/2", 1);
+    keep_reporting(A, "room/1", 22);
+    expect_text(listed(A, "message"), "room/1 has not reported t for 20s.");
+    measure(A, 20);
+    keep_reporting(A, "room/1", 2);
+    restart(A, SECOND_MS);
+    keep_reporting(A, "room/1", 25);
+    expect_text(states(A), "on off on");
+    expect_text(stored(A, "$alarms/a/room/2"), "");
+}
+
+/* ---- which reading is the newest ---- */
+
+static void
+measure_at(uint32_t broker, int degrees, int64_t minutes)
+{
+    long long ms = world_wall_ms() + minutes * MINUTE_MS;
+    expect_http(201, broker, text_of("POST /topics/room/1\nHearsay-Meta-measured: %lld", ms),
+                text_of("{\"t\":%d}", degrees));
+    world_run_for(50);
+}
+
+SCENARIO(a_late_reading_changes_nothing_even_after_a_restart)
+{
+    start_with_alarm(1, WARM);
+    measure_at(A, 31, -30);
+    measure_at(A, 32, -10);
+    measure_at(A, 20, -20);
+    restart(A, SECOND_MS);
+    world_run_for(UINT64_C(5) * SECOND_MS);
+    expect_text(states(A), "on");
+    measure_at(A, 20, -5);
+    expect_text(states(A), "on off");
+}
+
+SCENARIO(a_time_in_the_future_or_on_one_side_does_not_decide)
+{
+    start_with_alarm(1, WARM "[topic \"room/#\"]\ntime-field = at");
+    measure_at(A, 20, 30);
+    measure_at(A, 31, -1);
+    expect_http(201, A, "POST /topics/room/1",
+                text_of("{\"t\":20,\"at\":%lld}", (long long)world_wall_ms() - 9LL * MINUTE_MS));
+    world_run_for(SECOND_MS);
+    expect_text(states(A), "on");
+    measure(A, 20);
+    measure_at(A, 31, -20);
+    expect_text(states(A), "on off on");
+}
+
+SCENARIO(own_times_decide_after_a_cut)
+{
+    start_with_alarm(2, WARM);
+    net_isolate(1u << A);
+    world_run_for(PATIENCE_MS);
+    measure_at(A, 31, -1);
+    for (int i = 0; i < 20; i++)
+        measure_at(B, i % 2 ? 20 : 31, -5);
+    net_heal_all();
+    world_run_for(MINUTE_MS);
+    expect_text(listed(A, "topic"), "room/1");
+    expect_text(listed(B, "topic"), "room/1");
+}
+
+/* ---- reminders and mutes ---- */
+
+SCENARIO(repeat_reminds_at_its_pace_also_across_a_restart)
+{
+    start_with_alarm(1, WARM "repeat = 1m\nmessage = 'at ' || text('t')");
+    measure(A, 31);
+    const char *since = listed(A, "since");
+    world_run_for(MINUTE_MS / 2);
+    measure(A, 35);
+    world_run_for(MINUTE_MS);
+    expect_text(states(A), "on on");
+    expect_http(201, A, "POST /topics/room/1", "no news");
+    restart(A, SECOND_MS);
+    world_run_for(MINUTE_MS / 4);
+    expect_text(states(A), "on on");
+    world_run_for(MINUTE_MS / 4);
+    expect_text(states(A), "on on on");
+    expect_text(listed(A, "since"), since);
+    expect_text(listed(A, "message"), "at 35");
+    measure(A, 20);
+    world_run_for(UINT64_C(2) * MINUTE_MS);
+    expect_text(states(A), "on on on off");
+}
+
+SCENARIO(a_mute_holds_at_all_brokers_and_the_alarm_notifies_afterwards)
+{
+    start_with_alarm(2, WARM);
+    uint32_t first = runner(), second = 1 - first;
+    expect_http(200, second, "POST /alarms/a/mute?for=1m&topic=room/1", "");
+    world_run_for(100);
+    measure(first, 31);
+    expect_http(201, first, "POST /topics/room/2", "{\"t\":31}");
+    stop_broker(first);
+    world_run_for(MINUTE_MS * 3 / 4);
+    expect_text(states(second), "");
+    expect_text(listed(second, "topic"), "room/2");
+    world_run_for(MINUTE_MS);
+    expect_text(states(second), "on");
+}
+
+SCENARIO(a_mute_stops_reminders_but_not_the_end_of_an_alarm)
+{
+    start_with_alarm(1, WARM "repeat = 30s");
+    measure(A, 31);
+    expect_http(200, A, "POST /alarms/a/mute?for=1h", "");
+    world_run_for(MINUTE_MS);
+    expect_text(states(A), "on");
+    expect_http(200, A, "DELETE /alarms/a/mute", "");
+    world_run_for(UINT64_C(2) * SECOND_MS);
+    expect_text(states(A), "on on");
+    expect_http(200, A, "POST /alarms/a/mute?for=5s", "");
+    restart(A, UINT64_C(6) * SECOND_MS);
+    world_run_for(UINT64_C(5) * SECOND_MS);
+    expect_text(states(A), "on on on");
+    expect_http(200, A, "POST /alarms/a/mute?for=5s", "");
+    measure(A, 20);
+    measure(A, 31);
+    measure(A, 20);
+    world_run_for(MINUTE_MS);
+    expect_text(states(A), "on on on off");
+}
+
+/* ---- other topics ---- */
+
+static void
+set_limit(const char *body)
+{
+    expect_http(201, A, "POST /topics/limit", body);
+    world_run_for(50);
+}
+
+SCENARIO(a_condition_is_judged_when_either_topic_changes)
+{
+    start_with_alarm(1, "when = value('t') > value_of('limit', 'max')");
+    measure(A, 25);
+    expect_text(reported(A, "watched_topics"), "1");
+    set_limit("{\"max\":20}");
+    expect_text(states(A), "on");
+    set_limit("{\"battery\":9}");
+    measure(A, 15);
+    expect_text(states(A), "on off");
+    measure(A, 5);
+    set_limit("{\"max\":10}");
+    machine_cut_power(A);
+    start_broker(A);
+    world_run_for(UINT64_C(10) * SECOND_MS);
+    expect_text(states(A), "on off");
+    set_limit("{\"max\":1}");
+    expect_text(states(A), "on off on");
+    expect_http(200, A, "DELETE /topics/limit", "");
+    measure(A, 0);
+    expect_text(states(A), "on off on");
+}
+
 SCENARIOS_MAIN

@@ -146,4 +146,105 @@ SCENARIO(a_loop_across_the_files_of_two_brokers_ends)
     expect_that(strstr(reported(A, "last_error"), "look for a loop"));
 }
 
+static void
+retain(uint32_t broker, const char *topic, const char *body)
+{
+    hang_up(expect_http(201, broker, text_of("POST /topics/%s\nHearsay-Retain: 1", topic), body));
+}
+
+/* Each side has the newer original of one topic.  The second side makes its copies last. */
+static void
+expect_equal_after_cut(const char *options, uint64_t cut_ms)
+{
+    start_with_section(2, options);
+    uint32_t first = is_text(reported(A, "state"), "up") ? A : B, second = 1 - first;
+    net_isolate(1u << A);
+    const struct {
+        uint32_t    broker, count;
+        const char *topic, *body;
+    } steps[] = {{first, 1, "old/y", "first"}, {first, 9, "other", "-"},
+                 {first, 1, "old/x", "first"}, {second, 1, "old/x", "second"},
+                 {second, 30, "other", "-"},   {second, 1, "old/y", "second"}};
+    for (size_t i = 0; i < sizeof steps / sizeof *steps; i++)
+        for (uint32_t n = 0; n < steps[i].count; n++)
+            hang_up(
+                expect_http(201, steps[i].broker,
+                            text_of("POST /topics/%s?acks=1\nHearsay-Retain: 1", steps[i].topic),
+                            steps[i].body));
+    world_run_for(cut_ms);
+    net_heal_all();
+    world_run_for(MINUTE_MS / 2);
+    for (uint32_t broker = A; broker <= B; broker++) {
+        expect_text(retained(broker, "old/x"), "first");
+        expect_text(retained(broker, "new/x"), "first");
+        expect_text(retained(broker, "old/y"), "second");
+        expect_text(retained(broker, "new/y"), "second");
+    }
+}
+
+SCENARIO(a_retained_copy_ends_equal_to_its_original_after_a_short_cut)
+{
+    expect_equal_after_cut("", 500);
+}
+
+SCENARIO(a_retained_copy_ends_equal_to_its_original_after_both_sides_have_run)
+{
+    expect_equal_after_cut("", MINUTE_MS / 2);
+}
+
+SCENARIO(a_thinned_copy_ends_equal_to_its_original)
+{
+    expect_equal_after_cut("changed = body\nevery = 1s", MINUTE_MS / 2);
+}
+
+SCENARIO(a_start_does_not_undo_what_a_client_did_to_the_target)
+{
+    start_with_section(1, "");
+    retain(A, "old/x", "1");
+    retain(A, "old/y", "1");
+    world_run_for(SECOND_MS);
+    retain(A, "new/x", "mine");
+    expect_http(200, A, "DELETE /topics/new/y", "");
+    stop_broker(A);
+    start_broker(A);
+    world_run_for(MINUTE_MS / 2);
+    expect_text(copies(A), "1 mine");
+    expect_text(retained(A, "new/y"), "");
+}
+
+SCENARIO(levels_from_the_body_stay_below_the_prefix)
+{
+    static const char *const models[] = {"a/b", "+", "#", "", "..", "a\\u0000b", "a\\nb", "Nexus"};
+    start_with_section(1, "level = text('model')\nlevel = value('id')\nbody = 'ok'\nretain = yes");
+    for (size_t i = 0; i < sizeof models / sizeof *models; i++)
+        publish(A, text_of("{\"model\":\"%s\",\"id\":7}", models[i]));
+    publish(A, "{\"id\":7}");
+    expect_text(query(A, "SELECT topic FROM log WHERE CAST(body AS TEXT) = 'ok'"), "new/x/Nexus/7");
+    expect_text(retained(A, "new/x/Nexus/7"), "ok");
+    expect_text(reported(A, "failures"), "7");
+}
+
+SCENARIO(a_copy_follows_another_topic)
+{
+    start_with_section(1, "body = value() + value_of('offset')");
+    publish(A, "1");
+    retain(A, "offset", "10");
+    retain(A, "offset", "10");
+    publish(A, "2");
+    stop_broker(A);
+    start_broker(A);
+    world_run_for(UINT64_C(5) * SECOND_MS);
+    retain(A, "offset", "20");
+    world_run_for(SECOND_MS);
+    expect_text(copies(A), "11.0 12.0 22.0");
+}
+
+SCENARIO(a_section_that_reads_its_own_target_ends)
+{
+    start_with_section(1, "body = ifnull(value_of('new/x'), 0) + 1");
+    publish(A, "1");
+    world_run_for(SECOND_MS);
+    expect_that(strstr(reported(A, "last_error"), "look for a loop"));
+}
+
 SCENARIOS_MAIN

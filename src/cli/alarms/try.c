@@ -80,6 +80,23 @@ read_text(const struct view *message, const char *key, uint8_t **room)
     return text;
 }
 
+/* Returns the header lines that matter to a section.  They are shorter than their JSON. */
+static struct str
+read_headers(const struct view *message, uint8_t **room)
+{
+    const uint8_t *first = *room;
+    struct view    meta;
+    if (view_get(message, "retain"))
+        str_copy(room, STR(RETAIN_HEADER));
+    if (view_get(message, "meta") && view_open(&meta, view_get(message, "meta")->raw) &&
+        view_get(&meta, "measured")) {
+        str_copy(room, STR("meta-measured: "));
+        str_copy(room, view_get(&meta, "measured")->raw);
+        str_copy(room, STR("\n"));
+    }
+    return (struct str){first, (size_t)(*room - first)};
+}
+
 /* Returns false if the broker's message is malformed.  The texts of *e lie in `room`. */
 static bool
 read_message(const struct source_message *m, struct buf *room, struct entry *e)
@@ -89,7 +106,7 @@ read_message(const struct source_message *m, struct buf *room, struct entry *e)
     buf_reserve(room, m->json.n);
     uint8_t *at = room->p;
     *e          = (struct entry){.mark = {m->stream, m->seq}};
-    e->headers  = view_get(&m->view, "retain") ? STR(RETAIN_HEADER) : STR("");
+    e->headers  = read_headers(&m->view, &at);
     e->topic    = read_text(&m->view, "topic", &at);
     e->body     = read_text(&m->view, "body", &at);
     return !topic_problem(e->topic) && lamport && str_to_u64(lamport->raw, &e->lamport) &&

@@ -12,6 +12,7 @@
 #include "front/alarm_state.h"
 #include "front/deletions.h"
 #include "front/http/http_feature.h"
+#include "front/http/http_mutes.h"
 #include "front/http/http_param.h"
 #include "front/render.h"
 
@@ -65,6 +66,10 @@ http_alarms_answer(struct conn *c, struct http_conn *h, const struct page *page,
         separator = STR(",");
     }
     render(&body, STR("]"));
+    size_t bytes = body.n;
+    render(&body, STR(","));
+    if (http_mutes_render(c, &body) == 0)
+        body.n = bytes;
     if (next.n > 0) {
         render(&body, STR(",\"next\":"));
         render_text(&body, next);

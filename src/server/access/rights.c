@@ -9,11 +9,13 @@
 #include "core/topics/filter_cover.h"
 #include "server/access/access_private.h"
 
+#include <stdio.h>
+
 /* The rules of one user for either publishing or reading, with %u and %c replaced. */
 struct rules {
     bool            allows_all, allows_sys;
     struct filters *allowed, *denied;
-    struct filters *alarms; /* borrowed; only for reading */
+    struct filters *alarms, *alarm_reads; /* borrowed; only for reading */
 };
 
 static enum user_list
@@ -38,6 +40,7 @@ rules_of_conn(const struct conn *c, enum user_list list)
     r.allowed      = c->may[list];
     r.denied       = c->may[deny_list_of(list)];
     r.alarms       = list == MAY_SUBSCRIBE ? c->server->alarms.known : NULL;
+    r.alarm_reads  = list == MAY_SUBSCRIBE ? c->server->alarms.reads : NULL;
     return r;
 }
 
@@ -88,13 +91,55 @@ find_allowing(struct rules r, struct str filter, bool (*fits)(struct str rule, s
     return find_dollar_rule(r, filter);
 }
 
+static bool allows_topic(struct rules r, struct str topic);
+
+enum { STATES_FILTER_BYTES = sizeof ALARM_TOPICS "/+/#" + SECTION_NAME_BYTES_MAX };
+
+/* Returns the filter for the states of the alarm that an item of `alarm_reads` names. */
+static struct str
+states_of(struct str item, char room[STATES_FILTER_BYTES])
+{
+    snprintf(room, STATES_FILTER_BYTES, "%.*s+/#",
+             STR_ARG(str_cut(item, 0, item.n - alarm_topic_strip(item).n)));
+    return str_of(room);
+}
+
+/* An item with a wildcard stands for more topics than the alarm's record can list. */
+static bool
+allows_alarm_read(struct rules r, struct str item)
+{
+    r.alarm_reads = NULL;
+    return filter_is_literal(item) ? allows_topic(r, alarm_topic_strip(item)) : r.allows_all;
+}
+
+/* Returns a topic that the user may not read, and that a state or dead letter within `filter` may
+ * quote, or else an empty text. */
+static struct str
+find_barred_read(struct rules r, struct str filter)
+{
+    char room[STATES_FILTER_BYTES];
+    if (!r.alarm_reads || !str_starts(filter, STR("$")))
+        return STR("");
+    struct str original = deny_original(filter);
+    bool is_any = !filter_is_literal(filter) && (original.n == 0 || strchr("+#", original.p[0]));
+    if (!is_any && !str_starts(original, STR(ALARM_TOPICS)))
+        return STR("");
+    for (const struct str *item = r.alarm_reads->at;
+         item < r.alarm_reads->at + r.alarm_reads->count; item++)
+        if (!allows_alarm_read(r, *item) &&
+            (is_any || filter_overlaps(states_of(*item, room), original)))
+            return alarm_topic_strip(*item);
+    return STR("");
+}
+
 static bool
 allows_topic(struct rules r, struct str topic)
 {
     struct str subject = alarm_topic_subject(r.alarms, topic);
     return (is_allowed_by_role(r, subject) || (r.allowed && filters_match(r.allowed, subject)) ||
             find_dollar_rule(r, subject)) &&
-           !(r.denied && readable_is_denied(&(struct readable){NULL, r.denied, r.alarms}, topic));
+           !(r.denied && readable_is_denied(&(struct readable){NULL, r.denied, r.alarms}, topic)) &&
+           find_barred_read(r, topic).n == 0;
 }
 
 static bool
@@ -136,7 +181,8 @@ allows_every(struct rules r, struct str filter)
             ? fits_an_alarm(r, filter, filter_covers) && !strchr("+#", subjects_of(filter).p[0]) &&
                   allows_every(r, subjects_of(filter))
             : is_allowed_by_role(r, filter) || find_allowing(r, filter, filter_covers);
-    return is_allowed && !deny_find_overlapping(r.denied, filter);
+    return is_allowed && !deny_find_overlapping(r.denied, filter) &&
+           find_barred_read(r, filter).n == 0;
 }
 
 /* ---- the rights of a connection ---- */
@@ -219,6 +265,16 @@ rights_share_reading(const struct conn *c, const struct str *asked, uint32_t ask
         blob_keep(r.denied);
     if (r.alarms)
         blob_keep(r.alarms);
+    for (uint32_t i = 0; r.alarm_reads && i < r.alarm_reads->count; i++) {
+        char room[STATES_FILTER_BYTES];
+        if (allows_alarm_read(r, r.alarm_reads->at[i]))
+            continue;
+        const struct str states = states_of(r.alarm_reads->at[i], room);
+        if (shared.denied)
+            filters_change(&shared.denied, &(struct filter_change){.add = &states, .add_count = 1});
+        else
+            shared.denied = filters_new(&states, 1);
+    }
     return shared;
 }
 
@@ -232,6 +288,9 @@ rights_reading_version(const struct conn *c, const struct str *asked, uint32_t a
         may_match_states |= str_starts(deny_original(asked[i]), STR(ALARM_TOPICS));
     for (uint32_t i = 0; may_match_states && alarms && i < alarms->count; i++)
         version += hash64(alarms->at[i]);
+    const struct filters *reads = may_match_states && alarms ? c->server->alarms.reads : NULL;
+    for (uint32_t i = 0; reads && i < reads->count; i++)
+        version += hash64(reads->at[i]);
     return version;
 }
 
@@ -314,6 +373,13 @@ server_explain_right(const struct server *s, const struct right_question *q, str
                  STR_ARG(asked.topic));
     }
     enum right_extent extent = explain_rules(r, &asked, reason);
+    r.alarm_reads            = q->is_publish ? NULL : s->alarms.reads;
+    struct str barred        = find_barred_read(r, q->topic);
+    if (extent != EXTENT_NONE && barred.n > 0) {
+        buf_sayf(reason, "; but an alarm has also read '%.*s', which the user may not",
+                 STR_ARG(barred));
+        extent = is_literal ? EXTENT_NONE : EXTENT_SOME;
+    }
     drop_rules(r);
     if (extent != EXTENT_ALL && q->client.n == 0 && user_has_client_id_rule(u))
         buf_sayf(reason,

@@ -4,8 +4,8 @@
  * a matching deny rule (core/topics/deny.h) refuses.  Otherwise a matching filter allows, and so
  * does the role "monitor" for reading below $SYS/.  The order of the rules never matters.
  *
- * The state of an alarm is read with the right to its subject (core/topics/alarm_topic.h), and no
- * client may publish it.
+ * The state of an alarm is read with the right to its subject (core/topics/alarm_topic.h) and to
+ * each other topic that the alarm has read, and no client may publish it.
  *
  * Most of the questions are declared in front/access.h. */
 #ifndef SERVER_ACCESS_RIGHTS_H

@@ -10,19 +10,40 @@
  *
  *     reading 20 degrees, rank 9                  wish OFF
  *     reading 35 degrees, rank 7, from a peer     ignored, since it is older
- *     state "on", caused by rank 7, from a peer   the alarm publishes "off", caused by rank 9 */
+ *     state "on", caused by rank 7, from a peer   the alarm publishes "off", caused by rank 9
+ *
+ * Two readings that both bring their own time are compared by that time instead (rows.h).
+ *
+ * A mute holds back the state "on".  A full disk holds back the state "off": "on" bypasses the disk
+ * and waits in memory (core/unstored.h), where "off" would replace it before a hook has seen it. */
 #include "server/automation/automaton.h"
 
 #include "base/mem.h"
 #include "base/utf8.h"
+#include "base/when.h"
+#include "codec/json.h"
 #include "core/topics/alarm_topic.h"
 #include "core/types/types_text.h"
 #include "front/alarm_state.h"
 #include "front/render.h"
+#include "server/expressions/expression_form.h"
+#include "server/expressions/fields.h"
 
 #include <stdio.h>
 
-enum { SENTENCE_BYTES_MAX = 1024 };
+/* The own time of the reading that has caused a state. */
+#define MEASURED_HEADER "alarm-measured: "
+#define TOO_LONG "a topic is too long or too deep to follow $alarms/NAME/: shorten it"
+
+enum {
+    SENTENCE_BYTES_MAX = 1024,
+    /* A silence that may be due to a partition is judged again this often. */
+    DOUBT_MS   = 1000,
+    DOUBTS_MAX = 30,
+    /* At a start, the length of a silence comes from the clocks of two brokers, which may be wrong.
+       So each device gets this long to report. */
+    START_GRACE_MS = 10000,
+};
 
 enum wish {
     WISH_NONE,
@@ -35,28 +56,30 @@ enum wish {
 struct alarm_row {
     struct row row;
     /* The reading behind the wish.  A live one has no seq. */
-    struct rank cause;
+    struct age  cause;
     uint64_t    cause_seq;
     struct wall cause_time;
     char       *sentence; /* the result of `message` for that reading, or NULL */
     struct rank state;
+    struct wall on_since, state_time;
     /* The states that this broker has published and not yet read back.  They decide meanwhile. */
     uint32_t unread_count;
-    bool     is_on, is_unread_on;
-    uint8_t  wish, hops;
+    bool     is_on, is_unread_on, is_watched;
+    uint8_t  wish, hops, doubt_count;
 };
 
 struct alarm {
     struct automaton   base;
     struct expression *when, *until, *message;
     const char        *fixed_message, *condition; /* texts of the section */
-    uint64_t           for_ms;
+    struct str         field;                     /* that `silent` watches; may be empty */
+    uint64_t           for_ms, repeat_ms;
 };
 
 struct alarm_options {
     struct section_values topic;
-    const char           *when, *until, *message;
-    uint64_t              for_ms, silent_ms;
+    const char           *when, *until, *message, *field;
+    uint64_t              for_ms, silent_ms, repeat_ms;
 };
 
 /* ---- publishing ---- */
@@ -94,6 +117,9 @@ write_sentence(struct alarm *alarm, const struct alarm_row *r, bool is_on, struc
         buf_sayf(out, "The alarm %s no longer watches %.*s.", a->name, STR_ARG(topic));
     else if (!is_on)
         buf_sayf(out, "The alarm %s has ended for %.*s.", a->name, STR_ARG(topic));
+    else if (alarm->field.n > 0)
+        buf_sayf(out, "%.*s has not reported %.*s for %s.", STR_ARG(topic), STR_ARG(alarm->field),
+                 alarm->condition);
     else if (a->silent_ms > 0)
         buf_sayf(out, "%.*s has been silent for %s.", STR_ARG(topic), alarm->condition);
     else
@@ -118,63 +144,101 @@ write_state(struct alarm *alarm, const struct alarm_row *r, bool is_on, struct w
     render_text(&a->body, topic);
     render(&a->body, STR(",\"message\":"));
     render_text(&a->body, buf_str(&a->topic));
-    render(&a->body, STR("}"));
+    render(&a->body, is_on && counts_as_on(r) ? STR(",\"reminder\":true}") : STR("}"));
     buf_reset(&a->topic);
     buf_sayf(&a->topic, ALARM_TOPICS "%s/%.*s", a->name, STR_ARG(topic));
     buf_sayf(&a->headers,
              "content-type: application/json\n" RETAIN_HEADER ALARM_STAMP_HEADER "%llu\n",
-             (unsigned long long)r->cause.lamport);
-    mark_text((struct mark){r->cause.stream, r->cause_seq}, cause);
+             (unsigned long long)r->cause.rank.lamport);
+    mark_text((struct mark){r->cause.rank.stream, r->cause_seq}, cause);
     if (r->cause_seq != 0)
         buf_sayf(&a->headers, ALARM_CAUSE_HEADER "%s\n", cause);
+    if (r->cause.measured_ms != 0)
+        buf_sayf(&a->headers, MEASURED_HEADER "%lld\n", (long long)r->cause.measured_ms);
+    if (a->is_disk_full)
+        render(&a->headers, STR(QOS_0_HEADER));
     automaton_write_hops(a, r->hops + 1u);
+}
+
+static int64_t
+find_mute_end_ms(const struct automaton *a, const struct alarm_row *r)
+{
+    return a->mute_end ? a->mute_end(a->ctx, rows_topic(&a->rows, &r->row)).ms : 0;
+}
+
+/* While the wish is ON, the row's timer is that of the next reminder. */
+static void
+restart_reminder(struct alarm *alarm, struct alarm_row *r)
+{
+    if (r->wish != WISH_ON)
+        return;
+    list_remove(&r->row.timer);
+    if (alarm->repeat_ms > 0)
+        rows_set_timer(&alarm->base.rows, &r->row, TIMER_REPEAT,
+                       alarm->base.now_ms + alarm->repeat_ms);
 }
 
 /* Two brokers that correct the same state for the same reason use the same key.  If that key
  * exists, the other broker's message has yet to be read, and is then compared like any other. */
 static void
-publish_if_wrong(struct alarm *alarm, struct alarm_row *r, struct wall since)
+publish_wish(struct alarm *alarm, struct alarm_row *r, struct wall since)
 {
     struct automaton *a        = &alarm->base;
     bool              wants_on = r->wish == WISH_ON;
     char              key[AUTOMATON_KEY_BYTES];
-    if (r->wish == WISH_NONE || wants_on == counts_as_on(r))
+    if (wants_on ? find_mute_end_ms(a, r) > a->wall.ms : a->is_disk_full)
         return;
-    write_state(alarm, r, wants_on, since);
+    restart_reminder(alarm, r);
+    write_state(alarm, r, wants_on, wants_on ? r->on_since : since);
     if (topic_problem(buf_str(&a->topic))) {
-        automaton_complain(a, "a topic is too long or too deep to follow $alarms/NAME/: shorten it",
-                           rows_topic(&a->rows, &r->row));
+        automaton_complain(a, TOO_LONG, rows_topic(&a->rows, &r->row));
         return;
     }
     snprintf(key, sizeof key, "alarm %016llx %d %llx-%llx %llx-%llx %llx",
              (unsigned long long)hash64(buf_str(&a->topic)), wants_on,
-             (unsigned long long)r->cause.lamport, (unsigned long long)r->cause.stream,
+             (unsigned long long)r->cause.rank.lamport, (unsigned long long)r->cause.rank.stream,
              (unsigned long long)r->state.lamport, (unsigned long long)r->state.stream,
              (unsigned long long)a->deletions_version);
-    const struct publish_args args = {.topic   = buf_str(&a->topic),
-                                      .headers = buf_str(&a->headers),
-                                      .body    = buf_str(&a->body),
-                                      .key     = str_of(key)};
+    const struct publish_args args = {.topic       = buf_str(&a->topic),
+                                      .headers     = buf_str(&a->headers),
+                                      .body        = buf_str(&a->body),
+                                      .key         = a->is_disk_full ? STR("") : str_of(key),
+                                      .is_deferred = a->is_disk_full};
     if (a->publish(a->ctx, &args) != ERR_OK)
         return;
     r->unread_count++;
     r->is_unread_on = wants_on;
+    r->state_time   = a->wall;
+}
+
+static bool
+is_state_wrong(const struct alarm_row *r)
+{
+    return r->wish != WISH_NONE && (r->wish == WISH_ON) != counts_as_on(r);
 }
 
 /* ---- readings ---- */
 
 static void
-set_wish(struct alarm_row *r, enum wish wish, const struct entry *cause)
+set_wish(struct alarm_row *r, enum wish wish, const struct entry *cause, struct age age)
 {
-    if (wish != WISH_WAIT)
+    if (wish != WISH_WAIT && wish != r->wish)
         list_remove(&r->row.timer);
-    r->wish       = (uint8_t)wish;
-    r->cause      = rank_of(cause);
-    r->cause_seq  = cause->mark.seq;
-    r->cause_time = cause->wall;
-    r->hops       = automaton_hops(cause);
+    r->wish        = (uint8_t)wish;
+    r->doubt_count = 0;
+    r->cause       = age;
+    r->cause_seq   = cause->mark.seq;
+    r->cause_time  = cause->wall;
+    r->hops        = automaton_hops(cause);
     mem_free(r->sentence);
     r->sentence = NULL;
+}
+
+static void
+note_value(struct automaton *a, const struct entry *e)
+{
+    if (!a->is_starting || e->wall.ms > a->last_value_time.ms)
+        a->last_value_time = e->wall;
 }
 
 /* Returns WISH_NONE if the reading has no news. */
@@ -182,6 +246,8 @@ static enum wish
 judge_reading(struct alarm *alarm, const struct alarm_row *r, const struct entry *e)
 {
     struct expression_result when = expression_run(alarm->when, e, &alarm->base.failures);
+    if (!when.is_null)
+        note_value(&alarm->base, e);
     if (when.number != 0)
         return alarm->for_ms == 0 || r->wish == WISH_ON || counts_as_on(r) ? WISH_ON : WISH_WAIT;
     if (!when.is_null && (!alarm->until || r->wish == WISH_WAIT))
@@ -190,39 +256,78 @@ judge_reading(struct alarm *alarm, const struct alarm_row *r, const struct entry
                                                                                      : WISH_NONE;
 }
 
-/* A reading that has bypassed a full disk and its copy differ in their streams (core/unstored.h).
- */
-static int
-compare_with_cause(const struct alarm_row *r, const struct entry *e)
+static uint64_t
+note_key(const struct alarm *alarm, struct str topic)
 {
-    if (e->lamport == r->cause.lamport && headers_have_line(e->headers, STR(BYPASS_HEADER)))
-        return 0;
-    return rank_compare(rank_of(e), r->cause);
+    return hash64(topic) + (alarm->field.n > 0 ? hash64(alarm->field) : 0);
 }
 
-/* The cause of the state is judged again, because the section may have changed since. */
-static void
-take_reading(struct alarm *alarm, const struct entry *e)
+/* A message without the field is no news.  But a start may find only such a message, and then
+ * counts from that one if a note says that the topic has had the field. */
+static enum wish
+judge_sign_of_life(struct alarm *alarm, const struct alarm_row *r, const struct entry *e)
 {
-    struct automaton *a     = &alarm->base;
+    struct automaton *a = &alarm->base;
+    if (alarm->field.n == 0 || fields_find(e->body, alarm->field, &(struct field_text){0})) {
+        note_value(a, e);
+    } else {
+        uint64_t key      = note_key(alarm, e->topic);
+        bool     is_noted = notes_get(&a->notes, key) != 0, is_timed = r->wish > WISH_OFF;
+        if (is_timed && !is_noted)
+            automaton_note(a, key, r->cause_time.ms, e->topic);
+        if (is_timed || !is_noted)
+            return WISH_NONE;
+    }
+    return a->is_starting && !a->has_begun ? WISH_UNTIMED : WISH_WAIT;
+}
+
+/* A reading that has bypassed a full disk and its copy differ in their streams (core/unstored.h).
+ * With a join, the stream says nothing either. */
+static bool
+is_cause(const struct automaton *a, const struct alarm_row *r, const struct entry *e)
+{
+    return e->lamport == r->cause.rank.lamport &&
+           (a->join || e->mark.stream == r->cause.rank.stream ||
+            headers_have_line(e->headers, STR(BYPASS_HEADER)));
+}
+
+/* The cause of the state is judged again, because the section may have changed since.  For
+ * `silent`, a late reading is a sign of life like any other.  A join compares own times itself. */
+static void
+take_reading(struct automaton *a, const struct entry *e, enum occasion occasion)
+{
+    struct alarm     *alarm = (struct alarm *)a;
     struct alarm_row *r     = automaton_row(a, e->topic);
-    int               order = r ? compare_with_cause(r, e) : -1;
+    if (!r)
+        return;
+    a->watched_count += !r->is_watched;
+    r->is_watched         = true;
+    bool        has_times = a->silent_ms == 0 && !a->join;
+    struct age  age       = has_times ? automaton_age(a, e) : (struct age){rank_of(e), 0};
+    struct wall since     = occasion == OCCASION_OTHER_TOPIC ? a->wall : e->wall;
+    int         order     = is_cause(a, r, e) ? 0
+                            : has_times       ? automaton_compare(a, e->topic, age, r->cause)
+                                              : age_compare(age, r->cause);
     if (order < 0 || (order == 0 && a->silent_ms > 0 && r->wish != WISH_OFF))
         return;
-    bool      is_cleared = e->body.n == 0 && headers_have_retain(e->headers);
-    enum wish wish       = is_cleared          ? WISH_OFF
-                           : a->silent_ms == 0 ? judge_reading(alarm, r, e)
-                           : a->is_starting    ? WISH_UNTIMED
-                                               : WISH_WAIT;
+    enum wish wish = automaton_is_clearing(e) ? WISH_OFF
+                     : a->silent_ms == 0      ? judge_reading(alarm, r, e)
+                                              : judge_sign_of_life(alarm, r, e);
     if (wish == WISH_NONE ||
         (wish == WISH_OFF && headers_have_line(e->headers, STR(OUTDATED_HEADER))))
         return;
+    if (automaton_is_clearing(e))
+        notes_set(&a->notes, note_key(alarm, e->topic), 0);
     if (wish == WISH_WAIT && (a->silent_ms > 0 || r->wish != WISH_WAIT))
-        rows_set_timer(&a->rows, &r->row, a->now_ms + a->silent_ms + alarm->for_ms);
-    set_wish(r, wish, e);
+        rows_set_timer(&a->rows, &r->row, TIMER_MAIN, a->now_ms + a->silent_ms + alarm->for_ms);
+    if (wish == WISH_ON && r->wish != WISH_ON && !counts_as_on(r))
+        r->on_since = since;
+    set_wish(r, wish, e, age);
+    r->hops = a->hops;
     if (a->silent_ms == 0 && wish != WISH_OFF)
         r->sentence = make_sentence(alarm, e);
-    publish_if_wrong(alarm, r, e->wall);
+    if (is_state_wrong(r))
+        publish_wish(alarm, r, since);
 }
 
 /* ---- states ---- */
@@ -235,66 +340,112 @@ set_state(struct automaton *a, struct alarm_row *r, bool is_on, struct rank rank
     r->state    = rank;
 }
 
-static void
-take_state(struct alarm *alarm, const struct entry *e, bool is_read_back)
+/* Returns the sentence of a state, which the caller frees, or NULL. */
+static char *
+read_sentence(struct str body)
 {
-    struct automaton *a     = &alarm->base;
+    struct field_text field;
+    struct str        text;
+    if (!fields_find(body, STR("message"), &field) || !field.is_string)
+        return NULL;
+    uint8_t *room = mem_new(field.text.n + 1);
+    if (json_text(&(struct json_value){JSON_KIND_STRING, true, field.text}, room, &text) &&
+        utf8_is_valid(text))
+        return (char *)room;
+    mem_free(room);
+    return NULL;
+}
+
+/* Sets *cause to what a state says of its reading, and returns the age of that reading. */
+static struct age
+read_cause(const struct alarm_row *r, const struct entry *e, struct entry *cause)
+{
+    uint64_t measured_ms;
+    *cause = (struct entry){.wall = e->wall, .headers = e->headers};
+    if (!str_to_u64(automaton_header(e, ALARM_STAMP_HEADER), &cause->lamport))
+        cause->lamport = 0;
+    if (!mark_parse(automaton_header(e, ALARM_CAUSE_HEADER), &cause->mark))
+        cause->mark =
+            (struct mark){cause->lamport == r->cause.rank.lamport ? r->cause.rank.stream : 0, 0};
+    if (!str_to_u64(automaton_header(e, MEASURED_HEADER), &measured_ms))
+        measured_ms = 0;
+    return (struct age){rank_of(cause), (int64_t)measured_ms};
+}
+
+/* A state that is read back has no news.  Its cause might even seem newer than the wish, because
+ * readings with and without their own times have no common order. */
+static void
+take_state(struct automaton *a, const struct entry *e, bool is_from_log)
+{
+    struct alarm     *alarm = (struct alarm *)a;
     struct str        topic = alarm_topic_strip(e->topic);
     struct alarm_row *r =
         topic.n > 0 && headers_have_retain(e->headers) ? automaton_row(a, topic) : NULL;
-    struct entry cause = {.wall = e->wall, .headers = e->headers};
+    struct entry      cause;
+    struct field_text since;
     if (!r)
         return;
-    r->unread_count -= is_read_back && r->unread_count > 0;
-    if (rank_compare(rank_of(e), r->state) > 0)
-        set_state(a, r, alarm_state_is_on(e->body), rank_of(e));
-    if (!str_to_u64(automaton_header(e, ALARM_STAMP_HEADER), &cause.lamport))
-        cause.lamport = 0;
-    if (!mark_parse(automaton_header(e, ALARM_CAUSE_HEADER), &cause.mark))
-        cause.mark = (struct mark){cause.lamport == r->cause.lamport ? r->cause.stream : 0, 0};
-    int  order      = rank_compare(rank_of(&cause), r->cause);
-    bool is_waiting = r->wish == WISH_WAIT || r->wish == WISH_UNTIMED;
+    bool is_read_back = is_from_log && str_eq(e->origin, a->origin) && r->unread_count > 0;
+    bool is_on = alarm_state_is_on(e->body), is_newest = rank_compare(rank_of(e), r->state) > 0;
+    r->unread_count -= is_read_back;
+    if (is_newest)
+        set_state(a, r, is_on, rank_of(e));
+    if (is_newest && r->unread_count == 0)
+        r->state_time = e->wall;
+    struct age age        = read_cause(r, e, &cause);
+    int        order      = is_read_back ? -1 : age_compare(age, r->cause);
+    bool       is_waiting = r->wish == WISH_WAIT || r->wish == WISH_UNTIMED;
+    if (is_on && !is_read_back && (is_newest || order > 0) &&
+        !(fields_find(e->body, STR("since"), &since) &&
+          when_parse(since.text, a->wall, &r->on_since)))
+        r->on_since = e->wall;
     if (!bridge_rules_match(&a->rules, topic)) {
-        set_wish(r, WISH_OFF, &cause);
+        set_wish(r, WISH_OFF, &cause, age);
     } else if (order > 0) {
-        set_wish(r, alarm_state_is_on(e->body) ? WISH_ON : WISH_OFF, &cause);
+        set_wish(r, is_on ? WISH_ON : WISH_OFF, &cause, age);
+        r->sentence = is_on && a->silent_ms == 0 ? read_sentence(e->body) : NULL;
     } else if (is_waiting && counts_as_on(r) && (a->silent_ms == 0 || order == 0)) {
         r->wish = WISH_ON; /* another broker has waited long enough */
         list_remove(&r->row.timer);
     }
-    publish_if_wrong(alarm, r, a->wall);
+    if (is_state_wrong(r))
+        publish_wish(alarm, r, a->wall);
+    else if (!is_read_back && !a->is_starting)
+        restart_reminder(alarm, r);
 }
 
-/* ---- the kind ---- */
+/* ---- timers ---- */
 
-static void
-recall_state(struct automaton *a, const struct entry *e)
+static uint64_t
+time_left_ms(uint64_t length_ms, int64_t past_ms)
 {
-    take_state((struct alarm *)a, e, false);
+    return past_ms <= 0                    ? length_ms
+           : (uint64_t)past_ms < length_ms ? length_ms - (uint64_t)past_ms
+                                           : 0;
 }
 
-static void
-take_message(struct automaton *a, const struct entry *e)
-{
-    if (str_starts(e->topic, STR(ALARM_TOPICS)))
-        take_state((struct alarm *)a, e, str_eq(e->origin, a->origin));
-    else
-        take_reading((struct alarm *)a, e);
-}
-
+/* A state is wrong here if it was deleted, or held back by a mute or a full disk. */
 static void
 begin_timers(struct automaton *a, const struct uptime *uptime)
 {
-    size_t at = 0;
+    const struct alarm *alarm    = (const struct alarm *)a;
+    uint64_t            grace_ms = a->silent_ms < START_GRACE_MS ? a->silent_ms : START_GRACE_MS;
+    size_t              at       = 0;
     for (struct alarm_row *r; (r = map_next(&a->rows.by_topic, &at));) {
-        if (r->wish == WISH_ON && !counts_as_on(r)) /* its state has been deleted */
-            rows_set_timer(&a->rows, &r->row, a->now_ms);
-        if (r->wish != WISH_UNTIMED)
-            continue;
-        uint64_t past_ms = uptime_since(uptime, r->cause_time.ms);
-        r->wish          = WISH_WAIT;
-        rows_set_timer(&a->rows, &r->row,
-                       a->now_ms + (past_ms < a->silent_ms ? a->silent_ms - past_ms : 0));
+        if (r->wish == WISH_UNTIMED) {
+            uint64_t left_ms =
+                time_left_ms(a->silent_ms, (int64_t)uptime_since(uptime, r->cause_time.ms));
+            r->wish = WISH_WAIT;
+            rows_set_timer(&a->rows, &r->row, TIMER_MAIN,
+                           a->now_ms + (left_ms > grace_ms ? left_ms : grace_ms));
+        } else if (is_state_wrong(r) ||
+                   (r->wish == WISH_ON && r->state_time.ms < find_mute_end_ms(a, r))) {
+            rows_set_timer(&a->rows, &r->row, TIMER_SOON, a->now_ms);
+        } else if (r->wish == WISH_ON && alarm->repeat_ms > 0 && list_is_empty(&r->row.timer)) {
+            rows_set_timer(&a->rows, &r->row, TIMER_REPEAT,
+                           a->now_ms +
+                               time_left_ms(alarm->repeat_ms, a->wall.ms - r->state_time.ms));
+        }
     }
     rows_sort(&a->rows);
 }
@@ -302,27 +453,44 @@ begin_timers(struct automaton *a, const struct uptime *uptime)
 static void
 fire_timer(struct automaton *a, struct row *row)
 {
-    struct alarm_row *r = (struct alarm_row *)row;
+    struct alarm     *alarm = (struct alarm *)a;
+    struct alarm_row *r     = (struct alarm_row *)row;
     list_remove(&row->timer);
-    r->wish = WISH_ON;
-    publish_if_wrong((struct alarm *)a, r, a->wall);
+    if (r->wish == WISH_WAIT && counts_as_on(r)) { /* its "off" was held back */
+        rows_set_timer(&a->rows, row, TIMER_MAIN, a->now_ms + a->silent_ms + alarm->for_ms);
+    } else if (r->wish == WISH_WAIT && a->doubtful_ms > 0 && r->doubt_count < DOUBTS_MAX &&
+               (r->doubt_count > 0 || a->silent_ms >= a->doubtful_ms)) {
+        r->doubt_count++;
+        rows_set_timer(&a->rows, row, TIMER_SOON, a->now_ms + DOUBT_MS);
+    } else if (r->wish == WISH_WAIT) {
+        r->wish     = WISH_ON;
+        r->on_since = a->wall;
+    }
+    if (r->wish == WISH_ON || is_state_wrong(r))
+        publish_wish(alarm, r, a->wall);
 }
+
+/* ---- the kind ---- */
 
 /* A deletion may cover the state and spare the newest reading, so the state is recalled anew. */
 static bool
 forget_row(struct automaton *a, struct row *row, const struct deletions *deletions)
 {
     struct alarm_row  *r       = (struct alarm_row *)row;
-    const struct entry reading = {.mark  = {r->cause.stream, r->cause_seq},
+    const struct entry reading = {.mark  = {r->cause.rank.stream, r->cause_seq},
                                   .wall  = r->cause_time,
                                   .topic = rows_topic(&a->rows, row)};
     bool               is_gone =
         !deletions || (r->cause_seq != 0 ? deletions_cover(deletions, &reading)
                                          : r->is_on && deletions_concern(deletions, reading.topic));
     set_state(a, r, false, (struct rank){0});
-    if (is_gone)
-        mem_free(r->sentence);
-    return is_gone;
+    if (!is_gone)
+        return false;
+    if (deletions)
+        notes_set(&a->notes, note_key((struct alarm *)a, reading.topic), 0);
+    a->watched_count -= r->is_watched;
+    mem_free(r->sentence);
+    return true;
 }
 
 static void
@@ -350,15 +518,25 @@ const struct section_option alarm_option_table[] = {
     {"until", SECTION_TEXT, AT(until)},
     {"for", SECTION_TIME, AT(for_ms), .least = "0", .most = "365d"},
     {"silent", SECTION_TIME, AT(silent_ms), .least = "100ms", .most = "365d"},
+    {"field", SECTION_TEXT, AT(field)},
+    {"repeat", SECTION_TIME, AT(repeat_ms), .least = "1s", .most = "365d"},
     {"message", SECTION_TEXT, AT(message)},
     {0},
 };
 
-/* Words without quotes, brackets and operators cannot be meant as an expression. */
-static bool
-is_plain_sentence(const char *text)
+/* Words without quotes, brackets and operators cannot be meant as an expression.  Other prose is a
+ * sentence unless it compiles. */
+static enum err
+read_message(struct alarm *alarm, const char *text, struct buf *problem)
 {
-    return !strpbrk(text, "'\"(|") && strcmp(text, "topic") != 0 && strcmp(text, "body") != 0;
+    size_t problem_bytes = problem->n;
+    if ((!strpbrk(text, "'\"(|") && strcmp(text, "topic") != 0 && strcmp(text, "body") != 0) ||
+        automaton_read_expression(&alarm->base, "message", &alarm->message, problem) == ERR_OK)
+        return ERR_OK;
+    if (!expression_form_is_prose(str_of(text)))
+        return ERR_INVALID;
+    problem->n = problem_bytes;
+    return ERR_OK;
 }
 
 static enum err
@@ -368,10 +546,9 @@ read_options(struct alarm *alarm, struct config_section *section, struct buf *pr
     struct alarm_options o;
     if (config_section_read(section, alarm_option_table, &o, problem) != ERR_OK ||
         automaton_hold_section(a, section, &o.topic, problem) != ERR_OK ||
-        expression_read(section, "when", &alarm->when, problem) != ERR_OK ||
-        expression_read(section, "until", &alarm->until, problem) != ERR_OK ||
-        (!is_plain_sentence(o.message) &&
-         expression_read(section, "message", &alarm->message, problem) != ERR_OK))
+        automaton_read_expression(a, "when", &alarm->when, problem) != ERR_OK ||
+        automaton_read_expression(a, "until", &alarm->until, problem) != ERR_OK ||
+        read_message(alarm, o.message, problem) != ERR_OK)
         return ERR_INVALID;
     if (!alarm->when == (o.silent_ms == 0))
         return config_section_refuse(section, alarm->when ? "silent" : NULL, problem,
@@ -379,10 +556,26 @@ read_options(struct alarm *alarm, struct config_section *section, struct buf *pr
     if (o.silent_ms > 0 && (alarm->until || o.for_ms > 0))
         return config_section_refuse(section, alarm->until ? "until" : "for", problem,
                                      "it belongs to `when`, and not to `silent`: remove it");
+    if (o.silent_ms == 0 && *o.field != '\0')
+        return config_section_refuse(section, "field", problem,
+                                     "it belongs to `silent`; in `when`, write value('NAME')");
+    if (o.silent_ms > 0 && a->others.count > 0)
+        return config_section_refuse(
+            section, "message", problem,
+            "with `silent`, it cannot read another topic: remove that part");
+    for (uint32_t i = 0; i < a->others.count; i++) {
+        buf_reset(&a->topic);
+        buf_sayf(&a->topic, ALARM_TOPICS "%s/%.*s", a->name,
+                 STR_ARG(buf_str(&a->others.at[i].topic)));
+        if (topic_problem(buf_str(&a->topic)))
+            return config_section_refuse(section, NULL, problem, TOO_LONG);
+    }
     for (; a->rules.count < o.topic.count; a->rules.count++)
         a->rule[a->rules.count].from = str_of(o.topic.at[a->rules.count]);
     a->silent_ms         = o.silent_ms;
     alarm->for_ms        = o.for_ms;
+    alarm->repeat_ms     = o.repeat_ms;
+    alarm->field         = str_of(o.field);
     alarm->fixed_message = o.message;
     alarm->condition     = alarm->when ? o.when : config_section_setting(section, "silent")->value;
     return ERR_OK;
@@ -391,11 +584,10 @@ read_options(struct alarm *alarm, struct config_section *section, struct buf *pr
 static void
 choose_filters(struct automaton *a)
 {
+    buf_reset(&a->topic);
     buf_sayf(&a->topic, ALARM_TOPICS "%s/+/#", a->name);
-    const struct str states = buf_str(&a->topic);
-    a->outputs              = filters_new(&states, 1);
-    a->surveyed             = automaton_filters(a, false, STR(""));
-    a->inputs               = automaton_filters(a, false, states);
+    automaton_add_filter(&a->outputs, buf_str(&a->topic));
+    automaton_choose_inputs(a);
 }
 
 static struct automaton *
@@ -423,8 +615,8 @@ const struct automaton_kind alarm_kind = {
     .name         = "alarm",
     .read         = read_alarm,
     .free_options = free_options,
-    .recall       = recall_state,
-    .take         = take_message,
+    .recall       = take_state,
+    .take         = take_reading,
     .begin        = begin_timers,
     .fire         = fire_timer,
     .forget       = forget_row,

@@ -3,9 +3,13 @@
 #include "base/blob.h"
 #include "base/mem.h"
 #include "base/text.h"
+#include "core/broker_deletions.h"
 #include "core/topics/alarm_topic.h"
 #include "front/past.h"
 #include "front/take.h"
+#include "server/automation/mutes.h"
+#include "server/core_access.h"
+#include "base/text.h"
 #include "server/automation/task.h"
 #include "server/sections/reconciler.h"
 #include "server/sections/runner.h"
@@ -15,6 +19,7 @@
 
 #include <stdio.h>
 
+#define READS_PREFIX "reads "
 #define REMOVED_LINE "\nremoved\n"
 
 enum {
@@ -23,6 +28,9 @@ enum {
     ANNOUNCING_MS = 2000,
     /* The uptime is saved four times in `silent`, but not more often than this. */
     UPTIME_SAVE_MS_MIN = 600000,
+    NOTES_SAVE_MS_MIN  = 10000,
+    /* After this many other topics, only administrators may read the states of an alarm. */
+    OTHER_TOPICS_MAX = 64,
 };
 
 struct automation {
@@ -30,6 +38,7 @@ struct automation {
     struct map            by_session; /* of struct section_task */
     struct loop_timer     timer;
     struct lifecycle_hook hook;
+    struct hearing        hearing;
     struct mono           complete_since; /* all members are able; MONO_NEVER: they are not */
     /* The ids of the sections that ran here until a moment ago.  All brokers lose a shared section
      * at once, but learn only a little later that the others have lost it, too. */
@@ -45,7 +54,7 @@ struct section {
     struct section_task    *task; /* NULL unless the section runs here */
     struct connector        connector;
     struct connector_report earlier; /* the counts of earlier tasks */
-    struct mono             save_at;
+    struct mono             save_at, save_notes_at;
 };
 
 #define SECTION_OF(node) LIST_OF(node, struct section, link)
@@ -89,15 +98,39 @@ body_of(struct list *node)
 }
 
 static void
-add_alarm_filter(struct filters **set, struct str name)
+add_alarm_filter(struct filters **set, struct str name, struct str subject)
 {
-    char text[sizeof ALARM_TOPICS "/+/#" + SECTION_NAME_BYTES_MAX];
-    snprintf(text, sizeof text, ALARM_TOPICS "%.*s/+/#", STR_ARG(name));
-    const struct str filter = str_of(text);
-    if (!*set)
-        *set = filters_new(&filter, 1);
+    struct buf filter = {0};
+    buf_sayf(&filter, ALARM_TOPICS "%.*s/%.*s", STR_ARG(name), STR_ARG(subject));
+    if (filter_problem(buf_str(&filter)))
+        add_alarm_filter(set, name, STR("#"));
     else
-        filters_change(set, &(struct filter_change){.add = &filter, .add_count = 1});
+        automaton_add_filter(set, buf_str(&filter));
+    buf_fini(&filter);
+}
+
+/* Appends the lines `reads` of an alarm, and returns true if its record lacks one of them. */
+static bool
+write_reads(const struct server *s, struct label l, struct buf *body)
+{
+    const struct filters *all    = l.kind == &alarm_kind ? s->alarms.reads : NULL;
+    struct str            record = sections_get(s, SECTION_AUTOMATON, id_of(l));
+    bool                  is_new = false;
+    uint32_t              count  = 0;
+    if (str_holds(record, STR("\n" READS_PREFIX "#\n"))) {
+        buf_sayf(body, READS_PREFIX "#\n");
+        return false;
+    }
+    for (uint32_t i = 0; all && i < all->count && count <= OTHER_TOPICS_MAX; i++) {
+        struct str topic = alarm_topic_strip(all->at[i]);
+        size_t     at    = body->n - 1; /* the newline before this line */
+        if (!str_eq(l.name, str_cut(all->at[i], strlen(ALARM_TOPICS), all->at[i].n - topic.n - 1)))
+            continue;
+        topic = count++ < OTHER_TOPICS_MAX ? topic : STR("#");
+        buf_sayf(body, READS_PREFIX "%.*s\n", STR_ARG(topic));
+        is_new |= !str_holds(record, str_cut(buf_str(body), at, body->n));
+    }
+    return is_new;
 }
 
 static void
@@ -105,9 +138,11 @@ drop_alarm_topics(struct server *s)
 {
     blob_drop(s->alarms.existing);
     blob_drop(s->alarms.known);
-    s->alarms = (struct alarm_topics){0};
+    s->alarms.existing = s->alarms.known = NULL;
 }
 
+/* Old states may quote a topic that the alarm no longer reads, and a concurrent write may have
+ * replaced the record that names it.  So `reads` only grows. */
 static void
 update_alarm_topics(struct server *s)
 {
@@ -115,16 +150,26 @@ update_alarm_topics(struct server *s)
     struct label                 l;
     drop_alarm_topics(s);
     for (uint32_t at = 0; (section = config_sections_next(server_sections(s), "alarm", &at));) {
-        add_alarm_filter(&s->alarms.existing, str_of(section->name));
-        add_alarm_filter(&s->alarms.known, str_of(section->name));
+        add_alarm_filter(&s->alarms.existing, str_of(section->name), STR("+/#"));
+        add_alarm_filter(&s->alarms.known, str_of(section->name), STR("+/#"));
     }
     LIST_EACH(node, &s->sections->records[SECTION_AUTOMATON])
     {
         if (!read_label(body_of(node), &l) || l.kind != &alarm_kind)
             continue;
-        add_alarm_filter(&s->alarms.known, l.name);
+        add_alarm_filter(&s->alarms.known, l.name, STR("+/#"));
+        for (struct str rest = body_of(node), line; text_next_line(&rest, &line);)
+            if (str_starts(line, STR(READS_PREFIX)) && line.n > strlen(READS_PREFIX))
+                add_alarm_filter(&s->alarms.reads, l.name,
+                                 str_cut(line, strlen(READS_PREFIX), line.n));
         if (!str_holds(body_of(node), STR(REMOVED_LINE)))
-            add_alarm_filter(&s->alarms.existing, l.name);
+            add_alarm_filter(&s->alarms.existing, l.name, STR("+/#"));
+    }
+    LIST_EACH(node, &s->automation->sections)
+    {
+        const struct automaton *a = SECTION_OF(node)->automaton;
+        for (uint32_t i = 0; a->kind == &alarm_kind && i < a->others.count; i++)
+            add_alarm_filter(&s->alarms.reads, str_of(a->name), buf_str(&a->others.at[i].topic));
     }
     if (s->automation->timer.slot == 0)
         server_timer(s, &s->automation->timer, mono_after(server_now(s), TICK_MS));
@@ -133,13 +178,17 @@ update_alarm_topics(struct server *s)
 static void
 write_record(struct section *x, bool is_urgent)
 {
-    const struct automaton *a    = x->automaton;
-    struct buf              body = {0};
-    uint64_t                save_ms =
+    struct automaton *a    = x->automaton;
+    struct buf        body = {0};
+    uint64_t          save_ms =
         a->silent_ms / 4 > UPTIME_SAVE_MS_MIN ? a->silent_ms / 4 : UPTIME_SAVE_MS_MIN;
     buf_sayf(&body, "%s %s\n", a->kind->name, a->name);
     if (a->silent_ms > 0 && x->task)
         uptime_write(task_uptime(x->task), &body);
+    if (!x->task)
+        notes_read(&a->notes, sections_get(x->server, SECTION_AUTOMATON, id_of(label_of(a))));
+    notes_write(&a->notes, &body);
+    write_reads(x->server, label_of(a), &body);
     sections_put(x->server, SECTION_AUTOMATON, id_of(label_of(a)), buf_str(&body), is_urgent);
     x->save_at = mono_after(server_now(x->server), save_ms);
     buf_fini(&body);
@@ -148,8 +197,12 @@ write_record(struct section *x, bool is_urgent)
 static bool
 has_record(const struct section *x)
 {
-    struct str body = sections_get(x->server, SECTION_AUTOMATON, id_of(label_of(x->automaton)));
-    return body.n > 0 && !str_holds(body, STR(REMOVED_LINE));
+    struct str body  = sections_get(x->server, SECTION_AUTOMATON, id_of(label_of(x->automaton)));
+    struct buf reads = {0};
+    buf_sayf(&reads, "\n");
+    bool lacks_reads = write_reads(x->server, label_of(x->automaton), &reads);
+    buf_fini(&reads);
+    return body.n > 0 && !str_holds(body, STR(REMOVED_LINE)) && !lacks_reads;
 }
 
 /* A new section begins now, even if it takes a while to choose its broker. */
@@ -178,9 +231,12 @@ fix_beginnings(void *ctx)
 static void
 start_task(struct section *x)
 {
-    struct uptime uptime;
-    uptime_read(&uptime, sections_get(x->server, SECTION_AUTOMATON, id_of(label_of(x->automaton))));
-    x->task    = task_start(x->server, x->automaton, &uptime, &x->server->automation->by_session);
+    struct uptime      uptime;
+    struct automation *all = x->server->automation;
+    struct str record = sections_get(x->server, SECTION_AUTOMATON, id_of(label_of(x->automaton)));
+    uptime_read(&uptime, record);
+    notes_read(&x->automaton->notes, record);
+    x->task    = task_start(x->server, x->automaton, &uptime, &all->hearing, &all->by_session);
     x->save_at = server_now(x->server);
 }
 
@@ -220,7 +276,9 @@ fill_report(void *ctx, struct connector_report *report)
                                   .failures = a->failures.count,
                                   .last_error      = a->failures.last,
                                   .last_error_time = a->failures.last_time,
-                                  .alarms_on       = a->on_count};
+                                  .alarms_on       = a->on_count,
+                                  .watched_topics  = a->watched_count,
+                                  .last_value_time = a->last_value_time};
     if (x->task)
         task_report(x->task, report);
 }
@@ -273,13 +331,17 @@ find_section(const struct server *s, struct label l)
 static void
 finish_removal(struct server *s, struct label l)
 {
-    char     body[2 * SECTION_NAME_BYTES_MAX] = "";
-    uint64_t id                               = id_of(l);
+    struct buf body = {0};
+    uint64_t   id   = id_of(l);
     tracef(TRACE_INFO, "%s %.*s: removed", l.kind->name, STR_ARG(l.name));
-    if (l.kind == &alarm_kind)
-        snprintf(body, sizeof body, "alarm %.*s" REMOVED_LINE, STR_ARG(l.name));
+    if (l.kind == &alarm_kind) {
+        buf_sayf(&body, "alarm %.*s" REMOVED_LINE, STR_ARG(l.name));
+        write_reads(s, l, &body);
+        mutes_remove(s, l.name);
+    }
     sections_put(s, SECTION_BRIDGE, id, STR(""), true);
-    sections_put(s, SECTION_AUTOMATON, id, str_of(body), true);
+    sections_put(s, SECTION_AUTOMATON, id, buf_str(&body), true);
+    buf_fini(&body);
     update_alarm_topics(s);
 }
 
@@ -343,10 +405,15 @@ on_tick(void *ctx)
     struct server *s = ctx;
     if (server_stop_phase(s) != STOP_NONE)
         return;
+    hearing_update(&s->automation->hearing, s);
     LIST_EACH(node, &s->automation->sections)
     {
         struct section *x = SECTION_OF(node);
         struct label    l = label_of(x->automaton);
+        if (x->automaton->notes.has_changed && mono_reached(server_now(s), x->save_notes_at)) {
+            x->save_at       = server_now(s);
+            x->save_notes_at = mono_after(server_now(s), NOTES_SAVE_MS_MIN);
+        }
         if (x->runner && x->task && (!has_record(x) || mono_reached(server_now(s), x->save_at)))
             write_record(x, !has_record(x));
         if (x->runner)
@@ -481,12 +548,23 @@ automation_free(struct server *s)
         free_section(SECTION_OF(node));
     }
     drop_alarm_topics(s);
+    blob_drop(s->alarms.reads);
+    s->alarms.reads = NULL;
     loop_timer_stop(s->loop, &s->automation->timer);
     list_remove(&s->automation->hook.link);
     buf_fini(&s->automation->dropped);
     map_fini(&s->automation->by_session);
     mem_free(s->automation);
     s->automation = NULL;
+}
+
+bool
+automation_has_older_member(const struct server *s)
+{
+    for (uint8_t slot = 0; slot < MEMBERS_MAX; slot++)
+        if (!broker_knows_deletion_kinds(server_broker(s), slot))
+            return true;
+    return false;
 }
 
 void

@@ -9,6 +9,8 @@
  *
  *     alarm warm                       its kind and name
  *     up 1767366245000 1767369845000   for `silent`; see uptime.h
+ *     note 5f0c6a1b2d3e4f50 17673...   see notes.h
+ *     reads home/heating               the alarm reads this other topic, or did so once
  *     removed                          the alarm is gone, but its states keep their rights
  *
  * A section is removed when its runner loses it and no reachable broker has it, or when the
@@ -25,6 +27,8 @@ struct server;
 void automation_open(struct server *s);
 /* Call it after the threads have stopped. */
 void automation_free(struct server *s);
+/* Returns true if a member runs a release that knows neither mutes nor the lines `reads`. */
+bool automation_has_older_member(const struct server *s);
 /* Handles a ready session whose ref is TASK_SESSION_REF. */
 void automation_on_session_ready(struct server *s, uint64_t session);
 

@@ -5,8 +5,18 @@
 #include "base/printable.h"
 #include "base/text.h"
 #include "base/trace.h"
+#include "core/topics/filter.h"
+#include "series/reading.h"
+#include "server/automation/join.h"
+#include "server/config/config.h"
+#include "server/expressions/fields.h"
 
 #define HOPS_HEADER "hops: "
+
+/* A reading's own time counts if it is at most this far from its message's.  A device whose clock
+ * has jumped further would otherwise have its later readings ignored. */
+#define MEASURED_AHEAD_MS_MAX 2000
+#define MEASURED_BEHIND_MS_MAX (30 * DAY_MS)
 
 const struct automaton_kind *
 automaton_kind_of(const char *name)
@@ -40,19 +50,35 @@ automaton_hold_section(struct automaton *a, struct config_section *section,
         "it may be given at most %d times: use wildcards, or another section", FILTERS_MAX);
 }
 
-struct filters *
-automaton_filters(const struct automaton *a, bool are_targets, struct str more)
+enum err
+automaton_read_expression(struct automaton *a, const char *option, struct expression **out,
+                          struct buf *problem)
 {
-    struct str filter[FILTERS_MAX + 1] = {more};
-    uint32_t   count                   = more.n > 0;
+    return expression_read_line(a->section, config_section_setting(a->section, option), &a->others,
+                                out, problem);
+}
+
+void
+automaton_add_filter(struct filters **set, struct str filter)
+{
+    if (!*set)
+        *set = filters_new(&filter, 1);
+    else
+        filters_change(set, &(struct filter_change){.add = &filter, .add_count = 1});
+}
+
+void
+automaton_choose_inputs(struct automaton *a)
+{
+    for (uint32_t i = 0; i < a->outputs->count; i++)
+        automaton_add_filter(&a->inputs, a->outputs->at[i]);
     for (uint32_t i = 0; i < a->rules.count; i++) {
-        uint32_t same = 0;
-        filter[count] = are_targets ? a->rule[i].to : a->rule[i].from;
-        while (!str_eq(filter[same], filter[count]))
-            same++;
-        count += same == count;
+        automaton_add_filter(&a->inputs, a->rule[i].from);
+        automaton_add_filter(&a->surveyed, a->rule[i].from);
     }
-    return count > 0 ? filters_new(filter, count) : NULL;
+    for (uint32_t i = 0; i < a->others.count; i++)
+        automaton_add_filter(&a->inputs, buf_str(&a->others.at[i].topic));
+    a->join = a->others.count > 0 ? join_new() : NULL;
 }
 
 void
@@ -62,6 +88,9 @@ automaton_free(struct automaton *a)
         return;
     automaton_forget(a, NULL);
     a->kind->free_options(a);
+    mem_free(a->join);
+    other_fields_fini(&a->others);
+    notes_read(&a->notes, STR(""));
     config_section_drop(a->section);
     blob_drop(a->inputs);
     blob_drop(a->outputs);
@@ -72,12 +101,105 @@ automaton_free(struct automaton *a)
     mem_free(a);
 }
 
-/* ---- rows ---- */
+/* ---- messages ---- */
 
-struct forgetting {
-    struct automaton       *automaton;
-    const struct deletions *deletions;
-};
+void
+automaton_recall(struct automaton *a, const struct entry *e)
+{
+    join_take_other(a, e);
+    if (filters_match(a->outputs, e->topic))
+        a->kind->recall(a, e, false);
+}
+
+void
+automaton_take(struct automaton *a, const struct entry *e, enum occasion occasion)
+{
+    join_take_other(a, e);
+    if (filters_match(a->outputs, e->topic))
+        a->kind->recall(a, e, true);
+    if (!bridge_rules_match(&a->rules, e->topic))
+        return;
+    a->hops = automaton_hops(e);
+    if (a->join)
+        join_take_own(a, e, occasion);
+    else
+        a->kind->take(a, e, occasion);
+}
+
+static struct str
+find_time_field(const struct config *config, struct str topic)
+{
+    for (uint32_t i = config->topics.count; i-- > 0;)
+        if (filter_match(config->topics.rule[i].filter, topic))
+            return str_of(config->topics.rule[i].time_field);
+    return STR("");
+}
+
+struct age
+automaton_age(const struct automaton *a, const struct entry *e)
+{
+    struct field_text time = {automaton_header(e, "meta-measured: "), false};
+    struct str        path = time.text.n == 0 ? find_time_field(a->config, e->topic) : STR("");
+    int64_t           ms   = 0;
+    bool is_believed = (time.text.n > 0 || (path.n > 0 && fields_find(e->body, path, &time))) &&
+                       reading_parse_time(time.text, &ms) &&
+                       ms - MEASURED_AHEAD_MS_MAX <= e->wall.ms &&
+                       ms + MEASURED_BEHIND_MS_MAX >= e->wall.ms;
+    return (struct age){rank_of(e), is_believed ? ms : 0};
+}
+
+void
+automaton_note(struct automaton *a, uint64_t key, int64_t ms, struct str topic)
+{
+    if (!notes_set(&a->notes, key, ms))
+        automaton_complain(
+            a,
+            "the newest messages of over 1,000 topics are late or lack the field, so a "
+            "restart may misjudge some of them: split the section",
+            topic);
+}
+
+int
+automaton_compare(struct automaton *a, struct str topic, struct age reading, struct age newest)
+{
+    int order = age_compare(reading, newest);
+    if (order < 0 && rank_compare(reading.rank, newest.rank) > 0 &&
+        newest.measured_ms > notes_get(&a->notes, hash64(topic)))
+        automaton_note(a, hash64(topic), newest.measured_ms, topic);
+    if (order <= 0 || a->notes.by_key.count == 0)
+        return order;
+    if (reading.measured_ms != 0 && reading.measured_ms < notes_get(&a->notes, hash64(topic)))
+        return -1;
+    if (!a->is_starting)
+        notes_set(&a->notes, hash64(topic), 0);
+    return order;
+}
+
+bool
+automaton_is_clearing(const struct entry *e)
+{
+    return e->body.n == 0 && headers_have_retain(e->headers);
+}
+
+size_t
+automaton_copy_bytes(const struct entry *e)
+{
+    return sizeof *e + e->topic.n + e->headers.n + e->body.n;
+}
+
+struct entry *
+automaton_copy(const struct entry *e)
+{
+    struct entry *copy = mem_resize(NULL, automaton_copy_bytes(e));
+    uint8_t      *text = (uint8_t *)(copy + 1);
+    *copy              = (struct entry){.mark = e->mark, .lamport = e->lamport, .wall = e->wall};
+    copy->topic        = str_copy(&text, e->topic);
+    copy->headers      = str_copy(&text, e->headers);
+    copy->body         = str_copy(&text, e->body);
+    return copy;
+}
+
+/* ---- rows ---- */
 
 static bool
 forget_row(void *ctx, struct row *row)
@@ -90,6 +212,9 @@ void
 automaton_forget(struct automaton *a, const struct deletions *deletions)
 {
     rows_remove_if(&a->rows, forget_row, &(struct forgetting){a, deletions});
+    if (a->join)
+        join_forget(a, deletions);
+    a->has_begun &= deletions != NULL;
 }
 
 uint64_t
@@ -101,7 +226,13 @@ automaton_due_ms(const struct automaton *a)
 void *
 automaton_row(struct automaton *a, struct str topic)
 {
-    void *row = rows_obtain(&a->rows, topic);
+    return automaton_row_in(a, &a->rows, topic);
+}
+
+void *
+automaton_row_in(struct automaton *a, struct rows *rows, struct str topic)
+{
+    void *row = rows_obtain(rows, topic);
     if (!row)
         automaton_complain(
             a, "it keeps track of 500,000 topics, and cannot add another: narrow its filter",
@@ -129,13 +260,7 @@ automaton_complain(struct automaton *a, const char *problem, struct str topic)
 struct str
 automaton_header(const struct entry *e, const char *name)
 {
-    for (struct str rest = e->headers; rest.n > 0;) {
-        struct str line = str_cut(rest, 0, str_index(rest, '\n'));
-        if (str_starts(line, str_of(name)))
-            return str_cut(line, strlen(name), line.n);
-        rest = str_cut(rest, line.n + 1, rest.n);
-    }
-    return STR("");
+    return reading_find_header(e->headers, str_of(name));
 }
 
 uint8_t

@@ -4,15 +4,16 @@
  * and reads no clock, so that the same code runs in the broker (task.h) and over old messages in
  * `hearsay try` (trial.h).
  *
- * It saves nothing.  Its own messages say which reading has caused them, so after a start it
- * *recalls* the newest message of each of its output topics, and ignores the readings that are not
- * newer.  A position that lags therefore repeats nothing.  The calls come in this order:
+ * It saves nothing but a few notes (notes.h).  Its own messages say which reading has caused them,
+ * so after a start it *recalls* the newest message of each of its output topics, and ignores the
+ * readings that are not newer.  A position that lags therefore repeats nothing.  The calls come in
+ * this order:
  *
- *     recall()        for the newest message of each topic in `outputs`
- *     take()          for the log from the position on
- *     take()          for the newest message of each topic in `surveyed`
- *     begin()         which ends the start
- *     take(), fire()  as messages arrive and timers become due
+ *     automaton_recall()   for the newest message of each topic in `outputs` and `others`
+ *     automaton_take()     for the log from the position on
+ *     automaton_take()     for the newest message of each topic in `surveyed`
+ *     begin()              which ends the start
+ *     automaton_take(), join_take_stale() and fire(), as messages arrive and timers become due
  *
  * The start may be repeated at any time, with the rows that exist. */
 #ifndef SERVER_AUTOMATION_AUTOMATON_H
@@ -21,6 +22,7 @@
 #include "core/topics/deletions.h"
 #include "core/topics/filters.h"
 #include "front/publish.h"
+#include "server/automation/notes.h"
 #include "server/automation/rows.h"
 #include "server/automation/uptime.h"
 #include "server/expressions/expression.h"
@@ -34,6 +36,15 @@ enum {
 };
 
 struct automaton;
+struct config;
+
+/* Why an automaton gets a message. */
+enum occasion {
+    OCCASION_ARRIVAL,
+    OCCASION_SURVEY,      /* it may be old, and some broker may have taken it before */
+    OCCASION_GAP,         /* likewise, but retention has removed messages that nobody had read */
+    OCCASION_OTHER_TOPIC, /* a value has changed that the expressions read (join.h) */
+};
 
 struct automaton_kind {
     const char *name;
@@ -41,9 +52,11 @@ struct automaton_kind {
     struct automaton *(*read)(struct config_section *section, struct buf *problem);
     void (*free_options)(struct automaton *a);
 
-    void (*recall)(struct automaton *a, const struct entry *e);
+    /* Takes a message of `outputs`.  `is_from_log` is false for that of automaton_recall(). */
+    void (*recall)(struct automaton *a, const struct entry *e, bool is_from_log);
     /* This and fire() publish at most one message, unless memory is short. */
-    void (*take)(struct automaton *a, const struct entry *e);
+    void (*take)(struct automaton *a, const struct entry *e, enum occasion occasion);
+    /* Sets the timers.  Call it also after a change of the mutes or of `is_disk_full`. */
     void (*begin)(struct automaton *a, const struct uptime *uptime);
     /* Handles the row whose timer is due, and stops or restarts that timer. */
     void (*fire)(struct automaton *a, struct row *row);
@@ -66,18 +79,30 @@ struct automaton {
     struct filters              *inputs;
     struct filters              *outputs, *surveyed; /* NULL: there is nothing to read */
     uint64_t                     silent_ms;          /* 0: the automaton needs no uptime */
+    struct other_fields          others;
+    struct join                 *join; /* NULL without other fields */
 
     /* The caller sets these. */
     enum err (*publish)(void *ctx, const struct publish_args *args);
-    void       *ctx;
-    struct str  origin; /* of this broker */
-    uint64_t    now_ms; /* a clock that stands still while the broker does */
-    struct wall wall;
-    uint64_t    deletions_version;
-    bool        is_starting;
+    /* Returns what mutes_end() does.  This member may be NULL. */
+    struct wall (*mute_end)(void *ctx, struct str topic);
+    const struct config *config;
+    void                *ctx;
+    struct str           origin; /* of this broker */
+    uint64_t             now_ms; /* a clock that stands still while the broker does */
+    struct wall          wall;
+    uint64_t             deletions_version;
+    bool                 is_starting, is_disk_full;
+    /* A silence of this length may be due to a partition (hearing.h); 0: no silence is. */
+    uint64_t doubtful_ms;
 
-    struct rows rows;
-    uint64_t    on_count, held_count; /* alarms that are on; messages that `every` holds back */
+    struct rows  rows;
+    struct notes notes;
+    bool         has_begun;       /* the rows have been through a whole start */
+    uint8_t      hops;            /* the sections that the present message has passed */
+    uint64_t     watched_count;   /* topics of which an alarm has had a message */
+    struct wall  last_value_time; /* of the last message for which its condition was not NULL */
+    uint64_t     on_count, held_count; /* alarms that are on; messages that `every` holds back */
     struct failure_tally failures;
     const char          *warned[4];            /* the problems that have been logged */
     struct buf           topic, headers, body; /* scratch space */
@@ -87,6 +112,9 @@ struct automaton {
 const struct automaton_kind *automaton_kind_of(const char *name);
 /* Ignores NULL. */
 void automaton_free(struct automaton *a);
+/* These two pass a message on to the kind and to the join, as far as its topic concerns them. */
+void automaton_recall(struct automaton *a, const struct entry *e);
+void automaton_take(struct automaton *a, const struct entry *e, enum occasion occasion);
 /* Calls forget() for all rows. */
 void automaton_forget(struct automaton *a, const struct deletions *deletions);
 /* Returns the time at which fire() is due, or ROWS_NEVER. */
@@ -102,12 +130,36 @@ void *automaton_new(const struct automaton_kind *kind, struct str name, size_t b
 /* Takes a reference to the section, and checks the number of its lines `topic`. */
 MUST_USE enum err automaton_hold_section(struct automaton *a, struct config_section *section,
                                          const struct section_values *topics, struct buf *problem);
-/* Returns the filters of one side of the rules, or NULL without rules.  `more` may be empty. */
-struct filters *automaton_filters(const struct automaton *a, bool are_targets, struct str more);
+/* Like expression_read(), but the expression may read other topics. */
+MUST_USE enum err automaton_read_expression(struct automaton *a, const char *option,
+                                            struct expression **out, struct buf *problem);
+/* Adds a filter to *set, which may be NULL or have it already. */
+void automaton_add_filter(struct filters **set, struct str filter);
+/* Sets `inputs`, `surveyed` and `join`, once the rules, the expressions and `outputs` are known. */
+void automaton_choose_inputs(struct automaton *a);
 /* Like rows_obtain(), but it also reports a table that is full. */
 void *automaton_row(struct automaton *a, struct str topic);
+void *automaton_row_in(struct automaton *a, struct rows *rows, struct str topic);
 /* Counts a failure, and logs the first of its kind.  `problem` is a static text. */
 void automaton_complain(struct automaton *a, const char *problem, struct str topic);
+
+/* The context of rows_remove_if() in automaton_forget(). */
+struct forgetting {
+    struct automaton       *automaton;
+    const struct deletions *deletions;
+};
+
+struct age automaton_age(const struct automaton *a, const struct entry *e);
+/* Compares a reading with the newest one of its topic so far, like age_compare().  It notes a
+ * reading that loses only by its own time, so that this also loses after the next start. */
+int automaton_compare(struct automaton *a, struct str topic, struct age reading, struct age newest);
+/* Like notes_set(), but it also reports a table that is full. */
+void automaton_note(struct automaton *a, uint64_t key, int64_t ms, struct str topic);
+/* Returns true for an empty retained message. */
+bool automaton_is_clearing(const struct entry *e);
+/* Returns the message and its texts in one allocation of automaton_copy_bytes(). */
+struct entry *automaton_copy(const struct entry *e);
+size_t        automaton_copy_bytes(const struct entry *e);
 
 /* Returns the value of a header line such as "hops: ", or an empty text. */
 struct str automaton_header(const struct entry *e, const char *name);

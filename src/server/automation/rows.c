@@ -14,7 +14,8 @@ void
 rows_init(struct rows *all, size_t row_bytes)
 {
     *all = (struct rows){.row_bytes = row_bytes};
-    list_init(&all->timers);
+    for (int kind = 0; kind < TIMER_KINDS; kind++)
+        list_init(&all->timers[kind]);
 }
 
 struct str
@@ -31,16 +32,21 @@ has_topic(const void *row, const void *key)
 }
 
 void *
+rows_find(const struct rows *all, struct str topic)
+{
+    return map_find(&all->by_topic, hash64(topic), has_topic, &(struct wanted_row){all, topic});
+}
+
+void *
 rows_obtain(struct rows *all, struct str topic)
 {
-    uint64_t    hash = hash64(topic);
-    struct row *row  = map_find(&all->by_topic, hash, has_topic, &(struct wanted_row){all, topic});
+    struct row *row = rows_find(all, topic);
     if (row || all->by_topic.count == ROWS_MAX)
         return row;
     row = mem_new(all->row_bytes + topic.n + 1);
     memcpy((char *)row + all->row_bytes, topic.p, topic.n);
     list_init(&row->timer);
-    map_add(&all->by_topic, hash, row);
+    map_add(&all->by_topic, hash64(topic), row);
     return row;
 }
 
@@ -71,10 +77,10 @@ rows_remove_if(struct rows *all, bool (*release)(void *ctx, struct row *row), vo
 }
 
 void
-rows_set_timer(struct rows *all, struct row *row, uint64_t due_ms)
+rows_set_timer(struct rows *all, struct row *row, enum timer_kind kind, uint64_t due_ms)
 {
     row->due_ms = due_ms;
-    list_move_back(&all->timers, &row->timer);
+    list_move_back(&all->timers[kind], &row->timer);
 }
 
 static int
@@ -88,19 +94,26 @@ void
 rows_sort(struct rows *all)
 {
     struct row **sorted = mem_new((all->by_topic.count + 1) * sizeof(struct row *));
-    size_t       count  = 0;
-    LIST_EACH(node, &all->timers)
-    {
-        sorted[count++] = LIST_OF(node, struct row, timer);
+    for (struct list *timers = all->timers; timers < all->timers + TIMER_KINDS; timers++) {
+        size_t count = 0;
+        LIST_EACH(node, timers)
+        {
+            sorted[count++] = LIST_OF(node, struct row, timer);
+        }
+        qsort(sorted, count, sizeof(struct row *), compare_due_times);
+        for (size_t i = 0; i < count; i++)
+            list_move_back(timers, &sorted[i]->timer);
     }
-    qsort(sorted, count, sizeof(struct row *), compare_due_times);
-    for (size_t i = 0; i < count; i++)
-        list_move_back(&all->timers, &sorted[i]->timer);
     mem_free(sorted);
 }
 
 struct row *
 rows_first(const struct rows *all)
 {
-    return list_is_empty(&all->timers) ? NULL : LIST_OF(all->timers.next, struct row, timer);
+    struct row *first = NULL;
+    for (const struct list *timers = all->timers; timers < all->timers + TIMER_KINDS; timers++) {
+        struct row *row = list_is_empty(timers) ? NULL : LIST_OF(timers->next, struct row, timer);
+        first           = row && (!first || row->due_ms < first->due_ms) ? row : first;
+    }
+    return first;
 }

@@ -1,7 +1,7 @@
 /* rows.h - what an automaton knows of each topic, with one timer for each.
  *
  * A section may watch 100,000 devices, so a row is one allocation: the automaton's own struct,
- * which begins with a struct row, and then the topic.  All timers of a section have the same
+ * which begins with a struct row, and then the topic.  All timers of one kind have the same
  * length, so a list in the order of their starts is sorted, and no heap is needed. */
 #ifndef SERVER_AUTOMATION_ROWS_H
 #define SERVER_AUTOMATION_ROWS_H
@@ -18,6 +18,19 @@ struct rank {
     uint64_t lamport, stream;
 };
 
+/* What decides which of two readings is newer. */
+struct age {
+    struct rank rank;
+    int64_t     measured_ms; /* the reading's own time; 0 if it has none that can be believed */
+};
+
+enum timer_kind {
+    TIMER_MAIN, /* `for`, `silent` or `every` */
+    TIMER_SOON,
+    TIMER_REPEAT,
+    TIMER_KINDS
+};
+
 struct row {
     struct list timer; /* in rows.timers while the timer runs */
     uint64_t    due_ms;
@@ -25,11 +38,13 @@ struct row {
 
 struct rows {
     struct map  by_topic;
-    struct list timers;
+    struct list timers[TIMER_KINDS];
     size_t      row_bytes; /* of the automaton's struct */
 };
 
 void rows_init(struct rows *all, size_t row_bytes);
+/* Returns the topic's row, or NULL. */
+void *rows_find(const struct rows *all, struct str topic);
 /* Returns the topic's row, which is zeroed if it is new, or NULL if there are ROWS_MAX others. */
 void      *rows_obtain(struct rows *all, struct str topic);
 struct str rows_topic(const struct rows *all, const struct row *row);
@@ -37,8 +52,9 @@ void       rows_remove(struct rows *all, struct row *row);
 /* Frees the rows for which release() returns true.  That function frees what a row points to. */
 void rows_remove_if(struct rows *all, bool (*release)(void *ctx, struct row *row), void *ctx);
 
-/* If a timer that runs is due later than this one, call rows_sort() before the next function. */
-void rows_set_timer(struct rows *all, struct row *row, uint64_t due_ms);
+/* If a timer of the same kind is due later than this one, call rows_sort() before the next
+ * function. */
+void rows_set_timer(struct rows *all, struct row *row, enum timer_kind kind, uint64_t due_ms);
 void rows_sort(struct rows *all);
 /* Returns the row whose timer is due first, or NULL. */
 struct row *rows_first(const struct rows *all);
@@ -56,6 +72,15 @@ rank_compare(struct rank a, struct rank b)
     if (a.lamport != b.lamport)
         return a.lamport < b.lamport ? -1 : 1;
     return (a.stream > b.stream) - (a.stream < b.stream);
+}
+
+/* Like rank_compare().  Own times decide only if both readings have one. */
+static inline int
+age_compare(struct age a, struct age b)
+{
+    if (a.measured_ms != 0 && b.measured_ms != 0 && a.measured_ms != b.measured_ms)
+        return a.measured_ms < b.measured_ms ? -1 : 1;
+    return rank_compare(a.rank, b.rank);
 }
 
 #endif

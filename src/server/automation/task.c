@@ -8,6 +8,9 @@
 #include "front/deletions.h"
 #include "front/past.h"
 #include "front/take.h"
+#include "server/automation/automation.h"
+#include "server/automation/join.h"
+#include "server/automation/mutes.h"
 #include "server/core_access.h"
 #include "server/sections/start.h"
 #include "server/server_private.h"
@@ -23,6 +26,10 @@ enum {
     ANNOUNCED_MS = 1000,
     WARNING_MS   = 60000,
 };
+
+#define FULL_DISK                                                                                  \
+    "readings are lost while the disk is full or fails, and the alarm cannot judge those that "    \
+    "are refused: free some space"
 
 enum phase { PHASE_WAITING, PHASE_RECALLING, PHASE_CATCHING_UP, PHASE_SURVEYING, PHASE_RUNNING };
 
@@ -47,6 +54,8 @@ struct section_task {
     struct automaton *automaton;
     struct map       *by_session;
     struct uptime     uptime;
+    struct hearing   *hearing;
+    uint64_t          mutes_version;
     enum phase        phase;
     struct loop_timer timer;
     struct mono       worked_at, tick_at, warning_at;
@@ -57,6 +66,8 @@ struct section_task {
     uint64_t          live_stamp; /* the lowest of the live messages that this reader has taken */
     struct scan      *scan;
     bool              is_at_end, needs_rescan;
+    enum occasion     survey;   /* SURVEY or GAP */
+    struct vector     surveyed; /* the reader has passed these messages when the survey begins */
     /* The numbers of the broker's own publishes: the last before the start, and our last. */
     uint64_t first_number, last_number;
     enum err refusal; /* of a publish, or OK */
@@ -109,6 +120,13 @@ publish_output(void *ctx, const struct publish_args *args)
     return e;
 }
 
+static struct wall
+find_mute_end(void *ctx, struct str topic)
+{
+    const struct section_task *t = ctx;
+    return mutes_end(t->server, str_of(t->automaton->name), topic);
+}
+
 /* Returns true if the automaton may take a further step in this call. */
 static bool
 may_step(struct section_task *t, uint32_t *steps)
@@ -140,12 +158,14 @@ take_checkpoint(struct section_task *t)
     c->is_taken   = server_services(t->server)->cursor(t->server, t->reader, &c->cursor, &c->stamp);
     c->number     = t->last_number;
     c->sent_count = t->sent_count;
-    struct list *node = a->held_count > 0 ? a->rows.timers.next : &a->rows.timers;
-    for (; node != &a->rows.timers; node = node->next) {
-        const struct entry *held = a->kind->held(LIST_OF(node, struct row, timer));
-        if (held && held->mark.seq != 0 && vector_has(&c->cursor, held->mark))
-            CHECK(vector_set(&c->cursor, (struct mark){held->mark.stream, held->mark.seq - 1}) ==
-                  ERR_OK);
+    for (int kind = 0; a->held_count > 0 && kind < TIMER_KINDS; kind++) {
+        LIST_EACH(node, &a->rows.timers[kind])
+        {
+            const struct entry *held = a->kind->held(LIST_OF(node, struct row, timer));
+            if (held && held->mark.seq != 0 && vector_has(&c->cursor, held->mark))
+                CHECK(vector_set(&c->cursor,
+                                 (struct mark){held->mark.stream, held->mark.seq - 1}) == ERR_OK);
+        }
     }
 }
 
@@ -251,31 +271,42 @@ static void
 begin_recalling(struct section_task *t)
 {
     const struct automaton *a = t->automaton;
-    struct str              filter[2 * FILTERS_MAX];
+    struct str              filter[2 * FILTERS_MAX + OTHER_FIELDS_MAX];
     uint32_t                count = 0;
-    for (uint32_t i = 0; a->outputs && i < a->outputs->count; i++)
+    for (uint32_t i = 0; i < a->outputs->count; i++)
         filter[count++] = a->outputs->at[i];
     for (uint32_t i = 0; i < a->rules.count; i++)
         if (has_new_rule(t, &a->rule[i]))
             filter[count++] = a->rule[i].from;
+    for (uint32_t i = 0; i < a->others.count; i++)
+        filter[count++] = buf_str(&a->others.at[i].topic);
     enter(t, PHASE_RECALLING);
+    t->survey       = t->needs_rescan ? OCCASION_GAP : OCCASION_SURVEY;
     t->needs_rescan = false;
-    begin_scan(t, count > 0 ? filters_new(filter, count) : NULL);
+    begin_scan(t, filters_new(filter, count));
 }
 
+/* A survey leaves the messages that have just arrived to the reader, which keeps their order.  With
+ * a join, a new rule copies only in the survey, when the other values are known. */
 static void
 take_newest(struct section_task *t, const struct entry *e)
 {
-    struct automaton         *a    = t->automaton;
-    const struct bridge_rule *rule = bridge_rules_match(&a->rules, e->topic);
+    struct automaton         *a         = t->automaton;
+    const struct bridge_rule *rule      = bridge_rules_match(&a->rules, e->topic);
+    bool                      is_survey = t->phase == PHASE_SURVEYING;
     if (server_is_deleted(t->server, e))
         return;
-    if (t->phase == PHASE_RECALLING && a->outputs && filters_match(a->outputs, e->topic))
-        a->kind->recall(a, e);
-    else if (t->phase == PHASE_SURVEYING ||
-             (rule && headers_have_retain(e->headers) && e->body.n > 0 && has_new_rule(t, rule) &&
-              (vector_has(&t->position.cursor, e->mark) || server_has_removed(t->server, e->mark))))
-        a->kind->take(a, e);
+    if (!is_survey)
+        automaton_recall(a, e);
+    bool is_wanted =
+        rule && headers_have_retain(e->headers) && e->body.n > 0 && has_new_rule(t, rule);
+    bool is_passed = vector_has(is_survey ? &t->surveyed : &t->position.cursor, e->mark) ||
+                     server_has_removed(t->server, e->mark);
+    if (is_survey && (is_passed || (a->kind == &alarm_kind &&
+                                    !vector_has(server_visible_vector(t->server), e->mark))))
+        automaton_take(a, e, is_wanted && a->join ? OCCASION_GAP : t->survey);
+    else if (!is_survey && is_wanted && is_passed && !a->join)
+        automaton_take(a, e, OCCASION_ARRIVAL);
 }
 
 /* Returns true when the scan is complete. */
@@ -352,8 +383,7 @@ has_taken_original(const struct section_task *t, const struct entry *e)
            headers_have_line(e->headers, STR(BYPASS_HEADER));
 }
 
-/* An automaton without a survey skips what another broker has finished.  An alarm cannot, because
- * it has to know the newest reading. */
+/* The position may be ahead of the reader, if another broker has finished these messages. */
 static void
 take_entry(struct section_task *t, struct entry *e)
 {
@@ -362,9 +392,10 @@ take_entry(struct section_task *t, struct entry *e)
         t->live_stamp = e->lamport;
     if (e->gap_to != 0)
         note_gap(t, e);
-    else if (!server_is_superseded(t->server, e) && !has_taken_original(t, e) &&
-             (a->surveyed || e->live != 0 || !vector_has(&t->position.cursor, e->mark)))
-        a->kind->take(a, e);
+    else if (!server_is_superseded(t->server, e) && !has_taken_original(t, e))
+        automaton_take(a, e,
+                       e->live == 0 && vector_has(&t->position.cursor, e->mark) ? OCCASION_SURVEY
+                                                                                : OCCASION_ARRIVAL);
 }
 
 /* Returns true at the end of the log. */
@@ -376,9 +407,13 @@ read_log(struct section_task *t, uint32_t *steps)
     struct entry   e;
     if (t->reader == 0)
         return true;
-    while (may_step(t, steps) && may_read_on(t) &&
-           (err = s->engine->pull(s, t->reader, &e)) == ERR_OK)
+    while (may_step(t, steps)) {
+        if (join_take_stale(t->automaton))
+            continue;
+        if (!may_read_on(t) || (err = s->engine->pull(s, t->reader, &e)) != ERR_OK)
+            break;
         take_entry(t, &e);
+    }
     if (err == ERR_OK)
         s->engine->stall(s, t->reader);
     if (err == ERR_BUSY) { /* the engine starts the read in its next turn */
@@ -393,11 +428,13 @@ read_log(struct section_task *t, uint32_t *steps)
 static const char *
 find_obstacle(const struct section_task *t)
 {
-    if (t->automaton->kind == &alarm_kind && !broker_may_alarm(server_broker(t->server)))
+    bool is_alarm = t->automaton->kind == &alarm_kind;
+    if (is_alarm && (!broker_may_alarm(server_broker(t->server)) ||
+                     (t->automaton->join && automation_has_older_member(t->server))))
         return "a broker of the cluster runs an older release, which would show its states to the "
                "wrong users: upgrade that broker";
-    if (t->phase == PHASE_WAITING && !server_services(t->server)->can_store(t->server) &&
-        t->refusal != ERR_OK)
+    if (!is_alarm && t->phase == PHASE_WAITING &&
+        !server_services(t->server)->can_store(t->server) && t->refusal != ERR_OK)
         return "the disk is full or fails, so its messages cannot be stored: free some space";
     return NULL;
 }
@@ -473,14 +510,48 @@ follow_deletions(struct section_task *t)
         return;
     t->automaton->deletions_version = set->version;
     automaton_forget(t->automaton, set);
-    if (t->phase != PHASE_WAITING && t->automaton->surveyed)
+    if (t->phase != PHASE_WAITING && t->automaton->surveyed && t->automaton->kind == &alarm_kind)
         begin_recalling(t);
 }
 
+/* An alarm holds states back while it is muted or the disk is full. */
+static void
+follow_mutes_and_disk(struct section_task *t, bool is_tick)
+{
+    struct automaton *a       = t->automaton;
+    bool              is_full = !server_services(t->server)->can_store(t->server);
+    uint64_t version = is_tick ? mutes_version(t->server, str_of(a->name)) : t->mutes_version;
+    if (is_full && !a->is_disk_full) {
+        failure_tally_add(&a->failures, FULL_DISK);
+        if (mono_reached(server_now(t->server), t->warning_at))
+            tracef(TRACE_WARN, "alarm %s: " FULL_DISK, a->name);
+        t->warning_at = mono_after(server_now(t->server), WARNING_MS);
+    }
+    if (t->phase == PHASE_RUNNING && (is_full != a->is_disk_full || version != t->mutes_version))
+        a->kind->begin(a, &t->uptime);
+    a->is_disk_full  = is_full;
+    t->mutes_version = version;
+}
+
+static bool
+is_deaf(const struct section_task *t)
+{
+    return t->automaton->silent_ms > 0 && t->hearing->range == HEARING_DEAF;
+}
+
+/* A device that has reported since the last change among the brokers is on this side. */
 static void
 fire_timers(struct section_task *t, uint32_t *steps)
 {
     struct automaton *a = t->automaton;
+    if (a->silent_ms > 0 && automaton_due_ms(a) <= a->now_ms) {
+        hearing_update(t->hearing, t->server);
+        a->doubtful_ms = t->hearing->range == HEARING_ALL
+                             ? 0
+                             : 1 + mono_since(server_now(t->server), t->hearing->steady_at);
+    }
+    if (is_deaf(t))
+        return;
     while (automaton_due_ms(a) <= a->now_ms && may_step(t, steps))
         a->kind->fire(a, rows_first(&a->rows));
     if (automaton_due_ms(a) != ROWS_NEVER && automaton_due_ms(a) > a->now_ms)
@@ -496,6 +567,7 @@ advance(struct section_task *t)
         enter(t, PHASE_CATCHING_UP);
     if (t->phase == PHASE_CATCHING_UP && read_log(t, &steps)) {
         enter(t, PHASE_SURVEYING);
+        CHECK(vector_copy(&t->surveyed, server_visible_vector(t->server)) == ERR_OK);
         if (a->surveyed)
             blob_keep(a->surveyed);
         begin_scan(t, a->surveyed);
@@ -503,6 +575,7 @@ advance(struct section_task *t)
     if (t->phase == PHASE_SURVEYING && continue_scan(t, &steps)) {
         enter(t, PHASE_RUNNING);
         a->kind->begin(a, task_uptime(t));
+        a->has_begun = true;
     }
     t->is_at_end = t->phase == PHASE_RUNNING && read_log(t, &steps);
     if (t->is_at_end && t->needs_rescan && a->surveyed) {
@@ -520,13 +593,16 @@ task_work(struct section_task *t)
     struct mono    now     = server_now(s);
     uint64_t       idle_ms = mono_since(now, t->worked_at);
     bool           is_tick = mono_reached(now, t->tick_at);
-    t->automaton->now_ms += idle_ms < STANDSTILL_MS ? idle_ms : 0;
-    t->automaton->wall = server_wall(s);
-    t->worked_at       = now;
+    t->automaton->now_ms += idle_ms < STANDSTILL_MS && !is_deaf(t) ? idle_ms : 0;
+    t->automaton->wall   = server_wall(s);
+    t->automaton->config = s->config;
+    t->worked_at         = now;
     if (is_tick)
         t->tick_at = mono_after(now, TICK_MS);
     wake(t, mono_since(t->tick_at, now));
     follow_deletions(t);
+    if (t->automaton->kind == &alarm_kind)
+        follow_mutes_and_disk(t, is_tick);
     if (t->phase != PHASE_WAITING && (has_lost_output(t) || must_wait(t)))
         begin_waiting(t);
     else if (t->phase == PHASE_WAITING && (is_tick || t->refusal == ERR_OK))
@@ -548,15 +624,17 @@ on_timer(void *task)
 
 struct section_task *
 task_start(struct server *s, struct automaton *a, const struct uptime *uptime,
-           struct map *by_session)
+           struct hearing *hearing, struct map *by_session)
 {
     struct section_task *t = mem_new(sizeof *t);
 
     *t           = (struct section_task){.server = s, .automaton = a, .by_session = by_session};
     t->uptime    = *uptime;
+    t->hearing   = hearing;
     t->timer     = (struct loop_timer){.fire = on_timer, .ctx = t};
     t->worked_at = server_now(s);
     a->publish   = publish_output;
+    a->mute_end  = find_mute_end;
     a->ctx       = t;
     a->origin    = server_origin(s);
     enter(t, PHASE_WAITING);
@@ -571,6 +649,7 @@ task_stop(struct section_task *t)
     loop_timer_stop(t->server->loop, &t->timer);
     vector_fini(&t->checkpoint.cursor);
     vector_fini(&t->announced);
+    vector_fini(&t->surveyed);
     mem_free(t);
 }
 
@@ -594,18 +673,22 @@ task_report(const struct section_task *t, struct connector_report *report)
     report->backlog = t->automaton->held_count;
     report->sent += t->sent_count;
     report->removed += t->removed_count;
-    if (!find_obstacle(t))
+    const char *obstacle = find_obstacle(t);
+    if (!obstacle && t->automaton->is_disk_full)
+        obstacle = FULL_DISK;
+    if (!obstacle && is_deaf(t))
+        obstacle = "silence does not count, because this broker hears neither a peer nor a device: "
+                   "check its network";
+    if (!obstacle)
         return;
     report->state           = CONNECTOR_PAUSED;
-    report->last_error      = find_obstacle(t);
+    report->last_error      = obstacle;
     report->last_error_time = server_wall(t->server);
 }
 
 const struct uptime *
 task_uptime(struct section_task *t)
 {
-    int64_t now_ms = server_wall(t->server).ms;
-    int64_t age_ms = (int64_t)mono_since(server_now(t->server), server_facts(t->server)->started);
-    uptime_add(&t->uptime, (struct span){now_ms > age_ms ? now_ms - age_ms : 0, now_ms});
+    hearing_add_uptime(t->hearing, t->server, &t->uptime);
     return &t->uptime;
 }

@@ -6,7 +6,7 @@
  *     WAITING -> RECALLING -> CATCHING_UP -> SURVEYING -> RUNNING
  *
  * The position moves once a second, and only past messages whose outputs the log has taken.  There
- * is one answer to all trouble, such as a full disk or a past that has yet to arrive: the task
+ * is one answer to all trouble, such as a lost output or a past that has yet to arrive: the task
  * forgets everything, waits, and starts again at its position.  After a deletion or a gap, the
  * task keeps its rows and its position, and repeats only the phases from RECALLING on. */
 #ifndef SERVER_AUTOMATION_TASK_H
@@ -14,6 +14,7 @@
 
 #include "front/connectors.h"
 #include "server/automation/automaton.h"
+#include "server/automation/hearing.h"
 #include "server/sections/position.h"
 
 /* The `ref` of the sessions that tasks open. */
@@ -21,10 +22,10 @@
 
 struct section_task;
 
-/* The task borrows the automaton.  It lists its session in `by_session`, so that the caller can
- * find it for task_work().  `uptime` has the times before this process. */
+/* The task borrows the automaton and `hearing`.  It lists its session in `by_session`, so that the
+ * caller can find it for task_work().  `uptime` has the times before this process. */
 struct section_task *task_start(struct server *s, struct automaton *a, const struct uptime *uptime,
-                                struct map *by_session);
+                                struct hearing *hearing, struct map *by_session);
 /* Saves the position, and frees the task. */
 void task_stop(struct section_task *t);
 

@@ -1,7 +1,10 @@
 #include "server/automation/trial.h"
 
 #include "base/mem.h"
+#include "base/trace.h"
 #include "server/automation/automaton.h"
+#include "server/automation/join.h"
+#include "server/automation/flaws.h"
 #include "server/config/config.h"
 #include "server/hooks/hook_options.h"
 
@@ -79,11 +82,26 @@ trial_open(const char *file, const char *kind, const char *name, struct buf *pro
         trial_close(t);
         return NULL;
     }
-    for (uint32_t i = 0; i < (t->hook ? t->hook->topic.count : t->automaton->rules.count); i++) {
-        struct str filter = t->hook ? str_of(t->hook->topic.at[i]) : t->automaton->rule[i].from;
+    const struct automaton *a         = t->automaton;
+    uint32_t                own_count = a ? a->rules.count : t->hook->topic.count,
+             count                    = own_count + (a ? a->others.count : 0);
+    if (count > FILTERS_MAX) {
+        buf_sayf(problem,
+                 "a trial can read at most %d filters and other fields: remove a line `topic`",
+                 FILTERS_MAX);
+        trial_close(t);
+        return NULL;
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        struct str filter = !a              ? str_of(t->hook->topic.at[i])
+                            : i < own_count ? a->rule[i].from
+                                            : buf_str(&a->others.at[i - own_count].topic);
         t->filter[i]      = memcpy(mem_new(filter.n + 1), filter.p, filter.n);
     }
+    if (automation_find_flaw(&t->config, section, problem) != ERR_OK)
+        tracef(TRACE_WARN, "%.*s", STR_ARG(buf_str(problem)));
     if (t->automaton) {
+        t->automaton->config  = &t->config;
         t->automaton->publish = pass_output;
         t->automaton->ctx     = t;
     }
@@ -133,7 +151,9 @@ trial_take(struct trial *t, const struct entry *e, trial_output *output, void *c
     }
     set_clock(a, e->wall.ms);
     if (e->topic.n > 0)
-        a->kind->take(a, e);
+        automaton_take(a, e, OCCASION_ARRIVAL);
+    while (join_take_stale(a))
+        continue;
 }
 
 uint64_t

@@ -28,6 +28,7 @@ struct route {
     const char                  *option;
     struct bridge_rules          rules;
     uint32_t                     from, to;
+    uint32_t                     level_count; /* the lines `level` of a republish section */
 };
 
 struct hop {
@@ -106,6 +107,7 @@ extend_path(struct search *s, uint32_t length, struct str filter)
             const struct bridge_rule *rule = &rules->at[next.rule];
             if (!bridge_rule_map_filter(rule, filter, &mapped))
                 continue;
+            bridge_rule_add_levels(&mapped, next.route->level_count);
             s->path[length] = next;
             found           = length + 1 < HOPS_MAX ? extend_path(s, length + 1, buf_str(&mapped))
                                                     : find_cycle(s);
@@ -140,8 +142,10 @@ describe_loop(const struct search *s, uint32_t length, struct buf *problem)
 static struct route
 read_republish_route(const struct config_section *section)
 {
-    struct route r = {
-        section, "topic", {mem_new(section->setting_count * sizeof *r.rules.at), 0}, HERE, HERE};
+    struct route r = {section, "topic", {mem_new(section->setting_count * sizeof *r.rules.at), 0},
+                      HERE,    HERE,    0};
+    for (uint32_t i = 0; i < section->setting_count; i++)
+        r.level_count += strcmp(section->setting[i].name, "level") == 0;
     for (uint32_t i = 0; i < section->setting_count; i++)
         if (strcmp(section->setting[i].name, r.option) == 0)
             CHECK(!bridge_rule_parse(str_of(section->setting[i].value),
@@ -154,7 +158,11 @@ search_routes(struct search *s, uint32_t first, struct buf *problem)
 {
     for (const struct route *r = s->route + first; r < s->route + s->count; r++)
         for (s->path[0] = (struct hop){r, 0}; s->path[0].rule < r->rules.count; s->path[0].rule++) {
-            uint32_t length = extend_path(s, 1, r->rules.at[s->path[0].rule].to);
+            struct buf targets = {0};
+            CHECK(buf_add(&targets, r->rules.at[s->path[0].rule].to) == ERR_OK);
+            bridge_rule_add_levels(&targets, r->level_count);
+            uint32_t length = extend_path(s, 1, buf_str(&targets));
+            buf_fini(&targets);
             if (length > 0)
                 return describe_loop(s, length, problem);
         }
@@ -176,8 +184,8 @@ section_plan_check_loops(const struct section_plan *plan, uint32_t first,
         const struct bridge_settings *b = s.bridge[bridge_count] = plan->at[i].prepared;
         uint32_t                      far_side = find_far_side(&s, bridge_count, config);
         s.far_side[bridge_count++]             = far_side;
-        s.route[s.count++] = (struct route){b->section, "out", b->out, HERE, far_side};
-        s.route[s.count++] = (struct route){b->section, "in", b->in, far_side, HERE};
+        s.route[s.count++] = (struct route){b->section, "out", b->out, HERE, far_side, 0};
+        s.route[s.count++] = (struct route){b->section, "in", b->in, far_side, HERE, 0};
     }
     enum err e = search_routes(&s, first_route, problem);
     for (uint32_t i = 2 * bridge_count; i < s.count; i++) /* the bridges come first in a plan */

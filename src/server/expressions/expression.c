@@ -5,10 +5,13 @@
 #include "base/trace.h"
 #include "base/utf8.h"
 #include "codec/json.h"
+#include "core/topics/alarm_topic.h"
+#include "core/topics/deny.h"
 #include "core/topics/filter.h"
 #include "io/clock.h"
 #include "series/reading.h"
 #include "server/expressions/expression_form.h"
+#include "server/expressions/fields.h"
 
 #include <sqlite3.h>
 #include <stdio.h>
@@ -23,7 +26,7 @@ enum { PATTERN_BYTES_MAX = 128, LABEL_BYTES = 96, REASON_BYTES = 160 };
 
 /* Each name stands between two blanks. */
 static const char functions[] =
-    " keep_result message_topic message_body message_time level value text"
+    " keep_result message_topic message_body message_time level value text value_of text_of"
     " abs round min max sign ceil ceiling floor trunc sqrt pow power exp ln log log2 log10 mod pi"
     " sin cos tan asin acos atan atan2 degrees radians coalesce ifnull nullif iif typeof"
     " length lower upper substr substring instr replace trim ltrim rtrim printf format hex char"
@@ -39,8 +42,8 @@ struct expression {
     struct buf               text; /* of the result */
     uint32_t                 select_count;
     bool                     has_warned;
-    const char              *option;
-    char                     section[LABEL_BYTES];
+    struct other_fields     *others;
+    char                     section[LABEL_BYTES], option[SECTION_NAME_BYTES_MAX + 1];
 };
 
 /* ---- the functions that read the message ---- */
@@ -99,61 +102,99 @@ read_level(sqlite3_context *call, int count, sqlite3_value **arguments)
         return_bytes(call, level[number > 0 ? number - 1 : level_count + number]);
 }
 
-struct field_search {
-    struct str path, text;
-    bool       is_found;
-};
-
-static void
-note_field(void *ctx, struct str path, struct str text)
+/* A missing argument is an empty text, and NULL has no pointer. */
+static struct str
+argument_text(int count, sqlite3_value **arguments, int index)
 {
-    struct field_search *search = ctx;
-    if (search->is_found || !str_eq(path, search->path))
-        return;
-    search->text     = text;
-    search->is_found = true;
+    if (index >= count)
+        return STR("");
+    const uint8_t *text = sqlite3_value_text(arguments[index]);
+    return (struct str){text, (size_t)sqlite3_value_bytes(arguments[index])};
 }
 
-/* Without an argument, the field is the whole body. */
 static bool
-find_field(sqlite3_context *call, int count, sqlite3_value **arguments, struct str *text)
+find_field(sqlite3_context *call, int count, sqlite3_value **arguments, struct field_text *field)
 {
-    struct field_search search = {.path = STR("")};
-    if (count > 0) {
-        search.path.p = sqlite3_value_text(arguments[0]);
-        search.path.n = (size_t)sqlite3_value_bytes(arguments[0]);
-    }
+    struct str path = argument_text(count, arguments, 0);
     if (message_of(call)->body.n > READING_BODY_BYTES_MAX)
         sqlite3_result_error(call, "the body is longer than 1 MiB", -1);
-    bool is_valid = search.path.p && reading_visit(message_of(call)->body, note_field, &search);
-    *text         = search.text;
-    return is_valid && search.is_found;
+    return path.p && fields_find(message_of(call)->body, path, field);
+}
+
+static const struct other_field *
+find_other(const struct other_fields *others, struct str topic, struct str path)
+{
+    for (uint32_t i = 0; others && i < others->count; i++)
+        if (str_eq(buf_str(&others->at[i].topic), topic) &&
+            str_eq(buf_str(&others->at[i].path), path))
+            return &others->at[i];
+    return NULL;
+}
+
+static bool
+find_other_field(sqlite3_context *call, int count, sqlite3_value **arguments,
+                 struct field_text *field)
+{
+    const struct expression  *x     = sqlite3_user_data(call);
+    const struct other_field *other = find_other(x->others, argument_text(count, arguments, 0),
+                                                 argument_text(count, arguments, 1));
+    if (!other || !other->has_value)
+        return false;
+    *field =
+        (struct field_text){other->text.n > 0 ? buf_str(&other->text) : STR(""), other->is_string};
+    return true;
+}
+
+static void
+return_number(sqlite3_context *call, struct field_text field)
+{
+    double number;
+    if (reading_parse(field.text, &number))
+        sqlite3_result_double(call, number);
+}
+
+static void
+return_text(sqlite3_context *call, struct field_text field)
+{
+    struct str              text   = field.text;
+    const struct json_value string = {JSON_KIND_STRING, str_index(text, '\\') < text.n, text};
+    uint8_t                *room   = field.is_string && string.escaped ? mem_new(text.n) : NULL;
+    if (room)
+        json_text(&string, room, &text);
+    return_bytes(call, text);
+    mem_free(room);
 }
 
 static void
 read_value(sqlite3_context *call, int count, sqlite3_value **arguments)
 {
-    struct str text;
-    double     number;
-    if (find_field(call, count, arguments, &text) && reading_parse(text, &number))
-        sqlite3_result_double(call, number);
+    struct field_text field;
+    if (find_field(call, count, arguments, &field))
+        return_number(call, field);
 }
 
 static void
 read_text(sqlite3_context *call, int count, sqlite3_value **arguments)
 {
-    struct str text;
-    if (!find_field(call, count, arguments, &text))
-        return;
-    bool is_string = text.p > message_of(call)->body.p && text.p[-1] == '"';
-    if (!is_string && str_eq(text, STR("null")))
-        return;
-    const struct json_value string = {JSON_KIND_STRING, str_index(text, '\\') < text.n, text};
-    uint8_t                *room   = is_string && string.escaped ? mem_new(text.n) : NULL;
-    if (room)
-        json_text(&string, room, &text);
-    return_bytes(call, text);
-    mem_free(room);
+    struct field_text field;
+    if (find_field(call, count, arguments, &field))
+        return_text(call, field);
+}
+
+static void
+read_value_of(sqlite3_context *call, int count, sqlite3_value **arguments)
+{
+    struct field_text field;
+    if (find_other_field(call, count, arguments, &field))
+        return_number(call, field);
+}
+
+static void
+read_text_of(sqlite3_context *call, int count, sqlite3_value **arguments)
+{
+    struct field_text field;
+    if (find_other_field(call, count, arguments, &field))
+        return_text(call, field);
 }
 
 /* Its own result is NULL, so the statement yields no row. */
@@ -204,7 +245,9 @@ open_database(struct expression *x)
                {"message_body", 0, read_body},  {"message_time", 0, read_time},
                {"level", 1, read_level},        {"value", 0, read_value},
                {"value", 1, read_value},        {"text", 0, read_text},
-               {"text", 1, read_text}};
+               {"text", 1, read_text},          {"value_of", 1, read_value_of},
+               {"value_of", 2, read_value_of},  {"text_of", 1, read_text_of},
+               {"text_of", 2, read_text_of}};
     sqlite3_config(SQLITE_CONFIG_MEMSTATUS, 0); /* as store_open(), which may come too late */
     CHECK(sqlite3_open_v2(":memory:", &x->db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX, NULL) ==
           SQLITE_OK);
@@ -223,6 +266,8 @@ advise_on(const char *error)
 {
     if (strstr(error, "no such column"))
         return "read a field with value('NAME') or text('NAME'), and put a text in single quotes";
+    if (strstr(error, "near \"&\""))
+        return "write AND instead of &&";
     if (strstr(error, "variable"))
         return "put a text in single quotes";
     return "docs/reference/EXPRESSIONS.md lists what an expression may contain";
@@ -259,22 +304,88 @@ describe_mistake(sqlite3 *db, bool may_show_names, char reason[REASON_BYTES])
         snprintf(reason, REASON_BYTES, "%s", kind);
 }
 
+/* Reads a quoted text into `out`, and returns the token after it, or else an empty text. */
+static struct str
+take_quoted(struct str *rest, struct buf *out)
+{
+    struct str quoted = expression_form_token(rest);
+    if (!str_starts(quoted, STR("'")))
+        return STR("");
+    for (size_t at = 1; at + 1 < quoted.n; at += quoted.p[at] == '\'' ? 2 : 1)
+        CHECK(buf_add(out, str_cut(quoted, at, at + 1)) == ERR_OK);
+    return expression_form_token(rest);
+}
+
+/* `rest` begins with the arguments of value_of() or text_of().  They must be fixed, because the
+ * rights to the section's results depend on them.  Returns NULL, or what is wrong. */
+static const char *
+add_other_field(struct other_fields *others, struct str rest)
+{
+    struct other_field field = {0};
+    const char        *wrong = NULL;
+    struct str         after = take_quoted(&rest, &field.topic), topic = buf_str(&field.topic);
+    if (str_eq(after, STR(",")))
+        after = take_quoted(&rest, &field.path);
+    if (!others)
+        wrong = "only alarms and republish sections can read another topic: let one of them "
+                "publish what the hook is to post";
+    else if (!str_eq(after, STR(")")) || client_topic_problem(topic))
+        wrong = "write one topic without wildcards, and its field, each in single quotes, as in "
+                "value_of('home/heating', 'state')";
+    else if (str_starts(deny_original(topic), STR(ALARM_TOPICS)))
+        wrong = "an expression cannot read the state of an alarm: name the topic of the readings";
+    else if (!find_other(others, topic, buf_str(&field.path))) {
+        if (others->count < OTHER_FIELDS_MAX) {
+            others->at[others->count++] = field;
+            return NULL;
+        }
+        wrong = "a section may read at most 8 fields of other topics: split it";
+    }
+    buf_fini(&field.topic);
+    buf_fini(&field.path);
+    return wrong;
+}
+
+void
+other_fields_fini(struct other_fields *others)
+{
+    for (struct other_field *f = others->at; f < others->at + others->count; f++) {
+        buf_fini(&f->topic);
+        buf_fini(&f->path);
+        buf_fini(&f->text);
+    }
+}
+
 enum err
 expression_read(const struct config_section *section, const char *option, struct expression **out,
                 struct buf *problem)
 {
-    const struct config_setting *setting = config_section_setting(section, option);
-    const char *wrong = setting ? expression_form_problem(str_of(setting->value)) : NULL;
-    char        sql[sizeof STATEMENT + SECTION_VALUE_BYTES_MAX], reason[REASON_BYTES];
+    return expression_read_line(section, config_section_setting(section, option), NULL, out,
+                                problem);
+}
+
+enum err
+expression_read_line(const struct config_section *section, const struct config_setting *line,
+                     struct other_fields *others, struct expression **out, struct buf *problem)
+{
+    char sql[sizeof STATEMENT + SECTION_VALUE_BYTES_MAX], reason[REASON_BYTES];
     *out = NULL;
+    if (!line)
+        return ERR_OK;
+    const char *option = line->name, *wrong = expression_form_problem(str_of(line->value));
+    for (struct str rest = str_of(line->value); !wrong && rest.n > 0;) {
+        struct str word = expression_form_token(&rest);
+        if ((str_eq_nocase(word, STR("value_of")) || str_eq_nocase(word, STR("text_of"))) &&
+            str_eq(expression_form_token(&rest), STR("(")))
+            wrong = add_other_field(others, rest);
+    }
     if (wrong)
         return config_section_refuse(section, option, problem, "%s", wrong);
-    if (!setting)
-        return ERR_OK;
     struct expression *x = mem_new(sizeof *x);
-    x->option            = option;
+    x->others            = others;
+    snprintf(x->option, sizeof x->option, "%s", option);
     snprintf(x->section, sizeof x->section, "%s %s", section->kind, section->name);
-    snprintf(sql, sizeof sql, STATEMENT, setting->value);
+    snprintf(sql, sizeof sql, STATEMENT, line->value);
     open_database(x);
     if (sqlite3_prepare_v2(x->db, sql, -1, &x->statement, NULL) == SQLITE_OK) {
         sqlite3_set_authorizer(x->db, NULL, NULL); /* SQLite may compile the statement again */

@@ -2,7 +2,8 @@
  *
  * The language is SQLite's, so the broker needs no parser of its own.  Each expression is a
  * prepared SELECT in a database without tables, where `topic`, `body`, `time`, level(), value() and
- * text() read the present message.
+ * text() read the present message.  value_of() and text_of() read *other fields*: fields of other
+ * topics, which the expression names, and whose values its caller keeps up to date.
  *
  * The operator writes the expression, but a stranger may write the message.  A progress handler
  * cannot interrupt a function, and one instr() on 400 KB takes 2 s.  So the time is bounded in
@@ -14,7 +15,7 @@
 #include "core/types/types.h"
 #include "server/config/config_sections.h"
 
-enum { EXPRESSION_TEXT_BYTES_MAX = 64 << 10, FAILURE_TEXT_BYTES = 400 };
+enum { EXPRESSION_TEXT_BYTES_MAX = 64 << 10, FAILURE_TEXT_BYTES = 400, OTHER_FIELDS_MAX = 8 };
 
 struct expression;
 
@@ -31,10 +32,29 @@ struct expression_result {
     struct str text;   /* likewise; it is valid until the expression runs again */
 };
 
+struct other_field {
+    struct buf topic, path;
+    struct buf text; /* as in struct field_text */
+    bool       has_value, is_string;
+};
+
+/* The other fields of all expressions of a section.  A zeroed struct has none. */
+struct other_fields {
+    uint32_t           count;
+    struct other_field at[OTHER_FIELDS_MAX];
+};
+
 /* Compiles an option of the section, and leaves *out NULL if the section lacks the option.  Returns
  * INVALID after it has appended the mistake and its line to `problem`. */
 MUST_USE enum err expression_read(const struct config_section *section, const char *option,
                                   struct expression **out, struct buf *problem);
+/* Does the same for one line of the section, which may be NULL.  It adds the other fields to
+ * `others`, which must outlive the expression.  If `others` is NULL, they are a mistake. */
+MUST_USE enum err expression_read_line(const struct config_section *section,
+                                       const struct config_setting *line,
+                                       struct other_fields *others, struct expression **out,
+                                       struct buf *problem);
+void              other_fields_fini(struct other_fields *others);
 /* Ignores NULL. */
 void expression_free(struct expression *x);
 

@@ -106,3 +106,44 @@ expression_form_problem(struct str text)
     }
     return !problem && depth > 0 ? "a bracket is not closed" : problem;
 }
+
+static bool
+is_word_byte(uint8_t c)
+{
+    return isalnum(c) || c == '_' || c == '.';
+}
+
+bool
+expression_form_is_prose(struct str text)
+{
+    for (size_t at = 1; at < text.n; at++)
+        if (text.p[at] == '(' &&
+            (is_word_byte(text.p[at - 1]) || str_starts(str_cut(text, at, text.n), STR("('"))))
+            return false;
+    return !str_starts(text, STR("'")) && !str_starts(text, STR("CASE ")) &&
+           !str_holds(text, STR("||"));
+}
+
+struct str
+expression_form_token(struct str *rest)
+{
+    struct str text = str_trim(*rest);
+    while (str_starts(text, STR("/*"))) {
+        for (text = str_cut(text, 2, text.n); text.n > 0 && !str_starts(text, STR("*/"));)
+            text = str_cut(text, 1, text.n);
+        text = str_trim(str_cut(text, 2, text.n));
+    }
+    if (str_starts(text, STR("--")))
+        text.n = 0;
+    size_t bytes = 0;
+    while (bytes < text.n && is_word_byte(text.p[bytes]))
+        bytes++;
+    if (str_starts(text, STR("'")))
+        bytes = measure_literal(text);
+    for (struct str all = STR("->>, ->, ||, ==, !=, <>, <=, >=, <<, >>"), sign;
+         bytes == 0 && str_next_item(&all, &sign);)
+        bytes = str_starts(text, sign) ? sign.n : 0;
+    bytes += bytes == 0;
+    *rest = str_cut(text, bytes, text.n);
+    return str_cut(text, 0, bytes);
+}

@@ -10,5 +10,11 @@
 
 /* Returns NULL, or a static text that says what is wrong. */
 const char *expression_form_problem(struct str text);
+/* Returns true for words that are not written like an expression: they call no function, join no
+ * texts, and do not begin with a quote. */
+bool expression_form_is_prose(struct str text);
+/* Removes the next word, number, quoted text or operator from *rest, and returns it.  It skips
+ * blanks and SQL's comments, and returns an empty text at the end. */
+struct str expression_form_token(struct str *rest);
 
 #endif

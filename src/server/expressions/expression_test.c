@@ -3,6 +3,8 @@
 
 #include "base/mem.h"
 #include "base/trace.h"
+#include "server/expressions/expression_types.h"
+#include "server/expressions/fields.h"
 #include "tests/unit.h"
 
 #include <stdio.h>
@@ -88,6 +90,8 @@ mistakes_are_named(void **state)
         {"valu('t')", "no such function: valu"},
         {"value('a', 'b')", "wrong number of arguments"},
         {"topic = $SYS", "single quotes"},
+        {"1 && 2", "write AND"},
+        {"value_of('t')", "only alarms and republish"},
         {"randomblob(9)", "randomblob"},
         {"load_extension('x')", "load_extension"},
         {"(SELECT 1)", "not authorized"},
@@ -128,12 +132,95 @@ failures_give_null(void **state)
     mem_free(large);
 }
 
+/* Broken when a condition that cannot work passes, or a sound one is called a mistake.  No prefix
+ * of an expression may upset the parser. */
+static void
+flaws_are_named_with_the_right_spelling(void **state)
+{
+    static const char *const cases[][2] = {
+        {"value('state') = 'ON'", "write text('state') = 'ON'"},
+        {"1 AND NOT ('ON' == VALUE_OF('a'))", "write 'ON' == text_OF('a')"},
+        {"text('leak') = true", "write value('leak') = true"},
+        {"text('leak') IS NOT FALSE", "write value('leak') IS NOT FALSE"},
+        {"value('t') > '30'", "write value('t') > 30"},
+        {"body < -1.5e-3", "write value() < -1.5e-3"},
+        {"level(2) = 1", "CAST(level(2) AS REAL)"},
+        {"ifnull(text('t'), 0) > 1", "a text with a number"},
+        {"body -> 't' > 1", "a text with a number"},
+        {"value('s') NOT IN ('a', 'b')", "write text('s') NOT IN ('a', 'b')"},
+        {"text('t') BETWEEN 1 AND 2", "write value('t') BETWEEN 1 AND 2"},
+        {"value('s') LIKE 'err%'", "write text('s') LIKE"},
+        {"CASE value('s') WHEN 'ON' THEN 1 END", "text('s') WHEN 'ON'"},
+        {"iif(text('t') > 1, 1, 0)", "write value('t') > 1"},
+        {"value('t') < 5 || value('t') > 30", "write OR"},
+        {"text('a') = 'x' || text('b') = 'y'", "write OR"},
+        {"text('a') = 'x' || value('t') > 30", "write OR"},
+        {"(value('t') < 5) || (value('t') > 30)", "write OR"},
+        {"value('a') || value('b')", "write OR"},
+        {"5 < value('t') < 30", "chained"},
+        {"value('t') = NULL", "IS NULL"},
+        {"text('s') = 'a' OR 'b'", "not a condition"},
+        {"value('t') < 5 OR value('t') > 30 -- 1 = 'a'", ""},
+        {"value('leak') = true AND /* 1 < 2 < 3 */ text('s') = '1 < ''a'' b'", ""},
+        {"topic = 'home/' || text('room') AND level(1) || 'x' = 'y'", ""},
+        {"body LIKE '%' || text('a') ESCAPE '!' OR value() LIKE '2%'", ""},
+        {"value('a') > 1 <> value('b') > 1", ""},
+        {"(value('a') = 1) + (value('b') = 1) > 1", ""},
+        {"value('t') NOT BETWEEN 1 AND 2 AND text('s') IS NOT NULL", ""},
+        {"CAST(text('t') AS REAL) > 3 AND text('t') + 0 > 3 AND length(body) > 3", ""},
+        {"body ->> 't' > 3 OR json_extract(body, '$.s') = 'a'", ""},
+        {"text('s') = 'on' COLLATE NOCASE AND strftime('%H', time) >= '22'", ""},
+        {"CASE WHEN value() > 1 THEN 'a' ELSE 2 END = 2 OR (1, 'a') = (1, body)", ""},
+    };
+    struct buf advice = {0};
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        struct str text     = str_of(cases[i][0]);
+        bool       has_flaw = false;
+        for (size_t bytes = 0; bytes <= text.n; bytes++) {
+            buf_reset(&advice);
+            has_flaw = expression_types_find_flaw(str_cut(text, 0, bytes), EXPRESSION_IS_CONDITION,
+                                                  &advice);
+        }
+        if (has_flaw != (*cases[i][1] != '\0') ||
+            (has_flaw && !str_holds(buf_str(&advice), str_of(cases[i][1]))))
+            fail_msg("%s: %.*s", cases[i][0], STR_ARG(buf_str(&advice)));
+    }
+    assert_true(
+        expression_types_find_flaw(STR("value() = 'token'"), EXPRESSION_IS_SECRET, &advice));
+    assert_false(str_holds(buf_str(&advice), STR("token")));
+    buf_fini(&advice);
+}
+
+/* Broken when each section parses a body anew, or gets the field of another body. */
+static void
+a_body_is_parsed_once(void **state)
+{
+    enum { TURNS = 20, MESSAGES = 500, SECTIONS = 5 };
+    char              body[TEXT_BYTES];
+    struct field_text field;
+    uint64_t          number, before = fields_parse_count();
+    (void)state;
+    for (int i = 0; i < TURNS * SECTIONS * MESSAGES; i++) {
+        int message = i / (SECTIONS * MESSAGES) * MESSAGES + i % MESSAGES;
+        snprintf(body, sizeof body, "{\"a\":%d,\"b\":{\"c\":\"%d\"},\"a\":0}", message, message);
+        assert_true(fields_find(str_of(body), i % 3 ? STR("a") : STR("b.c"), &field));
+        assert_true(str_to_u64(field.text, &number) && number == (uint64_t)message);
+        assert_int_equal(field.is_string, i % 3 == 0);
+        if (i == SECTIONS * MESSAGES - 1)
+            assert_int_equal(fields_parse_count() - before, MESSAGES);
+    }
+    assert_true(fields_parse_count() - before <=
+                (uint64_t)(TURNS + 2) * MESSAGES); /* the cache has begun anew twice */
+}
+
 int
 main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(expressions_read_the_message),
-                                       cmocka_unit_test(mistakes_are_named),
-                                       cmocka_unit_test(failures_give_null)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(expressions_read_the_message), cmocka_unit_test(mistakes_are_named),
+        cmocka_unit_test(flaws_are_named_with_the_right_spelling),
+        cmocka_unit_test(a_body_is_parsed_once), cmocka_unit_test(failures_give_null)};
     trace_set_sink(trace_drop, NULL);
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -120,6 +120,13 @@ bridge_rule_map_filter(const struct bridge_rule *rule, struct str filter, struct
     return is_mapped && !filter_problem(buf_str(out));
 }
 
+void
+bridge_rule_add_levels(struct buf *filter, uint32_t count)
+{
+    for (; count > 0 && buf_str(filter).p[filter->n - 1] != '#'; count--)
+        CHECK(buf_add(filter, STR("/+")) == ERR_OK);
+}
+
 const struct bridge_rule *
 bridge_rules_match(const struct bridge_rules *rules, struct str topic)
 {

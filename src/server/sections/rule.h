@@ -33,6 +33,9 @@ bool bridge_rule_map(const struct bridge_rule *rule, struct str topic, struct bu
  * Returns false if there is no such topic. */
 bool bridge_rule_map_filter(const struct bridge_rule *rule, struct str filter, struct buf *out);
 
+/* Changes a filter so that it matches its topics with `count` more levels at their ends. */
+void bridge_rule_add_levels(struct buf *filter, uint32_t count);
+
 /* Returns the first rule that matches the topic, or NULL. */
 const struct bridge_rule *bridge_rules_match(const struct bridge_rules *rules, struct str topic);
 

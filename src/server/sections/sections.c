@@ -29,6 +29,7 @@ static const char *const prefix_of[SECTION_RECORD_KINDS] = {
     [SECTION_START]     = SECTION_RECORDS "start/",
     [SECTION_RULES]     = SECTION_RECORDS "rules/",
     [SECTION_CROSSED]   = SECTION_RECORDS "crossed/",
+    [SECTION_MUTE]      = SECTION_RECORDS "mute/",
     [SECTION_AUTOMATON] = SECTION_RECORDS "automaton/",
 };
 
@@ -208,6 +209,7 @@ sections_on_record(struct server *s, const struct record *stored)
     case SECTION_CLUSTER:
     case SECTION_POSTED:
     case SECTION_RULES:
+    case SECTION_MUTE:
     case SECTION_CROSSED:
     case SECTION_RECORD_KINDS:
         break;

@@ -11,6 +11,7 @@
  *     section/automaton/HASH an alarm or republish section exists (automation/automation.h)
  *     section/posted/HASH    the states of alarms that a broker has posted (hooks/hook_audit.h)
  *     section/shared/HASH    a section that belongs to the cluster (shared.h)
+ *     section/mute/HASH      the mutes of an alarm (automation/mutes.h)
  *     section/start/HASH     where a section begins at a broker that is behind (start.h)
  *     section/cluster/ID     a random id of this cluster (front/cluster_id.h)
  *
@@ -39,6 +40,7 @@ enum section_record_kind {
     SECTION_POSTED,
     SECTION_RULES,
     SECTION_CROSSED,
+    SECTION_MUTE,
     SECTION_AUTOMATON,
     SECTION_RECORD_KINDS
 };

@@ -484,11 +484,25 @@ static const struct api_field alarm_state[] = {
     {"alarm", "string", "the name of its section"},
     {"topic", "string", "the topic of the readings"},
     {"message", "string", "a sentence for people"},
+    {"reminder?", "boolean", "the state before this one was on, too"},
+    {0},
+};
+
+static const struct api_field mute[] = {
+    {"alarm", "string", "the name of its section"},
+    {"until", "time", ""},
+    {"topic?", "string", "a filter; without it, all topics are muted"},
+    {0},
+};
+
+static const struct api_field mute_list[] = {
+    {"muted", "Mute[]", ""},
     {0},
 };
 
 static const struct api_field alarm_list[] = {
     {"alarms", "Alarm[]", "sorted by name and topic"},
+    {"muted?", "Mute[]", "the mutes in force, if any; each page has all of them"},
     {"next?", "string", "if there may be more: pass it as from"},
     {0},
 };
@@ -862,6 +876,8 @@ const struct api_schema api_schemas[] = {
     {"MqttCounts", mqtt_counts},
     {"Alarm", alarm_state},
     {"AlarmList", alarm_list},
+    {"Mute", mute},
+    {"MuteList", mute_list},
     {"Connector", connector},
     {"HookSample", hook_sample},
     {"HookTested", hook_tested},

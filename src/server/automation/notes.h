@@ -1,0 +1,29 @@
+/* notes.h - what an alarm has to know of a topic after a start, if its newest message does not
+ * tell.
+ *
+ * The newest message may be a reading that came late, or may lack the field that `silent` watches.
+ * For such a topic, the alarm notes the time of the reading that counts.  The notes are lines
+ * "note KEY TIME" in its record.  A key is a hash, so a deleted topic leaves no name behind. */
+#ifndef SERVER_AUTOMATION_NOTES_H
+#define SERVER_AUTOMATION_NOTES_H
+
+#include "base/buf.h"
+#include "base/map.h"
+
+enum { NOTES_MAX = 1000 };
+
+/* A zeroed struct has none. */
+struct notes {
+    struct map by_key;
+    bool       has_changed; /* since notes_write() */
+};
+
+/* Returns 0 if there is no such note. */
+int64_t notes_get(const struct notes *all, uint64_t key);
+/* A time of 0 removes the note.  Returns false if there are NOTES_MAX others. */
+bool notes_set(struct notes *all, uint64_t key, int64_t ms);
+/* Replaces all notes by those among the lines.  Without lines, it frees all memory. */
+void notes_read(struct notes *all, struct str lines);
+void notes_write(struct notes *all, struct buf *lines);
+
+#endif

@@ -1,0 +1,27 @@
+/* fields.h - finds a field in a body, and parses that body only once for all sections.
+ *
+ * Each section reads the log at its own pace, up to 1024 messages at a time.  So a cache of 1 MiB
+ * keeps the fields of the recent bodies.  It recognises a body by its bytes, so it is never stale.
+ * A body with more than 64 KiB, counting the paths of its fields, is parsed for each call.
+ *
+ * The parser is that of the statistics (series/reading.h).  Their samples would not do, because
+ * text() also reads dates, long texts, and a number as it is written.
+ *
+ * Only the thread of the event loop may call these functions. */
+#ifndef SERVER_EXPRESSIONS_FIELDS_H
+#define SERVER_EXPRESSIONS_FIELDS_H
+
+#include "base/str.h"
+
+struct field_text {
+    struct str text;      /* a slice of the body, without quotes and with its escapes */
+    bool       is_string; /* it stands in quotes */
+};
+
+/* Sets *found to the first field with this path; an empty path is the whole body.  Returns false if
+ * there is no such field, if it is `null`, or if the body is invalid. */
+bool fields_find(struct str body, struct str path, struct field_text *found);
+/* Returns how often this process has parsed a body, for tests. */
+uint64_t fields_parse_count(void);
+
+#endif
