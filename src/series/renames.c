@@ -121,7 +121,7 @@ copy_name(uint8_t **text, struct series_name *name)
 {
     name->topic = str_copy(text, name->topic);
     if (name->field.p)
-        name->field = str_copy(text, name->field);
+        name->field = name->field.n > 0 ? str_copy(text, name->field) : STR("");
 }
 
 struct renames *

@@ -141,6 +141,10 @@ def test_a_text_goes_and_a_field_changes_its_name(cluster: Cluster) -> None:
     run(broker, "rename", "t#a", "t#b")
     run(broker, *removal("t", "mode", START, START + 1))
     assert [values(broker, "t", field) for field in "abn"] == [[1], [1, 2], [5, 6]]
+    publish(broker, [("plain", "0", START), ("last", "3", START + 20)])
+    run(broker, "rename", "plain#", "t#c")
+    run(broker, "rename", "t#b", "last#")
+    assert [values(broker, "t", "c"), values(broker, "last")] == [[0], [1, 2, 3]]
     exported = run(broker, "export", "--history", "--csv")
     assert "eco" in exported and "oops" not in exported
 
@@ -284,6 +288,11 @@ def test_a_selection_in_a_chart_is_removed(cluster: Cluster) -> None:
             page.wait("#correction-text", words)
         page.click("#correction-go")
         page.wait(".legend", "max 21")
+        page.go("#topic/attic")
+        page.wait("#plots .legend", "3 readings")
+        page.click("#topic-correct")
+        page.wait("#correction-text", "3 readings (20 to 22)")
+        page.click("#correction .close")
         page.check()
     assert points(broker, "attic", f"field={field}", "max") == [20, 21, 22]
 

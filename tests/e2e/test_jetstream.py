@@ -478,6 +478,11 @@ def test_clients_of_other_brokers(a, b):
         assert w.read() is None
 
 
+def test_history_is_not_corrected(a):
+    assert_refused(a.http("POST", "/renames?from=a&to=b", b""), "cannot be corrected")
+    assert_refused(a.http("DELETE", "/series/a?since=1h&until=now"), "cannot be corrected")
+
+
 def test_no_members_to_manage(a, b):
     assert_refused(a.http("DELETE", f"/cluster/127.0.0.1:{b.port}"), "need not be forgotten")
     assert_refused(a.http("GET", "/peer", headers={"Upgrade": "hearsay-peer/1", "Connection": "Upgrade"}), "no links")

@@ -305,7 +305,7 @@ build_set(const struct deletion *list, uint32_t count, void *room)
         *d                 = list[i];
         d->filter          = str_copy(&text, d->filter);
         d->marks           = memcpy(marks, d->marks, d->mark_count * sizeof *marks);
-        d->field           = str_copy(&text, d->field);
+        d->field           = d->field.n > 0 ? str_copy(&text, d->field) : STR("");
         marks += d->mark_count;
         set->removal_count += d->kind == DELETE_READINGS;
         set->version += d->id;
