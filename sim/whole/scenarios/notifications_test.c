@@ -107,6 +107,15 @@ SCENARIO(a_dead_letter_is_not_posted_as_a_correction)
 
 /* ---- each side of a cut runs the hook ---- */
 
+/* The alarm could otherwise publish "on" once more, when it gets the other side's reading. */
+static void
+remove_alarm(uint32_t broker)
+{
+    machine_set_sections(broker, PHONE);
+    machine_reload(broker);
+    world_run_for(1000);
+}
+
 /* Both sides post a backlog from before the cut.  The `late` side does so when the other one has
  * posted a newer state. */
 static void
@@ -123,10 +132,7 @@ post_backlog_late(uint32_t late)
     shut_out = 0;
     heard    = "";
     expect_heard("on off");
-    /* The late side's alarm could otherwise publish "on" once more, when it gets the reading. */
-    machine_set_sections(late, PHONE);
-    machine_reload(late);
-    world_run_for(1000);
+    remove_alarm(late);
 }
 
 SCENARIO(the_runner_corrects_its_last_word_after_a_cut)
@@ -161,6 +167,21 @@ SCENARIO(a_correction_survives_a_crash_and_an_outage)
     expect_text(query(A, "SELECT key FROM records WHERE key LIKE 'section/posted/%%' AND "
                          "length(body) > 0"),
                 "");
+}
+
+SCENARIO(a_broker_that_has_stopped_may_start_behind_a_cut)
+{
+    start_with_phone(2, "");
+    stop_broker(B);
+    net_isolate(1 << B);
+    start_broker(B); /* it raises its Lamport time to its wall clock */
+    world_run_for(MINUTE_MS);
+    measure(B, "1");
+    measure(A, "10");
+    expect_heard("on on off");
+    remove_alarm(A);
+    net_heal_all();
+    expect_heard("on on off on");
 }
 
 SCENARIO(a_state_from_after_the_cut_is_posted_once)

@@ -48,6 +48,9 @@ struct scan {
     struct mono        began;
 };
 
+/* The worst that holds for any member.  One that has stopped may start again behind a cut. */
+enum absence { ABSENCE_NONE, ABSENCE_STOPPED, ABSENCE_UNEXPLAINED };
+
 struct hook_audit {
     struct server          *server;
     struct hook_audit_owner owner;
@@ -61,7 +64,8 @@ struct hook_audit {
     uint64_t      reach; /* changes with the links, and with the set of reachable processes */
     struct vector announced;
     struct mono   changed_at;
-    bool          is_apart;
+    enum absence  absence;
+    struct mono   apart_until; /* older notes date from a cut */
     /* The end of the last cut, and the messages that existed then.  The time is MONO_NEVER from the
      * return of a peer until its messages have arrived. */
     struct mono   healed_at;
@@ -90,20 +94,24 @@ hook_state_of(const struct entry *e)
 static void
 observe_members(struct hook_audit *a)
 {
-    uint64_t            reach    = server_link_ups(a->server);
-    bool                is_apart = false;
+    uint64_t            reach     = server_link_ups(a->server);
+    bool                was_apart = a->absence == ABSENCE_UNEXPLAINED;
     struct cluster_view view;
     server_cluster(a->server, &view);
+    a->absence = ABSENCE_NONE;
     for (const struct cluster_member *m = view.member; m < view.member + view.member_count; m++) {
-        is_apart |= !m->reachable && !m->away;
-        reach += m->reachable && !m->self ? m->nonce : 0;
+        if (m->reachable || (m->linked && !m->away))
+            reach += m->self ? 0 : m->nonce;
+        else if (a->absence != ABSENCE_UNEXPLAINED)
+            a->absence = m->away ? ABSENCE_STOPPED : ABSENCE_UNEXPLAINED;
     }
-    if (reach != a->reach)
+    if (was_apart || a->absence == ABSENCE_UNEXPLAINED)
+        a->apart_until = server_now(a->server);
+    if (reach != a->reach) {
         a->changed_at = server_now(a->server);
-    if (reach != a->reach && a->is_apart)
-        a->healed_at = MONO_NEVER;
-    a->reach    = reach;
-    a->is_apart = is_apart;
+        a->healed_at  = was_apart ? MONO_NEVER : a->healed_at;
+    }
+    a->reach = reach;
 }
 
 static bool
@@ -179,8 +187,9 @@ hook_audit_on_accepted(struct hook_audit *a, struct hook_state state, struct mar
         return;
     const struct note *n       = map_get(&a->by_topic, state.topic);
     bool               is_news = n && (n->may_be_dropped || n->state.is_on != state.is_on);
+    bool               is_own = str_eq(server_origin_of(a->server, mark), server_origin(a->server));
     observe_members(a);
-    set_note(a, state, is_news && precedes_healing(a, mark));
+    set_note(a, state, is_news && !is_own && precedes_healing(a, mark));
 }
 
 void
@@ -192,33 +201,28 @@ hook_audit_on_dead(struct hook_audit *a, struct hook_state state)
 }
 
 /* A line of the record has the topic's hash, a sign, and the Lamport time.  The sign is '+' for
- * "on", '-' for "off", and '?' if the endpoint may have either. */
+ * "on", '-' for "off", and '?' if the endpoint may have either.  Notes cost no write as
+ * long as the cluster is healthy and they are right. */
 static void
 save_notes(struct hook_audit *a)
 {
     struct buf body  = {0};
     uint32_t   count = 0;
-    for (struct list *node = a->notes.prev; node != &a->notes && count++ < SAVED_NOTES_MAX;
+    if (a->record_id == 0)
+        return;
+    for (struct list *node = a->notes.prev; node != &a->notes && count < SAVED_NOTES_MAX;
          node              = node->prev) {
-        const struct hook_state *state = &NOTE_OF(node)->state;
-        buf_sayf(&body, "%016llx%c%llu\n", (unsigned long long)state->topic,
-                 NOTE_OF(node)->may_be_dropped ? '?'
-                 : state->is_on                ? '+'
-                                               : '-',
-                 (unsigned long long)state->lamport);
+        const struct note *n = NOTE_OF(node);
+        if (!n->present && !n->may_be_dropped && !mono_reached(a->apart_until, n->accepted_at))
+            continue;
+        buf_sayf(&body, "%016llx%c%llu\n", (unsigned long long)n->state.topic,
+                 n->may_be_dropped ? '?' : "-+"[n->state.is_on],
+                 (unsigned long long)n -> state.lamport);
+        count++;
     }
     sections_put(a->server, SECTION_POSTED, a->record_id, body.n > 0 ? buf_str(&body) : STR(""),
                  true);
     buf_fini(&body);
-}
-
-/* In a healthy cluster, notes cost no write. */
-static void
-save_notes_if_needed(struct hook_audit *a)
-{
-    if (a->record_id != 0 && (a->is_apart || !list_is_empty(&a->wrong) ||
-                              sections_get(a->server, SECTION_POSTED, a->record_id).n > 0))
-        save_notes(a);
 }
 
 static void
@@ -231,7 +235,8 @@ load_notes(struct hook_audit *a)
         if (line.n <= DIGITS_HEX64 || !digits_read_hex64(line.p, &state.topic) ||
             !str_to_u64(str_cut(line, DIGITS_HEX64 + 1, line.n), &state.lamport))
             continue;
-        state.is_on = line.p[DIGITS_HEX64] == '+';
+        state.is_on    = line.p[DIGITS_HEX64] == '+';
+        a->apart_until = server_now(a->server);
         set_note(a, state, line.p[DIGITS_HEX64] == '?');
     }
 }
@@ -348,10 +353,10 @@ end_round(struct hook_audit *a)
 {
     LIST_EACH(node, &a->notes)
     {
-        if (!a->is_apart && is_beyond_doubt(a, NOTE_OF(node), a->scan->began))
+        if (a->absence == ABSENCE_NONE && is_beyond_doubt(a, NOTE_OF(node), a->scan->began))
             drop_note(a, NOTE_OF(node));
     }
-    save_notes_if_needed(a);
+    save_notes(a);
 }
 
 static void
@@ -385,12 +390,12 @@ begin_round(void *ctx)
         return;
     observe_members(a);
     bool is_steady = observe_log(a);
-    save_notes_if_needed(a);
+    save_notes(a);
     if (list_is_empty(&a->notes))
         return;
     server_timer(a->server, &a->timer, mono_after(now, ROUND_MS));
-    bool awaits_peer =
-        a->is_apart && list_is_empty(&a->wrong) && is_beyond_doubt(a, NOTE_OF(a->notes.prev), now);
+    bool awaits_peer = a->absence != ABSENCE_NONE && list_is_empty(&a->wrong) &&
+                       is_beyond_doubt(a, NOTE_OF(a->notes.prev), now);
     if (a->scan || !is_steady || awaits_peer)
         return;
     struct filters *filters = filters_new(&states, 1);
@@ -403,7 +408,7 @@ void
 hook_audit_turn(struct hook_audit *a, bool may_send)
 {
     if (server_stop_phase(a->server) != STOP_NONE) {
-        save_notes_if_needed(a);
+        save_notes(a);
         return;
     }
     if (a->record_id == 0 && server_broker(a->server) && sections_are_loaded(a->server))
@@ -437,7 +442,7 @@ hook_audit_free(struct hook_audit *a)
         drop_note(a, NOTE_OF(node));
     }
     if (server_stop_phase(a->server) == STOP_NONE) /* the hook has been removed */
-        save_notes_if_needed(a);
+        save_notes(a);
     if (a->scan)
         a->scan->audit = NULL;
     http_client_free(a->client);

@@ -13,8 +13,8 @@
  * again as a *correction*, even if it does not run the hook any more.  At worst, the endpoint hears
  * the truth twice.
  *
- * A note is dropped when all brokers have been in reach for a while after its request.  While one
- * is not, the notes are also kept in a record, so that they survive a restart. */
+ * A note is dropped when all brokers have been in reach for a while after its request.  The notes
+ * from the time of a cut are also kept in a record, so that they survive a restart. */
 #ifndef SERVER_HOOKS_HOOK_AUDIT_H
 #define SERVER_HOOKS_HOOK_AUDIT_H
 
