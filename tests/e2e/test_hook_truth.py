@@ -10,6 +10,7 @@ import browser_page
 import npm
 from cluster import hearsay, wait_for
 from endpoint import Endpoint
+from rights import ADMIN_LOGIN, ask, authorization, start_closed
 from test_hooks import KEYS, NOBODY, SECRETS, hook, reload, reports, signature, start, write
 
 pytestmark = pytest.mark.loopback_only
@@ -32,6 +33,16 @@ def test_a_test_is_shaped_and_signed_like_a_real_request(cluster):
     assert first.headers["webhook-signature"] == signature(KEYS[0], first)
     assert first.headers["webhook-id"] != second.headers["webhook-id"]
     assert reports(broker)["h"]["sent"] == 0 and broker.read_all() == []
+
+
+def test_an_administrator_sends_a_test_over_http(cluster):
+    endpoint = Endpoint(cluster)
+    write(cluster, "hearsay.conf", hook("h", endpoint.url))
+    broker = start_closed(cluster, "--config", "hearsay.conf")
+    for wrong in "{", "[]", '{"topic":1}', '{"body":null}', '{"body":""}', '{"url":"x"}', '{"topic":"a\\r\\nb"}':
+        assert broker.http("POST", "/hooks/h/test", wrong, authorization(ADMIN_LOGIN)).status == 400
+    assert ask(broker, "POST", "/hooks/h/test", '{"body":"ring"}').json() == {"status": 200}
+    assert [request.body for request in endpoint.requests] == [b"ring"]
 
 
 def test_a_test_that_fails_says_why_and_shows_no_secret(cluster):

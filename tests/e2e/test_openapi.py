@@ -50,8 +50,9 @@ def test_the_servers_lead_to_a_broker(broker):
 
 def test_every_route_is_described(description):
     # Broken if a route lacks its operation in src/front/http/openapi, or if two paths differ only in a parameter's name.
-    routes = re.findall(r'^ROUTE\((\w+), "([^"]+)"', source("src/front/http/routes.def"), re.M)
-    assert routes and not [route for route in routes if not description.operation(*route)]
+    routes = re.findall(r'^ROUTE\((\w+), "([^"]+)"[^"]+"(?:NAME(/\w+):)?', source("src/front/http/routes.def"), re.M)
+    # The help of a route begins with "NAME/action:" if it serves only that path.
+    assert routes and not [path for method, path, action in routes if not description.operation(method, path + action)]
     assert len({pattern for pattern, _ in description.paths}) == len(description.paths)
 
 
