@@ -32,6 +32,8 @@
 #include "server/server_notify.h"
 #include "server/statistics/statistician.h"
 #include "server/peers/server_take.h"
+#include "server/health/troubles.h"
+#include "server/health/heartbeat.h"
 
 #include <errno.h>
 #include <signal.h>
@@ -402,6 +404,8 @@ server_check_options(struct server *s, struct buf *problem)
     if (e == ERR_OK)
         e = issuers_check(&s->config->sections, problem);
     if (e == ERR_OK)
+        e = heartbeat_check(s->config->heartbeat_url, problem);
+    if (e == ERR_OK)
         e = reconciler_prepare(s, problem);
     if (e == ERR_OK)
         automation_warn_of_flaws(s->config);
@@ -748,6 +752,7 @@ server_free(struct server *s)
 {
     uint32_t at = 0;
     hooks_close(s);
+    troubles_free(s);
     s->engine->stop_threads(s);
     bridges_free(s);
     automation_free(s);

@@ -59,6 +59,7 @@ struct server {
     struct config        *config;        /* config/; the loop's alone */
     struct hooks         *hooks;         /* hooks/ */
     struct automation    *automation;    /* automation/ */
+    struct troubles      *troubles;      /* health/; NULL until it is needed */
     struct statistician  *statistician;  /* statistics/; NULL with the engine jetstream */
     int64_t               point_time_ns; /* the last result of server_take_point_time_ns() */
     struct mqtt_server   *mqtt;          /* front/mqtt/ */

@@ -62,6 +62,8 @@ write_options(const struct setup *s, struct buf *out)
         "cluster-key = " INIT_KEY "\n\n"
         "# Administrators may change alarms and hooks at all brokers with 'hearsay section'.\n"
         "shared-sections = yes\n\n"
+        "# The broker reports its own troubles, such as a disk that fills up, as alarms.\n"
+        "self-alarms = yes\n\n"
         "# The oldest messages are removed when they take more of the file system than this.\n"
         "retention-bytes = 25%%\n\n"
         "# Charts outlast the messages: the broker keeps the hourly figures of every number.\n"

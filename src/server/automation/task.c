@@ -15,6 +15,7 @@
 #include "server/sections/start.h"
 #include "server/server_private.h"
 #include "server/services.h"
+#include "server/automation/self_alarm.h"
 
 enum {
     TICK_MS = 1000,
@@ -612,6 +613,8 @@ task_work(struct section_task *t)
     if (t->reader != 0 && is_tick)
         move_position(t);
     advance(t);
+    if (is_tick && t->is_at_end)
+        self_alarm_feed(s, t->automaton);
 }
 
 /* ---- for automation.c ---- */

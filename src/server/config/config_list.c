@@ -43,7 +43,7 @@ write_shown(struct str name, struct str value, struct buf *out)
 {
     if (value.n > 0 && is_one_of(name, "nats-password, header, hash, body"))
         buf_sayf(out, HIDDEN);
-    else if (is_one_of(name, "url, keys-url, nats, nats-monitor"))
+    else if (is_one_of(name, "url, keys-url, heartbeat-url, nats, nats-monitor"))
         write_hosts(value, out);
     else
         buf_sayf(out, "%.*s", STR_ARG(value));

@@ -7,6 +7,7 @@
 #include "server/access/gate.h"
 #include "server/peers/peers.h"
 #include "server/statistics/statistician.h"
+#include "server/health/troubles.h"
 
 enum {
     STORE_JOBS_MAX = 1 << 16, /* core bounds what it hands out far below */
@@ -358,6 +359,7 @@ server_on_tend(void *ctx)
     loop_timer_set(s->loop, &s->embedded->tend, mono_after(server_now(s), TEND_MS));
     store_job_submit(s, j);
     server_tick_tls(s);
+    troubles_tick(s);
     mqtt_server_tick(s->mqtt);
     gate_review(s);
     deleting_tick(s);

@@ -22,6 +22,7 @@
 #include "server/jetstream/removal.h"
 #include "server/jetstream/subject.h"
 #include "server/jetstream/work.h"
+#include "server/health/troubles.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -436,6 +437,7 @@ on_tick(void *ctx)
         return;
     js_brokers_send_heartbeat(js, false);
     server_tick_tls(s);
+    troubles_tick(s);
     mqtt_server_tick(s->mqtt);
     server_unpark(s);
     rates_tick(s);

@@ -5,6 +5,7 @@
 #include "server/sections/announcements.h"
 #include "server/sections/shared.h"
 #include "server/server_private.h"
+#include "server/automation/self_alarm.h"
 
 enum { MEMBERS_LOOK_MS = 1000 };
 
@@ -181,7 +182,12 @@ reconciler_prepare(struct server *s, struct buf *problem)
              (section = config_sections_next(&s->config->sections, (*m)->kind, &at));)
             if (plan_section(s, *m, section, true, problem) != ERR_OK)
                 return ERR_INVALID;
-    return section_plan_check_loops(&s->reconciler->next, 0, s->config, problem);
+    struct config_sections built_in = {0};
+    enum err               e        = self_alarm_add(s, &built_in, problem);
+    if (built_in.count > 0)
+        e = plan_section(s, &alarm_module, built_in.at[0], true, problem);
+    config_sections_free(&built_in);
+    return e != ERR_OK ? e : section_plan_check_loops(&s->reconciler->next, 0, s->config, problem);
 }
 
 /* Begins a plan with the running sections of the file, except for `left_out`, which may be NULL. */
@@ -250,6 +256,9 @@ plan_record(void *ctx, struct config_section *section, struct buf *problem)
 enum err
 reconciler_try(struct server *s, struct config_section *section, struct buf *problem)
 {
+    if (strcmp(section->kind, alarm_module.kind) == 0 &&
+        strcmp(section->name, SELF_ALARM_NAME) == 0)
+        return config_section_refuse(section, NULL, problem, SELF_ALARM_NAME_TAKEN);
     plan_running_file(s->reconciler, section);
     shared_visit(s, plan_record, &(struct planning){s, .tried = section});
     enum err e = plan_shared(s, section, false, problem);

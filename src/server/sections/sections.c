@@ -30,6 +30,7 @@ static const char *const prefix_of[SECTION_RECORD_KINDS] = {
     [SECTION_RULES]     = SECTION_RECORDS "rules/",
     [SECTION_CROSSED]   = SECTION_RECORDS "crossed/",
     [SECTION_MUTE]      = SECTION_RECORDS "mute/",
+    [SECTION_TROUBLES]  = SECTION_RECORDS "troubles/",
     [SECTION_AUTOMATON] = SECTION_RECORDS "automaton/",
 };
 
@@ -211,6 +212,7 @@ sections_on_record(struct server *s, const struct record *stored)
     case SECTION_RULES:
     case SECTION_MUTE:
     case SECTION_CROSSED:
+    case SECTION_TROUBLES:
     case SECTION_RECORD_KINDS:
         break;
     }

@@ -12,6 +12,7 @@
  *     section/posted/HASH    the states of alarms that a broker has posted (hooks/hook_audit.h)
  *     section/shared/HASH    a section that belongs to the cluster (shared.h)
  *     section/mute/HASH      the mutes of an alarm (automation/mutes.h)
+ *     section/troubles/HASH  what is wrong with a broker (health/troubles.h)
  *     section/start/HASH     where a section begins at a broker that is behind (start.h)
  *     section/cluster/ID     a random id of this cluster (front/cluster_id.h)
  *
@@ -41,6 +42,7 @@ enum section_record_kind {
     SECTION_RULES,
     SECTION_CROSSED,
     SECTION_MUTE,
+    SECTION_TROUBLES,
     SECTION_AUTOMATON,
     SECTION_RECORD_KINDS
 };

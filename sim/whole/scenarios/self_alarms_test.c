@@ -1,0 +1,116 @@
+/* The broker's own alarms while brokers stop, the network is cut, and disks fill up. */
+#include "sim/whole/scenarios/kit.h"
+
+enum { MINUTE_MS = 60000 };
+
+static void
+start_watched(uint32_t brokers)
+{
+    open_cluster(brokers, false);
+    machine_set_option(ALL_BROKERS, "self-alarms", "yes");
+    start_cluster(brokers);
+    world_run_for(PATIENCE_MS);
+}
+
+/* Returns the states of all subjects that end with `suffix`. */
+static const char *
+states(uint32_t broker, const char *suffix)
+{
+    return query(broker,
+                 "SELECT CAST(body AS TEXT) ->> 'state' FROM log WHERE kind IN ('message', 'late') "
+                 "AND topic GLOB '$alarms/hearsay/*%s' ORDER BY lamport, id",
+                 suffix);
+}
+
+static const char *
+first_alarm(uint32_t broker)
+{
+    return member_of(http_begin(broker, "GET /alarms", ""), "alarms.0.topic");
+}
+
+static void
+restart(uint32_t broker)
+{
+    stop_broker(broker);
+    start_broker(broker);
+    world_run_for(MINUTE_MS);
+}
+
+SCENARIO(restarts_raise_no_alarm)
+{
+    start_watched(2);
+    restart(A);
+    restart(B);
+    expect_text(states(A, ""), "");
+}
+
+SCENARIO(a_dead_broker_is_reported_once_by_all_others)
+{
+    start_watched(3);
+    machine_kill(A);
+    world_run_for(MINUTE_MS);
+    expect_text(states(B, "/gone"), "on");
+    start_broker(A);
+    world_run_for(MINUTE_MS);
+    expect_text(states(A, ""), "on off");
+}
+
+SCENARIO(a_restart_of_the_last_broker_does_not_end_the_alarm)
+{
+    start_watched(2);
+    machine_kill(B);
+    world_run_for(MINUTE_MS);
+    restart(A);
+    expect_text(states(A, ""), "on");
+}
+
+SCENARIO(the_alarms_of_both_sides_end_after_a_cut)
+{
+    start_watched(2);
+    net_isolate(1u << A);
+    world_run_for(MINUTE_MS);
+    expect_text(states(A, "/gone"), "on");
+    expect_text(states(B, "/gone"), "on");
+    net_heal_all();
+    world_run_for(MINUTE_MS);
+    expect_text(states(A, ""), "on on off off");
+    expect_text(first_alarm(B), "");
+}
+
+SCENARIO(a_peer_reports_a_broker_that_cannot_write)
+{
+    start_watched(2);
+    disk_set_full(B, true);
+    world_run_for(MINUTE_MS);
+    expect_text(states(A, "/gone"), "on");
+    disk_set_full(B, false);
+    world_run_for(MINUTE_MS);
+    expect_text(first_alarm(A), "");
+}
+
+SCENARIO(a_lone_broker_tells_subscribers_of_its_full_disk)
+{
+    start_watched(1);
+    struct actor *phone = connects(A, "client=phone");
+    subscribes(phone, "filter=$alarms/hearsay/+/brokers/+/disk");
+    disk_set_full(A, true);
+    receives(phone, "PUBLISH");
+    disk_set_full(A, false);
+    expect_within(MINUTE_MS, is_text(states(A, "/disk"), "on off"));
+}
+
+SCENARIO(a_bridge_that_stays_down_is_reported_until_the_option_is_off)
+{
+    start_watched(2);
+    machine_set_sections(B, "[bridge \"hub\"]\nurl = mqtt://127.0.0.1:9\nout = t\ntimeout = 2s\n");
+    machine_reload(B);
+    world_run_for(MINUTE_MS);
+    expect_text(first_alarm(A), "$SYS/sections/bridge/hub");
+    machine_set_option(ALL_BROKERS, "self-alarms", "no");
+    machine_reload(A);
+    machine_reload(B);
+    world_run_for(MINUTE_MS);
+    expect_text(states(A, ""), "on off");
+}
+
+SCENARIOS_MAIN
