@@ -192,6 +192,9 @@ def measure_house(results: Results, folder: Path, args: argparse.Namespace) -> N
             compare_series(results, "a day in steps of 10 s", servers, find_topics("^shelly")[0], "apower", "10s")
             panels = [make_query(columns, find_topics(pattern)[:count], "5m") for columns, pattern, count in PANELS]
             compare_queries(results, "20 panels of a day", servers, panels)
+            send_lines(http, folder)  # the written measurement then hides the topics
+            charts.settle(broker)
+            compare_queries(results, "20 panels of a written day", servers, panels)
 
 
 def measure_odd_steps(results: Results, folder: Path, args: argparse.Namespace) -> None:

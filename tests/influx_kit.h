@@ -6,6 +6,8 @@
 #include "core/topics/filter.h"
 #include "front/influx/query.h"
 
+#include <stdio.h>
+
 static inline void
 influx_kit_read(struct influx_query *q, const struct range *range)
 {
@@ -21,12 +23,20 @@ influx_kit_read(struct influx_query *q, const struct range *range)
         {"a", 2000, "{\"x\":5}"},
         {"text", 3000, "no number"},
         {"a", 5000, "{\"x\":2,\"on\":\"OFF\"}"},
+        {"$influx/d/autogen/air/room=a", 1000, "{\"x\":1.5,\"n\":-3,\"s\":\"on\"}"},
+        {"$influx/d/autogen/air/room=a", 4000, "{\"x\":4.5,\"n\":8,\"ok\":true}"},
+        {"$influx/d/autogen/air/room=b", 2000, "{\"x\":2.5,\"n\":8,\"s\":\"off\"}"},
+        {"$influx/d/year/air", 3000, "{\"n\":9223372036854775807}"},
     };
     const size_t count = sizeof log / sizeof *log;
     for (size_t n = 0; n < count; n++) {
-        size_t             i = range->is_backward ? count - 1 - n : n;
-        const struct entry e = {
-            .topic = str_of(log[i].topic), .wall = {log[i].ms}, .body = str_of(log[i].body)};
+        size_t i = range->is_backward ? count - 1 - n : n;
+        char   header[50];
+        snprintf(header, sizeof header, "meta-time-ns: %lld000000\n", (long long)log[i].ms);
+        const struct entry e = {.headers = str_of(header),
+                                .topic   = str_of(log[i].topic),
+                                .wall    = {log[i].ms},
+                                .body    = str_of(log[i].body)};
         if (e.wall.ms >= range->since.ms && e.wall.ms < range->until.ms &&
             filter_match(range->filter[0], e.topic) && influx_query_wants_topic(q, e.topic) &&
             !influx_query_visit(q, &e))

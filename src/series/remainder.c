@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "core/topics/filter.h"
 #include "core/types/vector.h"
+#include "series/influx_topic.h"
 
 #include <math.h>
 #include <stdlib.h>
@@ -202,7 +203,8 @@ remainder_next_pass(struct remainder *r, struct str filter)
     if (r->pass < PASS_OTHER_TOPICS && r->cursor.count > 0 &&
         !(filter_is_literal(filter) && !r->set->renames && find_claim(r, filter))) {
         r->pass = PASS_OTHER_TOPICS;
-        return widen(r->times);
+        return influx_topic_has_prefix(filter) ? SPAN_ALL
+                                               : widen(r->times); /* points have any time */
     }
     r->pass = PASS_NEWER;
     if (r->set->need == NEEDS_FIGURES) /* any of them may be the last one before the range */

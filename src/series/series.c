@@ -114,8 +114,9 @@ series_add_summary(struct series_set *set, struct str topic, uint32_t field, int
         return;
     }
     if (set->on_sum) {
-        set->on_sum(set->ctx, topic,
-                    &(struct series_sum){SUM_EXACT, field, {ms, values->last_ms + 1}, *values});
+        set->on_sum(
+            set->ctx, topic,
+            &(struct series_sum){SUM_EXACT, field, {ms, values->last_ms + 1}, *values, {0}});
         return;
     }
     int64_t start_ms = grid_step_at(&set->grid, ms).from;

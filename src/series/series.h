@@ -74,6 +74,13 @@ reading_kind_bit(const struct reading *r)
                                                                               : 1u << r->kind;
 }
 
+/* What the row of an hour knows about the course of its readings, unless it comes from 0.3.0. */
+struct series_shape {
+    bool    is_known;
+    int64_t first_ms;
+    double  first, average; /* the latter weighs each value by its time */
+};
+
 /* Some readings of one field, which count in the step in which `times` begins. */
 struct series_sum {
     enum {
@@ -81,9 +88,10 @@ struct series_sum {
         SUM_BARE,  /* a bare row (split_row.h); it is empty if it begins before the range */
         SUM_REST,  /* the same, less the count and the sum of those that on_sample() has got */
     } kind;
-    uint32_t       field;
-    struct span    times;
-    struct summary values;
+    uint32_t            field;
+    struct span         times;
+    struct summary      values;
+    struct series_shape shape; /* only with NEEDS_MESSAGES */
 };
 
 /* Zero it, and set the first five members, and any of the next group.  series_fini() releases the

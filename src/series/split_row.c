@@ -34,7 +34,7 @@ split_row_reset(struct split_row *row, struct series_set *set)
 static void
 pass_bare_row_on(const struct split_row *row, struct series_set *set, struct str topic)
 {
-    struct series_sum sum = {SUM_BARE, row->field, row->times, row->values};
+    struct series_sum sum = {SUM_BARE, row->field, row->times, row->values, row->shape};
     if (!span_has(set->range, row->times.from)) {
         sum.values = (struct summary){0};
     } else if (row->is_single && row->found_count > 0) {

@@ -17,6 +17,7 @@ struct split_row {
     struct series_points pieces;
     bool                 is_single; /* on_sample() gets its readings, so it has no pieces */
     double               found_sum;
+    struct series_shape  shape;
 };
 
 static inline bool

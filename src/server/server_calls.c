@@ -557,6 +557,12 @@ server_timer(struct server *s, struct loop_timer *timer, struct mono at)
         loop_timer_set(s->loop, timer, at);
 }
 
+struct created_databases *
+server_created_databases(struct server *s)
+{
+    return &s->conns.created_databases;
+}
+
 struct hosts_logged *
 server_hosts_told(struct server *s)
 {

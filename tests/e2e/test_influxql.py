@@ -131,7 +131,8 @@ def test_the_real_shell_and_a_client_library(cluster: Cluster) -> None:
     text = "SELECT mean(temperature) FROM mqtt_consumer WHERE topic = $topic GROUP BY topic"
     assert list(client.query(text, bind_params={"topic": "home/hall"}).get_points(tags={"topic": "home/hall"})) == [{"time": "1970-01-01T00:00:00Z", "mean": 21.5}]
     assert [point["temperature"] for chunk in client.query('SELECT * FROM "home/hall"', chunked=True) for point in chunk.get_points()] == [21.5]
-    client.create_database("new")
+    admin = ["-username", "writer", "-password", rights.add_user(broker, "writer", publish=["$influx/#"], subscribe=["$influx/#"])[1], "-format", "csv"]
+    assert "t,5,a,1\n" in shell(broker.port, *admin, "-execute", "CREATE DATABASE new\nuse new\nINSERT t,k=a value=1 5\nSELECT * FROM t")
 
 
 def test_readings_move_from_influxdb_with_its_shell(cluster: Cluster) -> None:

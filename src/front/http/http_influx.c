@@ -6,12 +6,16 @@
 
 #include "base/mem.h"
 #include "codec/http_url.h"
+#include "core/topics/filter.h"
 #include "front/access.h"
+#include "front/databases.h"
 #include "front/http/http_form.h"
 #include "front/influx/query.h"
 #include "front/influx/syntax.h"
 #include "front/statistics.h"
 #include "series/influx_topic.h"
+
+#include <stdio.h>
 
 #define VERSION "1.8.0-hearsay"
 #define HEADERS                                                                                    \
@@ -26,6 +30,48 @@ struct http_query {
     struct range_visitor visitor; /* first, so that the callbacks find the struct */
     struct influx_query *query;
 };
+
+/* ---- created databases ---- */
+
+static bool
+has_right_to_database(const struct conn *c, bool (*may)(const struct conn *, struct str),
+                      struct str         name)
+{
+    struct buf filter = {0};
+    buf_sayf(&filter, INFLUX_TOPIC_PREFIX);
+    influx_topic_add_name(&filter, name);
+    buf_sayf(&filter, "/#");
+    bool has_right = !filter_problem(buf_str(&filter)) && may(c, buf_str(&filter));
+    buf_fini(&filter);
+    return has_right;
+}
+
+static void
+note_created_databases(struct conn *c, const struct influx_query *query)
+{
+    struct created_databases *all   = server_created_databases(conn_server(c));
+    uint32_t                  index = 0;
+    for (struct str name; (name = influx_query_next_created(query, &index)).p;) {
+        bool is_new = name.n < CREATED_NAME_BYTES && str_index(name, 0) == name.n;
+        for (int i = 0; i < CREATED_DATABASES_MAX; i++)
+            is_new &= !str_eq(name, str_of(all->name[i]));
+        if (is_new && has_right_to_database(c, conn_may_publish_some, name))
+            snprintf(all->name[all->next++ % CREATED_DATABASES_MAX], CREATED_NAME_BYTES, "%.*s",
+                     STR_ARG(name));
+    }
+}
+
+static struct str
+list_created_databases(struct conn *c, struct buf *out)
+{
+    const struct created_databases *all = server_created_databases(conn_server(c));
+    buf_reset(out);
+    for (int i = 0; i < CREATED_DATABASES_MAX; i++)
+        if (all->name[i][0] != '\0' &&
+            has_right_to_database(c, conn_may_subscribe, str_of(all->name[i])))
+            buf_sayf(out, "%s%c", all->name[i], 0);
+    return buf_str(out);
+}
 
 /* ---- the reads ---- */
 
@@ -53,6 +99,7 @@ send_answer(struct conn *c, struct influx_query *query)
     const struct http_header headers[] = HEADERS;
     const char              *problem;
     struct buf              *answer = influx_query_answer(query, &problem);
+    note_created_databases(c, query);
     if (answer)
         http_range_reply(c,
                          &(struct http_said){
@@ -135,6 +182,7 @@ begin_query(struct conn *c, struct http_conn *h, struct influx_request *request)
     request->now           = server_wall(conn_server(c));
     request->rules         = server_reading_rules(conn_server(c));
     request->keeps_texts   = server_keeps_texts(conn_server(c));
+    request->databases     = list_created_databases(c, &h->text);
     *q = (struct http_query){{NULL, do_work, on_read, wants_topic}, influx_query_new(request)};
     h->is_querying =
         (is_for_written_series(c, request->text) ? http_range_continue : http_range_start)(

@@ -152,7 +152,25 @@ cells_add(struct influx_run *r, const struct influx_call *call, const struct inf
     return id == FUNCTION_MIN ? is_lowest : is_highest;
 }
 
-/* first() and integral() get only bare rows, whose mean stands for their readings. */
+/* A row that reaches beyond the interval or the range is one point, with its average. */
+static void
+add_area_of_row(struct influx_run *r, const struct influx_call *call, struct influx_cell *cell,
+                const struct series_sum *sum, struct series_shape shape)
+{
+    int64_t first_ns = influx_ns_of(shape.first_ms), last_ns = influx_ns_of(sum->values.last_ms);
+    const struct influx_value average = VALUE_FLOAT(shape.average);
+    if (last_ns > fetch_times_ns(r, call->reach).until ||
+        cells_start_ms(r, last_ns) != cell->start_ms) {
+        add_area(r, cell, (struct influx_reading){influx_ns_of(sum->times.from), average});
+        return;
+    }
+    add_area(r, cell, (struct influx_reading){first_ns, VALUE_FLOAT(shape.first)});
+    add_area(r, cell, (struct influx_reading){first_ns, average});
+    add_area(r, cell, (struct influx_reading){last_ns, average});
+    add_area(r, cell, (struct influx_reading){last_ns, VALUE_FLOAT(sum->values.last)});
+}
+
+/* first() and integral() get only bare rows.  Without a shape, the mean stands for the readings. */
 void
 cells_add_sum(struct influx_run *r, const struct influx_call *call, const struct influx_series *s,
               struct influx_cell *cell, const struct series_sum *sum)
@@ -164,18 +182,21 @@ cells_add_sum(struct influx_run *r, const struct influx_call *call, const struct
             last_ns                 = influx_ns_of(v->last_ms) + v->last_ns;
     if (s->input == INPUT_MQTT || type == TYPE_TEXT)
         type = TYPE_FLOAT;
+    const struct series_shape shape =
+        sum->shape.is_known
+            ? sum->shape
+            : (struct series_shape){false, sum->times.from, summary_mean(v), summary_mean(v)};
     cell->count += v->count;
     if (id == FUNCTION_LAST) {
         pick_by_time(r, s, &cell->high, (struct influx_reading){last_ns, value_cast(v->last, type)},
                      true);
     } else if (id == FUNCTION_FIRST) {
-        pick_by_time(r, s, &cell->low,
-                     (struct influx_reading){from_ns, value_cast(summary_mean(v), type)}, false);
+        pick_by_time(
+            r, s, &cell->low,
+            (struct influx_reading){influx_ns_of(shape.first_ms), value_cast(shape.first, type)},
+            false);
     } else if (id == FUNCTION_INTEGRAL) {
-        add_area(r, cell, (struct influx_reading){from_ns, VALUE_FLOAT(summary_mean(v))});
-        last_ns = time_min(last_ns, fetch_times_ns(r, call->reach).until);
-        if (cells_start_ms(r, last_ns) == cell->start_ms)
-            add_area(r, cell, (struct influx_reading){last_ns, VALUE_FLOAT(summary_mean(v))});
+        add_area_of_row(r, call, cell, sum, shape);
     } else {
         cell->sum = value_combine(OP_ADD, cell->sum,
                                   value_cast(v->sum, type == TYPE_BOOLEAN ? TYPE_INTEGER : type));

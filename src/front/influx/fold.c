@@ -191,8 +191,8 @@ report_to_set(struct influx_run *r)
         r->set->outcome = SERIES_TOO_MANY_POINTS;
 }
 
-/* Home Assistant sends these instead of a number.  As values, they would make Grafana take the whole
- * column for texts. */
+/* Home Assistant sends these instead of a number.  As values, they would make Grafana take the
+ * whole column for texts. */
 static bool
 means_no_value(struct str text)
 {
@@ -204,7 +204,8 @@ static struct influx_value
 convert_reading(const struct influx_run *r, const struct reading *reading, enum influx_type type)
 {
     bool is_written = r->input == INPUT_WRITTEN;
-    if (reading->kind == READING_TEXT && (is_written || (r->query->request.keeps_texts && !means_no_value(reading->text))))
+    if (reading->kind == READING_TEXT &&
+        (is_written || (r->query->request.keeps_texts && !means_no_value(reading->text))))
         return value_of_text(reading->text);
     if (!reading_is_number(reading))
         return (struct influx_value){.type = TYPE_ENDED};
@@ -240,7 +241,7 @@ judge_bare_row(struct influx_run *r, const struct influx_series *s, const struct
     const struct summary *v = &sum->values;
     if (r->set->need == NEEDS_MESSAGES && r->window.from == -FAR_MS)
         influx_warn(r, WARNING_ROWS,
-                    "some single readings of this range are gone, so the means of 5 minutes or of "
+                    "some single readings of this range are gone, so the rows of 5 minutes or of "
                     "an hour stand for them: the option readings keeps them for longer");
     for (uint32_t i = 0; i < r->field_count; i++)
         r->value[i] = VALUE_NONE;

@@ -115,6 +115,7 @@ begin_statement(struct influx_query *q)
     q->shared->answer_from = q->out.n;
     if (s->kind == STATEMENT_REFUSED)
         influx_fail(q->run, "%s", q->script->problem);
+    s->has_run = true;
     if (s->has_duration)
         influx_warn(q->run, WARNING_POLICY,
                     "Hearsay does not apply the duration of a retention policy: set its options "
@@ -196,14 +197,15 @@ continue_statement(struct influx_query *q)
 struct influx_query *
 influx_query_new(const struct influx_request *request)
 {
-    struct influx_query *q =
-        mem_new(sizeof *q + request->text.n + request->parameters.n + request->database.n);
-    uint8_t *text         = (uint8_t *)(q + 1);
-    q->request            = *request;
-    q->request.text       = str_copy(&text, request->text);
-    q->request.parameters = str_copy(&text, request->parameters);
-    q->request.database   = str_copy(&text, request->database);
-    q->steps              = INFLUX_STEPS_MAX;
+    struct influx_query *q    = mem_new(sizeof *q + request->text.n + request->parameters.n +
+                                        request->database.n + request->databases.n);
+    uint8_t             *text = (uint8_t *)(q + 1);
+    q->request                = *request;
+    q->request.text           = str_copy(&text, request->text);
+    q->request.parameters     = str_copy(&text, request->parameters);
+    q->request.database       = str_copy(&text, request->database);
+    q->request.databases      = str_copy(&text, request->databases);
+    q->steps                  = INFLUX_STEPS_MAX;
     if (request->rules)
         blob_keep(request->rules);
     return q;
@@ -263,4 +265,15 @@ influx_query_answer(struct influx_query *q, const char **problem)
 {
     *problem = q->script->problem;
     return q->is_valid ? &q->out : NULL;
+}
+
+struct str
+influx_query_next_created(const struct influx_query *q, uint32_t *index)
+{
+    while (*index < q->script->count) {
+        const struct influx_statement *s = &q->script->statement[(*index)++];
+        if (s->kind == STATEMENT_CREATE && s->has_run)
+            return s->database;
+    }
+    return (struct str){0};
 }

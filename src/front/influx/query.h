@@ -23,6 +23,7 @@ struct influx_request {
     struct wall           now;
     struct reading_rules *rules;       /* NULL: the broker has no statistics */
     bool                  keeps_texts; /* of MQTT topics, by the option `readings` */
+    struct str            databases;   /* further ones to list, each followed by a zero byte */
 };
 
 /* Copies the texts, and takes its own reference to the rules. */
@@ -40,5 +41,8 @@ bool influx_query_wants_topic(struct influx_query *q, struct str topic);
 /* Returns the JSON of a complete query, whose memory the caller may take.  Returns NULL, and sets
  * *problem, if the request cannot be parsed. */
 struct buf *influx_query_answer(struct influx_query *q, const char **problem);
+/* Returns the next database that a complete query has created, or else p is NULL.  Begin with
+ * *index = 0. */
+struct str influx_query_next_created(const struct influx_query *q, uint32_t *index);
 
 #endif

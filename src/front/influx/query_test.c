@@ -97,7 +97,48 @@ lists(void **state)
     expect("SHOW SERIES WHERE topic = 'b c'",
            "[['b\\\\ c,topic=b\\\\ c'],['mqtt_consumer,topic=b\\\\ c']]");
     expect(";SHOW DATABASES;;SHOW RETENTION POLICIES;",
-           "[['hearsay'],['mine'],['telegraf']]}]},{'statement_id':1,'series':[{'columns':['name'");
+           "[['d'],['hearsay'],['mine'],['telegraf']]}]},{'statement_id':1,'series':[{'columns':['"
+           "name'");
+}
+
+/* Broken if a written series loses its tags or its types. */
+static void
+written_series(void **state)
+{
+    (void)state;
+    expect("SELECT * FROM d..air WHERE room = 'a'",
+           "['time','n','ok','room','s','x'],'values':[[1000,-3,null,'a','on',1.5],[4000,8,true,'a'"
+           ",null,4.5]]");
+    expect("SELECT n - 1, n + 1 FROM d.year.air",
+           "[[3000,9223372036854775806,9.2233720368547758e+18]]");
+    expect("SELECT abs(n), round(x), pow(n, 2), sqrt(n), n % 2 FROM d..air WHERE s =~ /n/",
+           "[[1000,3,2,9,null,-1]]");
+    expect("SELECT first(s), median(x), percentile(x, 90), mode(n), count(distinct(n)) FROM d..air",
+           "[[0,'on',2.5,4.5,8,2]]");
+    expect("SELECT DISTINCT n FROM d..air", "[[0,-3],[0,8]]");
+    expect("SELECT top(x, room, 3) FROM d..air", "[[2000,2.5,'b'],[4000,4.5,'a']]");
+    expect("SELECT max(n), room FROM d..air", "[[2000,8,'b']]");
+    expect("SELECT integral(x) FROM d..air GROUP BY time(3s)", "[[0,5],[3000,4]]");
+    expect("SELECT mean(s) FROM d..air", "mean() needs numbers");
+    expect("SHOW TAG VALUES ON d FROM air WITH KEY = room", "[['room','a'],['room','b']]");
+    expect("SHOW FIELD KEYS FROM d..air",
+           "[['n','integer'],['ok','boolean'],['s','string'],['x','float']]");
+}
+
+/* Broken if a subquery lacks the times or tags of its parent, or cannot be read twice. */
+static void
+subqueries(void **state)
+{
+    (void)state;
+    expect("SELECT sum(max) FROM (SELECT max(x) FROM d..air GROUP BY room) WHERE time < 3s",
+           "[[0,4]]");
+    expect("SELECT max(y) FROM (SELECT * FROM (SELECT x * 2 AS y FROM d..air)) GROUP BY room",
+           "{'room':'b'},'columns':['time','max'],'values':[[2000,5]]");
+    expect("SELECT integral(x) FROM (SELECT x FROM d..air GROUP BY room)", "[[0,9]]");
+    expect("SELECT sum(x), difference(sum(x)) FROM (SELECT x FROM a) WHERE time >= 2s GROUP BY "
+           "time(1s) fill(none)",
+           "[[2000,9,8],[5000,2,-7]]");
+    expect_repeated("", "SELECT x FROM (", 33, "more than 32 subqueries");
 }
 
 /* Broken if a query that Hearsay cannot answer gives numbers, or an error without its cause. */
@@ -106,8 +147,7 @@ refusals(void **state)
 {
     (void)state;
     static const char *const cases[][2] = {
-        {"SELECT sin(x) FROM a; SHOW SERIES",
-         "pow'},{'statement_id':1,'error':'not executed'}]}"},
+        {"SELECT sin(x) FROM a; SHOW SERIES", "pow'},{'statement_id':1,'error':'not executed'}]}"},
         {"SELECT sample(*) FROM none", "sample() is not supported"},
         {"CREATE CONTINUOUS QUERY q ON d BEGIN", "continuous queries are not supported"},
         {"CREATE USER me WITH PASSWORD 'x'", "'error':'CREATE USER is not supported"},
@@ -161,8 +201,10 @@ int
 main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(single_readings), cmocka_unit_test(aggregates), cmocka_unit_test(lists),
-        cmocka_unit_test(refusals),        cmocka_unit_test(limits),
+        cmocka_unit_test(single_readings), cmocka_unit_test(aggregates),
+        cmocka_unit_test(lists),           cmocka_unit_test(refusals),
+        cmocka_unit_test(limits),          cmocka_unit_test(written_series),
+        cmocka_unit_test(subqueries),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -93,10 +93,17 @@ add_items(struct influx_run *r, enum influx_input input, const struct influx_nam
 static void
 add_defaults(struct influx_run *r)
 {
-    const struct str databases[] = {STR("hearsay"), STR("telegraf"), r->query->request.database};
-    for (int i = 0; i < 3 && r->statement->kind == STATEMENT_DATABASES; i++)
-        if (databases[i].n > 0)
-            names_add(r, &r->list, STR(""), databases[i]);
+    const struct influx_request *request = &r->query->request;
+    if (r->statement->kind == STATEMENT_DATABASES) {
+        names_add(r, &r->list, STR(""), STR("hearsay"));
+        names_add(r, &r->list, STR(""), STR("telegraf"));
+        if (request->database.n > 0)
+            names_add(r, &r->list, STR(""), request->database);
+        for (size_t at = 0; at < request->databases.n;)
+            at += names_add(r, &r->list, STR(""), str_of((const char *)request->databases.p + at))
+                      ->text.n +
+                  1;
+    }
     if (r->statement->kind == STATEMENT_POLICIES && r->list.count != 1)
         names_add(r, &r->list, STR(""), DEFAULT_POLICY);
 }

@@ -593,7 +593,8 @@ parse_statement(struct parser *p, struct influx_statement *s)
             p, true,
             "continuous queries are not supported by Hearsay, which keeps hourly sums by itself: "
             "instead of a CONTINUOUS QUERY, use GROUP BY time() on the original measurement");
-    else if (is_at(p, "from") || is_at(p, "import") || str_holds(p->scanner.in, STR("|> range(")))
+    else if (is_at(p, "from") || is_at(p, "import") || str_eq(second, STR("(")) ||
+             str_eq(second, STR("=")))
         stop_parsing(p, false, INFLUX_NO_FLUX);
     else if ((is_at(p, "CREATE") && str_eq_nocase(second, STR("DATABASE"))) ||
              ((is_at(p, "CREATE") || is_at(p, "ALTER")) && str_eq_nocase(second, STR("RETENTION"))))

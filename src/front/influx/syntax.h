@@ -104,6 +104,7 @@ struct influx_statement {
     double              fill_value;
     uint32_t            limit, offset, series_limit, series_offset; /* a limit of 0 is none */
     struct str          zone;                                       /* p is NULL without tz() */
+    bool                has_run;
 };
 
 struct influx_script {

@@ -169,6 +169,21 @@ is_cut_off(const struct query_part *p, const struct split_row *row)
            !span_includes(p->scan.times, (struct span){row->times.from, row->values.last_ms + 1});
 }
 
+static void
+read_shape(struct query_part *p, const struct part_column *c, struct split_row *hour)
+{
+    int64_t       day = time_index(hour->times.from, DAY_MS);
+    sqlite3_stmt *q =
+        BIND(p->st, SHAPE_GET, day, c->id, hour->times.from / HOUR_MS - day * HOURS_A_DAY);
+    while (keeper_next(p->st, q)) {
+        int64_t age_ms = time_max(0, time_min(sqlite3_column_int64(q, 0), HOUR_MS - 1));
+        hour->shape    = (struct series_shape){
+               true, time_min(hour->times.until - 1 - age_ms, hour->values.last_ms),
+               sqlite3_column_double(q, 1), sqlite3_column_double(q, 2)};
+    }
+    p->work += STATEMENT_WORK;
+}
+
 /* Leaves the column with the split rows of its bare hours. */
 static void
 settle_rows(struct query_part *p, struct part_column *c)
@@ -181,6 +196,8 @@ settle_rows(struct query_part *p, struct part_column *c)
         bool              is_bare = split_row_is_bare(row);
         p->work += ROW_WORK + row->pieces.count;
         bool is_passed_on = row->is_single && row->found_count > 0;
+        if (is_bare && row->is_single && row->times.until - row->times.from == HOUR_MS)
+            read_shape(p, c, row);
         if (is_cut_off(p, row)) {
             if (!is_passed_on)
                 add_row(p, c, row->times, &row->values);

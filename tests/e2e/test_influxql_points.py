@@ -1,0 +1,225 @@
+"""InfluxQL for written points, texts and old rows: docs/reference/INFLUXQL.md."""
+
+import json
+import os
+import random
+import urllib.parse
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import rights
+from charts import ON, import_text, midnight, publish, settle
+from cluster import Broker, Cluster, Http
+from influx import ask, influxd, rows, write
+from test_influxql_alike import is_alike
+
+READINGS = [*ON, "--readings", "10y"]
+START = midnight(400)
+COUNT = int(os.environ.get("INFLUX_QUERIES", "600"))
+
+
+def values(http: Http, text: str) -> list[Any]:
+    return [row[-1] for row in rows(http, text)]
+
+
+def warning(http: Http, text: str) -> str:
+    return "".join(message["text"] for message in ask(http, text)[0].get("messages", []))
+
+
+def make_lines() -> Iterator[str]:
+    """No two points have the same time or the same `t`, since InfluxDB would order them at random."""
+    dice = random.Random(1)
+    for key in "air,room=hall,floor=1", r"air,room=a\ b/ü,floor=1", "air,room=shed", "°C,room=hall", "°C":
+        for _ in range(80):
+            fields = [f"t={dice.uniform(-20, 40)}", f"n={dice.randrange(-3, 9)}i", f"ok={dice.choice('tf')}"]
+            fields.append(f's="{dice.choice(["on", "21", "a b"])}"')
+            ns = START * 10**9 + dice.randrange(2 * 86400 * 10**9)
+            yield f"{key} {','.join(dice.sample(fields, 3))} {ns}\n"
+            if dice.random() < 0.1:
+                yield f"{key} t={dice.uniform(-20, 40)} {ns}\n"
+
+
+def make_query(dice: random.Random) -> str:
+    def pick(choices: str) -> str:
+        return dice.choice(choices.split("|"))
+
+    def aggregate(number: str, other: str) -> str:
+        numeric = f"{pick('mean|min|max|sum|spread|median|stddev')}({number})"
+        return pick(f"{numeric}|{numeric}|{pick('count|first|last')}({other})")
+
+    since, until = sorted(START + dice.randrange(-9999, 190000) for _ in range(2))
+    times = f"time >= {since}s AND time < {until}s"
+    tag = pick("room = 'hall'|room != 'hall'|floor = ''|room =~ /h/ AND floor::tag = '1'|room !~ /^a/|none = ''")
+    field = pick("t > 5|n = 2|ok = true|s = 'on'|s =~ /a/|abs(t) < 9|(n < 0 OR room = 'shed')")
+    source = pick('air|air|"°C"|autogen.air|/^(air)$/|telegraf..air|air, "°C"')
+    rest = f"FROM {source} WHERE {times}" + pick(f"|| AND {tag}| AND {field}| AND {tag} AND {field}")
+    keys, fill = pick("room|*|floor, room|/oo/"), pick("|fill(none)|fill(0)|fill(previous)")
+    by_tags = pick(f"|GROUP BY {keys}")
+    by_time = f"GROUP BY time({pick('45m|1h|6h|1d')}){pick(f'|, {keys}')}"
+    by_any, end = pick(f"{by_tags}|{by_time} {fill}"), pick("|||LIMIT 2|ORDER BY time DESC LIMIT 3")
+    one, two = (aggregate(pick("t|n"), pick("t|n|s|ok")) for _ in range(2))
+    inner = pick(f"t AS x {rest}|mean(t) AS x {rest} {by_time} fill(none)|max(t) * 2 AS x {rest} GROUP BY time(1h)")
+    return dice.choice(
+        [
+            f"SELECT {pick('*|t, room|s, ok|n / 2, n % 3|round(t), abs(t)|difference(n)|elapsed(t, 1s)')} {rest} {by_tags} {end}",
+            f"SELECT {one} {rest} {by_any} {end}",
+            f"SELECT {one}, {two} {rest} {by_any} {end}",
+            f"SELECT {pick('mean(*)|last(*)|count(distinct(s))|percentile(t, 90)|round(mean(t))')} {rest} {by_any}",
+            f"SELECT {pick('max(n)|last(t) - first(t)|derivative(first(n), 1h)')} {rest} {by_time} fill(linear)",
+            f"SELECT {pick('distinct(n)|DISTINCT s')} FROM air WHERE {times} AND room = 'hall' {by_any}",
+            f"SELECT {pick('top(t, 3)|bottom(t, 2), s|top(t, room, 2)')} {rest} {pick(f'{by_tags}|{by_time}')}",
+            f"SELECT {pick('max|first|last')}(t), room, n {rest} {by_tags}",
+            f"SELECT integral(t{pick('|, 1h')}) FROM air WHERE {times} AND {tag} {pick('|GROUP BY time(3h) fill(0)')}",
+            f"SELECT {aggregate('x', 'x')} FROM (SELECT {inner}) {pick(f'|WHERE {times} GROUP BY time(1d) {fill}|GROUP BY room')}",
+            f"SELECT * FROM (SELECT mean(t), count(s) {rest} GROUP BY time(6h), room fill(none)) WHERE mean > 9 GROUP BY room",
+            f"SHOW {pick('SERIES|TAG KEYS|TAG VALUES WITH KEY = room|TAG VALUES FROM air WITH KEY =~ /o/')} {pick(f'|WHERE {tag}')}",
+            pick(
+                "SHOW MEASUREMENTS|SHOW MEASUREMENTS WHERE floor = '1'|SHOW FIELD KEYS|SHOW FIELD KEYS ON telegraf FROM air"
+            ),
+        ]
+    )
+
+
+def test_generated_queries_get_the_answers_of_influxdb(cluster: Cluster, tmp_path: Path) -> None:
+    dice, differences, with_rows = random.Random(1), [], 0
+    [broker] = cluster.make(1, args=READINGS)
+    with Http(broker.port) as http:
+        write(http, make_lines())
+    settle(broker)
+    with influxd(str(tmp_path / "influxdb"), "5200w") as reference, Http(broker.restart().port) as http:
+        write(reference, make_lines())
+        for text in (make_query(dice) for _ in range(COUNT)):
+            ours, theirs = (ask(server, text, "ns")[0] for server in (http, reference))
+            with_rows += "series" in theirs
+            if not is_alike(ours, theirs):
+                differences.append(f"{text}\n   Hearsay: {ours}\n  InfluxDB: {theirs}")
+    assert not differences, f"{len(differences)} answers differ, such as {min(differences, key=len)}"
+    assert with_rows > COUNT * 0.8
+
+
+def test_points_in_the_log_alone_have_their_own_times_and_replace_each_other(broker: Broker) -> None:
+    with Http(broker.port) as http:
+        write(http, ["m,k=a x=1,y=2i 1000000\n", 'm,k=a x=3,s="on" 1000000\n', "m,k=b x=5 2000000\n"])
+        assert rows(http, "SELECT * FROM m WHERE time < 2ms") == [[1, "a", "on", 3, 2]]
+        assert values(http, "SELECT sum(x) FROM m GROUP BY k") == [3, 5]
+
+
+def test_databases_policies_and_topics_stay_apart(cluster: Cluster) -> None:
+    [broker] = cluster.make(1, args=READINGS)
+    publish(broker, [("m", {"x": 7}), ("hall", {"x": 8})])
+    with Http(broker.port) as http:
+        for target, line in (
+            ("telegraf", "m x=1\nnew x=9007199254740993i"),
+            ("telegraf&rp=year", "m x=2\nold x=3"),
+            ("other", "m x=4\nmqtt_consumer x=5"),
+        ):
+            assert http("POST", f"/write?db={target}", line).status == 204
+        expected = {
+            "m": [1],
+            "year.m": [2],
+            "old": [3],
+            "year.new": [],
+            "unknown.m": [1],
+            "other..m": [4],
+            "none..m": [7],
+            "hall": [8],
+            "mqtt_consumer": [15],
+            "other..mqtt_consumer": [5],
+            "/^[hm]/": [1, 15],
+            "new": [2**53 + 1],
+        }
+        assert {source: values(http, f"SELECT sum(x) FROM {source}") for source in expected} == expected
+        assert values(http, "SHOW MEASUREMENTS") == ["m", "mqtt_consumer", "new", "old"]
+        assert [(row[0], row[-1]) for row in rows(http, "SHOW RETENTION POLICIES")] == [
+            ("autogen", True),
+            ("year", False),
+        ]
+        assert ask(http, 'CREATE DATABASE "a/b"') == [{"statement_id": 0}]
+        assert values(http, "SHOW DATABASES") == ["a/b", "hearsay", "other", "telegraf"]
+        assert "does not apply" in warning(http, "CREATE RETENTION POLICY p ON d DURATION 1d REPLICATION 1 DEFAULT")
+        assert http("POST", "/write?db=telegraf&rp=week", "old x=6").status == 204
+        assert "several retention policies" in warning(http, "SELECT x FROM old")
+        assert http("GET", "/ping").headers["X-Influxdb-Build"] == "OSS"
+
+
+def test_a_text_ends_a_number_and_is_a_value_if_it_is_kept(cluster: Cluster) -> None:
+    [broker] = cluster.make(1, args=READINGS)
+    publish(
+        broker,
+        [
+            ("hvac", {"t": 20, "mode": "off"}),
+            ("hvac", {"t": 22, "mode": "heat"}),
+            ("hvac", {"t": "unavailable"}),
+            ("fan", "low"),
+        ],
+    )
+    for _ in "before", "after a crash":
+        with Http(broker.port) as http:
+            assert rows(http, "SELECT last(t), mean(t), last(mode), count(mode) FROM hvac") == [
+                [0, None, 21, "heat", 2]
+            ]
+            assert values(http, "SELECT last(t) FROM hvac GROUP BY time(1h) fill(previous)")[-1] is None
+            assert [values(http, f"SELECT t FROM hvac WHERE mode = '{mode}'") for mode in ("off", "heat")] == [
+                [20],
+                [22],
+            ]
+            assert values(http, "SELECT last(value) FROM mqtt_consumer") == values(http, "SELECT * FROM fan") == ["low"]
+            assert rows(http, "SHOW FIELD KEYS FROM fan") == [["value", "string"]]
+            for rest in "GROUP BY host", "WHERE host = 'pi'":
+                assert 'no tag "host"' in warning(http, f"SELECT mean(t) FROM hvac {rest}")
+            assert not warning(http, "SELECT mean(t) FROM hvac WHERE mode = 'heat' GROUP BY topic")
+        settle(broker)
+        broker.kill()
+        broker.start()
+    assert broker.http("DELETE", "/topics/fan").status == 200
+    with Http(broker.port) as http:
+        assert rows(http, "SELECT last(value) FROM fan") == rows(http, "SHOW FIELD KEYS FROM fan") == []
+
+
+def test_rows_stand_for_readings_that_are_gone_and_are_not_filled(cluster: Cluster) -> None:
+    [broker] = cluster.make(1, args=ON)
+    import_text(broker, "".join(f"mqtt_consumer,topic=m kw=2,kwh={i} {(START + 60 * i) * 10**9}\n" for i in range(120)))
+    rest = f"FROM m WHERE time >= {START + 1800}s AND time < {START + 9000}s GROUP BY time(30m)"
+    with Http(broker.port) as http:
+        assert rows(http, "SELECT kw, kwh FROM m") == [[START * 1000, 2, 29.5], [(START + 3600) * 1000, 2, 89.5]]
+        assert "are gone" in warning(http, "SELECT median(kw) FROM m")
+        assert values(http, "SELECT kw, kwh FROM m ORDER BY time DESC LIMIT 1") == [89.5]
+        assert rows(http, "SELECT last(kwh) - first(kwh), integral(kw, 1m), count(kw) FROM m") == [[0, 119, 238, 120]]
+        for function in "mean", "median":
+            assert values(http, f"SELECT {function}(kw) {rest} fill(0)") == [None, 2, None, 0]
+        assert values(http, f"SELECT sum(mean) FROM (SELECT mean(kw) {rest}) {rest[6:]} fill(0)") == [None, 2, None, 0]
+
+
+def test_a_user_lists_only_what_it_may_read_and_names_stay_text(cluster: Cluster) -> None:
+    broker = rights.start_closed(cluster, *READINGS)
+    odd = '"}]<b>/+#%2F'
+    lines = f"m,a=1,{odd}={odd} x={json.dumps(odd)}\nm,a=secret,secret=1 secret=1\nsecret x=1"
+    for path, body in (("/write?db=home", lines), ("/write?db=home&rp=secret", "m x=1"), ("/write?db=secret", "m x=1")):
+        assert rights.ask(broker, "POST", path, body).status == 204
+    reader = rights.add_user(broker, "reader", subscribe=["$influx/home/autogen/m/+/a=1"])
+    others = rights.add_user(broker, "others", subscribe=["#"])
+    writer = rights.add_user(broker, "writer", publish=["$influx/secret2/#"])
+    lists = (
+        "DATABASES",
+        "RETENTION POLICIES",
+        "MEASUREMENTS",
+        "SERIES",
+        "FIELD KEYS",
+        "TAG KEYS",
+        "TAG VALUES WITH KEY =~ /./",
+    )
+    everything = (
+        "".join(f"SHOW {name};" for name in lists) + "SELECT * FROM secret..m; SELECT * FROM (SELECT * FROM /./)"
+    )
+
+    def send(login: Any, text: str) -> Any:
+        return broker.http("POST", "/query?db=home&q=" + urllib.parse.quote(text), "", rights.authorization(login))
+
+    assert send(writer, "CREATE DATABASE secret2").json() == {"results": [{"statement_id": 0}]}
+    assert send(writer, everything).status == 403
+    for login in writer, others, reader:
+        answer = send(login, "CREATE DATABASE secret3;" + everything)
+        assert answer.status == 200 and b"secret" not in answer.body and (b"<b>" in answer.body) == (login == reader)
+    [series] = answer.json()["results"][-1]["series"]
+    assert (series["columns"], series["values"][0][1:]) == (["time", odd, "a", "x"], [odd, "1", odd])
