@@ -482,6 +482,7 @@ drop_section(struct server *s, void *running)
               ERR_OK);
         s->automation->dropped_at = server_now(s);
     }
+    s->automation->complete_since = MONO_NEVER; /* the coordinator lets the runner go first */
     free_section(x);
     if (is_last)
         begin_removal(s, l);
