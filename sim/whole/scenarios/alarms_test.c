@@ -331,6 +331,20 @@ SCENARIO(an_alarm_that_comes_and_goes_on_a_full_disk_is_reported)
     expect_that(strstr(reported(A, "last_error"), "disk is full"));
 }
 
+SCENARIO(a_silence_that_ends_on_a_full_disk_ends_once)
+{
+    start_with_alarm(1, "silent = 20s");
+    measure(A, 20);
+    expect_within(MINUTE_MS, is_text(states(A), "on"));
+    set_full(true);
+    sends(connects(A, "client=sensor"), "PUBLISH topic=room/1 payload=1 qos=0");
+    world_run_for(SECOND_MS);
+    set_full(false);
+    world_run_for(UINT64_C(10) * SECOND_MS);
+    expect_text(states(A), "on off");
+    expect_within(MINUTE_MS, is_text(states(A), "on off on"));
+}
+
 static void
 keep_reporting(uint32_t broker, const char *topic, int seconds)
 {

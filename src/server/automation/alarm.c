@@ -186,6 +186,9 @@ publish_wish(struct alarm *alarm, struct alarm_row *r, struct wall since)
     struct automaton *a        = &alarm->base;
     bool              wants_on = r->wish == WISH_ON;
     char              key[AUTOMATON_KEY_BYTES];
+    /* An "off" that was held back has used up the row's timer. */
+    if (r->wish == WISH_WAIT && r->row.due_ms <= a->now_ms)
+        rows_set_timer(&a->rows, &r->row, TIMER_MAIN, a->now_ms + a->silent_ms + alarm->for_ms);
     if (wants_on ? find_mute_end_ms(a, r) > a->wall.ms : a->is_disk_full)
         return;
     restart_reminder(alarm, r);
@@ -262,15 +265,19 @@ note_key(const struct alarm *alarm, struct str topic)
     return hash64(topic) + (alarm->field.n > 0 ? hash64(alarm->field) : 0);
 }
 
+static bool
+is_sign_of_life(const struct alarm *alarm, const struct entry *e)
+{
+    return alarm->field.n == 0 || fields_find(e->body, alarm->field, &(struct field_text){0});
+}
+
 /* A message without the field is no news.  But a start may find only such a message, and then
  * counts from that one if a note says that the topic has had the field. */
 static enum wish
 judge_sign_of_life(struct alarm *alarm, const struct alarm_row *r, const struct entry *e)
 {
     struct automaton *a = &alarm->base;
-    if (alarm->field.n == 0 || fields_find(e->body, alarm->field, &(struct field_text){0})) {
-        note_value(a, e);
-    } else {
+    if (!is_sign_of_life(alarm, e)) {
         uint64_t key      = note_key(alarm, e->topic);
         bool     is_noted = notes_get(&a->notes, key) != 0, is_timed = r->wish > WISH_OFF;
         if (is_timed && !is_noted)
@@ -308,6 +315,8 @@ take_reading(struct automaton *a, const struct entry *e, enum occasion occasion)
     int         order     = is_cause(a, r, e) ? 0
                             : has_times       ? automaton_compare(a, e->topic, age, r->cause)
                                               : age_compare(age, r->cause);
+    if (a->silent_ms > 0 && is_sign_of_life(alarm, e))
+        note_value(a, e);
     if (order < 0 || (order == 0 && a->silent_ms > 0 && r->wish != WISH_OFF))
         return;
     enum wish wish = automaton_is_clearing(e) ? WISH_OFF
@@ -456,13 +465,12 @@ fire_timer(struct automaton *a, struct row *row)
     struct alarm     *alarm = (struct alarm *)a;
     struct alarm_row *r     = (struct alarm_row *)row;
     list_remove(&row->timer);
-    if (r->wish == WISH_WAIT && counts_as_on(r)) { /* its "off" was held back */
-        rows_set_timer(&a->rows, row, TIMER_MAIN, a->now_ms + a->silent_ms + alarm->for_ms);
-    } else if (r->wish == WISH_WAIT && a->doubtful_ms > 0 && r->doubt_count < DOUBTS_MAX &&
-               (r->doubt_count > 0 || a->silent_ms >= a->doubtful_ms)) {
+    bool has_waited = r->wish == WISH_WAIT && !counts_as_on(r);
+    if (has_waited && a->doubtful_ms > 0 && r->doubt_count < DOUBTS_MAX &&
+        (r->doubt_count > 0 || a->silent_ms >= a->doubtful_ms)) {
         r->doubt_count++;
         rows_set_timer(&a->rows, row, TIMER_SOON, a->now_ms + DOUBT_MS);
-    } else if (r->wish == WISH_WAIT) {
+    } else if (has_waited) {
         r->wish     = WISH_ON;
         r->on_since = a->wall;
     }
