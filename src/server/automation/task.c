@@ -525,7 +525,8 @@ follow_mutes_and_disk(struct section_task *t, bool is_tick)
     if (is_full && !a->is_disk_full) {
         failure_tally_add(&a->failures, FULL_DISK);
         if (mono_reached(server_now(t->server), t->warning_at))
-            tracef(TRACE_WARN, "alarm %s: " FULL_DISK, a->name);
+            tracef(TRACE_WARN, "alarm %s: %s. Further failures are only counted", a->name,
+                   FULL_DISK);
         t->warning_at = mono_after(server_now(t->server), WARNING_MS);
     }
     if (t->phase == PHASE_RUNNING && (is_full != a->is_disk_full || version != t->mutes_version))
