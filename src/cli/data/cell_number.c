@@ -184,6 +184,10 @@ cell_number_parse(struct str text)
         n.value[mark] *= is_negative ? -1 : 1;
         n.unit = n.fits[mark] && rest.n > 0 ? rest : n.unit;
     }
+    /* An address such as 192.168.100.200 has no thousands. */
+    if (!n.fits[MARK_POINT] && n.unit.n == 0 && text.n >= 13 && text.n <= 15 &&
+        text.p[text.n - 12] == '.' && text.p[text.n - 4] == '.')
+        n.fits[MARK_COMMA] = false;
     if (n.fits[MARK_POINT] || n.fits[MARK_COMMA])
         return n;
     if (reading_parse(text, n.value))

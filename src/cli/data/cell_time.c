@@ -12,14 +12,16 @@ enum { TIME_BYTES_MAX = 100, EXCEL_DAY_OF_1970 = 25569, OFFSET_HOURS_MAX = 14 };
 
 static const char *const order_names[DATE_ORDERS] = {"dmy", "mdy", "ymd"};
 
-static inline bool
+/* Ignores the case.  Inlined, a miss costs one comparison, and each time has dozens of misses. */
+static inline __attribute__((always_inline)) bool
 take_text(struct str *at, const char *text)
 {
-    size_t n = 0;
-    for (; text[n] != '\0'; n++)
-        if (n == at->n || tolower(at->p[n]) != (uint8_t)text[n])
-            return false;
-    *at = str_cut(*at, n, at->n);
+    const size_t n = strlen(text);
+    if (at->n < n || (at->p[0] | 0x20) != ((uint8_t)text[0] | 0x20) ||
+        (!(n == 1 && at->p[0] == (uint8_t)text[0]) &&
+         !str_eq_nocase((struct str){at->p, n}, (struct str){(const uint8_t *)text, n})))
+        return false;
+    *at = (struct str){at->p + n, at->n - n};
     return true;
 }
 
@@ -31,11 +33,11 @@ skip_blanks(struct str *at)
 }
 
 /* Returns the number of digits. */
-static size_t
+static inline size_t
 take_digits(struct str *at, size_t digits_max, int *number)
 {
     size_t n = 0;
-    for (*number = 0; n < at->n && n < digits_max && isdigit(at->p[n]); n++)
+    for (*number = 0; n < at->n && n < digits_max && at->p[n] >= '0' && at->p[n] <= '9'; n++)
         *number = *number * 10 + (at->p[n] - '0');
     *at = str_cut(*at, n, at->n);
     return n;
@@ -126,7 +128,7 @@ take_clock(struct str *at, struct cell_time *t)
     int hour, minute = 0, second = 0, ns = 0, ignored;
     if (take_digits(at, 2, &hour) == 0)
         return false;
-    bool has_colon = take_text(at, ":");
+    bool has_colon = take_text(at, ":") || take_text(at, ".");
     if (take_digits(at, 2, &minute) != 2 && (has_colon || minute > 0))
         return false;
     if (take_text(at, ":") || (!has_colon && at->n > 0 && isdigit(at->p[0]))) {
@@ -161,7 +163,7 @@ cell_time_parse_zone(struct str text, struct cell_time *t)
                  {"EEST", 3}, {"EST", -5}, {"EDT", -4}, {"MST", -7},  {"MDT", -6},
                  {"PST", -8}, {"PDT", -7}, {"JST", 9},  {"AEST", 10}, {"AEDT", 11}};
     int hours, minutes, ignored;
-    t->has_offset = take_text(&text, "z") || take_text(&text, "utc") || take_text(&text, "gmt");
+    t->has_offset = take_text(&text, "Z") || take_text(&text, "utc") || take_text(&text, "gmt");
     skip_blanks(&text);
     bool is_west = take_text(&text, "-");
     if (is_west || take_text(&text, "+") || (text.n >= 4 && isdigit(text.p[0]))) {
@@ -194,7 +196,7 @@ cell_time_parse_zone(struct str text, struct cell_time *t)
 static bool
 parse_clock_and_zone(struct str at, struct cell_time *t)
 {
-    bool is_iso = take_text(&at, "t");
+    bool is_iso = take_text(&at, "T");
     (void)(take_text(&at, ",") || take_text(&at, "_") || take_text(&at, " at "));
     if (!t->has_clock && str_index(at, ':') <= strlen(" - 00"))
         (void)take_text(&at, " - ");
@@ -216,11 +218,21 @@ parse_clock_and_zone(struct str at, struct cell_time *t)
     return is_valid;
 }
 
+struct str
+cell_time_cut_span(struct str clock)
+{
+    size_t dash = str_index(clock, '-');
+    return dash <= strlen("10:00") && str_index(clock, ':') < dash ? str_cut(clock, 0, dash)
+                                                                   : clock;
+}
+
 bool
 cell_time_is_clock(struct str text)
 {
-    return text.n >= 4 && str_index(text, ':') <= 2 && isdigit(text.p[0]) &&
-           parse_clock_and_zone(text, &(struct cell_time){0});
+    return text.n >= 4 &&
+           (str_index(text, ':') <= 2 || word_find("am,pm", str_cut(text, text.n - 2, text.n))) &&
+           isdigit(text.p[0]) &&
+           parse_clock_and_zone(cell_time_cut_span(text), &(struct cell_time){0});
 }
 
 /* ---- whole cells ---- */

@@ -23,7 +23,9 @@ struct cell_time {
 /* Of an interval, both return the start.  `format` is NULL, or a valid value of --time-format. */
 bool cell_time_parse(struct str text, const char *format, struct cell_time *t);
 bool cell_time_is_clock(struct str text);
-bool cell_time_is_format(const char *format);
+/* Returns the start of 08:00-10:00, and any other text unchanged. */
+struct str cell_time_cut_span(struct str clock);
+bool       cell_time_is_format(const char *format);
 /* Reads only a zone, such as UTC+2, CEST or Europe/Berlin, into a zeroed struct. */
 bool cell_time_parse_zone(struct str text, struct cell_time *t);
 

@@ -101,7 +101,8 @@ bad_lines_are_counted(void **state)
     assert_int_equal(
         import(STR("{\n{\"topic\":\"t\"}\n{\"topic\":\"#\",\"time\":1746532800}\n"), rows), 3);
     assert_int_equal(import(STR("t value=1 1746532800\nt value=1\n"), rows), 1);
-    assert_int_equal(import(STR("time;a;b;c\n1746532800;1.250,5;-1 250;1.2.3\n"), rows), 2);
+    assert_int_equal(
+        import(STR("time;a;b;c\n1746532800;1.250,5;-1 250;1.2.3\n1746532801;1,2,3\n"), rows), 1);
     assert_int_equal(import(STR("PK\3\4"), rows), 1);
 }
 

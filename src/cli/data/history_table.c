@@ -101,6 +101,21 @@ append_level(struct buf *topic, struct str name)
 }
 
 /* The column "tags" of the influx shell has cells such as "host=pi,topic=home/hall". */
+static void
+append_tags(struct table_file *f, struct str tags)
+{
+    const struct str prefix       = STR("topic=");
+    bool             needs_others = true;
+    for (struct str rest = tags, tag; str_next_item(&rest, &tag);)
+        if (str_starts(tag, prefix)) {
+            append_level(&f->topic, str_cut(tag, prefix.n, tag.n));
+            needs_others = f->table.other_tags_vary;
+        }
+    for (struct str tag; needs_others && str_next_item(&tags, &tag);)
+        if (!str_starts(tag, prefix))
+            append_level(&f->topic, str_cut(tag, str_index(tag, '=') + 1, tag.n));
+}
+
 static struct str
 make_topic(struct table_file *f)
 {
@@ -114,18 +129,13 @@ make_topic(struct table_file *f)
     buf_reset(&f->topic);
     CHECK(buf_add(&f->topic, base) == ERR_OK);
     for (size_t i = 0; i < t->width; i++) {
-        struct str name = table_cell(&f->row, i), tag;
+        struct str name = table_cell(&f->row, i);
         if (t->column[i].role != COLUMN_NAME || name.n == 0)
             continue;
-        if (!str_eq(t->column[i].title, STR("tags")) || str_index(name, '=') == name.n) {
+        if (str_eq(t->column[i].title, STR("tags")) && str_index(name, '=') < name.n)
+            append_tags(f, name);
+        else
             append_level(&f->topic, name);
-            continue;
-        }
-        while (str_next_item(&name, &tag)) {
-            if (str_starts(tag, STR("topic=")))
-                return str_cut(tag, strlen("topic="), tag.n);
-            append_level(&f->topic, str_cut(tag, str_index(tag, '=') + 1, tag.n));
-        }
     }
     return f->topic.n > 0 ? buf_str(&f->topic) : STR("");
 }
@@ -363,7 +373,7 @@ read_rows(struct table_file *f)
     if (f->is_windows_text)
         history_note(f->in, "texts: not UTF-8, so read as Windows-1252");
     if (above_count + f->remark_count > 0)
-        history_note(f->in, "left out: %llu rows above the header, and %llu with remarks or sums",
+        history_note(f->in, "rows left out: %llu above the header, and %llu with remarks or sums",
                      (unsigned long long)above_count, (unsigned long long)f->remark_count);
 }
 

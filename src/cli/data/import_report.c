@@ -7,7 +7,7 @@
 #include <limits.h>
 #include <stdlib.h>
 
-enum { SHOWN_IDS_BYTES = 1500, LINE_IDS = 200 }; /* a request deletes at most 256 ids */
+enum { SHOWN_IDS_BYTES = 1500, LINE_IDS = 100 }; /* the ids of a line have to fit into a URL */
 
 static void
 print_reading(FILE *to, const char *which, double value, int64_t ns)

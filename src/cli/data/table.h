@@ -83,14 +83,17 @@ struct table {
     uint64_t copied_line;
 
     /* The survey.  A row *clashes* with an earlier one that has its time and its known names. */
-    uint64_t            row_count, clock_count, offset_count, span_count, zone_count;
-    uint64_t            dots_count, two_ways_count, iso_count; /* of dates */
-    uint64_t            compared_count, clash_count, clash_rows_max;
-    uint64_t            json_count; /* of the bodies */
-    struct map          first_rows;
+    uint64_t   row_count, clock_count, offset_count, span_count, zone_count;
+    uint64_t   dots_count, two_ways_count, iso_count; /* of dates */
+    uint64_t   compared_count, clash_count, clash_rows_max;
+    uint64_t   json_count; /* of the bodies */
+    struct map first_rows; /* the hashes of their cells, and the number of rows with their key */
+    uint32_t  *last_row;
+    uint64_t   last_key;
     struct order_survey orders[DATE_ORDERS];
-    struct str          two_ways; /* a date that depends on the order */
-    bool                has_number_times;
+    struct str          two_ways;        /* a date that depends on the order */
+    uint64_t            other_tags_hash; /* of the influx shell's tags other than "topic" */
+    bool                has_number_times, other_tags_vary;
 
     /* The judgement. */
     enum date_order order; /* DATE_ORDERS: only dates that need none are valid */

@@ -20,9 +20,10 @@ enum {
 };
 
 #define ID_WORDS "id,ean,serial,nr,nummer,mpan,meternummer,zählernummer"
-#define NAME_WORDS                                                                                 \
-    ID_WORDS ",name,sensor,device,meter,room,location,site,station,register,channel,series,"       \
-             "metric,measurement,parameter,entity,item,tags,gerät,raum,zähler"
+#define THING_WORDS                                                                                \
+    "name,sensor,device,meter,room,location,place,site,station,host,node,circuit,register,"        \
+    "channel,series,metric,measurement,parameter,variable,entity,item,tags,gerät,raum,ort,"       \
+    "standort,zähler"
 #define STATE_WORDS                                                                                \
     "status,state,mode,action,quality,flag,note,notes,comment,remark,description,weekday,day"
 #define MESSAGE_TITLES "id,type,qos,retain,retained,dup,mid,size,length,bytes,seq,time_ms"
@@ -45,7 +46,7 @@ title_is_value(struct str title)
 bool
 title_is_name(struct str title)
 {
-    return title_has_word(title, NAME_WORDS) && !title_has_word(title, STATE_WORDS) &&
+    return title_has_word(title, ID_WORDS "," THING_WORDS) && !title_has_word(title, STATE_WORDS) &&
            str_index(title, '#') == title.n && str_index(title, '/') == title.n;
 }
 
@@ -212,17 +213,30 @@ survey_cell(struct table *t, struct column *c, struct str cell)
     return n.kind;
 }
 
-/* Compares the row with the first one that had its key, and returns true if there is one.  Memory
- * holds only the table's first rows; the spool finds the clashes among the others. */
+static void
+survey_tags(struct table *t, struct str tags)
+{
+    uint64_t hash = 0;
+    for (struct str tag; str_next_item(&tags, &tag);)
+        hash += str_starts(tag, STR("topic=")) ? 0 : hash64(tag);
+    t->other_tags_vary |= t->row_count > 0 && hash != t->other_tags_hash;
+    t->other_tags_hash = hash;
+}
+
+/* Compares the row with the first one that had its key, and returns true if there is one.  Once the
+ * memory for that is used up, only neighbours are compared; the spool finds the other clashes. */
 static bool
 compare_row(struct table *t, const struct table_row *row, uint64_t key)
 {
     const size_t bytes = (t->width + 1) * sizeof(uint32_t);
-    uint32_t    *hash  = map_get(&t->first_rows, key);
-    if (!hash && t->first_rows.count * (bytes + 4 * sizeof(struct map_slot)) > COMPARED_BYTES)
-        return false;
+    bool is_full   = t->first_rows.count * (bytes + 4 * sizeof(struct map_slot)) > COMPARED_BYTES;
+    uint32_t *hash = is_full ? t->last_row : map_get(&t->first_rows, key);
     if (!hash)
         map_add(&t->first_rows, key, hash = arena_take(&t->arena, bytes));
+    if (is_full && key != t->last_key)
+        hash[t->width] = 0;
+    t->last_row        = hash;
+    t->last_key        = key;
     uint32_t row_count = ++hash[t->width];
     bool     differs   = false;
     for (size_t i = 0; i < t->width; i++) {
@@ -250,6 +264,8 @@ table_survey_row(struct table_file *f, const struct cell_time *time)
         if (cell.n > 0 && !is_exported_text && (c->role == COLUMN_VALUES || c->role == COLUMN_BODY))
             is_key = survey_cell(t, c, cell) != CELL_NUMBER && c->has_name_title &&
                      t->single[COLUMN_TOPIC] == NO_COLUMN;
+        if (str_eq(c->title, STR("tags")))
+            survey_tags(t, cell);
         t->json_count += c->role == COLUMN_BODY && str_starts(cell, STR("{"));
         key = is_key ? key * 31 + hash64(cell) : key;
     }
@@ -328,6 +344,14 @@ has_numbers(const struct column *c)
 }
 
 static bool
+has_times(const struct column *c)
+{
+    return c->kind_count[CELL_NUMBER] == 0 &&
+           (cell_time_is_clock(c->first) ||
+            cell_time_parse(c->first, NULL, &(struct cell_time){0}));
+}
+
+static bool
 cells_recur(const struct column *c)
 {
     return 2 * c->distinct_count <= c->filled_count && c->distinct_count < DISTINCT_BITS;
@@ -348,20 +372,23 @@ numbers_the_rows(const struct table *t, const struct column *c)
            c->differ_count == t->clash_count && c->distinct_count <= t->clash_rows_max;
 }
 
-/* A column "meter" may just as well have the meter's readings. */
+/* A column "meter" may just as well have the meter's readings, and "weather_id" a state. */
 static bool
-has_ids(const struct table *t, const struct column *c)
+has_ids(const struct table_file *f, const struct column *c)
 {
     bool says_id = c->has_name_title && title_has_word(c->title, ID_WORDS ",number,no");
     if (c->digits_count < c->filled_count || c->title_unit.name.n > 0)
         return false;
-    if (c->has_name_title && numbers_the_rows(t, c))
+    if ((c->has_name_title && numbers_the_rows(&f->table, c)) ||
+        (says_id && c->varies && title_has_word(c->title, THING_WORDS)))
         return true;
     if (c->varies && !cells_recur(c))
         return false;
-    return (says_id && (c->varies || c->first.n >= ID_DIGITS)) || c->first.n > DBL_DIG ||
-           (c->has_name_title && c->first.n >= LONG_ID_DIGITS &&
-            !title_has_word(c->title, "reading,value,total"));
+    if (c->varies &&
+        word_find(has_title(f, "value") ? ID_WORDS "," THING_WORDS : ID_WORDS, c->title))
+        return true;
+    return (says_id && c->first.n >= ID_DIGITS) || c->first.n > DBL_DIG ||
+           (word_find(THING_WORDS, c->title) && c->first.n >= LONG_ID_DIGITS);
 }
 
 /* `values` is the table's only column of numbers, if it has just one. */
@@ -369,15 +396,17 @@ static bool
 has_names(const struct table_file *f, const struct column *c, const struct column *values)
 {
     const struct table *t = &f->table;
-    struct cell_time    time;
     if (c->filled_count == c->kind_count[CELL_MISSING] ||
-        title_has_word(c->title, STATE_WORDS ",value") || cell_time_is_clock(c->first) ||
-        cell_time_parse(c->first, NULL, &time))
+        title_has_word(c->title, STATE_WORDS ",value,time,hour") || has_times(c))
         return false;
-    if ((clashes_often(t) ? 2 * c->differ_count >= t->clash_count
-                          : t->clash_count >= SURE_CLASHES && c->differ_count == t->clash_count) &&
+    if ((clashes_often(t)
+             ? 2 * c->differ_count >= t->clash_count
+             : t->clash_count >= SURE_CLASHES && 10 * c->differ_count >= 9 * t->clash_count) &&
         (cells_recur(c) || c->distinct_count <= 2 * t->clash_rows_max))
         return true;
+    if (c->varies &&
+        word_find(c == t->column && t->has_number_times ? "name" : "_measurement", c->title))
+        return true; /* the measurements of InfluxDB */
     if (t->single[COLUMN_TOPIC] != NO_COLUMN || is_unit_title(c->title))
         return false;
     if (c->has_name_title)
@@ -404,30 +433,39 @@ judge_names(struct table_file *f)
     size_t         count      = 0;
     bool           has_topics = t->single[COLUMN_TOPIC] != NO_COLUMN;
     for (struct column *c = t->column; c < t->column + t->width; c++)
-        if (c->role == COLUMN_VALUES && c->kind_count[CELL_NUMBER] > 0 && !has_ids(t, c))
+        if (c->role == COLUMN_VALUES && c->kind_count[CELL_NUMBER] > 0 && !has_ids(f, c))
             values = count++ == 0 ? c : NULL;
     if (f->in->layout.name_columns || count == 0)
         return;
     for (struct column *c = t->column; c < t->column + t->width; c++)
         if (c->role == COLUMN_VALUES && !c->is_chosen && c != values &&
-            (has_numbers(c) ? has_ids(t, c) && (!has_topics || numbers_the_rows(t, c))
+            (has_numbers(c) ? has_ids(f, c) && (!has_topics || numbers_the_rows(t, c))
                             : has_names(f, c, values)))
             accept_names(f, c);
-    for (struct column *c = t->column; c < t->column + t->width; c++)
-        if (c->role == COLUMN_NAME && c->differ_count > 0)
-            return;
-    if (f->in->layout.keeps_repeats || !clashes_often(t))
-        return;
-    for (struct column *c = t->column; c < t->column + t->width; c++)
-        if (c->role == COLUMN_VALUES && c != values &&
-            ((numbers_the_rows(t, c) &&
-              (cells_recur(c) || title_has_word(c->title, "hour,stunde,time"))) ||
-             (cell_time_is_clock(c->first) && t->clock_count == 0)))
-            history_refuse(f->in,
-                           "rows with the same time differ in the column '%.*s': name it with "
-                           "--name-column, or with a second "
-                           "--time-column after that of the date; or give --keep-repeats",
-                           STR_ARG(c->title));
+}
+
+/* Rows that still share their times may have the rest of the time, or a name, in another column. */
+static void
+judge_clashes(struct table_file *f)
+{
+    const struct table  *t       = &f->table;
+    const struct column *suspect = NULL;
+    size_t               count   = 0;
+    bool                 is_explained =
+        f->in->layout.name_columns && strcmp(f->in->layout.name_columns->text[0], "none") == 0;
+    for (const struct column *c = t->column; c < t->column + t->width; c++) {
+        is_explained |= c->role == COLUMN_NAME && c->differ_count > 0;
+        count += c->role == COLUMN_VALUES && c->filled_count > 0;
+        if (!suspect && c->role == COLUMN_VALUES && 2 * c->differ_count > t->clash_count &&
+            (t->clock_count == 0 || has_times(c) || (numbers_the_rows(t, c) && cells_recur(c))))
+            suspect = c;
+    }
+    if (suspect && count > 1 && clashes_often(t) && !is_explained && !f->in->layout.keeps_repeats)
+        history_refuse(
+            f->in,
+            "rows with the same time differ in the column '%.*s': give --time-column for each "
+            "column of the time, or --name-column if it names things, or --keep-repeats",
+            STR_ARG(suspect->title));
 }
 
 /* The titles "field" and "payload" may also be ordinary fields, as in a table of InfluxDB. */
@@ -458,7 +496,6 @@ static const char *
 find_reason_to_omit(const struct table_file *f, const struct column *c)
 {
     const struct table *t = &f->table;
-    struct cell_time    time;
     if (f->in->layout.columns)
         return c->is_chosen ? NULL : "--column does not name it";
     if (c->title.n == 0)
@@ -469,8 +506,7 @@ find_reason_to_omit(const struct table_file *f, const struct column *c)
     if (table_has_messages(t) &&
         (c->kind_count[CELL_NUMBER] == 0 || word_find(MESSAGE_TITLES, c->title)))
         return "the values are in the bodies";
-    if (c->kind_count[CELL_NUMBER] == 0 && !title_is_value(c->title) &&
-        (cell_time_is_clock(c->first) || cell_time_parse(c->first, NULL, &time)))
+    if (has_times(c) && !title_is_value(c->title))
         return "it has other times";
     return NULL;
 }
@@ -510,6 +546,9 @@ judge_mark(struct table_file *f, struct column *c, const uint64_t all[DECIMAL_MA
                        ? !has_comma
                        : c->hundreds_count == 0 && (has_comma || f->table.dots_count == 0);
     }
+    /* Between commas, a few cells such as "1,2" do not turn 21.125 into thousands. */
+    if (f->separator == ',' && !has_comma && count[MARK_COMMA] > 0)
+        is_clear = c->mark == MARK_POINT || (is_clear && count != all);
     if (f->in->layout.decimal != '\0')
         c->mark = f->in->layout.decimal == ',' ? MARK_COMMA : MARK_POINT;
     else if (c->two_ways.n > 0 && !is_clear)
@@ -552,11 +591,16 @@ describe_column(struct table_file *f, const struct column *c)
     if (c->role == COLUMN_NAME)
         history_note(f->in, "column '%.*s': its names tell series apart", STR_ARG(c->title));
     else if (c->role == COLUMN_UNUSED && c->filled_count > 0)
-        history_note(f->in, "column '%.*s': %llu cells are left out, since %s", STR_ARG(c->title),
-                     (unsigned long long)c->filled_count, c->reason);
+        history_note(f->in, "column '%.*s': %llu cell%s left out, since %s", STR_ARG(c->title),
+                     (unsigned long long)c->filled_count, c->filled_count == 1 ? "" : "s",
+                     c->reason);
     else if (c->role == COLUMN_VALUES && other_count > 0)
-        history_note(f->in, "column '%.*s': %llu cells are not numbers, such as '%.*s'",
-                     STR_ARG(c->title), other_count, STR_ARG(c->other_text));
+        history_note(f->in, "column '%.*s': %llu cell%s without a number, such as '%.*s'%s",
+                     STR_ARG(c->title), other_count, other_count == 1 ? "" : "s",
+                     STR_ARG(c->other_text),
+                     c->varies && c->kind_count[CELL_TEXT] == f->table.row_count
+                         ? "; if they name different things, use --name-column"
+                         : "");
 }
 
 void
@@ -567,14 +611,16 @@ table_judge(struct table_file *f)
     bool          has_commas           = false;
     judge_times(f);
     judge_special_columns(t);
-    if (!table_has_messages(t) && t->single[COLUMN_KIND] == NO_COLUMN)
+    if (!table_has_messages(t) && t->single[COLUMN_KIND] == NO_COLUMN) {
         judge_names(f);
+        judge_clashes(f);
+    }
     for (struct column *c = t->column; c < t->column + t->width; c++) {
         if (is_unit_title(c->title) && !has_numbers(c))
             attach_units(t, c);
         t->has_names |= c->role == COLUMN_NAME;
-        marks[MARK_POINT] += c->mark_count[MARK_POINT];
-        marks[MARK_COMMA] += c->mark_count[MARK_COMMA];
+        marks[MARK_POINT] += has_numbers(c) ? c->mark_count[MARK_POINT] : 0;
+        marks[MARK_COMMA] += has_numbers(c) ? c->mark_count[MARK_COMMA] : 0;
     }
     for (struct column *c = t->column; c < t->column + t->width; c++) {
         if (c->role == COLUMN_VALUES && (c->reason = find_reason_to_omit(f, c)))

@@ -15,7 +15,7 @@ enum { ROWS_JUDGED = 200, SURE_ROWS = 3 };
 #define START_WORDS "start,from,begin,von,beginn,van,od"
 #define END_WORDS "end,to,until,stop,bis,ende,tot,do,fin"
 #define CLOCK_WORDS                                                                                \
-    "time,hour,interval,period,zeit,uhrzeit,tijd,heure,hora,ora,cas,tid," START_WORDS
+    "time,hour,interval,period,slot,zeit,uhrzeit,tijd,heure,hora,ora,cas,tid," START_WORDS
 #define EPOCH_WORDS                                                                                \
     "time,timestamp,datetime,date,day,ts,epoch,unix,unixtime,utc,zeit,zeitstempel,datum"
 #define TIME_WORDS CLOCK_WORDS "," EPOCH_WORDS
@@ -164,6 +164,15 @@ table_find_column(const struct table_row *header, struct str name)
                                                                                : NO_COLUMN;
 }
 
+/* A spreadsheet may write a date as 2026-01-02 00:00:00, beside a column with the time of day. */
+static void
+drop_clock(struct buf *date)
+{
+    date->n = str_index(buf_str(date), ':');
+    while (date->n > 0 && isdigit(date->p[--date->n]))
+        continue;
+}
+
 bool
 table_parse_time(struct table_file *f, struct str title, struct cell_time *time)
 {
@@ -173,8 +182,11 @@ table_parse_time(struct table_file *f, struct str title, struct cell_time *time)
             i < f->table.time_count ? table_cell(&f->row, f->table.time[i]) : title;
         if (part.n == 0 && i < f->table.time_count)
             return false;
+        if (i == 1 && str_index(buf_str(&f->time_text), ':') < f->time_text.n &&
+            cell_time_is_clock(part))
+            drop_clock(&f->time_text);
         CHECK(buf_add(&f->time_text, i > 0 && part.n > 0 ? STR(" ") : STR("")) == ERR_OK);
-        CHECK(buf_add(&f->time_text, part) == ERR_OK);
+        CHECK(buf_add(&f->time_text, i > 0 ? cell_time_cut_span(part) : part) == ERR_OK);
     }
     return cell_time_parse(buf_str(&f->time_text), f->in->layout.time_format, time);
 }
@@ -303,12 +315,13 @@ consider_header(struct table_file *f, struct row_shape s, uint64_t number)
 {
     const struct row_shape old = find_shape(&f->header);
     bool follows               = number == f->header_rows + 1 && f->row.count <= f->header.count;
+    bool is_old_sure           = old.has_time_title && old.date_count == 0;
+    bool is_worse              = s.has_time_word ? is_old_sure && s.number_count > 0
+                                                 : is_old_sure || s.date_count > 0 ||
+                                          (s.number_count > 0 && f->row.count <= f->header.count);
     if (follows && s.unit_count > 0 && s.unit_count == s.filled_count && !s.has_time_word) {
         table_copy_row(&f->units, &f->row);
-    } else if (f->row.used_count < 2 ||
-               (s.number_count + s.date_count > 0 && !s.has_time_word && !s.has_time_title) ||
-               (old.has_time_title && old.date_count == 0 && !s.has_time_word &&
-                !s.has_time_title)) {
+    } else if (f->row.used_count < 2 || (is_worse && !s.has_time_title)) {
         return;
     } else if (!follows || f->row.cell[0].n + f->header.cell[0].n > 0 || s.has_time_word ||
                count_distinct_cells(&f->row) >= count_distinct_cells(&f->header)) {
@@ -378,7 +391,7 @@ table_find_header(struct table_file *f, struct str head)
     if (best == FOUND_TITLES)
         history_refuse(
             f->in,
-            "no column has times such as 2026-01-02 03:04:05: name the column with --time-column, "
+            "no row has a time such as 2026-01-02 03:04:05: name the column with --time-column, "
             "and its form with --time-format, such as '%%d.%%m.%%Y %%Hh%%M' or excel");
     return best == FOUND_TABLE;
 }

@@ -1,0 +1,302 @@
+#include "cli/data/table.h"
+
+#include "base/prng.h"
+#include "core/types/types_text.h"
+#include "tests/unit.h"
+
+#include <stdlib.h>
+#include <time.h>
+#include <unistd.h>
+
+#define NOW_MS INT64_C(1767323045000)
+#define AT_10 "2025-05-20 10:00Z"
+#define AT_11 "2025-05-20 11:00Z"
+#define LIST(...)                                                                                  \
+    (&(const struct option_value){{__VA_ARGS__},                                                   \
+                                  .count = sizeof(const char *[]){__VA_ARGS__} / sizeof(char *)})
+
+enum { TEXT_BYTES = 2000 };
+
+/* Imports to the topic "t" on a machine in central Europe.  The result has the messages, and then
+ * the numbers with their UTC times, which lack the date if it is 20 May 2025. */
+static void
+import(struct str content, struct table_layout layout, char result[TEXT_BYTES])
+{
+    struct history_input in = {.layout = layout, .topic = STR("t"), .now_ms = NOW_MS};
+    int                  input[2], output[2], errors = dup(STDERR_FILENO);
+    assert_true(pipe(input) == 0 && write(input[1], content.p, content.n) == (ssize_t)content.n);
+    assert_true(pipe(output) == 0 && dup2(output[1], STDERR_FILENO) >= 0);
+    close(input[1]);
+    lines_init(&in.lines, input[0]);
+    spool_open(&in.spool);
+    if (history_read(&in))
+        spool_rewind(&in.spool);
+    dup2(errors, STDERR_FILENO);
+    for (struct spooled item; in.failure == ERR_OK && spool_next(&in.spool, &item);) {
+        char time[WALL_TEXT_BYTES];
+        wall_text((struct wall){item.time_ns / NS_PER_MS}, time);
+        time[strlen("2025-05-20T10:00")] = '\0';
+        if (reading_is_number(&item.reading))
+            dprintf(output[1], "%.*s#%.*s %s %.17g;", STR_ARG(item.topic),
+                    STR_ARG(item.reading.field), time + (strstr(time, "2025-05-20T") ? 11 : 0),
+                    item.reading.number);
+    }
+    close(output[1]);
+    result[time_max(0, read(output[0], result, TEXT_BYTES - 1))] = '\0';
+    close(output[0]);
+    close(input[0]);
+    close(errors);
+    history_input_fini(&in);
+}
+
+/* A result that begins with "!" is part of an error message.  Damaged copies must not crash. */
+static void
+expect_with(struct table_layout layout, const char *table, const char *wanted)
+{
+    static const char special[] = "\"',;.:/- \n\r#09\0\xff";
+    char              result[TEXT_BYTES];
+    uint8_t           copy[TEXT_BYTES];
+    size_t            bytes = strlen(table);
+    struct prng       r     = {bytes};
+    import(str_of(table), layout, result);
+    if (wanted[0] == '!' ? !strstr(result, wanted + 1) : strcmp(result, wanted) != 0)
+        fail_msg("%s\ngave %s\ninstead of %s", table, result, wanted);
+    for (int i = 0; i < 10; i++) {
+        memcpy(copy, table, bytes + 1);
+        for (int k = 0; k <= i % 4; k++)
+            copy[prng_below(&r, bytes)] = (uint8_t)special[prng_below(&r, sizeof special)];
+        import((struct str){copy, bytes - (size_t)prng_below(&r, 5)}, layout, result);
+    }
+}
+
+static void
+expect(const char *table, const char *wanted)
+{
+    expect_with((struct table_layout){0}, table, wanted);
+}
+
+/* Broken if a time that has only one meaning is refused, or gets another one. */
+static void
+forms_of_times(void **state)
+{
+    static const char *const forms[] = {"20/05/2025 14:00",
+                                        "5/20/2025 2:00 PM",
+                                        "20-05-2025 14:00:00",
+                                        "20.05.25, 14:00 Uhr",
+                                        "May 20th, 2025 2:00 pm",
+                                        "20-May-25 14:00",
+                                        "Tue, 20 May 2025 12:00:00 GMT",
+                                        "20. Mai 2025 14:00",
+                                        "2025/5/20 14:00",
+                                        "2025-05-20 12:00:00 UTC",
+                                        "2025-05-20 15:00:00+03",
+                                        "2025-05-20 08:00 EDT",
+                                        "2025-05-20 07:00:00 -0500 CDT",
+                                        "2025-05-20 21:00 Asia/Tokyo",
+                                        "20250520T120000Z",
+                                        "202505201400",
+                                        "1747742400.5",
+                                        "2025-05-20 14:00-14:15",
+                                        "2025-05-20 14:00 to 2025-05-20 15:00"};
+    char                     table[TEXT_BYTES];
+    (void)state;
+    for (size_t i = 0; i < sizeof forms / sizeof *forms; i++) {
+        snprintf(table, sizeof table, "When;p\n%s;1\n", forms[i]);
+        expect(table, "t#p 12:00 1;");
+    }
+    expect("Date,End time,Start time,p\n2025-05-20,14:59,14:00,1\n", "t#p 12:00 1;");
+    expect("Date,Time,p\n2025-05-20,2 PM,1\n2025-05-20,16:00-18:00,2\n",
+           "t#p 12:00 1;t#p 14:00 2;");
+    expect("date,sunrise,p\n2025-05-21,05:10,1\n", "t#p 22:00 1;");
+    expect("meter,start,p\n1612345678," AT_10 ",1\n", "t#p 10:00 1;");
+    expect("Day;10:00;24:00\n20.05.2025;1;2\n", "t# 08:00 1;t# 22:00 2;");
+    expect("time,p\n05/06/2025 2:00,1\n05/20/2025 2:00,2\n", "t#p 2025-05-06T00:00 1;t#p 00:00 2;");
+    expect("time,p\n20/05/25 2:00,1\n21/05/25 2:00,2\n", "t#p 00:00 1;t#p 2025-05-21T00:00 2;");
+}
+
+/* Broken if an unclear time is guessed, or if the option that the refusal names does not help. */
+static void
+unclear_times(void **state)
+{
+    const char *hours = "date,hour,p\n2025-05-20,10,1.5\n2025-05-20,11,2\n";
+    (void)state;
+    expect("time,p\n05/06/2025,1\n", "!--time-format");
+    expect("time,p\n25/05/20,1\n25/05/21,1\n", "!--time-format");
+    expect("time,p\n20/05/2025,1\n05/21/2025,1\n", "!--time-format");
+    expect("account,p\n1612345678,1\n1612345678,2\n", "!--time-column");
+    expect_with((struct table_layout){.time_columns = LIST("a", "b")},
+                "a,b,p\n2025-05-20 00:00:00,14:00,1\n", "t#p 12:00 1;");
+    expect("Datum;Uhrzeit;p\n20.05.2025;10.15;1\n20.05.2025;10.30;2\n", "!--time-column");
+    expect("saved,measured,p\n" AT_11 "," AT_10 ",1\n" AT_11 "," AT_11 ",2\n", "!--time-column");
+    expect(hours, "!--time-column");
+    expect_with((struct table_layout){.time_columns = LIST("Date", "2")}, hours,
+                "t#p 08:00 1.5;t#p 09:00 2;");
+    expect_with((struct table_layout){.time_format = "mdy"}, "time,p\n05/06/2025 2:00,1\n",
+                "t#p 2025-05-06T00:00 1;");
+    expect_with((struct table_layout){.time_format = "%d|%m|%Y %Hh%M"}, "a,p\n20|5|2025 14h30,1\n",
+                "t#p 12:30 1;");
+    expect_with((struct table_layout){.time_format = "excel"}, "a;p\n45797,5;1\n", "t#p 10:00 1;");
+}
+
+/* Broken if a zone in the file is ignored, or if the two halves of a fold are mixed up. */
+static void
+zones(void **state)
+{
+    (void)state;
+    expect("time_utc,p\n2025-05-20 10:00,1\n", "t#p 10:00 1;");
+    expect("Time (GMT-04:00),p\n2025-05-20 10:00,1\n", "t#p 14:00 1;");
+    expect("Time zone,Asia/Tokyo\nStart,p\n2025-05-20 10:00,1\n", "t#p 01:00 1;");
+    expect("time,tz,p\n2025-05-20 10:00,+03:00,1\n", "t#p 07:00 1;");
+    expect("time (CST),p\n2025-05-20 10:00,1\n", "!--tz");
+    expect_with((struct table_layout){.zone = "Asia/Shanghai"}, "time,p\n2025-05-20 10:00 CST,1\n",
+                "t#p 02:00 1;");
+    const char *fold = "t#p 2025-10-26T00:30 1;t#p 2025-10-26T01:00 2;t#p 2025-10-26T01:30 3;t#p "
+                       "2025-10-26T02:00 4;";
+    expect("time,p\n26.10.25 2:30,1\n26.10.25 2:00,2\n26.10.25 2:30,3\n26.10.25 3:00,4\n", fold);
+    expect("time,p\n26.10.25 3:00,4\n26.10.25 2:30,3\n26.10.25 2:00,2\n26.10.25 2:30,1\n", fold);
+    expect("time,p\n26.10.25 2:00,2\n26.10.25 2:30,3\n26.10.25 3:00,4\n", strchr(fold, ';') + 1);
+    expect("time,p\n26.10.25 2:00,1\n26.10.25 2:00,2\n",
+           "t#p 2025-10-26T00:00 1;t#p 2025-10-26T01:00 2;");
+}
+
+/* Broken if two numbers of a column lose their proportion. */
+static void
+numbers_and_units(void **state)
+{
+    static const char *const cases[][3] = {
+        {"950 W", "1.1 kW", "t#p 10:00 950;t#p 11:00 1100;"},
+        {"1 kW", "1,5 kW", "t#p 10:00 1;t#p 11:00 1.5;"},
+        {"1.250", "2,5", "t#p 10:00 1250;t#p 11:00 2.5;"},
+        {"1,250", "−$2.5", "t#p 10:00 1250;t#p 11:00 -2.5;"},
+        {"1 250,5", "1,5E+3", "t#p 10:00 1250.5;t#p 11:00 1500;"},
+        {"1,250", "NaN", "t#p 10:00 1.25;"},
+        {"950", "1.250", "!--decimal"},
+        {"950", "1.9 kW", "!--unit"},
+        {"20 °C", "70 °F", "!in °C and in °F"},
+        {"950", "1.2 Mil", "!line 3: '1.2 Mil'"}};
+    char table[TEXT_BYTES];
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        snprintf(table, sizeof table, "time;p\n" AT_10 ";%s\n" AT_11 ";%s\n", cases[i][0],
+                 cases[i][1]);
+        expect(table, cases[i][2]);
+    }
+    expect("time,p\n" AT_10 ",\"1,250\"\n", "!--decimal");
+    expect_with((struct table_layout){.decimal = '.'}, "time;p\n" AT_10 ";1,250\n",
+                "t#p 10:00 1250;");
+    expect_with((struct table_layout){.units = LIST("W")}, "time;p\n" AT_10 ";5\n" AT_11 ";2 kW\n",
+                "t#p 10:00 5;t#p 11:00 2000;");
+    expect("time,p,unit\n" AT_10 ",5,Wh\n" AT_11 ",2,kWh\n", "t#p 10:00 5;t#p 11:00 2000;");
+}
+
+/* Broken if two things end in one series, or if a state splits the series of one thing. */
+static void
+names(void **state)
+{
+    const char *phases =
+        "time,phase,p\n" AT_10 ",1,5\n" AT_10 ",2,6\n" AT_11 ",1,7\n" AT_11 ",2,8\n";
+    const char *stacked = "time,p\n" AT_10 ",1\n" AT_11 ",2\n\ntime,p\n" AT_10 ",3\n";
+    (void)state;
+    expect("time,sensor,p\n" AT_10 ",a+,1\n" AT_11 ",b,2\n", "t/a%2B#p 10:00 1;t/b#p 11:00 2;");
+    expect("time,p,what\n" AT_10 ",1,a\n" AT_10 ",2,b\n", "t/a#p 10:00 1;t/b#p 10:00 2;");
+    expect("time,what,value\n" AT_10 ",a,1\n" AT_11 ",b,2\n", "t/a# 10:00 1;t/b# 11:00 2;");
+    expect("time,channel,p\n" AT_10 ",1,5\n" AT_10 ",2,6\n", "t/1#p 10:00 5;t/2#p 10:00 6;");
+    expect("time,sky,p\n" AT_10 ",sun,1\n" AT_11 ",rain,2\n", "t#p 10:00 1;t#p 11:00 2;");
+    expect("time,meter,p,p\n" AT_10 ",7,1,2\n", "t#meter 10:00 7;t#p 10:00 1;t#p (4) 10:00 2;");
+    expect("time,p\n" AT_10 ",1\n" AT_11 ",2\n" AT_10 ",1\n", "t#p 10:00 1;t#p 11:00 2;");
+    expect("time,sensor_id,p\n" AT_10 ",1,5\n" AT_11 ",2,6\n", "t/1#p 10:00 5;t/2#p 11:00 6;");
+    expect(phases, "!--name-column");
+    expect_with((struct table_layout){.name_columns = LIST("phase")}, phases,
+                "t/1#p 10:00 5;t/1#p 11:00 7;t/2#p 10:00 6;t/2#p 11:00 8;");
+    expect(stacked, "!--keep-repeats");
+    expect_with((struct table_layout){.keeps_repeats = true}, stacked,
+                "t#p 10:00 1;t#p 10:00 3;t#p 11:00 2;");
+}
+
+/* Broken if a remark or a sum becomes a reading, or a reading becomes a header. */
+static void
+headers(void **state)
+{
+    (void)state;
+    expect("Customer,A\nPeriod,2025-05-01,31\n\nStart,p\n" AT_10 ",1\nTotal,1\nThank you\n",
+           "t#p 10:00 1;");
+    expect("sep=,\n,X,X\n,a,b\n,Sum,Sum\nYYYY-MM-DD,[W],[W]\n" AT_10 ",1,2\n",
+           "t#a 10:00 1;t#b 10:00 2;");
+    expect("Zeit|W\xe4rme\r" AT_10 "|1\r", "t#Wärme 10:00 1;");
+    expect("time,a\n" AT_10 ",1\nb,time\n2," AT_11 "\n", "t#a 10:00 1;t#b 11:00 2;");
+    expect("When,1,2\n" AT_10 ",5,6\n", "t#1 10:00 5;t#2 10:00 6;");
+    expect("20250521,1\n", "!--header");
+    expect_with((struct table_layout){.header = "day,p"}, "20250521,1\n", "t#p 22:00 1;");
+    expect_with((struct table_layout){.columns = LIST("b")}, "time,a,b\n" AT_10 ",1,2\n",
+                "t#b 10:00 2;");
+    expect_with((struct table_layout){.columns = LIST("c")}, "time,a,b\n" AT_10 ",1,2\n",
+                "!no column 'c'");
+}
+
+/* Broken if a table of Home Assistant or InfluxDB needs an option. */
+static void
+other_programs(void **state)
+{
+    (void)state;
+    expect("entity_id,state,last_changed\na,1," AT_10 "\na,unavailable," AT_11 "\nb,on," AT_10 "\n",
+           "a# 10:00 1;b# 10:00 1;");
+    expect("entity_id,state,last_changed\na,1.125," AT_10 "\nb,192.168.100.200," AT_10 "\n",
+           "a# 10:00 1.125;");
+    expect("entity_id,type,unit," AT_10 "," AT_11 "\na,grid,kWh,1,2\n,used,kWh,3\n",
+           "a# 10:00 1;a# 11:00 2;used# 10:00 3;");
+    expect("name,time,payload,p,topic\nm," AT_10 ",1,,a\nm," AT_10 ",,2,b\n",
+           "a#payload 10:00 1;b#p 10:00 2;");
+    expect("name,tags,time,p\nm,topic=a," AT_10 ",1\nname,tags,time,p\nm,topic=b," AT_10 ",2\n",
+           "t/a#p 10:00 1;t/b#p 10:00 2;");
+    expect("tags;time;p\nhost=a,topic=x;" AT_10 ";1\nhost=b,topic=x;" AT_10 ";2\n",
+           "t/x/a#p 10:00 1;t/x/b#p 10:00 2;");
+    expect("name,time,p,topic\nm,1747735200,1,x\nn,1747735260,2,x\n",
+           "x/m#p 10:00 1;x/n#p 10:01 2;");
+    expect("name: m\ntime       a  topic b\n----       -  ----- -\n1747735200    küche 2\n",
+           "küche#b 10:00 2;");
+    expect("#group,false,true,false,false,true,true\n,table,_start,_time,_value,_field,place\n"
+           ",0," AT_10 "," AT_11 ",1,p,a\n,1," AT_10 "," AT_11 ",2,p,b\n",
+           "t/a#p 11:00 1;t/b#p 11:00 2;");
+}
+
+/* Broken if merging the spool's runs loses a reading, or changes the order of repeats. */
+static void
+many_readings_are_sorted(void **state)
+{
+    enum { COUNT = 500000 };
+    struct spool   s;
+    struct spooled item, last = {0};
+    struct prng    r     = {1};
+    int64_t        count = 0, topic_count = 0;
+    (void)state;
+    spool_open(&s);
+    for (int64_t i = 0; i < COUNT; i++) {
+        int64_t ms = (int64_t)prng_below(&r, 1000) - 500;
+        item       = (struct spooled){i % 3 ? STR("a") : STR("b"), ms * NS_PER_MS,
+                                .reading= {STR(""), .number = (double)(ms * COUNT + i)}};
+        spool_add(&s, &item, NULL);
+    }
+    spool_rewind(&s);
+    assert_true(s.heap_count > 2);
+    for (; spool_next(&s, &item); last = item, count++)
+        if (str_eq(item.topic, last.topic))
+            assert_true(item.time_ns > last.time_ns && item.reading.number > last.reading.number);
+        else
+            topic_count++;
+    assert_true(count == COUNT && topic_count == 2);
+    spool_close(&s);
+}
+
+int
+main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(forms_of_times), cmocka_unit_test(unclear_times),
+        cmocka_unit_test(zones),          cmocka_unit_test(numbers_and_units),
+        cmocka_unit_test(names),          cmocka_unit_test(headers),
+        cmocka_unit_test(other_programs), cmocka_unit_test(many_readings_are_sorted),
+    };
+    setenv("TZ", "Europe/Berlin", 1);
+    tzset();
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

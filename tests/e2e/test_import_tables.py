@@ -1,0 +1,96 @@
+"""docs/reference/IMPORT.md with a real broker. The forms of tables are in src/cli/data/table_test.c."""
+
+import os
+import resource
+import signal
+import subprocess
+
+import pytest
+
+from charts import ON, import_text, listed, midnight, points
+from cluster import BIN, Broker, Cluster, wait_for
+
+START = int(midnight(100))
+POWER = "Time UTC;power;note\n20.05.2025 10:00;950 W;\n20.05.2025 11:00;1,9 kW;\x1b[2J\n"
+
+
+@pytest.fixture
+def broker(cluster: Cluster) -> Broker:
+    return cluster.make(1, args=[*ON, "--readings", "10y"])[0]
+
+
+def values(broker: Broker) -> list[str]:
+    return [line.split(",")[3] for line in broker.cli("export", "--history").stdout.splitlines()[1:]]
+
+
+def test_a_dry_run_and_a_refusal_store_nothing(broker: Broker) -> None:
+    # Broken if the first rows are stored before the last one shows that the table is ambiguous.
+    done = broker.cli("import", "--history", "--dry-run", "--topic", "t", stdin=POWER)
+    assert (done.returncode, done.stderr) == (0, "")
+    assert done.stdout.splitlines() == [
+        "times: from 'Time UTC', day first, in the zone UTC",
+        "column 'note': 1 cell without a number, such as '?[2J'",
+        "numbers: with decimal commas",
+        "t#power: 2 readings, converted to W, min 950, max 1900",
+        "  first 950 at 2025-05-20T10:00:00Z, last 1900 at 2025-05-20T11:00:00Z",
+    ]
+    assert "nothing was imported" in import_text(broker, POWER + "20.05.2025 12:00;3 kWh\n", code=1)
+    for bad in ["--tz", "Mars"], ["--decimal", "x"], ["--time-format", "x"]:
+        assert bad[0] in import_text(broker, POWER, *bad, code=2)
+    assert broker.cli("import", "--dry-run", stdin="topic,body\nt,1\n").returncode == 2
+    assert listed(broker) == [] and broker.read_all() == []
+
+
+@pytest.mark.parametrize("count", [1, 300])
+def test_the_printed_command_undoes_a_correction(broker: Broker, count: int) -> None:
+    # Broken if the command lacks an id, or has more of them than a deletion takes.
+    def run(command: str, text: str = "") -> str:
+        env = {"PATH": os.path.dirname(BIN) + ":" + os.environ["PATH"], "TMPDIR": str(broker.folder)}
+        return subprocess.run(
+            command, shell=True, env=env, input=text, text=True, capture_output=True, check=True
+        ).stderr
+
+    for value in "1", "2":
+        table = "time,topic,value\n" + "".join(f"{START},t/{i},{value}\n" for i in range(count))
+        said = run(f"hearsay import --history --port {broker.port}", table)
+        assert values(broker) == [value] * count
+    run(said.split("to undo it: ")[1])
+    assert values(broker) == ["1"] * count
+
+
+def test_the_parts_of_a_file_give_its_series(broker: Broker) -> None:
+    # Broken if a part replaces its whole hour, or if a part with one name begins another series.
+    import_text(broker, f"time,room,p\n{START},a,1\n{START},b,2\n{START + 1},a,3\n", "--topic", "t")
+    import_text(broker, f"{START + 1},b,4\n", "--topic", "t", "--header", "time,room,p")
+    assert listed(broker) == [("t/a", "p"), ("t/b", "p")] and values(broker) == ["1", "3", "2", "4"]
+
+
+def test_a_second_run_completes_an_interrupted_import(broker: Broker, tmp_path) -> None:
+    # Broken if readings are lost or doubled after a full disk, or after a crash of the broker.
+    path = tmp_path / "table.csv"
+    path.write_text("time,t\n" + "".join(f"{START + i},1\n" for i in range(70000)))
+    words = [BIN, "import", "--history", "--port", str(broker.port), path]
+
+    def limit_files() -> None:
+        signal.signal(signal.SIGXFSZ, signal.SIG_IGN)
+        resource.setrlimit(resource.RLIMIT_FSIZE, (10000, 10000))
+
+    full = subprocess.run(words, preexec_fn=limit_files, capture_output=True, text=True)
+    assert full.returncode == 1 and "TMPDIR" in full.stderr and listed(broker) == []
+    with subprocess.Popen(words, stderr=subprocess.DEVNULL) as command:
+        wait_for(lambda: listed(broker), 60, "the first page")
+        broker.kill()
+        command.kill()
+    broker.start()
+    import_text(broker, path.read_text())
+    assert sum(points(broker, "t", "since=1y", "count")) == 70000
+
+
+def test_the_figures_of_a_chart_are_not_taken_for_readings(broker: Broker) -> None:
+    # Broken if the minimum and the count of each step become series.
+    import_text(broker, f"time,t#p\n{START},1\n")
+    ask = ["history", "--topic", "t", "--field", "p", "--since", "1y", "--step", "1d"]
+    page = f'\ufefftime,"t#p (W)","t#p min (W)","t#p max (W)"\r\n{START},1,1,1\r\n'
+    for text in page, *(broker.cli(*ask, *form).stdout for form in ([], ["--csv"], ["--json"])):
+        assert "hearsay export --history" in import_text(broker, text, code=1)
+    assert "of which 0 were new" in import_text(broker, broker.cli(*ask, "--columns", "mean").stdout)
