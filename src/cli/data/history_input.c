@@ -386,11 +386,12 @@ check_returns(struct history_input *in)
         progress_share(&in->progress, "checking", s->read_count, s->added_count);
     wall_text((struct wall){time_index(s->conflict.time_ns, NS_PER_MS)}, time);
     if (s->conflict.topic.n > 0)
-        history_refuse(in,
-                       "two parts of the file have different values for %.*s#%.*s at %s. If these "
-                       "are two things, give --name-column, or divide the file; if the clocks were "
-                       "changed, give --tz; to count both, give --keep-repeats",
-                       STR_ARG(s->conflict.topic), STR_ARG(s->conflict.reading.field), time);
+        history_refuse(
+            in,
+            "two parts of the file have different values for %.*s#%.*s at %s. If these "
+            "are two things, give --name-column, or divide the file; if the clocks were "
+            "changed, give --tz; if one is a sum, remove it; to count both, give --keep-repeats",
+            STR_ARG(s->conflict.topic), STR_ARG(s->conflict.reading.field), time);
 }
 
 bool

@@ -324,6 +324,9 @@ check_database_options(const struct options *o, struct history_input *in)
     in->dropped_tags   = read_flag(o, "influx-drop-tags");
     if (in->database.n > 0 && in->topic.n > 0)
         cli_sayf(o, "--database makes the topics from measurements and tags: leave out --topic\n");
+    else if (in->database.n > 0 && import_history_table_option(o))
+        cli_sayf(o, "--database is for line protocol, and --%s for tables\n",
+                 import_history_table_option(o));
     else if (in->database.n == 0 && in->default_policy.n + in->dropped_tags.n > 0)
         cli_sayf(o, "--default-policy and --influx-drop-tags need --database NAME\n");
     else
