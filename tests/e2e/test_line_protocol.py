@@ -113,10 +113,10 @@ def test_all_points_of_many_writers_reach_the_peer(cluster):
     broker = start(cluster, count=2)
     with concurrent.futures.ThreadPoolExecutor(80) as pool:
         list(pool.map(lambda _: write(broker, "m v=1", "db=home"), range(240)))
-    lines = "".join(f'm v=1,s="{"x" * 40}\n{i}" {OLD + i}\n' for i in range(6000))
+    lines = "".join(f'm v=1,s="{"x" * 40}\n{i}" {OLD + i}\n' for i in range(10000))
     write(broker, gzip.compress(lines.encode()), headers=GZIP)
     for one in cluster.brokers:
-        wait_for(lambda: select(one, "SELECT count(v), count(s) FROM m") == [[0, 6240, 6000]], 30, "all points")
+        wait_for(lambda: select(one, "SELECT count(v), count(s) FROM m") == [[0, 10240, 10000]], 30, "all points")
 
 
 def test_a_tag_that_differs_in_each_line_leaves_room_for_others(cluster):

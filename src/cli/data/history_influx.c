@@ -306,10 +306,12 @@ history_read_influx(struct history_input *in, struct str head)
         read_line(&r, line);
     if (in->database.n > 0 && in->failure == ERR_OK)
         review_database(&r);
-    struct buf *const all[] = {&r.database, &r.policy, &r.taken_database,
-                               &r.topic,    &r.name,   &r.plain};
-    for (size_t i = 0; i < sizeof all / sizeof *all; i++)
-        buf_fini(all[i]);
+    buf_fini(&r.database);
+    buf_fini(&r.policy);
+    buf_fini(&r.taken_database);
+    buf_fini(&r.topic);
+    buf_fini(&r.name);
+    buf_fini(&r.plain);
     origins_fini(&r.origins);
     line_parser_fini(&r.parser);
     return true;

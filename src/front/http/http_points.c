@@ -11,8 +11,10 @@
 #include "series/reading.h"
 
 enum {
-    SLICE_LINES      = 1024,
-    SLICE_BYTES      = 256 << 10,
+    /* Each slice waits for another thread, so the usual batch of 5,000 lines should be one. */
+    SLICE_BYTES      = 2 << 20,
+    PARSED_BYTES     = 32 << 10, /* at a time, like the next */
+    INFLATED_BYTES   = 256 << 10,
     LINE_BYTES_MAX   = 1 << 20,
     QUOTED_LINES_MAX = 5,
     QUOTED_BYTES_MAX = 200,
@@ -34,7 +36,7 @@ struct http_points {
     bool               is_orphan;    /* the connection has closed in WRITE_OFFERED */
     struct buf         packed, text; /* a compressed body; the lines that are not parsed yet */
     struct gzip       *gzip;         /* NULL if `text` has the whole rest */
-    size_t             checked_bytes;
+    size_t             checked_bytes, slice_bytes, point_cap;
     struct line_parser parser; /* its arena holds the slice */
     int64_t            now_ns;
     uint32_t           published_count, unanswered_count; /* the first is of the slice */
@@ -55,6 +57,7 @@ free_write(struct http_points *w)
     buf_fini(&w->packed);
     buf_fini(&w->text);
     buf_fini(&w->malformed);
+    mem_free(w->offer.point);
     mem_free(w);
 }
 
@@ -71,7 +74,7 @@ http_points_close(struct http_conn *h)
 size_t
 http_points_kept(const struct http_conn *h)
 {
-    return h->points ? h->points->packed.n + h->points->text.n : 0;
+    return h->points ? h->points->packed.n + h->points->text.n + h->points->slice_bytes : 0;
 }
 
 /* ---- lines ---- */
@@ -136,13 +139,18 @@ add_line(struct conn *c, struct http_points *w, struct str line, struct buf *scr
         drop_line(w, line, why);
         return;
     }
-    uint8_t              *room    = arena_take(&p->arena, scratch->n);
-    const struct str      message = str_copy(&room, buf_str(scratch));
-    struct offered_point *point   = &w->offer.point[w->offer.count++];
-    *point       = (struct offered_point){.topic   = str_cut(message, 0, topic_bytes),
-                                          .body    = str_cut(message, topic_bytes, message.n),
-                                          .time_ns = p->has_time ? p->time_ns : w->now_ns};
-    point->field = arena_take(&p->arena, p->field_count * sizeof *point->field);
+    uint8_t         *room    = arena_take(&p->arena, scratch->n);
+    const struct str message = str_copy(&room, buf_str(scratch));
+    if (w->offer.count == w->point_cap) {
+        w->point_cap   = 2 * w->point_cap + 16;
+        w->offer.point = mem_resize(w->offer.point, w->point_cap * sizeof *w->offer.point);
+    }
+    w->slice_bytes += message.n + sizeof *w->offer.point + p->field_count * sizeof(struct str);
+    struct offered_point *point = &w->offer.point[w->offer.count++];
+    *point                      = (struct offered_point){.topic   = str_cut(message, 0, topic_bytes),
+                                                         .body    = str_cut(message, topic_bytes, message.n),
+                                                         .time_ns = p->has_time ? p->time_ns : w->now_ns};
+    point->field                = arena_take(&p->arena, p->field_count * sizeof *point->field);
     for (uint32_t i = 0; i < p->field_count; i++)
         if (reading_is_number(&p->field[i].reading))
             point->field[point->field_count++] = p->field[i].reading.field;
@@ -164,7 +172,7 @@ peek_line(struct http_points *w)
         size_t           end  = line_find_end(text, &is_in_string);
         if (end < text.n || end > LINE_BYTES_MAX || !w->gzip)
             return str_cut(text, 0, end);
-        if (gzip_read(w->gzip, &w->text, SLICE_BYTES) != ERR_MORE)
+        if (gzip_read(w->gzip, &w->text, INFLATED_BYTES) != ERR_MORE)
             end_inflating(w);
     }
 }
@@ -180,7 +188,7 @@ has_more_lines(const struct http_points *w)
 static void
 check_next_piece(struct conn *c, struct http_points *w)
 {
-    enum err e = gzip_read(w->gzip, &w->text, SLICE_BYTES);
+    enum err e = gzip_read(w->gzip, &w->text, INFLATED_BYTES);
     w->checked_bytes += w->text.n;
     buf_reset(&w->text);
     if (w->checked_bytes > server_facts(conn_server(c))->message_bytes) {
@@ -198,14 +206,11 @@ check_next_piece(struct conn *c, struct http_points *w)
 }
 
 static void
-parse_slice(struct conn *c, struct http_points *w, struct buf *scratch)
+parse_next_piece(struct conn *c, struct http_points *w, struct buf *scratch)
 {
-    size_t count = w->gzip || w->text.n >= SLICE_LINES ? SLICE_LINES : w->text.n / 4 + 1;
-    arena_reset(&w->parser.arena);
     w->parser.dropped_tags = server_dropped_tags(conn_server(c));
-    w->offer.point         = arena_take(&w->parser.arena, count * sizeof *w->offer.point);
-    w->offer.count = w->published_count = 0;
-    for (size_t bytes = 0; w->offer.count < count && bytes < SLICE_BYTES && has_more_lines(w);) {
+    for (size_t bytes = 0;
+         bytes < PARSED_BYTES && w->slice_bytes < SLICE_BYTES && has_more_lines(w);) {
         const struct str line = peek_line(w);
         if (line.n > LINE_BYTES_MAX) {
             note_malformed(w, line, "it is longer than 1 MiB, so the rest of the body is ignored");
@@ -217,8 +222,10 @@ parse_slice(struct conn *c, struct http_points *w, struct buf *scratch)
             add_line(c, w, line, scratch);
         buf_consume(&w->text, line.n + (line.n < w->text.n));
         bytes += line.n + 1;
+        w->slice_bytes += line.n;
     }
-    w->phase = w->offer.count > 0 ? WRITE_OFFERING : WRITE_PUBLISHING;
+    if (w->slice_bytes >= SLICE_BYTES || !has_more_lines(w))
+        w->phase = w->offer.count > 0 ? WRITE_OFFERING : WRITE_PUBLISHING;
 }
 
 static void
@@ -253,6 +260,8 @@ publish_slice(struct conn *c, struct http_points *w, struct buf *headers)
             w->failure = http_publish_problem(c, e);
         w->unanswered_count += e == ERR_OK;
     }
+    arena_reset(&w->parser.arena);
+    w->slice_bytes = w->offer.count = w->published_count = 0;
     w->phase = has_more_lines(w) ? WRITE_PARSING : WRITE_ENDED;
     return true;
 }
@@ -308,7 +317,7 @@ advance_write(struct conn *c, struct http_conn *h)
         check_next_piece(c, w);
         return true;
     case WRITE_PARSING:
-        parse_slice(c, w, &h->text);
+        parse_next_piece(c, w, &h->text);
         return true;
     case WRITE_OFFERING:
         e        = server_offer_points(c, &w->offer, on_offered);

@@ -1,7 +1,7 @@
 /* http_points.h - POST /write and /api/v2/write of InfluxDB (docs/reference/LINE-PROTOCOL.md).
  *
- * A body is handled in *slices* of some hundred lines, so that neither the event loop nor memory
- * feels its size.  Each slice is parsed, offered to the statistics (series/offer.h) and published.
+ * A body is handled in *slices* of some thousand lines, because its messages may be much larger
+ * than it is.  Each slice is parsed, offered to the statistics (series/offer.h) and published.
  * The answer follows when all messages are on disk.
  *
  * Telegraf drops a batch after any 4xx, and Home Assistant after a 400.  So whatever may pass, such
