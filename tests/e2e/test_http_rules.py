@@ -180,7 +180,7 @@ def test_clients_of_http_1_0(broker, call):
     with Raw(broker) as raw:
         raw.send(head_of(call, "Connection: keep-alive\r\n", "HTTP/1.0") + body_of(call))
         fields = answer(raw)[1]
-        stays = "content-length" in fields
+        stays = "content-length" in fields or status_of(call) == 204
         assert ("keep-alive" in fields["connection"] or "Upgrade" in fields["connection"]) == stays
         assert raw.is_closed() != stays
 
