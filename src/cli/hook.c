@@ -1,7 +1,7 @@
 /* `hearsay hook test`: makes a hook post a made-up message, and prints the endpoint's answer. */
 #include "cli/cli.h"
 #include "cli/print/view.h"
-#include "front/render.h"
+#include "codec/json_write.h"
 
 #include <stdio.h>
 
@@ -33,7 +33,7 @@ add_option(struct buf *object, const struct options *o, const char *name)
     if (!options_text(o, name))
         return;
     buf_sayf(object, "%s\"%s\":", object->n > 1 ? "," : "", name);
-    render_text(object, str_of(options_text(o, name)));
+    CHECK(json_add_text(object, str_of(options_text(o, name))) == ERR_OK);
 }
 
 static int
@@ -45,10 +45,10 @@ send_test(struct hearsay *h, const struct options *o)
     const char *body;
     size_t      bytes;
     snprintf(path, sizeof path, "/hooks/%.100s/test", o->operand[1]);
-    render(&sample, STR("{"));
+    buf_sayf(&sample, "{");
     add_option(&sample, o, "topic");
     add_option(&sample, o, "body");
-    render(&sample, STR("}"));
+    buf_sayf(&sample, "}");
     hearsay_set_timeouts(h, CONNECT_MS, ANSWER_MS);
     const struct hearsay_request request = {"POST", path, NULL, buf_str(&sample).p, sample.n};
     enum hearsay_status          status  = hearsay_send(h, &request, &body, &bytes);

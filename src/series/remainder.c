@@ -58,8 +58,9 @@ remainder_claim(struct remainder *r, const struct leg *leg, int64_t id)
     struct claim *first = find_claim(r, leg->from);
     struct claim *claim = mem_new(sizeof *claim + leg->from.n + leg->to.n);
     uint8_t      *text  = (uint8_t *)(claim + 1);
-    *claim              = (struct claim){
-                     .id = id, .times = SPAN_NONE, .leg.times = leg->times, .next = first ? first->next : NULL};
+
+    *claim = (struct claim){
+        .id = id, .times = SPAN_NONE, .leg.times = leg->times, .next = first ? first->next : NULL};
     claim->topic = claim->leg.from = str_copy(&text, leg->from);
     if (leg->to.n > 0)
         claim->topic = claim->leg.to = str_copy(&text, leg->to);

@@ -76,10 +76,11 @@ change_mute(const struct options *o, struct hearsay *h)
                                             .type       = "application/x-www-form-urlencoded",
                                             .body       = buf_str(&form).p,
                                             .body_bytes = form.n};
-    enum hearsay_status          status =
-        time ? hearsay_send(h, &request, &body, &bytes)
-                      : hearsay_delete(h, path, &(struct hearsay_pair){"topic", topic}, topic != NULL, &body,
-                                       &bytes);
+    const struct hearsay_pair    pair    = {"topic", topic};
+
+    enum hearsay_status status = time
+                                     ? hearsay_send(h, &request, &body, &bytes)
+                                     : hearsay_delete(h, path, &pair, topic != NULL, &body, &bytes);
     buf_fini(&form);
     if (status != HEARSAY_OK)
         return cli_fail(NAME, h, status);

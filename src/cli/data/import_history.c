@@ -345,9 +345,8 @@ read_layout(const struct options *o, struct table_layout *l)
                                                 .time_format  = find_typed_text(o, "time-format"),
                                                 .zone         = find_typed_text(o, "tz"),
                                                 .header       = find_typed_text(o, "header"),
-                                                .keeps_repeats =
-                                                    find_typed(o, "keep-repeats") && options_flag(o, "keep-repeats"),
-                                                .is_given = import_history_table_option(o) != NULL};
+                                                .is_given     = import_history_table_option(o) != NULL};
+    l->keeps_repeats    = find_typed(o, "keep-repeats") && options_flag(o, "keep-repeats");
     if (decimal && (strcmp(decimal, ",") == 0 || strcmp(decimal, "comma") == 0))
         l->decimal = ',';
     if (decimal && word_find(".,point,dot", str_of(decimal)))

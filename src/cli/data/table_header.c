@@ -47,7 +47,8 @@ append_cell(struct table_file *f, struct table_row *row, struct str text)
         return;
     }
     /* Windows-1252 differs from Latin-1 in these 32 characters. */
-    static const uint16_t special[] = u"€?‚ƒ„…†‡ˆ‰Š‹Œ?Ž??‘’“”•–—˜™š›œ?žŸ";
+    static const uint16_t special[] = u"€?‚ƒ„…†‡ˆ‰Š‹Œ?Ž?"
+                                      u"?‘’“”•–—˜™š›œ?žŸ";
     struct buf converted = {0};
     for (size_t i = 0; i < text.n; i++) {
         uint8_t  room[4];

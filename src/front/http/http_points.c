@@ -2,7 +2,7 @@
 
 #include "base/mem.h"
 #include "base/utf8.h"
-#include "codec/gzip.h"
+#include "front/http/gzip.h"
 #include "codec/http_url.h"
 #include "front/access.h"
 #include "front/offers.h"

@@ -360,8 +360,9 @@ read_figures(struct conn *c, struct str query, struct parameters *p, struct seri
             "columns show one figure: choose it with value=average, or use format=csv");
     if (count == 0)
         return true;
-    r->figures             = series_figures_new(&r->set, server_keep_reading_rules(conn_server(c)),
-                                                server_wall(conn_server(c)), w->with[VALUE_INCREASE]);
+    r->figures = series_figures_new(&r->set, server_keep_reading_rules(conn_server(c)),
+                                    server_wall(conn_server(c)), w->with[VALUE_INCREASE]);
+
     w->courses             = &r->figures->courses;
     r->range.sees_deferred = r->range.is_early;
     return true;

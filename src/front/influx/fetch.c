@@ -174,17 +174,18 @@ begin_read(struct influx_run *r, enum influx_stage stage, enum influx_input inpu
     r->found       = SPAN_NONE;
     r->found_count = 0;
     r->is_in_log   = false;
-    r->read        = (struct range){
-               .filter          = &r->filter[input],
-               .filter_count    = 1,
-               .since           = input == INPUT_MQTT ? (struct wall){set->range.from} : RANGE_NO_SINCE,
-               .until           = input == INPUT_MQTT ? (struct wall){set->range.until} : RANGE_NO_UNTIL,
-               .is_backward     = probes_log && set->is_backward,
-               .is_newest_only  = set->need == NEEDS_NAMES || stage == STAGE_NEWEST,
-               .is_continuation = true,
-               .brief_bytes     = READING_BODY_BYTES_MAX,
-               .corrected       = set,
-               .series          = set->rules && !probes_log ? set : NULL};
+
+    r->read = (struct range){
+        .filter          = &r->filter[input],
+        .filter_count    = 1,
+        .since           = input == INPUT_MQTT ? (struct wall){set->range.from} : RANGE_NO_SINCE,
+        .until           = input == INPUT_MQTT ? (struct wall){set->range.until} : RANGE_NO_UNTIL,
+        .is_backward     = probes_log && set->is_backward,
+        .is_newest_only  = set->need == NEEDS_NAMES || stage == STAGE_NEWEST,
+        .is_continuation = true,
+        .brief_bytes     = READING_BODY_BYTES_MAX,
+        .corrected       = set,
+        .series          = set->rules && !probes_log ? set : NULL};
     return true;
 }
 

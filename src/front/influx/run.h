@@ -1,8 +1,8 @@
 /* run.h - the state of one statement, which all files of this folder share.
  *
- *     written points ─┐                  ┌─ cells ─┐
- *     MQTT topics ────┼─ series ─ groups ┤         ├─ streams ─ table ─ answer
- *     a subquery ─────┘                  └─ rows ──┘
+ *     written points -.                  .- cells -.
+ *     MQTT topics ----+- series - groups +         +- streams - table - answer
+ *     a subquery -----'                  '- rows --'
  *
  *     query.c       runs the statements of a request one after another
  *     fetch.c       takes a statement through its stages, and chooses its reads

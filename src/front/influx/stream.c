@@ -222,9 +222,8 @@ take_differences(const struct influx_run *r, const struct influx_node *call,
                  struct influx_stream *s)
 {
     enum influx_function_id id      = call->function->id;
-    int64_t                 unit_ns = find_unit_ns(call, id == FUNCTION_ELAPSED ? 1
-                                                         : r->grid.step_ms > 0 ? r->grid.step_ms * MS_NS
-                                                                               : SECOND_NS);
+    int64_t                 step_ns = r->grid.step_ms > 0 ? r->grid.step_ms * MS_NS : SECOND_NS;
+    int64_t                 unit_ns = find_unit_ns(call, id == FUNCTION_ELAPSED ? 1 : step_ns);
     struct influx_point     before  = s->at[0];
     size_t                  kept    = 0;
     for (size_t i = 1; i < s->count; i++) {

@@ -48,8 +48,9 @@ kinds_load(struct statistics *st)
             continue;
         struct field_kinds *k = add_note(st, t, field);
         k->kinds              = (unsigned)sqlite3_column_int64(q, 2);
-        k->days               = span_common(
-                          SPAN_ALL, (struct span){sqlite3_column_int64(q, 3), sqlite3_column_int64(q, 4)});
+
+        k->days = span_common(
+            SPAN_ALL, (struct span){sqlite3_column_int64(q, 3), sqlite3_column_int64(q, 4)});
     }
 }
 

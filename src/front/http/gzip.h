@@ -1,6 +1,6 @@
 /* gzip.h - inflates a body in the gzip format (RFC 1952) piece by piece, with zlib. */
-#ifndef CODEC_GZIP_H
-#define CODEC_GZIP_H
+#ifndef FRONT_HTTP_GZIP_H
+#define FRONT_HTTP_GZIP_H
 
 #include "base/buf.h"
 

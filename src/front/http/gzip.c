@@ -1,4 +1,4 @@
-#include "codec/gzip.h"
+#include "front/http/gzip.h"
 
 #include "base/mem.h"
 

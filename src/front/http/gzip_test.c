@@ -1,5 +1,5 @@
 /* Inflating in pieces. */
-#include "codec/gzip.h"
+#include "front/http/gzip.h"
 
 #include "tests/unit.h"
 
