@@ -76,6 +76,7 @@ def test_a_mistake_is_refused_with_its_option_and_reason(sharing):
         ("alarm/a", ALARM | {"message": "a\n[hook x]"}, "message", "line break"),
         ("alarm/a", ALARM | {"message": "a\0b"}, "message", "control character"),
         ("alarm/a", ALARM | {"a=b\n": "1"}, None, "not the name of an option"),
+        ("alarm/a", ALARM | {"when": "value('state') = 'ON'"}, "when", "text("),
         ("alarm/a", "", None, "JSON object"),
         ("alarm/a", "[1]", None, "JSON object"),
         ("alarm/a", "[alarm a]\n[alarm b]", None, "one alarm"),
@@ -181,6 +182,27 @@ def test_a_section_survives_a_kill_and_a_restore(sharing, tmp_path):
     wait_for(lambda: b"home/attic" in sharing.http("GET", "/alarms").body)
     put(sharing, "alarm/warm", ALARM | {"for": "1s"}, headers={"If-Match": version})
     assert ask(sharing, "DELETE", "/sections/alarm/warm", headers={"If-Match": version}).status == 412
+
+
+def test_a_damaged_section_is_shown_and_does_not_run(sharing):
+    # Broken if a flipped bit changes a bound, or ends an alarm while the status is fine.
+    put(sharing, "alarm/warm", ALARM)
+    sharing.stop()
+    file = pathlib.Path(sharing.db)
+    file.write_bytes(file.read_bytes().replace(b"value() > 30", b"value() > 70"))
+    assert "its record is damaged" in sharing.start().cli("status").stdout
+    command(sharing, "apply", "-", stdin="[alarm warm]\ntopic = t\nsilent = 1h\nmessage = It's quiet # why\n")
+    assert "active" in command(sharing, "list") and command(sharing, "print").endswith("It's quiet\n")
+
+
+def test_the_number_of_sections_has_a_limit(sharing):
+    # Broken if sections pile up without end, or a full cluster cannot change or replace one.
+    for i in range(256):
+        put(sharing, f"alarm/a{i}", ALARM)
+    assert ask(sharing, "PUT", "/sections/alarm/more", ALARM).status == 507
+    put(sharing, "alarm/a0", ALARM | {"for": "1s"})
+    command(sharing, "remove", "alarm", "a1")
+    put(sharing, "alarm/more", ALARM)
 
 
 def test_by_default_nothing_is_shared(broker):

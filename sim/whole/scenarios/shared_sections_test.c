@@ -142,6 +142,19 @@ SCENARIO(sections_outlast_the_log_and_a_disk)
     expect_text(posted, "");
 }
 
+/* Broken when a broker lacks a damaged section for good, although its peer has it. */
+SCENARIO(a_peer_repairs_a_damaged_section)
+{
+    start_sharing(2, true, "");
+    expect_http(200, A, PUT_ALARM, alarm_above(30));
+    world_run_for(EFFECT_MS);
+    stop_broker(A);
+    disk_damage_record(A, "value() > 30");
+    start_broker(A);
+    world_run_for(PATIENCE_MS);
+    expect_text(shown(A, "/sections", "sections.0.status"), "active");
+}
+
 /* Broken when two editors both replace the same version, or a write that failed takes effect. */
 SCENARIO(only_one_write_replaces_a_version)
 {

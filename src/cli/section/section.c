@@ -15,7 +15,7 @@
 #define NAME "section"
 #define SHARED_KINDS "alarm, republish, hook"
 
-enum { FILE_BYTES_MAX = 40 << 20 };
+enum { FILE_BYTES_MAX = 16 << 20 };
 
 static const struct option_row rows[] = {
     {"prune", OPTION_FLAG, NULL, "", "with apply: remove the shared sections that the file lacks"},
@@ -117,9 +117,10 @@ send_change(const struct job *j, struct str kind, struct str name, struct str bo
         result = body.n == 0 ? "removed" : "unchanged";
     printf("%.*s %.*s: %s%s\n", STR_ARG(kind), STR_ARG(name), is_dry ? "would be " : "", result);
     if (find_listed(j, kind, name, false, &old))
-        cli_sayf(j->options,
-                 "this broker uses the %.*s %.*s of its file until you remove it there and reload",
-                 STR_ARG(kind), STR_ARG(name));
+        cli_sayf(
+            j->options,
+            "this broker uses the %.*s %.*s of its file until you remove it there and reload\n",
+            STR_ARG(kind), STR_ARG(name));
     return EXIT_OK;
 }
 
@@ -173,7 +174,7 @@ print_named(const struct job *j)
 {
     struct listed l;
     if (!find_named(j, &l)) {
-        cli_sayf(j->options, "there is no such section: 'hearsay section list' shows all");
+        cli_sayf(j->options, "there is no such section: 'hearsay section list' shows all\n");
         return EXIT_ERROR;
     }
     print_section(&l);
@@ -252,7 +253,7 @@ set_options(const struct job *j)
     if (json_write_end(&w) == ERR_OK && is_valid)
         code = send_change(j, str_of(o->operand[1]), str_of(o->operand[2]), buf_str(&body), false);
     else
-        cli_sayf(o, "write each option as one word in UTF-8, such as 'when=value() > 30'");
+        cli_sayf(o, "write each option as one word in UTF-8, such as 'when=value() > 30'\n");
     buf_fini(&body);
     return code;
 }
@@ -285,19 +286,20 @@ read_sections(const struct job *j, struct str text, struct config_sections *all)
             wrong = config_sections_add_line(all, &l, NULL, NULL);
         others += l.type == CONFIG_SETTING && !can_be_shared(&l);
         if (wrong) {
-            cli_sayf(j->options, "'%s', line %d: %s", j->options->operand[1], l.number, wrong);
+            cli_sayf(j->options, "'%s', line %d: %s\n", j->options->operand[1], l.number, wrong);
             return EXIT_ERROR;
         }
     }
     if (all->count == 0 && (others > 0 || options_flag(j->options, "prune"))) {
-        cli_sayf(j->options, "'%s' has no alarm, republish section or hook, so nothing is changed",
+        cli_sayf(j->options,
+                 "'%s' has no alarm, republish section or hook, so nothing is changed\n",
                  j->options->operand[1]);
         return EXIT_ERROR;
     }
     if (others > 0)
         cli_sayf(
             j->options,
-            "only alarms, republish sections and hooks are shared; other settings left out: %u",
+            "only alarms, republish sections and hooks are shared; other settings left out: %u\n",
             others);
     return EXIT_OK;
 }
@@ -350,7 +352,7 @@ apply_file(const struct job *j)
     if (e == ERR_OK)
         why = text_skip_bom(&text);
     if (why)
-        cli_sayf(j->options, "cannot read '%s': %s", path, why);
+        cli_sayf(j->options, "cannot read '%s': %s\n", path, why);
     int code = why ? EXIT_ERROR : read_sections(j, text, &all);
     if (code == EXIT_OK)
         code = send_sections(j, text, true);
@@ -395,7 +397,7 @@ cli_section(int argc, char **argv)
     action *run = find_action(&o);
     if (!run) {
         cli_sayf(&o, "write list, print [KIND NAME], set KIND NAME OPTION=VALUE..., remove KIND "
-                     "NAME, or apply FILE");
+                     "NAME, or apply FILE\n");
         return EXIT_USAGE;
     }
     struct hearsay *h = cli_open(&o, NAME);
@@ -404,7 +406,8 @@ cli_section(int argc, char **argv)
     bool is_json = run == list_sections && options_flag(&o, "json");
     code         = view_ask(&answer, h, NAME, "/sections", is_json);
     if (code >= 0 && hearsay_http_status(h) == 404)
-        cli_sayf(&o, "the broker runs an older release, which has no shared sections: upgrade it");
+        cli_sayf(&o,
+                 "the broker runs an older release, which has no shared sections: upgrade it\n");
     if (code < 0 && !is_json) {
         char *listed = config_copy_text(view_items(view_get(&answer, "sections")));
         code         = run(&(struct job){&o, h, str_of(listed)});

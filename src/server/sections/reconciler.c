@@ -218,7 +218,7 @@ plan_shared(struct server *s, struct config_section *section, bool is_reload, st
     const struct section_module *module = section_module_shared(str_of(section->kind));
     struct section_plan         *plan   = &s->reconciler->next;
     uint32_t                     index  = plan->sections.count;
-    if (plan->shared_count == SECTIONS_MAX)
+    if (plan->shared_count == SHARED_MAX)
         return config_section_refuse(section, NULL, problem, SHARED_TOO_MANY);
     for (const struct section_option *o = module->options; o->name; o++)
         if (o->kind == SECTION_FILE && config_section_setting(section, o->name))

@@ -12,6 +12,7 @@
 #include "server/sections/position.h"
 #include "server/sections/reconciler.h"
 #include "server/sections/runner.h"
+#include "server/sections/shared.h"
 #include "server/sections/start.h"
 #include "server/server_private.h"
 #include "server/services.h"
@@ -359,6 +360,17 @@ add_damaged_position(struct server *s, struct str key, struct str body)
     list_push_back(&s->sections->damaged, &r->link);
 }
 
+/* Only the header is kept, so that the section shows as broken.  Any good record replaces it. */
+static void
+add_damaged_section(struct server *s, const struct record *damaged)
+{
+    struct section_record *r = find_by_key(s, damaged->key);
+    tracef(TRACE_ERROR, "a shared section is damaged: check the disk and 'hearsay section list'");
+    if (r && r->body.n == 0 && str_starts(damaged->body, STR("[")))
+        buf_sayf(&r->body, "%.*s" SHARED_DAMAGED,
+                 STR_ARG(str_cut(damaged->body, 0, str_index(damaged->body, '\n'))));
+}
+
 /* The damage may be in the key, so a position is also recognised by its first word. */
 static void
 on_record_loaded(void *ctx, const struct record *r, bool is_damaged)
@@ -369,8 +381,7 @@ on_record_loaded(void *ctx, const struct record *r, bool is_damaged)
              str_starts(r->body, STR("client ")))
         add_damaged_position(ctx, r->key, r->body);
     else if (str_starts(r->key, STR(SHARED_RECORDS)))
-        tracef(TRACE_ERROR, "a shared section is damaged and does not run here: check the disk, "
-                            "and apply the sections again");
+        add_damaged_section(ctx, r);
 }
 
 void

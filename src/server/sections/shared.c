@@ -70,6 +70,9 @@ shared_visit(const struct server *s, shared_visitor *visit, void *ctx)
         struct buf                   problem = {0};
         if (shared_parse(buf_str(&r->body), &one, &problem) != ERR_OK && one.count == 0)
             tracef(TRACE_WARN, "a shared section is of an unknown kind: upgrade this broker");
+        if (str_holds(buf_str(&r->body), STR(SHARED_DAMAGED)))
+            buf_sayf(&problem,
+                     "its record is damaged: check the disk, and write the section again");
         if (one.count > 0 && shared_id(str_of(one.at[0]->kind), str_of(one.at[0]->name)) == r->id)
             visit(ctx, one.at[0], &problem);
         config_sections_free(&one);

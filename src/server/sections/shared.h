@@ -15,10 +15,16 @@
 #include "server/config/config_sections.h"
 
 #define SHARED_REMOVED "# removed\n"
+/* In memory, this follows the header of a record that the start has found damaged. */
+#define SHARED_DAMAGED "\n# damaged\n"
 
-enum { SHARED_BYTES_MAX = 32 << 10 }; /* of one section */
+enum {
+    SHARED_BYTES_MAX = 32 << 10, /* of one section */
+    /* Each change causes an election (runner.h), whose work grows with the square of this. */
+    SHARED_MAX = 256,
+};
 #define SHARED_TOO_LARGE "a shared section has at most 32 KiB: split it into several"
-#define SHARED_TOO_MANY "a cluster has at most 1024 shared sections: remove some"
+#define SHARED_TOO_MANY "a cluster has at most 256 shared sections: remove some"
 
 struct server;
 

@@ -8,6 +8,7 @@
 #include "front/access.h"
 #include "front/render.h"
 #include "server/access/access_private.h"
+#include "server/automation/flaws.h"
 #include "server/core_access.h"
 #include "server/sections/reconciler.h"
 #include "server/sections/sections.h"
@@ -249,13 +250,15 @@ server_check_section_change(struct server *s, struct section_change *change)
         render(&change->record, STR(SHARED_REMOVED));
         return SECTION_ACCEPTED;
     }
-    if (!exists && count_shared(s) >= SECTIONS_MAX)
+    if (!exists && count_shared(s) >= SHARED_MAX)
         return refuse(SECTION_TOO_MANY, problem, SHARED_TOO_MANY);
 
     struct config_sections all = {0};
     enum err               e   = write_record(s, module->kind, change, &all);
     if (e == ERR_OK)
         e = reconciler_try(s, all.at[all.count - 1], problem);
+    if (e == ERR_OK)
+        e = automation_find_flaw(s->config, all.at[all.count - 1], problem);
     config_sections_free(&all);
     change->option = config_section_refused_option(buf_str(problem));
     if (e != ERR_OK)
