@@ -14,7 +14,12 @@ PIECES = [*"ab#;=:,'\"\\[]>/ \t", " #", " ;", "->", "\u00a0", "\u201c", "\u201d"
 COMMENTS = ["", "", "", "", " # note", " ; note", "#x", ";x", "\t# it's", ' ; "a"', " #"]
 # A '*' stands for random text. The first two options of a named section are required.
 SECTIONS = {
-    "broker": [("peers", "p*"), ("hearsay-retention", "2d"), ("allowed-hosts", "a.test, b.test"), ("log-time", "no")],
+    "broker": [
+        ("log-file", "l*"),
+        ("hearsay-retention", "2d"),
+        ("allowed-hosts", "a.test, b.test"),
+        ("log-time", "no"),
+    ],
     'topic "t/*"': [("time-field", "*"), ("store", "yes"), ("keep", "5"), ("keep", "all"), ("expire", "1 h")],
     'user "uN"': [("publish", "a/*"), ("subscribe", "#"), ("role", "monitor"), ("deny-publish", "*")],
     'alarm "aN"': [("topic", "a/*"), ("when", "text() = '*'"), ("message", "*"), ("topic", "#"), ("for", "1s")],

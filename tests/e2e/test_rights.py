@@ -482,9 +482,9 @@ def kick_client(scene):
     return b"no broker has a session" in client.call("DELETE", "/sessions/nobody")[1]
 
 
-@row("HTTP GET /sections/{section}", ADMIN, method="GET", status=404)
-@row("HTTP PUT /sections/{section}", ADMIN, method="PUT", status=200)
-@row("HTTP DELETE /sections/{section}", ADMIN, method="DELETE", status=404)
+@row("HTTP GET /sections/{kind}/{name}", ADMIN, method="GET", status=404)
+@row("HTTP PUT /sections/{kind}/{name}", ADMIN, method="PUT", status=200)
+@row("HTTP DELETE /sections/{kind}/{name}", ADMIN, method="DELETE", status=404)
 def use_section(scene, method, status):
     client = scene.http()
     yield

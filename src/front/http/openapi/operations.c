@@ -712,15 +712,13 @@ const struct api_operation api_operations[] = {
         .answers = JSON_ANSWER("the sections", "SectionList"),
     },
     {
-        .route   = "GET /sections/{section}",
+        .route   = "GET /sections/{kind}/{name}",
         .id      = "showSection",
-        .path    = "/sections/{kind}/{name}",
         .answers = API_ANSWERS({"200", "the options", API_CONTENT({JSON, "object"}), section_tag}),
     },
     {
-        .route   = "PUT /sections/{section}",
+        .route   = "PUT /sections/{kind}/{name}",
         .id      = "putSection",
-        .path    = "/sections/{kind}/{name}",
         .query   = section_query,
         .headers = section_headers,
         .body    = API_CONTENT({JSON, "object"}, {"text/plain", "string"}),
@@ -728,9 +726,8 @@ const struct api_operation api_operations[] = {
             {"200", "the section is on disk", API_CONTENT({JSON, "Changed"}), section_tag}),
     },
     {
-        .route   = "DELETE /sections/{section}",
+        .route   = "DELETE /sections/{kind}/{name}",
         .id      = "removeSection",
-        .path    = "/sections/{kind}/{name}",
         .query   = section_query,
         .headers = section_headers,
         .answers = JSON_ANSWER("the section is removed", "Removed"),
