@@ -510,6 +510,19 @@ SCENARIO(a_mute_stops_reminders_but_not_the_end_of_an_alarm)
     expect_text(states(A), "on on on off");
 }
 
+SCENARIO(the_brokers_own_alarms_can_be_muted)
+{
+    open_cluster(2, false);
+    machine_set_option(ALL_BROKERS, "self-alarms", "yes");
+    start_cluster(2);
+    expect_http(200, A, "POST /alarms/hearsay/mute?for=70s", "");
+    machine_kill(B);
+    world_run_for(MINUTE_MS);
+    expect_text(listed(A, "alarm"), "");
+    world_run_for(MINUTE_MS / 4);
+    expect_text(listed(A, "alarm"), "hearsay");
+}
+
 /* ---- other topics ---- */
 
 static void

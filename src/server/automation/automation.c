@@ -484,6 +484,8 @@ drop_section(struct server *s, void *running)
     }
     s->automation->complete_since = MONO_NEVER; /* the coordinator lets the runner go first */
     free_section(x);
+    /* The runner may have lost the section at the same moment, and then removes it itself. */
+    s->automation->complete_since = MONO_NEVER;
     if (is_last)
         begin_removal(s, l);
     else
