@@ -769,6 +769,7 @@ server_free(struct server *s)
     embedded_free(s->embedded);
     mqtt_server_free(s->mqtt);
     reconciler_free(s);
+    mem_free(s->fields);
     sections_close(s);
     access_free(s->access);
     peers_free(s->peers);

@@ -74,6 +74,7 @@ struct server {
     struct reloads         reloads;
     struct list            connectors; /* of struct connector */
     struct alarm_topics    alarms;
+    struct fields_cache   *fields; /* for all expressions; NULL until a section needs it */
     struct memory_budget   memory;
     struct server_facts    facts;
     char                   disk_full[200], message_long[160]; /* texts of the facts */

@@ -268,7 +268,8 @@ note_key(const struct alarm *alarm, struct str topic)
 static bool
 is_sign_of_life(const struct alarm *alarm, const struct entry *e)
 {
-    return alarm->field.n == 0 || fields_find(e->body, alarm->field, &(struct field_text){0});
+    return alarm->field.n == 0 ||
+           fields_find(alarm->base.fields, e->body, alarm->field, &(struct field_text){0});
 }
 
 /* A message without the field is no news.  But a start may find only such a message, and then
@@ -355,7 +356,7 @@ read_sentence(struct str body)
 {
     struct field_text field;
     struct str        text;
-    if (!fields_find(body, STR("message"), &field) || !field.is_string)
+    if (!fields_find(NULL, body, STR("message"), &field) || !field.is_string)
         return NULL;
     uint8_t *room = mem_new(field.text.n + 1);
     if (json_text(&(struct json_value){JSON_KIND_STRING, true, field.text}, room, &text) &&
@@ -405,7 +406,7 @@ take_state(struct automaton *a, const struct entry *e, bool is_from_log)
     int        order      = is_read_back ? -1 : age_compare(age, r->cause);
     bool       is_waiting = r->wish == WISH_WAIT || r->wish == WISH_UNTIMED;
     if (is_on && !is_read_back && (is_newest || order > 0) &&
-        !(fields_find(e->body, STR("since"), &since) &&
+        !(fields_find(a->fields, e->body, STR("since"), &since) &&
           when_parse(since.text, a->wall, &r->on_since)))
         r->on_since = e->wall;
     if (!bridge_rules_match(&a->rules, topic)) {

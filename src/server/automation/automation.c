@@ -564,8 +564,8 @@ automation_free(struct server *s)
 bool
 automation_has_older_member(const struct server *s)
 {
-    for (uint8_t slot = 0; slot < MEMBERS_MAX; slot++)
-        if (!broker_knows_deletion_kinds(server_broker(s), slot))
+    for (uint32_t slot = 0; slot < MEMBERS_MAX; slot++)
+        if (!broker_knows_deletion_kinds(server_broker(s), (uint8_t)slot))
             return true;
     return false;
 }

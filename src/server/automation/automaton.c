@@ -54,8 +54,10 @@ enum err
 automaton_read_expression(struct automaton *a, const char *option, struct expression **out,
                           struct buf *problem)
 {
-    return expression_read_line(a->section, config_section_setting(a->section, option), &a->others,
-                                out, problem);
+    enum err e = expression_read_line(a->section, config_section_setting(a->section, option),
+                                      &a->others, out, problem);
+    expression_use_cache(*out, &a->fields);
+    return e;
 }
 
 void
@@ -141,10 +143,10 @@ automaton_age(const struct automaton *a, const struct entry *e)
     struct field_text time = {automaton_header(e, "meta-measured: "), false};
     struct str        path = time.text.n == 0 ? find_time_field(a->config, e->topic) : STR("");
     int64_t           ms   = 0;
-    bool is_believed = (time.text.n > 0 || (path.n > 0 && fields_find(e->body, path, &time))) &&
-                       reading_parse_time(time.text, &ms) &&
-                       ms - MEASURED_AHEAD_MS_MAX <= e->wall.ms &&
-                       ms + MEASURED_BEHIND_MS_MAX >= e->wall.ms;
+    bool              is_believed =
+        (time.text.n > 0 || (path.n > 0 && fields_find(a->fields, e->body, path, &time))) &&
+        reading_parse_time(time.text, &ms) && ms - MEASURED_AHEAD_MS_MAX <= e->wall.ms &&
+        ms + MEASURED_BEHIND_MS_MAX >= e->wall.ms;
     return (struct age){rank_of(e), is_believed ? ms : 0};
 }
 

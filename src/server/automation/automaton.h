@@ -87,6 +87,7 @@ struct automaton {
     /* Returns what mutes_end() does.  This member may be NULL. */
     struct wall (*mute_end)(void *ctx, struct str topic);
     const struct config *config;
+    struct fields_cache *fields; /* may be NULL */
     void                *ctx;
     struct str           origin; /* of this broker */
     uint64_t             now_ms; /* a clock that stands still while the broker does */

@@ -49,7 +49,7 @@ join_take_other(struct automaton *a, const struct entry *e)
         if (!str_eq(buf_str(&field->topic), e->topic))
             continue;
         struct age age       = automaton_age(a, e);
-        bool       has_value = fields_find(e->body, buf_str(&field->path), &found);
+        bool       has_value = fields_find(a->fields, e->body, buf_str(&field->path), &found);
         if ((!has_value && !automaton_is_clearing(e)) ||
             automaton_compare(a, e->topic, age, j->source[i].age) <= 0)
             continue;

@@ -503,8 +503,9 @@ read_levels(struct republish *r, const struct config_section *section, struct bu
                                          "it may be given at most %d times: remove some",
                                          LEVELS_MAX);
         if (expression_read_line(section, &section->setting[i], &r->base.others,
-                                 &r->level[r->level_count++], problem) != ERR_OK)
+                                 &r->level[r->level_count], problem) != ERR_OK)
             return ERR_INVALID;
+        expression_use_cache(r->level[r->level_count++], &r->base.fields);
     }
     return ERR_OK;
 }

@@ -639,6 +639,7 @@ task_start(struct server *s, struct automaton *a, const struct uptime *uptime,
     t->worked_at = server_now(s);
     a->publish   = publish_output;
     a->mute_end  = find_mute_end;
+    a->fields    = fields_obtain_cache(&s->fields);
     a->ctx       = t;
     a->origin    = server_origin(s);
     enter(t, PHASE_WAITING);

@@ -35,15 +35,16 @@ static const char functions[] =
     " json_array_length json_set json_insert json_replace json_remove ";
 
 struct expression {
-    sqlite3                 *db;
-    sqlite3_stmt            *statement;
-    const struct entry      *message; /* while it runs */
-    struct expression_result result;
-    struct buf               text; /* of the result */
-    uint32_t                 select_count;
-    bool                     has_warned;
-    struct other_fields     *others;
-    char                     section[LABEL_BYTES], option[SECTION_NAME_BYTES_MAX + 1];
+    struct fields_cache *const *cache;
+    sqlite3                    *db;
+    sqlite3_stmt               *statement;
+    const struct entry         *message; /* while it runs */
+    struct expression_result    result;
+    struct buf                  text; /* of the result */
+    uint32_t                    select_count;
+    bool                        has_warned;
+    struct other_fields        *others;
+    char                        section[LABEL_BYTES], option[SECTION_NAME_BYTES_MAX + 1];
 };
 
 /* ---- the functions that read the message ---- */
@@ -115,10 +116,11 @@ argument_text(int count, sqlite3_value **arguments, int index)
 static bool
 find_field(sqlite3_context *call, int count, sqlite3_value **arguments, struct field_text *field)
 {
-    struct str path = argument_text(count, arguments, 0);
+    const struct expression *x    = sqlite3_user_data(call);
+    struct str               path = argument_text(count, arguments, 0);
     if (message_of(call)->body.n > READING_BODY_BYTES_MAX)
         sqlite3_result_error(call, "the body is longer than 1 MiB", -1);
-    return path.p && fields_find(message_of(call)->body, path, field);
+    return path.p && fields_find(x->cache ? *x->cache : NULL, message_of(call)->body, path, field);
 }
 
 static const struct other_field *
@@ -396,6 +398,13 @@ expression_read_line(const struct config_section *section, const struct config_s
     describe_mistake(x->db, strcmp(section->kind, "hook") != 0, reason);
     expression_free(x);
     return config_section_refuse(section, option, problem, "%s; %s", reason, advice);
+}
+
+void
+expression_use_cache(struct expression *x, struct fields_cache *const *cache)
+{
+    if (x)
+        x->cache = cache;
 }
 
 void

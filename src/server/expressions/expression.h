@@ -14,6 +14,7 @@
 
 #include "core/types/types.h"
 #include "server/config/config_sections.h"
+#include "server/expressions/fields.h"
 
 enum { EXPRESSION_TEXT_BYTES_MAX = 64 << 10, FAILURE_TEXT_BYTES = 400, OTHER_FIELDS_MAX = 8 };
 
@@ -55,6 +56,8 @@ MUST_USE enum err expression_read_line(const struct config_section *section,
                                        struct other_fields *others, struct expression **out,
                                        struct buf *problem);
 void              other_fields_fini(struct other_fields *others);
+/* Makes the expression use the cache at *cache whenever that is not NULL.  `x` may be NULL. */
+void expression_use_cache(struct expression *x, struct fields_cache *const *cache);
 /* Ignores NULL. */
 void expression_free(struct expression *x);
 

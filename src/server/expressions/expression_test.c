@@ -197,21 +197,24 @@ static void
 a_body_is_parsed_once(void **state)
 {
     enum { TURNS = 20, MESSAGES = 500, SECTIONS = 5 };
-    char              body[TEXT_BYTES];
-    struct field_text field;
-    uint64_t          number, before = fields_parse_count();
+    char                 body[TEXT_BYTES];
+    struct field_text    field;
+    uint64_t             number;
+    struct fields_cache *cache = NULL;
     (void)state;
     for (int i = 0; i < TURNS * SECTIONS * MESSAGES; i++) {
         int message = i / (SECTIONS * MESSAGES) * MESSAGES + i % MESSAGES;
         snprintf(body, sizeof body, "{\"a\":%d,\"b\":{\"c\":\"%d\"},\"a\":0}", message, message);
-        assert_true(fields_find(str_of(body), i % 3 ? STR("a") : STR("b.c"), &field));
+        assert_true(fields_find(fields_obtain_cache(&cache), str_of(body),
+                                i % 3 ? STR("a") : STR("b.c"), &field));
         assert_true(str_to_u64(field.text, &number) && number == (uint64_t)message);
         assert_int_equal(field.is_string, i % 3 == 0);
         if (i == SECTIONS * MESSAGES - 1)
-            assert_int_equal(fields_parse_count() - before, MESSAGES);
+            assert_int_equal(fields_parse_count(cache), MESSAGES);
     }
-    assert_true(fields_parse_count() - before <=
+    assert_true(fields_parse_count(cache) <=
                 (uint64_t)(TURNS + 2) * MESSAGES); /* the cache has begun anew twice */
+    mem_free(cache);
 }
 
 int

@@ -5,9 +5,7 @@
  * A body with more than 64 KiB, counting the paths of its fields, is parsed for each call.
  *
  * The parser is that of the statistics (series/reading.h).  Their samples would not do, because
- * text() also reads dates, long texts, and a number as it is written.
- *
- * Only the thread of the event loop may call these functions. */
+ * text() also reads dates, long texts, and a number as it is written. */
 #ifndef SERVER_EXPRESSIONS_FIELDS_H
 #define SERVER_EXPRESSIONS_FIELDS_H
 
@@ -18,10 +16,15 @@ struct field_text {
     bool       is_string; /* it stands in quotes */
 };
 
+struct fields_cache;
+
+/* Returns *cache, which it allocates if that is NULL.  mem_free() frees it. */
+struct fields_cache *fields_obtain_cache(struct fields_cache **cache);
 /* Sets *found to the first field with this path; an empty path is the whole body.  Returns false if
- * there is no such field, if it is `null`, or if the body is invalid. */
-bool fields_find(struct str body, struct str path, struct field_text *found);
-/* Returns how often this process has parsed a body, for tests. */
-uint64_t fields_parse_count(void);
+ * there is no such field, if it is `null`, or if the body is invalid.  `cache` may be NULL. */
+bool fields_find(struct fields_cache *cache, struct str body, struct str path,
+                 struct field_text *found);
+/* Returns how often a body was not in the cache, for tests. */
+uint64_t fields_parse_count(const struct fields_cache *cache);
 
 #endif

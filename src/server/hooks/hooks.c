@@ -390,6 +390,11 @@ apply_hook(struct server *s, void *running, void *options)
         s->hooks = mem_new(sizeof *s->hooks);
         list_init(&s->hooks->all);
     }
+    const struct hook_options *o = options;
+    if (o->when || o->body)
+        fields_obtain_cache(&s->fields);
+    expression_use_cache(o->when, &s->fields);
+    expression_use_cache(o->body, &s->fields);
     if (!h)
         return add_hook(s, options);
     hook_sender_configure(h->sender, options);
