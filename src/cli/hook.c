@@ -27,13 +27,13 @@ static const struct command_line usage = {
     CLI_ROWS(rows),
 };
 
-static void
+static bool
 add_option(struct buf *object, const struct options *o, const char *name)
 {
     if (!options_text(o, name))
-        return;
+        return true;
     buf_sayf(object, "%s\"%s\":", object->n > 1 ? "," : "", name);
-    CHECK(json_add_text(object, str_of(options_text(o, name))) == ERR_OK);
+    return json_add_text(object, str_of(options_text(o, name))) == ERR_OK;
 }
 
 static int
@@ -46,8 +46,11 @@ send_test(struct hearsay *h, const struct options *o)
     size_t      bytes;
     snprintf(path, sizeof path, "/hooks/%.100s/test", o->operand[1]);
     buf_sayf(&sample, "{");
-    add_option(&sample, o, "topic");
-    add_option(&sample, o, "body");
+    if (!add_option(&sample, o, "topic") || !add_option(&sample, o, "body")) {
+        buf_fini(&sample);
+        cli_sayf(o, "the topic or the body is not UTF-8: convert it first");
+        return EXIT_USAGE;
+    }
     buf_sayf(&sample, "}");
     hearsay_set_timeouts(h, CONNECT_MS, ANSWER_MS);
     const struct hearsay_request request = {"POST", path, NULL, buf_str(&sample).p, sample.n};
