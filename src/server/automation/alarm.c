@@ -53,18 +53,24 @@ enum wish {
     WISH_ON,
 };
 
+/* Most of 100,000 devices never need these, so a row allocates them at the first change. */
+struct details {
+    char       *sentence;    /* the result of `message` for the cause, or NULL */
+    int64_t     measured_ms; /* of the cause */
+    struct wall on_since, state_time;
+};
+
 struct alarm_row {
     struct row row;
     /* The reading behind the wish.  A live one has no seq. */
-    struct age  cause;
-    uint64_t    cause_seq;
-    struct wall cause_time;
-    char       *sentence; /* the result of `message` for that reading, or NULL */
-    struct rank state;
-    struct wall on_since, state_time;
+    struct rank     cause;
+    uint64_t        cause_seq;
+    struct wall     cause_time;
+    struct details *details;
+    struct rank     state;
     /* The states that this broker has published and not yet read back.  They decide meanwhile. */
     uint32_t unread_count;
-    bool     is_on, is_unread_on, is_watched;
+    bool     is_on : 1, is_unread_on : 1, is_watched : 1;
     uint8_t  wish, hops, doubt_count;
 };
 
@@ -81,6 +87,26 @@ struct alarm_options {
     const char           *when, *until, *message, *field;
     uint64_t              for_ms, silent_ms, repeat_ms;
 };
+
+static struct details
+details_of(const struct alarm_row *r)
+{
+    return r->details ? *r->details : (struct details){0};
+}
+
+static struct details *
+change_details(struct alarm_row *r)
+{
+    if (!r->details)
+        r->details = mem_new(sizeof *r->details);
+    return r->details;
+}
+
+static struct age
+age_of_cause(const struct alarm_row *r)
+{
+    return (struct age){r->cause, details_of(r).measured_ms};
+}
 
 /* ---- publishing ---- */
 
@@ -111,8 +137,8 @@ write_sentence(struct alarm *alarm, const struct alarm_row *r, bool is_on, struc
     struct str              topic = rows_topic(&a->rows, &r->row);
     const struct entry      last  = {.topic = topic, .wall = r->cause_time};
     char                   *own   = is_on && a->silent_ms > 0 ? make_sentence(alarm, &last) : NULL;
-    if (is_on && (own || r->sentence))
-        buf_sayf(out, "%s", own ? own : r->sentence);
+    if (is_on && (own || details_of(r).sentence))
+        buf_sayf(out, "%s", own ? own : details_of(r).sentence);
     else if (!bridge_rules_match(&a->rules, topic))
         buf_sayf(out, "The alarm %s no longer watches %.*s.", a->name, STR_ARG(topic));
     else if (!is_on)
@@ -149,12 +175,12 @@ write_state(struct alarm *alarm, const struct alarm_row *r, bool is_on, struct w
     buf_sayf(&a->topic, ALARM_TOPICS "%s/%.*s", a->name, STR_ARG(topic));
     buf_sayf(&a->headers,
              "content-type: application/json\n" RETAIN_HEADER ALARM_STAMP_HEADER "%llu\n",
-             (unsigned long long)r->cause.rank.lamport);
-    mark_text((struct mark){r->cause.rank.stream, r->cause_seq}, cause);
+             (unsigned long long)r->cause.lamport);
+    mark_text((struct mark){r->cause.stream, r->cause_seq}, cause);
     if (r->cause_seq != 0)
         buf_sayf(&a->headers, ALARM_CAUSE_HEADER "%s\n", cause);
-    if (r->cause.measured_ms != 0)
-        buf_sayf(&a->headers, MEASURED_HEADER "%lld\n", (long long)r->cause.measured_ms);
+    if (details_of(r).measured_ms != 0)
+        buf_sayf(&a->headers, MEASURED_HEADER "%lld\n", (long long)details_of(r).measured_ms);
     if (a->is_disk_full)
         render(&a->headers, STR(QOS_0_HEADER));
     automaton_write_hops(a, r->hops + 1u);
@@ -192,14 +218,14 @@ publish_wish(struct alarm *alarm, struct alarm_row *r, struct wall since)
     if (wants_on ? find_mute_end_ms(a, r) > a->wall.ms : a->is_disk_full)
         return;
     restart_reminder(alarm, r);
-    write_state(alarm, r, wants_on, wants_on ? r->on_since : since);
+    write_state(alarm, r, wants_on, wants_on ? details_of(r).on_since : since);
     if (topic_problem(buf_str(&a->topic))) {
         automaton_complain(a, TOO_LONG, rows_topic(&a->rows, &r->row));
         return;
     }
     snprintf(key, sizeof key, "alarm %016llx %d %llx-%llx %llx-%llx %llx",
              (unsigned long long)hash64(buf_str(&a->topic)), wants_on,
-             (unsigned long long)r->cause.rank.lamport, (unsigned long long)r->cause.rank.stream,
+             (unsigned long long)r->cause.lamport, (unsigned long long)r->cause.stream,
              (unsigned long long)r->state.lamport, (unsigned long long)r->state.stream,
              (unsigned long long)a->deletions_version);
     const struct publish_args args = {.topic       = buf_str(&a->topic),
@@ -210,8 +236,8 @@ publish_wish(struct alarm *alarm, struct alarm_row *r, struct wall since)
     if (a->publish(a->ctx, &args) != ERR_OK)
         return;
     r->unread_count++;
-    r->is_unread_on = wants_on;
-    r->state_time   = a->wall;
+    r->is_unread_on               = wants_on;
+    change_details(r)->state_time = a->wall;
 }
 
 static bool
@@ -229,12 +255,15 @@ set_wish(struct alarm_row *r, enum wish wish, const struct entry *cause, struct 
         list_remove(&r->row.timer);
     r->wish        = (uint8_t)wish;
     r->doubt_count = 0;
-    r->cause       = age;
+    r->cause       = age.rank;
     r->cause_seq   = cause->mark.seq;
     r->cause_time  = cause->wall;
     r->hops        = automaton_hops(cause);
-    mem_free(r->sentence);
-    r->sentence = NULL;
+    if (!r->details && age.measured_ms == 0)
+        return;
+    change_details(r)->measured_ms = age.measured_ms;
+    mem_free(r->details->sentence);
+    r->details->sentence = NULL;
 }
 
 static void
@@ -294,9 +323,8 @@ judge_sign_of_life(struct alarm *alarm, const struct alarm_row *r, const struct 
 static bool
 is_cause(const struct automaton *a, const struct alarm_row *r, const struct entry *e)
 {
-    return e->lamport == r->cause.rank.lamport &&
-           (a->join || e->mark.stream == r->cause.rank.stream ||
-            headers_have_line(e->headers, STR(BYPASS_HEADER)));
+    return e->lamport == r->cause.lamport && (a->join || e->mark.stream == r->cause.stream ||
+                                              headers_have_line(e->headers, STR(BYPASS_HEADER)));
 }
 
 /* The cause of the state is judged again, because the section may have changed since.  For
@@ -314,8 +342,8 @@ take_reading(struct automaton *a, const struct entry *e, enum occasion occasion)
     struct age  age       = has_times ? automaton_age(a, e) : (struct age){rank_of(e), 0};
     struct wall since     = occasion == OCCASION_OTHER_TOPIC ? a->wall : e->wall;
     int         order     = is_cause(a, r, e) ? 0
-                            : has_times       ? automaton_compare(a, e->topic, age, r->cause)
-                                              : age_compare(age, r->cause);
+                            : has_times       ? automaton_compare(a, e->topic, age, age_of_cause(r))
+                                              : age_compare(age, age_of_cause(r));
     if (a->silent_ms > 0 && is_sign_of_life(alarm, e))
         note_value(a, e);
     if (order < 0 || (order == 0 && a->silent_ms > 0 && r->wish != WISH_OFF))
@@ -331,11 +359,11 @@ take_reading(struct automaton *a, const struct entry *e, enum occasion occasion)
     if (wish == WISH_WAIT && (a->silent_ms > 0 || r->wish != WISH_WAIT))
         rows_set_timer(&a->rows, &r->row, TIMER_MAIN, a->now_ms + a->silent_ms + alarm->for_ms);
     if (wish == WISH_ON && r->wish != WISH_ON && !counts_as_on(r))
-        r->on_since = since;
+        change_details(r)->on_since = since;
     set_wish(r, wish, e, age);
     r->hops = a->hops;
     if (a->silent_ms == 0 && wish != WISH_OFF)
-        r->sentence = make_sentence(alarm, e);
+        change_details(r)->sentence = make_sentence(alarm, e);
     if (is_state_wrong(r))
         publish_wish(alarm, r, since);
 }
@@ -375,8 +403,7 @@ read_cause(const struct alarm_row *r, const struct entry *e, struct entry *cause
     if (!str_to_u64(automaton_header(e, ALARM_STAMP_HEADER), &cause->lamport))
         cause->lamport = 0;
     if (!mark_parse(automaton_header(e, ALARM_CAUSE_HEADER), &cause->mark))
-        cause->mark =
-            (struct mark){cause->lamport == r->cause.rank.lamport ? r->cause.rank.stream : 0, 0};
+        cause->mark = (struct mark){cause->lamport == r->cause.lamport ? r->cause.stream : 0, 0};
     if (!str_to_u64(automaton_header(e, MEASURED_HEADER), &measured_ms))
         measured_ms = 0;
     return (struct age){rank_of(cause), (int64_t)measured_ms};
@@ -401,19 +428,19 @@ take_state(struct automaton *a, const struct entry *e, bool is_from_log)
     if (is_newest)
         set_state(a, r, is_on, rank_of(e));
     if (is_newest && r->unread_count == 0)
-        r->state_time = e->wall;
+        change_details(r)->state_time = e->wall;
     struct age age        = read_cause(r, e, &cause);
-    int        order      = is_read_back ? -1 : age_compare(age, r->cause);
+    int        order      = is_read_back ? -1 : age_compare(age, age_of_cause(r));
     bool       is_waiting = r->wish == WISH_WAIT || r->wish == WISH_UNTIMED;
     if (is_on && !is_read_back && (is_newest || order > 0) &&
         !(fields_find(a->fields, e->body, STR("since"), &since) &&
-          when_parse(since.text, a->wall, &r->on_since)))
-        r->on_since = e->wall;
+          when_parse(since.text, a->wall, &change_details(r)->on_since)))
+        change_details(r)->on_since = e->wall;
     if (!bridge_rules_match(&a->rules, topic)) {
         set_wish(r, WISH_OFF, &cause, age);
     } else if (order > 0) {
         set_wish(r, is_on ? WISH_ON : WISH_OFF, &cause, age);
-        r->sentence = is_on && a->silent_ms == 0 ? read_sentence(e->body) : NULL;
+        change_details(r)->sentence = is_on && a->silent_ms == 0 ? read_sentence(e->body) : NULL;
     } else if (is_waiting && counts_as_on(r) && (a->silent_ms == 0 || order == 0)) {
         r->wish = WISH_ON; /* another broker has waited long enough */
         list_remove(&r->row.timer);
@@ -449,12 +476,12 @@ begin_timers(struct automaton *a, const struct uptime *uptime)
             rows_set_timer(&a->rows, &r->row, TIMER_MAIN,
                            a->now_ms + (left_ms > grace_ms ? left_ms : grace_ms));
         } else if (is_state_wrong(r) ||
-                   (r->wish == WISH_ON && r->state_time.ms < find_mute_end_ms(a, r))) {
+                   (r->wish == WISH_ON && details_of(r).state_time.ms < find_mute_end_ms(a, r))) {
             rows_set_timer(&a->rows, &r->row, TIMER_SOON, a->now_ms);
         } else if (r->wish == WISH_ON && alarm->repeat_ms > 0 && list_is_empty(&r->row.timer)) {
             rows_set_timer(&a->rows, &r->row, TIMER_REPEAT,
-                           a->now_ms +
-                               time_left_ms(alarm->repeat_ms, a->wall.ms - r->state_time.ms));
+                           a->now_ms + time_left_ms(alarm->repeat_ms,
+                                                    a->wall.ms - details_of(r).state_time.ms));
         }
     }
     rows_sort(&a->rows);
@@ -472,8 +499,8 @@ fire_timer(struct automaton *a, struct row *row)
         r->doubt_count++;
         rows_set_timer(&a->rows, row, TIMER_SOON, a->now_ms + DOUBT_MS);
     } else if (has_waited) {
-        r->wish     = WISH_ON;
-        r->on_since = a->wall;
+        r->wish                     = WISH_ON;
+        change_details(r)->on_since = a->wall;
     }
     if (r->wish == WISH_ON || is_state_wrong(r))
         publish_wish(alarm, r, a->wall);
@@ -486,7 +513,7 @@ static bool
 forget_row(struct automaton *a, struct row *row, const struct deletions *deletions)
 {
     struct alarm_row  *r       = (struct alarm_row *)row;
-    const struct entry reading = {.mark  = {r->cause.rank.stream, r->cause_seq},
+    const struct entry reading = {.mark  = {r->cause.stream, r->cause_seq},
                                   .wall  = r->cause_time,
                                   .topic = rows_topic(&a->rows, row)};
     bool               is_gone =
@@ -498,7 +525,8 @@ forget_row(struct automaton *a, struct row *row, const struct deletions *deletio
     if (deletions)
         notes_set(&a->notes, note_key((struct alarm *)a, reading.topic), 0);
     a->watched_count -= r->is_watched;
-    mem_free(r->sentence);
+    mem_free(details_of(r).sentence);
+    mem_free(r->details);
     return true;
 }
 
