@@ -11,7 +11,7 @@ import {age, button, hashOf, link, make, repeat, visible} from "./words.js";
 
 const LOOK_MS = 1000;
 
-const sourceOf = ({topic, field, as}) => ({topic, field: field ?? "", as});
+const sourceOf = ({topic, field, as, per}) => ({topic, field: field ?? "", as, per});
 
 function valueTile(item) {
   const {topic, field} = sourceOf(item), value = make("strong", "", "–"), unit = make("span", "unit"), remark = make("p", "note", "Loading…");

@@ -31,7 +31,7 @@ void figures_add(struct figures *f, int64_t ms, const struct reading *r);
 /* Makes room for the next hour. */
 void figures_reset(struct figures *f);
 
-/* Joins the runs, and appends their bytes (docs/internals/BLOCKS.md). */
+/* Joins the runs, and appends their bytes. */
 void figures_pack_runs(struct figures *f, struct buf *out);
 /* Needs the other members.  Returns false for malformed bytes. */
 bool figures_unpack_runs(struct figures *f, struct str bytes);

@@ -244,6 +244,10 @@ find_detour(const struct trial *t, const struct habit *h, double level, uint32_t
         return 0;
     double size = jump > 0 ? jump : change_to(t, back), miss = t->run[back].first - level;
     bool   is_sure;
+    /* After some hours at 0, a kettle's counter for the day may well reach yesterday's value. */
+    if (jump < 0 && t->run[back].at.first_ms - t->run[away].at.first_ms > BRIEF_MS &&
+        size <= DETOUR_PACES * ordinary_max(h))
+        return 0;
     if (jump > 0 && t->run[back].first <= ordinary_max(h)) /* it may be a use, and a restart */
         is_sure = size > LEAP_FACTOR * larger(h->pace, h->digit) &&
                   (h->pace > 0 || is_brief(t, away, back));

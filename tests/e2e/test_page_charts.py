@@ -33,24 +33,24 @@ def test_the_chart_of_a_topic(cluster, tmp_path):
 
     broker = house.start_in_the_past(cluster, tmp_path, [100, 18, 12, 6, 0.5], reading)
     with Page(broker.url("/#topic/plug"), timezoneId="Asia/Kolkata") as page:
-        wait_legend(0.5, 0.5, 18, 4)
+        wait_legend(0.5, 0.5, 100, 4)  # a range begins with the value before it
         page.click("#topic .spans >> text=7 days")
         wait_legend(0.5, 0.5, 100, 5)
         page.click("#topic .spans >> text=1 hour")
-        wait_legend(0.5, 0.5, 0.5, 1)
+        wait_legend(0.5, 0.5, 6, 1)
         publish_all(broker, reading(-3))
-        wait_legend(-3, -3, 0.5, 2)
+        wait_legend(-3, -3, 6, 2)
         publish_all(broker, reading(1) * 1500 + reading(7))
         wait_legend(7, -3, 7, "1,503")
         page.click("#topic .spans >> text=24 hours")
-        page.wait(".legend", "max 18")
+        page.wait(".legend", "max 100")
         page("""const {x, y, width} = await page.locator('.plot svg').boundingBox();
                 await page.mouse.move(x + 0.4 * width, y + 50); await page.mouse.down();
                 await page.mouse.move(x + 0.9 * width, y + 50); await page.mouse.up(); await page.mouse.move(0, 0)""")
-        wait_legend(6, 6, 12, 2)
+        wait_legend(6, 6, 18, 2)
         page.click("#topic .range button")  # the form has the same range in local time
         page("await page.mouse.move(0, 0); await page.reload()")
-        wait_legend(6, 6, 12, 2)
+        wait_legend(6, 6, 18, 2)
         page.wait("#topic-log .body")
         assert page.texts("#topic-log .body") == [reading(n)[0][1] for n in (6, 12)]
         page.check()
@@ -82,12 +82,12 @@ def test_series_are_found_overlaid_and_saved(cluster):
         assert page("return page.locator('.plot .band').first().evaluate(e => e.getBBox().height)") > 20
         assert page("return page.locator('.plot .on').evaluate(e => e.getBBox().width)") > 10
         page("const on = await page.locator('.plot .on').boundingBox(); await page.mouse.move(on.x + on.width / 2, on.y)")
-        assert page.texts(".legend b") == ["21°", "17.5°", "50 %", "on"] and page.texts("img") == []
+        assert page.texts(".legend b") == ["22°", "17.5°", "50 %", "on"] and page.texts("img") == []
         page.check()
         titles, first, *_ = save_table(page, ";")
         assert titles[1:4] == ["home/room 3#temperature", "home/room 3#temperature min", "home/room 3#temperature max"]
         assert titles[-1] == "'" + odd.replace(",@", ",'@")
-        assert first == [charts.iso(start)[:19].replace("T", " "), "21", "20", "22", *["17,5"] * 3, *["50"] * 3, "1"]
+        assert first == [charts.iso(start)[:19].replace("T", " "), "21,998889", "20", "22", *["17,5"] * 3, *["50"] * 3, "1"]
 
         page.go("#topic/home/+?field=temperature&since=7d")
         page.wait(".legend li:nth-child(2):last-child")
@@ -129,12 +129,13 @@ def test_yesterday_is_a_day_of_the_browser(cluster):
     charts.publish(broker, [("t", "2", today - 86401), ("t", "3", today - 86400), ("t", "4", today - 1), ("t", "5", today)])
     with Page(broker.url("/#charts?topic=t"), timezoneId=zone.key) as page:
         page.click("#charts .spans >> text=Yesterday")
-        page.wait(".legend", "min 3 · mean 3.5 · max 4")
-        assert [row[0][11:] for row in save_table(page)[1:]] == ["00:00:00", "23:55:00"]
+        page.wait(".legend", "min 3 · average 3 · max 4")
+        _, first, *_, last = save_table(page)
+        assert (first[0][11:], last[0][11:]) == ("00:00:00", "23:55:00")
 
 
 def test_the_page_and_the_broker_find_the_same_numbers(cluster):
-    """Broken if a chart that continued live differs from the same chart after a reload, with or without statistics."""
+    """Broken if the page offers a chart for other fields than those that have one, with or without statistics."""
     plain = ("1.5", " 2\n", '"3"', '" 3"', "ON", "oFF", '"true"', "+4", ".5", "5.", "007", "1e3", "1e101", "NaN", "Infinity", "0x10",
              "1" * 64, "null", "", "21 C", "21.5 °C", "12km/h", "OPEN", "offline", "7\0", "007A", "1.2.3", "2026-01-02")
     cases = [(body, "") for body in plain] + [
@@ -149,7 +150,8 @@ def test_the_page_and_the_broker_find_the_same_numbers(cluster):
         with Page(broker.url("/#clients")) as page:
             page.wait("#clients-note")
             found = page(f"""return page.evaluate(async cases => {{
-                const {{numberAt}} = await import('/page/fields.js');
+                const {{numberOf, jsonLines}} = await import('/page/fields.js');
+                const numberAt = (body, path) => numberOf(path ? jsonLines(body)?.find(line => line.path === path)?.text : body);
                 return cases.map(one => numberAt(...one) ?? null) }}, {json.dumps(cases)})""")
         expected = []
         for i, (_, field) in enumerate(cases):

@@ -4,6 +4,8 @@
 #include "base/mem.h"
 #include "tests/readings_kit.h"
 
+#include <math.h>
+
 enum { MESSAGES_MAX = 60000, SPREAD_MS = 3 * DAY_MS };
 
 struct query_fixture {
@@ -71,7 +73,8 @@ static void
 add_values(void *set, struct str topic, const struct sample *s,
            const struct reading *const *readings)
 {
-    series_add_values(set, topic, s, &readings[0]->number);
+    double value = reading_is_number(readings[0]) ? readings[0]->number : NAN;
+    series_add_values(set, topic, s, &value);
 }
 
 static void
