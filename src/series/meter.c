@@ -20,7 +20,8 @@ enum {
     SOUGHT_MAX    = 16, /* changes that the search for a return passes */
 };
 #define BRIEF_MS (2 * HOUR_MS)
-#define DIGIT_MIN 0.01 /* further decimals mostly come from converting a unit */
+#define DIGIT_MIN 0.001     /* further decimals mostly come from converting a unit */
+#define LEAP_DIGIT_MIN 0.01 /* so that neither a kettle in kWh nor 0.254 mm of rain is a leap */
 
 /* What the meter does in one day, or in the days around one. */
 struct habit {
@@ -155,7 +156,9 @@ find_last_digit(double value)
 {
     if (value == rint(value))
         return 1;
-    return value == rint(value * 10) / 10 ? 0.1 : DIGIT_MIN;
+    if (value == rint(value * 10) / 10)
+        return 0.1;
+    return value == rint(value * 100) / 100 ? 0.01 : DIGIT_MIN;
 }
 
 static void
@@ -234,6 +237,12 @@ ordinary_max(const struct habit *h)
     return larger(DETOUR_PACES * h->pace, DETOUR_DIGITS * h->digit);
 }
 
+static double
+leap_min(const struct habit *h, double usual)
+{
+    return LEAP_FACTOR * larger(usual, larger(h->digit, LEAP_DIGIT_MIN));
+}
+
 /* Returns the run with which the meter is back, or 0 if no detour begins here. */
 static uint32_t
 find_detour(const struct trial *t, const struct habit *h, double level, uint32_t away)
@@ -249,10 +258,9 @@ find_detour(const struct trial *t, const struct habit *h, double level, uint32_t
         size <= DETOUR_PACES * ordinary_max(h))
         return 0;
     if (jump > 0 && t->run[back].first <= ordinary_max(h)) /* it may be a use, and a restart */
-        is_sure = size > LEAP_FACTOR * larger(h->pace, h->digit) &&
-                  (h->pace > 0 || is_brief(t, away, back));
+        is_sure = size > leap_min(h, h->pace) && (h->pace > 0 || is_brief(t, away, back));
     else if (h->pace == 0)
-        is_sure = size > LEAP_FACTOR * larger(miss, h->digit);
+        is_sure = size > leap_min(h, miss);
     else /* a dip may be a restart, and an outage */
         is_sure = size > ordinary_max(h) &&
                   (jump > 0 || miss <= ordinary_max(h) ||
@@ -260,7 +268,8 @@ find_detour(const struct trial *t, const struct habit *h, double level, uint32_t
     return is_sure ? back : 0;
 }
 
-/* A rise beside a similar one is a rare use.  Without another rise to compare with, only a reading
+/* A rise beside a similar one is a rare use, and so is one of less than a tenth, since a new meter
+ * hardly ever begins just above the old one.  Without another rise to compare with, only a reading
  * that doubles or halves within an hour is a leap. */
 static bool
 is_leap(const struct trial *t, const struct habit *h, const struct meter_run *before,
@@ -269,10 +278,10 @@ is_leap(const struct trial *t, const struct habit *h, const struct meter_run *be
     const struct meter_run *run = &t->run[index];
     double low = smaller(before->last, run->first), high = larger(before->last, run->first);
     bool   is_rise = run->first > before->last;
-    if (size <= LEAP_FACTOR * h->digit)
+    if (size <= leap_min(h, 0) || (is_rise && size < low / 10))
         return false;
     if (h->rise_count <= (is_rise && !t->is_suspect[index]))
-        return low > LEAP_FACTOR * h->digit && high > 2 * low &&
+        return low > leap_min(h, 0) && high > 2 * low &&
                run->at.first_ms - before->at.last_ms <= HOUR_MS;
     for (uint32_t i = index - 1; is_rise && i <= index + 1 && i < t->count; i += 2)
         if (!t->is_suspect[i] && change_to(t, i) > size / 10 && change_to(t, i) < size * 10 &&
