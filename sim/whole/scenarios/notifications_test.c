@@ -105,6 +105,29 @@ SCENARIO(a_dead_letter_is_not_posted_as_a_correction)
     expect_heard("on");
 }
 
+static void
+shorten_log(uint32_t broker)
+{
+    machine_set_option(broker, "retention", "10s");
+    machine_reload(broker);
+    world_run_for(100);
+}
+
+SCENARIO(the_present_state_follows_an_outage_that_outlasts_the_log)
+{
+    start_with_phone(1, "topic = lamp");
+    shorten_log(A);
+    shut_out = 1 << A;
+    measure(A, "101");
+    expect_heard("");
+    shut_out = 0;
+    expect_heard("on");
+
+    off_failures = 7; /* a later outage does not bring the state back */
+    expect_http(201, A, "POST /topics/lamp", "{\"state\":\"off\"}");
+    expect_heard("on");
+}
+
 /* ---- each side of a cut runs the hook ---- */
 
 /* The alarm could otherwise publish "on" once more, when it gets the other side's reading. */
@@ -182,6 +205,22 @@ SCENARIO(a_broker_that_has_stopped_may_start_behind_a_cut)
     remove_alarm(A);
     net_heal_all();
     expect_heard("on on off on");
+}
+
+SCENARIO(an_unplugged_broker_posts_a_state_that_has_left_its_log)
+{
+    start_with_phone(2, "");
+    shorten_log(A);
+    shorten_log(B);
+    shut_out = 1 << B;
+    net_isolate(1 << B);
+    world_run_for(TAKEOVER_MS);
+    measure(B, "1");
+    expect_heard("");
+    remove_alarm(A);
+    shut_out = 0;
+    net_heal_all();
+    expect_heard("on");
 }
 
 SCENARIO(a_state_from_after_the_cut_is_posted_once)

@@ -29,12 +29,15 @@ enum {
 };
 
 struct note {
-    struct list       link; /* in `notes` */
-    struct hook_state state;
+    struct list       link;  /* in `notes` */
+    struct hook_state state; /* its Lamport time is 0 if this broker has posted nothing */
     struct mono       accepted_at;
     /* Right after a cut, the group may hand out a state that the other side has posted already.  An
      * endpoint that drops repeats by their ids then still has the previous one. */
     bool may_be_dropped;
+    /* The Lamport time of an owed state, or 0, and when a round has last seen that state wait. */
+    uint64_t    owed;
+    struct mono owed_at;
     /* While the note needs a correction: the present state, and the place in `wrong`. */
     struct page *present;
     struct list  wrong_link;
@@ -59,6 +62,7 @@ struct hook_audit {
     uint64_t                record_id;    /* 0 until the record has been read */
     struct loop_timer       timer;
     struct scan            *scan;
+    bool                    is_stalled; /* as of the last turn */
 
     /* The cluster as it was last observed. */
     uint64_t      reach; /* changes with the links, and with the set of reachable processes */
@@ -164,7 +168,13 @@ drop_note(struct hook_audit *a, struct note *n)
     mem_free(n);
 }
 
-static void
+static bool
+dates_from_cut(const struct hook_audit *a, const struct note *n)
+{
+    return n->state.lamport != 0 && mono_reached(a->apart_until, n->accepted_at);
+}
+
+static struct note *
 set_note(struct hook_audit *a, struct hook_state state, bool may_be_dropped)
 {
     struct note *n = map_get(&a->by_topic, state.topic);
@@ -178,6 +188,7 @@ set_note(struct hook_audit *a, struct hook_state state, bool may_be_dropped)
     map_add(&a->by_topic, state.topic, n);
     if (a->timer.slot == 0)
         server_timer(a->server, &a->timer, mono_after(n->accepted_at, ROUND_MS));
+    return n;
 }
 
 void
@@ -185,9 +196,10 @@ hook_audit_on_accepted(struct hook_audit *a, struct hook_state state, struct mar
 {
     if (state.topic == 0 || !server_broker(a->server)) /* only the embedded engine has alarms */
         return;
-    const struct note *n       = map_get(&a->by_topic, state.topic);
-    bool               is_news = n && (n->may_be_dropped || n->state.is_on != state.is_on);
-    bool               is_own = str_eq(server_origin_of(a->server, mark), server_origin(a->server));
+    const struct note *n = map_get(&a->by_topic, state.topic);
+    bool               is_news =
+        n && (n->may_be_dropped || (n->state.lamport != 0 && n->state.is_on != state.is_on));
+    bool is_own = str_eq(server_origin_of(a->server, mark), server_origin(a->server));
     observe_members(a);
     set_note(a, state, is_news && !is_own && precedes_healing(a, mark));
 }
@@ -213,10 +225,10 @@ save_notes(struct hook_audit *a)
     for (struct list *node = a->notes.prev; node != &a->notes && count < SAVED_NOTES_MAX;
          node              = node->prev) {
         const struct note *n = NOTE_OF(node);
-        if (!n->present && !n->may_be_dropped && !mono_reached(a->apart_until, n->accepted_at))
+        if (!n->present && !n->may_be_dropped && !dates_from_cut(a, n))
             continue;
         buf_sayf(&body, "%016llx%c%llu\n", (unsigned long long)n->state.topic,
-                 n->may_be_dropped ? '?' : "-+"[n->state.is_on],
+                 n->may_be_dropped || n->present ? '?' : "-+"[n->state.is_on],
                  (unsigned long long)n -> state.lamport);
         count++;
     }
@@ -274,8 +286,9 @@ send_correction(struct hook_audit *a, struct note *n)
     struct entry               e     = *n->present->entry;
     struct hook_state          state = hook_state_of(&e);
     struct hook_post           post  = {0};
+    bool is_first = n->owed != 0 && !dates_from_cut(a, n); /* so the usual id will do */
     if (!server_is_deleted(a->server, &e) && hook_options_shape(o, &e, a->owner.failures) &&
-        hook_post_make_extra(&post, o, &e, a->salt + n->accepted_at.ms)) {
+        hook_post_make_extra(&post, o, &e, is_first ? 0 : a->salt + n->accepted_at.ms)) {
         a->sending = state;
         list_remove(&n->wrong_link);
         list_push_back(&a->wrong, &n->wrong_link);
@@ -306,17 +319,56 @@ hook_audit_is_failing(const struct hook_audit *a)
 /* ---- rounds ---- */
 
 static bool
-needs_correction(const struct hook_audit *a, const struct note *n, const struct entry *present)
+is_finished(const struct hook_audit *a, const struct entry *e)
 {
     const struct group *g = groups_find_by_id(server_groups(a->server), a->owner.worker->group);
-    if (alarm_state_is_on(present->body) == n->state.is_on && !n->may_be_dropped)
+    return g && group_is_done(g, e->mark);
+}
+
+static bool
+posts_topic(const struct hook_options *o, struct str topic)
+{
+    for (uint32_t i = 0; i < o->topic.count; i++)
+        if (filter_match(str_of(o->topic.at[i]), topic))
+            return true;
+    return false;
+}
+
+/* Notes whether the hook owes the endpoint this state.  Returns the topic's note, or NULL. */
+static struct note *
+update_debt(struct hook_audit *a, const struct entry *present)
+{
+    uint64_t     topic    = hook_state_of(present).topic;
+    struct note *n        = map_get(&a->by_topic, topic);
+    bool         was_owed = n && n->owed == present->lamport;
+    bool         is_owed  = was_owed;
+    if (!server_has_removed(a->server, present->mark))
+        is_owed = (was_owed || a->is_stalled) && topic != 0 && !is_finished(a, present) &&
+                  posts_topic(*a->owner.options, present->topic) &&
+                  (!n || n->state.lamport < present->lamport);
+    if (is_owed && !n)
+        n = set_note(a, (struct hook_state){.topic = topic}, false);
+    if (is_owed)
+        n->owed_at = server_now(a->server);
+    if (n)
+        n->owed = is_owed ? present->lamport : 0;
+    return n;
+}
+
+static bool
+needs_correction(const struct hook_audit *a, const struct note *n, const struct entry *present)
+{
+    if (n->owed != 0)
+        return server_has_removed(a->server, present->mark);
+    if (!n->may_be_dropped &&
+        (n->state.lamport == 0 || alarm_state_is_on(present->body) == n->state.is_on))
         return false;
     if (present->lamport < n->state.lamport) /* the posted state has been deleted */
         return false;
+    /* If the present state is younger than our request, so is its own request. */
     if (mono_reached(a->healed_at, n->accepted_at) && !precedes_healing(a, present->mark))
-        return false; /* the present state is younger than our request, so its own request is, too
-                       */
-    return g && group_is_done(g, present->mark);
+        return false;
+    return is_finished(a, present);
 }
 
 /* Returns true if a note has taken the page over.  A note that is younger than the scan may also be
@@ -324,7 +376,7 @@ needs_correction(const struct hook_audit *a, const struct note *n, const struct 
 static bool
 compare_with_note(struct hook_audit *a, struct page *page)
 {
-    struct note *n = map_get(&a->by_topic, hook_state_of(page->entry).topic);
+    struct note *n = update_debt(a, page->entry);
     if (!n || mono_reached(n->accepted_at, a->scan->began))
         return false;
     if (!needs_correction(a, n, page->entry)) {
@@ -342,7 +394,8 @@ compare_with_note(struct hook_audit *a, struct page *page)
 static bool
 is_beyond_doubt(const struct hook_audit *a, const struct note *n, struct mono now)
 {
-    if (n->present || mono_reached(n->accepted_at, now))
+    if (n->present || mono_reached(n->accepted_at, now) ||
+        (n->owed != 0 && !mono_reached(now, mono_after(n->owed_at, DOUBT_MS))))
         return false;
     return !server_has_others(a->server) || (mono_since(now, n->accepted_at) >= DOUBT_MS &&
                                              mono_since(now, a->changed_at) >= DOUBT_MS);
@@ -380,6 +433,18 @@ on_piece_read(struct newest_scan *newest)
     mem_free(scan);
 }
 
+/* The notes stay while a member is absent, but need not be compared all that time. */
+static bool
+awaits_peer(const struct hook_audit *a)
+{
+    LIST_EACH(node, &a->notes)
+    {
+        if (!is_beyond_doubt(a, NOTE_OF(node), server_now(a->server)))
+            return false;
+    }
+    return a->absence != ABSENCE_NONE && !a->is_stalled;
+}
+
 static void
 begin_round(void *ctx)
 {
@@ -391,12 +456,10 @@ begin_round(void *ctx)
     observe_members(a);
     bool is_steady = observe_log(a);
     save_notes(a);
-    if (list_is_empty(&a->notes))
+    if (list_is_empty(&a->notes) && !a->is_stalled)
         return;
     server_timer(a->server, &a->timer, mono_after(now, ROUND_MS));
-    bool awaits_peer = a->absence != ABSENCE_NONE && list_is_empty(&a->wrong) &&
-                       is_beyond_doubt(a, NOTE_OF(a->notes.prev), now);
-    if (a->scan || !is_steady || awaits_peer)
+    if (a->scan || !is_steady || awaits_peer(a))
         return;
     struct filters *filters = filters_new(&states, 1);
     a->scan                 = mem_new(sizeof *a->scan);
@@ -405,7 +468,7 @@ begin_round(void *ctx)
 }
 
 void
-hook_audit_turn(struct hook_audit *a, bool may_send)
+hook_audit_turn(struct hook_audit *a, bool may_send, bool is_stalled)
 {
     if (server_stop_phase(a->server) != STOP_NONE) {
         save_notes(a);
@@ -413,6 +476,10 @@ hook_audit_turn(struct hook_audit *a, bool may_send)
     }
     if (a->record_id == 0 && server_broker(a->server) && sections_are_loaded(a->server))
         load_notes(a);
+    a->is_stalled = is_stalled && server_broker(a->server) &&
+                    str_holds(buf_str(&(*a->owner.options)->filters), STR(ALARM_TOPICS));
+    if (a->is_stalled && a->timer.slot == 0)
+        server_timer(a->server, &a->timer, server_now(a->server));
     while (!list_is_empty(&a->wrong) && may_send && a->sending.topic == 0 &&
            mono_reached(server_now(a->server), a->retry_at))
         send_correction(a, LIST_OF(a->wrong.next, struct note, wrong_link));

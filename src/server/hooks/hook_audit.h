@@ -13,6 +13,10 @@
  * again as a *correction*, even if it does not run the hook any more.  At worst, the endpoint hears
  * the truth twice.
  *
+ * A state is *owed* if it waits while requests fail.  If the outage outlasts the log, the group
+ * loses the message.  But the store keeps the newest state of each topic, so that becomes a
+ * correction, too.
+ *
  * A note is dropped when all brokers have been in reach for a while after its request.  The notes
  * from the time of a cut are also kept in a record, so that they survive a restart. */
 #ifndef SERVER_HOOKS_HOOK_AUDIT_H
@@ -39,8 +43,9 @@ void               hook_audit_free(struct hook_audit *a);
 void hook_audit_on_accepted(struct hook_audit *a, struct hook_state state, struct mark mark);
 /* The hook has given this message up, so it must not come back as a correction. */
 void hook_audit_on_dead(struct hook_audit *a, struct hook_state state);
-/* Call it in each turn of the loop.  `may_send` is false while the endpoint wants a pause. */
-void hook_audit_turn(struct hook_audit *a, bool may_send);
+/* Call it in each turn of the loop.  `may_send` is false while the endpoint wants a pause, and
+ * `is_stalled` is true while messages wait because requests fail. */
+void hook_audit_turn(struct hook_audit *a, bool may_send, bool is_stalled);
 /* Returns the number of corrections that the endpoint has not accepted yet. */
 uint64_t hook_audit_backlog(const struct hook_audit *a);
 /* Returns whether a correction waits, and the last request for one has failed. */

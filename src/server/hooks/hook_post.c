@@ -177,7 +177,8 @@ hook_post_make_extra(struct hook_post *post, const struct hook_options *o, struc
     char id[ID_BYTES];
     if (!make_unsigned(post, o, &message, 1, id))
         return false;
-    snprintf(id + strlen(id), sizeof id - strlen(id), "_%016llx", (unsigned long long)tag);
+    if (tag != 0)
+        snprintf(id + strlen(id), sizeof id - strlen(id), "_%016llx", (unsigned long long)tag);
     hook_post_sign(post, o, id, wall_now());
     return true;
 }

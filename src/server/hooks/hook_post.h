@@ -20,8 +20,8 @@ struct hook_post {
  * calls hook_post_fini() in either case. */
 bool hook_post_make(struct hook_post *post, const struct hook_options *o,
                     struct entry *const *messages, uint32_t count, struct wall now);
-/* Does the same for a correction or a test.  `tag` becomes part of the webhook-id, so that the
- * endpoint does not drop the request as a repeat. */
+/* Does the same for a correction or a test.  A `tag` other than 0 becomes part of the webhook-id,
+ * so that the endpoint does not drop the request as a repeat. */
 bool hook_post_make_extra(struct hook_post *post, const struct hook_options *o,
                           struct entry *message, uint64_t tag);
 void hook_post_fini(struct hook_post *post);
