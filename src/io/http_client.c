@@ -46,6 +46,8 @@ http_client_send(struct http_client *client, const struct http_client_request *r
 
 #include <curl/curl.h>
 #include <dlfcn.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <openssl/ssl.h>
 #include <stdio.h>
 
@@ -180,6 +182,17 @@ on_tls_context(CURL *easy, void *context, void *authorities)
                                                                      : CURLE_SSL_CERTPROBLEM;
 }
 
+/* The kernel would otherwise go on sending a request that has timed out, even after the socket is
+ * closed.  When the network is back, that request would arrive behind newer ones. */
+static int
+on_socket_opened(void *transfer, curl_socket_t fd, curlsocktype purpose)
+{
+    const struct transfer *t = transfer;
+    (void)purpose;
+    setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &t->timeout_ms, sizeof t->timeout_ms);
+    return CURL_SOCKOPT_OK;
+}
+
 /* Gives libcurl our authorities, because it would parse its own for each connection, or keep them
  * after a reload.  TLS sessions are not resumed, since that would skip the verification. */
 static void
@@ -254,6 +267,8 @@ http_client_send(struct http_client *client, const struct http_client_request *r
      */
     curl.easy_setopt(easy, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
     curl.easy_setopt(easy, CURLOPT_ERRORBUFFER, t->error);
+    curl.easy_setopt(easy, CURLOPT_SOCKOPTFUNCTION, on_socket_opened);
+    curl.easy_setopt(easy, CURLOPT_SOCKOPTDATA, t);
     curl.easy_setopt(easy, CURLOPT_PREREQFUNCTION, on_connected);
     curl.easy_setopt(easy, CURLOPT_PREREQDATA, t);
     curl.easy_setopt(easy, CURLOPT_SUPPRESS_CONNECT_HEADERS, 1L);

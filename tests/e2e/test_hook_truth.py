@@ -1,6 +1,8 @@
 """Tests of hooks on request, and what a broker says about a hook that another one runs."""
 
 import json
+import pathlib
+import subprocess
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
@@ -112,3 +114,22 @@ def test_the_page_of_a_spare_shows_the_failure_and_the_difference(playwright, cl
         page.wait("#connector-list .failing", "down at")
         page.wait("#differences", 'The hook "h" differs')
         page.check()
+
+
+def test_a_request_that_has_timed_out_does_not_arrive_when_the_network_is_back(cluster):
+    # Broken if the kernel goes on sending an old state, which then arrives after the present one.
+    def unsent_bytes():
+        rows = [line.split() for line in pathlib.Path("/proc/thread-self/net/tcp").read_text().splitlines()[1:]]
+        return sum(int(row[4].split(":")[0], 16) for row in rows if row[2].endswith(f":{endpoint.server_port:04X}"))
+
+    endpoint = Endpoint(cluster)
+    broker = start(cluster, hook("h", endpoint.url, "timeout = 2s", "retry = 1h"))
+    broker.publish("t/x", "opens the connection")
+    wait_for(lambda: reports(broker)["h"]["sent"] == 1, what="the first answer")
+    rule = f"pref 1 ipproto tcp dport {endpoint.server_port} blackhole"
+    rules = f"rule add pref 2 table local\nrule del pref 0\nrule add {rule}\n"
+    subprocess.run(["ip", "-batch", "-"], input=rules, text=True, check=True)
+    broker.publish("t/x", "old")
+    wait_for(lambda: reports(broker)["h"]["failures"] > 0, what="the timeout")
+    wait_for(lambda: unsent_bytes() == 0, what="the kernel to drop the request")
+    assert len(endpoint.requests) == 1
