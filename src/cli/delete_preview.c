@@ -110,21 +110,31 @@ add_removed_series(struct buf *out, const struct view *loss)
     }
 }
 
+/* The key is a plural, which also serves as the noun. */
+static void
+add_count(struct buf *out, const char *before, const struct view *v, const char *key)
+{
+    bool is_one = view_get(v, key) && str_eq(view_get(v, key)->raw, STR("1"));
+    add_value(out, before, v, key);
+    buf_sayf(out, " %.*s", (int)strlen(key) - is_one, key);
+}
+
 void
 delete_preview_print_readings(FILE *to, const struct view *answer, const char *verb)
 {
     struct buf        lines = {0}, warnings = {0};
     struct json_value item;
     struct view       loss;
-    add_value(&lines, "", answer, "readings");
-    add_value(&lines, str_eq(buf_str(&lines), STR("1")) ? " reading from " : " readings from ",
-              answer, "since");
+    add_count(&lines, view_get(answer, "approximate") ? "up to " : "", answer, "readings");
+    add_value(&lines, " from ", answer, "since");
     add_value(&lines, " to ", answer, "until");
     buf_sayf(&lines, " %s be removed", verb);
     if (view_get(answer, "min")) {
         add_value(&lines, ": min ", answer, "min");
         add_value(&lines, ", max ", answer, "max");
     }
+    if (view_get(answer, "texts"))
+        add_count(&lines, view_get(answer, "min") ? ", " : ": ", answer, "texts");
     buf_sayf(&lines, "\n");
     size_t first_line_bytes = lines.n;
     for (struct str rest = view_items(view_get(answer, "statistics"));
@@ -134,8 +144,9 @@ delete_preview_print_readings(FILE *to, const struct view *answer, const char *v
     }
     if (view_get(answer, "fields") && lines.n == first_line_bytes) {
         add_value(&warnings,
-                  WARNING "no number matches; check the topic, the span and --field. The fields in "
-                          "these times are ",
+                  WARNING
+                  "no reading matches; check the topic, the span and --field. The fields in "
+                  "these times are ",
                   answer, "fields");
         buf_sayf(&warnings, "\n");
     }

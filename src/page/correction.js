@@ -9,7 +9,7 @@ import {dateAndTime, find, make, many, rounded, visible} from "./words.js";
  * @typedef {{tracks?: Source[], since?: number, until?: number}} Selection
  * @typedef {Source & {since: string, until: string, widened?: boolean}} LostSeries
  * @typedef {{brokers: string[], problem?: string, series?: LostSeries[]}} Loss
- * @typedef {{readings: number, min: number, max: number, statistics: Loss[]}} Preview
+ * @typedef {{readings: number, texts?: number, approximate?: boolean, min: number, max: number, statistics: Loss[]}} Preview
  */
 
 const WAIT_S = 600; // without statistics, the broker reads its log
@@ -54,6 +54,15 @@ function describeRisks({brokers, problem, series: lost = []}) {
     );
 }
 
+/** @param {Preview} preview */
+function describeReadings({readings, texts = 0, approximate, min, max}) {
+  const details = [];
+  if (readings > texts) details.push(min === max ? rounded(min) : `${rounded(min)} to ${rounded(max)}`);
+  if (texts > 0) details.push(many(texts, "text"));
+  const count = `${approximate ? "Up to " : ""}${many(readings, "reading")}`;
+  return details.length > 0 ? `${count} (${details.join(", ")})` : count;
+}
+
 async function showPreview() {
   run.abort();
   const {signal} = (run = new AbortController());
@@ -65,17 +74,16 @@ async function showPreview() {
     const [since, until] = span.map(ms => new Date(ms).toISOString());
     const url = `series/${inPath(source.topic)}?field=${encodeURIComponent(source.field)}&since=${since}&until=${until}`;
     /** @type {Preview} */
-    const {readings, min, max, statistics} = await askJson(`${url}&dry-run=1`, {
+    const preview = await askJson(`${url}&dry-run=1`, {
       method: "DELETE",
       wait: WAIT_S,
       signal,
     });
     if (signal.aborted) return;
-    const risks = statistics.flatMap(describeRisks);
-    if (readings === 0 && risks.length === 0) return tell(["There are no readings in this span."]);
-    const values = readings === 0 ? "" : min === max ? ` (${rounded(min)})` : ` (${rounded(min)} to ${rounded(max)})`;
+    const risks = preview.statistics.flatMap(describeRisks);
+    if (preview.readings === 0 && risks.length === 0) return tell(["There are no readings in this span."]);
     const effect = "will be removed at all brokers. The messages stay. This cannot be undone.";
-    tell([`${many(readings, "reading")}${values} ${effect}`, ...risks], url);
+    tell([`${describeReadings(preview)} ${effect}`, ...risks], url);
   } catch (problem) {
     if (!signal.aborted) tell([/** @type {Error} */ (problem).message]);
   }

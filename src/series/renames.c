@@ -84,7 +84,8 @@ apply_rename(const struct rename *r, struct series_name name)
 
 /* ---- building the set ---- */
 
-/* Follows all ways from the rename, whatever their times are. */
+/* Follows every chain that begins with the rename, ignoring times, to find circles and long chains.
+ */
 static enum rename_state
 judge_rename(const struct renames *all, const struct rename *first)
 {
@@ -204,8 +205,9 @@ is_in_force(const struct rename_view *view, const struct rename *r, int64_t ms)
     return r && r->state == RENAME_WORKS && ms < r->until_ms && !view->is_hidden[r - view->all->at];
 }
 
-/* Visits all topics that the leg's readings can reach at its beginning.  Sets leg->to to the first
- * wanted one that sorts after the present one, or to an empty text, and sets the leg's end. */
+/* Searches the topics to which leg->from is renamed at the leg's beginning, and leg->from itself.
+ * Advances leg->to to the next of these topics that the request wants, in sorted order, or empties
+ * leg->to after the last.  The leg ends when the first of these renames ends. */
 static void
 choose_next_topic(const struct rename_view *view, struct leg *leg)
 {

@@ -1,8 +1,8 @@
 /* renames.h - lets a series begin with the past of another one.
  *
  * A *rename* says that the readings of one name before some time count for another name.  It is
- * applied when reading, and no data move.  Renames form chains, and that of a field goes before
- * that of its whole topic.
+ * applied when reading, and no data move.  Renames form chains.  If both a field and its whole
+ * topic are renamed, the field's rename wins.
  *
  * A reading appears once in an answer: under the last name of its chain that the request asks for.
  * After a rename of home/old to home/new, a sum over home/# counts nothing twice, and a request for
@@ -40,7 +40,7 @@ struct renames {
 const char *series_name_parse(struct str text, struct series_name *name);
 void        series_name_write(struct series_name name, struct buf *out);
 
-/* Copies renames that differ in `from`, and sets their states.  It reorders the list. */
+/* Copies renames that differ in `from`, and sets their states.  The list gets sorted. */
 struct renames      *renames_new(struct rename *list, uint32_t count);
 const struct rename *renames_find(const struct renames *all, struct series_name from);
 /* Returns true if the topic or one of its fields is the old name of a rename. */
@@ -67,8 +67,9 @@ struct rename_view {
     bool        is_hidden[RENAMES_MAX]; /* the client may not read both topics */
 };
 
-/* In these times, some readings of the topic `from` may appear under the topic `to`, and each field
- * keeps one name.  A topic without renames has one leg, which leads to itself. */
+/* A *leg* is a span of time in which the same renames apply to the stored topic `from`, together
+ * with one topic `to` under which its readings may appear.  If old was renamed to new at noon, old
+ * has a leg to new until noon, and legs to itself before and after noon. */
 struct leg {
     struct str  from, to;
     struct span times;

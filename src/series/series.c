@@ -165,6 +165,8 @@ series_skipped(const struct series_set *set)
 static uint32_t
 find_field(const struct series_set *set, struct str path)
 {
+    if (set->merges_fields)
+        return 0;
     uint8_t          room[FIELD_PATH_BYTES_MAX];
     const struct str name  = set->has_flat_names ? body_field_flatten(path, room) : path;
     uint32_t         index = 0;

@@ -105,6 +105,7 @@ struct series_set {
 
     enum series_need need;
     bool             has_flat_names;         /* `field` has results of body_field_flatten() */
+    bool             merges_fields;          /* every path counts as the only field */
     uint32_t         topics_max, points_max; /* 0: those of GET /series */
     /* Each end of the range lies this much earlier, by less than a millisecond. */
     uint32_t from_lead_ns, until_lead_ns;

@@ -15,7 +15,7 @@ import pytest
 import bridges
 import influx
 from browser_page import Page
-from charts import DAY, HOUR, import_text, iso, midnight, path_of, points, publish, query, series, settle
+from charts import DAY, HOUR, ON, import_text, iso, listed, midnight, path_of, points, publish, query, series, settle
 from clocks import Machine
 from cluster import BIN, Broker, Cluster, free_ports, hearsay, wait_for
 from terminal import Terminal
@@ -169,6 +169,59 @@ def test_the_old_value_holds_until_the_new_sensor_reports(cluster: Cluster) -> N
     assert points(
         broker, "new", f"with=average&since={iso(START)}&until={iso(START + 2 * HOUR)}&step=1h", "average"
     ) == [10, 20]
+
+
+@pytest.mark.parametrize("args", [KEPT, []], ids=["statistics", "log"])
+def test_texts_are_readings_too(cluster: Cluster, args: list[str]) -> None:
+    # Broken if a preview conceals texts that will go, or if a rename mixes the texts of two sensors.
+    [broker] = cluster.make(1, args=args)
+    publish(broker, [("mixed", "7"), ("mixed", "unavailable"), ("mode", "eco")])
+    for topic, start, end in [("mixed", "2 readings ", ": min 7, max 7, 1 text"), ("mode", "1 reading ", ": 1 text")]:
+        said = run(broker, *removal(topic, "", START, time.time() + 1), "--dry-run")
+        assert said.startswith(start) and said.splitlines()[0].endswith(end) and "check" not in said
+    [first] = broker.http("GET", "/topics/mode?last=1").json()["messages"]
+    assert f"before {first['time']}" in run(broker, "rename", "mixed", "mode")
+
+
+def test_corrections_within_an_hour_that_has_only_sums(cluster: Cluster) -> None:
+    # Broken if a rename drops the old meter's last half hour, or if a preview promises that nothing goes.
+    [broker], start = cluster.make(1, args=ON), midnight(100)
+    for topic, steps, level in [("old", range(18), 100), ("new", range(18, 36), -18)]:
+        import_text(broker, "time,v\n" + "".join(f"{start + 300 * i},{level + i}\n" for i in steps), "--topic", topic)
+    assert f"before {iso(start + 5400)} (readings: 18)" in run(broker, "rename", "old", "new")
+    assert series(broker, "new", "field=v&since=1y&with=increase")["series"][0]["increase"] == 34
+    for since, until, count in [(600, 601, "up to 12"), (0, 1, "up to 12"), (0, HOUR, "12")]:
+        assert run(broker, *removal("new", "v", start + since, start + until), "--dry-run").startswith(count)
+
+
+def test_a_silent_series_goes_back_to_the_value_before_a_removed_one(cluster: Cluster) -> None:
+    # Broken if a wildcard over the log judges a series by its newest message alone.
+    machine = Machine(cluster.folder)
+    machine.set_clock(-2 * HOUR)
+    [broker] = cluster.make(1, env=machine.env)
+    publish(broker, [("set/hall", "20")])
+    machine.set_clock(-HOUR)
+    publish(broker, [("set/hall", "99")])
+    machine.set_clock(0)
+    for _ in range(6):  # the broker looks at all messages near the end of its log
+        publish(broker, [("other", "1")] * 1000)
+    run(broker, *removal("set/hall", "", time.time() - 1.5 * HOUR, time.time()))
+    [found] = series(broker, "set/+", "with=average&since=10m")["series"]
+    assert found["average"] == 20
+
+
+def test_a_field_beyond_the_limit_keeps_its_past(cluster: Cluster) -> None:
+    # Broken if a renamed field that only the log has is lost, or if another field loses its years to the log.
+    [broker] = cluster.make(1, args=KEPT)
+    import_text(broker, f"time,early\n{START},5\n", "--topic", "big")
+    publish(broker, [("big", {f"f{k}_{i}": 1 for i in range(100)}) for k in range(3)] + [("big", {"late": 7})])
+    assert ("big", "late") not in listed(broker)
+    run(broker, "rename", "big", "new")
+    assert points(broker, "new", "field=late", "last") == [7]
+    run(broker, "rename", "big#late", "one#v")
+    run(broker, "rename", "big#early", "two#v")
+    assert points(broker, "one", "field=v", "last") == [7]
+    assert values(broker, "two", "v&field=other") == [5]
 
 
 def test_corrections_reach_a_broker_that_was_away(cluster: Cluster) -> None:

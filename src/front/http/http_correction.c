@@ -73,6 +73,66 @@ http_correction_parse_time(struct conn *c, struct str text, struct wall *time)
            http_correction_refuse(c, "a time cannot be read: give " HTTP_TIME_FORMS);
 }
 
+/* ---- reading a topic ---- */
+
+static void
+clear_tally(void *tally)
+{
+    *(struct tally *)tally = (struct tally){.first_ms = FAR_MS, .bare_times = SPAN_NONE};
+}
+
+static void
+tally_sample(void *tally, struct str topic, const struct sample *s,
+             const struct reading *const *readings)
+{
+    struct tally *t = tally;
+    (void)topic;
+    if (!readings[0])
+        return;
+    t->first_ms = time_min(t->first_ms, s->ms);
+    if (reading_is_number(readings[0])) {
+        const struct summary one = summary_of(reading_number(readings[0]), s->ms);
+        summary_merge(&t->numbers, &one);
+    } else {
+        t->text_count++;
+    }
+}
+
+static void
+tally_sum(void *tally, struct str topic, const struct series_sum *sum)
+{
+    struct tally *t = tally;
+    (void)topic;
+    if (sum->kind != SUM_EXACT)
+        t->bare_times = span_hull(t->bare_times, sum->times);
+    if (sum->values.count == 0)
+        return;
+    t->first_ms =
+        time_min(t->first_ms, sum->shape.is_known ? sum->shape.first_ms : sum->times.from);
+    summary_merge(&t->numbers, &sum->values);
+}
+
+static bool
+has_a_reading(void *tally, struct str topic)
+{
+    (void)topic;
+    return ((const struct tally *)tally)->first_ms < FAR_MS;
+}
+
+static void
+prepare_tally(struct correction_read *r)
+{
+    struct series_set *set       = &r->set;
+    bool               is_wanted = set->need != NEEDS_ALL;
+    clear_tally(&r->tally);
+    set->single_kinds = is_wanted ? KIND_TEXT | KIND_END : 0;
+    set->on_sample    = is_wanted ? tally_sample : NULL;
+    set->on_sum       = is_wanted ? tally_sum : NULL;
+    set->has_enough   = set->need == NEEDS_MESSAGES ? has_a_reading : NULL;
+    set->on_clear     = clear_tally;
+    set->ctx          = &r->tally;
+}
+
 static bool
 add_message(struct range_visitor *v, const struct entry *e)
 {
@@ -85,6 +145,7 @@ http_correction_read(struct conn *c, struct correction_read *r, struct str topic
 {
     struct series_set *set = &r->set;
     series_clear(set);
+    prepare_tally(r);
     if (!set->rules && (set->rules = server_reading_rules(conn_server(c))))
         blob_keep(set->rules);
     set->range       = times;
@@ -124,23 +185,29 @@ on_removed(struct conn *c, const struct delete_result *result)
 static void
 render_found(struct buf *out, const struct removal *r)
 {
-    const struct series_set *set = &r->read.set;
-    const struct summary     all =
-        set->topic_count > 0 ? set->topic->field->points.at->values : (struct summary){0};
-    char since[WALL_TEXT_BYTES], until[WALL_TEXT_BYTES];
+    const struct series_set *set   = &r->read.set;
+    const struct tally      *t     = &r->read.tally;
+    const struct summary     all   = t->numbers;
+    const struct span        asked = {r->request.since.ms, r->request.before.ms};
+    char                     since[WALL_TEXT_BYTES], until[WALL_TEXT_BYTES];
     wall_text(r->request.since, since);
     wall_text(r->request.before, until);
     buf_sayf(out, "{%s\"since\":\"%s\",\"until\":\"%s\",\"readings\":%llu,",
              r->request.is_dry_run ? "" : "\"deleted\":true,", since, until,
-             (unsigned long long)all.count);
+             (unsigned long long)all.count + t->text_count);
+    if (t->text_count > 0)
+        buf_sayf(out, "\"texts\":%llu,", (unsigned long long)t->text_count);
+    if (!span_includes(asked, span_hull(set->range, t->bare_times)))
+        render(out, STR("\"approximate\":true,"));
     if (all.count > 0) {
         render(out, STR("\"min\":"));
         decimal_write_exact(out, all.min);
         render(out, STR(",\"max\":"));
         decimal_write_exact(out, all.max);
         render(out, STR(","));
-        return;
     }
+    if (set->need != NEEDS_ALL)
+        return;
     render(out, STR("\"fields\":["));
     for (uint32_t i = 0; i < set->named_field_count; i++) {
         render(out, i > 0 ? STR(",") : STR(""));
@@ -149,19 +216,37 @@ render_found(struct buf *out, const struct removal *r)
     render(out, STR("],"));
 }
 
-/* The removal is stored even if nothing is found, since other brokers may have more readings. */
+/* Returns true if another read has begun.  A bare row counts only in a range that has its start,
+ * and a user whose field has no readings needs the names of the other fields. */
+static bool
+continue_removal(struct conn *c, struct removal *r)
+{
+    struct series_set  *set        = &r->read.set;
+    const struct tally *t          = &r->read.tally;
+    const struct span   whole_rows = {span_hull(set->range, t->bare_times).from, set->range.until};
+    if (whole_rows.from < set->range.from)
+        return http_correction_read(c, &r->read, r->request.filter, whole_rows, 1);
+    if (t->first_ms == FAR_MS && set->need != NEEDS_ALL) {
+        set->need = NEEDS_ALL;
+        return http_correction_read(c, &r->read, r->request.filter, set->range, 1);
+    }
+    /* The removal is stored even if nothing is found, since other brokers may have more readings.
+     */
+    struct http_conn *h = conn_state(c);
+    buf_reset(&h->text);
+    render_found(&h->text, r);
+    enum err e = server_start_deletion(c, &r->request, on_removed);
+    if (e != ERR_OK)
+        on_removed(c, &(struct delete_result){.err = e});
+    return false;
+}
+
 static void
 on_counted(struct range_visitor *v, struct conn *c, const struct range_result *result)
 {
     struct removal *r = (struct removal *)v;
-    if (http_range_end(c, result) && http_correction_admit(c)) {
-        struct http_conn *h = conn_state(c);
-        buf_reset(&h->text);
-        render_found(&h->text, r);
-        enum err e = server_start_deletion(c, &r->request, on_removed);
-        if (e != ERR_OK)
-            on_removed(c, &(struct delete_result){.err = e});
-    }
+    if (http_range_end(c, result) && http_correction_admit(c) && continue_removal(c, r))
+        return;
     series_fini(&r->read.set);
     mem_free(r);
 }
@@ -212,6 +297,7 @@ http_remove_readings(struct conn *c, struct http_conn *h, const struct http_ask 
     r->read.visitor.done    = on_counted;
     r->read.set.field[0]    = r->request.field;
     r->read.set.field_count = 1;
+    r->read.set.need        = NEEDS_POINTS;
     if (!is_valid ||
         !http_correction_read(c, &r->read, r->request.filter,
                               (struct span){r->request.since.ms, r->request.before.ms}, 1)) {

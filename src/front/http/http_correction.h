@@ -5,20 +5,32 @@
 #include "front/http/http_range.h"
 #include "series/series.h"
 
-/* A read of one topic, as charts show it.  The caller zeroes it, sets visitor.done and the fields
- * of the set, and ends with series_fini(). */
+struct tally {
+    struct summary numbers;
+    uint64_t       text_count;
+    int64_t        first_ms;   /* FAR_MS without readings; exact only with NEEDS_MESSAGES */
+    struct span    bare_times; /* of the rows that the read could not divide (series/split_row.h) */
+};
+
+/* A read of one topic, as charts show it.  The caller zeroes the struct, sets visitor.done and the
+ * set's fields, and ends with series_fini().  The set's `need` chooses the result:
+ *
+ *     NEEDS_ALL        the set's points, or else the names of the topic's fields
+ *     NEEDS_POINTS     the tally of one field
+ *     NEEDS_MESSAGES   the time of that field's first reading, in the tally */
 struct correction_read {
     struct range_visitor visitor; /* first, so that the callbacks find the struct */
     struct series_set    set;
+    struct tally         tally;
 };
 
 /* Each of these functions returns false if it has answered the request with an error. */
 
 /* Checks that the engine and all members can correct history. */
 bool http_correction_admit(struct conn *c);
-/* Decodes the parameters with these names, which end with NULL, into `room`.  That has form.n
- * bytes, and the values are zeroed.  Others and repeated ones are refused, for the reason in
- * http_removal.h. */
+/* Decodes the form into `values`, which the caller has zeroed.  `names` ends with NULL, and `room`
+ * has form.n bytes.  Unknown and repeated parameters are refused, because a misspelt dry-run must
+ * not remove anything. */
 bool http_correction_parse(struct conn *c, struct str form, const char *const *names,
                            struct str *values, uint8_t *room);
 /* Parses the value of a time parameter. */

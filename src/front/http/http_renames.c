@@ -1,9 +1,9 @@
 /* http_renames.c - GET, POST and DELETE /renames.
  *
  * An old and a new sensor often run side by side for a while, and two meters must never be mixed.
- * So unless the request names a time, the old name counts until the new one's first reading.  Each
- * read narrows the search for that reading to the first of its steps that has one.  A last read
- * counts the old readings on both sides of the time, so that the answer reveals a misspelt name. */
+ * So unless the request names a time, the old name counts until the new one's first reading.  A
+ * last read counts the old readings on both sides of the time, so that the answer reveals a
+ * misspelt name. */
 #include "front/http/http_correction.h"
 
 #include "base/mem.h"
@@ -13,10 +13,10 @@
 #include "front/renames.h"
 #include "front/render.h"
 
-enum { SEARCH_STEPS = 400, NAME_BYTES_MAX = TOPIC_BYTES_MAX + 1 + FIELD_PATH_BYTES_MAX };
+enum { NAME_BYTES_MAX = TOPIC_BYTES_MAX + 1 + FIELD_PATH_BYTES_MAX };
 
-/* The first and the third phase find the fields of a whole topic. */
-enum rename_phase { NAMING_NEW, SEARCHING_NEW, NAMING_OLD, COUNTING_OLD };
+/* Each phase is one read.  NAMING_OLD finds the fields of a whole topic. */
+enum rename_phase { SEARCHING_NEW, NAMING_OLD, COUNTING_OLD };
 
 struct rename_request {
     struct correction_read read;
@@ -108,51 +108,39 @@ check_rename(struct conn *c, const struct rename *r)
     return !wrong && http_correction_admit(c);
 }
 
-/* A set names the fields that it meets as long as it finds no value, and no path has a newline. */
-static void
-choose_fields(struct rename_request *r, struct series_name name)
+static bool
+search_new_name(struct conn *c, struct rename_request *r)
 {
-    struct series_set *set  = &r->read.set;
-    uint8_t           *text = r->fields;
-    bool     has_names = !name.field.p && (r->phase == SEARCHING_NEW || r->phase == COUNTING_OLD);
-    uint32_t count     = has_names ? set->named_field_count : 0;
-    set->field[0]      = name.field.p ? name.field : STR("\n");
+    struct series_set *set = &r->read.set;
+    r->phase               = SEARCHING_NEW;
+    set->need              = NEEDS_MESSAGES;
+    set->merges_fields     = !r->rename.to.field.p;
+    set->field[0]          = r->rename.to.field;
+    set->field_count       = 1;
+    return http_correction_read(c, &r->read, r->rename.to.topic,
+                                (struct span){0, time_max(r->rename.until_ms, 1)}, 1);
+}
+
+/* Reads two steps that meet at the rename's time.  A set names the fields of a topic only while it
+ * finds no value, so NAMING_OLD asks for a newline as the path. */
+static bool
+read_old_name(struct conn *c, struct rename_request *r)
+{
+    struct series_set       *set  = &r->read.set;
+    const struct series_name name = r->rename.from;
+    const int64_t            ms = r->rename.until_ms, reach_ms = FAR_MS - time_max(ms, -ms);
+    uint8_t                 *text  = r->fields;
+    uint32_t                 count = set->named_field_count;
+    r->phase      = name.field.p || r->phase == NAMING_OLD ? COUNTING_OLD : NAMING_OLD;
+    set->field[0] = name.field.p ? name.field : STR("\n");
     for (uint32_t i = 0; i < count; i++)
         set->field[i] = str_copy(&text, set->named_field[i].name);
     series_clear(set);
-    set->field_count = count > 0 ? count : 1;
-}
-
-static bool
-begin_phase(struct conn *c, struct rename_request *r, enum rename_phase phase)
-{
-    const struct series_name name = phase < NAMING_OLD ? r->rename.to : r->rename.from;
-    const int64_t            ms = r->rename.until_ms, reach_ms = FAR_MS - time_max(ms, -ms);
-    r->phase = name.field.p && phase == NAMING_NEW   ? SEARCHING_NEW
-               : name.field.p && phase == NAMING_OLD ? COUNTING_OLD
-                                                     : phase;
-    choose_fields(r, name);
-    if (phase < NAMING_OLD)
-        return http_correction_read(c, &r->read, name.topic, (struct span){0, time_max(ms, 1)},
-                                    SEARCH_STEPS);
+    set->need          = NEEDS_ALL;
+    set->merges_fields = false;
+    set->field_count   = count > 0 ? count : 1;
     return http_correction_read(c, &r->read, name.topic,
                                 (struct span){ms - reach_ms, ms + reach_ms}, 2);
-}
-
-static bool
-continue_search(struct conn *c, struct rename_request *r)
-{
-    const struct series_set *set      = &r->read.set;
-    int64_t                 *ms       = &r->rename.until_ms;
-    int64_t                  first_ms = FAR_MS;
-    for (uint32_t i = 0; set->topic_count > 0 && i < set->field_count; i++)
-        if (set->topic->field[i].points.count > 0)
-            first_ms = time_min(first_ms, set->topic->field[i].points.at->start_ms);
-    *ms = first_ms < FAR_MS ? first_ms : *ms;
-    if (first_ms == FAR_MS || set->grid.step_ms == 1)
-        return begin_phase(c, r, NAMING_OLD);
-    return http_correction_read(c, &r->read, r->rename.to.topic,
-                                (struct span){*ms, *ms + set->grid.step_ms}, SEARCH_STEPS);
 }
 
 static void
@@ -177,12 +165,11 @@ static bool
 continue_rename(struct conn *c, struct rename_request *r)
 {
     switch (r->phase) {
-    case NAMING_NEW:
-        return begin_phase(c, r, SEARCHING_NEW);
     case SEARCHING_NEW:
-        return continue_search(c, r);
+        r->rename.until_ms = time_min(r->rename.until_ms, r->read.tally.first_ms);
+        return read_old_name(c, r);
     case NAMING_OLD:
-        return begin_phase(c, r, COUNTING_OLD);
+        return read_old_name(c, r);
     case COUNTING_OLD:
         if (check_rename(c, &r->rename))
             finish_rename(c, r);
@@ -239,7 +226,8 @@ begin_rename(struct conn *c, const struct http_ask *ask, struct rename_request *
         return http_correction_refuse(c, "give two topics, or two names of the form TOPIC#FIELD; "
                                          "'TOPIC#' means a body that is a plain value");
     r->rename.until_ms = at.ms;
-    return check_rename(c, &r->rename) && begin_phase(c, r, value[AT].p ? NAMING_OLD : NAMING_NEW);
+    return check_rename(c, &r->rename) &&
+           (value[AT].p ? read_old_name(c, r) : search_new_name(c, r));
 }
 
 enum err
@@ -255,7 +243,7 @@ http_rename(struct conn *c, struct http_conn *h, const struct http_ask *ask)
     return ERR_OK;
 }
 
-/* An older member shows the history without the rename anyway, so it is no obstacle here. */
+/* A member that runs 0.3.0 ignores renames anyway, so an undo needs no upgrade. */
 enum err
 http_rename_undo(struct conn *c, struct http_conn *h, const struct http_ask *ask)
 {

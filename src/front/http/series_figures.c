@@ -2,6 +2,7 @@
 
 #include "base/blob.h"
 #include "base/mem.h"
+#include "core/topics/deletions.h"
 #include "core/topics/filter.h"
 
 #include <math.h>
@@ -138,6 +139,17 @@ series_figures_wants_topic(const struct series_figures *f, struct str topic)
     return false;
 }
 
+/* If a topic's newest reading is removed, the next read has to look for an earlier one. */
+static void
+open_corrected_courses(struct series_figures *f, const struct entry *e)
+{
+    const struct series_set *set = &f->set;
+    if (deletions_cover_field(set->deletions, set->leg ? set->leg->from : e->topic, (struct str){0},
+                              e->mark, series_time_of(set, e)))
+        for (uint32_t i = 0; i < set->field_count; i++)
+            (void)courses_open(&f->courses, e->topic, i);
+}
+
 bool
 series_figures_visit(struct series_figures *f, const struct entry *e)
 {
@@ -145,6 +157,8 @@ series_figures_visit(struct series_figures *f, const struct entry *e)
     f->set.range.from = -FAR_MS;
     if (!series_figures_wants_topic(f, e->topic))
         return true;
+    if (f->read == FIGURES_NEWEST)
+        open_corrected_courses(f, e);
     return series_add(&f->set, e) && (f->read != FIGURES_EARLIER || f->lacking_count > 0);
 }
 

@@ -99,17 +99,41 @@ begin_query(struct statistics_query *q, struct statistics *st)
     qsort(q->chosen, q->count, sizeof *q->chosen, keeper_compare_numbers);
 }
 
+/* Returns true if the set wants a field of the current leg that has no series. */
+static bool
+leg_lacks_a_field(const struct statistics_query *q, struct kept_topic *t)
+{
+    const struct series_set *set                             = q->set;
+    const struct renames    *renames                         = set->leg ? set->renames->all : NULL;
+    bool                     is_settled[SERIES_NO_FIELD + 1] = {[SERIES_NO_FIELD] = true};
+    for (const struct kept_series *s = t->messages.next; s; s = s->next)
+        is_settled[series_field_index(set, s->field)] = true;
+    for (uint32_t i = 0; i < set->field_count; i++)
+        if (!is_settled[set->leg ? series_field_index(set, set->field[i]) : i])
+            return true;
+    for (uint32_t i = 0; renames && !set->merges_fields && i < renames->count; i++) {
+        const struct str old = renames->at[i].from.field;
+        if (old.p && series_field_index(set, old) != SERIES_NO_FIELD &&
+            !catalog_series(q->part.st, t, old))
+            return true;
+    }
+    return false;
+}
+
 /* A field that a limit has kept out of the statistics comes from the log, with its whole topic. */
 static bool
-lacks_a_field(const struct series_set *set, const struct kept_topic *t)
+lacks_a_field(const struct statistics_query *q, struct kept_topic *t)
 {
-    bool     has_field[SERIES_NO_FIELD + 1] = {0};
-    uint32_t index                          = 0;
-    for (const struct kept_series *s = t->messages.next; s; s = s->next)
-        has_field[series_field_index(set, s->field)] = true;
-    while (index < set->field_count && has_field[index])
-        index++;
-    return index < set->field_count;
+    bool lacks = false;
+    if (!series_is_renamed(q->set, t->name))
+        return leg_lacks_a_field(q, t);
+    for (struct leg leg = begin_legs(q, t);
+         !lacks && renames_next_leg(q->set->renames, &leg, q->set->range.until);) {
+        series_enter_leg(q->set, &leg);
+        lacks = leg_lacks_a_field(q, t);
+        series_enter_leg(q->set, NULL);
+    }
+    return lacks;
 }
 
 /* Returns the days of the topic's series that the set needs for the rest of the query. */
@@ -143,8 +167,7 @@ choose_topic(struct statistics_query *q, struct chosen_topic *chosen)
     bool               is_renamed = t && series_is_renamed(set, t->name);
     q->part.work += STATEMENT_WORK;
     if (!t || !t->rule.is_counted || repair_is_paused(t, FAR_MS - 1) ||
-        !q->topics.allows(q->topics.ctx, t->name) ||
-        (t->is_partial && !is_renamed && lacks_a_field(set, t)))
+        !q->topics.allows(q->topics.ctx, t->name) || (t->is_partial && lacks_a_field(q, t)))
         return;
     bool has_names = !repair_is_due(t, SPAN_ALL);
     if (set->need == NEEDS_NAMES && !has_names)
