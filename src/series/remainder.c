@@ -201,7 +201,7 @@ remainder_next_pass(struct remainder *r, struct str filter)
         r->pass = PASS_UNKEPT;
         return unkept;
     }
-    if (r->pass < PASS_OTHER_TOPICS && r->cursor.count > 0 &&
+    if (r->pass < PASS_OTHER_TOPICS && r->cursor.count > 0 && !r->has_all_topics &&
         !(filter_is_literal(filter) && !r->set->renames && find_claim(r, filter))) {
         r->pass = PASS_OTHER_TOPICS;
         return influx_topic_has_prefix(filter) ? SPAN_ALL

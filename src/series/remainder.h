@@ -47,6 +47,7 @@ struct remainder {
     struct vector cursor;
     struct ids    decoded; /* may reach beyond the cursor, with readings from the peers */
     int64_t       kept_from_ms;
+    bool          has_all_topics; /* the log has no topic of the filter that they lack */
 
     struct map  claims, bare_rows;
     struct buf  milestones;

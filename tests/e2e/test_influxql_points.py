@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
+import bridges
 import rights
 from charts import ON, import_text, midnight, publish, settle
 from cluster import Broker, Cluster, Http
@@ -103,6 +104,15 @@ def test_points_in_the_log_alone_have_their_own_times_and_replace_each_other(bro
         write(http, ["m,k=a x=1,y=2i 1000000\n", 'm,k=a x=3,s="on" 1000000\n', "m,k=b x=5 2000000\n"])
         assert rows(http, "SELECT * FROM m WHERE time < 2ms") == [[1, "a", "on", 3, 2]]
         assert values(http, "SELECT sum(x) FROM m GROUP BY k") == [3, 5]
+
+
+def test_no_point_is_silently_missing_if_the_statistics_leave_it_out(cluster: Cluster) -> None:
+    broker = bridges.start(cluster, "statistics = 10y", '[topic "$influx/+/+/m/k=a"]', "statistics = no")
+    with Http(broker.port) as http:
+        write(http, (f'm,k={k} x=1,s="{k * 65}" {START * 10**9}\n' for k in "ab"))
+        settle(broker)
+        assert rows(http, f"SELECT sum(x), count(s) FROM m WHERE time <= {START}s") == [[0, 2, 2]]
+        assert "64 bytes" in warning(http, "SELECT s FROM m WHERE k = 'b'")
 
 
 def test_databases_policies_and_topics_stay_apart(cluster: Cluster) -> None:

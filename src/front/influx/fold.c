@@ -201,12 +201,17 @@ means_no_value(struct str text)
 
 /* The log has texts that the statistics would not keep, and both have to give the same answer. */
 static struct influx_value
-convert_reading(const struct influx_run *r, const struct reading *reading, enum influx_type type)
+convert_reading(struct influx_run *r, const struct reading *reading, enum influx_type type)
 {
     bool is_written = r->input == INPUT_WRITTEN;
     if (reading->kind == READING_TEXT &&
         (is_written || (r->query->request.keeps_texts && !means_no_value(reading->text))))
         return value_of_text(reading->text);
+    if (reading->kind == READING_END && is_written)
+        influx_warn(
+            r, WARNING_TEXT,
+            "strings of more than %d bytes are missing, since only their messages have them",
+            READING_TEXT_BYTES_MAX);
     if (!reading_is_number(reading))
         return (struct influx_value){.type = TYPE_ENDED};
     if (reading->kind == READING_NUMBER || !is_written || type == TYPE_FLOAT)

@@ -313,7 +313,7 @@ struct influx_run {
     bool                  has_series;
 };
 
-enum influx_warning { WARNING_TAG, WARNING_ROWS, WARNING_POLICY, WARNING_COUNT };
+enum influx_warning { WARNING_TAG, WARNING_ROWS, WARNING_POLICY, WARNING_TEXT, WARNING_COUNT };
 
 /* What a statement shares with its subqueries. */
 struct influx_shared {

@@ -248,7 +248,7 @@ sources_want_topic(struct influx_run *r, struct str topic)
 {
     if (r->input == INPUT_WRITTEN && r->stage != STAGE_WRITTEN_NAMES) {
         const struct influx_name *name = names_find(&r->series[INPUT_WRITTEN], topic, STR(""));
-        return name && ((const struct influx_series *)name->data)->is_chosen;
+        return name && name->data && ((const struct influx_series *)name->data)->is_chosen;
     }
     uint64_t    hash    = hash64(topic);
     const void *verdict = map_get(&r->verdicts, hash);

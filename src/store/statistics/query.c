@@ -70,11 +70,25 @@ list_topic(const struct statistics_query *q, const struct kept_topic *t, struct 
         CHECK(buf_add(list, bytes) == ERR_OK);
 }
 
+/* Each written point has a reading, so only a rule or a limit keeps its topic out.  Searching the
+ * log for such topics would add milliseconds to each statement of InfluxQL. */
+static bool
+has_all_written_topics(const struct statistics *st)
+{
+    const struct reading_rules *rules = st->settings.rules;
+    for (uint32_t i = 0; i < rules->count; i++)
+        if (!rules->at[i].is_counted && str_starts(rules->at[i].filter, STR("$")))
+            return false;
+    return !st->state.is_rereading && st->topics.count < STATISTICS_SERIES_MAX / 2 &&
+           st->fields.count < STATISTICS_SERIES_MAX / 2;
+}
+
 static void
 begin_query(struct statistics_query *q, struct statistics *st)
 {
     struct remainder *r = q->part.remainder;
     r->kept_from_ms     = st->state.kept_from_ms;
+    r->has_all_topics   = influx_topic_has_prefix(q->topics.filter) && has_all_written_topics(st);
     CHECK(vector_copy(&r->cursor, &st->cursor) == ERR_OK);
     ids_unite(&r->decoded, &st->seen);
     ids_subtract(&r->decoded, &st->lacking);
@@ -166,6 +180,7 @@ choose_topic(struct statistics_query *q, struct chosen_topic *chosen)
     struct kept_topic *t          = find_topic(q->part.st, chosen->id);
     bool               is_renamed = t && series_is_renamed(set, t->name);
     q->part.work += STATEMENT_WORK;
+    q->part.remainder->has_all_topics &= t && !t->stale && !t->is_partial;
     if (!t || !t->rule.is_counted || repair_is_paused(t, FAR_MS - 1) ||
         !q->topics.allows(q->topics.ctx, t->name) || (t->is_partial && lacks_a_field(q, t)))
         return;
