@@ -14,6 +14,7 @@
 #include <stdio.h>
 
 #define BROKERS "$SYS/brokers/"
+#define SECTIONS "$SYS/sections/"
 #define CERTIFICATE_MS (14 * DAY_MS)
 #define DISK_MARGIN_BYTES_MAX (UINT64_C(5) << 30)
 
@@ -31,6 +32,7 @@ enum {
 struct fault {
     struct list link;
     uint64_t    due_s, seen_s; /* it is a trouble once it has been seen at due_s */
+    uint64_t    sent_count;    /* of a section, when the fault was last seen */
     char        subject[SUBJECT_BYTES], sentence[SENTENCE_BYTES];
 };
 
@@ -126,7 +128,7 @@ list_troubles(struct troubles *t, struct buf *lines)
 
 /* ---- the checks ---- */
 
-/* A member with a broken disk cannot write its own record, so the others report it. */
+/* A member with a broken disk cannot write its own record, so its peers report the fault. */
 static void
 check_members(struct troubles *t, const struct cluster_view *view)
 {
@@ -144,19 +146,41 @@ check_members(struct troubles *t, const struct cluster_view *view)
     }
 }
 
-/* A section that starts again has yet to show that it works. */
+/* A hook counts as up after a reload or a start, and while its endpoint rejects messages.  So only
+ * a message that the endpoint accepts shows that the hook works. */
+static bool
+is_section_failing(const struct connector_report *r, bool was_failing, uint64_t sent_before)
+{
+    if (r->state == CONNECTOR_STARTING)
+        return was_failing;
+    if (r->state != CONNECTOR_UP)
+        return r->state != CONNECTOR_STANDBY;
+    bool is_stuck = was_failing && r->backlog > 0 && r->sent <= sent_before;
+    return strcmp(r->kind, "hook") == 0 && (is_stuck || (r->sent == 0 && r->dead > 0));
+}
+
+/* A broker that takes over a section also takes over the section's trouble, without a new delay. */
 static void
-check_sections(struct troubles *t, const struct server *s)
+check_sections(struct troubles *t, struct server *s)
 {
     struct connector_report r;
+    struct buf              listed = {0};
+    char                    line[SUBJECT_BYTES + 2];
+    buf_sayf(&listed, "\n");
+    troubles_list_all(s, &listed);
     for (const struct connector *at = NULL; server_next_connector(s, &at, &r);) {
-        const struct subject subject   = make_subject("$SYS/sections/", r.kind, r.name);
+        const struct subject subject   = make_subject(SECTIONS, r.kind, r.name);
+        const struct fault  *f         = find_fault(t, subject);
         bool                 has_error = r.last_error && r.last_error[0] != '\0';
-        if (r.state == CONNECTOR_STARTING ? find_fault(t, subject) != NULL
-                                          : r.state != CONNECTOR_UP && r.state != CONNECTOR_STANDBY)
-            note_fault(t, subject, OUTAGE_S, "The %s %s is down at the broker %s%s%s.", r.kind,
-                       r.name, t->self, has_error ? ": " : "", has_error ? r.last_error : "");
+        snprintf(line, sizeof line, "\n%s ", subject.text);
+        bool is_listed = str_holds(buf_str(&listed), str_of(line));
+        if (!is_section_failing(&r, f || is_listed, f ? f->sent_count : r.sent))
+            continue;
+        note_fault(t, subject, is_listed ? 0 : OUTAGE_S, "The %s %s is down at the broker %s%s%s.",
+                   r.kind, r.name, t->self, has_error ? ": " : "", has_error ? r.last_error : "");
+        find_fault(t, subject)->sent_count = r.sent;
     }
+    buf_fini(&listed);
 }
 
 /* The alarm has to come while its state can still be stored.  It ends at a higher mark, since the
@@ -266,7 +290,8 @@ troubles_tick(struct server *s)
         heartbeat_send_if_due(&t->heartbeat, s->loop, c->heartbeat_url);
 }
 
-/* The record of an absent member is still the best news of its disk, but not of anything else. */
+/* The lines of an absent member about its own disk, certificate and statistics stay valid.  Its
+ * lines about sections count until it is reported as gone, so that another broker can take over. */
 void
 troubles_list_all(struct server *s, struct buf *lines)
 {
@@ -276,8 +301,12 @@ troubles_list_all(struct server *s, struct buf *lines)
     for (const struct cluster_member *m = view.member; m < view.member + view.member_count; m++) {
         struct str           rest = sections_get(s, SECTION_TROUBLES, hash64(name_member(m, name)));
         const struct subject own  = make_subject(BROKERS, name, "");
+        const struct fault  *gone =
+            s->troubles ? find_fault(s->troubles, make_subject(BROKERS, name, "gone")) : NULL;
+        bool is_in_handover = s->troubles && (!gone || gone->seen_s < gone->due_s);
         for (struct str line; text_next_line(&rest, &line);)
-            if (m->self || (m->reachable && m->able) || str_starts(line, str_of(own.text)))
+            if (m->self || (m->reachable && m->able) || str_starts(line, str_of(own.text)) ||
+                (is_in_handover && str_starts(line, STR(SECTIONS))))
                 buf_sayf(lines, "%.*s\n", STR_ARG(line));
     }
 }
