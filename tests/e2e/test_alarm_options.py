@@ -43,6 +43,12 @@ def test_a_flaw_is_a_warning_and_a_mistake_is_refused(tmp_path, text, is_valid, 
     assert (done.returncode == 0) == is_valid and re.search(says, done.stderr), done.stderr
 
 
+def test_a_condition_needs_no_stored_readings(tmp_path):
+    (tmp_path / "hearsay.conf").write_text(ALARM + 'when = value() > 1\n[topic "t"]\nstore = no\n')
+    done = hearsay("broker", "--check-config", "--config", "hearsay.conf", cwd=tmp_path)
+    assert done.returncode == 0 and "never stored" not in done.stderr, done.stderr
+
+
 def test_the_command_mutes_an_alarm(cluster):
     broker = start(cluster, ALARM + "when = value() > 0", "message = The freezer's door is open (cellar) # a comment")
     assert reports(broker)["a"]["last_value_time"] is None

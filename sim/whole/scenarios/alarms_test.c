@@ -381,6 +381,33 @@ SCENARIO(a_device_that_is_lost_with_its_broker_is_reported_after_a_doubt)
     expect_within(UINT64_C(6) * SECOND_MS, is_text(states(B), "on off on"));
 }
 
+SCENARIO(a_survivor_that_hears_nobody_reports_one_device)
+{
+    start_with_alarm(2, "silent = 20s");
+    measure(A, 20);
+    keep_reporting(A, "room/2", 1);
+    machine_kill(A);
+    world_run_for(UINT64_C(12) * MINUTE_MS);
+    const char *topic = listed(B, "topic");
+    expect_text(query(B, "SELECT topic FROM log WHERE topic GLOB '$alarms/*'"),
+                text_of("$alarms/a/%s", topic));
+    expect_that(strstr(listed(B, "message"), "check its network"));
+    keep_reporting(B, topic, 2);
+    expect_text(listed(B, "topic"), "");
+}
+
+SCENARIO(readings_that_are_not_stored_raise_an_alarm_from_any_broker)
+{
+    start_with_alarm(2, WARM "[topic \"room/#\"]\nstore = no");
+    for (uint32_t broker = A; broker <= B; broker++) {
+        struct actor *sensor = connects(broker, "client=sensor%u", broker);
+        sends(sensor, "PUBLISH topic=room/1 payload={\"t\":31} qos=0");
+        sends(sensor, "PUBLISH topic=room/1 payload={\"t\":20} qos=0");
+        world_run_for(SECOND_MS);
+    }
+    expect_text(states(A), "on off on off");
+}
+
 SCENARIO(a_silent_field_is_noticed_also_after_a_restart)
 {
     start_with_alarm(1, "silent = 20s\nfield = t");
@@ -418,6 +445,34 @@ SCENARIO(a_late_reading_changes_nothing_even_after_a_restart)
     expect_text(states(A), "on");
     measure_at(A, 20, -5);
     expect_text(states(A), "on off");
+}
+
+static void
+expect_late_reading_to_lose_at_start(const char *options)
+{
+    start_with_alarm(2, options);
+    reload_with(B, "");
+    world_run_for(PATIENCE_MS);
+    expect_http(201, A, "POST /topics/limit", "30");
+    measure_at(A, 31, -30);
+    measure_at(A, 32, -10);
+    stop_broker(A);
+    measure_at(B, 20, -20);
+    start_broker(A);
+    world_run_for(PATIENCE_MS);
+    expect_text(states(A), "on");
+    measure_at(A, 20, -5);
+    expect_text(states(A), "on off");
+}
+
+SCENARIO(a_late_reading_that_waits_for_the_start_changes_nothing)
+{
+    expect_late_reading_to_lose_at_start(WARM);
+}
+
+SCENARIO(a_late_reading_at_the_start_also_loses_with_another_topic)
+{
+    expect_late_reading_to_lose_at_start("when = value('t') > value_of('limit')");
 }
 
 SCENARIO(a_time_in_the_future_or_on_one_side_does_not_decide)
@@ -553,6 +608,47 @@ SCENARIO(a_condition_is_judged_when_either_topic_changes)
     expect_http(200, A, "DELETE /topics/limit", "");
     measure(A, 0);
     expect_text(states(A), "on off on");
+}
+
+SCENARIO(a_message_without_the_field_does_not_hide_the_last_reading)
+{
+    start_with_alarm(1, "when = text_of('limit') = 'ON' AND value('t') > 30");
+    set_limit("OFF");
+    measure(A, 31);
+    keep_reporting(A, "room/1", 2);
+    set_limit("ON");
+    expect_text(states(A), "on");
+    set_limit("OFF");
+    expect_http(200, A, "DELETE /topics/room/1", "");
+    keep_reporting(A, "room/1", 2);
+    set_limit("ON");
+    expect_text(listed(A, "topic"), "");
+}
+
+SCENARIO(a_default_for_a_missing_field_replaces_the_last_reading)
+{
+    start_with_alarm(1, "when = ifnull(value('t'), 0) > value_of('limit')");
+    set_limit("40");
+    measure(A, 31);
+    keep_reporting(A, "room/1", 1);
+    set_limit("30");
+    expect_text(states(A), "");
+}
+
+SCENARIO(a_deletion_covers_the_states_that_quote_the_topic)
+{
+    start_with_alarm(1, "when = value('t') > value_of('limit', 'max')\n"
+                        "message = text_of('limit', 'by')");
+    set_limit("{\"max\":30,\"by\":\"secret\"}");
+    measure(A, 31);
+    expect_text(listed(A, "message"), "secret");
+    expect_http(200, A, "DELETE /topics/limit", "");
+    world_run_for(PATIENCE_MS);
+    expect_that(!strstr(stored(A, "$alarms/a/room/1"), "secret"));
+    expect_text(listed(A, "topic"), "room/1");
+    set_limit("{\"max\":40}");
+    set_limit("{\"max\":30,\"by\":\"public\"}");
+    expect_text(listed(A, "message"), "public");
 }
 
 SCENARIOS_MAIN

@@ -1,5 +1,8 @@
 /* The broker's own alarms while brokers stop, the network is cut, and disks fill up. */
 #include "sim/whole/scenarios/kit.h"
+#include "sim/whole/web.h"
+
+#include <string.h>
 
 enum { MINUTE_MS = 60000 };
 
@@ -111,6 +114,68 @@ SCENARIO(a_bridge_that_stays_down_is_reported_until_the_option_is_off)
     machine_reload(B);
     world_run_for(MINUTE_MS);
     expect_text(states(A, ""), "on off");
+}
+
+static int endpoint_status;
+
+static struct web_answer
+serve_slowly(const struct web_request *request)
+{
+    (void)request;
+    return (struct web_answer){.status = endpoint_status, .delay_ms = 2000};
+}
+
+static void
+start_with_failing_hook(uint32_t brokers, int status)
+{
+    start_watched(brokers);
+    endpoint_status = status;
+    web_set_handler(serve_slowly);
+    machine_set_sections(ALL_BROKERS, "[hook \"door\"]\ntopic = t\nurl = http://web/\n"
+                                      "attempts = 2\nreject-status = 400\n");
+    for (uint32_t broker = A; broker < brokers; broker++)
+        machine_reload(broker);
+    world_run_for(PATIENCE_MS);
+    expect_http(201, A, "POST /topics/t", "1");
+    world_run_for(MINUTE_MS);
+    expect_text(states(A, "/door"), "on");
+}
+
+static void
+expect_hook_to_recover(uint32_t broker)
+{
+    expect_text(states(broker, "/door"), "on");
+    endpoint_status = 200;
+    expect_http(201, broker, "POST /topics/t", "2");
+    world_run_for(MINUTE_MS);
+    expect_text(states(broker, "/door"), "on off");
+    expect_that(strstr(retained(broker, "$alarms/hearsay/$SYS/sections/hook/door"),
+                       "The hook door has stopped failing."));
+}
+
+SCENARIO(a_failing_hook_stays_reported_through_a_reload_and_a_restart)
+{
+    start_with_failing_hook(1, 500);
+    machine_reload(A);
+    world_run_for(MINUTE_MS);
+    restart(A);
+    expect_hook_to_recover(A);
+}
+
+SCENARIO(a_failing_hook_stays_reported_when_another_broker_takes_over)
+{
+    start_with_failing_hook(2, 500);
+    restart(A);
+    restart(B);
+    machine_kill(A);
+    world_run_for(UINT64_C(2) * MINUTE_MS);
+    expect_hook_to_recover(B);
+}
+
+SCENARIO(a_hook_whose_endpoint_rejects_every_message_is_reported)
+{
+    start_with_failing_hook(1, 400);
+    expect_hook_to_recover(A);
 }
 
 SCENARIOS_MAIN

@@ -15,6 +15,8 @@
  * it is stored.  No client can write these lines. */
 #define ALARM_STAMP_HEADER "alarm-stamp: "
 #define ALARM_CAUSE_HEADER "alarm-cause: "
+/* A state has this line for each other topic that its sentence may quote. */
+#define ALARM_QUOTES_HEADER "alarm-quotes: "
 
 /* Removes the first two levels from a topic or filter. */
 static inline struct str

@@ -527,6 +527,17 @@ covers_by_filter(const struct deletions *set, struct str topic, const struct ent
     return false;
 }
 
+/* Only the state's own id counts, because a new state may have a cause from before the deletion. */
+static bool
+covers_quoted_topic(const struct deletions *set, const struct entry *e)
+{
+    const struct entry state = {.mark = e->mark, .wall = e->wall, .topic = e->topic};
+    for (struct str rest = e->headers, topic; next_header(&rest, STR(ALARM_QUOTES_HEADER), &topic);)
+        if (!topic_problem(topic) && covers_by_filter(set, topic, &state, PART_MESSAGE))
+            return true;
+    return false;
+}
+
 /* `topic` is that of the message, or of the original of a dead letter. */
 static bool
 covers_subject(const struct deletions *set, struct str topic, const struct entry *e)
@@ -534,7 +545,8 @@ covers_subject(const struct deletions *set, struct str topic, const struct entry
     return str_starts(topic, STR(ALARM_TOPICS)) &&
            headers_have_line(e->headers, STR(ALARM_STAMP_HEADER)) &&
            alarm_topic_strip(topic).n > 0 &&
-           covers_by_filter(set, alarm_topic_strip(topic), e, PART_MESSAGE);
+           (covers_by_filter(set, alarm_topic_strip(topic), e, PART_MESSAGE) ||
+            covers_quoted_topic(set, e));
 }
 
 static bool

@@ -26,8 +26,10 @@
 #include "core/types/types_text.h"
 #include "front/alarm_state.h"
 #include "front/render.h"
+#include "server/automation/join.h"
 #include "server/expressions/expression_form.h"
 #include "server/expressions/fields.h"
+#include "server/health/all_clear.h"
 
 #include <stdio.h>
 
@@ -80,6 +82,7 @@ struct alarm {
     const char        *fixed_message, *condition; /* texts of the section */
     struct str         field;                     /* that `silent` watches; may be empty */
     uint64_t           for_ms, repeat_ms;
+    uint32_t           quoted_count; /* the first of `base.others`, which `message` reads */
 };
 
 struct alarm_options {
@@ -141,6 +144,8 @@ write_sentence(struct alarm *alarm, const struct alarm_row *r, bool is_on, struc
         buf_sayf(out, "%s", own ? own : details_of(r).sentence);
     else if (!bridge_rules_match(&a->rules, topic))
         buf_sayf(out, "The alarm %s no longer watches %.*s.", a->name, STR_ARG(topic));
+    else if (!is_on && str_starts(topic, STR("$SYS/")))
+        all_clear_write(topic, out);
     else if (!is_on)
         buf_sayf(out, "The alarm %s has ended for %.*s.", a->name, STR_ARG(topic));
     else if (alarm->field.n > 0)
@@ -151,6 +156,9 @@ write_sentence(struct alarm *alarm, const struct alarm_row *r, bool is_on, struc
     else
         buf_sayf(out, "The alarm %s is on for %.*s: %s.", a->name, STR_ARG(topic),
                  alarm->condition);
+    if (is_on && a->is_cut_off)
+        buf_sayf(out, " (The broker %.*s hears no other broker and no device: check its network.)",
+                 STR_ARG(a->origin));
     mem_free(own);
 }
 
@@ -181,6 +189,9 @@ write_state(struct alarm *alarm, const struct alarm_row *r, bool is_on, struct w
         buf_sayf(&a->headers, ALARM_CAUSE_HEADER "%s\n", cause);
     if (details_of(r).measured_ms != 0)
         buf_sayf(&a->headers, MEASURED_HEADER "%lld\n", (long long)details_of(r).measured_ms);
+    for (uint32_t i = 0; is_on && details_of(r).sentence && i < alarm->quoted_count; i++)
+        buf_sayf(&a->headers, ALARM_QUOTES_HEADER "%.*s\n",
+                 STR_ARG(buf_str(&a->others.at[i].topic)));
     if (a->is_disk_full)
         render(&a->headers, STR(QOS_0_HEADER));
     automaton_write_hops(a, r->hops + 1u);
@@ -273,7 +284,7 @@ note_value(struct automaton *a, const struct entry *e)
         a->last_value_time = e->wall;
 }
 
-/* Returns WISH_NONE if the reading has no news. */
+/* Returns WISH_NONE if the reading leaves the wish as it is. */
 static enum wish
 judge_reading(struct alarm *alarm, const struct alarm_row *r, const struct entry *e)
 {
@@ -301,8 +312,9 @@ is_sign_of_life(const struct alarm *alarm, const struct entry *e)
            fields_find(alarm->base.fields, e->body, alarm->field, &(struct field_text){0});
 }
 
-/* A message without the field is no news.  But a start may find only such a message, and then
- * counts from that one if a note says that the topic has had the field. */
+/* A message without the field does not end a silence.  But after a start, the newest message may
+ * lack the field.  If a note says that the topic has had the field, the silence counts from there.
+ */
 static enum wish
 judge_sign_of_life(struct alarm *alarm, const struct alarm_row *r, const struct entry *e)
 {
@@ -394,7 +406,7 @@ read_sentence(struct str body)
     return NULL;
 }
 
-/* Sets *cause to what a state says of its reading, and returns the age of that reading. */
+/* Fills in *cause from the headers of the state `e`, and returns the age of the cause. */
 static struct age
 read_cause(const struct alarm_row *r, const struct entry *e, struct entry *cause)
 {
@@ -520,6 +532,12 @@ forget_row(struct automaton *a, struct row *row, const struct deletions *deletio
         !deletions || (r->cause_seq != 0 ? deletions_cover(deletions, &reading)
                                          : r->is_on && deletions_concern(deletions, reading.topic));
     set_state(a, r, false, (struct rank){0});
+    for (uint32_t i = 0; r->details && i < ((struct alarm *)a)->quoted_count; i++) {
+        if (!deletions_concern(deletions, buf_str(&a->others.at[i].topic)))
+            continue;
+        mem_free(r->details->sentence);
+        r->details->sentence = NULL;
+    }
     if (!is_gone)
         return false;
     if (deletions)
@@ -583,9 +601,11 @@ read_options(struct alarm *alarm, struct config_section *section, struct buf *pr
     struct alarm_options o;
     if (config_section_read(section, alarm_option_table, &o, problem) != ERR_OK ||
         automaton_hold_section(a, section, &o.topic, problem) != ERR_OK ||
-        automaton_read_expression(a, "when", &alarm->when, problem) != ERR_OK ||
-        automaton_read_expression(a, "until", &alarm->until, problem) != ERR_OK ||
         read_message(alarm, o.message, problem) != ERR_OK)
+        return ERR_INVALID;
+    alarm->quoted_count = a->others.count;
+    if (automaton_read_expression(a, "when", &alarm->when, problem) != ERR_OK ||
+        automaton_read_expression(a, "until", &alarm->until, problem) != ERR_OK)
         return ERR_INVALID;
     if (!alarm->when == (o.silent_ms == 0))
         return config_section_refuse(section, alarm->when ? "silent" : NULL, problem,
@@ -609,6 +629,7 @@ read_options(struct alarm *alarm, struct config_section *section, struct buf *pr
     }
     for (; a->rules.count < o.topic.count; a->rules.count++)
         a->rule[a->rules.count].from = str_of(o.topic.at[a->rules.count]);
+    a->condition         = alarm->when;
     a->silent_ms         = o.silent_ms;
     alarm->for_ms        = o.for_ms;
     alarm->repeat_ms     = o.repeat_ms;
@@ -646,6 +667,16 @@ alarm_new_removed(struct str name)
     struct alarm *alarm = automaton_new(&alarm_kind, name, sizeof *alarm, sizeof(struct alarm_row));
     choose_filters(&alarm->base);
     return &alarm->base;
+}
+
+void
+alarm_note_own_times(struct automaton *a)
+{
+    size_t at = 0;
+    if (a->join)
+        join_note_own_times(a);
+    for (struct alarm_row *r; (r = map_next(&a->rows.by_topic, &at));)
+        automaton_note_own_time(a, rows_topic(&a->rows, &r->row), age_of_cause(r));
 }
 
 const struct automaton_kind alarm_kind = {

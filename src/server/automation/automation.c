@@ -9,7 +9,6 @@
 #include "front/take.h"
 #include "server/automation/mutes.h"
 #include "server/core_access.h"
-#include "base/text.h"
 #include "server/automation/task.h"
 #include "server/sections/reconciler.h"
 #include "server/sections/runner.h"
@@ -245,6 +244,8 @@ stop_task(struct section *x)
 {
     if (!x->task)
         return;
+    if (x->automaton->kind == &alarm_kind)
+        alarm_note_own_times(x->automaton);
     if (x->runner)
         write_record(x, true);
     task_report(x->task, &x->earlier);
@@ -482,7 +483,6 @@ drop_section(struct server *s, void *running)
               ERR_OK);
         s->automation->dropped_at = server_now(s);
     }
-    s->automation->complete_since = MONO_NEVER; /* the coordinator lets the runner go first */
     free_section(x);
     /* The runner may have lost the section at the same moment, and then removes it itself. */
     s->automation->complete_since = MONO_NEVER;

@@ -177,6 +177,14 @@ automaton_compare(struct automaton *a, struct str topic, struct age reading, str
     return order;
 }
 
+void
+automaton_note_own_time(struct automaton *a, struct str topic, struct age newest)
+{
+    if (a->notes.by_key.count < NOTES_MAX / 2 &&
+        newest.measured_ms > notes_get(&a->notes, hash64(topic)))
+        automaton_note(a, hash64(topic), newest.measured_ms, topic);
+}
+
 bool
 automaton_is_clearing(const struct entry *e)
 {

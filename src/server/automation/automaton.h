@@ -29,7 +29,7 @@
 #include "server/sections/rule.h"
 
 enum {
-    /* A message that has passed so many sections is not republished.  The check for loops cannot
+    /* A message that has passed this many sections is not republished.  The check for loops cannot
      * see the files of other brokers, nor the way through an alarm. */
     AUTOMATON_HOPS_MAX  = 8,
     AUTOMATON_KEY_BYTES = 200,
@@ -80,7 +80,8 @@ struct automaton {
     struct filters              *outputs, *surveyed; /* NULL: there is nothing to read */
     uint64_t                     silent_ms;          /* 0: the automaton needs no uptime */
     struct other_fields          others;
-    struct join                 *join; /* NULL without other fields */
+    struct join                 *join;      /* NULL without other fields */
+    struct expression           *condition; /* borrowed: the `when` of an alarm, or NULL */
 
     /* The caller sets these. */
     enum err (*publish)(void *ctx, const struct publish_args *args);
@@ -94,6 +95,7 @@ struct automaton {
     struct wall          wall;
     uint64_t             deletions_version;
     bool                 is_starting, is_disk_full;
+    bool                 is_cut_off; /* the broker hears neither a peer nor a device */
     /* A silence of this length may be due to a partition (hearing.h); 0: no silence is. */
     uint64_t doubtful_ms;
 
@@ -109,7 +111,7 @@ struct automaton {
     struct buf           topic, headers, body; /* scratch space */
 };
 
-/* Returns the kind of the section, or NULL if it is no automaton. */
+/* Returns the kind of the section, or NULL if the section is not an automaton. */
 const struct automaton_kind *automaton_kind_of(const char *name);
 /* Ignores NULL. */
 void automaton_free(struct automaton *a);
@@ -122,6 +124,9 @@ void automaton_forget(struct automaton *a, const struct deletions *deletions);
 uint64_t automaton_due_ms(const struct automaton *a);
 /* Returns an alarm that matches no topic, and so ends the states that it recalls. */
 struct automaton *alarm_new_removed(struct str name);
+/* Call it before an alarm stops.  It notes the own times of the newest readings, because a late
+ * reading that arrives before the next start would hide these readings from the survey. */
+void alarm_note_own_times(struct automaton *a);
 
 /* ---- for the kinds ---- */
 
@@ -156,6 +161,8 @@ struct age automaton_age(const struct automaton *a, const struct entry *e);
 int automaton_compare(struct automaton *a, struct str topic, struct age reading, struct age newest);
 /* Like notes_set(), but it also reports a table that is full. */
 void automaton_note(struct automaton *a, uint64_t key, int64_t ms, struct str topic);
+/* Notes the own time of a topic's newest reading, but leaves half of the notes for other uses. */
+void automaton_note_own_time(struct automaton *a, struct str topic, struct age newest);
 /* Returns true for an empty retained message. */
 bool automaton_is_clearing(const struct entry *e);
 /* Returns the message and its texts in one allocation of automaton_copy_bytes(). */

@@ -46,8 +46,10 @@ find_line_flaw(const struct config *config, const struct config_section *section
 {
     const struct automaton_kind *kind = automaton_kind_of(section->kind);
     struct str                   name = str_of(line->name), value = str_of(line->value);
+    /* Live readings reach `when`, but `silent` has to find a dead device after a start. */
     if (kind && str_eq(name, STR("topic")))
-        return find_topic_flaw(config, kind == &alarm_kind, value, advice);
+        return find_topic_flaw(config, config_section_setting(section, "silent") != NULL, value,
+                               advice);
     bool is_condition = str_eq(name, STR("when")) || str_eq(name, STR("until"));
     if (!is_condition && !str_eq(name, STR("body")) && !str_eq(name, STR("changed")) &&
         !str_eq(name, STR("level")) &&

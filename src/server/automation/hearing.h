@@ -3,7 +3,7 @@
  * A broker whose cable is pulled, or whose disk is full, gets no readings, and no device is to
  * blame.  Such a broker is *deaf*, and its time does not count as silence.  A broker cannot tell a
  * pulled cable from dead peers, except by a message that a client sends after the last peer is
- * lost.
+ * lost.  If no such message comes, each alarm reports one device after a long wait (task.c).
  *
  * A broker that misses some peer hears only a *part* of the devices, since the others may report to
  * that peer.  But the peer may as well be dead, so an alarm waits only for a limited time. */

@@ -17,8 +17,10 @@ struct source {
 struct kept_row {
     struct row    row;
     struct age    age;
-    uint64_t      lamport; /* the highest of the messages that the row has had */
-    struct entry *message; /* NULL if there was no room */
+    uint64_t      lamport;     /* the highest of the messages that the row has had */
+    struct entry *message;     /* NULL if there was no room */
+    bool          lacks_field; /* `message` lacks a field of the alarm's condition */
+    struct entry *complete;    /* in that case, the last message that had all fields, or NULL */
 };
 
 struct join {
@@ -82,11 +84,33 @@ pass_on(struct automaton *a, struct kept_row *row, struct entry e, enum occasion
 }
 
 static void
-drop_message(struct join *j, struct kept_row *row)
+drop_message(struct join *j, struct entry **message)
 {
-    j->kept_bytes -= row->message ? automaton_copy_bytes(row->message) : 0;
-    mem_free(row->message);
-    row->message = NULL;
+    j->kept_bytes -= *message ? automaton_copy_bytes(*message) : 0;
+    mem_free(*message);
+    *message = NULL;
+}
+
+/* Failures do not count here, because the alarm runs the condition, too. */
+static struct expression_result
+try_condition(struct automaton *a, const struct entry *e)
+{
+    return expression_run(a->condition, e, &(struct failure_tally){0});
+}
+
+/* Frees the place of the row's message for the newer message `e`. */
+static void
+retire_message(struct automaton *a, struct kept_row *row, const struct entry *e)
+{
+    bool lacks_field = a->condition && !automaton_is_clearing(e) && try_condition(a, e).lacks_field;
+    if (!lacks_field) {
+        drop_message(a->join, &row->complete);
+    } else if (!row->lacks_field) {
+        row->complete = row->message;
+        row->message  = NULL;
+    }
+    drop_message(a->join, &row->message);
+    row->lacks_field = lacks_field;
 }
 
 void
@@ -101,7 +125,7 @@ join_take_own(struct automaton *a, const struct entry *e, enum occasion occasion
             a->kind->take(a, e, occasion);
         return;
     }
-    drop_message(j, row);
+    retire_message(a, row, e);
     row->age     = age;
     row->lamport = e->lamport > row->lamport ? e->lamport : row->lamport;
     if (j->kept_bytes + automaton_copy_bytes(e) <= KEPT_BYTES_MAX) {
@@ -113,7 +137,8 @@ join_take_own(struct automaton *a, const struct entry *e, enum occasion occasion
                            "another topic changes: narrow its filter",
                            e->topic);
     }
-    /* The start has read the newest values first, which an old reading may never have met. */
+    /* A start reads the newest other values first.  An older reading may have been replaced before
+     * these values came, so only the topic's last reading is judged, when the start is over. */
     if (is_alarm && a->is_starting && e->lamport < j->lamport) {
         rows_set_timer(&j->kept, &row->row, TIMER_MAIN, 0);
         return;
@@ -130,12 +155,26 @@ join_take_stale(struct automaton *a)
     if (!row)
         return false;
     list_remove(&row->row.timer);
-    if (row->message && (a->kind == &alarm_kind || !automaton_is_clearing(row->message))) {
-        uint8_t hops = automaton_hops(row->message);
+    const struct entry *e = row->message;
+    if (row->complete && (!e || try_condition(a, e).is_null))
+        e = row->complete;
+    if (e && (a->kind == &alarm_kind || !automaton_is_clearing(e))) {
+        uint8_t hops = automaton_hops(e);
         a->hops      = hops > a->join->hops ? hops : a->join->hops;
-        pass_on(a, row, *row->message, OCCASION_OTHER_TOPIC);
+        pass_on(a, row, *e, OCCASION_OTHER_TOPIC);
     }
     return true;
+}
+
+void
+join_note_own_times(struct automaton *a)
+{
+    struct join *j  = a->join;
+    size_t       at = 0;
+    for (uint32_t i = 0; i < a->others.count; i++)
+        automaton_note_own_time(a, buf_str(&a->others.at[i].topic), j->source[i].age);
+    for (struct kept_row *row; (row = map_next(&j->kept.by_topic, &at));)
+        automaton_note_own_time(a, rows_topic(&j->kept, &row->row), row->age);
 }
 
 static bool
@@ -144,7 +183,9 @@ forget_row(void *ctx, struct row *any)
     const struct forgetting *f   = ctx;
     struct kept_row         *row = (struct kept_row *)any;
     if (!f->deletions || (row->message && deletions_cover(f->deletions, row->message)))
-        drop_message(f->automaton->join, row);
+        drop_message(f->automaton->join, &row->message);
+    if (!row->message || (row->complete && deletions_cover(f->deletions, row->complete)))
+        drop_message(f->automaton->join, &row->complete);
     return !row->message;
 }
 

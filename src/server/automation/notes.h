@@ -1,5 +1,4 @@
-/* notes.h - what an alarm has to know of a topic after a start, if its newest message does not
- * tell.
+/* notes.h - the facts about a topic that an alarm cannot recover from the topic's newest message.
  *
  * The newest message may be a reading that came late, or may lack the field that `silent` watches.
  * For such a topic, the alarm notes the time of the reading that counts.  The notes are lines

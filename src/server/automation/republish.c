@@ -1,9 +1,9 @@
 /* republish.c - the automaton of a [republish] section.
  *
- * A section turns messages into *copies*.  It *thins* them if it has `every` or `changed`.  A
- * target topic has a row if the section thins, or if its copies are retained.  Such a copy names
- * the rank and the value of its original in a header, so that any broker can tell what a target
- * shows.
+ * A section turns messages into *copies*.  A section with `every` or `changed` *thins* the
+ * messages.  A target topic has a row if the section thins, or if its copies are retained.  Such a
+ * copy names the rank and the value of its original in a header, so that any broker can tell what a
+ * target shows.
  *
  * Each side of a partition makes copies, and their ranks need not be in the order of the originals.
  * So a row keeps its newest retained original, and copies it again if the target shows an older

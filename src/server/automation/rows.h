@@ -18,7 +18,7 @@ struct rank {
     uint64_t lamport, stream;
 };
 
-/* What decides which of two readings is newer. */
+/* The two measures by which age_compare() finds the newer of two readings. */
 struct age {
     struct rank rank;
     int64_t     measured_ms; /* the reading's own time; 0 if it has none that can be believed */

@@ -11,11 +11,11 @@
 #include "server/automation/automation.h"
 #include "server/automation/join.h"
 #include "server/automation/mutes.h"
+#include "server/automation/self_alarm.h"
 #include "server/core_access.h"
 #include "server/sections/start.h"
 #include "server/server_private.h"
 #include "server/services.h"
-#include "server/automation/self_alarm.h"
 
 enum {
     TICK_MS = 1000,
@@ -26,6 +26,8 @@ enum {
     /* The longest wait for messages that a peer has announced. */
     ANNOUNCED_MS = 1000,
     WARNING_MS   = 60000,
+    /* A broker that hears nobody reports one device when `silent` and this time have passed. */
+    CUT_OFF_MS = 300000,
 };
 
 #define FULL_DISK                                                                                  \
@@ -60,6 +62,7 @@ struct section_task {
     enum phase        phase;
     struct loop_timer timer;
     struct mono       worked_at, tick_at, warning_at;
+    struct mono       report_cut_at; /* MONO_NEVER: report_one_device() has reported this cut */
 
     struct position   position; /* from RECALLING on, unless the section has been removed */
     struct checkpoint checkpoint;
@@ -541,7 +544,24 @@ is_deaf(const struct section_task *t)
     return t->automaton->silent_ms > 0 && t->hearing->range == HEARING_DEAF;
 }
 
-/* A device that has reported since the last change among the brokers is on this side. */
+/* A broker that hears nobody may be an unplugged spare, which must not report every device.  But it
+ * may also be the last broker, whose only device has died, and then somebody has to be told. */
+static void
+report_one_device(struct section_task *t, uint32_t *steps)
+{
+    struct automaton *a          = t->automaton;
+    uint64_t          sent_count = t->sent_count;
+    if (!mono_reached(server_now(t->server), t->report_cut_at) || !rows_first(&a->rows) ||
+        !may_step(t, steps))
+        return;
+    a->doubtful_ms = 0;
+    a->kind->fire(a, rows_first(&a->rows));
+    if (t->sent_count > sent_count) /* after a muted device, the next call tries another one */
+        t->report_cut_at = MONO_NEVER;
+}
+
+/* A silence is doubtful if it began before the last change among the brokers, because the device
+ * may be reporting to a broker that is out of reach. */
 static void
 fire_timers(struct section_task *t, uint32_t *steps)
 {
@@ -552,8 +572,10 @@ fire_timers(struct section_task *t, uint32_t *steps)
                              ? 0
                              : 1 + mono_since(server_now(t->server), t->hearing->steady_at);
     }
-    if (is_deaf(t))
+    if (is_deaf(t)) {
+        report_one_device(t, steps);
         return;
+    }
     while (automaton_due_ms(a) <= a->now_ms && may_step(t, steps))
         a->kind->fire(a, rows_first(&a->rows));
     if (automaton_due_ms(a) != ROWS_NEVER && automaton_due_ms(a) > a->now_ms)
@@ -605,6 +627,9 @@ task_work(struct section_task *t)
     follow_deletions(t);
     if (t->automaton->kind == &alarm_kind)
         follow_mutes_and_disk(t, is_tick);
+    if (!t->automaton->is_cut_off)
+        t->report_cut_at = mono_after(now, t->automaton->silent_ms + CUT_OFF_MS);
+    t->automaton->is_cut_off = is_deaf(t) && !t->automaton->is_disk_full;
     if (t->phase != PHASE_WAITING && (has_lost_output(t) || must_wait(t)))
         begin_waiting(t);
     else if (t->phase == PHASE_WAITING && (is_tick || t->refusal == ERR_OK))
@@ -632,16 +657,17 @@ task_start(struct server *s, struct automaton *a, const struct uptime *uptime,
 {
     struct section_task *t = mem_new(sizeof *t);
 
-    *t           = (struct section_task){.server = s, .automaton = a, .by_session = by_session};
-    t->uptime    = *uptime;
-    t->hearing   = hearing;
-    t->timer     = (struct loop_timer){.fire = on_timer, .ctx = t};
-    t->worked_at = server_now(s);
-    a->publish   = publish_output;
-    a->mute_end  = find_mute_end;
-    a->fields    = fields_obtain_cache(&s->fields);
-    a->ctx       = t;
-    a->origin    = server_origin(s);
+    *t            = (struct section_task){.server = s, .automaton = a, .by_session = by_session};
+    t->uptime     = *uptime;
+    t->hearing    = hearing;
+    t->timer      = (struct loop_timer){.fire = on_timer, .ctx = t};
+    t->worked_at  = server_now(s);
+    a->publish    = publish_output;
+    a->mute_end   = find_mute_end;
+    a->fields     = fields_obtain_cache(&s->fields);
+    a->ctx        = t;
+    a->origin     = server_origin(s);
+    a->is_cut_off = false;
     enter(t, PHASE_WAITING);
     wake(t, 0);
     return t;

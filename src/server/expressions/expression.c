@@ -116,11 +116,14 @@ argument_text(int count, sqlite3_value **arguments, int index)
 static bool
 find_field(sqlite3_context *call, int count, sqlite3_value **arguments, struct field_text *field)
 {
-    const struct expression *x    = sqlite3_user_data(call);
-    struct str               path = argument_text(count, arguments, 0);
+    struct expression *x    = sqlite3_user_data(call);
+    struct str         path = argument_text(count, arguments, 0);
     if (message_of(call)->body.n > READING_BODY_BYTES_MAX)
         sqlite3_result_error(call, "the body is longer than 1 MiB", -1);
-    return path.p && fields_find(x->cache ? *x->cache : NULL, message_of(call)->body, path, field);
+    bool is_found =
+        path.p && fields_find(x->cache ? *x->cache : NULL, message_of(call)->body, path, field);
+    x->result.lacks_field |= !is_found;
+    return is_found;
 }
 
 static const struct other_field *
@@ -207,10 +210,11 @@ keep_result(sqlite3_context *call, int count, sqlite3_value **arguments)
     int                type = sqlite3_value_type(arguments[0]);
     (void)count;
     x->result =
-        (struct expression_result){.is_null   = type == SQLITE_NULL,
-                                   .is_number = type == SQLITE_INTEGER || type == SQLITE_FLOAT,
-                                   .number    = sqlite3_value_double(arguments[0]),
-                                   .text      = STR("")};
+        (struct expression_result){.is_null     = type == SQLITE_NULL,
+                                   .is_number   = type == SQLITE_INTEGER || type == SQLITE_FLOAT,
+                                   .lacks_field = x->result.lacks_field,
+                                   .number      = sqlite3_value_double(arguments[0]),
+                                   .text        = STR("")};
     struct str bytes = {sqlite3_value_blob(arguments[0]), 0};
     bytes.n          = (size_t)sqlite3_value_bytes(arguments[0]);
     buf_reset(&x->text);

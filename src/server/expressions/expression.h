@@ -29,8 +29,9 @@ struct failure_tally {
 
 struct expression_result {
     bool       is_null, is_number;
-    double     number; /* as SQLite converts the result; a condition holds unless this is 0 */
-    struct str text;   /* likewise; it is valid until the expression runs again */
+    bool       lacks_field; /* value() or text() has asked for a field that the message lacks */
+    double     number;      /* as SQLite converts the result; a condition holds unless this is 0 */
+    struct str text;        /* likewise; it is valid until the expression runs again */
 };
 
 struct other_field {
