@@ -99,6 +99,45 @@ def test_generated_queries_get_the_answers_of_influxdb(cluster: Cluster, tmp_pat
     assert with_rows > COUNT * 0.8
 
 
+def test_rarer_forms_get_the_answers_of_influxdb(cluster: Cluster, tmp_path: Path) -> None:
+    times = f"time >= {START + 6 * 3600}s AND time < {START + 86400}s"
+    changes = "SELECT difference(last(t)) AS x FROM air"
+    queries = [
+        f"SELECT sum(x) FROM ({changes} GROUP BY time(3h), room) WHERE {times}",
+        f"SELECT sum(x) FROM ({changes} WHERE {times} GROUP BY time(3h), room)",
+        f"SELECT difference(sum(x)) FROM ({changes} GROUP BY time(3h)) WHERE {times} GROUP BY time(3h)",
+        "SELECT distinct(room) FROM (SELECT last(t) FROM air GROUP BY room)",
+        "SELECT count(room), last(room) FROM (SELECT t FROM air GROUP BY *)",
+        "SELECT count(t) FROM /./ WHERE _name = 'air'",
+        "SHOW TAG VALUES WITH KEY = room WHERE _name =~ /C/",
+        "SELECT * FROM twice",
+        "SELECT * FROM twice GROUP BY k",
+        "SELECT k FROM twice WHERE k = 'field'",
+        "SHOW SERIES FROM twice WHERE k::tag = 'tag'",
+    ]
+    [broker] = cluster.make(1, args=READINGS)
+    with influxd(str(tmp_path / "influxdb"), "5200w") as reference, Http(broker.port) as http:
+        for server in http, reference:
+            write(server, [*make_lines(), f'twice,k=tag k="field" {START * 10**9}\n'])
+        answers = [(text, ask(http, text), ask(reference, text)) for text in queries]
+    differences = [str(answer) for answer in answers if "series" not in answer[1][0] or not is_alike(*answer[1:])]
+    assert not differences, "\n".join(differences)
+
+
+def test_a_clause_without_effect_gets_a_warning(broker: Broker) -> None:
+    with Http(broker.port) as http:
+        for text in (
+            "CREATE RETENTION POLICY year ON d DURATION INF REPLICATION 1 DEFAULT",
+            "ALTER RETENTION POLICY year ON d DURATION 52w DEFAULT",
+            "CREATE DATABASE d WITH NAME year",
+        ):
+            assert "stays autogen" in warning(http, text)
+            assert "stays autogen" not in warning(http, text.replace("year", "autogen"))
+        write(http, ["m x=1.5,n=1i\n"])
+        assert "::integer" in warning(http, "SELECT sum(x::integer) FROM m")
+        assert not warning(http, "SELECT n::integer, x::float FROM m")
+
+
 def test_points_in_the_log_alone_have_their_own_times_and_replace_each_other(broker: Broker) -> None:
     with Http(broker.port) as http:
         write(http, ["m,k=a x=1,y=2i 1000000\n", 'm,k=a x=3,s="on" 1000000\n', "m,k=b x=5 2000000\n"])
@@ -169,6 +208,7 @@ def test_a_text_ends_a_number_and_is_a_value_if_it_is_kept(cluster: Cluster) -> 
             assert rows(http, "SELECT last(t), mean(t), last(mode), count(mode) FROM hvac") == [
                 [0, None, 21, "heat", 2]
             ]
+            assert values(http, "SELECT last(t) FROM hvac WHERE t > -1000") == [22]
             assert values(http, "SELECT last(t) FROM hvac GROUP BY time(1h) fill(previous)")[-1] is None
             assert [values(http, f"SELECT t FROM hvac WHERE mode = '{mode}'") for mode in ("off", "heat")] == [
                 [20],

@@ -264,8 +264,10 @@ resolve_text_comparison(struct influx_run *r, struct influx_node *name, struct i
                     (text->text.p[0] > '9' || name->type == NAME_FIELD) &&
                     reading_parse(text->text, &text->number);
     bool is_field = r->filter[INPUT_MQTT].p ? text->is_word || (kinds & KIND_TEXT) : kinds != 0;
+    /* Within one written measurement, a field hides a tag of the same name. */
+    bool prefers_field = r->measurements.count == 1 && !r->filter[INPUT_MQTT].p;
     if (name->type == NAME_ANY)
-        name->type = is_field && !is_key ? NAME_FIELD : NAME_TAG;
+        name->type = is_field && (!is_key || prefers_field) ? NAME_FIELD : NAME_TAG;
 }
 
 static bool
@@ -327,7 +329,10 @@ condition_compute(const struct influx_node *n, const struct influx_scope *scope)
         return value_of_text(n->text);
     if (n->type == NAME_FIELD)
         return scope->field ? scope->field[n->index] : VALUE_NONE;
-    const struct str tag = scope->series ? sources_find_tag(scope->series, n->text) : STR("");
+    if (!scope->series)
+        return VALUE_NONE;
+    const struct str tag = str_eq(n->text, STR("_name")) ? scope->series->measurement
+                                                         : sources_find_tag(scope->series, n->text);
     return tag.n > 0 ? value_of_text(tag) : VALUE_NONE;
 }
 

@@ -79,10 +79,13 @@ fetch_times_ns(const struct influx_run *r, int64_t reach)
     return ns;
 }
 
+/* As in InfluxDB, a subquery reads nothing outside the range of the outermost statement, not even
+ * the earlier interval that difference() needs. */
 static struct span
 find_read_ns(const struct influx_run *r)
 {
-    return fetch_times_ns(r, time_min(r->reach, r->read_reach_max));
+    const struct span ns = fetch_times_ns(r, time_min(r->reach, r->read_reach_max));
+    return r->parent ? span_common(ns, find_read_ns(r->query->top)) : ns;
 }
 
 void

@@ -77,7 +77,14 @@ plan_name(struct influx_run *r, struct influx_node *name)
         name->index                = r->field_count++;
         r->field[name->index]      = name->text;
         r->field_type[name->index] = is_mqtt ? TYPE_FLOAT : sources_type_of(kinds);
+        if (kinds == 0 && r->child_count > 0 && names_find(&r->keys, STR(""), name->text))
+            r->field_type[name->index] = TYPE_TEXT; /* a function can take a tag of a subquery */
     }
+    if (name->is_integer && r->field_type[name->index] == TYPE_FLOAT)
+        influx_warn(
+            r, WARNING_CAST,
+            "Hearsay ignores ::integer, so \"%.*s\" keeps its decimals: use floor() or round()",
+            STR_ARG(influx_shorten(name->text)));
 }
 
 enum influx_type
@@ -391,6 +398,18 @@ fits_wildcard(const struct influx_function *f, unsigned kinds)
            (type == TYPE_BOOLEAN && (f->id == FUNCTION_MIN || f->id == FUNCTION_MAX));
 }
 
+/* A written series may have a tag and a field of the same name, and `*` stands for both. */
+static void
+add_tag_beside_field(struct influx_run *r, const struct influx_node *field, struct parts *parts)
+{
+    if (field->type != NAME_FIELD || !names_find(&r->keys, STR(""), field->text) ||
+        names_find(&r->dimensions, STR(""), field->text))
+        return;
+    struct influx_node *tag = copy_with_name(r, field, field->text);
+    tag->type               = NAME_TAG;
+    add_column(r, tag, parts);
+}
+
 static void
 expand_wildcard(struct influx_run *r, struct influx_node *column, struct parts *parts)
 {
@@ -420,6 +439,8 @@ expand_wildcard(struct influx_run *r, struct influx_node *column, struct parts *
             copy->alias = influx_keep_text(r, &alias);
         }
         add_column(r, copy, parts);
+        if (!function && wildcard->type == NAME_ANY && r->child_count == 0)
+            add_tag_beside_field(r, copy, parts);
     }
     names_fini(&names);
 }
@@ -448,7 +469,7 @@ name_column(struct influx_run *r, struct influx_column *column)
     column->name = influx_keep_text(r, &name);
 }
 
-/* Beside a selector, plain names show the rest of its sample, and make no sample count. */
+/* A plain name beside a selector shows a value of the selected sample, and selects none itself. */
 static bool
 check_calls(struct influx_run *r, const struct parts *parts)
 {

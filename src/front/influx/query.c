@@ -116,8 +116,12 @@ begin_statement(struct influx_query *q)
     if (s->kind == STATEMENT_REFUSED)
         influx_fail(q->run, "%s", q->script->problem);
     s->has_run = true;
-    if (s->has_duration)
+    if (s->has_other_default)
         influx_warn(q->run, WARNING_POLICY,
+                    "the default retention policy stays autogen in Hearsay: name the other policy "
+                    "in all of its writes and queries, or in none of its writes");
+    if (s->has_duration)
+        influx_warn(q->run, WARNING_DURATION,
                     "Hearsay does not apply the duration of a retention policy: set its options "
                     "readings and statistics instead");
 }

@@ -34,7 +34,7 @@
 /* InfluxDB's times are nanoseconds in 64 bits.  These are their milliseconds. */
 #define INFLUX_TIMES ((struct span){-INT64_MAX / MS_NS, INT64_MAX / MS_NS})
 
-/* The first five hold for a statement together with its subqueries. */
+/* The first five limits apply to a statement together with its subqueries. */
 enum {
     INFLUX_POINTS_MAX       = 500000,  /* single values that are kept without an aggregate */
     INFLUX_RANKED_MAX       = 2000000, /* the same, for median() and for subqueries */
@@ -125,7 +125,7 @@ influx_is_math(const struct influx_node *n)
 /* A call that only arithmetic encloses, such as derivative(max(x)). */
 struct influx_call {
     const struct influx_node *node;
-    const struct influx_node *aggregate; /* the innermost call, or NULL if that is none */
+    const struct influx_node *aggregate; /* the innermost call if it aggregates, or else NULL */
     uint32_t                  field;
     uint32_t                  reach; /* the number of intervals that it needs before the range */
     bool                      uses_rows; /* instead of cells */
@@ -182,7 +182,7 @@ struct influx_reading {
     struct influx_value value;
 };
 
-/* What one aggregate needs of the readings of one interval. */
+/* The running state of one aggregate for one interval. */
 struct influx_cell {
     int64_t  start_ms, bare_until_ms; /* a bare row reaches from this interval to the latter */
     uint64_t count;
@@ -222,7 +222,7 @@ struct influx_column {
     uint32_t            outer_field; /* in the parent, or SERIES_NO_FIELD */
 };
 
-/* What the names and calls of an expression stand for. */
+/* The values of the tags, fields and calls with which an expression is computed. */
 struct influx_scope {
     const struct influx_series *series;
     const struct influx_value  *field, *call;
@@ -271,7 +271,7 @@ struct influx_run {
     /* plan.c */
     struct str           field[SERIES_SET_FIELDS_MAX];
     enum influx_type     field_type[SERIES_SET_FIELDS_MAX];
-    bool                 is_selected[SERIES_SET_FIELDS_MAX]; /* its value makes a sample count */
+    bool                 is_selected[SERIES_SET_FIELDS_MAX]; /* a sample needs one such field */
     struct influx_column column[INFLUX_COLUMNS_MAX];
     struct influx_call   call[INFLUX_COLUMNS_MAX];
     uint32_t             field_count, column_count, call_count, node_count;
@@ -313,15 +313,23 @@ struct influx_run {
     bool                  has_series;
 };
 
-enum influx_warning { WARNING_TAG, WARNING_ROWS, WARNING_POLICY, WARNING_TEXT, WARNING_COUNT };
+enum influx_warning {
+    WARNING_TAG,
+    WARNING_ROWS,
+    WARNING_POLICY,
+    WARNING_DURATION,
+    WARNING_TEXT,
+    WARNING_CAST,
+    WARNING_COUNT,
+};
 
-/* What a statement shares with its subqueries. */
+/* The state that a statement shares with its subqueries. */
 struct influx_shared {
     char   problem[INFLUX_PROBLEM_BYTES], warning[WARNING_COUNT][INFLUX_PROBLEM_BYTES];
     size_t answer_from; /* where its part of the answer begins */
     struct influx_pattern *pattern[INFLUX_PATTERNS_MAX];
     uint32_t               pattern_count;
-    struct influx_names    texts; /* those of the values that are kept */
+    struct influx_names    texts; /* owns the texts of kept values */
     size_t                 names_bytes, cell_count, kept_count;
     bool                   is_partial; /* a limit has kept names out of a list */
 };
@@ -333,7 +341,7 @@ struct influx_query {
     uint32_t              index;     /* of the current statement */
     struct influx_run    *top, *run; /* its run, and the one that works, which may be a subquery */
     struct influx_shared *shared;
-    int64_t               steps; /* that are left */
+    int64_t               steps; /* the remaining budget of the request */
     struct buf            out;
 };
 
@@ -498,7 +506,7 @@ void kept_rows_append(struct influx_run *r, struct buf *rows, const struct influ
 size_t kept_rows_sort(struct influx_run *r, struct buf *rows);
 /* Returns how many rows of a group can be in the answer or before it, or 0 for any number. */
 size_t kept_rows_needed(const struct influx_run *r);
-/* Drops the rows beyond those, once there are many. */
+/* Drops the rows beyond kept_rows_needed(), once there are many. */
 void kept_rows_trim(struct influx_run *r, struct buf *rows);
 void kept_rows_clear(struct influx_run *r, struct buf *rows);
 

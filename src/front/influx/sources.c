@@ -1,10 +1,10 @@
 /* sources.c - finds the series that FROM stands for.
  *
- * A *written* series is a topic below $influx (series/influx_topic.h).  A statement lists those
- * first, because they decide what its names mean.  Any other topic has the one tag `topic`, and
- * belongs both to mqtt_consumer and to a measurement of its own name.  A written measurement hides
- * either of these.  In a database with written series, only its exact name chooses a topic's own
- * measurement, so that lists and patterns give what they gave in InfluxDB.
+ * A *written* series is a topic below $influx (series/influx_topic.h).  A statement lists the
+ * written series first, because they decide whether a name is a tag or a field.  Any other topic
+ * has the one tag `topic`, and belongs both to mqtt_consumer and to a measurement of its own name.
+ * A written measurement of the same name hides either one.  In a database with written series,
+ * lists and patterns skip the topics' own measurements, so that their results match InfluxDB's.
  *
  * No default policy is stored.  A writer that names none writes to autogen, so a policy that the
  * database lacks stands for autogen.  A source without a policy reads autogen, or else the only
@@ -82,7 +82,7 @@ names_other_policy(const struct influx_node *source)
     return source->policy.n > 0 && !str_eq(source->policy, DEFAULT_POLICY);
 }
 
-/* Whether a database has a policy shows only among all of its measurements. */
+/* A source with a policy lists the whole database, to learn whether that policy exists. */
 void
 sources_begin(struct influx_run *r)
 {

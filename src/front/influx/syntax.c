@@ -6,6 +6,7 @@
 #include "base/utf8.h"
 #include "codec/json.h"
 #include "front/influx/scanner.h"
+#include "series/influx_topic.h"
 #include "series/body_fields.h"
 
 #include <stdio.h>
@@ -211,7 +212,8 @@ parse_type(struct parser *p, struct influx_node *n)
                                               "string", "unsigned", NULL};
     if (!skip(p, "::"))
         return n;
-    n->type = is_at(p, "tag") ? NAME_TAG : NAME_FIELD;
+    n->type       = is_at(p, "tag") ? NAME_TAG : NAME_FIELD;
+    n->is_integer = is_at(p, "integer");
     if (n->type == NAME_FIELD && !is_at_any(p, field_types))
         fail_expecting(p, "field or tag");
     advance(p);
@@ -553,12 +555,13 @@ parse_show(struct parser *p, struct influx_statement *s)
 static void
 parse_create(struct parser *p, struct influx_statement *s)
 {
-    s->kind = STATEMENT_CREATE;
+    struct str policy = STR(INFLUX_DEFAULT_POLICY);
+    s->kind           = STATEMENT_CREATE;
     advance(p);
     if (!skip(p, "DATABASE")) {
         expect(p, "RETENTION");
         expect(p, "POLICY");
-        (void)parse_name(p);
+        policy = parse_name(p)->text;
         expect(p, "ON");
     }
     s->database = parse_name(p)->text;
@@ -571,8 +574,10 @@ parse_create(struct parser *p, struct influx_statement *s)
             s->has_duration |= !is_of_shard && p->token.integer > 0;
             advance(p);
         } else if (skip(p, "NAME")) {
-            (void)parse_name(p);
-        } else if (parse_count(p, "REPLICATION") == 0 && !skip(p, "DEFAULT")) {
+            s->has_other_default = !str_eq(parse_name(p)->text, STR(INFLUX_DEFAULT_POLICY));
+        } else if (skip(p, "DEFAULT")) {
+            s->has_other_default = !str_eq(policy, STR(INFLUX_DEFAULT_POLICY));
+        } else if (parse_count(p, "REPLICATION") == 0) {
             return;
         }
     }

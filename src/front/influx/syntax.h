@@ -60,7 +60,7 @@ struct influx_node {
     struct str            alias;
     double                number;
     int64_t               integer; /* the whole part of a number; the nanoseconds of a duration */
-    bool                  is_integer;       /* a number without a point */
+    bool                  is_integer;       /* a number without a point, or a name with ::integer */
     struct str            database, policy; /* of a source; may be empty */
     struct influx_statement *subquery;
     uint32_t                 height;
@@ -85,7 +85,7 @@ enum influx_statement_kind {
     STATEMENT_TAG_KEYS,
     STATEMENT_TAG_VALUES,
     STATEMENT_SERIES,
-    STATEMENT_CREATE,  /* of a database or a policy, which exist without that */
+    STATEMENT_CREATE,  /* changes nothing: databases and policies need no creation */
     STATEMENT_REFUSED, /* the script's `problem` says why */
 };
 
@@ -99,12 +99,13 @@ struct influx_statement {
     bool                has_other_keys; /* WITH KEY != or !~ */
     struct str          database;       /* after ON */
     bool                has_duration;   /* a policy would remove old points */
-    bool                is_descending;
-    enum influx_fill    fill;
-    double              fill_value;
-    uint32_t            limit, offset, series_limit, series_offset; /* a limit of 0 is none */
-    struct str          zone;                                       /* p is NULL without tz() */
-    bool                has_run;
+    bool             has_other_default; /* a policy other than autogen would become the default */
+    bool             is_descending;
+    enum influx_fill fill;
+    double           fill_value;
+    uint32_t         limit, offset, series_limit, series_offset; /* a limit of 0 is none */
+    struct str       zone;                                       /* p is NULL without tz() */
+    bool             has_run;
 };
 
 struct influx_script {

@@ -93,12 +93,22 @@ set_value(struct influx_run *r, uint32_t index, struct influx_value value)
         r->value[index] = value;
 }
 
+/* Returns the current group's tag that the parent reads as this field, as in distinct(host). */
+static struct influx_value
+find_tag_for_parent(const struct influx_run *r, uint32_t field)
+{
+    if (r->parent->field_type[field] != TYPE_TEXT || r->value[0].type == TYPE_UNKNOWN)
+        return VALUE_NONE;
+    const struct str tag = sources_find_tag(&r->group->series, r->parent->field[field]);
+    return tag.n > 0 ? value_of_text(tag) : VALUE_NONE;
+}
+
 static void
 pass_row_to_parent(struct influx_run *r, int64_t ns, const struct influx_scope *scope)
 {
     struct influx_run *parent = r->parent;
     for (uint32_t i = 0; i < parent->field_count; i++)
-        parent->value[i] = VALUE_NONE;
+        parent->value[i] = find_tag_for_parent(r, i);
     for (uint32_t i = r->column_count; i-- > 0;)
         if (r->column[i].outer_field < parent->field_count)
             parent->value[r->column[i].outer_field] = condition_compute(r->column[i].node, scope);
