@@ -436,7 +436,8 @@ request_call(struct buf *out, struct request_to to, const struct request_call *c
     enum err e = http_path_encode(&target, str_of(c->path));
     for (size_t i = 0; e == ERR_OK && i < c->param_count; i++)
         e = add_param(&query, &c->param[i]);
-    if (query.n > IN_HEAD_MAX && !c->type) { /* a long cursor */
+    /* A long cursor goes into the body.  Brokers refuse a DELETE that has one. */
+    if (query.n > IN_HEAD_MAX && !c->type && !str_eq(call.method, STR("DELETE"))) {
         add_header(&h, "Content-Type", "application/x-www-form-urlencoded");
         call.framing        = FRAMING_LENGTH;
         call.content_length = query.n;
