@@ -65,6 +65,38 @@ def test_the_parts_of_a_file_give_its_series(broker: Broker) -> None:
     assert listed(broker) == [("t/a", "p"), ("t/b", "p")] and values(broker) == ["1", "3", "2", "4"]
 
 
+def test_a_part_follows_the_names_of_earlier_parts(broker: Broker) -> None:
+    # Broken if a room's readings are divided between a topic with its name and one without.
+    several, single = f"time,room,p\n{START},a,1\n{START},b,2\n", f"time,room,p\n{START + 1},c,3\n"
+    for topic, text in ("t", several), ("t", single), ("u", single), ("u", single):
+        import_text(broker, text, "--topic", topic)
+    assert "--name-column" in import_text(broker, several, "--topic", "u", code=1)
+    assert listed(broker) == [("t/a", "p"), ("t/b", "p"), ("t/c", "p"), ("u", "p")]
+
+
+def test_one_deletion_takes_256_ids(broker: Broker) -> None:
+    # Broken if the client moves a long query into a body, which DELETE does not take.
+    assert broker.cli("publish", "--topic", "t", "--lines", stdin="x\n" * 257).returncode == 0
+    kept, *ids = [message["id"] for message in broker.read_all()]
+    done = broker.cli("delete", "--yes", "--id", ",".join(ids))
+    assert done.returncode == 0, done.stderr
+    assert [message["id"] for message in broker.read_all()] == [kept]
+
+
+@pytest.mark.parametrize("form", [[], ["--line-protocol"]])
+def test_the_last_of_repeated_points_survives_an_export(broker: Broker, form: list[str]) -> None:
+    # Broken if repeats below $influx all count, or if an export cannot restore the points.
+    lines = [f"rain,at=roof mm={mm} {(START + second) * 10**9}\n" for mm, second in ((9, 0), (8, 0), (2, 1), (1, 0))]
+    import_text(broker, "".join(lines), "--database", "home")
+    assert values(broker) == ["1", "2"]
+    wanted, saved = (broker.cli("export", "--history", *words).stdout for words in ([], form))
+    assert "$influx/" in wanted
+    assert broker.cli("delete", "--yes", "--topic", "$influx/#").returncode == 0
+    assert values(broker) == []
+    import_text(broker, saved)
+    assert broker.cli("export", "--history").stdout == wanted
+
+
 def test_a_second_run_completes_an_interrupted_import(broker: Broker, tmp_path) -> None:
     # Broken if readings are lost or doubled after a full disk, or after a crash of the broker.
     path = tmp_path / "table.csv"

@@ -36,11 +36,12 @@ unit_parse(struct str name)
         {"T", "", 1e12},    {"h", "", 100},    {"c", "", 1e-2},    {"m", "", 1e-3},
         {"µ", "", 1e-6},    {"μ", "", 1e-6},   {"Ki", "", 0x1p10}, {"Mi", "", 0x1p20},
         {"Gi", "", 0x1p30}, {"Ti", "", 0x1p40}};
-    static const struct scale others[] = {{"min", "s", 60}, {"mins", "s", 60},  {"h", "s", 3600},
-                                          {"sec", "s", 1},  {"kwh", "Wh", 1e3}, {"KWH", "Wh", 1e3},
-                                          {"kw", "W", 1e3}, {"l", "L", 1},      {"ml", "L", 1e-3},
-                                          {"m³", "L", 1e3}, {"m3", "L", 1e3},   {"C", "°C", 1},
-                                          {"℃", "°C", 1}};
+    static const struct scale others[] = {
+        {"min", "s", 60},     {"mins", "s", 60},     {"h", "s", 3600},      {"sec", "s", 1},
+        {"kwh", "Wh", 1e3},   {"KWH", "Wh", 1e3},    {"kw", "W", 1e3},      {"l", "L", 1},
+        {"ml", "L", 1e-3},    {"m³", "L", 1e3},      {"m3", "L", 1e3},      {"C", "°C", 1},
+        {"℃", "°C", 1},       {"hour", "s", 3600},   {"hours", "s", 3600},  {"day", "s", 86400},
+        {"days", "s", 86400}, {"week", "s", 604800}, {"weeks", "s", 604800}};
     for (size_t i = 0; name.n > 0 && i < sizeof others / sizeof *others; i++)
         if (name.p[0] == (uint8_t)others[i].name[0] && str_eq(name, str_of(others[i].name)))
             return (struct unit){name, str_of(others[i].base), others[i].factor};
@@ -131,6 +132,7 @@ move_digits(struct str *at, uint8_t **to)
     return count;
 }
 
+#define DURATIONS "hour,hours,day,days,week,weeks" /* units in a cell, but not in a title */
 #define BLANKS " |\xc2\xa0|\xe2\x80\xaf|\xe2\x80\x89"
 
 /* Reads an unsigned number, and leaves its unit in *at. */
@@ -156,7 +158,8 @@ take_number(struct str *at, enum decimal_mark mark, double *value)
     take_any(at, BLANKS);
     *at        = str_trim(*at);
     bool is_id = first > 1 && plain[0] == '0'; /* such as 007A */
-    return (at->n == 0 || (!is_id && at->p[0] != '.' && at->p[0] != ',' && unit_is_known(*at))) &&
+    return (at->n == 0 || (!is_id && at->p[0] != '.' && at->p[0] != ',' &&
+                           (unit_is_known(*at) || word_find(DURATIONS, *at)))) &&
            body_field_parse((struct str){plain, (size_t)(end - plain)}, value);
 }
 

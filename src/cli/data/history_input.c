@@ -150,27 +150,35 @@ history_knows_level(const struct history_input *in, struct str name)
     return map_get(&in->levels, hash64(name)) != NULL;
 }
 
-/* Without --topic, a name would be the whole topic. */
-static void
+bool
+history_knows_field(const struct history_input *in, struct str topic, struct str name)
+{
+    return map_get(&in->paths, hash_name(topic, name)) != NULL;
+}
+
+/* Returns true if the topic is one level below --topic.  Without that option, a name would be the
+ * whole topic. */
+static bool
 note_levels(struct history_input *in, struct str topic)
 {
     bool is_below = in->topic.n > 0 && topic.n > in->topic.n && str_starts(topic, in->topic) &&
                     topic.p[in->topic.n] == '/';
-    struct str rest = is_below           ? str_cut(topic, in->topic.n + 1, topic.n)
-                      : in->topic.n == 0 ? topic
-                                         : STR("");
+    struct str rest        = is_below           ? str_cut(topic, in->topic.n + 1, topic.n)
+                             : in->topic.n == 0 ? topic
+                                                : STR("");
+    bool       is_subtopic = is_below && str_index(rest, '/') == rest.n;
     while (rest.n > 0) {
         const struct str level = str_cut(rest, 0, is_below ? str_index(rest, '/') : rest.n);
         if (!history_knows_level(in, level))
             map_add(&in->levels, hash64(level), in);
         rest = str_cut(rest, level.n + 1, rest.n);
     }
+    return is_subtopic;
 }
 
-void
-history_note_series(struct history_input *in, struct str topic, struct str field)
+static void
+note_path(struct history_input *in, struct str topic, struct str field)
 {
-    note_levels(in, topic);
     buf_reset(&in->path);
     for (size_t i = 0; i < field.n; i++) {
         bool is_escaped = field.p[i] == '\\' && i + 1 < field.n;
@@ -186,6 +194,14 @@ history_note_series(struct history_input *in, struct str topic, struct str field
     uint8_t    *text = (uint8_t *)(copy + 1);
     *copy            = str_copy(&text, field);
     map_add(&in->paths, hash, copy);
+}
+
+void
+history_note_series(struct history_input *in, struct str topic, struct str field)
+{
+    note_path(in, topic, field);
+    if (note_levels(in, topic))
+        note_path(in, HISTORY_ANY_SUBTOPIC, field);
 }
 
 struct str

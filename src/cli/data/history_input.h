@@ -20,6 +20,9 @@
     "it has a chart's figures for each step, and not the readings: write those with 'hearsay "     \
     "export --history'"
 
+/* Stands for all topics that are one level below --topic. */
+#define HISTORY_ANY_SUBTOPIC STR("+")
+
 /* The options for tables.  Those that are not given are zero. */
 struct table_layout {
     const struct option_value *time_columns, *columns, *name_columns, *units;
@@ -42,10 +45,11 @@ struct history_input {
     struct progress     progress;
     uint64_t            bytes, total_bytes; /* `total_bytes` is 0 for a pipe */
 
-    uint64_t   line, bad_count;          /* the latter counts lines or rows */
-    uint64_t   text_count;               /* of values that the file itself marks as texts */
-    enum err   failure;                  /* of reading or of the temporary file; INVALID: refused */
-    uint64_t   bad_line, reserved_count; /* the last bad line; what is left out below $ */
+    uint64_t   line, bad_count; /* the latter counts lines or rows */
+    uint64_t   text_count;      /* of values that the file itself marks as texts */
+    enum err   failure;         /* of reading or of the temporary file; INVALID: refused */
+    uint64_t   bad_line;        /* the line of the last complaint */
+    uint64_t   reserved_count;  /* entries left out because their topic begins with $ */
     struct buf notes;
     struct buf joined, path;
 };
@@ -67,12 +71,15 @@ void history_complain(struct history_input *in, const char *why);
 /* Says why nothing is imported, and ends the reading.  Only the first call counts. */
 void history_refuse(struct history_input *in, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
-/* Adds a line to the report of what was understood. */
+/* Adds a line to the report that --dry-run prints. */
 void history_note(struct history_input *in, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 /* Starts the estimate of the remaining time again. */
 void history_begin_step(struct history_input *in);
+/* Returns true if a series of the broker has this level below --topic. */
 bool history_knows_level(const struct history_input *in, struct str name);
+/* Returns true if the broker has this series.  `topic` may be HISTORY_ANY_SUBTOPIC. */
+bool history_knows_field(const struct history_input *in, struct str topic, struct str name);
 /* Returns false, after complaining, unless readings can have this topic and time. */
 bool history_accepts(struct history_input *in, struct str topic, int64_t ms);
 /* Adds to `ms` the further digits of the text that it was read from. */

@@ -10,6 +10,8 @@
 
 #include <ctype.h>
 
+enum { REMARKS_BYTES_MAX = 64 << 10 };
+
 #define NO_TIME "it has no time in the form of the other rows; correct it, or give --time-format"
 
 static struct str
@@ -153,6 +155,11 @@ choose_unit(const struct table_file *f, const struct column *c, struct str name,
             return unit;
         wanted = str_eq(unit.base, own.base) ? unit : wanted;
     }
+    if (f->in->layout.header && !given && own.factor != 1 && c->title_unit.name.n == 0)
+        history_refuse(f->in,
+                       "the column '%.*s' has %.*s, but other parts of the file may have %.*s: "
+                       "import all parts with the same --unit",
+                       STR_ARG(c->title), STR_ARG(own.name), STR_ARG(own.base));
     *number = unit_scale(*number, own.factor / wanted.factor);
     return wanted;
 }
@@ -197,6 +204,17 @@ find_time(struct table_file *f, struct str title, struct spooled *item)
     return false;
 }
 
+/* Tables that stand side by side repeat the title of the time. */
+static bool
+has_own_time(const struct table_file *f, size_t column)
+{
+    const size_t time = f->table.time[0];
+    return !f->in->layout.time_columns && column > time + f->table.time_count &&
+           column + 1 < f->row.used_count && f->row.cell[column].n > 0 &&
+           f->header.cell[time].n > 0 && str_eq(f->header.cell[column], f->header.cell[time]) &&
+           !str_eq(f->row.cell[column], f->row.cell[time]);
+}
+
 static void
 add_row(struct table_file *f)
 {
@@ -214,6 +232,11 @@ add_row(struct table_file *f)
     bool is_accepted = false;
     for (size_t i = 0; i < f->row.used_count; i++) {
         const struct column *c = &t->column[i];
+        if (c->role == COLUMN_UNUSED && has_own_time(f, i))
+            history_refuse(f->in,
+                           "column %zu begins a second table with other times: import each table "
+                           "with its --time-column and --column",
+                           i + 1);
         if (c->role != COLUMN_VALUES || f->row.cell[i].n == 0)
             continue;
         item.topic = c->topic.p ? c->topic : item.topic;
@@ -284,6 +307,16 @@ finish_table(struct table_file *f)
 
 /* ---- the first pass ---- */
 
+/* A remark such as "Exported at 10:00 UTC" does not give the zone of the rows. */
+static void
+keep_zone_remark(struct table_file *f, struct str text)
+{
+    if (f->remarks.n < REMARKS_BYTES_MAX &&
+        (title_has_word(text, "zone,timezone,tz,zeitzone,times,timestamps") ||
+         str_holds(text, STR(" in UTC"))))
+        buf_sayf(&f->remarks, "%.*s\n", STR_ARG(text));
+}
+
 /* A row without a time is a further header, a remark, a sum, or an error. */
 static void
 read_other_row(struct table_file *f)
@@ -307,6 +340,7 @@ read_other_row(struct table_file *f)
         filled_count += f->row.cell[i].n > 0;
         has_digits |= cell_number_parse(f->row.cell[i]).kind == CELL_NUMBER;
     }
+    keep_zone_remark(f, first);
     bool is_label = str_index(first, ':') < first.n && isalpha(first.p[0]) && !has_digits;
     if (str_starts(first, STR("#")) || is_label ||
         (title_has_word(first, "total,totals,sum,summe,gesamt,totaal,average") &&
@@ -364,8 +398,7 @@ read_rows(struct table_file *f)
                 survey_row(f);
             } else if (number + (f->units.count > 0) < f->header_rows && f->row.used_count > 0) {
                 above_count++;
-                if (title_has_word(row, "zone,timezone,tz,zeitzone,times,timestamps"))
-                    buf_sayf(&f->remarks, "%.*s\n", STR_ARG(row));
+                keep_zone_remark(f, row);
             }
         } while (text.n > 0);
     }

@@ -69,7 +69,7 @@ struct spool {
     bool     checks_returns; /* set it before adding */
     bool     may_return;     /* the times of a series neither only rise nor only fall */
 
-    /* What the reading has found since the last rewind. */
+    /* The copies and the conflict that spool_next() has found since the last rewind. */
     uint64_t       copy_count;
     struct spooled conflict; /* its topic is empty if there is none */
 

@@ -51,8 +51,9 @@ struct column {
     uint64_t   filled_count, kind_count[CELL_KINDS];
     uint64_t   digits_count, hundreds_count; /* cells with only digits, and those with three */
     uint64_t   mark_count[DECIMAL_MARKS];    /* numbers that fit only this mark */
-    uint64_t   differ_count;                 /* of the table's `clash_count` */
+    uint64_t   differ_count;                 /* clashing rows that differ in this column */
     uint64_t   distinct_count;               /* too low if hashes collide in the next array */
+    uint64_t   change_count, last_hash;      /* of words and integers, from one row to the next */
     uint8_t    seen[DISTINCT_BITS / 8];
     struct str first, other_text, two_ways; /* examples: any cell, no number, a number like 1,250 */
     bool       varies, has_units;
@@ -114,7 +115,7 @@ struct table_file {
     bool                  is_windows_text;
     struct table          table;
     struct table_row      row, header, units;
-    struct buf            remarks; /* those above the header that mention a zone */
+    struct buf            remarks; /* the remarks that may mention a zone */
     struct buf            measurement, tags, aligned_titles, dashes; /* lines of the influx shell */
     struct buf            scratch, time_text, topic, zone_name;
     FILE                 *copy;

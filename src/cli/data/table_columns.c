@@ -1,8 +1,9 @@
 /* table_columns.c - surveys the columns of a table, and judges what they mean.
  *
  * The hardest question is whether a column of words names things ("kitchen"), or is a state of one
- * thing ("heating").  It has names if its title says so, if it tells apart rows with the same time,
- * or if the numbers beside it are only called "value". */
+ * thing ("heating").  A column has names if its title is a word such as "sensor", if its cells tell
+ * apart rows with the same time, or if the only column of numbers is called "value".  If only the
+ * order of the rows suggests names, the file is refused. */
 #include "cli/data/table.h"
 
 #include "base/hash.h"
@@ -23,9 +24,12 @@ enum {
 #define THING_WORDS                                                                                \
     "name,sensor,device,meter,room,location,place,site,station,host,node,circuit,register,"        \
     "channel,series,metric,measurement,parameter,variable,entity,item,tags,gerät,raum,ort,"       \
-    "standort,zähler"
+    "standort,zähler,zimmer,obis,mac"
 #define STATE_WORDS                                                                                \
     "status,state,mode,action,quality,flag,note,notes,comment,remark,description,weekday,day"
+#define RESTLESS_WORDS                                                                             \
+    "weather,wetter,sky,condition,conditions,summary,icon,wind,dir,trend,tariff,tarif,rate,"       \
+    "wochentag"
 #define MESSAGE_TITLES "id,type,qos,retain,retained,dup,mid,size,length,bytes,seq,time_ms"
 #define VALUE_TITLES "value,_value,state"
 
@@ -206,7 +210,9 @@ survey_cell(struct table *t, struct column *c, struct str cell)
     else if (n.value[MARK_POINT] != n.value[MARK_COMMA] && c->two_ways.n == 0)
         c->two_ways = keep_text(t, cell, EXAMPLE_BYTES);
     if (n.is_digits || n.kind != CELL_NUMBER) {
-        uint64_t bit = hash64(cell) % DISTINCT_BITS;
+        uint64_t hash = hash64(cell), bit = hash % DISTINCT_BITS;
+        c->change_count += c->distinct_count > 0 && hash != c->last_hash;
+        c->last_hash = hash;
         c->distinct_count += !(c->seen[bit / 8] >> bit % 8 & 1);
         c->seen[bit / 8] |= (uint8_t)(1u << bit % 8);
     }
@@ -325,6 +331,13 @@ judge_times(struct table_file *f)
                        "the number in %.*s never changes: name the column of the time "
                        "with --time-column",
                        STR_ARG(buf_str(text)));
+    size_t clock = table_find_column(&f->header, STR("time"));
+    if (t->clock_count == 0 && !f->in->layout.time_columns && clock != NO_COLUMN &&
+        t->column[clock].kind_count[CELL_NUMBER] > 0)
+        history_refuse(f->in,
+                       "'%.*s' may be a time of day: give --time-column for each column of the "
+                       "time, and a --time-format such as '%%Y-%%m-%%d %%H%%M'",
+                       STR_ARG(t->column[clock].first));
     buf_sayf(text, "%s%s%s", t->title_time.n > 0 && text->n > 0 ? " and " : "",
              t->title_time.n > 0 ? "the titles" : "",
              t->two_ways_count > 0 ? order_text[t->order] : "");
@@ -414,15 +427,36 @@ has_names(const struct table_file *f, const struct column *c, const struct colum
     return values && c < values && word_find(VALUE_TITLES ",reading,wert", values->title);
 }
 
-/* With one name, the series are those of a table without the column, unless an earlier part of the
- * file has brought the name to the broker. */
+/* A single name adds no level to the topic, as in version 0.3.0.  But the table may be a part of a
+ * file with more names, so the broker's series show how the earlier parts were imported. */
 static void
 accept_names(struct table_file *f, struct column *c)
 {
-    bool is_needed =
-        c->varies || history_knows_level(f->in, c->first) || str_holds(c->first, STR("topic="));
+    const struct table *t = &f->table;
+    bool has_plain = false, has_named = false, is_known = history_knows_level(f->in, c->first);
+    bool is_only = t->single[COLUMN_TOPIC] == NO_COLUMN; /* no other column may give names */
+    for (const struct column *other = t->column; other < t->column + t->width; other++) {
+        const struct str field = title_is_value(other->title) ? STR("value") : other->title;
+        has_plain |= history_knows_field(f->in, f->in->topic, field);
+        has_named |= history_knows_field(f->in, HISTORY_ANY_SUBTOPIC, field);
+        is_only &= other == c ||
+                   !(other->role == COLUMN_NAME || (other->has_name_title && !has_numbers(other)));
+    }
+    bool is_needed = c->varies || is_known || str_holds(c->first, STR("topic=")) ||
+                     (is_only && has_named && !has_plain);
     c->role   = is_needed ? COLUMN_NAME : COLUMN_UNUSED;
     c->reason = "it has only one name; if other files have other names, use --name-column";
+    if (is_only && c->varies && has_plain && !has_named)
+        history_refuse(f->in,
+                       "the broker has these fields without the names in the column '%.*s': give "
+                       "--name-column %td. If an earlier part of this file had only one name, undo "
+                       "its import, and repeat it with that option",
+                       STR_ARG(c->title), c - t->column + 1);
+    else if (!is_needed && f->in->layout.header)
+        history_refuse(f->in,
+                       "the column '%.*s' has only one name, but other parts of the file may have "
+                       "more: import all parts with --name-column %td, or with --name-column none",
+                       STR_ARG(c->title), c - t->column + 1);
 }
 
 static void
@@ -430,7 +464,7 @@ judge_names(struct table_file *f)
 {
     struct table  *t          = &f->table;
     struct column *values     = NULL;
-    size_t         count      = 0;
+    size_t         count      = table_has_messages(t);
     bool           has_topics = t->single[COLUMN_TOPIC] != NO_COLUMN;
     for (struct column *c = t->column; c < t->column + t->width; c++)
         if (c->role == COLUMN_VALUES && c->kind_count[CELL_NUMBER] > 0 && !has_ids(f, c))
@@ -439,6 +473,7 @@ judge_names(struct table_file *f)
         return;
     for (struct column *c = t->column; c < t->column + t->width; c++)
         if (c->role == COLUMN_VALUES && !c->is_chosen && c != values &&
+            !(table_has_messages(t) && word_find(MESSAGE_TITLES, c->title)) &&
             (has_numbers(c) ? has_ids(f, c) && (!has_topics || numbers_the_rows(t, c))
                             : has_names(f, c, values)))
             accept_names(f, c);
@@ -457,7 +492,10 @@ judge_clashes(struct table_file *f)
         is_explained |= c->role == COLUMN_NAME && c->differ_count > 0;
         count += c->role == COLUMN_VALUES && c->filled_count > 0;
         if (!suspect && c->role == COLUMN_VALUES && 2 * c->differ_count > t->clash_count &&
-            (t->clock_count == 0 || has_times(c) || (numbers_the_rows(t, c) && cells_recur(c))))
+            (t->clock_count == 0 || has_times(c) ||
+             (cells_recur(c) &&
+              (numbers_the_rows(t, c) ||
+               (c->kind_count[CELL_TEXT] == t->row_count && c->differ_count == t->clash_count)))))
             suspect = c;
     }
     if (suspect && count > 1 && clashes_often(t) && !is_explained && !f->in->layout.keeps_repeats)
@@ -466,6 +504,44 @@ judge_clashes(struct table_file *f)
             "rows with the same time differ in the column '%.*s': give --time-column for each "
             "column of the time, or --name-column if it names things, or --keep-repeats",
             STR_ARG(suspect->title));
+}
+
+/* A state usually lasts for many rows.  Names take turns, or each name has a block of rows in which
+ * the time starts over.  RESTLESS_WORDS are the titles of states that may change with every row. */
+static bool
+is_ordered_like_names(const struct table *t, const struct column *c)
+{
+    const struct order_survey *o = &t->orders[t->order % DATE_ORDERS];
+    uint64_t restart_count       = o->rise_count < o->fall_count ? o->rise_count : o->fall_count;
+    bool     has_words = c->kind_count[CELL_TEXT] + c->kind_count[CELL_MALFORMED] == t->row_count;
+    bool     may_have_ids =
+        c->digits_count == t->row_count &&
+        (title_has_word(c->title, ID_WORDS) || word_find("sensor,device,node", c->title));
+    if (!(has_words || may_have_ids) || !c->varies || !cells_recur(c) || has_times(c) ||
+        title_has_word(c->title, STATE_WORDS "," RESTLESS_WORDS ",value"))
+        return false;
+    return (t->clock_count > 0 && 3 * c->change_count > t->row_count) ||
+           (c->change_count == restart_count && c->change_count < c->distinct_count);
+}
+
+/* Things that never report at the same time cause no clash. */
+static void
+refuse_unclear_names(struct table_file *f)
+{
+    const struct table *t            = &f->table;
+    size_t              number_count = 0;
+    if (f->in->layout.name_columns || t->has_names || t->single[COLUMN_TOPIC] != NO_COLUMN ||
+        t->single[COLUMN_FIELD] != NO_COLUMN || table_has_messages(t))
+        return;
+    for (const struct column *c = t->column; c < t->column + t->width; c++)
+        number_count += has_numbers(c);
+    for (const struct column *c = t->column; c < t->column + t->width; c++)
+        if (c->role == COLUMN_VALUES && !c->is_chosen && number_count > (size_t)has_numbers(c) &&
+            is_ordered_like_names(t, c))
+            history_refuse(f->in,
+                           "the column '%.*s' may name different things, such as '%.*s': give "
+                           "--name-column %td if it does, or else --name-column none",
+                           STR_ARG(c->title), STR_ARG(c->first), c - t->column + 1);
 }
 
 /* The titles "field" and "payload" may also be ordinary fields, as in a table of InfluxDB. */
@@ -511,7 +587,7 @@ find_reason_to_omit(const struct table_file *f, const struct column *c)
     return NULL;
 }
 
-/* A column of units belongs to the nearest numbers on its left, or else to those on its right. */
+/* Units apply to the nearest column of numbers to the left, or else to the right. */
 static void
 attach_units(struct table *t, struct column *units)
 {
@@ -544,11 +620,13 @@ judge_mark(struct table_file *f, struct column *c, const uint64_t all[DECIMAL_MA
         c->mark  = has_comma ? MARK_COMMA : MARK_POINT;
         is_clear = f->separator == ',' || f->separator == ' '
                        ? !has_comma
-                       : c->hundreds_count == 0 && (has_comma || f->table.dots_count == 0);
+                       : c->hundreds_count == 0 &&
+                             (has_comma ? f->table.order != ORDER_MDY : f->table.dots_count == 0);
     }
     /* Between commas, a few cells such as "1,2" do not turn 21.125 into thousands. */
     if (f->separator == ',' && !has_comma && count[MARK_COMMA] > 0)
-        is_clear = c->mark == MARK_POINT || (is_clear && count != all);
+        is_clear = c->mark == MARK_POINT ||
+                   (is_clear && count != all && f->table.single[COLUMN_TOPIC] == NO_COLUMN);
     if (f->in->layout.decimal != '\0')
         c->mark = f->in->layout.decimal == ',' ? MARK_COMMA : MARK_POINT;
     else if (c->two_ways.n > 0 && !is_clear)
@@ -614,6 +692,8 @@ table_judge(struct table_file *f)
     if (!table_has_messages(t) && t->single[COLUMN_KIND] == NO_COLUMN) {
         judge_names(f);
         judge_clashes(f);
+    } else if (t->single[COLUMN_TOPIC] == NO_COLUMN) {
+        judge_names(f);
     }
     for (struct column *c = t->column; c < t->column + t->width; c++) {
         if (is_unit_title(c->title) && !has_numbers(c))
@@ -622,6 +702,7 @@ table_judge(struct table_file *f)
         marks[MARK_POINT] += has_numbers(c) ? c->mark_count[MARK_POINT] : 0;
         marks[MARK_COMMA] += has_numbers(c) ? c->mark_count[MARK_COMMA] : 0;
     }
+    refuse_unclear_names(f);
     for (struct column *c = t->column; c < t->column + t->width; c++) {
         if (c->role == COLUMN_VALUES && (c->reason = find_reason_to_omit(f, c)))
             c->role = COLUMN_UNUSED;

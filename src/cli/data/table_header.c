@@ -255,11 +255,22 @@ table_choose_time(struct table_file *f)
         return false;
     if (!given && !time.has_clock && find_clock_column(f, t->time[0]) != NO_COLUMN)
         t->time[t->time_count++] = find_clock_column(f, t->time[0]);
-    for (size_t i = 0; !given && !time.has_offset && i < f->header.count && t->time_count < 3; i++)
-        if (word_find("timezone,time zone,time_zone,tz,utc offset,utc_offset,zeitzone",
-                      f->header.cell[i]) &&
-            table_cell(&f->row, i).n > 0)
+    const size_t next = t->time[t->time_count - 1] + 1;
+    if (!given && word_find("AM,PM", table_cell(&f->row, next)) &&
+        (time.has_clock || t->time_count > 1) &&
+        word_find(",am/pm,ampm,am_pm", table_cell(&f->header, next)))
+        t->time[t->time_count++] = next;
+    for (size_t i = 0; !given && !time.has_offset && i < f->header.count; i++) {
+        const struct str title = f->header.cell[i], cell = table_cell(&f->row, i);
+        if (word_find("zone", title)
+                ? word_find("UTC,GMT", cell) > 0
+                : cell.n > 0 &&
+                      word_find("timezone,time zone,time_zone,tz,utc offset,utc_offset,zeitzone",
+                                title)) {
             t->time[t->time_count++] = i;
+            break;
+        }
+    }
     return true;
 }
 

@@ -11,6 +11,8 @@
 #define NOW_MS INT64_C(1767323045000)
 #define AT_10 "2025-05-20 10:00Z"
 #define AT_11 "2025-05-20 11:00Z"
+#define AT_12 "2025-05-20 12:00Z"
+#define AT_13 "2025-05-20 13:00Z"
 #define LIST(...)                                                                                  \
     (&(const struct option_value){{__VA_ARGS__},                                                   \
                                   .count = sizeof(const char *[]){__VA_ARGS__} / sizeof(char *)})
@@ -107,6 +109,7 @@ forms_of_times(void **state)
     expect("Date,End time,Start time,p\n2025-05-20,14:59,14:00,1\n", "t#p 12:00 1;");
     expect("Date,Time,p\n2025-05-20,2 PM,1\n2025-05-20,16:00-18:00,2\n",
            "t#p 12:00 1;t#p 14:00 2;");
+    expect("Date,Time,AM/PM,p\n5/20/2025,2:00,PM,1\n", "t#p 12:00 1;");
     expect("date,sunrise,p\n2025-05-21,05:10,1\n", "t#p 22:00 1;");
     expect("meter,start,p\n1612345678," AT_10 ",1\n", "t#p 10:00 1;");
     expect("Day;10:00;24:00\n20.05.2025;1;2\n", "t# 08:00 1;t# 22:00 2;");
@@ -128,6 +131,11 @@ unclear_times(void **state)
                 "a,b,p\n2025-05-20 00:00:00,14:00,1\n", "t#p 12:00 1;");
     expect("Datum;Uhrzeit;p\n20.05.2025;10.15;1\n20.05.2025;10.30;2\n", "!--time-column");
     expect("saved,measured,p\n" AT_11 "," AT_10 ",1\n" AT_11 "," AT_11 ",2\n", "!--time-column");
+    expect("Date,Time,p\n2025-05-20,1130,1\n", "!--time-column");
+    expect("time,a,time,b\n" AT_10 ",1," AT_11 ",2\n", "!--time-column");
+    expect("time,a,time,b\n" AT_10 ",1," AT_10 ",2\n", "t#a 10:00 1;t#b 10:00 2;");
+    expect_with((struct table_layout){.time_columns = LIST("3"), .columns = LIST("b")},
+                "time,a,time,b\n" AT_10 ",1," AT_11 ",2\n", "t#b 11:00 2;");
     expect(hours, "!--time-column");
     expect_with((struct table_layout){.time_columns = LIST("Date", "2")}, hours,
                 "t#p 08:00 1.5;t#p 09:00 2;");
@@ -147,6 +155,10 @@ zones(void **state)
     expect("Time (GMT-04:00),p\n2025-05-20 10:00,1\n", "t#p 14:00 1;");
     expect("Time zone,Asia/Tokyo\nStart,p\n2025-05-20 10:00,1\n", "t#p 01:00 1;");
     expect("time,tz,p\n2025-05-20 10:00,+03:00,1\n", "t#p 07:00 1;");
+    expect("dateutc,p\n2025-05-20 10:00,1\n", "t#p 10:00 1;");
+    expect("All values in UTC\ntime,p\n2025-05-20 10:00,1\n", "t#p 10:00 1;");
+    expect("time,p\n2025-05-20 10:00,1\nTimes are UTC\n", "t#p 10:00 1;");
+    expect("time,p,zone\n2025-05-20 10:00,1,UTC\n", "t#p 10:00 1;");
     expect("time (CST),p\n2025-05-20 10:00,1\n", "!--tz");
     expect_with((struct table_layout){.zone = "Asia/Shanghai"}, "time,p\n2025-05-20 10:00 CST,1\n",
                 "t#p 02:00 1;");
@@ -170,6 +182,7 @@ numbers_and_units(void **state)
         {"1,250", "−$2.5", "t#p 10:00 1250;t#p 11:00 -2.5;"},
         {"1 250,5", "1,5E+3", "t#p 10:00 1250.5;t#p 11:00 1500;"},
         {"1,250", "NaN", "t#p 10:00 1.25;"},
+        {"50 mins", "1.5 hours", "t#p 10:00 3000;t#p 11:00 5400;"},
         {"950", "1.250", "!--decimal"},
         {"950", "1.9 kW", "!--unit"},
         {"20 °C", "70 °F", "!in °C and in °F"},
@@ -186,6 +199,8 @@ numbers_and_units(void **state)
                 "t#p 10:00 1250;");
     expect_with((struct table_layout){.units = LIST("W")}, "time;p\n" AT_10 ";5\n" AT_11 ";2 kW\n",
                 "t#p 10:00 5;t#p 11:00 2000;");
+    expect("date\tp\n5/20/2025\t1,250\n", "!--decimal");
+    expect("time,topic,p\n" AT_10 ",a,1.250\n" AT_10 ",b,\"2,5\"\n", "!--decimal");
     expect("time,p,unit\n" AT_10 ",5,Wh\n" AT_11 ",2,kWh\n", "t#p 10:00 5;t#p 11:00 2000;");
 }
 
@@ -211,6 +226,41 @@ names(void **state)
     expect(stacked, "!--keep-repeats");
     expect_with((struct table_layout){.keeps_repeats = true}, stacked,
                 "t#p 10:00 1;t#p 10:00 3;t#p 11:00 2;");
+}
+
+/* Broken if things that have an unfamiliar title end in one series. */
+static void
+unclear_names(void **state)
+{
+    const char *turns = "time,wo,p\n" AT_10 ",a,1\n" AT_11 ",b,2\n" AT_12 ",a,3\n" AT_13 ",b,4\n";
+    const char *one_series = "t#p 10:00 1;t#p 11:00 2;t#p 12:00 3;t#p 13:00 4;";
+    (void)state;
+    expect(turns, "!--name-column");
+    expect_with((struct table_layout){.name_columns = LIST("none")}, turns, one_series);
+    expect("time,wo,p\n" AT_10 ",a,1\n" AT_12 ",a,2\n" AT_11 ",b,3\n" AT_13 ",b,4\n",
+           "!--name-column");
+    expect("time,x_id,p\n" AT_10 ",7,1\n" AT_11 ",8,2\n" AT_12 ",7,3\n" AT_13 ",8,4\n",
+           "!--name-column");
+    expect("time,note,p\n" AT_10 ",a,1\n" AT_10 ",b,2\n" AT_11 ",a,3\n" AT_11 ",b,4\n",
+           "!--name-column");
+    expect("time,pump,p\n" AT_10 ",a,1\n" AT_11 ",a,2\n" AT_12 ",b,3\n" AT_13 ",b,4\n", one_series);
+    expect("time,wind,p\n" AT_10 ",S,1\n" AT_11 ",W,2\n" AT_12 ",S,3\n" AT_13 ",W,4\n", one_series);
+    expect("time,sensor,payload\n" AT_10 ",a,1\n" AT_11 ",b,2\n", "t/a# 10:00 1;t/b# 11:00 2;");
+    expect("time,obis,p\n" AT_10 ",1.8.0,1\n" AT_11 ",2.8.0,2\n",
+           "t/1.8.0#p 10:00 1;t/2.8.0#p 11:00 2;");
+}
+
+/* Broken if a later part of a file guesses the names or the unit of the other parts. */
+static void
+parts_without_header(void **state)
+{
+    struct table_layout layout = {.header = "time,room,p"};
+    (void)state;
+    expect_with(layout, AT_10 ",a,2 kW\n", "!--name-column");
+    layout.name_columns = LIST("room");
+    expect_with(layout, AT_10 ",a,2 kW\n", "!--unit");
+    layout.units = LIST("W");
+    expect_with(layout, AT_10 ",a,2 kW\n", "t/a#p 10:00 2000;");
 }
 
 /* Broken if a remark or a sum becomes a reading, or a reading becomes a header. */
@@ -294,6 +344,7 @@ main(void)
         cmocka_unit_test(forms_of_times), cmocka_unit_test(unclear_times),
         cmocka_unit_test(zones),          cmocka_unit_test(numbers_and_units),
         cmocka_unit_test(names),          cmocka_unit_test(headers),
+        cmocka_unit_test(unclear_names),  cmocka_unit_test(parts_without_header),
         cmocka_unit_test(other_programs), cmocka_unit_test(many_readings_are_sorted),
     };
     setenv("TZ", "Europe/Berlin", 1);

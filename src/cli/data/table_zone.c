@@ -62,7 +62,8 @@ find_zone_in(struct table_file *f, struct str text)
                       "CEST,MEZ,MESZ,EET,EEST,BST,IST,JST,EST,EDT,CST,CDT,MST,MDT,PST,PDT,AEST",
                       word)) {
             use_zone(f, word);
-        } else if (title_has_word(word, "utc,gmt") ||
+        } else if (title_has_word(word, "utc,gmt,dateutc,timeutc,datetimeutc,timestamputc,utcdate,"
+                                        "utctime,utctimestamp") ||
                    (word.n == 6 && strchr("+-", word.p[0]) && word.p[3] == ':')) {
             struct str rest = str_cut(text, from, text.n);
             rest.n =
