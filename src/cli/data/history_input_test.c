@@ -23,8 +23,9 @@ static const char *const samples[] = {
     "number\n1746533400;m;p;2;Integer\n",
     "topic,field,value,time\nm,p,1.5,1746532800\nm,p,2,1746533400000\n",
     "time\ttopic\tbody\n1746532800\tm\t\"{\"\"p\"\":\n1.5}\"\n1746533400\tm\t{\"p\":2}\n",
-    "# DML\nm,host=pi p=1.5,note=\"a\nb\" 1746532800000000000\nx,topic=m p=2i "
+    "# DML\nm,host=pi p=1.5,note=\"a\nb\" 1746532800000000000\nm,host=pi p=2i "
     "1746533400000000000\n",
+    "x,topic=m p=1.5 1746532800000000000\nx,topic=m p=2i 1746533400000000000\n",
 };
 
 static bool
