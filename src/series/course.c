@@ -333,10 +333,11 @@ fold_runs(struct course *c, struct pass p)
         const struct meter_run *run = &c->runs.at[i];
         if (verdict[i].change == CHANGE_DETOUR)
             continue;
+        double gain = verdict[i].gain - verdict[i].undone;
         spread(&p, span_around(run->at.first_ms, 1),
-               (struct step_figures){.increase = verdict[i].gain});
+               (struct step_figures){.increase = fmax(gain, 0)});
         spread(&p, (struct span){run->at.first_ms, run->at.last_ms + 1},
-               (struct step_figures){.increase = run->rise});
+               (struct step_figures){.increase = fmax(run->rise + fmin(gain, 0), 0)});
         if (span_has(p.times, run->at.first_ms))
             c->leap_count += run->leap_count + (verdict[i].change == CHANGE_LEAP);
     }

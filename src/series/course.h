@@ -17,7 +17,7 @@
 #include "series/grid.h"
 #include "series/reading.h"
 
-enum { COURSES_ITEMS_MAX = 1000000 }; /* holds and runs of all courses; each has about 60 bytes */
+enum { COURSES_ITEMS_MAX = 1000000 }; /* holds and runs of all courses; each has about 75 bytes */
 
 /* The figures of one step, or of the whole range. */
 struct step_figures {

@@ -43,13 +43,15 @@ figures_reset(struct figures *f)
 /* ---- the bytes of the runs ---- */
 
 /* A run begins with a byte of these.  Each says that a part follows, which otherwise has its usual
- * value.  So most hours take about four bytes. */
+ * value.  So most hours take about eight bytes. */
 enum {
-    HAS_FIRST = 1, /* otherwise the run begins with the row's first reading */
-    HAS_LAST  = 2, /* otherwise it ends with the row's last reading, unless IS_SINGLE */
-    IS_SINGLE = 4,
-    HAS_RISE  = 8,
-    HAS_LEAPS = 16,
+    HAS_FIRST   = 1, /* otherwise the run begins with the row's first reading */
+    HAS_LAST    = 2, /* otherwise it ends with the row's last reading, unless IS_SINGLE */
+    IS_SINGLE   = 4,
+    HAS_RISE    = 8,
+    HAS_LEAPS   = 16,
+    HAS_CHANGE  = 32, /* the edges follow, as with the next */
+    HAS_CHANGES = 64,
 };
 
 /* Writes 1 more than the thousandths, or else 0 and the bits of the double. */
@@ -76,6 +78,41 @@ unpack_amount(struct str *bytes, double *amount)
     return *amount >= 0 && *amount <= AMOUNT_MAX;
 }
 
+/* The edges begin with a byte, whose digits in base 3 say where each of the four amounts is. */
+enum { EDGE_IS_ZERO, EDGE_IS_PACE, EDGE_FOLLOWS, EDGE_FORMS, EDGES = 4 };
+
+static void
+pack_edges(struct buf *out, const struct meter_run *r)
+{
+    const struct meter_edges *e = &r->edges;
+    const double amount[EDGES]  = {e->first_fall, e->first_rise, e->last_rise, e->last_fall};
+    unsigned     forms          = 0;
+    for (int i = EDGES; i-- > 0;) {
+        unsigned form = amount[i] == r->pace ? EDGE_IS_PACE : EDGE_FOLLOWS;
+        forms         = forms * EDGE_FORMS + (amount[i] == 0 ? EDGE_IS_ZERO : form);
+    }
+    varint_append(out, forms);
+    for (int i = 0; i < EDGES; i++, forms /= EDGE_FORMS)
+        if (forms % EDGE_FORMS == EDGE_FOLLOWS)
+            pack_amount(out, amount[i]);
+}
+
+static bool
+unpack_edges(struct str *bytes, struct meter_run *r)
+{
+    struct meter_edges *e  = &r->edges;
+    double  *amount[EDGES] = {&e->first_fall, &e->first_rise, &e->last_rise, &e->last_fall};
+    uint64_t forms;
+    if (!varint_take(bytes, &forms))
+        return false;
+    for (int i = 0; i < EDGES; i++, forms /= EDGE_FORMS) {
+        *amount[i] = forms % EDGE_FORMS == EDGE_IS_PACE ? r->pace : 0;
+        if (forms % EDGE_FORMS == EDGE_FOLLOWS && !unpack_amount(bytes, amount[i]))
+            return false;
+    }
+    return true;
+}
+
 void
 figures_pack_runs(struct figures *f, struct buf *out)
 {
@@ -85,7 +122,8 @@ figures_pack_runs(struct figures *f, struct buf *out)
         unsigned parts = r->at.first_ms != f->first_ms || r->first != f->first ? HAS_FIRST : 0;
         if (r->at.last_ms != f->values.last_ms || r->last != f->values.last)
             parts |= r->at.last_ms == r->at.first_ms && r->last == r->first ? IS_SINGLE : HAS_LAST;
-        parts |= (r->rise > 0 ? HAS_RISE : 0U) | (r->leap_count > 0 ? HAS_LEAPS : 0U);
+        parts |= r->edges.change_count * (unsigned)HAS_CHANGE;
+        parts |= (r->pace > 0 ? HAS_RISE : 0U) | (r->leap_count > 0 ? HAS_LEAPS : 0U);
         varint_append(out, parts);
         if (parts & HAS_FIRST) {
             varint_append(out, (uint64_t)(r->at.first_ms - f->first_ms));
@@ -101,6 +139,8 @@ figures_pack_runs(struct figures *f, struct buf *out)
         }
         if (parts & HAS_LEAPS)
             varint_append(out, r->leap_count);
+        if (parts & (HAS_CHANGE | HAS_CHANGES))
+            pack_edges(out, r);
     }
 }
 
@@ -132,6 +172,9 @@ figures_unpack_runs(struct figures *f, struct str bytes)
              !(unpack_amount(&bytes, &r.rise) && unpack_amount(&bytes, &r.pace))) ||
             ((parts & HAS_LEAPS) && !varint_take(&bytes, &leap_count)) || r.at.first_ms < end_ms ||
             r.at.last_ms < r.at.first_ms || r.first < 0 || r.last < 0)
+            return false;
+        r.edges.change_count = parts & HAS_CHANGES ? 2 : (parts & HAS_CHANGE) != 0;
+        if (r.edges.change_count > 0 && !unpack_edges(&bytes, &r))
             return false;
         r.leap_count = (uint32_t)leap_count;
         end_ms       = r.at.last_ms;

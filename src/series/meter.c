@@ -66,6 +66,105 @@ change_to(const struct trial *t, uint32_t index)
     return index > 0 && index < t->count ? t->run[index].first - t->run[index - 1].last : 0;
 }
 
+/* ---- flickers and wrong zeros ---- */
+
+/* Counts whole days, which are the same for a reading and for the run that contains it. */
+static bool
+is_forgotten(const struct trial *t, uint32_t earlier, uint32_t later)
+{
+    return time_index(t->run[later].at.first_ms, DAY_MS) >
+           time_index(t->run[earlier].at.first_ms, DAY_MS) + PACE_DAYS;
+}
+
+/* Returns how much of the rise only undoes the fall.  After a true correction, a meter goes on
+ * with its usual rise.  After a low reading, it shows the fall and two usual rises at once. */
+static double
+find_undone(double rise_before, double fall, double rise)
+{
+    return rise == fall || (rise > larger(fall, 2 * rise_before) && rise < 4 * fall) ? fall : 0;
+}
+
+/* Returns what is undone in the flicker that the two have in common, if any. */
+static double
+append_edges(struct meter_edges *to, const struct meter_edges *next)
+{
+    if (to->change_count == 0 || next->change_count == 0) {
+        *to = to->change_count == 0 ? *next : *to;
+        return 0;
+    }
+    double undone = 0, rise_before = to->last_fall > 0 ? 0 : to->last_rise;
+    if (next->first_fall > 0)
+        undone = find_undone(rise_before, next->first_fall, next->first_rise);
+    else if (to->change_count > 1)
+        undone = find_undone(to->last_rise, to->last_fall, next->first_rise);
+    else if (to->first_fall > 0) /* the rise before it lies in an earlier run */
+        to->first_rise = next->first_rise;
+    to->last_rise = next->change_count == 1 && next->last_fall > 0 ? rise_before : next->last_rise;
+    to->last_fall = next->last_fall;
+    to->change_count = 2;
+    return undone;
+}
+
+static void
+find_flickers(const struct trial *t, struct meter_verdict *verdict)
+{
+    struct meter_edges past = {.change_count = 2};
+    for (uint32_t i = 0, changed = 0; i < t->count; i++) {
+        struct meter_verdict *v = &verdict[i];
+        if (v->change == CHANGE_DETOUR || v->edges.change_count + t->run[i].edges.change_count == 0)
+            continue;
+        if (is_forgotten(t, changed, i))
+            past.last_rise = past.last_fall = 0;
+        v->undone = append_edges(&past, &v->edges);
+        v->undone += append_edges(&past, &t->run[i].edges);
+        changed = i;
+    }
+}
+
+/* Returns the last run before `index` that has a change or begins with one, or else run 0. */
+static uint32_t
+find_last_change(const struct trial *t, uint32_t index)
+{
+    do
+        index--;
+    while (index > 0 && t->run[index].edges.change_count == 0 && change_to(t, index) == 0);
+    return index;
+}
+
+/* Returns the run with which the meter is soon back from a fall to 0, or 0 if there is none. */
+static uint32_t
+find_return_from_zero(const struct trial *t, uint32_t away)
+{
+    if (t->run[away].first != 0 || change_to(t, away) == 0)
+        return 0;
+    double   level = t->run[away - 1].last;
+    uint32_t back  = away;
+    while (back + 1 < t->count && t->run[back].first == 0 && t->run[back].edges.change_count == 0)
+        back++;
+    const struct meter_run *run     = &t->run[back];
+    bool                    is_soon = run->at.first_ms - t->run[away].at.first_ms <= BRIEF_MS;
+    return is_soon && run->first >= level && run->first <= 2 * level ? back : 0;
+}
+
+/* Likewise, unless the meter has just shown that it counts that much at once.  A return from
+ * another wrong 0 does not show that. */
+static uint32_t
+find_wrong_zero(const struct trial *t, uint32_t away)
+{
+    uint32_t back = find_return_from_zero(t, away);
+    if (back == 0)
+        return 0;
+    double   level     = t->run[away - 1].last;
+    bool     is_switch = level == 1 && t->run[back].first == 1;
+    uint32_t rose      = find_last_change(t, away);
+    if (is_forgotten(t, rose, away) || (rose == 0 && t->run[0].edges.change_count == 0))
+        return is_switch ? 0 : back;
+    if (t->run[rose].edges.change_count > 0 || t->run[rose - 1].last > 0)
+        return back;
+    bool rests = t->run[back].first == level && !is_switch;
+    return rests && find_return_from_zero(t, find_last_change(t, rose)) == rose ? back : 0;
+}
+
 /* ---- the shape of a detour ---- */
 
 /* In these functions, the meter leaves `level` with the run `away`, and `back` is the run with
@@ -296,12 +395,16 @@ judge_change(const struct trial *t, const struct habit *h, const struct meter_ru
 {
     double value = t->run[index].first, change = add_decimals(value, -before->last);
     double counted = value < before->last / 2 ? value : change, gain = larger(counted, 0);
+    double rise = larger(change, 0), fall = larger(-counted, 0);
     bool   is_ordinary =
         fabs(change) <= (h->rise_count == PACE_RANK ? ordinary_max(h) : DETOUR_DIGITS * h->digit);
     if (!is_ordinary && is_leap(t, h, before, index, fabs(counted)))
-        return (struct meter_verdict){.change = CHANGE_LEAP};
+        return (struct meter_verdict){.change = CHANGE_LEAP, .edges.change_count = 1};
+    if ((value == 0) != (before->last == 0)) /* the hours around may show that the 0 is wrong */
+        is_ordinary = false;
     return (struct meter_verdict){is_ordinary ? CHANGE_ORDINARY : CHANGE_LARGE, gain,
-                                  h->pace > 0 ? smaller(gain, h->pace) : gain};
+                                  h->pace > 0 ? smaller(gain, h->pace) : gain,
+                                  .edges = {fall, rise, rise, fall, change != 0}};
 }
 
 struct meter_verdict *
@@ -317,7 +420,9 @@ meter_judge(const struct meter_runs *list)
     for (uint32_t i = 1, before = 0, day_index = 0; i < t.count;) {
         while (t.run[i].at.first_ms >= (habit.day + 1) * DAY_MS)
             habit = measure_around(&days, day_index++);
-        uint32_t back = find_detour(&t, &habit, t.run[before].last, i);
+        uint32_t back = before == i - 1 ? find_wrong_zero(&t, i) : 0;
+        if (back == 0)
+            back = find_detour(&t, &habit, t.run[before].last, i);
         while (i < back)
             verdict[i++].change = CHANGE_DETOUR;
         if (back == 0) {
@@ -325,6 +430,7 @@ meter_judge(const struct meter_runs *list)
             before     = i++;
         }
     }
+    find_flickers(&t, verdict);
     buf_fini(&days);
     mem_free(t.next_fall);
     mem_free(t.is_suspect);
@@ -367,11 +473,14 @@ join_runs(const struct meter_run *run, const struct meter_verdict *verdict, uint
                 out[kept] = run[i];
             kept++;
         } else if (out) {
-            struct meter_run *to = &out[kept - 1];
-            to->at.last_ms       = run[i].at.last_ms;
-            to->last             = run[i].last;
-            to->rise             = add_decimals(to->rise, v->gain + run[i].rise);
-            to->pace             = larger(to->pace, larger(v->pace, run[i].pace));
+            struct meter_run *to     = &out[kept - 1];
+            double            undone = append_edges(&to->edges, &v->edges);
+            undone += append_edges(&to->edges, &run[i].edges);
+            to->at.last_ms = run[i].at.last_ms;
+            to->last       = run[i].last;
+            to->rise =
+                add_decimals(to->rise, larger(add_decimals(v->gain + run[i].rise, -undone), 0));
+            to->pace = larger(to->pace, larger(v->pace, run[i].pace));
             to->leap_count += run[i].leap_count + (v->change == CHANGE_LEAP);
         }
     }

@@ -1,7 +1,17 @@
 /* meter.h - decides how much a meter has counted, although some of its readings are wrong.
  *
  * A rise counts.  A fall to less than half is a restart from 0, and a smaller fall is a correction,
- * from which counting goes on.  Negative readings are ignored.  Two kinds of change are exceptions:
+ * from which counting goes on.  Negative readings are ignored.  Two exceptions depend only on
+ * the neighbouring changes:
+ *
+ *     a flicker   5.1  5.2  4.7  5.4         The next change undoes a small fall: exactly, or with
+ *                                            over twice the rise before, and under four times the
+ *                                            fall.  This adds 0.3.
+ *     a wrong 0   0.1  0.2  0  0.3           Within two hours, the next change leads to the old
+ *                                            value, or at most twice that.  This adds 0.2.
+ *
+ * A meter that had reached the old value in one rise from 0, like a rain gauge, has restarted.
+ * Two further exceptions concern large changes:
  *
  *     a detour    1500.1  0  0  1500.4       The meter leaves its level, and jumps back to it.  The
  *                                            readings between are ignored, so this adds 0.3.
@@ -28,11 +38,19 @@ struct stretch {
     int64_t serial; /* orders the readings of one millisecond */
 };
 
+/* A flicker shows in a rise, a small fall and another rise, which may lie in different runs.  So a
+ * run keeps the parts of that pattern with which it begins and ends.  A missing part is 0. */
+struct meter_edges {
+    double  first_fall, first_rise, last_rise, last_fall; /* in the order of time */
+    uint8_t change_count;                                 /* 0, 1, or 2 for more */
+};
+
 struct meter_run {
     struct stretch at;
     double         first, last;
     double         rise, pace; /* what the meter has counted within the run, and its pace there */
     uint32_t       leap_count;
+    struct meter_edges edges;
 };
 
 /* A zeroed struct is an empty list.  Free `at`. */
@@ -50,8 +68,10 @@ enum meter_change {
 
 /* Concerns the change to a run from the last one before it that is no detour. */
 struct meter_verdict {
-    enum meter_change change;
-    double            gain, pace;
+    enum meter_change  change;
+    double             gain, pace;
+    struct meter_edges edges;
+    double undone; /* the part of the gain and of the run's rise that only ends a flicker */
 };
 
 static inline struct meter_run

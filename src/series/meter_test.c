@@ -21,11 +21,29 @@ static const struct {
     {"0 0.2 0.2 0 0.2 0.2 0", 480, 0.4, 0},
     {"0 0.2794 0 0.2794 0", 720, 0.5588, 0},
     {"0 0.2 0.4 12.6 0 0.2", 240, 12.8, 0},
+    {"0 0.2 0.2 0 0.2 0.2 0", 10, 0.4, 0},
+    {"0 0.2794 0 0.2794 0", 60, 0.5588, 0},
     /* restarts and corrections */
     {"100 300 500 100 300 500 100 300", 10, 1200, 0},
     {"0 1234 1234 0 1180 1180 0 1310", 480, 3724, 0},
     {"1500.3 1500.4 1500.2 1500.3", 5, 0.2, 0},
     {"0 0.04 0.08 0.12 0.16 0 0.16", 240, 0.32, 0},
+    {"7 8 7.5 8.5", 5, 2, 0},
+    {"70 73 71 74 77", 5, 9, 0},
+    {"400 425 450 0 25 0 25 50", 15, 125, 0},
+    {"1 0 1 0 1 0 1", 20, 3, 0},
+    {"700 730 705 732 760", 5, 85, 0},
+    /* flickers */
+    {"7.9 8 7.5 8.2", 5, 0.3, 0},
+    {"512.11 512.12 512.11 512.14 512.15", 10, 0.04, 0},
+    {"500 499.99 500 499.99 499.99 500 499.99 500 500.05", 10, 0.05, 0},
+    {"512.11 512.12 512.05 512.14 512.15", 10, 0.04, 0},
+    {"500 499.99 499.99 499.99 500", 4320, 0.01, 0},
+    /* wrong zeros of meters with small counts */
+    {"0.02 0.02 0 0.02 0 0 0.02 0.021", 10, 0.001, 0},
+    {"0.0201 0.0202 0 0.0204 0.0205", 10, 0.0004, 0},
+    {"2.3 2.4 0 0.1 0.2 0 0.4 0.5", 60, 0.6, 0},
+    {"0 40 45 45 0 45 90", 5, 90, 0},
     /* detours */
     {"1500 1500 0 1500 1500", 5, 0, 0},
     {"1500 0 1503 0 1506", 720, 6, 0},
@@ -56,26 +74,82 @@ open_course(struct courses *set)
     return courses_open(set, STR("meter"), 0);
 }
 
-/* Broken if the rule differs from that in the manual. */
+static void
+add_as_row(struct courses *set, struct course *c, struct figures *hour)
+{
+    struct buf bytes = {0};
+    figures_pack_runs(hour, &bytes);
+    assert_true(figures_unpack_runs(hour, buf_str(&bytes)));
+    course_add_hour(set, c, hour);
+    figures_reset(hour);
+    buf_fini(&bytes);
+}
+
+struct total {
+    double   increase;
+    uint32_t leap_count;
+};
+
+static struct total
+fold_text(const char *text, int64_t first_minute, int64_t minutes, bool uses_rows)
+{
+    struct courses set;
+    struct course *c    = open_course(&set);
+    struct figures hour = {0};
+    char          *end;
+    for (int64_t minute = first_minute; *text; text = end, minute += minutes) {
+        double value = strtod(text, &end);
+        if (uses_rows)
+            figures_add(&hour, minute * 60000, &(struct reading){.number = value});
+        else
+            course_add_reading(&set, c, minute * 60000, value);
+        if (uses_rows && (!*end || minute % 60 + minutes >= 60))
+            add_as_row(&set, c, &hour);
+    }
+    assert_true(course_fold(&set, c, 100));
+    const struct total total = {c->whole.increase, c->leap_count};
+    mem_free(hour.runs.at);
+    courses_clear(&set);
+    return total;
+}
+
+/* Broken if the rule differs from that in the manual, or depends on where the rows begin. */
 static void
 the_examples_have_their_increase(void **state)
 {
     (void)state;
-    for (size_t i = 0; i < sizeof examples / sizeof *examples; i++) {
-        struct courses set;
-        struct course *c  = open_course(&set);
-        int64_t        ms = 0;
-        char          *end;
-        for (const char *text = examples[i].readings; *text;
-             text             = end, ms += examples[i].minutes * 60000)
-            course_add_reading(&set, c, ms, strtod(text, &end));
-        assert_true(course_fold(&set, c, 100));
-        if (fabs(c->whole.increase - examples[i].increase) > 1e-9 ||
-            c->leap_count != examples[i].leap_count)
-            fail_msg("%s gives %g with %u leaps", examples[i].readings, c->whole.increase,
-                     c->leap_count);
-        courses_clear(&set);
+    for (size_t i = 0; i < sizeof examples / sizeof *examples; i++)
+        for (int minute = 0; minute <= 60; minute += 5) {
+            const struct total got =
+                fold_text(examples[i].readings, minute, examples[i].minutes, minute > 0);
+            if (fabs(got.increase - examples[i].increase) > 1e-9 ||
+                got.leap_count != examples[i].leap_count)
+                fail_msg("%s from minute %d gives %g with %u leaps", examples[i].readings, minute,
+                         got.increase, got.leap_count);
+        }
+}
+
+/* Broken if some mixture of small falls and zeros has another increase once it is in rows. */
+static void
+rows_agree_with_readings(void **state)
+{
+    struct prng dice = {0};
+    struct buf  text = {0};
+    (void)state;
+    for (int round = 0; round < 1000; round++, buf_reset(&text)) {
+        bool    has_zeros = round % 2;
+        int64_t minutes   = (has_zeros ? 10 : 1) + round % 25;
+        for (int i = 0; i < 60; i++) {
+            int value = 4 + (int)(prng_next(&dice) % 4);
+            buf_sayf(&text, " 0.%d", has_zeros && prng_next(&dice) % 4 == 0 ? 0 : value);
+        }
+        buf_sayf(&text, "%c", '\0');
+        const char *readings = (const char *)text.p;
+        if (fabs(fold_text(readings, 0, minutes, true).increase -
+                 fold_text(readings, 0, minutes, false).increase) > 1e-9)
+            fail_msg("every %d minutes:%s", (int)minutes, readings);
     }
+    buf_fini(&text);
 }
 
 /* Broken if a course grows with its readings, loses some by joining them, or hides a late one. */
@@ -139,6 +213,7 @@ main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_examples_have_their_increase),
+        cmocka_unit_test(rows_agree_with_readings),
         cmocka_unit_test(a_long_course_stays_small),
         cmocka_unit_test(any_hour_fits_into_its_row),
     };
