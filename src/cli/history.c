@@ -41,7 +41,8 @@ static const struct option_row rows[] = {
     {"tz", OPTION_TEXT, NULL, "ZONE",
      "begin days, weeks and months as in this zone, such as Europe/Berlin [UTC]"},
     {"with", OPTION_LIST, NULL, "FIGURES",
-     "add average (over time), increase (of a meter) or integral (value times hours)"},
+     "add average (over time), increase (of a meter) or integral (value times hours); total adds "
+     "their values for the whole range to CSV"},
     {"list", OPTION_FLAG, NULL, "", "list the topics and fields that have statistics"},
     {"chart", OPTION_FLAG, NULL, "", "print only the charts, even without a terminal"},
     {"csv", OPTION_FLAG, NULL, "", "print a table for spreadsheets"},
@@ -74,7 +75,7 @@ static const struct command_line usage = {
 /* ---- the request ---- */
 
 struct query {
-    struct hearsay_pair param[FIELDS_MAX + FIGURES + 7];
+    struct hearsay_pair param[FIELDS_MAX + FIGURES + 8];
     size_t              count;
     char                since[FROM_BOUND_BYTES], until[FROM_BOUND_BYTES], step[FROM_BOUND_BYTES];
     bool                is_json;
@@ -97,8 +98,8 @@ add_parameter(struct query *q, const char *name, const char *value)
 static bool
 read_figures(struct query *q, const struct options *o)
 {
-    const struct option_value *with               = options_value(o, "with");
-    bool                       is_wanted[FIGURES] = {0};
+    const struct option_value *with                   = options_value(o, "with");
+    bool                       is_wanted[FIGURES + 1] = {0}; /* the last is the total */
     for (size_t i = 0; i < with->count; i++)
         for (struct str rest = str_of(with->text[i]), name; rest.n > 0;
              rest            = str_cut(rest, name.n + 1, rest.n)) {
@@ -106,8 +107,8 @@ read_figures(struct query *q, const struct options *o)
             name         = str_cut(rest, 0, str_index(rest, ','));
             while (index < FIGURES && !str_eq(str_trim(name), str_of(figure_columns[index].key)))
                 index++;
-            if (index == FIGURES) {
-                cli_sayf(o, "--with takes average, increase and integral, not '%.*s'\n",
+            if (index == FIGURES && !str_eq(str_trim(name), STR("total"))) {
+                cli_sayf(o, "--with takes average, increase, integral and total, not '%.*s'\n",
                          STR_ARG(name));
                 return false;
             }
@@ -115,6 +116,7 @@ read_figures(struct query *q, const struct options *o)
         }
     for (size_t i = 0; i < FIGURES; i++)
         add_parameter(q, "with", is_wanted[i] ? figure_columns[i].key : NULL);
+    add_parameter(q, "with", is_wanted[FIGURES] ? "total" : NULL);
     return true;
 }
 
@@ -438,6 +440,38 @@ explain_figures(const struct options *o, struct str all_series)
         cli_sayf(o, "the figures are approximate, because some single readings are gone\n");
 }
 
+static void
+explain_omitted(const struct options *o, const struct view *all)
+{
+    if (has_number(all, "omitted"))
+        cli_sayf(o,
+                 "left out %.0f series without a reading in the range, because too many topics "
+                 "match: use a narrower --topic\n",
+                 number_member(all, "omitted"));
+}
+
+/* CSV reports omitted series in a header, which the library does not show.  So this repeats the
+ * request for JSON.  Returns the exit code. */
+static int
+explain_csv(struct hearsay *h, const struct options *o, struct query q)
+{
+    const char *columns     = options_text(o, "columns");
+    bool        has_figures = options_value(o, "with")->count > 0;
+    struct str  answer;
+    struct view all;
+    for (size_t i = 0; columns && i < FIGURES; i++)
+        has_figures |= strcmp(columns, figure_columns[i].key) == 0;
+    if (!has_figures || !strpbrk(options_value(o, "topic")->text[0], "+#"))
+        return EXIT_OK;
+    for (size_t i = 0; i < q.count; i++)
+        if (strcmp(q.param[i].name, "format") == 0)
+            q.param[i] = (struct hearsay_pair){"with", "average"};
+    int code = fetch_series(h, o, &q, &answer);
+    if (code == EXIT_OK && view_open(&all, answer))
+        explain_omitted(o, &all);
+    return code;
+}
+
 /* Returns the exit code. */
 static int
 print_series(const struct hearsay *h, const struct options *o, struct str answer)
@@ -456,6 +490,7 @@ print_series(const struct hearsay *h, const struct options *o, struct str answer
         print_chart(&series);
     int code = cli_finish(NAME);
     explain_missing(o, &all);
+    explain_omitted(o, &all);
     explain_figures(o, view_items(view_get(&all, "series")));
     if (code == EXIT_OK && str_to_u64(raw_member(&all, "unreadable"), &unreadable))
         return range_report_unreadable(NAME, unreadable);
@@ -498,6 +533,8 @@ cli_history(int argc, char **argv)
     code = is_list ? history_list(h, &o) : fetch_series(h, &o, &query, &answer);
     if (code == EXIT_OK && !is_list)
         code = query.is_json || is_csv(&o) ? print_unchanged(answer) : print_series(h, &o, answer);
+    if (code == EXIT_OK && !is_list && is_csv(&o))
+        code = explain_csv(h, &o, query);
     hearsay_close(h);
     return code;
 }

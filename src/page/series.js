@@ -98,9 +98,10 @@ export class Series {
     const query = `early=1&with=${figures}&step=${step.text}&since=${new Date(from).toISOString()}${isLive ? "" : `&until=${new Date(until).toISOString()}`}${field && `&field=${encodeURIComponent(field)}`}`;
     const answer = await askInZone(`series/${inPath(topic)}?${query}`, this.signal), ended = performance.now();
     const fields = answer.fields?.map(one => one || "the whole body").join(", ");
+    const omitted = answer.omitted ? `${topic} matches too many topics, so the chart leaves out ${answer.omitted} without a reading in this range.` : "";
     Object.assign(this, {stepMs: step.ms, cursor: isOpen ? answer.cursor : undefined, restUntil: ended + REST_FACTOR * (ended - began),
       reloadAt: ended + (isOpen ? Math.min(Math.max(step.ms, BUSY_RELOAD_MS), RELOAD_MS) : RELOAD_MS),
-      note: answer.series.length > 0 ? "" : `${topic} has no values${field && ` of ${field}`} in this range.${fields ? ` These fields have some: ${fields}.` : ""}`});
+      note: answer.series.length > 0 ? omitted : `${topic} has no values${field && ` of ${field}`} in this range.${fields ? ` These fields have some: ${fields}.` : ""}`});
     this.found = answer.series.sort((a, b) => sortKey(a.topic) < sortKey(b.topic) ? -1 : 1).map(one => this.trackOf(one, step, from));
   }
 

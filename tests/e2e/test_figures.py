@@ -45,6 +45,10 @@ def test_every_form_has_the_figures(cluster: Cluster) -> None:
         f"{iso(START + HOUR)},m,14,14,14,14,1,13,4",
     ]
     assert history("--columns", "increase") == ["time,m", f"{iso(START)},0", f"{iso(START + HOUR)},4"]
+    assert history("--with", "average,increase,total", "--csv")[3:] == ["total,m,,,,,,11.5,4"]
+    assert history("--columns", "increase", "--with", "total")[3:] == ["total,4"]
+    for wrong in ("with=total&format=csv", "with=average,total&format=columns&value=max"):
+        assert "total needs" in broker.http("GET", "/series/m?" + wrong).json()["detail"]
     total = history("--with", "average", "--with", "increase")[-1].split()
     assert [total[0], *total[-3:]] == ["total", "11.5", "4", "m"]
     assert broker.cli("history", "--topic", "m", "--with", "mean").returncode == 2
@@ -62,9 +66,11 @@ def test_a_range_begins_with_the_reading_before_it(cluster: Cluster, tmp_path: p
     """Broken if the log gives other figures than the statistics, or either misses a reading of weeks ago."""
     messages = {
         600: [("t/set", '{"v":19}'), ("t/set", '{"v":21}'), ("t/meter", '{"v":1500}'), ("t/old", '{"v":1}')],
-        500: [("t/set", '{"battery":90}')],
+        550: [("u/quiet", '{"v":5}'), ("u/chatty", '{"v":6}'), ("u/other", '{"w":1}')],
+        500: [("t/set", '{"battery":90}'), ("u/quiet", '{"battery":90}')],
+        400: [("filler", "x")] * 5000,  # the search for silent topics reads the end of the log in full
         3: [("t/meter", '{"v":1501}'), ("t/stale", '{"v":7}')],
-        2: [("t/meter", '{"v":0}')],
+        2: [("t/meter", '{"v":0}'), ("u/chatty", '{"battery":90}')],
         1: [("t/meter", '{"v":1502}')],
     }
     config = tmp_path / "hearsay.conf"
@@ -72,6 +78,8 @@ def test_a_range_begins_with_the_reading_before_it(cluster: Cluster, tmp_path: p
         f'retention = 1y\n{options}[topic "t/stale"]\nstale-after = 30m\n[topic "t/old"]\nstale-after = 1d\n'
     )
     broker = house.start_in_the_past(cluster, tmp_path, list(messages), messages.get, "--config", str(config))
+    broker.stop()  # which saves the table of each topic's newest message
+    broker.start()
 
     def read(topics: str, figures: str) -> dict[str, Any]:
         return {one["topic"]: one for one in series(broker, topics, f"field=v&since=4h&with={figures}")["series"]}
@@ -82,6 +90,7 @@ def test_a_range_begins_with_the_reading_before_it(cluster: Cluster, tmp_path: p
     assert found["t/meter"]["increase"] == read("t/meter", "increase")["t/meter"]["increase"] == 2
     assert found["t/set"]["average"] == read("t/set", "average")["t/set"]["average"] == 21
     assert found["t/stale"]["covered_ms"] == 500 * HOUR
+    assert {topic: one["average"] for topic, one in read("u/+", "average").items()} == {"u/chatty": 6, "u/quiet": 5}
 
 
 def test_the_newest_value_holds_until_now(cluster: Cluster) -> None:
@@ -112,10 +121,19 @@ def test_early_figures_have_the_deferred_messages(cluster: Cluster, args: list[s
 
 
 def test_empty_steps_count_towards_the_limits(cluster: Cluster) -> None:
-    """Broken if a few old readings can make an answer of any size."""
+    """Broken if a few old readings can make an answer of any size, or if dead topics displace living ones."""
     [broker] = cluster.make(1, args=ON)
-    publish(broker, [(f"t/{i // 20}/{i}", "1", START) for i in range(101)])
-    assert broker.http("GET", "/series/t/%23?with=average").json()["code"] == "bad_filter"
+    publish(broker, [(f"t/{i // 20}/{i}", "1", START + i) for i in range(101)])
+    broker.publish("t/living", "2")
+    answer = broker.http("GET", "/series/t/%23?with=average&step=1d")
+    assert {one["topic"] for one in answer.json()["series"]} == {
+        "t/living",
+        *(f"t/{i // 20}/{i}" for i in range(2, 101)),
+    }
+    assert (answer.json()["omitted"], answer.headers["Hearsay-Omitted"]) == (2, "2")
+    for form in ("--with", "--columns"):
+        assert "2 series" in broker.cli("history", "--topic", "t/#", form, "average", "--step", "1d").stderr
+    assert broker.http("GET", "/series/t/%23?with=average&since=5d").json()["code"] == "bad_filter"
     assert "try step=" in broker.http("GET", "/series/t/0/+?with=average&step=10s").json()["detail"]
 
 

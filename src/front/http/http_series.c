@@ -138,8 +138,11 @@ static void
 send_series(struct conn *c, struct series_request *r)
 {
     struct str cursor = buf_str(&r->cursor);
-    uint8_t    digits[DIGITS_U64_MAX];
+    uint8_t    digits[DIGITS_U64_MAX], omitted_digits[DIGITS_U64_MAX];
+    uint32_t   omitted = r->figures ? r->figures->omitted_count : 0;
     if (r->writer.format == SERIES_JSON) {
+        if (omitted > 0)
+            buf_sayf(&r->body, ",\"omitted\":%u", omitted);
         if (r->unreadable > 0) {
             render(&r->body, STR(",\"unreadable\":"));
             render_u64(&r->body, r->unreadable);
@@ -148,13 +151,16 @@ send_series(struct conn *c, struct series_request *r)
         render(&r->body, cursor);
         render(&r->body, STR("\"}\n"));
     }
-    struct http_header headers[3] = {
+    struct http_header headers[4] = {
         {STR("Hearsay-Skipped"), {digits, digits_u64((char *)digits, series_skipped(&r->set))}}};
     uint32_t header_count = 1;
     if (cursor.n <= HTTP_CURSOR_HEADER_MAX)
         headers[header_count++] = (struct http_header){STR("Hearsay-Cursor"), cursor};
     if (r->figures && r->figures->is_approximate)
         headers[header_count++] = (struct http_header){STR("Hearsay-Approximate"), STR("true")};
+    if (omitted > 0)
+        headers[header_count++] = (struct http_header){
+            STR("Hearsay-Omitted"), {omitted_digits, digits_u64((char *)omitted_digits, omitted)}};
     struct http_said said = {
         .status      = 200,
         .type        = r->writer.format == SERIES_JSON ? HTTP_JSON : STR("text/csv; charset=utf-8"),
@@ -342,13 +348,17 @@ read_figures(struct conn *c, struct str query, struct parameters *p, struct seri
             return refuse_request(c, "bad_request",
                                   "a % in the URL must be followed by two hex digits");
         for (size_t comma; list.n > 0; list = str_cut(list, comma + 1, list.n)) {
-            comma = str_index(list, ',');
-            size_t value =
-                find_name(str_trim(str_cut(list, 0, comma)), series_value_names, SERIES_VALUES);
+            comma                 = str_index(list, ',');
+            const struct str name = str_trim(str_cut(list, 0, comma));
+            if (str_eq(name, STR("total"))) {
+                w->with_total = true;
+                continue;
+            }
+            size_t value = find_name(name, series_value_names, SERIES_VALUES);
             if (value < VALUE_AVERAGE || value == SERIES_VALUES)
                 return refuse_request(
                     c, "bad_parameter",
-                    "with takes average, increase and integral, separated by commas");
+                    "with takes average, increase, integral and total, separated by commas");
             count += !w->with[value];
             w->with[value] = true;
             w->value       = p->value.p ? w->value : (enum series_value)value;
@@ -358,6 +368,9 @@ read_figures(struct conn *c, struct str query, struct parameters *p, struct seri
         return refuse_request(
             c, "bad_parameter",
             "columns show one figure: choose it with value=average, or use format=csv");
+    if (w->with_total && (w->format == SERIES_COLUMNS ? w->value < VALUE_AVERAGE : count == 0))
+        return refuse_request(c, "bad_parameter",
+                              "total needs a figure to show: average, increase or integral");
     if (count == 0)
         return true;
     r->figures = series_figures_new(&r->set, server_keep_reading_rules(conn_server(c)),

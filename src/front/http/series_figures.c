@@ -2,10 +2,10 @@
 
 #include "base/blob.h"
 #include "base/mem.h"
-#include "core/topics/deletions.h"
 #include "core/topics/filter.h"
 
 #include <math.h>
+#include <stdlib.h>
 
 static void
 add_sample(void *figures, struct str topic, const struct sample *s,
@@ -16,9 +16,12 @@ add_sample(void *figures, struct str topic, const struct sample *s,
         const struct reading *r = readings[i];
         if (!r)
             continue;
-        struct course *c = f->read == FIGURES_EARLIER ? courses_find(&f->courses, topic, i)
-                                                      : courses_open(&f->courses, topic, i);
-        if (!c || (f->read == FIGURES_EARLIER && c->has_start) ||
+        struct course *c = courses_find(&f->courses, topic, i);
+        if (!c) {
+            c = courses_open(&f->courses, topic, i);
+            f->lacking_count += f->read == FIGURES_EARLIER;
+        }
+        if ((f->read == FIGURES_EARLIER && c->has_start) ||
             (f->read == FIGURES_NEWEST &&
              (f->set.leg || s->ms >= courses_window(&f->courses).from)))
             continue;
@@ -65,6 +68,7 @@ series_figures_free(struct series_figures *f)
     courses_clear(&f->courses);
     series_fini(&f->set);
     blob_drop(f->rules);
+    mem_free(f->ranked);
     mem_free(f);
 }
 
@@ -102,7 +106,7 @@ is_read_needed(struct series_figures *f, struct str filter)
             (void)courses_open(&f->courses, filter, i);
     for (const struct course *c; (c = map_next(&f->courses.all, &at));)
         f->lacking_count += !c->has_start;
-    return f->lacking_count > 0;
+    return f->lacking_count > 0 || f->may_lack_series;
 }
 
 bool
@@ -135,19 +139,10 @@ series_figures_wants_topic(const struct series_figures *f, struct str topic)
         const struct course *c = courses_find(&f->courses, topic, i);
         if (c && (!c->has_start || f->set.renames)) /* a reading must not go back to its old name */
             return true;
+        if (!c && f->may_lack_series && !is_counted(f, topic))
+            return true;
     }
     return false;
-}
-
-/* If a topic's newest reading is removed, the next read has to look for an earlier one. */
-static void
-open_corrected_courses(struct series_figures *f, const struct entry *e)
-{
-    const struct series_set *set = &f->set;
-    if (deletions_cover_field(set->deletions, set->leg ? set->leg->from : e->topic, (struct str){0},
-                              e->mark, series_time_of(set, e)))
-        for (uint32_t i = 0; i < set->field_count; i++)
-            (void)courses_open(&f->courses, e->topic, i);
 }
 
 bool
@@ -157,23 +152,64 @@ series_figures_visit(struct series_figures *f, const struct entry *e)
     f->set.range.from = -FAR_MS;
     if (!series_figures_wants_topic(f, e->topic))
         return true;
-    if (f->read == FIGURES_NEWEST)
-        open_corrected_courses(f, e);
-    return series_add(&f->set, e) && (f->read != FIGURES_EARLIER || f->lacking_count > 0);
+    if (!series_add(&f->set, e))
+        return false;
+    for (uint32_t i = 0; f->read == FIGURES_NEWEST && i < f->set.field_count; i++)
+        f->may_lack_series |= !courses_find(&f->courses, e->topic, i);
+    return f->read != FIGURES_EARLIER || f->lacking_count > 0 || f->may_lack_series;
 }
 
 /* ---- folding ---- */
+
+struct ranked_course {
+    struct course *course;
+    int64_t        heard_ms; /* the time of its last reading before the end of the range */
+};
+
+static int
+compare_ranks(const void *a, const void *b)
+{
+    const struct ranked_course *x = a, *y = b;
+    if (x->heard_ms != y->heard_ms)
+        return x->heard_ms > y->heard_ms ? -1 : 1;
+    return str_compare(x->course->topic, y->course->topic);
+}
+
+/* The list ends with an item that has no course. */
+static struct ranked_course *
+rank_courses(struct courses *set)
+{
+    struct ranked_course *list = mem_new((set->all.count + 1) * sizeof *list);
+    size_t                at = 0, count = 0;
+    for (struct course *c; (c = map_next(&set->all, &at)); count++) {
+        list[count] = (struct ranked_course){c, -FAR_MS};
+        for (uint32_t i = 0; i < c->hold_count; i++)
+            if (c->hold[i].at.first_ms < set->range.until)
+                list[count].heard_ms = time_max(list[count].heard_ms, c->hold[i].at.last_ms);
+    }
+    qsort(list, count, sizeof *list, compare_ranks);
+    return list;
+}
 
 bool
 series_figures_fold(struct series_figures *f, struct series_set *points)
 {
     if (points->outcome == SERIES_OK)
         points->outcome = f->set.outcome;
-    struct course *c = points->outcome == SERIES_OK ? map_next(&f->courses.all, &f->fold_at) : NULL;
-    if (c && !course_fold(&f->courses, c, SERIES_POINTS_MAX))
+    if (!f->ranked)
+        f->ranked = rank_courses(&f->courses);
+    struct course *c = f->ranked[f->fold_at].course;
+    if (!c || points->outcome != SERIES_OK)
+        return true;
+    f->fold_at++;
+    if (points->topic_count == SERIES_TOPICS_MAX && !series_find_topic(points, c->topic)) {
+        f->omitted_count += !course_fold(&f->courses, c, 0);
+        return false;
+    }
+    if (!course_fold(&f->courses, c, SERIES_POINTS_MAX))
         points->outcome = SERIES_TOO_MANY_POINTS;
-    for (uint32_t i = 0; c && i < c->step_count && points->outcome == SERIES_OK; i++)
+    for (uint32_t i = 0; i < c->step_count && points->outcome == SERIES_OK; i++)
         series_add_summary(points, c->topic, c->field, c->step[i].start_ms, &(struct summary){0});
-    f->is_approximate |= c && c->is_approximate;
-    return !c;
+    f->is_approximate |= c->is_approximate;
+    return false;
 }

@@ -24,7 +24,10 @@ struct series_figures {
     struct reading_rules *rules;
     enum figures_read     read;
     size_t                lacking_count; /* of the courses without a start */
+    bool may_lack_series; /* a newest message lacks a field, which any earlier one may have */
+    struct ranked_course *ranked; /* all courses, in the order in which they are folded */
     size_t                fold_at;
+    uint32_t              omitted_count; /* of the silent series for which the answer has no room */
     bool                  is_approximate; /* one of the folded courses is */
 };
 
@@ -42,6 +45,7 @@ bool series_figures_wants_topic(const struct series_figures *f, struct str topic
 bool series_figures_visit(struct series_figures *f, const struct entry *e);
 
 /* Folds one course, and gives `points` an empty point for each of its steps without a reading.
+ * Topics without a reading in the range get the room that is left, the most recently heard first.
  * Returns true if all are done, or if `points` has met a limit. */
 bool series_figures_fold(struct series_figures *f, struct series_set *points);
 

@@ -169,19 +169,36 @@ write_csv_titles(const struct series_writer *w, const struct series_set *set, st
 }
 
 static void
-write_csv_point(const struct series_writer *w, const struct series_set *set,
-                const struct series_point *p, struct buf *out)
+begin_csv_row(const char *time, const struct series_set *set, uint32_t series, struct buf *out)
 {
-    uint32_t series = w->series;
-    char     time[WALL_TEXT_BYTES];
-    wall_text((struct wall){p->start_ms}, time);
     buf_sayf(out, "%s,", time);
     write_csv_name(out, topic_of(set, series), STR(""));
     if (set->field_count > 1) {
         render(out, STR(","));
         write_csv_name(out, set->field[series % set->field_count], STR(""));
     }
+}
+
+static void
+write_csv_point(const struct series_writer *w, const struct series_set *set,
+                const struct series_point *p, struct buf *out)
+{
+    char time[WALL_TEXT_BYTES];
+    wall_text((struct wall){p->start_ms}, time);
+    begin_csv_row(time, set, w->series, out);
     write_values(w, set, p, out);
+    render(out, STR("\r\n"));
+}
+
+static void
+write_csv_total(const struct series_writer *w, const struct series_set *set, struct buf *out)
+{
+    const struct course *c = course_of(w, set, w->series);
+    double               value[SERIES_VALUES];
+    list_figures(c ? &c->whole : NULL, value);
+    begin_csv_row("total", set, w->series, out);
+    render(out, STR(",,,,,"));
+    write_figures(w, value, out);
     render(out, STR("\r\n"));
 }
 
@@ -239,6 +256,8 @@ write_points(struct series_writer *w, const struct series_set *set, struct buf *
             else
                 write_json_point(w, set, out);
         }
+        if (w->format == SERIES_CSV && w->with_total && points->count > 0)
+            write_csv_total(w, set, out);
     }
     if (w->format == SERIES_JSON)
         write_json_end(set, out);
@@ -272,6 +291,20 @@ write_row_time(const struct series_set *set, int64_t ms, struct buf *out)
         buf_sayf(out, "%s", time);
 }
 
+static void
+write_column_totals(const struct series_writer *w, const struct series_set *set, struct buf *out)
+{
+    render(out, STR("total"));
+    for (uint32_t i = 0; i < count_series(set); i++) {
+        const struct course *c = course_of(w, set, i);
+        double               value[SERIES_VALUES];
+        list_figures(c ? &c->whole : NULL, value);
+        if (points_of(set, i)->count > 0)
+            write_value(w, w->value, value[w->value], out);
+    }
+    render(out, STR("\r\n"));
+}
+
 static bool
 write_columns(struct series_writer *w, const struct series_set *set, struct buf *out)
 {
@@ -280,8 +313,11 @@ write_columns(struct series_writer *w, const struct series_set *set, struct buf 
         for (uint32_t i = 0; i < count_series(set); i++)
             if (w->point[i] < points_of(set, i)->count)
                 start_ms = time_min(start_ms, points_of(set, i)->at[w->point[i]].start_ms);
-        if (start_ms == INT64_MAX)
+        if (start_ms == INT64_MAX) {
+            if (w->with_total)
+                write_column_totals(w, set, out);
             return true;
+        }
         write_row_time(set, start_ms, out);
         for (uint32_t i = 0; i < count_series(set); i++) {
             const struct series_points *points = points_of(set, i);

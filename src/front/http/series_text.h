@@ -27,6 +27,7 @@ struct series_writer {
     enum series_format    format;
     enum series_value     value;               /* that the cells of SERIES_COLUMNS have */
     bool                  with[SERIES_VALUES]; /* the figures to add */
+    bool                  with_total;          /* CSV gets rows for the whole range */
     const struct courses *courses;             /* folded; NULL if no figure is wanted */
 
     bool     has_begun, has_series;

@@ -76,7 +76,8 @@ static const struct api_field series_query[] = {
     {"tz?", "string", "the time zone whose calendar the steps follow, such as Europe/Berlin"},
     {"format?", "'json'|'csv'|'columns'", "overrides the header Accept"},
     {"value?", "string", "with format=columns: mean, min, max, last, count, sum, or a figure"},
-    {"with?", "string", "the figures to add: average, increase or integral, separated by commas"},
+    {"with?", "string",
+     "a list of average, increase and integral; total adds the whole range to CSV"},
     {0},
 };
 
@@ -95,6 +96,7 @@ static const struct api_field readings_query[] = {
 static const struct api_field series_headers[] = {
     {"Hearsay-Skipped?", "integer", "with CSV: how many messages have no value"},
     {"Hearsay-Approximate?", "string", "true if the figures of some series are approximate"},
+    {"Hearsay-Omitted?", "integer", "how many silent series exceed the limit of topics"},
     {"Hearsay-Cursor?", "string", "with CSV: where to continue live"},
     {0},
 };

@@ -166,6 +166,7 @@ static const struct api_field series_list[] = {
     {"step_ms", "integer", ""},
     {"series", "Series[]", "one for each topic that has a value"},
     {"skipped", "integer", "how many messages have no value"},
+    {"omitted?", "integer", "how many silent series exceed the limit of topics"},
     {"fields?", "string[]", "if there is no series: paths that have values"},
     {"cursor", "string", "where to continue live"},
     {"unreadable?", "integer", "messages that this broker cannot read"},
