@@ -61,3 +61,6 @@ export function numberOf(text = "") {
   if (word.length > 63 || !/^[-+]?(\d+\.?\d*|\.\d+)(e[-+]?\d+)?$/.test(word)) return undefined;
   return Math.abs(word) <= 1e100 ? Number(word) : undefined;
 }
+
+/** Returns the number at a path of a body, or undefined. The path "" stands for the whole body. */
+export const numberAt = (body, path) => numberOf(path === "" ? body : jsonLines(body)?.find(line => line.path === path)?.text);

@@ -150,8 +150,7 @@ def test_the_page_and_the_broker_find_the_same_numbers(cluster):
         with Page(broker.url("/#clients")) as page:
             page.wait("#clients-note")
             found = page(f"""return page.evaluate(async cases => {{
-                const {{numberOf, jsonLines}} = await import('/page/fields.js');
-                const numberAt = (body, path) => numberOf(path ? jsonLines(body)?.find(line => line.path === path)?.text : body);
+                const {{numberAt}} = await import('/page/fields.js');
                 return cases.map(one => numberAt(...one) ?? null) }}, {json.dumps(cases)})""")
         expected = []
         for i, (_, field) in enumerate(cases):
