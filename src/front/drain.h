@@ -3,10 +3,10 @@
  * Input waits for `client-rate`, for room in the log, or just for its turn.  Its sender may long be
  * gone by then, and never repeats a message with QoS 0.  So the end of a connection has to wait:
  *
- *   the socket breaks   The conn stays, and its output is discarded.  It handles its input at the
- *                       usual pace, because nobody waits for it.
- *   a takeover, a stop  The conn *drains*: it handles what had arrived until then, ahead of
- *                       `client-rate`.  The client's debt grows, so its next connection waits.
+ *   the socket breaks   The conn stays, and its output is discarded.  `client-rate` still limits
+ * the remaining input, because no other connection is waiting. a takeover, a stop  The conn
+ * *drains*: it handles what had arrived until then, ahead of `client-rate`.  The client's debt
+ * grows, so its next connection waits.
  *
  * A kick, a changed user and a protocol error end a connection at once. */
 #ifndef FRONT_DRAIN_H

@@ -11,7 +11,7 @@ struct server;
 typedef void offer_done(struct offer *offer, struct conn *c);
 
 /* Has the statistics mark the points that they cannot keep, and reserve series for the others.
- * They first count what is stored, so a writer cannot run ahead of them.
+ * The statistics count the stored messages first, which gives the writer back-pressure.
  *
  *   OK    No statistics are running, so no point is refused.
  *   MORE  Another thread has the offer, until `done` is called in a later turn.

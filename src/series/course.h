@@ -87,7 +87,7 @@ void course_add_reading(struct courses *set, struct course *c, int64_t ms, doubl
  */
 struct span course_hour_times(const struct figures *hour);
 void        course_add_hour(struct courses *set, struct course *c, const struct figures *hour);
-/* Adds a row without figures.  Its mean holds from its beginning to its last reading. */
+/* Adds a row without figures.  The mean counts as the value from `from_ms` to the last reading. */
 void course_add_row(struct courses *set, struct course *c, int64_t from_ms,
                     const struct summary *values);
 

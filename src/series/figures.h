@@ -1,4 +1,4 @@
-/* figures.h - what an hour keeps besides its sum, for the time when its readings are gone.
+/* figures.h - the summary from which an hour's average and increase follow without its readings.
  *
  * A value holds until the next reading, until a text ends it, or until it is stale.  The figures
  * cover the time from the hour's first number to its last reading.  A reader (course.h) bridges the

@@ -1,7 +1,7 @@
 /* offer.h - points that a client wants to write, before they are published.
  *
  * The statistics count a message only after it has been acknowledged.  A writer has to learn of a
- * point that they cannot keep, so it *offers* its points to them first. */
+ * point that cannot be kept, so /write first *offers* the points to the statistics. */
 #ifndef SERIES_OFFER_H
 #define SERIES_OFFER_H
 

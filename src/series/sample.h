@@ -3,8 +3,8 @@
  * A *reading* is one number or text of one field.  All readings of a message share their topic,
  * their time and their id, so they travel together as a *sample*.
  *
- * A *point* is a sample that comes from an import or from /write.  It keeps its types and its
- * nanoseconds, and hides the earlier readings of the same field and time. */
+ * A *point* is a sample that comes from an import or from /write.  A point has typed values and a
+ * time in nanoseconds, and hides the earlier readings of the same field and time. */
 #ifndef SERIES_SAMPLE_H
 #define SERIES_SAMPLE_H
 

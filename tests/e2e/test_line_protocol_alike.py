@@ -35,7 +35,12 @@ def test_both_answer_and_keep_the_same(cluster, tmp_path):
                 got, wanted = (http("POST", "/write?db=telegraf", body.encode()) for http in (ours, theirs))
                 assert got.status == wanted.status, (got, wanted)
                 assert got.status == 204 or got.json()["error"] == wanted.json()["error"]
-        command = [sys.executable, f"{ROOT}/examples/influx_export.py", f"http://127.0.0.1:{theirs.conn.port}", "telegraf"]
+        command = [
+            sys.executable,
+            f"{ROOT}/examples/influx_export.py",
+            f"http://127.0.0.1:{theirs.conn.port}",
+            "telegraf",
+        ]
         exported = subprocess.check_output(command, env=clean_env(), text=True)
         assert broker.cli("import", "--history", "--database", "moved", stdin=exported).returncode == 0
         for [name] in influx.rows(theirs, "SHOW MEASUREMENTS"):

@@ -344,8 +344,8 @@ read_layout(const struct options *o, struct table_layout *l)
                                                 .units        = find_typed(o, "unit"),
                                                 .time_format  = find_typed_text(o, "time-format"),
                                                 .zone         = find_typed_text(o, "tz"),
-                                                .header       = find_typed_text(o, "header"),
-                                                .is_given     = import_history_table_option(o) != NULL};
+                                                .header       = find_typed_text(o, "header")};
+    l->is_given         = import_history_table_option(o) != NULL;
     l->keeps_repeats    = find_typed(o, "keep-repeats") && options_flag(o, "keep-repeats");
     if (decimal && (strcmp(decimal, ",") == 0 || strcmp(decimal, "comma") == 0))
         l->decimal = ',';

@@ -147,10 +147,12 @@ add_line(struct conn *c, struct http_points *w, struct str line, struct buf *scr
     }
     w->slice_bytes += message.n + sizeof *w->offer.point + p->field_count * sizeof(struct str);
     struct offered_point *point = &w->offer.point[w->offer.count++];
-    *point                      = (struct offered_point){.topic   = str_cut(message, 0, topic_bytes),
-                                                         .body    = str_cut(message, topic_bytes, message.n),
-                                                         .time_ns = p->has_time ? p->time_ns : w->now_ns};
-    point->field                = arena_take(&p->arena, p->field_count * sizeof *point->field);
+
+    *point = (struct offered_point){.topic   = str_cut(message, 0, topic_bytes),
+                                    .body    = str_cut(message, topic_bytes, message.n),
+                                    .time_ns = p->has_time ? p->time_ns : w->now_ns};
+
+    point->field = arena_take(&p->arena, p->field_count * sizeof *point->field);
     for (uint32_t i = 0; i < p->field_count; i++)
         if (reading_is_number(&p->field[i].reading))
             point->field[point->field_count++] = p->field[i].reading.field;

@@ -1,7 +1,7 @@
 /* fields.h - finds a field in a body, and parses that body only once for all sections.
  *
  * Each section reads the log at its own pace, up to 1024 messages at a time.  So a cache of 1 MiB
- * keeps the fields of the recent bodies.  It recognises a body by its bytes, so it is never stale.
+ * keeps the fields of the recent bodies.  The whole body is the key, so no entry is ever stale.
  * A body with more than 64 KiB, counting the paths of its fields, is parsed for each call.
  *
  * The parser is that of the statistics (series/reading.h).  Their samples would not do, because

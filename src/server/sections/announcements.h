@@ -1,8 +1,8 @@
 /* announcements.h - lets each broker show the sections of the others, and how they differ.
  *
  * An operator looks at one broker, but a hook may be failing at another, and an alarm may run there
- * with an old bound.  So each broker tells the others what it has, when that changes and every 10
- * s. An announcement has the nonce of its process, and then lines with a tab before their values:
+ * with an old bound.  So each broker announces its sections after a change, and every 10 s.
+ * An announcement has the nonce of its process, and then lines with a tab before their values:
  *
  *     hook phone        a digest of the section
  *     topic rules       a digest of all rules for topics

@@ -59,7 +59,7 @@ take_number(struct str *packed)
     return number;
 }
 
-/* A field is the distance of its series' id from that of its topic, or 0 and its name. */
+/* A field is packed as the series' id minus the topic's id, or else as 0 followed by the name. */
 static void
 pack_reading(struct buf *out, const struct reading *r, const struct kept_series *s)
 {

@@ -196,7 +196,7 @@ reread_message(struct statistics *st, const struct batch *b, uint64_t index)
         repair_mark(st, t, SPAN_ALL, true);
 }
 
-/* After a crash it begins again, but decodes only what it had not committed.  Returns false if the
+/* After a crash, rereading starts over, and skips the committed messages.  Returns false if the
  * log cannot be read at present. */
 static bool
 continue_rereading(struct statistics *st, uint64_t lsn_last)

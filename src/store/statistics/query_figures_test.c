@@ -13,10 +13,24 @@ enum { DAYS = 10, DAY = 24 * 60, MINUTES = DAYS * DAY, FAULT = 4 * DAY + 12 * 60
 
 #define FAULTS(X)                                                                                  \
     X(HEALTHY)                                                                                     \
-    X(RESTARTS_DAILY) X(RESTARTS_TWICE_IN_AN_HOUR) X(SAYS_0_ONCE) X(SAYS_0_OFTEN)                  \
-        X(SAYS_0_AT_NIGHT) X(RESTARTS_DAILY_AND_SAYS_0) X(TURNS_NEGATIVE) X(STEPS_BACK) X(SPIKES)  \
-            X(SPIKES_DAILY) X(SPIKES_A_LITTLE) X(CHANGES_ITS_UNIT) X(RESTS) X(IS_SILENT)           \
-                X(IS_UNAVAILABLE) X(REPLACED_BY_HIGHER) X(REPLACED_BY_LOWER) X(REPLACED_BY_NEW)
+    X(RESTARTS_DAILY)                                                                              \
+    X(RESTARTS_TWICE_IN_AN_HOUR)                                                                   \
+    X(SAYS_0_ONCE)                                                                                 \
+    X(SAYS_0_OFTEN)                                                                                \
+    X(SAYS_0_AT_NIGHT)                                                                             \
+    X(RESTARTS_DAILY_AND_SAYS_0)                                                                   \
+    X(TURNS_NEGATIVE)                                                                              \
+    X(STEPS_BACK)                                                                                  \
+    X(SPIKES)                                                                                      \
+    X(SPIKES_DAILY)                                                                                \
+    X(SPIKES_A_LITTLE)                                                                             \
+    X(CHANGES_ITS_UNIT)                                                                            \
+    X(RESTS)                                                                                       \
+    X(IS_SILENT)                                                                                   \
+    X(IS_UNAVAILABLE)                                                                              \
+    X(REPLACED_BY_HIGHER)                                                                          \
+    X(REPLACED_BY_LOWER)                                                                           \
+    X(REPLACED_BY_NEW)
 #define X(name) name,
 enum fault { FAULTS(X) FAULT_COUNT };
 #undef X
