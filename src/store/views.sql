@@ -88,6 +88,7 @@ SELECT name                                                           AS topic,
        {standing.body; 0}                                             AS body
 FROM standing WHERE length(body) > 0 ORDER BY name;
 
+-- A shared hook has secrets, which must not end up in a report or a dashboard.
 DROP VIEW IF EXISTS records;
 CREATE VIEW records AS
 SELECT key                                                            AS key,
@@ -95,7 +96,9 @@ SELECT key                                                            AS key,
        printf('%016x-%d', stream, seq)                                AS id,
        lamport                                                        AS lamport,
        strftime('%Y-%m-%dT%H:%M:%fZ', wall_ms / 1000.0, 'unixepoch')  AS time,
-       {promises.body; 0}                                             AS body
+       CASE WHEN CAST(key AS TEXT) GLOB 'section/shared/*' AND CAST(body AS TEXT) LIKE '[hook %'
+            THEN '(hidden)'
+            ELSE {promises.body; 0} END                               AS body
 FROM promises WHERE length(body) > 0 ORDER BY key;
 
 -- The table streams, with heads that are up to date: see store_lagging_heads.h.
