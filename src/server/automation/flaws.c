@@ -50,10 +50,14 @@ find_line_flaw(const struct config *config, const struct config_section *section
     if (kind && str_eq(name, STR("topic")))
         return find_topic_flaw(config, config_section_setting(section, "silent") != NULL, value,
                                advice);
+    if (str_eq(name, STR("field")) && expression_types_path_flaw(value)) {
+        buf_sayf(advice, "%s", expression_types_path_flaw(value));
+        return true;
+    }
     bool is_condition = str_eq(name, STR("when")) || str_eq(name, STR("until"));
     if (!is_condition && !str_eq(name, STR("body")) && !str_eq(name, STR("changed")) &&
         !str_eq(name, STR("level")) &&
-        !(str_eq(name, STR("message")) && str_holds(value, STR("("))))
+        !(str_eq(name, STR("message")) && strpbrk(line->value, "('")))
         return false;
 
     struct other_fields others  = {0};

@@ -127,6 +127,35 @@ check_comparison(struct parser *p, struct operand a, struct operand b)
         suggest_spelling(p, text_since(p, a.text), text, number);
 }
 
+/* Returns the contents of a quoted text, or an empty text for any other operand. */
+static struct str
+literal_of(struct operand x)
+{
+    bool is_literal = x.bond == BOND_NONE && x.text.n >= 2 && x.text.p[0] == '\'';
+    return is_literal ? str_cut(x.text, 1, x.text.n - 1) : STR("");
+}
+
+/* SQLite adds the number at the beginning of a text, so only a text without one is a mistake. */
+static void
+check_summand(struct parser *p, struct operand x)
+{
+    struct str text = literal_of(x);
+    size_t     at   = 0;
+    while (at < text.n && strchr(" +-.", text.p[at]))
+        at++;
+    if (text.n > 0 && (at == text.n || !isdigit(text.p[at])))
+        report_flaw(p, "+ adds numbers: write || to join texts, as in 'Warm: ' || text('t')");
+}
+
+const char *
+expression_types_path_flaw(struct str path)
+{
+    return str_starts(path, STR("$.")) || str_starts(path, STR("$["))
+               ? "a path begins with its first key or index: leave out the $ and its dot, as in "
+                 "ENERGY.Power"
+               : NULL;
+}
+
 /* ---- the grammar ---- */
 
 static struct operand parse_above(struct parser *p, enum bond bond);
@@ -144,7 +173,10 @@ parse_call(struct parser *p, struct str name)
 {
     enum type common = TYPE_NULL;
     for (uint32_t i = 0; p->token.n > 0 && !skip_token(p, ")"); i++) {
-        struct operand argument = parse_above(p, BOND_NONE);
+        struct operand argument   = parse_above(p, BOND_NONE);
+        const char    *wrong_path = expression_types_path_flaw(literal_of(argument));
+        if (wrong_path && is_among(name, i == 0 ? "value, text" : "value_of, text_of"))
+            report_flaw(p, wrong_path);
         if (i == 0 && is_among(name, "iif"))
             check_condition(p, argument);
         else if (common != TYPE_TEXT || !is_among(name, "ifnull, coalesce, nullif"))
@@ -289,6 +321,9 @@ parse_above(struct parser *p, enum bond bond)
             check_condition(p, parse_above(p, next.bond));
         } else if (next.bond < BOND_MATH) {
             parse_comparison(p, x, sign);
+        } else if (is_among(sign, "+")) {
+            check_summand(p, x);
+            check_summand(p, parse_above(p, next.bond));
         } else {
             parse_above(p, next.bond);
         }

@@ -17,5 +17,7 @@ enum expression_use {
 /* Returns true after it has appended the first mistake and the right spelling to `advice`.  `text`
  * is an expression that has compiled, and `use` is a sum of enum expression_use. */
 bool expression_types_find_flaw(struct str text, unsigned use, struct buf *advice);
+/* Returns advice if the path of a field is written as for json_extract(), and otherwise NULL. */
+const char *expression_types_path_flaw(struct str path);
 
 #endif
