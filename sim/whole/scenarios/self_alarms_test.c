@@ -178,4 +178,21 @@ SCENARIO(a_hook_whose_endpoint_rejects_every_message_is_reported)
     expect_hook_to_recover(A);
 }
 
+SCENARIO(a_hook_that_has_worked_is_reported_after_three_dead_letters_in_a_row)
+{
+    start_with_failing_hook(1, 400);
+    expect_hook_to_recover(A);
+    endpoint_status = 400;
+    for (int i = 0; i < 3; i++) {
+        expect_text(states(A, "/door"), "on off");
+        expect_http(201, A, "POST /topics/t", "3");
+        world_run_for(MINUTE_MS);
+    }
+    expect_text(states(A, "/door"), "on off on");
+    endpoint_status = 200;
+    expect_http(201, A, "POST /topics/t", "4");
+    world_run_for(MINUTE_MS);
+    expect_text(states(A, "/door"), "on off on off");
+}
+
 SCENARIOS_MAIN

@@ -24,6 +24,9 @@ enum {
     CALM_S   = 5,    /* a trouble ends when its fault has been absent for this long */
     LOSS_S   = 3600, /* a lost reading is a fault for this long */
 
+    /* Fewer dead letters in a row are blamed on their messages, and not on the hook. */
+    DEAD_STREAK_MIN = 3,
+
     NAME_BYTES     = HOST_BYTES_MAX + sizeof ":65535",
     SUBJECT_BYTES  = NAME_BYTES + 32,
     SENTENCE_BYTES = 640,
@@ -36,7 +39,14 @@ struct fault {
     char        subject[SUBJECT_BYTES], sentence[SENTENCE_BYTES];
 };
 
+/* The counters of a hook at the last tick in which its endpoint accepted a message. */
+struct success {
+    uint64_t name_hash, sent_count, dead_count;
+};
+
 struct troubles {
+    struct success  *successes;
+    size_t           success_count;
     struct list      faults;
     uint64_t         now_s;
     uint64_t         lost_count, loss_until_s;
@@ -146,17 +156,50 @@ check_members(struct troubles *t, const struct cluster_view *view)
     }
 }
 
+static struct success
+find_last_success(const struct troubles *t, const struct connector_report *r)
+{
+    const struct success now = {hash64(str_of(r->name)), r->sent, r->dead};
+    for (size_t i = 0; i < t->success_count; i++) {
+        const struct success *last = &t->successes[i];
+        if (last->name_hash == now.name_hash && last->sent_count == r->sent &&
+            last->dead_count <= r->dead)
+            return *last;
+    }
+    return now;
+}
+
+static void
+note_successes(struct troubles *t, const struct server *s)
+{
+    struct connector_report r;
+    struct success         *all   = NULL;
+    size_t                  count = 0;
+    for (const struct connector *at = NULL; server_next_connector(s, &at, &r);) {
+        if (strcmp(r.kind, "hook") != 0)
+            continue;
+        all          = mem_resize(all, (count + 1) * sizeof *all);
+        all[count++] = find_last_success(t, &r);
+    }
+    mem_free(t->successes);
+    t->successes     = all;
+    t->success_count = count;
+}
+
 /* A hook counts as up after a reload or a start, and while its endpoint rejects messages.  So only
  * a message that the endpoint accepts shows that the hook works. */
 static bool
-is_section_failing(const struct connector_report *r, bool was_failing, uint64_t sent_before)
+is_section_failing(const struct troubles *t, const struct connector_report *r, bool was_failing,
+                   uint64_t sent_before)
 {
     if (r->state == CONNECTOR_STARTING)
         return was_failing;
     if (r->state != CONNECTOR_UP)
         return r->state != CONNECTOR_STANDBY;
     bool is_stuck = was_failing && r->backlog > 0 && r->sent <= sent_before;
-    return strcmp(r->kind, "hook") == 0 && (is_stuck || (r->sent == 0 && r->dead > 0));
+    return strcmp(r->kind, "hook") == 0 &&
+           (is_stuck || (r->sent == 0 && r->dead > 0) ||
+            r->dead - find_last_success(t, r).dead_count >= DEAD_STREAK_MIN);
 }
 
 /* A broker that takes over a section also takes over the section's trouble, without a new delay. */
@@ -174,7 +217,7 @@ check_sections(struct troubles *t, struct server *s)
         bool                 has_error = r.last_error && r.last_error[0] != '\0';
         snprintf(line, sizeof line, "\n%s ", subject.text);
         bool is_listed = str_holds(buf_str(&listed), str_of(line));
-        if (!is_section_failing(&r, f || is_listed, f ? f->sent_count : r.sent))
+        if (!is_section_failing(t, &r, f || is_listed, f ? f->sent_count : r.sent))
             continue;
         note_fault(t, subject, is_listed ? 0 : OUTAGE_S, "The %s %s is down at the broker %s%s%s.",
                    r.kind, r.name, t->self, has_error ? ": " : "", has_error ? r.last_error : "");
@@ -280,6 +323,7 @@ troubles_tick(struct server *s)
     check_disk(t, s, &view);
     check_certificate(t, s);
     check_statistics(t, s);
+    note_successes(t, s);
     check_sections(t, s);
     list_troubles(t, &lines);
     if (s->engine == &engine_embedded)
@@ -321,6 +365,7 @@ troubles_free(struct server *s)
         mem_free(FAULT_OF(node));
     }
     heartbeat_fini(&s->troubles->heartbeat);
+    mem_free(s->troubles->successes);
     mem_free(s->troubles);
     s->troubles = NULL;
 }
