@@ -425,6 +425,8 @@ request_call(struct buf *out, struct request_to to, const struct request_call *c
     struct http_call call = {.method = str_of(c->method), .host = str_of(to.host), .header = h.at};
 
     add_login(&h, to);
+    if (c->condition.name)
+        add_header(&h, c->condition.name, c->condition.value);
     if (c->type)
         add_header(&h, "Content-Type", c->type);
     if (c->type || str_eq(call.method, STR("POST"))) { /* which has a body, if an empty one */

@@ -45,8 +45,9 @@ struct request_call {
     size_t                     param_count;
     const char                *type; /* NULL: it has no body */
     struct str                 body;
-    int                        wait_ms; /* the broker may take so much longer to answer */
-    bool                       is_once; /* it is never sent again, like a call with a body */
+    int                        wait_ms;   /* the broker may take so much longer to answer */
+    bool                       is_once;   /* it is never sent again, like a call with a body */
+    struct hearsay_pair        condition; /* an optional header, such as If-Match */
 };
 MUST_USE enum err request_call(struct buf *out, struct request_to to, const struct request_call *c);
 

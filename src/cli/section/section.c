@@ -89,15 +89,22 @@ find_named(const struct job *j, struct listed *l)
     return find_listed(j, kind, name, true, l) || find_listed(j, kind, name, false, l);
 }
 
-/* An empty body removes the section.  A check changes nothing, and prints only a mistake. */
+enum change {
+    CHANGE_CHECK,   /* changes nothing, and prints only a mistake */
+    CHANGE_REPLACE, /* replaces any version */
+    CHANGE_EDIT,    /* replaces only the listed version, from which the body was made */
+};
+
+/* An empty body removes the section. */
 static int
-send_change(const struct job *j, struct str kind, struct str name, struct str body, bool is_check)
+send_change(const struct job *j, struct str kind, struct str name, struct str body, enum change how)
 {
-    bool          is_dry = is_check || options_flag(j->options, "dry-run");
-    char          path[256];
+    bool          is_dry = how == CHANGE_CHECK || options_flag(j->options, "dry-run");
+    char          path[256], tag[32];
     const char   *answer;
     size_t        bytes;
     struct listed old;
+    bool          exists = find_listed(j, kind, name, true, &old);
     snprintf(path, sizeof path, "/sections/%.*s/%.*s", STR_ARG(kind), STR_ARG(name));
     struct request_call call = {.method      = body.n > 0 ? "PUT" : "DELETE",
                                 .path        = path,
@@ -107,12 +114,18 @@ send_change(const struct job *j, struct str kind, struct str name, struct str bo
                                 .is_once     = true};
     if (body.n > 0)
         call.type = str_starts(body, STR("{")) ? "application/json" : "text/plain";
+    if (how == CHANGE_EDIT && exists) {
+        snprintf(tag, sizeof tag, "\"%.*s\"", STR_ARG(raw_member(&old.view, "version")));
+        call.condition = (struct hearsay_pair){"If-Match", tag};
+    } else if (how == CHANGE_EDIT) {
+        call.condition = (struct hearsay_pair){"If-None-Match", "*"};
+    }
     enum hearsay_status status = handle_call(j->broker, &call, &answer, &bytes);
     if (status != HEARSAY_OK)
         return cli_fail(NAME, j->broker, status);
-    if (is_check)
+    if (how == CHANGE_CHECK)
         return EXIT_OK;
-    const char *result = find_listed(j, kind, name, true, &old) ? "changed" : "added";
+    const char *result = exists ? "changed" : "added";
     if (body.n == 0 || strstr(answer, "\"changed\":false"))
         result = body.n == 0 ? "removed" : "unchanged";
     printf("%.*s %.*s: %s%s\n", STR_ARG(kind), STR_ARG(name), is_dry ? "would be " : "", result);
@@ -189,18 +202,26 @@ option_of(const char *operand)
     return str_trim(str_cut(str_of(operand), 0, strcspn(operand, "=")));
 }
 
+static bool
+is_same_option(struct str a, struct str b)
+{
+    char x[SECTION_NAME_BYTES_MAX + 1], y[SECTION_NAME_BYTES_MAX + 1];
+    return config_section_is_name(a) && config_section_is_name(b) &&
+           strcmp(config_normalize_name(a, x), config_normalize_name(b, y)) == 0;
+}
+
 /* Returns the first operand from `at` on that sets the option, or 0. */
 static unsigned
 find_operand(const struct options *o, struct str option, unsigned at)
 {
     for (; at < o->operand_count; at++)
-        if (str_eq_nocase(option_of(o->operand[at]), option))
+        if (is_same_option(option_of(o->operand[at]), option))
             return at;
     return 0;
 }
 
-/* Writes the values of the option that the operand `first` names.  A single value is no array, so
- * that the broker refuses one that looks like a list. */
+/* Writes the values of the option that the operand `first` names.  A single value is sent as a
+ * string, because the broker then refuses a comma-separated list of topics. */
 static void
 write_operands(const struct options *o, unsigned first, struct json_writer *w)
 {
@@ -251,7 +272,8 @@ set_options(const struct job *j)
     json_write_close(&w, '}');
     int code = EXIT_USAGE;
     if (json_write_end(&w) == ERR_OK && is_valid)
-        code = send_change(j, str_of(o->operand[1]), str_of(o->operand[2]), buf_str(&body), false);
+        code = send_change(j, str_of(o->operand[1]), str_of(o->operand[2]), buf_str(&body),
+                           CHANGE_EDIT);
     else
         cli_sayf(o, "write each option as one word in UTF-8, such as 'when=value() > 30'\n");
     buf_fini(&body);
@@ -262,7 +284,7 @@ static int
 remove_named(const struct job *j)
 {
     return send_change(j, str_of(j->options->operand[1]), str_of(j->options->operand[2]), STR(""),
-                       false);
+                       CHANGE_REPLACE);
 }
 
 /* ---- apply ---- */
@@ -305,7 +327,7 @@ read_sections(const struct job *j, struct str text, struct config_sections *all)
 }
 
 static int
-send_sections(const struct job *j, struct str text, bool is_check)
+send_sections(const struct job *j, struct str text, enum change how)
 {
     struct config_line line = {0}, header = {0};
     struct buf         body = {0};
@@ -314,8 +336,8 @@ send_sections(const struct job *j, struct str text, bool is_check)
         has_more = config_next_line(&text, &line);
         if (!has_more || line.type == CONFIG_HEADER) {
             if (header.kind && can_be_shared(&header))
-                code = send_change(j, str_of(header.kind->name), header.section, buf_str(&body),
-                                   is_check);
+                code =
+                    send_change(j, str_of(header.kind->name), header.section, buf_str(&body), how);
             header = line;
             buf_reset(&body);
         }
@@ -334,7 +356,7 @@ prune_sections(const struct job *j, const struct config_sections *wanted)
     for (struct str rest = j->listed; code == EXIT_OK && next_listed(&rest, &l);) {
         const struct section_kind *kind = section_kind_named(l.kind);
         if (l.is_shared && kind && !config_sections_find(wanted, kind->name, l.name))
-            code = send_change(j, l.kind, l.name, STR(""), false);
+            code = send_change(j, l.kind, l.name, STR(""), CHANGE_REPLACE);
     }
     return code;
 }
@@ -355,9 +377,9 @@ apply_file(const struct job *j)
         cli_sayf(j->options, "cannot read '%s': %s\n", path, why);
     int code = why ? EXIT_ERROR : read_sections(j, text, &all);
     if (code == EXIT_OK)
-        code = send_sections(j, text, true);
+        code = send_sections(j, text, CHANGE_CHECK);
     if (code == EXIT_OK)
-        code = send_sections(j, text, false);
+        code = send_sections(j, text, CHANGE_REPLACE);
     if (code == EXIT_OK && options_flag(j->options, "prune"))
         code = prune_sections(j, &all);
     config_sections_free(&all);
