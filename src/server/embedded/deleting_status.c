@@ -6,6 +6,7 @@
 #include "core/log/batch.h"
 #include "core/members/roster.h"
 #include "server/embedded/embedded.h"
+#include "server/sections/older.h"
 #include "server/statistics/statistician.h"
 
 #include <stdio.h>
@@ -103,11 +104,8 @@ deleting_check_members(const struct server *s, enum deletion_kind kind)
     for (uint32_t slot = ROSTER_SELF + 1; slot < MEMBERS_MAX; slot++) {
         if (reachable >> slot & 1 && !broker_knows_deletions(server_broker(s), (uint8_t)slot))
             return ERR_REFUSED;
-        if (kind != DELETE_EVERYTHING &&
-            !broker_knows_deletion_kinds(server_broker(s), (uint8_t)slot))
-            return ERR_STALE;
     }
-    return ERR_OK;
+    return kind != DELETE_EVERYTHING && older_has_member(s) ? ERR_STALE : ERR_OK;
 }
 
 static bool

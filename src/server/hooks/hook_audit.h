@@ -7,9 +7,9 @@
  *     12:05   broker B posts "off", with the Lamport time 70
  *     12:10   the cut heals; the alarm is on, and the group has finished both messages
  *
- * No broker knows which request came last.  So each broker answers for its own: it keeps a *note*
- * of what it has posted last for each topic, and compares the notes with the newest states in its
- * log.  If they differ and the group has finished the newest state, the broker posts that state
+ * No broker knows which request came last.  So each broker checks its own requests.  It keeps a
+ * *note* of the last posted state of each topic, and compares the notes with the newest states in
+ * its log.  If they differ and the group has finished the newest state, the broker posts that state
  * again as a *correction*, even if it does not run the hook any more.  At worst, the endpoint hears
  * the truth twice.
  *

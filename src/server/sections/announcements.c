@@ -10,6 +10,7 @@
 #include "front/render.h"
 #include "front/take.h"
 #include "server/config/config_list.h"
+#include "server/sections/older.h"
 #include "server/sections/reconciler.h"
 #include "server/sections/sections.h"
 #include "server/server_private.h"
@@ -259,6 +260,7 @@ on_tick(void *ctx)
     if (server_stop_phase(s) != STOP_NONE)
         return;
     forget_lost_brokers(all);
+    older_note_members(s);
     struct cluster_member *member = server_services(s)->list_brokers(s, &count);
     size_t pause_ms = count > 1 ? announce_if_due(all, member, count) / SENT_BYTES_PER_MS : 0;
     mem_free(member);

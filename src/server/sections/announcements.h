@@ -9,9 +9,9 @@
  *     option readings   a digest of this option of the statistics
  *     >hook phone       the section's report as JSON, unless this broker only stands by
  *
- * Announcements are frames and not records, so they cost no write, and also leave a broker whose
- * disk is full.  They only inform people: runner.h does not use them.  A broker that is out of
- * reach or runs release 0.3.0 has none. */
+ * Announcements are frames and not records, so they cost no write, and a broker with a full disk
+ * can still send them.  They only inform people: runner.h does not use them.  There is no
+ * announcement from a broker that is out of reach or runs release 0.3.0. */
 #ifndef SERVER_SECTIONS_ANNOUNCEMENTS_H
 #define SERVER_SECTIONS_ANNOUNCEMENTS_H
 

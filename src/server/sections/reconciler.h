@@ -26,7 +26,7 @@ struct section_plan {
     uint32_t                shared_count; /* the last sections, which belong to the cluster */
 };
 
-/* What the module of a kind does for the reconciler. */
+/* The operations that the reconciler needs for one kind of section. */
 struct section_module {
     const char *kind;
     /* Returns the compiled section, or NULL after it has appended the mistake to `problem`. */
@@ -54,7 +54,7 @@ MUST_USE enum err reconciler_prepare(struct server *s, struct buf *problem);
 void reconciler_apply(struct server *s);
 /* Applies the shared sections again in the next turn, without reading any file. */
 void reconciler_on_shared(struct server *s);
-/* Checks whether the section would run as a shared one, in the place of any with its name. */
+/* Checks whether the section would run as a shared one, replacing any with the same name. */
 MUST_USE enum err reconciler_try(struct server *s, struct config_section *section,
                                  struct buf *problem);
 /* Returns why the shared section of this kind and name is broken, or NULL. */

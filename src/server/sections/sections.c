@@ -32,6 +32,7 @@ static const char *const prefix_of[SECTION_RECORD_KINDS] = {
     [SECTION_CROSSED]   = SECTION_RECORDS "crossed/",
     [SECTION_MUTE]      = SECTION_RECORDS "mute/",
     [SECTION_TROUBLES]  = SECTION_RECORDS "troubles/",
+    [SECTION_OLDER]     = SECTION_RECORDS "older/",
     [SECTION_AUTOMATON] = SECTION_RECORDS "automaton/",
 };
 
@@ -214,6 +215,7 @@ sections_on_record(struct server *s, const struct record *stored)
     case SECTION_MUTE:
     case SECTION_CROSSED:
     case SECTION_TROUBLES:
+    case SECTION_OLDER:
     case SECTION_RECORD_KINDS:
         break;
     }

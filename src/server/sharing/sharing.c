@@ -4,12 +4,12 @@
  * disk, in the same way as a change from another broker. */
 #include "front/sharing.h"
 
-#include "core/broker_deletions.h"
 #include "front/access.h"
 #include "front/render.h"
 #include "server/access/access_private.h"
 #include "server/automation/flaws.h"
 #include "server/core_access.h"
+#include "server/sections/older.h"
 #include "server/sections/reconciler.h"
 #include "server/sections/sections.h"
 #include "server/sections/shared.h"
@@ -174,11 +174,10 @@ server_admit_section_change(struct conn *c, struct buf *problem)
     struct server *s = c->server;
     if (!server_broker(s))
         return refuse(SECTION_UNSUPPORTED, problem, shared_obstacle(s));
-    for (uint32_t slot = 0; slot < MEMBERS_MAX && s->config->shared_sections; slot++)
-        if (!broker_knows_deletion_kinds(server_broker(s), (uint8_t)slot))
-            return refuse(SECTION_OLDER_BROKER, problem,
-                          "a member of the cluster runs an older release (0.3.0 or earlier), which "
-                          "has no shared sections: upgrade it, or remove it with 'hearsay forget'");
+    if (s->config->shared_sections && older_has_member(s))
+        return refuse(SECTION_OLDER_BROKER, problem,
+                      "a member of the cluster runs an older release (0.3.0 or earlier), which "
+                      "has no shared sections: upgrade it, or remove it with 'hearsay forget'");
     if (shared_obstacle(s))
         return refuse(SECTION_NOT_SHARING, problem, shared_obstacle(s));
     if (!sections_are_loaded(s))
