@@ -1,9 +1,11 @@
 """Shared sections, over HTTP and with `hearsay section`: docs/reference/SECTIONS.md."""
 
+import contextlib
 import json
 import pathlib
 import random
 import shutil
+import sqlite3
 
 import pytest
 
@@ -77,6 +79,11 @@ def test_a_mistake_is_refused_with_its_option_and_reason(sharing):
         ("alarm/a", ALARM | {"message": "a\0b"}, "message", "control character"),
         ("alarm/a", ALARM | {"a=b\n": "1"}, None, "not the name of an option"),
         ("alarm/a", ALARM | {"when": "value('state') = 'ON'"}, "when", "text("),
+        ("alarm/a", ALARM | {"message": "'Warm: ' + text('t')"}, "message", "write ||"),
+        ("alarm/a", ALARM | {"message": "topic + ' is warm'"}, "message", "write ||"),
+        ("alarm/a", ALARM | {"when": "value('$.t') > 30"}, "when", "leave out the $"),
+        ("alarm/a", ALARM | {"when": "text_of('u', '$[0]') = 'ON'"}, "when", "leave out the $"),
+        ("alarm/a", {"topic": "t", "silent": "1h", "field": "$.t"}, "field", "leave out the $"),
         ("alarm/a", "", None, "JSON object"),
         ("alarm/a", "[1]", None, "JSON object"),
         ("alarm/a", "[alarm a]\n[alarm b]", None, "one alarm"),
@@ -96,6 +103,36 @@ def test_a_mistake_is_refused_with_its_option_and_reason(sharing):
         assert reason in problem["detail"] and "s3cret" not in problem["detail"]
     assert ask(sharing, "DELETE", "/sections/republish/there?dryrun=1").status == 400
     assert [one["name"] for one in ask(sharing, "GET", "/sections").json()["sections"]] == ["there"]
+
+
+def test_sound_expressions_are_not_taken_for_mistakes(sharing):
+    # Broken if the check refuses sums of numbers in texts, SQLite's own paths, or a plain sentence.
+    for when in "text('t') + '1.5' > 30", "json_extract(body, '$.t') > 30", "value('$t') > 30":
+        put(sharing, "alarm/a", ALARM | {"when": when, "message": "It's warm + it's humid"})
+
+
+def test_set_takes_the_spellings_of_the_file(sharing):
+    # Broken if an option that is written with an underscore can be added, but not changed or removed.
+    put(sharing, "hook/h", HOOK | {"reject-status": "400"})
+    for word in "reject_status=401", "Reject_Status=":
+        assert command(sharing, "set", "hook", "h", word) == "hook h: changed\n"
+    assert "reject" not in command(sharing, "print")
+
+
+def test_set_does_not_undo_a_change_that_it_has_not_seen(cluster, sharing):
+    # Broken if `set` writes back old options over those of another administrator.
+    def relay(request):
+        conditions = {name: value for name, value in request.headers.items() if name.startswith("If-")}
+        answer = ask(sharing, request.method, request.path, request.body, conditions)
+        if request.method == "GET":
+            put(sharing, "alarm/a", ALARM | {"for": f"{len(proxy.requests) + 1}s"})
+        return [b"HTTP/1.1 %d X\r\nContent-Length: %d\r\n\r\n" % (answer.status, len(answer.body)), answer.body]
+
+    proxy = Endpoint(cluster, relay)
+    for _ in "added", "changed":
+        done = hearsay("section", "set", "alarm", "a", "topic=t", "when=value() > 1", "--port", str(proxy.server_port))
+        assert done.returncode != 0 and "somebody else" in done.stderr
+        assert ask(sharing, "GET", "/sections/alarm/a").json()["when"] == ALARM["when"]
 
 
 def test_secrets_are_kept_but_never_shown_or_redirected(cluster):
@@ -135,6 +172,28 @@ def test_secrets_are_kept_but_never_shown_or_redirected(cluster):
     put(broker, "hook/h", {"topic": "t", "url": other.url})
     broker.publish("t", "2")
     assert not {"A", "B", "Authorization"} & set(other.wait(1)[0].headers)
+
+
+def test_a_failing_hook_shows_its_secrets_at_no_broker(cluster):
+    # Broken if a dead letter, an announcement or an SQL view quotes the section, or the endpoint's echo of it.
+    brokers = cluster.make(2, args=[*SHARING, *with_key(cluster), "--trace", "debug"])
+    web = Endpoint(cluster, lambda request: [b"HTTP/1.1 400 s3cret\r\nContent-Length: 6\r\n\r\ns3cret"])
+    cluster.wait_linked()
+    secrets = {"url": web.url + "/s3cret", "header": "A: s3cret", "body": "'s3cret'"}
+    put(brokers[0], "hook/h", {"topic": "t", "attempts": 1, "start": "earliest", **secrets})
+    brokers[0].publish("t", "1")
+    dead = "/topics/$dead/%23?cursor=earliest&wait=0"
+    for broker in brokers:
+        for path in "/cluster", dead:
+            wait_for(lambda: b"answered 400" in ask(broker, "GET", path).body)
+            assert b"s3cret" not in ask(broker, "GET", path).body
+        for words in ["status"], ["config"], ["export", "-"], ["hook", "test", "h"]:
+            done = hearsay(*words, "--data", broker.data)
+            assert done.returncode != 2 and "s3cret" not in done.stdout + done.stderr, words
+        assert "s3cret" not in broker.stderr()
+        with contextlib.closing(sqlite3.connect(f"file:{broker.db}?mode=ro", uri=True)) as db:
+            views = [name for (name,) in db.execute("SELECT name FROM sqlite_master WHERE type = 'view'")]
+            assert [name for name in views if "s3cret" in str(db.execute(f"SELECT * FROM {name}").fetchall())] == []
 
 
 def test_a_printed_file_has_the_same_values(sharing):
@@ -230,6 +289,11 @@ def test_a_peer_without_the_key_brings_no_hook(cluster, sharing):
     assert "cluster-key" in command(sharing.restart(), "list")
 
 
+def count_older(broker):
+    with contextlib.closing(sqlite3.connect(f"file:{broker.db}?mode=ro", uri=True)) as db:
+        return db.execute("SELECT count(*) FROM records WHERE key GLOB 'section/older/*'").fetchone()[0]
+
+
 def test_an_older_member_prevents_sharing(cluster):
     # Broken if an alarm is accepted that a broker of 0.3.0 could not take over.
     key, ports = with_key(cluster), free_ports(2)
@@ -237,9 +301,45 @@ def test_an_older_member_prevents_sharing(cluster):
     old = cluster.add(ports[0], program=build("8c1487a7"), args=key).start(ready=False)
     new = cluster.add(ports[1], args=SHARING + key).start()
     cluster.wait_linked()
+    wait_for(lambda: count_older(new) == 1)
     for _ in "running", "stopped":
         assert "0.3.0" in ask(new, "PUT", "/sections/alarm/a", ALARM).json()["detail"]
         old.stop()
+    new.restart()
+    assert ask(new, "PUT", "/sections/alarm/a", ALARM).json().get("code") == "older_broker"
+    assert ask(new, "DELETE", "/topics/t?messages-only=1").json().get("code") == "older_broker"
     old.program = new.program
     old.start()
     wait_for(lambda: ask(new, "PUT", "/sections/alarm/a", ALARM).status == 200)
+    wait_for(lambda: count_older(new) == 0)
+    old.stop()
+    put(new.restart(), "alarm/b", ALARM)
+
+
+@pytest.mark.parametrize("old_index", [0, 1])
+def test_a_mixed_cluster_runs_each_section_once(cluster, old_index):
+    # Broken if the two releases disagree about the runner, or the built-in alarm disturbs the others.
+    web, ports = Endpoint(cluster), sorted(free_ports(2))
+    pathlib.Path(cluster.folder, "both.conf").write_text(
+        '[republish "r"]\ntopic = t -> u\n[alarm "a"]\ntopic = t\nwhen = value() > 30\n'
+        f'[hook "h"]\ntopic = u\ntopic = $alarms/#\nurl = {web.url}/{{1}}\n'
+    )
+    args = ["--config", "both.conf", *with_key(cluster)]
+    cluster.write_peers(ports)
+    old = cluster.add(ports[old_index], program=build("8c1487a7"), args=args).start(ready=False)
+    new = cluster.add(ports[1 - old_index], args=[*args, *SHARING, "--self-alarms", "yes"]).start()
+    cluster.wait_linked()
+
+    def running(brokers):
+        reports = [one for broker in brokers for one in broker.http("GET", "/cluster").json()["connectors"]]
+        return sorted((one["name"], one["state"]) for one in reports if one["state"] != "standby")
+
+    brokers = [old, new] if old_index == 0 else [new, old]
+    for value, count in ("35", 2), ("20", 4):
+        names = ["a", "h", "hearsay", "r"] if new in brokers else ["a", "h", "r"]
+        wait_for(lambda: running(brokers) == [(name, "up") for name in names], 30)
+        brokers[-1].publish("t", value)
+        web.wait(count)
+        brokers.pop(0).stop()
+    assert [r.body for r in web.requests if r.path == "/u"] == [b"35", b"20"]
+    assert [json.loads(r.body)["state"] for r in web.requests if r.path != "/u"] == ["on", "off"]

@@ -1,5 +1,11 @@
 /* Which broker runs a section, and what the other brokers say about it. */
+#include "base/mem.h"
+#include "base/utf8.h"
+#include "codec/json.h"
+#include "front/take.h"
+#include "server/sections/announcements.h"
 #include "sim/whole/scenarios/kit.h"
+#include "sim/whole/world_private.h"
 
 #include <string.h>
 
@@ -128,6 +134,49 @@ SCENARIO(both_brokers_say_how_they_differ_until_they_agree)
     reload_with(A, "[hook \"h\"]\nurl = http://web/\ntopic = t\n");
     expect_text(shown(A, "differences"), "");
     expect_text(shown(B, "differences"), "");
+}
+
+/* Gives B the first `bytes` of the frame, with `damaged` random bytes.  Returns true if B then
+ * shows a remote section. */
+static bool
+deliver_damaged(const char *frame, size_t bytes, size_t damaged)
+{
+    static const uint8_t signs[] = "\t\n\r >{}[]\",:\\";
+    uint8_t             *copy    = memcpy(mem_new(bytes), frame, bytes);
+    struct buf           out     = {0};
+    struct json_members  members;
+    const char          *why;
+    for (size_t i = 0; i < damaged; i++) {
+        size_t at = (size_t)world_random(bytes);
+        copy[at] = world_random(2) ? signs[world_random(sizeof signs)] : (uint8_t)world_random(256);
+    }
+    announcements_on_frame(machine_server(B), (struct str){copy, bytes});
+    mem_free(copy);
+    buf_sayf(&out, "{\"first\":0");
+    announcements_render(machine_server(B), &out);
+    buf_sayf(&out, "}");
+    expect_that(utf8_is_valid(buf_str(&out)) &&
+                json_parse(buf_str(&out), &members, &why) == ERR_OK);
+    bool is_shown = str_holds(buf_str(&out), STR("remote_connectors"));
+    buf_fini(&out);
+    return is_shown;
+}
+
+/* Broken when a damaged announcement stops the broker, spoils its JSON, or outlasts a good one. */
+SCENARIO(damaged_announcements_do_no_harm)
+{
+    start_with_hook(2);
+    const char *frame =
+        text_of(ANNOUNCEMENT_FRAME "%016llx\nhook h\t1f\ntopic rules\t0\n"
+                                   ">hook far\t{\"name\":\"f\\u00e4r\",\"sent\":[1,{}]}\n",
+                (unsigned long long)server_nonce(machine_server(A)));
+    for (size_t bytes = 1; bytes <= strlen(frame); bytes++)
+        expect_that(deliver_damaged(frame, bytes, 0) == (bytes >= strlen(frame) - 1));
+    for (size_t i = 0; i < 3000; i++)
+        deliver_damaged(frame, strlen(frame), 1 + i % 4);
+    world_run_for(15000);
+    expect_text(shown(B, "differences"), "");
+    expect_text(shown(B, "connectors.0.runner.state"), "up");
 }
 
 SCENARIOS_MAIN
