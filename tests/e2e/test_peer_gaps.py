@@ -95,6 +95,9 @@ def test_a_newcomer_takes_thousands_of_gaps(cluster):
     a.start()
     gone = "select count(*) from streams where floor = head"
     harness.wait_for(lambda: a.sqlite(gone) == [str(count)], 30, "expiry")
+    a.stop()
+    a.args = []  # the next message must not expire before the newcomer has it
+    a.start()
     last = a.publish("t", "left")
     b.start()
     harness.wait_for(lambda: b.vector() == a.vector(), 30, "the newcomer")

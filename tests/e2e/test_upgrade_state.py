@@ -49,6 +49,6 @@ def test_hooks_groups_sessions_and_keys_go_on(cluster):
     for name in SESSIONS:
         with Client(broker, name, V311, clean=False) as client:
             assert [client.next().payload, client.next().payload] == [b"waiting", b"new"]
-    assert [m["body"] for m in take(broker, "jobs", limit=10)] == ["waiting", "new"]
+    assert sorted(m["body"] for m in take(broker, "jobs", limit=10)) == ["new", "waiting"]  # it has no ordered_by
     wait_for(lambda: len(endpoint.accepted()) >= 3, 30, "the hook's backlog")
     assert endpoint.accepted() == ["finished", "waiting", "new"]
