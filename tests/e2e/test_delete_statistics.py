@@ -226,9 +226,8 @@ def test_messages_only_is_refused_beside_an_earlier_release(cluster: Cluster) ->
     assert old.stop() == 0
     assert new.http(*request).json()["code"] == "older_broker"
 
-    # After a restart, the new broker does not know the release of a member that is away.
-    assert new.stop() == 0
-    new.start()
+    # A member that was forgotten may return, and then gets the record.
+    wait_for(lambda: new.http("DELETE", f"/cluster/127.0.0.1:{old.port}").status < 300, 30, "the member to go")
     delete(new, "--topic", "t", "--messages-only")
     old.start()
     wait_for(lambda: "lacks --messages-only" in new.cli("delete", "--status").stdout, 20, "the link")
