@@ -245,4 +245,7 @@ format:
 clean:
 	rm -rf build
 
+# Reading these files takes seconds in a tree with many builds, and `make dist` compiles nothing.
+ifneq ($(MAKECMDGOALS),dist)
 -include $(shell find $(addprefix $(BUILD)/,src sim tests bench pic) $(ARM) $(FUZZ) -type f -name '*.d' 2>/dev/null)
+endif
