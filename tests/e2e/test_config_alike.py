@@ -43,10 +43,11 @@ def generate(rng, headers):
         for name, value in SECTIONS[header][:2] + [one for one in SECTIONS[header][2:] if rng.random() < 0.5]:
             quoted = rng.choice(["{}"] * 8 + ['"{}"', '"{}"', "'{}'", "\u201c{}\u201d"]).format(fill(value))
             lines.append(vary(name) + rng.choice(BLANKS) + rng.choice("=" * 15 + ":") + rng.choice(BLANKS) + quoted)
+            lines += [rng.choice("\f\v") + fill(value)] * (rng.random() < 0.1)
             lines += rng.choice([[], [], [""], [fill("#*")], [fill(";*")]])
     end = rng.choice(["\n", "\n", "\r\n", "\r"])
     return rng.choice(["", "\ufeff"]) + "".join(
-        rng.choice([""] * 6 + BLANKS) + line + rng.choice(COMMENTS) + end for line in lines
+        rng.choice([""] * 30 + BLANKS * 4 + ["\f"]) + line + rng.choice(COMMENTS) + end for line in lines
     )
 
 

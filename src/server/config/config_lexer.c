@@ -118,6 +118,7 @@ read_header(struct config_line *l, struct str text)
     struct str rest = str_cut(inside, n, inside.n);
     size_t     end  = str_index(rest, ']');
     l->type         = CONFIG_HEADER;
+    l->above        = STR("");
     l->kind         = section_kind_named(str_cut(inside, 0, n));
     if (l->kind && l->kind->form == CONFIG_NAMED) {
         l->section = text_clean_value(str_cut(rest, 0, end));
@@ -135,23 +136,29 @@ read_header(struct config_line *l, struct str text)
 }
 
 static void
+read_value(struct config_line *l, struct str name, struct str written)
+{
+    enum config_form form = l->kind->form;
+    l->type               = CONFIG_SETTING;
+    l->name               = name;
+    l->written            = written;
+    l->is_bare = section_kind_lists(l->kind->expressions, name) && !str_starts(written, STR("\""));
+    l->value   = form == CONFIG_USER    ? written
+                 : form == CONFIG_TOPIC ? str_cut(written, 0, str_index(written, '#'))
+                                        : cut_comment(l, written);
+}
+
+static void
 read_setting(struct config_line *l, struct str text)
 {
-    enum config_form form                = l->kind->form;
-    bool             is_named            = form == CONFIG_NAMED;
+    bool is_named                        = l->kind->form == CONFIG_NAMED;
     struct str (*const trim)(struct str) = is_named ? str_trim : trim_spaces;
     size_t length                        = text.n;
     text                                 = is_named ? text : cut_at_semicolon(text);
     size_t end                           = str_index(text, '=');
     end                                  = is_named ? end : str_index(str_cut(text, 0, end), ':');
-    l->type                              = CONFIG_SETTING;
-    l->name    = (is_named ? text_clean_value : trim_spaces)(str_cut(text, 0, end));
-    l->written = trim(str_cut(text, end + 1, text.n));
-    l->is_bare =
-        section_kind_lists(l->kind->expressions, l->name) && !str_starts(l->written, STR("\""));
-    l->value = form == CONFIG_USER    ? l->written
-               : form == CONFIG_TOPIC ? str_cut(l->written, 0, str_index(l->written, '#'))
-                                      : cut_comment(l, l->written);
+    read_value(l, (is_named ? text_clean_value : trim_spaces)(str_cut(text, 0, end)),
+               trim(str_cut(text, end + 1, text.n)));
     if (!is_named && length > LINE_BYTES_MAX)
         l->problem = "the line is longer than 4096 bytes: put each item of a list on a line of its "
                      "own, or give a longer value as a flag";
@@ -169,14 +176,18 @@ config_next_line(struct str *rest, struct config_line *l)
 {
     *l = (struct config_line){.number  = l->number + 1,
                               .kind    = l->kind ? l->kind : &kinds[CONFIG_BROKER],
-                              .section = l->section};
+                              .section = l->section,
+                              .above   = l->name.n > 0 ? l->name : l->above};
     if (!text_next_line(rest, &l->text))
         return false;
     struct str text = l->text;
     if (l->number == 1) /* an editor may have added a second byte order mark */
         (void)text_skip_bom(&text);
     text = l->kind->form == CONFIG_NAMED ? str_trim(text) : trim_spaces(text);
-    if (str_starts(text, STR("[")))
+    if (l->kind->form != CONFIG_NAMED && l->above.n > 0 && !is_comment(text) &&
+        isspace(str_trim(l->text).p[0]) && text.n <= LINE_BYTES_MAX)
+        read_value(l, l->above, text);
+    else if (str_starts(text, STR("[")))
         read_header(l, text);
     else if (!is_comment(text))
         read_setting(l, text);

@@ -10,7 +10,10 @@
  *     [topic]     every '#' in a value begins a comment
  *     [user]      no '#' in a value does
  *     the others  '#' begins a comment after a blank, except after "->" or a comma.  Quotes protect
- *                 both characters, and an expression keeps its single quotes. */
+ *                 both characters, and an expression keeps its single quotes.
+ *
+ * In the first three, a line that is indented with a form feed or a vertical tab is a further value
+ * of the setting above it, as it is for the library inih, which once read these files. */
 #ifndef SERVER_CONFIG_CONFIG_LEXER_H
 #define SERVER_CONFIG_CONFIG_LEXER_H
 
@@ -36,6 +39,7 @@ struct config_line {
     struct str                 section; /* that section's name; a filter keeps its backslashes */
     struct str                 text;    /* without the line break */
     struct str                 name;    /* of a setting, as written */
+    struct str                 above;   /* the name of the setting before it in its section */
     struct str                 value;   /* without the comment, but with its quotes */
     struct str                 written; /* also with a '#' comment, which a path may include */
     bool                       is_bare; /* an expression, whose single quotes belong to it */
