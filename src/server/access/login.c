@@ -224,6 +224,15 @@ login_check(struct conn *c, const struct user *u, struct str secret)
 
 /* ---- start and stop ---- */
 
+/* A broker that has said "ready" must not wait again after a restart, so its marker goes now. */
+static void
+on_caught_up(void *ctx)
+{
+    struct access *a = ctx;
+    gate_review(a->server);
+    on_wake(a);
+}
+
 void
 logins_init(struct access *a)
 {
@@ -231,7 +240,7 @@ logins_init(struct access *a)
     secret_make(a->salt, hash);
     list_init(&a->waits);
     a->wake = (struct loop_timer){.fire = on_wake, .ctx = a};
-    a->hook = (struct lifecycle_hook){.on_caught_up = on_wake, .ctx = a};
+    a->hook = (struct lifecycle_hook){.on_caught_up = on_caught_up, .ctx = a};
     server_add_hook(a->server, &a->hook);
 }
 
