@@ -18,6 +18,9 @@ const struct deletions *broker_deletions(const struct broker *b);
 /* Makes the next turns compare the records of deletions with the member `from`, or with each linked
  * peer if that member has no link. */
 void broker_fetch_deletions(struct broker *b, const struct addr *from);
+/* Returns true if the present instance of the member in this slot has had a link with this one, so
+ * that its capabilities are known. */
+bool broker_has_met_member(const struct broker *b, uint8_t slot);
 /* Returns false if the member in this slot of the roster is known to lack CAN_ERASE. */
 bool broker_knows_deletions(const struct broker *b, uint8_t slot);
 /* Does the same for CAN_KINDS. */

@@ -94,14 +94,19 @@ records_persisted(struct broker *b, const struct pending *p, enum err err)
         compare_schedule_soon(&b->compare, b->now);
 }
 
+bool
+broker_has_met_member(const struct broker *b, uint8_t slot)
+{
+    const struct roster_member *m = roster_member(&b->roster, slot);
+    return m && b->release[slot].nonce != 0 && b->release[slot].nonce == m->nonce;
+}
+
 /* Returns true if the member has all the capabilities in `what`.  An instance that never had a link
  * with this broker is assumed to have them, since other members do not pass capabilities on. */
 static bool
 member_can(const struct broker *b, uint8_t slot, uint32_t what)
 {
-    const struct roster_member *m = roster_member(&b->roster, slot);
-    const struct release       *r = &b->release[slot];
-    return !m || r->nonce == 0 || r->nonce != m->nonce || (r->capabilities & what) == what;
+    return !broker_has_met_member(b, slot) || (b->release[slot].capabilities & what) == what;
 }
 
 bool

@@ -9,7 +9,7 @@ import sqlite3
 
 import pytest
 
-from cluster import JETSTREAM, free_ports, hearsay, wait_for
+from cluster import BIN, JETSTREAM, free_ports, hearsay, wait_for
 from endpoint import Endpoint
 from releases import build
 
@@ -289,9 +289,9 @@ def test_a_peer_without_the_key_brings_no_hook(cluster, sharing):
     assert "cluster-key" in command(sharing.restart(), "list")
 
 
-def count_older(broker):
+def count_upgraded(broker):
     with contextlib.closing(sqlite3.connect(f"file:{broker.db}?mode=ro", uri=True)) as db:
-        return db.execute("SELECT count(*) FROM records WHERE key GLOB 'section/older/*'").fetchone()[0]
+        return db.execute("SELECT count(*) FROM records WHERE key GLOB 'section/upgraded/*'").fetchone()[0]
 
 
 def test_an_older_member_prevents_sharing(cluster):
@@ -301,7 +301,7 @@ def test_an_older_member_prevents_sharing(cluster):
     old = cluster.add(ports[0], program=build("8c1487a7"), args=key).start(ready=False)
     new = cluster.add(ports[1], args=SHARING + key).start()
     cluster.wait_linked()
-    wait_for(lambda: count_older(new) == 1)
+    wait_for(lambda: count_upgraded(new) == 1)
     for _ in "running", "stopped":
         assert "0.3.0" in ask(new, "PUT", "/sections/alarm/a", ALARM).json()["detail"]
         old.stop()
@@ -311,9 +311,22 @@ def test_an_older_member_prevents_sharing(cluster):
     old.program = new.program
     old.start()
     wait_for(lambda: ask(new, "PUT", "/sections/alarm/a", ALARM).status == 200)
-    wait_for(lambda: count_older(new) == 0)
+    wait_for(lambda: count_upgraded(new) == 2)
     old.stop()
     put(new.restart(), "alarm/b", ALARM)
+
+
+def test_a_member_that_was_down_during_the_upgrade_prevents_sharing(cluster):
+    # Broken if a member counts as upgraded only because no upgraded broker has seen it.
+    key, ports, program = with_key(cluster), free_ports(2), build("8c1487a7")
+    cluster.write_peers(ports)
+    first, second = [cluster.add(port, program=program, args=key).start(ready=False) for port in ports]
+    wait_for(lambda: first.is_ready() and second.is_ready() and not any(pathlib.Path(cluster.folder).rglob("joining")))
+    assert first.stop() == second.stop() == 0
+    first.program, first.args = BIN, SHARING + key
+    assert ask(first.start(), "PUT", "/sections/alarm/a", ALARM).json().get("code") == "older_broker"
+    wait_for(lambda: first.cli("forget", f"127.0.0.1:{second.port}").returncode == 0)
+    put(first, "alarm/a", ALARM)
 
 
 @pytest.mark.parametrize("old_index", [0, 1])

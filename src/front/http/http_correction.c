@@ -33,9 +33,9 @@ http_correction_admit(struct conn *c)
     if (p.status == 0 && !server_may_correct(conn_server(c)))
         p = (struct http_problem){
             409, "older_broker",
-            "a member of the cluster runs version 0.3.0 or older, which cannot correct history, so "
-            "nothing was changed: upgrade all brokers, or 'hearsay forget' one that is gone for "
-            "good"};
+            "a member of the cluster runs version 0.3.0 or older, which cannot correct history, or "
+            "is down and has not shown its version, so nothing was changed: upgrade and start all "
+            "brokers, or 'hearsay forget' one that is gone for good"};
     if (p.status != 0)
         http_reply_problem_with(c, conn_state(c), &p, NULL);
     return p.status == 0;

@@ -56,8 +56,9 @@ problem_of(enum err err)
     if (err == ERR_STALE)
         return (struct http_problem){
             409, "older_broker",
-            "a member of the cluster runs a release that cannot keep the statistics, so nothing "
-            "was deleted: upgrade all brokers, or 'hearsay forget' one that is gone for good"};
+            "a member of the cluster runs a release that cannot keep the statistics, or is down "
+            "and has not shown its release, so nothing was deleted: upgrade and start all brokers, "
+            "or 'hearsay forget' one that is gone for good"};
     if (err == ERR_BUSY)
         return (struct http_problem){503, "too_many",
                                      "too many requests to delete are under way: try again later"};

@@ -13,21 +13,27 @@ record_id_of(const struct roster_member *m)
     return hash64((struct str){(const uint8_t *)m->host, m->host_bytes}) + m->addr.port;
 }
 
+static bool
+keeps_records(const struct server *s)
+{
+    return s->config->shared_sections || s->config->statistics > 0;
+}
+
 void
 older_note_members(struct server *s)
 {
     const struct broker *core = server_broker(s);
     if (!core || !sections_are_loaded(s))
         return;
-    bool is_needed = s->config->shared_sections || s->config->statistics > 0;
-    for (uint32_t slot = 0; slot < MEMBERS_MAX; slot++) {
-        const struct roster_member *m = roster_member(broker_roster(core), (uint8_t)slot);
-        if (!m || (slot != ROSTER_SELF && !m->linked))
+    uint32_t linked = roster_linked(broker_roster(core));
+    for (uint8_t slot = 0; slot < MEMBERS_MAX && linked != 0; slot++) {
+        if (slot != ROSTER_SELF && !(linked >> slot & 1))
             continue;
-        if (broker_knows_deletion_kinds(core, (uint8_t)slot))
-            sections_put(s, SECTION_OLDER, record_id_of(m), STR(""), true);
-        else if (is_needed && server_may_promise(s))
-            sections_put(s, SECTION_OLDER, record_id_of(m), STR("1"), true);
+        uint64_t id = record_id_of(roster_member(broker_roster(core), slot));
+        if (!broker_knows_deletion_kinds(core, slot))
+            sections_put(s, SECTION_UPGRADED, id, STR(""), true);
+        else if (keeps_records(s) && server_may_promise(s))
+            sections_put(s, SECTION_UPGRADED, id, STR("1"), true);
     }
 }
 
@@ -35,10 +41,12 @@ bool
 older_has_member(const struct server *s)
 {
     const struct broker *core = server_broker(s);
-    for (uint32_t slot = ROSTER_SELF + 1; slot < MEMBERS_MAX; slot++) {
-        const struct roster_member *m = roster_member(broker_roster(core), (uint8_t)slot);
-        if (!broker_knows_deletion_kinds(core, (uint8_t)slot) ||
-            (m && !m->linked && sections_get(s, SECTION_OLDER, record_id_of(m)).n > 0))
+    for (uint8_t slot = ROSTER_SELF + 1; slot < MEMBERS_MAX; slot++) {
+        const struct roster_member *m = roster_member(broker_roster(core), slot);
+        if (!broker_knows_deletion_kinds(core, slot))
+            return true;
+        if (m && keeps_records(s) && !broker_has_met_member(core, slot) &&
+            sections_get(s, SECTION_UPGRADED, record_id_of(m)).n == 0)
             return true;
     }
     return false;

@@ -1,12 +1,9 @@
-/* older.h - remembers which members run release 0.3.0.
+/* older.h - tells whether a member may still run release 0.3.0.
  *
- * Core learns a member's release from a link, and assumes the newest release until then.  After a
- * restart, it would thus allow shared sections and corrections that an absent member cannot follow.
- * So a broker with shared sections or statistics writes a record for each older member that it
- * links to.  The record is deleted when that member has been upgraded.
- *
- * A member that no such broker has ever linked to counts as new.  Otherwise a cluster of new
- * brokers could refuse changes only because one broker is down. */
+ * That release cannot follow shared sections and corrections.  Core learns a member's release from
+ * a link, so after a restart it knows nothing about a member that is down.  A broker with shared
+ * sections or statistics therefore writes a record for each up-to-date member that it links to.
+ * An absent member counts as older unless it has such a record. */
 #ifndef SERVER_SECTIONS_OLDER_H
 #define SERVER_SECTIONS_OLDER_H
 
@@ -16,7 +13,7 @@ struct server;
 
 /* Updates the records from the present links.  Call it regularly. */
 void older_note_members(struct server *s);
-/* Returns true if a member is known to run 0.3.0 or earlier.  Needs the embedded engine. */
+/* Returns true if a member runs 0.3.0 or earlier, or may do so.  Needs the embedded engine. */
 bool older_has_member(const struct server *s);
 
 #endif

@@ -9,6 +9,7 @@
 #include "io/entropy.h"
 #include "server/core_access.h"
 #include "server/sections/announcements.h"
+#include "server/sections/older.h"
 #include "server/sections/position.h"
 #include "server/sections/reconciler.h"
 #include "server/sections/runner.h"
@@ -32,7 +33,7 @@ static const char *const prefix_of[SECTION_RECORD_KINDS] = {
     [SECTION_CROSSED]   = SECTION_RECORDS "crossed/",
     [SECTION_MUTE]      = SECTION_RECORDS "mute/",
     [SECTION_TROUBLES]  = SECTION_RECORDS "troubles/",
-    [SECTION_OLDER]     = SECTION_RECORDS "older/",
+    [SECTION_UPGRADED]  = SECTION_RECORDS "upgraded/",
     [SECTION_AUTOMATON] = SECTION_RECORDS "automaton/",
 };
 
@@ -215,7 +216,7 @@ sections_on_record(struct server *s, const struct record *stored)
     case SECTION_MUTE:
     case SECTION_CROSSED:
     case SECTION_TROUBLES:
-    case SECTION_OLDER:
+    case SECTION_UPGRADED:
     case SECTION_RECORD_KINDS:
         break;
     }
@@ -342,6 +343,13 @@ on_past_arrived(void *ctx)
     publish_merges(s);
 }
 
+static void
+on_caught_up(void *ctx)
+{
+    older_note_members(ctx);
+    on_election(ctx);
+}
+
 static bool
 hand_over(void *ctx)
 {
@@ -398,7 +406,7 @@ sections_open(struct server *s)
     all->retry    = (struct loop_timer){.fire = on_retry, .ctx = s};
     all->election = (struct loop_timer){.fire = on_election, .ctx = s};
     all->hook     = (struct lifecycle_hook){.ctx             = s,
-                                            .on_caught_up    = on_election,
+                                            .on_caught_up    = on_caught_up,
                                             .on_past_arrived = on_past_arrived,
                                             .hand_over       = hand_over};
     server_add_hook(s, &all->hook);

@@ -13,7 +13,7 @@
  *     section/shared/HASH    a section that belongs to the cluster (shared.h)
  *     section/mute/HASH      the mutes of an alarm (automation/mutes.h)
  *     section/troubles/HASH  what is wrong with a broker (health/troubles.h)
- *     section/older/HASH     a member runs release 0.3.0 (older.h)
+ *     section/upgraded/HASH  a member runs a later release than 0.3.0 (older.h)
  *     section/start/HASH     where a section begins at a broker that is behind (start.h)
  *     section/cluster/ID     a random id of this cluster (front/cluster_id.h)
  *
@@ -44,7 +44,7 @@ enum section_record_kind {
     SECTION_CROSSED,
     SECTION_MUTE,
     SECTION_TROUBLES,
-    SECTION_OLDER,
+    SECTION_UPGRADED,
     SECTION_AUTOMATON,
     SECTION_RECORD_KINDS
 };

@@ -176,8 +176,9 @@ server_admit_section_change(struct conn *c, struct buf *problem)
         return refuse(SECTION_UNSUPPORTED, problem, shared_obstacle(s));
     if (s->config->shared_sections && older_has_member(s))
         return refuse(SECTION_OLDER_BROKER, problem,
-                      "a member of the cluster runs an older release (0.3.0 or earlier), which "
-                      "has no shared sections: upgrade it, or remove it with 'hearsay forget'");
+                      "a member of the cluster runs 0.3.0 or earlier, which has no shared "
+                      "sections, or is down and has not shown its release: upgrade and start it, "
+                      "or remove it with 'hearsay forget'");
     if (shared_obstacle(s))
         return refuse(SECTION_NOT_SHARING, problem, shared_obstacle(s));
     if (!sections_are_loaded(s))
