@@ -1,11 +1,11 @@
 /* unstored_copies.h - stores the retained messages that have waited in memory (unstored.h).
  *
- * How.  A copy has the origin, the stamp and the time of its original.  The stamps of a stream have
+ * A copy has the origin, the stamp and the time of its original.  The stamps of a stream have
  * to rise, so copies cannot join the broker's own stream.  They get a separate one, in which each
  * copy is a batch without deps.  To the log and to peers of any release, that stream looks like one
  * from the other side of a network cut.
  *
- * Who.  A second copy changes no state, but it would show in the history.  So a broker first
+ * A second copy changes no state, but it would show in the history.  So a broker first
  * catches up, and the brokers take turns.  The origin goes first, as soon as it has room.  The
  * others wait for as long as the origin is linked and cannot store the message yet, and then follow
  * in the order of their addresses, COPY_TURN_MS apart.  Each side of a network cut stores a copy.

@@ -1,5 +1,5 @@
-/* A *chunk* is a run of bytes that is deflated if that makes it shorter.  Each column has its own,
- * so that it gets its own Huffman code, and a reader inflates only the columns that it needs.
+/* A *chunk* is a run of bytes that is deflated if that makes it shorter.  Each column is a chunk,
+ * so each gets a Huffman code that fits its values, and a reader can skip the other columns.
  *
  * The times 5000, 6000, 7000, 9000, 10000 have the differences 1000, 1000, 2000, 1000.  They are
  * stored as the first value 5000, the *centre* 1000, the *unit* 1000 and the *residuals* 0, 0, 1,

@@ -43,7 +43,7 @@ void ids_coarsen(struct ids *set);
 /* Frees the memory, and leaves the empty set. */
 void ids_clear(struct ids *set);
 
-/* Appends varints: the number of ranges, and for each its stream, its first and its last seq. */
+/* Appends varints: the number of ranges, and the stream, first seq and last seq of each range. */
 void ids_write(const struct ids *set, struct buf *out);
 /* Reads that into an empty set, and moves *text.  Returns false if the bytes are malformed. */
 bool ids_read(struct ids *set, struct str *text);

@@ -1,8 +1,8 @@
 /* split_row.h - a row of the statistics that a step, or an end of the range, cuts into pieces.
  *
- * The answer needs the single readings of such a row.  The query sums them up here until it
- * knows whether they all still exist.  If some are gone, the row is *bare*, and
- * counts as a whole in the step in which it begins. */
+ * The answer needs the single readings of such a row.  The query keeps a sum for each piece
+ * here, and uses these sums only if no reading is missing.  Otherwise the row is *bare*, and counts
+ * as a whole in the step in which it begins. */
 #ifndef SERIES_SPLIT_ROW_H
 #define SERIES_SPLIT_ROW_H
 

@@ -1,4 +1,4 @@
-/* Which broker runs a section, and what the other brokers say about it. */
+/* Tests the choice of the broker that runs a section, and the reports of the other brokers. */
 #include "base/mem.h"
 #include "base/utf8.h"
 #include "codec/json.h"

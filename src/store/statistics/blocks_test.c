@@ -1,5 +1,5 @@
-/* What the random histories of model_test.c do not reach: full blocks, bare rows, damage and
- * limits. */
+/* Tests full blocks, bare rows, damage and limits, which the random histories of model_test.c do
+ * not reach. */
 #include "tests/readings_kit.h"
 
 #include <unistd.h>
@@ -228,7 +228,7 @@ start_from_version_1(struct site *f)
     assert_int_equal(site_query(f, "PRAGMA user_version"), 2);
 }
 
-/* Broken if some of its readings replaced a bare row or added to it, or if all of them did not. */
+/* Broken if an incomplete hour of readings changes a bare row, or a complete one does not. */
 static void
 an_upgraded_row_stays_until_all_its_readings_are_there(void **state)
 {

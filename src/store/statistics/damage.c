@@ -1,8 +1,8 @@
 /* damage.c - puts a damaged file aside, and copies its readable rows into a new one.
  *
  * The file may be the only copy of many years, and one bad page can hide thousands of good ones.
- * So the broker removes it only if each of its rows was read and has found its place.  Otherwise
- * the file is *kept* under a numbered name, until the operator takes it away.
+ * So the broker removes the file only if every row could be read and copied.  Otherwise the
+ * file is *kept* under a numbered name, until the operator takes it away.
  *
  *     statistics.db  ->  statistics.db.damaged  ->  statistics.db.damaged-1
  *                        while its rows are copied

@@ -4,8 +4,8 @@
  * The keys of all tables begin with the time.  So a query first chooses its topics, and then goes
  * through the days once, for all of them together.  query_part.h reads one topic of one day.
  *
- * Anything may happen to the statistics between two slices, so a query holds only ids.  It notes in
- * a remainder (series/remainder.h) which messages it has seen, and the log supplies the others. */
+ * Anything may happen to the statistics between two slices, so a query holds only ids.  A remainder
+ * (series/remainder.h) lists the messages that the query has covered; the log supplies the rest. */
 #ifndef STORE_STATISTICS_QUERY_H
 #define STORE_STATISTICS_QUERY_H
 
