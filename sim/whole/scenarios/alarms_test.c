@@ -354,6 +354,33 @@ keep_reporting(uint32_t broker, const char *topic, int seconds)
     }
 }
 
+/* Returns the states with which the alarm has said that it is blind. */
+static const char *
+notices(uint32_t broker)
+{
+    return query(broker, "SELECT CAST(body AS TEXT) ->> 'state' FROM log WHERE kind IN ('message', "
+                         "'late') AND topic = '$alarms/a/$SYS/sections/alarm/a' ORDER BY lamport");
+}
+
+/* Each of the two topics gets a message every 10 s, unless its broker is ALL_BROKERS. */
+static void
+keep_rooms_reporting(uint32_t first_at, uint32_t second_at, int minutes)
+{
+    for (int i = 0; i < 6 * minutes; i++) {
+        if (first_at != ALL_BROKERS)
+            hang_up(expect_http(201, first_at, "POST /topics/room/1", "1"));
+        if (second_at != ALL_BROKERS)
+            hang_up(expect_http(201, second_at, "POST /topics/room/2", "1"));
+        world_run_for(UINT64_C(10) * SECOND_MS);
+    }
+}
+
+static const char *
+blamed_rooms(uint32_t broker)
+{
+    return query(broker, "SELECT DISTINCT topic FROM log WHERE topic GLOB '$alarms/a/room/*'");
+}
+
 SCENARIO(an_unplugged_broker_invents_no_silence)
 {
     start_with_alarm(2, "silent = 5s");
@@ -361,39 +388,87 @@ SCENARIO(an_unplugged_broker_invents_no_silence)
         keep_reporting(1 - unplugged, "room/1", 2);
         net_isolate(1u << unplugged);
         keep_reporting(1 - unplugged, "room/1", 60);
-        expect_that(strstr(reported(unplugged, "last_error"), "neither a peer nor a device"));
+        expect_text(reported(unplugged, "state"), "paused");
+        expect_that(strstr(reported(unplugged, "last_error"), "out of reach"));
+        expect_text(reported(1 - unplugged, "state"), "up");
         net_heal_all();
         keep_reporting(1 - unplugged, "room/1", 20);
         expect_text(states(A), "");
     }
+    expect_text(notices(A), "");
 }
 
-SCENARIO(a_device_that_is_lost_with_its_broker_is_reported_after_a_doubt)
+SCENARIO(a_spare_that_is_unplugged_for_long_blames_no_device)
 {
-    start_with_alarm(2, "silent = 5s");
-    measure(A, 20);
-    machine_kill(A);
-    keep_reporting(B, "other", 25);
-    expect_text(states(B), "");
-    keep_reporting(B, "other", 25);
-    expect_text(states(B), "on");
-    measure(B, 20);
-    expect_within(UINT64_C(6) * SECOND_MS, is_text(states(B), "on off on"));
+    start_with_alarm(2, "silent = 30s");
+    keep_rooms_reporting(A, A, 1);
+    net_isolate(1u << B);
+    keep_rooms_reporting(A, A, 7);
+    net_heal_all();
+    keep_rooms_reporting(A, A, 1);
+    expect_text(blamed_rooms(A), "");
+    expect_text(notices(A), "on off");
 }
 
-SCENARIO(a_survivor_that_hears_nobody_reports_one_device)
+SCENARIO(a_long_partition_blames_only_the_device_that_has_died)
+{
+    start_with_alarm(2, "silent = 30s");
+    keep_rooms_reporting(A, A, 1);
+    net_isolate(1u << B);
+    keep_rooms_reporting(A, B, 7);
+    expect_text(blamed_rooms(A), "");
+    expect_text(blamed_rooms(B), "");
+    expect_text(notices(A), "on");
+    expect_text(notices(B), "on");
+    keep_rooms_reporting(A, ALL_BROKERS, 1);
+    expect_text(blamed_rooms(B), "$alarms/a/room/2");
+    net_heal_all();
+    keep_rooms_reporting(A, ALL_BROKERS, 1);
+    expect_text(blamed_rooms(A), "$alarms/a/room/2");
+    expect_text(notices(A), "on on off");
+}
+
+SCENARIO(devices_get_their_time_after_their_broker_was_unplugged)
+{
+    start_with_alarm(2, "silent = 1m");
+    keep_rooms_reporting(A, A, 1);
+    net_isolate(1u << A);
+    world_run_for(UINT64_C(3) * MINUTE_MS);
+    net_heal_all();
+    world_run_for(MINUTE_MS / 2);
+    expect_text(blamed_rooms(A), "");
+    keep_rooms_reporting(ALL_BROKERS, A, 1);
+    expect_text(blamed_rooms(A), "$alarms/a/room/1");
+}
+
+SCENARIO(a_survivor_reports_each_device_if_its_peer_refuses_connections)
+{
+    start_with_alarm(2, "silent = 20s");
+    keep_rooms_reporting(A, A, 1);
+    machine_kill(A);
+    world_run_for(MINUTE_MS / 2);
+    expect_text(sorted(blamed_rooms(B)), "$alarms/a/room/1 $alarms/a/room/2");
+    measure(B, 20);
+    expect_within(UINT64_C(21) * SECOND_MS, is_text(states(B), "on off on"));
+}
+
+SCENARIO(a_survivor_that_gets_no_answer_says_so_until_the_peer_is_forgotten)
 {
     start_with_alarm(2, "silent = 20s");
     measure(A, 20);
-    keep_reporting(A, "room/2", 1);
-    machine_kill(A);
-    world_run_for(UINT64_C(12) * MINUTE_MS);
-    const char *topic = listed(B, "topic");
-    expect_text(query(B, "SELECT topic FROM log WHERE topic GLOB '$alarms/*'"),
-                text_of("$alarms/a/%s", topic));
-    expect_that(strstr(listed(B, "message"), "check its network"));
-    keep_reporting(B, topic, 2);
-    expect_text(listed(B, "topic"), "");
+    machine_cut_power(A);
+    world_run_for(UINT64_C(6) * MINUTE_MS);
+    expect_text(notices(B), "on");
+    expect_that(strstr(listed(B, "message"), "1 topic of room/+"));
+    stop_broker(B);
+    start_broker(B);
+    world_run_for(MINUTE_MS);
+    expect_text(reported(B, "state"), "paused");
+    expect_text(notices(B), "on");
+    expect_http(200, B, text_of("DELETE /cluster/%s:%d", machine_name(A), WORLD_PORT), "");
+    world_run_for(MINUTE_MS);
+    expect_text(states(B), "on");
+    expect_text(notices(B), "on off");
 }
 
 SCENARIO(readings_that_are_not_stored_raise_an_alarm_from_any_broker)
@@ -423,6 +498,33 @@ SCENARIO(a_silent_field_is_noticed_also_after_a_restart)
     expect_text(stored(A, "$alarms/a/room/2"), "");
 }
 
+SCENARIO(a_field_that_disappears_during_a_takeover_is_missed)
+{
+    start_with_alarm(2, "silent = 1m\nfield = t");
+    uint32_t first = runner(), second = 1 - first;
+    measure(first, 20);
+    machine_set_sections(second, "");
+    machine_reload(second);
+    world_run_for(UINT64_C(5) * SECOND_MS);
+    stop_broker(first);
+    keep_reporting(second, "room/1", 2);
+    reload_with(second, section("silent = 1m\nfield = t"));
+    keep_reporting(second, "room/1", 70);
+    expect_text(states(second), "on");
+}
+
+SCENARIO(restarts_do_not_hide_a_silent_field)
+{
+    start_with_alarm(1, "silent = 1m\nfield = t");
+    measure(A, 20);
+    for (int i = 0; i < 4; i++) {
+        restart(A, SECOND_MS);
+        keep_reporting(A, "room/1", 18);
+        expect_that(i >= 2 || is_text(states(A), ""));
+    }
+    expect_text(states(A), "on");
+}
+
 /* ---- which reading is the newest ---- */
 
 static void
@@ -448,7 +550,7 @@ SCENARIO(a_late_reading_changes_nothing_even_after_a_restart)
 }
 
 static void
-expect_late_reading_to_lose_at_start(const char *options)
+expect_late_reading_to_lose_at_start(const char *options, bool crashes)
 {
     start_with_alarm(2, options);
     reload_with(B, "");
@@ -456,7 +558,12 @@ expect_late_reading_to_lose_at_start(const char *options)
     expect_http(201, A, "POST /topics/limit", "30");
     measure_at(A, 31, -30);
     measure_at(A, 32, -10);
-    stop_broker(A);
+    if (crashes) {
+        world_run_for(MINUTE_MS); /* the saved position passes the readings */
+        machine_kill(A);
+    } else {
+        stop_broker(A);
+    }
     measure_at(B, 20, -20);
     start_broker(A);
     world_run_for(PATIENCE_MS);
@@ -467,12 +574,32 @@ expect_late_reading_to_lose_at_start(const char *options)
 
 SCENARIO(a_late_reading_that_waits_for_the_start_changes_nothing)
 {
-    expect_late_reading_to_lose_at_start(WARM);
+    expect_late_reading_to_lose_at_start(WARM, false);
+}
+
+SCENARIO(a_late_reading_also_loses_after_a_crash)
+{
+    expect_late_reading_to_lose_at_start(WARM, true);
+}
+
+SCENARIO(a_late_reading_loses_at_the_broker_that_takes_over_after_a_crash)
+{
+    start_with_alarm(2, WARM);
+    uint32_t first = runner(), second = 1 - first;
+    measure_at(first, 31, -30);
+    measure_at(first, 32, -10);
+    world_run_for(MINUTE_MS);
+    machine_kill(first);
+    measure_at(second, 20, -20);
+    world_run_for(MINUTE_MS);
+    expect_text(states(second), "on");
+    measure_at(second, 20, -5);
+    expect_text(states(second), "on off");
 }
 
 SCENARIO(a_late_reading_at_the_start_also_loses_with_another_topic)
 {
-    expect_late_reading_to_lose_at_start("when = value('t') > value_of('limit')");
+    expect_late_reading_to_lose_at_start("when = value('t') > value_of('limit')", true);
 }
 
 SCENARIO(a_time_in_the_future_or_on_one_side_does_not_decide)

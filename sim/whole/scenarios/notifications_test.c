@@ -128,6 +128,44 @@ SCENARIO(the_present_state_follows_an_outage_that_outlasts_the_log)
     expect_heard("on");
 }
 
+/* ---- the only broker has a full disk ---- */
+
+static void
+fill_disk(void)
+{
+    disk_set_full(A, true);
+    expect_within(PATIENCE_MS, status_of(http_begin(A, "POST /topics/u", "x")) == 507);
+}
+
+/* The first state says that the alarm misses readings, and the second one is about the water. */
+SCENARIO(the_phone_hears_of_a_full_disk_and_of_alarms_while_it_lasts)
+{
+    start_with_phone(1, "");
+    fill_disk();
+    expect_heard("on");
+    expect_http(200, A, "POST /topics/water?acks=0", "1");
+    expect_heard("on on");
+    expect_heard("on on");
+    heard = "";
+    disk_set_full(A, false);
+    expect_heard("on on off");
+    measure(A, "0");
+    expect_heard("on on off off");
+}
+
+SCENARIO(a_full_disk_is_reported_through_an_outage_and_after_a_start)
+{
+    start_with_phone(1, "");
+    shut_out = 1 << A;
+    fill_disk();
+    expect_heard("");
+    shut_out = 0;
+    expect_heard("on");
+    machine_kill(A);
+    start_broker(A);
+    expect_heard("on on");
+}
+
 /* ---- each side of a cut runs the hook ---- */
 
 /* The alarm could otherwise publish "on" once more, when it gets the other side's reading. */

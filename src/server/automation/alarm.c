@@ -35,13 +35,11 @@
 
 /* The own time of the reading that has caused a state. */
 #define MEASURED_HEADER "alarm-measured: "
+#define OWN_SUBJECT "$SYS/sections/alarm/"
 #define TOO_LONG "a topic is too long or too deep to follow $alarms/NAME/: shorten it"
 
 enum {
     SENTENCE_BYTES_MAX = 1024,
-    /* A silence that may be due to a partition is judged again this often. */
-    DOUBT_MS   = 1000,
-    DOUBTS_MAX = 30,
     /* At a start, the length of a silence comes from the clocks of two brokers, which may be wrong.
        So each device gets this long to report. */
     START_GRACE_MS = 10000,
@@ -73,7 +71,7 @@ struct alarm_row {
     /* The states that this broker has published and not yet read back.  They decide meanwhile. */
     uint32_t unread_count;
     bool     is_on : 1, is_unread_on : 1, is_watched : 1;
-    uint8_t  wish, hops, doubt_count;
+    uint8_t  wish, hops;
 };
 
 struct alarm {
@@ -111,6 +109,14 @@ age_of_cause(const struct alarm_row *r)
     return (struct age){r->cause, details_of(r).measured_ms};
 }
 
+/* Returns true for the subject with which the alarm reports its own blindness. */
+static bool
+is_own_subject(const struct automaton *a, struct str topic)
+{
+    return str_starts(topic, STR(OWN_SUBJECT)) &&
+           str_eq(str_cut(topic, strlen(OWN_SUBJECT), topic.n), str_of(a->name));
+}
+
 /* ---- publishing ---- */
 
 static bool
@@ -139,10 +145,11 @@ write_sentence(struct alarm *alarm, const struct alarm_row *r, bool is_on, struc
     const struct automaton *a     = &alarm->base;
     struct str              topic = rows_topic(&a->rows, &r->row);
     const struct entry      last  = {.topic = topic, .wall = r->cause_time};
-    char                   *own   = is_on && a->silent_ms > 0 ? make_sentence(alarm, &last) : NULL;
+    char                   *own =
+        is_on && a->silent_ms > 0 && !is_own_subject(a, topic) ? make_sentence(alarm, &last) : NULL;
     if (is_on && (own || details_of(r).sentence))
         buf_sayf(out, "%s", own ? own : details_of(r).sentence);
-    else if (!bridge_rules_match(&a->rules, topic))
+    else if (!bridge_rules_match(&a->rules, topic) && !is_own_subject(a, topic))
         buf_sayf(out, "The alarm %s no longer watches %.*s.", a->name, STR_ARG(topic));
     else if (!is_on && str_starts(topic, STR("$SYS/")))
         all_clear_write(topic, out);
@@ -156,9 +163,6 @@ write_sentence(struct alarm *alarm, const struct alarm_row *r, bool is_on, struc
     else
         buf_sayf(out, "The alarm %s is on for %.*s: %s.", a->name, STR_ARG(topic),
                  alarm->condition);
-    if (is_on && a->is_cut_off)
-        buf_sayf(out, " (The broker %.*s hears no other broker and no device: check its network.)",
-                 STR_ARG(a->origin));
     mem_free(own);
 }
 
@@ -264,12 +268,11 @@ set_wish(struct alarm_row *r, enum wish wish, const struct entry *cause, struct 
 {
     if (wish != WISH_WAIT && wish != r->wish)
         list_remove(&r->row.timer);
-    r->wish        = (uint8_t)wish;
-    r->doubt_count = 0;
-    r->cause       = age.rank;
-    r->cause_seq   = cause->mark.seq;
-    r->cause_time  = cause->wall;
-    r->hops        = automaton_hops(cause);
+    r->wish       = (uint8_t)wish;
+    r->cause      = age.rank;
+    r->cause_seq  = cause->mark.seq;
+    r->cause_time = cause->wall;
+    r->hops       = automaton_hops(cause);
     if (!r->details && age.measured_ms == 0)
         return;
     change_details(r)->measured_ms = age.measured_ms;
@@ -313,8 +316,7 @@ is_sign_of_life(const struct alarm *alarm, const struct entry *e)
 }
 
 /* A message without the field does not end a silence.  But after a start, the newest message may
- * lack the field.  If a note says that the topic has had the field, the silence counts from there.
- */
+ * lack the field.  The silence then counts from the time in the topic's note. */
 static enum wish
 judge_sign_of_life(struct alarm *alarm, const struct alarm_row *r, const struct entry *e)
 {
@@ -374,6 +376,8 @@ take_reading(struct automaton *a, const struct entry *e, enum occasion occasion)
         change_details(r)->on_since = since;
     set_wish(r, wish, e, age);
     r->hops = a->hops;
+    if (wish == WISH_UNTIMED && !is_sign_of_life(alarm, e))
+        r->cause_time.ms = notes_get(&a->notes, note_key(alarm, e->topic));
     if (a->silent_ms == 0 && wish != WISH_OFF)
         change_details(r)->sentence = make_sentence(alarm, e);
     if (is_state_wrong(r))
@@ -448,11 +452,13 @@ take_state(struct automaton *a, const struct entry *e, bool is_from_log)
         !(fields_find(a->fields, e->body, STR("since"), &since) &&
           when_parse(since.text, a->wall, &change_details(r)->on_since)))
         change_details(r)->on_since = e->wall;
-    if (!bridge_rules_match(&a->rules, topic)) {
+    bool is_own = a->section && is_own_subject(a, topic);
+    if (!is_own && !bridge_rules_match(&a->rules, topic)) {
         set_wish(r, WISH_OFF, &cause, age);
     } else if (order > 0) {
         set_wish(r, is_on ? WISH_ON : WISH_OFF, &cause, age);
-        change_details(r)->sentence = is_on && a->silent_ms == 0 ? read_sentence(e->body) : NULL;
+        change_details(r)->sentence =
+            is_on && (is_own || a->silent_ms == 0) ? read_sentence(e->body) : NULL;
     } else if (is_waiting && counts_as_on(r) && (a->silent_ms == 0 || order == 0)) {
         r->wish = WISH_ON; /* another broker has waited long enough */
         list_remove(&r->row.timer);
@@ -505,17 +511,54 @@ fire_timer(struct automaton *a, struct row *row)
     struct alarm     *alarm = (struct alarm *)a;
     struct alarm_row *r     = (struct alarm_row *)row;
     list_remove(&row->timer);
-    bool has_waited = r->wish == WISH_WAIT && !counts_as_on(r);
-    if (has_waited && a->doubtful_ms > 0 && r->doubt_count < DOUBTS_MAX &&
-        (r->doubt_count > 0 || a->silent_ms >= a->doubtful_ms)) {
-        r->doubt_count++;
-        rows_set_timer(&a->rows, row, TIMER_SOON, a->now_ms + DOUBT_MS);
-    } else if (has_waited) {
+    if (r->wish == WISH_WAIT && !counts_as_on(r)) {
         r->wish                     = WISH_ON;
         change_details(r)->on_since = a->wall;
     }
     if (r->wish == WISH_ON || is_state_wrong(r))
         publish_wish(alarm, r, a->wall);
+}
+
+/* ---- blindness ---- */
+
+/* The wall clock counts, too, because the timers of a broker that restarts each night would never
+ * be overdue. */
+uint64_t
+alarm_count_overdue(const struct automaton *a, struct str *topic)
+{
+    uint64_t count = 0;
+    LIST_EACH(node, &a->rows.suspended)
+    {
+        const struct alarm_row *r = LIST_OF(node, struct alarm_row, row.timer);
+        bool                    is_overdue =
+            r->row.due_ms <= a->now_ms || r->cause_time.ms <= a->wall.ms - (int64_t)a->silent_ms;
+        if (is_overdue && count++ == 0)
+            *topic = rows_topic(&a->rows, &r->row);
+    }
+    return count;
+}
+
+/* The built-in alarm watches this subject anyway, and reports a full disk in its own way. */
+void
+alarm_report_itself(struct automaton *a, struct str sentence, uint64_t lamport)
+{
+    char subject[sizeof OWN_SUBJECT + SECTION_NAME_BYTES_MAX];
+    snprintf(subject, sizeof subject, OWN_SUBJECT "%s", a->name);
+    if (bridge_rules_match(&a->rules, str_of(subject)))
+        return;
+    const struct entry cause = {.lamport = lamport, .wall = a->wall, .headers = STR("")};
+    enum wish          wish  = sentence.n > 0 ? WISH_ON : WISH_OFF;
+    struct alarm_row  *r =
+        wish == WISH_ON ? automaton_row(a, str_of(subject)) : rows_find(&a->rows, str_of(subject));
+    if (!r || (wish == WISH_OFF && r->wish == WISH_OFF))
+        return;
+    if (wish == WISH_ON && r->wish != WISH_ON && !counts_as_on(r))
+        change_details(r)->on_since = a->wall;
+    set_wish(r, wish, &cause, (struct age){rank_of(&cause), 0});
+    if (wish == WISH_ON)
+        change_details(r)->sentence = memcpy(mem_new(sentence.n + 1), sentence.p, sentence.n);
+    if (is_state_wrong(r))
+        publish_wish((struct alarm *)a, r, a->wall);
 }
 
 /* ---- the kind ---- */
@@ -670,13 +713,19 @@ alarm_new_removed(struct str name)
 }
 
 void
-alarm_note_own_times(struct automaton *a)
+alarm_update_notes(struct automaton *a)
 {
-    size_t at = 0;
+    const struct alarm *alarm = (const struct alarm *)a;
+    size_t              at    = 0;
     if (a->join)
         join_note_own_times(a);
-    for (struct alarm_row *r; (r = map_next(&a->rows.by_topic, &at));)
-        automaton_note_own_time(a, rows_topic(&a->rows, &r->row), age_of_cause(r));
+    for (struct alarm_row *r; (r = map_next(&a->rows.by_topic, &at));) {
+        int64_t ms = alarm->field.n > 0 && r->wish > WISH_OFF && r->is_watched
+                         ? r->cause_time.ms
+                         : details_of(r).measured_ms;
+        if (ms != 0)
+            automaton_note_in_advance(a, note_key(alarm, rows_topic(&a->rows, &r->row)), ms);
+    }
 }
 
 const struct automaton_kind alarm_kind = {

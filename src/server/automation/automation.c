@@ -186,6 +186,8 @@ write_record(struct section *x, bool is_urgent)
         uptime_write(task_uptime(x->task), &body);
     if (!x->task)
         notes_read(&a->notes, sections_get(x->server, SECTION_AUTOMATON, id_of(label_of(a))));
+    else if (a->kind == &alarm_kind)
+        alarm_update_notes(a);
     notes_write(&a->notes, &body);
     write_reads(x->server, label_of(a), &body);
     sections_put(x->server, SECTION_AUTOMATON, id_of(label_of(a)), buf_str(&body), is_urgent);
@@ -228,6 +230,14 @@ fix_beginnings(void *ctx)
 /* ---- one section ---- */
 
 static void
+save_notes(void *ctx)
+{
+    struct section *x = ctx;
+    if (x->runner)
+        write_record(x, false);
+}
+
+static void
 start_task(struct section *x)
 {
     struct uptime      uptime;
@@ -235,8 +245,9 @@ start_task(struct section *x)
     struct str record = sections_get(x->server, SECTION_AUTOMATON, id_of(label_of(x->automaton)));
     uptime_read(&uptime, record);
     notes_read(&x->automaton->notes, record);
-    x->task    = task_start(x->server, x->automaton, &uptime, &all->hearing, &all->by_session);
-    x->save_at = server_now(x->server);
+    const struct task_owner owner = {x->automaton, &all->hearing, &all->by_session, save_notes, x};
+    x->task                       = task_start(x->server, owner, &uptime);
+    x->save_at                    = server_now(x->server);
 }
 
 static void
@@ -244,8 +255,6 @@ stop_task(struct section *x)
 {
     if (!x->task)
         return;
-    if (x->automaton->kind == &alarm_kind)
-        alarm_note_own_times(x->automaton);
     if (x->runner)
         write_record(x, true);
     task_report(x->task, &x->earlier);

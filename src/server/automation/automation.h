@@ -2,6 +2,7 @@
  *
  *     automaton.h    decides what one section publishes; alarm.c and republish.c are its kinds
  *     task.h         feeds an automaton from the log, at the broker that sections/runner.h chooses
+ *     hearing.h      decides whether a silence counts, and blindness.h reports when it cannot
  *     automation.c   follows the configuration, and cleans up after a removed section
  *
  * Brokers without a section also have to guard the topics of its alarm, and a section may be

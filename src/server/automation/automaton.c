@@ -173,16 +173,16 @@ automaton_compare(struct automaton *a, struct str topic, struct age reading, str
     if (reading.measured_ms != 0 && reading.measured_ms < notes_get(&a->notes, hash64(topic)))
         return -1;
     if (!a->is_starting)
-        notes_set(&a->notes, hash64(topic), 0);
+        notes_drop(&a->notes, hash64(topic));
     return order;
 }
 
 void
-automaton_note_own_time(struct automaton *a, struct str topic, struct age newest)
+automaton_note_in_advance(struct automaton *a, uint64_t key, int64_t ms)
 {
-    if (a->notes.by_key.count < NOTES_MAX / 2 &&
-        newest.measured_ms > notes_get(&a->notes, hash64(topic)))
-        automaton_note(a, hash64(topic), newest.measured_ms, topic);
+    int64_t noted_ms = notes_get(&a->notes, key);
+    if (ms > noted_ms && (noted_ms != 0 || a->notes.by_key.count < NOTES_MAX / 2))
+        notes_set(&a->notes, key, ms);
 }
 
 bool

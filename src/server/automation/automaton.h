@@ -95,9 +95,6 @@ struct automaton {
     struct wall          wall;
     uint64_t             deletions_version;
     bool                 is_starting, is_disk_full;
-    bool                 is_cut_off; /* the broker hears neither a peer nor a device */
-    /* A silence of this length may be due to a partition (hearing.h); 0: no silence is. */
-    uint64_t doubtful_ms;
 
     struct rows  rows;
     struct notes notes;
@@ -124,9 +121,13 @@ void automaton_forget(struct automaton *a, const struct deletions *deletions);
 uint64_t automaton_due_ms(const struct automaton *a);
 /* Returns an alarm that matches no topic, and so ends the states that it recalls. */
 struct automaton *alarm_new_removed(struct str name);
-/* Call it before an alarm stops.  It notes the own times of the newest readings, because a late
- * reading that arrives before the next start would hide these readings from the survey. */
-void alarm_note_own_times(struct automaton *a);
+/* Notes what a later message could hide from the next start: the own times of the newest readings,
+ * or when each topic last had the field.  Call it before the notes are saved. */
+void alarm_update_notes(struct automaton *a);
+/* Counts the suspended topics whose last message is older than `silent`, and names one of them. */
+uint64_t alarm_count_overdue(const struct automaton *a, struct str *topic);
+/* Switches the state of blindness.h on, or off if the sentence is empty. */
+void alarm_report_itself(struct automaton *a, struct str sentence, uint64_t lamport);
 
 /* ---- for the kinds ---- */
 
@@ -161,8 +162,8 @@ struct age automaton_age(const struct automaton *a, const struct entry *e);
 int automaton_compare(struct automaton *a, struct str topic, struct age reading, struct age newest);
 /* Like notes_set(), but it also reports a table that is full. */
 void automaton_note(struct automaton *a, uint64_t key, int64_t ms, struct str topic);
-/* Notes the own time of a topic's newest reading, but leaves half of the notes for other uses. */
-void automaton_note_own_time(struct automaton *a, struct str topic, struct age newest);
+/* Raises a note that may never be needed, so it leaves half of the table for other uses. */
+void automaton_note_in_advance(struct automaton *a, uint64_t key, int64_t ms);
 /* Returns true for an empty retained message. */
 bool automaton_is_clearing(const struct entry *e);
 /* Returns the message and its texts in one allocation of automaton_copy_bytes(). */

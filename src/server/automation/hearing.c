@@ -1,12 +1,13 @@
 #include "server/automation/hearing.h"
 
 #include "front/cluster.h"
+#include "server/peers/refusals.h"
 #include "server/server_private.h"
 
-enum {
-    HEARD_MS = 3000, /* a longer silence of a peer may be a partition that is not noticed yet */
-    ADAPT_MS = 3000, /* the peers notice a change within this time, and announce their messages */
-};
+/* Peers exchange news well within this time.  So a longer silence may be a partition, and a peer
+ * that has been back for this long has announced its messages. */
+enum { NEWS_MS = 3000 };
+_Static_assert(2 * MEMBERS_MAX <= 64, "hearing.faults has two bits for each member");
 
 static struct span
 present_span(const struct hearing *h, const struct server *s)
@@ -16,40 +17,39 @@ present_span(const struct hearing *h, const struct server *s)
     return (struct span){now_ms > age_ms ? now_ms - age_ms : 0, now_ms};
 }
 
+static uint64_t
+find_faults(const struct server *s, const struct cluster_view *view)
+{
+    uint64_t faults = 0;
+    for (uint32_t i = 0; i < view->member_count; i++) {
+        const struct cluster_member *m = &view->member[i];
+        if (!m->self && (m->away || (!m->linked && refusals_have(s, &m->addr))))
+            continue;
+        if (!m->self && (!m->reachable || m->heard_ms > NEWS_MS))
+            faults |= UINT64_C(1) << 2 * i;
+        else if (m->self ? !view->disk_works : !m->able)
+            faults |= UINT64_C(2) << 2 * i;
+    }
+    return faults;
+}
+
 void
 hearing_update(struct hearing *h, struct server *s)
 {
     struct cluster_view view;
+    struct mono         now = server_now(s);
     server_cluster(s, &view);
-    uint64_t faults        = !view.disk_works,
-             publish_count = s->counters.publishes - s->counters.own_taken;
-    uint32_t peer_count = 0, lost_count = 0;
-    for (const struct cluster_member *m = view.member; m < view.member + view.member_count; m++) {
-        if (m->self || m->away)
-            continue;
-        bool is_lost = !m->reachable || m->heard_ms > HEARD_MS;
-        faults       = 5 * faults + is_lost + !m->reachable + !m->able;
-        lost_count += is_lost;
-        peer_count++;
-    }
-    if (faults != h->faults)
-        h->steady_at = mono_after(server_now(s), ADAPT_MS);
-    h->faults     = faults;
-    bool is_alone = lost_count > 0 && lost_count == peer_count;
-    if (!is_alone)
-        h->publish_count = publish_count;
-
-    if (h->range == HEARING_DEAF)
-        h->since = server_now(s);
-    if (!view.disk_works || (is_alone && publish_count == h->publish_count)) {
-        if (h->range != HEARING_DEAF)
+    uint64_t faults = find_faults(s, &view);
+    h->loss_count += (faults & ~h->faults) != 0;
+    h->faults = faults;
+    if (faults != 0) {
+        if (!h->is_impaired)
             uptime_add(&h->earlier, present_span(h, s));
-        h->range = HEARING_DEAF;
-    } else if (faults != 0 || !mono_reached(server_now(s), h->steady_at) ||
-               (h->range != HEARING_ALL && view.lack > 0)) {
-        h->range = HEARING_PART;
-    } else {
-        h->range = HEARING_ALL;
+        h->is_impaired = true;
+        h->fault_at    = now;
+    } else if (h->is_impaired && mono_since(now, h->fault_at) >= NEWS_MS && view.lack == 0) {
+        h->is_impaired = false;
+        h->since       = now;
     }
 }
 
@@ -59,6 +59,6 @@ hearing_add_uptime(const struct hearing *h, const struct server *s, struct uptim
     for (uint32_t i = 0; i < h->earlier.count; i++)
         if (u->count == 0 || h->earlier.span[i].until > u->span[u->count - 1].until)
             uptime_add(u, h->earlier.span[i]);
-    if (h->range != HEARING_DEAF)
+    if (!h->is_impaired)
         uptime_add(u, present_span(h, s));
 }

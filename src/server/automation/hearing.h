@@ -1,12 +1,19 @@
-/* hearing.h - decides whether this broker would hear a device that reports.
+/* hearing.h - decides whether this broker would hear of a device that reports.
  *
- * A broker whose cable is pulled, or whose disk is full, gets no readings, and no device is to
- * blame.  Such a broker is *deaf*, and its time does not count as silence.  A broker cannot tell a
- * pulled cable from dead peers, except by a message that a client sends after the last peer is
- * lost.  If no such message comes, each alarm reports one device after a long wait (task.c).
+ * A broker's hearing is *impaired* while its disk is full, or while a peer that may be running is
+ * out of reach or cannot serve.  A peer that has announced its stop, or whose machine refuses
+ * connections, does not run.  Each new fault of this kind is a *loss*.  The invariant is:
  *
- * A broker that misses some peer hears only a *part* of the devices, since the others may report to
- * that peer.  But the peer may as well be dead, so an alarm waits only for a limited time. */
+ *     A topic's silence counts only while the hearing is whole, or if the topic has had a message
+ *     since the last loss.
+ *
+ * For example, the link between A and B breaks at 12:00:
+ *
+ *     the freezer reports to A at 12:01, and dies   A raises the alarm on time
+ *     the door reports to B from 12:00 on           A suspends the door's timer
+ *
+ * A cannot tell this from a power cut that has hit both B and the door.  So an alarm does not blame
+ * the door, but says that it is blind (blindness.h). */
 #ifndef SERVER_AUTOMATION_HEARING_H
 #define SERVER_AUTOMATION_HEARING_H
 
@@ -15,21 +22,19 @@
 
 struct server;
 
-enum hearing_range { HEARING_ALL, HEARING_PART, HEARING_DEAF };
-
 /* A zeroed struct is the initial state. */
 struct hearing {
-    enum hearing_range range;
-    uint64_t           faults;        /* a hash of the members' troubles; 0: there are none */
-    struct mono        steady_at;     /* the devices have adapted to the last change of these */
-    uint64_t           publish_count; /* of clients, when a peer was last heard */
-    struct mono        since;         /* the end of the last deafness */
-    struct uptime      earlier;       /* the times of this process before that deafness */
+    bool          is_impaired;
+    uint64_t      loss_count;
+    uint64_t      faults;   /* two bits for each member: it is lost, or it cannot serve */
+    struct mono   fault_at; /* when `faults` was last seen with a bit set */
+    struct mono   since;    /* the end of the last impairment */
+    struct uptime earlier;  /* the times of this process before that impairment */
 };
 
 /* Call it once a second, and before a decision. */
 void hearing_update(struct hearing *h, struct server *s);
-/* Adds the times in which this process was not deaf. */
+/* Adds the times in which the hearing of this process was whole. */
 void hearing_add_uptime(const struct hearing *h, const struct server *s, struct uptime *u);
 
 #endif

@@ -172,9 +172,10 @@ join_note_own_times(struct automaton *a)
     struct join *j  = a->join;
     size_t       at = 0;
     for (uint32_t i = 0; i < a->others.count; i++)
-        automaton_note_own_time(a, buf_str(&a->others.at[i].topic), j->source[i].age);
+        automaton_note_in_advance(a, hash64(buf_str(&a->others.at[i].topic)),
+                                  j->source[i].age.measured_ms);
     for (struct kept_row *row; (row = map_next(&j->kept.by_topic, &at));)
-        automaton_note_own_time(a, rows_topic(&j->kept, &row->row), row->age);
+        automaton_note_in_advance(a, hash64(rows_topic(&j->kept, &row->row)), row->age.measured_ms);
 }
 
 static bool

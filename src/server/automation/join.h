@@ -23,7 +23,7 @@ void join_take_other(struct automaton *a, const struct entry *e);
 void join_take_own(struct automaton *a, const struct entry *e, enum occasion occasion);
 /* Passes one stale message on.  Returns false if there is none, or no join. */
 bool join_take_stale(struct automaton *a);
-/* Calls automaton_note_own_time() for the own and the other topics. */
+/* Calls automaton_note_in_advance() for the own and the other topics. */
 void join_note_own_times(struct automaton *a);
 /* Drops the deleted messages and their values, or all if `deletions` is NULL. */
 void join_forget(struct automaton *a, const struct deletions *deletions);

@@ -38,6 +38,14 @@ notes_set(struct notes *all, uint64_t key, int64_t ms)
 }
 
 void
+notes_drop(struct notes *all, uint64_t key)
+{
+    bool had_changed = all->has_changed;
+    notes_set(all, key, 0);
+    all->has_changed = had_changed;
+}
+
+void
 notes_read(struct notes *all, struct str lines)
 {
     size_t   at = 0;

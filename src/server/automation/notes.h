@@ -1,8 +1,9 @@
 /* notes.h - the facts about a topic that an alarm cannot recover from the topic's newest message.
  *
  * The newest message may be a reading that came late, or may lack the field that `silent` watches.
- * For such a topic, the alarm notes the time of the reading that counts.  The notes are lines
- * "note KEY TIME" in its record.  A key is a hash, so a deleted topic leaves no name behind. */
+ * So the alarm notes the time of the reading that counts.  The notes are lines "note KEY TIME" in
+ * its record, which is saved before each position (task.h).  A key is a hash, so a deleted topic
+ * leaves no name behind. */
 #ifndef SERVER_AUTOMATION_NOTES_H
 #define SERVER_AUTOMATION_NOTES_H
 
@@ -21,6 +22,8 @@ struct notes {
 int64_t notes_get(const struct notes *all, uint64_t key);
 /* A time of 0 removes the note.  Returns false if there are NOTES_MAX others. */
 bool notes_set(struct notes *all, uint64_t key, int64_t ms);
+/* Removes a note that may stay in the record until that is written for another reason. */
+void notes_drop(struct notes *all, uint64_t key);
 /* Replaces all notes by those among the lines.  Without lines, it frees all memory. */
 void notes_read(struct notes *all, struct str lines);
 void notes_write(struct notes *all, struct buf *lines);

@@ -16,6 +16,7 @@ rows_init(struct rows *all, size_t row_bytes)
     *all = (struct rows){.row_bytes = row_bytes};
     for (int kind = 0; kind < TIMER_KINDS; kind++)
         list_init(&all->timers[kind]);
+    list_init(&all->suspended);
 }
 
 struct str
@@ -105,6 +106,32 @@ rows_sort(struct rows *all)
             list_move_back(timers, &sorted[i]->timer);
     }
     mem_free(sorted);
+}
+
+void
+rows_suspend(struct rows *all, uint64_t now_ms)
+{
+    if (list_is_empty(&all->suspended))
+        all->suspended_at_ms = now_ms;
+    LIST_EACH(node, &all->timers[TIMER_MAIN])
+    {
+        list_move_back(&all->suspended, node);
+    }
+}
+
+void
+rows_resume(struct rows *all, uint64_t now_ms, uint64_t length_ms)
+{
+    if (list_is_empty(&all->suspended))
+        return;
+    LIST_EACH(node, &all->suspended)
+    {
+        struct row *row    = LIST_OF(node, struct row, timer);
+        uint64_t    due_ms = row->due_ms + (now_ms - all->suspended_at_ms);
+        rows_set_timer(all, row, TIMER_MAIN,
+                       due_ms < now_ms + length_ms ? due_ms : now_ms + length_ms);
+    }
+    rows_sort(all);
 }
 
 struct row *

@@ -39,6 +39,8 @@ struct row {
 struct rows {
     struct map  by_topic;
     struct list timers[TIMER_KINDS];
+    struct list suspended; /* timers of TIMER_MAIN that do not run */
+    uint64_t    suspended_at_ms;
     size_t      row_bytes; /* of the automaton's struct */
 };
 
@@ -56,6 +58,11 @@ void rows_remove_if(struct rows *all, bool (*release)(void *ctx, struct row *row
  * function. */
 void rows_set_timer(struct rows *all, struct row *row, enum timer_kind kind, uint64_t due_ms);
 void rows_sort(struct rows *all);
+/* Suspends all timers of TIMER_MAIN.  A row's timer runs again when it is set anew. */
+void rows_suspend(struct rows *all, uint64_t now_ms);
+/* Delays the suspended timers by the time of the suspension, but not beyond `length_ms` from now,
+ * and lets them run. */
+void rows_resume(struct rows *all, uint64_t now_ms, uint64_t length_ms);
 /* Returns the row whose timer is due first, or NULL. */
 struct row *rows_first(const struct rows *all);
 

@@ -9,6 +9,7 @@
 #include "front/past.h"
 #include "front/take.h"
 #include "server/automation/automation.h"
+#include "server/automation/blindness.h"
 #include "server/automation/join.h"
 #include "server/automation/mutes.h"
 #include "server/automation/self_alarm.h"
@@ -26,13 +27,7 @@ enum {
     /* The longest wait for messages that a peer has announced. */
     ANNOUNCED_MS = 1000,
     WARNING_MS   = 60000,
-    /* A broker that hears nobody reports one device when `silent` and this time have passed. */
-    CUT_OFF_MS = 300000,
 };
-
-#define FULL_DISK                                                                                  \
-    "readings are lost while the disk is full or fails, and the alarm cannot judge those that "    \
-    "are refused: free some space"
 
 enum phase { PHASE_WAITING, PHASE_RECALLING, PHASE_CATCHING_UP, PHASE_SURVEYING, PHASE_RUNNING };
 
@@ -55,14 +50,14 @@ struct checkpoint {
 struct section_task {
     struct server    *server;
     struct automaton *automaton;
-    struct map       *by_session;
+    struct task_owner owner;
     struct uptime     uptime;
-    struct hearing   *hearing;
+    uint64_t          loss_count; /* of the hearing, when the timers last followed it */
+    struct blindness  blindness;
     uint64_t          mutes_version;
     enum phase        phase;
     struct loop_timer timer;
     struct mono       worked_at, tick_at, warning_at;
-    struct mono       report_cut_at; /* MONO_NEVER: report_one_device() has reported this cut */
 
     struct position   position; /* from RECALLING on, unless the section has been removed */
     struct checkpoint checkpoint;
@@ -216,6 +211,8 @@ move_position(struct section_task *t)
     if (!t->checkpoint.is_taken && t->phase > PHASE_RECALLING)
         take_checkpoint(t);
     t->position.is_resend_due = false; /* a merge sets it, for bridges */
+    if (position_is_due(&t->position, t->server))
+        t->owner.save_notes(t->owner.ctx);
     position_save_if_due(&t->position, t->server);
 }
 
@@ -465,7 +462,7 @@ open_reader(struct section_task *t)
                                        .ref  = TASK_SESSION_REF};
     t->reader                       = server_services(t->server)->open_session(t->server, &wanted);
     if (t->reader != 0)
-        map_add(t->by_session, t->reader, t);
+        map_add(t->owner.by_session, t->reader, t);
     else
         position_fini(&t->position);
     return t->reader != 0;
@@ -483,14 +480,15 @@ begin_waiting(struct section_task *t)
                 apply_checkpoint(t);
             save_rules(t);
         }
+        t->owner.save_notes(t->owner.ctx);
         position_save(&t->position, t->server, true);
         position_fini(&t->position);
-        map_remove(t->by_session, t->reader, t);
+        map_remove(t->owner.by_session, t->reader, t);
         t->server->engine->unsubscribe(t->server, t->reader);
     }
     end_scan(t);
     automaton_forget(t->automaton, NULL);
-    t->reader = t->free_lsn = t->next_free_lsn = 0;
+    t->reader = t->free_lsn = t->next_free_lsn = t->loss_count = 0;
     t->checkpoint.is_taken = t->is_at_end = false;
     enter(t, PHASE_WAITING);
 }
@@ -526,10 +524,10 @@ follow_mutes_and_disk(struct section_task *t, bool is_tick)
     bool              is_full = !server_services(t->server)->can_store(t->server);
     uint64_t version = is_tick ? mutes_version(t->server, str_of(a->name)) : t->mutes_version;
     if (is_full && !a->is_disk_full) {
-        failure_tally_add(&a->failures, FULL_DISK);
+        failure_tally_add(&a->failures, BLINDNESS_FULL_DISK);
         if (mono_reached(server_now(t->server), t->warning_at))
             tracef(TRACE_WARN, "alarm %s: %s. Further failures are only counted", a->name,
-                   FULL_DISK);
+                   BLINDNESS_FULL_DISK);
         t->warning_at = mono_after(server_now(t->server), WARNING_MS);
     }
     if (t->phase == PHASE_RUNNING && (is_full != a->is_disk_full || version != t->mutes_version))
@@ -538,44 +536,27 @@ follow_mutes_and_disk(struct section_task *t, bool is_tick)
     t->mutes_version = version;
 }
 
-static bool
-is_deaf(const struct section_task *t)
-{
-    return t->automaton->silent_ms > 0 && t->hearing->range == HEARING_DEAF;
-}
-
-/* A broker that hears nobody may be an unplugged spare, which must not report every device.  But it
- * may also be the last broker, whose only device has died, and then somebody has to be told. */
+/* Keeps the invariant of hearing.h.  Call it at the end of the log, where no message from before
+ * the last loss is left. */
 static void
-report_one_device(struct section_task *t, uint32_t *steps)
+follow_hearing(struct section_task *t)
 {
-    struct automaton *a          = t->automaton;
-    uint64_t          sent_count = t->sent_count;
-    if (!mono_reached(server_now(t->server), t->report_cut_at) || !rows_first(&a->rows) ||
-        !may_step(t, steps))
-        return;
-    a->doubtful_ms = 0;
-    a->kind->fire(a, rows_first(&a->rows));
-    if (t->sent_count > sent_count) /* after a muted device, the next call tries another one */
-        t->report_cut_at = MONO_NEVER;
+    struct automaton *a = t->automaton;
+    if (automaton_due_ms(a) <= a->now_ms)
+        hearing_update(t->owner.hearing, t->server);
+    if (!t->owner.hearing->is_impaired)
+        rows_resume(&a->rows, a->now_ms, a->silent_ms);
+    else if (t->loss_count != t->owner.hearing->loss_count)
+        rows_suspend(&a->rows, a->now_ms);
+    t->loss_count = t->owner.hearing->loss_count;
 }
 
-/* A silence is doubtful if it began before the last change among the brokers, because the device
- * may be reporting to a broker that is out of reach. */
 static void
 fire_timers(struct section_task *t, uint32_t *steps)
 {
     struct automaton *a = t->automaton;
-    if (a->silent_ms > 0 && automaton_due_ms(a) <= a->now_ms) {
-        hearing_update(t->hearing, t->server);
-        a->doubtful_ms = t->hearing->range == HEARING_ALL
-                             ? 0
-                             : 1 + mono_since(server_now(t->server), t->hearing->steady_at);
-    }
-    if (is_deaf(t)) {
-        report_one_device(t, steps);
-        return;
-    }
+    if (a->silent_ms > 0)
+        follow_hearing(t);
     while (automaton_due_ms(a) <= a->now_ms && may_step(t, steps))
         a->kind->fire(a, rows_first(&a->rows));
     if (automaton_due_ms(a) != ROWS_NEVER && automaton_due_ms(a) > a->now_ms)
@@ -617,7 +598,7 @@ task_work(struct section_task *t)
     struct mono    now     = server_now(s);
     uint64_t       idle_ms = mono_since(now, t->worked_at);
     bool           is_tick = mono_reached(now, t->tick_at);
-    t->automaton->now_ms += idle_ms < STANDSTILL_MS && !is_deaf(t) ? idle_ms : 0;
+    t->automaton->now_ms += idle_ms < STANDSTILL_MS ? idle_ms : 0;
     t->automaton->wall   = server_wall(s);
     t->automaton->config = s->config;
     t->worked_at         = now;
@@ -627,9 +608,6 @@ task_work(struct section_task *t)
     follow_deletions(t);
     if (t->automaton->kind == &alarm_kind)
         follow_mutes_and_disk(t, is_tick);
-    if (!t->automaton->is_cut_off)
-        t->report_cut_at = mono_after(now, t->automaton->silent_ms + CUT_OFF_MS);
-    t->automaton->is_cut_off = is_deaf(t) && !t->automaton->is_disk_full;
     if (t->phase != PHASE_WAITING && (has_lost_output(t) || must_wait(t)))
         begin_waiting(t);
     else if (t->phase == PHASE_WAITING && (is_tick || t->refusal == ERR_OK))
@@ -639,8 +617,11 @@ task_work(struct section_task *t)
     if (t->reader != 0 && is_tick)
         move_position(t);
     advance(t);
-    if (is_tick && t->is_at_end)
+    if (is_tick && t->is_at_end && t->automaton->kind == &alarm_kind) {
         self_alarm_feed(s, t->automaton);
+        if (t->automaton->section)
+            blindness_tick(&t->blindness, t->automaton, broker_clock(server_broker(s)));
+    }
 }
 
 /* ---- for automation.c ---- */
@@ -652,22 +633,20 @@ on_timer(void *task)
 }
 
 struct section_task *
-task_start(struct server *s, struct automaton *a, const struct uptime *uptime,
-           struct hearing *hearing, struct map *by_session)
+task_start(struct server *s, struct task_owner owner, const struct uptime *uptime)
 {
     struct section_task *t = mem_new(sizeof *t);
+    struct automaton    *a = owner.automaton;
 
-    *t            = (struct section_task){.server = s, .automaton = a, .by_session = by_session};
-    t->uptime     = *uptime;
-    t->hearing    = hearing;
-    t->timer      = (struct loop_timer){.fire = on_timer, .ctx = t};
-    t->worked_at  = server_now(s);
-    a->publish    = publish_output;
-    a->mute_end   = find_mute_end;
-    a->fields     = fields_obtain_cache(&s->fields);
-    a->ctx        = t;
-    a->origin     = server_origin(s);
-    a->is_cut_off = false;
+    *t           = (struct section_task){.server = s, .automaton = a, .owner = owner};
+    t->uptime    = *uptime;
+    t->timer     = (struct loop_timer){.fire = on_timer, .ctx = t};
+    t->worked_at = server_now(s);
+    a->publish   = publish_output;
+    a->mute_end  = find_mute_end;
+    a->fields    = fields_obtain_cache(&s->fields);
+    a->ctx       = t;
+    a->origin    = server_origin(s);
     enter(t, PHASE_WAITING);
     wake(t, 0);
     return t;
@@ -706,10 +685,9 @@ task_report(const struct section_task *t, struct connector_report *report)
     report->removed += t->removed_count;
     const char *obstacle = find_obstacle(t);
     if (!obstacle && t->automaton->is_disk_full)
-        obstacle = FULL_DISK;
-    if (!obstacle && is_deaf(t))
-        obstacle = "silence does not count, because this broker hears neither a peer nor a device: "
-                   "check its network";
+        obstacle = BLINDNESS_FULL_DISK;
+    if (!obstacle && t->blindness.reason[0] != '\0')
+        obstacle = t->blindness.reason;
     if (!obstacle)
         return;
     report->state           = CONNECTOR_PAUSED;
@@ -720,6 +698,6 @@ task_report(const struct section_task *t, struct connector_report *report)
 const struct uptime *
 task_uptime(struct section_task *t)
 {
-    hearing_add_uptime(t->hearing, t->server, &t->uptime);
+    hearing_add_uptime(t->owner.hearing, t->server, &t->uptime);
     return &t->uptime;
 }

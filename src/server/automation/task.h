@@ -22,10 +22,21 @@
 
 struct section_task;
 
-/* The task borrows the automaton and `hearing`.  It lists its session in `by_session`, so that the
- * caller can find it for task_work().  `uptime` has the times before this process. */
-struct section_task *task_start(struct server *s, struct automaton *a, const struct uptime *uptime,
-                                struct hearing *hearing, struct map *by_session);
+/* The parts of a section that its task borrows. */
+struct task_owner {
+    struct automaton *automaton;
+    struct hearing   *hearing;
+    /* The task lists its session here, so that the caller can find the task for task_work(). */
+    struct map *by_session;
+    /* Called before the position is saved.  A start cannot read the messages before the position,
+     * so the saved notes must never be older than the saved position. */
+    void (*save_notes)(void *ctx);
+    void *ctx;
+};
+
+/* `uptime` has the times before this process. */
+struct section_task *task_start(struct server *s, struct task_owner owner,
+                                const struct uptime *uptime);
 /* Saves the position, and frees the task. */
 void task_stop(struct section_task *t);
 

@@ -2,8 +2,9 @@
  *
  * After a power cut of three hours, every device has been silent for three hours, and none is to
  * blame.  But if silence counted anew at each start, a broker that restarts every night would never
- * notice two silent days.  So an alarm's record lists the times in which its brokers ran, and only
- * the silence within them counts.  A time that is missing from the list merely delays an alarm. */
+ * notice two silent days.  So an alarm's record lists the times in which its brokers ran with their
+ * hearing whole (hearing.h), and only the silence within them counts.  A time that is missing from
+ * the list merely delays an alarm. */
 #ifndef SERVER_AUTOMATION_UPTIME_H
 #define SERVER_AUTOMATION_UPTIME_H
 

@@ -180,6 +180,8 @@ on_closed(void *ctx, enum err why)
     if (c->shakes && !life_is_ending(s->life) && !sock_is_tls_settled(c->sock))
         conn_report_refusal(c, &(struct refusal){.kind = REFUSAL_LOST, .code = "tls_failed"},
                             "it did not finish the TLS handshake; " TLS_REMEDY);
+    if (why == ERR_REFUSED)
+        peer_on_refused(c);
     if (c->front && c->front->gone)
         c->front->gone(c);
     LIST_EACH(at, &c->subs)

@@ -1,8 +1,8 @@
 /* heartbeat.h - calls `heartbeat-url`, so that another service notices when the calls stop.
  *
  * No broker can report the death of the last one.  Healthchecks and Uptime Kuma both accept a GET
- * as a sign of life.  Whoever knows the URL can fake that sign, so no message shows more of the URL
- * than its host. */
+ * as a sign of life.  The URL is enough to fake a call, so the broker's messages show only the
+ * host. */
 #ifndef SERVER_HEALTH_HEARTBEAT_H
 #define SERVER_HEALTH_HEARTBEAT_H
 

@@ -202,9 +202,10 @@ is_section_failing(const struct troubles *t, const struct connector_report *r, b
             r->dead - find_last_success(t, r).dead_count >= DEAD_STREAK_MIN);
 }
 
-/* A broker that takes over a section also takes over the section's trouble, without a new delay. */
+/* A broker that takes over a section also takes over the section's trouble, without a new delay.
+ * A full disk pauses all sections, and is reported only once. */
 static void
-check_sections(struct troubles *t, struct server *s)
+check_sections(struct troubles *t, struct server *s, const struct cluster_view *view)
 {
     struct connector_report r;
     struct buf              listed = {0};
@@ -217,7 +218,8 @@ check_sections(struct troubles *t, struct server *s)
         bool                 has_error = r.last_error && r.last_error[0] != '\0';
         snprintf(line, sizeof line, "\n%s ", subject.text);
         bool is_listed = str_holds(buf_str(&listed), str_of(line));
-        if (!is_section_failing(t, &r, f || is_listed, f ? f->sent_count : r.sent))
+        if ((!view->disk_works && !f && !is_listed) ||
+            !is_section_failing(t, &r, f || is_listed, f ? f->sent_count : r.sent))
             continue;
         note_fault(t, subject, is_listed ? 0 : OUTAGE_S, "The %s %s is down at the broker %s%s%s.",
                    r.kind, r.name, t->self, has_error ? ": " : "", has_error ? r.last_error : "");
@@ -324,7 +326,7 @@ troubles_tick(struct server *s)
     check_certificate(t, s);
     check_statistics(t, s);
     note_successes(t, s);
-    check_sections(t, s);
+    check_sections(t, s, &view);
     list_troubles(t, &lines);
     if (s->engine == &engine_embedded)
         sections_put(s, SECTION_TROUBLES, hash64(str_of(t->self)),
@@ -334,8 +336,9 @@ troubles_tick(struct server *s)
         heartbeat_send_if_due(&t->heartbeat, s->loop, c->heartbeat_url);
 }
 
-/* The lines of an absent member about its own disk, certificate and statistics stay valid.  Its
- * lines about sections count until it is reported as gone, so that another broker can take over. */
+/* An absent member's lines about the disk, the certificate and the statistics stay valid.  The
+ * lines about sections count until the member is reported as gone, which leaves another broker the
+ * time to take the sections over. */
 void
 troubles_list_all(struct server *s, struct buf *lines)
 {

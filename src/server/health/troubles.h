@@ -4,7 +4,7 @@
  * troubles in a record, as lines with a subject and a sentence:
  *
  *     $SYS/brokers/attic:3000/disk The disk of the broker attic:3000 will soon be full: ...
- *     $SYS/brokers/cellar:3000/gone The broker attic:3000 cannot reach the broker cellar:3000.
+ *     $SYS/brokers/cellar:3000/gone The broker cellar:3000 is gone: attic:3000 cannot reach it.
  *
  * The built-in alarm (automation/self_alarm.h) is on for each subject that some member lists.  So
  * one broker publishes the states, as for any alarm, and a restart does not end a trouble.  The

@@ -8,6 +8,7 @@
 #include "core/topics/alarm_topic.h"
 #include "core/types/page.h"
 #include "core/types/vector.h"
+#include "core/unstored.h"
 #include "front/alarm_state.h"
 #include "front/deletions.h"
 #include "front/past.h"
@@ -15,6 +16,7 @@
 #include "io/entropy.h"
 #include "server/core_access.h"
 #include "server/dispatch/dispatch.h"
+#include "server/hooks/hook_cache.h"
 #include "server/hooks/hook_post.h"
 #include "server/sections/sections.h"
 #include "server/server_private.h"
@@ -23,6 +25,8 @@ enum {
     ROUND_MS = 2000,
     /* Within this time, a broker notices a cut, and gets the records of a peer that is back. */
     DOUBT_MS = 10000,
+    /* A disk that is full for a shorter time only delays the states, and repeats none. */
+    DISKLESS_MS = 30000,
     /* Beyond these limits, the oldest notes are left out. */
     NOTES_MAX       = 100000,
     SAVED_NOTES_MAX = 2000,
@@ -62,7 +66,9 @@ struct hook_audit {
     uint64_t                record_id;    /* 0 until the record has been read */
     struct loop_timer       timer;
     struct scan            *scan;
-    bool                    is_stalled; /* as of the last turn */
+    bool                    is_stalled;     /* as of the last turn */
+    struct mono             diskless_since; /* MONO_NEVER: the disk works */
+    uint64_t                waiting_stamp;  /* the highest of the waiting states that were taken */
 
     /* The cluster as it was last observed. */
     uint64_t      reach; /* changes with the links, and with the set of reachable processes */
@@ -157,6 +163,16 @@ cancel_correction(struct note *n)
     page_drop(n->present);
     n->present = NULL;
     list_remove(&n->wrong_link);
+}
+
+/* Takes the page over. */
+static void
+plan_correction(struct hook_audit *a, struct note *n, struct page *present)
+{
+    if (!n->present)
+        list_push_back(&a->wrong, &n->wrong_link);
+    page_drop(n->present);
+    n->present = present;
 }
 
 static void
@@ -286,9 +302,10 @@ send_correction(struct hook_audit *a, struct note *n)
     struct entry               e     = *n->present->entry;
     struct hook_state          state = hook_state_of(&e);
     struct hook_post           post  = {0};
-    bool is_first = n->owed != 0 && !dates_from_cut(a, n); /* so the usual id will do */
+    bool     is_first = n->owed != 0 && !dates_from_cut(a, n); /* so the usual id will do */
+    uint64_t tag      = a->salt + n->accepted_at.ms + state.topic + state.lamport;
     if (!server_is_deleted(a->server, &e) && hook_options_shape(o, &e, a->owner.failures) &&
-        hook_post_make_extra(&post, o, &e, is_first ? 0 : a->salt + n->accepted_at.ms)) {
+        hook_post_make_extra(&post, o, &e, is_first ? 0 : tag)) {
         a->sending = state;
         list_remove(&n->wrong_link);
         list_push_back(&a->wrong, &n->wrong_link);
@@ -383,11 +400,41 @@ compare_with_note(struct hook_audit *a, struct page *page)
         cancel_correction(n);
         return false;
     }
-    if (!n->present)
-        list_push_back(&a->wrong, &n->wrong_link);
-    page_drop(n->present);
-    n->present = page;
+    plan_correction(a, n, page);
     return true;
+}
+
+static struct page *
+copy_to_page(const struct entry *e)
+{
+    struct page  *page = blob_new(sizeof *page + hook_cache_size_of(e));
+    struct entry *copy = (struct entry *)(page + 1);
+    uint8_t      *text = (uint8_t *)(copy + 1);
+    *page              = (struct page){.entry = copy, .count = 1};
+    *copy              = (struct entry){.mark = e->mark, .lamport = e->lamport, .wall = e->wall};
+    copy->origin       = str_copy(&text, e->origin);
+    copy->topic        = str_copy(&text, e->topic);
+    copy->headers      = str_copy(&text, e->headers);
+    copy->body         = str_copy(&text, e->body);
+    return page;
+}
+
+static void
+take_waiting_states(struct hook_audit *a)
+{
+    const struct retained_table *waiting = &broker_unstored(server_broker(a->server))->retained;
+    uint64_t                     taken   = a->waiting_stamp;
+    for (uint32_t i = 0; i < waiting->count; i++) {
+        const struct entry *e     = &waiting->at[i]->entry;
+        uint64_t            topic = hook_state_of(e).topic;
+        if (topic == 0 || e->lamport <= taken || !posts_topic(*a->owner.options, e->topic))
+            continue;
+        struct note *n = map_get(&a->by_topic, topic);
+        n              = n ? n : set_note(a, (struct hook_state){.topic = topic}, false);
+        n->owed        = 0;
+        plan_correction(a, n, copy_to_page(e));
+        a->waiting_stamp = e->lamport > a->waiting_stamp ? e->lamport : a->waiting_stamp;
+    }
 }
 
 /* Returns whether the note has been compared for long enough, as the cluster is now. */
@@ -446,25 +493,43 @@ awaits_peer(const struct hook_audit *a)
 }
 
 static void
+begin_scan(struct hook_audit *a)
+{
+    const struct str states  = STR(ALARM_TOPICS "#");
+    struct filters  *filters = filters_new(&states, 1);
+    struct mono      now     = server_now(a->server);
+    a->scan                  = mem_new(sizeof *a->scan);
+    *a->scan = (struct scan){{.filters = filters, .done = on_piece_read}, filters, a, now};
+    server_scan_newest(a->server, &a->scan->newest);
+}
+
+static void
 begin_round(void *ctx)
 {
-    struct hook_audit *a      = ctx;
-    struct mono        now    = server_now(a->server);
-    const struct str   states = STR(ALARM_TOPICS "#");
+    struct hook_audit *a   = ctx;
+    struct mono        now = server_now(a->server);
     if (server_stop_phase(a->server) != STOP_NONE)
         return;
     observe_members(a);
     bool is_steady = observe_log(a);
     save_notes(a);
-    if (list_is_empty(&a->notes) && !a->is_stalled)
+    if (list_is_empty(&a->notes) && !a->is_stalled && a->diskless_since.ms == MONO_NEVER.ms)
         return;
     server_timer(a->server, &a->timer, mono_after(now, ROUND_MS));
-    if (a->scan || !is_steady || awaits_peer(a))
-        return;
-    struct filters *filters = filters_new(&states, 1);
-    a->scan                 = mem_new(sizeof *a->scan);
-    *a->scan = (struct scan){{.filters = filters, .done = on_piece_read}, filters, a, now};
-    server_scan_newest(a->server, &a->scan->newest);
+    if (mono_since(now, a->diskless_since) >= DISKLESS_MS)
+        take_waiting_states(a);
+    else if (!a->scan && is_steady && !awaits_peer(a))
+        begin_scan(a);
+}
+
+void
+hook_audit_set_diskless(struct hook_audit *a, bool is_diskless)
+{
+    is_diskless &= server_broker(a->server) != NULL;
+    a->diskless_since =
+        is_diskless ? mono_min(a->diskless_since, server_now(a->server)) : MONO_NEVER;
+    if (is_diskless && a->timer.slot == 0)
+        server_timer(a->server, &a->timer, server_now(a->server));
 }
 
 void
@@ -495,6 +560,7 @@ hook_audit_new(struct hook_audit_owner owner)
     a->owner             = owner;
     a->client            = http_client_new(a->server->loop);
     a->salt              = entropy_u64();
+    a->diskless_since    = MONO_NEVER;
     a->timer             = (struct loop_timer){.fire = begin_round, .ctx = a};
     list_init(&a->notes);
     list_init(&a->wrong);

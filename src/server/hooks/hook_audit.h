@@ -17,6 +17,10 @@
  * loses the message.  But the store keeps the newest state of each topic, so that becomes a
  * correction, too.
  *
+ * On a full disk, the group stands still, and new states wait in memory (core/unstored.h).  If no
+ * other broker takes the hook over, these states become corrections, too.  The group posts them
+ * once more when they are stored.
+ *
  * A note is dropped when all brokers have been in reach for a while after its request.  The notes
  * from the time of a cut are also kept in a record, so that they survive a restart. */
 #ifndef SERVER_HOOKS_HOOK_AUDIT_H
@@ -43,6 +47,8 @@ void               hook_audit_free(struct hook_audit *a);
 void hook_audit_on_accepted(struct hook_audit *a, struct hook_state state, struct mark mark);
 /* The hook has given this message up, so it must not come back as a correction. */
 void hook_audit_on_dead(struct hook_audit *a, struct hook_state state);
+/* Says whether this broker runs the hook without a working disk.  Call it before each turn. */
+void hook_audit_set_diskless(struct hook_audit *a, bool is_diskless);
 /* Call it in each turn of the loop.  `may_send` is false while the endpoint wants a pause, and
  * `is_stalled` is true while messages wait because requests fail. */
 void hook_audit_turn(struct hook_audit *a, bool may_send, bool is_stalled);

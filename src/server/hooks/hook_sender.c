@@ -402,6 +402,8 @@ void
 hook_sender_turn(struct hook_sender *h, enum hook_duty duty)
 {
     struct hook_queue *q = &h->queue;
+    hook_audit_set_diskless(h->audit, duty == DUTY_NO_DISK);
+    duty = duty == DUTY_NO_DISK ? DUTY_GIVE_UP : duty;
     hook_audit_turn(h->audit, duty == DUTY_GIVE_UP || !is_paused(h),
                     q->count > 0 && (q->state != ENDPOINT_UP || q->failures > 0));
     if (duty == DUTY_GIVE_UP && !list_is_empty(&h->cache.fetching))

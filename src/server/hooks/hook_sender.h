@@ -23,6 +23,7 @@ enum hook_duty {
     DUTY_SEND,
     DUTY_WAIT,    /* begin no request, but keep the messages and their order */
     DUTY_GIVE_UP, /* finish the open requests, and give all other messages back */
+    DUTY_NO_DISK, /* likewise, but post the states of alarms that wait for room (hook_audit.h) */
 };
 /* Does all that is due.  Call it in each turn of the loop, after dispatch_turn(). */
 void hook_sender_turn(struct hook_sender *h, enum hook_duty duty);

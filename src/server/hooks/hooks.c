@@ -212,7 +212,7 @@ prepare_group(struct hook *h)
     }
     h->obstacle = obstacle;
     if (obstacle)
-        return DUTY_GIVE_UP;
+        return runs_here && !server_services(s)->can_store(s) ? DUTY_NO_DISK : DUTY_GIVE_UP;
 
     if (g && matches_section(h, g)) {
         loop_timer_stop(s->loop, &h->define_timer);

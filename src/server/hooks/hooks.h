@@ -1,8 +1,8 @@
 /* hooks.h - posts the messages of some topics to HTTP endpoints, one for each [hook "NAME"].
  *
  * A hook is a work group (front/hook_group.h) whose only worker makes HTTP requests
- * (hook_sender.h). So the log is its queue, and its position, attempts and dead letters are
- * replicated like those of any group.  Of the brokers that have the section, sections/runner.h
+ * (hook_sender.h).  So the log is the hook's queue, and the position, attempts and dead letters
+ * are replicated as for any group.  Of the brokers that have the section, sections/runner.h
  * chooses one to run the worker.
  *
  * Any broker with the section creates the group if it is missing, so that the hook misses no

@@ -498,6 +498,14 @@ peer_dial(struct server *s, const struct addr *addr)
 }
 
 void
+peer_on_refused(struct conn *c)
+{
+    const struct peer *p = c->state;
+    if (c->front == &front_peer && p->state == PEER_CONNECTING)
+        refusals_add(c->server, &p->addr);
+}
+
+void
 peer_dials_failed(struct server *s)
 {
     while (s->peers->dial_failed_count > 0) {

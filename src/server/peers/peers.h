@@ -9,6 +9,7 @@
 #include "codec/wire.h"
 #include "server/config/peers_file.h"
 #include "server/core_access.h"
+#include "server/peers/refusals.h"
 #include "server/server_private.h"
 
 enum {
@@ -46,6 +47,7 @@ struct peers {
     struct buf asked;
 
     struct inquiries *inquiries;
+    struct refusals   refusals;
 
     struct addr dial_failed[LINKS_MAX]; /* failed dials that wait for peer_dials_failed() */
     uint32_t    dial_failed_count;
@@ -126,6 +128,8 @@ void peer_close(struct server *s, uint32_t link);
 /* Gives core a FACT_DIAL_FAILED for each dial that peer_dial() has kept.  The server calls it in
  * each turn.  It must not be called while effects are being carried out (CHECK). */
 void peer_dials_failed(struct server *s);
+/* Call it before a connection closes with ERR_REFUSED.  It ignores all but dials to peers. */
+void peer_on_refused(struct conn *c);
 /* Refills a link's socket from its queue of data frames, and tells core how many bytes still wait.
  * Call it when the socket has sent data frames.  `bytes_waiting` is unused, and a connection that
  * is not an established link is ignored. */

@@ -306,17 +306,23 @@ is_saved_cursor_stale(const struct position *p, const struct server *s)
     return false;
 }
 
+bool
+position_is_due(const struct position *p, const struct server *s)
+{
+    if (p->unsaved_count >= SAVE_MESSAGES)
+        return true;
+    return mono_reached(server_now(s), p->save_at) &&
+           (p->unsaved_count > 0 || is_saved_cursor_stale(p, s) ||
+            hash64(sections_get(s, SECTION_BRIDGE, p->id)) != p->saved_hash);
+}
+
 void
 position_save_if_due(struct position *p, struct server *s)
 {
-    if (p->unsaved_count >= SAVE_MESSAGES)
-        position_save(p, s, true);
-    if (!mono_reached(server_now(s), p->save_at))
-        return;
-    p->save_at          = mono_after(server_now(s), SAVE_MS);
-    bool is_overwritten = hash64(sections_get(s, SECTION_BRIDGE, p->id)) != p->saved_hash;
-    if (p->unsaved_count > 0 || is_overwritten || is_saved_cursor_stale(p, s))
-        position_save(p, s, false);
+    if (position_is_due(p, s))
+        position_save(p, s, p->unsaved_count >= SAVE_MESSAGES);
+    else if (mono_reached(server_now(s), p->save_at))
+        p->save_at = mono_after(server_now(s), SAVE_MS);
 }
 
 bool

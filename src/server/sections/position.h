@@ -61,6 +61,8 @@ void position_note_start(struct server *s, struct position_owner owner);
 void position_load(struct position *p, struct server *s, struct position_owner owner);
 void position_fini(struct position *p);
 void position_save(struct position *p, struct server *s, bool is_urgent);
+/* Returns true if position_save_if_due() would write the record now. */
+bool position_is_due(const struct position *p, const struct server *s);
 /* Writes the record if that is due.  Call it often. */
 void position_save_if_due(struct position *p, struct server *s);
 
