@@ -90,6 +90,7 @@ struct dictionary {
     struct str *words;
     uint16_t   *slots; /* a hash table of indexes plus 1 */
     size_t      count, mask;
+    uint32_t    latest; /* the index that was returned last; most words repeat their predecessor */
 };
 _Static_assert(BLOCK_READINGS_MAX < UINT16_MAX, "a slot holds the index of any field");
 
@@ -117,9 +118,11 @@ make_dictionary(struct block_coder *c, size_t words_max)
                                .mask  = slots - 1};
 }
 
-static uint32_t
+static inline uint32_t
 intern_word(struct dictionary *d, struct str word)
 {
+    if (d->count > 0 && str_eq(d->words[d->latest], word))
+        return d->latest;
     size_t at = (size_t)hash64(word) & d->mask;
     while (d->slots[at] != 0 && !str_eq(d->words[d->slots[at] - 1], word))
         at = (at + 1) & d->mask;
@@ -127,7 +130,7 @@ intern_word(struct dictionary *d, struct str word)
         d->words[d->count++] = word;
         d->slots[at]         = (uint16_t)d->count;
     }
-    return d->slots[at] - 1U;
+    return d->latest = d->slots[at] - 1U;
 }
 
 static void

@@ -35,7 +35,7 @@ is_simple_unit(struct str text)
         return false;
     memcpy(padded + 1, text.p, text.n);
     padded[text.n + 1] = ' ';
-    return str_holds(str_of(units), (struct str){padded, text.n + 2});
+    return memmem(units, sizeof units - 1, padded, text.n + 2) != NULL;
 }
 
 /* A unit may be a quotient, such as km/h. */

@@ -3,6 +3,7 @@
 #include "series/reading.h"
 
 #include <ctype.h>
+#include <float.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -63,8 +64,8 @@ unit_is_known(struct str name)
     if (name.n == 0 || name.n > UNIT_BYTES_MAX)
         return false;
     memcpy(text + 2, name.p, name.n);
-    return reading_parse((struct str){text, name.n + 2}, &value) ||
-           word_find("kWh,kW,GW,GWh,µs,mins,b/s,kb/s,Mb/s,Gb/s,therms,ccf,£", name);
+    return word_find("kWh,kW,GW,GWh,µs,mins,b/s,kb/s,Mb/s,Gb/s,therms,ccf,£", name) ||
+           reading_parse((struct str){text, name.n + 2}, &value);
 }
 
 struct str
@@ -103,12 +104,15 @@ unit_scale(double value, double factor)
 static struct str
 take_any(struct str *at, const char *list)
 {
-    for (const char *end; at->n > 0 && !isdigit(at->p[0]) && *list != '\0';
-         list = end + (*end == '|')) {
-        end                   = strchrnul(list, '|');
-        const struct str head = str_cut(*at, 0, (size_t)(end - list));
-        if (str_eq(head, (struct str){(const uint8_t *)list, (size_t)(end - list)})) {
-            *at = str_cut(*at, head.n, at->n);
+    if (at->n == 0 || (at->p[0] >= '0' && at->p[0] <= '9') || at->p[0] == '\0')
+        return STR("");
+    for (const char *next = list; (next = strchr(next, at->p[0])); next++) {
+        size_t n = 0;
+        while (next[n] != '|' && next[n] != '\0' && n < at->n && (uint8_t)next[n] == at->p[n])
+            n++;
+        if (n > 0 && (next == list || next[-1] == '|') && (next[n] == '|' || next[n] == '\0')) {
+            const struct str head = str_cut(*at, 0, n);
+            *at                   = str_cut(*at, n, at->n);
             return head;
         }
     }
@@ -163,11 +167,55 @@ take_number(struct str *at, enum decimal_mark mark, double *value)
            body_field_parse((struct str){plain, (size_t)(end - plain)}, value);
 }
 
+/* Most cells have a few digits with at most one mark, and perhaps a unit.  The general parser gives
+ * the same result for them, but takes several times as long.  The quotient is rounded correctly,
+ * since a double holds both of its terms exactly. */
+static bool
+parse_simple_number(struct str text, struct cell_number *n)
+{
+    const size_t first = text.n > 0 && text.p[0] == '-';
+    size_t       end = first, mark_at = 0;
+    int64_t      whole = 0, divisor = 1;
+    for (; end < text.n && end < DBL_DIG; end++) {
+        const uint8_t c = text.p[end];
+        if (c >= '0' && c <= '9') {
+            whole = 10 * whole + (c - '0');
+            divisor *= mark_at > 0 ? 10 : 1;
+        } else if ((c == '.' || c == ',') && mark_at == 0 && end > first) {
+            mark_at = end;
+        } else {
+            break;
+        }
+    }
+    const struct str unit = str_cut(text, end + 1, text.n);
+    if (end == first ||
+        (end < text.n && (text.p[end] != ' ' || (text.p[first] == '0' && mark_at != first + 1) ||
+                          unit.n == 0 || unit.p[0] == ' ' || !unit_is_known(unit))))
+        return false;
+    const double number = first ? -(double)whole : (double)whole;
+    *n                  = (struct cell_number){CELL_NUMBER,
+                                               {true, true},
+                                               mark_at == 0 && first == 0 && unit.n == 0,
+                                               {number, number},
+                                               unit};
+    if (mark_at > 0) {
+        const enum decimal_mark mark = text.p[mark_at] == ',' ? MARK_COMMA : MARK_POINT;
+        n->value[mark]               = number / (double)divisor;
+        n->fits[!mark]  = divisor == 1000 && mark_at - first <= 3 && text.p[first] != '0';
+        n->value[!mark] = n->fits[!mark] ? number : n->value[mark];
+    }
+    return true;
+}
+
 struct cell_number
 cell_number_parse(struct str text)
 {
-    struct cell_number n = {CELL_NUMBER, .is_digits = count_digits(text) == text.n};
-    /* Most cells are plain numbers that cannot have a point between thousands. */
+    struct cell_number n;
+    if (parse_simple_number(text, &n))
+        return n;
+    n = (struct cell_number){CELL_NUMBER, .is_digits = count_digits(text) == text.n};
+    /* A long number or a word such as "on" has one meaning, unless a point may precede thousands.
+     */
     if ((text.n < 5 || text.p[text.n - 4] != '.') && body_field_parse(text, n.value)) {
         n.value[MARK_COMMA] = n.value[MARK_POINT];
         n.fits[MARK_POINT]  = true;
@@ -198,7 +246,7 @@ cell_number_parse(struct str text)
     take_any(&at, "(|'");
     if (count_digits(at) > 0 || str_starts(at, STR("\xef\xbc"))) /* the digits of full width */
         return (struct cell_number){.kind = CELL_MALFORMED};
-    bool is_missing =
-        word_find("-,--,NaN,null,none,n/a,na,#N/A,unavailable,unknown,undefined", text);
+    bool is_missing = word_find(
+        "-,--,---,----,–,—,?,NaN,null,none,n/a,na,#N/A,unavailable,unknown,undefined", text);
     return (struct cell_number){.kind = is_missing ? CELL_MISSING : CELL_TEXT};
 }

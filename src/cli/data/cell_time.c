@@ -25,10 +25,17 @@ take_text(struct str *at, const char *text)
     return true;
 }
 
-static void
+static inline bool
+has_digit_at(struct str text, size_t index)
+{
+    return index < text.n && text.p[index] >= '0' && text.p[index] <= '9';
+}
+
+static inline __attribute__((always_inline)) void
 skip_blanks(struct str *at)
 {
-    while (take_text(at, " ") || take_text(at, "\xc2\xa0") || take_text(at, "\xe2\x80\xaf"))
+    while (at->n > 0 && (at->p[0] == ' ' || at->p[0] >= 0xc2) &&
+           (take_text(at, " ") || take_text(at, "\xc2\xa0") || take_text(at, "\xe2\x80\xaf")))
         continue;
 }
 
@@ -87,6 +94,7 @@ take_date(struct str *at, struct cell_time *t)
     int    part[3];
     size_t digits[3], count = 0; /* a month's name has no digits */
     bool   has_weekday =
+        !has_digit_at(*at, 0) &&
         take_name(at, STR("monday,tuesday,wednesday,thursday,friday,saturday,sunday")) > 0;
     for (; count < 3 && at->n > 0; count++) {
         t->has_dots |= count == 1 && at->p[0] == '.';
@@ -100,7 +108,7 @@ take_date(struct str *at, struct cell_time *t)
                    set_day(t, count_days(part[0] / 10000, part[0] / 100 % 100, part[0] % 100));
         if (digits[count] == 0)
             part[count] = (take_name(at, months) - 1) % 12 + 1;
-        else
+        else if (at->n > 0 && at->p[0] >= 'A')
             (void)(take_text(at, "st") || take_text(at, "nd") || take_text(at, "rd") ||
                    take_text(at, "th"));
         if (digits[count] == 3 || digits[count] > 4 || (digits[count] == 0 && part[count] == 0))
@@ -122,10 +130,24 @@ take_date(struct str *at, struct cell_time *t)
 
 /* ---- times of day ---- */
 
+/* Takes the fraction of a second, if there is one, and returns its nanoseconds. */
+static inline int
+take_fraction(struct str *at)
+{
+    static const int factor[] = {0, 100000000, 10000000, 1000000, 100000, 10000, 1000, 100, 10, 1};
+    int              digits, ignored;
+    if (!take_text(at, ".") && !take_text(at, ","))
+        return 0;
+    const size_t count = take_digits(at, 9, &digits);
+    while (has_digit_at(*at, 0))
+        take_digits(at, 9, &ignored);
+    return digits * factor[count];
+}
+
 static bool
 take_clock(struct str *at, struct cell_time *t)
 {
-    int hour, minute = 0, second = 0, ns = 0, ignored;
+    int hour, minute = 0, second = 0, ns = 0;
     if (take_digits(at, 2, &hour) == 0)
         return false;
     bool has_colon = take_text(at, ":") || take_text(at, ".");
@@ -134,12 +156,7 @@ take_clock(struct str *at, struct cell_time *t)
     if (take_text(at, ":") || (!has_colon && at->n > 0 && isdigit(at->p[0]))) {
         if (take_digits(at, 2, &second) != 2)
             return false;
-        if (take_text(at, ".") || take_text(at, ",")) {
-            for (size_t n = take_digits(at, 9, &ns); n < 9; n++)
-                ns *= 10;
-            while (take_digits(at, 9, &ignored) > 0)
-                continue;
-        }
+        ns = take_fraction(at);
     }
     skip_blanks(at);
     bool is_pm = take_text(at, "pm") || take_text(at, "p.m.");
@@ -204,6 +221,8 @@ parse_clock_and_zone(struct str at, struct cell_time *t)
     if (at.n > 0 && isdigit(at.p[0]) && (t->has_clock || !take_clock(&at, t)))
         return false;
     skip_blanks(&at);
+    if (at.n == 0)
+        return true;
     if (take_text(&at, "to ") || take_text(&at, "- ") || take_text(&at, "–") ||
         take_text(&at, "bis ")) {
         /* A zone after the end of the interval also applies to its start. */
@@ -212,8 +231,7 @@ parse_clock_and_zone(struct str at, struct cell_time *t)
         if (at.n < 3 || isdigit(at.p[0]))
             return true;
     }
-    bool is_valid =
-        at.n == 0 || ((t->has_clock || isalpha(at.p[0])) && cell_time_parse_zone(at, t));
+    bool is_valid = (t->has_clock || isalpha(at.p[0])) && cell_time_parse_zone(at, t);
     t->may_be_span &= !is_iso;
     return is_valid;
 }
@@ -261,6 +279,38 @@ set_instant(struct cell_time *t, int64_t ns)
     return set_day(t, (int32_t)(ns / (DAY_MS * NS_PER_MS)));
 }
 
+/* Returns a negative number unless there are two digits at `index`. */
+static inline int
+read_pair(struct str text, size_t index)
+{
+    const unsigned tens = text.p[index] - (unsigned)'0', ones = text.p[index + 1] - (unsigned)'0';
+    return tens <= 9 && ones <= 9 ? (int)(tens * 10 + ones) : -10000;
+}
+
+/* Large tables are written by programs, mostly as 2026-01-02 03:04:05.  The general parser gives
+ * the same result for that form, but takes four times as long. */
+static bool
+parse_iso(struct str text, struct cell_time *t)
+{
+    const size_t   bytes = strlen("2026-01-02 03:04:05");
+    const uint8_t *p     = text.p;
+    if (text.n < bytes || p[4] != '-' || p[7] != '-' || (p[10] != ' ' && p[10] != 'T') ||
+        p[13] != ':' || p[16] != ':')
+        return false;
+    const int year = read_pair(text, 0) * 100 + read_pair(text, 2), hour = read_pair(text, 11),
+              minute = read_pair(text, 14), second = read_pair(text, 17);
+    struct str rest = str_cut(text, bytes, text.n);
+    if (year < 1000 || (hour | minute | second) < 0 || hour > 23 || minute > 59 || second > 59)
+        return false;
+    t->has_clock = true;
+    t->clock_ns  = ((hour * 60 + minute) * 60 + second) * 1000 * NS_PER_MS + take_fraction(&rest);
+    if (rest.n == 1 && rest.p[0] == 'Z')
+        t->has_offset = true;
+    else if (rest.n > 0 && (rest.p[0] != '+' || !cell_time_parse_zone(rest, t)))
+        return false;
+    return set_day(t, count_days(year, read_pair(text, 5), read_pair(text, 8)));
+}
+
 bool
 cell_time_parse(struct str text, const char *format, struct cell_time *t)
 {
@@ -269,6 +319,9 @@ cell_time_parse(struct str text, const char *format, struct cell_time *t)
     *t = (struct cell_time){0};
     if (text.n < 4 || text.n > TIME_BYTES_MAX)
         return false;
+    if (!format && parse_iso(text, t))
+        return true;
+    *t = (struct cell_time){0};
     if (format && strchr(format, '%'))
         return parse_with_pattern(text, format, t);
     if (format && strcmp(format, "excel") == 0) {
@@ -282,7 +335,7 @@ cell_time_parse(struct str text, const char *format, struct cell_time *t)
     if (t->is_number && (text.n == 12 || text.n == 14) && str_starts(text, STR("20")) &&
         parse_with_pattern(text, text.n == 12 ? "%Y%m%d%H%M" : "%Y%m%d%H%M%S", t))
         return true;
-    if (text.n > 4 && text.p[4] != '-' && reading_parse_time(text, &ms))
+    if (has_digit_at(text, 2) && text.n > 4 && text.p[4] != '-' && reading_parse_time(text, &ms))
         return t->has_offset = set_instant(t, history_time_ns(ms, text));
     if (text.n == strlen("2026-01") && text.p[4] == '-')
         return parse_with_pattern(text, "%Y-%m", t);

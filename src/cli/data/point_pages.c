@@ -7,8 +7,9 @@
 
 #include <stdlib.h>
 
-/* A page ends after this many readings, since charts wait while the broker counts them. */
-enum { PAGE_READINGS = 30000, READING_BYTES = 16 }; /* few readings take more than the latter */
+/* A page ends after this many readings.  Each page costs the broker two syncs, but charts wait
+ * while it counts a page, for about a microsecond a reading. */
+enum { PAGE_READINGS = 100000, READING_BYTES = 16 }; /* few readings take more than the latter */
 
 struct packer {
     size_t       bytes_max;
