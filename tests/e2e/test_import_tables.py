@@ -20,7 +20,8 @@ def broker(cluster: Cluster) -> Broker:
 
 
 def values(broker: Broker) -> list[str]:
-    return [line.split(",")[3] for line in broker.cli("export", "--history").stdout.splitlines()[1:]]
+    rows = [line.split(",") for line in broker.cli("export", "--history").stdout.splitlines()[1:]]
+    return [row[3] for row in rows if row[4] != "text"]
 
 
 def test_a_dry_run_and_a_refusal_store_nothing(broker: Broker) -> None:
@@ -74,6 +75,58 @@ def test_a_part_follows_the_names_of_earlier_parts(broker: Broker) -> None:
     assert listed(broker) == [("t/a", "p"), ("t/b", "p"), ("t/c", "p"), ("u", "p")]
 
 
+def undo(broker: Broker, said: str) -> None:
+    assert broker.cli("delete", "--yes", "--id", said.split("--id ")[1].strip()).returncode == 0
+
+
+@pytest.mark.parametrize("title", ["room", "wo"])
+def test_parts_with_different_names_do_not_mix(broker: Broker, title: str) -> None:
+    # Broken if the hall's readings continue the kitchen's series, or if an undone import still blocks them.
+    def part(second: int, name: str) -> str:
+        return f"time,{title},p.x\n{START + second},{name},{second}\n"
+
+    said = [import_text(broker, part(second, "kitchen"), "--topic", "t") for second in (1, 2)]
+    broker.kill()
+    broker.start()
+    for words in [], ["--dry-run"]:
+        refusal = import_text(broker, part(3, "hall"), "--topic", "t", *words, code=1)
+        assert "'kitchen'" in refusal and "--name-column 2" in refusal
+    assert values(broker) == ["1", "2"] and broker.read_all() == []
+    import_text(broker, part(4, "renamed"), "--topic", "t", "--name-column", "none")
+    for text in said:
+        undo(broker, text)
+    import_text(broker, part(3, "hall"), "--topic", "t")
+    assert values(broker) == ["3", "4"]
+
+
+def test_parts_with_different_units_keep_their_proportion(broker: Broker) -> None:
+    # Broken if 1.9 kW end below 950 W, or if a deleted series still dictates its unit.
+    def import_part(second: int, cell: str, *words: str, code: int = 0) -> str:
+        return import_text(
+            broker, f"{START + second},{cell}\n", "--topic", "t", "--header", "time,p", *words, code=code
+        )
+
+    import_part(0, "950 W")
+    assert "converted to W, min 1900" in import_part(1, "1.9 kW")
+    assert "in W and in °C" in import_part(2, "20 °C", code=1)
+    assert values(broker) == ["950", "1900"]
+    assert "warning" in import_part(0, "950 W", "--unit", "kW")
+    import_part(1, "1900 W")
+    assert values(broker) == ["0.95", "1.9"]
+    assert broker.cli("delete", "--yes", "--topic", "t").returncode == 0
+    wait_for(lambda: listed(broker) == [], 30, "the deletion")
+    import_part(2, "20 °C")
+
+
+def test_many_labels_fit_into_small_messages(cluster: Cluster) -> None:
+    # Broken if the units of a wide table exceed max-message, or if a later import misses some of them.
+    broker = cluster.make(1, args=[*ON, "--readings", "10y", "--max-message", "1K"])[0]
+    header = "time," + ",".join(f"p{i}" for i in range(40))
+    for second, cell in (0, ",1000 W"), (1, ",1 kW"):
+        import_text(broker, f"{header}\n{START + second}{cell * 40}\n", "--topic", "t")
+    assert values(broker) == ["1000"] * 80
+
+
 def test_one_deletion_takes_256_ids(broker: Broker) -> None:
     # Broken if the client moves a long query into a body, which DELETE does not take.
     assert broker.cli("publish", "--topic", "t", "--lines", stdin="x\n" * 257).returncode == 0
@@ -100,7 +153,7 @@ def test_the_last_of_repeated_points_survives_an_export(broker: Broker, form: li
 def test_a_second_run_completes_an_interrupted_import(broker: Broker, tmp_path) -> None:
     # Broken if readings are lost or doubled after a full disk, or after a crash of the broker.
     path = tmp_path / "table.csv"
-    path.write_text("time,t\n" + "".join(f"{START + i},1\n" for i in range(70000)))
+    path.write_text("time,t\n" + "".join(f"{START + i},1\n" for i in range(150000)))
     words = [BIN, "import", "--history", "--port", str(broker.port), path]
 
     def limit_files() -> None:
@@ -115,14 +168,47 @@ def test_a_second_run_completes_an_interrupted_import(broker: Broker, tmp_path) 
         command.kill()
     broker.start()
     import_text(broker, path.read_text())
-    assert sum(points(broker, "t", "since=1y", "count")) == 70000
+    assert sum(points(broker, "t", "since=1y", "count")) == 150000
 
 
 def test_the_figures_of_a_chart_are_not_taken_for_readings(broker: Broker) -> None:
     # Broken if the minimum and the count of each step become series.
-    import_text(broker, f"time,t#p\n{START},1\n")
+    import_text(broker, f"time,t#p\n{START},1.5\n")
     ask = ["history", "--topic", "t", "--field", "p", "--since", "1y", "--step", "1d"]
     page = f'\ufefftime,"t#p (W)","t#p min (W)","t#p max (W)"\r\n{START},1,1,1\r\n'
     for text in page, *(broker.cli(*ask, *form).stdout for form in ([], ["--csv"], ["--json"])):
         assert "hearsay export --history" in import_text(broker, text, code=1)
     assert "of which 0 were new" in import_text(broker, broker.cli(*ask, "--columns", "mean").stdout)
+    import_text(broker, f"time,u,u min,u max\n{START},2,1,3\n")
+
+
+@pytest.mark.parametrize("zone", [[], ["--tz", "Europe/Berlin"]])
+def test_a_column_of_figures_does_not_join_the_readings(broker: Broker, zone: list[str]) -> None:
+    # Broken if the counts of `history --columns` become readings, or if its means join the readings that they sum up.
+    import_text(broker, "time,t#p\n" + "".join(f"{START + 600 * i + 7},{i}.25\n" for i in range(18)))
+    ask = [
+        "history",
+        "--topic",
+        "t",
+        "--field",
+        "p",
+        "--since",
+        str(START * 1000),
+        "--until",
+        str((START + 86400) * 1000),
+    ]
+    tables = {
+        figure: subprocess.run(
+            [BIN, *ask, "--port", str(broker.port), "--step", "1h", *zone, "--columns", figure],
+            capture_output=True,
+            check=True,
+        ).stdout
+        for figure in ("count", "sum", "mean")
+    }
+    page = tables["mean"].replace(b"t#p", b'"t#p"')
+    for table in *tables.values(), page, tables["count"].replace(b"t#p", b"u#p"):
+        assert "hearsay export --history" in import_text(broker, table, *zone, code=1)
+    assert len(values(broker)) == 18
+    for _ in range(2):
+        import_text(broker, tables["mean"].replace(b"t#p", b"u#p"), *zone)
+    import_text(broker, tables["count"].replace(b"t#p", b"v#p"), "--time-column", "time")

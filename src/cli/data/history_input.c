@@ -6,10 +6,11 @@
 #include "cli/cli.h"
 #include "cli/print/plain.h"
 #include "cli/stop.h"
-#include "core/types/types_text.h"
 #include "codec/base64.h"
 #include "codec/json.h"
 #include "core/topics/filter.h"
+#include "core/types/types_text.h"
+#include "series/body_fields.h"
 #include "series/influx_topic.h"
 
 #include <errno.h>
@@ -153,7 +154,7 @@ history_knows_level(const struct history_input *in, struct str name)
 bool
 history_knows_field(const struct history_input *in, struct str topic, struct str name)
 {
-    return map_get(&in->paths, hash_name(topic, name)) != NULL;
+    return map_get(&in->paths, hash_name(topic, name.n > 0 ? name : STR("value"))) != NULL;
 }
 
 /* Returns true if the topic is one level below --topic.  Without that option, a name would be the
@@ -179,21 +180,16 @@ note_levels(struct history_input *in, struct str topic)
 static void
 note_path(struct history_input *in, struct str topic, struct str field)
 {
-    buf_reset(&in->path);
-    for (size_t i = 0; i < field.n; i++) {
-        bool is_escaped = field.p[i] == '\\' && i + 1 < field.n;
-        i += is_escaped;
-        if (is_escaped || (field.p[i] != ']' && (field.p[i] != '[' || i > 0)))
-            buf_sayf(&in->path, "%c",
-                     !is_escaped && (field.p[i] == '.' || field.p[i] == '[') ? '_' : field.p[i]);
+    uint8_t          room[FIELD_PATH_BYTES_MAX];
+    const struct str names[] = {body_field_flatten(field, room), field};
+    for (size_t i = 0; i < 2; i++) {
+        if (history_knows_field(in, topic, names[i]))
+            continue;
+        struct str *copy = mem_new(sizeof *copy + field.n);
+        uint8_t    *text = (uint8_t *)(copy + 1);
+        *copy            = str_copy(&text, field);
+        map_add(&in->paths, hash_name(topic, names[i]), copy);
     }
-    uint64_t hash = hash_name(topic, field.n > 0 ? buf_str(&in->path) : STR("value"));
-    if (map_get(&in->paths, hash))
-        return;
-    struct str *copy = mem_new(sizeof *copy + field.n);
-    uint8_t    *text = (uint8_t *)(copy + 1);
-    *copy            = str_copy(&text, field);
-    map_add(&in->paths, hash, copy);
 }
 
 void
@@ -219,6 +215,90 @@ history_find_path(struct history_input *in, struct str topic, struct str name, b
         CHECK(buf_add(&in->path, str_cut(name, i, i + 1)) == ERR_OK);
     }
     return name.n > 0 ? buf_str(&in->path) : STR("");
+}
+
+/* ---- labels ---- */
+
+/* Returns NULL after refusing the file.  A label of a series that the broker no longer has is
+ * replaced by `text`, like a missing one. */
+static struct label *
+find_label(struct history_input *in, struct str topic, struct str field, struct str title,
+           struct str text)
+{
+    struct label *label = labels_find(&in->labels, topic, field, title);
+    if (!label)
+        history_refuse(in,
+                       "the series have more than %d names and units: give --name-column none, or "
+                       "remove the retained messages below $imports",
+                       LABELS_MAX);
+    else if (label->source == LABEL_NONE ||
+             (label->source == LABEL_FROM_BROKER && !history_knows_field(in, topic, field)))
+        labels_set(&in->labels, label, text);
+    return label;
+}
+
+static void
+check_names(struct history_input *in, struct str topic, struct str field)
+{
+    const struct name_cell *cells = (const void *)in->name_cells.p;
+    for (size_t i = 0; i < in->name_cells.n / sizeof *cells; i++) {
+        const struct name_cell *c     = &cells[i];
+        const struct label     *label = find_label(in, topic, field, c->title, c->text);
+        if (!label || label_has_text(label, c->text))
+            continue;
+        bool is_earlier = label->source == LABEL_FROM_BROKER;
+        history_refuse(
+            in,
+            "line %llu: the column '%.*s' has '%.*s', but %s gave %.*s#%.*s the readings of "
+            "'%.*s'. "
+            "If these are different things, %sgive --name-column %zu, also for each other column "
+            "of "
+            "names. If they are not, %s --name-column none",
+            (unsigned long long)in->line, STR_ARG(c->title), STR_ARG(str_cut(c->text, 0, 40)),
+            is_earlier ? "an earlier import" : "an earlier row", STR_ARG(topic), STR_ARG(field),
+            STR_ARG(label->text),
+            is_earlier ? "choose another --topic, or undo that import and for all parts " : "",
+            c->column + 1, in->layout.name_columns ? "add" : "give");
+    }
+}
+
+static bool
+is_given_unit(const struct history_input *in, struct str name)
+{
+    for (unsigned i = 0; in->layout.units && i < in->layout.units->count; i++)
+        if (str_eq(name, str_of(in->layout.units->text[i])))
+            return true;
+    return false;
+}
+
+/* A series keeps the unit of its first import, unless --unit asks for another one.  A unit that is
+ * part of the series' name needs no label. */
+static void
+settle_unit(struct history_input *in, struct str topic, struct str field, struct spool_series *x)
+{
+    const struct str own = x->unit.name;
+    if (own.n == 0 || str_eq(own, unit_find_in_title(field.n > 0 ? field : topic)))
+        return;
+    struct label *label = find_label(in, topic, field, STR(""), own);
+    if (!label || label_has_text(label, own))
+        return;
+    const struct unit earlier = unit_parse(label->text);
+    if (is_given_unit(in, own)) {
+        history_note(in,
+                     "warning: an earlier import gave %.*s#%.*s numbers in %.*s; import all of "
+                     "them again with --unit %.*s",
+                     STR_ARG(topic), STR_ARG(field), STR_ARG(earlier.name), STR_ARG(own));
+        labels_set(&in->labels, label, own);
+    } else if (str_eq(earlier.base, x->unit.base)) {
+        x->is_converted |= earlier.factor != x->unit.factor;
+        x->unit = earlier;
+    } else {
+        history_refuse(
+            in,
+            "after an earlier import, %.*s#%.*s would have numbers in %.*s and in %.*s: "
+            "choose another --topic, or give --unit '%.*s' if this file corrects that import",
+            STR_ARG(topic), STR_ARG(field), STR_ARG(earlier.name), STR_ARG(own), STR_ARG(own));
+    }
 }
 
 /* ---- readings ---- */
@@ -257,6 +337,8 @@ history_add_measured(struct history_input *in, const struct spooled *item, const
 {
     const struct reading      *r     = &item->reading;
     const struct spool_series *other = NULL;
+    if (in->name_cells.n > 0 && reading_is_number(r))
+        check_names(in, item->topic, r->field);
     if (unit && fabs(r->number * unit->factor) > 1e100)
         history_complain(in, "a number is larger than 1e100");
     else if (r->field.n <= FIELD_PATH_BYTES_MAX && utf8_is_valid(r->field))
@@ -434,6 +516,11 @@ history_read(struct history_input *in)
         history_refuse(
             in, "it is neither the output of 'hearsay export' or 'hearsay export --history', nor a "
                 "table with a column of times, nor InfluxDB's line protocol");
+    for (size_t i = 0; in->failure == ERR_OK && i < in->spool.names.count; i++) {
+        const struct spool_name *field = in->spool.name[i];
+        if (field->series)
+            settle_unit(in, field->topic->text, field->text, field->series);
+    }
     if (in->failure == ERR_OK && in->spool.checks_returns && in->spool.may_return)
         check_returns(in);
     if (in->reserved_count > 0)
@@ -450,6 +537,8 @@ history_input_fini(struct history_input *in)
         mem_free(path);
     map_fini(&in->paths);
     map_fini(&in->levels);
+    labels_fini(&in->labels);
+    buf_fini(&in->name_cells);
     buf_fini(&in->notes);
     spool_close(&in->spool);
     decoder_fini(&in->decoder);

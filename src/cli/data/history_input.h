@@ -11,6 +11,7 @@
 #define CLI_DATA_HISTORY_INPUT_H
 
 #include "cli/args/options.h"
+#include "cli/data/labels.h"
 #include "cli/data/spool.h"
 #include "cli/lines.h"
 #include "cli/print/progress.h"
@@ -19,6 +20,10 @@
 #define HISTORY_FIGURES_ADVICE                                                                     \
     "it has a chart's figures for each step, and not the readings: write those with 'hearsay "     \
     "export --history'"
+#define HISTORY_CHART_ADVICE                                                                       \
+    "it looks like the table of 'hearsay history --columns', which has a figure for each step: "   \
+    "write the readings with 'hearsay export --history'. If it does have readings, give "          \
+    "--time-column time"
 
 /* Stands for all topics that are one level below --topic. */
 #define HISTORY_ANY_SUBTOPIC STR("+")
@@ -29,6 +34,12 @@ struct table_layout {
     const char                *time_format, *zone, *header;
     char                       decimal;
     bool                       keeps_repeats, is_given; /* the latter: any of them */
+};
+
+/* A cell of the current row that may name the thing which the row is about. */
+struct name_cell {
+    struct str title, text;
+    size_t     column;
 };
 
 struct history_input {
@@ -42,6 +53,9 @@ struct history_input {
     struct str          database, default_policy, dropped_tags; /* likewise, for line protocol */
     int64_t             now_ms;
     struct map          paths; /* see history_note_series() */
+    struct labels       labels;
+    struct buf          name_cells;    /* of struct name_cell */
+    int64_t             chart_step_ms; /* 0 unless the table looks like `history --columns` */
     struct progress     progress;
     uint64_t            bytes, total_bytes; /* `total_bytes` is 0 for a pipe */
 
@@ -78,7 +92,8 @@ void history_note(struct history_input *in, const char *format, ...)
 void history_begin_step(struct history_input *in);
 /* Returns true if a series of the broker has this level below --topic. */
 bool history_knows_level(const struct history_input *in, struct str name);
-/* Returns true if the broker has this series.  `topic` may be HISTORY_ANY_SUBTOPIC. */
+/* Returns true if the broker has this series.  `topic` may be HISTORY_ANY_SUBTOPIC, and `name` a
+ * path or Telegraf's name for it. */
 bool history_knows_field(const struct history_input *in, struct str topic, struct str name);
 /* Returns false, after complaining, unless readings can have this topic and time. */
 bool history_accepts(struct history_input *in, struct str topic, int64_t ms);

@@ -64,7 +64,7 @@ import(struct str content, char rows[TEXT_BYTES])
     return in.bad_count;
 }
 
-/* Broken if a reading hid another one of its file, or lost its nanoseconds. */
+/* Broken if readings of one file hide each other, or if a time loses its nanoseconds. */
 static void
 repeats_get_the_following_nanoseconds(void **state)
 {

@@ -155,11 +155,6 @@ choose_unit(const struct table_file *f, const struct column *c, struct str name,
             return unit;
         wanted = str_eq(unit.base, own.base) ? unit : wanted;
     }
-    if (f->in->layout.header && !given && own.factor != 1 && c->title_unit.name.n == 0)
-        history_refuse(f->in,
-                       "the column '%.*s' has %.*s, but other parts of the file may have %.*s: "
-                       "import all parts with the same --unit",
-                       STR_ARG(c->title), STR_ARG(own.name), STR_ARG(own.base));
     *number = unit_scale(*number, own.factor / wanted.factor);
     return wanted;
 }
@@ -216,12 +211,29 @@ has_own_time(const struct table_file *f, size_t column)
 }
 
 static void
+list_name_cells(struct table_file *f)
+{
+    buf_reset(&f->in->name_cells);
+    for (size_t i = 0; i < f->row.used_count; i++) {
+        const struct column *c = &f->table.column[i];
+        if (!c->may_have_names || f->row.cell[i].n == 0 ||
+            (c->kind_count[CELL_MISSING] > 0 &&
+             cell_number_parse(f->row.cell[i]).kind == CELL_MISSING))
+            continue;
+        const struct name_cell cell = {c->title.n > 0 ? c->title : STR("?"), f->row.cell[i], i};
+        CHECK(buf_add(&f->in->name_cells, (struct str){(const uint8_t *)&cell, sizeof cell}) ==
+              ERR_OK);
+    }
+}
+
+static void
 add_row(struct table_file *f)
 {
     struct table  *t    = &f->table;
     struct spooled item = {.topic = make_topic(f)};
     if (t->title_time.n == 0 && !find_time(f, STR(""), &item))
         return;
+    list_name_cells(f);
     if (t->single[COLUMN_KIND] != NO_COLUMN) {
         add_exported_row(f, item.time_ns);
         return;
@@ -268,9 +280,9 @@ convert_rows(struct table_file *f)
          i++) {
         uint8_t *room;
         buf_reset(&f->row.bytes);
-        in->spool.has_failed = fread(&head, sizeof head, 1, f->copy) != 1 ||
+        in->spool.has_failed = fread_unlocked(&head, sizeof head, 1, f->copy) != 1 ||
                                buf_room(&f->row.bytes, head.bytes, &room) != ERR_OK ||
-                               fread(room, head.bytes, 1, f->copy) != 1;
+                               fread_unlocked(room, head.bytes, 1, f->copy) != 1;
         if (in->spool.has_failed)
             break;
         buf_grew(&f->row.bytes, head.bytes);
@@ -370,8 +382,8 @@ survey_row(struct table_file *f)
                                         (uint32_t)f->row.bytes.n};
         t->copied_line               = f->in->line;
         table_survey_row(f, &time);
-        f->in->spool.has_failed |= fwrite(&head, sizeof head, 1, f->copy) != 1 ||
-                                   fwrite(f->row.bytes.p, head.bytes, 1, f->copy) != 1;
+        f->in->spool.has_failed |= fwrite_unlocked(&head, sizeof head, 1, f->copy) != 1 ||
+                                   fwrite_unlocked(f->row.bytes.p, head.bytes, 1, f->copy) != 1;
     }
 }
 
@@ -431,7 +443,7 @@ history_read_table(struct history_input *in, struct str head)
                          &f->aligned_titles,
                          &f->dashes,
                          &f->scratch,
-                         &f->time_text,
+                         &f->joined_time,
                          &f->topic,
                          &f->zone_name,
                          NULL};

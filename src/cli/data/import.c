@@ -70,7 +70,7 @@ static const struct command_line usage = {
              "twice, it publishes them twice: 'hearsay copy' does not.\n\n"
              "FILE may also be the table of 'hearsay export --csv', even if a spreadsheet has\n"
              "saved it. Its messages keep only topic, type and body.\n\n"
-             "With --history, it publishes nothing, and adds old readings to the broker's\n"
+             "With --history, it adds old readings, which no subscriber gets, to the broker's\n"
              "statistics. FILE may be an export, a table with a column of times, or InfluxDB's\n"
              "line protocol. A second import changes nothing, and a corrected file replaces\n"
              "the values. --dry-run and the options for tables ignore the environment.\n\n"

@@ -3,14 +3,14 @@
 #include "base/blob.h"
 #include "base/mem.h"
 #include "cli/data/import_report.h"
-#include "cli/data/table.h"
-#include "core/types/types_text.h"
-#include "series/zone.h"
 #include "cli/data/point_pages.h"
+#include "cli/data/table.h"
 #include "cli/history_list.h"
 #include "cli/stop.h"
 #include "core/topics/filter.h"
+#include "core/types/types_text.h"
 #include "io/clock.h"
+#include "series/zone.h"
 #include "store/statistics/pages.h"
 
 #include <errno.h>
@@ -32,21 +32,10 @@ enum {
     ANSWER_MS_MIN   = 60000,
     COMMIT_READINGS = 500000,
     BUSY_US         = 500000,
+    CHECKED_STEPS   = 200,
 };
 
 /* ---- the broker's series ---- */
-
-static struct str
-read_string(const struct view *object, const char *key, struct buf *room)
-{
-    const struct json_value *value = view_get(object, key);
-    struct str               text  = STR("");
-    if (value) {
-        buf_reserve(room, value->raw.n + 1);
-        (void)json_text(value, room->p, &text);
-    }
-    return text;
-}
 
 static void
 note_series(void *ctx, struct str object)
@@ -54,10 +43,57 @@ note_series(void *ctx, struct str object)
     struct buf  topic = {0}, field = {0};
     struct view series;
     if (view_open(&series, object))
-        history_note_series(ctx, read_string(&series, "topic", &topic),
-                            read_string(&series, "field", &field));
+        history_note_series(ctx, view_text(&series, "topic", &topic),
+                            view_text(&series, "field", &field));
     buf_fini(&topic);
     buf_fini(&field);
+}
+
+/* Returns true if the broker has several readings in one of the first steps of the file's series.
+ */
+static bool
+has_finer_readings(struct hearsay *h, const struct spool_name *field, int64_t step_ms)
+{
+    const int64_t since_ms = time_index(field->series->first_ns, NS_PER_MS);
+    const int64_t last_ms  = time_index(field->series->last_ns, NS_PER_MS);
+    const int64_t until_ms = time_min(last_ms, since_ms + CHECKED_STEPS * step_ms) + step_ms;
+    char          path[sizeof "/series/" + TOPIC_BYTES_MAX], name[FIELD_PATH_BYTES_MAX + 1];
+    char          since[32], until[32], step[32];
+    snprintf(path, sizeof path, "/series/%.*s", STR_ARG(field->topic->text));
+    snprintf(name, sizeof name, "%.*s", STR_ARG(field->text));
+    snprintf(since, sizeof since, "%lld", (long long)since_ms);
+    snprintf(until, sizeof until, "%lld", (long long)until_ms);
+    snprintf(step, sizeof step, "%lldms", (long long)step_ms);
+    const struct hearsay_pair param[] = {
+        {"since", since}, {"until", until}, {"step", step}, {"field", name}};
+    const char       *body;
+    size_t            bytes;
+    struct view       view;
+    struct json_value item;
+    if (hearsay_get(h, path, param, 3 + (field->text.n > 0), &body, &bytes) != HEARSAY_OK ||
+        !view_open(&view, (struct str){(const uint8_t *)body, bytes}))
+        return false;
+    struct str rest = view_items(view_get(&view, "series"));
+    if (!view_next(&rest, &item) || !view_open(&view, item.raw))
+        return false;
+    for (rest = view_items(view_get(&view, "points")); view_next(&rest, &item);)
+        if (view_open(&view, item.raw) && view_count(&view, "count") > 1)
+            return true;
+    return false;
+}
+
+/* A table of means or sums must not join the readings that it was computed from. */
+static bool
+check_chart(struct history_input *in, struct hearsay *h)
+{
+    for (size_t i = 0; in->chart_step_ms > 0 && in->failure == ERR_OK && i < in->spool.names.count;
+         i++) {
+        const struct spool_name *field = in->spool.name[i];
+        if (field->series && history_knows_field(in, field->topic->text, field->text) &&
+            has_finer_readings(h, field, in->chart_step_ms))
+            history_refuse(in, HISTORY_CHART_ADVICE);
+    }
+    return in->failure == ERR_OK;
 }
 
 /* ---- sending ---- */
@@ -72,13 +108,6 @@ struct sender {
     bool                  keeps_texts;
     struct buf            ids; /* of the stored messages, each followed by a comma */
 };
-
-static uint64_t
-read_count(const struct view *answer, const char *key)
-{
-    uint64_t count = 0;
-    return view_get(answer, key) && json_u64(view_get(answer, key), &count) ? count : 0;
-}
 
 /* The broker is busy while its statistics catch up with the log. */
 static bool
@@ -100,10 +129,10 @@ send_page(void *ctx, struct str page)
     if (s->status == HEARSAY_OK && view_open(&answer, (struct str){(const uint8_t *)body, bytes})) {
         const struct json_value *texts = view_get(&answer, "keeps_texts");
         s->keeps_texts = s->in->database.n > 0 || (texts && str_eq(texts->raw, STR("true")));
-        s->rows += read_count(&answer, "rows");
-        s->changed += read_count(&answer, "changed");
-        s->refused += read_count(&answer, "refused");
-        s->bare += read_count(&answer, "bare");
+        s->rows += view_count(&answer, "rows");
+        s->changed += view_count(&answer, "changed");
+        s->refused += view_count(&answer, "refused");
+        s->bare += view_count(&answer, "bare");
         struct str ids = view_get(&answer, "ids") ? view_items(view_get(&answer, "ids")) : STR("");
         for (struct json_value id; view_next(&ids, &id);)
             if (mark_parse(id.raw, &(struct mark){0}))
@@ -258,14 +287,16 @@ send_spool(struct sender *s)
 {
     struct spool *spool = &s->in->spool;
     history_begin_step(s->in);
-    if (send_page(s, STR(""))) {
-        do
-            point_pages_send(spool, s->page_bytes, send_page, s);
-        while (shrink_pages(s));
+    bool takes_points = send_page(s, STR(""));
+    if (!takes_points && hearsay_http_status(s->h) == 404) {
+        spool->has_failed |= !send_rows(s, spool_folder());
+    } else if (takes_points) {
+        do { /* the labels go first, so that an interrupted import has them too */
+            s->status = labels_publish(&s->in->labels, s->h, s->page_bytes, &s->ids);
+            if (s->status == HEARSAY_OK)
+                point_pages_send(spool, s->page_bytes, send_page, s);
+        } while (shrink_pages(s));
     }
-    if (s->status != HEARSAY_OK && hearsay_http_status(s->h) == 404 &&
-        !send_rows(s, spool_folder()))
-        spool->has_failed = true;
     progress_clear(&s->in->progress);
 }
 
@@ -274,8 +305,9 @@ static int
 import_input(struct history_input *in, const struct options *o, struct hearsay *h)
 {
     struct sender s = {in, h, "/readings", .page_bytes = PAGE_BYTES, .keeps_texts = is_dry_run(o)};
-    bool          is_read = history_read(in) && !in->spool.has_failed && stop_signal() == 0;
-    int           code    = EXIT_ERROR;
+    bool          is_read =
+        history_read(in) && check_chart(in, h) && !in->spool.has_failed && stop_signal() == 0;
+    int code = EXIT_ERROR;
     progress_clear(&in->progress);
     if (is_read && (is_dry_run(o) || !options_flag(o, "quiet")))
         import_report_series(in, is_dry_run(o) ? stdout : stderr);
@@ -404,6 +436,10 @@ import_history(const struct options *o, struct hearsay *h)
                      "the broker does not list its series, so the import may adapt names to them");
     else /* this also shows, before the file is read, whether the broker has statistics */
         code = history_visit_series(h, o, "#", note_series, &in);
+    enum hearsay_status status =
+        code == EXIT_OK && in.paths.count > 0 ? labels_fetch(&in.labels, h) : HEARSAY_OK;
+    if (status != HEARSAY_OK && !is_dry_run(o))
+        code = cli_fail(NAME, h, status);
     stop_catch();
     spool_open(&in.spool);
     if (code == EXIT_OK)

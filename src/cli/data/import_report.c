@@ -28,8 +28,8 @@ import_report_series(const struct history_input *in, FILE *to)
         const struct spool_series *x = s->name[i]->series;
         if (!x)
             continue;
-        const struct str unit   = x->is_converted ? x->unit.base : x->unit.name;
-        double           factor = x->is_converted ? 1 : x->unit.factor;
+        const struct str unit   = x->unit.name;
+        double           factor = x->unit.factor;
         buf_reset(&name);
         plain_add(&name, s->name[i]->topic->text, PLAIN_LINE);
         buf_sayf(&name, "%s", s->name[i]->text.n > 0 ? "#" : "");

@@ -144,9 +144,12 @@ note_unit(struct spool *s, struct spool_series *x, const struct unit *unit, doub
         x->unit = unit_parse(keep_text(s, unit->name));
     x->has_bare |= !unit && number != 0;
     x->is_converted |= unit && unit->factor != x->unit.factor;
-    return (!unit || str_eq(unit->base, x->unit.base)) &&
-           !(x->has_bare &&
-             (x->is_converted || x->unit.factor != 1 || str_eq(x->unit.name, STR("K"))));
+    if ((unit && !str_eq(unit->base, x->unit.base)) ||
+        (x->has_bare && (x->is_converted || x->unit.factor != 1 || str_eq(x->unit.name, STR("K")))))
+        return false;
+    if (x->is_converted)
+        x->unit = (struct unit){x->unit.base, x->unit.base, 1};
+    return true;
 }
 
 static void
@@ -341,23 +344,23 @@ spool_rewind(struct spool *s)
 static bool
 decode_reading(struct spool *s, const struct spool_run *run, struct spooled *item)
 {
-    struct spool_series *x    = run->field->series;
-    struct reading      *r    = &item->reading;
-    const uint8_t        tag  = run->value.p[0];
-    const struct str     data = str_cut(run->value, 1, run->value.n);
-    double               factor;
-    *item = (struct spooled){
-        run->field->topic->text, run->time_ns,
-        .reading = {run->field->text, .kind = (enum reading_kind)(tag & ~TAG_REPEAT)}};
+    struct spool_series *x      = run->field->series;
+    struct reading      *r      = &item->reading;
+    const uint8_t        tag    = run->value.p[0];
+    const struct str     data   = str_cut(run->value, 1, run->value.n);
+    double               factor = 1;
+    *item                       = (struct spooled){
+                              run->field->topic->text, run->time_ns,
+                              .reading = {run->field->text, .kind = (enum reading_kind)(tag & ~TAG_REPEAT)}};
     if (r->kind == READING_TEXT)
         r->text = (struct str){memcpy(s->text, data.p, data.n), data.n};
     if (!reading_is_number(r))
         return true;
     memcpy(&r->integer, data.p, sizeof r->integer);
-    if (x->is_converted && data.n > sizeof r->number) {
+    if (data.n > sizeof r->number)
         memcpy(&factor, data.p + sizeof r->number, sizeof factor);
-        r->number = unit_scale(r->number, factor);
-    }
+    if (x->is_converted)
+        r->number = unit_scale(r->number, factor / x->unit.factor);
     if (x->previous_ns != run->time_ns) {
         x->previous_ns = run->time_ns;
         x->previous    = reading_number(r);

@@ -35,8 +35,8 @@ struct spool_series {
     uint64_t    count;
     int64_t     first_ns, last_ns;
     double      first, last, min, max;
-    struct unit unit;
-    bool        is_converted; /* its numbers had several units, so they leave in the base */
+    struct unit unit;         /* the base, if the numbers had several units */
+    bool        is_converted; /* spool_next() converts the numbers to `unit` */
     bool        has_bare;     /* a number other than 0 had no unit */
     bool        has_risen, has_fallen;
     int64_t     previous_ns; /* of the number that was added or read last */

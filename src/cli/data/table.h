@@ -8,6 +8,7 @@
  *
  *     table_header.c   rows, the header, and the columns of the time
  *     table_columns.c  the survey and the judgement
+ *     table_names.c    the judgement of names
  *     table_zone.c     from local times to instants
  *     history_table.c  both passes */
 #ifndef CLI_DATA_TABLE_H
@@ -56,20 +57,25 @@ struct column {
     uint64_t   change_count, last_hash;      /* of words and integers, from one row to the next */
     uint8_t    seen[DISTINCT_BITS / 8];
     struct str first, other_text, two_ways; /* examples: any cell, no number, a number like 1,250 */
-    bool       varies, has_units;
+    uint64_t   state_count;                 /* different cells that are words such as "idle" */
+    uint64_t   turn_count;                  /* cells that are 1, or 1 more than `last_number` */
+    double     last_number;
+    bool       varies, has_units, has_zero, is_in_first_row;
 
     /* The judgement. */
     enum decimal_mark mark;
     size_t            unit_column;
-    bool              is_strict;    /* a malformed number is an error, and not a text */
-    const char       *reason;       /* for COLUMN_UNUSED */
-    struct str        topic, field; /* unless the row gives them */
+    bool              is_strict;      /* a malformed number is an error, and not a text */
+    bool              may_have_names; /* so its cell must not change within a series (labels.h) */
+    const char       *reason;         /* for COLUMN_UNUSED */
+    struct str        topic, field;   /* unless the row gives them */
 };
 
 /* How the times of a table look if its dates have a certain order. */
 struct order_survey {
     uint64_t count, rise_count, fall_count;
     int64_t  first_ms, previous_ms, min_ms, max_ms;
+    int64_t  step_ms;     /* the smallest rise, or 0 */
     bool     turns_early; /* in their first hour, the times go back and forth, or repeat */
 };
 
@@ -87,7 +93,8 @@ struct table {
     uint64_t   row_count, clock_count, offset_count, span_count, zone_count;
     uint64_t   dots_count, two_ways_count, iso_count; /* of dates */
     uint64_t   compared_count, clash_count, clash_rows_max;
-    uint64_t   json_count; /* of the bodies */
+    uint64_t   chart_time_count; /* of times in the two forms of `history --columns` */
+    uint64_t   json_count;       /* of the bodies */
     struct map first_rows; /* the hashes of their cells, and the number of rows with their key */
     uint32_t  *last_row;
     uint64_t   last_key;
@@ -113,12 +120,14 @@ struct table_file {
     uint8_t               separator; /* a blank for the aligned columns of the influx shell */
     uint64_t              header_rows, remark_count;
     bool                  is_windows_text;
-    struct table          table;
-    struct table_row      row, header, units;
-    struct buf            remarks; /* the remarks that may mention a zone */
-    struct buf            measurement, tags, aligned_titles, dashes; /* lines of the influx shell */
-    struct buf            scratch, time_text, topic, zone_name;
-    FILE                 *copy;
+    bool begins_like_chart, begins_like_web_ui; /* like `history --columns`, or a saved chart */
+    struct table     table;
+    struct table_row row, header, units;
+    struct buf       remarks; /* the remarks that may mention a zone */
+    struct buf       measurement, tags, aligned_titles, dashes; /* lines of the influx shell */
+    struct buf       scratch, joined_time, topic, zone_name;
+    struct str       time_text; /* see table_parse_time() */
+    FILE            *copy;
 };
 
 static inline struct str
@@ -158,8 +167,20 @@ void table_begin(struct table_file *f);
 void table_survey_row(struct table_file *f, const struct cell_time *time);
 void table_judge(struct table_file *f);
 
-bool title_is_name(struct str title);
 bool title_is_value(struct str title);
+bool title_is_unit(struct str title);
+
+/* ---- table_names.c ---- */
+
+/* Gives the columns of names their role, and sets `may_have_names` and `has_names`. */
+void table_judge_names(struct table_file *f);
+
+bool title_is_name(struct str title);
+/* Returns true for a title such as "qos", which a log of messages has beside the bodies. */
+bool title_is_of_message(struct str title);
+bool cell_is_state(struct str cell);
+bool column_has_numbers(const struct column *c);
+bool column_has_times(const struct column *c);
 
 /* ---- table_zone.c ---- */
 

@@ -1,36 +1,12 @@
-/* table_columns.c - surveys the columns of a table, and judges what they mean.
- *
- * The hardest question is whether a column of words names things ("kitchen"), or is a state of one
- * thing ("heating").  A column has names if its title is a word such as "sensor", if its cells tell
- * apart rows with the same time, or if the only column of numbers is called "value".  If only the
- * order of the rows suggests names, the file is refused. */
+/* table_columns.c - surveys the columns of a table, and judges what they mean. */
 #include "cli/data/table.h"
 
 #include "base/hash.h"
 #include "cli/data/csv_cell.h"
 #include "cli/data/reading_text.h"
 
-#include <float.h>
+enum { COMPARED_BYTES = 12 << 20, EXAMPLE_BYTES = 64 };
 
-enum {
-    COMPARED_BYTES = 12 << 20,
-    EXAMPLE_BYTES  = 64,
-    ID_DIGITS      = 6,
-    LONG_ID_DIGITS = 9,
-    SURE_CLASHES   = 20
-};
-
-#define ID_WORDS "id,ean,serial,nr,nummer,mpan,meternummer,zählernummer"
-#define THING_WORDS                                                                                \
-    "name,sensor,device,meter,room,location,place,site,station,host,node,circuit,register,"        \
-    "channel,series,metric,measurement,parameter,variable,entity,item,tags,gerät,raum,ort,"       \
-    "standort,zähler,zimmer,obis,mac"
-#define STATE_WORDS                                                                                \
-    "status,state,mode,action,quality,flag,note,notes,comment,remark,description,weekday,day"
-#define RESTLESS_WORDS                                                                             \
-    "weather,wetter,sky,condition,conditions,summary,icon,wind,dir,trend,tariff,tarif,rate,"       \
-    "wochentag"
-#define MESSAGE_TITLES "id,type,qos,retain,retained,dup,mid,size,length,bytes,seq,time_ms"
 #define VALUE_TITLES "value,_value,state"
 
 static const char *const titles_of[SINGLE_ROLES] = {
@@ -48,14 +24,7 @@ title_is_value(struct str title)
 }
 
 bool
-title_is_name(struct str title)
-{
-    return title_has_word(title, ID_WORDS "," THING_WORDS) && !title_has_word(title, STATE_WORDS) &&
-           str_index(title, '#') == title.n && str_index(title, '/') == title.n;
-}
-
-static bool
-is_unit_title(struct str title)
+title_is_unit(struct str title)
 {
     return word_find("unit,units,uom,unit_of_measurement,unit of measure,einheit,eenheid,unité",
                      title) > 0;
@@ -109,7 +78,10 @@ has_only_figures(const struct table_file *f)
                 memmem(title[i - 1].p, title[i - 1].n, pairs[k][0], strlen(pairs[k][0]));
             const struct str name =
                 str_cut(title[i - 1], 0, end ? (size_t)(end - title[i - 1].p) : 0);
-            if (end && str_starts(title[i], name) && (k == 1 || str_starts(title[i - 2], name)) &&
+            bool is_ours = f->begins_like_web_ui || str_index(name, '/') < name.n ||
+                           str_index(name, '#') < name.n;
+            if (end && is_ours && str_starts(title[i], name) &&
+                (k == 1 || str_starts(title[i - 2], name)) &&
                 str_starts(str_cut(title[i], name.n, SIZE_MAX), str_of(pairs[k][1])))
                 return true;
         }
@@ -167,12 +139,16 @@ survey_time(struct table_file *f, const struct cell_time *time, bool is_clash)
     t->offset_count += time->has_offset;
     t->zone_count += time->zone.n > 0;
     t->span_count += time->may_be_span;
+    t->chart_time_count += f->begins_like_chart &&
+                           f->time_text.n == (time->has_offset ? strlen("2026-01-02T03:04:05.000Z")
+                                                               : strlen("2026-01-02 03:04:05")) &&
+                           f->time_text.p[4] == '-';
     t->has_number_times |= time->is_number;
     if (time->day[ORDER_DMY] != time->day[ORDER_MDY] ||
         (time->day[ORDER_YMD] != NO_DAY && time->day[ORDER_YMD] != time->day[ORDER_DMY])) {
         t->dots_count += time->has_dots;
         if (t->two_ways_count++ == 0)
-            t->two_ways = keep_text(t, buf_str(&f->time_text), EXAMPLE_BYTES);
+            t->two_ways = keep_text(t, f->time_text, EXAMPLE_BYTES);
     }
     t->iso_count += time->day[ORDER_YMD] == time->day[ORDER_DMY] && time->day[ORDER_YMD] != NO_DAY;
     for (int order = 0; order < DATE_ORDERS; order++) {
@@ -182,7 +158,8 @@ survey_time(struct table_file *f, const struct cell_time *time, bool is_clash)
             continue;
         if (o->count++ == 0)
             o->first_ms = o->previous_ms = o->min_ms = o->max_ms = ms;
-        o->rise_count += ms > o->previous_ms;
+        if (ms > o->previous_ms && (o->rise_count++ == 0 || ms - o->previous_ms < o->step_ms))
+            o->step_ms = ms - o->previous_ms;
         o->fall_count += ms < o->previous_ms;
         o->turns_early |= o->max_ms - o->min_ms < HOUR_MS &&
                           (is_clash || (o->rise_count > 0 && o->fall_count > 0));
@@ -198,6 +175,7 @@ survey_cell(struct table *t, struct column *c, struct str cell)
     const struct cell_number n = cell_number_parse(cell);
     if (c->filled_count++ == 0)
         c->first = keep_text(t, cell, FIELD_PATH_BYTES_MAX);
+    c->is_in_first_row |= t->row_count == 0;
     c->varies = c->varies || !str_eq(str_cut(cell, 0, FIELD_PATH_BYTES_MAX), c->first);
     c->kind_count[n.kind]++;
     c->has_units |= n.unit.n > 0;
@@ -213,8 +191,16 @@ survey_cell(struct table *t, struct column *c, struct str cell)
         uint64_t hash = hash64(cell), bit = hash % DISTINCT_BITS;
         c->change_count += c->distinct_count > 0 && hash != c->last_hash;
         c->last_hash = hash;
-        c->distinct_count += !(c->seen[bit / 8] >> bit % 8 & 1);
+        if (!(c->seen[bit / 8] >> bit % 8 & 1)) {
+            c->distinct_count++;
+            c->state_count += n.kind == CELL_TEXT && cell_is_state(cell);
+        }
         c->seen[bit / 8] |= (uint8_t)(1u << bit % 8);
+    }
+    if (n.is_digits) {
+        c->turn_count += n.value[0] == 1 || n.value[0] == c->last_number + 1;
+        c->has_zero |= n.value[0] == 0;
+        c->last_number = n.value[0];
     }
     return n.kind;
 }
@@ -261,7 +247,7 @@ void
 table_survey_row(struct table_file *f, const struct cell_time *time)
 {
     struct table *t       = &f->table;
-    uint64_t      key     = hash64(buf_str(&f->time_text));
+    uint64_t      key     = hash64(f->time_text);
     bool is_exported_text = str_eq_nocase(table_cell(&f->row, t->single[COLUMN_KIND]), STR("text"));
     for (size_t i = 0; i < f->row.used_count; i++) {
         struct column   *c    = &t->column[i];
@@ -350,200 +336,6 @@ judge_times(struct table_file *f)
 
 /* ---- the judgement of roles ---- */
 
-static bool
-has_numbers(const struct column *c)
-{
-    return c->kind_count[CELL_NUMBER] > c->kind_count[CELL_TEXT] + c->kind_count[CELL_MALFORMED];
-}
-
-static bool
-has_times(const struct column *c)
-{
-    return c->kind_count[CELL_NUMBER] == 0 &&
-           (cell_time_is_clock(c->first) ||
-            cell_time_parse(c->first, NULL, &(struct cell_time){0}));
-}
-
-static bool
-cells_recur(const struct column *c)
-{
-    return 2 * c->distinct_count <= c->filled_count && c->distinct_count < DISTINCT_BITS;
-}
-
-/* A few rows also clash when summer time ends. */
-static bool
-clashes_often(const struct table *t)
-{
-    return t->clash_count > 0 && 10 * t->clash_count >= t->compared_count;
-}
-
-/* Returns true if the column has whole numbers that count through the rows of each time. */
-static bool
-numbers_the_rows(const struct table *t, const struct column *c)
-{
-    return clashes_often(t) && c->digits_count == t->row_count &&
-           c->differ_count == t->clash_count && c->distinct_count <= t->clash_rows_max;
-}
-
-/* A column "meter" may just as well have the meter's readings, and "weather_id" a state. */
-static bool
-has_ids(const struct table_file *f, const struct column *c)
-{
-    bool says_id = c->has_name_title && title_has_word(c->title, ID_WORDS ",number,no");
-    if (c->digits_count < c->filled_count || c->title_unit.name.n > 0)
-        return false;
-    if ((c->has_name_title && numbers_the_rows(&f->table, c)) ||
-        (says_id && c->varies && title_has_word(c->title, THING_WORDS)))
-        return true;
-    if (c->varies && !cells_recur(c))
-        return false;
-    if (c->varies &&
-        word_find(has_title(f, "value") ? ID_WORDS "," THING_WORDS : ID_WORDS, c->title))
-        return true;
-    return (says_id && c->first.n >= ID_DIGITS) || c->first.n > DBL_DIG ||
-           (word_find(THING_WORDS, c->title) && c->first.n >= LONG_ID_DIGITS);
-}
-
-/* `values` is the table's only column of numbers, if it has just one. */
-static bool
-has_names(const struct table_file *f, const struct column *c, const struct column *values)
-{
-    const struct table *t = &f->table;
-    if (c->filled_count == c->kind_count[CELL_MISSING] ||
-        title_has_word(c->title, STATE_WORDS ",value,time,hour") || has_times(c))
-        return false;
-    if ((clashes_often(t)
-             ? 2 * c->differ_count >= t->clash_count
-             : t->clash_count >= SURE_CLASHES && 10 * c->differ_count >= 9 * t->clash_count) &&
-        (cells_recur(c) || c->distinct_count <= 2 * t->clash_rows_max))
-        return true;
-    if (c->varies &&
-        word_find(c == t->column && t->has_number_times ? "name" : "_measurement", c->title))
-        return true; /* the measurements of InfluxDB */
-    if (t->single[COLUMN_TOPIC] != NO_COLUMN || is_unit_title(c->title))
-        return false;
-    if (c->has_name_title)
-        return !c->varies || cells_recur(c) || !word_find("id", c->title);
-    return values && c < values && word_find(VALUE_TITLES ",reading,wert", values->title);
-}
-
-/* A single name adds no level to the topic, as in version 0.3.0.  But the table may be a part of a
- * file with more names, so the broker's series show how the earlier parts were imported. */
-static void
-accept_names(struct table_file *f, struct column *c)
-{
-    const struct table *t = &f->table;
-    bool has_plain = false, has_named = false, is_known = history_knows_level(f->in, c->first);
-    bool is_only = t->single[COLUMN_TOPIC] == NO_COLUMN; /* no other column may give names */
-    for (const struct column *other = t->column; other < t->column + t->width; other++) {
-        const struct str field = title_is_value(other->title) ? STR("value") : other->title;
-        has_plain |= history_knows_field(f->in, f->in->topic, field);
-        has_named |= history_knows_field(f->in, HISTORY_ANY_SUBTOPIC, field);
-        is_only &= other == c ||
-                   !(other->role == COLUMN_NAME || (other->has_name_title && !has_numbers(other)));
-    }
-    bool is_needed = c->varies || is_known || str_holds(c->first, STR("topic=")) ||
-                     (is_only && has_named && !has_plain);
-    c->role   = is_needed ? COLUMN_NAME : COLUMN_UNUSED;
-    c->reason = "it has only one name; if other files have other names, use --name-column";
-    if (is_only && c->varies && has_plain && !has_named)
-        history_refuse(f->in,
-                       "the broker has these fields without the names in the column '%.*s': give "
-                       "--name-column %td. If an earlier part of this file had only one name, undo "
-                       "its import, and repeat it with that option",
-                       STR_ARG(c->title), c - t->column + 1);
-    else if (!is_needed && f->in->layout.header)
-        history_refuse(f->in,
-                       "the column '%.*s' has only one name, but other parts of the file may have "
-                       "more: import all parts with --name-column %td, or with --name-column none",
-                       STR_ARG(c->title), c - t->column + 1);
-}
-
-static void
-judge_names(struct table_file *f)
-{
-    struct table  *t          = &f->table;
-    struct column *values     = NULL;
-    size_t         count      = table_has_messages(t);
-    bool           has_topics = t->single[COLUMN_TOPIC] != NO_COLUMN;
-    for (struct column *c = t->column; c < t->column + t->width; c++)
-        if (c->role == COLUMN_VALUES && c->kind_count[CELL_NUMBER] > 0 && !has_ids(f, c))
-            values = count++ == 0 ? c : NULL;
-    if (f->in->layout.name_columns || count == 0)
-        return;
-    for (struct column *c = t->column; c < t->column + t->width; c++)
-        if (c->role == COLUMN_VALUES && !c->is_chosen && c != values &&
-            !(table_has_messages(t) && word_find(MESSAGE_TITLES, c->title)) &&
-            (has_numbers(c) ? has_ids(f, c) && (!has_topics || numbers_the_rows(t, c))
-                            : has_names(f, c, values)))
-            accept_names(f, c);
-}
-
-/* Rows that still share their times may have the rest of the time, or a name, in another column. */
-static void
-judge_clashes(struct table_file *f)
-{
-    const struct table  *t       = &f->table;
-    const struct column *suspect = NULL;
-    size_t               count   = 0;
-    bool                 is_explained =
-        f->in->layout.name_columns && strcmp(f->in->layout.name_columns->text[0], "none") == 0;
-    for (const struct column *c = t->column; c < t->column + t->width; c++) {
-        is_explained |= c->role == COLUMN_NAME && c->differ_count > 0;
-        count += c->role == COLUMN_VALUES && c->filled_count > 0;
-        if (!suspect && c->role == COLUMN_VALUES && 2 * c->differ_count > t->clash_count &&
-            (t->clock_count == 0 || has_times(c) ||
-             (cells_recur(c) &&
-              (numbers_the_rows(t, c) ||
-               (c->kind_count[CELL_TEXT] == t->row_count && c->differ_count == t->clash_count)))))
-            suspect = c;
-    }
-    if (suspect && count > 1 && clashes_often(t) && !is_explained && !f->in->layout.keeps_repeats)
-        history_refuse(
-            f->in,
-            "rows with the same time differ in the column '%.*s': give --time-column for each "
-            "column of the time, or --name-column if it names things, or --keep-repeats",
-            STR_ARG(suspect->title));
-}
-
-/* A state usually lasts for many rows.  Names take turns, or each name has a block of rows in which
- * the time starts over.  RESTLESS_WORDS are the titles of states that may change with every row. */
-static bool
-is_ordered_like_names(const struct table *t, const struct column *c)
-{
-    const struct order_survey *o = &t->orders[t->order % DATE_ORDERS];
-    uint64_t restart_count       = o->rise_count < o->fall_count ? o->rise_count : o->fall_count;
-    bool     has_words = c->kind_count[CELL_TEXT] + c->kind_count[CELL_MALFORMED] == t->row_count;
-    bool     may_have_ids =
-        c->digits_count == t->row_count &&
-        (title_has_word(c->title, ID_WORDS) || word_find("sensor,device,node", c->title));
-    if (!(has_words || may_have_ids) || !c->varies || !cells_recur(c) || has_times(c) ||
-        title_has_word(c->title, STATE_WORDS "," RESTLESS_WORDS ",value"))
-        return false;
-    return (t->clock_count > 0 && 3 * c->change_count > t->row_count) ||
-           (c->change_count == restart_count && c->change_count < c->distinct_count);
-}
-
-/* Things that never report at the same time cause no clash. */
-static void
-refuse_unclear_names(struct table_file *f)
-{
-    const struct table *t            = &f->table;
-    size_t              number_count = 0;
-    if (f->in->layout.name_columns || t->has_names || t->single[COLUMN_TOPIC] != NO_COLUMN ||
-        t->single[COLUMN_FIELD] != NO_COLUMN || table_has_messages(t))
-        return;
-    for (const struct column *c = t->column; c < t->column + t->width; c++)
-        number_count += has_numbers(c);
-    for (const struct column *c = t->column; c < t->column + t->width; c++)
-        if (c->role == COLUMN_VALUES && !c->is_chosen && number_count > (size_t)has_numbers(c) &&
-            is_ordered_like_names(t, c))
-            history_refuse(f->in,
-                           "the column '%.*s' may name different things, such as '%.*s': give "
-                           "--name-column %td if it does, or else --name-column none",
-                           STR_ARG(c->title), STR_ARG(c->first), c - t->column + 1);
-}
-
 /* The titles "field" and "payload" may also be ordinary fields, as in a table of InfluxDB. */
 static void
 judge_special_columns(struct table *t)
@@ -554,7 +346,7 @@ judge_special_columns(struct table *t)
         if (c->role != COLUMN_VALUES)
             continue;
         has_values |= c->is_chosen || title_is_value(c->title);
-        has_others |= c->kind_count[CELL_NUMBER] > 0 && !word_find(MESSAGE_TITLES, c->title);
+        has_others |= c->kind_count[CELL_NUMBER] > 0 && !title_is_of_message(c->title);
     }
     if (*body != NO_COLUMN && has_others && t->json_count == 0 &&
         t->column[*body].filled_count < t->row_count) {
@@ -579,10 +371,9 @@ find_reason_to_omit(const struct table_file *f, const struct column *c)
     if (t->single[COLUMN_FIELD] != NO_COLUMN ? !title_is_value(c->title)
                                              : t->title_time.n > 0 && !c->has_time_title)
         return "the values are in another column";
-    if (table_has_messages(t) &&
-        (c->kind_count[CELL_NUMBER] == 0 || word_find(MESSAGE_TITLES, c->title)))
+    if (table_has_messages(t) && (c->kind_count[CELL_NUMBER] == 0 || title_is_of_message(c->title)))
         return "the values are in the bodies";
-    if (has_times(c) && !title_is_value(c->title))
+    if (column_has_times(c) && !title_is_value(c->title))
         return "it has other times";
     return NULL;
 }
@@ -615,12 +406,16 @@ judge_mark(struct table_file *f, struct column *c, const uint64_t all[DECIMAL_MA
         c->mark_count[MARK_POINT] + c->mark_count[MARK_COMMA] > 0 ? c->mark_count : all;
     bool has_comma = c->two_ways.n > 0 && str_index(c->two_ways, ',') < c->two_ways.n;
     bool is_clear  = (count[MARK_POINT] > 0) != (count[MARK_COMMA] > 0);
-    c->mark        = count[MARK_COMMA] > count[MARK_POINT] ? MARK_COMMA : MARK_POINT;
+    /* Beside 950, the cell 1,250 may have thousands, but 949,125 hardly has. */
+    bool may_reach_thousands =
+        c->hundreds_count > 0 &&
+        str_index(c->two_ways, has_comma ? ',' : '.') < 3U + str_starts(c->two_ways, STR("-"));
+    c->mark = count[MARK_COMMA] > count[MARK_POINT] ? MARK_COMMA : MARK_POINT;
     if (count[MARK_POINT] + count[MARK_COMMA] == 0) {
         c->mark  = has_comma ? MARK_COMMA : MARK_POINT;
         is_clear = f->separator == ',' || f->separator == ' '
                        ? !has_comma
-                       : c->hundreds_count == 0 &&
+                       : !may_reach_thousands &&
                              (has_comma ? f->table.order != ORDER_MDY : f->table.dots_count == 0);
     }
     /* Between commas, a few cells such as "1,2" do not turn 21.125 into thousands. */
@@ -662,6 +457,28 @@ name_series(struct table_file *f, struct column *c)
                    c->kind_count[CELL_NUMBER] > c->kind_count[CELL_TEXT];
 }
 
+/* The table of `hearsay history --columns` does not say which figure it has.  Means and extremes
+ * can stand in for readings that the broker lacks, but counts cannot. */
+static void
+judge_chart(struct table_file *f)
+{
+    const struct table *t          = &f->table;
+    const int64_t       step_ms    = t->orders[ORDER_YMD].step_ms;
+    bool                has_counts = t->chart_time_count == t->row_count;
+    if (!(has_counts || f->begins_like_web_ui) ||
+        t->orders[ORDER_YMD].rise_count + 1 < t->row_count || f->in->topic.n > 0 ||
+        f->in->layout.time_columns || t->has_names)
+        return;
+    for (const struct column *c = t->column + 1; c < t->column + t->width; c++) {
+        if (c->role != COLUMN_VALUES || c->kind_count[CELL_NUMBER] < c->filled_count)
+            return;
+        has_counts &= c->digits_count == c->filled_count && !c->has_zero;
+    }
+    f->in->chart_step_ms = step_ms > 0 ? step_ms : t->clock_count > 0 ? HOUR_MS : DAY_MS;
+    if (has_counts)
+        history_refuse(f->in, HISTORY_CHART_ADVICE);
+}
+
 static void
 describe_column(struct table_file *f, const struct column *c)
 {
@@ -689,20 +506,14 @@ table_judge(struct table_file *f)
     bool          has_commas           = false;
     judge_times(f);
     judge_special_columns(t);
-    if (!table_has_messages(t) && t->single[COLUMN_KIND] == NO_COLUMN) {
-        judge_names(f);
-        judge_clashes(f);
-    } else if (t->single[COLUMN_TOPIC] == NO_COLUMN) {
-        judge_names(f);
-    }
+    table_judge_names(f);
     for (struct column *c = t->column; c < t->column + t->width; c++) {
-        if (is_unit_title(c->title) && !has_numbers(c))
+        if (title_is_unit(c->title) && !column_has_numbers(c))
             attach_units(t, c);
-        t->has_names |= c->role == COLUMN_NAME;
-        marks[MARK_POINT] += has_numbers(c) ? c->mark_count[MARK_POINT] : 0;
-        marks[MARK_COMMA] += has_numbers(c) ? c->mark_count[MARK_COMMA] : 0;
+        marks[MARK_POINT] += column_has_numbers(c) ? c->mark_count[MARK_POINT] : 0;
+        marks[MARK_COMMA] += column_has_numbers(c) ? c->mark_count[MARK_COMMA] : 0;
     }
-    refuse_unclear_names(f);
+    judge_chart(f);
     for (struct column *c = t->column; c < t->column + t->width; c++) {
         if (c->role == COLUMN_VALUES && (c->reason = find_reason_to_omit(f, c)))
             c->role = COLUMN_UNUSED;

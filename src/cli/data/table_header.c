@@ -34,12 +34,19 @@ table_split_row(struct table_row *row)
         row->used_count--;
 }
 
-static void
-append_cell(struct table_file *f, struct table_row *row, struct str text)
+static inline struct str
+trim_cell(struct str text)
 {
     text = str_trim(text);
     while (text.n >= 2 && str_eq(str_cut(text, text.n - 2, text.n), STR("\xc2\xa0")))
         text.n -= 2;
+    return text;
+}
+
+static void
+append_cell(struct table_file *f, struct table_row *row, struct str text)
+{
+    text = trim_cell(text);
     if (text.n >= 3 && str_starts(text, STR("=\"")) && text.p[text.n - 1] == '"')
         text = str_cut(text, 2, text.n - 1); /* this keeps a spreadsheet from rounding an id */
     if (utf8_is_valid(text)) {
@@ -101,6 +108,24 @@ take_aligned_row(struct table_file *f, struct str line, struct table_row *row)
     append_cell(f, row, line);
 }
 
+/* Takes a row that is UTF-8 and has no quotes or apostrophes, as most rows are.  For any other row,
+ * it takes nothing and returns false. */
+static bool
+take_plain_row(struct str *rest, uint8_t separator, struct table_row *row)
+{
+    struct str line = str_cut(*rest, 0, str_index(*rest, '\r'));
+    line.n          = str_index(line, '\n');
+    if (str_index(line, '"') < line.n || str_index(line, '\'') < line.n || !utf8_is_valid(line))
+        return false;
+    const size_t ending = str_starts(str_cut(*rest, line.n, SIZE_MAX), STR("\r\n")) ? 2 : 1;
+    *rest               = str_cut(*rest, line.n + ending, SIZE_MAX);
+    for (size_t from = 0, bytes; from <= line.n; from += bytes + 1) {
+        bytes = str_index(str_cut(line, from, line.n), separator);
+        varint_append_text(&row->bytes, trim_cell(str_cut(line, from, from + bytes)));
+    }
+    return true;
+}
+
 static void
 take_cells(struct table_file *f, struct str *rest, uint8_t separator, struct table_row *row)
 {
@@ -111,7 +136,8 @@ take_cells(struct table_file *f, struct str *rest, uint8_t separator, struct tab
         (void)text_skip_bom(rest);
     if (separator == ' ' && text_next_line(rest, &line))
         take_aligned_row(f, line, row);
-    for (struct cell c = {0}; separator != ' ' && !c.ends_row;) {
+    bool is_taken = separator == ' ' || take_plain_row(rest, separator, row);
+    for (struct cell c = {0}; !is_taken && !c.ends_row;) {
         c = csv_next_cell(rest, separator);
         is_damaged |= c.is_damaged;
         if (str_index(c.text, '\'') < c.text.n ||
@@ -177,19 +203,24 @@ drop_clock(struct buf *date)
 bool
 table_parse_time(struct table_file *f, struct str title, struct cell_time *time)
 {
-    buf_reset(&f->time_text);
+    if (f->table.time_count == 1 && title.n == 0) {
+        f->time_text = table_cell(&f->row, f->table.time[0]);
+        return cell_time_parse(f->time_text, f->in->layout.time_format, time);
+    }
+    struct buf *text = &f->joined_time;
+    buf_reset(text);
     for (size_t i = 0; i <= f->table.time_count; i++) {
         const struct str part =
             i < f->table.time_count ? table_cell(&f->row, f->table.time[i]) : title;
         if (part.n == 0 && i < f->table.time_count)
             return false;
-        if (i == 1 && str_index(buf_str(&f->time_text), ':') < f->time_text.n &&
-            cell_time_is_clock(part))
-            drop_clock(&f->time_text);
-        CHECK(buf_add(&f->time_text, i > 0 && part.n > 0 ? STR(" ") : STR("")) == ERR_OK);
-        CHECK(buf_add(&f->time_text, i > 0 ? cell_time_cut_span(part) : part) == ERR_OK);
+        if (i == 1 && str_index(buf_str(text), ':') < text->n && cell_time_is_clock(part))
+            drop_clock(text);
+        CHECK(buf_add(text, i > 0 && part.n > 0 ? STR(" ") : STR("")) == ERR_OK);
+        CHECK(buf_add(text, i > 0 && part.n > 0 ? cell_time_cut_span(part) : part) == ERR_OK);
     }
-    return cell_time_parse(buf_str(&f->time_text), f->in->layout.time_format, time);
+    f->time_text = buf_str(text);
+    return cell_time_parse(f->time_text, f->in->layout.time_format, time);
 }
 
 /* Returns how likely the column is to have the date of the readings, or 0.  A column that is called
@@ -396,6 +427,11 @@ table_find_header(struct table_file *f, struct str head)
         enum finding found = search_header(f, head);
         best               = found > best ? found : best;
     }
+    const struct str line = str_cut(head, 0, str_index(head, '\n'));
+    f->begins_like_chart  = str_starts(line, STR("time,")) && line.p[line.n - 1] == '\r';
+    f->begins_like_web_ui =
+        (str_starts(line, STR("time,\"")) || str_starts(line, STR("time;\""))) &&
+        line.p[line.n - 1] == '\r';
     f->is_windows_text = false; /* the head may end within a character */
     if (best == FOUND_ROWS)
         history_refuse(f->in,

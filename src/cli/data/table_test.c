@@ -97,6 +97,8 @@ forms_of_times(void **state)
                                         "2025-05-20 21:00 Asia/Tokyo",
                                         "20250520T120000Z",
                                         "202505201400",
+                                        "2025-05-20T12:00:00.250Z",
+                                        "2025-05-20T13:00:00+01:00",
                                         "1747742400.5",
                                         "2025-05-20 14:00-14:15",
                                         "2025-05-20 14:00 to 2025-05-20 15:00"};
@@ -184,6 +186,7 @@ numbers_and_units(void **state)
         {"1,250", "NaN", "t#p 10:00 1.25;"},
         {"50 mins", "1.5 hours", "t#p 10:00 3000;t#p 11:00 5400;"},
         {"950", "1.250", "!--decimal"},
+        {"950", "950,125", "t#p 10:00 950;t#p 11:00 950.125;"},
         {"950", "1.9 kW", "!--unit"},
         {"20 °C", "70 °F", "!in °C and in °F"},
         {"950", "1.2 Mil", "!line 3: '1.2 Mil'"}};
@@ -243,24 +246,58 @@ unclear_names(void **state)
            "!--name-column");
     expect("time,note,p\n" AT_10 ",a,1\n" AT_10 ",b,2\n" AT_11 ",a,3\n" AT_11 ",b,4\n",
            "!--name-column");
-    expect("time,pump,p\n" AT_10 ",a,1\n" AT_11 ",a,2\n" AT_12 ",b,3\n" AT_13 ",b,4\n", one_series);
-    expect("time,wind,p\n" AT_10 ",S,1\n" AT_11 ",W,2\n" AT_12 ",S,3\n" AT_13 ",W,4\n", one_series);
+    expect("time,wo,p\n" AT_10 ",a,1\n" AT_11 ",a,2\n" AT_12 ",b,3\n" AT_13 ",b,4\n",
+           "!--name-column 2");
+    expect("time,p,wo\n" AT_10 ",1,a\n" AT_11 ",2,b\n", "!--name-column 3");
+    expect("time,wo,p\n" AT_10 ",a,1\n" AT_11 ",,2\n" AT_12 ",b,3\n" AT_13 ",,4\n",
+           "!--name-column 2");
+    expect("time,wind_turbine,p\n" AT_10 ",a,1\n" AT_11 ",b,2\n", "!--name-column 2");
+    expect("time,topic,wo,p\n" AT_10 ",t,a,1\n" AT_11 ",t,b,2\n", "!--name-column 3");
+    expect("time,field,wo,value\n" AT_10 ",p,a,1\n" AT_11 ",p,b,2\n",
+           "t/a#p 10:00 1;t/b#p 11:00 2;");
+    expect("time,wo,payload\n" AT_10 ",a,1\n" AT_11 ",b,2\n", "!--name-column 2");
+    expect("time,room,wo,p\n" AT_10 ",x,a,1\n" AT_11 ",y,a,2\n" AT_12 ",x,b,3\n",
+           "!--name-column 3");
+    expect_with((struct table_layout){.name_columns = LIST("haus")},
+                "time,haus,wo,p\n" AT_10 ",x,a,1\n" AT_11 ",x,b,2\n", "!--name-column 3");
+    expect("time,tariff,p\n" AT_10 ",T1,1\n" AT_11 ",T2,2\n" AT_12 ",T1,3\n" AT_13 ",T2,4\n",
+           "!--name-column 2");
+    expect("time,kanal,p\n" AT_10 ",7,1\n" AT_11 ",7,2\n" AT_12 ",9,3\n" AT_13 ",9,4\n",
+           "!--name-column 2");
+    expect("time,k,p\n1747735200,1,5\n1747735201,2,6\n1747735260,1,5\n1747735261,2,7\n"
+           "1747735320,1,4\n1747735321,2,7\n",
+           "!--name-column 2");
     expect("time,sensor,payload\n" AT_10 ",a,1\n" AT_11 ",b,2\n", "t/a# 10:00 1;t/b# 11:00 2;");
     expect("time,obis,p\n" AT_10 ",1.8.0,1\n" AT_11 ",2.8.0,2\n",
            "t/1.8.0#p 10:00 1;t/2.8.0#p 11:00 2;");
 }
 
-/* Broken if a later part of a file guesses the names or the unit of the other parts. */
+/* Broken if a table with the states of one thing, which version 0.3.0 took, needs an option. */
 static void
-parts_without_header(void **state)
+states_are_not_names(void **state)
 {
-    struct table_layout layout = {.header = "time,room,p"};
+    static const char *const cases[][5] = {{"pump", "idle", "heating", "idle", "heating"},
+                                           {"pump", "running", "running", "stopped", "stopped"},
+                                           {"wind", "S", "W", "S", "W"},
+                                           {"Bemerkung", "a", "b", "c", "d"},
+                                           {"x", "", "new battery", "", "moved"},
+                                           {"tariff", "T1", "T1", "T2", "T2"},
+                                           {"uuid", "fa1", "fb2", "fc3", "fd4"}};
+    char                     table[TEXT_BYTES];
     (void)state;
-    expect_with(layout, AT_10 ",a,2 kW\n", "!--name-column");
-    layout.name_columns = LIST("room");
-    expect_with(layout, AT_10 ",a,2 kW\n", "!--unit");
-    layout.units = LIST("W");
-    expect_with(layout, AT_10 ",a,2 kW\n", "t/a#p 10:00 2000;");
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        const char *const *c = cases[i];
+        snprintf(table, sizeof table,
+                 "time,%s,value\n" AT_10 ",%s,1\n" AT_11 ",%s,2\n" AT_12 ",%s,3\n" AT_13 ",%s,4\n",
+                 c[0], c[1], c[2], c[3], c[4]);
+        expect(table, "t# 10:00 1;t# 11:00 2;t# 12:00 3;t# 13:00 4;");
+    }
+    expect("time,wo,p\n" AT_10 ",a,1\n" AT_11 ",unknown,2\n", "t#p 10:00 1;t#p 11:00 2;");
+    expect("time,p,q\n" AT_10 ",1,---\n" AT_11 ",2,---\n" AT_12 ",3,4\n",
+           "t#p 10:00 1;t#p 11:00 2;t#p 12:00 3;t#q 12:00 4;");
+    expect("time,topic,model,p\n" AT_10 ",x,a,1\n" AT_11 ",y,b,2\n", "x#p 10:00 1;y#p 11:00 2;");
+    expect("name,time,host,p,said,topic\nm," AT_10 ",a,1,x,t\nm," AT_11 ",b,2,y,t\n",
+           "t#p 10:00 1;t#p 11:00 2;");
 }
 
 /* Broken if a remark or a sum becomes a reading, or a reading becomes a header. */
@@ -344,7 +381,7 @@ main(void)
         cmocka_unit_test(forms_of_times), cmocka_unit_test(unclear_times),
         cmocka_unit_test(zones),          cmocka_unit_test(numbers_and_units),
         cmocka_unit_test(names),          cmocka_unit_test(headers),
-        cmocka_unit_test(unclear_names),  cmocka_unit_test(parts_without_header),
+        cmocka_unit_test(unclear_names),  cmocka_unit_test(states_are_not_names),
         cmocka_unit_test(other_programs), cmocka_unit_test(many_readings_are_sorted),
     };
     setenv("TZ", "Europe/Berlin", 1);

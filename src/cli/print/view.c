@@ -61,6 +61,25 @@ view_get(const struct view *v, const char *key)
 }
 
 struct str
+view_text(const struct view *v, const char *key, struct buf *room)
+{
+    const struct json_value *value = view_get(v, key);
+    struct str               text  = STR("");
+    if (value) {
+        buf_reserve(room, value->raw.n + 1);
+        (void)json_text(value, room->p, &text);
+    }
+    return text;
+}
+
+uint64_t
+view_count(const struct view *v, const char *key)
+{
+    uint64_t count = 0;
+    return view_get(v, key) && json_u64(view_get(v, key), &count) ? count : 0;
+}
+
+struct str
 view_items(const struct json_value *array)
 {
     return array && array->kind == JSON_KIND_ARRAY ? json_items(array) : (struct str){0};

@@ -27,6 +27,10 @@ int view_ask_sizes(struct view *v, struct hearsay *h, const char *command,
 bool view_open(struct view *v, struct str json);
 /* NULL: no such member. */
 const struct json_value *view_get(const struct view *v, const char *key);
+/* Returns the text of a member, which may lie in `room`, or an empty text. */
+struct str view_text(const struct view *v, const char *key, struct buf *room);
+/* Returns 0 unless the member is a whole number. */
+uint64_t view_count(const struct view *v, const char *key);
 
 /* Walk an array: begin with rest = view_items().  An empty one when it is none. */
 struct str view_items(const struct json_value *array);

@@ -1,0 +1,51 @@
+/* labels.h - keeps two different things, or two units, out of one imported series.
+ *
+ * A column such as "room" adds no level to the topic if it has only one name, and a series keeps
+ * its unit if it has only one.  So the series itself does not show that it has the kitchen's
+ * readings in kW, and the next part of the file could add the hall's in W.  A *label* records such
+ * a fact: the series, the title of a column, and the one text that the column had.  A series has
+ * the same labels in all rows and in all imports.
+ *
+ * An import publishes its new labels as a retained message below $imports, and undoing the import
+ * deletes that message.  Each line of the body is "KEY HASH TEXT", with two hexadecimal numbers. */
+#ifndef CLI_DATA_LABELS_H
+#define CLI_DATA_LABELS_H
+
+#include "base/arena.h"
+#include "base/buf.h"
+#include "base/map.h"
+#include "hearsay.h"
+
+enum { LABELS_MAX = 200000 };
+
+enum label_source { LABEL_NONE, LABEL_FROM_BROKER, LABEL_FROM_FILE };
+
+struct label {
+    enum label_source source;
+    bool              is_new;    /* the broker lacks it */
+    uint64_t          key, hash; /* the latter is that of the whole text */
+    uint64_t          lamport;   /* of its message; the newest message counts */
+    struct str        text;      /* printable, and perhaps shortened */
+};
+
+/* A zeroed struct has no labels. */
+struct labels {
+    struct map   all;
+    struct arena arena;
+};
+
+/* Returns the label of a series for a column's title, which is empty for the unit.  A missing label
+ * is added with the source LABEL_NONE.  Returns NULL if that would exceed LABELS_MAX. */
+struct label *labels_find(struct labels *l, struct str topic, struct str field, struct str title);
+bool          label_has_text(const struct label *label, struct str text);
+/* Gives the label a text from the file. */
+void labels_set(struct labels *l, struct label *label, struct str text);
+
+enum hearsay_status labels_fetch(struct labels *l, struct hearsay *h);
+/* Publishes the new labels in bodies of at most `bytes_max`, and appends the id of each message
+ * and a comma to `ids`. */
+enum hearsay_status labels_publish(const struct labels *l, struct hearsay *h, size_t bytes_max,
+                                   struct buf *ids);
+void                labels_fini(struct labels *l);
+
+#endif

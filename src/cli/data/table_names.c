@@ -1,0 +1,339 @@
+/* table_names.c - finds the columns of a table that tell things apart.
+ *
+ * A column of words may name things ("kitchen"), or be a state of one thing ("idle").  The signs of
+ * names are a title such as "sensor", cells that tell apart rows with the same time, and a single
+ * column of numbers with the title "value".  The signs of states are known words in the title or in
+ * the cells.  Any other column of words *may* have names, and the file is refused if such a column
+ * changes within one series (labels.h).  A column of numbers has values, unless the title or the
+ * order of the cells suggests ids. */
+#include "cli/data/table.h"
+
+#include <float.h>
+
+enum {
+    ID_DIGITS      = 6,
+    LONG_ID_DIGITS = 9,
+    SURE_CLASHES   = 20,
+    SURE_CELLS     = 20,  /* if this many cells hardly recur, they are free text */
+    NAMES_MAX      = 750, /* more different cells are free text in any case */
+    NUMBERED_MAX   = 16,  /* things that are told apart by the order of their numbers */
+};
+
+#define ID_WORDS "id,ean,serial,nr,nummer,mpan,meternummer,zählernummer"
+#define THING_WORDS                                                                                \
+    "name,sensor,device,meter,room,location,place,site,station,host,node,circuit,register,"        \
+    "channel,series,metric,measurement,parameter,variable,entity,item,tags,gerät,raum,ort,"       \
+    "standort,zähler,zimmer,obis,mac"
+#define NUMBERED_TITLES                                                                            \
+    "sensor,device,node,channel,kanal,phase,port,probe,inverter,string,address,addr,slave"
+#define STATE_WORDS                                                                                \
+    "status,state,mode,action,quality,flag,note,notes,comment,remark,description,weekday,day"
+/* Unlike STATE_WORDS, the next three give way to cells that tell apart rows with the same time. */
+#define LIKELY_STATE_WORDS                                                                         \
+    "weather,wetter,wetterlage,sky,condition,conditions,summary,icon,trend,compass,daylight,"      \
+    "activity,wochentag,dow,month,monat,season,zustand,modus,bemerkung,kommentar,notiz,"           \
+    "remarks,comments,message,text,event,error,alarm,result,reason,version,firmware,uptime,"       \
+    "duration,uuid,guid,hash"
+#define LIKELY_STATE_TITLES                                                                        \
+    "wind,wind dir,wind_dir,winddir,wind direction,wind_direction,windrichtung,level,battery,"     \
+    "ip"
+#define TARIFF_WORDS "tariff,tarif,tarief,rate,tou"
+/* Words such as "heating" and "night" are missing, because they also name meters. */
+#define STATE_CELLS                                                                                \
+    "ok,okay,good,bad,poor,fair,normal,error,err,fault,fail,failed,warn,warning,alarm,valid,"      \
+    "invalid,yes,ja,nein,an,aus,ein,idle,standby,running,stopped,paused,active,inactive,"          \
+    "enabled,disabled,auto,manual,eco,boost,comfort,charging,discharging,bulk,float,connected,"    \
+    "disconnected,locked,unlocked,detected,clear,away,not_home,occupied,low,medium,rising,"        \
+    "falling,steady,stable,actual,estimated,measured,peak,off-peak,offpeak,bright,dark,sunny,"     \
+    "cloudy,overcast,rainy,dry,wet,sonnig,bewölkt,NE,NW,SW,NNE,ENE,ESE,SSE,SSW,WSW,WNW,NNW,"      \
+    "mon,tue,wed,thu,fri,monday,tuesday,wednesday,thursday,friday"
+
+/* ---- single titles, cells and columns ---- */
+
+bool
+title_is_name(struct str title)
+{
+    return title_has_word(title, ID_WORDS "," THING_WORDS) && !title_has_word(title, STATE_WORDS) &&
+           str_index(title, '#') == title.n && str_index(title, '/') == title.n;
+}
+
+bool
+title_is_of_message(struct str title)
+{
+    return word_find("id,type,qos,retain,retained,dup,mid,size,length,bytes,seq,time_ms", title) >
+           0;
+}
+
+bool
+cell_is_state(struct str cell)
+{
+    return word_find(STATE_CELLS, cell) > 0;
+}
+
+bool
+column_has_numbers(const struct column *c)
+{
+    return c->kind_count[CELL_NUMBER] > c->kind_count[CELL_TEXT] + c->kind_count[CELL_MALFORMED];
+}
+
+bool
+column_has_times(const struct column *c)
+{
+    return c->kind_count[CELL_NUMBER] == 0 &&
+           (cell_time_is_clock(c->first) ||
+            cell_time_parse(c->first, NULL, &(struct cell_time){0}));
+}
+
+static bool
+cells_recur(const struct column *c)
+{
+    return 2 * c->distinct_count <= c->filled_count && c->distinct_count < DISTINCT_BITS;
+}
+
+/* A few rows also clash when summer time ends. */
+static bool
+clashes_often(const struct table *t)
+{
+    return t->clash_count > 0 && 10 * t->clash_count >= t->compared_count;
+}
+
+/* Returns true if the column has whole numbers that count through the rows of each time. */
+static bool
+numbers_the_rows(const struct table *t, const struct column *c)
+{
+    return clashes_often(t) && c->digits_count == t->row_count &&
+           c->differ_count == t->clash_count && c->distinct_count <= t->clash_rows_max;
+}
+
+/* A column "meter" may just as well have the meter's readings, and "weather_id" a state. */
+static bool
+has_ids(const struct table_file *f, const struct column *c)
+{
+    bool says_id = c->has_name_title && title_has_word(c->title, ID_WORDS ",number,no");
+    if (c->digits_count < c->filled_count || c->title_unit.name.n > 0)
+        return false;
+    if ((c->has_name_title && numbers_the_rows(&f->table, c)) ||
+        (says_id && c->varies && title_has_word(c->title, THING_WORDS)))
+        return true;
+    if (c->varies && !cells_recur(c))
+        return false;
+    if (c->varies && word_find(table_find_column(&f->header, STR("value")) != NO_COLUMN ? ID_WORDS
+                                   "," THING_WORDS
+                                                                                        : ID_WORDS,
+                               c->title))
+        return true;
+    return (says_id && c->first.n >= ID_DIGITS) || c->first.n > DBL_DIG ||
+           (word_find(THING_WORDS, c->title) && c->first.n >= LONG_ID_DIGITS);
+}
+
+/* Returns true if each different cell has a block of rows, in which the time starts over. */
+static bool
+has_blocks(const struct table *t, const struct column *c)
+{
+    const struct order_survey *o = &t->orders[t->order % DATE_ORDERS];
+    uint64_t restart_count       = o->rise_count < o->fall_count ? o->rise_count : o->fall_count;
+    return c->varies && cells_recur(c) && c->change_count == restart_count &&
+           c->change_count < c->distinct_count;
+}
+
+static bool
+has_state_title(const struct column *c)
+{
+    return title_has_word(c->title, LIKELY_STATE_WORDS) || word_find(LIKELY_STATE_TITLES, c->title);
+}
+
+static bool
+never_has_names(const struct column *c)
+{
+    return c->filled_count == c->kind_count[CELL_MISSING] || column_has_times(c) ||
+           title_has_word(c->title, STATE_WORDS ",value,time,hour");
+}
+
+/* Returns true if a column of words has states or remarks.  A tariff is a state, unless the rows
+ * come from the registers of a meter. */
+static bool
+has_states(const struct table *t, const struct column *c)
+{
+    if (never_has_names(c))
+        return true;
+    if (c->has_name_title)
+        return !cells_recur(c) && word_find("id", c->title);
+    if (title_has_word(c->title, TARIFF_WORDS))
+        return !has_blocks(t, c) && !(cells_recur(c) && 2 * c->change_count > t->row_count);
+    return has_state_title(c) || 4 * c->state_count >= c->distinct_count ||
+           c->kind_count[CELL_NUMBER] > c->digits_count ||
+           (!c->is_in_first_row && 2 * c->filled_count <= t->row_count) ||
+           c->distinct_count > NAMES_MAX ||
+           (c->filled_count >= SURE_CELLS && 10 * c->distinct_count >= 9 * c->filled_count);
+}
+
+/* Returns true if the broker has one of the table's fields under this topic. */
+static bool
+knows_any_field(const struct table_file *f, struct str topic)
+{
+    for (const struct str *title = f->header.cell; title < f->header.cell + f->header.count;
+         title++)
+        if (title->n > 0 &&
+            history_knows_field(f->in, topic, title_is_value(*title) ? STR("") : *title))
+            return true;
+    return false;
+}
+
+/* `values` is the table's only column of numbers, if it has just one. */
+static bool
+has_names(const struct table_file *f, const struct column *c, const struct column *values)
+{
+    const struct table *t = &f->table;
+    if (never_has_names(c))
+        return false;
+    if ((clashes_often(t)
+             ? 2 * c->differ_count >= t->clash_count
+             : t->clash_count >= SURE_CLASHES && 10 * c->differ_count >= 9 * t->clash_count) &&
+        (cells_recur(c) || c->distinct_count <= 2 * t->clash_rows_max))
+        return true;
+    if (c->varies &&
+        word_find(c == t->column && t->has_number_times ? "name" : "_measurement", c->title))
+        return true; /* the measurements of InfluxDB */
+    if (t->single[COLUMN_TOPIC] != NO_COLUMN || title_is_unit(c->title))
+        return false;
+    if (c->has_name_title)
+        return !c->varies || cells_recur(c) || !word_find("id", c->title);
+    return !has_states(t, c) &&
+           ((values && c < values &&
+             (title_is_value(values->title) || word_find("reading,wert", values->title))) ||
+            (history_knows_level(f->in, c->first) && knows_any_field(f, HISTORY_ANY_SUBTOPIC)));
+}
+
+/* A single name adds no level to the topic, as in version 0.3.0.  But the table may be a part of a
+ * file with more names, so the broker's series show how the earlier parts were imported. */
+static void
+accept_names(struct table_file *f, struct column *c)
+{
+    const struct table *t         = &f->table;
+    bool                has_plain = knows_any_field(f, f->in->topic),
+         has_named                = knows_any_field(f, HISTORY_ANY_SUBTOPIC);
+    bool is_known                 = history_knows_level(f->in, c->first);
+    bool is_only = t->single[COLUMN_TOPIC] == NO_COLUMN; /* no other column may give names */
+    for (const struct column *other = t->column; other < t->column + t->width; other++)
+        is_only &= other == c || !(other->role == COLUMN_NAME ||
+                                   (other->has_name_title && !column_has_numbers(other)));
+    bool is_needed = c->varies || is_known || str_holds(c->first, STR("topic=")) ||
+                     (is_only && has_named && !has_plain);
+    c->role           = is_needed ? COLUMN_NAME : COLUMN_UNUSED;
+    c->may_have_names = !is_needed;
+    c->reason         = "it has only one name; if other files have other names, use --name-column";
+    if (is_only && c->varies && has_plain && !has_named)
+        history_refuse(f->in,
+                       "the broker has these fields without the names in the column '%.*s': give "
+                       "--name-column %td. If an earlier part of this file had only one name, undo "
+                       "its import, and repeat it with that option",
+                       STR_ARG(c->title), c - t->column + 1);
+}
+
+static void
+judge_names(struct table_file *f)
+{
+    struct table  *t          = &f->table;
+    struct column *values     = NULL;
+    size_t         count      = table_has_messages(t);
+    bool           has_topics = t->single[COLUMN_TOPIC] != NO_COLUMN;
+    for (struct column *c = t->column; c < t->column + t->width; c++)
+        if (c->role == COLUMN_VALUES && c->kind_count[CELL_NUMBER] > 0 && !has_ids(f, c))
+            values = count++ == 0 ? c : NULL;
+    if (f->in->layout.name_columns || count == 0)
+        return;
+    for (struct column *c = t->column; c < t->column + t->width; c++)
+        if (c->role == COLUMN_VALUES && !c->is_chosen && c != values &&
+            !(table_has_messages(t) && title_is_of_message(c->title)) &&
+            (column_has_numbers(c) ? has_ids(f, c) && (!has_topics || numbers_the_rows(t, c))
+                                   : has_names(f, c, values)))
+            accept_names(f, c);
+}
+
+static bool
+has_no_other_names(const struct table_file *f)
+{
+    const struct option_value *given = f->in->layout.name_columns;
+    for (unsigned i = 0; given && i < given->count; i++)
+        if (strcmp(given->text[i], "none") == 0)
+            return true;
+    return false;
+}
+
+/* Rows that still share their times may have the rest of the time, or a name, in another column. */
+static void
+judge_clashes(struct table_file *f)
+{
+    const struct table  *t            = &f->table;
+    const struct column *suspect      = NULL;
+    size_t               count        = 0;
+    bool                 is_explained = has_no_other_names(f);
+    for (const struct column *c = t->column; c < t->column + t->width; c++) {
+        is_explained |= c->role == COLUMN_NAME && c->differ_count > 0;
+        count += c->role == COLUMN_VALUES && c->filled_count > 0;
+        if (!suspect && c->role == COLUMN_VALUES && 2 * c->differ_count > t->clash_count &&
+            (t->clock_count == 0 || column_has_times(c) ||
+             (cells_recur(c) &&
+              (numbers_the_rows(t, c) ||
+               (c->kind_count[CELL_TEXT] == t->row_count && c->differ_count == t->clash_count)))))
+            suspect = c;
+    }
+    if (suspect && count > 1 && clashes_often(t) && !is_explained && !f->in->layout.keeps_repeats)
+        history_refuse(
+            f->in,
+            "rows with the same time differ in the column '%.*s': give --time-column for each "
+            "column of the time, or --name-column if it names things, or --keep-repeats",
+            STR_ARG(suspect->title));
+}
+
+static bool
+may_have_ids(const struct table *t, const struct column *c)
+{
+    if (c->digits_count < c->filled_count || c->title_unit.name.n > 0 || has_state_title(c) ||
+        title_has_word(c->title, STATE_WORDS ",value,hour,quarter,period,slot,interval,table"))
+        return false;
+    bool says_id    = title_has_word(c->title, ID_WORDS),
+         says_thing = word_find(NUMBERED_TITLES, c->title);
+    if (says_id || says_thing)
+        return (cells_recur(c) && (says_id || c->distinct_count <= NUMBERED_MAX)) ||
+               (says_id && title_has_word(c->title, THING_WORDS));
+    bool takes_turns = c->turn_count == t->row_count && c->change_count + 1 == t->row_count &&
+                       c->distinct_count <= NUMBERED_MAX && t->row_count >= 3 * c->distinct_count;
+    return (takes_turns && t->clock_count > 0) ||
+           (has_blocks(t, c) && c->filled_count == t->row_count &&
+            c->distinct_count <= NUMBERED_MAX);
+}
+
+/* Things that never report at the same time cause no clash.  In a table of the influx shell that
+ * has topics, the other columns are the fields of messages, and the host that collected them. */
+static bool
+may_have_names(const struct table_file *f, const struct column *c, size_t number_count)
+{
+    const struct table *t = &f->table;
+    bool                is_collected =
+        t->single[COLUMN_TOPIC] != NO_COLUMN && str_eq(t->column->title, STR("name"));
+    if (c->role != COLUMN_VALUES || c->is_chosen || has_no_other_names(f) ||
+        title_is_unit(c->title) || (table_has_messages(t) && title_is_of_message(c->title)) ||
+        (is_collected && (!c->has_name_title || title_has_word(c->title, "host,friendly"))))
+        return false;
+    return column_has_numbers(c) ? number_count > 1 && may_have_ids(t, c) : !has_states(t, c);
+}
+
+void
+table_judge_names(struct table_file *f)
+{
+    struct table *t            = &f->table;
+    size_t        number_count = 0;
+    bool          has_readings = !table_has_messages(t) && t->single[COLUMN_KIND] == NO_COLUMN;
+    if (!has_readings && t->single[COLUMN_TOPIC] != NO_COLUMN)
+        return; /* an export has all names in its topics */
+    judge_names(f);
+    if (has_readings)
+        judge_clashes(f);
+    for (const struct column *c = t->column; c < t->column + t->width; c++)
+        number_count += column_has_numbers(c);
+    for (struct column *c = t->column; c < t->column + t->width; c++) {
+        c->may_have_names |= may_have_names(f, c, number_count);
+        t->has_names |= c->role == COLUMN_NAME;
+    }
+}
