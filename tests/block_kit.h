@@ -16,6 +16,7 @@ kit_check_sample(const struct sample *s)
 {
     CHECK(llabs(s->ms) < FAR_MS - DAY_MS && s->ns < 1000000);
     CHECK(llabs(s->message_ms) <= FAR_MS && llabs(s->expires_ms) <= FAR_MS);
+    CHECK(sample_weight(s) <= SAMPLE_READINGS_MAX);
     for (uint32_t i = 0; i < s->count; i++) {
         const struct reading *r = &s->reading[i];
         CHECK(r->kind <= READING_END && !r->is_hidden);
@@ -23,7 +24,7 @@ kit_check_sample(const struct sample *s)
         if (r->kind == READING_NUMBER)
             CHECK(fabs(r->number) <= 1e100);
         else if (r->kind == READING_TEXT)
-            CHECK(r->text.n <= READING_TEXT_BYTES_MAX && utf8_is_valid(r->text));
+            CHECK((s->is_point || reading_weight(r) == 1) && utf8_is_valid(r->text));
         else if (r->kind != READING_END)
             CHECK(s->is_point && (r->kind == READING_INTEGER || (uint64_t)r->integer <= 1));
     }

@@ -23,10 +23,9 @@ kit_check_message(const struct line_parser *p, struct str topic, struct str body
     CHECK(s.is_point && s.ms == -1 && s.ns == MS_NS - 1 && s.count == p->field_count);
     for (uint32_t i = 0; i < s.count; i++) {
         const struct reading *sent = &p->field[i].reading, *got = &s.reading[i];
-        bool is_long = sent->kind == READING_TEXT && sent->text.n > READING_TEXT_BYTES_MAX;
-        CHECK(str_eq(got->field, sent->field) && got->kind == (is_long ? READING_END : sent->kind));
-        CHECK(is_long || (got->kind == READING_TEXT ? str_eq(got->text, sent->text)
-                                                    : got->integer == sent->integer));
+        CHECK(str_eq(got->field, sent->field) && got->kind == sent->kind);
+        CHECK(got->kind == READING_TEXT ? str_eq(got->text, sent->text)
+                                        : got->integer == sent->integer);
     }
     decoder_fini(&decoder);
 }

@@ -300,11 +300,11 @@ put_fields(struct block_coder *c, const struct sample *samples, size_t count, si
 size_t
 block_encode(struct block_coder *c, const struct sample *samples, size_t count, struct buf *out)
 {
-    CHECK(count > 0 && samples[0].count <= SAMPLE_READINGS_MAX);
+    CHECK(count > 0 && sample_weight(samples) <= SAMPLE_READINGS_MAX);
     for (;;) {
-        size_t taken = 0, readings = 0;
+        size_t taken = 0, readings = 0, weight = 0;
         while (taken < count && taken < BLOCK_SAMPLES_MAX &&
-               readings + samples[taken].count <= BLOCK_READINGS_MAX)
+               (weight += sample_weight(&samples[taken])) <= BLOCK_READINGS_MAX)
             readings += samples[taken++].count;
 
         column_coder_reset(&c->columns, BLOCK_BYTES_MAX);
@@ -398,8 +398,9 @@ get_absences(struct block_coder *c, struct section *section, struct sample *samp
     }
 }
 
-/* Reads the rest of the section, and appends each reading to its sample. */
-static void
+/* Reads the rest of the section, and appends each reading to its sample.  Returns true if one of
+ * them weighs more than 1. */
+static bool
 get_readings(struct block_coder *c, struct section *section, struct sample *samples,
              struct arena *home)
 {
@@ -417,10 +418,11 @@ get_readings(struct block_coder *c, struct section *section, struct sample *samp
     }
     if (of_kind[READING_TEXT] > 0) {
         text_count = (size_t)column_get_varint(columns, in, of_kind[READING_TEXT]);
-        texts      = column_get_strings(columns, in, text_count, READING_TEXT_BYTES_MAX, home);
+        texts      = column_get_strings(columns, in, text_count, POINT_TEXT_BYTES_MAX, home);
     }
     column_require(columns, in->n == 0);
 
+    bool has_long_text = false;
     for (size_t i = 0; i < count && !columns->is_corrupt; i++) {
         struct sample  *s    = &samples[section->sample_index[i]];
         struct reading *r    = &s->reading[s->count++];
@@ -434,12 +436,27 @@ get_readings(struct block_coder *c, struct section *section, struct sample *samp
             column_require(columns, fabs(r->number) <= 1e100);
         } else if (kind == READING_TEXT) {
             r->text = column_require(columns, value < text_count) ? texts[value] : STR("");
+            has_long_text |= reading_weight(r) > 1;
+            column_require(columns, s->is_point || reading_weight(r) == 1);
         } else if (kind == READING_END) {
             column_require(columns, value == 0);
         } else {
             r->integer = (int64_t)value;
             column_require(columns, s->is_point && (kind == READING_INTEGER || value <= 1));
         }
+    }
+    return has_long_text;
+}
+
+/* A block stores a repeated text once, but a reader may make a copy for each reading. */
+static void
+check_weights(struct column_coder *columns, const struct sample *samples, size_t count)
+{
+    size_t total = 0;
+    for (size_t i = 0; i < count; i++) {
+        size_t weight = sample_weight(&samples[i]);
+        total += weight;
+        column_require(columns, weight <= SAMPLE_READINGS_MAX && total <= BLOCK_READINGS_MAX);
     }
 }
 
@@ -473,8 +490,11 @@ get_fields(struct block_coder *c, struct str *in, struct field_choice choice,
         room += s->count;
         s->count = 0;
     }
+    bool has_long_text = false;
     for (size_t i = 0; i < chosen_count; i++)
-        get_readings(c, &chosen[i], samples, home);
+        has_long_text |= get_readings(c, &chosen[i], samples, home);
+    if (has_long_text)
+        check_weights(columns, samples, count);
 }
 
 enum err

@@ -10,7 +10,7 @@
 
 enum {
     BLOCK_SAMPLES_MAX  = 8192,
-    BLOCK_READINGS_MAX = 32768,
+    BLOCK_READINGS_MAX = 32768,     /* by weight (sample.h) */
     BLOCK_BYTES_MAX    = 384 << 10, /* packed or inflated; any single sample fits */
 };
 

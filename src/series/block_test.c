@@ -263,6 +263,32 @@ the_largest_samples_are_split_into_blocks(void **state)
 }
 
 static void
+long_texts_count_by_their_weight(void **state)
+{
+    (void)state;
+    const struct str text  = make_word(1, POINT_TEXT_BYTES_MAX);
+    struct buf       block = {0};
+    while (list.count < 100) {
+        struct sample *s = add_sample(1);
+        s->is_point      = true;
+        *s->reading      = (struct reading){STR("s"), .text = text, .kind = READING_TEXT};
+    }
+    assert_int_equal(block_encode(coder, list.at, list.count, &block),
+                     BLOCK_READINGS_MAX / SAMPLE_READINGS_MAX);
+    round_trip_list();
+
+    /* The encoder takes a sample that is no point for light, and so forges a block. */
+    struct sample *s = add_sample(1);
+    *s->reading      = (struct reading){STR("s"), .text = text, .kind = READING_TEXT};
+    buf_reset(&block);
+    block_encode(coder, s, 1, &block);
+    assert_int_equal(block_decode(coder, buf_str(&block), (struct field_choice){0}, &list),
+                     ERR_CORRUPT);
+    samples_reset(&list);
+    buf_fini(&block);
+}
+
+static void
 a_new_field_in_each_sample_has_a_fixed_cost(void **state)
 {
     (void)state;
@@ -376,6 +402,7 @@ main(void)
         cmocka_unit_test(few_bytes_cannot_claim_much_memory),
         cmocka_unit_test(random_samples_come_back_exactly),
         cmocka_unit_test(the_largest_samples_are_split_into_blocks),
+        cmocka_unit_test(long_texts_count_by_their_weight),
         cmocka_unit_test(a_new_field_in_each_sample_has_a_fixed_cost),
         cmocka_unit_test(a_repeated_field_does_not_spoil_the_block),
         cmocka_unit_test(odd_values_and_regular_members_cost_little),

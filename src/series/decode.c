@@ -6,7 +6,7 @@
 #include "core/types/types_text.h"
 #include "series/line_protocol.h"
 
-enum { ESCAPED_BYTES_MAX = 6 * READING_TEXT_BYTES_MAX };
+enum { ESCAPE_BYTES = 6 }; /* of JSON for one byte of a text, at most */
 
 /* In `form`, a 0 stands for any digit, and a dash for any separator of dates. */
 static bool
@@ -41,16 +41,17 @@ decode_value(struct str field, struct str text, uint8_t room[READING_TEXT_BYTES_
                             .kind = READING_TEXT};
 }
 
-/* Returns the text as it is unless it has valid escapes of JSON. */
+/* Returns the text as it is unless it has valid escapes of JSON, and can shrink to `bytes_max`. */
 static struct str
-unescape(struct str text, uint8_t room[ESCAPED_BYTES_MAX])
+unescape(struct arena *arena, struct str text, size_t bytes_max)
 {
     struct str plain;
-    size_t     at = text.n > ESCAPED_BYTES_MAX ? text.n : str_index(text, '\\'), bytes = 0;
+    size_t     at = text.n > ESCAPE_BYTES * bytes_max ? text.n : str_index(text, '\\'), bytes = 0;
     for (; at < text.n; at += bytes)
         if ((bytes = text.p[at] == '\\' ? json_escape_bytes(text, at) : 1) == 0)
             break;
-    return bytes > 0 && json_text(&(struct json_value){JSON_KIND_STRING, true, text}, room, &plain)
+    return bytes > 0 && json_text(&(struct json_value){JSON_KIND_STRING, true, text},
+                                  arena_take(arena, text.n), &plain)
                ? plain
                : text;
 }
@@ -60,7 +61,7 @@ static struct reading
 decode_typed_value(struct str text, bool is_string)
 {
     struct reading r = {.kind = READING_END};
-    if (is_string && text.n <= READING_TEXT_BYTES_MAX && utf8_is_valid(text))
+    if (is_string && text.n <= POINT_TEXT_BYTES_MAX && utf8_is_valid(text))
         r = (struct reading){.text = text.n > 0 ? text : STR(""), .kind = READING_TEXT};
     else if (is_string)
         return r;
@@ -84,13 +85,13 @@ add_field(void *ctx, struct str path, struct str text)
 {
     const struct decoding *body = ctx;
     struct decoder        *d    = body->decoder;
-    uint8_t                plain[ESCAPED_BYTES_MAX], room[READING_TEXT_BYTES_MAX];
+    uint8_t                room[READING_TEXT_BYTES_MAX];
     if (d->readings.n >= DECODED_READINGS_MAX * sizeof(struct reading) ||
         (d->fields.wants && !d->fields.wants(d->fields.ctx, path)) || !utf8_is_valid(path))
         return;
     bool is_typed = body->is_point && path.n > 0, is_string = is_typed && text.p[-1] == '"';
     if (is_typed ? is_string : body->has_strings)
-        text = unescape(text, plain);
+        text = unescape(&d->texts, text, is_typed ? POINT_TEXT_BYTES_MAX : READING_TEXT_BYTES_MAX);
     struct reading r =
         is_typed ? decode_typed_value(text, is_string) : decode_value(path, text, room);
     uint8_t *copy = arena_take(&d->texts, path.n + (r.kind == READING_TEXT ? r.text.n : 0) + 1);

@@ -20,8 +20,8 @@ struct decoder {
 
 /* The sample is valid until the next call.  It has the fields in the order of the body, also those
  * that the body repeats, and none if the body is invalid.  A field that is neither a number nor a
- * short text, such as a date or null, gives READING_END.  The message's time must be in SPAN_ALL.
- */
+ * short text, such as a date or null, gives READING_END, but a point keeps all its strings.  The
+ * message's time must be in SPAN_ALL. */
 struct sample decode_message(struct decoder *d, const struct entry *e,
                              const struct reading_rule *rule);
 /* Does the same for the text of one field.  A text of the result lies in `room`. */

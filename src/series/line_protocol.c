@@ -334,6 +334,12 @@ line_parser_fini(struct line_parser *p)
 const char *
 line_make_topic(const struct line_parser *p, struct buf *topic)
 {
+    size_t weight = 0;
+    for (uint32_t i = 0; i < p->field_count; i++)
+        weight += reading_weight(&p->field[i].reading);
+    if (weight > SAMPLE_READINGS_MAX)
+        return "the strings of a line may have 64 KiB together, or less beside many other fields: "
+               "shorten them, or write them in separate lines";
     if (p->field_count == 0)
         return "invalid field name: a field cannot be named \"time\"";
     if (influx_key_find_tag(&p->key, STR("time")).n > 0)

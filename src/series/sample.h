@@ -4,7 +4,11 @@
  * their time and their id, so they travel together as a *sample*.
  *
  * A *point* is a sample that comes from an import or from /write.  A point has typed values and a
- * time in nanoseconds, and hides the earlier readings of the same field and time. */
+ * time in nanoseconds, and hides the earlier readings of the same field and time.
+ *
+ * The *weight* of a reading is 1, or the length of its text in units of 64 bytes, rounded up.  Only
+ * the texts of points below $influx can weigh more than 1.  The limits of samples, blocks and
+ * buffers count weights, so long texts need no more memory than many short ones. */
 #ifndef SERIES_SAMPLE_H
 #define SERIES_SAMPLE_H
 
@@ -16,7 +20,8 @@
 
 enum {
     READING_TEXT_BYTES_MAX = 64,
-    SAMPLE_READINGS_MAX    = 1100, /* in a block; the statistics leave further ones out */
+    SAMPLE_READINGS_MAX    = 1100, /* by weight; the statistics leave further ones out */
+    POINT_TEXT_BYTES_MAX   = SAMPLE_READINGS_MAX * READING_TEXT_BYTES_MAX,
 };
 
 /* These numbers are part of the format of a block. */
@@ -70,6 +75,22 @@ static inline double
 reading_number(const struct reading *r)
 {
     return r->kind == READING_NUMBER ? r->number : (double)r->integer;
+}
+
+static inline size_t
+reading_weight(const struct reading *r)
+{
+    return r->kind == READING_TEXT && r->text.n > 0 ? 1 + (r->text.n - 1) / READING_TEXT_BYTES_MAX
+                                                    : 1;
+}
+
+static inline size_t
+sample_weight(const struct sample *s)
+{
+    size_t weight = s->count;
+    for (uint32_t i = 0; s->is_point && i < s->count; i++)
+        weight += reading_weight(&s->reading[i]) - 1;
+    return weight;
 }
 
 static inline bool

@@ -28,14 +28,24 @@ def test_old_and_new_points_are_one_series(cluster):
     assert "--default-policy" in run_import(broker, text, "--database", "other")
 
 
+def test_only_points_keep_long_strings(cluster):
+    broker = start(cluster)
+    texts = [f"{i:03}" * (20000 if i % 10 == 0 else 30) for i in range(40)]
+    text = part("autogen", *(f'm,topic=t s="{s}",v=1 {NS + i * 10**9}' for i, s in enumerate(texts)))
+    run_import(broker, text, "--database", "home")
+    assert select(broker, "SELECT s, v FROM m") == [[OLD + i, s, 1] for i, s in enumerate(texts)]
+    run_import(broker, text)
+    assert [row[1:] for row in select(broker, "SELECT s, v FROM mqtt_consumer")] == [[None, 1]] * 40
+
+
 def test_each_export_of_points_can_be_imported_again(cluster):
     broker = start(cluster)
-    write(broker, f'%,a=b\\ c value=1.5,n.m=2i,on=t,s="21" {NS + 7}', "db=home")
+    write(broker, f'%,a=b\\ c value=1.5,n.m=2i,on=t,s="21",long="{"ä%," * 16000}" {NS + 7}', "db=home")
     wanted = broker.cli("export", "--history").stdout
     for text in wanted, broker.cli("export", "--history", "--line-protocol").stdout, broker.cli("export").stdout:
         run_import(broker, text)
         assert sorted(broker.cli("export", "--history").stdout.splitlines()) == sorted(wanted.splitlines())
-    assert len(wanted.splitlines()) == 5
+    assert len(wanted.splitlines()) == 6 and "ä%," * 16000 in wanted
 
 
 def test_series_that_were_apart_are_not_mixed(cluster):

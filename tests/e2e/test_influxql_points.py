@@ -151,7 +151,7 @@ def test_no_point_is_silently_missing_if_the_statistics_leave_it_out(cluster: Cl
         write(http, (f'm,k={k} x=1,s="{k * 65}" {START * 10**9}\n' for k in "ab"))
         settle(broker)
         assert rows(http, f"SELECT sum(x), count(s) FROM m WHERE time <= {START}s") == [[0, 2, 2]]
-        assert "64 bytes" in warning(http, "SELECT s FROM m WHERE k = 'b'")
+        assert values(http, "SELECT s FROM m") == ["a" * 65, "b" * 65]
 
 
 def test_databases_policies_and_topics_stay_apart(cluster: Cluster) -> None:

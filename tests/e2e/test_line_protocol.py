@@ -3,6 +3,7 @@
 import concurrent.futures
 import contextlib
 import gzip
+import random
 import sqlite3
 import time
 import urllib.parse
@@ -81,6 +82,18 @@ def test_a_repeated_point_replaces_its_fields(cluster, ahead_s):
         assert select(broker, totals) == [[0, 2, 10 + value, 2]]
 
 
+def test_long_strings_come_back(cluster):
+    broker, noise = start(cluster), random.Random(1)
+    texts = ["x" * 65, 'ä"\n\\' * 300, *(noise.randbytes(32 << 10).hex() for _ in range(12)), "y" * 65535 + "!"]
+    escaped = [text.replace("\\", "\\\\").replace('"', '\\"') for text in texts]
+    write(broker, "\n".join(f'm s="{text}",v=1 {OLD + i}' for i, text in enumerate(escaped)))
+    for _ in range(2):
+        assert select(broker, "SELECT s, v FROM m") == [[OLD + i, text, 1] for i, text in enumerate(texts)]
+        assert select(broker, "SELECT last(s) FROM m") == [[OLD + 14, texts[-1]]]
+        assert select(broker, "SELECT count(s) FROM m WHERE s =~ /y!/") == [[0, 1]]
+        broker.restart()
+
+
 def test_a_partial_write_keeps_the_good_lines(cluster):
     broker = start(cluster)
     wide = ",".join(f"f{i}=1" for i in range(1000))
@@ -91,11 +104,12 @@ def test_a_partial_write_keeps_the_good_lines(cluster):
             (f"m,t={'x' * 500} v=1", "max key length exceeded"),
             (f"m v=1,{wide[5:]},z=1", "a line may have 1000 fields"),
             (f"m {wide}", "would have more than 1000 fields"),
+            (f'm a="{"x" * 40000}",b="{"x" * 40000}"', "may have 64 KiB"),
         ]
     ):
         error = write(broker, f"{line}\nm v=1 {OLD + i}", status=400)
         assert error.startswith("partial write: ") and reason in error
-    assert len(messages(broker)) == 5 and select(broker, "SELECT count(v) FROM m") == [[0, 5]]
+    assert len(messages(broker)) == 6 and select(broker, "SELECT count(v) FROM m") == [[0, 6]]
 
 
 def test_a_point_for_an_hour_without_its_readings_is_refused(cluster):

@@ -16,6 +16,7 @@ LINES = [
     r"plain v=1",
     r"types f=-1.5e3,g=.5,h=1.,i=-9223372036854775808i,j=9007199254740993i,b=T,c=false",
     r'texts a="21",b="on",c="",d="2026-01-02",e="a \"b\" \\ \n, c=d"',
+    f'long s="{"ä, b=c " * 5000}",v=1',
     'newline s="a\nb"',
     r"a\ b\,c,k\ \,\==v\ \,\= f\ \,\==1",
     r"%,unit=m/s,x=+#$ a.b[0]=1,value=2",

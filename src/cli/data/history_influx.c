@@ -29,7 +29,6 @@ struct reader {
     struct buf            taken_database;   /* of the lines that go to --database */
     struct origins        origins;
     uint64_t              own_policy_count, default_policy_count, autogen_count; /* of lines */
-    uint64_t              long_text_count;
     struct buf            topic, name, plain; /* reusable memory */
 };
 
@@ -85,10 +84,7 @@ add_to_database(struct reader *r, struct str line, struct str time)
         p->time_ns = p->time_ns / 1000 == ms && ms < INT64_MAX / MS_NS ? p->time_ns * 1000
                                                                        : history_time_ns(ms, time);
     for (uint32_t i = 0; i < p->field_count; i++) {
-        struct reading reading = p->field[i].reading;
-        if (reading.kind == READING_TEXT && reading.text.n > READING_TEXT_BYTES_MAX)
-            reading = (struct reading){.field = reading.field, .kind = READING_END};
-        r->long_text_count += reading.kind == READING_END;
+        const struct reading reading = p->field[i].reading;
         r->in->text_count += reading.kind == READING_TEXT;
         history_add_reading(r->in, buf_str(&r->topic), p->time_ns, reading);
     }
@@ -109,9 +105,6 @@ review_database(const struct reader *r)
             r->in,
             "a writer that names no retention policy writes to autogen, which the file lacks. If "
             "such a writer is to continue these series, add --default-policy NAME");
-    if (r->long_text_count > 0)
-        history_note(r->in, "left out: %llu strings of more than %d bytes",
-                     (unsigned long long)r->long_text_count, READING_TEXT_BYTES_MAX);
 }
 
 /* ---- without it ---- */
@@ -154,7 +147,7 @@ make_topic(struct reader *r, struct str key)
 
 /* A string such as "ON" is a number, as it is in a message, unless an export has written it. */
 static struct reading
-parse_value(struct reader *reader, struct str text, bool is_exported)
+parse_value(struct reader *reader, struct str topic, struct str text, bool is_exported)
 {
     struct reading r = {.kind = READING_TEXT};
     uint8_t        room[READING_TEXT_BYTES_MAX];
@@ -165,14 +158,14 @@ parse_value(struct reader *reader, struct str text, bool is_exported)
             text = reading_text_unescape(&reader->plain, set_text(&reader->plain, text));
         else
             r = decode_value(STR(""), text, room);
-        if (r.kind == READING_TEXT && !reading_text_parse_value(text, &r))
+        if (r.kind == READING_TEXT && !reading_text_parse_value(topic, text, &r))
             r.kind = READING_END;
         return r;
     }
     bool is_integer = text.n > 0 && (text.p[text.n - 1] == 'i' || text.p[text.n - 1] == 'u');
     text.n -= is_integer;
     r.kind = is_integer ? READING_INTEGER : READING_BOOLEAN;
-    if (!reading_text_parse_value(text, &r))
+    if (!reading_text_parse_value(topic, text, &r))
         r.kind = reading_parse(text, &r.number) ? READING_NUMBER : READING_END;
     return r;
 }
@@ -215,7 +208,7 @@ add_to_topic(struct reader *r, struct point p)
     while (p.parts.fields.n > 0) {
         const struct str pair  = line_take_field(&p.parts.fields);
         struct str       value = pair, name = line_take_name(&value, '=');
-        struct reading   reading = parse_value(r, value, is_exported);
+        struct reading   reading = parse_value(r, topic, value, is_exported);
         name          = line_unescape(&r->parser.arena, is_exported ? p.exported_field : name,
                                       LINE_TAG_ESCAPES);
         reading.field = is_exported ? reading_text_unescape(&r->name, set_text(&r->name, name))

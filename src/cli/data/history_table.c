@@ -79,7 +79,7 @@ add_exported_row(struct table_file *f, int64_t ns)
                                 " is none of number, integer, boolean, text and end");
     else if (r.kind == READING_NUMBER
                  ? n.unit.n > 0 || !choose_number(f, &t->column[value], &n, &r.number)
-                 : !reading_text_parse_value(text, &r))
+                 : !reading_text_parse_value(topic, text, &r))
         history_complain(
             f->in, "its value does not fit its " READING_KIND_TITLE
                    ": write a plain number, true or false, or a text of at most 64 bytes in UTF-8");

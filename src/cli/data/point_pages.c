@@ -18,7 +18,7 @@ struct packer {
     bool         has_ended;
 
     struct spooled     *items; /* of one topic, and not packed yet */
-    size_t              item_count;
+    size_t              item_count, item_weight;
     struct samples      points; /* its arena also has the texts of the items */
     struct block_coder *coder;
     struct buf          block, part, page;
@@ -73,7 +73,7 @@ pack_items(struct packer *p)
     struct samples *list         = &p->points;
     struct sample  *point        = NULL;
     struct reading *readings     = arena_take(&list->arena, (p->item_count + 1) * sizeof *readings);
-    size_t          sorted_count = 1;
+    size_t          sorted_count = 1, weight = 0; /* the latter is that of the point */
     while (sorted_count < p->item_count &&
            p->items[sorted_count - 1].time_ns <= p->items[sorted_count].time_ns)
         sorted_count++;
@@ -81,9 +81,11 @@ pack_items(struct packer *p)
         qsort(p->items, p->item_count, sizeof *p->items, compare_times);
     for (size_t i = 0; i < p->item_count; i++) {
         int64_t ns = p->items[i].time_ns, ms = time_index(ns, NS_PER_MS);
+        size_t  own_weight = reading_weight(&p->items[i].reading);
+        weight += own_weight;
         if (!point || p->items[i].replaces || ns != p->items[i - 1].time_ns ||
-            point->count == SAMPLE_READINGS_MAX ||
-            point->count == p->bytes_max / READING_BYTES / 4) {
+            weight > SAMPLE_READINGS_MAX || weight > p->bytes_max / READING_BYTES / 4) {
+            weight = own_weight;
             point  = samples_extend(list, 1);
             *point = (struct sample){ms, (uint32_t)(ns - ms * NS_PER_MS), .is_point = true,
                                      .reading = readings + i};
@@ -92,10 +94,10 @@ pack_items(struct packer *p)
     }
     for (size_t done = 0; done < list->count && !p->has_ended;)
         done += add_part(p, p->items->topic, list->at + done, list->count - done);
-    p->reading_count += p->item_count;
+    p->reading_count += p->item_weight;
     if (p->reading_count >= PAGE_READINGS)
         send_page(p);
-    p->item_count = 0;
+    p->item_count = p->item_weight = 0;
     samples_reset(list);
 }
 
@@ -107,15 +109,16 @@ point_pages_send(struct spool *spool, size_t bytes_max, page_sender *send, void 
                        .coder = block_coder_new()};
     spool_rewind(spool);
     for (struct spooled item; !p.has_ended && spool_next(spool, &item);) {
-        if (p.item_count == items_max ||
+        if (p.item_weight >= items_max ||
             (p.item_count > 0 && !str_eq(item.topic, p.items->topic)) ||
-            (p.item_count >= items_usual &&
+            (p.item_weight >= items_usual &&
              p.items[p.item_count - 1].time_ns < time_floor(item.time_ns, HOUR_MS * NS_PER_MS)))
             pack_items(&p);
         if (item.reading.kind == READING_TEXT) {
             uint8_t *room     = arena_take(&p.points.arena, item.reading.text.n + 1);
             item.reading.text = str_copy(&room, item.reading.text);
         }
+        p.item_weight += reading_weight(&item.reading);
         p.items[p.item_count++] = item;
     }
     pack_items(&p);

@@ -5,6 +5,7 @@
 #include "cli/print/plain.h"
 #include "core/types/types_text.h"
 #include "series/body_fields.h"
+#include "series/line_protocol.h"
 
 #include <ctype.h>
 #include <stdio.h>
@@ -169,31 +170,21 @@ reading_text_parse_kind(struct str name, enum reading_kind *kind)
 }
 
 bool
-reading_text_parse_integer(struct str text, int64_t *value)
-{
-    bool     is_negative = str_starts(text, STR("-"));
-    uint64_t size;
-    if (!str_to_u64(str_cut(text, is_negative, text.n), &size) ||
-        size > (uint64_t)INT64_MAX + is_negative)
-        return false;
-    *value = (int64_t)(is_negative ? 0 - size : size);
-    return true;
-}
-
-bool
-reading_text_parse_value(struct str text, struct reading *r)
+reading_text_parse_value(struct str topic, struct str text, struct reading *r)
 {
     switch (r->kind) {
     case READING_NUMBER:
         return body_field_parse(text, &r->number);
     case READING_INTEGER:
-        return reading_text_parse_integer(text, &r->integer);
+        return line_parse_integer(text, &r->integer);
     case READING_BOOLEAN:
         r->integer = str_eq_nocase(text, STR("t")) || str_eq_nocase(text, STR("true"));
         return r->integer || str_eq_nocase(text, STR("f")) || str_eq_nocase(text, STR("false"));
     case READING_TEXT:
         r->text = text;
-        return text.n <= READING_TEXT_BYTES_MAX && utf8_is_valid(text);
+        return text.n <= (influx_topic_has_prefix(topic) ? POINT_TEXT_BYTES_MAX
+                                                         : READING_TEXT_BYTES_MAX) &&
+               utf8_is_valid(text);
     case READING_END:
         break;
     }

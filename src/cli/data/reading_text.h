@@ -27,8 +27,7 @@ void reading_text_append_line(struct buf *out, struct str topic, int64_t time_ns
 /* Replaces each %XX in a part of `text`, and returns what that part has become. */
 struct str reading_text_unescape(struct buf *text, struct str part);
 bool       reading_text_parse_kind(struct str name, enum reading_kind *kind);
-bool       reading_text_parse_integer(struct str text, int64_t *value);
 /* Reads a value of the kind r->kind.  A text is borrowed. */
-bool reading_text_parse_value(struct str text, struct reading *r);
+bool reading_text_parse_value(struct str topic, struct str text, struct reading *r);
 
 #endif

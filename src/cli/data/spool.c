@@ -15,11 +15,11 @@
 
 enum {
     /* New names with texts end at this count, which leaves room for all series with numbers. */
-    TEXT_NAMES_MAX   = 3 * STATISTICS_SERIES_MAX,
-    RUN_BYTES        = 6 << 20,
-    READ_BYTES       = 4096, /* the memory for each run while merging */
-    RECORD_BYTES_MAX = 128,
-    TAG_REPEAT       = 0x80, /* the other bits are the kind of the reading */
+    TEXT_NAMES_MAX = 3 * STATISTICS_SERIES_MAX,
+    RUN_BYTES      = 6 << 20,
+    READ_BYTES     = 4096,                 /* the memory for each run while merging */
+    HEAD_BYTES_MAX = 3 * VARINT_BYTES_MAX, /* of a reading, before its value */
+    TAG_REPEAT     = 0x80,                 /* the other bits are the kind of the reading */
 };
 
 struct waiting {
@@ -73,6 +73,7 @@ spool_close(struct spool *s)
     buf_fini(&s->waiting);
     buf_fini(&s->values);
     buf_fini(&s->runs);
+    buf_fini(&s->text);
 }
 
 /* ---- series ---- */
@@ -218,11 +219,12 @@ write_run(struct spool *s)
     sort_waiting(s, sorted, count);
     buf_reset(out);
     for (size_t i = 0; i < count; i++) {
-        const uint8_t *value = s->values.p + sorted[i].value_at;
+        struct str rest = str_cut(buf_str(&s->values), sorted[i].value_at, s->values.n), value;
+        CHECK(varint_take_text(&rest, &value));
         varint_append(out, sorted[i].field);
         varint_append(out,
                       (uint64_t)sorted[i].time_ns - (i > 0 ? (uint64_t)sorted[i - 1].time_ns : 0));
-        append_bytes(out, value, (size_t)value[0] + 1);
+        varint_append_text(out, value);
     }
     s->has_failed = fwrite(out->p, 1, out->n, s->file) != out->n || fflush(s->file) != 0;
     run.end       = ftello(s->file);
@@ -250,14 +252,15 @@ spool_add(struct spool *s, const struct spooled *item, const struct unit *unit)
         note_number(x, item->time_ns, reading_number(r) * factor);
     const struct waiting w = {item->time_ns, field->index, (uint32_t)s->values.n};
     append_bytes(&s->waiting, &w, sizeof w);
-    append_bytes(&s->values, (uint8_t[]){0, (uint8_t)(r->kind | (is_repeat ? TAG_REPEAT : 0))}, 2);
+    size_t number_bytes = x ? sizeof r->integer + (factor != 1) * sizeof factor : 0;
+    varint_append(&s->values, 1 + (r->kind == READING_TEXT ? r->text.n : number_bytes));
+    append_bytes(&s->values, &(uint8_t){(uint8_t)(r->kind | (is_repeat ? TAG_REPEAT : 0))}, 1);
     if (r->kind == READING_TEXT)
         append_bytes(&s->values, r->text.p, r->text.n);
     if (x)
         append_bytes(&s->values, &r->integer, sizeof r->integer);
     if (x && factor != 1)
         append_bytes(&s->values, &factor, sizeof factor);
-    s->values.p[w.value_at] = (uint8_t)(s->values.n - w.value_at - 1);
     s->may_return |= x && x->has_risen && x->has_fallen;
     s->repeat_count += is_repeat && !influx_topic_has_prefix(item->topic);
     s->added_count++;
@@ -269,25 +272,38 @@ spool_add(struct spool *s, const struct spooled *item, const struct unit *unit)
 
 /* ---- merging ---- */
 
+/* Reads on until the run has this many unread bytes, or has ended. */
+static inline void
+fill_run(struct spool *s, struct spool_run *run, size_t wanted_bytes)
+{
+    if (run->unread.n >= wanted_bytes || run->at == run->end)
+        return;
+    uint8_t *room;
+    size_t   bytes = (size_t)time_min(
+          time_max(READ_BYTES, (int64_t)wanted_bytes) - (int64_t)run->unread.n, run->end - run->at);
+    CHECK(buf_room(&run->unread, bytes, &room) == ERR_OK);
+    s->has_failed |= pread(fileno(s->file), room, bytes, run->at) != (ssize_t)bytes;
+    buf_grew(&run->unread, bytes);
+    run->at += (off_t)bytes;
+}
+
 /* Returns false at the end of the run. */
 static bool
 advance_run(struct spool *s, struct spool_run *run)
 {
-    uint64_t index, step;
-    if (run->unread.n < RECORD_BYTES_MAX && run->at < run->end) {
-        uint8_t *room;
-        size_t   bytes = (size_t)time_min(READ_BYTES - RECORD_BYTES_MAX, run->end - run->at);
-        CHECK(buf_room(&run->unread, bytes, &room) == ERR_OK);
-        s->has_failed |= pread(fileno(s->file), room, bytes, run->at) != (ssize_t)bytes;
-        buf_grew(&run->unread, bytes);
-        run->at += (off_t)bytes;
-    }
+    uint64_t index, step, value_bytes;
+    fill_run(s, run, HEAD_BYTES_MAX);
     struct str rest = buf_str(&run->unread);
     if (rest.n == 0 || s->has_failed)
         return false;
     CHECK(varint_take(&rest, &index) && varint_take(&rest, &step) &&
-          varint_take_text(&rest, &run->value));
-    buf_consume(&run->unread, run->unread.n - rest.n);
+          varint_take(&rest, &value_bytes));
+    size_t head_bytes = run->unread.n - rest.n, bytes = head_bytes + (size_t)value_bytes;
+    fill_run(s, run, bytes);
+    if (s->has_failed)
+        return false;
+    run->value = str_cut(buf_str(&run->unread), head_bytes, bytes);
+    buf_consume(&run->unread, bytes);
     run->field   = s->name[index];
     run->time_ns = (int64_t)((uint64_t)run->time_ns + step);
     return true;
@@ -352,8 +368,11 @@ decode_reading(struct spool *s, const struct spool_run *run, struct spooled *ite
     *item                       = (struct spooled){
                               run->field->topic->text, run->time_ns,
                               .reading = {run->field->text, .kind = (enum reading_kind)(tag & ~TAG_REPEAT)}};
-    if (r->kind == READING_TEXT)
-        r->text = (struct str){memcpy(s->text, data.p, data.n), data.n};
+    if (r->kind == READING_TEXT) {
+        buf_reset(&s->text);
+        append_bytes(&s->text, data.p, data.n);
+        r->text = data.n > 0 ? buf_str(&s->text) : STR("");
+    }
     if (!reading_is_number(r))
         return true;
     memcpy(&r->integer, data.p, sizeof r->integer);

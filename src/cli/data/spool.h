@@ -80,7 +80,7 @@ struct spool {
     struct buf          waiting, values, runs;
     struct spool_run  **heap;
     size_t              heap_count;
-    uint8_t             text[READING_TEXT_BYTES_MAX];
+    struct buf          text; /* of the current reading */
 };
 
 /* Returns TMPDIR or /var/tmp. */

@@ -123,8 +123,6 @@ static unsigned
 find_single_kinds(const struct influx_run *r)
 {
     unsigned kinds = r->set->need == NEEDS_MESSAGES ? KIND_LONG | KIND_TEXT : KIND_LONG;
-    if (r->set->need == NEEDS_MESSAGES && r->input == INPUT_WRITTEN)
-        kinds |= KIND_END; /* for the warning about long strings */
     for (uint32_t i = 0; i < r->call_count; i++) {
         kinds |= r->call[i].types & (1u << TYPE_TEXT) ? KIND_TEXT : 0;
         kinds |= r->call[i].types & (1u << TYPE_ENDED) ? KIND_END : 0;

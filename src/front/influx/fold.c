@@ -207,11 +207,6 @@ convert_reading(struct influx_run *r, const struct reading *reading, enum influx
     if (reading->kind == READING_TEXT &&
         (is_written || (r->query->request.keeps_texts && !means_no_value(reading->text))))
         return value_of_text(reading->text);
-    if (reading->kind == READING_END && is_written)
-        influx_warn(
-            r, WARNING_TEXT,
-            "strings of more than %d bytes are missing, since only their messages have them",
-            READING_TEXT_BYTES_MAX);
     if (!reading_is_number(reading))
         return (struct influx_value){.type = TYPE_ENDED};
     if (reading->kind == READING_NUMBER || !is_written || type == TYPE_FLOAT)

@@ -12,13 +12,14 @@ enum {
     STEPS_FIRST  = 8,
     STEPS_FACTOR = 4,
     HEAP_KIB_MAX = 512,
-    BYTES_A_STEP = 64, /* a single step may scan the whole text */
+    BYTES_A_STEP = 64,
 };
 
 struct influx_pattern {
     pcre2_code          *code;
     pcre2_match_context *context;
     bool                 is_anchored;
+    size_t               step_bytes; /* the most text that a single step of PCRE2 can scan */
 };
 
 struct influx_pattern *
@@ -26,7 +27,7 @@ influx_pattern_new(struct str text, char *problem, size_t problem_bytes)
 {
     int         error;
     size_t      at;
-    uint32_t    options;
+    uint32_t    options, reference_count;
     pcre2_code *code =
         pcre2_compile(text.p, text.n, PCRE2_UTF | PCRE2_NEVER_BACKSLASH_C | PCRE2_DOLLAR_ENDONLY,
                       &error, &at, NULL);
@@ -38,7 +39,11 @@ influx_pattern_new(struct str text, char *problem, size_t problem_bytes)
     }
     struct influx_pattern *p = mem_new(sizeof *p);
     pcre2_pattern_info(code, PCRE2_INFO_ALLOPTIONS, &options);
-    *p = (struct influx_pattern){code, pcre2_match_context_create(NULL), options & PCRE2_ANCHORED};
+    pcre2_pattern_info(code, PCRE2_INFO_BACKREFMAX, &reference_count);
+    bool repeats = reference_count > 0 || str_holds(text, STR("*")) || str_holds(text, STR("+")) ||
+                   str_holds(text, STR("{")) || str_holds(text, STR("\\X"));
+    *p = (struct influx_pattern){code, pcre2_match_context_create(NULL), options & PCRE2_ANCHORED,
+                                 repeats ? SIZE_MAX : text.n};
     CHECK(p->context);
     pcre2_set_heap_limit(p->context, HEAP_KIB_MAX);
     return p;
@@ -56,7 +61,8 @@ influx_pattern_free(struct influx_pattern *p)
 bool
 influx_pattern_matches(struct influx_pattern *p, struct str text, int64_t *steps)
 {
-    int64_t cost   = (int64_t)((p->is_anchored ? 1 : text.n + 1) * (1 + text.n / BYTES_A_STEP));
+    size_t  step_bytes = text.n < p->step_bytes ? text.n : p->step_bytes;
+    int64_t cost   = (int64_t)((p->is_anchored ? 1 : text.n + 1) * (1 + step_bytes / BYTES_A_STEP));
     int     result = PCRE2_ERROR_MATCHLIMIT;
     pcre2_match_data *data = pcre2_match_data_create(1, NULL);
     CHECK(data);

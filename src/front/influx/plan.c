@@ -253,8 +253,7 @@ plan_innermost_call(struct influx_run *r, struct influx_call *call, const struct
     if ((f->traits & TAKES_TEXTS) &&
         ((call->node->function->traits & TAKES_TEXTS) || (f->traits & GIVES_INTEGER)))
         call->types |= 1u << TYPE_TEXT;
-    if ((f->id == FUNCTION_LAST && n == call->node) ||
-        (f->id == FUNCTION_COUNT && r->field_type[call->field] == TYPE_TEXT))
+    if (f->id == FUNCTION_LAST && n == call->node)
         call->types |= 1u << TYPE_ENDED;
     r->has_reach[call->reach] = true;
     return true;

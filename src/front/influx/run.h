@@ -318,7 +318,6 @@ enum influx_warning {
     WARNING_ROWS,
     WARNING_POLICY,
     WARNING_DURATION,
-    WARNING_TEXT,
     WARNING_CAST,
     WARNING_COUNT,
 };

@@ -33,20 +33,20 @@ write_block(struct statistics *st, struct kept_topic *t, const struct sample *at
             enum block_stage stage)
 {
     int64_t day = time_index(at->ms, DAY_MS), newest_ms = at->ms, expires_ms = FAR_MS;
-    size_t  reading_count = 0;
+    size_t  weight = 0;
     buf_reset(&st->block);
     size_t taken = block_encode(st->coder, at, count, &st->block);
     for (const struct sample *s = at; s < at + taken; s++) {
         newest_ms  = time_max(newest_ms, s->message_ms);
         expires_ms = s->expires_ms != 0 ? time_min(expires_ms, s->expires_ms) : expires_ms;
-        reading_count += s->count;
+        weight += sample_weight(s);
         note_id(st, time_index(s->ms, HOUR_MS), s->id);
         if (s->delayed_id.seq > 0 && ids_meet(&st->seen, id_range_of(s->delayed_id)))
             note_id(st, time_index(s->ms, HOUR_MS), s->delayed_id);
     }
     if (stage == STAGE_FRAGMENT)
         tidy_note_day(st, day);
-    if (taken < count || 2 * taken > BLOCK_SAMPLES_MAX || 2 * reading_count > BLOCK_READINGS_MAX)
+    if (taken < count || 2 * taken > BLOCK_SAMPLES_MAX || 2 * weight > BLOCK_READINGS_MAX)
         stage = STAGE_FULL;
     sqlite3_stmt *q = BIND(st, BLOCK_ADD, day, t->messages.id, at->ms, at[taken - 1].ms + 1, stage,
                            time_index(newest_ms, DAY_MS), expires_ms < FAR_MS ? expires_ms : 0);

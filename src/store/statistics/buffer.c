@@ -226,10 +226,11 @@ void
 buffer_add(struct statistics *st, struct kept_topic *t, const struct sample *s,
            struct kept_series *const *series, bool lacks_rows)
 {
+    size_t weight = sample_weight(s);
     if (st->buffer_bytes >= BUFFER_BYTES_MAX)
         buffer_flush(st);
     if (t->waiting && (t->waiting->sample_count == BLOCK_SAMPLES_MAX ||
-                       t->waiting->reading_count + s->count > BLOCK_READINGS_MAX))
+                       t->waiting->weight + weight > BLOCK_READINGS_MAX))
         write_fragments(st, t);
     if (!t->is_busy)
         CHECK(buf_add(&st->busy_topics,
@@ -256,7 +257,7 @@ buffer_add(struct statistics *st, struct kept_topic *t, const struct sample *s,
     w->last  = *s;
     w->times = span_hull(w->times, (struct span){s->ms, s->ms + 1});
     w->sample_count++;
-    w->reading_count += s->count;
+    w->weight += (uint32_t)weight;
     w->lacks_rows |= lacks_rows;
     catalog_extend(st, &t->messages, s->ms);
     kinds_note(st, t, s, series);

@@ -6,7 +6,6 @@
  * point that may hide an earlier reading. */
 #include "store/statistics/keeper.h"
 
-#include "base/trace.h"
 #include "base/varint_buf.h"
 #include "core/topics/filter.h"
 #include "series/influx_topic.h"
@@ -47,17 +46,20 @@ choose_readings(struct statistics *st, struct str name, struct kept_topic **t, s
 {
     bool     is_line = s->is_point && influx_topic_has_prefix(name);
     uint32_t kept = 0, number_count = 0, text_count = 0;
+    size_t   weight = 0;
     for (uint32_t i = 0; i < s->count; i++)
         number_count += reading_is_number(&s->reading[i]);
     st->serial++;
     /* A device keeps the order of its fields, and a lookup among all series misses the cache. */
     struct kept_series *expected = *t ? (*t)->messages.next : NULL;
-    for (uint32_t i = 0; i < s->count && kept < SAMPLE_READINGS_MAX; i++) {
+    for (uint32_t i = 0; i < s->count && weight < SAMPLE_READINGS_MAX; i++) {
         struct reading      r   = s->reading[i];
         struct kept_series *own = expected;
         if (*t && !(own && str_eq(own->field, r.field)))
             own = catalog_series(st, *t, r.field);
-        if (r.kind == READING_TEXT && !st->settings.keeps_texts && !is_line)
+        bool fits = is_line ? weight + reading_weight(&r) <= SAMPLE_READINGS_MAX
+                            : st->settings.keeps_texts && reading_weight(&r) == 1;
+        if (r.kind == READING_TEXT && !fits)
             r = (struct reading){.field = r.field, .kind = READING_END};
         bool is_wanted =
             is_line || reading_is_number(&r) || (r.kind == READING_TEXT && text_count < TEXTS_MAX);
@@ -74,6 +76,7 @@ choose_readings(struct statistics *st, struct str name, struct kept_topic **t, s
             expected            = prefetch_series(own->next);
         }
         text_count += !own;
+        weight += reading_weight(&r);
         series[kept]       = own;
         s->reading[kept++] = r;
     }
@@ -214,19 +217,6 @@ statistics_find_points_result(const struct statistics *st, uint64_t key,
 
 /* ---- messages ---- */
 
-static void
-warn_of_long_text(struct statistics *st, struct str topic, const struct sample *point)
-{
-    for (uint32_t i = 0; i < point->count && !st->has_named_long_text; i++) {
-        st->has_named_long_text = point->reading[i].kind == READING_END;
-        if (st->has_named_long_text)
-            tracef(TRACE_WARN,
-                   "statistics: strings of more than %d bytes, as in '%.*s', stay only in their "
-                   "messages, and queries do not return them",
-                   READING_TEXT_BYTES_MAX, STR_ARG(topic));
-    }
-}
-
 void
 count_message(struct statistics *st, const struct entry *e, enum sample_source source)
 {
@@ -236,8 +226,6 @@ count_message(struct statistics *st, const struct entry *e, enum sample_source s
         return;
     if (rule.is_counted) {
         struct sample s = decode_message(&st->decoder, e, &rule);
-        if (s.is_point)
-            warn_of_long_text(st, e->topic, &s);
         if (t && source == SAMPLE_NEW)
             clock_watch_note(&t->clock, e, &rule, s.ms, &st->clock_warning_count);
         (void)count_sample(st, e->topic, &s, source);

@@ -84,7 +84,7 @@ struct waiting {
     struct buf    packed;
     struct sample last; /* without its readings */
     struct span   times;
-    uint32_t      sample_count, reading_count;
+    uint32_t      sample_count, weight;
     bool          lacks_rows;
 };
 
@@ -255,7 +255,6 @@ struct statistics {
     uint32_t clock_warning_count;
 
     struct families families;
-    bool            has_named_long_text;
 
     struct decoder      decoder;
     struct block_coder *coder;

@@ -4,7 +4,7 @@
 #include "core/topics/filter.h"
 #include "store/statistics/keeper.h"
 
-/* Adds the readings to *count, and a point without any as one. */
+/* Adds the weights of the readings to *count, and a point without any as one. */
 static bool
 check_part(struct block_coder *coder, struct points_part *part, size_t *count)
 {
@@ -16,7 +16,7 @@ check_part(struct block_coder *coder, struct points_part *part, size_t *count)
         is_valid = i < POINTS_BLOCKS_MAX && varint_take_text(&rest, &block) &&
                    block_decode(coder, block, (struct field_choice){0}, &list) == ERR_OK;
         for (size_t k = 0; k < list.count; k++) {
-            *count += list.at[k].count > 0 ? list.at[k].count : 1;
+            *count += list.at[k].count > 0 ? sample_weight(&list.at[k]) : 1;
             part->times = span_hull(part->times, (struct span){list.at[k].ms, list.at[k].ms + 1});
         }
         samples_reset(&list);

@@ -18,7 +18,7 @@ struct window {
 static size_t
 find_load(const struct sample *s)
 {
-    return SAMPLE_LOAD + s->count;
+    return SAMPLE_LOAD + sample_weight(s);
 }
 
 /* Removes the samples from `first` on that lie outside the window.  Returns the load that they all

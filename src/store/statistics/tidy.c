@@ -21,17 +21,17 @@ tidy_note_day(struct statistics *st, int64_t day)
 
 /* ---- merging ---- */
 
-/* Moves the samples of a block into the list, and returns the number of their readings. */
+/* Moves the samples of a block into the list, and returns their weight. */
 static size_t
 take_block(struct statistics *st, struct kept_topic *t, const struct listed_block *b,
            struct samples *all)
 {
-    size_t first = all->count, reading_count = 0;
+    size_t first = all->count, weight = 0;
     if (blocks_read(st, t, b, (struct field_choice){0}, all))
         blocks_drop(st, t, b->id);
     for (; first < all->count; first++)
-        reading_count += all->at[first].count;
-    return reading_count;
+        weight += sample_weight(&all->at[first]);
+    return weight;
 }
 
 /* Makes one block of the first small ones in these times.  Returns false if there were not two. */
@@ -41,7 +41,7 @@ merge_blocks(struct statistics *st, struct kept_topic *t, struct span times,
 {
     struct listed_block list[MERGED_AT_ONCE], b;
     struct samples      all   = {0};
-    size_t              count = 0, reading_count = 0;
+    size_t              count = 0, weight = 0;
     for (bool has_block = blocks_first(st, t, times, &b); has_block && count < MERGED_AT_ONCE;
          has_block      = blocks_next(st, &b))
         if (b.stage <= stage_max)
@@ -49,9 +49,9 @@ merge_blocks(struct statistics *st, struct kept_topic *t, struct span times,
     blocks_stop(st);
     if (count < 2)
         return false;
-    for (size_t i = 0;
-         i < count && all.count < BLOCK_SAMPLES_MAX && reading_count < BLOCK_READINGS_MAX; i++)
-        reading_count += take_block(st, t, &list[i], &all);
+    for (size_t i = 0; i < count && all.count < BLOCK_SAMPLES_MAX && weight < BLOCK_READINGS_MAX;
+         i++)
+        weight += take_block(st, t, &list[i], &all);
     samples_sort(&all);
     blocks_write(st, t, all.at, all.count, STAGE_MERGED);
     samples_fini(&all);
