@@ -15,6 +15,7 @@
 
 /* Telegraf writes even the smallest double without an exponent. */
 enum { NUMBER_BYTES_MAX = 400, COPIED_NUMBER_BYTES_MAX = 32 };
+enum { QUOTED_BYTES_MAX = 200 };
 
 /* ---- the parts ---- */
 
@@ -354,6 +355,20 @@ static void
 append_text(struct buf *out, struct str text)
 {
     CHECK(buf_add(out, text) == ERR_OK);
+}
+
+void
+line_append_printable(struct buf *out, struct str text)
+{
+    size_t at = 0;
+    while (at < text.n && at < QUOTED_BYTES_MAX) {
+        uint32_t c            = 0;
+        size_t   bytes        = utf8_decode(str_cut(text, at, text.n), &c);
+        bool     is_printable = bytes > 0 && c >= ' ' && (c < 0x7f || c >= 0xa0);
+        append_text(out, is_printable ? str_cut(text, at, at + bytes) : STR("?"));
+        at += bytes > 0 ? bytes : 1;
+    }
+    append_text(out, at < text.n ? STR("...") : STR(""));
 }
 
 /* Most literals are valid JSON, and printing a double would take longer than the whole parse. */

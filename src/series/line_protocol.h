@@ -64,6 +64,8 @@ const char *line_make_topic(const struct line_parser *p, struct buf *topic);
 void line_make_body(const struct line_parser *p, struct buf *body);
 void line_parser_fini(struct line_parser *p);
 
+/* Appends the beginning of a text for an error, which also goes into a header and into the log. */
+void line_append_printable(struct buf *out, struct str text);
 /* Accepts digits with an optional minus sign. */
 bool line_parse_integer(struct str text, int64_t *value);
 

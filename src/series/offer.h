@@ -6,13 +6,19 @@
 #define SERIES_OFFER_H
 
 #include "base/buf.h"
+#include "series/sample.h"
+
+struct offered_field {
+    struct str        path;
+    enum reading_kind kind;
+};
 
 struct offered_point {
-    struct str  topic, body;
-    int64_t     time_ns;
-    struct str *field; /* the paths of its numbers */
-    uint32_t    field_count;
-    bool        is_refused;
+    struct str            topic, body;
+    int64_t               time_ns;
+    struct offered_field *field;
+    uint32_t              field_count;
+    bool                  is_refused;
 };
 
 struct offer {

@@ -112,6 +112,20 @@ def test_a_partial_write_keeps_the_good_lines(cluster):
     assert len(messages(broker)) == 6 and select(broker, "SELECT count(v) FROM m") == [[0, 6]]
 
 
+def test_a_field_keeps_its_type_for_a_week(cluster):
+    broker, monday = start(cluster), OLD - (OLD - 4 * 86400) % (7 * 86400)
+    error = 'field type conflict: input field "v" on measurement "m" is type string, already exists as type float'
+    text = f'm,k=b v="off",w=1 {monday + 7 * 86400 - 1}'
+    assert write(broker, f"m,k=a v=1 {monday}\n{text}", status=400) == f"partial write: {error} dropped=1"
+    broker.restart()
+    assert error in write(broker, text, status=400)
+    write(broker, f'm v=2i {monday - 1}\nm w=true {monday}\nn v="off" {monday}')
+    write(broker, text, "db=home&rp=other&precision=s")
+    assert select(broker, "SELECT v FROM m") == [[monday - 1, 2], [monday, 1]]
+    assert broker.http("DELETE", "/topics/$influx/home/autogen/m/%23").status == 200
+    wait_for(lambda: broker.http("POST", "/write?db=home&precision=s", text).status == 204, 30, "the deletion")
+
+
 def test_a_point_for_an_hour_without_its_readings_is_refused(cluster):
     broker = start(cluster)
     write(broker, f"m v=1 {OLD}\nm v=2 {OLD + 1}")

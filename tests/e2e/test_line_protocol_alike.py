@@ -23,6 +23,7 @@ LINES = [
     r'°C,path=C:\dir,q="x" v=1',
     r"  blanks,b=1,a=2   v=1  ",
     r"twice v=1,v=2",
+    *["plain v=1i", 'plain v="x"', "types b=1", "texts a=t,z=1"],
     *["bad", "bad,t v=1", "bad,=1 v=1", "bad,t= v=1", "bad,a=1,a=2 v=1", "bad,a=b=c v=1", ",a=b v=1", "bad v="],
     *["bad v=1,", "bad v=NaN", "bad v=1.5i", "bad v=1..2", "bad v=yes", "bad v=+1", "bad v=1 x"],
 ]

@@ -1,10 +1,9 @@
 #include "front/http/http_points.h"
 
 #include "base/mem.h"
-#include "base/utf8.h"
-#include "front/http/gzip.h"
 #include "codec/http_url.h"
 #include "front/access.h"
+#include "front/http/gzip.h"
 #include "front/offers.h"
 #include "front/render.h"
 #include "series/line_protocol.h"
@@ -17,7 +16,6 @@ enum {
     INFLATED_BYTES   = 256 << 10,
     LINE_BYTES_MAX   = 1 << 20,
     QUOTED_LINES_MAX = 5,
-    QUOTED_BYTES_MAX = 200,
     PARAMETER_BYTES  = 3 * TOPIC_BYTES_MAX,
 };
 
@@ -79,28 +77,14 @@ http_points_kept(const struct http_conn *h)
 
 /* ---- lines ---- */
 
-/* The quote also goes into a header and into the log. */
-static void
-quote_line(struct buf *out, struct str line)
-{
-    render(out, STR("'"));
-    for (size_t at = 0, bytes; at < line.n && at<QUOTED_BYTES_MAX; at += bytes> 0 ? bytes : 1) {
-        uint32_t c        = 0;
-        bytes             = utf8_decode(str_cut(line, at, line.n), &c);
-        bool is_printable = bytes > 0 && c >= ' ' && (c < 0x7f || c >= 0xa0);
-        render(out, is_printable ? str_cut(line, at, at + bytes) : STR("?"));
-    }
-    render(out, line.n > QUOTED_BYTES_MAX ? STR("...'") : STR("'"));
-}
-
 static void
 note_malformed(struct http_points *w, struct str line, const char *why)
 {
     if (w->malformed_count++ >= QUOTED_LINES_MAX)
         return;
-    buf_sayf(&w->malformed, "%sunable to parse ", w->malformed.n > 0 ? "\n" : "");
-    quote_line(&w->malformed, line);
-    buf_sayf(&w->malformed, ": %s", why);
+    buf_sayf(&w->malformed, "%sunable to parse '", w->malformed.n > 0 ? "\n" : "");
+    line_append_printable(&w->malformed, line);
+    buf_sayf(&w->malformed, "': %s", why);
 }
 
 static void
@@ -108,8 +92,9 @@ drop_line(struct http_points *w, struct str line, const char *why)
 {
     if (w->dropped_count++ > 0)
         return;
-    buf_sayf(&w->offer.refusal, "%s, for ", why);
-    quote_line(&w->offer.refusal, line);
+    buf_sayf(&w->offer.refusal, "%s, for '", why);
+    line_append_printable(&w->offer.refusal, line);
+    render(&w->offer.refusal, STR("'"));
 }
 
 static void
@@ -145,7 +130,8 @@ add_line(struct conn *c, struct http_points *w, struct str line, struct buf *scr
         w->point_cap   = 2 * w->point_cap + 16;
         w->offer.point = mem_resize(w->offer.point, w->point_cap * sizeof *w->offer.point);
     }
-    w->slice_bytes += message.n + sizeof *w->offer.point + p->field_count * sizeof(struct str);
+    w->slice_bytes +=
+        message.n + sizeof *w->offer.point + p->field_count * sizeof(struct offered_field);
     struct offered_point *point = &w->offer.point[w->offer.count++];
 
     *point = (struct offered_point){.topic   = str_cut(message, 0, topic_bytes),
@@ -153,9 +139,9 @@ add_line(struct conn *c, struct http_points *w, struct str line, struct buf *scr
                                     .time_ns = p->has_time ? p->time_ns : w->now_ns};
 
     point->field = arena_take(&p->arena, p->field_count * sizeof *point->field);
-    for (uint32_t i = 0; i < p->field_count; i++)
-        if (reading_is_number(&p->field[i].reading))
-            point->field[point->field_count++] = p->field[i].reading.field;
+    for (const struct line_field *f = p->field; f < p->field + p->field_count; f++)
+        point->field[point->field_count++] =
+            (struct offered_field){f->reading.field, f->reading.kind};
 }
 
 static void

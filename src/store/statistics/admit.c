@@ -1,9 +1,9 @@
 #include "store/statistics/admit.h"
 
 #include "core/types/types_text.h"
-#include "store/statistics/keeper.h"
+#include "store/statistics/field_types.h"
 
-enum verdict { ADMITTED, TOO_OLD, BARE_HOUR, TOO_MANY_FIELDS, TOO_MANY_SERIES };
+enum verdict { ADMITTED, TOO_OLD, BARE_HOUR, OTHER_TYPE, TOO_MANY_FIELDS, TOO_MANY_SERIES };
 
 /* Without the readings of a row, nobody can tell whether a point adds to it or replaces one. */
 static bool
@@ -25,15 +25,18 @@ is_bare(struct statistics *st, struct kept_topic *t, int64_t ms)
     return lacking > 0;
 }
 
+/* Only numbers get series. */
 static uint32_t
 count_new_fields(const struct statistics *st, const struct kept_topic *t,
                  const struct offered_point *p)
 {
-    const struct kept_series *expected = t->messages.next;
+    const struct kept_series *expected = t ? t->messages.next : NULL;
     uint32_t                  count    = 0;
     for (uint32_t i = 0; i < p->field_count; i++) {
-        if (!expected || !str_eq(expected->field, p->field[i]))
-            expected = catalog_series(st, t, p->field[i]);
+        if (p->field[i].kind == READING_TEXT)
+            continue;
+        if (t && (!expected || !str_eq(expected->field, p->field[i].path)))
+            expected = catalog_series(st, t, p->field[i].path);
         count += !expected;
         expected = expected ? expected->next : NULL;
     }
@@ -41,6 +44,22 @@ count_new_fields(const struct statistics *st, const struct kept_topic *t,
 }
 
 /* A point gets all its series or none. */
+static enum verdict
+reserve_series(struct statistics *st, const struct kept_topic *t, const struct offered_point *p)
+{
+    uint32_t count = count_new_fields(st, t, p);
+    if (t && count == 0)
+        return ADMITTED;
+    if (t && t->field_count + count > STATISTICS_FIELDS_MAX)
+        return TOO_MANY_FIELDS;
+    if (!families_have_room(st, p->topic, count + !t) || !catalog_admit_topic(st, p->topic))
+        return TOO_MANY_SERIES;
+    for (const struct offered_field *f = p->field; f < p->field + p->field_count; f++)
+        if (f->kind != READING_TEXT && !catalog_admit(st, p->topic, f->path, STATISTICS_FIELDS_MAX))
+            return TOO_MANY_SERIES;
+    return ADMITTED;
+}
+
 static enum verdict
 admit_point(struct statistics *st, const struct offered_point *p)
 {
@@ -53,17 +72,11 @@ admit_point(struct statistics *st, const struct offered_point *p)
         return TOO_OLD;
     if (t && is_bare(st, t, ms))
         return BARE_HOUR;
-    uint32_t count = t ? count_new_fields(st, t, p) : p->field_count;
-    if (t && count == 0)
-        return ADMITTED;
-    if (t && t->field_count + count > STATISTICS_FIELDS_MAX)
-        return TOO_MANY_FIELDS;
-    if (!families_have_room(st, p->topic, count + !t) || !catalog_admit_topic(st, p->topic))
-        return TOO_MANY_SERIES;
-    for (uint32_t i = 0; i < p->field_count; i++)
-        if (!catalog_admit(st, p->topic, p->field[i], STATISTICS_FIELDS_MAX))
-            return TOO_MANY_SERIES;
-    return ADMITTED;
+    enum types_verdict types   = field_types_judge(st, p, NULL);
+    enum verdict       verdict = types == TYPES_CONFLICT ? OTHER_TYPE : reserve_series(st, t, p);
+    if (verdict == ADMITTED && types == TYPES_NEW)
+        field_types_reserve(st, p);
+    return verdict;
 }
 
 /* Telegraf looks for the words "points beyond retention policy". */
@@ -87,6 +100,9 @@ explain_verdict(struct statistics *st, const struct offered_point *p, enum verdi
                  "points beyond retention policy: '%.*s' has only sums left of the hour of %s; "
                  "replace the whole hour with 'hearsay import --history --database'",
                  STR_ARG(p->topic), time);
+        break;
+    case OTHER_TYPE:
+        (void)field_types_judge(st, p, out);
         break;
     case TOO_MANY_FIELDS:
         buf_sayf(out, "'%.*s' would have more than %d fields: use the same names in each line",

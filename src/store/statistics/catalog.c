@@ -11,7 +11,7 @@
 #include "base/trace.h"
 #include "core/topics/filter.h"
 #include "series/influx_topic.h"
-#include "store/statistics/kinds.h"
+#include "store/statistics/field_types.h"
 
 #include <stdlib.h>
 
@@ -156,6 +156,7 @@ catalog_clear(struct statistics *st)
     }
     st->last_topic = NULL;
     families_forget(st);
+    field_types_forget(st);
     map_fini(&st->topics);
     map_fini(&st->fields);
     map_fini(&st->ids);

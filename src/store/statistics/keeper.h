@@ -22,6 +22,7 @@
  *     deleted_rows.c   finds the rows that a deletion touches
  *     repair.c         applies deletions and new rules
  *     kinds.c          notes which fields have texts or other types
+ *     field_types.c    finds the points whose types conflict with earlier ones
  *     holes.c          knows which ids the blocks lack
  *     exchange.c       fetches their readings from the peers
  *     pages.c          carries bare rows between files
@@ -255,6 +256,8 @@ struct statistics {
     uint32_t clock_warning_count;
 
     struct families families;
+    struct map      field_types; /* see field_types.h */
+    bool            has_field_types;
 
     struct decoder      decoder;
     struct block_coder *coder;

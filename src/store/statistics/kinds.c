@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "base/trace.h"
 #include "series/influx_topic.h"
+#include "store/statistics/field_types.h"
 
 /* A field that has a series gets its note even beyond these limits. */
 enum { NOTES_MAX = 2 * STATISTICS_SERIES_MAX, TOPIC_NOTES_MAX = SAMPLE_READINGS_MAX };
@@ -94,6 +95,7 @@ kinds_note(struct statistics *st, struct kept_topic *t, const struct sample *s,
             continue;
         k->kinds |= reading_kind_bit(r);
         k->days = span_hull(k->days, span_around(s->ms, DAY_MS));
+        field_types_note(st, t, k);
         sqlite3_stmt *q =
             BIND(st, KINDS_PUT, t->messages.id, k->kinds, k->days.from, k->days.until);
         keeper_bind_text(q, 5, k->field);
@@ -109,6 +111,7 @@ free_note(struct statistics *st, struct kept_topic *t, struct field_kinds **link
     t->kinds_count--;
     map_remove(&st->kinds, hash_note(t, k->field), k);
     mem_free(k);
+    field_types_forget(st);
 }
 
 void
