@@ -37,6 +37,7 @@ ASKED = {
     "POST /api/v2/write": ("/api/v2/write?bucket=d", "", "m v=1", 204),
     "GET /query": ("/query?q=SHOW+DATABASES", "", None, 200),
     "POST /query": ("/query?q=SHOW+DATABASES", "", "", 200),
+    "GET /health": ("/health", "", None, 200),
     "GET /ping": ("/ping?verbose=true", "", None, 200),
     "GET /latest/{topic}": ("/latest/rules/a", "", None, 200),
     "GET /latest": ("/latest?topic=rules/a", "", None, 200),

@@ -426,6 +426,7 @@ def remove_group(scene):
 @row("HTTP GET /users", ADMIN, path="/users", sign='"users"')
 @row("HTTP GET /users/{name}", ADMIN, path="/users/anonymous?publish=a", sign='"allowed"')
 @row("HTTP GET /healthz", NOTHING, path="/healthz", sign="ok")
+@row("HTTP GET /health", NOTHING, path="/health", sign="pass")
 @row("HTTP GET /ping", NOTHING, path="/ping?verbose=true", sign="version")
 @row("HTTP GET /openapi.json", NOTHING, path="/openapi.json", sign='"openapi"')
 @row("HTTP GET /readyz", NOTHING, path="/readyz", sign="ready")

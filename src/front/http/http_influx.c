@@ -1,4 +1,4 @@
-/* http_influx.c - /query and /ping of InfluxDB 1.x (docs/reference/INFLUXQL.md).
+/* http_influx.c - /query, /ping and /health of InfluxDB 1.x (docs/reference/INFLUXQL.md).
  *
  * A query runs as a chain of range reads.  The first one reads nothing: it only gets the query a
  * turn on the reader's thread, where it is parsed.  So a query that waits holds only its text. */
@@ -10,6 +10,7 @@
 #include "front/access.h"
 #include "front/databases.h"
 #include "front/http/http_form.h"
+#include "front/http/http_points.h"
 #include "front/influx/query.h"
 #include "front/influx/syntax.h"
 #include "front/statistics.h"
@@ -17,10 +18,9 @@
 
 #include <stdio.h>
 
-#define VERSION "1.8.0-hearsay"
 #define HEADERS                                                                                    \
     {                                                                                              \
-        {STR("X-Influxdb-Version"), STR(VERSION)},                                                 \
+        {STR("X-Influxdb-Version"), STR(INFLUX_VERSION)},                                          \
         {                                                                                          \
             STR("X-Influxdb-Build"), STR("OSS")                                                    \
         }                                                                                          \
@@ -221,20 +221,38 @@ http_query(struct conn *c, struct http_conn *h, const struct http_ask *ask)
     return ERR_OK;
 }
 
-enum err
-http_ping(struct conn *c, struct http_conn *h, const struct http_ask *ask)
+/* ---- checks of health ---- */
+
+/* Without a body, the status is 204. */
+static void
+send_version(struct conn *c, struct http_conn *h, struct str json)
 {
     const struct http_header headers[] = HEADERS;
     struct http_said         said      = {.status = 204, .extra = headers, .extra_count = 2};
-    struct str               verbose;
-    if (http_query_find(ask->request->query, STR("verbose"), &verbose) &&
-        str_eq(verbose, STR("true"))) {
-        buf_reset(&h->text);
-        buf_sayf(&h->text, "{\"version\":\"%s\"}\n", VERSION);
+    if (json.n > 0) {
         said.status = 200;
         said.type   = HTTP_JSON;
-        said.body   = buf_str(&h->text);
+        said.body   = json;
     }
     http_reply(c, h, &said);
+}
+
+enum err
+http_ping(struct conn *c, struct http_conn *h, const struct http_ask *ask)
+{
+    struct str verbose;
+    bool       is_verbose = http_query_find(ask->request->query, STR("verbose"), &verbose) &&
+                      str_eq(verbose, STR("true"));
+    send_version(c, h, is_verbose ? STR("{\"version\":\"" INFLUX_VERSION "\"}\n") : STR(""));
+    return ERR_OK;
+}
+
+enum err
+http_influx_health(struct conn *c, struct http_conn *h, const struct http_ask *ask)
+{
+    (void)ask;
+    send_version(
+        c, h,
+        STR("{\"name\":\"influxdb\",\"status\":\"pass\",\"version\":\"" INFLUX_VERSION "\"}\n"));
     return ERR_OK;
 }

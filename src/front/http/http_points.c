@@ -280,7 +280,7 @@ send_answer(struct conn *c, struct http_conn *h)
     const struct http_points *w       = h->points;
     struct http_problem       problem = w->failure;
     struct buf                text    = {0};
-    struct http_header        header  = {STR("X-Influxdb-Version"), STR("1.8.0-hearsay")};
+    struct http_header        header  = {STR("X-Influxdb-Version"), STR(INFLUX_VERSION)};
     if (problem.status == 0 && w->malformed_count + w->dropped_count > 0)
         problem = describe_bad_lines(c, w, &text);
     http_points_close(h);

@@ -11,6 +11,8 @@
 
 #include "front/http/http.h"
 
+#define INFLUX_VERSION "1.8.0-hearsay"
+
 #define HTTP_REF_POINT (UINT64_MAX - 32)
 
 void   http_points_resume(struct conn *c, struct http_conn *h);

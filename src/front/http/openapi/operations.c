@@ -486,6 +486,11 @@ const struct api_operation api_operations[] = {
                                ANSWER("200", "the same, with verbose", {JSON, "pairs"})),
     },
     {
+        .route   = "GET /health",
+        .id      = "checkInfluxHealth",
+        .answers = API_ANSWERS(ANSWER("200", "the process runs", {JSON, "pairs"})),
+    },
+    {
         .route     = "GET /latest/{topic}",
         .id        = "readLatest",
         .path_help = "the topic",
