@@ -10,6 +10,7 @@ import influx
 import npm
 from cluster import ROOT, Http, clean_env
 from rights import add_user, ask, start_closed
+from test_influxql_alike import is_alike
 from test_line_protocol import OLD, start
 
 LINES = [
@@ -49,6 +50,27 @@ def test_both_answer_and_keep_the_same(cluster, tmp_path):
             wanted = influx.ask(theirs, f'SELECT * FROM "{name}" GROUP BY *', "ns")
             for database in "telegraf", "moved":
                 assert influx.ask(ours, f'SELECT * FROM {database}.."{name}" GROUP BY *', "ns") == wanted
+
+
+def test_both_compute_and_count_the_same(cluster, tmp_path):
+    broker = start(cluster)
+    lines = [f"m,k=k{i % 3} x=0.{7 * i % 10}1,n={i}i,b={i % 2 == 0} {OLD + i}000000000\n" for i in range(9)]
+    with influx.influxd(str(tmp_path / "influx")) as theirs, Http(broker.port) as ours:
+        for http in ours, theirs:
+            influx.write(http, [*lines, f"other,k=a,j=b x=1 {OLD}000000000"])
+        for text in [
+            "SELECT sin(x), cos(x), tan(x), asin(x), acos(x), atan(x), log2(x), log(x, 3), atan2(x, n) FROM m",
+            "SELECT n & 6, n | 1 * 2, n ^ 3 + 1, b ^ true FROM m WHERE n & 1 = 0",
+            "SELECT top(mean, k, 3) FROM (SELECT mean(x) FROM m GROUP BY k)",
+            "SELECT bottom(mean, k, 2) FROM (SELECT mean(x) FROM m GROUP BY k)",
+            *(f"SHOW {kind} CARDINALITY" for kind in ("SERIES", "MEASUREMENT", "TAG KEY", "FIELD KEY")),
+            *(f"SHOW {kind} EXACT CARDINALITY" for kind in ("SERIES", "MEASUREMENT")),
+            "SHOW SERIES CARDINALITY FROM m WHERE k != 'k1'",
+            "SHOW TAG VALUES CARDINALITY WITH KEY = k",
+            "SHOW TAG VALUES WITH KEY = k ORDER BY time DESC",
+        ]:
+            wanted = influx.ask(theirs, text)
+            assert wanted[0]["series"] and is_alike(influx.ask(ours, text), wanted), text
 
 
 def test_the_real_clients_write_with_a_login(cluster):

@@ -102,7 +102,7 @@ condition_compute_ns(struct influx_run *r, const struct influx_node *n, int64_t 
         *ns = multiply_saturating(r->query->request.now.ms, MS_NS);
         return true;
     }
-    if (n->kind != NODE_OPERATION || n->op < OP_ADD || n->op == OP_REMAINDER)
+    if (n->kind != NODE_OPERATION || n->op < OP_ADD || n->op >= OP_REMAINDER)
         return influx_fail(r, "invalid operation: a time is a date in single quotes, a number with "
                               "a unit, or now() - 1h");
     if (!condition_compute_ns(r, n->left, &left) || !condition_compute_ns(r, n->right, &right))
@@ -308,8 +308,11 @@ compute_math(const struct influx_node *call, const struct influx_scope *scope)
         return value_number(x) < 0 ? value_combine(OP_SUBTRACT, VALUE_INTEGER(0), x) : x;
     if (x.type == TYPE_INTEGER && !(f->traits & GIVES_FLOAT))
         return x;
-    double result =
-        f->id == FUNCTION_POW ? pow(value_number(x), value_number(y)) : f->compute(value_number(x));
+    double first = value_number(x), second = value_number(y);
+    double result = f->id == FUNCTION_POW     ? pow(first, second)
+                    : f->id == FUNCTION_LOG   ? log(first) / log(second)
+                    : f->id == FUNCTION_ATAN2 ? atan2(first, second)
+                                              : f->compute(first);
     return isfinite(result) ? VALUE_FLOAT(result) : VALUE_NONE;
 }
 

@@ -4,8 +4,8 @@
  * where the first row of the statistics is split.  A *probe* may shorten the range before that:
  *
  * - last() and LIMIT often need only one end of a long range.  The statistics begin at that end,
- * and stop when the statement has enough.  Without them, a probe reads the log in the same way. The
- *   order of the log is not quite that of the readings' times, so the ordinary read still follows.
+ *   and stop when the statement has enough.  Without them, a probe reads the log in the same way.
+ *   The log is not quite in the order of the readings' times, so the ordinary read still follows.
  * - A lone min() or max() has the time of its reading.  A probe finds its hour among the rows. */
 #include "front/influx/run.h"
 

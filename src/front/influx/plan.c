@@ -1,7 +1,7 @@
 /* plan.c - checks a SELECT, and finds its intervals, columns, fields and calls.
  *
- * A statement has either aggregates or single readings.  Both may
- * go through transformations and arithmetic.  An error has InfluxDB's text if InfluxDB has one. */
+ * A statement has either aggregates or single readings.  Both may go through transformations and
+ * arithmetic.  An error has InfluxDB's text if InfluxDB has one. */
 #include "front/influx/run.h"
 
 enum { STEPS_A_SORTED_NAME = 20 };
@@ -39,7 +39,16 @@ static const struct influx_function functions[] = {
     {"exp", FUNCTION_MATH, GIVES_FLOAT, exp},
     {"ln", FUNCTION_MATH, GIVES_FLOAT, log},
     {"log10", FUNCTION_MATH, GIVES_FLOAT, log10},
+    {"log2", FUNCTION_MATH, GIVES_FLOAT, log2},
+    {"sin", FUNCTION_MATH, GIVES_FLOAT, sin},
+    {"cos", FUNCTION_MATH, GIVES_FLOAT, cos},
+    {"tan", FUNCTION_MATH, GIVES_FLOAT, tan},
+    {"asin", FUNCTION_MATH, GIVES_FLOAT, asin},
+    {"acos", FUNCTION_MATH, GIVES_FLOAT, acos},
+    {"atan", FUNCTION_MATH, GIVES_FLOAT, atan},
     {"pow", FUNCTION_POW, NEEDS_NUMBER | GIVES_FLOAT, NULL},
+    {"log", FUNCTION_LOG, NEEDS_NUMBER | GIVES_FLOAT, NULL},
+    {"atan2", FUNCTION_ATAN2, NEEDS_NUMBER | GIVES_FLOAT, NULL},
 };
 static const struct influx_function count_distinct = {"count", FUNCTION_COUNT_DISTINCT,
                                                       TAKES_TEXTS | GIVES_INTEGER, NULL};
@@ -95,6 +104,8 @@ plan_type_of(const struct influx_run *r, const struct influx_node *n)
     if (n->kind == NODE_NUMBER)
         return n->is_integer ? TYPE_INTEGER : TYPE_FLOAT;
     enum influx_type type = plan_type_of(r, n->left);
+    if (n->kind == NODE_OPERATION && n->op >= OP_BIT_AND)
+        return type == TYPE_BOOLEAN ? type : TYPE_INTEGER;
     if (n->kind == NODE_OPERATION)
         return n->op != OP_DIVIDE && type == TYPE_INTEGER ? plan_type_of(r, n->right) : TYPE_FLOAT;
     unsigned traits = n->function->traits;
@@ -320,11 +331,11 @@ plan_expression(struct influx_run *r, struct influx_node *n, struct parts *parts
         plan_expression(r, n->left, parts);
         plan_expression(r, n->right, parts);
     } else if (n->kind != NODE_NUMBER) {
-        influx_fail(r,
-                    n->kind == NODE_CALL ? "a statement may have 512 calls"
-                    : n->kind == NODE_STRING
-                        ? "field must contain at least one variable: a name needs double quotes"
-                        : "a column may have fields, numbers, calls and the operators + - * / %%");
+        influx_fail(
+            r, n->kind == NODE_CALL ? "a statement may have 512 calls"
+               : n->kind == NODE_STRING
+                   ? "field must contain at least one variable: a name needs double quotes"
+                   : "a column may have fields, numbers, calls and the operators + - * / %% & | ^");
     }
 }
 

@@ -147,15 +147,14 @@ refusals(void **state)
 {
     (void)state;
     static const char *const cases[][2] = {
-        {"SELECT sin(x) FROM a; SHOW SERIES", "pow'},{'statement_id':1,'error':'not executed'}]}"},
+        {"SELECT sinh(x) FROM a; SHOW SERIES",
+         "atan2'},{'statement_id':1,'error':'not executed'}]}"},
         {"SELECT sample(*) FROM none", "sample() is not supported"},
         {"CREATE CONTINUOUS QUERY q ON d BEGIN", "continuous queries are not supported"},
         {"CREATE USER me WITH PASSWORD 'x'", "'error':'CREATE USER is not supported"},
         {"SHOW USERS", "SHOW USERS is not supported"},
-        {"SHOW SERIES CARDINALITY", "CARDINALITY is not supported"},
         {"SELECT x INTO b FROM a", "INTO is not supported"},
         {"from(bucket: \"b\") |> last()", "Flux is not supported"},
-        {"SELECT x & 1 FROM a", "bitwise"},
         {"SELECT x, mean(x) FROM a", "mixing aggregate and non-aggregate"},
         {"SELECT mean(x + 1) FROM a", "expected field argument in mean()"},
         {"SELECT mean() FROM a", "invalid number of arguments for mean"},

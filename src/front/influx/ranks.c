@@ -9,6 +9,7 @@
 struct ranked {
     const struct influx_value *value;
     const struct influx_row   *row;
+    size_t                     place; /* only for give_readings() */
 };
 
 /* The readings of one interval; there is at least one. */
@@ -25,6 +26,15 @@ compare_times(const void *a, const void *b)
 {
     const struct ranked *x = a, *y = b;
     return (x->row > y->row) - (x->row < y->row);
+}
+
+static int
+compare_for_answer(const void *a, const void *b)
+{
+    const struct ranked *x = a, *y = b;
+    if (x->row->ns != y->row->ns)
+        return x->row->ns < y->row->ns ? -1 : 1;
+    return (x->place > y->place) - (x->place < y->place);
 }
 
 static int
@@ -49,10 +59,13 @@ give_value(const struct interval *v, struct influx_value value)
     stream_append(v->run, v->results, (struct influx_point){v->at->row->ns, value, NULL});
 }
 
+/* Readings of the same time keep their order, so top() ranks the rows of a subquery. */
 static void
 give_readings(const struct interval *v, struct ranked *first, size_t count)
 {
-    qsort(first, count, sizeof *first, compare_times);
+    for (size_t i = 0; i < count; i++)
+        first[i].place = i;
+    qsort(first, count, sizeof *first, compare_for_answer);
     for (const struct ranked *p = first; p < first + count; p++)
         stream_append(v->run, v->results, (struct influx_point){p->row->ns, *p->value, p->row});
 }
@@ -168,7 +181,7 @@ ranks_compute(struct influx_run *r, const struct influx_call *call, const struct
         for (; i < count && cells_start_ms(r, kept_rows_at(r, rows, i)->ns) == start_ms; i++) {
             const struct influx_row *row = kept_rows_at(r, rows, i);
             if (influx_takes(call, row->value[call->field]))
-                v.at[v.count++] = (struct ranked){&row->value[call->field], row};
+                v.at[v.count++] = (struct ranked){&row->value[call->field], row, 0};
         }
         if (v.count > 0)
             give_results(&v);

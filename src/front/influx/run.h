@@ -89,6 +89,8 @@ enum influx_function_id {
     FUNCTION_CUMULATIVE_SUM,
     FUNCTION_ABS, /* this and the next ones are arithmetic */
     FUNCTION_POW,
+    FUNCTION_LOG,
+    FUNCTION_ATAN2,
     FUNCTION_MATH,
 };
 

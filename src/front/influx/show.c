@@ -140,6 +140,23 @@ write_item(struct influx_run *r, const struct influx_name *item)
                  r->list.count == 1 || str_eq(text, DEFAULT_POLICY) ? "true" : "false");
 }
 
+/* Counts the item, and writes the count after the last item of its series. */
+static void
+count_item(struct influx_run *r, struct influx_name *const *item)
+{
+    bool is_total = r->statement->listing == LISTING_TOTAL;
+    r->row_index++;
+    if (item + 1 < r->list.at + r->list.count &&
+        (is_total || str_eq(item[0]->owner, item[1]->owner)))
+        return;
+    answer_begin_series(r, is_total ? STR("") : item[0]->owner);
+    buf_sayf(&r->query->out, "\"columns\":[\"%s\"]", is_total ? "cardinality estimation" : "count");
+    answer_begin_row(r);
+    render_u64(&r->query->out, r->row_index);
+    answer_end_series(r);
+    r->row_index = 0;
+}
+
 /* r->shown_index runs through the names of both inputs, one step for sorting, and then the list. */
 bool
 show_write(struct influx_run *r)
@@ -157,6 +174,8 @@ show_write(struct influx_run *r)
         } else if (i == name_count) {
             add_defaults(r);
             names_sort(&r->list);
+        } else if (r->statement->listing != LISTING_ITEMS) {
+            count_item(r, &r->list.at[i - name_count - 1]);
         } else {
             struct influx_name **item = &r->list.at[i - name_count - 1];
             if (!forms[r->statement->kind].name && item > r->list.at &&

@@ -6,8 +6,8 @@
 #include "base/utf8.h"
 #include "codec/json.h"
 #include "front/influx/scanner.h"
-#include "series/influx_topic.h"
 #include "series/body_fields.h"
+#include "series/influx_topic.h"
 
 #include <stdio.h>
 
@@ -326,15 +326,14 @@ parse_operations(struct parser *p, int precedence)
                      {"!~", OP_MATCHES_NOT, 3}, {"<", OP_LESS, 3},      {"<=", OP_AT_MOST, 3},
                      {">", OP_GREATER, 3},      {">=", OP_AT_LEAST, 3}, {"+", OP_ADD, 4},
                      {"-", OP_SUBTRACT, 4},     {"*", OP_MULTIPLY, 5},  {"/", OP_DIVIDE, 5},
-                     {"%", OP_REMAINDER, 5}};
+                     {"%", OP_REMAINDER, 5},    {"&", OP_BIT_AND, 5},   {"|", OP_BIT_OR, 4},
+                     {"^", OP_BIT_XOR, 4}};
     const size_t        count = sizeof operators / sizeof *operators;
     struct influx_node *left  = parse_operand(p);
     for (;;) {
         size_t i = 0;
         while (i < count && !is_at(p, operators[i].text))
             i++;
-        if (is_at(p, "&") || is_at(p, "|") || is_at(p, "^"))
-            stop_parsing(p, true, "the bitwise operators &, | and ^ are not supported by Hearsay");
         if (i == count || operators[i].precedence < precedence)
             return left;
         struct influx_node *n = take_node(p, NODE_OPERATION);
@@ -510,6 +509,9 @@ parse_show(struct parser *p, struct influx_statement *s)
     } forms[]                        = {{"DATABASES", NULL, STATEMENT_DATABASES},
                                         {"RETENTION", "POLICIES", STATEMENT_POLICIES},
                                         {"MEASUREMENTS", NULL, STATEMENT_MEASUREMENTS},
+                                        {"MEASUREMENT", NULL, STATEMENT_MEASUREMENTS},
+                                        {"FIELD", "KEY", STATEMENT_FIELD_KEYS},
+                                        {"TAG", "KEY", STATEMENT_TAG_KEYS},
                                         {"SERIES", NULL, STATEMENT_SERIES},
                                         {"FIELD", "KEYS", STATEMENT_FIELD_KEYS},
                                         {"TAG", "KEYS", STATEMENT_TAG_KEYS},
@@ -530,8 +532,10 @@ parse_show(struct parser *p, struct influx_statement *s)
     s->kind = forms[i].kind;
     for (int words = forms[i].second ? 2 : 1; words > 0; words--)
         advance(p);
-    if (is_at(p, "CARDINALITY") || is_at(p, "EXACT"))
-        stop_parsing(p, true, "CARDINALITY is not supported by Hearsay");
+    bool is_exact = skip(p, "EXACT");
+    s->listing    = skip(p, "CARDINALITY") ? LISTING_COUNTS : LISTING_ITEMS;
+    if (is_exact && s->listing == LISTING_ITEMS)
+        fail_expecting(p, "CARDINALITY");
     if (skip(p, "ON"))
         s->database = parse_name(p)->text;
     s->sources       = influx_script_new(p->script, sizeof *s->sources);
@@ -547,8 +551,14 @@ parse_show(struct parser *p, struct influx_statement *s)
         s->sources = parse_source(p);
     }
     s->condition = skip(p, "WHERE") ? parse_expression(p) : NULL;
-    s->limit     = parse_count(p, "LIMIT");
-    s->offset    = parse_count(p, "OFFSET");
+    if (s->listing == LISTING_COUNTS && !is_exact && !s->condition &&
+        s->sources->kind == NODE_STAR &&
+        (s->kind == STATEMENT_SERIES || s->kind == STATEMENT_MEASUREMENTS))
+        s->listing = LISTING_TOTAL;
+    if (skip(p, "ORDER")) /* InfluxDB ignores it, too */
+        parse_order(p, s);
+    s->limit  = parse_count(p, "LIMIT");
+    s->offset = parse_count(p, "OFFSET");
 }
 
 /* Writers send these when they start.  The first word is CREATE or ALTER. */

@@ -31,7 +31,7 @@ enum influx_node_kind {
     NODE_SUBQUERY,
 };
 
-/* In the order of their precedence. */
+/* Logic comes first, then comparisons, and then arithmetic. */
 enum influx_operator {
     OP_OR,
     OP_AND,
@@ -48,6 +48,9 @@ enum influx_operator {
     OP_MULTIPLY,
     OP_DIVIDE,
     OP_REMAINDER,
+    OP_BIT_AND,
+    OP_BIT_OR,
+    OP_BIT_XOR,
 };
 
 enum influx_name_type { NAME_ANY, NAME_TAG, NAME_FIELD };
@@ -89,6 +92,9 @@ enum influx_statement_kind {
     STATEMENT_REFUSED, /* the script's `problem` says why */
 };
 
+/* CARDINALITY makes SHOW count its items, for each measurement or for the whole database. */
+enum influx_listing { LISTING_ITEMS, LISTING_COUNTS, LISTING_TOTAL };
+
 enum influx_fill { FILL_NULL, FILL_NONE, FILL_PREVIOUS, FILL_LINEAR, FILL_NUMBER };
 
 struct influx_statement {
@@ -98,6 +104,7 @@ struct influx_statement {
     struct influx_node *condition;
     bool                has_other_keys; /* WITH KEY != or !~ */
     struct str          database;       /* after ON */
+    enum influx_listing listing;
     bool                has_duration;   /* a policy would remove old points */
     bool             has_other_default; /* a policy other than autogen would become the default */
     bool             is_descending;

@@ -38,12 +38,30 @@ combine_integers(enum influx_operator op, int64_t a, int64_t b, int64_t *result)
            (op == OP_MULTIPLY && !__builtin_mul_overflow(a, b, result));
 }
 
+/* The numbers of MQTT topics are all floats, so whole ones count as integers. */
+static struct influx_value
+combine_bits(enum influx_operator op, struct influx_value a, struct influx_value b)
+{
+    const struct influx_value x = a.type == TYPE_FLOAT ? value_cast(a.number, TYPE_INTEGER) : a,
+                              y = b.type == TYPE_FLOAT ? value_cast(b.number, TYPE_INTEGER) : b;
+    if (x.type == TYPE_FLOAT || y.type == TYPE_FLOAT || value_compare(x, a) != 0 ||
+        value_compare(y, b) != 0)
+        return VALUE_NONE;
+    int64_t bits       = op == OP_BIT_AND  ? x.integer & y.integer
+                         : op == OP_BIT_OR ? x.integer | y.integer
+                                           : x.integer ^ y.integer;
+    bool    is_boolean = (x.type == TYPE_BOOLEAN || y.type == TYPE_BOOLEAN) && (uint64_t)bits <= 1;
+    return (struct influx_value){is_boolean ? TYPE_BOOLEAN : TYPE_INTEGER, .integer= bits};
+}
+
 struct influx_value
 value_combine(enum influx_operator op, struct influx_value a, struct influx_value b)
 {
     int64_t integer;
     if (!value_is_number(a) || !value_is_number(b))
         return a.type == TYPE_UNKNOWN ? a : b.type == TYPE_UNKNOWN ? b : VALUE_NONE;
+    if (op >= OP_BIT_AND)
+        return combine_bits(op, a, b);
     if (a.type != TYPE_FLOAT && b.type != TYPE_FLOAT &&
         combine_integers(op, a.integer, b.integer, &integer))
         return VALUE_INTEGER(integer);

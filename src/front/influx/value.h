@@ -63,7 +63,8 @@ value_of_text(struct str text)
 struct influx_value value_cast(double number, enum influx_type type);
 /* Orders null before texts, and texts before numbers. */
 int value_compare(struct influx_value a, struct influx_value b);
-/* Applies one of + - * / %.  The result is null unless both values are numbers. */
+/* Applies one of + - * / % & | ^.  The result is null unless both values are numbers, which have to
+ * be whole for the last three. */
 struct influx_value value_combine(enum influx_operator op, struct influx_value a,
                                   struct influx_value b);
 
