@@ -166,8 +166,8 @@ derive_waiting_rows(struct statistics *st, struct str topic)
         buffer_settle_topic(st, t);
 }
 
-/* Deletions rely on READING_AHEAD_MS.  A point beyond it shows that the broker's clock was behind,
- * so it gets a later time for its message. */
+/* Deletions rely on READING_AHEAD_MS.  If a point lies further ahead, the broker's clock was
+ * behind, so the point gets a later time for its message. */
 static void
 count_points(struct statistics *st, const struct entry *e)
 {

@@ -269,7 +269,7 @@ struct statistics {
 
     struct saved_state last_state;    /* of a damaged file; zeroed if that is unreadable */
     int64_t day_bytes, forecast_hour; /* the blocks of a recent day, as measured in this hour */
-    int64_t noted_ids[NOTED_IDS][3];  /* a cache of what statistics_ids covers */
+    int64_t noted_ids[NOTED_IDS][3];  /* a cache of ranges in statistics_ids */
     struct block_shortcut shortcut;
     struct tidying        tidying;
     struct points_result  derived, points_results[POINTS_RESULTS]; /* the latter is a ring */
