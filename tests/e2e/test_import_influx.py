@@ -34,6 +34,8 @@ def test_only_points_keep_long_strings(cluster):
     text = part("autogen", *(f'm,topic=t s="{s}",v=1 {NS + i * 10**9}' for i, s in enumerate(texts)))
     run_import(broker, text, "--database", "home")
     assert select(broker, "SELECT s, v FROM m") == [[OLD + i, s, 1] for i, s in enumerate(texts)]
+    run_import(broker, f'n s="a\r\n\n# b" {NS}', "--database", "home")
+    assert select(broker, "SELECT s FROM n") == [[OLD, "a\r\n\n# b"]]
     run_import(broker, text)
     assert [row[1:] for row in select(broker, "SELECT s, v FROM mqtt_consumer")] == [[None, 1]] * 40
 

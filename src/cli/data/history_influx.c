@@ -247,14 +247,15 @@ is_comment(struct str line)
            str_starts(line, STR("writing out "));
 }
 
+/* A line has no time yet if a newline in a string, or the end of the head, has cut it short. */
 static bool
-is_line_protocol(struct str head)
+is_line_protocol(struct str head, bool is_expected)
 {
     struct point p;
     struct str   line;
     for (int i = 0; i < LINES_JUDGED && text_next_line(&head, &line); i++)
         if (str_starts(line, STR("# INFLUXDB EXPORT")) || str_starts(line, STR("# DML")) ||
-            (!is_comment(line) && parse_point(line, &p)))
+            (!is_comment(line) && (parse_point(line, &p) || (is_expected && ends_in_string(line)))))
             return true;
     return false;
 }
@@ -293,7 +294,7 @@ history_read_influx(struct history_input *in, struct str head)
     struct reader r = {
         in,
         .parser = {.unit_ns = 1, .dropped_tags = in->dropped_tags, .key.database = in->database}};
-    if (!is_line_protocol(head))
+    if (!is_line_protocol(head, in->database.n > 0))
         return false;
     for (struct str line; history_next_line(in, ends_in_string, &line);)
         read_line(&r, line);
