@@ -365,9 +365,10 @@ decode_reading(struct spool *s, const struct spool_run *run, struct spooled *ite
     const uint8_t        tag    = run->value.p[0];
     const struct str     data   = str_cut(run->value, 1, run->value.n);
     double               factor = 1;
-    *item                       = (struct spooled){
-                              run->field->topic->text, run->time_ns,
-                              .reading = {run->field->text, .kind = (enum reading_kind)(tag & ~TAG_REPEAT)}};
+
+    *item = (struct spooled){
+        run->field->topic->text, run->time_ns,
+        .reading = {run->field->text, .kind = (enum reading_kind)(tag & ~TAG_REPEAT)}};
     if (r->kind == READING_TEXT) {
         buf_reset(&s->text);
         append_bytes(&s->text, data.p, data.n);
