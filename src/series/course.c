@@ -63,6 +63,8 @@ courses_open(struct courses *set, struct str topic, uint32_t field)
     uint8_t *text     = (uint8_t *)(c + 1);
     c->topic          = str_copy(&text, topic);
     c->field          = field;
+    c->oldest_ms      = FAR_MS;
+    c->shown_ms       = -FAR_MS;
     c->stale_after_ms = reading_rules_find(set->rules, topic).stale_after_ms;
     map_add(&set->all, hash64(topic) + field, c);
     set->item_count += COURSE_ITEMS;
@@ -194,8 +196,11 @@ add_hold(struct courses *set, struct course *c, struct hold h)
     }
     h.at.serial              = next_serial(set);
     c->hold[c->hold_count++] = h;
+    c->oldest_ms             = time_min(c->oldest_ms, h.at.last_ms);
+    if (h.last > 0 && h.at.last_ms < set->range.from)
+        c->shown_ms = time_max(c->shown_ms, h.at.last_ms);
     c->has_start |=
-        h.at.last_ms < courses_window(set).from && (!set->wants_increase || !isnan(h.last));
+        c->oldest_ms < (set->wants_increase ? c->shown_ms - METER_MARGIN_MS : set->range.from);
     set->item_count++;
 }
 
@@ -333,11 +338,10 @@ fold_runs(struct course *c, struct pass p)
         const struct meter_run *run = &c->runs.at[i];
         if (verdict[i].change == CHANGE_DETOUR)
             continue;
-        double gain = verdict[i].gain - verdict[i].undone;
         spread(&p, span_around(run->at.first_ms, 1),
-               (struct step_figures){.increase = fmax(gain, 0)});
+               (struct step_figures){.increase = verdict[i].increase});
         spread(&p, (struct span){run->at.first_ms, run->at.last_ms + 1},
-               (struct step_figures){.increase = fmax(run->rise + fmin(gain, 0), 0)});
+               (struct step_figures){.increase = verdict[i].run_increase});
         if (span_has(p.times, run->at.first_ms))
             c->leap_count += run->leap_count + (verdict[i].change == CHANGE_LEAP);
     }

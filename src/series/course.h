@@ -37,7 +37,9 @@ struct course {
     struct str topic;
     uint32_t   field;
     int64_t    stale_after_ms; /* 0: never */
-    bool       has_start;      /* it has a reading before the window, and needs no earlier one */
+    bool       has_start;      /* it needs no earlier reading */
+    int64_t    oldest_ms;
+    int64_t    shown_ms; /* of the last reading above 0 before the range, or -FAR_MS */
 
     struct hold      *hold;
     uint32_t          hold_count, hold_cap, joined_count; /* the items after the last joining */
@@ -63,7 +65,8 @@ struct courses {
     size_t     item_count;
 };
 
-/* Returns the times whose readings the figures need, apart from the last one before them. */
+/* Returns the times whose readings the figures need, apart from those that give a course its start.
+ */
 struct span courses_window(const struct courses *set);
 /* Returns true if no step, and no end of the range, divides these times. */
 bool courses_fit(struct courses *set, struct span times);
@@ -83,8 +86,7 @@ void courses_clear(struct courses *set);
 
 /* `value` is NAN for a text. */
 void course_add_reading(struct courses *set, struct course *c, int64_t ms, double value);
-/* Returns the times for which an hour's figures stand.  If they do not fit, they are spread evenly.
- */
+/* Returns the times that an hour's figures cover.  Steps that divide them get even shares. */
 struct span course_hour_times(const struct figures *hour);
 void        course_add_hour(struct courses *set, struct course *c, const struct figures *hour);
 /* Adds a row without figures.  The mean counts as the value from `from_ms` to the last reading. */

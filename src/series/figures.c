@@ -45,13 +45,13 @@ figures_reset(struct figures *f)
 /* A run begins with a byte of these.  Each says that a part follows, which otherwise has its usual
  * value.  So most hours take about eight bytes. */
 enum {
-    HAS_FIRST   = 1, /* otherwise the run begins with the row's first reading */
-    HAS_LAST    = 2, /* otherwise it ends with the row's last reading, unless IS_SINGLE */
-    IS_SINGLE   = 4,
-    HAS_RISE    = 8,
-    HAS_LEAPS   = 16,
-    HAS_CHANGE  = 32, /* the edges follow, as with the next */
-    HAS_CHANGES = 64,
+    HAS_FIRST  = 1, /* otherwise the run begins with the row's first reading */
+    HAS_LAST   = 2, /* otherwise it ends with the row's last reading, unless IS_SINGLE */
+    IS_SINGLE  = 4,
+    HAS_RISE   = 8,
+    HAS_LEAPS  = 16,
+    HAS_CHANGE = 32, /* the edges follow */
+    HAS_NOISE  = 64, /* the noise and the debt follow */
 };
 
 /* Writes 1 more than the thousandths, or else 0 and the bits of the double. */
@@ -78,39 +78,17 @@ unpack_amount(struct str *bytes, double *amount)
     return *amount >= 0 && *amount <= AMOUNT_MAX;
 }
 
-/* The edges begin with a byte, whose digits in base 3 say where each of the four amounts is. */
-enum { EDGE_IS_ZERO, EDGE_IS_PACE, EDGE_FOLLOWS, EDGE_FORMS, EDGES = 4 };
-
 static void
-pack_edges(struct buf *out, const struct meter_run *r)
+pack_pair(struct buf *out, double a, double b)
 {
-    const struct meter_edges *e = &r->edges;
-    const double amount[EDGES]  = {e->first_fall, e->first_rise, e->last_rise, e->last_fall};
-    unsigned     forms          = 0;
-    for (int i = EDGES; i-- > 0;) {
-        unsigned form = amount[i] == r->pace ? EDGE_IS_PACE : EDGE_FOLLOWS;
-        forms         = forms * EDGE_FORMS + (amount[i] == 0 ? EDGE_IS_ZERO : form);
-    }
-    varint_append(out, forms);
-    for (int i = 0; i < EDGES; i++, forms /= EDGE_FORMS)
-        if (forms % EDGE_FORMS == EDGE_FOLLOWS)
-            pack_amount(out, amount[i]);
+    pack_amount(out, a);
+    pack_amount(out, b);
 }
 
 static bool
-unpack_edges(struct str *bytes, struct meter_run *r)
+unpack_pair(struct str *bytes, double *a, double *b)
 {
-    struct meter_edges *e  = &r->edges;
-    double  *amount[EDGES] = {&e->first_fall, &e->first_rise, &e->last_rise, &e->last_fall};
-    uint64_t forms;
-    if (!varint_take(bytes, &forms))
-        return false;
-    for (int i = 0; i < EDGES; i++, forms /= EDGE_FORMS) {
-        *amount[i] = forms % EDGE_FORMS == EDGE_IS_PACE ? r->pace : 0;
-        if (forms % EDGE_FORMS == EDGE_FOLLOWS && !unpack_amount(bytes, amount[i]))
-            return false;
-    }
-    return true;
+    return unpack_amount(bytes, a) && unpack_amount(bytes, b);
 }
 
 void
@@ -122,7 +100,8 @@ figures_pack_runs(struct figures *f, struct buf *out)
         unsigned parts = r->at.first_ms != f->first_ms || r->first != f->first ? HAS_FIRST : 0;
         if (r->at.last_ms != f->values.last_ms || r->last != f->values.last)
             parts |= r->at.last_ms == r->at.first_ms && r->last == r->first ? IS_SINGLE : HAS_LAST;
-        parts |= r->edges.change_count * (unsigned)HAS_CHANGE;
+        parts |= r->edges.has_change ? HAS_CHANGE : 0U;
+        parts |= r->noise > 0 || r->debt > 0 ? HAS_NOISE : 0U;
         parts |= (r->pace > 0 ? HAS_RISE : 0U) | (r->leap_count > 0 ? HAS_LEAPS : 0U);
         varint_append(out, parts);
         if (parts & HAS_FIRST) {
@@ -133,14 +112,14 @@ figures_pack_runs(struct figures *f, struct buf *out)
             varint_append(out, (uint64_t)(r->at.last_ms - f->first_ms));
             pack_amount(out, r->last);
         }
-        if (parts & HAS_RISE) {
-            pack_amount(out, r->rise);
-            pack_amount(out, r->pace);
-        }
+        if (parts & HAS_RISE)
+            pack_pair(out, r->rise, r->pace);
         if (parts & HAS_LEAPS)
             varint_append(out, r->leap_count);
-        if (parts & (HAS_CHANGE | HAS_CHANGES))
-            pack_edges(out, r);
+        if (parts & HAS_CHANGE)
+            pack_pair(out, r->edges.first_rise, r->edges.last_rise);
+        if (parts & HAS_NOISE)
+            pack_pair(out, r->noise, r->debt);
     }
 }
 
@@ -168,16 +147,17 @@ figures_unpack_runs(struct figures *f, struct str bytes)
         if (parts & IS_SINGLE)
             r = meter_run_of(r.at.first_ms, r.first);
         if (((parts & HAS_LAST) && !unpack_reading(f, &bytes, &r.at.last_ms, &r.last)) ||
-            ((parts & HAS_RISE) &&
-             !(unpack_amount(&bytes, &r.rise) && unpack_amount(&bytes, &r.pace))) ||
-            ((parts & HAS_LEAPS) && !varint_take(&bytes, &leap_count)) || r.at.first_ms < end_ms ||
-            r.at.last_ms < r.at.first_ms || r.first < 0 || r.last < 0)
+            ((parts & HAS_RISE) && !unpack_pair(&bytes, &r.rise, &r.pace)) ||
+            ((parts & HAS_LEAPS) && !varint_take(&bytes, &leap_count)) ||
+            ((parts & HAS_CHANGE) &&
+             !unpack_pair(&bytes, &r.edges.first_rise, &r.edges.last_rise)) ||
+            ((parts & HAS_NOISE) && !unpack_pair(&bytes, &r.noise, &r.debt)))
             return false;
-        r.edges.change_count = parts & HAS_CHANGES ? 2 : (parts & HAS_CHANGE) != 0;
-        if (r.edges.change_count > 0 && !unpack_edges(&bytes, &r))
+        if (r.at.first_ms < end_ms || r.at.last_ms < r.at.first_ms || r.first < 0 || r.last < 0)
             return false;
-        r.leap_count = (uint32_t)leap_count;
-        end_ms       = r.at.last_ms;
+        r.edges.has_change = parts & HAS_CHANGE;
+        r.leap_count       = (uint32_t)leap_count;
+        end_ms             = r.at.last_ms;
         meter_append(&f->runs, &r);
     }
     return bytes.n == 0;

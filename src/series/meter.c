@@ -1,8 +1,9 @@
 /* meter.c - judges the changes between the runs of a meter; meter.h has the rule.
  *
- * The pace decides what a detour is, but an inverter that says 0 each night would set its pace with
- * its returns.  So there are three passes.  The first marks the rises that have the shape of a
- * detour, the second measures the pace without them, and the third gives the verdicts. */
+ * Detours are measured by the pace, but the returns of an inverter that says 0 each night must not
+ * set that pace.  So the first pass marks the changes that have the shape of a detour, the second
+ * measures the pace without them, and the third gives the verdicts.  Two further passes find the
+ * noise among the remaining falls, and subtract it from the rises. */
 #include "series/meter.h"
 
 #include "base/mem.h"
@@ -17,18 +18,21 @@ enum {
     LEAP_FACTOR   = 100, /* for both the pace and the last digit */
     PACE_RANK     = 3,
     PACE_DAYS     = METER_MARGIN_MS / DAY_MS - 1,
+    UNSEEN_FACTOR = 10, /* a meter that says 0 may count this many times its usual use */
+    NOISE_HOURS   = 6,
+    NOISE_FACTOR  = 4,  /* a fall of up to this many times the meter's noise is noise, too */
     SOUGHT_MAX    = 16, /* changes that the search for a return passes */
 };
 #define BRIEF_MS (2 * HOUR_MS)
 #define DIGIT_MIN 0.001     /* further decimals mostly come from converting a unit */
 #define LEAP_DIGIT_MIN 0.01 /* so that neither a kettle in kWh nor 0.254 mm of rain is a leap */
 
-/* What the meter does in one day, or in the days around one. */
+/* The behaviour of the meter in one day, or in the days around one. */
 struct habit {
     int64_t  day, observed_ms;
     double   largest[PACE_RANK]; /* of the rises between runs; 0 where there are fewer */
     double   others, run_pace;   /* the sum of all other rises; the highest pace within a run */
-    double   digit;
+    double   digit, noise;
     double   pace;       /* only for several days; 0 if the meter has not risen */
     uint32_t rise_count; /* likewise; up to PACE_RANK */
 };
@@ -38,6 +42,7 @@ struct trial {
     uint32_t                count;
     uint32_t               *next_fall;  /* the next run that begins with a fall, or `count` */
     bool                   *is_suspect; /* the change to this run may begin or end a detour */
+    double                  rate; /* the meter's usual use in a millisecond; 0 in the first pass */
 };
 
 static double
@@ -66,8 +71,6 @@ change_to(const struct trial *t, uint32_t index)
     return index > 0 && index < t->count ? t->run[index].first - t->run[index - 1].last : 0;
 }
 
-/* ---- flickers and wrong zeros ---- */
-
 /* Counts whole days, which are the same for a reading and for the run that contains it. */
 static bool
 is_forgotten(const struct trial *t, uint32_t earlier, uint32_t later)
@@ -76,50 +79,13 @@ is_forgotten(const struct trial *t, uint32_t earlier, uint32_t later)
            time_index(t->run[earlier].at.first_ms, DAY_MS) + PACE_DAYS;
 }
 
-/* Returns how much of the rise only undoes the fall.  After a true correction, a meter goes on
- * with its usual rise.  After a low reading, it shows the fall and two usual rises at once. */
-static double
-find_undone(double rise_before, double fall, double rise)
+static bool
+is_brief(const struct trial *t, uint32_t away, uint32_t back)
 {
-    return rise == fall || (rise > larger(fall, 2 * rise_before) && rise < 4 * fall) ? fall : 0;
+    return t->run[back].at.first_ms - t->run[away].at.first_ms <= BRIEF_MS;
 }
 
-/* Returns what is undone in the flicker that the two have in common, if any. */
-static double
-append_edges(struct meter_edges *to, const struct meter_edges *next)
-{
-    if (to->change_count == 0 || next->change_count == 0) {
-        *to = to->change_count == 0 ? *next : *to;
-        return 0;
-    }
-    double undone = 0, rise_before = to->last_fall > 0 ? 0 : to->last_rise;
-    if (next->first_fall > 0)
-        undone = find_undone(rise_before, next->first_fall, next->first_rise);
-    else if (to->change_count > 1)
-        undone = find_undone(to->last_rise, to->last_fall, next->first_rise);
-    else if (to->first_fall > 0) /* the rise before it lies in an earlier run */
-        to->first_rise = next->first_rise;
-    to->last_rise = next->change_count == 1 && next->last_fall > 0 ? rise_before : next->last_rise;
-    to->last_fall = next->last_fall;
-    to->change_count = 2;
-    return undone;
-}
-
-static void
-find_flickers(const struct trial *t, struct meter_verdict *verdict)
-{
-    struct meter_edges past = {.change_count = 2};
-    for (uint32_t i = 0, changed = 0; i < t->count; i++) {
-        struct meter_verdict *v = &verdict[i];
-        if (v->change == CHANGE_DETOUR || v->edges.change_count + t->run[i].edges.change_count == 0)
-            continue;
-        if (is_forgotten(t, changed, i))
-            past.last_rise = past.last_fall = 0;
-        v->undone = append_edges(&past, &v->edges);
-        v->undone += append_edges(&past, &t->run[i].edges);
-        changed = i;
-    }
-}
+/* ---- wrong zeros ---- */
 
 /* Returns the last run before `index` that has a change or begins with one, or else run 0. */
 static uint32_t
@@ -127,7 +93,7 @@ find_last_change(const struct trial *t, uint32_t index)
 {
     do
         index--;
-    while (index > 0 && t->run[index].edges.change_count == 0 && change_to(t, index) == 0);
+    while (index > 0 && !t->run[index].edges.has_change && change_to(t, index) == 0);
     return index;
 }
 
@@ -139,11 +105,10 @@ find_return_from_zero(const struct trial *t, uint32_t away)
         return 0;
     double   level = t->run[away - 1].last;
     uint32_t back  = away;
-    while (back + 1 < t->count && t->run[back].first == 0 && t->run[back].edges.change_count == 0)
+    while (back + 1 < t->count && t->run[back].first == 0 && !t->run[back].edges.has_change)
         back++;
-    const struct meter_run *run     = &t->run[back];
-    bool                    is_soon = run->at.first_ms - t->run[away].at.first_ms <= BRIEF_MS;
-    return is_soon && run->first >= level && run->first <= 2 * level ? back : 0;
+    double value = t->run[back].first;
+    return is_brief(t, away, back) && value >= level && value <= 2 * level ? back : 0;
 }
 
 /* Likewise, unless the meter has just shown that it counts that much at once.  A return from
@@ -157,9 +122,9 @@ find_wrong_zero(const struct trial *t, uint32_t away)
     double   level     = t->run[away - 1].last;
     bool     is_switch = level == 1 && t->run[back].first == 1;
     uint32_t rose      = find_last_change(t, away);
-    if (is_forgotten(t, rose, away) || (rose == 0 && t->run[0].edges.change_count == 0))
+    if (is_forgotten(t, rose, away) || (rose == 0 && !t->run[0].edges.has_change))
         return is_switch ? 0 : back;
-    if (t->run[rose].edges.change_count > 0 || t->run[rose - 1].last > 0)
+    if (t->run[rose].edges.has_change || t->run[rose - 1].last > 0)
         return back;
     bool rests = t->run[back].first == level && !is_switch;
     return rests && find_return_from_zero(t, find_last_change(t, rose)) == rose ? back : 0;
@@ -170,26 +135,25 @@ find_wrong_zero(const struct trial *t, uint32_t away)
 /* In these functions, the meter leaves `level` with the run `away`, and `back` is the run with
  * which it returns.  A search gives 0 if there is no return. */
 
+/* A meter that says 0 goes on counting unseen, for however long. */
 static bool
 is_return(const struct trial *t, double level, uint32_t away, uint32_t back)
 {
-    double jump = smaller(fabs(t->run[away].first - level), fabs(change_to(t, back)));
-    double miss = t->run[back].first - level;
-    return miss >= -jump / LEAP_FACTOR && miss <= jump / 2 &&
-           t->run[back].at.first_ms - t->run[away].at.first_ms <= METER_MARGIN_MS;
-}
-
-static bool
-is_brief(const struct trial *t, uint32_t away, uint32_t back)
-{
-    return t->run[back - 1].at.last_ms - t->run[away].at.first_ms < BRIEF_MS;
+    double  jump    = smaller(fabs(t->run[away].first - level), fabs(change_to(t, back)));
+    double  miss    = t->run[back].first - level;
+    int64_t away_ms = t->run[back].at.first_ms - t->run[away].at.first_ms;
+    bool    is_zero = t->run[away].first == 0 && t->run[back - 1].last == 0;
+    double  unseen  = is_zero ? UNSEEN_FACTOR * t->rate * (double)away_ms : 0;
+    return miss >= -jump / LEAP_FACTOR && miss <= larger(jump / 2, unseen) &&
+           (is_zero || away_ms <= METER_MARGIN_MS);
 }
 
 /* A meter that counts on for hours has really been there. */
 static bool
 has_settled(const struct trial *t, uint32_t away, uint32_t back)
 {
-    return t->run[back - 1].last > t->run[away].first && !is_brief(t, away, back);
+    return t->run[back - 1].last > t->run[away].first &&
+           t->run[back - 1].at.last_ms - t->run[away].at.first_ms >= BRIEF_MS;
 }
 
 static uint32_t
@@ -313,18 +277,35 @@ measure_around(const struct buf *days, size_t index)
         h.observed_ms += day[index].observed_ms;
         h.run_pace = larger(h.run_pace, day[index].run_pace);
         h.digit    = smaller(h.digit, day[index].digit);
+        h.noise    = larger(h.noise, day[index].noise);
     }
     while (h.rise_count < PACE_RANK && (h.largest[h.rise_count] > 0 || h.run_pace > 0))
         h.pace = larger(h.largest[h.rise_count++], h.run_pace);
     return h;
 }
 
+/* Moves `h` on to the run's day.  `day_count` says how many days `h` has been through. */
+static void
+move_habit(struct habit *h, size_t *day_count, const struct buf *days, const struct meter_run *run)
+{
+    while (*day_count == 0 || run->at.first_ms >= (h->day + 1) * DAY_MS)
+        *h = measure_around(days, (*day_count)++);
+}
+
+/* Returns the meter's usual use in a millisecond, leaving out some of the observed time. */
+static double
+find_rate(const struct habit *h, int64_t left_out_ms)
+{
+    return (h->others + h->rise_count * h->pace) /
+           (double)time_max(h->observed_ms - left_out_ms, STEP_MS);
+}
+
 /* Returns what the meter may usually count in the time before a run. */
 static double
 expect_rise(const struct trial *t, const struct habit *h, int64_t since_ms, uint32_t index)
 {
-    int64_t observed_ms = time_max(h->observed_ms - observed_before(t, index), STEP_MS);
-    double  rate        = (h->others + h->rise_count * h->pace) / (double)observed_ms;
+    bool   is_measured = time_index(t->run[index].at.first_ms, DAY_MS) <= h->day + PACE_DAYS;
+    double rate        = find_rate(h, is_measured ? observed_before(t, index) : 0);
     return larger(h->pace, rate * (double)(t->run[index].at.first_ms - since_ms));
 }
 
@@ -353,13 +334,12 @@ find_detour(const struct trial *t, const struct habit *h, double level, uint32_t
     double size = jump > 0 ? jump : change_to(t, back), miss = t->run[back].first - level;
     bool   is_sure;
     /* After some hours at 0, a kettle's counter for the day may well reach yesterday's value. */
-    if (jump < 0 && t->run[back].at.first_ms - t->run[away].at.first_ms > BRIEF_MS &&
-        size <= DETOUR_PACES * ordinary_max(h))
+    if (jump < 0 && !is_brief(t, away, back) && size <= DETOUR_PACES * ordinary_max(h))
         return 0;
     if (jump > 0 && t->run[back].first <= ordinary_max(h)) /* it may be a use, and a restart */
         is_sure = size > leap_min(h, h->pace) && (h->pace > 0 || is_brief(t, away, back));
     else if (h->pace == 0)
-        is_sure = size > leap_min(h, miss);
+        is_sure = size > larger(leap_min(h, 0), 10 * miss);
     else /* a dip may be a restart, and an outage */
         is_sure = size > ordinary_max(h) &&
                   (jump > 0 || miss <= ordinary_max(h) ||
@@ -399,38 +379,159 @@ judge_change(const struct trial *t, const struct habit *h, const struct meter_ru
     bool   is_ordinary =
         fabs(change) <= (h->rise_count == PACE_RANK ? ordinary_max(h) : DETOUR_DIGITS * h->digit);
     if (!is_ordinary && is_leap(t, h, before, index, fabs(counted)))
-        return (struct meter_verdict){.change = CHANGE_LEAP, .edges.change_count = 1};
+        return (struct meter_verdict){.change = CHANGE_LEAP, .edges.has_change = true};
     if ((value == 0) != (before->last == 0)) /* the hours around may show that the 0 is wrong */
         is_ordinary = false;
-    return (struct meter_verdict){is_ordinary ? CHANGE_ORDINARY : CHANGE_LARGE, gain,
+    return (struct meter_verdict){is_ordinary ? CHANGE_ORDINARY : CHANGE_LARGE,
+                                  {rise, rise, change != 0},
+                                  gain,
                                   h->pace > 0 ? smaller(gain, h->pace) : gain,
-                                  .edges = {fall, rise, rise, fall, change != 0}};
+                                  .small_fall = fall};
+}
+
+static void
+judge_changes(struct trial *t, const struct buf *days, struct meter_verdict *verdict)
+{
+    struct habit habit     = {0};
+    size_t       day_count = 0;
+    for (uint32_t i = 1, before = 0; i < t->count;) {
+        move_habit(&habit, &day_count, days, &t->run[i]);
+        t->rate       = find_rate(&habit, 0);
+        uint32_t back = before == i - 1 ? find_wrong_zero(t, i) : 0;
+        if (back == 0)
+            back = find_detour(t, &habit, t->run[before].last, i);
+        while (i < back)
+            verdict[i++].change = CHANGE_DETOUR;
+        if (back == 0) {
+            verdict[i] = judge_change(t, &habit, &t->run[before], i);
+            before     = i++;
+        }
+    }
+}
+
+/* ---- noise ---- */
+
+/* Three small falls in a row are evidence of noise if they come within NOISE_HOURS, or if the third
+ * ends below the start of the first.  The noise has the size of the smallest of them. */
+static void
+measure_noise(const struct trial *t, struct habit *day, struct meter_verdict *verdict)
+{
+    struct meter_verdict *first = NULL, *second = NULL;          /* the last two falls */
+    double                first_advance = 0, second_advance = 0; /* since each of them began */
+    for (uint32_t i = 0; i < t->count; i++) {
+        const struct meter_run *run = &t->run[i];
+        struct meter_verdict   *v   = &verdict[i];
+        if (v->change == CHANGE_DETOUR)
+            continue;
+        while (run->at.first_ms >= (day->day + 1) * DAY_MS)
+            day++;
+        if (v->small_fall > 0 && first) {
+            uint32_t began = (uint32_t)(first - verdict);
+            int64_t  hours = time_index(run->at.first_ms, HOUR_MS) -
+                            time_index(t->run[began].at.first_ms, HOUR_MS);
+            if (hours < NOISE_HOURS ||
+                (first_advance < v->small_fall && !is_forgotten(t, began, i)))
+                v->noise = smaller(v->small_fall, smaller(first->small_fall, second->small_fall));
+            first->noise  = larger(first->noise, v->noise);
+            second->noise = larger(second->noise, v->noise);
+        }
+        if (v->small_fall > 0) {
+            first          = second;
+            first_advance  = add_decimals(second_advance, -v->small_fall);
+            second         = v;
+            second_advance = -v->small_fall;
+        }
+        if (run->noise > 0) /* it has further falls, so the next one is not in a row with these */
+            first = second = NULL;
+        if (second) {
+            first_advance  = add_decimals(first_advance, v->gain + run->rise);
+            second_advance = add_decimals(second_advance, v->gain + run->rise);
+        }
+        day->noise = larger(day->noise, larger(v->noise, run->noise));
+    }
+}
+
+static void
+append_edges(struct meter_edges *to, const struct meter_edges *next)
+{
+    if (next->has_change)
+        *to = (struct meter_edges){to->has_change ? to->first_rise : next->first_rise,
+                                   next->last_rise, true};
+}
+
+/* After a true correction, a meter goes on with its usual rise.  After a single low reading, it
+ * shows the fall and two usual rises at once. */
+static bool
+is_flicker(const struct trial *t, const struct meter_verdict *verdict, uint32_t index,
+           double rise_before)
+{
+    struct meter_edges after = t->run[index].edges;
+    for (uint32_t i = index + 1; i < t->count && !after.has_change; i++)
+        if (verdict[i].change != CHANGE_DETOUR)
+            after = verdict[i].edges.has_change ? verdict[i].edges : t->run[i].edges;
+    double fall = verdict[index].small_fall, rise = after.first_rise;
+    return rise == fall || (rise > larger(fall, 2 * rise_before) && rise < 4 * fall);
+}
+
+/* Repays the debts in their order, and returns what is left of the rise. */
+static double
+repay_debts(double *debt, int count, double rise)
+{
+    for (int i = 0; i < count && rise > 0; i++) {
+        double paid = smaller(debt[i], rise);
+        if (paid > 0) {
+            debt[i] = add_decimals(debt[i], -paid);
+            rise    = add_decimals(rise, -paid);
+        }
+    }
+    return rise;
+}
+
+/* A debt lapses after PACE_DAYS, so that it cannot reach beyond the margin. */
+static void
+subtract_noise(const struct trial *t, const struct buf *days, struct meter_verdict *verdict)
+{
+    double             debt[PACE_DAYS + 1] = {0}; /* from today, yesterday, and so on */
+    struct meter_edges past                = {0};
+    struct habit       habit               = {0};
+    size_t             day_count           = 0;
+    for (uint32_t i = 0, changed = 0; i < t->count; i++) {
+        const struct meter_run *run = &t->run[i];
+        struct meter_verdict   *v   = &verdict[i];
+        if (v->change == CHANGE_DETOUR)
+            continue;
+        int64_t last_day = habit.day;
+        move_habit(&habit, &day_count, days, run);
+        for (int64_t n = time_min(habit.day - last_day, PACE_DAYS + 1); n > 0; n--) {
+            memmove(debt + 1, debt, PACE_DAYS * sizeof *debt);
+            debt[0] = 0;
+        }
+        if (v->small_fall > 0 &&
+            (v->small_fall <= NOISE_FACTOR * habit.noise ||
+             is_flicker(t, verdict, i, is_forgotten(t, changed, i) ? 0 : past.last_rise)))
+            v->debt = v->small_fall;
+        debt[0] += v->debt;
+        v->increase     = repay_debts(debt, PACE_DAYS + 1, v->gain);
+        v->run_increase = repay_debts(debt, PACE_DAYS + 1, run->rise);
+        debt[0] += run->debt;
+        append_edges(&past, &v->edges);
+        append_edges(&past, &run->edges);
+        changed = v->edges.has_change || run->edges.has_change ? i : changed;
+    }
 }
 
 struct meter_verdict *
 meter_judge(const struct meter_runs *list)
 {
     struct meter_verdict *verdict = mem_new((list->count + 1) * sizeof *verdict);
-    struct trial t     = {list->at, list->count, mem_new((list->count + 1) * sizeof *t.next_fall),
-                          mem_new(list->count + 1)};
-    struct buf   days  = {0};
-    struct habit habit = {.day = -FAR_MS / DAY_MS - 1};
+    struct trial t    = {list->at, list->count, mem_new((list->count + 1) * sizeof *t.next_fall),
+                         .is_suspect = mem_new(list->count + 1)};
+    struct buf   days = {0};
     mark_suspects(&t);
     measure_days(&t, &days);
-    for (uint32_t i = 1, before = 0, day_index = 0; i < t.count;) {
-        while (t.run[i].at.first_ms >= (habit.day + 1) * DAY_MS)
-            habit = measure_around(&days, day_index++);
-        uint32_t back = before == i - 1 ? find_wrong_zero(&t, i) : 0;
-        if (back == 0)
-            back = find_detour(&t, &habit, t.run[before].last, i);
-        while (i < back)
-            verdict[i++].change = CHANGE_DETOUR;
-        if (back == 0) {
-            verdict[i] = judge_change(&t, &habit, &t.run[before], i);
-            before     = i++;
-        }
-    }
-    find_flickers(&t, verdict);
+    judge_changes(&t, &days, verdict);
+    measure_noise(&t, (void *)days.p, verdict);
+    subtract_noise(&t, &days, verdict);
     buf_fini(&days);
     mem_free(t.next_fall);
     mem_free(t.is_suspect);
@@ -454,6 +555,22 @@ meter_append(struct meter_runs *list, const struct meter_run *run)
 /* Each of these leaves fewer runs than the one before, and less for a later verdict to correct. */
 enum joining { JOIN_ORDINARY, JOIN_OVER_DETOURS, JOIN_ALL };
 
+static void
+append_run(struct meter_run *to, const struct meter_verdict *v, const struct meter_run *run)
+{
+    double debt    = add_decimals(to->debt, v->debt);
+    double rise    = repay_debts(&debt, 1, add_decimals(v->gain, run->rise));
+    to->at.last_ms = run->at.last_ms;
+    to->last       = run->last;
+    to->rise       = add_decimals(to->rise, rise);
+    to->debt       = add_decimals(debt, run->debt);
+    to->pace       = larger(to->pace, larger(v->pace, run->pace));
+    to->noise      = larger(to->noise, larger(v->noise, run->noise));
+    to->leap_count += run->leap_count + (v->change == CHANGE_LEAP);
+    append_edges(&to->edges, &v->edges);
+    append_edges(&to->edges, &run->edges);
+}
+
 /* Writes the joined runs to `out`, which may be NULL, or lie at or before `run`.  Returns their
  * number. */
 static uint32_t
@@ -465,7 +582,8 @@ join_runs(const struct meter_run *run, const struct meter_verdict *verdict, uint
         const struct meter_verdict *v = &verdict[i];
         if (v->change == CHANGE_DETOUR && how != JOIN_ORDINARY)
             continue;
-        bool joins = how == JOIN_ALL || v->change == CHANGE_ORDINARY;
+        bool joins = how == JOIN_ALL ||
+                     (v->change == CHANGE_ORDINARY && v->small_fall <= NOISE_FACTOR * v->noise);
         if (how == JOIN_ORDINARY && i > 0 && v[-1].change == CHANGE_DETOUR)
             joins = v->change == CHANGE_DETOUR && run[i].first == run[i - 1].last;
         if (kept == 0 || !joins) {
@@ -473,15 +591,7 @@ join_runs(const struct meter_run *run, const struct meter_verdict *verdict, uint
                 out[kept] = run[i];
             kept++;
         } else if (out) {
-            struct meter_run *to     = &out[kept - 1];
-            double            undone = append_edges(&to->edges, &v->edges);
-            undone += append_edges(&to->edges, &run[i].edges);
-            to->at.last_ms = run[i].at.last_ms;
-            to->last       = run[i].last;
-            to->rise =
-                add_decimals(to->rise, larger(add_decimals(v->gain + run[i].rise, -undone), 0));
-            to->pace = larger(to->pace, larger(v->pace, run[i].pace));
-            to->leap_count += run[i].leap_count + (v->change == CHANGE_LEAP);
+            append_run(&out[kept - 1], v, &run[i]);
         }
     }
     return kept;

@@ -1,26 +1,24 @@
 /* meter.h - decides how much a meter has counted, although some of its readings are wrong.
  *
- * A rise counts.  A fall to less than half is a restart from 0, and a smaller fall is a correction,
- * from which counting goes on.  Negative readings are ignored.  Two exceptions depend only on
- * the neighbouring changes:
+ * A rise counts.  A fall to less than half is a restart from 0, and a *small fall* is a correction,
+ * from which counting goes on.  Negative readings are ignored.  The exceptions are:
  *
- *     a flicker   5.1  5.2  4.7  5.4         The next change undoes a small fall: exactly, or with
- *                                            over twice the rise before, and under four times the
- *                                            fall.  This adds 0.3.
- *     a wrong 0   0.1  0.2  0  0.3           Within two hours, the next change leads to the old
- *                                            value, or at most twice that.  This adds 0.2.
+ *     noise       5.2  5.1  5.0  5.2  5.1  5.3   The meter has to make up for these small falls
+ *                                                before it counts again, so this adds 0.1.
+ *     a flicker   5.1  5.2  4.7  5.4             A single fall that the next change undoes is
+ *                                                treated like noise, so this adds 0.3.
+ *     a detour    1500.1  0  0  1500.4           The meter leaves its level, and jumps back to it.
+ *                                                The readings between are ignored: this adds 0.3.
+ *     a wrong 0   0.1  0.2  0  0.3               A brief detour at a small count.  This adds 0.2.
+ *     a leap      1500.1  88000  88000.2         The meter was replaced.  This adds 0.2.
  *
- * A meter that had reached the old value in one rise from 0, like a rain gauge, has restarted.
- * Two further exceptions concern large changes:
+ * Detours and leaps are measured by the meter's *pace*, which is its third largest rise within six
+ * days before and after.  A median would take each use of a plug for a leap, since its standby
+ * makes most of the rises.  A maximum would let one fault hide another.
  *
- *     a detour    1500.1  0  0  1500.4       The meter leaves its level, and jumps back to it.  The
- *                                            readings between are ignored, so this adds 0.3.
- *     a leap      1500.1  88000  88000.2     The meter was replaced.  This adds 0.2.
- *
- * Both are measured by the meter's *pace*, which is its third largest rise within six days before
- * and after.  A median would take each use of a plug for a leap, since its standby makes most of
- * the rises.  A maximum would let one fault hide another.  No verdict depends on readings that are
- * more than METER_MARGIN_MS away, so the days of a week add up to the week.
+ * A verdict needs the readings of METER_MARGIN_MS around it, so the days of a week add up to the
+ * week.  A meter may say 0 for any time, however, so the margin before a range is counted from the
+ * last reading above 0.
  *
  * A year has millions of readings, and few of them need a verdict.  So consecutive readings with
  * ordinary changes are joined into a *run*, and an hour's row keeps only its runs. */
@@ -38,18 +36,19 @@ struct stretch {
     int64_t serial; /* orders the readings of one millisecond */
 };
 
-/* A flicker shows in a rise, a small fall and another rise, which may lie in different runs.  So a
- * run keeps the parts of that pattern with which it begins and ends.  A missing part is 0. */
+/* The first and the last change of some readings, which tell a flicker from a correction. */
 struct meter_edges {
-    double  first_fall, first_rise, last_rise, last_fall; /* in the order of time */
-    uint8_t change_count;                                 /* 0, 1, or 2 for more */
+    double first_rise, last_rise; /* 0 if that change is a fall or a leap */
+    bool   has_change;
 };
 
 struct meter_run {
-    struct stretch at;
-    double         first, last;
-    double         rise, pace; /* what the meter has counted within the run, and its pace there */
-    uint32_t       leap_count;
+    struct stretch     at;
+    double             first, last;
+    double             rise, pace; /* the meter's increase within the run, and its pace there */
+    double             noise;      /* the size of the noise that the run's own falls show, or 0 */
+    double             debt;       /* the part of these falls that the meter has not made up for */
+    uint32_t           leap_count;
     struct meter_edges edges;
 };
 
@@ -66,12 +65,14 @@ enum meter_change {
     CHANGE_DETOUR, /* the whole run is ignored */
 };
 
-/* Concerns the change to a run from the last one before it that is no detour. */
+/* Concerns the change to a run from the last one before it that is not a detour. */
 struct meter_verdict {
     enum meter_change  change;
-    double             gain, pace;
     struct meter_edges edges;
-    double undone; /* the part of the gain and of the run's rise that only ends a flicker */
+    double             gain, pace, small_fall;
+    double             noise;      /* the size of the noise that the fall is evidence of, or 0 */
+    double             debt;       /* the fall, if the meter has to make up for it */
+    double increase, run_increase; /* the gain and the run's rise, less the debts that they repay */
 };
 
 static inline struct meter_run
@@ -89,8 +90,9 @@ void meter_append(struct meter_runs *list, const struct meter_run *run);
 struct meter_verdict *meter_judge(const struct meter_runs *list);
 /* Returns the time before which a run that begins at `ms` has to end. */
 typedef int64_t meter_cut(void *ctx, int64_t ms);
-/* Joins the runs between two cuts where the change is ordinary.  If more than `runs_max` remain,
- * as with a series that is no meter, the verdicts on them become final.  `cut` may be NULL. */
+/* Joins the runs between two cuts where the change is ordinary, and no lone small fall.  If more
+ * than `runs_max` remain, as with a series that is not a meter, the verdicts on them become final.
+ * `cut` may be NULL. */
 void meter_join(struct meter_runs *list, uint32_t runs_max, meter_cut *cut, void *ctx);
 
 #endif

@@ -39,6 +39,14 @@ static const struct {
     {"500 499.99 500 499.99 499.99 500 499.99 500 500.05", 10, 0.05, 0},
     {"512.11 512.12 512.05 512.14 512.15", 10, 0.04, 0},
     {"500 499.99 499.99 499.99 500", 4320, 0.01, 0},
+    /* noise, and corrections that are none */
+    {"8 7.9 7.8 8 7.9 8.1", 10, 0.1, 0},
+    {"500.01 500 499.99 500.01 499.99 500 500.01 500 507", 10, 6.99, 0},
+    {"500.01 500 499.99 500.01 499.99 500 500.01 500 507", 720, 6.99, 0},
+    {"50 52 51 53 55 54 56 58 57 59", 15, 9, 0},
+    {"50 52 51 53 55 54 56 58 57 59", 240, 12, 0},
+    {"502 501 500 502 501 502 490 493 496", 10, 6, 0},
+    {"52 51 50 52 51 52 2 4 3 5", 10, 5, 0},
     /* wrong zeros of meters with small counts */
     {"0.02 0.02 0 0.02 0 0 0.02 0.021", 10, 0.001, 0},
     {"0.0201 0.0202 0 0.0204 0.0205", 10, 0.0004, 0},
@@ -55,6 +63,11 @@ static const struct {
     {"0 0 65535 0 1 2", 5, 2, 0},
     {"0 1500 1501 1502 0 1503 1504 1505 0", 360, 5, 1},
     {"5 6 -1 -1 8", 60, 3, 0},
+    {"1500 1501 1502 0 0 0 0 0 0 0 0 0 0 1513 1514", 1440, 14, 0},
+    {"1500 1500 0 0 0 1530", 5760, 30, 0},
+    {"20 21 22 23 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 39 40", 1440, 20, 0},
+    {"0 900 0 0 0 0 0 0 0 0 0 0 903 0", 1440, 1803, 0},
+    {"1500 1501 1502 0 0 0 0 0 0 0 0 0 0 1 2", 1440, 4, 0},
     /* leaps, and rare uses that are none */
     {"100 101 102 9000 9001", 5, 3, 1},
     {"9000 9001 9002 6000 6001", 5, 3, 1},
@@ -152,6 +165,30 @@ rows_agree_with_readings(void **state)
     buf_fini(&text);
 }
 
+/* Broken if noise among three values counts as use, at rest or while the meter runs. */
+static void
+noise_adds_nothing(void **state)
+{
+    static const int64_t minutes[] = {1, 5, 20, 60, 360};
+    struct prng          dice      = {0};
+    struct buf           text      = {0};
+    (void)state;
+    for (int round = 0; round < 50; round++, buf_reset(&text)) {
+        int used = 0, pace = round % 2 + 1;
+        for (int i = 0; i < 380; i++) {
+            used += i % 40 >= 30 ? pace : 0;
+            buf_sayf(&text, " %.2f", (50000 + used + (int)(prng_next(&dice) % 3)) / 100.0);
+        }
+        buf_sayf(&text, "%c", '\0');
+        for (int uses_rows = 0; uses_rows <= 1; uses_rows++) {
+            double got = fold_text((const char *)text.p, 0, minutes[round % 5], uses_rows).increase;
+            if (fabs(100 * got - used) > 2.001)
+                fail_msg("round %d counts %g instead of %g", round, got, used / 100.0);
+        }
+    }
+    buf_fini(&text);
+}
+
 /* Broken if a course grows with its readings, loses some by joining them, or hides a late one. */
 static void
 a_long_course_stays_small(void **state)
@@ -214,6 +251,7 @@ main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_examples_have_their_increase),
         cmocka_unit_test(rows_agree_with_readings),
+        cmocka_unit_test(noise_adds_nothing),
         cmocka_unit_test(a_long_course_stays_small),
         cmocka_unit_test(any_hour_fits_into_its_row),
     };

@@ -51,6 +51,20 @@ find_day_before(struct query_part *p, const struct kept_series *s, int64_t ms)
     return s->first_day;
 }
 
+/* Returns the last whole day before the time with a reading above 0, or else the first day. */
+static int64_t
+find_positive_day(struct query_part *p, const struct kept_series *s, int64_t ms)
+{
+    int64_t day = time_min(time_index(ms, DAY_MS) - 1, s->last_day);
+    for (; day > s->first_day && p->st->error == ERR_OK; day--) {
+        p->work += STATEMENT_WORK;
+        if (keeper_number(p->st, BIND(p->st, DAY_IS_POSITIVE, day, s->id), 0) > 0 &&
+            query_part_has_valid_rows(s, span_around(day * DAY_MS, DAY_MS)))
+            return day;
+    }
+    return s->first_day;
+}
+
 struct span
 query_figures_find_days(struct query_part *p, struct kept_topic *t)
 {
@@ -62,7 +76,12 @@ query_figures_find_days(struct query_part *p, struct kept_topic *t)
         if (series_field_index(set, s->field) == SERIES_NO_FIELD)
             continue;
         rows_flush_series(p->st, s);
-        days.from = time_min(days.from, find_day_before(p, s, before_ms) * DAY_MS);
+        int64_t start_ms = before_ms;
+        if (set->courses->wants_increase) {
+            int64_t day = find_positive_day(p, s, time_min(set->courses->range.from, days.until));
+            start_ms    = time_min(start_ms, (day + 1) * DAY_MS - METER_MARGIN_MS);
+        }
+        days.from = time_min(days.from, find_day_before(p, s, start_ms) * DAY_MS);
     }
     days.from = time_max(days.from, p->st->state.kept_from_ms);
     return span_common(days, series_leg_times(set));

@@ -9,7 +9,7 @@
 #include "store/statistics/query_part.h"
 
 /* Returns the days to read for the topic.  They go back to each field's last number before the
- * set's range, however old that is. */
+ * set's range, however old that is.  A meter needs the margin of series/meter.h, too. */
 struct span query_figures_find_days(struct query_part *p, struct kept_topic *t);
 
 /* These two return true if samples remain to be read. */

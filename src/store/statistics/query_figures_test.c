@@ -10,6 +10,7 @@
 #define MINUTE_MS INT64_C(60000)
 #define FIRST_MS (START_MS - DAYS * DAY_MS)
 enum { DAYS = 10, DAY = 24 * 60, MINUTES = DAYS * DAY, FAULT = 4 * DAY + 12 * 60 };
+enum { NOISE_WH = 2 }; /* between the lowest and the highest reading of a noisy meter at rest */
 
 #define FAULTS(X)                                                                                  \
     X(HEALTHY)                                                                                     \
@@ -18,8 +19,11 @@ enum { DAYS = 10, DAY = 24 * 60, MINUTES = DAYS * DAY, FAULT = 4 * DAY + 12 * 60
     X(SAYS_0_ONCE)                                                                                 \
     X(SAYS_0_OFTEN)                                                                                \
     X(SAYS_0_AT_NIGHT)                                                                             \
+    X(SAYS_0_FOR_DAYS)                                                                             \
     X(RESTARTS_DAILY_AND_SAYS_0)                                                                   \
     X(TURNS_NEGATIVE)                                                                              \
+    X(IS_NEGATIVE_FOR_DAYS)                                                                        \
+    X(IS_NOISY)                                                                                    \
     X(STEPS_BACK)                                                                                  \
     X(SPIKES)                                                                                      \
     X(SPIKES_DAILY)                                                                                \
@@ -95,8 +99,13 @@ reset_wh(const struct device *d, int minute, int64_t wh)
 static double
 falsify(const struct device *d, int minute, double value)
 {
-    bool is_out = minute >= FAULT + 25 && minute < FAULT + 5 * 60 + 35;
+    bool is_out      = minute >= FAULT + 25 && minute < FAULT + 5 * 60 + 35;
+    bool is_long_out = minute >= DAY - 5 * 60 && minute < 9 * DAY + 10 * 60;
     switch ((int)d->fault) {
+    case SAYS_0_FOR_DAYS:
+        return is_long_out ? 0 : value;
+    case IS_NEGATIVE_FOR_DAYS:
+        return is_long_out ? -value : value;
     case SAYS_0_ONCE:
         return minute == FAULT ? 0 : value;
     case RESTARTS_DAILY_AND_SAYS_0:
@@ -137,11 +146,12 @@ simulate(struct device *d)
             wh += used_wh;
             unseen_wh += used_wh;
         }
-        double value = falsify(d, minute, (double)wh / 1000);
+        int64_t noise_wh = d->fault == IS_NOISY ? (int64_t)(prng_next(&dice) % (NOISE_WH + 1)) : 0;
+        double  count = (double)(wh + noise_wh) / 1000, value = falsify(d, minute, count);
         if ((d->reports_changes && d->count > 0 && value == d->at[d->count - 1].value) ||
             (d->fault == IS_SILENT && minute > FAULT && minute < FAULT + 3 * DAY))
             continue;
-        int64_t gain_wh = value == (double)wh / 1000 ? unseen_wh : 0;
+        int64_t gain_wh = value == count ? unseen_wh : 0;
         d->at[d->count++] =
             (struct report){FIRST_MS + minute * MINUTE_MS + 7000, value, (double)gain_wh / 1000};
         unseen_wh -= gain_wh;
@@ -217,8 +227,9 @@ check_zoom(struct site *f, const struct device *d, enum source source, struct sp
            int64_t step_ms)
 {
     struct courses all = {{.step_ms = step_ms}, range, START_MS, true, .rules = f->settings.rules};
-    const struct course *c     = read_course(f, d, source, &all);
-    int                  first = 0;
+    const struct course *c         = read_course(f, d, source, &all);
+    int                  first     = 0;
+    double               tolerance = 1e-6 + (d->fault == IS_NOISY ? NOISE_WH / 1000.0 : 0);
     for (uint32_t i = 0; i <= c->step_count; i++) {
         bool                       is_whole = i == c->step_count;
         const struct step_figures *got      = is_whole ? &c->whole : &c->step[i];
@@ -226,7 +237,8 @@ check_zoom(struct site *f, const struct device *d, enum source source, struct sp
             is_whole ? range : span_common(range, span_around(got->start_ms, step_ms));
         const struct step_figures truth =
             find_truth(d, times, c->stale_after_ms, is_whole ? &(int){0} : &first);
-        if (!(fabs(got->increase - truth.increase) < 1e-6 && got->covered_ms == truth.covered_ms &&
+        if (!(fabs(got->increase - truth.increase) < tolerance &&
+              got->covered_ms == truth.covered_ms &&
               fabs(got->area - truth.area) <= fabs(truth.area) * 1e-9))
             fail_msg("%s, load %d, every %d min, source %d, minutes %lld to %lld: increase %g for "
                      "%g, area %g for %g",
