@@ -397,7 +397,7 @@ print_chart(const struct view *series)
     buf_fini(&out);
 }
 
-/* Says why messages are missing from the output, and what to try instead. */
+/* Explains skipped messages or an empty answer, and suggests other options. */
 static void
 explain_missing(const struct options *o, const struct view *all)
 {
@@ -424,12 +424,12 @@ explain_missing(const struct options *o, const struct view *all)
 }
 
 static void
-explain_figures(const struct options *o, struct str all_series)
+explain_figures(const struct options *o, const struct view *all)
 {
     struct view series;
     double      leaps          = 0;
     bool        is_approximate = false;
-    while (next_object(&all_series, &series)) {
+    for (struct str rest = view_items(view_get(all, "series")); next_object(&rest, &series);) {
         leaps += number_member(&series, "leaps");
         is_approximate |= view_get(&series, "approximate") != NULL;
     }
@@ -438,11 +438,6 @@ explain_figures(const struct options *o, struct str all_series)
                  leaps == 1 ? "" : "s");
     if (is_approximate)
         cli_sayf(o, "the figures are approximate, because some single readings are gone\n");
-}
-
-static void
-explain_omitted(const struct options *o, const struct view *all)
-{
     if (has_number(all, "omitted"))
         cli_sayf(o,
                  "left out %.0f series without a reading in the range, because too many topics "
@@ -450,25 +445,25 @@ explain_omitted(const struct options *o, const struct view *all)
                  number_member(all, "omitted"));
 }
 
-/* CSV reports omitted series in a header, which the library does not show.  So this repeats the
- * request for JSON.  Returns the exit code. */
+/* CSV has no room for leaps, and the library does not show the headers that report omitted and
+ * approximate series.  So this repeats the request for JSON.  Returns the exit code. */
 static int
 explain_csv(struct hearsay *h, const struct options *o, struct query q)
 {
-    const char *columns     = options_text(o, "columns");
-    bool        has_figures = options_value(o, "with")->count > 0;
+    const char *columns = options_text(o, "columns");
+    const char *figure  = options_value(o, "with")->count > 0 ? "average" : NULL;
     struct str  answer;
     struct view all;
     for (size_t i = 0; columns && i < FIGURES; i++)
-        has_figures |= strcmp(columns, figure_columns[i].key) == 0;
-    if (!has_figures || !strpbrk(options_value(o, "topic")->text[0], "+#"))
+        figure = strcmp(columns, figure_columns[i].key) == 0 ? columns : figure;
+    if (!figure)
         return EXIT_OK;
     for (size_t i = 0; i < q.count; i++)
         if (strcmp(q.param[i].name, "format") == 0)
-            q.param[i] = (struct hearsay_pair){"with", "average"};
+            q.param[i] = (struct hearsay_pair){"with", figure};
     int code = fetch_series(h, o, &q, &answer);
     if (code == EXIT_OK && view_open(&all, answer))
-        explain_omitted(o, &all);
+        explain_figures(o, &all);
     return code;
 }
 
@@ -490,8 +485,7 @@ print_series(const struct hearsay *h, const struct options *o, struct str answer
         print_chart(&series);
     int code = cli_finish(NAME);
     explain_missing(o, &all);
-    explain_omitted(o, &all);
-    explain_figures(o, view_items(view_get(&all, "series")));
+    explain_figures(o, &all);
     if (code == EXIT_OK && str_to_u64(raw_member(&all, "unreadable"), &unreadable))
         return range_report_unreadable(NAME, unreadable);
     return code;

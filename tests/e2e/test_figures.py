@@ -57,6 +57,10 @@ def test_every_form_has_the_figures(cluster: Cluster) -> None:
     for empty in ("since=0&until=0", "since=2200-01-01", "since=2200-01-01&until=2201-01-01"):
         assert series(broker, "m", empty + "&with=average,increase")["series"] == []
 
+    publish(broker, [("new", str(kwh), START + i * HOUR) for i, kwh in enumerate((700, 701, 9000, 9001))])
+    for form in (["--with", "increase"], ["--with", "increase", "--csv"], ["--columns", "increase"]):
+        assert "leaves out 1 leap" in broker.cli("history", "--topic", "new", "--since", "9d", *form).stderr
+
     broker.kill()
     assert points(broker.start(), "m", query, "count", "average", "increase") == expected
 
@@ -65,13 +69,22 @@ def test_every_form_has_the_figures(cluster: Cluster) -> None:
 def test_a_range_begins_with_the_reading_before_it(cluster: Cluster, tmp_path: pathlib.Path, options: str) -> None:
     """Broken if the log gives other figures than the statistics, or either misses a reading of weeks ago."""
     messages = {
+        700: [("v/zero", '{"v":1500}'), ("v/negative", '{"v":1500}'), ("v/daily", '{"v":0}')],
+        650: [("v/daily", '{"v":900}')],
+        640: [("v/zero", '{"v":0}'), ("v/negative", '{"v":-1}'), ("v/daily", '{"v":0}')],
         600: [("t/set", '{"v":19}'), ("t/set", '{"v":21}'), ("t/meter", '{"v":1500}'), ("t/old", '{"v":1}')],
         550: [("u/quiet", '{"v":5}'), ("u/chatty", '{"v":6}'), ("u/other", '{"w":1}')],
         500: [("t/set", '{"battery":90}'), ("u/quiet", '{"battery":90}')],
         400: [("filler", "x")] * 5000,  # the search for silent topics reads the end of the log in full
+        300: [("v/zero", '{"v":0}'), ("v/negative", '{"v":-1}'), ("v/daily", '{"v":0}')],
         3: [("t/meter", '{"v":1501}'), ("t/stale", '{"v":7}')],
         2: [("t/meter", '{"v":0}'), ("u/chatty", '{"battery":90}')],
-        1: [("t/meter", '{"v":1502}')],
+        1: [
+            ("t/meter", '{"v":1502}'),
+            ("v/zero", '{"v":1530}'),
+            ("v/negative", '{"v":1530}'),
+            ("v/daily", '{"v":903}'),
+        ],
     }
     config = tmp_path / "hearsay.conf"
     config.write_text(
@@ -91,6 +104,9 @@ def test_a_range_begins_with_the_reading_before_it(cluster: Cluster, tmp_path: p
     assert found["t/set"]["average"] == read("t/set", "average")["t/set"]["average"] == 21
     assert found["t/stale"]["covered_ms"] == 500 * HOUR
     assert {topic: one["average"] for topic, one in read("u/+", "average").items()} == {"u/chatty": 6, "u/quiet": 5}
+    increases = {"v/daily": 903, "v/negative": 30, "v/zero": 30}
+    assert {topic: one["increase"] for topic, one in read("v/+", "increase").items()} == increases
+    assert {topic: read(topic, "increase")[topic]["increase"] for topic in increases} == increases
 
 
 def test_the_newest_value_holds_until_now(cluster: Cluster) -> None:
