@@ -155,13 +155,6 @@ static const struct broker_state {
     {"damaged", "cannot erase the messages; see its log", EXIT_ERROR},
 };
 
-static unsigned long long
-number_of(const struct view *v, const char *key)
-{
-    uint64_t number;
-    return view_get(v, key) && json_u64(view_get(v, key), &number) ? number : 0;
-}
-
 /* An unknown state counts as the last one. */
 static const struct broker_state *
 state_of(const struct view *broker)
@@ -192,8 +185,8 @@ describe_brokers(const struct view *answer, bool is_readings, struct buf *lines,
                  is_readings && state == states ? "has removed any matching readings"
                                                 : state->meaning);
         code = state->code > code ? state->code : code;
-        if (state->code == EXIT_TIMEOUT && number_of(&broker, "percent") < *percent)
-            *percent = number_of(&broker, "percent");
+        if (state->code == EXIT_TIMEOUT && view_count(&broker, "percent") < *percent)
+            *percent = view_count(&broker, "percent");
     }
     return code;
 }
@@ -256,8 +249,8 @@ send_request(struct hearsay *h, struct request *r, bool is_dry_run, struct view 
 static void
 print_count(FILE *to, const struct request *r, const struct view *answer, const char *ending)
 {
-    unsigned long long count   = number_of(answer, r->is_retained ? "retained" : "messages");
-    unsigned long long delayed = number_of(answer, "delayed");
+    unsigned long long count   = view_count(answer, r->is_retained ? "retained" : "messages");
+    unsigned long long delayed = view_count(answer, "delayed");
     fprintf(to, "%llu %smessage%s", count, r->is_retained ? "retained " : "",
             count == 1 ? "" : "s");
     if (delayed > 0)
@@ -275,7 +268,7 @@ print_count(FILE *to, const struct request *r, const struct view *answer, const 
 static void
 warn_of_retained(const struct request *r, const struct view *answer, bool is_done)
 {
-    unsigned long long count = number_of(answer, "retained");
+    unsigned long long count = view_count(answer, "retained");
     if (r->is_retained || count == 0)
         return;
     fflush(stdout);

@@ -3,13 +3,6 @@
 #define WARNING "hearsay delete: "
 
 static void
-add_value(struct buf *out, const char *before, const struct view *v, const char *key)
-{
-    buf_sayf(out, "%s", before);
-    view_show(view_get(v, key), out);
-}
-
-static void
 add_brokers(struct buf *out, const char *before, const struct view *loss)
 {
     struct json_value name;
@@ -25,21 +18,21 @@ add_series(struct buf *out, const struct view *loss)
 {
     struct json_value item;
     struct view       series;
-    uint64_t          count, shown = 0;
-    if (!view_get(loss, "count") || !json_u64(view_get(loss, "count"), &count) || count == 0)
+    uint64_t          count = view_count(loss, "count"), shown = 0;
+    if (count == 0)
         return;
-    add_value(out, "The statistics of ", loss, "count");
-    add_value(out, " series would be deleted from ", loss, "since");
-    add_value(out, " to ", loss, "until");
+    view_show_member(out, "The statistics of ", loss, "count");
+    view_show_member(out, " series would be deleted from ", loss, "since");
+    view_show_member(out, " to ", loss, "until");
     add_brokers(out, ", at ", loss);
     buf_sayf(out, ":\n");
     for (struct str rest = view_items(view_get(loss, "series"));
          view_next(&rest, &item) && view_open(&series, item.raw); shown++) {
-        add_value(out, "  ", &series, "since");
-        add_value(out, " to ", &series, "until");
-        add_value(out, "  ", &series, "topic");
+        view_show_member(out, "  ", &series, "since");
+        view_show_member(out, " to ", &series, "until");
+        view_show_member(out, "  ", &series, "topic");
         if (view_get(&series, "field") && !json_text_is(view_get(&series, "field"), STR("")))
-            add_value(out, "#", &series, "field");
+            view_show_member(out, "#", &series, "field");
         buf_sayf(out, "%s\n",
                  view_get(&series, "hidden") ? " (hidden by its [topic] section)" : "");
     }
@@ -52,12 +45,12 @@ add_warnings(struct buf *out, const struct view *loss)
 {
     if (view_get(loss, "problem")) {
         add_brokers(out, WARNING "cannot tell which statistics would be deleted at ", loss);
-        add_value(out, ": ", loss, "problem");
+        view_show_member(out, ": ", loss, "problem");
         buf_sayf(out, "\n");
     }
     if (view_get(loss, "unlocated")) {
         add_brokers(out, WARNING "the log at ", loss);
-        add_value(out, " no longer has ", loss, "unlocated");
+        view_show_member(out, " no longer has ", loss, "unlocated");
         buf_sayf(out, " of these messages, so their readings cannot be removed from the statistics "
                       "by id; use --topic for that\n");
     }
@@ -99,12 +92,13 @@ add_removed_series(struct buf *out, const struct view *loss)
     struct view       series;
     for (struct str rest = view_items(view_get(loss, "series"));
          view_next(&rest, &item) && view_open(&series, item.raw);) {
-        add_value(out, "  ", &series, "topic");
-        add_value(out, "#", &series, "field");
+        view_show_member(out, "  ", &series, "topic");
+        view_show_member(out, "#", &series, "field");
         add_brokers(out, " at ", loss);
         if (view_get(&series, "widened")) {
-            add_value(out, ": only sums are left there, so whole rows go, from ", &series, "since");
-            add_value(out, " to ", &series, "until");
+            view_show_member(out, ": only sums are left there, so whole rows go, from ", &series,
+                             "since");
+            view_show_member(out, " to ", &series, "until");
         }
         buf_sayf(out, "\n");
     }
@@ -114,9 +108,8 @@ add_removed_series(struct buf *out, const struct view *loss)
 static void
 add_count(struct buf *out, const char *before, const struct view *v, const char *key)
 {
-    bool is_one = view_get(v, key) && str_eq(view_get(v, key)->raw, STR("1"));
-    add_value(out, before, v, key);
-    buf_sayf(out, " %.*s", (int)strlen(key) - is_one, key);
+    view_show_member(out, before, v, key);
+    buf_sayf(out, " %.*s", (int)strlen(key) - (view_count(v, key) == 1), key);
 }
 
 void
@@ -126,12 +119,12 @@ delete_preview_print_readings(FILE *to, const struct view *answer, const char *v
     struct json_value item;
     struct view       loss;
     add_count(&lines, view_get(answer, "approximate") ? "up to " : "", answer, "readings");
-    add_value(&lines, " from ", answer, "since");
-    add_value(&lines, " to ", answer, "until");
+    view_show_member(&lines, " from ", answer, "since");
+    view_show_member(&lines, " to ", answer, "until");
     buf_sayf(&lines, " %s be removed", verb);
     if (view_get(answer, "min")) {
-        add_value(&lines, ": min ", answer, "min");
-        add_value(&lines, ", max ", answer, "max");
+        view_show_member(&lines, ": min ", answer, "min");
+        view_show_member(&lines, ", max ", answer, "max");
     }
     if (view_get(answer, "texts"))
         add_count(&lines, view_get(answer, "min") ? ", " : ": ", answer, "texts");
@@ -143,11 +136,11 @@ delete_preview_print_readings(FILE *to, const struct view *answer, const char *v
         add_warnings(&warnings, &loss);
     }
     if (view_get(answer, "fields") && lines.n == first_line_bytes) {
-        add_value(&warnings,
-                  WARNING
-                  "no reading matches; check the topic, the span and --field. The fields in "
-                  "these times are ",
-                  answer, "fields");
+        view_show_member(&warnings,
+                         WARNING
+                         "no reading matches; check the topic, the span and --field. The fields in "
+                         "these times are ",
+                         answer, "fields");
         buf_sayf(&warnings, "\n");
     }
     fprintf(to, "%.*s", STR_ARG(buf_str(&lines)));

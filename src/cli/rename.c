@@ -32,31 +32,17 @@ static const struct command_line usage = {
 };
 
 static void
-add_value(struct buf *out, const char *before, const struct view *v, const char *key)
-{
-    buf_sayf(out, "%s", before);
-    view_show(view_get(v, key), out);
-}
-
-static bool
-is_zero(const struct view *v, const char *key)
-{
-    uint64_t number;
-    return !view_get(v, key) || !json_u64(view_get(v, key), &number) || number == 0;
-}
-
-static void
 describe_list(const struct view *answer, struct buf *out)
 {
     struct json_value item;
     struct view       one;
     for (struct str rest = view_items(view_get(answer, "renames"));
          view_next(&rest, &item) && view_open(&one, item.raw);) {
-        add_value(out, "", &one, "from");
-        add_value(out, " -> ", &one, "to");
-        add_value(out, "  before ", &one, "at");
+        view_show_member(out, "", &one, "from");
+        view_show_member(out, " -> ", &one, "to");
+        view_show_member(out, "  before ", &one, "at");
         if (view_get(&one, "problem"))
-            add_value(out, ": ", &one, "problem");
+            view_show_member(out, ": ", &one, "problem");
         buf_sayf(out, "\n");
     }
     if (out->n == 0)
@@ -66,20 +52,20 @@ describe_list(const struct view *answer, struct buf *out)
 static void
 describe_change(const struct view *answer, struct buf *out)
 {
-    add_value(out, "", answer, "to");
+    view_show_member(out, "", answer, "to");
     if (!view_get(answer, "readings")) {
-        add_value(out, " no longer begins with the past of ", answer, "from");
+        view_show_member(out, " no longer begins with the past of ", answer, "from");
         buf_sayf(out, "\n");
         return;
     }
-    add_value(out, " now begins with the past of ", answer, "from");
-    add_value(out, " before ", answer, "at");
-    add_value(out, " (readings: ", answer, "readings");
+    view_show_member(out, " now begins with the past of ", answer, "from");
+    view_show_member(out, " before ", answer, "at");
+    view_show_member(out, " (readings: ", answer, "readings");
     buf_sayf(out, ")\n");
-    if (!is_zero(answer, "later")) {
-        add_value(out, "Later readings stay with the old name (", answer, "later");
+    if (view_count(answer, "later") > 0) {
+        view_show_member(out, "Later readings stay with the old name (", answer, "later");
         buf_sayf(out, "). To include them, undo this, and repeat it with --at now.\n");
-    } else if (is_zero(answer, "readings")) {
+    } else if (view_count(answer, "readings") == 0) {
         fprintf(
             stderr,
             "hearsay " NAME
@@ -111,8 +97,8 @@ run_request(struct hearsay *h, const struct options *o, const char *at)
     struct buf  out = {0};
     const char *body;
     size_t      bytes;
-    hearsay_set_timeouts(h, CONNECT_MS,
-                         ANSWER_MS); /* without statistics, the broker reads its log */
+    /* Without statistics, the broker reads its whole log. */
+    hearsay_set_timeouts(h, CONNECT_MS, ANSWER_MS);
     enum hearsay_status status =
         o->operand_count == 0 ? hearsay_call(h, "GET", "/renames", &body, &bytes)
         : o->operand_count == 1

@@ -123,7 +123,7 @@ confirmation.addEventListener("click", removeShown);
 dialog.addEventListener("close", () => dialog.open || run.abort());
 
 /**
- * Shows the button to administrators, and lets it open the dialog for what the chart shows at that moment.
+ * Shows the button to administrators. A click opens the dialog for the chart's current series and range.
  * @param {HTMLElement} button
  * @param {Selection} chart
  */

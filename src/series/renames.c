@@ -84,8 +84,7 @@ apply_rename(const struct rename *r, struct series_name name)
 
 /* ---- building the set ---- */
 
-/* Follows every chain that begins with the rename, ignoring times, to find circles and long chains.
- */
+/* Finds circles and long chains.  It follows every chain from the rename, and ignores the times. */
 static enum rename_state
 judge_rename(const struct renames *all, const struct rename *first)
 {
@@ -166,8 +165,7 @@ renames_check(const struct renames *all, const struct rename *r)
     mem_free(list);
     if (has_new[RENAME_IN_CIRCLE])
         return "this would close a circle of renames, because the new name leads back to the old "
-               "one: "
-               "to take a rename back, use 'hearsay rename --undo OLD'";
+               "one: to take a rename back, use 'hearsay rename --undo OLD'";
     return has_new[RENAME_BEYOND_LIMIT] ? "a name would lead to more than 16 others: undo the "
                                           "oldest rename, and give its series the newest name"
                                         : NULL;

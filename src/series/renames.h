@@ -25,8 +25,7 @@ struct rename {
     struct series_name from, to; /* both have a field, or neither has */
     int64_t            until_ms;
     struct wall        made;
-    /* Separated brokers may each accept a part of a circle, or too many.  Such renames do nothing.
-     */
+    /* Separated brokers may accept a circle, or too many renames.  Such renames do nothing. */
     enum rename_state { RENAME_WORKS, RENAME_IN_CIRCLE, RENAME_BEYOND_LIMIT } state;
 };
 

@@ -74,7 +74,7 @@ reading_kind_bit(const struct reading *r)
                                                                               : 1u << r->kind;
 }
 
-/* What the row of an hour knows about the course of its readings, unless it comes from 0.3.0. */
+/* The course of an hour's readings.  Rows from 0.3.0 do not record it. */
 struct series_shape {
     bool    is_known;
     int64_t first_ms;
@@ -174,8 +174,7 @@ bool series_fits(struct series_set *set, struct span times);
 uint32_t series_field_index(const struct series_set *set, struct str path);
 /* Returns the time of the message's readings. */
 int64_t series_time_of(const struct series_set *set, const struct entry *e);
-/* Finds the message's value for each field of the set, or NAN.  Returns the time of the readings.
- */
+/* Finds the message's value for each field of the set, or NAN.  Returns the readings' time. */
 int64_t series_find_values(struct series_set *set, const struct entry *e, double *values);
 
 /* ---- renames ---- */

@@ -110,3 +110,10 @@ view_show(const struct json_value *value, struct buf *out)
     plain_add(out, text, PLAIN_LINE);
     mem_free(room);
 }
+
+void
+view_show_member(struct buf *out, const char *before, const struct view *v, const char *key)
+{
+    buf_sayf(out, "%s", before);
+    view_show(view_get(v, key), out);
+}

@@ -40,5 +40,7 @@ bool       view_next(struct str *rest, struct json_value *item);
  * a text without control characters, yes or no, "-" for null and what is not there; arrays
  * and objects as they stand. */
 void view_show(const struct json_value *value, struct buf *out);
+/* Appends `before`, and then the member as view_show() does. */
+void view_show_member(struct buf *out, const char *before, const struct view *v, const char *key);
 
 #endif

@@ -11,6 +11,7 @@
 #include "front/deletions.h"
 #include "front/http/http_feature.h"
 #include "front/http/http_removal.h"
+#include "front/http/series_text.h"
 #include "front/renames.h"
 #include "front/render.h"
 #include "front/statistics.h"
@@ -208,12 +209,8 @@ render_found(struct buf *out, const struct removal *r)
     }
     if (set->need != NEEDS_ALL)
         return;
-    render(out, STR("\"fields\":["));
-    for (uint32_t i = 0; i < set->named_field_count; i++) {
-        render(out, i > 0 ? STR(",") : STR(""));
-        render_text(out, set->named_field[i].name);
-    }
-    render(out, STR("],"));
+    series_write_fields(set, out);
+    render(out, STR(","));
 }
 
 /* Returns true if another read has begun.  A bare row counts only in a range that has its start,
@@ -230,8 +227,7 @@ continue_removal(struct conn *c, struct removal *r)
         set->need = NEEDS_ALL;
         return http_correction_read(c, &r->read, r->request.filter, set->range, 1);
     }
-    /* The removal is stored even if nothing is found, since other brokers may have more readings.
-     */
+    /* Other brokers may have more readings, so the removal is stored even if none is found. */
     struct http_conn *h = conn_state(c);
     buf_reset(&h->text);
     render_found(&h->text, r);

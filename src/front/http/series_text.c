@@ -228,6 +228,17 @@ write_json_point(struct series_writer *w, const struct series_set *set, struct b
     render(out, index + 1 < points->count ? STR("},") : STR("}]}"));
 }
 
+void
+series_write_fields(const struct series_set *set, struct buf *out)
+{
+    render(out, STR("\"fields\":["));
+    for (uint32_t i = 0; i < set->named_field_count; i++) {
+        render(out, i > 0 ? STR(",") : STR(""));
+        render_text(out, set->named_field[i].name);
+    }
+    render(out, STR("]"));
+}
+
 static void
 write_json_end(const struct series_set *set, struct buf *out)
 {
@@ -235,12 +246,8 @@ write_json_end(const struct series_set *set, struct buf *out)
     render_u64(out, series_skipped(set));
     if (set->topic_count > 0)
         return;
-    render(out, STR(",\"fields\":["));
-    for (uint32_t i = 0; i < set->named_field_count; i++) {
-        render(out, i > 0 ? STR(",") : STR(""));
-        render_text(out, set->named_field[i].name);
-    }
-    render(out, STR("]"));
+    render(out, STR(","));
+    series_write_fields(set, out);
 }
 
 static bool

@@ -38,5 +38,7 @@ struct series_writer {
 /* Appends some hundred points to `out`, and returns true once all are written.  The text of all
  * calls is a CSV file, or the members "series", "skipped" and "fields" of a JSON object. */
 bool series_write(struct series_writer *w, const struct series_set *set, struct buf *out);
+/* Appends only the member "fields". */
+void series_write_fields(const struct series_set *set, struct buf *out);
 
 #endif

@@ -106,8 +106,7 @@ advise_on_cancelled(const struct config_topics *t, uint32_t earlier, uint32_t la
             TRACE_WARN,
             "[topic \"%.*s\"] cancels %.*s of [topic \"%.*s\"], because only the last section that "
             "matches a topic counts. Repeat that in the later section, or give it another value "
-            "there "
-            "('keep = all' for no limit)",
+            "there ('keep = all' for no limit)",
             STR_ARG(rule->filter), STR_ARG(buf_str(&lines)), STR_ARG(old->filter));
     buf_fini(&lines);
 }

@@ -83,8 +83,8 @@ covers_entry(const void *set, const struct entry *e)
     return deletions_cover(set, e);
 }
 
-/* What the store may erase while the statistics still need some covered messages.  On a full disk,
- * this makes the room that they need to count those.  It is a blob, and borrows nothing. */
+/* Selects the deleted messages that the store may erase while the statistics still need others.  On
+ * a full disk, that makes the room to count the others.  It is a blob, and borrows nothing. */
 struct partial_erasure {
     const struct deletions *set;
     struct vector           finished;   /* statistician_finished() */

@@ -140,7 +140,7 @@ begin_pass(struct range_job *job)
         CHECK(vector_copy(&w->read.have, &rest->cursor) == ERR_OK);
 }
 
-/* A bare row that waits for its readings also counts those beyond its leg, so all legs sift. */
+/* Every leg of the hour sifts the message, because a bare row may reach beyond its own leg. */
 static bool
 visit_legs(struct range_job *job, const struct entry *e)
 {
