@@ -45,13 +45,13 @@ figures_reset(struct figures *f)
 /* A run begins with a byte of these.  Each says that a part follows, which otherwise has its usual
  * value.  So most hours take about eight bytes. */
 enum {
-    HAS_FIRST  = 1, /* otherwise the run begins with the row's first reading */
-    HAS_LAST   = 2, /* otherwise it ends with the row's last reading, unless IS_SINGLE */
-    IS_SINGLE  = 4,
-    HAS_RISE   = 8,
-    HAS_LEAPS  = 16,
-    HAS_CHANGE = 32, /* the edges follow */
-    HAS_NOISE  = 64, /* the noise and the debt follow */
+    HAS_FIRST = 1, /* otherwise the run begins with the row's first reading */
+    HAS_LAST  = 2, /* otherwise it ends with the row's last reading, unless IS_SINGLE */
+    IS_SINGLE = 4,
+    HAS_RISE  = 8,
+    HAS_LEAPS = 16,
+    HAS_EDGES = 32, /* otherwise both edges are the pace */
+    HAS_NOISE = 64, /* the noise and the debt follow */
 };
 
 /* Writes 1 more than the thousandths, or else 0 and the bits of the double. */
@@ -91,6 +91,13 @@ unpack_pair(struct str *bytes, double *a, double *b)
     return unpack_amount(bytes, a) && unpack_amount(bytes, b);
 }
 
+static bool
+has_usual_edges(const struct meter_run *r)
+{
+    return r->edges.first_rise == r->pace && r->edges.last_rise == r->pace &&
+           r->edges.has_change == (r->pace > 0);
+}
+
 void
 figures_pack_runs(struct figures *f, struct buf *out)
 {
@@ -100,7 +107,7 @@ figures_pack_runs(struct figures *f, struct buf *out)
         unsigned parts = r->at.first_ms != f->first_ms || r->first != f->first ? HAS_FIRST : 0;
         if (r->at.last_ms != f->values.last_ms || r->last != f->values.last)
             parts |= r->at.last_ms == r->at.first_ms && r->last == r->first ? IS_SINGLE : HAS_LAST;
-        parts |= r->edges.has_change ? HAS_CHANGE : 0U;
+        parts |= has_usual_edges(r) ? 0U : HAS_EDGES;
         parts |= r->noise > 0 || r->debt > 0 ? HAS_NOISE : 0U;
         parts |= (r->pace > 0 ? HAS_RISE : 0U) | (r->leap_count > 0 ? HAS_LEAPS : 0U);
         varint_append(out, parts);
@@ -116,7 +123,7 @@ figures_pack_runs(struct figures *f, struct buf *out)
             pack_pair(out, r->rise, r->pace);
         if (parts & HAS_LEAPS)
             varint_append(out, r->leap_count);
-        if (parts & HAS_CHANGE)
+        if (parts & HAS_EDGES)
             pack_pair(out, r->edges.first_rise, r->edges.last_rise);
         if (parts & HAS_NOISE)
             pack_pair(out, r->noise, r->debt);
@@ -149,13 +156,15 @@ figures_unpack_runs(struct figures *f, struct str bytes)
         if (((parts & HAS_LAST) && !unpack_reading(f, &bytes, &r.at.last_ms, &r.last)) ||
             ((parts & HAS_RISE) && !unpack_pair(&bytes, &r.rise, &r.pace)) ||
             ((parts & HAS_LEAPS) && !varint_take(&bytes, &leap_count)) ||
-            ((parts & HAS_CHANGE) &&
+            ((parts & HAS_EDGES) &&
              !unpack_pair(&bytes, &r.edges.first_rise, &r.edges.last_rise)) ||
             ((parts & HAS_NOISE) && !unpack_pair(&bytes, &r.noise, &r.debt)))
             return false;
         if (r.at.first_ms < end_ms || r.at.last_ms < r.at.first_ms || r.first < 0 || r.last < 0)
             return false;
-        r.edges.has_change = parts & HAS_CHANGE;
+        if (!(parts & HAS_EDGES))
+            r.edges.first_rise = r.edges.last_rise = r.pace;
+        r.edges.has_change = (parts & HAS_EDGES) || r.pace > 0;
         r.leap_count       = (uint32_t)leap_count;
         end_ms             = r.at.last_ms;
         meter_append(&f->runs, &r);

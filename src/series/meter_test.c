@@ -231,9 +231,12 @@ any_hour_fits_into_its_row(void **state)
         copy.runs           = (struct meter_runs){0};
         assert_true(figures_unpack_runs(&copy, buf_str(&bytes)));
         assert_int_equal(copy.runs.count, f.runs.count);
-        for (uint32_t i = 0; i < f.runs.count; i++)
+        for (uint32_t i = 0; i < f.runs.count; i++) {
             assert_memory_equal(&copy.runs.at[i], &f.runs.at[i],
                                 offsetof(struct meter_run, leap_count) + 4);
+            assert_memory_equal(&copy.runs.at[i].edges, &f.runs.at[i].edges,
+                                offsetof(struct meter_edges, has_change) + 1);
+        }
         for (size_t cut = bytes.n; cut > 0; cut--) {
             bytes.p[prng_next(&dice) % cut] ^= (uint8_t)prng_next(&dice);
             if (figures_unpack_runs(&copy, (struct str){bytes.p, cut}))
