@@ -51,9 +51,11 @@ site_restart(struct site *f)
 {
     static struct prng nonces;
     struct buf         problem = {0};
+    struct statistics *opened  = NULL;
     site_stop(f);
     f->settings.nonce = prng_next(&nonces);
-    assert_int_equal(statistics_open(&f->st, f->path, STR("c"), NULL, &problem), ERR_OK);
+    assert_int_equal(statistics_open(&opened, f->path, STR("c"), NULL, &problem), ERR_OK);
+    f->st = opened;
     site_wait(f, 0);
 }
 
