@@ -29,10 +29,11 @@ static const char *const samples[] = {
 };
 
 static bool
-check_page(void *ctx, struct str bytes)
+check_page(void *ctx, struct str bytes, uint64_t read_count)
 {
     struct points_page page;
     (void)ctx;
+    (void)read_count;
     assert_true(bytes.n <= 256 && points_check_page(bytes, &page));
     assert_false(points_check_page(str_cut(bytes, 0, bytes.n - 1), &page));
     return true;

@@ -111,7 +111,7 @@ struct sender {
 
 /* The broker is busy while its statistics catch up with the log. */
 static bool
-send_page(void *ctx, struct str page)
+send_page(void *ctx, struct str page, uint64_t read_count)
 {
     struct sender               *s       = ctx;
     const struct hearsay_request request = {"POST", s->route, "application/octet-stream", page.p,
@@ -138,7 +138,7 @@ send_page(void *ctx, struct str page)
             if (mark_parse(id.raw, &(struct mark){0}))
                 buf_sayf(&s->ids, "%.*s,", STR_ARG(id.raw));
     }
-    progress_share(&s->in->progress, "sending", s->in->spool.read_count, s->in->spool.added_count);
+    progress_share(&s->in->progress, "sending", read_count, s->in->spool.added_count);
     return s->status == HEARSAY_OK && stop_signal() == 0;
 }
 
@@ -199,7 +199,7 @@ send_rows(struct sender *s, const char *temp)
          e == ERR_OK && place.part != PAGES_END && stop_signal() == 0;) {
         buf_reset(&page);
         e = statistics_write_page(sums, SPAN_ALL, &place, s->page_bytes, &page);
-        if (e != ERR_OK || page.n == 0 || send_page(s, buf_str(&page)))
+        if (e != ERR_OK || page.n == 0 || send_page(s, buf_str(&page), s->in->spool.read_count))
             continue;
         if (!shrink_pages(s))
             break;
@@ -287,7 +287,7 @@ send_spool(struct sender *s)
 {
     struct spool *spool = &s->in->spool;
     history_begin_step(s->in);
-    bool takes_points = send_page(s, STR(""));
+    bool takes_points = send_page(s, STR(""), 0);
     if (!takes_points && hearsay_http_status(s->h) == 404) {
         spool->has_failed |= !send_rows(s, spool_folder());
     } else if (takes_points) {

@@ -5,17 +5,30 @@
 #include "series/block.h"
 #include "store/statistics/points.h"
 
+#include <pthread.h>
 #include <stdlib.h>
 
 /* A page ends after this many readings.  Each page costs the broker two syncs, but charts wait
  * while it counts a page, for about a microsecond a reading. */
 enum { PAGE_READINGS = 100000, READING_BYTES = 16 }; /* few readings take more than the latter */
 
-struct packer {
-    size_t       bytes_max;
+enum { STACK_BYTES = 1 << 20 }; /* musl gives a thread only 128 KiB */
+
+/* The page that is on its way. */
+struct shipment {
     page_sender *send;
     void        *ctx;
-    bool         has_ended;
+    struct buf   page;
+    uint64_t     read_count;
+    pthread_t    thread;
+    bool         has_thread, has_failed;
+};
+
+struct packer {
+    const struct spool *spool;
+    size_t              bytes_max;
+    struct shipment     shipment;
+    bool                has_ended;
 
     struct spooled     *items; /* of one topic, and not packed yet */
     size_t              item_count, item_weight;
@@ -25,10 +38,35 @@ struct packer {
     size_t              part_count, reading_count; /* of the page */
 };
 
+static void *
+run_shipment(void *arg)
+{
+    struct shipment *s = arg;
+    s->has_failed      = !s->send(s->ctx, buf_str(&s->page), s->read_count);
+    return NULL;
+}
+
+/* Waits for the previous page, and begins to send the current one unless that is empty. */
 static void
 send_page(struct packer *p)
 {
-    p->has_ended  = p->has_ended || (p->page.n > 0 && !p->send(p->ctx, buf_str(&p->page)));
+    struct shipment *s = &p->shipment;
+    if (s->has_thread)
+        CHECK(pthread_join(s->thread, NULL) == 0);
+    s->has_thread = false;
+    p->has_ended  = s->has_failed;
+    if (!p->has_ended && p->page.n > 0) {
+        const struct buf spare = s->page;
+        pthread_attr_t   attr;
+        s->page       = p->page;
+        p->page       = spare;
+        s->read_count = p->spool->read_count;
+        CHECK(pthread_attr_init(&attr) == 0 && pthread_attr_setstacksize(&attr, STACK_BYTES) == 0);
+        s->has_thread = pthread_create(&s->thread, &attr, run_shipment, s) == 0;
+        pthread_attr_destroy(&attr);
+        if (!s->has_thread)
+            run_shipment(s);
+    }
     p->part_count = p->reading_count = 0;
     buf_reset(&p->page);
 }
@@ -105,7 +143,10 @@ void
 point_pages_send(struct spool *spool, size_t bytes_max, page_sender *send, void *ctx)
 {
     const size_t  items_usual = bytes_max / READING_BYTES, items_max = 8 * items_usual;
-    struct packer p = {bytes_max, send, ctx, .items = mem_new(items_max * sizeof *p.items),
+    struct packer p = {spool,
+                       bytes_max,
+                       {.send = send, .ctx = ctx},
+                       .items = mem_new(items_max * sizeof *p.items),
                        .coder = block_coder_new()};
     spool_rewind(spool);
     for (struct spooled item; !p.has_ended && spool_next(spool, &item);) {
@@ -123,6 +164,8 @@ point_pages_send(struct spool *spool, size_t bytes_max, page_sender *send, void 
     }
     pack_items(&p);
     send_page(&p);
+    send_page(&p); /* this only waits for the last page */
+    buf_fini(&p.shipment.page);
     mem_free(p.items);
     samples_fini(&p.points);
     block_coder_free(p.coder);

@@ -7,8 +7,9 @@
 
 #include "cli/data/spool.h"
 
-/* Returns false if no further page is wanted. */
-typedef bool page_sender(void *ctx, struct str page);
+/* Returns false if no further page is wanted.  It runs on another thread, for one page at a time,
+ * while the next page is packed.  `read_count` is the spool's, when the page was complete. */
+typedef bool page_sender(void *ctx, struct str page, uint64_t read_count);
 
 /* Goes through the whole spool.  Only a page with a single point exceeds `bytes_max`. */
 void point_pages_send(struct spool *spool, size_t bytes_max, page_sender *send, void *ctx);
