@@ -434,19 +434,10 @@ history_read_table(struct history_input *in, struct str head)
         read_rows(f);
         fclose(f->copy);
     }
-    struct buf *all[] = {&f->row.bytes,
-                         &f->header.bytes,
-                         &f->units.bytes,
-                         &f->remarks,
-                         &f->measurement,
-                         &f->tags,
-                         &f->aligned_titles,
-                         &f->dashes,
-                         &f->scratch,
-                         &f->joined_time,
-                         &f->topic,
-                         &f->zone_name,
-                         NULL};
+    struct buf *all[] = {
+        &f->row.bytes, &f->header.bytes,   &f->units.bytes, &f->remarks, &f->measurement,
+        &f->tags,      &f->aligned_titles, &f->dashes,      &f->scratch, &f->joined_time,
+        &f->time_text, &f->topic,          &f->zone_name,   NULL};
     for (struct buf **b = all; *b; b++)
         buf_fini(*b);
     mem_free(f);

@@ -126,7 +126,9 @@ struct table_file {
     struct buf       remarks; /* the remarks that may mention a zone */
     struct buf       measurement, tags, aligned_titles, dashes; /* lines of the influx shell */
     struct buf       scratch, joined_time, topic, zone_name;
-    struct str       time_text; /* see table_parse_time() */
+    struct buf       time_text; /* the latest one of table_parse_time(), with its result: */
+    struct cell_time time;
+    bool             is_time;
     FILE            *copy;
 };
 

@@ -148,7 +148,7 @@ survey_time(struct table_file *f, const struct cell_time *time, bool is_clash)
         (time->day[ORDER_YMD] != NO_DAY && time->day[ORDER_YMD] != time->day[ORDER_DMY])) {
         t->dots_count += time->has_dots;
         if (t->two_ways_count++ == 0)
-            t->two_ways = keep_text(t, f->time_text, EXAMPLE_BYTES);
+            t->two_ways = keep_text(t, buf_str(&f->time_text), EXAMPLE_BYTES);
     }
     t->iso_count += time->day[ORDER_YMD] == time->day[ORDER_DMY] && time->day[ORDER_YMD] != NO_DAY;
     for (int order = 0; order < DATE_ORDERS; order++) {
@@ -247,7 +247,7 @@ void
 table_survey_row(struct table_file *f, const struct cell_time *time)
 {
     struct table *t       = &f->table;
-    uint64_t      key     = hash64(f->time_text);
+    uint64_t      key     = hash64(buf_str(&f->time_text));
     bool is_exported_text = str_eq_nocase(table_cell(&f->row, t->single[COLUMN_KIND]), STR("text"));
     for (size_t i = 0; i < f->row.used_count; i++) {
         struct column   *c    = &t->column[i];

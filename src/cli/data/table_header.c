@@ -200,13 +200,24 @@ drop_clock(struct buf *date)
         continue;
 }
 
+/* In a table with a row for each sensor, most rows repeat the time of the row before. */
+static bool
+parse_time_text(struct table_file *f, struct str text, struct cell_time *time)
+{
+    if (text.n == 0 || !str_eq(text, buf_str(&f->time_text))) {
+        buf_reset(&f->time_text);
+        CHECK(buf_add(&f->time_text, text) == ERR_OK);
+        f->is_time = cell_time_parse(buf_str(&f->time_text), f->in->layout.time_format, &f->time);
+    }
+    *time = f->time;
+    return f->is_time;
+}
+
 bool
 table_parse_time(struct table_file *f, struct str title, struct cell_time *time)
 {
-    if (f->table.time_count == 1 && title.n == 0) {
-        f->time_text = table_cell(&f->row, f->table.time[0]);
-        return cell_time_parse(f->time_text, f->in->layout.time_format, time);
-    }
+    if (f->table.time_count == 1 && title.n == 0)
+        return parse_time_text(f, table_cell(&f->row, f->table.time[0]), time);
     struct buf *text = &f->joined_time;
     buf_reset(text);
     for (size_t i = 0; i <= f->table.time_count; i++) {
@@ -219,8 +230,7 @@ table_parse_time(struct table_file *f, struct str title, struct cell_time *time)
         CHECK(buf_add(text, i > 0 && part.n > 0 ? STR(" ") : STR("")) == ERR_OK);
         CHECK(buf_add(text, i > 0 && part.n > 0 ? cell_time_cut_span(part) : part) == ERR_OK);
     }
-    f->time_text = buf_str(text);
-    return cell_time_parse(f->time_text, f->in->layout.time_format, time);
+    return parse_time_text(f, buf_str(text), time);
 }
 
 /* Returns how likely the column is to have the date of the readings, or 0.  A column that is called
