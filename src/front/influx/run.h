@@ -261,6 +261,8 @@ struct influx_run {
     bool                has_consumer, has_topic_sources;
     bool                has_mqtt_topic; /* a topic has matched FROM */
     struct map          verdicts;       /* on topics and on patterns */
+    /* The series whose fields are being listed, and the series under whose name they are kept. */
+    const struct influx_series *listed, *field_owner;
 
     /* condition.c */
     struct zone        *zone;      /* may be the parent's */

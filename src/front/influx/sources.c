@@ -153,15 +153,25 @@ has_policy(struct influx_run *r, const struct influx_node *source, const struct 
     return str_eq(s->policy, m->default_policy);
 }
 
+/* Returns true if two written series differ only in their tags. */
+static bool
+are_siblings(const struct influx_series *a, const struct influx_series *b)
+{
+    return str_eq(a->measurement, b->measurement) && str_eq(a->policy, b->policy) &&
+           str_eq(a->database, b->database);
+}
+
 static void
 choose_written_series(struct influx_run *r)
 {
     const struct influx_names *all = &r->series[INPUT_WRITTEN];
     for (uint32_t i = 0; i < all->count; i++) {
         const struct influx_series *s = all->at[i]->data;
-        struct influx_name *name      = names_add(r, &r->measurements, s->database, s->measurement);
-        bool                is_new    = !name->data;
-        struct measurement *m         = is_new ? names_attach(r, name, sizeof *m) : name->data;
+        if (i > 0 && are_siblings(all->at[i - 1]->data, s))
+            continue;
+        struct influx_name *name   = names_add(r, &r->measurements, s->database, s->measurement);
+        bool                is_new = !name->data;
+        struct measurement *m      = is_new ? names_attach(r, name, sizeof *m) : name->data;
         if (is_new || str_eq(s->policy, DEFAULT_POLICY))
             m->default_policy = s->policy;
         else if (!str_eq(m->default_policy, s->policy) &&
@@ -169,7 +179,11 @@ choose_written_series(struct influx_run *r)
             m->default_policy = STR("");
     }
     for (uint32_t i = 0; i < all->count && !influx_has_failed(r); i++) {
-        struct influx_series *s = all->at[i]->data;
+        struct influx_series *s = all->at[i]->data, *previous = i > 0 ? all->at[i - 1]->data : NULL;
+        if (previous && are_siblings(previous, s)) {
+            s->is_chosen = previous->is_chosen;
+            continue;
+        }
         for (const struct influx_node *n = r->statement->sources; n && !s->is_chosen; n = n->next)
             s->is_chosen =
                 has_measurement(r, n, s->database, s->measurement) && has_policy(r, n, s);
@@ -259,6 +273,41 @@ sources_want_topic(struct influx_run *r, struct str topic)
                                                          : wants_written_names(r, topic));
 }
 
+/* A SELECT only needs to know which fields a written measurement has.  Listing them for each of its
+ * series would take longer than the rest of a panel's query. */
+static bool
+can_share_fields(const struct influx_run *r, const struct influx_series *a,
+                 const struct influx_series *b)
+{
+    return r->statement->kind == STATEMENT_SELECT && a && a->input == INPUT_WRITTEN &&
+           b->input == INPUT_WRITTEN && are_siblings(a, b);
+}
+
+static bool
+has_room_for_names(const struct influx_run *r)
+{
+    return r->names[r->input].count < INFLUX_SERIES_MAX &&
+           r->query->shared->names_bytes <= INFLUX_NAMES_BYTES_MAX / 2;
+}
+
+/* Sets r->listed and r->field_owner.  Returns false if the statement leaves the topic out. */
+static bool
+begin_listing(struct influx_run *r, struct str topic)
+{
+    if (r->listed && r->listed->input == r->input && str_eq(r->listed->name, topic))
+        return true;
+    if (!sources_want_topic(r, topic))
+        return false;
+    if (!has_room_for_names(r) && !names_find(&r->series[r->input], topic, STR(""))) {
+        r->query->shared->is_partial = true;
+        return false;
+    }
+    r->listed = sources_find_series(r, topic);
+    if (r->listed && !can_share_fields(r, r->field_owner, r->listed))
+        r->field_owner = r->listed;
+    return r->listed != NULL;
+}
+
 void
 sources_note_name(void *run, struct str topic, struct str path, unsigned kinds)
 {
@@ -270,14 +319,12 @@ sources_note_name(void *run, struct str topic, struct str path, unsigned kinds)
     const struct str field = needs_fields ? body_field_flatten(path, room) : STR("");
     if (r->input == INPUT_MQTT)
         kinds &= r->query->request.keeps_texts ? KIND_NUMBER | KIND_TEXT : KIND_NUMBER;
-    if (kinds == 0 || !sources_want_topic(r, topic))
+    if (kinds == 0 || !begin_listing(r, topic))
         return;
-    bool is_full = names->count == INFLUX_SERIES_MAX ||
-                   r->query->shared->names_bytes > INFLUX_NAMES_BYTES_MAX / 2;
-    if (is_full && !names_find(names, topic, field))
+    if (has_room_for_names(r) || names_find(names, r->field_owner->name, field))
+        names_add(r, names, r->field_owner->name, field)->kinds |= kinds;
+    else
         r->query->shared->is_partial = true;
-    else if (sources_find_series(r, topic))
-        names_add(r, names, topic, field)->kinds |= kinds;
     r->set->caller_bytes = r->query->out.cap + r->query->shared->names_bytes;
 }
 
