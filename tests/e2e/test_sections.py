@@ -271,6 +271,7 @@ def test_by_default_nothing_is_shared(broker):
     assert JETSTREAM or ask(broker, "PUT", "/sections/hook/h", HOOK).json()["code"] == "not_sharing"
     kinds = {kind["kind"]: kind["options"] for kind in broker.http("GET", "/section-kinds").json()["kinds"]}
     assert set(kinds) == {"alarm", "republish", "hook"}
+    assert all(option.pop("help") for options in kinds.values() for option in options if option["type"] != "path")
     assert {"name": "body", "type": "expression", "required": False, "repeated": False, "secret": True} in kinds["hook"]
 
 

@@ -611,14 +611,20 @@ check_topic(struct str filter)
 #define AT(field) .offset = offsetof(struct alarm_options, field)
 const struct section_option alarm_option_table[] = {
     {"topic", SECTION_REPEATED, AT(topic), .is_required = true, .check = check_topic,
-     .refuses_list = true},
-    {"when", SECTION_TEXT, AT(when)},
-    {"until", SECTION_TEXT, AT(until)},
-    {"for", SECTION_TIME, AT(for_ms), .least = "0", .most = "365d"},
-    {"silent", SECTION_TIME, AT(silent_ms), .least = "100ms", .most = "365d"},
-    {"field", SECTION_TEXT, AT(field)},
-    {"repeat", SECTION_TIME, AT(repeat_ms), .least = "1s", .most = "365d"},
-    {"message", SECTION_TEXT, AT(message)},
+     .refuses_list = true, .help = "The topics to watch, as a filter such as home/+."},
+    {"when", SECTION_TEXT, AT(when),
+     .help = "The alarm goes on when this is true, such as value() > 30."},
+    {"until", SECTION_TEXT, AT(until),
+     .help = "The alarm goes off when this is true; by default, when its condition is false."},
+    {"for", SECTION_TIME, AT(for_ms), .least = "0", .most = "365d",
+     .help = "The condition has to hold for this long, such as 5m."},
+    {"silent", SECTION_TIME, AT(silent_ms), .least = "100ms", .most = "365d",
+     .help = "The alarm goes on when a topic has had no message for this long."},
+    {"field", SECTION_TEXT, AT(field), .help = "For silence, only messages with this field count."},
+    {"repeat", SECTION_TIME, AT(repeat_ms), .least = "1s", .most = "365d",
+     .help = "The time between reminders while the alarm is on."},
+    {"message", SECTION_TEXT, AT(message),
+     .help = "The text of the alarm, as plain words or an expression."},
     {0},
 };
 

@@ -102,6 +102,7 @@ struct section_option {
     bool               refuses_list; /* a value that looks like a list needs quotes (base/text.h) */
     /* Optional.  Returns NULL, or a static text that says what is wrong with one value. */
     const char *(*check)(struct str value);
+    const char *help; /* a sentence for forms, if a shared section can have the option */
 };
 
 /* Sets each field of `out` that the table names.  Returns INVALID and appends a message with the

@@ -803,6 +803,7 @@ static const struct api_field section_option[] = {
     {"default?", "string", ""},
     {"min?", "string", ""},
     {"max?", "string", ""},
+    {"help?", "string", "a sentence for a form; a path has none"},
     {0},
 };
 
