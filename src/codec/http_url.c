@@ -51,6 +51,28 @@ http_form_decode(struct str raw, uint8_t *room, struct str *decoded)
     return ERR_OK;
 }
 
+static bool
+is_end_of_level(struct str rest)
+{
+    uint8_t byte;
+    return rest.n == 0 || (take_byte(&rest, &byte) == ERR_OK && byte == '/');
+}
+
+enum err
+http_filter_decode(struct str raw, uint8_t *room, struct str *decoded)
+{
+    size_t n = 0;
+    for (; raw.n > 0; n++) {
+        bool is_plus = raw.p[0] == '+', begins_level = n == 0 || room[n - 1] == '/';
+        if (take_byte(&raw, &room[n]) != ERR_OK)
+            return ERR_INVALID;
+        if (is_plus && !(begins_level && is_end_of_level(raw)))
+            room[n] = ' ';
+    }
+    *decoded = (struct str){room, n};
+    return ERR_OK;
+}
+
 /* ---- parameters ---- */
 
 bool

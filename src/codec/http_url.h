@@ -1,8 +1,7 @@
 /* http_url.h - percent-encoding, paths and query parameters (RFC 3986, WHATWG forms).
  *
- * '+' is itself everywhere, as RFC 3986 has it: /topics/a/+ and ?filter=a/+ mean what
- * they say.  A form would write a blank so; a filter with such a '+' in it is refused
- * in nearly every case, where one with a blank would silently match nothing. */
+ * '+' is itself, as RFC 3986 has it, so /topics/a/+ means what it says.  Only http_form_decode()
+ * and http_filter_decode() read it as a space. */
 #ifndef CODEC_HTTP_URL_H
 #define CODEC_HTTP_URL_H
 
@@ -15,6 +14,11 @@ MUST_USE enum err http_url_decode(struct str raw, uint8_t *room, struct str *dec
 
 /* Does the same for the value of a form, in which '+' is a blank.  The result lies in `room`. */
 MUST_USE enum err http_form_decode(struct str raw, uint8_t *room, struct str *decoded);
+
+/* Does the same for a parameter that holds a topic or a filter.  Many libraries write a space as
+ * '+', so "Living+room/+" becomes "Living room/+": a '+' stays only as a whole level, where it is
+ * the wildcard.  "%2B" is never a space.  The result lies in `room`. */
+MUST_USE enum err http_filter_decode(struct str raw, uint8_t *room, struct str *decoded);
 
 /* Take the next parameter from the front of *query; both slices are raw.  A parameter
  * without '=' has an empty value; empty ones ("&&") are skipped.  false: none left. */

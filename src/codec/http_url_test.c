@@ -116,12 +116,31 @@ encodes_what_decodes_to_the_same(void **state)
     buf_fini(&out);
 }
 
+/* Broken if a space that a library wrote as '+' is refused, or a wildcard becomes a space. */
+static void
+a_plus_is_a_wildcard_only_as_a_whole_level(void **state)
+{
+    static const char *const cases[][2] = {
+        {"+", "+"},         {"+/+/%23", "+/+/#"}, {"a%2F+%2fb", "a/+/b"}, {"a+b/+", "a b/+"},
+        {"+a/b+", " a/b "}, {"a/++", "a/  "},     {"a%2Bb", "a+b"},       {"%2B+", "+ "},
+        {"", ""},           {"+%", NULL},         {"+%2", NULL},
+    };
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        uint8_t    room[16];
+        struct str got = STR("");
+        enum err   e   = http_filter_decode(str_of(cases[i][0]), room, &got);
+        check(e, got, cases[i][1]);
+    }
+}
+
 int
 main(void)
 {
     const struct CMUnitTest test[] = {
         cmocka_unit_test(decodes_the_table),
         cmocka_unit_test(keeps_a_nul),
+        cmocka_unit_test(a_plus_is_a_wildcard_only_as_a_whole_level),
         cmocka_unit_test(walks_parameters),
         cmocka_unit_test(encodes_what_decodes_to_the_same),
     };

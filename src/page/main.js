@@ -17,10 +17,14 @@ import {find} from "./words.js";
 const views = {overview, boards, charts, topics, topic, history, clients, groups, users, system};
 let shown;
 
-/** Splits #view/subject?query. A plus sign is the wildcard of filters, not a blank. */
+/** In a topic, a plus sign is the wildcard if it is a whole level, and otherwise a space. */
+const withSpaces = topic => topic.split("/").map(level => level === "+" ? level : level.replaceAll("+", " ")).join("/");
+
+/** Splits #view/subject?query. */
 function parseHash() {
   const [, name, subject, query] = /^#?([^/?]*)\/?([^?]*)(.*)$/.exec(location.hash);
-  const view = Object.hasOwn(views, name) ? name : "overview", parameters = new URLSearchParams(query.replaceAll("+", "%2B"));
+  const view = Object.hasOwn(views, name) ? name : "overview", pairs = [...new URLSearchParams(query.replaceAll("+", "%2B"))];
+  const parameters = new URLSearchParams(pairs.map(([key, value]) => [key, key === "topic" ? withSpaces(value) : value]));
   try {
     return [view, decodeURIComponent(subject), parameters];
   } catch { // somebody has typed a topic with a plain %

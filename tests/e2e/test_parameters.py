@@ -47,3 +47,17 @@ def test_from_stands_for_cursor_or_since(broker):
     assert read("from=latest&since=1h") == ["first", "second"]
     assert read("from=earliest", {"Last-Event-ID": cursor}) == ["second"]
     assert len(broker.http("GET", "/topics?filter=t&from=earliest&wait=0").json()["messages"]) == 2
+
+
+def test_a_plus_within_a_level_is_a_space(cluster):
+    # Broken if urlencode() makes a topic unreadable, or a request that worked changes its meaning.
+    broker = cluster.make(1)[0]
+    broker.publish("home/Living room", "21.5")
+    for path in ("/latest?topic=home/Living+room", "/topics?last=1&filter=home%2FLiving+room", "/topics?last=1&filter=+/Living+room",
+                 "/topics?cursor=earliest&filter=home%2F+", "/topics/home/+?last=1"):
+        assert b"21.5" in broker.http("GET", path).body, path
+    for path in ("/latest?topic=home/+", "/latest?topic=home/Living%2Broom", "/latest/home/Living+room", "/latest?topic=+%",
+                 "/topics?filter=home/Living%2Broom"):
+        assert broker.http("GET", path).status == 400, path
+    assert broker.http("POST", "/groups/g?topic=+/Living+room", b"").json()["new"]
+    assert broker.http("GET", "/groups/g").json()["topic"] == "+/Living room"

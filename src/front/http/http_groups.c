@@ -78,7 +78,8 @@ read_group_request(struct http_conn *h, const struct http_ask *ask, struct group
         struct str name = str_of(group_parameter_name[i]);
         if (!http_query_find(query, name, &raw) && !http_query_find(form, name, &raw))
             continue;
-        if (http_url_decode(raw, room, &a->given[i]) != ERR_OK)
+        if ((i == GROUP_TOPIC ? http_filter_decode : http_url_decode)(raw, room, &a->given[i]) !=
+            ERR_OK)
             return false;
         if (!a->given[i].p)
             a->given[i] = STR("");

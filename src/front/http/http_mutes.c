@@ -61,8 +61,8 @@ read_parameters(struct str rest, uint8_t room[HTTP_HEAD_BYTES_MAX], struct str *
                    value = str_cut(pair, name.n + 1, pair.n);
         rest             = str_cut(rest, pair.n + 1, rest.n);
         if (str_eq(name, STR("topic")) && filter->n == 0) {
-            if (value.n > HTTP_HEAD_BYTES_MAX || http_url_decode(value, room, filter) != ERR_OK ||
-                client_filter_problem(*filter))
+            if (value.n > HTTP_HEAD_BYTES_MAX ||
+                http_filter_decode(value, room, filter) != ERR_OK || client_filter_problem(*filter))
                 return "topic must be a topic or a filter, percent-encoded, as in topic=home/%23";
         } else if (str_eq(name, STR("for")) && for_ms && *for_ms == 0) {
             if (!text_to_ms(value, for_ms) || *for_ms < 1000 || *for_ms > 365 * DAY_MS)

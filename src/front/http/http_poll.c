@@ -182,7 +182,7 @@ read_filters(struct params *p, struct str query, struct wish *w)
     while (http_query_next(&query, &key, &value)) {
         if (!http_query_key_is(key, STR("filter")))
             continue;
-        if (http_url_decode(value, p->room, &filter) != ERR_OK)
+        if (http_filter_decode(value, p->room, &filter) != ERR_OK)
             return refuse(w, "bad_request",
                           "a % in a parameter must be followed by two hex digits");
         p->room += value.n;

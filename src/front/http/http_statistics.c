@@ -65,7 +65,8 @@ begin_read(struct conn *c, struct str query, enum parameter last, struct paramet
     for (enum parameter i = FILTER; i <= last; i++) {
         struct str raw = {0};
         if (http_query_find(query, str_of(names[i]), &raw))
-            is_valid &= http_url_decode(raw, p->room + used, &p->text[i]) == ERR_OK;
+            is_valid &= (i == FILTER ? http_filter_decode : http_url_decode)(raw, p->room + used,
+                                                                             &p->text[i]) == ERR_OK;
         used += raw.n;
     }
     if (!is_valid) {

@@ -2,6 +2,7 @@
 
 #include "base/mem.h"
 #include "codec/http_url.h"
+#include "core/topics/filter.h"
 #include "core/types/types_expiry.h"
 #include "front/deletions.h"
 #include "front/http/http_feature.h"
@@ -143,12 +144,14 @@ read_topics(struct str query, struct http_values *v)
             return (struct http_problem){
                 400, "bad_parameter",
                 "a request takes at most 100 topics: ask for the others in a second one"};
-        struct str          topic;
-        struct http_problem problem = http_read_topic(raw, room, &topic);
-        if (problem.status != 0)
-            return problem;
-        memmove(room, topic.p, topic.n); /* a topic without escapes is still in the request */
-        v->topic[v->count++] = (struct str){room, topic.n};
+        struct str topic;
+        if (http_filter_decode(raw, room, &topic) != ERR_OK)
+            return (struct http_problem){400, "bad_request",
+                                         "a % in a parameter must be followed by two hex digits"};
+        const char *wrong = client_topic_problem(topic);
+        if (wrong)
+            return (struct http_problem){400, "bad_topic", wrong};
+        v->topic[v->count++] = topic;
         room += topic.n;
     }
     if (v->count == 0)
