@@ -89,6 +89,10 @@ bool conn_is_local(const struct conn *c);
 /* Returns true if the client has not logged in as a named user. */
 bool conn_is_anonymous(const struct conn *c);
 
+/* Returns true if a client without a login would have no rights at the connection's port.  The
+ * connection's own login does not matter.  Returns false while the broker waits for its users. */
+bool conn_is_login_required(const struct conn *c);
+
 /* Returns true if the connection has no rights at all.  Most such "strangers" are clients that
  * still have to log in (stranger.h). */
 bool conn_is_stranger(const struct conn *c);

@@ -312,6 +312,7 @@ struct server_facts { /* what does not change while the server runs, but the las
     struct mono         started;
     struct mqtt_limits  mqtt;
     struct str          cors, allowed_hosts; /* comma lists; see options() of a front */
+    struct str          frame_ancestors;     /* likewise */
     const char         *disk_full;           /* why publishes get FULL, for people */
     size_t              message_bytes;       /* a longer message is refused, */
     const char         *message_long;        /* ... and why */

@@ -5,11 +5,16 @@
 import {fromBase64, pause, setClock, toBase64} from "./words.js";
 
 const HOME = new URL("..", import.meta.url).href;
-const ANSWER_MS = 5000, RETRY_MS = 1000, KEY = "hearsay-login";
+const ANSWER_MS = 5000, RETRY_MS = 1000;
+// A proxy may serve several clusters at one origin, each below its own path.
+const KEY = `hearsay-login${new URL(HOME).pathname.slice(0, -1)}`;
 
 export const events = new EventTarget(); // moved, lost, found, login, removed
 let at = HOME, members = [], lost = false;
-let login = sessionStorage.getItem(KEY) ?? localStorage.getItem(KEY);
+let login = null;
+try {
+  login = sessionStorage.getItem(KEY) ?? localStorage.getItem(KEY);
+} catch { /* a browser may deny storage to a frame of another site */ }
 const running = new Set();
 
 /** What a broker refused, in its own words. */
@@ -43,7 +48,8 @@ async function problemOf(answer) {
   try {
     said = await answer.json();
   } catch { /* a proxy's own words are no help */ }
-  return new Problem(answer.status, said.code, said.detail ?? `The broker answered with status ${answer.status}.`);
+  const fallback = answer.status === 401 ? "The proxy in front of the broker wants a login. Reload the page." : `The broker answered with status ${answer.status}.`;
+  return new Problem(answer.status, said.code, said.detail ?? fallback);
 }
 
 /** One try.  A broker that accepts connections may stand still, so there is a time for the answer. */
@@ -55,9 +61,10 @@ async function send(url, {wait = 0, signal, headers, ...options} = {}) {
   signal?.addEventListener("abort", stop);
   running.add(request);
   try {
+    // A proxy may need its cookie. With cookies, a browser would answer 401 with its own dialog, which the header prevents.
     return await fetch(url, {
-      ...options, signal: request.end.signal, credentials: "omit", cache: "no-store",
-      headers: login ? {...headers, Authorization: login} : headers,
+      ...options, signal: request.end.signal, credentials: "same-origin", cache: "no-store",
+      headers: {...headers, ...url.startsWith(HOME) && {"Hearsay-Login-Form": "1"}, ...login && {Authorization: login}},
     });
   } finally {
     clearTimeout(timer);

@@ -363,20 +363,21 @@ take_facts(struct server *s)
              "the message is longer than %llu bytes, the limit of this broker (max-message): send "
              "less at a time",
              (unsigned long long)c->max_message);
-    s->facts.disk_full     = s->disk_full;
-    s->facts.message_long  = s->message_long;
-    s->facts.message_bytes = (size_t)c->max_message;
-    s->facts.cors          = str_of(c->cors);
-    s->facts.allowed_hosts = str_of(c->allowed_hosts);
-    s->facts.mqtt          = (struct mqtt_limits){
-                 .packet_bytes     = (size_t)c->mqtt_packet_size,
-                 .connect_bytes    = (size_t)c->mqtt_connect_size,
-                 .clients          = (uint32_t)c->mqtt_clients,
-                 .filters          = (uint32_t)c->mqtt_filters,
-                 .in_flight        = (uint32_t)c->mqtt_in_flight,
-                 .connect_ms       = c->mqtt_connect_time,
-                 .session_s        = (uint32_t)(c->mqtt_session_time / 1000),
-                 .sync_interval_ms = c->sync_interval,
+    s->facts.disk_full       = s->disk_full;
+    s->facts.message_long    = s->message_long;
+    s->facts.message_bytes   = (size_t)c->max_message;
+    s->facts.cors            = str_of(c->cors);
+    s->facts.allowed_hosts   = str_of(c->allowed_hosts);
+    s->facts.frame_ancestors = str_of(c->frame_ancestors);
+    s->facts.mqtt            = (struct mqtt_limits){
+                   .packet_bytes     = (size_t)c->mqtt_packet_size,
+                   .connect_bytes    = (size_t)c->mqtt_connect_size,
+                   .clients          = (uint32_t)c->mqtt_clients,
+                   .filters          = (uint32_t)c->mqtt_filters,
+                   .in_flight        = (uint32_t)c->mqtt_in_flight,
+                   .connect_ms       = c->mqtt_connect_time,
+                   .session_s        = (uint32_t)(c->mqtt_session_time / 1000),
+                   .sync_interval_ms = c->sync_interval,
     };
     if (c->mqtt_acks != 1 && s->engine == &engine_embedded) /* NATS has copies before it answers */
         s->facts.mqtt.copies = c->mqtt_acks;

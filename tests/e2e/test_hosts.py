@@ -5,6 +5,7 @@ import pytest
 
 from cluster import hearsay, wait_for
 from raw import Raw, request_bytes
+from rights import ADMIN_LOGIN, ask as ask_as_admin, authorization, start_closed
 
 
 def ask(broker, host, method="GET", target="/cluster", headers=(), body=None):
@@ -49,6 +50,40 @@ def test_a_page_behind_a_proxy_is_of_the_listed_host(cluster):
         (403, "foreign_origin")
     assert ask(broker, "evil.example", "POST", "/topics/t", [("Origin", "https://evil.example")], "x") == \
         (403, "foreign_origin")
+
+
+@pytest.mark.loopback_only
+def test_an_unlisted_name_is_the_same_origin_only_where_a_login_is_required(cluster):
+    # Broken if the web UI cannot write under another name of the machine, or a page at a rebound name can.
+    broker, name = start_closed(cluster), "raspberrypi.local:3000"
+    page, admin = [("Origin", f"http://{name}")], list(authorization(ADMIN_LOGIN).items())
+    assert ask(broker, name, "POST", "/topics/t", page + admin, "x") == (201, None)
+    assert ask(broker, name, "POST", "/topics/t", page, "x") == (401, "login_required")
+    for origin in "http://other.example", "http://raspberrypi.local:3001", "null":
+        assert ask(broker, name, "POST", "/topics/t", [("Origin", origin)] + admin, "x") == (403, "foreign_origin")
+    for rights in {"publish": ["t/%c"]}, {"subscribe": ["t"]}, {"role": "monitor"}:
+        ask_as_admin(broker, "POST", "/users/anonymous", json.dumps({"publish": [], "subscribe": [], "role": ""} | rights))
+        assert ask(broker, name, "POST", "/topics/t", page, "x") == (403, "foreign_origin"), rights
+    ask_as_admin(broker, "DELETE", "/users/anonymous")
+    assert ask(broker, name, "POST", "/topics/t", page, "x") == (403, "foreign_origin")
+
+
+@pytest.mark.loopback_only
+def test_a_refused_name_gets_a_page(cluster):
+    # Broken if a login overrides the list, a visitor gets JSON, or the name becomes HTML.
+    broker = start_closed(cluster, "--allowed-hosts", "hearsay.example")
+    headers = [("Origin", "http://other.example"), *authorization(ADMIN_LOGIN).items()]
+    assert ask(broker, "other.example", "POST", "/topics/t", headers, "x") == (421, "unknown_host")
+    answer = broker.http("GET", "/", headers={"Host": "a&lt.example", "Accept": "text/html"})
+    assert answer.status == 421 and answer.body.startswith(b"<!doctype html>")
+    assert b"allowed-hosts" in answer.body and b"a&#38;lt.example" in answer.body
+
+
+@pytest.mark.parametrize("value", ["*", "x.org", "https://x.org; script-src *", "https://x.org;", "http://[::1]:8123"])
+def test_only_origins_may_frame_the_page(value):
+    # Broken if the option can let every page in, change the rest of the policy, or be ignored by browsers.
+    run = hearsay("broker", "--check-config", "--frame-ancestors", value)
+    assert run.returncode == 2 and "frame-ancestors" in run.stderr
 
 
 def test_without_the_option_it_is_logged_once(broker):

@@ -63,21 +63,21 @@ hosts_is_known(struct str own, struct str list, struct str host)
            str_eq_nocase(name, host_without_port(own)) || is_address(name) || is_listed(list, name);
 }
 
-static bool
-origin_names_host(struct str host, struct str origin)
+bool
+hosts_is_named_by_origin(struct str host, struct str origin)
 {
     const struct str scheme[] = {STR("http://"), STR("https://")};
     for (size_t i = 0; i < 2; i++)
         if (str_starts(origin, scheme[i]) &&
             str_eq_nocase(str_cut(origin, scheme[i].n, origin.n), host))
-            return true;
+            return host.n > 0;
     return false;
 }
 
 bool
 hosts_is_same_origin(struct str own, struct str list, struct str host, struct str origin)
 {
-    return host.n > 0 && origin_names_host(host, origin) && hosts_is_known(own, list, host);
+    return hosts_is_named_by_origin(host, origin) && hosts_is_known(own, list, host);
 }
 
 void

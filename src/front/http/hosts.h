@@ -45,7 +45,9 @@ bool hosts_is_known(struct str own, struct str list, struct str host);
  * broker's own page or one that a proxy serves beside it.  That is the case if the Origin header
  * `origin` is "http://" or "https://", in lower case, followed by `host` including its port.  The
  * host is compared as text, ignoring case, so "x.org" and "x.org:80" differ.  Returns false if
- * `host` is empty or does not pass hosts_is_known(), which rules out a rebound name. */
+ * `host` is empty. */
+bool hosts_is_named_by_origin(struct str host, struct str origin);
+/* Also requires that `host` passes hosts_is_known(), which rules out a rebound name. */
 bool hosts_is_same_origin(struct str own, struct str list, struct str host, struct str origin);
 
 /* Logs that a client used the unknown name `host`, with the advice to set the option, and remembers

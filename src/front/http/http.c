@@ -102,10 +102,13 @@ dispatch(struct conn *c, struct http_conn *h, struct http_ask *ask)
     h->busy    = true;
     if (fine && to)
         return to->handler(c, h, ask);
-    if (!fine)
-        http_reply_problem_with(c, h, &problem, NULL);
-    else
+    if (fine)
         http_route_none(c, h, ask);
+    else if (problem.status == 421 && to && to->handler == http_root &&
+             http_wants_page(ask->request))
+        http_page_refuse_host(c, h, &problem);
+    else
+        http_reply_problem_with(c, h, &problem, NULL);
     return ERR_OK;
 }
 

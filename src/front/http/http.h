@@ -28,12 +28,13 @@ enum {
 struct http_reply_as {
     uint8_t    version_minor;
     bool       keep_alive;
-    bool       head;      /* no body, please */
-    bool       unread;    /* a body came with it that has no use here */
-    bool       coded;     /* it is refused because its body is compressed */
-    bool       is_influx; /* its client expects errors in InfluxDB's form */
-    uint32_t   request;   /* its number, from 1 */
-    struct str origin;    /* one of those in `cors`, or empty */
+    bool       head;           /* no body, please */
+    bool       unread;         /* a body came with it that has no use here */
+    bool       coded;          /* it is refused because its body is compressed */
+    bool       is_influx;      /* its client expects errors in InfluxDB's form */
+    bool       has_login_form; /* its client is the web UI, which asks for a login itself */
+    uint32_t   request;        /* its number, from 1 */
+    struct str origin;         /* one of those in `cors`, or empty */
 };
 
 struct http_ask {

@@ -82,6 +82,9 @@ bool http_is_member_page(struct conn *c, struct str origin, struct str *allowed)
  * for a tie, and without an Accept header. */
 bool http_wants_page(const struct http_request *r);
 
+/* Answers with a web page that shows the problem of http_is_host_allowed(). */
+void http_page_refuse_host(struct conn *c, struct http_conn *h, const struct http_problem *problem);
+
 enum { HTTP_WHY_BYTES = 300 }; /* the size of a buffer for the text of a refusal */
 
 /* Checks `host`, the value of the Host header with or without a port.  Returns true if the host is

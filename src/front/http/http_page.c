@@ -62,8 +62,16 @@ add_policy(struct buf *out, const struct server *s)
     server_cluster(s, &v);
     render(out, STR("Content-Security-Policy: default-src 'none'; script-src 'self'; style-src "
                     "'self'; img-src 'self' data:; base-uri 'none'; form-action 'none'; "
-                    "frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types "
-                    "'none'; connect-src 'self'"));
+                    "frame-ancestors"));
+    struct str origins = server_facts(s)->frame_ancestors, origin = STR("");
+    bool       has_origin = false;
+    while (str_next_item(&origins, &origin)) {
+        buf_sayf(out, " %.*s", STR_ARG(origin));
+        has_origin = true;
+    }
+    render(out, has_origin ? STR("") : STR(" 'none'"));
+    render(out,
+           STR("; require-trusted-types-for 'script'; trusted-types 'none'; connect-src 'self'"));
     for (uint32_t i = 0; i < v.member_count; i++) {
         const struct cluster_member *m = &v.member[i];
         if (m->self)
@@ -137,6 +145,41 @@ find_file(struct str name)
         if (str_eq(str_of(page_file[i].name), name))
             return &page_file[i];
     return NULL;
+}
+
+static void
+render_html_text(struct buf *out, const char *text)
+{
+    for (; *text; text++)
+        if (*text < ' ' || *text > '~' || *text == '<' || *text == '&')
+            buf_sayf(out, "&#%u;", (uint8_t)*text);
+        else
+            buf_sayf(out, "%c", *text);
+}
+
+/* The page has to be complete in itself, since its files would be refused, too. */
+void
+http_page_refuse_host(struct conn *c, struct http_conn *h, const struct http_problem *problem)
+{
+    const struct http_header policy = {STR("Content-Security-Policy"),
+                                       STR("default-src 'none'; style-src 'unsafe-inline'")};
+    buf_reset(&h->text);
+    http_problem_text(c, &h->as, &h->text, problem, (struct mark){0}); /* logs the refusal */
+    buf_reset(&h->text);
+    render(
+        &h->text,
+        STR("<!doctype html>\n<html lang=en><meta name=viewport content='width=device-width'>"
+            "<meta name=color-scheme content='light dark'><title>Hearsay</title>"
+            "<main style='font:16px/1.5 system-ui;max-width:60ch;margin:15vh auto;padding:20px;"
+            "overflow-wrap:anywhere'><h1>Unknown name</h1><p>The request was refused, because "));
+    render_html_text(&h->text, problem->detail);
+    render(&h->text, STR(".</p></main></html>\n"));
+    http_reply(c, h,
+               &(struct http_said){.status      = problem->status,
+                                   .type        = STR("text/html; charset=utf-8"),
+                                   .body        = buf_str(&h->text),
+                                   .extra       = &policy,
+                                   .extra_count = 1});
 }
 
 /* Some monitors send the same Accept header as a browser.  The page therefore comes with the status

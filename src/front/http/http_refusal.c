@@ -25,6 +25,18 @@ may_be_plain(const struct conn *c, const struct http_request *r)
            (conn_is_local(c) && (str_eq(path, STR("/users")) || str_starts(path, STR("/users/"))));
 }
 
+/* A page at an unknown name may be a stranger's (hosts.h).  Such a page has no login, since
+ * browsers keep logins apart by name.  So it is harmless where callers without a login may do
+ * nothing. */
+static bool
+is_same_origin(const struct conn *c, struct str host, struct str origin)
+{
+    const struct server_facts *facts = server_facts(conn_server(c));
+    return conn_is_login_required(c)
+               ? hosts_is_named_by_origin(host, origin)
+               : hosts_is_same_origin(facts->host, facts->allowed_hosts, host, origin);
+}
+
 /* /peer is exempt from the check of Host, because brokers may reach each other by any name. */
 bool
 http_check_head(struct conn *c, const struct http_request *r, struct http_reply_as *as,
@@ -33,8 +45,9 @@ http_check_head(struct conn *c, const struct http_request *r, struct http_reply_
     struct server             *s       = conn_server(c);
     const struct server_facts *facts   = server_facts(s);
     const char                *foreign = NULL;
-    struct str                 origin;
-    as->is_influx = http_is_influx(r);
+    struct str                 origin, ignored;
+    as->is_influx      = http_is_influx(r);
+    as->has_login_form = http_header_find(&r->headers, STR("Hearsay-Login-Form"), &ignored);
     conn_follow_forwarded(c, &r->headers);
     if (!may_be_plain(c, r)) {
         *problem = (struct http_problem){400, "tls_required",
@@ -43,11 +56,14 @@ http_check_head(struct conn *c, const struct http_request *r, struct http_reply_
     }
     if (http_header_find(&r->headers, STR("Origin"), &origin))
         foreign = http_origin_problem(facts, origin, &as->origin);
-    if (!foreign || hosts_is_same_origin(facts->host, facts->allowed_hosts, r->host, origin) ||
+    if (!foreign || is_same_origin(c, r->host, origin) ||
         http_is_member_page(c, origin, &as->origin))
         return (str_eq(r->path, STR("/peer")) && !http_asks_for_mqtt(r)) ||
                http_is_host_allowed(s, r->host, problem, why);
     http_set_summary(conn_state(c), STR("Origin:"), origin);
+    if (hosts_is_named_by_origin(r->host, origin))
+        foreign = "this web page may not use the broker under this name: add the name to the "
+                  "option allowed-hosts, or its origin to the option cors";
     *problem = (struct http_problem){403, "foreign_origin", foreign};
     return false;
 }

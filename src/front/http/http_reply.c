@@ -22,9 +22,11 @@ add_common(const struct http_reply_as *as, uint16_t status, struct http_header *
         header[n++] = (struct http_header){STR("Hearsay-Ignored"), STR("body")};
     if (as->coded) /* RFC 9110 12.5.3 */
         header[n++] = (struct http_header){STR("Accept-Encoding"), STR("identity")};
-    if (status == 401)
+    if (status == 401) /* for Basic, a browser opens a dialog of its own */
         header[n++] = (struct http_header){STR("WWW-Authenticate"),
-                                           STR("Basic realm=\"hearsay\", charset=\"UTF-8\"")};
+                                           as->has_login_form
+                                               ? STR("Bearer realm=\"hearsay\"")
+                                               : STR("Basic realm=\"hearsay\", charset=\"UTF-8\"")};
     if (as->origin.n == 0)
         return n;
     header[n++] = (struct http_header){STR("Access-Control-Allow-Origin"), as->origin};

@@ -496,6 +496,14 @@ conn_is_stranger(const struct conn *c)
     return c->user && c->user->role == ROLE_NONE && !c->may[MAY_PUBLISH] && !c->may[MAY_SUBSCRIBE];
 }
 
+bool
+conn_is_login_required(const struct conn *c)
+{
+    const struct user *u = find_anonymous(c);
+    return u && u != c->server->access->undecided && u->role == ROLE_NONE && !u->may[MAY_PUBLISH] &&
+           !u->may[MAY_SUBSCRIBE];
+}
+
 void
 access_set_anonymous(struct conn *c)
 {

@@ -148,6 +148,10 @@ text_problem(const struct config_row *r, const char *text, struct config_problem
         return "it must have 1 to 64 bytes";
     if (strcmp(r->name, "cors") == 0)
         return origins_problem(str_of(text));
+    if (strcmp(r->name, "frame-ancestors") == 0 && strpbrk(text, "[_"))
+        return "browsers ignore an IPv6 address or a name with _ here: use another name";
+    if (strcmp(r->name, "frame-ancestors") == 0)
+        return origins_problem(str_of(text));
     if (strcmp(r->name, "allowed-hosts") == 0)
         return hosts_problem(str_of(text));
     if (strcmp(r->name, "join") == 0 || strcmp(r->name, "listen") == 0)

@@ -8,7 +8,7 @@ import {chromium} from "playwright-core";
 
 const [, , executablePath] = process.argv;
 const quiet = ["--disable-quic", "--disable-background-networking", "--disable-component-update", "--disable-sync",
-  "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1, EXCLUDE localhost", "--enable-precise-memory-info"];
+  "--host-resolver-rules=MAP raspberrypi.local 127.0.0.1, MAP * ~NOTFOUND, EXCLUDE 127.0.0.1, EXCLUDE localhost", "--enable-precise-memory-info"];
 const browser = await chromium.launch({executablePath, args: quiet});
 let context, page, complaints;
 

@@ -300,6 +300,8 @@ static const struct api_answer root_answers[] = {
     {"101", "the connection now carries MQTT over WebSocket", NULL, NULL},
     ANSWER("200", "the broker is ready", {"text/plain", "string"}, {"text/html", "string"}),
     {"304", "the cached copy is current", NULL, NULL},
+    ANSWER("421", "the name is not in allowed-hosts", {"application/problem+json", "Problem"},
+           {"text/html", "string"}),
     ANSWER("503", "the broker is not ready", {"application/problem+json", "Problem"},
            {"text/html", "string"}),
     {0},
