@@ -113,6 +113,10 @@ enum right { RIGHT_MONITOR, RIGHT_ADMIN };
 /* Returns true if the connection has this right.  An administrator has all rights. */
 bool conn_has_right(const struct conn *c, enum right right);
 
+/* Returns true if the user has the role "viewer".  Such a user may read, but must leave no trace
+ * that concerns other clients: it changes no work group, joins no share, and keeps no session. */
+bool conn_is_viewer(const struct conn *c);
+
 /* Returns true if the topic is the state of an alarm, which no client may publish. */
 bool server_is_alarm_topic(const struct server *s, struct str topic);
 #define ALARM_TOPIC_REFUSAL                                                                        \
@@ -138,6 +142,9 @@ bool conn_may_subscribe(const struct conn *c, struct str filter);
 
 /* Returns true if the connection may read every topic that `filter` matches. */
 bool conn_may_read_all(const struct conn *c, struct str filter);
+
+/* Returns true if the connection may take the messages of `filter` as a member of a share. */
+bool conn_may_join_share(const struct conn *c, struct str filter);
 
 /* ---- administration of users ---- */
 

@@ -73,6 +73,14 @@ refuse_forbidden(struct group_refusal *w)
 }
 
 static bool
+refuse_viewer(struct group_refusal *w)
+{
+    return set_refusal(w, 403, "forbidden",
+                       "a viewer may only look at work groups: log in as a user who has the right "
+                       "'subscribe' for their topics");
+}
+
+static bool
 refuse_hook_group(struct group_refusal *w)
 {
     return set_refusal(
@@ -127,6 +135,10 @@ group_request_find(const struct conn *c, struct str name, enum group_purpose pur
 {
     const struct groups *all = server_groups(conn_server(c));
     struct group        *g   = groups_find(all, name);
+    if (purpose != GROUP_TO_SHOW && conn_is_viewer(c)) {
+        refuse_viewer(refusal);
+        return NULL;
+    }
     if (g && !group_request_may_read(c, g)) {
         refuse_forbidden(refusal);
         return NULL;
@@ -315,6 +327,8 @@ read_definition(const struct conn *c, const struct group_request *request, const
                 struct group_definition *made, struct group_refusal *w)
 {
     const struct server *s = conn_server(c);
+    if (conn_is_viewer(c))
+        return refuse_viewer(w);
     if (!group_name_is_valid(request->name))
         return set_refusal(w, 400, "bad_group",
                            "the name of a group has 1 to 64 letters, digits, '-', '_' and '.'");

@@ -48,7 +48,7 @@ struct group_request {
 };
 
 /* The reason why a request is refused.  Status 403 means that the client may not read all topics of
- * the group. */
+ * the group, or is a viewer. */
 struct group_refusal {
     uint16_t    status;   /* an HTTP status */
     const char *code;     /* for programs, such as "no_group" */

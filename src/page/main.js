@@ -91,6 +91,7 @@ await learnRights();
 find("sign").hidden = rights.admin && !isSignedIn();
 find("sign").textContent = isSignedIn() ? "Sign out" : "Sign in";
 for (const link of document.querySelectorAll("[data-needs]")) link.hidden = !rights[link.dataset.needs];
+document.documentElement.classList.toggle("viewer", rights.viewer);
 if (!mayList() && !rights.monitor) onLoginNeeded();
 cluster.watch();
 window.addEventListener("hashchange", show);

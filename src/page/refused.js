@@ -9,7 +9,9 @@ addEventListener(
     const isRefused = await fetch("healthz", {method: "POST"})
       .then(async answer => (await answer.json()).code === "foreign_origin")
       .catch(() => false);
-    document.getElementById("state")?.replaceChildren(isRefused ? "Refused" : "A script did not load. Reload the page.");
+    document
+      .getElementById("state")
+      ?.replaceChildren(isRefused ? "Refused" : "A script did not load. Reload the page.");
     if (!isRefused) return;
     document.querySelector("header nav")?.remove();
     document.getElementById("refused-line")?.append(location.hostname);

@@ -97,6 +97,7 @@ export function addActions(element, filter) {
     button("Search the history", () => { location.hash = hashOf("history", filter()); }),
     button("Clear retained messages…", () => askToRemove(CLEAR, filter())),
     button("Delete messages…", () => askToRemove(DELETE, filter()))));
+  for (const removal of menu.querySelectorAll("button + button")) removal.classList.add("changes");
   document.addEventListener("click", event => { menu.open &&= menu.firstChild.contains(event.target); });
   menu.addEventListener("keydown", event => { menu.open &&= event.key !== "Escape"; });
   element.append(menu);

@@ -9,11 +9,13 @@ const [name, role, login, password] = ["name", "role", "login", "password"].map(
 let edited, allUsers, onSaved; // `edited` is undefined for a new user
 
 const filtersIn = id => find(id).value.split("\n").filter(line => line.trim() !== "");
+const allowedIn = id => role.value === "viewer" ? [] : filtersIn(id);
 const deniedIn = id => role.value === "admin" ? [] : filtersIn(id);
 const isAnonymous = () => name.value === "anonymous";
 
 function paint() {
   find("user-filters").hidden = role.value === "admin";
+  for (const id of ["user-publish", "user-subscribe", "user-deny-publish"]) find(id).parentElement.hidden = role.value === "viewer";
   login.parentElement.hidden = isAnonymous();
   password.required = !isAnonymous() && login.value === "password";
   password.parentElement.hidden = !password.required;
@@ -41,7 +43,7 @@ async function save() {
   const user = name.value, kind = isAnonymous() ? "keep" : login.value;
   const {secret, hash} = kind === "generate" ? generateSecret() : kind === "password" ? await hashPassword(password.value) : {};
   // Only changed members are sent, so that this form does not undo what another administrator has changed meanwhile.
-  const changes = Object.entries({role: role.value, publish: filtersIn("user-publish"), subscribe: filtersIn("user-subscribe"),
+  const changes = Object.entries({role: role.value, publish: allowedIn("user-publish"), subscribe: allowedIn("user-subscribe"),
     deny_publish: deniedIn("user-deny-publish"), deny_subscribe: deniedIn("user-deny-subscribe")})
     .filter(([member, value]) => JSON.stringify(value) !== JSON.stringify(edited?.[member] ?? []));
   const tell = words => find("users-said").replaceChildren(words,
@@ -73,14 +75,14 @@ form.addEventListener("submit", async event => {
   find("user-save").disabled = false;
 });
 
-export function editUser(user, users, afterSaving) {
+export function editUser(user, users, afterSaving, newRole = "") {
   [edited, allUsers, onSaved] = [user, users, afterSaving];
   form.reset();
   find("user-title").textContent = user ? "Change a user" : "Add a user";
   find("user-problem").textContent = "";
   name.value = user?.name ?? "";
   name.readOnly = Boolean(user);
-  role.value = user?.role ?? "";
+  role.value = user?.role ?? newRole;
   find("user-publish").value = user?.publish.join("\n") ?? "";
   find("user-subscribe").value = user?.subscribe.join("\n") ?? "";
   find("user-deny-publish").value = user?.deny_publish?.join("\n") ?? "";

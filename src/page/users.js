@@ -39,13 +39,14 @@ function cellsOf(user) {
     const lines = user.role === "admin" ? ["everything"] : [...filters, ...more, ...denied.map(filter => `never ${filter}`)];
     return make("span", "topics", ...breakable(lines.join("\n") || "nothing"));
   };
-  const monitored = user.role === "monitor" ? ["$SYS/#", "cluster, clients, metrics"] : [];
+  const monitored = {monitor: ["$SYS/#", "cluster, clients, metrics"], viewer: ["everything"]}[user.role] ?? [];
   return [user.name, user.role || "–", allowed(user.publish, user.deny_publish), allowed(user.subscribe, user.deny_subscribe, ...monitored),
     LOGINS[user.secret] ?? "–",
     make("span", "actions", button("Change", () => editUser(user, listed, show), `Change ${user.name}`), removal(user))];
 }
 
 find("user-add").addEventListener("click", () => editUser(undefined, listed, show));
+find("viewer-add").addEventListener("click", () => editUser(undefined, listed, show, "viewer"));
 
 /** A generated secret does not stay on the page. */
 export function hide() {
@@ -58,7 +59,7 @@ const quoted = text => `'${text.replaceAll("'", "'\\''")}'`;
 export async function show() {
   const login = userName();
   find("users-command").textContent = `hearsay user add lamp --publish 'lamps/#' --host ${location.origin}${login && ` --user ${quoted(login)}`}`;
-  find("user-add").hidden = !rights.admin;
+  find("user-add").hidden = find("viewer-add").hidden = !rights.admin;
   try {
     if (!rights.admin) throw new Error("Only administrators may see the users.");
     const {users, anonymous, warnings} = await (await ask("users")).json();

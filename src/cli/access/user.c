@@ -24,7 +24,7 @@ static const struct option_row rows[] = {
     {"deny-subscribe", OPTION_SET, NULL, "FILTER",
      "exceptions to --subscribe; repeatable; '' for none"},
     {"role", OPTION_TEXT, NULL, "ROLE",
-     "admin: may do everything; monitor: may also see status and metrics; none"},
+     "admin: may do everything; viewer: may only look; monitor: may also see status; none"},
     {"password-stdin", OPTION_FLAG, NULL, "",
      "read the user's password from standard input instead of generating a secret"},
     {"new-secret", OPTION_FLAG, NULL, "", "set: generate another secret, and print it"},
@@ -58,6 +58,7 @@ static const struct command_line usage = {
     .operands_max = 4,
     .examples     = "  hearsay user add lamp --publish 'lamps/%u/#' --subscribe 'lamps/%u/set'\n"
                     "  hearsay user add ada --role admin --password-stdin\n"
+                    "  hearsay user add wall --role viewer\n"
                     "  hearsay user add anonymous\n"
                     "  hearsay user check lamp publish lamps/lamp/state\n",
     CLI_ROWS(rows),
@@ -117,9 +118,11 @@ read_role(const struct options *o, const char **role)
     *role = options_text(o, "role");
     if (*role && strcmp(*role, "none") == 0)
         *role = "";
-    if (!*role || **role == '\0' || strcmp(*role, "admin") == 0 || strcmp(*role, "monitor") == 0)
+    if (!*role || **role == '\0' || strcmp(*role, "admin") == 0 || strcmp(*role, "viewer") == 0 ||
+        strcmp(*role, "monitor") == 0)
         return true;
-    fprintf(stderr, "hearsay " NAME ": --role %s: there is admin, monitor and none\n", *role);
+    fprintf(stderr, "hearsay " NAME ": --role %s: there is admin, viewer, monitor and none\n",
+            *role);
     return false;
 }
 

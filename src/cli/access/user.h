@@ -31,8 +31,8 @@ struct user_filters {
 /* A new user, or the changes to an existing one.  All strings are borrowed. */
 struct user_change {
     /* `hash` is the hash of the password or of the generated secret (io/secret.h).  `role` is
-     * "admin" (may do everything), "monitor" (may also see status, metrics and $SYS/ topics), or ""
-     * for none.  A NULL hash or role keeps the current value. */
+     * "admin" (may do everything), "viewer" (may only look), "monitor" (may also see status,
+     * metrics and $SYS/ topics), or "" for none.  A NULL hash or role keeps the current value. */
     const char         *name, *hash, *role;
     struct user_filters may[USER_LISTS]; /* indexed by enum user_list */
 };

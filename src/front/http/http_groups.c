@@ -31,7 +31,7 @@ struct http_group {
 static enum err
 reply_refusal(struct conn *c, struct http_conn *h, const struct group_refusal *w)
 {
-    if (w->status == 403) {
+    if (w->status == 403 && (!conn_is_viewer(c) || conn_is_anonymous(c))) {
         struct http_problem denied = http_denied(c, HTTP_NEEDS_SUBSCRIBE);
         http_reply_problem_with(c, h, &denied, NULL);
     } else {

@@ -155,6 +155,10 @@ http_denied(const struct conn *c, enum http_need need)
             conn_is_at_operators_port(c)
                 ? OPERATORS_PORT_NO_LOGIN
                 : "log in: this broker does not allow this request without a login"};
+    if (conn_is_viewer(c) && need == HTTP_NEEDS_PUBLISH)
+        return (struct http_problem){
+            403, "forbidden",
+            "a viewer may only look: log in as a user who has the right 'publish'"};
     return (struct http_problem){403, "forbidden", why[need]};
 }
 

@@ -29,6 +29,8 @@ http_rights(struct conn *c, struct http_conn *h, const struct http_ask *ask)
     render_text(&h->text, conn_is_anonymous(c) ? STR("") : conn_user(c));
     for (size_t i = 0; i < sizeof members / sizeof *members; i++)
         buf_sayf(&h->text, ",\"%s\":%s", members[i].name, members[i].value ? "true" : "false");
+    if (conn_is_viewer(c))
+        render(&h->text, STR(",\"viewer\":true"));
     render(&h->text, STR("}\n"));
     http_reply(c, h,
                &(struct http_said){.status = 200, .type = HTTP_JSON, .body = buf_str(&h->text)});

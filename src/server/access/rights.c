@@ -13,6 +13,7 @@
 
 /* The rules of one user for either publishing or reading, with %u and %c replaced. */
 struct rules {
+    enum user_role  role;
     bool            allows_all, allows_sys;
     struct filters *allowed, *denied;
     struct filters *alarms, *alarm_reads; /* borrowed; only for reading */
@@ -28,8 +29,11 @@ deny_list_of(enum user_list list)
 static struct rules
 rules_of_role(const struct user *u, enum user_list list)
 {
-    return (struct rules){.allows_all = !u || u->role == ROLE_ADMIN,
-                          .allows_sys = u && u->role == ROLE_MONITOR && list == MAY_SUBSCRIBE};
+    enum user_role role = u ? u->role : ROLE_ADMIN;
+    return (struct rules){.role       = role,
+                          .allows_all = role == ROLE_ADMIN,
+                          .allows_sys = (role == ROLE_MONITOR || role == ROLE_VIEWER) &&
+                                        list == MAY_SUBSCRIBE};
 }
 
 /* The result borrows the connection's filters. */
@@ -191,7 +195,13 @@ bool
 conn_has_right(const struct conn *c, enum right right)
 {
     return !c->user || c->user->role == ROLE_ADMIN ||
-           (right == RIGHT_MONITOR && c->user->role == ROLE_MONITOR);
+           (right == RIGHT_MONITOR && (c->user->role == ROLE_MONITOR || conn_is_viewer(c)));
+}
+
+bool
+conn_is_viewer(const struct conn *c)
+{
+    return c->user && c->user->role == ROLE_VIEWER;
 }
 
 bool
@@ -235,6 +245,12 @@ bool
 conn_may_read_all(const struct conn *c, struct str filter)
 {
     return allows_every(rules_of_conn(c, MAY_SUBSCRIBE), filter);
+}
+
+bool
+conn_may_join_share(const struct conn *c, struct str filter)
+{
+    return !conn_is_viewer(c) && conn_may_read_all(c, filter);
 }
 
 struct readable
@@ -328,8 +344,8 @@ explain_rules(struct rules r, const struct right_question *q, struct buf *reason
         buf_sayf(reason, "the rule deny-%s '%.*s' forbids it", action, STR_ARG(*denying));
         return EXTENT_NONE;
     }
-    if (is_allowed_by_role(r, q->topic)) {
-        buf_sayf(reason, "the role %s allows it", r.allows_all ? "admin" : "monitor");
+    if (is_allowed_by_role(r, q->topic) || (r.role == ROLE_VIEWER && covering)) {
+        buf_sayf(reason, "the role %s allows it", user_role_name(r.role));
     } else if (allowing) {
         buf_sayf(reason, "the rule %s '%.*s' allows %s", action, STR_ARG(*allowing),
                  covering ? "it" : "some of these topics");

@@ -2,7 +2,8 @@
  *
  * An administrator may do everything, and so may every caller of an open broker.  For other users,
  * a matching deny rule (core/topics/deny.h) refuses.  Otherwise a matching filter allows, and so
- * does the role "monitor" for reading below $SYS/.  The order of the rules never matters.
+ * do the roles "monitor" for reading below $SYS/ and "viewer" for all reading.  The order of the
+ * rules never matters.
  *
  * The state of an alarm is read with the right to its subject (core/topics/alarm_topic.h) and to
  * each other topic that the alarm has read, and no client may publish it.

@@ -8,6 +8,7 @@
 #include "codec/json.h"
 #include "codec/json_write.h"
 #include "core/topics/filter.h"
+#include "core/topics/filter_cover.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -91,6 +92,9 @@ user_has_client_id_rule(const struct user *u)
 const char *
 user_role_problem(const struct user *u)
 {
+    if (u->role == ROLE_VIEWER && (u->may[MAY_PUBLISH] || u->may[MAY_SUBSCRIBE]))
+        return "a viewer reads all topics and changes nothing, and so cannot have filters for "
+               "publish or subscribe: empty both lists, and hide topics with deny-subscribe";
     if (u->role != ROLE_ADMIN || (!u->may[DENY_PUBLISH] && !u->may[DENY_SUBSCRIBE]))
         return NULL;
     return "an administrator may do everything, and so cannot have deny rules: remove the rules or "
@@ -99,7 +103,7 @@ user_role_problem(const struct user *u)
 
 /* ---- conversion from and to JSON ---- */
 
-static const char *const role_name[ROLE_COUNT] = {"", "monitor", "admin"};
+static const char *const role_name[ROLE_COUNT] = {"", "monitor", "viewer", "admin"};
 static const char *const member_name[] = {"name",      "hash",         "role",          "publish",
                                           "subscribe", "deny_publish", "deny_subscribe"};
 
@@ -153,7 +157,7 @@ parse_role(struct user *u, const struct json_value *v)
             u->role = (enum user_role)i;
             return NULL;
         }
-    return "the role of a user is \"admin\", \"monitor\", or \"\"";
+    return "the role of a user is \"admin\", \"viewer\", \"monitor\", or \"\"";
 }
 
 static const char *
@@ -227,6 +231,8 @@ user_apply_json(struct user *u, struct str object)
         return "the hash of a secret is a text of at most 199 bytes";
     if ((v = json_given(&m, STR("role"))) && (why = parse_role(u, v)))
         return why;
+    if ((v = json_given(&m, STR("allow_role"))) && json_text_is(v, str_of(role_name[ROLE_VIEWER])))
+        u->role = ROLE_VIEWER;
     return parse_lists(u, &m);
 }
 
@@ -269,6 +275,10 @@ user_render(const struct user *u, enum user_member m, struct buf *out)
 void
 user_render_stored(const struct user *u, enum user_member m, struct buf *out)
 {
+    if (m == USER_ROLE && u->role == ROLE_VIEWER) {
+        buf_sayf(out, "\"role\":\"\",\"allow_role\":\"%s\"", role_name[u->role]);
+        return;
+    }
     if ((m != USER_PUBLISH && m != USER_SUBSCRIBE) || !user_has_extended_rules(u)) {
         user_render(u, m, out);
         return;
@@ -334,6 +344,8 @@ user_filters(const struct user *u, enum user_list list, struct str client)
     struct str      filter[USER_FILTERS_MAX];
     struct str      name = u->subject.n > 0 ? u->subject : str_of(u->name);
     uint32_t        n = 0, named = 0;
+    if (u->role == ROLE_VIEWER && list == MAY_SUBSCRIBE)
+        return filters_new((const struct str[]){STR("#"), STR(FILTER_DOLLAR_TOPICS)}, 2);
     if (!f)
         return NULL;
     for (uint32_t i = 0; i < f->count; i++)

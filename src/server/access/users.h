@@ -35,9 +35,10 @@ enum {
 };
 
 /* A user with ROLE_NONE has only the rights that the filters give. ROLE_MONITOR may also see the
- * status and the metrics, and read the topics below $SYS/. ROLE_ADMIN may do everything. */
-enum user_role { ROLE_NONE, ROLE_MONITOR, ROLE_ADMIN, ROLE_COUNT };
-/* A deny rule beats every filter that allows a topic, and also ROLE_MONITOR. */
+ * status and the metrics, and read the topics below $SYS/. ROLE_VIEWER sees that and all other
+ * topics, but changes nothing, and so has no filters that allow. ROLE_ADMIN may do everything. */
+enum user_role { ROLE_NONE, ROLE_MONITOR, ROLE_VIEWER, ROLE_ADMIN, ROLE_COUNT };
+/* A deny rule beats every filter that allows a topic, and also ROLE_MONITOR and ROLE_VIEWER. */
 enum user_list { MAY_PUBLISH, MAY_SUBSCRIBE, DENY_PUBLISH, DENY_SUBSCRIBE, USER_LISTS };
 
 /* A user is reference-counted, and must not be changed once it is in a table or a connection. The
@@ -56,7 +57,7 @@ struct user {
     bool is_damaged;
     /* the real name was lost with that record, and `name` holds the substitute "damaged-ID" */
     bool is_nameless;
-    /* the records make the user an administrator with deny rules, so the role is ignored */
+    /* the records have a user_role_problem(), so the role is ignored */
     bool is_demoted;
 };
 
@@ -76,10 +77,11 @@ bool user_is_same(const struct user *a, const struct user *b);
 bool user_has_extended_rules(const struct user *u);
 /* Returns true if one of the user's rules has the placeholder %c. */
 bool user_has_client_id_rule(const struct user *u);
-/* Returns "admin", "monitor", or "" for no role. */
+/* Returns "admin", "viewer", "monitor", or "" for no role. */
 const char *user_role_name(enum user_role role);
-/* Returns a static error message if the user is an administrator with deny rules, or else NULL.
- * Such rules would protect nothing, since an administrator can remove them. */
+/* Returns a static error message if the user's rules contradict its role, or else NULL. Deny
+ * rules would not restrict an administrator, who can remove them. Filters would let a viewer
+ * publish, or change work groups at a broker that does not know its role. */
 const char *user_role_problem(const struct user *u);
 
 /* Sets the members of `u` (enum user_member) that the JSON object contains, and copies their texts.
@@ -112,12 +114,16 @@ struct str user_member_word(enum user_member m);
 void user_render(const struct user *u, enum user_member m, struct buf *out);
 /* The same for a record. A broker without CAN_DENY would apply a user's filters without their
  * exceptions. So for a user with extended rules, "publish" and "subscribe" are empty, and the
- * filters are in "allow_publish" and "allow_subscribe", which such a broker ignores. */
+ * filters are in "allow_publish" and "allow_subscribe", which such a broker ignores.
+ *
+ * Version 0.3.0 would skip the role "viewer", and keep the user's earlier role. So "role" is empty
+ * for a viewer, and "allow_role" has the name: at such a broker, a viewer has no rights. */
 void user_render_stored(const struct user *u, enum user_member m, struct buf *out);
 
 /* Returns the filters of one of the user's lists, with %u replaced by the user's name and %c by
- * `client`, the MQTT client id, which is empty for other protocols. The role is not considered. The
- * caller owns a reference to the result, which is NULL if no filter remains.
+ * `client`, the MQTT client id, which is empty for other protocols. A viewer gets the filters for
+ * reading all topics; other roles are not considered. The caller owns a reference to the result,
+ * which is NULL if no filter remains.
  *
  * A filter is left out if the user name or client id that it needs is not exactly one literal topic
  * level. For example, a filter with %c gives no rights to a client whose id is empty or "#". A

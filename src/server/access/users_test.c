@@ -268,6 +268,33 @@ older_brokers_see_no_filters_beside_deny_rules(void **state)
     user_drop(u);
 }
 
+/* Broken if a partition or a crash leaves a viewer who may publish, or 0.3.0 keeps an old role. */
+static void
+a_viewer_has_no_filters_that_allow(void **state)
+{
+    const char         *stored = "{\"role\":\"\",\"allow_role\":\"viewer\"}";
+    struct users        all;
+    struct buf          out      = {0};
+    struct user_reader  r        = {.found = put, .ctx = &all};
+    const struct record record[] = {
+        record_of_user("user/0000000000000001", "{\"name\":\"x\",\"role\":\"admin\"}", 1),
+        record_of_user("user/0000000000000001/role", stored, 2),
+        record_of_user("user/0000000000000002", "{\"name\":\"y\",\"publish\":[\"a\"]}", 3),
+        record_of_user("user/0000000000000002/role", stored, 4),
+    };
+    (void)state;
+    users_init(&all);
+    for (size_t i = 0; i < sizeof record / sizeof *record; i++)
+        user_reader_add(&r, &record[i]);
+    user_reader_end(&r);
+    assert_int_equal(users_find_id(&all, 1)->role, ROLE_VIEWER);
+    assert_int_equal(users_find_id(&all, 2)->role, ROLE_NONE);
+    user_render_stored(users_find_id(&all, 1), USER_ROLE, &out);
+    assert_true(str_eq(buf_str(&out), str_cut(str_of(stored), 1, strlen(stored) - 1)));
+    buf_fini(&out);
+    users_fini(&all);
+}
+
 int
 main(void)
 {
@@ -279,6 +306,7 @@ main(void)
         cmocka_unit_test(a_deny_rule_widens_when_its_name_is_unusable),
         cmocka_unit_test(doubtful_records_grant_nothing),
         cmocka_unit_test(older_brokers_see_no_filters_beside_deny_rules),
+        cmocka_unit_test(a_viewer_has_no_filters_that_allow),
         cmocka_unit_test(of_two_with_one_name_the_newer_counts),
         cmocka_unit_test(who_has_no_secret_is_not_found_by_one),
     };

@@ -31,7 +31,7 @@ const char *config_users_begin_section(struct config_users *u, struct str name);
  * or lower case:
  *
  *     hash                 the hash of the user's secret; replaces an earlier one
- *     role                 "admin", "monitor", or empty for none; replaces an earlier one
+ *     role                 "admin", "viewer", "monitor", or empty; replaces an earlier one
  *     publish, subscribe   adds one filter to that list, which holds up to USER_FILTERS_MAX
  *     deny-publish, deny-subscribe   likewise
  *

@@ -659,6 +659,7 @@ static const struct api_field rights[] = {
     {"read", "boolean", "the caller may read some of the topics that # matches"},
     {"statistics", "boolean", "it may read, and the broker keeps statistics"},
     {"monitor", "boolean", "it may see the cluster and its clients"},
+    {"viewer?", "boolean", "true if it may only look"},
     {"admin", "boolean", "it may do everything"},
     {0},
 };
@@ -742,7 +743,7 @@ static const struct api_field refusal_list[] = {
 
 static const struct api_field user[] = {
     {"name", "string", ""},
-    {"role", "'admin'|'monitor'|''", ""},
+    {"role", "'admin'|'viewer'|'monitor'|''", ""},
     {"publish", "string[]", "the filters to which the user may publish"},
     {"subscribe", "string[]", "the filters to which the user may subscribe"},
     {"deny_publish?", "string[]", "filters to which the user may never publish"},
@@ -767,7 +768,7 @@ static const struct api_field user_list[] = {
 static const struct api_field user_change[] = {
     {"add?", "boolean", "add the user instead of changing an existing one"},
     {"hash?", "string", "sha256: and a secret's hash in hex, or as from mosquitto_passwd"},
-    {"role?", "'admin'|'monitor'|''", ""},
+    {"role?", "'admin'|'viewer'|'monitor'|''", ""},
     {"publish?", "string[]", "the filters to which the user may publish"},
     {"subscribe?", "string[]", "the filters to which the user may subscribe"},
     {"deny_publish?", "string[]", "filters to which the user may never publish"},

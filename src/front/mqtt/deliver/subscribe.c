@@ -135,7 +135,7 @@ filter_refusal(const struct conn *c, struct str text, bool *is_shared)
         return MQTT_SHARED_NOT_SUPPORTED;
     /* A member of a share must be allowed to read everything that matches, because a message that
      * it may not read would be lost to all members. */
-    bool may = *is_shared ? conn_may_read_all(c, filter) : conn_may_subscribe(c, filter);
+    bool may = *is_shared ? conn_may_join_share(c, filter) : conn_may_subscribe(c, filter);
     return may && !str_starts(filter, STR("$hearsay/")) ? 0 : MQTT_NOT_AUTHORIZED;
 }
 

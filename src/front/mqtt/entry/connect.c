@@ -78,6 +78,8 @@ accept_connect(struct conn *c, const struct mqtt_conn *m, const struct mqtt_conn
         mqtt_put_number(&w, MQTT_SHARED_AVAILABLE, 0);
     if (choose_keep_alive_s(c, k) != k->keep_alive_s)
         mqtt_put_number(&w, MQTT_SERVER_KEEP_ALIVE, choose_keep_alive_s(c, k));
+    if (conn_is_viewer(c))
+        mqtt_put_number(&w, MQTT_SESSION_EXPIRY, 0);
     if (k->client.n == 0)
         mqtt_put_string(&w, MQTT_ASSIGNED_CLIENT_ID, m->session->client);
     if (m->has_trails)
@@ -181,6 +183,8 @@ make_client_id(struct mqtt_server *mqtt, char room[CLIENT_ID_BYTES])
 static uint32_t
 session_expiry(const struct conn *c, const struct mqtt_connect *k)
 {
+    if (conn_is_viewer(c))
+        return 0;
     if (k->version == MQTT_5)
         return property_number(k->properties, MQTT_SESSION_EXPIRY, 0);
     return k->clean ? 0 : mqtt_limits_of(c)->session_s;
@@ -466,7 +470,7 @@ mqtt_connect(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
     const struct mqtt_connect *k      = &p->connect;
     struct mqtt_server        *mqtt   = mqtt_server_of(c);
     uint8_t                    reason = connect_refusal(c, k);
-    struct str                 client = k->client;
+    struct mqtt_connect        of_viewer;
     char                       room[CLIENT_ID_BYTES];
     struct mqtt_session       *s;
     if (log_in(c, m, k, &reason) == ERR_BUSY)
@@ -477,10 +481,16 @@ mqtt_connect(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
         refuse_with_text(c, k, reason, NULL);
     if (reason != 0 || refuse_for_engine(c, k) || refuse_for_disk(c, k) || refuse_for_will(c, k))
         return ERR_REFUSED;
-    if (client.n == 0)
-        client = make_client_id(mqtt, room);
-    bool     is_clean = k->clean;
-    enum err e        = find_session(c, m, k, &is_clean);
+    /* With an id of its choice, a viewer could end a device's session, or keep the device out. */
+    if (conn_is_viewer(c)) {
+        of_viewer        = *k;
+        of_viewer.client = STR("");
+        of_viewer.clean  = true;
+        k                = &of_viewer;
+    }
+    struct str client   = k->client.n > 0 ? k->client : make_client_id(mqtt, room);
+    bool       is_clean = k->clean;
+    enum err   e        = find_session(c, m, k, &is_clean);
     if (e != ERR_OK)
         return e;
     bool has_ended;
@@ -519,7 +529,7 @@ mqtt_connect(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
     conn_deadline(c, m->keep_alive_ms > 0 ? mono_after(m->last_input_at, m->keep_alive_ms)
                                           : MONO_NEVER);
     mqtt_visit_begin(s, k->client.n == 0);
-    if (!accept_connect(c, m, k, is_present)) {
+    if (!accept_connect(c, m, &p->connect, is_present)) {
         mqtt_explain_connect(c, k, MQTT_PACKET_TOO_LARGE,
                              "its Maximum Packet Size is too small even for CONNACK; raise it");
         mqtt_session_detach(c, m, false);

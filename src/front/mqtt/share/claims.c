@@ -116,7 +116,7 @@ count_members(const struct mqtt_share *s)
         return 0;
     for (uint32_t i = 0; i < s->count; i++)
         n += s->member[i]->conn && !conn_is_broken(s->member[i]->conn) &&
-             conn_may_read_all(s->member[i]->conn, s->filter);
+             conn_may_join_share(s->member[i]->conn, s->filter);
     return n;
 }
 

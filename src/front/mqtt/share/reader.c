@@ -142,7 +142,7 @@ prepare_reader(struct mqtt_share *s, const struct mqtt_session *to)
 {
     const struct share_reader *r = &s->reader;
     if (!r->owner || (r->owner != to->conn &&
-                      (!conn_has_room(r->owner) || !conn_may_read_all(r->owner, s->filter))))
+                      (!conn_has_room(r->owner) || !conn_may_join_share(r->owner, s->filter))))
         return share_open_reader(s, to->conn);
     return !r->must_rewind || share_open_reader(s, r->owner);
 }
@@ -160,7 +160,7 @@ choose_member(struct mqtt_share *s, uint32_t *next)
         uint32_t             at     = (s->next + i) % s->count;
         struct mqtt_session *member = s->member[at];
         if (!member->conn || !mqtt_is_ready_for_new(member->conn) ||
-            !conn_may_read_all(member->conn, s->filter))
+            !conn_may_join_share(member->conn, s->filter))
             continue;
         if (!chosen || conn_has_room(member->conn)) {
             *next  = (at + 1) % s->count;

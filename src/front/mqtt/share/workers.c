@@ -82,7 +82,7 @@ request_more(struct conn *c, const struct mqtt_session *s, struct str share)
     const struct mqtt_conn *m = conn_state(c);
     struct str              name, filter;
     if (!mqtt_is_ready_for_new(c) || !conn_has_room(c) ||
-        !mqtt_share_split(share, &name, &filter) || !conn_may_read_all(c, filter))
+        !mqtt_share_split(share, &name, &filter) || !conn_may_join_share(c, filter))
         return;
     uint32_t has = count_flights(&s->flights, hash64(name));
     if (has < window_of(m))
