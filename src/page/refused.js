@@ -12,6 +12,7 @@ addEventListener(
     document
       .getElementById("state")
       ?.replaceChildren(isRefused ? "Refused" : "A script did not load. Reload the page.");
+    document.getElementById("state")?.classList.add("bad");
     if (!isRefused) return;
     document.querySelector("header nav")?.remove();
     document.getElementById("refused-line")?.append(location.hostname);
