@@ -83,6 +83,8 @@ void past_cursor(struct sim *s, struct sim_sub *sub);
 /* Nothing that it wants lies in between. */
 bool past_is_silent(const struct sim *s, const struct sim_sub *sub, uint64_t stream, uint64_t from,
                     uint64_t to);
+/* Notes the true time of the messages that the broker has sealed in its last step. */
+void past_note_sealed(struct sim *s, uint32_t i);
 void past_fini(struct sim *s);
 /* Ends the run with "violated at ..." when it does not hold.  what: "S12: in words". */
 void sim_must(struct sim *s, bool holds, const char *what, uint32_t i);

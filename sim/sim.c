@@ -142,6 +142,7 @@ node_step(struct sim *s, uint32_t i, const struct fact *f)
         s->highest_wall_ms = sim_wall(s, i).ms;
     struct effects effects =
         broker_step(s->node[i].broker, (struct mono){s->now_ms}, sim_wall(s, i), f);
+    past_note_sealed(s, i);
     oracle_effects(s, i, &effects);
     carry_out(s, i, &effects);
     return effects;

@@ -222,6 +222,7 @@ struct sim {
     uint32_t            claim_count, claim_cap;
     struct sim_stream  *stream; /* by id */
     uint32_t            stream_count, stream_cap;
+    struct map          sealed_ms; /* the true time of each message, by the hash of its mark */
     uint64_t            frames[FRAME_KIND_END];
     struct sim_checks   checks;
     bool                damaged, had_older; /* some message on some disk was; some came bare */

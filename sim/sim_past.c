@@ -7,6 +7,7 @@
 #include "base/blob.h"
 #include "base/check.h"
 #include "base/mem.h"
+#include "core/broker_part.h"
 #include "core/log/batch.h"
 #include "core/past.h"
 #include "core/topics/filter.h"
@@ -119,6 +120,26 @@ past_is_excused(const struct sim *s, struct mark m)
 {
     const struct sim_stream *st = find(s, m.stream);
     return st && (st->retired || st->waived >= m.seq);
+}
+
+static uint64_t
+hash_mark(uint64_t stream, uint64_t seq)
+{
+    const struct mark m = {stream, seq};
+    return hash64((struct str){(const uint8_t *)&m, sizeof m});
+}
+
+void
+past_note_sealed(struct sim *s, uint32_t i)
+{
+    const struct broker *b   = s->node[i].broker;
+    const struct stream *own = b->own.stream != 0 ? journal_find(&b->journal, b->own.stream) : NULL;
+    for (uint64_t seq = own ? own->held : 0;
+         seq > 0 && !map_get(&s->sealed_ms, hash_mark(own->id, seq)); seq--) {
+        uint64_t *ms = mem_new(sizeof *ms);
+        *ms          = s->now_ms;
+        map_add(&s->sealed_ms, hash_mark(own->id, seq), ms);
+    }
 }
 
 static bool
@@ -537,6 +558,10 @@ past_fini(struct sim *s)
         mem_free(s->stream[i].batch);
     }
     mem_free(s->stream);
+    size_t at = 0;
+    for (uint64_t *ms; (ms = map_next(&s->sealed_ms, &at));)
+        mem_free(ms);
+    map_fini(&s->sealed_ms);
 }
 
 /* ---- what a subscriber is given ---- */
@@ -629,16 +654,12 @@ is_overdue(const struct sim *s, uint32_t i, const struct batch *b)
     return retire_ms > 0 && (int64_t)s->now_ms - b->wall.ms >= retire_ms - retire_ms / 4;
 }
 
-/* A session from `latest` is not owed the messages that are older than it.  A broker that fetches
- * them later has only wall clocks to judge that (core/past.h), so the rule is as exact as these
- * clocks agree.  Returns true if the batch is older than the session by some broker's clock. */
+/* A session from `latest` is not owed the messages that are older than it. */
 static bool
 precedes_session(const struct sim *s, const struct sim_sub *sub, const struct batch *b)
 {
-    for (uint32_t i = 0; sub->latest_ms > 0 && i < s->config.brokers; i++)
-        if (sim_wall(s, i).ms - b->wall.ms > (int64_t)(s->now_ms - sub->latest_ms))
-            return true;
-    return false;
+    const uint64_t *sealed_ms = map_get(&s->sealed_ms, hash_mark(b->stream, batch_last(b)));
+    return sealed_ms && *sealed_ms < sub->latest_ms;
 }
 
 /* S12: who is told that something is gone here is told the truth. */

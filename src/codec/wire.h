@@ -32,6 +32,7 @@ struct wire_scratch {
     struct member_info member[WIRE_MEMBERS_COUNT_MAX];
     struct member_row  row[WIRE_MEMBERS_COUNT_MAX];
     struct retired     retired[RETIRED_SLICE_MAX];
+    struct anchor      anchor[ANCHORS_MAX];
     struct record_sum  sum[RECORD_SUMS_MAX];
     struct record_span span[RECORD_SUMS_MAX];
     struct record      record[RECORD_ROWS_MAX];

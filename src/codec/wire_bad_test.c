@@ -42,6 +42,10 @@ judge(const char *name, unsigned kind, struct str payload, const char *problem)
 #define DEFERRED_OF(head, count)                                                                   \
     "400000000000000000000000000000000000010000000000000001" head "00" count
 
+/* AGES with one anchor. */
+#define AGE_OF(seq, stamp, age, is_bound)                                                          \
+    "010000000000000001" seq stamp age is_bound "0000000000000000"
+
 static const struct {
     const char *name;
     unsigned    kind;
@@ -50,6 +54,10 @@ static const struct {
     {"sound", 1, "484541525341593101010163047f0000010bb80168112233445566778800000000", NULL},
     {"other magic", 1, "484541525341593201010163047f0000010bb80168112233445566778800000000",
      "not a Hearsay peer"},
+    {"the highest age", 28, AGE_OF("01", "01", "ffffffffffffff07", "00"), NULL},
+    {"a higher age", 28, AGE_OF("01", "01", "8080808080808008", "00"), "age out of range"},
+    {"the age of seq 0", 28, AGE_OF("00", "01", "00", "01"), "seq out of range"},
+    {"an age with a huge stamp", 28, AGE_OF("01", "8080808080808010", "00", "01"), "stamp out"},
     {"HTTP", 1, "474554202f7065657220485454502f312e310d0a0d0a", "not a Hearsay peer"},
     {"version 0", 1, "484541525341593100010163047f0000010bb80168112233445566778800000000",
      "version range"},
@@ -518,6 +526,15 @@ as_many_streams_as_there_may_be(void **state)
 
 /* Broken when more of them than the receiver has room for get past the decoder. */
 static void
+more_ages_than_a_broker_keeps_are_refused(void **state)
+{
+    (void)state;
+    static const uint8_t payload[2 + 20 * (ANCHORS_MAX + 1)] = {(ANCHORS_MAX + 1) % 128 + 128,
+                                                                (ANCHORS_MAX + 1) / 128};
+    judge("too many ages", FRAME_AGES, (struct str){payload, sizeof payload}, "too many ages");
+}
+
+static void
 as_many_retired_streams_as_a_slice_has(void **state)
 {
     (void)state;
@@ -700,6 +717,7 @@ main(void)
     const struct CMUnitTest test[] = {
         cmocka_unit_test(each_fault_has_its_reason),
         cmocka_unit_test(as_many_streams_as_there_may_be),
+        cmocka_unit_test(more_ages_than_a_broker_keeps_are_refused),
         cmocka_unit_test(as_many_retired_streams_as_a_slice_has),
         cmocka_unit_test(as_many_messages_on_their_way_as_a_session_has),
         cmocka_unit_test(as_much_of_work_groups_as_a_frame_takes),

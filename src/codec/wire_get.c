@@ -555,6 +555,25 @@ wire_get_clocks(struct wire_in *in, struct frame *f)
 }
 
 void
+wire_get_ages(struct wire_in *in, struct frame *f)
+{
+    struct anchor *at = in->s->anchor;
+    f->ages           = (struct frame_ages){at, get_count(in, 8 + 1 + 1 + 1 + 1 + 8)};
+    expect(in, f->ages.count <= ANCHORS_MAX, "too many ages");
+    for (uint32_t i = 0; i < f->ages.count && !in->problem; i++) {
+        at[i]          = (struct anchor){.mark.stream = get_stream(in)};
+        at[i].mark.seq = get_varint(in);
+        at[i].stamp    = get_varint(in);
+        at[i].age_ms   = (int64_t)get_varint(in);
+        at[i].is_bound = get_bool(in);
+        at[i].wall     = get_wall(in);
+        expect(in, at[i].mark.seq > 0, "seq out of range");
+        expect(in, at[i].stamp <= STAMP_MAX, "stamp out of range");
+        expect(in, at[i].age_ms < ANCHOR_MS_MAX, "age out of range");
+    }
+}
+
+void
 wire_get_part(struct wire_in *in, struct frame *f)
 {
     struct frame_part *p = &f->part;

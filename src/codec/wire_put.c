@@ -267,6 +267,23 @@ wire_put_clocks(struct wire_out *o, const struct frame *f)
 }
 
 void
+wire_put_ages(struct wire_out *o, const struct frame *f)
+{
+    if (f->ages.count > ANCHORS_MAX)
+        o->err = ERR_INVALID;
+    put_varint(o, f->ages.count);
+    for (uint32_t i = 0; i < f->ages.count && o->err == ERR_OK; i++) {
+        const struct anchor *a = &f->ages.at[i];
+        put(o, a->mark.stream, 8);
+        put_varint(o, a->mark.seq);
+        put_varint(o, a->stamp);
+        put_varint(o, (uint64_t)a->age_ms);
+        put(o, a->is_bound, 1);
+        put(o, (uint64_t)a->wall.ms, 8);
+    }
+}
+
+void
 wire_put_gap(struct wire_out *o, const struct frame *f)
 {
     const struct frame_gap *g = &f->gap;

@@ -24,6 +24,7 @@ static struct member_info member[ENTRIES_MAX];
 static struct member_row  row[ENTRIES_MAX];
 static struct msg         msg[ENTRIES_MAX];
 static struct retired     retired[ENTRIES_MAX];
+static struct anchor      anchor[ENTRIES_MAX];
 static struct located     sent[ENTRIES_MAX];
 static struct batch       batch;
 
@@ -185,6 +186,15 @@ random_data_frame(enum frame_kind kind)
             retired[i] = (struct retired){
                 .id = mark[i].stream, .head = positive(INT64_MAX), .stamp = number(STAMP_MAX)};
         f.retired = (struct frame_retired){number(UINT64_MAX), retired, n};
+        break;
+    case FRAME_AGES:
+        for (uint32_t i = 0; i < n; i++)
+            anchor[i] = (struct anchor){mark[i],
+                                        number(STAMP_MAX),
+                                        {(int64_t)number(UINT64_MAX)},
+                                        (int64_t)number(ANCHOR_MS_MAX - 1),
+                                        number(1) == 1};
+        f.ages = (struct frame_ages){anchor, n};
         break;
     case FRAME_PULL:
         f.pull = (struct frame_pull){{mark, n, n}, number(UINT64_MAX)};

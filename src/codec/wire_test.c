@@ -75,6 +75,9 @@ static const char *const golden[FRAME_KIND_END] = {
         "0000002aee5b7e941a047f0000010bb80620010db80000000000000000000000010bb9010000000672203120"
         "3220",
     [FRAME_CLOCKS] = "00000015dc41c2ce1b0000018bcfe56800000000000000002a",
+    [FRAME_AGES] =
+        "0000002f80a468ee1c020000000000000005012ae807000000018bcfe5680000000000000000060907640100"
+        "00000000000000",
 };
 
 static const uint64_t stream1 = 0x0123456789abcdef, stream2 = INT64_MAX;
@@ -119,6 +122,12 @@ sample_peers(struct frame *f)
     case FRAME_CLOCKS:
         f->clocks = (struct frame_clocks){{1700000000000}, 42};
         break;
+    case FRAME_AGES: {
+        static const struct anchor at[] = {{{5, 1}, 42, {1700000000000}, 1000, false},
+                                           {{6, 9}, 7, {0}, 100, true}};
+        f->ages                         = (struct frame_ages){at, 2};
+        break;
+    }
     }
 }
 

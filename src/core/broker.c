@@ -81,6 +81,7 @@ broker_new(const struct broker_config *config, struct mono now)
     b->gossip.deferral         = &b->deferral;
     b->deferral.interval_ms    = config->options.sync_interval_ms;
     log_recover(b, config->recovered);
+    past_recover(b);
     gossip_recover(&b->gossip, &b->journal, config->recovered);
     compare_init(&b->compare);
     takeover_init(&b->takeover);
@@ -225,6 +226,7 @@ seal_batches(struct broker *b)
             return false;
         b->sealed = b->now;
         overtaken_on_sealed(&b->overtaken, &b->journal, sealed.batch);
+        past_on_sealed(b, sealed.batch);
         /* The first batch of a stream goes out only once it is durable: if its commit
          * failed, nobody would ever have heard of the stream. */
         const struct stream *s           = journal_find(&b->journal, sealed.batch->stream);
@@ -488,7 +490,7 @@ on_frame(struct broker *b, const struct fact *f)
     link_frame(b, f->frame.link, frame);
     if (is_announced) {
         ready_on_heads(&b->ready, &b->journal, &frame->heads, b->now);
-        past_on_heads(b, b->link[f->frame.link].member, &frame->heads);
+        past_on_heads(b, f->frame.link, &frame->heads);
         repeats_on_heads(&b->repeats, &b->journal, b->link[f->frame.link].member, &frame->heads);
     }
     log_show_deferred(b);

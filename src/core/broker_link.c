@@ -453,6 +453,7 @@ static on_frame *const on[FRAME_KIND_END] = {
     [FRAME_SPARE]       = spare_frame,
     [FRAME_GROUP]       = group_frame,
     [FRAME_CLOCKS]      = past_on_clocks,
+    [FRAME_AGES]        = past_on_ages,
 };
 
 /* Any byte will do: over a slow link a frame may take longer than silence may last. */

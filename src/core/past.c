@@ -19,6 +19,7 @@ past_release(struct past *p)
         vector_fini(&p->peer[slot].heads);
     vector_fini(&p->heads);
     vector_fini(&p->missing);
+    anchors_fini(&p->anchors);
 }
 
 static bool
@@ -66,8 +67,71 @@ broker_published_by(const struct broker *b, const struct entry *e)
         if (vector_has(&peer->heads, e->mark) && (int64_t)peer->announced_at.ms < announced_ms)
             announced_ms = (int64_t)peer->announced_at.ms;
     }
-    int64_t published_ms = is_sane(e->wall) ? e->wall.ms - ahead_ms + ROUNDING_MS : PAST_NOT;
-    return published_ms < announced_ms ? published_ms : announced_ms;
+    struct anchored_time time = anchors_date(&p->anchors, e->mark, e->wall);
+    if (!time.is_exact && is_sane(e->wall) && e->wall.ms - ahead_ms < time.ms)
+        time.ms = e->wall.ms - ahead_ms;
+    return time.ms < announced_ms - ROUNDING_MS ? time.ms + ROUNDING_MS : announced_ms;
+}
+
+void
+past_recover(struct broker *b)
+{
+    const struct vector *visible = &b->journal.visible;
+    for (uint32_t i = 0; i < visible->count; i++) {
+        const struct anchor bound = {
+            .mark     = visible->at[i],
+            .stamp    = journal_find(&b->journal, visible->at[i].stream)->visible_stamp,
+            .is_bound = true};
+        if (bound.mark.seq > 0)
+            anchors_add(&b->past.anchors, bound, b->now);
+    }
+}
+
+/* `at` has to last until the next step. */
+static void
+send_ages(struct broker *b, uint32_t link, const struct anchor *at, uint32_t count)
+{
+    if (count > 0 && b->link[link].state == LINK_UP && b->link[link].capabilities & CAN_AGES)
+        out_send(&b->out, link, &(struct frame){.kind = FRAME_AGES, .ages = {at, count}});
+}
+
+static void
+send_all_ages(struct broker *b, uint32_t link)
+{
+    const struct anchors *all = &b->past.anchors;
+    struct anchor        *at  = arena_take(&b->out.arena, all->count * sizeof *at);
+    for (uint32_t i = 0; i < all->count; i++)
+        at[i] = anchors_get(all, i, b->now);
+    send_ages(b, link, at, all->count);
+}
+
+/* Notes the anchors, and passes the new ones on over all links but `source`. */
+static void
+spread_ages(struct broker *b, const struct frame_ages *ages, uint32_t source)
+{
+    struct anchor *news  = arena_take(&b->out.arena, ages->count * sizeof *news);
+    uint32_t       count = 0;
+    for (uint32_t i = 0; i < ages->count; i++)
+        if (anchors_add(&b->past.anchors, ages->at[i], b->now))
+            news[count++] = ages->at[i];
+    for (uint32_t link = 0; link < b->link_end; link++)
+        if (link != source)
+            send_ages(b, link, news, count);
+}
+
+void
+past_on_ages(struct broker *b, uint32_t link, const struct frame *f)
+{
+    spread_ages(b, &f->ages, link);
+}
+
+void
+past_on_sealed(struct broker *b, const struct batch *batch)
+{
+    const struct anchor anchor = {
+        .mark = {batch->stream, batch->first}, .stamp = batch->lamport_first, .wall = batch->wall};
+    if (anchors_are_outdated(&b->past.anchors, batch, b->now))
+        spread_ages(b, &(struct frame_ages){&anchor, 1}, LINKS_MAX);
 }
 
 /* ---- events ---- */
@@ -81,6 +145,7 @@ past_on_link(struct broker *b, uint32_t link)
     uint64_t stamp = b->journal.stamp > b->unstored.stamp ? b->journal.stamp : b->unstored.stamp;
     if (b->link[link].capabilities & CAN_CLOCKS)
         out_send(&b->out, link, &(struct frame){.kind = FRAME_CLOCKS, .clocks = {b->wall, stamp}});
+    send_all_ages(b, link);
     if (p->announced >> slot & 1)
         return;
     /* An older release does not tell its time, so our own has to do. */
@@ -105,10 +170,12 @@ past_on_clocks(struct broker *b, uint32_t link, const struct frame *f)
 }
 
 void
-past_on_heads(struct broker *b, uint8_t slot, const struct frame_heads *heads)
+past_on_heads(struct broker *b, uint32_t link, const struct frame_heads *heads)
 {
+    uint8_t           slot = b->link[link].member;
     struct past      *p    = &b->past;
     struct past_peer *peer = &p->peer[slot];
+    send_all_ages(b, link); /* the peer may have dropped them while it checked an older link */
     if (p->announced >> slot & 1)
         return;
     p->announced |= 1u << slot;

@@ -15,12 +15,15 @@
  * other member is not behind.  A broker that starts empty is, since a peer may yet dial it.
  *
  * Ages.  A subscription may begin before there is any link, so a part of the past may be younger
- * than it.  This broker's wall clock cannot decide that, because a Raspberry Pi boots with the time
- * of its shutdown.  So a link begins with a CLOCKS frame, by which this module translates the time
- * of a message to our monotonic clock.  For example, that frame says 12:00:00 when this process has
- * run for 20 s.  A message of 11:59:50 was then published 10 s after our start.  If the peers'
- * clocks differ, the one by which the message is youngest counts, since a needless message does
- * less harm than a missing one.
+ * than it.  No wall clock can decide that, because a Raspberry Pi boots with the time of its
+ * shutdown.  So a link begins with an AGES frame, which dates the sender's messages on our
+ * monotonic clock (anchors.h).
+ *
+ * A peer knows no ages if it is of an older release, and only a lower bound for the messages from
+ * before its start.  That bound is enough for a subscription that began after that start.  For the
+ * rest, the CLOCKS frame has the peer's wall clock, which is compared with the time in the message.
+ * If the peers' clocks differ, the one by which the message is youngest counts, since a needless
+ * message does less harm than a missing one.
  *
  * Stamps.  Among the retained messages of a topic, the highest Lamport time wins, and the clock of
  * a broker that is behind is too low.  So CLOCKS also has the sender's highest stamp.  A broker
@@ -32,7 +35,7 @@
 #ifndef CORE_PAST_H
 #define CORE_PAST_H
 
-#include "core/types/types_frame.h"
+#include "core/anchors.h"
 #include "core/types/types_request.h"
 
 /* No cluster's stamps rise faster than this.  The 2^20 that a crash adds are then one second. */
@@ -52,6 +55,7 @@ struct past {
     struct vector    heads;              /* the heads of all peers */
     struct vector    missing;            /* the same, without some that are visible by now */
     uint64_t         last_lsn;           /* the log has no message of the past after this lsn */
+    struct anchors   anchors;
     enum past_phase  phase;
     uint64_t         arrivals; /* counts the ends of phases */
     bool             has_caught_up, has_peer_stamp;
@@ -70,17 +74,22 @@ int64_t broker_published_by(const struct broker *b, const struct entry *e);
 
 void past_release(struct past *p);
 bool past_is_behind(const struct broker *b);
-/* Sends CLOCKS over a link that has come up.  Call it before any HEADS are sent. */
+/* Notes that the messages in the journal are older than this process. */
+void past_recover(struct broker *b);
+/* Sends CLOCKS and AGES over a link that has come up.  Call it before any HEADS are sent. */
 void past_on_link(struct broker *b, uint32_t link);
 void past_on_clocks(struct broker *b, uint32_t link, const struct frame *f);
+void past_on_ages(struct broker *b, uint32_t link, const struct frame *f);
 /* Takes the first full HEADS of a link, after gossip has handled the frame. */
-void past_on_heads(struct broker *b, uint8_t slot, const struct frame_heads *heads);
+void past_on_heads(struct broker *b, uint32_t link, const struct frame_heads *heads);
 /* A peer's batch or gap has become visible. */
 void past_on_visible(struct broker *b, const struct batch *batch);
 /* Raises the clock if the next batch of this broker needs that. */
 void past_before_seal(struct broker *b);
 /* Does the same for a message that bypasses the disk (unstored.h). */
 void past_raise_clock(struct broker *b);
+/* This broker has sealed a batch.  Call it before the batch is pushed. */
+void past_on_sealed(struct broker *b, const struct batch *batch);
 /* Brings the phase up to date.  Call it in each turn. */
 void past_tick(struct broker *b);
 

@@ -371,6 +371,9 @@ KINDS = {
     23: ("GIVE", ROUTE + HANDOVER),
     26: ("GROUP", ROUTE[:-1] + [("text", Long(512 << 10))]),
     27: ("CLOCKS", [("wall", WALL), ("stamp", u64)]),
+    28: ("AGES", [("ages", List(Varint(), 512, [
+        ("stream", STREAM), ("seq", Varint(1)), ("stamp", Varint(0, STAMP_MAX)), ("age", Varint(0, (1 << 52) - 1)),
+        ("is_bound", BOOL), ("wall", WALL)]))]),
     24: ("PLACE", [("origin", Text(1)), ("stamp", STAMP), ("seen", MARKS)]),
     25: ("SPARE", [("flags", Uint(1, 0, 3)), ("key", u64), ("serial", u64), ("bytes", u64)] + HANDOVER),
     17: ("PART", [("flags", Uint(1, 0, 1)), ("kind", u8), ("total", Varint(1)), ("at", Varint()),

@@ -32,9 +32,7 @@ excuses_ignorance(struct judge *j, const struct attempt *earlier, uint32_t broke
     bool is_unreached = timeline_spread(t, earlier->broker, from, broker, at,
                                         BOUND_unknown_across_cut) != SPREAD_REACHED;
     return judge_excuses(j, EXCEPTION_unknown_across_cut,
-                         has_started ? peers_lacked : is_unreached) ||
-           judge_excuses(j, EXCEPTION_age_by_wrong_clock,
-                         has_started && timeline_began(t, CLOCK_STEPS, ANY_BROKER, 0, NEVER));
+                         has_started ? peers_lacked : is_unreached);
 }
 
 /* A message that its publisher has repeated may have a second copy, which is a new message. */

@@ -1589,7 +1589,7 @@ static const struct damage damages[] = {
     NOT_EXCUSED(gate_gets_old_command, subscription_gets_nothing_older, start_peer_in_cut),
     EXCUSED(old_state_wins, newer_state_stays, cut, unknown_across_cut),
     NOT_EXCUSED(old_state_wins, newer_state_stays, start_peer_in_cut),
-    EXCUSED(old_state_wins, newer_state_stays, start_peer_with_wrong_clock, age_by_wrong_clock),
+    NOT_EXCUSED(old_state_wins, newer_state_stays, start_peer_with_wrong_clock),
     NOT_EXCUSED(hook_skips, hook_gets_each, start_peer_in_cut),
     NOT_EXCUSED(older_message_follows_newer, broker_keeps_its_order, crash),
     EXCUSED(older_message_follows_newer, broker_keeps_its_order, lose_disk,

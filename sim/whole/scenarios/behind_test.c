@@ -97,6 +97,70 @@ SCENARIO(a_clock_that_is_ahead_makes_no_message_older)
     expect_text(follow_across_the_meeting("t", DAY_MS), "new");
 }
 
+/* The clock of A is set just before and just after the message that the gate has to get. */
+static const char *
+follow_across_steps_of_the_peer(int64_t first_step_ms, int64_t second_step_ms)
+{
+    start_cluster(2);
+    post_old_commands();
+    replace_disk_in_a_cut();
+    struct actor *gate = subscribe_at_b("t");
+    acknowledges(gate, true);
+    world_run_for(100);
+    machine_step_clock(A, first_step_ms);
+    post(A, "t", "new");
+    machine_step_clock(A, second_step_ms);
+    meet();
+    return payloads(gate);
+}
+
+/* The gate would miss a command, because its peer has got the time from NTP meanwhile. */
+SCENARIO(a_peer_whose_clock_jumps_ahead_makes_no_message_older)
+{
+    expect_text(follow_across_steps_of_the_peer(-DAY_MS, 3 * DAY_MS), "new");
+}
+
+SCENARIO(a_peer_whose_clock_jumps_back_makes_no_message_younger)
+{
+    expect_text(follow_across_steps_of_the_peer(DAY_MS, -3 * DAY_MS), "new");
+}
+
+/* A peer that has booted with an old time would pass off its whole log as new. */
+SCENARIO(messages_from_before_the_start_of_a_peer_are_as_old_as_that_start)
+{
+    start_cluster(2);
+    post_old_commands();
+    machine_cut_power(A);
+    machine_step_clock(A, -DAY_MS);
+    start_broker(A);
+    world_run_for(1000);
+    replace_disk_in_a_cut();
+    struct actor *gate = subscribe_at_b("t");
+    acknowledges(gate, true);
+    meet();
+    post(A, "t", "new");
+    world_run_for(1000);
+    expect_text(payloads(gate), "new");
+}
+
+/* C would date the messages of A by its own clock, which is a day ahead. */
+SCENARIO(a_peer_passes_on_the_ages_of_another_broker)
+{
+    start_cluster(3);
+    machine_step_clock(B, DAY_MS);
+    machine_step_clock(C, DAY_MS);
+    post_old_commands();
+    replace_disk_in_a_cut();
+    struct actor *gate = subscribe_at_b("t");
+    acknowledges(gate, true);
+    world_run_for(100);
+    post(A, "t", "new");
+    world_run_for(1000);
+    machine_kill(A);
+    meet();
+    expect_text(payloads(gate), "new");
+}
+
 SCENARIO(a_new_share_gets_no_old_messages)
 {
     expect_text(follow_across_the_meeting("$share/g/t", 0), "new");

@@ -38,6 +38,7 @@ enum frame_kind {
     FRAME_SPARE,
     FRAME_GROUP,
     FRAME_CLOCKS,
+    FRAME_AGES,
     FRAME_KIND_END
 };
 
@@ -77,6 +78,7 @@ enum capability {
     CAN_DEFER    = 1048576, /* knows deferred batches (core/log/commits.h) */
     CAN_ERASE    = 2097152, /* knows why messages were erased, and tombstones (types_erased.h) */
     CAN_DENY     = 4194304, /* enforces deny rules, and lists of more than 32 rules */
+    CAN_AGES     = 1 << 26, /* reads and sends AGES (core/anchors.h) */
     CAN_INQUIRY  = 1 << 27, /* answers inquiries about its clients (front/inquiry.h) */
     CAN_CLOCKS   = 1 << 28, /* reads and sends CLOCKS (core/past.h) */
     CAN_ALARMS   = 1 << 29, /* guards the states of alarms, and reads groups with several filters */
@@ -87,7 +89,7 @@ enum {
     CAPABILITIES = CAN_PART | CAN_HOLD_OFF | CAN_RECORDS | CAN_LONG | CAN_USERS | CAN_COMPLETE |
                    CAN_LATER | CAN_TAKE | CAN_SPARE | CAN_GROUP | CAN_RUNS | CAN_NEWCOMER |
                    CAN_OWNER | CAN_RELAY | CAN_SHARE | CAN_DEFER | CAN_ERASE | CAN_DENY |
-                   CAN_INQUIRY | CAN_CLOCKS | CAN_ALARMS | CAN_KINDS
+                   CAN_INQUIRY | CAN_CLOCKS | CAN_ALARMS | CAN_KINDS | CAN_AGES
 };
 
 struct frame_hello {
@@ -155,6 +157,20 @@ struct frame_pull {
 struct frame_clocks {
     struct wall wall;
     uint64_t    stamp; /* the highest Lamport time in the sender's log */
+};
+/* The age of one message, from which those of its neighbours follow; see core/anchors.h. */
+struct anchor {
+    struct mark mark;
+    uint64_t    stamp;
+    struct wall wall;     /* the time in the message; unused in a bound */
+    int64_t     age_ms;   /* in a frame, from 0 to below ANCHOR_MS_MAX */
+    bool        is_bound; /* the message is at least this old */
+};
+enum { ANCHORS_MAX = 512 }; /* in a frame, and in a broker's memory */
+#define ANCHOR_MS_MAX (INT64_C(1) << 52)
+struct frame_ages {
+    const struct anchor *at;
+    uint32_t             count;
 };
 struct frame_credit {
     uint64_t bytes;
@@ -296,6 +312,7 @@ struct frame {
         struct frame_pull     pull;
         struct frame_credit   credit;
         struct frame_clocks   clocks;
+        struct frame_ages     ages;
         struct frame_gap      gap;
         struct frame_latest   latest;
         struct frame_ping     ping;
