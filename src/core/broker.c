@@ -117,6 +117,7 @@ broker_free(struct broker *b)
         return;
     ready_fini(&b->ready);
     past_release(&b->past);
+    supplied_release(&b->supplied);
     vector_fini(&b->latest);
     retained_table_fini(&b->own_retained);
     awaits_fini(&b->awaits);
@@ -367,6 +368,8 @@ on_persisted(struct broker *b, const struct fact *f)
         if (err == ERR_OK) {
             unstored_on_visible(b, p.batch);
             overruled_on_visible(b, p.batch, false);
+            if (f->persisted.is_supplied)
+                supplied_on_stored(&b->supplied, p.batch);
         }
         gossip_persisted(&b->gossip, &p, err != ERR_OK, b->now);
         break;

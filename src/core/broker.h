@@ -147,8 +147,9 @@ struct fact {
         } seed;
         struct {
             uint64_t id;
-            enum err err;       /* OK; FULL or IO: failed, nothing of it is stored */
-            uint64_t lsn_first; /* of a batch's messages */
+            enum err err;         /* OK; FULL or IO: failed, nothing of it is stored */
+            uint64_t lsn_first;   /* of a batch's messages */
+            bool     is_supplied; /* a LATEST has brought a new retained message */
         } persisted;
         struct {
             uint64_t     reader; /* from EFFECT_READ */

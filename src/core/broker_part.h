@@ -33,6 +33,7 @@
 #include "core/log/own.h"
 #include "core/overruled.h"
 #include "core/past.h"
+#include "core/supplied.h"
 #include "core/members/ready.h"
 #include "core/members/report.h"
 #include "core/members/roster.h"
@@ -134,6 +135,7 @@ struct broker {
     struct bully     bully;
     struct ready     ready;
     struct past      past;
+    struct supplied  supplied;
     struct vector    latest;            /* the last result of broker_latest() */
     struct retained_table own_retained; /* see overruled.h */
     struct newcomer       newcomer;

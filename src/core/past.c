@@ -38,11 +38,12 @@ struct past_view
 broker_past(const struct broker *b)
 {
     const struct past *p = &b->past;
-    return (struct past_view){.phase     = p->phase,
-                              .is_behind = past_is_behind(b),
-                              .arrivals  = p->arrivals,
-                              .heads     = &p->heads,
-                              .last_lsn  = p->last_lsn};
+    return (struct past_view){.phase         = p->phase,
+                              .is_behind     = past_is_behind(b),
+                              .arrivals      = p->arrivals,
+                              .heads         = &p->heads,
+                              .last_lsn      = p->last_lsn,
+                              .last_supplied = SUPPLIED_BEFORE + b->supplied.count};
 }
 
 /* ---- ages ---- */
@@ -249,12 +250,27 @@ is_fetching(struct broker *b)
     return false;
 }
 
+/* No HEADS announce the kept messages of a retired stream, or those that were left out of a gap, so
+ * they may arrive outside of any phase. */
+static void
+report_supplied(struct broker *b)
+{
+    struct past *p = &b->past;
+    if (p->supplied_count == b->supplied.count || b->gossip.latest_storing > 0 ||
+        !mono_reached(b->now, b->gossip.latest_until))
+        return;
+    p->supplied_count = b->supplied.count;
+    p->arrivals++;
+}
+
 void
 past_tick(struct broker *b)
 {
     struct past    *p           = &b->past;
     enum past_phase phase       = PAST_NONE;
     bool            is_in_touch = false;
+    if (p->phase == PAST_NONE)
+        report_supplied(b);
     if (p->phase == PAST_NONE && p->missing.count == 0 && (p->has_caught_up || p->greeted == 0))
         return;
     for (uint32_t i = 0; i < b->link_end && broker_disk_works(b); i++) {

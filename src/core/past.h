@@ -57,7 +57,8 @@ struct past {
     uint64_t         last_lsn;           /* the log has no message of the past after this lsn */
     struct anchors   anchors;
     enum past_phase  phase;
-    uint64_t         arrivals; /* counts the ends of phases */
+    uint64_t         arrivals;       /* see struct past_view */
+    uint64_t         supplied_count; /* `arrivals` has reported this many supplied messages */
     bool             has_caught_up, has_peer_stamp;
 };
 

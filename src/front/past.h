@@ -12,6 +12,8 @@ struct server;
 struct past_view server_past(const struct server *s);
 /* See broker_published_by(). */
 int64_t server_published_by(const struct server *s, const struct entry *e);
+/* See broker_supplied_position(). */
+uint64_t server_supplied_position(const struct server *s, const struct entry *e);
 /* Returns the vector that `latest` stands for: the further of the visible heads and those that
  * linked peers have announced.  It is valid until the next call of the server. */
 const struct vector *server_latest_vector(const struct server *s);

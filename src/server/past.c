@@ -2,6 +2,7 @@
 #include "front/past.h"
 
 #include "core/past.h"
+#include "core/supplied.h"
 #include "server/core_access.h"
 #include "server/server_private.h"
 
@@ -10,7 +11,7 @@ server_past(const struct server *s)
 {
     static const struct vector none = {0};
     if (!server_broker(s))
-        return (struct past_view){.heads = &none};
+        return (struct past_view){.heads = &none, .last_supplied = SUPPLIED_BEFORE};
     struct past_view view = broker_past(server_broker(s));
     if (view.phase == PAST_NONE && view.arrivals != s->lifecycle.past_arrivals)
         view.phase = PAST_FETCHING;
@@ -21,6 +22,12 @@ int64_t
 server_published_by(const struct server *s, const struct entry *e)
 {
     return server_broker(s) ? broker_published_by(server_broker(s), e) : PAST_NOT;
+}
+
+uint64_t
+server_supplied_position(const struct server *s, const struct entry *e)
+{
+    return server_broker(s) ? broker_supplied_position(server_broker(s), e) : SUPPLIED_BEFORE;
 }
 
 const struct vector *

@@ -44,6 +44,7 @@ MUST_USE enum err store_condemn(struct store *s);
 struct commit_result {
     enum err err;
     uint64_t lsn_first;
+    bool     is_supplied; /* a retained message without an lsn has come, and is new here */
 };
 
 /* Call it before each of the next three, which get the answer, and once a second: the wall clock,

@@ -203,7 +203,7 @@ struct store {
     struct ages    ages;
     struct survey  survey;
     uint64_t       probes;
-    uint64_t       standing, standing_from, standing_upto; /* store_retained.c */
+    uint64_t       standing, standing_from, standing_upto, supplied_count; /* store_retained.c */
     struct buf     scratch;
 
     uint32_t       wal_pages, wal_copied;  /* frames in the WAL, and of them in the file */

@@ -416,6 +416,97 @@ SCENARIO(a_younger_state_is_not_overruled)
     expect_closed_door();
 }
 
+/* ---- retained messages that have left the log ---- */
+
+static void
+start_with_short_retention(uint32_t brokers)
+{
+    open_cluster(brokers, false);
+    machine_set_option(ALL_BROKERS, "retention", "15s");
+    start_cluster(brokers);
+}
+
+static void
+retain_beyond_the_log(uint32_t broker, const char *topic, const char *body)
+{
+    retain(broker, topic, body);
+    world_run_for(2000);
+    expect_within(120000, (world_run_for(1000), is_text(stored(broker, topic), "")));
+}
+
+/* The gate would get the state again with each further peer. */
+SCENARIO(a_state_without_the_log_comes_once)
+{
+    start_with_short_retention(3);
+    retain_beyond_the_log(A, "t/a", "open");
+    net_isolate(1 << C);
+    retain_beyond_the_log(C, "t/b", "on");
+    replace_disk_in_a_cut();
+    struct actor *gate = subscribe_at_b("t/#");
+    acknowledges(gate, true);
+    net_heal_all();
+    net_isolate(1 << C);
+    world_run_for(SETTLE_MS);
+    expect_text(payloads(gate), "open");
+    meet();
+    expect_text(payloads(gate), "open on");
+}
+
+/* The gate would get the state with its subscription, and again after the rest of the past. */
+SCENARIO(a_state_that_an_earlier_process_got_without_the_log_comes_once)
+{
+    start_with_short_retention(2);
+    retain_beyond_the_log(A, "t/a", "open");
+    replace_disk_in_a_cut();
+    meet();
+    stop_broker(B);
+    retain_beyond_the_log(A, "t/b", "on");
+    net_isolate(1 << B);
+    start_broker(B);
+    struct actor *gate = subscribe_at_b("t/#");
+    acknowledges(gate, true);
+    meet();
+    expect_text(payloads(gate), "open on");
+}
+
+/* The gate would keep an outdated state after a partition that has outlasted the log. */
+SCENARIO(a_state_without_the_log_reaches_a_subscriber_after_a_long_cut)
+{
+    start_with_short_retention(2);
+    retain(A, "t", "open");
+    world_run_for(2000);
+    struct actor *gate = subscribe_at_b("t");
+    acknowledges(gate, true);
+    net_isolate(1 << B);
+    retain_beyond_the_log(A, "t", "closed");
+    meet();
+    expect_text(payloads(gate), "open closed");
+}
+
+/* A subscription whose first pass runs among the arriving states would get some of them twice. */
+SCENARIO(subscriptions_that_begin_while_states_arrive_get_each_once)
+{
+    enum { GATES = 40 };
+    struct actor *gate[GATES];
+    start_with_short_retention(2);
+    retain(A, "t/b", "on");
+    retain_beyond_the_log(A, "t/a", "open");
+    replace_disk_in_a_cut();
+    for (int i = 0; i < GATES; i++)
+        gate[i] = connects(B, "client=gate%d clean", i);
+    disk_set_slow(B, 50, 0);
+    net_heal_all();
+    expect_within(PATIENCE_MS, read_metric(B, "link_bytes_in_total") > 0);
+    for (int i = 0; i < GATES; i++) {
+        subscribes(gate[i], "filter=t/# qos=1");
+        acknowledges(gate[i], true);
+        world_run_for(20);
+    }
+    meet();
+    for (int i = 0; i < GATES; i++)
+        expect_text(sorted(payloads(gate[i])), "on open");
+}
+
 /* ---- hooks and bridges ---- */
 
 static const char *

@@ -87,14 +87,20 @@ enum past_phase {
     PAST_FETCHING,
 };
 struct past_view {
-    enum past_phase      phase;
-    bool                 is_behind; /* the broker has not caught up with any peer */
-    uint64_t             arrivals;  /* rises when the phase returns to NONE, or `is_behind` ends */
-    const struct vector *heads;     /* covers the past; borrowed */
-    uint64_t             last_lsn;  /* the log has no message of the past after this lsn */
+    enum past_phase phase;
+    bool            is_behind;  /* the broker has not caught up with any peer */
+    uint64_t        arrivals;   /* rises when a part of the past has arrived, or `is_behind` ends */
+    const struct vector *heads; /* covers the past; borrowed */
+    uint64_t             last_lsn;      /* the log has no message of the past after this lsn */
+    uint64_t             last_supplied; /* the highest position of a supplied message */
 };
 /* Stands for the time of a message that is not part of the past. */
 #define PAST_NOT INT64_MAX
+/* The positions below those of the retained messages that peers have supplied (core/supplied.h). */
+enum {
+    SUPPLIED_PENDING = 0, /* the message may be about to get a position */
+    SUPPLIED_BEFORE  = 1, /* it was here before the first supplied one, or has come another way */
+};
 
 /* Counters of live messages, which are delivered but not stored. */
 struct live_counts {

@@ -35,6 +35,8 @@ struct subscription {
     int64_t             began_ms;
     struct wanted_past *wanted_past;
     uint64_t            past_sent_lsn; /* the skipped retained messages up to this lsn are sent */
+    /* So are the supplied ones (core/supplied.h) up to this position; 0 before the first pass. */
+    uint64_t supplied_sent;
 
     /* Where the history before `lsn` starts (history.h): "earliest", a cursor, or "@" and
      * milliseconds since 1970.  NULL if the client asked for no history, or once it has received

@@ -135,7 +135,7 @@ report_commit(struct server *s, const struct commit_job *j)
 {
     struct fact fact = {
         .kind      = FACT_PERSISTED,
-        .persisted = {j->commit.id, j->result.err, j->result.lsn_first},
+        .persisted = {j->commit.id, j->result.err, j->result.lsn_first, j->result.is_supplied},
     };
     if (j->commit.kind == COMMIT_NOTES)
         mqtt_server_on_saved(s->mqtt, j->result.err);

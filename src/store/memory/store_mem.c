@@ -431,7 +431,7 @@ transact(struct store_mem *m, const struct commit *commit, uint32_t count, struc
     enum err e     = next_outcome(m);
     m->is_refusing = e != ERR_OK;
     for (uint32_t i = 0; i < count; i++) {
-        result[i] = (struct commit_result){e, m->lsn + 1};
+        result[i] = (struct commit_result){.err = e, .lsn_first = m->lsn + 1};
         if (e == ERR_OK)
             apply(m, &commit[i], received);
     }

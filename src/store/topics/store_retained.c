@@ -85,6 +85,9 @@ retained_msgs_put(struct store *s, const struct topic *topic, const struct batch
         survey_add_row(&s->survey, 2 * m->topic.n + m->headers.n + m->body.n);
     if (topic->has_rule)
         eraser_review(s, old.lsn);
+    bool is_known = old.mark.stream == it.mark.stream && old.mark.seq == it.mark.seq;
+    if (is_known && lsn == 0 && old.lsn <= s->lsn)
+        lsn = old.lsn; /* subscriptions tell by it whether they have had the message */
     sqlite3_stmt *q = s->sql[SQL_STANDING];
     sql_bind_u64(q, 1, topic->id);
     sql_bind_text(q, 2, m->topic);
@@ -99,9 +102,11 @@ retained_msgs_put(struct store *s, const struct topic *topic, const struct batch
     sql_bind_blob(q, 11, m->body.p, m->body.n);
     if (e == ERR_OK)
         e = sql_run(s->db, q);
-    if (e == ERR_OK && sqlite3_changes(s->db) > 0)
-        s->standing += (m->body.n > 0 ? 1 : 0) - (old.body.n > 0 ? UINT64_C(1) : 0);
-    return e;
+    if (e != ERR_OK || sqlite3_changes(s->db) == 0)
+        return e;
+    s->standing += (m->body.n > 0 ? 1 : 0) - (old.body.n > 0 ? UINT64_C(1) : 0);
+    s->supplied_count += lsn == 0 && !is_known && m->body.n > 0;
+    return ERR_OK;
 }
 
 /* ---- what an older release wrote ---- */

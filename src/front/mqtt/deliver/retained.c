@@ -19,7 +19,7 @@ enum {
     /* So often a sender reads a page again while the broker repairs a damaged message in it. */
     REPAIR_TRIES_MAX = 50,
     /* The `upto` of a pass for the skipped messages (past.h).  Below this lsn lie only the messages
-     * that came without the log, since retention had removed them at the peer. */
+     * that came without the log. */
     UPTO_ONLY_PAST = 1,
 };
 
@@ -35,8 +35,9 @@ struct retained_sender {
     uint64_t             serial; /* the request whose answer is awaited, or 0 */
     struct loop_timer    timer;
     struct vector        settled; /* these messages are skipped; see mqtt_retained_repeat() */
-    /* The current pass over `filter` sends the skipped messages (past.h) up to this lsn. */
-    uint64_t past_lsn;
+    /* The current pass over `filter` sends the skipped messages (past.h) up to this lsn, and the
+     * supplied ones (core/supplied.h) up to this position. */
+    uint64_t past_lsn, last_supplied;
 
     /* Only the sender of a resend uses these. */
     struct flight *sought; /* copies of the flights that are not found yet, sorted by mark */
@@ -95,7 +96,7 @@ schedule_subscription(struct mqtt_session *s, struct subscription *subscription,
         drop_page(s->retained);
         buf_reset(&s->retained->filter);
     }
-    subscription->past_sent_lsn = 0;
+    subscription->past_sent_lsn = subscription->supplied_sent = 0;
     subscriptions_set_retained(&s->subscriptions, subscription, upto);
 }
 
@@ -137,21 +138,17 @@ mqtt_retained_repeat(struct mqtt_session *s, const struct vector *settled)
         conn_again(s->conn);
 }
 
-/* Returns the lsn of the last message of the past, or 0 while more of the past is arriving. */
-static uint64_t
-find_end_of_past(const struct mqtt_session *s)
-{
-    struct past_view past = server_past(s->server);
-    return past.phase == PAST_NONE ? past.last_lsn : 0;
-}
-
-/* Returns true if the subscription may have skipped retained messages that no pass has covered. */
+/* Returns true if there may be skipped or supplied messages that no pass has covered. */
 static bool
 needs_pass_for_past(const struct mqtt_session *s, const struct subscription *subscription)
 {
-    uint64_t end_lsn = find_end_of_past(s);
-    return subscription->skips_past && !subscription->refuses_retained &&
-           subscription->lsn <= end_lsn && subscription->past_sent_lsn < end_lsn;
+    struct past_view past        = server_past(s->server);
+    bool             has_skipped = subscription->skips_past && subscription->lsn <= past.last_lsn &&
+                       subscription->past_sent_lsn < past.last_lsn;
+    bool lacks_supplied =
+        subscription->supplied_sent > 0 && subscription->supplied_sent < past.last_supplied;
+    return past.phase == PAST_NONE && !subscription->refuses_retained &&
+           (has_skipped || lacks_supplied);
 }
 
 void
@@ -209,7 +206,9 @@ next_subscription(struct retained_sender *r)
     subscription = subscriptions_next_retained(table);
     set_text(&r->filter, subscription ? subscription->filter : STR(""));
     buf_reset(&r->from);
-    r->past_lsn = find_end_of_past(r->session);
+    struct past_view past = server_past(r->session->server);
+    r->past_lsn           = past.phase == PAST_NONE ? past.last_lsn : 0;
+    r->last_supplied      = past.last_supplied;
     return subscription;
 }
 
@@ -218,13 +217,32 @@ finish_subscription(struct retained_sender *r, struct subscription *subscription
 {
     if (subscription->past_sent_lsn < r->past_lsn)
         subscription->past_sent_lsn = r->past_lsn;
+    subscription->supplied_sent = r->last_supplied;
     subscriptions_set_retained(&r->session->subscriptions, subscription,
                                needs_pass_for_past(r->session, subscription) ? UPTO_ONLY_PAST : 0);
     drop_page(r);
     buf_reset(&r->filter);
 }
 
-/* Sends the rest of the current page.  Returns false if the client's window closes first. */
+/* Returns false if history, normal delivery or another pass sends the message.  `position` is its
+ * position among the supplied ones, which counts even if the log has brought it since. */
+static bool
+is_due_in_pass(const struct retained_sender *r, const struct subscription *subscription,
+               const struct entry *e, uint64_t position)
+{
+    const struct server *server = r->session->server;
+    bool is_in_pass = position > subscription->supplied_sent && position <= r->last_supplied;
+    if (e->lsn < subscription->retained_upto)
+        return is_in_pass && !(e->live == 0 && mqtt_history_covers(server, subscription, e));
+    if (server_was_relayed(server, e))
+        return is_in_pass;
+    if (position == SUPPLIED_BEFORE)
+        is_in_pass = e->lsn > subscription->past_sent_lsn && e->lsn <= r->past_lsn;
+    return is_in_pass && mqtt_past_is_skipped(server, subscription, e);
+}
+
+/* Sends the rest of the current page.  Returns false if it has to wait, as for the client's window.
+ */
 static bool
 send_page(struct conn *c, struct mqtt_conn *m, struct retained_sender *r,
           struct subscription *subscription)
@@ -233,15 +251,14 @@ send_page(struct conn *c, struct mqtt_conn *m, struct retained_sender *r,
         const struct entry *e = &r->page->entry[r->next];
         if (!mqtt_may_send(c, m))
             return false; /* until the client acknowledges a message */
-        bool is_due_from_past = e->lsn > subscription->past_sent_lsn && e->lsn <= r->past_lsn &&
-                                mqtt_past_is_skipped(conn_server(c), subscription, e);
-        /* History, normal delivery or another pass sends such a message. */
-        bool comes_otherwise =
-            e->lsn < subscription->retained_upto
-                ? e->live == 0 && mqtt_history_covers(conn_server(c), subscription, e)
-                : !server_was_relayed(conn_server(c), e) && !is_due_from_past;
+        uint64_t position = server_supplied_position(conn_server(c), e);
+        if (position == SUPPLIED_PENDING) {
+            schedule_retry(r);
+            return false;
+        }
         bool is_settled = r->settled.count > 0 && e->live == 0 && vector_has(&r->settled, e->mark);
-        if (comes_otherwise || is_settled || server_is_deleted(conn_server(c), e))
+        if (!is_due_in_pass(r, subscription, e, position) || is_settled ||
+            server_is_deleted(conn_server(c), e))
             continue;
         subscription->has_got_retained = true;
         mqtt_send_retained(c, m, e, subscription);

@@ -40,10 +40,11 @@ void mqtt_retained_request(struct mqtt_session *s, struct subscription *subscrip
  * client subscribes, the session moves or the broker restarts, and then sends those as well. */
 void mqtt_retained_repeat(struct mqtt_session *s, const struct vector *settled);
 
-/* Schedules the retained messages that subscriptions have skipped for their age (past.h).  Call it
- * when the past has arrived.  A *pass* reads all retained messages of one subscription.  Of the
- * skipped messages, it sends those that arrived before it began and that no earlier pass has sent.
- * If a pass is under way, it runs to its end, and another one follows. */
+/* Schedules the retained messages that subscriptions have skipped for their age (past.h), and those
+ * that a peer has supplied without the log (core/supplied.h).  Call it when the past has arrived. A
+ * *pass* reads all retained messages of one subscription.  Of these two kinds, it sends those that
+ * arrived before it began and that no earlier pass has sent.  If a pass is under way, it runs to
+ * its end, and another one follows. */
 void mqtt_retained_request_skipped(struct mqtt_session *s);
 
 /* Sends as many pending retained messages as the client can take, and returns true if none are
