@@ -576,6 +576,107 @@ SCENARIO(a_false_will_without_a_birth_is_removed)
     expect_text(retained(B, "state"), "");
 }
 
+#define NODE "client=node clean will_topic=node/death will_payload=death"
+
+/* Connects a client that announces itself on another topic than that of its will. */
+static struct actor *
+node_connects(uint32_t broker, const char *more_fields)
+{
+    struct actor *node = connects(broker, NODE " %s", more_fields);
+    sends(node, "PUBLISH qos=0 topic=node/birth payload=birth");
+    world_run_for(2000);
+    return node;
+}
+
+static struct actor *
+host_connects(uint32_t broker)
+{
+    struct actor *host = connects(broker, "client=host%u", broker);
+    subscribes(host, "filter=node/# qos=0");
+    acknowledges(host, true);
+    return host;
+}
+
+static void
+cut_until_the_node_seems_dead(void)
+{
+    net_isolate(1u << A);
+    expect_within(PATIENCE_MS, is_text(stored(B, "node/death"), "death"));
+    net_heal_all();
+}
+
+/* A Sparkplug node would stay dead for its host, or be closed and buried again and again. */
+SCENARIO(a_false_will_closes_a_client_that_has_no_birth_to_repeat)
+{
+    start_cluster(2);
+    struct actor *near = host_connects(A), *far = host_connects(B);
+    struct actor *node = node_connects(A, "");
+    cut_until_the_node_seems_dead();
+    receives(node, "DISCONNECT reason=0x98");
+    is_disconnected(node);
+    world_run_for(10000);
+    node = node_connects(A, "");
+    receives_nothing(node, 90000);
+    expect_text(payloads(near), "birth death birth");
+    expect_text(payloads(far), "birth death birth");
+
+    machine_kill(A); /* the new connection has a will again */
+    expect_within(PATIENCE_MS, is_text(payloads(far), "birth death birth death"));
+}
+
+/* A node that has crossed a cut would stay dead when the will of its old connection arrives. */
+SCENARIO(the_late_will_of_an_older_connection_closes_such_a_client_once)
+{
+    start_cluster(2);
+    struct actor *host = host_connects(B), *old = node_connects(A, "");
+    net_isolate(1u << A);
+    closes(old);
+    struct actor *node = node_connects(B, "");
+    forgets_payloads(host);
+    net_heal_all();
+    is_disconnected(node);
+    receives_nothing(node_connects(B, ""), 90000);
+    expect_text(payloads(host), "death birth");
+}
+
+/* Each move to another broker, and each cut, would cost a client a further connection. */
+SCENARIO(a_will_closes_no_client_that_has_not_published_before_it)
+{
+    start_cluster(2);
+    struct actor *host = host_connects(B);
+    node_connects(A, "");
+    receives_nothing(node_connects(B, ""), 20000);
+    expect_text(payloads(host), "birth death birth");
+
+    struct actor *listener = connects(A, LAMP " clean");
+    cut_until_the_false_will();
+    heal_and_settle();
+    receives_nothing(listener, 1000);
+}
+
+/* A node that has come back would keep a retained death. */
+SCENARIO(a_retained_false_will_is_removed_for_a_closed_client)
+{
+    start_cluster(2);
+    struct actor *node = node_connects(A, "will_retain");
+    cut_until_the_node_seems_dead();
+    is_disconnected(node);
+    receives_nothing(node_connects(B, "will_retain"), 30000);
+    expect_text(stored(A, "node/death"), "death ");
+    expect_text(retained(B, "node/death"), "");
+}
+
+/* The removal would hide for ever that the node has died during the cut. */
+SCENARIO(the_removed_will_returns_if_the_closed_client_does_not)
+{
+    start_cluster(2);
+    vanishes(node_connects(A, "will_retain"));
+    cut_until_the_node_seems_dead();
+    heal_and_settle();
+    expect_text(stored(A, "node/death"), "death  death");
+    expect_text(retained(B, "node/death"), "death");
+}
+
 /* The false will would replace the farewell of a device that left during the cut, also if its
  * broker restarted before the cut healed. */
 SCENARIO(a_farewell_follows_a_false_will)

@@ -346,6 +346,8 @@ store_publish(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p, 
                 (p->publish.retain || server_stores(conn_server(c), topic));
     e = is_birth ? mqtt_birth_publish(c, &args, &meta, m->ack_next)
                  : server_publish(c, &args, m->ack_next);
+    if (e == ERR_OK && m->session->will)
+        m->session->will->has_published = true;
     if (e == ERR_OK || e == ERR_BUSY || e == ERR_STALE)
         return e;
     mqtt_explain_unstored(c, topic, e);

@@ -88,6 +88,8 @@ struct stored_will {
     uint8_t     owed_packets;
     bool        needs_repair;     /* the birth and the will's record are to be published again */
     bool        was_sent_falsely; /* ... because another broker has published this will */
+    bool        has_published;    /* the client has published on this connection, to any topic */
+    bool        seems_dead;       /* since then, another broker's will of the client has arrived */
     struct mono outranked_at;
     uint64_t    rank;     /* the rank of the connection's births; 0 if an older release saved it */
     uint64_t birth_stamp; /* a lower bound of the last birth's Lamport time; 0 before the first */

@@ -2,12 +2,14 @@
 
 #include "base/mem.h"
 #include "core/types/types_retained.h"
+#include "front/mqtt/explain.h"
 #include "front/mqtt/persist/save.h"
 #include "front/mqtt/remote/claim.h"
 #include "front/mqtt/wills/rank.h"
 #include "front/mqtt/wills/states.h"
 #include "front/mqtt/wills/will.h"
 #include "front/mqtt/wills/wills.h"
+#include "front/past.h"
 
 /* The packet id is left out of the copy, because the client may have reused it by the time the
  * broker publishes the birth again. */
@@ -95,6 +97,7 @@ mqtt_birth_repair(struct mqtt_session *s, bool was_will_sent)
 {
     s->will->needs_repair = true;
     s->will->was_sent_falsely |= was_will_sent;
+    s->will->seems_dead |= was_will_sent && s->will->has_published;
     mqtt_state_wake(s);
 }
 
@@ -102,6 +105,7 @@ void
 mqtt_birth_compare(struct mqtt_session *s, uint64_t rank)
 {
     struct stored_will *will = s->will;
+    will->seems_dead |= mqtt_rank_is_will(rank) && will->has_published;
     if (mqtt_rank_connection(rank) <= mqtt_rank_connection(will->rank)) {
         bool is_own_will = mqtt_rank_connection(rank) == mqtt_rank_connection(will->rank) &&
                            mqtt_rank_is_will(rank);
@@ -132,6 +136,31 @@ repeat_message(const struct mqtt_session *s, bool is_removal)
     return mqtt_state_repeat(server_mqtt(s->server), s->hash, s->client, &message, 0);
 }
 
+/* The will that has arrived stays the last word until the client has announced itself again.  Only
+ * if the broker takes it back as the retained message, it owes that will to a client that stays
+ * away.  Returns false if the connection cannot be closed yet. */
+static bool
+close_for_rebirth(struct mqtt_session *s)
+{
+    if (server_past(s->server).phase != PAST_NONE) /* more wills may be on their way */
+        return false;
+    if (needs_removal(s)) {
+        const struct stored_will message = mqtt_will_message(s->will);
+        if (!repeat_message(s, true))
+            return false;
+        mqtt_state_keep_word(s, &message, WORD_HELD);
+    }
+    s->will->was_sent_falsely = false;
+    mqtt_session_drop_will(s);
+    struct mqtt_conn *m = conn_state(s->conn);
+    m->fail_reason      = MQTT_ADMINISTRATIVE_ACTION;
+    mqtt_explain_closing(s->conn, m->fail_reason,
+                         "another broker has published its will, so it has to connect and announce "
+                         "itself again; check the network between the brokers if this repeats");
+    conn_again(s->conn);
+    return true;
+}
+
 bool
 mqtt_birth_settle(struct mqtt_session *s)
 {
@@ -145,6 +174,8 @@ mqtt_birth_settle(struct mqtt_session *s)
     }
     if (will->owed_packets > 0 || !will->needs_repair)
         return will->owed_packets == 0;
+    if (will->seems_dead && !s->birth)
+        return close_for_rebirth(s);
     /* The broker that has deleted a record does not act on that id again. */
     if (!s->has_will_record && list_is_empty(&s->will_link))
         s->will_id = 0;
@@ -157,7 +188,7 @@ mqtt_birth_settle(struct mqtt_session *s)
         return false;
     if (s->birth)
         will->birth_stamp = server_stamp(s->server) + 1;
-    will->needs_repair = false;
+    will->needs_repair = will->seems_dead = false;
     mqtt_save_will(s);
     return true;
 }

@@ -14,6 +14,13 @@
  * most likely left.  The first packet then proves nothing, because TCP may have held it up during
  * the partition, and only a second one counts.
  *
+ * Some clients announce themselves on other topics: a Sparkplug node's will is NDEATH, and its
+ * birth is NBIRTH.  The broker cannot know which messages to repeat, but the client sends them
+ * whenever it connects.  So if any will of the client comes from another broker after the client
+ * has published on this connection, and there is no birth to repeat, the broker closes the
+ * connection.  It publishes no further will, which could follow the new announcement and start all
+ * this again.
+ *
  * states.h schedules and publishes these repairs, and takes over when the connection ends. */
 #ifndef FRONT_MQTT_WILLS_BIRTHS_H
 #define FRONT_MQTT_WILLS_BIRTHS_H
@@ -54,7 +61,8 @@ struct mqtt_session *mqtt_birth_find_session(const struct mqtt_server *mqtt, uin
 void mqtt_birth_compare(struct mqtt_session *s, uint64_t rank);
 
 /* For states.c: makes the repair that a connected session needs, if any.  Returns false if it has
- * to be called again, because the session is outranked or the log is busy. */
+ * to be called again, because the session is outranked or the log is busy.  It may close the
+ * connection, and thereby free the will and replace the client's last word. */
 bool mqtt_birth_settle(struct mqtt_session *s);
 
 #endif

@@ -597,9 +597,9 @@ static bool
 repair_device(struct mqtt_server *mqtt, struct device_state *d)
 {
     struct mqtt_session *s          = mqtt_birth_find_session(mqtt, d->client, buf_str(&d->topic));
-    struct last_word    *w          = d->word;
     struct mono          now        = server_now(mqtt->server);
     bool                 is_settled = !s || !s->conn || mqtt_birth_settle(s);
+    struct last_word    *w          = d->word;
     if (!list_is_empty(&d->in_storing) || d->is_reading ||
         (w && w->state == WORD_HELD && mono_since(now, w->changed_at) < HOLD_MS))
         return false;

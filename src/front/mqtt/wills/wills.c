@@ -249,7 +249,7 @@ mqtt_will_is_false(const struct mqtt_server *mqtt, const struct mqtt_meta *meta)
     if (meta->will == 0)
         return false;
     const struct mqtt_session *s = mqtt_session_find_by_hash(mqtt, meta->publisher);
-    return s && s->conn && s->will_id == meta->will;
+    return s && s->conn && s->will_id == meta->will && (s->birth || !s->will->has_published);
 }
 
 /* Another broker has deleted the record of the session's will, and may have published the will. */

@@ -108,8 +108,9 @@ void mqtt_will_on_late_takeover(struct mqtt_session *s, uint64_t stamp);
 /* Returns true if the message is a will that another broker has published for a connection that is
  * still open at this broker.  The broker does not pass it on to its MQTT subscribers as a new
  * message, to spare them a false alarm.  No state depends on that: the birth or the true will
- * follows, or the broker repeats this will (states.h).  `meta` is what headers_read()
- * (front/mqtt/headers.h) found in the message. */
+ * follows, or the broker repeats this will (states.h).  So the result is false if the will makes
+ * the broker close the connection (births.h).  `meta` is what headers_read() (front/mqtt/headers.h)
+ * found in the message. */
 bool mqtt_will_is_false(const struct mqtt_server *mqtt, const struct mqtt_meta *meta);
 /* During a takeover, resolves the wills that the client's earlier brokers have left behind.
  * They are among the records in `taken`.  A will is published if it has no
