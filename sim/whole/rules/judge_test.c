@@ -1023,6 +1023,13 @@ will_ignores_delay(void)
 }
 
 static void
+stop_with_full_disk_within_delay(void)
+{
+    add_fault(INCIDENT_FULL_DISK, A, T + 1000, T + 20000);
+    add_fault(INCIDENT_STOP, A, T + 5000, T + 20000);
+}
+
+static void
 will_ignores_delay_after_start(void)
 {
     struct connection *c = end_at(add_device(), ENDING_DROPPED, T);
@@ -1534,6 +1541,9 @@ static const struct damage damages[] = {
     EXCUSED(held_will_crosses_disconnect, will_is_not_early, crash_peer_with_acks, false_will),
     EXCUSED(will_ignores_delay, will_is_not_early, stop, will_at_stop),
     EXCUSED(will_ignores_delay_after_start, will_is_not_early, stop_with_full_disk, will_at_stop),
+    EXCUSED(will_ignores_delay_after_start, will_is_not_early, stop_with_full_disk_within_delay,
+            will_at_stop),
+    NOT_EXCUSED(will_ignores_delay, will_is_not_early, stop_with_full_disk_within_delay),
     NOT_EXCUSED(will_ignores_delay_after_start, will_is_not_early, stop),
     EXCUSED(will_comes_twice, will_is_sent_once, crash, will_sent_by_two),
     NOT_EXCUSED(will_comes_twice, will_is_sent_once, stop),

@@ -163,11 +163,13 @@ check_is_not_early(struct judge *j, const struct connection *c, const struct cop
     bool        is_at_stop = sent->origin == c->broker &&
                       timeline_lasted(j->timeline, STOPS, 1u << c->broker, at, at) &&
                       (c->ending != ENDING_DISCONNECT || c->ended_at + LATENCY_MS > at);
-    /* A disk without room holds such a will back until a later process can publish it. */
-    is_at_stop |=
-        sent->origin == c->broker && c->ending != ENDING_DISCONNECT &&
-        timeline_lasted(j->timeline, STOPS, 1u << c->broker, c->ended_at, c->ended_at) &&
-        timeline_lasted(j->timeline, DISK_TROUBLES, 1u << c->broker, c->ended_at, c->ended_at);
+    /* A disk without room holds such a will back until a later process can publish it.  The stop
+     * may have ended the connection, or only the will's delay. */
+    int64_t stop_at = timeline_lasted(j->timeline, STOPS, 1u << c->broker, c->ended_at, c->ended_at)
+                          ? c->ended_at
+                          : timeline_next(j->timeline, STOPS, 1u << c->broker, c->ended_at);
+    is_at_stop |= sent->origin == c->broker && c->ending != ENDING_DISCONNECT && stop_at <= at &&
+                  timeline_lasted(j->timeline, DISK_TROUBLES, 1u << c->broker, stop_at, stop_at);
     if (objection && !judge_excuses(j, EXCEPTION_will_at_stop, is_at_stop) &&
         !judge_excuses(j, EXCEPTION_false_will, is_unaware))
         judge_violate(j, RULE_will_is_not_early,
