@@ -89,6 +89,7 @@ struct http_conn {
     enum http_timer      timer;
     uint64_t             granted_ms; /* HEAD, BODY: besides their time, for what came of it */
     bool                 is_early;   /* the current read has early=1 */
+    bool                 has_fields; /* the current GET /alarms has fields=1 */
     enum http_after      after;
     struct vector        after_vector;
     uint64_t             after_stamp;

@@ -4,11 +4,13 @@
  * apply as for GET /retained.  The pages are those of that route, too. */
 #include "front/http/http.h"
 
+#include "base/text.h"
 #include "codec/http_url.h"
 #include "codec/json.h"
 #include "core/topics/alarm_topic.h"
 #include "core/types/types_expiry.h"
 #include "front/access.h"
+#include "front/alarm_fields.h"
 #include "front/alarm_state.h"
 #include "front/deletions.h"
 #include "front/http/http_feature.h"
@@ -28,6 +30,10 @@ http_alarms(struct conn *c, struct http_conn *h, const struct http_ask *ask)
     if (http_query_find(ask->request->query, STR("from"), &value) &&
         (http_url_decode(value, room, &from) != ERR_OK || from.n > TOPIC_BYTES_MAX + 1))
         wrong = "from must be the `next` of the page before, percent-encoded";
+    h->has_fields = false;
+    if (http_query_find(ask->request->query, STR("fields"), &value) &&
+        !text_to_flag(value, &h->has_fields))
+        wrong = "fields must be 0 or 1";
     if (wrong) {
         http_reply_problem(c, h, 400, "bad_parameter", wrong);
         return ERR_OK;
@@ -52,6 +58,17 @@ is_alarm_on(const struct server *s, const struct entry *e)
            json_parse(e->body, &members, &why) == ERR_OK;
 }
 
+static void
+render_with_fields(const struct server *s, const struct entry *e, struct buf *out)
+{
+    struct str object = str_trim(e->body);
+    struct str rest   = str_cut(e->topic, strlen(ALARM_TOPICS), e->topic.n);
+    render(out, str_cut(object, 0, object.n - 1));
+    render(out, STR(",\"fields\":"));
+    server_render_alarm_fields(s, str_cut(rest, 0, str_index(rest, '/')), out);
+    render(out, STR("}"));
+}
+
 void
 http_alarms_answer(struct conn *c, struct http_conn *h, const struct page *page, struct str next)
 {
@@ -62,7 +79,10 @@ http_alarms_answer(struct conn *c, struct http_conn *h, const struct page *page,
         if (!is_alarm_on(conn_server(c), e))
             continue;
         render(&body, separator);
-        render(&body, e->body);
+        if (h->has_fields)
+            render_with_fields(conn_server(c), e, &body);
+        else
+            render(&body, e->body);
         separator = STR(",");
     }
     render(&body, STR("]"));

@@ -523,9 +523,11 @@ const struct api_operation api_operations[] = {
         .answers   = JSON_ANSWER("the number of messages", "Cleared"),
     },
     {
-        .route   = "GET /alarms",
-        .id      = "listAlarms",
-        .query   = from_query,
+        .route = "GET /alarms",
+        .id    = "listAlarms",
+        .query =
+            API_FIELDS({"from?", "string", "the member next of the previous answer"},
+                       {"fields?", "0..1", "with 1, each alarm names the fields that it watches"}),
         .answers = JSON_ANSWER("a page of the alarms that are on", "AlarmList"),
     },
     {

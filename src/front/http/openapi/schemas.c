@@ -488,6 +488,7 @@ static const struct api_field alarm_state[] = {
     {"topic", "string", "the topic of the readings"},
     {"message", "string", "a sentence for people"},
     {"reminder?", "boolean", "the state before this one was on, too"},
+    {"fields?", "string[]", "with fields=1: the fields that the alarm watches; empty for all"},
     {0},
 };
 
