@@ -14,7 +14,7 @@ export function valueTicks(min, max, intervals) {
   const margin = max - min <= Math.max(Math.abs(max) * 1e-9, 1e-100) ? Math.max(Math.abs(max) / 100, 1) : 0;
   const low = min >= 0 ? Math.max(min - margin, 0) : min - margin, high = max + margin;
   for (let power = 10 ** Math.floor(Math.log10((high - low) / intervals)); ; power *= 10)
-    for (const step of [1, 2, 2.5, 3, 4, 5].map(n => n * power)) {
+    for (const step of [1, 1.5, 2, 2.5, 3, 4, 5].map(n => n * power)) {
       const first = Math.floor(low / step);
       if ((first + intervals) * step >= high) return Array.from({length: intervals + 1}, (_, i) => (first + i) * step);
     }

@@ -1,68 +1,51 @@
 // Shows a board as tiles, and keeps it live. One request a second reads all its values, and notices when the board itself changes.
 
+import {readAlarms} from "./alarm_states.js";
 import {changeBoard, readBoard, topicOf} from "./board_store.js";
-import {Chart, hashOfChart, nameOf, titleOf} from "./chart.js";
-import {watchSilence} from "./devices.js";
-import {readValues} from "./messages.js";
 import {editLabels, toast} from "./pin.js";
-import {nameOfRange} from "./ranges.js";
-import {fieldsOf, headlineOf, inWords} from "./readings.js";
-import {age, button, hashOf, link, make, repeat, visible} from "./words.js";
+import {Snapshot} from "./snapshot.js";
+import {ChartTile, ValueTile} from "./tiles.js";
+import {layOut} from "./tiling.js";
+import {button, hashOf, link, make, repeat, setText, visible} from "./words.js";
 
-const LOOK_MS = 1000;
-
-const sourceOf = ({topic, field, as, per}) => ({topic, field: field ?? "", as, per});
-
-function valueTile(item) {
-  const {topic, field} = sourceOf(item), value = make("strong", "", "–"), unit = make("span", "unit"), remark = make("p", "note", "Loading…");
-  const title = link(hashOf("topic", topic, field ? [["field", field]] : []), visible(item.name || nameOf({topic, field})));
-  const silenceOf = watchSilence();
-  return {
-    element: make("div", "card tile", make("h2", "", title), make("p", "reading", value, unit), remark),
-    paint(message) {
-      const text = fieldsOf(message?.body).find(one => one.field === field)?.text;
-      if (text !== undefined || (message && !field)) { // a device may send its fields in different messages
-        value.textContent = text === undefined ? headlineOf(message) : inWords(text);
-        unit.textContent = visible(item.unit ?? "");
-        unit.classList.toggle("degree", item.unit === "°");
-        this.time = message.time;
-      }
-      const silence = message ? silenceOf(message).split(";")[0] : "";
-      this.element.classList.toggle("silent", silence !== "");
-      remark.textContent = this.time && message ? silence || `${age(this.time)} ago` : message ? "The newest message lacks this field." : "No message that you may read.";
-      if (!message) [value.textContent, unit.textContent, this.time] = ["–", "", undefined];
-    },
-  };
-}
-
-function chartTile(item, chosenRange) {
-  const sources = item.series.map(sourceOf), range = chosenRange ?? {since: item.since || "1d", until: item.until || undefined};
-  const chart = new Chart(sources, range, {unit: item.unit});
-  const title = make("h2", "", link(hashOfChart(sources, range), visible(item.name || titleOf(sources))));
-  return {chart, element: make("div", "card tile wide", make("div", "line", title, make("span", "note", nameOfRange(range))), chart.element)};
-}
+const LOOK_MS = 1000, ALARMS_MS = 2000, ALARMS_MS_EACH = 2;
 
 export class Board {
   /** `range`, if given, replaces the ranges of all charts. `onItems(count)` is called after each change; the count is undefined if there is no board. */
   constructor(name, range, onItems) {
     Object.assign(this, {name, range, onItems, tiles: [], run: new AbortController(), note: make("p", "warning"), grid: make("div", "tiles")});
-    this.note.role = "status";
-    this.element = make("div", "", this.note, this.grid);
+    Object.assign(this, {snapshot: new Snapshot(), alarms: [], alarmNote: make("p", "warning"), resizes: new ResizeObserver(() => requestAnimationFrame(() => layOut(this.grid)))});
+    this.note.role = this.alarmNote.role = "status";
+    this.element = make("div", "", this.note, this.alarmNote, this.grid);
+    this.resizes.observe(this.grid);
     repeat(() => this.look(), LOOK_MS, this.run.signal);
+    repeat(() => this.lookAtAlarms(), ALARMS_MS, this.run.signal);
   }
 
   close() {
     this.run.abort();
+    this.resizes.disconnect();
     this.setItems([]);
     this.element.remove();
   }
 
+  async lookAtAlarms() {
+    try {
+      this.alarms = (await readAlarms(this.run.signal)).on;
+      setText(this.alarmNote, "");
+      return ALARMS_MS + ALARMS_MS_EACH * this.alarms.length;
+    } catch (problem) {
+      setText(this.alarmNote, `The tiles cannot show alarms. ${problem.message}`);
+      return problem.status === 401 ? 60 * LOOK_MS : undefined;
+    }
+  }
+
   async look() {
     try {
-      const values = this.tiles.filter(tile => tile.paint), own = topicOf(this.name);
-      const found = await readValues([own, ...values.map(tile => tile.item.topic)], this.run.signal);
-      for (const tile of values) tile.paint(found.get(tile.item.topic));
-      const version = found.get(own)?.hasRetained ? found.get(own).id : "";
+      const tiles = [...this.tiles], topic = topicOf(this.name);
+      await this.snapshot.update([{topic, field: ""}, ...tiles.flatMap(tile => tile.needs())], this.run.signal);
+      for (const tile of tiles) tile.paint(this.snapshot, this.alarms);
+      const own = this.snapshot.messages.get(topic), version = own?.hasRetained ? own.id : "";
       if (version === this.version) return undefined;
       this.version = version;
       const board = version ? await readBoard(this.name) : undefined;
@@ -86,12 +69,13 @@ export class Board {
     this.tiles = items.map(item => {
       const key = JSON.stringify(item), index = spare.findIndex(tile => tile.key === key);
       if (index >= 0) return spare.splice(index, 1)[0];
-      const tile = Object.assign(item.series ? chartTile(item, this.range) : valueTile(item), {item, key});
+      const tile = Object.assign(item.series ? new ChartTile(item, this.range) : new ValueTile(item), {key});
       tile.element.append(this.toolsOf(tile));
       return tile;
     });
-    for (const tile of spare) tile.chart?.close();
+    for (const tile of spare) tile.close();
     this.grid.replaceChildren(...this.tiles.map(tile => tile.element));
+    layOut(this.grid);
     if (this.grid.contains(focused)) focused.focus({preventScroll: true});
   }
 

@@ -70,7 +70,7 @@ function pictureOf(message, fallback) {
   return image;
 }
 
-/** Returns the elements that show a value. Fields that differ from `previous` are marked, and each field gets `buttonsOf(path, isNumber)`. */
+/** Returns the elements that show a value. Fields that differ from `previous` are marked, and each field gets `buttonsOf(path, isNumber, text)`. */
 export function previewOf(message, previous, buttonsOf) {
   if (pictureFormat(message)) return [pictureOf(message, hexPreview)];
   if (isBinary(message)) return hexPreview(message);
@@ -89,7 +89,7 @@ export function previewOf(message, previous, buttonsOf) {
     const line = make("div", "json", make("span", "", make("span", "key", cut(label)), value, comma));
     line.style.paddingLeft = `${Math.min(depth, 8) * 2}ch`;
     const isNumber = numberOf(text) !== undefined;
-    if (path !== undefined && (isNumber || text.length <= PINNED_CHARACTERS)) line.append(...buttonsOf(path, isNumber));
+    if (path !== undefined && (isNumber || text.length <= PINNED_CHARACTERS)) line.append(...buttonsOf(path, isNumber, text));
     return line;
   });
   return isCut ? [...elements, cutNote()] : elements;

@@ -1,10 +1,13 @@
 // A chart: it loads the series of its sources, keeps them current, and shows them as a plot with a legend.
 
+import {events} from "./broker.js";
 import {csvOf} from "./csv.js";
+import {labelOf, meaningOf} from "./directory.js";
 import {Plot, stateOf} from "./plot.js";
 import {asChanges, DAY_MS, fixedRange, resolve} from "./ranges.js";
 import {nounOf, unitOf} from "./readings.js";
 import {KINDS, PERIODS, Series} from "./series.js";
+import {digitsOf} from "./values.js";
 import {changed, count, dateAndTime, dateOf, hashOf, link, make, many, repeat, rounded, saveFile, visible} from "./words.js";
 
 export const SOURCES_MAX = 16;
@@ -26,17 +29,23 @@ export function sourcesIn(query) {
 export const hashOfChart = (sources, range) => hashOf("charts", "", changed(
   sources.flatMap(({topic, field, as, per}) => [["topic", topic], ["field", field], ["as", as], ["per", per]].filter(([, value]) => value)), asChanges(range)));
 
-export const nameOf = ({topic, field}) => visible(field ? `${topic} › ${field}` : topic);
+export function nameOf({topic, field}) {
+  const meaning = meaningOf(topic, field);
+  return meaning ? labelOf(meaning) : visible(field ? `${topic} › ${field}` : topic);
+}
 
 /** Returns a title such as "Temperature, humidity". */
 export function titleOf(sources) {
-  const words = [...new Set(sources.map(({topic, field}) => /energy/i.test(field) && /total/i.test(field) ? "energy" : nounOf(topic, field)))].join(", ");
+  const guess = (topic, field) => /energy/i.test(field) && /total/i.test(field) ? "energy" : nounOf(topic, field);
+  const words = [...new Set(sources.map(({topic, field}) => meaningOf(topic, field)?.name ?? guess(topic, field)))].join(", ");
   return visible(words.charAt(0).toUpperCase() + words.slice(1));
 }
 
 /** Returns a name such as "Temperature, room 3": the title, and the level that most likely names the device. */
 export function suggestName(sources) {
-  const levels = sources[0].topic.split("/"), device = levels[1] ?? levels[0], title = titleOf(sources);
+  const levels = sources[0].topic.split("/"), announced = meaningOf(sources[0].topic, sources[0].field);
+  if (announced && sources.length === 1) return labelOf(announced).slice(0, 80).toWellFormed();
+  const device = announced?.device.name ?? levels[1] ?? levels[0], title = titleOf(sources);
   const isOneDevice = sources.every(one => one.topic === sources[0].topic) && !/[+#]/.test(device) && !title.toLowerCase().includes(device.toLowerCase());
   return (isOneDevice ? `${title}, ${device}` : title).slice(0, 80).toWellFormed();
 }
@@ -56,21 +65,21 @@ function asEnergy(track) {
 
 /** Returns the value and the remarks for a whole track. Only the average of a switch is a share of time. */
 function summarize(track) {
-  const {points, kind, unit, isBinary, whole: {average, increase, integral, leaps, approximate}} = track, {last} = points.at(-1);
+  const {points, kind, unit, isBinary, words: [off, on], whole: {average, increase, integral, leaps, approximate}} = track, {last} = points.at(-1);
   const remark = (...parts) => [...parts, approximate && "approximate"].filter(Boolean).join(" · ");
   if (kind === "meter") return [`${rounded(increase)}${unit}`, remark("in total", leaps && `without ${many(leaps, "leap")}`)];
-  if (kind === "state") return [last !== 0 ? "on" : "off", remark(isBinary && average !== null && `on for ${Number((100 * average).toPrecision(3))} % of the time`)];
+  if (kind === "state") return [last !== 0 ? on : off, remark(isBinary && average !== null && `${on.toLowerCase()} for ${Number((100 * average).toPrecision(3))} % of the time`)];
   const min = Math.min(...points.map(point => point.min)), max = Math.max(...points.map(point => point.max)), [energyUnit, divisor] = energyUnitOf(track);
   const energy = /^ [kM]?W$/.test(unit) && integral !== null && `${rounded(integral / divisor)}${energyUnit} in total`;
-  return [`${rounded(last)}${unit}`, remark(`min ${rounded(min)}`, average !== null && `average ${rounded(average)}`, `max ${rounded(max)}`, energy),
+  return [`${digitsOf(track.meaning, last)}${unit}`, remark(`min ${rounded(min)}`, average !== null && `average ${rounded(average)}`, `max ${rounded(max)}`, energy),
     many(points.reduce((sum, point) => sum + point.count, 0), "reading")];
 }
 
 /** Returns the same for the point under the cursor. */
-function describeAt({points, kind, unit, isEnergy}, time) {
+function describeAt({points, kind, unit, isEnergy, words: [off, on]}, time) {
   const point = points.find(one => one.time <= time && time < one.end);
   if (!point) return ["–", "no value"];
-  if (kind === "state") return [{on: "on", off: "off", mixed: "on and off"}[stateOf(point)], ""];
+  if (kind === "state") return [{on, off, mixed: `${on} and ${off.toLowerCase()}`}[stateOf(point)], ""];
   if (kind === "meter") return [`${rounded(point.value)}${unit}`, isEnergy || point.count === 0 ? "" : `meter at ${rounded(point.last)}`];
   return [`${rounded(point.value)}${unit}`, point.count === 0 ? "no new reading" : point.min === point.max ? "" : `min ${rounded(point.min)} · max ${rounded(point.max)}`];
 }
@@ -85,7 +94,14 @@ export class Chart {
     this.notes = make("p", "empty", "Loading…");
     this.legend = make("ul", "legend");
     this.element = make("div", "plot", this.plot.svg, this.caption, this.legend, this.notes);
+    events.addEventListener("announced", () => this.series.forEach(series => series.reload()), {signal: this.run.signal});
     this.update().then(() => repeat(() => this.update(), 0, this.run.signal));
+  }
+
+  /** Draws `limits` as lines across the chart, and shades the `spans` of time. */
+  mark(marks) {
+    this.plot.marks = marks;
+    if (this.plot.shown) this.plot.show(this.plot.shown);
   }
 
   close() {
@@ -108,7 +124,7 @@ export class Chart {
     const isOneField = tracks.length > 1 && tracks.every(track => track.field === tracks[0].field);
     const isOneTopic = tracks.length > 1 && tracks.every(track => track.topic === tracks[0].topic && track.field);
     tracks.forEach((track, i) => Object.assign(track, {color: `color-${i % COLORS}`,
-      name: isOneField ? visible(track.topic) : isOneTopic ? visible(track.field) : nameOf(track),
+      name: isOneField ? track.meaning?.device.name ?? visible(track.topic) : isOneTopic ? track.meaning?.name ?? visible(track.field) : nameOf(track),
       unit: this.unit ? ` ${visible(this.unit)}` : unitOf(track.topic, track.field)}));
     for (const track of tracks) if (track.isEnergy) Object.assign(track, asEnergy(track));
     const names = JSON.stringify(tracks.map(track => [track.name, track.kind]));

@@ -1,12 +1,14 @@
 // The view Charts: one chart of any topics and fields. The URL holds its whole state, and the controls only change the URL.
 
+import {offerAlarm} from "./alarm_form.js";
 import {events, mayList} from "./broker.js";
 import {isFilter} from "./catalog.js";
 import {Chart, hashOfChart, nameOf, SOURCES_MAX, sourcesIn, titleOf} from "./chart.js";
 import {offerCorrection} from "./correction.js";
+import {meaningOf} from "./directory.js";
 import {findSeries, withValues} from "./finder.js";
 import {pinChart} from "./pin.js";
-import {RangePicker, rangeIn} from "./ranges.js";
+import {RangePicker, rangeIn, resolve} from "./ranges.js";
 import {nounOf} from "./readings.js";
 import {hasBars, KINDS, PERIODS} from "./series.js";
 import {button, count, find, make, repeat, visible} from "./words.js";
@@ -18,7 +20,13 @@ let sources = [], range, chart, typing, found = [];
 let serial = 0; // of the newest search, which alone may show its results
 
 const go = (nextSources, nextRange = range) => { location.hash = hashOfChart(nextSources, nextRange); };
-const picker = new RangePicker(next => go(sources, next));
+
+/** A range that has room for only one of the chosen bars gets automatic ones. */
+function chooseRange(next) {
+  const {since, until} = resolve(next);
+  go(sources.map(source => until - since < 1.5 * PERIODS.get(source.per)?.ms ? {...source, per: undefined} : source), next);
+}
+const picker = new RangePicker(chooseRange);
 find("chart-range").append(picker.element);
 
 // ---- adding and removing sources ----
@@ -38,9 +46,9 @@ function paintChecks() {
 }
 
 function resultRow(source) {
-  const box = Object.assign(make("input"), {type: "checkbox"});
+  const box = Object.assign(make("input"), {type: "checkbox"}), meaning = meaningOf(source.topic, source.field);
   box.addEventListener("change", () => toggle(source));
-  return make("li", "", make("label", "", box, make("span", "", make("b", "", visible(source.field || nounOf(source.topic, ""))), visible(source.topic)),
+  return make("li", "", make("label", "", box, make("span", "", make("b", "", meaning?.name ?? visible(source.field || nounOf(source.topic, ""))), meaning?.device.name ?? visible(source.topic)),
     make("span", "note", source.remark ?? "")));
 }
 
@@ -95,7 +103,7 @@ export function show(_, query) {
   hide();
   [sources, range] = [sourcesIn(query), rangeIn(query)];
   picker.show(range);
-  find("chart-name").textContent = titleOf(sources) || "Charts";
+  find("chart-name").textContent = (sources.length === 1 && meaningOf(sources[0].topic, sources[0].field) ? nameOf(sources[0]) : titleOf(sources)) || "Charts";
   find("chart-help").hidden = sources.length > 0;
   find("chart-actions").hidden = find("chart-sources").hidden = sources.length === 0;
   find("chart-sources").querySelector("ul").replaceChildren(...sources.map(sourceRow));
@@ -106,8 +114,9 @@ export function show(_, query) {
 
 function openChart() {
   chart?.close();
-  chart = new Chart(sources, range, {onZoom: next => go(sources, next)});
+  chart = new Chart(sources, range, {onZoom: chooseRange});
   find("chart-plot").append(chart.element);
+  offerAlarm(find("chart-alarm"), sources);
   offerCorrection(find("chart-correct"), chart);
 }
 events.addEventListener("removed", () => chart && openChart());

@@ -65,6 +65,7 @@ async function look() {
   }
 }
 
+for (const type of ["lost", "found"]) events.addEventListener(type, () => document.body.classList.toggle("lost", type === "lost"));
 events.addEventListener("lost", () => say("bad", "No broker answers. Trying again…"));
 
 export const watch = () => repeat(look, LOOK_MS);

@@ -2,7 +2,10 @@
 // adjust the times here. A dry run shows what will go, and the button sends exactly the request that was shown.
 
 import {askJson, events, inPath, rights} from "./broker.js";
-import {dateAndTime, find, make, many, rounded, visible} from "./words.js";
+import {nameOf} from "./chart.js";
+import {meaningOf} from "./directory.js";
+import {scaled} from "./values.js";
+import {dateAndTime, find, make, many, rounded} from "./words.js";
 
 /**
  * @typedef {{topic: string, field: string}} Source
@@ -26,9 +29,6 @@ let sources = [];
 let span = [0, 0];
 let shownUrl = "";
 let run = new AbortController();
-
-/** @param {Source} source */
-const nameOf = ({topic, field}) => visible(field ? `${topic} › ${field}` : topic);
 
 /** @param {number} ms */
 const asInputValue = ms => new Date(ms - 60000 * new Date(ms).getTimezoneOffset()).toISOString().slice(0, 19);
@@ -83,7 +83,8 @@ async function showPreview() {
     const risks = preview.statistics.flatMap(describeRisks);
     if (preview.readings === 0 && risks.length === 0) return tell(["There are no readings in this span."]);
     const effect = "will be removed at all brokers. The messages stay. This cannot be undone.";
-    tell([`${describeReadings(preview)} ${effect}`, ...risks], url);
+    const [min, max] = [preview.min, preview.max].map(number => scaled(meaningOf(source.topic, source.field), number));
+    tell([`${describeReadings({...preview, min, max})} ${effect}`, ...risks], url);
   } catch (problem) {
     if (!signal.aborted) tell([/** @type {Error} */ (problem).message]);
   }

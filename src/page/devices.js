@@ -1,12 +1,17 @@
 // Finds the devices that are in trouble. A device may show that in four ways, none of which needs any configuration:
 // its will says "offline", its regular messages stop, its MQTT connection is lost, or the broker refuses it.
+// A device that has announced itself may also report a low battery, a leak or smoke.
 // Each function returns findings for the overview: {name, detail, time, href}.
 
 import {askJson} from "./broker.js";
 import * as catalog from "./catalog.js";
 import {KIND} from "./clients.js";
+import {devices, valuesAt} from "./directory.js";
+import {isAnnouncement} from "./discovery.js";
 import {readRange, readValues} from "./messages.js";
 import {DAY_MS, HOUR_MS, MINUTE_MS} from "./ranges.js";
+import {Snapshot} from "./snapshot.js";
+import {describe, mayAlert, withUnit} from "./values.js";
 import {age, duration, hashOf, now} from "./words.js";
 
 const AVAILABILITY = /\/(lwt|availability|status|online|connected|\$state|\$online|bridge\/state)$/i, AVAILABILITY_MAX = 1000;
@@ -77,7 +82,7 @@ export function watchSilence() {
 async function findSilent() {
   const [last] = catalog.usedLast(node => !node.path.startsWith("$"), 1);
   const missedTurns = node => node === last ? Infinity : (last.lsn - node.lsn) * node.own / catalog.root.messages;
-  const suspects = [...catalog.topics.values()].filter(node => node.own >= SAMPLES_MIN && !node.path.startsWith("$") && !AVAILABILITY.test(node.path) && missedTurns(node) >= 2);
+  const suspects = [...catalog.topics.values()].filter(node => node.own >= SAMPLES_MIN && !node.path.startsWith("$") && !AVAILABILITY.test(node.path) && !isAnnouncement(node.path) && missedTurns(node) >= 2);
   const overdue = (await readRhythms(suspects.sort((a, b) => b.own - a.own).slice(0, SUSPECTS_MAX))).filter(isSilent);
   const newest = await readValues(overdue.map(one => one.topic)); // the catalog and the ranges lack what is not on disk yet
   return overdue.filter(one => newest.has(one.topic)).map(one => ({...one, time: newest.get(one.topic).time})).filter(isSilent);
@@ -88,13 +93,31 @@ function hasSentSince(availability) {
   return node && [node.parent, ...node.parent.children.values()].some(other => other.isTopic && other.lsn > node.lsn && !/\/(set|get|cmd|command)$/.test(other.path));
 }
 
-export async function findByTopics() {
+const alerts = new Snapshot();
+
+async function findAlerts(signal) {
+  const values = devices.flatMap(device => device.values).filter(mayAlert);
+  await alerts.update(values, signal);
+  const found = new Map();
+  for (const value of values) {
+    const {text = "", time} = alerts.readingOf(value) ?? {}, shown = describe(value, text), {name} = value.device;
+    if (shown.isTrouble && !found.has(value.device)) found.set(value.device, {name, time, href: hashOf("devices", name), detail: `${value.name}: ${withUnit(shown)}`});
+  }
+  return [...found.values()];
+}
+
+const deviceAt = topic => valuesAt(topic)[0]?.device.name ?? topic;
+
+export async function findByTopics(signal) {
   await catalog.load();
   const offline = await readOffline(catalog.usedLast(node => AVAILABILITY.test(node.path), AVAILABILITY_MAX));
   const silent = (await findSilent()).filter(({topic}) => !offline.some(({name}) => `${topic}/`.startsWith(`${name}/`)));
-  return [
-    ...offline.map(({name, topic, time}) => ({name, time, detail: `offline for ${age(time)}${hasSentSince(topic) ? ", but it has sent messages since" : ""}`, href: hashOf("topic", topic)})),
-    ...silent.map(one => ({name: one.topic, time: one.time, href: hashOf("topic", one.topic), detail: silenceInWords(one)}))];
+  const absent = [
+    ...offline.map(({name, topic, time}) => ({name: deviceAt(name), time, detail: `offline for ${age(time)}${hasSentSince(topic) ? ", but it has sent messages since" : ""}`, href: hashOf("topic", topic)})),
+    ...silent.map(one => ({name: deviceAt(one.topic), time: one.time, href: hashOf("topic", one.topic), detail: silenceInWords(one)}))];
+  // An empty battery and the silence that follows it are one finding.
+  const alerting = await findAlerts(signal), absenceOf = name => absent.filter(one => one.name === name).slice(0, 1).map(one => one.detail);
+  return [...alerting.map(one => ({...one, detail: [one.detail, ...absenceOf(one.name)].join("; ")})), ...absent.filter(one => !alerting.some(({name}) => name === one.name))];
 }
 
 /** Returns the MQTT clients of all brokers, with those that have left recently. */

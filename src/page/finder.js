@@ -3,9 +3,12 @@
 
 import {askJson, rights} from "./broker.js";
 import * as catalog from "./catalog.js";
+import {devices, meaningOf} from "./directory.js";
+import {isAnnouncement} from "./discovery.js";
 import {numberOf} from "./fields.js";
 import {readValues} from "./messages.js";
-import {fieldsOf, inWords, isMeter, quantityOf, rankOf, unitOf} from "./readings.js";
+import {fieldInWords, fieldsOf, isMeter, quantityOf, rankOf} from "./readings.js";
+import {statesAtZeroAndOne} from "./values.js";
 
 const TOPICS_READ = 100, LISTED_MAX = 100000, LIST_MS = 60000, FOUND_MAX = 40, SAMPLES = 2, GROUP_MIN = 3, GROUP_MAX = 100;
 let listed, listedAt = -Infinity; // a promise of the series in the statistics
@@ -35,9 +38,18 @@ function score(text, words) {
 async function readFields(words) {
   await catalog.load();
   const hits = topic => words.reduce((sum, word) => sum + score(topic, [word]), 0);
-  const best = [...catalog.topics.keys()].filter(topic => !topic.startsWith("$") || hits(topic) > 0).map(topic => [hits(topic), topic]).sort((a, b) => b[0] - a[0]);
+  const best = [...catalog.topics.keys()].filter(topic => !isAnnouncement(topic) && (!topic.startsWith("$") || hits(topic) > 0)).map(topic => [hits(topic), topic]).sort((a, b) => b[0] - a[0]);
   const messages = await readValues(best.slice(0, TOPICS_READ).map(([, topic]) => topic));
   return [...messages.values()].flatMap(({topic, body}) => fieldsOf(body).filter(({text}) => numberOf(text) !== undefined).map(({field}) => ({topic, field})));
+}
+
+const announcedSeries = () => devices.flatMap(device => device.values)
+  .filter(value => catalog.topics.has(value.topic) && (value.unit || value.isMeter !== undefined || statesAtZeroAndOne(value))).map(({topic, field}) => ({topic, field}));
+
+/** Returns all words by which a series can be found. */
+function textOf({topic, field}) {
+  const meaning = meaningOf(topic, field), announced = meaning ? `${meaning.device.name} ${meaning.device.area} ${meaning.name} ${meaning.quantity}` : "";
+  return `${topic} ${field} ${announced} ${isMeter(topic, field) ? "energy meter" : ""}`;
 }
 
 /** Gives each series its current value as `remark`. */
@@ -45,7 +57,7 @@ export async function withValues(sources) {
   const messages = await readValues(sources.map(one => one.topic));
   return sources.map(({topic, field}) => {
     const text = fieldsOf(messages.get(topic)?.body).find(one => one.field === field)?.text;
-    return {topic, field, remark: text && inWords(text, unitOf(topic, field))};
+    return {topic, field, remark: text && fieldInWords(topic, field, text)};
   });
 }
 
@@ -69,8 +81,8 @@ function samplesOf(found) {
 export async function findSeries(text) {
   if (performance.now() - listedAt > LIST_MS) [listed, listedAt] = [readList(), performance.now()];
   const words = wordsOf(text), known = await Promise.all([listed, readFields(words)]);
-  const all = [...new Map(known.flat().map(one => [keyOf(one), one])).values()];
-  const scored = all.map(one => ({one, score: score(`${one.topic} ${one.field} ${isMeter(one.topic, one.field) ? "energy meter" : ""}`, words)})).filter(entry => entry.score > 0);
+  const all = [...new Map([...known.flat(), ...announcedSeries()].map(one => [keyOf(one), one])).values()].filter(one => !isAnnouncement(one.topic));
+  const scored = all.map(one => ({one, score: score(textOf(one), words)})).filter(entry => entry.score > 0);
   const wantsMeter = words.some(word => word.length > 2 && ["energy", "meter"].some(name => name.startsWith(word)));
   for (const entry of scored) {
     const {topic, field} = entry.one;

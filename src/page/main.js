@@ -1,10 +1,13 @@
 // Shows the view that the URL names, and signs users in and out.
 
+import * as alarms from "./alarms.js";
 import * as boards from "./boards.js";
 import {events, isSignedIn, learnRights, mayList, rights, signIn, signOut} from "./broker.js";
 import * as charts from "./charts.js";
 import * as clients from "./clients.js";
 import * as cluster from "./cluster.js";
+import * as devices from "./device_list.js";
+import * as directory from "./directory.js";
 import * as groups from "./groups.js";
 import * as history from "./history.js";
 import * as overview from "./overview.js";
@@ -14,7 +17,7 @@ import * as topics from "./topics.js";
 import * as users from "./users.js";
 import {find} from "./words.js";
 
-const views = {overview, boards, charts, topics, topic, history, clients, groups, users, system};
+const views = {overview, boards, devices, alarms, charts, topics, topic, history, clients, groups, users, system};
 let shown;
 
 /** In a topic, a plus sign is the wildcard if it is a whole level, and otherwise a space. */
@@ -40,6 +43,7 @@ function show() {
   for (const view of Object.keys(views)) find(view).hidden = view !== next && view !== tab;
   for (const link of document.querySelectorAll("header nav a"))
     link.hash === `#${tab}` ? link.setAttribute("aria-current", "page") : link.removeAttribute("aria-current");
+  document.querySelector("header nav [aria-current]").scrollIntoView({block: "nearest", inline: "center"}); // a phone shows only some tabs
   views[next].show(subject, query);
   document.title = next === "overview" ? "Hearsay" : `${find(next).querySelector("h1").textContent} – Hearsay`;
   if (!before || next === before) return;
@@ -75,11 +79,20 @@ function onLoginNeeded() {
   wasAsked = true;
 }
 events.addEventListener("login", onLoginNeeded);
+events.addEventListener("sign-in", () => askLogin(""));
 dialog.querySelector("form").addEventListener("submit", async event => {
   event.preventDefault();
   try {
     await signIn(find("login-user").value.trim(), find("login-secret").value, find("login-keep").checked);
-    location.reload();
+    // At an open broker, an administrator gains only a name, and may be in the middle of a form.
+    const wasAdmin = rights.admin;
+    if (wasAdmin) await learnRights();
+    if (!wasAdmin || !rights.admin) return location.reload();
+    find("login-secret").value = "";
+    dialog.close();
+    paintRights();
+    show();
+    events.dispatchEvent(new Event("rights"));
   } catch (problem) {
     const isWrong = problem.code === "login_refused" && problem.message.startsWith("there is no such user");
     find("login-why").textContent = isWrong ? "The user name or the password is wrong." : problem.status ? problem.message : "The broker does not answer.";
@@ -87,12 +100,17 @@ dialog.querySelector("form").addEventListener("submit", async event => {
   }
 });
 
+function paintRights() {
+  find("sign").hidden = rights.admin && !isSignedIn();
+  find("sign").textContent = isSignedIn() ? "Sign out" : "Sign in";
+  for (const link of document.querySelectorAll("[data-needs]")) link.hidden = !rights[link.dataset.needs];
+  document.documentElement.classList.toggle("viewer", rights.viewer);
+}
+
 await learnRights();
-find("sign").hidden = rights.admin && !isSignedIn();
-find("sign").textContent = isSignedIn() ? "Sign out" : "Sign in";
-for (const link of document.querySelectorAll("[data-needs]")) link.hidden = !rights[link.dataset.needs];
-document.documentElement.classList.toggle("viewer", rights.viewer);
+paintRights();
 if (!mayList() && !rights.monitor) onLoginNeeded();
 cluster.watch();
+await directory.watch();
 window.addEventListener("hashchange", show);
 show();

@@ -1,17 +1,18 @@
-// The first view answers "is everything all right?". Each card has its own sources, and lists findings that lead to their details.
+// The first view answers "is everything all right?" in a line, and then shows the user's own board.
+// Each card below the board has its own sources, and lists findings that lead to their details.
 // A card that the user may not see stays hidden, and a card whose source fails counts as a problem, never as "all right".
 
+import {readAlarms} from "./alarm_states.js";
 import {Board} from "./board.js";
 import {listBoards, ownBoard} from "./board_store.js";
-import {askJson, events, nameOf, mayList, rights} from "./broker.js";
+import {events, nameOf, mayList, rights} from "./broker.js";
 import {cluster, judgeBrokers} from "./cluster.js";
 import {conflictsOf, connectorsOf, isFailing} from "./connectors.js";
 import {findByTopics, findLost, findRefused, readClients} from "./devices.js";
 import {readRates} from "./disk.js";
-import {Picture} from "./picture.js";
-import {age, button, count, fill, find, hashOf, link, make, many, perSecond, repeat, visible} from "./words.js";
+import {age, button, count, fill, find, hashOf, link, make, many, repeat, visible} from "./words.js";
 
-const LOOK_MS = 3000, LOOK_MS_EACH_CLIENT = 3, SHOWN = 4, SHOWN_MAX = 200, ALARMS_MAX = 10000, NAME_MAX = 200;
+const LOOK_MS = 3000, LOOK_MS_EACH_CLIENT = 3, SHOWN = 4, URGENT = 3, SHOWN_MAX = 200, NAME_MAX = 200;
 
 class Card {
   constructor(id) {
@@ -49,9 +50,8 @@ class Card {
 }
 
 const alarms = new Card("card-alarms"), devices = new Card("card-devices"), connectors = new Card("card-connectors");
-const disk = new Card("card-disk"), busiest = new Card("card-clients"), brokers = new Card("card-brokers");
-const cards = [alarms, devices, connectors, disk, busiest, brokers];
-const picture = new Picture(find("picture"), find("brokers"));
+const disk = new Card("card-disk"), brokers = new Card("card-brokers");
+const cards = [alarms, devices, connectors, disk, brokers];
 const unanswered = new Set(); // the checks that have no result yet
 let run, board, isLost = false;
 
@@ -59,6 +59,10 @@ function paintVerdict() {
   const problems = cards.reduce((sum, card) => sum + card.problems.length, 0), mayCheck = cards.some(card => !card.element.hidden);
   const [kind, words] = isLost ? ["bad", "No broker answers"] : problems > 0 ? ["bad", `${many(problems, "thing")} ${problems === 1 ? "needs" : "need"} your attention`] :
     unanswered.size > 0 ? ["none", "Checking…"] : mayCheck ? ["", "Everything is all right"] : ["none", "Sign in to see this broker"];
+  const withCause = one => ({...one, name: `${one.name.slice(0, NAME_MAX)} · ${one.detail.split(/[;,]/)[0]}`});
+  const urgent = cards.flatMap(card => card === devices ? card.problems.slice(0, URGENT).map(withCause) : card.problems).slice(0, URGENT), rest = problems - urgent.length;
+  fill(find("urgent"), [...urgent.map(({name, href}) => make("li", "", link(href, visible(name.slice(0, NAME_MAX))))),
+    ...rest > 0 ? [make("li", "note", `and ${count(rest)} more below`)] : []]);
   find("verdict").className = kind;
   if (find("verdict").textContent !== words) find("verdict").textContent = words;
 }
@@ -66,27 +70,20 @@ function paintVerdict() {
 // ---- the checks ----
 
 async function checkAlarms(signal) {
-  const found = [];
-  for (let from = ""; from !== undefined && found.length < ALARMS_MAX;) {
-    const page = await askJson(`alarms${from && `?from=${encodeURIComponent(from)}`}`, {signal, wait: 15});
-    found.push(...page.alarms);
-    from = page.next;
-  }
+  const {on, muted} = await readAlarms(signal);
   const hasSections = !cluster?.connectors || connectorsOf(cluster).some(one => one.kind === "alarm");
-  alarms.set(checkAlarms, found.map(({alarm, topic, message, since}) => ({name: String(message || topic), time: String(since), href: hashOf("topic", String(topic).toWellFormed()),
-    detail: `“${alarm}” has been on for ${age(since)}${String(message).includes(topic) ? "" : `: ${topic}`}`})), hasSections ? "No alarm is on." : "No alarm is set up. A section [alarm] in the configuration file adds one.");
+  const mutedCount = new Set(muted.map(mute => mute.alarm)).size, mutes = mutedCount > 0 ? ` ${many(mutedCount, "alarm")} ${mutedCount === 1 ? "is" : "are"} muted.` : "";
+  alarms.set(checkAlarms, on.map(({alarm, topic, message, since}) => ({name: message, time: since, href: hashOf("topic", topic),
+    detail: `“${alarm}” has been on for ${age(since)}${message.includes(topic) ? "" : `: ${topic}`}`})), hasSections ? `No alarm is on.${mutes}` : "No alarm is set up.");
 }
 
 // This sentence mentions neither silence nor refusals, because alarms have their own rules, and only administrators see refusals.
 const ALL_ONLINE = "No device is known to be offline.";
-const checkTopics = async () => devices.set(checkTopics, await findByTopics(), ALL_ONLINE);
+const checkTopics = async signal => devices.set(checkTopics, await findByTopics(signal), ALL_ONLINE);
 
 async function checkClients(signal) {
   const clients = await readClients(signal), refused = rights.admin ? await findRefused(clients, signal) : [];
-  const connected = clients.filter(one => one.connected).sort((a, b) => b.messages_per_second - a.messages_per_second);
   devices.set(checkClients, [...refused, ...findLost(clients).filter(lost => !refused.some(one => one.name === lost.name))], ALL_ONLINE);
-  busiest.set(checkClients, [], connected.length > 0 ? `${many(connected.length, "MQTT client")} connected` : "No MQTT client is connected.",
-    connected.slice(0, SHOWN).map(one => ({name: one.client, detail: perSecond(one.messages_per_second ?? 0), href: hashOf("clients", one.client.slice(0, NAME_MAX).toWellFormed())})));
   return Math.max(LOOK_MS, clients.length * LOOK_MS_EACH_CLIENT);
 }
 
@@ -101,7 +98,6 @@ async function checkDisk(signal) {
 }
 
 function checkCluster() {
-  find("cluster").hidden = !(cluster?.members.length > 1);
   if (!cluster) return;
   unanswered.delete(checkCluster);
   const sections = connectorsOf(cluster), [kind, words] = judgeBrokers(cluster), href = "#system";
@@ -116,7 +112,6 @@ function checkCluster() {
     ...cluster.statistics?.warning ? [{name: "The statistics need attention", detail: cluster.statistics.warning, href}] : [],
     ...cluster.statistics?.problem ? [{name: "The statistics are paused", detail: cluster.statistics.problem, href}] : []], "", [finding]);
   find("cluster-name").textContent = `Cluster “${cluster.cluster}”`;
-  if (!find("cluster").hidden) picture.show(cluster);
 }
 
 function keepChecking(card, check, isAllowed, signal) {

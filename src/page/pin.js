@@ -36,21 +36,21 @@ export function toast(...parts) {
 }
 
 /** A single series may be pinned in either form. `shape` is the one that the dialog suggests. */
-async function pin(shape, sources, range) {
+async function pin(shape, sources, range, hasUnit = true) {
   const names = await listBoards().catch(() => []), own = ownBoard(names), [{topic, field}] = sources, isSingle = sources.length === 1 && !isFilter(topic);
   board.replaceChildren(...[...new Set([own, ...names])].map(one => new Option(one === own ? `${one} (shown on the overview)` : one, one)), new Option("A new board…", NEW_BOARD));
   board.value = names.includes(lastBoard) ? lastBoard : own;
   board.parentElement.hidden = false;
   form.value = shape;
   form.parentElement.hidden = !isSingle || !range;
-  open("Pin to a board", {name: suggestName(sources), unit: isSingle ? unitOf(topic, field).trim() : ""}, async labels => {
+  open("Pin to a board", {name: suggestName(sources), unit: isSingle && hasUnit ? unitOf(topic, field).trim() : ""}, async labels => {
     lastBoard = board.value === NEW_BOARD ? newBoard.value.trim() : board.value;
     await changeBoard(lastBoard, items => [...items, {...labels, ...form.value === "value" ? {topic, field} : {series: sources, ...range}}]);
     toast("Pinned to ", link(hashOf("boards", lastBoard), visible(lastBoard)));
   });
 }
 
-export const pinValue = (topic, field) => pin("value", [{topic, field}]);
+export const pinValue = (topic, field, hasUnit) => pin("value", [{topic, field}], undefined, hasUnit);
 export const pinChart = (sources, range) => pin("chart", sources, range);
 
 /** `onSave` gets {name, unit}. */

@@ -5,9 +5,10 @@
 // and each state has a strip. All plots on the page show the same cursor.
 
 import {tickText, timeTicks, valueTicks} from "./axes.js";
-import {draw} from "./words.js";
+import {count, dateParts, draw, rounded} from "./words.js";
 
 const TITLE = 28, STRIP = 16, TIME_AXIS = 24, LETTER_WIDTH = 6.5, LABEL_WIDTH = 54, LABELS_MAX = 13, DRAG_MIN = 6, BANDS_MAX = 4, KEY_STEPS = 100;
+const HEADROOM = 1.08; // for the number above a bar
 const plots = new Set();
 
 const grouped = (list, keyOf) => [...list.reduce((map, one) => map.set(keyOf(one), [...map.get(keyOf(one)) ?? [], one]), new Map()).values()];
@@ -15,22 +16,22 @@ const grouped = (list, keyOf) => [...list.reduce((map, one) => map.set(keyOf(one
 /** Returns "on", "off", or "mixed" for a step in which a state has changed. */
 export const stateOf = ({min, max}) => min === 0 && max === 0 ? "off" : min >= 1 || max < 0 || min === max ? "on" : "mixed";
 
-function newAxis(tracks, intervals) {
+function newAxis(tracks, intervals, limits) {
   const [{kind, quantity, period, isEnergy}] = tracks;
   let min = kind === "meter" ? 0 : Infinity, max = -min;
   for (const {points} of tracks) for (const point of points) {
     min = Math.min(min, kind === "meter" ? point.value : point.min);
-    max = Math.max(max, kind === "meter" ? point.value : point.max);
+    max = Math.max(max, kind === "meter" ? point.value * HEADROOM : point.max);
   }
-  const ticks = valueTicks(min, max, intervals), unit = tracks.find(track => track.unit.trim())?.unit.trim();
+  const ticks = valueTicks(Math.min(min, ...limits), Math.max(max, ...limits), intervals), unit = tracks.find(track => track.unit.trim())?.unit.trim();
   const name = kind === "meter" ? `${isEnergy ? "energy" : "increase"} per ${period}` : ["other", "state"].includes(quantity.name) ? "" : quantity.name;
   return {tracks, ticks, title: [name, unit !== "°" && unit].filter(Boolean).join(", "), width: 10 + LETTER_WIDTH * Math.max(3, ...ticks.map(tick => tickText(tick).length))};
 }
 
 /** Returns the panels, each a list of one or two axes. */
-function arrange(tracks, intervals) {
-  const axesOf = (kind, keyOf) => grouped(tracks.filter(track => track.kind === kind), keyOf).map(group => newAxis(group, intervals));
-  const lines = axesOf("line", track => track.quantity), panels = [];
+function arrange(tracks, intervals, limits) {
+  const axesOf = (kind, keyOf) => grouped(tracks.filter(track => track.kind === kind), keyOf).map(group => newAxis(group, intervals, limits));
+  const lines = axesOf("line", track => track.quantity.name + track.unit.replace(" °C", "°")), panels = [];
   for (let i = 0; i < lines.length; i += 2) panels.push(lines.slice(i, i + 2));
   return [...panels, ...axesOf("meter", track => `${track.stepMs}${track.unit}`).map(axis => [axis])];
 }
@@ -38,7 +39,7 @@ function arrange(tracks, intervals) {
 export class Plot {
   /** `onPoint(time)` gets the cursor's time or undefined. `onDrag(since, until)`, which is optional, gets the dragged range. */
   constructor(onPoint, onDrag) {
-    Object.assign(this, {onPoint, drawing: draw("g", {}), marker: draw("rect", {class: "marker", y: 0, height: "100%", width: 0})});
+    Object.assign(this, {onPoint, marks: {limits: [], spans: []}, drawing: draw("g", {}), marker: draw("rect", {class: "marker", y: 0, height: "100%", width: 0})});
     this.svg = draw("svg", {role: "img", tabindex: 0, "aria-label": "Chart. The arrow keys move its cursor."}, this.drawing, this.marker);
     this.resizes = new ResizeObserver(() => this.shown && this.svg.clientWidth !== this.width && this.show(this.shown));
     this.resizes.observe(this.svg);
@@ -117,7 +118,10 @@ export class Plot {
       const from = this.x(point.time), room = this.x(point.end) - from, gap = room > 5 ? room * 0.2 : 0, width = (room - gap) / tracks.length;
       return `M${from + gap / 2 + tracks.indexOf(track) * width} ${y(0)}V${y(point.value)}h${width.toFixed(2)}V${y(0)}Z`;
     });
-    return [draw("path", {class: "bars", d: bars.join("")})];
+    const write = track.points.some(point => point.value >= 100) ? count : rounded;
+    const hasRoom = tracks.length === 1 && track.points.every(point => this.x(point.end) - this.x(point.time) > LETTER_WIDTH * write(point.value).length);
+    const label = point => draw("text", {class: "sum", x: this.x((point.time + point.end) / 2), y: y(Math.max(point.value, 0)) - 4, "text-anchor": "middle"}, write(point.value));
+    return [draw("path", {class: "bars", d: bars.join("")}), ...hasRoom ? track.points.map(label) : []];
   }
 
   /** A step in which the state has changed is drawn paler. */
@@ -139,13 +143,14 @@ export class Plot {
       for (const tick of ticks) this.drawing.append(...side ? [] : [draw("line", {x1: this.left, x2: this.right, y1: y(tick), y2: y(tick)})],
         draw("text", {class: ink, x: side ? this.right + 8 : this.left - 8, y: Number(y(tick)) + 4, "text-anchor": side ? "start" : "end"}, tickText(tick)));
       for (const track of tracks) this.addTrack(track, track.kind === "meter" ? this.drawBars(track, y, tracks) : this.drawLine(track, y));
+      for (const limit of this.marks.limits) this.drawing.append(draw("line", {class: "limit", x1: this.left, x2: this.right, y1: y(limit), y2: y(limit)}));
     });
   }
 
   /** `shown` has {since, until, tracks}. Each track also has a `name`, a `unit` and the class of its `color`. */
   show(shown) {
     const {since, until, tracks} = this.shown = shown, strips = tracks.filter(track => track.kind === "state");
-    const room = parseFloat(getComputedStyle(this.svg).getPropertyValue("--panel")) || 200, panels = arrange(tracks, room < 200 ? 3 : 5);
+    const room = parseFloat(getComputedStyle(this.svg).getPropertyValue("--panel")) || 200, panels = arrange(tracks, room < 200 ? 3 : 5, this.marks.limits);
     const height = panels.length > 1 ? Math.max(room * 0.6, Math.min(room, 140)) : room;
     this.width = this.svg.clientWidth;
     this.left = Math.max(0, ...panels.map(axes => axes[0].width));
@@ -155,7 +160,14 @@ export class Plot {
     let y = -12;
     for (const axes of panels) this.drawPanel(axes, y + TITLE + 8, y += TITLE + 8 + height);
     for (const track of strips) this.addTrack(track, this.drawStrip(track, (y += TITLE + STRIP) - STRIP));
-    for (const [time, label] of tracks.length > 0 ? timeTicks(since, until, Math.min((this.right - this.left) / LABEL_WIDTH, LABELS_MAX)) : [])
+    const top = panels.length > 0 ? TITLE - 4 : y - STRIP;
+    const shade = span => `M${Math.min(this.x(span.since), this.right - 2)} ${top}h${Math.max(this.x(span.until) - this.x(span.since), 2)}V${y}H${Math.min(this.x(span.since), this.right - 2)}Z`;
+    if (this.marks.spans.length > 0) this.drawing.append(draw("path", {class: "fired", d: this.marks.spans.map(shade).join("")}));
+    const ticks = tracks.length > 0 ? timeTicks(since, until, Math.min((this.right - this.left) / LABEL_WIDTH, LABELS_MAX)) : [];
+    // The name of a month or year stands below the middle of its bar, and not between two bars.
+    const bars = tracks.find(track => ["month", "year"].includes(track.period))?.points ?? [], middles = new Map(bars.map(bar => [bar.time, (bar.time + bar.end) / 2]));
+    const hasMonths = ticks.some(([, text]) => isNaN(text));
+    for (const [time, label] of ticks.map(([start, text]) => middles.has(start) ? [middles.get(start), hasMonths ? dateParts(start).month : text] : [start, text]))
       if (this.x(time) > 18 && this.x(time) < this.width - 18) this.drawing.append(draw("line", {x1: this.x(time), x2: this.x(time), y1: y, y2: y + 5}),
         draw("text", {x: this.x(time), y: y + TIME_AXIS - 5, "text-anchor": "middle"}, label));
     this.svg.setAttribute("height", tracks.length > 0 ? y + TIME_AXIS : 0);

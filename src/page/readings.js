@@ -1,8 +1,12 @@
 // What the fields of common devices mean, judging by their names: which of them matter most, and which belong on one axis.
-// A unit is given only where devices agree on it. A temperature may be in °C or °F, and a voltage in V or mV.
+// The announcement of a device (directory.js) overrides these guesses.
+// A unit is guessed only where devices agree on it. A temperature may be in °C or °F, and a voltage in V or mV.
 
 import {shorten, summaryOf} from "./body.js";
+import {meaningOf} from "./directory.js";
+import {isAnnouncement} from "./discovery.js";
 import {jsonLines, numberOf} from "./fields.js";
+import {describe, withUnit} from "./values.js";
 import {rounded, visible} from "./words.js";
 
 // The first quantity that fits a name wins. Earlier ones also come first in the summary of a message.
@@ -34,22 +38,32 @@ export function nounOf(topic, field) {
 
 /** Returns whether a series looks like a meter, whose reading only grows. */
 export function isMeter(topic, field) {
-  const noun = nounOf(topic, field), whole = `${topic}/${field}`;
+  const noun = nounOf(topic, field), whole = `${topic}/${field}`, announced = meaningOf(topic, field)?.isMeter;
+  if (announced !== undefined) return announced;
   return /^((total_?)?(energy|kwh|consumption|yield)(_?total)?|meter|counter)$/i.test(noun) ||
     (/^total(_?(in|out))?$/i.test(noun) && /energy|kwh|meter|gas|water/i.test(whole) && !/power/i.test(field));
 }
 
 export function quantityOf(topic, field) {
-  const noun = nounOf(topic, field).toLowerCase();
+  const meaning = meaningOf(topic, field), noun = meaning?.quantity.replace("carbon_dioxide", "co2") || nounOf(topic, field).toLowerCase();
+  if (meaning?.states.size > 0) return STATE;
   return isMeter(topic, field) ? ENERGY : QUANTITIES.find(quantity => quantity.pattern.test(noun)) ?? OTHER;
 }
 
-export const unitOf = (topic, field) => METER_UNITS.get(field) ?? quantityOf(topic, field).unit;
+/** Returns the unit with the blank before it, or "". */
+export function unitOf(topic, field) {
+  const meaning = meaningOf(topic, field);
+  return meaning ? withUnit({text: "", unit: meaning.unit}) : METER_UNITS.get(field) ?? quantityOf(topic, field).unit;
+}
 
 /** Returns a number that is lower for the fields that people look for first. */
 export const rankOf = (topic, field) => NOISE.test(field) ? QUANTITIES.length : QUANTITIES.indexOf(quantityOf(topic, field));
 
-/** Returns the single values of a body as {field, text}. The field of a plain body is "". */
+/**
+ * Returns the single values of a body. The field of a plain body is "".
+ * @param {string | undefined} body
+ * @returns {{field: string, text: string}[]}
+ */
 export function fieldsOf(body) {
   const lines = jsonLines(body);
   if (!lines) return body === undefined ? [] : [{field: "", text: body.trim()}];
@@ -62,11 +76,24 @@ export function inWords(text, unit = "") {
   return /^-?(0|[1-9]\d{0,14})(\.\d+)?$/.test(plain) ? `${rounded(Number(plain))}${unit}` : visible(plain.slice(0, 200));
 }
 
+/** Returns the content of a field with its unit, or as the word that its device has announced for it. */
+export function fieldInWords(topic, field, text) {
+  const meaning = meaningOf(topic, field);
+  return meaning ? withUnit(describe(meaning, text)) : inWords(text, unitOf(topic, field));
+}
+
+function announcedHeadline(topic, fields) {
+  const values = fields.map(one => ({...one, meaning: meaningOf(topic, one.field)})).filter(({meaning}) => meaning && !meaning.isMinor);
+  return values.slice(0, SUMMARY_FIELDS).map(({meaning, text}) => `${meaning.quantity === "battery" ? "battery " : ""}${withUnit(describe(meaning, text))}`).join(" · ");
+}
+
 /** Returns the values of a message that matter most, such as "21.4° · 48 % · battery 87 %", or else the start of its body. */
 export function headlineOf(message) {
   const {topic} = message, isWorthShowing = ({text}) => text !== "null" && !/^[[{]/.test(text) && text.length <= TEXT_CHARACTERS;
   const fields = fieldsOf(message.body).filter(isWorthShowing).map(one => ({...one, rank: rankOf(topic, one.field)})).sort((a, b) => a.rank - b.rank);
-  if (fields.length === 0 || (fields[0].field === "" && numberOf(fields[0].text) === undefined)) return visible(summaryOf(shorten(message)).slice(0, 120));
+  const announced = announcedHeadline(topic, fields);
+  if (announced) return announced;
+  if (fields.length === 0 || isAnnouncement(topic) || (fields[0].field === "" && numberOf(fields[0].text) === undefined)) return visible(summaryOf(shorten(message)).slice(0, 120));
   // A known quantity is not joined by unknown ones, and times and ids appear only if there is nothing else.
   const unknown = QUANTITIES.indexOf(OTHER), limit = [unknown, QUANTITIES.length, Infinity].find(rank => fields[0].rank < rank);
   return fields.filter(({rank}) => rank < limit).slice(0, SUMMARY_FIELDS).map(({field, text, rank}) => {

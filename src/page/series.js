@@ -5,9 +5,11 @@
 
 import {askJson, inPath} from "./broker.js";
 import {isFilter, sortKey} from "./catalog.js";
+import {meaningOf} from "./directory.js";
 import {readAfter} from "./messages.js";
 import {DAY_MS, HOUR_MS, MINUTE_MS, resolve, stepStart} from "./ranges.js";
 import {isMeter, quantityOf} from "./readings.js";
+import {statesAtZeroAndOne} from "./values.js";
 import {now} from "./words.js";
 
 /** The ways to draw a source. Without `as`, its name and its values decide. */
@@ -66,6 +68,16 @@ function startOf(time, {ms, months}, later = 0) {
   return new Date(date.getFullYear(), (Math.floor(date.getMonth() / months) + later) * months).getTime();
 }
 
+/** Applies an announced scale to a point, or to the figures of a whole range. `spanMs` is the time in which its values held. */
+function convert(figures, {factor, offset}, spanMs) {
+  const converted = {...figures}, has = name => typeof figures[name] === "number";
+  for (const name of ["min", "mean", "max", "last", "average"].filter(has)) converted[name] = figures[name] * factor + offset;
+  if (factor < 0) [converted.min, converted.max] = [converted.max, converted.min];
+  if (has("increase")) converted.increase *= factor;
+  if (has("integral")) converted.integral = figures.integral * factor + offset * (figures.average ? figures.integral / figures.average : spanMs / HOUR_MS);
+  return converted;
+}
+
 export class Series {
   constructor(source, range, signal) {
     Object.assign(this, {source, range, signal, found: [], reloadAt: 0, restUntil: 0, note: "Loading…"});
@@ -81,6 +93,10 @@ export class Series {
       this.cursor = undefined;
       this.reloadAt = performance.now() + (problem.status >= 400 && problem.status < 500 ? RELOAD_MS : BUSY_RELOAD_MS);
     }
+  }
+
+  reload() {
+    this.reloadAt = 0;
   }
 
   async hasNews() {
@@ -106,18 +122,23 @@ export class Series {
   }
 
   /** Each point gets the `value` that is drawn, and the `end` of its step. Its `min` and `max` include a value that has only held. */
-  trackOf({topic, points: all, ...whole}, step, from) {
-    const {field, as} = this.source, quantity = quantityOf(topic, field), isEnergy = as === "energy";
+  trackOf({topic, points: raw, ...figures}, step, from) {
+    const {field, as} = this.source, quantity = quantityOf(topic, field), isEnergy = as === "energy", meaning = meaningOf(topic, field);
+    const isBinary = raw.every(({min, max, average}) => [min ?? average, max ?? average].every(n => !n || n === 1));
+    // The strip of a door is coloured while the door is open, even if its contact then reports 0.
+    const states = isBinary && (!as || as === "state") ? statesAtZeroAndOne(meaning) : undefined;
+    const scale = states?.[0].isOn ? {factor: -1, offset: 1} : meaning?.scale;
+    const all = scale ? raw.map(point => convert(point, scale, step.ms)) : raw, whole = scale ? convert(figures, scale, figures.covered_ms) : figures;
+    const words = states?.toSorted((a, b) => a.isOn - b.isOn).map(state => state.word) ?? ["off", "on"];
     const points = all.map((point, i) => {
       const time = Date.parse(point.time), level = point.average ?? point.mean;
       const value = !step.period ? level : isEnergy ? point.integral : point.increase;
       return {time, end: all[i + 1] ? Date.parse(all[i + 1].time) : startOf(time, step, 1), value, count: point.count, last: point.last ?? level,
         min: Math.min(point.min ?? level, level), max: Math.max(point.max ?? level, level)};
     }).filter(point => point.value !== null);
-    const isBinary = all.every(({min, max, average}) => [min ?? average, max ?? average].every(n => !n || n === 1));
     const isSwitch = ["state", "other"].includes(quantity.name) || !points.every(point => point.max === 0); // an idle plug has 0 W
-    const kind = step.period ? "meter" : as || (isSwitch && isBinary ? "state" : "line");
-    return {topic, field, kind, isEnergy, isBinary, quantity, stepMs: step.ms, period: step.period, from, whole, points};
+    const kind = step.period ? "meter" : as || (isSwitch && isBinary && !meaning?.unit && !meaning?.scale ? "state" : "line");
+    return {topic, field, kind, isEnergy, isBinary, meaning, words, quantity, stepMs: step.ms, period: step.period, from, whole, points};
   }
 
   /** Returns a track for each topic, with the points whose steps end after `since`. Its `whole` has the figures of the range. */

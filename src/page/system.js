@@ -1,18 +1,42 @@
-// The view System: the broker's load, its disk, and its bridges and hooks.
+// The view System: the broker's load, the cluster, the busiest clients, the disk, and the bridges and hooks.
 
 import {askJson, events, rights} from "./broker.js";
 import {cluster} from "./cluster.js";
 import {showConnectors} from "./connectors.js";
+import {readClients} from "./devices.js";
 import {readRates} from "./disk.js";
 import {Figure} from "./figure.js";
-import {bytes, count, fillTable, find, many, perSecond, repeat, visible} from "./words.js";
+import {Picture} from "./picture.js";
+import {bytes, count, fill, fillTable, find, hashOf, link, make, many, perSecond, repeat, visible} from "./words.js";
 
-const LOOK_MS = 2000, SIZES_WAIT_S = 600; // the broker reads its whole log for the sizes
+const LOOK_MS = 2000, LOOK_MS_EACH_CLIENT = 3, BUSIEST = 8, NAME_MAX = 200, SIZES_WAIT_S = 600; // the broker reads its whole log for the sizes
 
 const published = new Figure("Published", perSecond), delivered = new Figure("Delivered", perSecond);
 const connections = new Figure("Connections", count), size = new Figure("On disk", bytes);
 find("figures").append(published.element, delivered.element, connections.element, size.element);
+const picture = new Picture(find("picture"), find("brokers"));
 let run;
+
+function paintCluster() {
+  find("cluster").hidden = !(cluster?.members.length > 1);
+  if (run && !run.signal.aborted && !find("cluster").hidden) picture.show(cluster);
+}
+
+async function lookAtClients(signal) {
+  try {
+    const clients = rights.monitor ? await readClients(signal) : [];
+    const connected = clients.filter(one => one.connected).sort((a, b) => b.messages_per_second - a.messages_per_second);
+    fill(find("busiest"), connected.slice(0, BUSIEST).map(({client, messages_per_second: rate}) => {
+      const name = client.slice(0, NAME_MAX).toWellFormed();
+      return make("li", "", link(hashOf("clients", name), visible(name)), make("span", "note", perSecond(rate ?? 0)));
+    }));
+    find("busiest-note").textContent = connected.length > 0 ? `${many(connected.length, "MQTT client")} connected` : "No MQTT client is connected.";
+    return Math.max(LOOK_MS, clients.length * LOOK_MS_EACH_CLIENT);
+  } catch (problem) {
+    if (!signal.aborted) find("busiest-note").textContent = problem.message;
+    return 3 * LOOK_MS;
+  }
+}
 
 function describeStatistics(statistics) {
   return [
@@ -55,13 +79,18 @@ find("sizes-go").addEventListener("click", async ({target}) => {
   }
   target.disabled = false;
 });
-events.addEventListener("cluster", () => showConnectors(cluster));
+events.addEventListener("cluster", () => {
+  showConnectors(cluster);
+  paintCluster();
+});
 
 export function show() {
   hide();
   const {signal} = run = new AbortController();
   find("sizes-go").hidden = !rights.admin;
   repeat(() => look(signal), LOOK_MS, signal);
+  repeat(() => lookAtClients(signal), LOOK_MS, signal);
+  paintCluster();
 }
 
 export function hide() {

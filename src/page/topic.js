@@ -3,21 +3,24 @@
 // The URL holds the whole state, as in #topic/tele/plug/SENSOR?field=ENERGY.Power&since=7d. Controls only change the URL,
 // and show() then makes the view match it. If the range has an end, the chart and the history show it and stand still.
 
+import {addAlarm, offerAlarm} from "./alarm_form.js";
 import {download, openWhole, previewOf, sizeOf} from "./body.js";
-import {events, keepTrying, mayList} from "./broker.js";
+import {events, keepTrying, mayList, rights} from "./broker.js";
 import {filterOf, isFilter} from "./catalog.js";
 import {Chart, hashOfChart, SOURCES_MAX, titleOf} from "./chart.js";
 import {offerCorrection} from "./correction.js";
 import {watchSilence} from "./devices.js";
+import {meaningOf, valuesAt} from "./directory.js";
+import {isAnnouncement} from "./discovery.js";
 import {numberOf} from "./fields.js";
 import {readAfter, readLatest, readRange, readValues} from "./messages.js";
 import {pinChart, pinValue} from "./pin.js";
 import {asChanges, isSameRange, RangePicker, rangeIn, resolve} from "./ranges.js";
-import {fieldsOf, rankOf} from "./readings.js";
+import {fieldInWords, fieldsOf, rankOf} from "./readings.js";
 import {gapWords, newRow, showMessage, showNote} from "./rows.js";
 import {addActions} from "./subtree.js";
 import * as tree from "./tree.js";
-import {age, breakable, button, bytes, changed, count, find, hashOf, pause, seen} from "./words.js";
+import {age, breakable, button, bytes, changed, count, find, hashOf, make, pause, seen} from "./words.js";
 
 const PAGE_ROWS = 50, ROWS_MAX = 1000, WAIT_S = 20, BREATH_MS = 500;
 
@@ -48,7 +51,7 @@ function closeChart() {
 }
 
 function paintChart() {
-  mainField ??= fieldsOf(current?.body).filter(({text}) => numberOf(text) !== undefined).map(({field}) => field).slice(0, 200)
+  if (!isAnnouncement(topic)) mainField ??= fieldsOf(current?.body).filter(({text}) => numberOf(text) !== undefined).map(({field}) => field).slice(0, 200)
     .sort((a, b) => rankOf(topic, a) - rankOf(topic, b))[0];
   const fields = [...new Set(parameters.getAll("field"))].slice(0, SOURCES_MAX);
   if (fields.length === 0 && !parameters.has("charts") && mainField !== undefined) fields.push(mainField);
@@ -62,6 +65,7 @@ function paintChart() {
   if (fields.length === 0) return;
   chart = new Chart(sources(), range, {onZoom: next => navigate(asChanges(next))});
   find("plots").append(chart.element);
+  offerAlarm(find("topic-alarm"), sources());
   offerCorrection(find("topic-correct"), chart);
 }
 
@@ -82,14 +86,17 @@ const silenceOf = watchSilence();
 function paintFacts() {
   const silence = current ? silenceOf(current) : "";
   find("topic-facts").classList.toggle("silent", silence !== "");
-  const facts = current ? [silence || `${age(current.time)} ago`, bytes(sizeOf(current)), isRetained && "has a retained message"] : [];
+  const facts = current ? [valuesAt(topic)[0]?.device.name, silence || `${age(current.time)} ago`, bytes(sizeOf(current)), isRetained && "has a retained message"] : [];
   find("topic-facts").textContent = facts.filter(Boolean).join(" · ");
 }
 
-function buttonsOf(field, isNumber) {
-  const name = field || "value", pin = button("Pin", () => pinValue(topic, field), `Pin ${name}`);
+function buttonsOf(field, isNumber, text) {
+  if (isAnnouncement(topic)) return [];
+  const announced = meaningOf(topic, field) ? [make("span", "note meaning roomy", fieldInWords(topic, field, text))] : [];
+  const name = field || "value", pin = button("Pin", () => pinValue(topic, field, /\d/.test(text)), `Pin ${name}`);
   const toggle = Object.assign(button("Chart", () => toggleChart(field), `Chart ${name}`), {ariaPressed: chartFields.includes(field)});
-  return isNumber ? [toggle, pin] : [pin];
+  const alarm = rights.admin ? [Object.assign(button("Alarm", () => addAlarm([{topic, field}]), `Alarm for ${name}`), {className: "quiet roomy"})] : [];
+  return [...isNumber ? [toggle, pin, ...alarm] : [pin], ...announced];
 }
 
 function paintValue() {

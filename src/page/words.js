@@ -2,6 +2,24 @@
 
 export const find = id => document.getElementById(id);
 
+/**
+ * Returns an element of index.html, and throws if it has another type.
+ * @template {HTMLElement} T
+ * @param {string} id
+ * @param {new () => T} type
+ * @returns {T}
+ */
+export function findAs(id, type) {
+  const element = find(id);
+  if (!(element instanceof type)) throw new TypeError(`#${id} is not a ${type.name}`);
+  return element;
+}
+
+/** Text that has not changed keeps its selection, and screen readers do not repeat it. */
+export function setText(element, text) {
+  if (element.textContent !== text) element.textContent = text;
+}
+
 /** An element with a class and text, or with children. */
 export function make(tag, className, ...inside) {
   const element = document.createElement(tag);
@@ -28,9 +46,13 @@ export function button(text, onClick, label) {
 
 export const link = (href, text) => Object.assign(make("a", "", text), {href});
 
-const inHash = text => encodeURIComponent(text).replaceAll("%2F", "/").replaceAll("%2B", "+");
+const inHash = text => /^[\w/]*$/.test(text) ? text : encodeURIComponent(text).replaceAll("%2F", "/").replaceAll("%2B", "+");
 
-/** Returns the URL of a view, such as #topic/home/hall?field=lux. `query` has pairs of a name and a value. main.js takes it apart. */
+/**
+ * Returns the URL of a view, such as #topic/home/hall?field=lux. main.js takes it apart.
+ * @param {string} view
+ * @param {Iterable<string[]>} query pairs of a name and a value
+ */
 export function hashOf(view, subject = "", query = []) {
   const pairs = [...query].map(([name, value]) => `${inHash(name)}=${inHash(value)}`).join("&");
   return `#${view}${subject && `/${inHash(subject)}`}${pairs && `?${pairs}`}`;
@@ -44,6 +66,11 @@ export const changed = (query, changes) => [...[...query].filter(([name]) => !(n
 export function fill(element, children) {
   const isSame = children.length === element.childNodes.length && children.every((child, i) => child.isEqualNode(element.childNodes[i]));
   if (!isSame) element.replaceChildren(...children);
+}
+
+/** Moving an element takes the focus from it, so this replaces the children only if they or their order have changed. */
+export function arrange(element, children) {
+  if (children.length !== element.children.length || children.some((child, i) => child !== element.children[i])) element.replaceChildren(...children);
 }
 
 /** Lets the browser save bytes or text as a file. The name keeps only letters and digits. */

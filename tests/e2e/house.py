@@ -4,18 +4,19 @@ import hashlib
 import json
 import math
 import struct
+import subprocess
 import time
 import zlib
 
 import charts
 from clocks import HOUR, Machine
-from cluster import free_ports, wait_for
+from cluster import BIN, ROOT, clean_env, free_ports, wait_for
 
 SENSOR, PLUG, CAMERA = "zigbee2mqtt/Living room sensor", "tele/tasmota_7A3F21/SENSOR", "frigate/front_door/person/snapshot"
 SWITCH, FIRMWARE = "stat/tasmota_7A3F21/POWER", "esphome/garage/firmware"
 RETAIN = {"Hearsay-Retain": "1"}
 HOSTILE = "<img src=x onerror=alert(1)>"
-TABS = ("overview", "boards", "charts", "topics", "history", "clients", "groups", "users", "system")
+TABS = ("overview", "boards", "devices", "alarms", "charts", "topics", "history", "clients", "groups", "users", "system")
 ROOMS = [SENSOR, "zigbee2mqtt/Bedroom sensor", "zigbee2mqtt/Cellar sensor"]
 BOARD = [
     *({"name": room.split("/")[1][:-7], "unit": "°C", "topic": room, "field": "temperature"} for room in ROOMS),
@@ -47,6 +48,17 @@ VIEWS = {
     "users": ("#users", "#user-list td"),
     "system": ("#system", "#disk-facts:not(:empty)"),
 }
+# The same for the house of ./run.
+DEMO_VIEWS = {
+    "overview": ("#overview", "#overview:has(#card-devices.trouble):has(.tile.trouble):has(.curve) .bars"),
+    "board": ("#boards/home", "#boards:has(.tile.trouble):has(.tile.stale):has(.curve) .bars"),
+    "wall": ("#boards/home?wall=1", ".wall #boards:has(.tile.trouble):has(.curve) .bars"),
+    "devices": ("#devices", ".device.trouble"),
+    "alarms": ("#alarms", ".alarm.trouble > details summary"),
+    "year": ("#charts?topic=zigbee2mqtt/Heat pump&field=energy&per=month&since=last-year", "#charts .bars"),
+    "door": ("#topic/zigbee2mqtt/Front door?since=7d", "#topic .plot .off"),
+    "freezer": ("#charts?topic=zigbee2mqtt/Freezer&field=temperature&since=7d", "#charts .curve"),
+}
 
 
 def png(width, height):
@@ -58,9 +70,20 @@ def png(width, height):
     return b"\x89PNG\r\n\x1a\n" + chunk(b"IHDR", header) + chunk(b"IDAT", zlib.compress(rows, 0)) + chunk(b"IEND", b"")
 
 
-def publish_all(broker, messages):
-    lines = "".join(json.dumps({"topic": topic, "body": body}) + "\n" for topic, body in messages)
+def publish_lines(broker, objects):
+    lines = "".join(json.dumps(one) + "\n" for one in objects)
     assert broker.http("POST", "/topics", lines.encode(), {"Content-Type": "application/x-ndjson"}).status == 200
+
+
+def publish_all(broker, messages):
+    publish_lines(broker, ({"topic": topic, "body": body} for topic, body in messages))
+
+
+def announcement(device, name, component, topic, **keys):
+    """Returns one of Home Assistant's discovery messages, for publish_lines()."""
+    node = hashlib.sha256(device.encode()).hexdigest()[:18]
+    config = {"name": name, "state_topic": topic, "device": {"identifiers": [node], "name": device}, **keys}
+    return {"topic": f"homeassistant/{component}/{node}/{name}/config", "body": json.dumps(config), "retain": True}
 
 
 def add_user(broker, name, **rights):
@@ -129,6 +152,17 @@ def start_in_the_past(cluster, folder, hours_ago, messages_at, *args):
         machine.set_clock(-round(hours * HOUR))
         publish_all(broker, messages_at(hours))
     machine.set_clock(0)
+    return broker
+
+
+def start_demo(cluster, folder):
+    """Returns a broker with the house of ./run, and the administrator ada."""
+    program, config = f"{ROOT}/tools/demo-house", f"{folder}/demo.conf"
+    with open(config, "w") as f:
+        subprocess.run([program, "config"], stdout=f, check=True)
+    broker = cluster.add(free_ports(1)[0], args=["--readings", "10y", "--shared-sections", "yes", "--config", config]).start()
+    subprocess.run([program, "fill", BIN, str(broker.port)], env=clean_env(), check=True, timeout=120)
+    add_user(broker, "ada", role="admin")
     return broker
 
 

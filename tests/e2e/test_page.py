@@ -34,6 +34,7 @@ def test_each_view(three):
     with mqtt.Client(a, HOSTILE) as client, Page(a.url("/")) as page:
         client.subscribe("home/#")
         page.wait("#state", "All 3 brokers are connected")
+        page.click("nav >> text=System")
         page.wait("#brokers li", "coordinator in term")
         page.wait("#brokers li", f"{b.port}: up to date, Lamport clock", timeout=5)
         assert page("return page.locator('#picture line:not(.cut)').count()") == 3
@@ -76,8 +77,9 @@ def test_it_moves_to_another_broker(three):
         b.publish("t", "meanwhile")
         page.wait("#tail td", "meanwhile")
         page.wait("#state", f"127.0.0.1:{a.port} did not answer")
-        page.click("nav >> text=Overview")
+        page.click("nav >> text=System")
         page.wait("#brokers li", "unreachable")
+        page.click("nav >> text=Overview")
         page.wait("#card-brokers.trouble", "1 of 3 brokers unreachable")
         page.click("nav >> text=Topics")
         a.start()
@@ -215,7 +217,7 @@ def test_keyboard_alone(broker):
         assert "home" in page(press % '["ArrowLeft", "ArrowLeft"]' + at)
         assert page("return page.locator('#tree > div').count()") == 1
         assert page(press % (["Tab"] * 5) + at) == "Chart"
-        assert page(press % ["Tab", "Tab", "Enter", "Tab", "Tab"] + at) == "publish-body"
+        assert page(press % ["Tab", "Tab", "Tab", "Enter", "Tab", "Tab"] + at) == "publish-body"
         page("await page.keyboard.type('on'); " + press % '["Enter"]')
         page.wait("#topic-log .body", "on")
         page("await page.focus('nav >> text=Topics'); " + press % '["Tab", "Enter"]')

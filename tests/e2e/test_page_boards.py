@@ -4,7 +4,7 @@ import json
 
 from browser_page import PHONE, Page, sign_in
 from cluster import wait_for
-from house import HOSTILE, RETAIN, add_user, save_board
+from house import HOSTILE, RETAIN, add_user, announcement, publish_all, publish_lines, save_board
 
 
 def items_of(broker, name="home"):
@@ -121,3 +121,22 @@ def test_rights_apply_to_boards(broker):
         page.click("#board-edit")
         page.click("[aria-label='Remove: open']")
         page.wait("#boards .warning", "The board was not saved")
+
+
+def test_tiles_fill_their_rows_keep_their_units_and_fade(broker):
+    """Broken if a row has a gap, a long number pushes its unit out, a word gets a unit, or an old value looks current."""
+    publish_lines(broker, [announcement("Probe", "Level", "sensor", "probe", expire_after=1)])
+    publish_all(broker, [("meter", "123456789012"), ("stat/lamp/POWER", "ON"), ("probe", "7")])
+    values = [{"topic": "meter", "unit": "kWh per day"}, {"topic": "stat/lamp/POWER", "unit": "W"}, {"topic": "probe"}, *({"topic": f"t{i}"} for i in range(6))]
+    save_board(broker, "home", values + [{"series": [{"topic": "meter"}], "name": str(i)} for i in range(3)])
+    with Page(broker.url("/#boards/home?wall=1")) as page:
+        page.wait(".tile.stale", "silent for")
+        assert page.texts(".reading")[:3] == ["123,456,789,012kWh per day", "ON", "7"] and len(page.texts(".tile.stale")) == 1
+        for width, rows in ((1920, [5, 4, 3]), (1000, [5, 4, 2, 1]), (360, [2, 2, 2, 2, 1, 1, 1, 1])):
+            page(f"await page.setViewportSize({{width: {width}, height: 1080}})")
+            wait_for(lambda: page("""return page.locator('.tile').evaluateAll(tiles =>
+                [...Map.groupBy(tiles, tile => tile.offsetTop).values()].map(row => row.length))""") == rows, 30, f"the rows {rows}")
+            grid, tile, unit = (page.box(selector) for selector in (".tiles", ".tile >> nth=0", ".unit >> nth=0"))
+            last = page.box(".tile >> nth=8")
+            assert abs(last["x"] + last["width"] - grid["x"] - grid["width"]) < 1 and unit["x"] + unit["width"] < tile["x"] + tile["width"]
+            page.check()

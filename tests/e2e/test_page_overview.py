@@ -21,13 +21,14 @@ def test_a_healthy_house_is_all_right(cluster, tmp_path):
     broker.publish("tele/plug/LWT", "Online", headers=RETAIN)
     mqtt.Client(broker, "visitor").close()
     with mqtt.Client(broker, "quiet"), mqtt.Client(broker, "chatty") as chatty, Page(broker.url("/")) as page:
-        for _ in range(50):
-            chatty.publish("chat", "x")
-        page.wait("#card-clients li:first-child", "chatty")
         page.wait("#card-disk", "Holds 9 hours of messages")
         page.wait("#verdict", "Everything is all right")
         assert "Delete" not in page.text("body")
         page.check()
+        page.click("nav >> text=System")
+        for _ in range(50):
+            chatty.publish("chat", "x")
+        page.wait("#card-clients li:first-child", "chatty")
         page.click("#card-clients li:first-child a")
         page.wait("#sessions tbody tr:only-child", "chatty")
         page.click("nav >> text=Overview")

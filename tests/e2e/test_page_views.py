@@ -23,10 +23,26 @@ def test_each_view_of_a_house(cluster, tmp_path, screen):
     broker = house.start_house(cluster, tmp_path, 60)
     with Page(broker.url("/"), **screen) as page:
         page.wait("#card-devices", "Cellar sensor")
-        assert page.box("#card-devices li")["y"] < 300
+        assert page.box("#urgent a")["y"] < page.box("#pinned")["y"] < 300
         for target, last in house.VIEWS.values():
             page.go(target)
             page.wait(last)
+            page.check()
+
+
+def test_each_view_of_the_demonstration(cluster, tmp_path):
+    """Broken if the house of ./run lacks what it is there to show, or if a red or faded tile fails axe-core."""
+    broker = house.start_demo(cluster, tmp_path)
+    for screen in ({}, {**PHONE, "colorScheme": "dark"}):
+        with Page(broker.url("/"), **screen) as page:
+            page.wait("#card-devices li:has-text('Cellar')", "Battery: 2 %")
+            for target, last in house.DEMO_VIEWS.values():
+                page.go(target)
+                page.wait(last)
+                page.check()
+            page.click("#chart-alarm")
+            page.fill("#alarm-limit", "-12")
+            page.wait("#alarm .verdict", "would have fired once")
             page.check()
 
 

@@ -1,0 +1,107 @@
+// What the messages of an announced device say: its values in words, its battery, and whether it is still there.
+
+import {numberOf} from "./fields.js";
+import {now, rounded, visible} from "./words.js";
+
+/**
+ * @typedef {import("./templates.js").Template} Template
+ * @typedef {import("./directory.js").Value} Value
+ * @typedef {import("./directory.js").Device} Device
+ * @typedef {{text: string, unit: string, number?: number, isOn?: boolean, isTrouble?: boolean}} Shown
+ */
+
+const TEXT_MAX = 200;
+const BATTERY_LOW_PERCENT = 15;
+const DECIMALS = [0, 1, 2, 3, 4, 5, 6].map(
+  n => new Intl.NumberFormat("en", {minimumFractionDigits: n, maximumFractionDigits: n, signDisplay: "negative"}),
+);
+
+/**
+ * @param {Template} template
+ * @param {string} text the content of the field, as JSON or as a plain body
+ */
+function contentOf({translate}, text) {
+  let content = text;
+  try {
+    if (!/^[[{\d-]/.test(text)) content = JSON.parse(text); // a long id keeps all its digits
+  } catch {
+    // A plain body such as ON is not JSON.
+  }
+  return translate?.(/^-?[\d.]+$/.test(text) ? Number(text) : content) ?? String(content);
+}
+
+/**
+ * Converts a number of the messages into the announced unit.
+ * @param {Template | undefined} value
+ * @param {number} number
+ */
+export const scaled = (value, number) => (value?.scale ? number * value.scale.factor + value.scale.offset : number);
+
+/**
+ * Writes a number with the announced precision, if there is one.
+ * @param {Value | undefined} value
+ * @param {number} number
+ */
+export const digitsOf = (value, number) =>
+  value?.decimals === undefined ? rounded(number) : DECIMALS[value.decimals].format(number);
+
+/**
+ * Returns a value as people read it, such as "Open", or "21.5" with "°C". A word has no unit.
+ * @param {Value} value
+ * @param {string} text the content of its field, as JSON or as a plain body
+ * @returns {Shown}
+ */
+export function describe(value, text) {
+  if (text === "null" || text === "") return {text: "–", unit: ""};
+  const content = contentOf(value, text);
+  const state = value.states.get(content.toLowerCase());
+  if (state) return {text: state.word, unit: "", isOn: state.isOn, isTrouble: state.isTrouble};
+  if (!/^-?(0|[1-9]\d{0,14})(\.\d+)?(e[-+]?\d\d?)?$/i.test(content))
+    return {text: visible(content.slice(0, TEXT_MAX)), unit: ""};
+  const number = scaled(value, Number(content));
+  const isLow = value.quantity === "battery" && value.unit === "%" && number <= BATTERY_LOW_PERCENT;
+  return {text: digitsOf(value, number), unit: value.unit, number, isTrouble: isLow};
+}
+
+/**
+ * Returns whether a value can call for attention, as a battery or a leak can.
+ * @param {Value} value
+ */
+export const mayAlert = ({quantity, states}) =>
+  quantity === "battery" || [...states.values()].some(state => state.isTrouble);
+
+/** @param {Shown} shown */
+export const withUnit = ({text, unit}) => (unit && unit !== "°" ? `${text} ${unit}` : text + unit);
+
+/**
+ * Returns the states for which the numbers 0 and 1 of a series stand, if the value has such states. The contact of a
+ * door, for example, reports 1 for "Closed".
+ * @param {Value | undefined} value
+ */
+export function statesAtZeroAndOne(value) {
+  if (!value) return undefined;
+  const [zero, one] = [0, 1].map(number => {
+    const content = value.translate?.(number)?.toLowerCase();
+    return [...value.states].find(([key]) => (content ? key === content : numberOf(key) === number))?.[1];
+  });
+  return zero && one && zero !== one ? [zero, one] : undefined;
+}
+
+/**
+ * Returns undefined if no topic says whether the device is online.
+ * @param {Device} device
+ * @param {(topic: string, field: string) => string | undefined} textAt gives the newest content of a field
+ */
+export function isOffline({availability, needsAll}, textAt) {
+  const verdicts = availability.flatMap(one => {
+    const text = textAt(one.topic, one.field);
+    return text === undefined ? [] : [contentOf(one, text).toLowerCase() === one.offline];
+  });
+  return verdicts.length === 0 ? undefined : needsAll ? verdicts.includes(true) : !verdicts.includes(false);
+}
+
+/**
+ * @param {Value | undefined} value
+ * @param {string} time of its newest reading
+ */
+export const isExpired = (value, time) => now() - Date.parse(time) > (value?.expireMs ?? Infinity);
