@@ -16,7 +16,7 @@ addEventListener(
     if (!isRefused) return;
     document.querySelector("header nav")?.remove();
     document.getElementById("refused-line")?.append(location.hostname);
-    document.getElementById("refused")?.removeAttribute("hidden");
+    document.getElementById("unknown-name")?.removeAttribute("hidden");
   },
   {capture: true},
 );

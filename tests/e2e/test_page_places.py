@@ -69,12 +69,12 @@ def test_another_name_of_the_machine(broker):
     """Broken if the web UI stays at "Connecting" without a reason, or fails where a login protects the broker."""
     broker.publish("Living room", "21.5")
     with Page(f"http://{NAME}:{broker.port}/#topics") as page:
-        page.wait("#refused", f"allowed-hosts = {NAME}")
+        page.wait("#unknown-name", f"allowed-hosts = {NAME}")
         page.check()
         require_login(broker)
         page("await page.reload()")
         sign_in(page, "ada")
-        assert page("return page.isHidden('#refused')")
+        assert page("return page.isHidden('#unknown-name')")
         publish(page, "greeting", "hello")
         page.go("#charts?topic=Living+room")
         page.wait(".legend", "21.5")
@@ -118,7 +118,7 @@ def test_a_proxy_that_drops_the_host_is_explained(broker, nginx):
     """Broken if nginx's default leaves the web UI at "Connecting"."""
     port = nginx(broker, f"location / {{ proxy_pass http://127.0.0.1:{broker.port}; }}")
     with Page(f"http://{NAME}:{port}/") as page:
-        page.wait("#refused", "pass on the header Host")
+        page.wait("#unknown-name", "pass on the header Host")
 
 
 def test_only_listed_origins_frame_it(broker, nginx):
