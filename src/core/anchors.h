@@ -38,7 +38,7 @@ struct anchors {
     uint32_t       count;
 };
 
-/* What the anchors say of one message, in milliseconds of the monotonic clock. */
+/* The time of one message according to the anchors, in milliseconds of the monotonic clock. */
 struct anchored_time {
     int64_t ms;       /* it had been published by then; INT64_MAX if nothing is known */
     bool    is_exact; /* it was published then */
