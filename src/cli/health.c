@@ -1,4 +1,5 @@
-/* health.c - `hearsay health`: the health check of a container that has no HTTP client. */
+/* health.c - `hearsay health`: the health check of keepalived, and of a container that has no HTTP
+ * client. */
 #include "cli/cli.h"
 #include "cli/find_broker.h"
 
@@ -6,12 +7,16 @@
 
 #define NAME "health"
 
-/* There are no options for a login or for TLS, because /healthz needs neither. */
+/* There are no options for a login or for TLS, because health checks need neither. */
 static const struct option_row rows[] = {
     {"host", OPTION_TEXT, "localhost", "NAME", "the broker's host, or URL"},
     {"port", OPTION_NUMBER, "3000", "N", "the broker's port"},
     {"data", OPTION_PATH, NULL, "DIR", "check the broker on this machine whose --data is DIR"},
     CLI_CONFIG_ROW,
+    {"ready", OPTION_FLAG, NULL, "", "the broker has to be ready, as for GET /readyz"},
+    {"writable", OPTION_FLAG, NULL, "",
+     "the broker has to accept publishes, even if it lacks history"},
+    {"timeout", OPTION_TIME, NULL, "TIME", "longest wait for the connection, and for each answer"},
 };
 static const struct command_line usage = {
     .name     = NAME,
@@ -22,13 +27,34 @@ static const struct command_line usage = {
     CLI_ROWS(rows),
 };
 
+/* Variables are ignored, because containers may have set them for other commands. */
+static bool
+is_given(const struct options *o, const char *name)
+{
+    return options_value(o, name)->flags > 0;
+}
+
+static bool
+check_broker(struct hearsay *h, const struct options *o)
+{
+    static const struct hearsay_pair for_publishes = {"for", "publishes"};
+    const char                      *body;
+    size_t                           bytes;
+    bool                             ready = is_given(o, "ready") && options_flag(o, "ready");
+    bool writable                          = is_given(o, "writable") && options_flag(o, "writable");
+    if (is_given(o, "timeout"))
+        hearsay_set_timeouts(h, options_ms(o, "timeout"), options_ms(o, "timeout"));
+    if (!ready && !writable)
+        return hearsay_call(h, "GET", "/healthz", &body, &bytes) == HEARSAY_OK;
+    return (!ready || hearsay_call(h, "GET", "/readyz", &body, &bytes) == HEARSAY_OK) &&
+           (!writable || hearsay_get(h, "/readyz", &for_publishes, 1, &body, &bytes) == HEARSAY_OK);
+}
+
 int
 cli_health(int argc, char **argv)
 {
     struct options      o;
     struct found_broker found;
-    const char         *body;
-    size_t              body_bytes;
 
     int code = options_parse(&o, &usage, argc, argv);
     if (code >= 0)
@@ -41,7 +67,7 @@ cli_health(int argc, char **argv)
         is_local ? find_broker_open(&o, &found) : cli_open_at(&o, NAME, &found.address);
     if (!h) /* a folder in which no broker has run yet is not healthy */
         return is_local ? EXIT_ERROR : EXIT_USAGE;
-    bool is_alive = hearsay_call(h, "GET", "/healthz", &body, &body_bytes) == HEARSAY_OK;
+    bool is_alive = check_broker(h, &o);
     if (is_alive)
         puts("ok");
     else

@@ -101,11 +101,16 @@ readiness_tick(struct broker *b)
         readiness_tell(b);
 }
 
+static bool
+can_publish(const struct broker *b)
+{
+    return !b->newcomer.is_waiting && broker_disk_works(b) && !b->stream_problem;
+}
+
 void
 readiness_tell(struct broker *b)
 {
-    roster_disk(&b->roster, b->ready.is_ready && !b->newcomer.is_waiting && broker_disk_works(b) &&
-                                !b->stream_problem);
+    roster_disk(&b->roster, b->ready.is_ready && can_publish(b));
 }
 
 /* Returns true if another reachable member accepts publishes, so that clients are better off
@@ -142,10 +147,11 @@ find_readiness(const struct broker *b, struct mono now)
 struct readiness
 broker_readiness(const struct broker *b, struct mono now)
 {
-    struct readiness r = find_readiness(b, now);
-    r.has_caught_up    = b->ready.is_ready;
-    r.stream_problem   = b->stream_problem;
-    r.holds_publishes  = log_is_recovering(b);
+    struct readiness r  = find_readiness(b, now);
+    r.has_caught_up     = b->ready.is_ready;
+    r.stream_problem    = b->stream_problem;
+    r.holds_publishes   = log_is_recovering(b);
+    r.accepts_publishes = !b->stopping && can_publish(b);
     return r;
 }
 

@@ -65,6 +65,7 @@ it_says_what_is_missing(void **state)
     assert_true(broker_has_caught_up(d.b));
     step(&d, &(struct fact){.kind = FACT_STOP});
     assert_int_equal(is(&d).kind, READINESS_STOPPING);
+    assert_false(is(&d).accepts_publishes);
     close_desk(&d);
 }
 
@@ -78,10 +79,13 @@ a_full_disk_matters_where_another_is_able(void **state)
     open_desk(&d);
     link_up(&d, 0, A, 7);
     turn(&d);
+    assert_int_equal(is(&d).kind, READINESS_CATCHING_UP);
+    assert_true(is(&d).accepts_publishes);
     step(&d, &(struct fact){.kind = FACT_ROOM, .room = {false}});
     assert_int_equal(is(&d).kind, READINESS_FULL); /* what is missing cannot come */
     announce(&d, 0, 0, 0);
     assert_int_equal(is(&d).kind, READINESS_READY);
+    assert_false(is(&d).accepts_publishes);
     say_able(&d, 0, A, 7, true);
     assert_int_equal(is(&d).kind, READINESS_FULL);
     say_able(&d, 0, A, 7, false);

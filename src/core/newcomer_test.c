@@ -94,6 +94,7 @@ time_alone_does_not_end_the_wait(void **state)
     pass(&d, 120000);
     assert_true(broker_is_newcomer(d.b));
     assert_int_equal(broker_readiness(d.b, d.now).kind, READINESS_NEWCOMER);
+    assert_false(broker_readiness(d.b, d.now).accepts_publishes);
     assert_false(broker_has_records(d.b));
 
     step(&d, &(struct fact){.kind    = FACT_OPTIONS,

@@ -580,7 +580,9 @@ embedded_readiness(const struct server *s)
 {
     struct readiness r = broker_readiness(s->embedded->broker, server_now(s));
     if (life_is_ending(s->life)) /* core learns of a stop only in its last phase */
-        return (struct readiness){READINESS_STOPPING, 0, r.has_caught_up, r.stream_problem, false};
+        return (struct readiness){.kind           = READINESS_STOPPING,
+                                  .has_caught_up  = r.has_caught_up,
+                                  .stream_problem = r.stream_problem};
     if (r.kind == READINESS_READY && (!server_has_caught_up(s) || server_history_problem(s)))
         r.kind = READINESS_CATCHING_UP;
     return r;

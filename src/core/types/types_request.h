@@ -78,6 +78,9 @@ struct readiness {
     const char *stream_problem;
     /* Publishes wait in memory, as they do for up to 3 s after a crash (core/broker_log.c). */
     bool holds_publishes;
+    /* The broker admits clients and stores their publishes.  That may be so before it is READY, and
+     * need not be so while it is: a broker with a full disk is READY if no other one is better. */
+    bool accepts_publishes;
 };
 
 /* The steps in which a broker fetches the messages from before its start; see core/past.h. */

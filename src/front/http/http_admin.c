@@ -344,9 +344,19 @@ http_readyz(struct conn *c, struct http_conn *h, const struct http_ask *ask)
     struct readiness    r = server_readiness(s);
     struct http_problem p = {503, "not_ready", NULL};
     char                text[256];
+    struct str          purpose;
     if (!ask->as.head && http_asks_upgrade(ask->request, STR("websocket")))
         return http_mqtt(c, h, ask);
-    if (r.kind == READINESS_READY) {
+    bool is_for_publishes = http_query_find(ask->request->query, STR("for"), &purpose);
+    if (is_for_publishes && !str_eq(purpose, STR("publishes"))) {
+        http_reply_problem(c, h, 400, "bad_parameter", "write for=publishes, or leave it out");
+        return ERR_OK;
+    }
+    /* These kinds do not say why publishes are refused. */
+    if (is_for_publishes && (r.kind == READINESS_READY || r.kind == READINESS_SEEKING ||
+                             r.kind == READINESS_CATCHING_UP))
+        r.kind = r.stream_problem ? READINESS_STREAMS : READINESS_FULL;
+    if (is_for_publishes ? r.accepts_publishes : r.kind == READINESS_READY) {
         http_reply(
             c, h,
             &(struct http_said){.status = 200, .type = STR("text/plain"), .body = STR("ready\n")});

@@ -43,6 +43,11 @@ static const struct api_field topics_query[] = {
     {0},
 };
 
+static const struct api_field ready_query[] = {
+    {"for?", "'publishes'", "ask only whether the broker accepts publishes"},
+    {0},
+};
+
 static const struct api_field section_query[] = {
     {"dry-run?", "0..1", "only check the change"},
     {0},
@@ -782,6 +787,7 @@ const struct api_operation api_operations[] = {
     {
         .route   = "GET /readyz",
         .id      = "checkReadiness",
+        .query   = ready_query,
         .answers = ready_answers,
     },
     {
