@@ -146,7 +146,7 @@ on_pause_over(void *ctx)
 }
 
 static int
-open_socket(const struct endpoint *at, bool all)
+open_socket(const struct endpoint *at, bool all, bool may_be_absent)
 {
     struct sockaddr_storage sa;
     struct endpoint         any = {.family = all ? 6 : at->family, .port = at->port};
@@ -162,6 +162,8 @@ open_socket(const struct endpoint *at, bool all)
     if (fd < 0)
         return -1;
     setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &one, sizeof one);
+    if (may_be_absent) /* this option also applies to IPv6 */
+        setsockopt(fd, IPPROTO_IP, IP_FREEBIND, &one, sizeof one);
     if (any.family == 6)
         setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, all ? &zero : &one, sizeof one);
     socklen_t bytes = endpoint_to_sockaddr(&any, &sa);
@@ -201,7 +203,7 @@ listener_open(struct listener **out, const struct listener_config *config, struc
 {
     const char *path = config->path ? config->path : "";
     int         fd   = config->path ? unix_socket_listen(path, config->mode, BACKLOG)
-                                    : open_socket(&config->at, config->all);
+                                    : open_socket(&config->at, config->all, config->may_be_absent);
     if (fd < 0)
         return explain(config, errno, problem);
     struct listener *ln = mem_new(sizeof *ln + strlen(path) + 1);

@@ -93,6 +93,12 @@ endpoint_is_one_host(const struct endpoint *e)
 }
 
 bool
+endpoint_is_same_host(const struct endpoint *a, const struct endpoint *b)
+{
+    return a->family != 0 && a->family == b->family && memcmp(a->ip, b->ip, sizeof a->ip) == 0;
+}
+
+bool
 endpoint_is_local(const struct endpoint *e)
 {
     struct sockaddr_storage sa;

@@ -22,6 +22,8 @@ void endpoint_text(const struct endpoint *e, char text[ENDPOINT_TEXT_BYTES]);
 MUST_USE enum err endpoint_parse(struct str ip, uint16_t port, struct endpoint *e);
 /* Can it be that of one host?  Not 0.0.0.0, ::, multicast, broadcast (RFC 6890). */
 bool endpoint_is_one_host(const struct endpoint *e);
+/* Returns true if both have the same address, whatever their ports are; false if they have none. */
+bool endpoint_is_same_host(const struct endpoint *a, const struct endpoint *b);
 /* Is it an address of this machine, that is: can we bind to it? */
 bool endpoint_is_local(const struct endpoint *e);
 /* 127.0.0.0/8 or ::1, which no other machine reaches. */

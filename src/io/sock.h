@@ -90,6 +90,9 @@ struct parsed *sock_parsed(const struct sock *s);
 void sock_hasten(struct sock *s);
 /* It leaves behind that, and before all others, of whom there may be thousands: for answers. */
 void sock_overtake(struct sock *s);
+/* Reads a sock that was just accepted as promptly as an established one, instead of behind all
+ * other new connections and their TLS handshakes. */
+void sock_favour(struct sock *s);
 /* Sends what the socket takes now, instead of at the end of the turn.  This may call its events. */
 void sock_send_now(struct sock *s);
 
@@ -184,9 +187,10 @@ void sock_set_remote(struct sock *s, const struct endpoint *client);
 
 struct listener_config {
     struct loop    *loop;
-    struct endpoint at;        /* port 0: any free one */
-    bool            all;       /* every address of the machine; only at.port counts */
-    const char     *path;      /* if set, a Unix socket there (unix_socket.h) instead of `at` */
+    struct endpoint at;            /* port 0: any free one */
+    bool            all;           /* every address of the machine; only at.port counts */
+    bool            may_be_absent; /* the machine need not have the address of `at` now */
+    const char     *path;          /* if set, a Unix socket there (unix_socket.h) instead of `at` */
     unsigned        mode;      /* of its file; an abstract socket admits its own user and root */
     uint32_t        socks_max; /* beyond it a connection gets `refusal` and is closed */
     struct str      refusal;   /* borrowed; may be empty */

@@ -92,17 +92,29 @@ read_in_place(struct sock *s, bool *is_full)
     return room != NULL;
 }
 
+static void
+move_to_main_poller(struct sock *s)
+{
+    uint32_t events = s->watched;
+    sock_watch(s, 0);
+    s->poller = &s->loop->poller;
+    sock_watch(s, s->state == SOCK_DOOMED ? 0 : events);
+}
+
+void
+sock_favour(struct sock *s)
+{
+    move_to_main_poller(s);
+    s->is_hastened = true; /* the connection threads have handshakes to do, too */
+}
+
 /* Moves a new connection to the main poller at its second read: most clients that send more than
  * once stay connected. */
 static void
 promote_newcomer(struct sock *s)
 {
-    uint32_t events = s->watched;
-    if (s->has_spoken) {
-        sock_watch(s, 0);
-        s->poller = &s->loop->poller;
-        sock_watch(s, s->state == SOCK_DOOMED ? 0 : events);
-    }
+    if (s->has_spoken)
+        move_to_main_poller(s);
     s->has_spoken = true;
 }
 

@@ -739,7 +739,7 @@ server_check(struct config *config, struct buf *problem)
     if (e == ERR_OK)
         e = find_self(s, NULL, problem);
     if (e == ERR_OK)
-        e = server_check_listen(config, problem);
+        e = server_check_listen(s, problem);
     if (e == ERR_OK)
         e = server_load_tls(s, problem);
     if (e == ERR_OK)

@@ -98,6 +98,20 @@ await_first_byte(struct conn *c)
         c, mono_after(server_now(c->server), conn_is_stranger(c) ? CLIENT_HEAD_MS : CONN_IDLE_MS));
 }
 
+/* When the shared address arrives, all devices connect at once.  If keepalived's checks waited
+ * behind their handshakes, the address would move on, and the same would happen at the other
+ * broker. */
+static bool
+may_be_check_of_keepalived(const struct conn *c)
+{
+    const struct config *config = c->server->config;
+    struct endpoint      client, self = endpoint_of(&c->server->facts.self);
+    if (config->shared_address[0] == '\0' || sock_listener_port(c->sock) != config->port)
+        return false;
+    sock_remote(c->sock, &client);
+    return endpoint_is_loopback(&client) || endpoint_is_same_host(&client, &self);
+}
+
 void
 conn_on_accepted(void *policy, struct sock *sock)
 {
@@ -112,6 +126,8 @@ conn_on_accepted(void *policy, struct sock *sock)
     c->is_early = !server_has_caught_up(s);
     c->policy   = policy;
     access_set_anonymous(c);
+    if (may_be_check_of_keepalived(c))
+        sock_favour(sock);
     if (c->policy->expects_proxy_header)
         conn_expect_proxy_header(c);
     else

@@ -26,9 +26,10 @@ enum {
     FILES_MIN      = 64, /* with fewer descriptors, a broker could hardly serve anybody */
     /* The lifetime of a parked subscription.  The oldest one is dropped earlier if a new
      * subscription finds no room. */
-    PARK_MS       = 10000,
-    LISTEN_MAX    = 16, /* the most items in --listen, and the most [listener] sections */
-    LISTENERS_MAX = 2 * LISTEN_MAX + 2, /* plus the main port and local-admin.sock */
+    PARK_MS    = 10000,
+    LISTEN_MAX = 16, /* the most items in --listen, and the most [listener] sections */
+    /* These and the main port, each of them again at the shared address, and local-admin.sock. */
+    LISTENERS_MAX = 2 * (2 * LISTEN_MAX + 1) + 1,
 };
 
 /* One subscription of a connection. */
@@ -124,7 +125,7 @@ void connections_fini(struct connections *all);
  * the address of --host if this machine has that address, and otherwise at all addresses.
  *
  * Without --bind, ports that have no address of their own are also opened at 127.0.0.1
- * (localhost.h).
+ * (localhost.h).  With shared-address, those at the broker's own address are also opened there.
  *
  * `files` is the number of descriptors that the process may have open.  The ports refuse new
  * connections when the open ones, including links, reach a limit: `files` minus FILES_RESERVED, or
@@ -141,7 +142,7 @@ void server_listen_local(struct server *s);
 /* Checks the addresses of the listeners without opening anything.  It blocks while it looks up host
  * names. Returns INVALID for a bad item, or LIMIT for more than LISTEN_MAX items, and then appends
  * one line to `problem`. */
-MUST_USE enum err server_check_listen(const struct config *c, struct buf *problem);
+MUST_USE enum err server_check_listen(const struct server *s, struct buf *problem);
 /* Checks the policies of all listeners, but not their addresses.  Returns INVALID and appends one
  * line to `problem` if a policy is wrong. */
 MUST_USE enum err server_check_policies(const struct config *c, struct buf *problem);

@@ -123,6 +123,41 @@ plan_extra_listeners(const struct config *c, struct listener_policy *policies,
     return ERR_OK;
 }
 
+/* The family of *shared is 0 if the broker has no shared address. */
+static enum err
+read_shared_address(const struct server *s, struct endpoint *shared, struct buf *problem)
+{
+    const char     *text = s->config->shared_address;
+    struct endpoint self = endpoint_of(&s->facts.self);
+    *shared              = (struct endpoint){0};
+    if (text[0] == '\0')
+        return ERR_OK;
+    if (endpoint_parse(str_of(text), 0, shared) != ERR_OK || !endpoint_is_one_host(shared))
+        buf_sayf(problem, "--shared-address '%s': write one address, such as 192.168.1.10", text);
+    else if (endpoint_is_same_host(shared, &self))
+        buf_sayf(problem,
+                 "--shared-address %s is the address of --host, at which other brokers have to "
+                 "find this one; give --host an address that stays with this machine",
+                 text);
+    else
+        return ERR_OK;
+    return ERR_INVALID;
+}
+
+/* Returns true if the listener is to be repeated at the shared address.  One at another address of
+ * the machine, or at loopback, may be private.  One that names the shared address comes first. */
+static bool
+is_to_be_shared(const struct server *s, const struct listener_plan *plan,
+                const struct planned_listener *l, const struct endpoint *shared)
+{
+    const struct endpoint *at = &l->config.at, self = endpoint_of(&s->facts.self);
+    for (const struct planned_listener *other = plan->at; other < plan->at + plan->count; other++)
+        if (endpoint_is_same_host(&other->config.at, shared) && other->config.at.port == at->port)
+            return false;
+    return shared->family != 0 && !l->config.all && !l->config.path && !endpoint_is_loopback(at) &&
+           endpoint_is_same_host(at, &self);
+}
+
 /* ---- policies ---- */
 
 static enum err
@@ -204,12 +239,16 @@ server_reload_policies(struct server *s)
 /* ---- opening and closing ---- */
 
 enum err
-server_check_listen(const struct config *c, struct buf *problem)
+server_check_listen(const struct server *s, struct buf *problem)
 {
+    const struct config   *c = s->config;
+    struct endpoint        shared;
     struct listener_policy policies[1 + LISTEN_MAX];
     struct listener_plan plan = {.at = {{{.at.port = c->port}, .follows_main = true}}, .count = 1};
     uint32_t             count;
     enum err             e = read_policies(c, policies, &count, problem);
+    if (e == ERR_OK)
+        e = read_shared_address(s, &shared, problem);
     return e == ERR_OK ? plan_extra_listeners(c, policies, count, &plan, problem) : e;
 }
 
@@ -263,15 +302,28 @@ open_listeners(struct server *s, const struct listener_config *main, struct buf 
 {
     struct connections  *all  = &s->conns;
     struct listener_plan plan = {.at = {{*main, .follows_main = true}}, .count = 1};
-    enum err             e    = read_policies(s->config, all->policy, &all->policy_count, problem);
+    struct endpoint      shared;
+    enum err             e = read_policies(s->config, all->policy, &all->policy_count, problem);
     for (uint32_t i = 0; i < all->policy_count; i++)
         adopt_policy(s, &all->policy[i]);
     if (e == ERR_OK)
+        e = read_shared_address(s, &shared, problem);
+    if (e == ERR_OK)
         e = plan_extra_listeners(s->config, all->policy, all->policy_count, &plan, problem);
-    for (uint32_t i = 0; e == ERR_OK && i < plan.count; i++)
-        e = open_listener(s, &plan.at[i].config, problem);
+    for (uint32_t i = 0; e == ERR_OK && i < plan.count; i++) {
+        plan.at[i].config.may_be_absent = endpoint_is_same_host(&plan.at[i].config.at, &shared);
+        e                               = open_listener(s, &plan.at[i].config, problem);
+    }
     if (e == ERR_OK)
         open_default_listener(s, &plan);
+    for (uint32_t i = 0; e == ERR_OK && i < plan.count; i++) {
+        struct listener_config twin = plan.at[i].config;
+        twin.at                     = shared;
+        twin.at.port                = plan.at[i].config.at.port;
+        twin.may_be_absent          = true;
+        if (is_to_be_shared(s, &plan, &plan.at[i], &shared))
+            e = open_listener(s, &twin, problem);
+    }
     for (uint32_t i = 0; e == ERR_OK && i < plan.count; i++)
         if (plan.at[i].follows_main && s->config->bind[0] == '\0')
             localhost_borrow(s, &plan.at[i].config, i == 0 && is_name(s->facts.host));
