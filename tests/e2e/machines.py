@@ -25,8 +25,9 @@ AS_SERVICE = f"setpriv --reuid {SERVICE_UID} --regid {SERVICE_UID} --clear-group
 UNIT = dict(re.findall(r"^(\w+)=(.*)$", source("packaging/hearsay.service"), re.M))
 SCRIPTS = {
     "sudo": 'exec "$@"',
-    "ssh": 'machine="$MACHINES/$1"; shift; exec nsenter -m -t "$(cat "$machine/pid")" bash -c "cd $machine/home; $*"',
-    "apt": 'install "$PACKAGED" /run/bin/next && mv /run/bin/next /run/bin/hearsay && systemctl restart hearsay',
+    "ssh": 'machine="$MACHINES/$1"; shift; exec $(cat "$machine/enter") bash -c "cd $machine/home; $*"',
+    "apt": '[ "$2" != keepalived ] || exec mkdir -p /etc/keepalived\n'
+           'install "$PACKAGED" /run/bin/next && mv /run/bin/next /run/bin/hearsay && systemctl restart hearsay',
     "systemctl": f'''
         unit=${{*: -1}} file=/run/${{*: -1}}.pid
         is_active() {{ [ -s $file ] && grep -qs '^State:.[^Z]' /proc/$(cat $file)/status; }}
@@ -37,13 +38,15 @@ SCRIPTS = {
             : >/run/$unit.log
             if [ $unit = mosquitto ]; then
                 mosquitto -c /etc/mosquitto/mosquitto.conf >>/run/$unit.log 2>&1 </dev/null &
+            elif [ $unit = keepalived ]; then
+                keepalived --dont-fork --log-console --no-syslog --pid /run/vrrp-parent.pid >>/run/$unit.log 2>&1 </dev/null &
             else
                 install -d -m {UNIT["StateDirectoryMode"]} -o hearsay -g hearsay {UNIT["WorkingDirectory"]}
                 cd {UNIT["WorkingDirectory"]}
                 {AS_SERVICE} {UNIT["ExecStart"].replace("/usr", "/run")} >>/run/$unit.log 2>&1 </dev/null &
             fi
             echo $! >$file
-            until grep -qE 'listening on|running$' /run/$unit.log; do is_active || {{ cat /run/$unit.log; exit 1; }}; sleep 0.05; done
+            until grep -qE 'listening on|running$|Startup complete' /run/$unit.log; do is_active || {{ cat /run/$unit.log; exit 1; }}; sleep 0.05; done
         }}
         case " $* " in
         *" is-active "*) is_active ;;
@@ -93,7 +96,7 @@ class Machine:
         self.holder = subprocess.Popen(["unshare", "--mount", "sh", "-ec", MOUNTS], cwd=self.folder, stdout=subprocess.PIPE, process_group=0)
         self.started = [self.holder]
         assert self.holder.stdout.readline()
-        self.write("pid", str(self.holder.pid))
+        self.write("enter", f"nsenter -m -t {self.holder.pid}")
 
     def write(self, path, text, mode=0o644):
         (self.folder / path).parent.mkdir(parents=True, exist_ok=True)
@@ -108,7 +111,7 @@ class Machine:
             conf.write("\n" + text)
 
     def start(self, script, **streams):
-        command = ["nsenter", "-m", "-t", str(self.holder.pid), "bash", "-e", "-o", "pipefail", "-c", f"cd {self.folder}/home\n{script}"]
+        command = [*self.read("enter").split(), "bash", "-e", "-o", "pipefail", "-c", f"cd {self.folder}/home\n{script}"]
         self.started.append(subprocess.Popen(command, env=self.env, text=True, process_group=self.holder.pid,
                                              **{"stdin": subprocess.DEVNULL, **streams}))
         return self.started[-1]

@@ -111,12 +111,11 @@ class Journey:
         self.readers.append("encrypted")
 
     def add_second_broker(self):
-        join, status = from_guide(FAILOVER, "Add a second broker")
+        join, proxy = from_guide(FAILOVER, "With a proxy instead")
         assert "warning" not in self.first.run(join)
         self.second.wait_until_ready()
-        assert "192.168.1.12:3000" in self.first.run(status)
+        assert "192.168.1.12:3000" in self.first.run(f"hearsay status {DATA}")
         self.has_second = True
-        [proxy] = from_guide(FAILOVER, "Give both one address")
         self.house.write("home/haproxy.cfg", proxy)
         self.network.point("mqtt.lan", "192.168.1.10")
         self.house.start("exec haproxy -f haproxy.cfg")

@@ -1,11 +1,13 @@
 /* `hearsay invite`: prints all that a further broker needs to join the cluster (see bundle.h).
  *
  * The command first makes sure that this broker has a cluster key, and a host that others can
- * reach.  It then rewrites a copy of the options for the new machine.  It adds
- * no `join` to this broker, whose every start would wait for a broker that may never come. */
+ * reach, and sets up its shared address.  It then rewrites a copy of the options for the new
+ * machine.  It adds no `join` to this broker, whose every start would wait for a broker that may
+ * never come. */
 #include "cli/access/key.h"
 #include "cli/init/certificate.h"
 #include "cli/init/choices.h"
+#include "cli/init/keepalived.h"
 #include "cli/init/running.h"
 #include "cli/stop.h"
 #include "io/resolve.h"
@@ -21,7 +23,10 @@
 static const struct option_row rows[] = {
     PLACE_ROWS,
     {"host", OPTION_TEXT, NULL, "NAME",
-     "name or address of this machine, if the broker's host is still localhost"},
+     "name or address of this machine, if the broker's host is localhost or the shared address"},
+    {"shared-address", OPTION_TEXT, NULL, "IP",
+     "address for devices, which keepalived moves to a broker that works"},
+    {"alias", OPTION_LIST, NULL, "NAME", "a name of the shared address; may be repeated"},
 };
 static const struct command_line usage = {
     .name         = NAME,
@@ -32,20 +37,25 @@ static const struct command_line usage = {
         "this broker's options, the files that they name, the cluster key, and a certificate.\n"
         "Whoever has it can join the cluster and read everything, so treat it like the key.\n\n"
         "Invite a broker again to give it changed options or a new certificate. If HOST is this\n"
-        "machine, all its ports move by the distance between PORT and this broker's port.",
+        "machine, all its ports move by the distance between PORT and this broker's port.\n\n"
+        "With --shared-address, this command and 'hearsay join' set up keepalived, and need root.\n"
+        "Later invitations keep that address.",
     .examples = "  hearsay invite broker2.lan | ssh broker2.lan hearsay join --dir broker\n"
                 "  hearsay invite localhost:3100 | hearsay join --dir ../second\n",
     CLI_ROWS(rows),
 };
 
 struct invite {
-    struct place         place;
-    struct change        change;
-    struct draft         draft; /* first this broker's options, and then those of the guest */
-    struct bundle        bundle;
-    struct draft_address self, guest;
-    long                 port_shift;
-    bool                 is_guest_here; /* on this machine */
+    struct place               place;
+    struct change              change;
+    struct draft               draft; /* first this broker's options, and then those of the guest */
+    struct bundle              bundle;
+    struct keepalived          keepalived;
+    struct draft_address       self, guest;
+    const char                *new_host, *new_shared_address; /* from flags, or NULL */
+    const struct option_value *aliases;                       /* from flags, or NULL */
+    long                       port_shift;
+    bool                       is_guest_here; /* on this machine */
 };
 
 /* The family of the result is 0 if the name has no address. */
@@ -68,8 +78,14 @@ static bool
 is_same_host(const char *a, const char *b)
 {
     struct endpoint x = look_up(a), y = look_up(b);
-    return strcasecmp(a, b) == 0 ||
-           (x.family != 0 && x.family == y.family && memcmp(x.ip, y.ip, sizeof x.ip) == 0);
+    return strcasecmp(a, b) == 0 || endpoint_is_same_host(&x, &y);
+}
+
+static bool
+is_shared_address(const struct invite *v, const char *host)
+{
+    const char *shared = draft_get(&v->draft, "shared-address");
+    return shared[0] != '\0' && host[0] != '\0' && is_same_host(host, shared);
 }
 
 /* ---- this broker ---- */
@@ -78,7 +94,7 @@ static bool
 rename_broker(struct invite *v, const char *host)
 {
     struct draft *d = &v->draft;
-    if (!is_loopback(v->self.host))
+    if (!is_loopback(v->self.host) && !is_shared_address(v, v->self.host))
         return place_say(&v->place,
                          "devices may know this broker as %s, so it keeps that host: leave out "
                          "--host, or change the line in %s yourself",
@@ -99,6 +115,14 @@ check_addresses(struct invite *v)
     v->is_guest_here          = guest.family != 0 && endpoint_is_local(&guest);
     v->guest.port             = v->guest.port != 0 ? v->guest.port : v->self.port;
     v->port_shift             = v->is_guest_here ? v->guest.port - v->self.port : 0;
+    if (is_shared_address(v, v->self.host))
+        return place_say(p,
+                         "the host of this broker, %s, has the shared address: give this machine a "
+                         "new address of its own, and name that with --host",
+                         v->self.host);
+    if (is_shared_address(v, v->guest.host))
+        return place_say(p, "%s has the shared address: name the other machine by its own address",
+                         v->guest.host);
     if (v->guest.port == v->self.port && is_same_host(v->guest.host, v->self.host))
         return place_say(p,
                          "%s is this broker: name the other machine, or another port of this one, "
@@ -130,19 +154,72 @@ add_cluster_key(struct invite *v, const struct running *r)
     return key_make(key) && change_add_file(&v->change, INIT_KEY, 0600, str_of(key));
 }
 
+/* A guest whose address is not known here is left to `join`, which checks its own network. */
 static bool
-prepare_broker(struct invite *v, const char *host, const struct running *r)
+can_guest_share(const struct invite *v)
 {
-    struct draft *d = &v->draft;
+    struct endpoint self = look_up(v->self.host), guest = look_up(v->guest.host);
+    return !v->is_guest_here && (guest.family == 0 || keepalived_is_same_network(&self, &guest));
+}
+
+static void
+warn_of_missing_names(struct invite *v, const struct option_value *wanted)
+{
+    struct buf names = {0};
+    buf_sayf(&names, ",");
+    tls_read_names(draft_get(&v->draft, "tls-cert"), &names);
+    for (unsigned i = 0; i < wanted->count; i++)
+        if (!str_holds(buf_str(&names), str_of(draft_format(&v->draft, ",%s,", wanted->text[i]))))
+            place_say(&v->place,
+                      "warning: '%s' does not name %s, and its authority is not here; devices with "
+                      "TLS have to use a name that the certificate has",
+                      draft_get(&v->draft, "tls-cert"), wanted->text[i]);
+    buf_fini(&names);
+}
+
+/* Lets the broker answer to its new host, its new shared address, and the names of that address. */
+static bool
+add_names(struct invite *v, bool is_renamed)
+{
+    struct draft       *d     = &v->draft;
+    struct option_value names = v->aliases ? *v->aliases : (struct option_value){0};
+    for (unsigned i = 0; i < names.count && draft_get(d, "allowed-hosts")[0] != '\0'; i++)
+        draft_add(d, "allowed-hosts", names.text[i]);
+    if (v->new_shared_address)
+        names.text[names.count++] = v->new_shared_address;
+    if (!is_renamed && names.count == 0)
+        return true;
+    if (certificate_find_authority(d))
+        return certificate_write(d, &v->change, &names);
+    if (draft_get(d, "tls-cert")[0] != '\0')
+        warn_of_missing_names(v, &names);
+    return true;
+}
+
+static bool
+prepare_broker(struct invite *v, const struct running *r)
+{
+    struct draft *d    = &v->draft;
+    const char   *host = v->new_host;
     v->self = (struct draft_address){draft_get(d, "host"), strtol(draft_get(d, "port"), NULL, 10)};
     bool is_renamed = host && strcasecmp(host, v->self.host) != 0;
     if (strcmp(draft_get(d, "engine"), "embedded") != 0)
         return place_say(&v->place, "with engine = jetstream, brokers find each other through "
                                     "NATS: start the new one with the same options");
-    return (!is_renamed || rename_broker(v, host)) && check_addresses(v) &&
-           (draft_get(d, "cluster-key")[0] != '\0' || add_cluster_key(v, r)) &&
-           (!is_renamed || !certificate_find_authority(d) ||
-            certificate_write(d, &v->change, NULL));
+    if (v->new_shared_address)
+        draft_set(d, "shared-address", v->new_shared_address);
+    if (is_shared_address(v, draft_get(d, "bind")))
+        draft_set(d, "bind", NULL);
+    if ((is_renamed && !rename_broker(v, host)) || !check_addresses(v) ||
+        !keepalived_set_up(&v->keepalived, d, &v->place))
+        return false;
+    if (v->new_shared_address && !can_guest_share(v))
+        return place_say(
+            &v->place,
+            "%s cannot take over %s: invite another machine in the network of that address",
+            v->guest.host, v->new_shared_address);
+    return (draft_get(d, "cluster-key")[0] != '\0' || add_cluster_key(v, r)) &&
+           add_names(v, is_renamed);
 }
 
 /* ---- the options of the guest ---- */
@@ -154,7 +231,7 @@ move_address(struct invite *v, struct str text)
     struct draft_address a;
     if (!draft_parse_address(&v->draft, text, &a))
         return v->is_guest_here ? NULL : draft_format(&v->draft, "%.*s", STR_ARG(text));
-    bool is_any = draft_is_any_host(a.host);
+    bool is_any = draft_is_any_host(a.host) || is_shared_address(v, a.host);
     if (is_any && a.host[0] != '\0' && v->is_guest_here && v->port_shift == 0)
         place_say(&v->place,
                   "warning: both brokers would listen at %.*s on this machine; to move all ports "
@@ -200,6 +277,13 @@ rewrite_options(struct invite *v)
 {
     struct draft *d    = &v->draft;
     const char   *bind = draft_get(d, "bind");
+    if (draft_get(d, "shared-address")[0] != '\0' && !can_guest_share(v)) {
+        place_say(&v->place,
+                  "warning: %s does not get the shared address, because it is not another machine "
+                  "in that network",
+                  v->guest.host);
+        draft_set(d, "shared-address", NULL);
+    }
     for (struct draft_line *l = d->first; l; l = l->next) {
         if (draft_is_of_own_listener(l))
             remove_section(d, l->header);
@@ -273,7 +357,7 @@ protect_output(const struct place *p)
 }
 
 static bool
-make_invitation(struct invite *v, const char *host, struct buf *invitation)
+make_invitation(struct invite *v, struct buf *invitation)
 {
     struct place  *p = &v->place;
     struct running r;
@@ -282,14 +366,19 @@ make_invitation(struct invite *v, const char *host, struct buf *invitation)
         return false;
     struct str before = draft_text(&v->draft);
     stop_catch();
-    if (!prepare_broker(v, host, &r))
+    if (!prepare_broker(v, &r))
         return false;
     struct str after = draft_text(&v->draft);
     rewrite_options(v);
     if (!pack_files(v) || !change_update_config(&v->change, before, after))
         return false;
     bundle_write_invitation(&v->bundle, invitation);
-    if (r.needs_restart || !str_eq(before, after))
+    if (v->new_shared_address || v->keepalived.needs_restart)
+        place_say(p,
+                  "to use the shared address, %s on this machine, and then run '" KEEPALIVED_RESTART
+                  "'",
+                  place_restart_advice(p));
+    else if (r.needs_restart || !str_eq(before, after))
         place_say(p,
                   "%s has a new host or cluster key: %s on this machine, or %s cannot link with it",
                   p->config, place_restart_advice(p), v->guest.host);
@@ -310,6 +399,36 @@ read_guest(struct invite *v, const struct options *o)
                                 "invite broker2.lan' or 'hearsay invite 192.168.1.12:3000'");
 }
 
+/* Only flags count, because the variables of these names are meant for the broker. */
+static bool
+read_names(struct invite *v, const struct options *o)
+{
+    struct endpoint e;
+    if (options_value(o, "host")->flags > 0)
+        v->new_host = options_text(o, "host");
+    if (options_value(o, "shared-address")->flags > 0)
+        v->new_shared_address = options_text(o, "shared-address");
+    if (options_value(o, "alias")->flags > 0)
+        v->aliases = options_value(o, "alias");
+    if (v->new_host && choices_host_problem(v->new_host))
+        return place_say(&v->place, "--host '%.80s': %s", v->new_host,
+                         choices_host_problem(v->new_host));
+    if (v->new_shared_address && (!tls_is_host(v->new_shared_address) ||
+                                  endpoint_parse(str_of(v->new_shared_address), 0, &e) != ERR_OK ||
+                                  !endpoint_is_one_host(&e) || endpoint_is_loopback(&e)))
+        return place_say(
+            &v->place,
+            "--shared-address '%.80s': write a free address of the brokers' network, "
+            "without prefix and port, such as 192.168.1.10; give its name with --alias",
+            v->new_shared_address);
+    for (unsigned i = 0; v->aliases && i < v->aliases->count; i++)
+        if (choices_host_problem(v->aliases->text[i]))
+            return place_say(&v->place, "--alias '%.80s': %s", v->aliases->text[i],
+                             choices_host_problem(v->aliases->text[i]));
+    return !v->aliases || v->new_shared_address ||
+           place_say(&v->place, "--alias names the shared address: give --shared-address, too");
+}
+
 int
 cli_invite(int argc, char **argv)
 {
@@ -319,12 +438,10 @@ cli_invite(int argc, char **argv)
     int            code       = options_parse(&o, &usage, argc, argv);
     if (code >= 0)
         return code;
-    const char *host = options_value(&o, "host")->flags > 0 ? options_text(&o, "host") : NULL;
-    code             = EXIT_USAGE;
-    if (host && choices_host_problem(host)) {
-        cli_sayf(&o, "--host '%.80s': %s\n", host, choices_host_problem(host));
-    } else if (place_choose(&v.place, &o) && read_guest(&v, &o)) {
-        bool ok = make_invitation(&v, host, &invitation);
+    code = EXIT_USAGE;
+    if (place_choose(&v.place, &o) && read_names(&v, &o) && read_guest(&v, &o)) {
+        bool ok = make_invitation(&v, &invitation);
+        keepalived_finish(&v.keepalived, ok);
         change_finish(&v.change, ok);
         code = ok && cli_write(NAME, buf_str(&invitation)) ? EXIT_OK : EXIT_ERROR;
     }

@@ -7,6 +7,7 @@
 #include "cli/init/bundle.h"
 #include "cli/init/choices.h"
 #include "cli/init/container.h"
+#include "cli/init/keepalived.h"
 #include "cli/init/service.h"
 #include "cli/stop.h"
 #include "io/file.h"
@@ -35,7 +36,8 @@ static const struct command_line usage = {
         "the cluster when it starts.\n\n"
         "If the broker is a member of that cluster already, it keeps its data, and gets the new\n"
         "options and certificates. The former options stay in hearsay.conf.old. The broker also\n"
-        "keeps 'bind', and each [listener] whose name begins with \"own-\".",
+        "keeps 'bind', and each [listener] whose name begins with \"own-\".\n\n"
+        "If the invitation has a shared address, the command sets up keepalived, and needs root.",
     .examples = "  hearsay join --dir broker < invitation\n"
                 "  sudo hearsay join --service\n",
     CLI_ROWS(rows),
@@ -47,6 +49,7 @@ struct join {
     struct service_room room;
     struct draft        draft, former;
     struct bundle       bundle;
+    struct keepalived   keepalived;
     bool                is_member, is_for_container;
 };
 
@@ -90,6 +93,10 @@ read_invitation(struct join *j)
     if (!ok || why)
         return why && place_say(&j->place, "%s", why);
     draft_append(&j->draft, bundle_find(&j->bundle, INIT_CONFIG)->text);
+    if (j->is_for_container && draft_get(&j->draft, "shared-address")[0] != '\0')
+        return place_say(&j->place,
+                         "a broker in a container cannot take over the shared address of "
+                         "the invitation: install the package, and use --service");
     why = choices_host_problem(draft_get(&j->draft, "host"));
     return !why || place_say(&j->place, "the host in the invitation is wrong: %s", why);
 }
@@ -224,7 +231,8 @@ install_broker(struct join *j)
         draft_set(&j->draft, "data", INIT_DATA);
         ok = change_add_folder(&j->change, INIT_DATA, 0750);
     }
-    ok = ok && write_files(j);
+    ok = ok && keepalived_set_up(&j->keepalived, &j->draft, p) && write_files(j);
+    keepalived_finish(&j->keepalived, ok);
     change_finish(&j->change, ok);
     service_finish(&j->room, p, ok);
     return ok;
@@ -239,6 +247,13 @@ print_next_steps(struct join *j)
         printf("The broker has the new options; the former ones are in %s" CHANGE_OLD ".\n"
                "To use them, %s on this machine.\n",
                p->config, place_restart_advice(p));
+        if (j->keepalived.needs_restart)
+            printf("For the shared address, then run '" KEEPALIVED_RESTART "'.\n");
+        if (draft_get(&j->former, "shared-address")[0] != '\0' &&
+            draft_get(&j->draft, "shared-address")[0] == '\0')
+            place_say(
+                p, "warning: the options have no shared address any more; remove " KEEPALIVED_FILE
+                   " and run '" KEEPALIVED_RESTART "', or this machine goes on taking it");
         return;
     }
     printf("The new broker is set up. It gets the users and messages from the cluster.\n"
@@ -247,6 +262,8 @@ print_next_steps(struct join *j)
         container_print_start(&j->draft, p);
     else
         place_print_start(p);
+    if (draft_get(&j->draft, "shared-address")[0] != '\0')
+        printf("  " KEEPALIVED_RESTART "\n");
 }
 
 int

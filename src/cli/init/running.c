@@ -42,7 +42,7 @@ compare_option(struct running *r, struct draft *d, const struct place *p, const 
     if (view_get(option, "section") || strcmp(value, draft_get(d, name)) == 0)
         return true;
     if (!is_among(show_member(d, option, "source"), "flag, environment")) {
-        r->needs_restart |= is_among(name, "host, port, cluster-key");
+        r->needs_restart |= is_among(name, "host, port, cluster-key, shared-address");
         return true;
     }
     if (is_among(name, "host, port, cluster, cluster-key, require-login, allow-anonymous, "

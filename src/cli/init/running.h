@@ -8,7 +8,7 @@
 /* Both are false if no broker runs in the data folder. */
 struct running {
     bool has_peers;
-    bool needs_restart; /* the file has another host, port or key than the broker */
+    bool needs_restart; /* the file has another address or key than the broker */
 };
 
 /* Warns of options that the broker has from flags or variables.  Prints the reason and returns
