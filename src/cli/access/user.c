@@ -121,7 +121,7 @@ read_role(const struct options *o, const char **role)
     if (!*role || **role == '\0' || strcmp(*role, "admin") == 0 || strcmp(*role, "viewer") == 0 ||
         strcmp(*role, "monitor") == 0)
         return true;
-    fprintf(stderr, "hearsay " NAME ": --role %s: there is admin, viewer, monitor and none\n",
+    fprintf(stderr, "hearsay " NAME ": --role %s: there is admin, monitor, viewer and none\n",
             *role);
     return false;
 }
