@@ -15,7 +15,7 @@ let rows = []; // {node, label, depth, isBranch}
 let elements = new Map(), values = new Map(); // by path, for the rows in view
 let picked, active = 0, round, problem = "", run, scrolling, pick = () => {};
 
-export const onPick = callback => { pick = callback; };
+export function onPick(callback) { pick = callback; }
 
 // ---- the list of rows ----
 
