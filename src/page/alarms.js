@@ -116,7 +116,7 @@ function describeRule(section) {
   const phones = listPhones().filter(phone => gets(phone, section.name));
   const remark = [
     phones.length > 0 ? `Notifies ${phones.map(phone => `“${phone.name}”`).join(", ")}.` : "Notifies no phone.",
-    section.source === "file" && "It is set in the configuration file.",
+    section.source === "file" && "This alarm is set in the configuration file.",
   ];
   return [make("p", "", words), make("p", "note", remark.filter(Boolean).join(" "))];
 }

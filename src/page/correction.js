@@ -1,9 +1,10 @@
 // The dialog that removes wrong readings from a chart. The user selects them by dragging over the chart, and may
-// adjust the times here. A dry run shows what will go, and the button sends exactly the request that was shown.
+// adjust the times here, or pick the highest or lowest reading. A dry run shows what will go, and the button sends exactly the request that was shown.
 
 import {askJson, events, inPath, rights} from "./broker.js";
 import {nameOf} from "./chart.js";
 import {meaningOf} from "./directory.js";
+import {toast} from "./pin.js";
 import {scaled} from "./values.js";
 import {dateAndTime, find, make, many, rounded} from "./words.js";
 
@@ -16,6 +17,7 @@ import {dateAndTime, find, make, many, rounded} from "./words.js";
  */
 
 const WAIT_S = 600; // without statistics, the broker reads its log
+const SEARCH_STEPS = 500; // of each request that looks for the highest or lowest reading
 
 const dialog = /** @type {HTMLDialogElement} */ (find("correction"));
 const series = /** @type {HTMLSelectElement} */ (find("correction-series"));
@@ -27,11 +29,18 @@ const confirmation = /** @type {HTMLButtonElement} */ (find("correction-go"));
 let sources = [];
 /** The inputs cannot tell the two passes of a repeated hour apart, so the times are kept here. */
 let span = [0, 0];
+let chartSpan = span;
 let shownUrl = "";
 let run = new AbortController();
 
 /** @param {number} ms */
 const asInputValue = ms => new Date(ms - 60000 * new Date(ms).getTimezoneOffset()).toISOString().slice(0, 19);
+
+/** @type {(source: Source, times: number[]) => string} */
+function urlOf({topic, field}, times) {
+  const [since, until] = times.map(ms => new Date(ms).toISOString());
+  return `series/${inPath(topic)}?field=${encodeURIComponent(field)}&since=${since}&until=${until}`;
+}
 
 /**
  * @param {string[]} paragraphs
@@ -71,8 +80,7 @@ async function showPreview() {
   if (!(span[0] < span[1])) return tell(["Choose an end that is later than the start."]);
   tell(["Counting…"]);
   try {
-    const [since, until] = span.map(ms => new Date(ms).toISOString());
-    const url = `series/${inPath(source.topic)}?field=${encodeURIComponent(source.field)}&since=${since}&until=${until}`;
+    const url = urlOf(source, span);
     /** @type {Preview} */
     const preview = await askJson(`${url}&dry-run=1`, {
       method: "DELETE",
@@ -97,20 +105,51 @@ async function removeShown() {
   try {
     await askJson(url, {method: "DELETE", wait: WAIT_S, once: true});
     if (!signal.aborted) dialog.close();
+    toast("The readings were removed.");
   } catch (problem) {
     tell([/** @type {Error} */ (problem).message]);
   }
   events.dispatchEvent(new Event("removed"));
 }
 
+/** @param {number[]} times */
+function select(times) {
+  span = times;
+  ends.forEach((input, i) => (input.value = asInputValue(span[i])));
+  showPreview();
+}
+
+/**
+ * Selects the second with the chart's highest or lowest reading, by zooming into the step that has it.
+ * @param {(a: {min: number, max: number}, b: {min: number, max: number}) => number} compare puts the wanted step first
+ */
+async function selectExtreme(compare) {
+  run.abort();
+  const {signal} = (run = new AbortController());
+  const source = sources[series.selectedIndex];
+  let [since, until] = chartSpan;
+  tell(["Counting…"]);
+  try {
+    while (source && until - since > 1000) {
+      const stepMs = 1000 * Math.ceil((until - since) / 1000 / SEARCH_STEPS);
+      const answer = await askJson(`${urlOf(source, [since, until])}&step=${stepMs}ms`, {wait: WAIT_S, signal});
+      if (answer.series.length === 0) break;
+      const start = Date.parse(answer.series[0].points.sort(compare)[0].time);
+      [since, until] = [Math.max(since, start), Math.min(until, start + stepMs)];
+    }
+    if (!signal.aborted) select([since, until]);
+  } catch (problem) {
+    if (!signal.aborted) tell([/** @type {Error} */ (problem).message]);
+  }
+}
+
 /** @param {Selection} selection */
 function open({tracks = [], since = 0, until = 0}) {
   sources = [...new Map(tracks.map(({topic, field}) => [`${topic}#${field}`, {topic, field}])).values()];
-  span = [Math.floor(since / 1000) * 1000, Math.ceil(until / 1000) * 1000];
+  chartSpan = [Math.floor(since / 1000) * 1000, Math.ceil(until / 1000) * 1000];
   series.replaceChildren(...sources.map(source => new Option(nameOf(source))));
-  ends.forEach((input, i) => (input.value = asInputValue(span[i])));
   dialog.showModal();
-  showPreview();
+  select([...chartSpan]);
 }
 
 ends.forEach((input, i) =>
@@ -120,6 +159,8 @@ ends.forEach((input, i) =>
   }),
 );
 series.addEventListener("change", showPreview);
+find("correction-highest")?.addEventListener("click", () => selectExtreme((a, b) => b.max - a.max));
+find("correction-lowest")?.addEventListener("click", () => selectExtreme((a, b) => a.min - b.min));
 confirmation.addEventListener("click", removeShown);
 dialog.addEventListener("close", () => dialog.open || run.abort());
 

@@ -21,7 +21,7 @@ const START_PAUSE_MS = 100;
  */
 const SERVICES = {
   ntfy: {
-    help: "Install the app ntfy, and subscribe to a topic that nobody can guess. Write your server and that topic here.",
+    help: "Install the ntfy app, and subscribe to a topic that nobody can guess. Enter your server and that topic here.",
     example: "ntfy.sh/your-secret-topic",
     options: {body: "text('message')", header: ["Priority: high"]},
     adjust: url => (url.includes("?") ? url : `${url}?title={2}`),

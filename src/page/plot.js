@@ -109,7 +109,7 @@ export class Plot {
     return [
       draw("path", {class: "band", d: runs.map(run => `M${[...corners(run, "max"), ...corners(run, "min").reverse()].join("L")}Z`).join("")}),
       draw("path", {class: "curve", d: runs.map(run => `M${corners(run, "value").join("L")}`).join("")}),
-      draw("path", {class: "dots", d: corners(dots, "value").map(corner => `M${corner}h0`).join("")})];
+      draw("path", {class: "dots", d: dots.map(dot => `M${corners([dot], dot.count === 1 ? "last" : "value")}h0`).join("")})];
   }
 
   /** The meters of a panel stand side by side within each step. */

@@ -345,6 +345,9 @@ def test_a_selection_in_a_chart_is_removed(cluster: Cluster) -> None:
         page.wait("#plots .legend", "3 readings")
         page.click("#topic-correct")
         page.wait("#correction-text", "3 readings (20 to 22)")
+        for button, words in [("highest", "1 reading (22)"), ("lowest", "1 reading (20)")]:
+            page.click(f"#correction-{button}")
+            page.wait("#correction-text", words)
         page.click("#correction .close")
         page.check()
     assert points(broker, "attic", f"field={field}", "max") == [20, 21, 22]
