@@ -18,7 +18,7 @@ supplied_release(struct supplied *s)
 void
 supplied_on_stored(struct supplied *s, const struct batch *batch)
 {
-    uintptr_t position = SUPPLIED_BEFORE + ++s->count;
+    uintptr_t position = (uintptr_t)(SUPPLIED_BEFORE + ++s->count);
     for (uint32_t i = 0; i < batch->count && s->position.count < SUPPLIED_MAX; i++) {
         uint64_t key = hash_mark((struct mark){batch->stream, batch->first + i});
         if (!map_get(&s->position, key))

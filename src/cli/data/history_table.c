@@ -280,9 +280,10 @@ convert_rows(struct table_file *f)
          i++) {
         uint8_t *room;
         buf_reset(&f->row.bytes);
-        in->spool.has_failed = fread_unlocked(&head, sizeof head, 1, f->copy) != 1 ||
+        /* The parentheses avoid a macro of glibc, which causes a warning. */
+        in->spool.has_failed = (fread_unlocked)(&head, sizeof head, 1, f->copy) != 1 ||
                                buf_room(&f->row.bytes, head.bytes, &room) != ERR_OK ||
-                               fread_unlocked(room, head.bytes, 1, f->copy) != 1;
+                               (fread_unlocked)(room, head.bytes, 1, f->copy) != 1;
         if (in->spool.has_failed)
             break;
         buf_grew(&f->row.bytes, head.bytes);
@@ -382,8 +383,8 @@ survey_row(struct table_file *f)
                                         (uint32_t)f->row.bytes.n};
         t->copied_line               = f->in->line;
         table_survey_row(f, &time);
-        f->in->spool.has_failed |= fwrite_unlocked(&head, sizeof head, 1, f->copy) != 1 ||
-                                   fwrite_unlocked(f->row.bytes.p, head.bytes, 1, f->copy) != 1;
+        f->in->spool.has_failed |= (fwrite_unlocked)(&head, sizeof head, 1, f->copy) != 1 ||
+                                   (fwrite_unlocked)(f->row.bytes.p, head.bytes, 1, f->copy) != 1;
     }
 }
 

@@ -41,7 +41,7 @@ bool
 older_has_member(const struct server *s)
 {
     const struct broker *core = server_broker(s);
-    for (uint8_t slot = ROSTER_SELF + 1; slot < MEMBERS_MAX; slot++) {
+    for (uint8_t slot = ROSTER_SELF + 1; slot < (uint8_t)MEMBERS_MAX; slot++) {
         const struct roster_member *m = roster_member(broker_roster(core), slot);
         if (!broker_knows_deletion_kinds(core, slot))
             return true;
