@@ -43,10 +43,8 @@ void
 arena_reset(struct arena *a)
 {
     struct arena_chunk *largest = NULL;
-    if (a->chunk && !a->chunk->next && a->chunk->cap <= KEEP_BYTES_MAX) { /* after most turns */
-        a->chunk->used = 0;
+    if (!a->chunk || a->chunk->used == 0) /* most turns take nothing */
         return;
-    }
     for (struct arena_chunk *c = a->chunk; c; c = c->next)
         if (c->cap <= KEEP_BYTES_MAX && (!largest || c->cap > largest->cap))
             largest = c;
