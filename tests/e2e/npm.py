@@ -7,6 +7,11 @@ import subprocess
 from cluster import ROOT
 
 
+def replace_file(source, target):
+    """Node.js may be reading the target for another worker, so it must never be seen half written."""
+    os.replace(shutil.copy2(source, target + ".new"), target)
+
+
 def install(name):
     """The folder in build/ that has the files of tests/e2e/NAME and what its lock file names."""
     source, folder = os.path.join(ROOT, "tests", "e2e", name), os.path.join(ROOT, "build", name)
@@ -16,7 +21,7 @@ def install(name):
         done = os.path.join(folder, "installed.json")
         with open(os.path.join(source, "package-lock.json")) as f:
             wanted = f.read()
-        shutil.copytree(source, folder, dirs_exist_ok=True)
+        shutil.copytree(source, folder, dirs_exist_ok=True, copy_function=replace_file)
         if not os.path.exists(done) or open(done).read() != wanted:
             ran = subprocess.run(["npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund"], cwd=folder,
                                  capture_output=True, text=True, timeout=300)
