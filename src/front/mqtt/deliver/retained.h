@@ -41,10 +41,11 @@ void mqtt_retained_request(struct mqtt_session *s, struct subscription *subscrip
 void mqtt_retained_repeat(struct mqtt_session *s, const struct vector *settled);
 
 /* Schedules the retained messages that subscriptions have skipped for their age (past.h), and those
- * that a peer has supplied without the log (core/supplied.h).  Call it when the past has arrived. A
- * *pass* reads all retained messages of one subscription.  Of these two kinds, it sends those that
- * arrived before it began and that no earlier pass has sent.  If a pass is under way, it runs to
- * its end, and another one follows. */
+ * that a peer has supplied without the log (core/supplied.h).  Call it when the past has arrived.
+ *
+ * A *pass* reads all retained messages of one subscription.  The first pass that begins after the
+ * arrival of a skipped or supplied message sends that message.  A running pass is not restarted;
+ * a further pass follows. */
 void mqtt_retained_request_skipped(struct mqtt_session *s);
 
 /* Sends as many pending retained messages as the client can take, and returns true if none are
