@@ -79,9 +79,9 @@ bool user_has_extended_rules(const struct user *u);
 bool user_has_client_id_rule(const struct user *u);
 /* Returns "admin", "viewer", "monitor", or "" for no role. */
 const char *user_role_name(enum user_role role);
-/* Returns a static error message if the user's rules contradict its role, or else NULL. Deny
- * rules would not restrict an administrator, who can remove them. Filters would let a viewer
- * publish, or change work groups at a broker that does not know its role. */
+/* Returns a static error message if the user's rules contradict its role, or else NULL.  An
+ * administrator has no deny rules, since administrators can remove any rule.  A viewer has no
+ * filters that allow, since a broker of 0.3.0 would then let it publish or change work groups. */
 const char *user_role_problem(const struct user *u);
 
 /* Sets the members of `u` (enum user_member) that the JSON object contains, and copies their texts.
