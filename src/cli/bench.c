@@ -23,7 +23,7 @@ static const struct option_row rows[] = {
      "protocol for reading: ndjson, sse, poll, json or none"},
     {"publishers", OPTION_NUMBER, "4", "N", "connections that publish"},
     {"subscribers", OPTION_NUMBER, "1", "N", "connections that each read every message"},
-    {"window", OPTION_NUMBER, "100", "N", "unanswered publishes allowed on each connection"},
+    {"window", OPTION_NUMBER, "100", "N", "most unacknowledged publishes per connection"},
     {"rate", OPTION_NUMBER, "0", "N",
      "total messages per second, on a fixed schedule; 0: as fast as --window allows"},
     {"size", OPTION_SIZE, "100", "SIZE", "size of each message, 29 to 64K"},
@@ -32,18 +32,17 @@ static const struct option_row rows[] = {
     {"time", OPTION_TIME, "3s", "TIME", "length of the measurement, at most 1h"},
     {"ids", OPTION_TEXT, NULL, "FILE",
      "write the ids of acknowledged messages here, as two 64-bit numbers each"},
-    {"json", OPTION_FLAG, NULL, "", "one JSON object instead of a table"},
+    {"json", OPTION_FLAG, NULL, "", "print one JSON object instead of a table"},
     CREDENTIALS_ROWS,
     CLI_LOCAL_ROWS,
 };
 static const struct command_line usage = {
     .name     = NAME,
     .operands = "",
-    .about =
-        "Publishes and subscribes over real connections, and prints throughput and latency.\n"
-        "With --rate, latency counts from the moment when a message was due, not from when it\n"
-        "could be sent, so a stalled broker cannot hide. An acknowledged message is on disk,\n"
-        "unless the topic is live.",
+    .about    = "Publishes and subscribes over real connections, and prints throughput and\n"
+                "latency. With --rate, latency counts from the moment when a message was due,\n"
+                "not from when it could be sent, so stalls show up in the result. An\n"
+                "acknowledged message is on disk, unless the topic is live.",
     CLI_ROWS(rows),
     .examples = "  hearsay bench --publish http --publishers 64 --window 1 --subscribe none\n"
                 "  hearsay bench --rate 5000 --json\n",

@@ -28,9 +28,9 @@ describe_broker(struct command_line *c, struct option_row to[CONFIG_ROWS + EXTRA
     *c = (struct command_line){
         .name      = "broker",
         .operands  = "",
-        .about     = "Runs a broker: clients and other brokers share its port.\n\n"
-                     "SIGTERM and SIGINT stop the broker. SIGHUP reloads the file of --config and\n"
-                     "the peers file; hearsay.conf(5) says which options change at once.",
+        .about     = "Runs a broker. Clients and other brokers connect to the same port.\n\n"
+                     "SIGTERM and SIGINT stop the broker. SIGHUP reloads the configuration file and\n"
+                     "the peers file; hearsay.conf(5) says which options need a restart.",
         .examples  = "  hearsay broker --port 3001 --join localhost:3000\n",
         .row       = to,
         .row_count = CONFIG_ROWS + EXTRA_ROWS,
@@ -69,25 +69,24 @@ print_config_page(void)
                  r->most[0]       ? "). A change"
                  : r->fallback[0] ? ". A change"
                                   : "A change",
-                 r->when == AT_SIGHUP ? "at SIGHUP" : "at the next start");
+                 r->when == AT_SIGHUP ? "on reload (SIGHUP)" : "after a restart");
         printf(".br\n");
         manual_text(text);
     }
     printf(".SH TOPICS\n");
     manual_paragraphs(
-        "Sections at the end of the file say something of the topics that match a filter. A\n"
-        "change takes effect at SIGHUP.\n\n"
+        "Sections at the end of the file set rules for the topics that match a filter. A\n"
+        "change takes effect on reload.\n\n"
         "  [topic \"ticks/#\"]\n  store = no\n\n"
         "With \"store = no\", messages are delivered at once and never stored. With\n"
         "\"keep = 10\", only the newest 10 messages of each topic are kept, and with\n"
         "\"retention = 1d\" only those of the last day. Both spare the newest and the retained\n"
-        "message. With \"expire = 1h\", nobody gets a message that is older, unless its\n"
-        "publisher gave it another time.");
+        "message. With \"expire = 1h\", an older message is never delivered, unless its\n"
+        "publisher set a different expiry.");
     printf(".SH USERS\n");
     manual_paragraphs(
-        "With \"engine = jetstream\", a section for each user takes the place of 'hearsay user'. "
-        "A\n"
-        "change takes effect at SIGHUP.\n\n"
+        "With \"engine = jetstream\", a section for each user replaces 'hearsay user'. A\n"
+        "change takes effect on reload.\n\n"
         "  [user \"lamp\"]\n  hash = sha256:HEX\n  role = monitor\n  publish = lamps/#\n"
         "  subscribe = lamps/#\n\n"
         "\"publish\" and \"subscribe\" may be repeated. Without a user \"anonymous\", clients that "

@@ -24,22 +24,22 @@ enum {
 #define CLI_DATA_ROW(kind)                                                                         \
     {                                                                                              \
         "data", kind, NULL, "DIR",                                                                 \
-            "log in as administrator of the broker on this machine, whose --data is DIR"           \
+            "log in as administrator of the local broker that uses this data folder"               \
     }
 #define CLI_CONFIG_ROW                                                                             \
     {                                                                                              \
         "config", OPTION_PATH, NULL, "FILE",                                                       \
-            "find the broker and its data folder by its configuration file"                        \
+            "locate the broker and its data folder from its configuration file"                    \
     }
 #define CLI_LOCAL_ROWS CLI_DATA_ROW(OPTION_PATH), CLI_CONFIG_ROW
 /* The rows that name a broker by its address, and the login there. */
 #define CLI_NETWORK_ROWS                                                                           \
-    {"host", OPTION_TEXT, "localhost", "NAME", "the broker's host, or URL"},                       \
+    {"host", OPTION_TEXT, "localhost", "NAME", "the broker's host name or URL"},                   \
         {"port", OPTION_NUMBER, "3000", "N", "the broker's port"},                                 \
         {"broker", OPTION_TEXT, NULL, "H:P,H:P...",                                                \
-         "several brokers instead; if one fails, the next is used"},                               \
+         "list of brokers; if one fails, the next is used"},                                       \
         {"cafile", OPTION_TEXT, NULL, "FILE",                                                      \
-         "use TLS, and trust brokers with a certificate that this one signed"},                    \
+         "use TLS, and trust this certificate authority (CA)"},                                    \
         CREDENTIALS_ROWS
 #define CLI_BROKER_ROWS CLI_NETWORK_ROWS, CLI_LOCAL_ROWS
 /* The same for the commands that also follow HEARSAY_DATA.  Do not add commands to them: where a
@@ -75,8 +75,10 @@ int cli_finish(const char *command);
 /* A clock that only moves forward. */
 uint64_t cli_now_ms(void);
 
+#define GROUP(title)
 #define COMMAND(name, help) int cli_##name(int argc, char **argv);
 #include "cli/commands.def"
 #undef COMMAND
+#undef GROUP
 
 #endif

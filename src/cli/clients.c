@@ -19,7 +19,7 @@ static const struct option_row rows[] = {
     {"ended", OPTION_FLAG, NULL, "",
      "also list clients whose sessions have ended, as a search does"},
     {"sort", OPTION_TEXT, NULL, "messages|bytes",
-     "show what each client publishes a second, and list the busiest first"},
+     "show each client's publish rate, and list the busiest first"},
     {"json", OPTION_FLAG, NULL, "", "print one JSON object per line"},
 };
 static const struct command_line usage = {
@@ -28,8 +28,9 @@ static const struct command_line usage = {
     .operands_max = 2,
     .about    = "Lists the MQTT clients of all brokers. TEXT is any part of a client id, user,\n"
                 "address or reason. 'refused' shows the last 1000 refusals and lost connections,\n"
-                "each with its cause and remedy. 'kick' disconnects a client, and 'end' also ends\n"
-                "its session. The list needs the role monitor, and the rest the role admin.",
+                "each with its cause and remedy. 'kick' disconnects a client, and 'end' also\n"
+                "ends its session. Listing requires the monitor role, and everything else the\n"
+                "admin role.",
     .examples = "  hearsay clients 192.168.1.\n"
                 "  hearsay clients --sort bytes\n"
                 "  hearsay clients refused plug\n"

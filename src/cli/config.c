@@ -15,9 +15,9 @@ static const struct option_row rows[] = {
 static const struct command_line usage = {
     .name     = NAME,
     .operands = "",
-    .about    = "Prints the options that are in force at a running broker, and whether each comes\n"
-                "from a flag, the environment, the file, or its default. Passwords, headers and\n"
-                "the paths of URLs are hidden. It needs an administrator.",
+    .about    = "Prints the options in effect on a running broker, and whether each comes from a\n"
+                "flag, the environment, the file, or its default. Passwords, headers and the\n"
+                "paths of URLs are hidden. Requires the admin role.",
     .examples = "  hearsay config --data data | grep -v '# default'\n",
     CLI_ROWS(rows),
 };

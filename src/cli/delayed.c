@@ -17,9 +17,9 @@ static const struct option_row rows[] = {
 static const struct command_line usage = {
     .name     = NAME,
     .operands = "",
-    .about    = "Lists the delayed messages that wait to be published, the earliest first. The\n"
-                "sender of a message or an administrator can cancel it, up to a second before it\n"
-                "is due.",
+    .about    = "Lists the delayed messages that are waiting to be published, earliest first.\n"
+                "The sender of a message or an administrator can cancel it, up to a second\n"
+                "before it is due.",
     .examples = "  hearsay delayed --topic 'reminders/#'\n"
                 "  hearsay delayed --cancel 00c0ffee00c0ffee-42\n",
     CLI_ROWS(rows),

@@ -23,27 +23,27 @@ static const struct option_row rows[] = {
     {"readings", OPTION_FLAG, NULL, "", "only remove readings from charts; the messages stay"},
     {"field", OPTION_PATH, NULL, "PATH",
      "with --readings: the value in a JSON body [the whole body]"},
-    {"since", OPTION_PATH, NULL, "TIME", "with --readings: the start of their span"},
-    {"until", OPTION_PATH, NULL, "TIME", "with --readings: its end, from which readings stay"},
+    {"since", OPTION_PATH, NULL, "TIME", "with --readings: the start of the time range"},
+    {"until", OPTION_PATH, NULL, "TIME", "with --readings: the end of the time range, exclusive"},
     {"retained", OPTION_FLAG, NULL, "", "only clear the retained messages; the history stays"},
     {"all", OPTION_FLAG, NULL, "", "allow a filter that has only wildcards, such as '#'"},
     {"dry-run", OPTION_FLAG, NULL, "", "only show what would be deleted"},
-    {"yes", OPTION_FLAG, NULL, "", "do not ask at a terminal"},
-    {"status", OPTION_FLAG, NULL, "", "delete nothing; show how far the brokers have erased"},
+    {"yes", OPTION_FLAG, NULL, "", "do not ask for confirmation"},
+    {"status", OPTION_FLAG, NULL, "", "only show each broker's progress with earlier deletions"},
     {"timeout", OPTION_TIME, "10m", "TIME", "how long to wait for the brokers to erase"},
 };
 static const struct command_line usage = {
     .name     = NAME,
     .operands = "",
-    .about = "Deletes messages for good, at all brokers. Readers stop getting them at once, and\n"
-             "the command waits until each reachable broker has erased them from its files.\n"
-             "A broker that is away does so when it returns. At a terminal, the command first\n"
-             "shows what it would delete, and asks.\n\n"
-             "The statistics of these topics and times are deleted, too, even if their\n"
-             "messages are long gone. To free space and keep the charts, use --messages-only.\n"
-             "To take wrong values of one field out of the charts, use --readings.\n\n"
-             "Deleting needs an administrator; --retained needs only the right to publish.\n"
-             "--topic, --id, --all and --yes are never taken from the environment.",
+    .about    = "Permanently deletes messages from all brokers. Readers stop getting them at\n"
+                "once, and the command waits until each reachable broker has erased them from\n"
+                "its files. An offline broker does so when it returns. At a terminal, the\n"
+                "command first shows what it would delete, and asks for confirmation.\n\n"
+                "The statistics of these topics and times are deleted, too, even if their\n"
+                "messages are long gone. To free space and keep the charts, use --messages-only.\n"
+                "To take wrong values of one field out of the charts, use --readings.\n\n"
+                "Deleting requires the admin role; --retained needs only the right to publish.\n"
+                "--topic, --id, --all and --yes are never taken from the environment.",
     .examples =
         "  hearsay delete --topic 'cars/7/#'\n"
         "  hearsay delete --topic 'cars/+/position' --before 7d --dry-run\n"

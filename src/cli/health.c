@@ -9,20 +9,20 @@
 
 /* There are no options for a login or for TLS, because health checks need neither. */
 static const struct option_row rows[] = {
-    {"host", OPTION_TEXT, "localhost", "NAME", "the broker's host, or URL"},
+    {"host", OPTION_TEXT, "localhost", "NAME", "the broker's host name or URL"},
     {"port", OPTION_NUMBER, "3000", "N", "the broker's port"},
-    {"data", OPTION_PATH, NULL, "DIR", "check the broker on this machine whose --data is DIR"},
+    {"data", OPTION_PATH, NULL, "DIR", "check the local broker that uses this data folder"},
     CLI_CONFIG_ROW,
-    {"ready", OPTION_FLAG, NULL, "", "the broker has to be ready, as for GET /readyz"},
+    {"ready", OPTION_FLAG, NULL, "", "fail unless the broker is ready, like GET /readyz"},
     {"writable", OPTION_FLAG, NULL, "",
-     "the broker has to accept publishes, even if it lacks history"},
+     "fail unless the broker accepts publishes; it may still lack history"},
     {"timeout", OPTION_TIME, NULL, "TIME", "longest wait for the connection, and for each answer"},
 };
 static const struct command_line usage = {
     .name     = NAME,
     .operands = "",
-    .about = "Exits with 0 if the broker answers GET /healthz, and with 1 if it does not, as the\n"
-             "health check of a container has to. It needs no login.",
+    .about    = "Exits with 0 if the broker answers GET /healthz, and with 1 if it does not,\n"
+                "which suits a container's health check. No login is needed.",
     .examples = "  hearsay health --port 3000\n",
     CLI_ROWS(rows),
 };

@@ -32,14 +32,14 @@ static const struct option_row rows[] = {
     CLI_BROKER_ROWS,
     {"topic", OPTION_LIST, NULL, "FILTER", "topics to show: + matches one level, # the rest"},
     {"field", OPTION_LIST, NULL, "PATH",
-     "the value in a JSON body, such as ENERGY.Power; may be repeated [the whole body]"},
+     "the value in a JSON body, such as ENERGY.Power; repeatable [the whole body]"},
     {"since", OPTION_TEXT, NULL, "TIME",
      "where to start: 7d ago, yesterday, 14:30 [24h before the end]"},
     {"until", OPTION_TEXT, NULL, "TIME", "where to end [now]"},
     {"step", OPTION_TEXT, NULL, "TIME",
      "the time that one row covers, such as 1h or 1mo [for at most 300 rows]"},
     {"tz", OPTION_TEXT, NULL, "ZONE",
-     "begin days, weeks and months as in this zone, such as Europe/Berlin [UTC]"},
+     "time zone for days, weeks and months, such as Europe/Berlin [UTC]"},
     {"with", OPTION_LIST, NULL, "FIGURES",
      "add average (over time), increase (of a meter) or integral (value times hours); total adds "
      "their values for the whole range to CSV"},
@@ -57,12 +57,13 @@ static const struct command_line usage = {
     .name     = NAME,
     .operands = "",
     .about    = "Shows how a value changed: its minimum, mean, maximum, last value and count for\n"
-                "each step of time and each topic. At a terminal, times are local, and a chart of\n"
-                "each topic follows the table.\n\n"
-                "A value is a number, also in quotes, true or ON (1), or false or OFF (0). Other\n"
-                "messages are skipped. If none has a value, the command names the fields that\n"
-                "it found. A broker with statistics also knows OPEN, CLOSED, online, offline\n"
-                "and numbers with units, and has years whose messages are gone.",
+                "each time step and topic. At a terminal, times are local, and a chart of each\n"
+                "topic follows the table.\n\n"
+                "A value is a number, with or without quotes, true or ON (1), or false or OFF\n"
+                "(0). Other messages are skipped. If none has a value, the command names the\n"
+                "fields that it found. A broker with statistics also understands OPEN, CLOSED,\n"
+                "online, offline and numbers with units, and can show values whose messages it\n"
+                "no longer stores.",
     .examples = "  hearsay history --topic sensors/hall --field temperature\n"
                 "  hearsay history --topic 'tele/+/SENSOR' --field ENERGY.Power --chart\n"
                 "  hearsay history --topic meter --since 30d --step 1d --csv > meter.csv\n"

@@ -14,14 +14,15 @@ enum {
 
 static const struct option_row rows[] = {
     {"topic", OPTION_TEXT, NULL, "TOPIC", "the topic of the test message"},
-    {"body", OPTION_TEXT, NULL, "TEXT", "its body, to which the hook applies its option body"},
+    {"body", OPTION_TEXT, NULL, "TEXT",
+     "the body of the test message, before the hook's body option is applied"},
     CLI_BROKER_ROWS};
 static const struct command_line usage = {
     .name         = NAME,
     .operands     = "test NAME",
     .about        = "Makes the broker post a test message to the endpoint of a hook, and fails\n"
-                    "unless the endpoint accepts it. The message is not stored. The command needs\n"
-                    "an administrator.",
+                    "unless the endpoint accepts it. The message is not stored. Requires the admin\n"
+                    "role.",
     .operands_max = 2,
     .examples     = "  hearsay hook test phone --data data\n",
     CLI_ROWS(rows),

@@ -13,9 +13,11 @@ static const struct {
     int (*run)(int argc, char **argv);
     const char *help;
 } command[] = {
+#define GROUP(title)
 #define COMMAND(name, help) {#name, cli_##name, help},
 #include "cli/commands.def"
 #undef COMMAND
+#undef GROUP
 };
 enum { COMMANDS = sizeof command / sizeof *command };
 
@@ -24,9 +26,12 @@ enum { COMMANDS = sizeof command / sizeof *command };
 static int
 help(FILE *to)
 {
-    fprintf(to, ABOUT "\n\nusage: hearsay COMMAND [OPTION...]\n\n");
-    for (unsigned i = 0; i < COMMANDS; i++)
-        fprintf(to, "  %-10s %s\n", command[i].name, command[i].help);
+    fprintf(to, ABOUT "\n\nusage: hearsay COMMAND [OPTION...]\n");
+#define GROUP(title) fprintf(to, "\n%s:\n", title);
+#define COMMAND(name, help) fprintf(to, "  %-10s %s\n", #name, help);
+#include "cli/commands.def"
+#undef COMMAND
+#undef GROUP
     fprintf(to,
             "\n"
             "'hearsay COMMAND --help' explains a command; 'hearsay --version' prints the version.\n"

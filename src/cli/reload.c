@@ -13,9 +13,9 @@ static const struct option_row rows[] = {
 static const struct command_line usage = {
     .name     = NAME,
     .operands = "",
-    .about    = "Makes a broker read its configuration file, its certificates and its peers\n"
-                "file again, as SIGHUP does, and prints what has changed. Fails if the broker\n"
-                "refuses one of them. It needs an administrator.",
+    .about    = "Makes a broker read its configuration file, its certificates and its peers file\n"
+                "again, as SIGHUP does, and prints what has changed. Fails if the broker refuses\n"
+                "one of them. Requires the admin role.",
     .examples = "  hearsay reload --data data\n",
     CLI_ROWS(rows),
 };

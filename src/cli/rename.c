@@ -12,17 +12,19 @@ enum { CONNECT_MS = 3000, ANSWER_MS = 600000 };
 
 static const struct option_row rows[] = {
     CLI_BROKER_ROWS,
-    {"at", OPTION_PATH, NULL, "TIME", "OLD counts until then [the first reading of NEW, or now]"},
+    {"at", OPTION_PATH, NULL, "TIME",
+     "use the readings of OLD up to this time [the first reading of NEW, or now]"},
     {"list", OPTION_FLAG, NULL, "", "list the renames"},
-    {"undo", OPTION_FLAG, NULL, "", "take back the rename of OLD"},
+    {"undo", OPTION_FLAG, NULL, "", "undo the rename of OLD"},
     {"json", OPTION_FLAG, NULL, "", "print the broker's JSON answer unchanged"},
 };
 static const struct command_line usage = {
-    .name     = NAME,
-    .operands = "[OLD [NEW]]",
-    .about    = "Lets the history of NEW begin with the past of OLD, in charts, 'hearsay history'\n"
-                "and InfluxQL, at all brokers. Both names are topics, or both are TOPIC#FIELD.\n"
-                "No data move, and messages keep their topics. It needs an administrator.",
+    .name         = NAME,
+    .operands     = "[OLD [NEW]]",
+    .about        = "Shows the history of OLD as the earlier history of NEW, in charts, 'hearsay\n"
+                    "history' and InfluxQL, on all brokers. Both names are topics, or both are\n"
+                    "TOPIC#FIELD. No data is moved, and messages keep their topics. Requires the\n"
+                    "admin role.",
     .operands_max = 2,
     .examples     = "  hearsay rename zigbee/hall zigbee/hall-2\n"
                     "  hearsay rename 'tele/plug/SENSOR#ENERGY.Power' 'shelly/plug#apower'\n"

@@ -14,7 +14,7 @@ enum { TOPICS_SHOWN = 10, WATCH_MS = 2000 };
 static const struct option_row rows[] = {
     CLI_BROKER_ROWS,
     {"timeout", OPTION_TIME, "5s", "TIME", "how long to wait for the answer"},
-    {"watch", OPTION_FLAG, NULL, "", "show it again every 2 s, until Ctrl-C"},
+    {"watch", OPTION_FLAG, NULL, "", "refresh every 2 s, until Ctrl-C"},
     {"json", OPTION_FLAG, NULL, "", "print the broker's JSON answer unchanged"},
 };
 static const struct command_line usage = {
@@ -23,29 +23,27 @@ static const struct command_line usage = {
     .about    = "Shows how a broker sees the cluster: members, coordinator, Lamport time, topics.\n"
                 "The coordinator is the member that the others have elected, and the epoch grows\n"
                 "with each election. Clients need no coordinator to publish or subscribe. The\n"
-                "Lamport time is the counter that orders messages.\n"
-                "\n"
+                "Lamport time is the counter that orders messages.\n\n"
                 "The table of members has a row for each broker. A dash means \"does not apply\".\n"
                 "MEMBER: the address and main port by which the other brokers know it.\n"
-                "HOST: the name in its option --host.\n"
+                "HOST: the name from its --host option.\n"
                 "LINKED: this broker has a direct connection to the member.\n"
                 "REACHABLE: messages get there, directly or through other members.\n"
                 "ABLE: the member can become coordinator: it has caught up, and its disk works.\n"
-                "AWAY: the member has announced that it stops, so it has not crashed.\n"
+                "AWAY: the member announced its shutdown, so it has not crashed.\n"
                 "COORDINATOR: the member is the coordinator.\n"
                 "LAG: how many of this broker's messages the member is not known to have.\n"
-                "HEARD: how long ago there was news of the member; the rest of its row is as old.\n"
+                "HEARD: time since the member was last heard from, which is the age of its row.\n"
                 "\n"
                 "A second table has the bridges, hooks, alarms and republish sections, if any.\n"
                 "KIND, NAME: the section of the configuration file.\n"
                 "TARGET: the remote broker of a bridge, or the endpoint of a hook.\n"
                 "STATE: starting, up, down, paused, or standby if another broker runs it.\n"
                 "RUNS AT: the broker that runs it for the whole cluster.\n"
-                "BACKLOG: messages that wait to be sent, or to be acknowledged.\n"
+                "BACKLOG: messages waiting to be sent or acknowledged.\n"
                 "OLDEST: the age of the oldest of them.\n"
                 "SENT: messages that the target has acknowledged.\n"
-                "DEAD: messages that were given up, and became dead letters.\n"
-                "\n"
+                "DEAD: messages that could not be delivered, and became dead letters.\n\n"
                 "With the engine jetstream, a third table has a row for each JetStream stream.\n"
                 "STREAM, UP: its name, and whether it is available.\n"
                 "LEADER, SERVERS: the NATS server that leads it, and how many servers answer.\n"

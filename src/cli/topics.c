@@ -14,14 +14,15 @@ static const struct option_row rows[] = {
     {"after", OPTION_TEXT, NULL, "TOPIC", "continue a list after the last topic that it showed"},
     {"limit", OPTION_NUMBER, NULL, "N", "list at most N topics [all; with --sizes 100]"},
     {"sizes", OPTION_FLAG, NULL, "", "show the stored bytes, summed by level; needs an admin"},
-    {"levels", OPTION_NUMBER, NULL, "N", "with --sizes: sum by N levels behind the prefix [1]"},
+    {"levels", OPTION_NUMBER, NULL, "N",
+     "with --sizes: group by the N levels after the prefix [1]"},
     {"estimate", OPTION_FLAG, NULL, "", "with --sizes: read only a sample of a long log"},
     {"json", OPTION_FLAG, NULL, "", "print the broker's JSON answer unchanged"},
 };
 static const struct command_line usage = {
     .name     = NAME,
     .operands = "",
-    .about    = "Lists the broker's topics with their numbers of messages.",
+    .about    = "Lists the broker's topics and their message counts.",
     CLI_ROWS(rows),
 };
 

@@ -37,17 +37,17 @@ enum {
 
 static const struct option_row rows[] = {
     {"host", OPTION_LIST, NULL, "NAME",
-     "name or address by which clients reach the broker; may be repeated"},
+     "name or address by which clients reach the broker; repeatable"},
     {"dir", OPTION_TEXT, "tls", "DIR", "folder for the files"},
-    {"rsa", OPTION_FLAG, NULL, "", "make RSA keys, for old devices that lack elliptic curves"},
+    {"rsa", OPTION_FLAG, NULL, "",
+     "generate RSA keys, for old devices without support for elliptic curves"},
 };
 static const struct command_line usage = {
-    .name     = NAME,
-    .operands = "init",
-    .about =
-        "Writes a certificate for a broker, signed by an authority of your own: ca.crt, which\n"
-        "clients need, and ca.key, which you keep to sign the certificates of other brokers.\n"
-        "The commands that use them are printed.",
+    .name         = NAME,
+    .operands     = "init",
+    .about        = "Creates a certificate for a broker, signed by your own certificate authority\n"
+                    "(CA), and prints the commands that use it. Give ca.crt to clients. Keep ca.key\n"
+                    "private: it signs the certificates of other brokers.",
     .operands_max = 1,
     .examples     = "  hearsay tls init --host broker.lan --host 192.0.2.7\n",
     CLI_ROWS(rows),

@@ -24,15 +24,15 @@ static const struct option_row rows[] = {
     {"deny-subscribe", OPTION_SET, NULL, "FILTER",
      "exceptions to --subscribe; repeatable; '' for none"},
     {"role", OPTION_TEXT, NULL, "ROLE",
-     "admin: may do everything; viewer: may only look; monitor: may also see status; none"},
+     "admin (full access), viewer (read-only), monitor (may also see the status) or none"},
     {"password-stdin", OPTION_FLAG, NULL, "",
      "read the user's password from standard input instead of generating a secret"},
-    {"new-secret", OPTION_FLAG, NULL, "", "set: generate another secret, and print it"},
-    {"yes", OPTION_FLAG, NULL, "", "remove anonymous: do not ask first; only as a flag"},
+    {"new-secret", OPTION_FLAG, NULL, "", "set: generate and print a new secret"},
+    {"yes", OPTION_FLAG, NULL, "", "remove anonymous: do not ask for confirmation; flag only"},
     {"allow-anonymous", OPTION_FLAG, NULL, "",
-     "import: as Mosquitto's allow_anonymous true; only as a flag"},
+     "import: like Mosquitto's allow_anonymous true; flag only"},
     {"certificate-users", OPTION_FLAG, NULL, "",
-     "import: also add users without a password, for their certificates; only as a flag"},
+     "import: also add users without a password, who log in by certificate; flag only"},
     {"client-id", OPTION_TEXT, NULL, "ID", "check: the MQTT client id, for filters with %c"},
     {"json", OPTION_FLAG, NULL, "", "list, check: print the broker's JSON answer unchanged"},
 };
@@ -40,19 +40,20 @@ static const struct command_line usage = {
     .name     = NAME,
     .operands = "add|set|remove NAME | list | check NAME ACTION TOPIC | import PASSWORDS [ACLS]",
     .about =
-        "Says who may publish and subscribe, and to what. A change counts at all brokers of the\n"
-        "cluster.\n\n"
-        "  add NAME       print a new secret, which the user gives as password, or as token\n"
-        "  set NAME       replace what is given, and leave the rest\n"
-        "  remove NAME    end the user's access\n"
+        "Manages users, and the topics that they may publish and subscribe to. Changes\n"
+        "apply to all brokers of the cluster.\n\n"
+        "  add NAME       add a user, and print a secret to use as password or token\n"
+        "  set NAME       change the given settings, and keep the others\n"
+        "  remove NAME    revoke the user's access\n"
         "  list           show all users\n"
-        "  check          say which rule lets NAME publish or subscribe to TOPIC, or forbids it\n"
-        "  import         take over Mosquitto's password_file and acl_file, or its\n"
+        "  check          show which rule allows or denies NAME access to TOPIC\n"
+        "  import         import Mosquitto's password_file and acl_file, or its\n"
         "                 dynamic-security.json\n\n"
-        "The user 'anonymous' stands for callers without a login. If a broker has neither that\n"
-        "user nor require-login, they may do everything. In filters, + matches one level and #\n"
-        "the rest; %u stands for the user's name, and %c for the MQTT client id. A client chooses\n"
-        "its own id, so a user with a %c filter can read the history of any client id.\n\n"
+        "The user 'anonymous' stands for clients without a login. If a broker has\n"
+        "neither that user nor require-login, such clients may do everything. In\n"
+        "filters, + matches one level and # the rest; %u stands for the user's name, and\n"
+        "%c for the MQTT client id. A client chooses its own id, so a user with a %c\n"
+        "filter can read the history of any client id.\n\n"
         "Mosquitto refuses clients without a login by default, so import adds 'anonymous' without\n"
         "rights, unless you give --allow-anonymous.",
     .operands_max = 4,

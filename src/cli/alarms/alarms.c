@@ -19,12 +19,12 @@ static const struct command_line usage = {
     .name         = NAME,
     .operands     = "[mute|unmute NAME]",
     .operands_max = 2,
-    .about    = "Lists the alarms that are on, for the topics that the user may read. An alarm is\n"
-                "a section of a broker's configuration file; 'hearsay try' tests one.\n"
-                "A muted alarm does not go on, and sends no reminders. It notifies at the end of\n"
-                "the mute if its condition still holds. Only administrators may mute.",
-    .examples = "  hearsay alarms\n"
-                "  hearsay alarms mute freezer --for 2h\n",
+    .about        = "Lists the active alarms for the topics that the user may read. An alarm is\n"
+                    "defined in the configuration file, or with 'hearsay section'; 'hearsay try'\n"
+                    "tests one. A muted alarm does not fire, and sends no reminders. It notifies\n"
+                    "when the mute ends, if its condition still holds. Only administrators may mute.",
+    .examples     = "  hearsay alarms\n"
+                    "  hearsay alarms mute freezer --for 2h\n",
     CLI_ROWS(rows),
 };
 

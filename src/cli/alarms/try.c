@@ -17,7 +17,8 @@
 static const struct option_row rows[] = {
     CLI_NETWORK_ROWS,
     CLI_DATA_ROW(OPTION_PATH),
-    {"config", OPTION_TEXT, NULL, "FILE", "the file with the section; the broker need not know it"},
+    {"config", OPTION_TEXT, NULL, "FILE",
+     "file that contains the section; the broker need not have loaded it"},
     {"since", OPTION_TEXT, "24h", "TIME", "where to start: 7d ago, yesterday, 14:30"},
     {"until", OPTION_TEXT, NULL, "TIME", "where to end [now]"},
     {"json", OPTION_FLAG, NULL, "", "print one JSON object per line"},
@@ -28,8 +29,8 @@ static const struct command_line usage = {
     .operands_max = 2,
     .about    = "Runs a section over the stored messages of a broker, and prints the time, topic\n"
                 "and body of each message that the section would have published or posted. The\n"
-                "command itself publishes and posts nothing. It asks the broker of the file, if\n"
-                "that one runs on this machine and no option names another.",
+                "command itself publishes and posts nothing. By default it reads from the broker\n"
+                "that uses the --config file, if that broker runs on this machine.",
     .examples = "  hearsay try --config hearsay.conf warm\n"
                 "  hearsay try --config new.conf --since 30d alarm quiet\n",
     CLI_ROWS(rows),

@@ -33,10 +33,10 @@
 /* The two options, for a command's table of options. */
 #define CREDENTIALS_ROWS                                                                           \
     {"user", OPTION_TEXT, NULL, "NAME",                                                            \
-     "log in as NAME; the password is in HEARSAY_PASSWORD, or asked for"},                         \
+     "log in as NAME; the password comes from HEARSAY_PASSWORD or a prompt"},                      \
     {                                                                                              \
         "credentials", OPTION_TEXT, NULL, "FILE",                                                  \
-            "log in with the line of FILE: name:password, or a generated secret"                   \
+            "read the login from FILE: name:password, or a generated secret"                       \
     }
 
 enum { CREDENTIALS_BYTES = 8192 };

@@ -9,9 +9,11 @@
 static const struct {
     const char *name, *help;
 } command[] = {
+#define GROUP(title)
 #define COMMAND(name, help) {#name, help},
 #include "cli/commands.def"
 #undef COMMAND
+#undef GROUP
 };
 
 static const char *
@@ -124,7 +126,7 @@ print_ignored_options(const struct command_line *c)
 {
     if (c->foreign_count == 0)
         return;
-    printf(".SS Accepted, and without effect\n");
+    printf(".SS Accepted but ignored\n");
     for (unsigned i = 0; i < c->foreign_count; i++)
         if (!c->foreign[i].instead)
             manual_text(c->foreign[i].name);
@@ -178,10 +180,13 @@ manual_program(const char *about)
     printf(".SH SYNOPSIS\n\\fBhearsay\\fR \\fICOMMAND\\fR [\\fIOPTION\\fR...]\n.SH DESCRIPTION\n");
     manual_paragraphs(about);
     printf(".SH COMMANDS\n");
-    for (size_t i = 0; i < sizeof command / sizeof *command; i++) {
-        printf(".TP\n.BR hearsay\\-%s (1)\n", command[i].name);
-        manual_text(command[i].help);
-    }
+#define GROUP(title) printf(".SS %s\n", title);
+#define COMMAND(name, help)                                                                        \
+    printf(".TP\n.BR hearsay\\-%s (1)\n", #name);                                                  \
+    manual_text(help);
+#include "cli/commands.def"
+#undef COMMAND
+#undef GROUP
     printf(".SH EXIT STATUS\n");
     manual_text(CLI_EXIT_CODES);
     printf(".SH SEE ALSO\n.BR hearsay.conf (5),\n.BR libhearsay (3)\n");

@@ -34,7 +34,7 @@ print_accepted(const struct command_line *c)
 {
     if (c->foreign_count == 0)
         return;
-    size_t column = (size_t)printf("\nAccepted, and without effect:") - 1;
+    size_t column = (size_t)printf("\nAccepted but ignored:") - 1;
     for (unsigned i = 0; i < c->foreign_count; i++) {
         const char *name = c->foreign[i].instead ? "" : c->foreign[i].name;
         if (*name && column + 1 + strlen(name) >= LINE_COLUMNS)
@@ -68,7 +68,7 @@ options_help(const struct command_line *c)
            c->operands, c->about);
     for (unsigned i = 0; i < c->row_count; i++)
         print_row(c, &c->row[i]);
-    printf("  %-24s %s\n", "--help", "this text");
+    printf("  %-24s %s\n", "--help", "print this text");
     print_accepted(c);
     printf("\n%s\n", options_variables_text(c));
     if (c->examples)

@@ -9,7 +9,7 @@
 #define RANGE_ROWS                                                                                 \
     {"until", OPTION_TEXT, NULL, "TIME",                                                           \
      "only stored messages before this time: now, 1h ago, today, 14:30"},                          \
-        {"last", OPTION_NUMBER, NULL, "N", "of the stored messages, only the last N"},             \
+        {"last", OPTION_NUMBER, NULL, "N", "only the last N stored messages"},                     \
     {                                                                                              \
         "order", OPTION_TEXT, NULL, "oldest|newest", "which stored messages come first"            \
     }

@@ -26,18 +26,18 @@ static const struct option_row rows[] = {
     CLI_CONFIG_ROW,
     {"force", OPTION_FLAG, NULL, "", "replace FILE if it exists"},
     {"damaged", OPTION_FLAG, NULL, "", "keep the copy even if the log is damaged"},
-    {"no-readings", OPTION_FLAG, NULL, "", "of the statistics, copy only the sums"},
-    {"quiet", OPTION_FLAG, NULL, "", "write only problems"},
+    {"no-readings", OPTION_FLAG, NULL, "",
+     "leave out individual readings, and keep only their aggregates"},
+    {"quiet", OPTION_FLAG, NULL, "", "report only warnings and errors"},
 };
 static const struct command_line usage = {
     .name     = NAME,
     .operands = "FILE",
-    .about =
-        "Copies the broker's log, users and MQTT sessions to FILE, as they are at one moment,\n"
-        "adds its statistics, and checks the copy. The broker may be running. FILE appears when\n"
-        "it is complete. With - for FILE, the copy goes to standard output; until it is\n"
-        "complete, it needs room in TMPDIR or /var/tmp.\n\n"
-        "Options, cluster.key and certificates are not part of it.",
+    .about    = "Writes a snapshot of the broker's log, users, MQTT sessions and statistics to\n"
+                "FILE, and verifies it. The broker may be running. FILE appears only when it is\n"
+                "complete. If FILE is -, the backup goes to standard output, and needs temporary\n"
+                "space in TMPDIR or /var/tmp.\n\n"
+                "A backup does not include the configuration, cluster.key or certificates.",
     .operands_max = 1,
     .examples     = "  hearsay backup --data /var/lib/hearsay/data --force /backup/broker.db\n"
                     "  hearsay backup - | ssh host 'cat > broker.db'\n",

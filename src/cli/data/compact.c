@@ -18,16 +18,17 @@
 static const struct option_row rows[] = {
     {"data", OPTION_TEXT, DATA_FOLDER, "DIR", "data folder of the broker, which must be stopped"},
     CLI_CONFIG_ROW,
-    {"dry-run", OPTION_FLAG, NULL, "", "only say how much free disk it needs; the broker may run"},
+    {"dry-run", OPTION_FLAG, NULL, "",
+     "only show how much free disk space is needed; the broker may be running"},
     {"damaged", OPTION_FLAG, NULL, "", "compact even if the log is damaged"},
-    {"quiet", OPTION_FLAG, NULL, "", "write only problems"},
+    {"quiet", OPTION_FLAG, NULL, "", "report only warnings and errors"},
 };
 static const struct command_line usage = {
     .name     = NAME,
     .operands = "",
-    .about    = "Rewrites broker.db without its unused space. A file of an older release needs\n"
+    .about    = "Rewrites broker.db without its unused space. A file from an older release needs\n"
                 "this once; after that, it shrinks while the broker runs. The command checks the\n"
-                "new file before it replaces the old one, and needs free disk for both.",
+                "new file before it replaces the old one, and needs disk space for both.",
     .examples = "  hearsay compact --data /var/lib/hearsay/data --dry-run\n"
                 "  hearsay compact --data /var/lib/hearsay/data\n",
     CLI_ROWS(rows),

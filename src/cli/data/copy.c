@@ -32,33 +32,32 @@
 #define TIME "copy-time"
 
 static const struct option_row rows[] = {
-    {"from", OPTION_TEXT, NULL, "URL", "the broker that has the messages"},
-    {"to", OPTION_TEXT, NULL, "URL", "the broker that gets them"},
+    {"from", OPTION_TEXT, NULL, "URL", "the source broker"},
+    {"to", OPTION_TEXT, NULL, "URL", "the destination broker"},
     {"topic", OPTION_LIST, NULL, "FILTER",
      "topics to copy: + matches one level, # the rest; repeatable [all topics]"},
     {"from-credentials", OPTION_TEXT, NULL, "FILE",
-     "log in at --from with the line of FILE: name:password, or a generated secret"},
-    {"to-credentials", OPTION_TEXT, NULL, "FILE", "the same for --to"},
+     "read the login for --from from FILE: name:password, or a generated secret"},
+    {"to-credentials", OPTION_TEXT, NULL, "FILE", "read the login for --to from FILE"},
     {"cafile", OPTION_TEXT, NULL, "FILE",
-     "trust brokers at https:// with a certificate that this one signed"},
-    {"data", OPTION_PATH, NULL, "DIR",
-     "data folder of a broker on this machine, in the place of --from or --to"},
-    {"config", OPTION_PATH, NULL, "FILE", "the same, by the broker's configuration file"},
-    {"follow", OPTION_FLAG, NULL, "", "then copy each new message, until Ctrl-C"},
-    {"quiet", OPTION_FLAG, NULL, "", "write only problems"},
+     "trust this certificate authority (CA) for https:// URLs"},
+    {"data", OPTION_PATH, NULL, "DIR", "data folder of a local broker, instead of --from or --to"},
+    {"config", OPTION_PATH, NULL, "FILE",
+     "configuration file of a local broker, instead of --from or --to"},
+    {"follow", OPTION_FLAG, NULL, "", "keep copying new messages, until Ctrl-C"},
+    {"quiet", OPTION_FLAG, NULL, "", "report only warnings and errors"},
 };
 static const struct command_line usage = {
     .name     = NAME,
     .operands = "",
-    .about =
-        "Copies all messages from one cluster to another, in the order of the broker's log, then\n"
-        "reads them there and compares their number and contents. If it was interrupted, or to\n"
-        "copy what was published since, run it again: it continues where it stopped. Run one at a\n"
-        "time.\n\n"
-        "With --follow it goes on with new messages until it is stopped, and begins again by "
-        "itself\n"
-        "when a broker fails. So clients can move while both clusters run.\n\n"
-        "Copies get new ids and times; the old ones are in their meta: " OF " and " TIME ".",
+    .about    = "Copies all messages from one cluster to another, in the order of the broker's\n"
+                "log, then reads them back and compares their number and contents. If it was\n"
+                "interrupted, or to copy what was published since, run it again: it continues\n"
+                "where it stopped. Run only one copy at a time.\n\n"
+                "With --follow, the command keeps copying new messages until you stop it, and\n"
+                "retries when a broker fails. Clients can then move over while both clusters\n"
+                "run.\n\n"
+                "Copies get new ids and times; the old ones are in their meta: " OF " and " TIME ".",
     .examples = "  hearsay copy --from http://old:3000 --to http://new:3000\n",
     CLI_ROWS(rows),
 };

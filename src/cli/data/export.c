@@ -31,16 +31,18 @@ static const struct option_row rows[] = {
     {"history", OPTION_FLAG, NULL, "", "write the readings of the statistics instead, as a table"},
     {"line-protocol", OPTION_FLAG, NULL, "", "with --history: write InfluxDB's line protocol"},
     {"force", OPTION_FLAG, NULL, "", "replace FILE if it exists"},
-    {"quiet", OPTION_FLAG, NULL, "", "write only problems to standard error"},
+    {"quiet", OPTION_FLAG, NULL, "", "report only warnings and errors"},
 };
 static const struct command_line usage = {
     .name     = NAME,
     .operands = "[FILE]",
-    .about = "Writes all messages that the broker has to FILE or standard output: a JSON object\n"
-             "on each line, in the order of its log. 'hearsay import' publishes them again. FILE\n"
-             "appears when it is complete. What is published meanwhile is left out.\n\n"
-             "--since, --until, --last and --order select a range of the log. It lacks retained\n"
-             "messages that retention has removed from the log, and may include new messages.",
+    .about    = "Writes all of the broker's messages to FILE or standard output: a JSON object\n"
+                "on each line, in the order of its log. 'hearsay import' publishes them again.\n"
+                "FILE appears only when it is complete. Messages published during the export are\n"
+                "left out.\n\n"
+                "--since, --until, --last and --order select a range of the log. A range omits\n"
+                "retained messages that retention has removed from the log, and may include new\n"
+                "messages.",
     .operands_max = 1,
     .examples     = "  hearsay export messages.ndjson\n"
                     "  hearsay export --since yesterday --until today yesterday.ndjson\n"

@@ -19,17 +19,18 @@ enum { RETENTION_DAYS = 30, DAY_S = 24 * 3600, LOG_MODE = 0640 };
 static const struct option_row rows[] = {
     {"data", OPTION_TEXT, DATA_FOLDER, "DIR", "data folder of the broker, which must be stopped"},
     CLI_CONFIG_ROW,
-    {"force", OPTION_FLAG, NULL, "", "replace the log and the statistics that are there"},
+    {"force", OPTION_FLAG, NULL, "", "replace the existing log and statistics"},
     {"damaged", OPTION_FLAG, NULL, "", "restore even if the backup is damaged"},
-    {"quiet", OPTION_FLAG, NULL, "", "write only problems"},
+    {"quiet", OPTION_FLAG, NULL, "", "report only warnings and errors"},
 };
 static const struct command_line usage = {
     .name     = NAME,
     .operands = "FILE",
-    .about = "Checks a backup, or what standard input brings if FILE is -, and puts it into the\n"
-             "broker's data folder. Then start the broker. It numbers new messages in a stream\n"
-             "of their own, so that they never contradict what other brokers hold, and gets\n"
-             "from these what the backup lacks. Never start one backup as two brokers.",
+    .about    = "Verifies a backup, and restores it into the broker's data folder. If FILE is -,\n"
+                "the backup is read from standard input. When you start the broker afterwards,\n"
+                "it fetches missing messages from the other brokers, and numbers new messages in\n"
+                "a new stream, so that ids never conflict. Never restore the same backup to two\n"
+                "brokers.",
     .operands_max = 1,
     .examples     = "  hearsay restore --data /var/lib/hearsay/data /backup/broker.db\n"
                     "  ssh host 'cat broker.db' | hearsay restore -\n",

@@ -8,17 +8,17 @@
 #define NAME "verify"
 
 static const struct option_row rows[] = {
-    {"data", OPTION_TEXT, DATA_FOLDER, "DIR", "data folder of the broker, where no FILE is given"},
+    {"data", OPTION_TEXT, DATA_FOLDER, "DIR", "data folder of the broker, if no FILE is given"},
     CLI_CONFIG_ROW,
-    {"quiet", OPTION_FLAG, NULL, "", "write only problems"},
+    {"quiet", OPTION_FLAG, NULL, "", "report only warnings and errors"},
 };
 static const struct command_line usage = {
     .name     = NAME,
     .operands = "[FILE]",
     .about    = "Checks a broker.db or a backup: the file's structure, every message against its\n"
-                "digest, and the order, the numbers and the chains of the log. It checks the\n"
-                "statistics, too. Each fault is reported with its place, and the exit code is 1.\n"
-                "The broker may be running.\n\n"
+                "digest, and the log's order, sequence numbers and hash chains. It checks the\n"
+                "statistics, too. Each fault is reported with its location, and the exit code is\n"
+                "1. The broker may be running.\n\n"
                 "In the file of an older broker, for which Hearsay-Meta-Message-Expiry was plain\n"
                 "meta, it also counts the messages that this version would hide as expired.",
     .operands_max = 1,

@@ -11,31 +11,31 @@
 
 static const struct option_row rows[] = {
     PLACE_ROWS,
-    {"container", OPTION_FLAG, NULL, "", "make a folder that has everything for a container"},
+    {"container", OPTION_FLAG, NULL, "", "create a self-contained folder for a container"},
     {"host", OPTION_TEXT, "localhost", "NAME", "name or address by which clients reach the broker"},
     {"port", OPTION_NUMBER, "3000", "N", "the broker's main port"},
-    {"mqtt-port", OPTION_NUMBER, "1883", "N", "a further port, which MQTT clients expect"},
-    {"tls", OPTION_FLAG, NULL, "", "make a certificate, and also listen on port 8883"},
+    {"mqtt-port", OPTION_NUMBER, "1883", "N", "additional port for MQTT clients"},
+    {"tls", OPTION_FLAG, NULL, "", "create a certificate, and also listen on port 8883"},
     {"add-tls", OPTION_FLAG, NULL, "",
-     "do only that, for a broker that exists; or renew its certificate"},
-    {"alias", OPTION_LIST, NULL, "NAME", "a further name for the certificate; may be repeated"},
+     "turn on TLS for an existing broker, or renew its certificate"},
+    {"alias", OPTION_LIST, NULL, "NAME", "additional name for the certificate; repeatable"},
     {"admin", OPTION_TEXT, NULL, "NAME",
      "the first administrator [admin; from Mosquitto: hearsay-admin]"},
     {"from-mosquitto", OPTION_TEXT, NULL, "FILE", "translate this mosquitto.conf"},
     {"dry-run", OPTION_FLAG, NULL, "", "print the configuration and the users, and write nothing"},
-    {"yes", OPTION_FLAG, NULL, "", "ask nothing, even at a terminal"},
+    {"yes", OPTION_FLAG, NULL, "", "never prompt"},
 };
 static const struct command_line usage = {
     .name     = "init",
     .operands = "",
-    .about =
-        "Sets up a broker that requires a login. It writes hearsay.conf, a cluster key, a data\n"
-        "folder with the first administrator, and that user's secret. At a terminal, it asks\n"
-        "for the choices that no option has made. It never overwrites a file.\n\n"
-        "With --from-mosquitto, it takes over listeners, certificates, users, rights and\n"
-        "bridges, and says of each directive whether it is taken over, not needed, or\n"
-        "lacking. The new broker admits no caller and no topic that Mosquitto refused.\n\n"
-        "Later, --add-tls turns on TLS, and 'hearsay invite' adds a second broker.",
+    .about    = "Sets up a broker that requires a login. It writes hearsay.conf, a cluster key,\n"
+                "a data folder with the first administrator, and that user's secret. At a\n"
+                "terminal, it prompts for any setting that you have not given as an option. It\n"
+                "never overwrites a file.\n\n"
+                "With --from-mosquitto, it imports listeners, certificates, users, rights and\n"
+                "bridges, and reports whether each directive is taken over, not needed, or\n"
+                "unsupported. The new broker allows no client or topic that Mosquitto refused.\n\n"
+                "Later, --add-tls turns on TLS, and 'hearsay invite' adds a second broker.",
     .examples = "  hearsay init --host broker.lan --tls\n"
                 "  hearsay init --from-mosquitto /etc/mosquitto/mosquitto.conf --dry-run\n"
                 "  sudo hearsay init --from-mosquitto /etc/mosquitto/mosquitto.conf --service\n"

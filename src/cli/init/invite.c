@@ -25,19 +25,21 @@ static const struct option_row rows[] = {
     {"host", OPTION_TEXT, NULL, "NAME",
      "name or address of this machine, if the broker's host is localhost or the shared address"},
     {"shared-address", OPTION_TEXT, NULL, "IP",
-     "address for devices, which keepalived moves to a broker that works"},
-    {"alias", OPTION_LIST, NULL, "NAME", "a name of the shared address; may be repeated"},
+     "address for devices, which keepalived moves to a healthy broker"},
+    {"alias", OPTION_LIST, NULL, "NAME", "host name of the shared address; repeatable"},
 };
 static const struct command_line usage = {
     .name         = NAME,
     .operands     = "HOST[:PORT]",
     .operands_max = 1,
     .about =
-        "Prints an invitation for the broker at HOST, which 'hearsay join' reads there. It holds\n"
-        "this broker's options, the files that they name, the cluster key, and a certificate.\n"
-        "Whoever has it can join the cluster and read everything, so treat it like the key.\n\n"
-        "Invite a broker again to give it changed options or a new certificate. If HOST is this\n"
-        "machine, all its ports move by the distance between PORT and this broker's port.\n\n"
+        "Prints an invitation for the broker at HOST, which 'hearsay join' reads there.\n"
+        "It contains this broker's options, the files that they name, the cluster key,\n"
+        "and a certificate. Anyone who has it can join the cluster and read everything,\n"
+        "so treat it like the key.\n\n"
+        "Invite a broker again to give it changed options or a new certificate. If HOST\n"
+        "is this machine, all of the new broker's ports are shifted by the difference\n"
+        "between PORT and this broker's port.\n\n"
         "With --shared-address, this command and 'hearsay join' set up keepalived, and need root.\n"
         "Later invitations keep that address.",
     .examples = "  hearsay invite broker2.lan | ssh broker2.lan hearsay join --dir broker\n"

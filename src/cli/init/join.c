@@ -31,12 +31,13 @@ static const struct command_line usage = {
     .name     = NAME,
     .operands = "",
     .about =
-        "Sets up a further broker of a cluster. It reads the output of 'hearsay invite' from\n"
-        "standard input; at a terminal, paste it. The broker gets its users and messages from\n"
-        "the cluster when it starts.\n\n"
-        "If the broker is a member of that cluster already, it keeps its data, and gets the new\n"
-        "options and certificates. The former options stay in hearsay.conf.old. The broker also\n"
-        "keeps 'bind', and each [listener] whose name begins with \"own-\".\n\n"
+        "Sets up an additional broker for a cluster. It reads the output of 'hearsay\n"
+        "invite' from standard input; at a terminal, paste it. The broker gets its users\n"
+        "and messages from the cluster when it starts.\n\n"
+        "If the broker is already a member of that cluster, it keeps its data, and gets\n"
+        "the new options and certificates. The previous options are saved in\n"
+        "hearsay.conf.old. The broker also keeps 'bind', and each [listener] whose name\n"
+        "begins with \"own-\".\n\n"
         "If the invitation has a shared address, the command sets up keepalived, and needs root.",
     .examples = "  hearsay join --dir broker < invitation\n"
                 "  sudo hearsay join --service\n",

@@ -26,7 +26,7 @@
 #define PLACE_ROWS                                                                                 \
     {"dir", OPTION_TEXT, ".", "DIR", "the broker's folder"},                                       \
     {                                                                                              \
-        "service", OPTION_FLAG, NULL, "", "the broker is the service of the package; run as root"  \
+        "service", OPTION_FLAG, NULL, "", "use the package's systemd service; needs root"          \
     }
 
 struct place {

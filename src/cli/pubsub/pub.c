@@ -15,14 +15,14 @@ static const struct option_row rows[] = {
     CLI_BROKER_ROWS,
     MOSQUITTO_ROWS,
     {"message", OPTION_SET, NULL, "TEXT", "the message"},
-    {"file", OPTION_TEXT, NULL, "FILE", "publish what is in FILE"},
+    {"file", OPTION_TEXT, NULL, "FILE", "publish the contents of FILE"},
     {"null-message", OPTION_FLAG, NULL, "", "publish an empty message"},
     {"stdin-file", OPTION_FLAG, NULL, "", "publish all of standard input as one message"},
     PUBLISH_ROWS,
 #define PUBLISH_MEMBER PUBLISH_MEMBER_ROW
 #include "base/publish.def"
 #undef PUBLISH_MEMBER
-    {"quiet", OPTION_FLAG, "yes", "", "write only problems to standard error"},
+    {"quiet", OPTION_FLAG, "yes", "", "report only warnings and errors"},
 };
 static const struct option_alias alias[] = {
     MOSQUITTO_ALIASES,         {"-m", "message"},    {"-f", "file"},

@@ -20,7 +20,7 @@ static const struct option_row rows[] = {
 #define PUBLISH_MEMBER PUBLISH_MEMBER_ROW
 #include "base/publish.def"
 #undef PUBLISH_MEMBER
-    {"quiet", OPTION_FLAG, NULL, "", "write only problems to standard error"},
+    {"quiet", OPTION_FLAG, NULL, "", "report only warnings and errors"},
 };
 static const struct command_line usage = {
     .name         = NAME,
@@ -33,16 +33,16 @@ static const struct command_line usage = {
                     "next broker or to the same one when it is back. It may then be stored\n"
                     "twice, and a line on standard error says so. With --once, the message is\n"
                     "not sent again, and its outcome is reported as unknown.\n\n"
-                    "With --key, a broker that knows the key from the last 24 hours answers with\n"
-                    "the first receipt and stores nothing. With --lines, each line has a key of\n"
-                    "its own, KEY and its number, so a command that failed can be repeated.\n\n"
+                    "With --key, a broker that knows the key from the last 24 hours answers with the\n"
+                    "first receipt and stores nothing. With --lines, each line has its own key, made\n"
+                    "of KEY and the line number, so a command that failed can be repeated.\n\n"
                     "On a terminal, without --topic, the command asks for topic and message\n"
                     "until you press Ctrl-D.\n\n"
-                    "With --lines, problems are reported by line number. The exit code is 0 if\n"
-                    "every line is stored, 1 if the outcome of some is unknown, 3 if no broker\n"
-                    "could be reached for --timeout, 5 if some were refused, and 124 if some have\n"
-                    "too few copies. Lines are published byte by byte. A byte order mark, CR LF\n"
-                    "or UTF-16 causes a warning: choose with --bom, --crlf and --utf16.",
+                    "With --lines, problems are reported by line number. The exit code is 0 if every\n"
+                    "line is stored, 1 if the outcome of some is unknown, 3 if no broker could be\n"
+                    "reached for --timeout, 5 if some were refused, and 124 if some have too few\n"
+                    "copies. Lines are published unchanged. A byte order mark, CR LF or UTF-16\n"
+                    "causes a warning: handle these with --bom, --crlf and --utf16.",
     .operands_max = 1,
     .examples     = "  hearsay publish --topic stocks \"Stock update\"\n"
                     "  hearsay publish --topic logs --lines < access.log\n",

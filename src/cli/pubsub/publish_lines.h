@@ -20,7 +20,7 @@
 
 /* Besides these, its options have the members of a publish, and `quiet`. */
 #define PUBLISH_ROWS                                                                               \
-    {"topic", OPTION_LIST, NULL, "TOPIC", "where to publish, such as news/rome; may be repeated"}, \
+    {"topic", OPTION_LIST, NULL, "TOPIC", "topic to publish to, such as news/rome; repeatable"},   \
         {"lines", OPTION_FLAG, NULL, "", "publish each line of standard input as a message"},      \
         {"crlf", OPTION_FLAG, NULL, "", "with --lines: lines end in CR LF; remove the CR"},        \
         {"bom", OPTION_FLAG, NULL, "",                                                             \
@@ -28,7 +28,7 @@
         {"utf16", OPTION_FLAG, NULL, "",                                                           \
          "with --lines: the input is UTF-16; publish it as UTF-8"},                                \
         {"once", OPTION_FLAG, NULL, "",                                                            \
-         "never resend a message that may be stored; report it instead"},                          \
+         "never resend a message that may already be stored; report it instead"},                  \
     {                                                                                              \
         "json", OPTION_FLAG, NULL, "", "print the receipts, one JSON object per line"              \
     }

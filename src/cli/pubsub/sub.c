@@ -8,13 +8,13 @@ static const struct option_row rows[] = {
     CLI_BROKER_ROWS,
     MOSQUITTO_ROWS,
     SUBSCRIBE_ROWS,
-    {"timeout", OPTION_TIME, NULL, "TIME", "exit with code 124 when TIME is over [0: never]"},
+    {"timeout", OPTION_TIME, NULL, "TIME", "exit with code 124 after TIME [0: never]"},
     {"verbose", OPTION_FLAG, NULL, "", "print the topic before each message"},
-    {"no-newline", OPTION_FLAG, NULL, "", "end no message with a newline that it has not"},
-    {"no-retained", OPTION_FLAG, NULL, "", "do not begin with the retained messages"},
+    {"no-newline", OPTION_FLAG, NULL, "", "do not append a newline to messages"},
+    {"no-retained", OPTION_FLAG, NULL, "", "skip the initial retained messages"},
     {"retained-only", OPTION_FLAG, NULL, "", "exit after the retained messages"},
     {"remove-retained", OPTION_FLAG, NULL, "", "clear each retained message that is received"},
-    {"quiet", OPTION_FLAG, "yes", "", "write only problems to standard error"},
+    {"quiet", OPTION_FLAG, "yes", "", "report only warnings and errors"},
 };
 static const struct option_alias alias[] = {
     MOSQUITTO_ALIASES,    {"-v", "verbose"},     {"-C", "count"},  {"-W", "timeout"},

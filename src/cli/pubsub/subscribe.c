@@ -23,7 +23,7 @@ static const struct option_row rows[] = {
     SUBSCRIBE_ROWS,
     {"timeout", OPTION_TIME, NULL, "TIME",
      "exit with code 124 after TIME without a message [0: never]"},
-    {"quiet", OPTION_FLAG, NULL, "", "write only problems to standard error"},
+    {"quiet", OPTION_FLAG, NULL, "", "report only warnings and errors"},
 };
 static const struct command_line usage = {
     .name     = NAME,

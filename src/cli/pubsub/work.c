@@ -48,22 +48,22 @@ static const struct option_row rows[] = {
     CLI_BROKER_ROWS,
     {"group", OPTION_TEXT, NULL, "NAME", "the work group"},
     {"topic", OPTION_TEXT, NULL, "FILTER",
-     "make the group if it is new: it gets what is published there from now on"},
+     "create the group if needed, for future messages on these topics"},
     {"ordered-by", OPTION_NUMBER, NULL, "N",
-     "with --topic: do messages in order if their topics share the first N levels"},
+     "with --topic: process messages in order if their topics share the first N levels"},
     {"jobs", OPTION_NUMBER, "1", "N", "run up to N commands at a time"},
-    {"retry-dead", OPTION_FLAG, NULL, "",
-     "send messages that had no attempts left back to the group, and end"},
-    {"quiet", OPTION_FLAG, NULL, "", "do not say which commands have failed"},
+    {"retry-dead", OPTION_FLAG, NULL, "", "requeue the group's dead letters, and exit"},
+    {"quiet", OPTION_FLAG, NULL, "", "do not report failed commands"},
 };
 static const struct command_line usage = {
-    .name     = NAME,
-    .operands = "-- COMMAND [ARGUMENT...]",
-    .about = "Shares the messages of a work group with other workers, and runs COMMAND for each.\n"
-             "The message is its standard input; MESSAGE_TOPIC, MESSAGE_ID, MESSAGE_TYPE and\n"
-             "MESSAGE_ATTEMPT are in its environment. If it exits with 0, the message is done;\n"
-             "with 75, it comes again later; else it has failed, and comes again until it has\n"
-             "no attempts left. SIGTERM lets running commands finish.",
+    .name         = NAME,
+    .operands     = "-- COMMAND [ARGUMENT...]",
+    .about        = "Shares the messages of a work group with other workers, and runs COMMAND for\n"
+                    "each. The message is its standard input; MESSAGE_TOPIC, MESSAGE_ID,\n"
+                    "MESSAGE_TYPE and MESSAGE_ATTEMPT are in its environment. If it exits with 0,\n"
+                    "the message is done; with 75, it is redelivered later. Any other exit code is a\n"
+                    "failure, and the message is retried until it has no attempts left. SIGTERM lets\n"
+                    "running commands finish.",
     .operands_max = OPERANDS_MAX - 1,
     .examples     = "  hearsay work --group resize --topic 'images/#' -- ./resize.sh\n"
                     "  hearsay work --group resize --retry-dead\n",

@@ -26,14 +26,14 @@ static const struct command_line usage = {
     .name         = NAME,
     .operands     = "list|print|set|remove|apply ...",
     .operands_max = OPERANDS_MAX,
-    .about = "Manages the alarms, republish sections and hooks that all brokers share. It needs\n"
-             "an administrator, and shared-sections = yes.\n\n"
-             "  list                           the shared sections, and those of the file\n"
-             "  print [KIND NAME]              in the form of the file, without secrets\n"
-             "  set KIND NAME OPTION=VALUE...  add a section, or change these options;\n"
-             "                                 OPTION= removes one\n"
-             "  remove KIND NAME\n"
-             "  apply FILE                     share the sections of a file; - is standard input",
+    .about        = "Manages the alarms, republish sections and hooks that all brokers share.\n"
+                    "Requires the admin role and shared-sections = yes.\n\n"
+                    "  list                           list shared and local sections\n"
+                    "  print [KIND NAME]              print in configuration syntax, without secrets\n"
+                    "  set KIND NAME OPTION=VALUE...  add a section, or change these options;\n"
+                    "                                 OPTION= removes one\n"
+                    "  remove KIND NAME\n"
+                    "  apply FILE                     share the sections of a file; - is standard input",
     .examples = "  hearsay section set alarm warm 'topic=home/+' 'when=value() > 30' --data data\n"
                 "  hearsay section print --data data > sections.conf\n"
                 "  hearsay section apply sections.conf --prune --data data\n",

@@ -19,8 +19,9 @@ help_line(struct buf *out, const char *name, const char *shape, const char *help
 void
 config_help(struct buf *out)
 {
-    SURE(buf_add(out, STR("usage: hearsay broker [OPTION...]\n\n"
-                          "Runs a broker: clients and other brokers share its port.\n\n")));
+    SURE(buf_add(out,
+                 STR("usage: hearsay broker [OPTION...]\n\n"
+                     "Runs a broker. Clients and other brokers connect to the same port.\n\n")));
     for (unsigned i = 0; i < CONFIG_ROWS; i++) {
         help_line(out, row[i].name, row[i].shape, row[i].help);
         SURE(row[i].fallback[0] != '\0' ? buf_addf(out, " (%s)\n", row[i].fallback)
@@ -34,14 +35,14 @@ config_help(struct buf *out)
             "Each option can also be an environment variable (HEARSAY_PORT=3000) or a line of the\n"
             "file (port = 3000). Flags override variables, and variables override the file.\n"
             "SIGTERM and SIGINT stop the broker. SIGHUP reloads the file and the peers file;\n"
-            "'man hearsay.conf' says which options change at once.\n"
+            "'man hearsay.conf' says which options need a restart.\n"
             "exit codes: 0 ok, 1 error, 2 wrong usage\n")));
 }
 
 static const char *
 when_of(const struct config_row *r)
 {
-    return r->when == AT_SIGHUP ? "at SIGHUP" : "at the next start";
+    return r->when == AT_SIGHUP ? "on reload (SIGHUP)" : "after a restart";
 }
 
 /* Better than the default, which is what programs of earlier releases expect; NULL: none is. */
@@ -77,24 +78,24 @@ config_example(struct buf *out)
     SURE(buf_add(
         out,
         STR("\n"
-            "# Topics that match a filter; a change takes effect at SIGHUP.\n"
+            "# Rules for the topics that match a filter; a change takes effect on reload.\n"
             "# store = no: deliver messages at once, and never store them\n"
             "# keep = 10: keep only the newest 10 messages of each topic\n"
-            "# retention = 1d: keep older messages only if they are the newest\n"
-            "# expire = 1h: nobody gets a message that is older\n"
+            "# retention = 1d: remove older messages, except for the newest of each topic\n"
+            "# expire = 1h: never deliver a message that is older than this\n"
             "#[topic \"ticks/#\"]\n"
             "#store = no\n"
             "\n"
-            "# Watches readings, or with `silent = 2h` their absence: docs/reference/ALARMS.md.\n"
+            "# An alarm watches readings, or silence (`silent = 2h`): docs/reference/ALARMS.md.\n"
             "#[alarm \"warm\"]\n"
             "#topic = home/+/climate\n"
             "#when = value('temperature') > 30\n"
             "\n"
-            "# Copies messages to other topics: docs/reference/ALARMS.md.\n"
+            "# A republish section copies messages to other topics: docs/reference/ALARMS.md.\n"
             "#[republish \"shed\"]\n"
             "#topic = old/# -> home/shed/#\n"
             "\n"
-            "# Posts messages to an HTTP endpoint: docs/reference/HOOKS.md.\n"
+            "# A hook posts messages to an HTTP endpoint: docs/reference/HOOKS.md.\n"
             "#[hook \"door\"]\n"
             "#topic = door/#\n"
             "#url = https://example.org/hooks/door\n"
