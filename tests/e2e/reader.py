@@ -19,11 +19,11 @@ from documents import steps
 BROKER = re.compile(r"(build/)?hearsay broker(?!.*--check-config)")
 CLIENT = re.compile(r"curl|sqlite3|mosquitto_|\bnc |hearsay (?!broker|init|key|tls)")
 # A person repeats these commands until a message has arrived or the brokers have met.
-READS = re.compile(r"curl(?!.* (-d|-X|-T|--data\S*) )|sqlite3|cat |grep |(build/)?hearsay (status|clients|topics|history)")
+READS = re.compile(r"curl(?!.* (-d|-X|-T|--data\S*) )|sqlite3|cat |grep |(build/)?hearsay (status|clients|topics|history|alarms --)")
 # These commands wait for messages that their page does not publish, so the reader publishes some.
 WAITS = re.compile(r"hearsay subscribe (?!.*--(count|order|until))|curl -N|wait=60|cat\) \| nc")
 # The shell reports a killed job during whichever command runs when it notices the end.
-JOB_NOTICE = re.compile(r"bash: line \d+: +\d+ (Killed|Terminated) .*\n")
+JOB_NOTICE = re.compile(r"bash: line \d+: +\d+ (Killed|Terminated) .*\n(\(wd now: .*\n)?")
 TOPICS = ("stocks", "stocks/nyse", "news/today")
 FILES = {"access.log": "GET /index.html\nGET /favicon.ico\n", "lines.txt": "one\ntwo\n",
          ".home/.curlrc": "fail\nsilent\nshow-error\n", ".home/hosts": "127.0.0.1 localhost\n127.0.1.1 broker.lan\n"}
@@ -112,6 +112,9 @@ class Reader:
 
     def start_broker(self, command, output=""):
         named = re.search(r"--port (\d+)", command)
+        config = re.search(r"--config (\S+)", command)
+        if config and not named:
+            named = re.search(r"^port = (\d+)", self.type(f"cat {config[1]}")[2].read_text("utf-8"), re.M)
         port = int(named[1]) if named else 3000
         if port in self.brokers:
             self.type(f"wait {self.brokers[port]}")  # The page has to have ended that broker.

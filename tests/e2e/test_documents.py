@@ -17,6 +17,7 @@ from browser import Browser
 from cluster import BIN, ROOT, clean_env, hearsay, install, wait_for
 from documents import COMMAND, blocks, documents, headings, links, source, steps
 from reader import Reader
+from test_hook_recipes import NTFY, start_ntfy
 
 # Lines that say themselves what to do, by how they begin.
 CLEAR = (
@@ -59,7 +60,7 @@ CLEAR = (
 )
 GUIDE = "docs/guides/{}.md".format
 # Each of these pages has a test below, or in test_bridges.py.
-WITH_OWN_TEST = ["docs/TUTORIAL.md", *map(GUIDE, ["JAVASCRIPT", "GO", "C", "WEB-PAGE", "SITE-AND-HUB"])]
+WITH_OWN_TEST = ["docs/TUTORIAL.md", "docs/PROGRAMMING.md", *map(GUIDE, ["JAVASCRIPT", "GO", "C", "WEB-PAGE", "SITE-AND-HUB"])]
 WITH_COMMANDS = [name for name in documents() if any(kind in ("run", "tree") for _, kind, _ in steps(name))]
 GO_PACKAGES = "/usr/share/gocode"
 
@@ -73,10 +74,21 @@ def test_what_a_document_says_works(name, tmp_path):
 
 
 @pytest.mark.loopback_only
-def test_the_tutorial(tmp_path):
-    # Broken if the first commands that anybody tries do not work.
-    with Reader(tmp_path) as reader:
+@pytest.mark.skipif(not os.path.exists(NTFY), reason="ntfy is not here: tools/setup --long, with micromamba")
+def test_the_tutorial_with_a_phone(cluster, tmp_path_factory, monkeypatch):
+    # Broken if the first commands that anybody tries do not work. A local ntfy stands in for the public one.
+    monkeypatch.setenv("NTFY_VISITOR_REQUEST_LIMIT_BURST", "100000")  # The reader polls faster than a person.
+    start_ntfy(cluster)
+    with Reader(tmp_path_factory.mktemp("reader")) as reader:
+        reader.run("curl 127.0.0.1:8080/v1/health")
         reader.follow("docs/TUTORIAL.md")
+
+
+@pytest.mark.loopback_only
+def test_the_tutorial_for_programmers(tmp_path):
+    # Broken if a cursor or a session misses a message that one of two separated brokers has accepted.
+    with Reader(tmp_path) as reader:
+        reader.follow("docs/PROGRAMMING.md")
 
 
 @pytest.fixture(scope="module")
@@ -134,7 +146,9 @@ def test_the_guide_for_a_web_page(node_modules, tmp_path):
 def test_the_commands_are_found():
     # Broken if the above looks at nothing, or a block of commands escapes it.
     assert {"README.md", "docs/TUTORIAL.md", "docs/reference/HTTP.md", "docs/reference/SQL.md"} <= set(WITH_COMMANDS)
-    assert {name for name in documents() if name.startswith("docs/guides/")} <= set(WITH_COMMANDS)
+    # The guides for Grafana and failover need a service, so test_house_move.py and test_shared_address.py run them.
+    guides = {name for name in documents() if name.startswith("docs/guides/")}
+    assert guides - set(WITH_COMMANDS) == set(map(GUIDE, ["FAILOVER", "GRAFANA", "TESTED"]))
     for name in documents():
         for line, told, _, text in blocks(name):
             if told is None and text and not re.match(r"\$ ", text[0]) and \
