@@ -128,7 +128,7 @@ function offer(sources) {
     choice.append(make("span", "note", source.remark ?? ""));
     return make("li", "", choice);
   });
-  part("found").replaceChildren(...(rows.length > 0 ? rows : [make("li", "note", "No value matches these words.")]));
+  part("found").replaceChildren(...(rows.length > 0 ? rows : [make("li", "note", "No values match your search.")]));
 }
 
 async function runSearch() {
@@ -145,7 +145,7 @@ function paintPhones() {
   for (const phone of phones.filter(one => !ticks.has(one.name))) {
     const box = Object.assign(make("input"), {type: "checkbox", disabled: !isSelective(phone)});
     box.checked = gets(phone, edited?.name ?? "");
-    const remark = box.disabled ? [make("span", "note", "(its own options choose its alarms)")] : [];
+    const remark = box.disabled ? [make("span", "note", "(set in this phone’s options)")] : [];
     ticks.set(phone.name, {
       box,
       row: make("li", "", make("label", "check", box, phone.name, ...remark), ...testerOf(phone.name)),

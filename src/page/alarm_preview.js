@@ -64,7 +64,7 @@ export class Preview {
     let words = `In the last 7 days, this alarm would have fired ${times}, ${total}.${isOn ? " It would be on now." : ""}`;
     if (spans.length === 0) words = "In the last 7 days, this alarm would not have fired.";
     if (!isComplete) words = "Enter a limit to see when this alarm would have fired.";
-    if (this.#series?.length === 0) words = "The last 7 days have no numbers on which to try this alarm.";
+    if (this.#series?.length === 0) words = "There are no readings from the last 7 days to test this alarm against.";
     this.verdict.textContent = this.#series ? words : this.#problem || "Reading the last 7 days…";
   }
 }

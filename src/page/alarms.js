@@ -67,7 +67,7 @@ const minuteOf = (/** @type {number | string} */ time) => dateAndTime(time).slic
 const reportOf = (kind, name) => connectorsOf(cluster).find(one => one.kind === kind && one.name === name);
 
 /** @param {() => Promise<unknown>} change */
-const attempt = change => () => change().then(start, problem => toast(`That has failed. ${problem.message}`));
+const attempt = change => () => change().then(start, problem => toast(`That did not work. ${problem.message}`));
 
 /**
  * @param {Section | undefined} section
@@ -76,7 +76,7 @@ const attempt = change => () => change().then(start, problem => toast(`That has 
  */
 function editButtons(section, edit) {
   if (section?.source !== "cluster" || !part("obstacle").hidden) return [];
-  const remove = async () => confirm(`Remove “${section.name}” at all brokers?`) && removeSection(section);
+  const remove = async () => confirm(`Remove “${section.name}” from all brokers?`) && removeSection(section);
   return [
     button(
       "Change",
@@ -98,9 +98,9 @@ function judgeIdle(section, report) {
   if (report && isFailing(report)) return {word: "Not running", tone: "warn", detail: report.last_error ?? ""};
   if (["starting", "standby"].includes(report?.state) || (section && !report))
     return {word: "Starting", tone: "", detail: ""};
-  if (report?.watched_topics === 0) return {word: "No data", tone: "warn", detail: "None of its topics has a message."};
+  if (report?.watched_topics === 0) return {word: "No data", tone: "warn", detail: "No messages have arrived on its topics."};
   if (report?.last_value_time === null)
-    return {word: "No data", tone: "warn", detail: "Its condition has had no value yet. Check the name of the field."};
+    return {word: "No data", tone: "warn", detail: "No message has contained the value that it watches. Check the field name."};
   return {word: report ? "OK" : "Off", tone: report ? "ok" : "", detail: ""};
 }
 
@@ -115,7 +115,7 @@ function describeRule(section) {
     : make("code", "", visible(`${[topic].flat().join(", ")}: ${condition}`));
   const phones = listPhones().filter(phone => gets(phone, section.name));
   const remark = [
-    phones.length > 0 ? `Notifies ${phones.map(phone => `“${phone.name}”`).join(", ")}.` : "Notifies no phone.",
+    phones.length > 0 ? `Notifies ${phones.map(phone => `“${phone.name}”`).join(", ")}.` : "No phone is notified.",
     section.source === "file" && "This alarm is set in the configuration file.",
   ];
   return [make("p", "", words), make("p", "note", remark.filter(Boolean).join(" "))];
@@ -183,7 +183,7 @@ class Card {
     const times = `${this.isCut && recent.length === this.episodes.length ? "at least " : ""}${many(recent.length, "time")}`;
     setText(
       this.summary,
-      recent.length > 0 ? `Fired ${times.replace(/^1 time$/, "once")} in the last ${STRIP_DAYS} days` : "Earlier times",
+      recent.length > 0 ? `Fired ${times.replace(/^1 time$/, "once")} in the last ${STRIP_DAYS} days` : "Earlier activity",
     );
     this.summary.parentElement.hidden = this.episodes.length === 0;
     const rows = this.episodes.slice(0, EPISODES_SHOWN).map(one => {

@@ -20,14 +20,14 @@ const isTopic = value => isText(value, 512) && /^[^\0-\x1f\x7f-\x9f]+$/.test(val
 
 function checkSource(source, mayBeFilter) {
   if (!isTopic(source?.topic) || (!mayBeFilter && isFilter(source.topic))) throw new Error(`needs a “topic”${mayBeFilter ? "" : " without + or #"}`);
-  if (!isText(source.field ?? "", 256)) throw new Error("has a “field” that is not a text of up to 256 characters");
+  if (!isText(source.field ?? "", 256)) throw new Error("has a “field” that is not a string of up to 256 characters");
   if (source.as && !KINDS.has(source.as)) throw new Error("has an “as” other than line, meter, energy or state");
   if (source.per && !PERIODS.has(source.per)) throw new Error("has a “per” other than hour, day, month or year");
 }
 
 function checkItem(item) {
   for (const member of ["name", "unit", "since", "until"])
-    if (!isText(item?.[member] ?? "", TEXT_MAX)) throw new Error(`has a “${member}” that is not a text of up to ${TEXT_MAX} characters`);
+    if (!isText(item?.[member] ?? "", TEXT_MAX)) throw new Error(`has a “${member}” that is not a string of up to ${TEXT_MAX} characters`);
   if (item?.series === undefined) return checkSource(item, false);
   if (!Array.isArray(item.series) || item.series.length < 1 || item.series.length > SOURCES_MAX) throw new Error(`needs 1 to ${SOURCES_MAX} “series”`);
   item.series.forEach(source => checkSource(source, true));

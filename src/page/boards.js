@@ -35,7 +35,7 @@ async function paintTabs() {
 
 edit.addEventListener("click", () => setEditing(!view.classList.contains("editing")));
 find("board-remove").addEventListener("click", async () => {
-  if (!confirm(`Delete the board “${name}”? Its readings stay.`)) return;
+  if (!confirm(`Delete the board “${name}”? Its readings are kept.`)) return;
   try {
     await removeBoard(name);
     setEditing(false);

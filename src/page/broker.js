@@ -48,7 +48,7 @@ async function problemOf(answer) {
   try {
     said = await answer.json();
   } catch { /* a proxy's own words are no help */ }
-  const fallback = answer.status === 401 ? "The proxy in front of the broker wants a login. Reload the page." : `The broker answered with status ${answer.status}.`;
+  const fallback = answer.status === 401 ? "The proxy in front of the broker requires a login. Reload the page." : `The broker answered with status ${answer.status}.`;
   return new Problem(answer.status, said.code, said.detail ?? fallback);
 }
 

@@ -60,7 +60,7 @@ async function runSearch() {
   found = answer.sources;
   results.replaceChildren(...found.map(resultRow));
   note.textContent = answer.problem ?? (answer.hasMore ? `These are some of ${count(answer.total)} series. Type more words to find the others.` :
-    found.length > 0 ? "" : search.value.trim() ? "No series matches these words." : "No topic has a number yet.");
+    found.length > 0 ? "" : search.value.trim() ? "No series matches your search." : "No numeric values have been published yet.");
   paintChecks();
 }
 
@@ -78,7 +78,7 @@ function sourceRow(source, index) {
   Object.assign(kind, {value: source.as ?? "", ariaLabel: `How to draw ${nameOf(source)}`});
   kind.addEventListener("change", () => go(sources.with(index, {...source, as: kind.value})));
   const period = make("select", "", new Option("Automatic bars", ""), ...[...PERIODS.keys()].map(name => new Option(`By ${name}`, name)));
-  Object.assign(period, {value: source.per ?? "", ariaLabel: `What a bar of ${nameOf(source)} covers`});
+  Object.assign(period, {value: source.per ?? "", ariaLabel: `Period of each bar for ${nameOf(source)}`});
   period.addEventListener("change", () => go(sources.with(index, {...source, per: period.value})));
   return make("li", "", make("span", "", nameOf(source)), kind, ...hasBars(source) ? [period] : [], button("Remove", () => toggle(source), `Remove ${nameOf(source)}`));
 }

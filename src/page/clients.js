@@ -19,7 +19,7 @@ const twoLines = (first, second) => make("div", "", make("div", "", first), make
 const nameOf = s => visible(s.client.length > NAME_MAX ? `${s.client.slice(0, NAME_MAX)}…` : s.client);
 
 async function kick(s, endsSession) {
-  if (endsSession && !confirm(`End the session of “${nameOf(s)}”?\n\nThe client loses its subscriptions and the messages that wait for it.`)) return;
+  if (endsSession && !confirm(`End the session of “${nameOf(s)}”?\n\nThe client loses its subscriptions and its queued messages.`)) return;
   try {
     await ask(`sessions/${inPath(s.client)}?end=${Number(endsSession)}`, {method: "DELETE", once: true, wait});
     await load();

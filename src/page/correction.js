@@ -59,7 +59,7 @@ function describeRisks({brokers, problem, series: lost = []}) {
     .filter(one => one.widened)
     .map(
       one =>
-        `At ${brokers.join(", ")}, only sums are left of ${nameOf(one)}, so all from ${dateAndTime(one.since)} to ${dateAndTime(one.until)} will go.`,
+        `At ${brokers.join(", ")}, only summaries of ${nameOf(one)} remain, so everything from ${dateAndTime(one.since)} to ${dateAndTime(one.until)} will be removed.`,
     );
 }
 
@@ -89,8 +89,8 @@ async function showPreview() {
     });
     if (signal.aborted) return;
     const risks = preview.statistics.flatMap(describeRisks);
-    if (preview.readings === 0 && risks.length === 0) return tell(["There are no readings in this span."]);
-    const effect = "will be removed at all brokers. The messages stay. This cannot be undone.";
+    if (preview.readings === 0 && risks.length === 0) return tell(["There are no readings in this range."]);
+    const effect = "will be removed from all brokers. The original messages are kept. This cannot be undone.";
     const [min, max] = [preview.min, preview.max].map(number => scaled(meaningOf(source.topic, source.field), number));
     tell([`${describeReadings({...preview, min, max})} ${effect}`, ...risks], url);
   } catch (problem) {

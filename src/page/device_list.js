@@ -125,7 +125,7 @@ class Card {
     const isAlert = values
       .filter(mayAlert)
       .some(value => describe(value, snapshot.readingOf(value)?.text ?? "").isTrouble);
-    const heard = time ? `${age(time)} ago` : values.length > 0 ? "not heard yet" : "";
+    const heard = time ? `${age(time)} ago` : values.length > 0 ? "no messages yet" : "";
     setText(this.heard, offline ? `offline${time && ` · ${heard}`}` : isSilent ? `silent for ${age(time)}` : heard);
     this.trouble = isAlert ? 2 : offline || isSilent ? 1 : 0;
     this.element.classList.toggle("trouble", isAlert);
@@ -146,7 +146,7 @@ function paintList() {
   onlyTrouble.hidden = troubled.length === 0;
   setText(onlyTrouble, `${count(troubled.length)} ${troubled.length === 1 ? "needs" : "need"} attention`);
   setText(findAs("devices-count", HTMLElement), cards.length > 0 ? count(cards.length) : "");
-  setText(note, shortfall || (cards.length > 0 && shown.length === 0 ? "No device matches these words." : ""));
+  setText(note, shortfall || (cards.length > 0 && shown.length === 0 ? "No devices match your search." : ""));
   search.hidden = cards.length === 0;
   findAs("devices-help", HTMLElement).hidden = cards.length > 0 || shortfall !== "";
 }

@@ -32,7 +32,7 @@ export let devices = [];
 /** @type {{topic: string, problem: string}[]} the announcements that cannot be used */
 export let rejected = [];
 /** Says why the directory may be incomplete, or is "". */
-export let shortfall = "The announcements are still being read.";
+export let shortfall = "Loading devices…";
 
 /** @type {Map<string, Entry>} */
 const entries = new Map();

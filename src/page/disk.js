@@ -17,13 +17,13 @@ export function forecast(disk, heldMs) {
   const result = (outlook, isTrouble = false) => ({share: used / (used + free), outlook, isTrouble, use: `${bytes(used)} used, ${bytes(free)} free`,
     held: heldMs === undefined ? "" : `Holds ${duration(heldMs / 1000)} of messages`});
   if (free === 0) return result("The disk is full. Free some space, or delete messages and keep their statistics (hearsay delete --messages-only).", true);
-  if (!(heldMs >= HOUR_MS)) return result(heldMs === undefined ? "" : "A forecast needs an hour of messages.");
+  if (!(heldMs >= HOUR_MS)) return result(heldMs === undefined ? "" : "A forecast appears after an hour of messages.");
   const isCapped = quota > 0 && quota < used + free, roomMs = heldMs * (isCapped ? quota : used + free) / used;
   const room = roomMs > 3650 * DAY_MS ? "more than 10 years" : `about ${duration(roomMs / 1000)}`;
   if (retentionMs > 0 && retentionMs <= roomMs) return result(`There is room for ${room}. Messages are kept for ${duration(retentionMs / 1000)}.`);
   if (isCapped) return result(`The limit of ${bytes(quota)} has room for ${room}. Older messages are removed.`);
   if (roomMs - heldMs > WARN_DAYS * DAY_MS) return result(`There is room for ${room}.`);
-  return result(`The disk will be full in about ${duration((roomMs - heldMs) / 1000)}. Set the option retention-bytes, or a shorter retention.`, true);
+  return result(`The disk will be full in about ${duration((roomMs - heldMs) / 1000)}. Set retention-bytes, or a shorter retention.`, true);
 }
 
 /** Returns the answer of GET /rates. If the engine reports its disk, the answer also has a `forecast`. */

@@ -43,7 +43,7 @@ async function paintGroup(name, groups, signal) {
   find("group-facts").textContent = [group.topic, group.hook ? "belongs to a hook" : `lease of ${duration(group.lease_ms / 1000)}`, many(group.attempts, "attempt"),
     group.ordered_by > 0 && `ordered by ${many(group.ordered_by, "level")}`].filter(Boolean).join(" · ");
   fillTable(find("worker-list"), workers.map(worker => [worker.worker, worker.broker, count(worker.messages), dateAndTime(worker.since)]));
-  find("workers-note").textContent = group.more_workers ? `And ${count(group.more_workers)} more.` : workers.length === 0 ? "No worker has a message of this group." : "";
+  find("workers-note").textContent = group.more_workers ? `And ${count(group.more_workers)} more.` : workers.length === 0 ? "No worker is processing a message right now." : "";
   find("group").hidden = false;
   try {
     await paintLetters(group, groups, signal);
@@ -63,7 +63,7 @@ async function watch(wanted, signal) {
       link(hashOf("groups", group.group), group.group), make("span", "topics", ...breakable(group.topic)),
       figure(group.backlog), figure(group.leased), figure(group.dead), group.oldest ? age(group.oldest) : "–"]));
     const name = groups.find(group => !wanted || group.group === wanted)?.group;
-    find("groups-note").textContent = name ? "" : wanted ? `There is no group “${wanted}” that you may see.` : "There are no work groups yet. The command “hearsay work” makes one.";
+    find("groups-note").textContent = name ? "" : wanted ? `There is no group “${wanted}” that you may see.` : "There are no work groups yet. Create one with “hearsay work”.";
     if (name) await paintGroup(name, groups, signal);
     else find("group").hidden = true;
   }

@@ -28,7 +28,7 @@ async function search(signal) {
     place.read += page.messages.length;
     if (!page.next) {
       const all = many(place.read, "message");
-      said.textContent = place.read === 0 ? "There are no messages in this time." : !text ? `${all}.` : `${place.found === 0 ? "Nothing" : count(place.found)} found in ${all}.`;
+      said.textContent = place.read === 0 ? "There are no messages in this time range." : !text ? `${all}.` : `${place.found === 0 ? "Nothing" : count(place.found)} found in ${all}.`;
       return;
     }
     place.next = `&page=${page.next}`;

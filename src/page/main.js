@@ -95,7 +95,7 @@ dialog.querySelector("form").addEventListener("submit", async event => {
     events.dispatchEvent(new Event("rights"));
   } catch (problem) {
     const isWrong = problem.code === "login_refused" && problem.message.startsWith("there is no such user");
-    find("login-why").textContent = isWrong ? "The user name or the password is wrong." : problem.status ? problem.message : "The broker does not answer.";
+    find("login-why").textContent = isWrong ? "The user name or the password is wrong." : problem.status ? problem.message : "The broker is not responding.";
     find("login-secret").select();
   }
 });

@@ -91,7 +91,7 @@ async function checkDisk(signal) {
   const {forecast} = await readRates(signal);
   if (!forecast) return;
   const {held, use, outlook, isTrouble} = forecast;
-  const [name, ...rest] = (isTrouble ? [outlook, use] : [held, use, outlook + (rights.statistics ? " Charts reach further back." : "")]).filter(Boolean);
+  const [name, ...rest] = (isTrouble ? [outlook, use] : [held, use, outlook + (rights.statistics ? " Charts go back further." : "")]).filter(Boolean);
   const finding = {name, detail: rest.join(". "), href: "#system"};
   find("card-share").value = forecast.share;
   disk.set(checkDisk, isTrouble ? [finding] : [], "", [finding]);
@@ -104,7 +104,7 @@ function checkCluster() {
   const links = sections.filter(one => one.kind === "bridge" || one.kind === "hook");
   connectors.set(checkCluster, sections.filter(isFailing).map(one => ({name: `The ${one.kind} “${one.name}” is ${one.state}${one.place}`, href,
     detail: `${many(one.backlog, "message")} waiting${one.last_error ? `: ${one.last_error}` : ""}`})),
-  links.length > 0 ? "" : "No bridge or hook is set up.", links.map(one => ({name: `${one.kind} ${one.name}`, detail: one.state, href})));
+  links.length > 0 ? "" : "No bridges or hooks are set up.", links.map(one => ({name: `${one.kind} ${one.name}`, detail: one.state, href})));
   const finding = {name: words, detail: `${nameOf(cluster.self)}, version ${cluster.version}`, href};
   brokers.set(checkCluster, [...kind ? [finding] : [],
     ...conflictsOf(cluster).map(one => ({name: "The brokers’ configurations differ", detail: one.text, href})),

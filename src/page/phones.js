@@ -123,8 +123,8 @@ export function testerOf(phone) {
   const test = () => {
     say("note", "Sending…");
     sendTest(phone).then(
-      () => say("note", "The service has accepted the test. Check that it has arrived."),
-      refusal => say("warning", `The test has failed: ${refusal.message}`),
+      () => say("note", "The service accepted the test. Check your phone."),
+      refusal => say("warning", `The test failed: ${refusal.message}`),
     );
   };
   return [button("Send a test", test, `Send a test to ${phone}`), result];
@@ -160,7 +160,7 @@ dialog.addEventListener("submit", async event => {
   save.disabled = true;
   try {
     if (!edited && service.value === "ntfy" && !/^(\w+:\/\/)?[^/]+\/[^/]/.test(address.value.trim()))
-      throw new Error(`Write the server and the topic, as in ${SERVICES.ntfy.example}.`);
+      throw new Error(`Enter the server and the topic, as in ${SERVICES.ntfy.example}.`);
     await saveSection({kind: "hook", name: name.value.trim(), options: form.read(), version: edited?.version});
     dialog.close();
   } catch (refusal) {

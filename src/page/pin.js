@@ -15,7 +15,7 @@ let save, lastBoard, toastTimer;
 function paint() {
   newBoard.required = !board.parentElement.hidden && board.value === NEW_BOARD;
   newBoard.parentElement.hidden = !newBoard.required;
-  newBoard.setCustomValidity(newBoard.required && !isBoardName(newBoard.value.trim()) ? "Write a name without /, + or #." : "");
+  newBoard.setCustomValidity(newBoard.required && !isBoardName(newBoard.value.trim()) ? "Enter a name without /, + or #." : "");
 }
 
 function open(title, item, onSave) {

@@ -33,7 +33,7 @@ export function resolve(range) {
   const [since, until] = period ? [-1, 0].map(i => period(today.getFullYear(), today.getMonth(), today.getDate(), i).getTime()) :
     [timeOf(range.since), range.until ? timeOf(range.until) : now()];
   for (const [time, text] of [[since, range.since], [until, range.until]])
-    if (!(Math.abs(time - now()) <= YEARS_MAX * UNITS_MS.y)) throw new Error(`“${text}” is not a time that a chart can show. Write a duration such as 7d, or a date such as 2026-01-02.`);
+    if (!(Math.abs(time - now()) <= YEARS_MAX * UNITS_MS.y)) throw new Error(`“${text}” is not a time that a chart can show. Enter a duration such as 7d, or a date such as 2026-01-02.`);
   if (until <= since) throw new Error("The range ends before it begins. Choose an earlier start.");
   return {since, until, isLive: !period && !range.until};
 }
@@ -65,7 +65,7 @@ export class RangePicker {
     });
     this.buttons = [...CHOICES].map(([since, text]) => Object.assign(button(text, () => onChoose({since})), {value: since}));
     this.buttons.push(button("Custom…", () => { this.form.hidden = !this.form.hidden; }));
-    this.element = make("div", "", Object.assign(make("div", "spans", ...this.buttons), {role: "group", ariaLabel: "Range of time"}), this.form);
+    this.element = make("div", "", Object.assign(make("div", "spans", ...this.buttons), {role: "group", ariaLabel: "Time range"}), this.form);
   }
 
   /** `range` is undefined if none is chosen. */

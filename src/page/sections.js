@@ -34,8 +34,8 @@ export async function loadSections() {
 export function showObstacle(element) {
   const signIn = button("Sign in", () => events.dispatchEvent(new Event("sign-in")));
   const words = notSharing
-    ? `Alarms and phones cannot be saved here, but only in the configuration file: ${notSharing}.`
-    : "Only an administrator who has signed in may change alarms and phones. If there is none, add one under Users. ";
+    ? `On this broker, alarms and phones can only be set up in the configuration file: ${notSharing}.`
+    : "Sign in as an administrator to change alarms and phones. No account yet? Add one under Users. ";
   element.hidden = !rights.admin || (!notSharing && rights.user !== "");
   fill(element, [new Text(words), ...(notSharing ? [] : [signIn])]);
   return !element.hidden;
@@ -62,7 +62,7 @@ export function freeName(kind, words) {
  */
 export async function saveSection({kind, name, options, version}, isDry = false) {
   if (!/^(?!\.+$)[\w.-]{1,48}$/.test(name))
-    throw new Error("Write a name of up to 48 letters, digits, “-”, “_” or “.”, without blanks.");
+    throw new Error("Enter a name of up to 48 letters, digits, “-”, “_” or “.”, without spaces.");
   if (!version && sections.some(one => one.kind === kind && one.name === name))
     throw new Error(`The name “${name}” is taken. Choose another one.`);
   await askJson(`sections/${kind}/${name}${isDry ? "?dry-run=1" : ""}`, {
@@ -114,7 +114,7 @@ export class OptionsForm {
     this.#inputs.set(name, input);
     const remark = [
       help.replace(/^./, letter => letter.toUpperCase()).replace(/[^.]$/, "$&."),
-      repeated && "One on each line.",
+      repeated && "One per line.",
     ];
     return make("label", "", make("code", "", name), input, make("small", "", remark.filter(Boolean).join(" ")));
   }

@@ -13,7 +13,7 @@ import {statesAtZeroAndOne} from "./values.js";
 import {now} from "./words.js";
 
 /** The ways to draw a source. Without `as`, its name and its values decide. */
-export const KINDS = new Map([["line", "Line"], ["meter", "Increase of a meter"], ["energy", "Energy of a power"], ["state", "On and off"]]);
+export const KINDS = new Map([["line", "Line"], ["meter", "Meter increase"], ["energy", "Energy from power"], ["state", "On and off"]]);
 /** What a bar may cover. Without `per`, the range decides. */
 export const PERIODS = new Map([["hour", {text: "1h", ms: HOUR_MS}], ["day", {text: "1d", ms: DAY_MS}],
   ["month", {text: "1mo", ms: 30 * DAY_MS, months: 1}], ["year", {text: "1y", ms: 365 * DAY_MS, months: 12}]]);

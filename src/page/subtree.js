@@ -17,7 +17,7 @@ const DELETE = {
   route: "topics", verb: "Delete", title: "Delete the messages of",
   amount: ({messages, bytes: size, delayed}) => messages + delayed > 0 &&
     `${many(messages, "message")} (${bytes(size)})${delayed > 0 ? ` and ${many(delayed, "delayed message")}` : ""}`,
-  effect: "will be deleted at all brokers, together with any that arrive before you confirm. This cannot be undone.",
+  effect: "will be deleted from all brokers, together with any that arrive before you confirm. This cannot be undone.",
   nothing: "There are no messages to delete.",
   result: answer => ["Deleted. The brokers now erase the messages from their files.", ...answer.brokers
     .filter(broker => ["unreachable", "unsupported", "damaged"].includes(broker.state))

@@ -30,7 +30,7 @@ async function lookAtClients(signal) {
       const name = client.slice(0, NAME_MAX).toWellFormed();
       return make("li", "", link(hashOf("clients", name), visible(name)), make("span", "note", perSecond(rate ?? 0)));
     }));
-    find("busiest-note").textContent = connected.length > 0 ? `${many(connected.length, "MQTT client")} connected` : "No MQTT client is connected.";
+    find("busiest-note").textContent = connected.length > 0 ? `${many(connected.length, "MQTT client")} connected` : "No MQTT clients are connected.";
     return Math.max(LOOK_MS, clients.length * LOOK_MS_EACH_CLIENT);
   } catch (problem) {
     if (!signal.aborted) find("busiest-note").textContent = problem.message;
@@ -40,8 +40,8 @@ async function lookAtClients(signal) {
 
 function describeStatistics(statistics) {
   return [
-    `The statistics keep ${count(statistics.series)} series in another ${bytes(statistics.bytes)}.`,
-    statistics.readings_days !== undefined && `Single readings will last ${many(statistics.readings_days, "day")}.`,
+    `The statistics keep ${count(statistics.series)} series in an additional ${bytes(statistics.bytes)}.`,
+    statistics.readings_days !== undefined && `Individual readings will be kept for ${many(statistics.readings_days, "day")}.`,
     statistics.hole_messages && `The readings of ${many(statistics.hole_messages, "message")} are still to be fetched.`,
     statistics.damaged_blocks && `The broker has found ${many(statistics.damaged_blocks, "damaged block")} of readings.`,
     statistics.problem && `The statistics are paused: ${statistics.problem}`,
@@ -63,7 +63,7 @@ async function look(signal) {
   const statistics = cluster?.statistics;
   find("disk-share").value = forecast.share;
   find("disk-facts").textContent = [`${forecast.use}.`, forecast.held && `${forecast.held}.`, forecast.outlook].filter(Boolean).join(" ");
-  find("disk-statistics").textContent = !statistics ? "Charts end where the messages end. The option statistics keeps the numbers for years." :
+  find("disk-statistics").textContent = !statistics ? "Charts only go back as far as the stored messages. Set the “statistics” option to keep values for years." :
     describeStatistics(statistics);
 }
 

@@ -32,7 +32,7 @@ async function begin(signal) {
   const known = new Set([...page.messages, ...[...body.rows].map(row => row.message ?? {})].map(message => message.id));
   for (const message of old.sort((a, b) => new Date(a.time) - new Date(b.time))) if (!known.has(message.id)) add(showMessage, message);
   showPage(page);
-  find("tail-note").textContent = body.rows.length > 0 ? "" : filter === "#" ? "Nothing has been published yet. New messages appear here at once." : "These topics have no messages yet. New ones appear here at once.";
+  find("tail-note").textContent = body.rows.length > 0 ? "" : filter === "#" ? "Nothing has been published yet. New messages appear here as they arrive." : "These topics have no messages yet. New ones appear here as they arrive.";
   place = page.cursor;
   isBack = false;
   return page.messages.length;

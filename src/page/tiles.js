@@ -116,7 +116,7 @@ export class ValueTile extends Tile {
     const {text, unit} = reading ? this.describe(reading.text) : {text: whole ? headlineOf(whole) : "–", unit: ""};
     const time = (reading ?? whole)?.time;
     const staleness = this.judge(snapshot, alarms);
-    const lack = message ? "The newest message lacks this field." : "No message that you may read.";
+    const lack = message ? "This field is not in the latest message." : "No message that you may read.";
     setText(this.title, this.name());
     setText(this.value, text);
     setText(this.unit, unit);

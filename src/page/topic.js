@@ -167,7 +167,7 @@ async function load(signal) {
   isRetained = values.get(topic)?.hasRetained;
   rows.replaceChildren();
   appendRows(page, query);
-  note.textContent = refusal || (rows.rows.length > 0 ? "" : fixed ? "This range has no messages." : "The log has no messages of this topic. New ones appear at once.");
+  note.textContent = refusal || (rows.rows.length > 0 ? "" : fixed ? "This range has no messages." : "No messages are stored for this topic. New ones appear as they arrive.");
   paintValue();
   return newest.cursor;
 }

@@ -70,7 +70,7 @@ form.addEventListener("submit", async event => {
     dialog.close();
     onSaved();
   } catch (problem) {
-    find("user-problem").textContent = problem.code === "exists" ? "There is a user of this name. Choose another name, or change that user." : problem.message;
+    find("user-problem").textContent = problem.code === "exists" ? "A user with this name already exists. Choose another name, or change that user." : problem.message;
   }
   find("user-save").disabled = false;
 });
@@ -88,7 +88,7 @@ export function editUser(user, users, afterSaving, newRole = "") {
   find("user-deny-publish").value = user?.deny_publish?.join("\n") ?? "";
   find("user-deny-subscribe").value = user?.deny_subscribe?.join("\n") ?? "";
   const [keep, , typed] = login.options;
-  keep.textContent = user ? "Leave it as it is" : "Only with a client certificate";
+  keep.textContent = user ? "Keep unchanged" : "Only with a client certificate";
   typed.disabled = !canHashPasswords;
   typed.textContent = canHashPasswords ? "Set a password" : "Set a password (needs HTTPS)";
   login.value = user ? "keep" : "generate";

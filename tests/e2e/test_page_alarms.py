@@ -78,13 +78,13 @@ def test_the_alarm_of_a_freezer_reaches_a_phone(playwright, cluster, monkeypatch
         page.click("#alarm-add-phone")
         page.fill("#phone-address", "http://127.0.0.1:8080")
         page.click("#phone-save")
-        page.wait("#phone-problem", "Write the server and the topic")
+        page.wait("#phone-problem", "Enter the server and the topic")
         page.fill("#phone-address", "http://127.0.0.1:8080/house")
         page.click("#phone summary")
         page.check()
         page.click("#phone-save")
         page.click("#alarm-phones button")
-        page.wait("#alarm-phones", "has accepted the test")
+        page.wait("#alarm-phones", "accepted the test")
         page.fill("#alarm-name", "freezer")
         page.fill("#alarm-release", "-5")
         page.click("#alarm-save")
@@ -132,16 +132,16 @@ def test_the_alarm_of_a_freezer_reaches_a_phone(playwright, cluster, monkeypatch
         assert page("return page.inputValue('#alarm-limit')") == "-12"
         page("await page.selectOption('#alarm-kind', 'silent'); await page.uncheck('#alarm-phones input')")
         page.click("#alarm-save")
-        page.wait(".alarm:has-text('is silent for 2 hours')", "Notifies no phone")
+        page.wait(".alarm:has-text('is silent for 2 hours')", "No phone is notified")
         assert {"silent": "2h", "field": "t", "repeat": "1h"}.items() <= options_of(broker, "alarm/freezer").items()
         assert options_of(broker, "hook/phone")["when"] == "text('alarm') NOT IN ('freezer')"
         page.click("#alarms-phone-list >> text=Send a test")
-        page.wait("#alarms-phone-list", "has accepted the test")
+        page.wait("#alarms-phone-list", "accepted the test")
         assert notifications()[-1]["title"] == "test"
 
         misspelt = json.dumps({"topic": ["freezer"], "when": "value('temp') > 1"})
         assert broker.http("PUT", "/sections/alarm/misspelt", misspelt, ADA).status == 200
-        page.wait(".alarm:has-text('misspelt')", "Check the name of the field")
+        page.wait(".alarm:has-text('misspelt')", "Check the field name")
         page("page.once('dialog', dialog => dialog.accept()); await page.click('[aria-label=\"Remove misspelt\"]')")
         page.wait(".alarm:only-child")
         assert page.texts("img") == []

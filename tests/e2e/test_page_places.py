@@ -118,7 +118,7 @@ def test_a_proxy_that_drops_the_host_is_explained(broker, nginx):
     """Broken if nginx's default leaves the web UI at "Connecting"."""
     port = nginx(broker, f"location / {{ proxy_pass http://127.0.0.1:{broker.port}; }}")
     with Page(f"http://{NAME}:{port}/") as page:
-        page.wait("#unknown-name", "pass on the header Host")
+        page.wait("#unknown-name", "forward the Host header")
 
 
 def test_only_listed_origins_frame_it(broker, nginx):
