@@ -120,7 +120,8 @@ export class Chart {
   paint() {
     this.notes.textContent = visible([...new Set(this.series.map(series => series.note))].filter(Boolean).join("\n"));
     if (this.series.every(series => series.stepMs === undefined)) return;
-    const {since, until} = resolve(this.range), tracks = this.series.flatMap(series => series.tracks(since));
+    const {since: asked, until} = resolve(this.range), tracks = this.series.flatMap(series => series.tracks(asked));
+    const since = tracks.length > 0 ? Math.min(...tracks.map(track => track.period ? Math.max(track.from, asked) : asked)) : asked;
     const isOneField = tracks.length > 1 && tracks.every(track => track.field === tracks[0].field);
     const isOneTopic = tracks.length > 1 && tracks.every(track => track.topic === tracks[0].topic && track.field);
     tracks.forEach((track, i) => Object.assign(track, {color: `color-${i % COLORS}`,

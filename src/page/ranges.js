@@ -20,8 +20,10 @@ export const asChanges = ({since, until}) => ({since: since ? [since] : [], unti
 export const fixedRange = (sinceMs, untilMs) => ({since: new Date(sinceMs).toISOString(), until: new Date(Math.max(untilMs, sinceMs + SPAN_MS_MIN)).toISOString()});
 export const isSameRange = (a, b) => a.since === b.since && a.until === b.until;
 
+export const DURATION = /^(\d+)(ms|[smhdy])$/;
+
 function timeOf(text) {
-  const [, number, unit] = /^(\d+)(ms|[smhdy])$/.exec(text) ?? [];
+  const [, number, unit] = DURATION.exec(text) ?? [];
   if (unit) return now() - number * UNITS_MS[unit];
   if (/^\d+$/.test(text)) return Number(text);
   return text === "now" ? now() : /^\d{4}-\d\d-\d\d/.test(text) ? Date.parse(text.length === 10 ? `${text}T00:00` : text) : NaN;

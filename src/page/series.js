@@ -7,7 +7,7 @@ import {askJson, inPath} from "./broker.js";
 import {isFilter, sortKey} from "./catalog.js";
 import {meaningOf} from "./directory.js";
 import {readAfter} from "./messages.js";
-import {DAY_MS, HOUR_MS, MINUTE_MS, resolve, stepStart} from "./ranges.js";
+import {DAY_MS, DURATION, HOUR_MS, MINUTE_MS, resolve, stepStart} from "./ranges.js";
 import {isMeter, quantityOf} from "./readings.js";
 import {statesAtZeroAndOne} from "./values.js";
 import {now} from "./words.js";
@@ -61,11 +61,17 @@ function chooseStep(spanMs, source) {
   return {...step, period};
 }
 
-/** Returns the start of the step that contains a time, or of a later one. */
+/** Returns the start of the step that contains a time, or of the one that is `later` steps away. */
 function startOf(time, {ms, months}, later = 0) {
   const date = new Date(time);
   if (!months) return stepStart(later ? time + (later + 0.5) * ms : time, ms);
   return new Date(date.getFullYear(), (Math.floor(date.getMonth() / months) + later) * months).getTime();
+}
+
+/** Returns the start of the first bar of a live range. The unfinished last bar counts, so "1 year" has 12 months, and "7 days" has 7 days. */
+function firstBarOf(range, step) {
+  const {since, until} = resolve(range), bars = Math.round((until - since) / (step.months ? step.months * 365 / 12 * DAY_MS : step.ms));
+  return DURATION.test(range.since) && bars > 1 ? startOf(startOf(until, step), step, 1 - bars) : startOf(since, step);
 }
 
 /** Applies an announced scale to a point, or to the figures of a whole range. `spanMs` is the time in which its values held. */
@@ -106,10 +112,9 @@ export class Series {
     return page.messages.length > 0 || page.skipped > 0;
   }
 
-  /** A range such as "7 days" begins with a whole bar. */
   async load() {
     const {topic, field, as} = this.source, {since, until, isLive} = resolve(this.range), began = performance.now();
-    const step = chooseStep(until - since, this.source), from = step.period && isLive ? startOf(since, step) : since, isOpen = isLive || until > now();
+    const step = chooseStep(until - since, this.source), from = step.period && isLive ? firstBarOf(this.range, step) : since, isOpen = isLive || until > now();
     const figures = step.period && as !== "energy" ? "increase" : "average,integral";
     const query = `early=1&with=${figures}&step=${step.text}&since=${new Date(from).toISOString()}${isLive ? "" : `&until=${new Date(until).toISOString()}`}${field && `&field=${encodeURIComponent(field)}`}`;
     const answer = await askInZone(`series/${inPath(topic)}?${query}`, this.signal), ended = performance.now();

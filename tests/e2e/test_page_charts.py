@@ -121,6 +121,21 @@ def test_a_meter_has_a_bar_for_each_local_day(cluster):
         page.check()
 
 
+def test_a_year_of_a_meter_has_twelve_months(cluster):
+    """Broken if the bars of a range such as "1 year", and so their total, cover more than that range."""
+    [broker] = cluster.make(1, args=STATISTICS)
+    now = int(datetime.datetime.now().timestamp())
+    readings = "".join(f"{charts.iso(now - ago * 43200)},{900 - ago}\n" for ago in range(900, -1, -1))
+    charts.import_text(broker, "time,energy\n" + readings, "--topic", "house")
+    with Page(broker.url("/#charts"), timezoneId="UTC") as page:
+        for since, period, bars in (("1y", "month", 12), ("7d", "day", 7)):
+            page.go(f"#charts?topic=house&field=energy&per={period}&since={since}")
+            page.wait(".plot", f"increase per {period}")
+            _, *rows = save_table(page)
+            assert len(rows) == bars
+            assert page.text(".caption").startswith(f"{int(rows[0][0][8:10] or 1)} ")
+
+
 def test_yesterday_is_a_day_of_the_browser(cluster):
     """Broken if "Yesterday" begins at the broker's midnight, or has readings of other days."""
     [broker] = cluster.make(1, args=STATISTICS)
