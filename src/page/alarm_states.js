@@ -1,6 +1,7 @@
 // Reads which alarms are on, and when they have been on (docs/reference/ALARMS.md).
 
 import {askJson} from "./broker.js";
+import {fits} from "./catalog.js";
 import {readRange} from "./messages.js";
 import {now} from "./words.js";
 
@@ -44,6 +45,14 @@ export async function readAlarms(signal) {
     if (!from || on.length >= ALARMS_MAX) return {on, muted: page.muted ?? []};
   }
 }
+
+/**
+ * Returns whether an alarm watches this value. An alarm that names no field watches its whole topic.
+ * @param {AlarmState} alarm
+ * @param {{topic: string, field: string}} source its topic may be a filter
+ */
+export const watches = ({topic, fields}, source) =>
+  fits(source.topic, topic) && (!source.field || fields.length === 0 || fields.includes(source.field));
 
 /**
  * Returns the times at which an alarm has been on, the newest first, as far as the log has them.

@@ -45,11 +45,13 @@ function urlOf({topic, field}, times) {
 /**
  * @param {string[]} paragraphs
  * @param {string} url the request that the user may now confirm, if any
+ * @param {string} label of the button that confirms it
  */
-function tell(paragraphs, url = "") {
+function tell(paragraphs, url = "", label = "Remove") {
   text.replaceChildren(...paragraphs.map(words => make("p", "", words)));
   shownUrl = url;
   confirmation.disabled = !url;
+  confirmation.textContent = label;
 }
 
 /** @param {Loss} loss */
@@ -92,7 +94,8 @@ async function showPreview() {
     if (preview.readings === 0 && risks.length === 0) return tell(["There are no readings in this range."]);
     const effect = "will be removed from all brokers. The original messages are kept. This cannot be undone.";
     const [min, max] = [preview.min, preview.max].map(number => scaled(meaningOf(source.topic, source.field), number));
-    tell([`${describeReadings({...preview, min, max})} ${effect}`, ...risks], url);
+    const label = preview.approximate || risks.length > 0 ? "Remove" : `Remove ${many(preview.readings, "reading")}`;
+    tell([`${describeReadings({...preview, min, max})} ${effect}`, ...risks], url, label);
   } catch (problem) {
     if (!signal.aborted) tell([/** @type {Error} */ (problem).message]);
   }

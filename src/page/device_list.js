@@ -1,5 +1,6 @@
 // The view Devices: a card for each announced device, with those first that need attention. #devices/WORDS searches.
 
+import {readAlarms, watches} from "./alarm_states.js";
 import {events, mayList} from "./broker.js";
 import {isFilter} from "./catalog.js";
 import {hashOfChart} from "./chart.js";
@@ -13,7 +14,7 @@ import {age, arrange, count, fill, findAs, hashOf, link, make, many, now, repeat
 /**
  * @typedef {import("./directory.js").Device} Device
  * @typedef {import("./directory.js").Value} Value
- * @typedef {{value: Value, link: HTMLAnchorElement, content: HTMLElement, text?: string}} Row
+ * @typedef {{value: Value, link: HTMLAnchorElement, content: HTMLElement, text?: string, isAlarmed?: boolean}} Row
  */
 
 const LOOK_MS = 2000;
@@ -31,6 +32,12 @@ const snapshot = new Snapshot();
 let cards = [];
 /** @type {AbortController | undefined} */
 let run;
+/** @type {Map<string, import("./alarm_states.js").AlarmState[]>} the alarms that are on, by topic */
+const alarms = new Map();
+let alarmsProblem = "";
+
+/** @param {Value} value */
+const alarmOf = value => alarms.get(value.topic)?.find(alarm => watches(alarm, value));
 
 /**
  * A number or a state leads to its chart, and any other value to its messages.
@@ -68,12 +75,15 @@ class Card {
     /** @type {HTMLElement} */
     this.heard = make("span", "note heard");
     /** @type {HTMLElement} */
+    this.alarm = make("p", "alarmed");
+    /** @type {HTMLElement} */
     this.element = make(
       "li",
       "card device",
       make("div", "line", make("h2", "", topic ? link(hashOf("topic", topic), device.name) : device.name), this.heard),
       make("p", "note model", [device.area, device.model].filter(Boolean).join(" · ")),
       make("div", "rows", ...[...open, ...(battery ? [battery] : [])].map(value => this.addRow(value))),
+      this.alarm,
     );
     if (ranked.length > open.length) this.addFold(ranked.slice(open.length));
   }
@@ -105,11 +115,13 @@ class Card {
   paintRow(row) {
     const {text = "", time = ""} = snapshot.readingOf(row.value) ?? {};
     if (row.value.expireMs < Infinity) row.link.classList.toggle("stale", isExpired(row.value, time));
-    if (text === row.text) return;
+    const isAlarmed = alarmOf(row.value) !== undefined;
+    if (text === row.text && isAlarmed === row.isAlarmed) return;
     const shown = describe(row.value, text);
     row.text = text;
+    row.isAlarmed = isAlarmed;
     row.content.textContent = withUnit(shown);
-    row.content.className = shown.isTrouble ? "bad" : shown.isOn ? "on" : "";
+    row.content.className = shown.isTrouble || isAlarmed ? "bad" : shown.isOn ? "on" : "";
     row.link.href = hrefOf(row.value, shown.number !== undefined);
     if (row.value.quantity === "battery")
       row.link.style.setProperty("--level", `${shown.number ?? (shown.isTrouble ? 10 : 100)}%`);
@@ -122,11 +134,13 @@ class Card {
     const offline = isOffline(this.device, snapshot.textAt);
     const isQuiet = offline === undefined && now() - Date.parse(time) > QUIET_MS;
     const isSilent = isQuiet || values.some(value => isExpired(value, time));
-    const isAlert = values
+    const alarm = values.map(alarmOf).find(Boolean);
+    const isAlert = alarm !== undefined || values
       .filter(mayAlert)
       .some(value => describe(value, snapshot.readingOf(value)?.text ?? "").isTrouble);
     const heard = time ? `${age(time)} ago` : values.length > 0 ? "no messages yet" : "";
     setText(this.heard, offline ? `offline${time && ` · ${heard}`}` : isSilent ? `silent for ${age(time)}` : heard);
+    setText(this.alarm, alarm ? `Alarm: ${visible(alarm.alarm)}` : "");
     this.trouble = isAlert ? 2 : offline || isSilent ? 1 : 0;
     this.element.classList.toggle("trouble", isAlert);
     this.element.classList.toggle("stale", offline || isSilent);
@@ -146,7 +160,7 @@ function paintList() {
   onlyTrouble.hidden = troubled.length === 0;
   setText(onlyTrouble, `${count(troubled.length)} ${troubled.length === 1 ? "needs" : "need"} attention`);
   setText(findAs("devices-count", HTMLElement), cards.length > 0 ? count(cards.length) : "");
-  setText(note, shortfall || (cards.length > 0 && shown.length === 0 ? "No devices match your search." : ""));
+  setText(note, shortfall || alarmsProblem || (cards.length > 0 && shown.length === 0 ? "No devices match your search." : ""));
   search.hidden = cards.length === 0;
   findAs("devices-help", HTMLElement).hidden = cards.length > 0 || shortfall !== "";
 }
@@ -164,13 +178,23 @@ function paintRejected() {
 }
 
 /** @param {AbortSignal} signal */
+async function updateAlarms(signal) {
+  try {
+    const {on} = await readAlarms(signal);
+    alarms.clear();
+    for (const alarm of on) alarms.set(alarm.topic, [...(alarms.get(alarm.topic) ?? []), alarm]);
+    alarmsProblem = "";
+  } catch (problem) {
+    if (!signal.aborted) alarmsProblem = `The alarms could not be read. ${/** @type {Error} */ (problem).message}`;
+  }
+}
+
+/** @param {AbortSignal} signal */
 async function look(signal) {
   const listed = devices;
+  const sources = listed.flatMap(device => [...device.values, ...device.availability]);
   try {
-    await snapshot.update(
-      listed.flatMap(device => [...device.values, ...device.availability]),
-      signal,
-    );
+    await Promise.all([snapshot.update(sources, signal), updateAlarms(signal)]);
   } catch (problem) {
     if (!signal.aborted) setText(note, `The values could not be read. ${/** @type {Error} */ (problem).message}`);
     return LOOK_MS;

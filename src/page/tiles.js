@@ -1,7 +1,7 @@
 // The tiles of a board. A tile turns red while an alarm on its value is on, and fades while that value is stale: its
 // device is offline, the announced `expire_after` has passed, or its regular messages have stopped.
 
-import {fits} from "./catalog.js";
+import {watches} from "./alarm_states.js";
 import {Chart, hashOfChart, nameOf, titleOf} from "./chart.js";
 import {watchSilence} from "./devices.js";
 import {meaningOf} from "./directory.js";
@@ -54,11 +54,7 @@ class Tile {
       if (meaning && isOffline(meaning.device, snapshot.textAt)) return `offline · ${age(time)} ago`;
       return isExpired(meaning, time) ? `silent for ${age(time)}` : this.silences[i](message).split(";")[0];
     });
-    const alarm = alarms.find(({topic, fields}) =>
-      this.sources.some(
-        one => fits(one.topic, topic) && (!one.field || fields.length === 0 || fields.includes(one.field)),
-      ),
-    );
+    const alarm = alarms.find(one => this.sources.some(source => watches(one, source)));
     const staleness = reasons.includes("") ? "" : reasons[0];
     setText(this.alarm, alarm ? `Alarm: ${visible(alarm.alarm)}` : "");
     this.alarm.title = alarm?.message ?? "";

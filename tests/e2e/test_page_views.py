@@ -36,6 +36,11 @@ def test_each_view_of_the_demonstration(cluster, tmp_path):
     for screen in ({}, {**PHONE, "colorScheme": "dark"}):
         with Page(broker.url("/"), **screen) as page:
             page.wait("#card-devices li:has-text('Cellar')", "Battery: 2 %")
+            page.click(".tile:has-text('Freezer')")  # in its middle, and not on its title
+            page.wait("#topic-name", "Freezer")
+            page.go("#devices")
+            page.wait(".device.trouble:has-text('Attic')", "Alarm: hot")
+            assert page.texts(".device:has-text('Attic') a:has(.bad) span") == ["Temperature"]
             for target, last in house.DEMO_VIEWS.values():
                 page.go(target)
                 page.wait(last)
