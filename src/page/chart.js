@@ -26,8 +26,12 @@ export function sourcesIn(query) {
   return sources.slice(0, SOURCES_MAX);
 }
 
-export const hashOfChart = (sources, range) => hashOf("charts", "", changed(
-  sources.flatMap(({topic, field, as, per}) => [["topic", topic], ["field", field], ["as", as], ["per", per]].filter(([, value]) => value)), asChanges(range)));
+export function hashOfChart(sources, range) {
+  const pairs = [];
+  for (const {topic, field, as, per} of sources) pairs.push(["topic", topic], ["field", field], ["as", as], ["per", per]);
+  pairs.push(["since", range.since], ["until", range.until]);
+  return hashOf("charts", "", pairs.filter(pair => pair[1]));
+}
 
 export function nameOf({topic, field}) {
   const meaning = meaningOf(topic, field);

@@ -22,6 +22,7 @@ const LOOK_MS_EACH_DEVICE = 10;
 const ROWS_OPEN = 10;
 const REJECTED_SHOWN = 50;
 const QUIET_MS = DAY_MS + HOUR_MS; // even a sleeping sensor reports once a day
+const EMPTY_ROW = make("a", "", make("span"), make("b")); // cloning is faster than building thousands of rows
 
 const search = findAs("find-device", HTMLInputElement);
 const onlyTrouble = findAs("devices-trouble", HTMLButtonElement);
@@ -90,11 +91,12 @@ class Card {
 
   /** @param {Value} value */
   addRow(value) {
-    const content = make("b");
-    const name = make("span", "", value.name, ...(value.isRaw ? [make("small", "", "raw")] : []));
-    const row = {value, content, link: make("a", value.quantity === "battery" ? "battery" : "", name, content)};
-    this.rows.push(row);
-    return row.link;
+    const element = EMPTY_ROW.cloneNode(true);
+    element.firstChild.textContent = value.name;
+    if (value.isRaw) element.firstChild.append(make("small", "", "raw"));
+    if (value.quantity === "battery") element.className = "battery";
+    this.rows.push({value, link: element, content: element.lastChild});
+    return element;
   }
 
   /**
@@ -121,7 +123,8 @@ class Card {
     row.text = text;
     row.isAlarmed = isAlarmed;
     row.content.textContent = withUnit(shown);
-    row.content.className = shown.isTrouble || isAlarmed ? "bad" : shown.isOn ? "on" : "";
+    const tone = shown.isTrouble || isAlarmed ? "bad" : shown.isOn ? "on" : "";
+    if (row.content.className !== tone) row.content.className = tone;
     row.link.href = hrefOf(row.value, shown.number !== undefined);
     if (row.value.quantity === "battery")
       row.link.style.setProperty("--level", `${shown.number ?? (shown.isTrouble ? 10 : 100)}%`);
@@ -193,15 +196,18 @@ async function updateAlarms(signal) {
 async function look(signal) {
   const listed = devices;
   const sources = listed.flatMap(device => [...device.values, ...device.availability]);
+  const updates = Promise.all([snapshot.update(sources, signal), updateAlarms(signal)]);
+  // New cards are built while the broker answers.
+  const isSame = listed.length === cards.length && listed.every((device, i) => device === cards[i].device);
+  const next = isSame ? cards : listed.map(device => new Card(device));
   try {
-    await Promise.all([snapshot.update(sources, signal), updateAlarms(signal)]);
+    await updates;
   } catch (problem) {
     if (!signal.aborted) setText(note, `The values could not be read. ${/** @type {Error} */ (problem).message}`);
     return LOOK_MS;
   }
   if (signal.aborted) return 0;
-  if (listed.length !== cards.length || listed.some((device, i) => device !== cards[i].device))
-    cards = listed.map(device => new Card(device));
+  cards = next;
   for (const card of cards) card.paint();
   paintList();
   paintRejected();

@@ -101,7 +101,7 @@ function groupByDevice() {
     if (device.availability.length < announcement.availability.length)
       Object.assign(device, {availability: announcement.availability, needsAll: announcement.needsAll});
     for (const value of announcement.values.slice(0, DEVICE_VALUES_MAX - device.values.length))
-      device.values.push({...value, device, topic: matches.get(value.topic) ?? value.topic});
+      device.values.push({device, ...value, topic: matches.get(value.topic) ?? value.topic});
   }
   return [...new Set(byId.values())];
 }

@@ -4,6 +4,7 @@
 // Any client may have written an announcement. So each key is checked for its type and cut to a length, and no key is
 // used that could name a picture, a link or anything else outside the broker.
 
+import {remembering} from "./remembering.js";
 import {readTemplate} from "./templates.js";
 import {visible} from "./words.js";
 
@@ -41,8 +42,6 @@ const UNIT_MAX = 20;
 const PATH_MAX = 256;
 const LIST_MAX = 8;
 const COMPONENTS_MAX = 500;
-const REMEMBERED_MAX = 5000;
-const REMEMBERED_CHARACTERS_MAX = 500;
 const utf8 = new TextEncoder();
 
 /** Devices may abbreviate each word of a key, as in `stat_t` for `state_topic`. */
@@ -106,22 +105,6 @@ const BINARY_WORDS = [
 /** @param {string} topic */
 export const isAnnouncement = topic => /^homeassistant\/[^/]+\/[^/]+(\/[^/]+)?\/config$/.test(topic);
 
-/**
- * Thousands of announcements repeat the same few keys, topics, templates and names.
- * @template T
- * @param {(text: string) => T} compute
- * @returns {(text: string) => T}
- */
-function remembering(compute) {
-  const known = new Map();
-  return text => {
-    if (text.length > REMEMBERED_CHARACTERS_MAX) return compute(text);
-    if (known.size === REMEMBERED_MAX) known.clear();
-    if (!known.has(text)) known.set(text, compute(text));
-    return known.get(text);
-  };
-}
-
 const expandKey = remembering(key => key.replace(/[^_]+/g, word => WORDS.get(word) ?? word));
 
 /**
@@ -158,7 +141,7 @@ function lineOf(content, most = NAME_MAX) {
 const asWords = id => id.charAt(0).toUpperCase() + id.slice(1).replaceAll("_", " ");
 
 /** @param {unknown} content */
-const listOf = content => (content === undefined ? [] : [content].flat().slice(0, LIST_MAX));
+const listOf = content => (content === undefined ? [] : Array.isArray(content) ? content.slice(0, LIST_MAX) : [content]);
 
 /** One topic that the broker refuses would make it refuse the other topics of the same request, too. */
 const isValidFilter = remembering(
@@ -256,12 +239,12 @@ function readSlot(component, keys, [topicKey, templateKey, slotName, slotQuantit
  * @returns {Availability[]}
  */
 function readAvailability(keys) {
-  const single = {...keys, topic: keys.availability_topic, value_template: keys.availability_template};
+  const single = {topic: keys.availability_topic, value_template: keys.availability_template};
   return (keys.availability ? listOf(keys.availability).map(expand) : [single]).flatMap((/** @type {Keys} */ one) => {
     const topic = topicOf(keys, one.topic);
     const [template] = templatesOf(one.value_template);
     const offline = lineOf(one.payload_not_available ?? keys.payload_not_available ?? "offline").toLowerCase();
-    return topic && template && !/[+#]/.test(topic) ? [{...template, topic, offline}] : [];
+    return topic && template && !/[+#]/.test(topic) ? [{topic, offline, ...template}] : [];
   });
 }
 

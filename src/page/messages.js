@@ -54,16 +54,21 @@ export async function readRetained(topic, bytesMax) {
 
 /**
  * Returns a map from topics to their newest messages, each with `hasRetained`, and with `wholeBytes` if its body is cut.
- * It leaves out the topics that have no message or that the user may not read. Up to 100 topics take one request.
+ * It leaves out the topics that have no message or that the user may not read. Up to 100 topics take one request,
+ * and `atOnce` requests run in parallel.
  */
-export async function readValues(topics, signal) {
+export async function readValues(topics, signal, atOnce = 1) {
   const found = new Map(), parts = [...new Set(topics)].map(topic => `&topic=${encodeURIComponent(topic)}`);
+  const queries = [];
   while (parts.length > 0) {
     let query = "";
     for (let n = 0; n < VALUES_MAX && parts.length > 0 && query.length < QUERY_CHARACTERS; n++) query += parts.shift();
-    const answer = await askJson(`latest?early=1${query}`, {signal, wait: 15});
-    for (const message of answer.messages)
-      found.set(message.topic, {...message, wholeBytes: message.whole_bytes, hasRetained: answer.retained.includes(message.topic)});
+    queries.push(query);
+  }
+  while (queries.length > 0) {
+    const answers = await Promise.all(queries.splice(0, atOnce).map(query => askJson(`latest?early=1${query}`, {signal, wait: 15})));
+    for (const {messages, retained} of answers) for (const message of messages)
+      found.set(message.topic, Object.assign(message, {wholeBytes: message.whole_bytes, hasRetained: retained.includes(message.topic)}));
   }
   return found;
 }

@@ -6,6 +6,7 @@ import {shorten, summaryOf} from "./body.js";
 import {meaningOf} from "./directory.js";
 import {isAnnouncement} from "./discovery.js";
 import {jsonLines, numberOf} from "./fields.js";
+import {remembering} from "./remembering.js";
 import {describe, withUnit} from "./values.js";
 import {rounded, visible} from "./words.js";
 
@@ -30,10 +31,13 @@ const METER_UNITS = new Map([["ENERGY.Total", " kWh"], ["aenergy.total", " Wh"]]
 const NOISE = /time|_ts$|^ts$|last_seen|^id$|_id$|^source$|^update\.|version|^mac$|^ip/i;
 const SUMMARY_FIELDS = 3, TEXT_CHARACTERS = 24;
 
+const lastNoun = names => names.findLast(name => !/^([+#]?|value|state)$/i.test(name));
+const nounOfField = remembering(field => /(^|\.)state$/i.test(field) ? "state" : lastNoun(field.split(".")) ?? "");
+const quantityNamed = remembering(noun => QUANTITIES.find(quantity => quantity.pattern.test(noun)) ?? OTHER);
+
 /** Returns the word that says what a series measures: the end of its field, or of its topic if the field says nothing. */
 export function nounOf(topic, field) {
-  const names = [...topic.split("/"), ...field.split(".")].filter(name => !/^([+#]?|value|state)$/i.test(name));
-  return /(^|\.)state$/i.test(field) ? "state" : names.at(-1) ?? "value";
+  return nounOfField(field) || (lastNoun(topic.split("/")) ?? "value");
 }
 
 /** Returns whether a series looks like a meter, whose reading only grows. */
@@ -47,7 +51,7 @@ export function isMeter(topic, field) {
 export function quantityOf(topic, field) {
   const meaning = meaningOf(topic, field), noun = meaning?.quantity.replace("carbon_dioxide", "co2") || nounOf(topic, field).toLowerCase();
   if (meaning?.states.size > 0) return STATE;
-  return isMeter(topic, field) ? ENERGY : QUANTITIES.find(quantity => quantity.pattern.test(noun)) ?? OTHER;
+  return isMeter(topic, field) ? ENERGY : quantityNamed(noun);
 }
 
 /** Returns the unit with the blank before it, or "". */

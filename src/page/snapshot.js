@@ -10,10 +10,12 @@ import {fieldsOf} from "./readings.js";
  * @typedef {{id: string, topic: string, time: string, body?: string, wholeBytes?: number, hasRetained: boolean}} Message
  */
 
+const REQUESTS_AT_ONCE = 5; // a browser opens six connections to a host
+
 export class Snapshot {
   /** @type {Map<string, Message>} the newest message of each topic */
   messages = new Map();
-  /** @type {Map<string, {text: string, time: string}>} */
+  /** @type {Map<string, Map<string, {text: string, time: string}>>} by topic and field */
   #readings = new Map();
 
   /**
@@ -22,26 +24,23 @@ export class Snapshot {
    * @param {AbortSignal} signal
    */
   async update(sources, signal) {
+    /** @type {Map<string, Set<string>>} */
+    const wanted = new Map();
+    for (const {topic, field} of sources) wanted.set(topic, (wanted.get(topic) ?? new Set()).add(field));
+    const topics = [...wanted.keys()].filter(topic => !isFilter(topic));
+    this.messages = await readValues(topics, signal, REQUESTS_AT_ONCE);
     const before = this.#readings;
-    /** @type {Map<string, Map<string, string>>} */
-    const parsed = new Map();
-    this.messages = await readValues(
-      sources.map(one => one.topic).filter(topic => !isFilter(topic)),
-      signal,
-    );
     this.#readings = new Map();
-    for (const {topic, field} of sources) {
-      const message = this.messages.get(topic);
-      if (!message) continue;
-      if (!parsed.has(topic)) parsed.set(topic, new Map(fieldsOf(message.body).map(one => [one.field, one.text])));
-      const text = parsed.get(topic)?.get(field);
-      const reading = text === undefined ? before.get(`${topic}#${field}`) : {text, time: message.time};
-      if (reading) this.#readings.set(`${topic}#${field}`, reading);
+    for (const {topic, body, time} of this.messages.values()) {
+      const fields = wanted.get(topic);
+      const readings = new Map([...(before.get(topic) ?? [])].filter(([field]) => fields?.has(field)));
+      for (const {field, text} of fieldsOf(body)) if (fields?.has(field)) readings.set(field, {text, time});
+      this.#readings.set(topic, readings);
     }
   }
 
   /** @param {Source} source */
-  readingOf = ({topic, field}) => this.#readings.get(`${topic}#${field}`);
+  readingOf = ({topic, field}) => this.#readings.get(topic)?.get(field);
 
   /** @type {(topic: string, field: string) => string | undefined} */
   textAt = (topic, field) => this.readingOf({topic, field})?.text;

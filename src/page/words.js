@@ -1,5 +1,7 @@
 // Numbers, times and elements, as this page writes them.  What comes from outside goes into textContent alone.
 
+import {remembering} from "./remembering.js";
+
 export const find = id => document.getElementById(id);
 
 /**
@@ -46,7 +48,7 @@ export function button(text, onClick, label) {
 
 export const link = (href, text) => Object.assign(make("a", "", text), {href});
 
-const inHash = text => /^[\w/]*$/.test(text) ? text : encodeURIComponent(text).replaceAll("%2F", "/").replaceAll("%2B", "+");
+const inHash = remembering(text => encodeURIComponent(text).replaceAll("%2F", "/").replaceAll("%2B", "+"));
 
 /**
  * Returns the URL of a view, such as #topic/home/hall?field=lux. main.js takes it apart.
