@@ -98,9 +98,14 @@ function judgeIdle(section, report) {
   if (report && isFailing(report)) return {word: "Not running", tone: "warn", detail: report.last_error ?? ""};
   if (["starting", "standby"].includes(report?.state) || (section && !report))
     return {word: "Starting", tone: "", detail: ""};
-  if (report?.watched_topics === 0) return {word: "No data", tone: "warn", detail: "No messages have arrived on its topics."};
+  if (report?.watched_topics === 0)
+    return {word: "No data", tone: "warn", detail: "No messages have arrived on its topics."};
   if (report?.last_value_time === null)
-    return {word: "No data", tone: "warn", detail: "No message has contained the value that it watches. Check the field name."};
+    return {
+      word: "No data",
+      tone: "warn",
+      detail: "No message has contained the value that it watches. Check the field name.",
+    };
   return {word: report ? "OK" : "Off", tone: report ? "ok" : "", detail: ""};
 }
 
@@ -183,7 +188,9 @@ class Card {
     const times = `${this.isCut && recent.length === this.episodes.length ? "at least " : ""}${many(recent.length, "time")}`;
     setText(
       this.summary,
-      recent.length > 0 ? `Fired ${times.replace(/^1 time$/, "once")} in the last ${STRIP_DAYS} days` : "Earlier activity",
+      recent.length > 0
+        ? `Fired ${times.replace(/^1 time$/, "once")} in the last ${STRIP_DAYS} days`
+        : "Earlier activity",
     );
     this.summary.parentElement.hidden = this.episodes.length === 0;
     const rows = this.episodes.slice(0, EPISODES_SHOWN).map(one => {

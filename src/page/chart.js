@@ -8,7 +8,7 @@ import {asChanges, DAY_MS, fixedRange, resolve} from "./ranges.js";
 import {nounOf, unitOf} from "./readings.js";
 import {KINDS, PERIODS, Series} from "./series.js";
 import {digitsOf} from "./values.js";
-import {changed, count, dateAndTime, dateOf, hashOf, link, make, many, repeat, rounded, saveFile, visible} from "./words.js";
+import {breakable, changed, count, dateAndTime, dateOf, hashOf, link, make, many, repeat, rounded, saveFile, visible} from "./words.js";
 
 export const SOURCES_MAX = 16;
 const COLORS = 8, UPDATE_MS_MIN = 1000, UPDATE_MS_MAX = 60000;
@@ -143,6 +143,7 @@ export class Chart {
 
   legendRow(track, index) {
     const name = link(hashOf("topic", track.topic, changed(track.field ? [["field", track.field]] : [], asChanges(this.range))), track.name);
+    if (!this.element.closest(".tile")) name.replaceChildren(...breakable(track.name)); // a tile keeps each name on one line
     const row = make("li", `${track.color} as-${track.kind}`, name, make("b"), make("span", "note"), make("span", "note readings"));
     for (const type of ["pointerenter", "focusin"]) row.addEventListener(type, () => this.plot.highlight(index));
     for (const type of ["pointerleave", "focusout"]) row.addEventListener(type, () => this.plot.highlight(undefined));

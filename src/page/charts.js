@@ -11,7 +11,7 @@ import {pinChart} from "./pin.js";
 import {RangePicker, rangeIn, resolve} from "./ranges.js";
 import {nounOf} from "./readings.js";
 import {hasBars, KINDS, PERIODS} from "./series.js";
-import {button, count, find, make, repeat, visible} from "./words.js";
+import {breakable, button, count, find, make, repeat, visible} from "./words.js";
 
 const TYPING_MS = 150, VALUES_MS = 5000;
 
@@ -48,7 +48,7 @@ function paintChecks() {
 function resultRow(source) {
   const box = Object.assign(make("input"), {type: "checkbox"}), meaning = meaningOf(source.topic, source.field);
   box.addEventListener("change", () => toggle(source));
-  return make("li", "", make("label", "", box, make("span", "", make("b", "", meaning?.name ?? visible(source.field || nounOf(source.topic, ""))), meaning?.device.name ?? visible(source.topic)),
+  return make("li", "", make("label", "", box, make("span", "", make("b", "", meaning?.name ?? visible(source.field || nounOf(source.topic, ""))), ...breakable(meaning?.device.name ?? visible(source.topic))),
     make("span", "note", source.remark ?? "")));
 }
 

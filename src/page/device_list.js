@@ -138,9 +138,9 @@ class Card {
     const isQuiet = offline === undefined && now() - Date.parse(time) > QUIET_MS;
     const isSilent = isQuiet || values.some(value => isExpired(value, time));
     const alarm = values.map(alarmOf).find(Boolean);
-    const isAlert = alarm !== undefined || values
-      .filter(mayAlert)
-      .some(value => describe(value, snapshot.readingOf(value)?.text ?? "").isTrouble);
+    const isAlert =
+      alarm !== undefined ||
+      values.filter(mayAlert).some(value => describe(value, snapshot.readingOf(value)?.text ?? "").isTrouble);
     const heard = time ? `${age(time)} ago` : values.length > 0 ? "no messages yet" : "";
     setText(this.heard, offline ? `offline${time && ` · ${heard}`}` : isSilent ? `silent for ${age(time)}` : heard);
     setText(this.alarm, alarm ? `Alarm: ${visible(alarm.alarm)}` : "");
@@ -163,7 +163,10 @@ function paintList() {
   onlyTrouble.hidden = troubled.length === 0;
   setText(onlyTrouble, `${count(troubled.length)} ${troubled.length === 1 ? "needs" : "need"} attention`);
   setText(findAs("devices-count", HTMLElement), cards.length > 0 ? count(cards.length) : "");
-  setText(note, shortfall || alarmsProblem || (cards.length > 0 && shown.length === 0 ? "No devices match your search." : ""));
+  setText(
+    note,
+    shortfall || alarmsProblem || (cards.length > 0 && shown.length === 0 ? "No devices match your search." : ""),
+  );
   search.hidden = cards.length === 0;
   findAs("devices-help", HTMLElement).hidden = cards.length > 0 || shortfall !== "";
 }

@@ -141,7 +141,8 @@ function lineOf(content, most = NAME_MAX) {
 const asWords = id => id.charAt(0).toUpperCase() + id.slice(1).replaceAll("_", " ");
 
 /** @param {unknown} content */
-const listOf = content => (content === undefined ? [] : Array.isArray(content) ? content.slice(0, LIST_MAX) : [content]);
+const listOf = content =>
+  content === undefined ? [] : Array.isArray(content) ? content.slice(0, LIST_MAX) : [content];
 
 /** One topic that the broker refuses would make it refuse the other topics of the same request, too. */
 const isValidFilter = remembering(

@@ -91,7 +91,7 @@ async function checkDisk(signal) {
   const {forecast} = await readRates(signal);
   if (!forecast) return;
   const {held, use, outlook, isTrouble} = forecast;
-  const [name, ...rest] = (isTrouble ? [outlook, use] : [held, use, outlook + (rights.statistics ? " Charts go back further." : "")]).filter(Boolean);
+  const [name, ...rest] = (isTrouble ? [outlook, use] : [held, use, outlook + (rights.statistics ? " Charts go back further than the messages." : "")]).filter(Boolean);
   const finding = {name, detail: rest.join(". "), href: "#system"};
   find("card-share").value = forecast.share;
   disk.set(checkDisk, isTrouble ? [finding] : [], "", [finding]);

@@ -67,7 +67,7 @@ export async function show() {
     if (anonymous === "all") told.push("Anyone who can reach this broker may do everything, with or without a login, until there is a user “anonymous”.");
     const byClientId = users.find(user => [...user.publish ?? [], ...user.subscribe ?? []].some(filter => filter.includes("%c")));
     if (byClientId) told.push(`The user “${byClientId.name}” has a filter with %c. A client chooses its own id, so such a user can use these topics of any client id, and read their history. To keep devices apart, give each its own user and write %u.`);
-    warning.textContent = told.map(text => text[0].toUpperCase() + text.slice(1)).join("\n");
+    warning.textContent = told.map(text => text[0].toUpperCase() + text.slice(1).replace(/[^.]$/, "$&.")).join("\n");
     warning.hidden = told.length === 0;
     listed = users;
     fillTable(find("user-list"), users.map(cellsOf), users);
