@@ -75,10 +75,10 @@ def calls_of(name):
     return set().union(*(calls_of(word) for word in re.findall(r"^    ([@\w-]+)$", said, re.M)))
 
 
-def allowed_calls():
+def allowed_calls(unit="hearsay.service"):
     """What systemd makes of the rows of the unit, in their order."""
     allowed = set()
-    for row in re.findall(r"^SystemCallFilter=(.*)$", source("hearsay.service"), re.M):
+    for row in re.findall(r"^SystemCallFilter=(.*)$", source(unit), re.M):
         calls = set().union(*map(calls_of, row.lstrip("~").split()))
         allowed = allowed - calls if row.startswith("~") else allowed | calls
     return allowed

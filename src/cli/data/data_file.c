@@ -116,19 +116,26 @@ data_file_check_statistics(struct data_file *d, const char *path, bool is_backup
 
 /* ---- copies ---- */
 
+uint64_t
+data_file_copy_bytes(const struct data_file *from)
+{
+    struct stat st;
+    char        statistics[PATH_MAX];
+    uint64_t    want = whole_bytes(from->whole);
+    if (data_file_find_statistics(from->path, statistics) && stat(statistics, &st) == 0) {
+        uint64_t omitted = from->omits_readings ? bundle_block_bytes(statistics) : 0;
+        want += (uint64_t)st.st_size > omitted ? (uint64_t)st.st_size - omitted : 0;
+    }
+    return want;
+}
+
 /* Checks for free space before copying.  Filling up the disk would also stop a broker that uses the
  * same disk. */
 static bool
 has_room(const struct data_file *from, const struct new_file *to)
 {
     struct statvfs fs;
-    struct stat    st;
-    char           statistics[PATH_MAX];
-    uint64_t       want = whole_bytes(from->whole);
-    if (data_file_find_statistics(from->path, statistics) && stat(statistics, &st) == 0) {
-        uint64_t omitted = from->omits_readings ? bundle_block_bytes(statistics) : 0;
-        want += (uint64_t)st.st_size > omitted ? (uint64_t)st.st_size - omitted : 0;
-    }
+    uint64_t       want = data_file_copy_bytes(from);
     if (fstatvfs(to->fd, &fs) != 0 || (uint64_t)fs.f_bavail * fs.f_frsize >= want)
         return true;
     fprintf(stderr,

@@ -47,6 +47,8 @@ bool data_file_check(struct data_file *d);
 /* Checks the statistics in a statistics.db, or with `is_backup` those in a backup, whose pages are
  * checked already.  It fills d->statistics, and is otherwise like data_file_check(). */
 bool data_file_check_statistics(struct data_file *d, const char *path, bool is_backup);
+/* Estimates the size of a copy of the open database, with its statistics. */
+uint64_t data_file_copy_bytes(const struct data_file *from);
 /* Copies the open database `from` with its statistics, or standard input if `from` is NULL, into
  * the temporary file of `to`, and checks the copy.  `to` comes from new_file_open(), and must still
  * be empty.  Damage to the statistics.db beside `from` gives a warning, and does not stop the copy.

@@ -6,17 +6,18 @@
 #include "front/connectors.h"
 #include "front/statistics.h"
 #include "io/tls.h"
+#include "server/health/disk_mark.h"
 #include "server/health/heartbeat.h"
 #include "server/sections/sections.h"
 #include "server/server_private.h"
 
 #include <stdarg.h>
 #include <stdio.h>
+#include <unistd.h>
 
 #define BROKERS "$SYS/brokers/"
 #define SECTIONS "$SYS/sections/"
 #define CERTIFICATE_MS (14 * DAY_MS)
-#define DISK_MARGIN_BYTES_MAX (UINT64_C(5) << 30)
 
 enum {
     /* These count ticks, so the time in which the broker stands still does not count. */
@@ -228,20 +229,30 @@ check_sections(struct troubles *t, struct server *s, const struct cluster_view *
     buf_fini(&listed);
 }
 
-/* The alarm has to come while its state can still be stored.  It ends at a higher mark, since the
- * free space swings with each checkpoint. */
+/* The alarm has to come while its state can still be stored. */
 static void
 check_disk(struct troubles *t, const struct server *s, const struct cluster_view *view)
 {
-    const struct subject subject = make_subject(BROKERS, t->self, "disk");
-    uint64_t free_bytes = s->counters.disk_free_bytes, margin = s->counters.disk_bytes / 10;
-    margin = margin < DISK_MARGIN_BYTES_MAX ? margin : DISK_MARGIN_BYTES_MAX;
-    margin += find_fault(t, subject) ? margin / 4 : 0;
+    const struct subject   subject = make_subject(BROKERS, t->self, "disk");
+    const struct disk_mark mark    = disk_mark_of(s->counters.disk_bytes, s->config->disk_reserve);
+    uint64_t               free_bytes   = s->counters.disk_free_bytes;
+    uint64_t               wanted_bytes = find_fault(t, subject) ? mark.high_bytes : mark.low_bytes;
     if (!view->disk_works)
         note_fault(t, subject, 0, "The disk of the broker %s is full or fails.", t->self);
-    else if (s->counters.disk_bytes > 0 && free_bytes < 2 * s->config->disk_reserve + margin)
+    else if (s->counters.disk_bytes > 0 && free_bytes < wanted_bytes)
         note_fault(t, subject, 0, "The disk of the broker %s will soon be full: %llu MiB are free.",
                    t->self, (unsigned long long)(free_bytes >> 20));
+}
+
+/* packaging/hearsay-backup.service creates and removes this file.  It is in the working directory,
+ * because a backup that cannot read the configuration does not know the data folder. */
+static void
+check_backup(struct troubles *t)
+{
+    if (access("backup-failed", F_OK) == 0)
+        note_fault(t, make_subject(BROKERS, t->self, "backup"), 0,
+                   "The last backup of the broker %s failed: see 'journalctl -u hearsay-backup'.",
+                   t->self);
 }
 
 static void
@@ -323,6 +334,7 @@ troubles_tick(struct server *s)
     t->now_s++;
     check_members(t, &view);
     check_disk(t, s, &view);
+    check_backup(t);
     check_certificate(t, s);
     check_statistics(t, s);
     note_successes(t, s);
@@ -336,7 +348,7 @@ troubles_tick(struct server *s)
         heartbeat_send_if_due(&t->heartbeat, s->loop, c->heartbeat_url);
 }
 
-/* An absent member's lines about the disk, the certificate and the statistics stay valid.  The
+/* An absent member's lines about its disk, backup, certificate and statistics stay valid.  The
  * lines about sections count until the member is reported as gone, which leaves another broker the
  * time to take the sections over. */
 void

@@ -2,11 +2,14 @@
  *
  * The snapshot is checked before it gets its final name.  For standard output, the command writes
  * and checks a temporary file first, and then sends that. */
+#include "cli/backup/rotation.h"
+#include "cli/backup/space_guard.h"
 #include "cli/cli.h"
 #include "cli/data/data_file.h"
 #include "cli/find_broker.h"
 #include "cli/local_admin.h"
 #include "io/portable.h"
+#include "server/config/config.h"
 
 #include <errno.h>
 #include <libgen.h>
@@ -17,7 +20,6 @@
 #include <unistd.h>
 
 #define NAME "backup"
-#define KEPT_SUFFIX ".before-damage"
 
 enum { COMMIT_WAIT_MS = 5000 };
 
@@ -25,6 +27,8 @@ static const struct option_row rows[] = {
     {"data", OPTION_TEXT, DATA_FOLDER, "DIR", "data folder of the broker"},
     CLI_CONFIG_ROW,
     {"force", OPTION_FLAG, NULL, "", "replace FILE if it exists"},
+    {"rotate", OPTION_NUMBER, NULL, "N",
+     "treat FILE as a folder, and keep the newest N backups in it; flag only"},
     {"damaged", OPTION_FLAG, NULL, "", "keep the copy even if the log is damaged"},
     {"no-readings", OPTION_FLAG, NULL, "",
      "leave out individual readings, and keep only their aggregates"},
@@ -37,9 +41,14 @@ static const struct command_line usage = {
                 "FILE, and verifies it. The broker may be running. FILE appears only when it is\n"
                 "complete. If FILE is -, the backup goes to standard output, and needs temporary\n"
                 "space in TMPDIR or /var/tmp.\n\n"
+                "With --rotate, the command adds a dated copy to a folder, and removes its own\n"
+                "oldest copies there. It keeps fewer than N if space is short, and fails rather\n"
+                "than remove the last copy or fill the disk. Use --config, so that it knows the\n"
+                "broker's disk-reserve. The package's hearsay-backup.timer runs this nightly.\n\n"
                 "A backup does not include the configuration, cluster.key or certificates.",
     .operands_max = 1,
     .examples     = "  hearsay backup --data /var/lib/hearsay/data --force /backup/broker.db\n"
+                    "  hearsay backup --config hearsay.conf --rotate 7 /backup/hearsay\n"
                     "  hearsay backup - | ssh host 'cat > broker.db'\n",
     CLI_ROWS(rows),
 };
@@ -171,6 +180,95 @@ keep_earlier_backup(const struct new_file *to, bool has_lost_rows)
     return true;
 }
 
+/* ---- --rotate ---- */
+
+static char *
+get_reserve_variable(const char *name)
+{
+    return strcmp(name, "HEARSAY_DISK_RESERVE") == 0 ? getenv(name) : NULL;
+}
+
+/* Reads disk-reserve as a broker would: from the environment, from --config, or its default. */
+static bool
+read_reserve(const struct options *o, uint64_t *reserve_bytes)
+{
+    const char   *given     = options_text(o, "config");
+    char          command[] = "broker", flag[] = "--config", file[PATH_MAX];
+    char *const   word[] = {command, flag, file, NULL};
+    struct config config;
+    struct buf    problem = {0};
+    snprintf(file, sizeof file, "%s", given ? given : "");
+    bool ok =
+        config_load(&config, given ? 3 : 1, word, get_reserve_variable, &problem) == CONFIG_RUN;
+    if (!ok)
+        cli_sayf(o, "%.*s\n", STR_ARG(buf_str(&problem)));
+    *reserve_bytes = config.disk_reserve;
+    config_free(&config);
+    buf_fini(&problem);
+    return ok;
+}
+
+static enum copy_condition
+judge_copy(const struct data_file *from, const struct data_file *copy)
+{
+    if (from->has_lost_rows || copy->found.faults > 0)
+        return COPY_INCOMPLETE;
+    return copy->statistics.damaged_blocks > 0 ? COPY_DAMAGED : COPY_INTACT;
+}
+
+static bool
+add_rotated_copy(const struct options *o, struct rotation *r, struct data_file *from,
+                 uint64_t reserve_bytes)
+{
+    struct space_guard guard;
+    struct data_file   copy;
+    struct new_file    to;
+    char               text[200];
+    from->omits_readings = options_flag(o, "no-readings");
+    request_commit(from);
+    space_guard_init(&guard, r->folder, options_text(o, "data"), reserve_bytes);
+    if (!rotation_make_room(r, data_file_copy_bytes(from) + guard.spare_bytes) ||
+        !rotation_begin_copy(r, &to))
+        return false;
+    to.is_quiet = from->is_quiet;
+    space_guard_start(&guard, to.temp);
+    bool ok = data_file_copy(&copy, from, &to, options_flag(o, "damaged"));
+    space_guard_stop(&guard);
+    ok = ok &&
+         rotation_finish_copy(r, &to, judge_copy(from, &copy), (size_t)options_number(o, "rotate"));
+    new_file_close(&to);
+    if (ok && !from->is_quiet)
+        fprintf(stderr, "%s: %s\n", to.path, data_file_describe(&copy, text));
+    return ok;
+}
+
+static int
+back_up_with_rotation(const struct options *o)
+{
+    const char      *data = options_text(o, "data");
+    struct rotation  r;
+    struct data_file from;
+    uint64_t         reserve_bytes;
+    if (options_number(o, "rotate") < 1 || o->operand_count == 0 ||
+        strcmp(o->operand[0], "-") == 0) {
+        cli_sayf(o,
+                 "--rotate needs a count of at least 1 and a folder, as in --rotate 3 backups\n");
+        return EXIT_USAGE;
+    }
+    if (!read_reserve(o, &reserve_bytes))
+        return EXIT_USAGE;
+    bool ok = rotation_open(&r, o->operand[0], data) &&
+              data_file_open(&from, NAME, data, options_flag(o, "quiet"));
+    if (ok) {
+        ok = add_rotated_copy(o, &r, &from, reserve_bytes);
+        data_file_close(&from);
+    }
+    rotation_close(&r);
+    return ok ? EXIT_OK : EXIT_ERROR;
+}
+
+/* ---- the command ---- */
+
 int
 cli_backup(int argc, char **argv)
 {
@@ -183,6 +281,8 @@ cli_backup(int argc, char **argv)
         return code;
     if (!find_broker_folder(&o))
         return EXIT_USAGE;
+    if (options_value(&o, "rotate")->flags > 0)
+        return back_up_with_rotation(&o);
     if (o.operand_count == 0) {
         fprintf(stderr, "hearsay " NAME ": name the file to write (hearsay " NAME " --help)\n");
         return EXIT_USAGE;
