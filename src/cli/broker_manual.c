@@ -29,8 +29,8 @@ describe_broker(struct command_line *c, struct option_row to[CONFIG_ROWS + EXTRA
         .name      = "broker",
         .operands  = "",
         .about     = "Runs a broker. Clients and other brokers connect to the same port.\n\n"
-                     "SIGTERM and SIGINT stop the broker. SIGHUP reloads the configuration file and\n"
-                     "the peers file; hearsay.conf(5) says which options need a restart.",
+                     "SIGTERM and SIGINT stop the broker. SIGHUP reloads the configuration and\n"
+                     "peers files; hearsay.conf(5) says which options need a restart.",
         .examples  = "  hearsay broker --port 3001 --join localhost:3000\n",
         .row       = to,
         .row_count = CONFIG_ROWS + EXTRA_ROWS,

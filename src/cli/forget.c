@@ -6,11 +6,11 @@
 
 static const struct option_row   rows[] = {CLI_BROKER_ROWS};
 static const struct command_line usage  = {
-     .name     = NAME,
-     .operands = "HOST:PORT",
-     .about    = "Permanently removes a broker from the cluster, for example when its machine is\n"
-                  "gone. Its messages are kept. HOST:PORT is its address as `hearsay status` shows\n"
-                  "it.",
+     .name         = NAME,
+     .operands     = "HOST:PORT",
+     .about        = "Permanently removes a broker from the cluster, for example when its machine\n"
+                      "is gone. Its messages are kept. HOST:PORT is its address as `hearsay\n"
+                      "status` shows it.",
      .operands_max = 1,
      .examples     = "  hearsay forget 192.0.2.7:3000\n",
      CLI_ROWS(rows),

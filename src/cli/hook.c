@@ -21,8 +21,8 @@ static const struct command_line usage = {
     .name         = NAME,
     .operands     = "test NAME",
     .about        = "Makes the broker post a test message to the endpoint of a hook, and fails\n"
-                    "unless the endpoint accepts it. The message is not stored. Requires the admin\n"
-                    "role.",
+                    "unless the endpoint accepts it. The message is not stored. Requires the\n"
+                    "admin role.",
     .operands_max = 2,
     .examples     = "  hearsay hook test phone --data data\n",
     CLI_ROWS(rows),

@@ -45,9 +45,9 @@ static const struct option_row rows[] = {
 static const struct command_line usage = {
     .name         = NAME,
     .operands     = "init",
-    .about        = "Creates a certificate for a broker, signed by your own certificate authority\n"
-                    "(CA), and prints the commands that use it. Give ca.crt to clients. Keep ca.key\n"
-                    "private: it signs the certificates of other brokers.",
+    .about        = "Creates a certificate for a broker, signed by your own certificate\n"
+                    "authority (CA), and prints the commands that use it. Give ca.crt to\n"
+                    "clients. Keep ca.key private: it signs the certificates of other brokers.",
     .operands_max = 1,
     .examples     = "  hearsay tls init --host broker.lan --host 192.0.2.7\n",
     CLI_ROWS(rows),

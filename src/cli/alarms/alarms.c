@@ -22,7 +22,8 @@ static const struct command_line usage = {
     .about        = "Lists the active alarms for the topics that the user may read. An alarm is\n"
                     "defined in the configuration file, or with 'hearsay section'; 'hearsay try'\n"
                     "tests one. A muted alarm does not fire, and sends no reminders. It notifies\n"
-                    "when the mute ends, if its condition still holds. Only administrators may mute.",
+                    "when the mute ends, if its condition still holds. Only administrators may\n"
+                    "mute.",
     .examples     = "  hearsay alarms\n"
                     "  hearsay alarms mute freezer --for 2h\n",
     CLI_ROWS(rows),

@@ -37,8 +37,8 @@ static const struct option_row rows[] = {
     {"topic", OPTION_LIST, NULL, "FILTER",
      "topics to copy: + matches one level, # the rest; repeatable [all topics]"},
     {"from-credentials", OPTION_TEXT, NULL, "FILE",
-     "read the login for --from from FILE: name:password, or a generated secret"},
-    {"to-credentials", OPTION_TEXT, NULL, "FILE", "read the login for --to from FILE"},
+     "file with the login for --from: name:password, or a generated secret"},
+    {"to-credentials", OPTION_TEXT, NULL, "FILE", "file with the login for --to"},
     {"cafile", OPTION_TEXT, NULL, "FILE",
      "trust this certificate authority (CA) for https:// URLs"},
     {"data", OPTION_PATH, NULL, "DIR", "data folder of a local broker, instead of --from or --to"},
@@ -57,7 +57,8 @@ static const struct command_line usage = {
                 "With --follow, the command keeps copying new messages until you stop it, and\n"
                 "retries when a broker fails. Clients can then move over while both clusters\n"
                 "run.\n\n"
-                "Copies get new ids and times; the old ones are in their meta: " OF " and " TIME ".",
+                "Copies get new ids and times. Their meta has the old ones, under the keys\n" OF
+             " and " TIME ".",
     .examples = "  hearsay copy --from http://old:3000 --to http://new:3000\n",
     CLI_ROWS(rows),
 };

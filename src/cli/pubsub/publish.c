@@ -33,16 +33,17 @@ static const struct command_line usage = {
                     "next broker or to the same one when it is back. It may then be stored\n"
                     "twice, and a line on standard error says so. With --once, the message is\n"
                     "not sent again, and its outcome is reported as unknown.\n\n"
-                    "With --key, a broker that knows the key from the last 24 hours answers with the\n"
-                    "first receipt and stores nothing. With --lines, each line has its own key, made\n"
-                    "of KEY and the line number, so a command that failed can be repeated.\n\n"
+                    "With --key, a broker that knows the key from the last 24 hours answers with\n"
+                    "the first receipt and stores nothing. With --lines, each line has its own\n"
+                    "key, made of KEY and the line number, so a command that failed can be\n"
+                    "repeated.\n\n"
                     "On a terminal, without --topic, the command asks for topic and message\n"
                     "until you press Ctrl-D.\n\n"
-                    "With --lines, problems are reported by line number. The exit code is 0 if every\n"
-                    "line is stored, 1 if the outcome of some is unknown, 3 if no broker could be\n"
-                    "reached for --timeout, 5 if some were refused, and 124 if some have too few\n"
-                    "copies. Lines are published unchanged. A byte order mark, CR LF or UTF-16\n"
-                    "causes a warning: handle these with --bom, --crlf and --utf16.",
+                    "With --lines, problems are reported by line number. The exit code is 0 if\n"
+                    "every line is stored, 1 if the outcome of some is unknown, 3 if no broker\n"
+                    "could be reached for --timeout, 5 if some were refused, and 124 if some\n"
+                    "have too few copies. Lines are published unchanged. A byte order mark, CR\n"
+                    "LF or UTF-16 causes a warning: handle these with --bom, --crlf and --utf16.",
     .operands_max = 1,
     .examples     = "  hearsay publish --topic stocks \"Stock update\"\n"
                     "  hearsay publish --topic logs --lines < access.log\n",

@@ -58,12 +58,12 @@ static const struct option_row rows[] = {
 static const struct command_line usage = {
     .name         = NAME,
     .operands     = "-- COMMAND [ARGUMENT...]",
-    .about        = "Shares the messages of a work group with other workers, and runs COMMAND for\n"
-                    "each. The message is its standard input; MESSAGE_TOPIC, MESSAGE_ID,\n"
-                    "MESSAGE_TYPE and MESSAGE_ATTEMPT are in its environment. If it exits with 0,\n"
-                    "the message is done; with 75, it is redelivered later. Any other exit code is a\n"
-                    "failure, and the message is retried until it has no attempts left. SIGTERM lets\n"
-                    "running commands finish.",
+    .about        = "Shares the messages of a work group with other workers, and runs COMMAND\n"
+                    "for each. The message is its standard input; MESSAGE_TOPIC, MESSAGE_ID,\n"
+                    "MESSAGE_TYPE and MESSAGE_ATTEMPT are in its environment. If it exits with\n"
+                    "0, the message is done; with 75, it is redelivered later. Any other exit\n"
+                    "code is a failure, and the message is retried until it has no attempts\n"
+                    "left. SIGTERM lets running commands finish.",
     .operands_max = OPERANDS_MAX - 1,
     .examples     = "  hearsay work --group resize --topic 'images/#' -- ./resize.sh\n"
                     "  hearsay work --group resize --retry-dead\n",

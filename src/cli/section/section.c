@@ -29,11 +29,11 @@ static const struct command_line usage = {
     .about        = "Manages the alarms, republish sections and hooks that all brokers share.\n"
                     "Requires the admin role and shared-sections = yes.\n\n"
                     "  list                           list shared and local sections\n"
-                    "  print [KIND NAME]              print in configuration syntax, without secrets\n"
+                    "  print [KIND NAME]              print as configuration, without secrets\n"
                     "  set KIND NAME OPTION=VALUE...  add a section, or change these options;\n"
                     "                                 OPTION= removes one\n"
                     "  remove KIND NAME\n"
-                    "  apply FILE                     share the sections of a file; - is standard input",
+                    "  apply FILE                     share a file's sections; - reads stdin",
     .examples = "  hearsay section set alarm warm 'topic=home/+' 'when=value() > 30' --data data\n"
                 "  hearsay section print --data data > sections.conf\n"
                 "  hearsay section apply sections.conf --prune --data data\n",
