@@ -24,58 +24,59 @@
 static const struct option_row rows[] = {
     {"from", OPTION_TEXT, NULL, "URL", "the other broker: mqtt://HOST[:PORT], or mqtts:// for TLS"},
     {"from-credentials", OPTION_TEXT, NULL, "FILE",
-     "log in there with the line of FILE: name:password"},
-    {"from-cafile", OPTION_TEXT, NULL, "FILE",
-     "trust that broker if this certificate signed its own"},
+     "file with the login for --from: name:password"},
+    {"from-cafile", OPTION_TEXT, NULL, "FILE", "trust this certificate authority (CA) for --from"},
     {"history", OPTION_FLAG, NULL, "",
      "add the readings in FILE to the statistics, with their times"},
-    {"time-field", OPTION_TEXT, NULL, "PATH", "with --history: where a JSON body has its time"},
+    {"time-field", OPTION_TEXT, NULL, "PATH",
+     "with --history: the timestamp's field in a JSON body"},
     {"database", OPTION_TEXT, NULL, "NAME",
      "with --history: keep the measurements and tags of line protocol"},
     {"default-policy", OPTION_TEXT, NULL, "NAME",
      "with --database: the retention policy that becomes autogen"},
     {"influx-drop-tags", OPTION_TEXT, NULL, "TAG,TAG", "with --database: leave these tags out"},
-    {"dry-run", OPTION_FLAG, NULL, "", "with --history: only show how FILE is understood"},
+    {"dry-run", OPTION_FLAG, NULL, "", "with --history: only show how FILE would be read"},
     {"time-column", OPTION_LIST, NULL, "COLUMN",
-     "a table's column of times, by title or number; repeat it for date and time"},
+     "a table's time column, by title or number; repeat for separate date and time columns"},
     {"time-format", OPTION_TEXT, NULL, "FORMAT",
      "dmy, mdy, ymd, excel, or a pattern such as '%d/%m/%Y %H:%M'"},
-    {"tz", OPTION_TEXT, NULL, "ZONE", "the zone of a table's times, such as UTC or Europe/Berlin"},
+    {"tz", OPTION_TEXT, NULL, "ZONE", "a table's time zone, such as UTC or Europe/Berlin"},
     {"decimal", OPTION_TEXT, NULL, "MARK", "a table's decimal mark: point or comma"},
     {"column", OPTION_LIST, NULL, "COLUMN", "import only the values of this column; repeatable"},
     {"name-column", OPTION_LIST, NULL, "COLUMN",
      "a column whose names tell series apart, or none; repeatable"},
     {"unit", OPTION_LIST, NULL, "UNIT", "convert to this unit, such as W; repeatable"},
-    {"header", OPTION_TEXT, NULL, "TITLES", "the titles of a table that has none: time,power"},
-    {"keep-repeats", OPTION_FLAG, NULL, "", "count all rows of a table that repeat a time"},
+    {"header", OPTION_TEXT, NULL, "TITLES",
+     "column titles for a table without a header, such as time,power"},
+    {"keep-repeats", OPTION_FLAG, NULL, "", "count all rows of a table that share a timestamp"},
     {"topic", OPTION_LIST, NULL, "FILTER",
      "with --from: only topics that match; with --history: the topic of a table"},
-    {"replace", OPTION_FLAG, NULL, "",
-     "with --from: also replace retained messages that are here already"},
+    {"replace", OPTION_FLAG, NULL, "", "with --from: also replace existing retained messages"},
     {"skip", OPTION_NUMBER, "0", "N", "begin after line N of FILE, to continue an import"},
-    {"quiet", OPTION_FLAG, NULL, "", "write only problems to standard error"},
+    {"quiet", OPTION_FLAG, NULL, "", "report only warnings and errors"},
     {"timeout", OPTION_TIME, "10s", "TIME", "how long to wait for an answer"},
-    {"host", OPTION_TEXT, "localhost", "NAME", "this broker's host, or URL"},
-    {"port", OPTION_NUMBER, "3000", "N", "this broker's port"},
-    {"cafile", OPTION_TEXT, NULL, "FILE",
-     "use TLS, and trust brokers with a certificate that this one signed"},
+    {"host", OPTION_TEXT, "localhost", "NAME", "the broker's host name or URL"},
+    {"port", OPTION_NUMBER, "3000", "N", "the broker's port"},
+    {"cafile", OPTION_TEXT, NULL, "FILE", "use TLS, and trust this certificate authority (CA)"},
     CREDENTIALS_ROWS,
     CLI_LOCAL_ROWS,
 };
 static const struct command_line usage = {
-    .name     = NAME,
-    .operands = "[FILE]",
-    .about = "Publishes the messages in FILE or standard input, in their order: one JSON object\n"
-             "on each line, as 'hearsay export' writes them. They get new ids and times. Done\n"
-             "twice, it publishes them twice: 'hearsay copy' does not.\n\n"
-             "FILE may also be the table of 'hearsay export --csv', even if a spreadsheet has\n"
-             "saved it. Its messages keep only topic, type and body.\n\n"
-             "With --history, it adds old readings, which no subscriber gets, to the broker's\n"
-             "statistics. FILE may be an export, a table with a column of times, or InfluxDB's\n"
-             "line protocol. A second import changes nothing, and a corrected file replaces\n"
-             "the values. --dry-run and the options for tables ignore the environment.\n\n"
-             "With --from, it copies the retained messages of another MQTT broker, such as\n"
-             "Mosquitto. Topics that have one here keep it, so this may be repeated.",
+    .name         = NAME,
+    .operands     = "[FILE]",
+    .about        = "Publishes the messages in FILE or standard input, in order: one JSON object\n"
+                    "on each line, as 'hearsay export' writes them. They get new ids and times.\n"
+                    "Unlike 'hearsay copy', a second run publishes them again.\n\n"
+                    "FILE may also be a table from 'hearsay export --csv', even if a spreadsheet\n"
+                    "has saved it. Its messages keep only topic, type and body.\n\n"
+                    "With --history, the command adds old readings to the broker's statistics,\n"
+                    "without delivering them to subscribers. FILE may be an export, a table with\n"
+                    "a time column, or InfluxDB's line protocol. A second import changes\n"
+                    "nothing, and a corrected file replaces the values. --dry-run and the\n"
+                    "options for tables ignore the environment.\n\n"
+                    "With --from, it copies the retained messages of another MQTT broker, such\n"
+                    "as Mosquitto. Existing retained messages are kept, so it is safe to run\n"
+                    "again.",
     .operands_max = 1,
     .examples     = "  hearsay import messages.ndjson\n"
                     "  hearsay import --history --topic home/meter meter.csv\n"
