@@ -169,6 +169,18 @@ buffer_drop(struct statistics *st, struct waiting *w)
     mem_free(w);
 }
 
+/* Returns the hours of a sorted list from *at up to the next gap of more than a day, and moves *at
+ * there. */
+static struct span
+take_hours(const struct samples *list, size_t *at)
+{
+    struct span hours = span_around(list->at[*at].ms, HOUR_MS);
+    for (; *at < list->count && list->at[*at].ms < hours.until + DAY_MS + HOUR_MS; ++*at)
+        if (list->at[*at].ms >= hours.until)
+            hours.until = span_around(list->at[*at].ms, HOUR_MS).until;
+    return hours;
+}
+
 static void
 write_fragments(struct statistics *st, struct kept_topic *t)
 {
@@ -182,18 +194,20 @@ write_fragments(struct statistics *st, struct kept_topic *t)
     if (w->lacks_rows)
         drop_known(st, t, list);
     blocks_write(st, t, list->at, list->count, STAGE_FRAGMENT);
-    struct span run = SPAN_NONE; /* of neighbouring hours */
-    for (size_t i = 0; w->lacks_rows && i < list->count; i++) {
-        const struct span hour = span_around(list->at[i].ms, HOUR_MS);
-        if (hour.from > run.until + DAY_MS) {
-            derive_soon(st, t, run);
-            run = SPAN_NONE;
-        }
-        run = span_hull(run, hour);
-    }
+    for (size_t i = 0; w->lacks_rows && i < list->count;)
+        derive_soon(st, t, take_hours(list, &i));
     samples_reset(list);
     buffer_drop(st, w);
-    derive_soon(st, t, run);
+}
+
+void
+buffer_bypass(struct statistics *st, struct kept_topic *t, struct samples *list)
+{
+    samples_sort(list);
+    drop_known(st, t, list);
+    blocks_write(st, t, list->at, list->count, STAGE_FRAGMENT);
+    for (size_t i = 0; i < list->count;)
+        derive_later(st, t, take_hours(list, &i));
 }
 
 void

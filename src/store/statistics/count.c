@@ -9,6 +9,7 @@
 #include "base/varint_buf.h"
 #include "core/topics/filter.h"
 #include "series/influx_topic.h"
+#include "store/statistics/kinds.h"
 
 enum { TEXTS_MAX = SAMPLE_READINGS_MAX - STATISTICS_FIELDS_MAX }; /* of fields without a series */
 enum { CACHE_LINE_BYTES = 64 };
@@ -115,6 +116,16 @@ is_newest(struct statistics *st, struct kept_topic *t, int64_t ms)
     return ms >= t->samples_until_ms;
 }
 
+static void
+note_sample(struct statistics *st, struct kept_topic *t, const struct sample *s)
+{
+    if (s->is_point && s->lamport >= t->points_until)
+        t->points_until = s->lamport + 1;
+    if (t->samples_until_ms != 0)
+        t->samples_until_ms = time_max(t->samples_until_ms, s->ms + 1);
+    st->touched = span_hull(st->touched, (struct span){s->ms, s->ms + 1});
+}
+
 bool
 count_sample(struct statistics *st, struct str topic, struct sample *s, enum sample_source source)
 {
@@ -130,13 +141,10 @@ count_sample(struct statistics *st, struct str topic, struct sample *s, enum sam
     choose_readings(st, topic, &t, s, series);
     if (!t)
         return st->refused == refused;
-    if (s->is_point && s->lamport >= t->points_until)
-        t->points_until = s->lamport + 1;
     bool is_added =
         source == SAMPLE_NEW &&
         (s->is_point ? is_newest(st, t, s->ms) : s->lamport >= t->points_until || s->id.seq == 0);
-    if (t->samples_until_ms != 0)
-        t->samples_until_ms = time_max(t->samples_until_ms, s->ms + 1);
+    note_sample(st, t, s);
     /* The buffer comes first, because making room in it may derive the rows of this sample. */
     bool is_over =
         time_max(s->ms, s->message_ms) < st->blocks_from_ms || sample_is_expired(s, st->now.wall);
@@ -152,7 +160,6 @@ count_sample(struct statistics *st, struct str topic, struct sample *s, enum sam
         if (!s->is_point)
             rows_add(st, &t->messages, s->ms, 0);
     }
-    st->touched = span_hull(st->touched, (struct span){s->ms, s->ms + 1});
     return st->refused == refused;
 }
 
@@ -164,6 +171,40 @@ derive_waiting_rows(struct statistics *st, struct str topic)
     struct kept_topic *t = catalog_topic(st, topic);
     if (t)
         buffer_settle_topic(st, t);
+}
+
+/* Has the effect of count_sample() for each point.  But the points fill a block already, so they
+ * need not wait in the buffer. */
+static void
+count_block(struct statistics *st, struct str topic, struct samples *list)
+{
+    struct kept_series *series[SAMPLE_READINGS_MAX];
+    catalog_make_room(st);
+    struct kept_topic *t    = catalog_topic(st, topic);
+    size_t             kept = 0;
+    for (struct sample *s = list->at; s < list->at + list->count; s++) {
+        const uint64_t refused = st->refused;
+        if (repair_is_deleted(st, topic, s))
+            continue;
+        if (!is_kept(st, s->ms)) {
+            st->derived.refused_count++;
+            continue;
+        }
+        sample_drop_removed(s, topic, st->settings.deletions);
+        choose_readings(st, topic, &t, s, series);
+        st->derived.refused_count += st->refused != refused;
+        if (!t || s->id.seq == 0)
+            continue;
+        note_sample(st, t, s);
+        catalog_extend(st, &t->messages, s->ms);
+        kinds_note(st, t, s, series);
+        if (s != &list->at[kept])
+            list->at[kept] = *s;
+        kept++;
+    }
+    list->count = kept;
+    if (t)
+        buffer_bypass(st, t, list);
 }
 
 /* Deletions rely on READING_AHEAD_MS.  If a point lies further ahead, the broker's clock was
@@ -183,19 +224,19 @@ count_points(struct statistics *st, const struct entry *e)
     for (int i = 0; i < POINTS_BLOCKS_MAX && varint_take_text(&rest, &block) &&
                     block_decode(st->coder, block, (struct field_choice){0}, &list) == ERR_OK;
          i++) {
-        for (const struct sample *s = list.at; s < list.at + list.count; s++) {
-            struct sample point = {s->ms,
-                                   s->ns,
-                                   position++,
-                                   e->mark,
-                                   e->lamport,
-                                   time_max(e->wall.ms, s->ms - READING_AHEAD_MS),
-                                   .is_point = true,
-                                   .count    = s->count,
-                                   .reading  = s->reading};
-            st->derived.refused_count +=
-                !is_counted || !count_sample(st, topic, &point, SAMPLE_FETCHED);
+        for (struct sample *s = list.at; s < list.at + list.count; s++) {
+            s->position   = position++;
+            s->id         = e->mark;
+            s->lamport    = e->lamport;
+            s->message_ms = time_max(e->wall.ms, s->ms - READING_AHEAD_MS);
+            s->expires_ms = 0;
+            s->delayed_id = (struct mark){0};
+            s->is_point   = true;
         }
+        if (is_counted)
+            count_block(st, topic, &list);
+        else
+            st->derived.refused_count += list.count;
         samples_reset(&list);
     }
     samples_fini(&list);

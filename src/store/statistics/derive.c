@@ -136,3 +136,13 @@ derive_soon(struct statistics *st, struct kept_topic *t, struct span hours)
     t->underived = (struct span){hours.until - HOUR_MS, hours.until};
     derive_rows(st, t, (struct span){hours.from, t->underived.from});
 }
+
+void
+derive_later(struct statistics *st, struct kept_topic *t, struct span hours)
+{
+    if (!span_meets(hours, t->underived)) {
+        derive_rows(st, t, t->underived);
+        t->underived = SPAN_NONE;
+    }
+    t->underived = span_hull(t->underived, hours);
+}

@@ -469,6 +469,9 @@ void buffer_read(const struct statistics *st, const struct kept_topic *t,
 /* These two write the waiting samples as fragments, and derive the rows that lack readings. */
 void buffer_settle_topic(struct statistics *st, struct kept_topic *t);
 void buffer_flush(struct statistics *st);
+/* Writes samples that lack their rows as fragments at once, and changes the list.  The caller
+ * settles the topic before its first call and after its last one. */
+void buffer_bypass(struct statistics *st, struct kept_topic *t, struct samples *list);
 void buffer_drop(struct statistics *st, struct waiting *w);
 
 /* ---- blocks.c ---- */
@@ -533,6 +536,8 @@ void scan_fini(struct scan *scan);
 void derive_rows(struct statistics *st, struct kept_topic *t, struct span times);
 /* Does the same for whole hours, but leaves the last one in t->underived. */
 void derive_soon(struct statistics *st, struct kept_topic *t, struct span hours);
+/* Leaves all of the hours there, so that consecutive blocks are read only once. */
+void derive_later(struct statistics *st, struct kept_topic *t, struct span hours);
 
 /* ---- tidy.c ---- */
 
