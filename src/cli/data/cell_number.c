@@ -167,53 +167,10 @@ take_number(struct str *at, enum decimal_mark mark, double *value)
            body_field_parse((struct str){plain, (size_t)(end - plain)}, value);
 }
 
-/* Most cells have a few digits with at most one mark, and perhaps a unit.  The general parser gives
- * the same result for them, but takes several times as long.  The quotient is rounded correctly,
- * since a double holds both of its terms exactly. */
-static bool
-parse_simple_number(struct str text, struct cell_number *n)
+static struct cell_number
+parse_any_cell(struct str text)
 {
-    const size_t first = text.n > 0 && text.p[0] == '-';
-    size_t       end = first, mark_at = 0;
-    int64_t      whole = 0, divisor = 1;
-    for (; end < text.n && end < DBL_DIG; end++) {
-        const uint8_t c = text.p[end];
-        if (c >= '0' && c <= '9') {
-            whole = 10 * whole + (c - '0');
-            divisor *= mark_at > 0 ? 10 : 1;
-        } else if ((c == '.' || c == ',') && mark_at == 0 && end > first) {
-            mark_at = end;
-        } else {
-            break;
-        }
-    }
-    const struct str unit = str_cut(text, end + 1, text.n);
-    if (end == first ||
-        (end < text.n && (text.p[end] != ' ' || (text.p[first] == '0' && mark_at != first + 1) ||
-                          unit.n == 0 || unit.p[0] == ' ' || !unit_is_known(unit))))
-        return false;
-    const double number = first ? -(double)whole : (double)whole;
-    *n                  = (struct cell_number){CELL_NUMBER,
-                                               {true, true},
-                                               mark_at == 0 && first == 0 && unit.n == 0,
-                                               {number, number},
-                                               unit};
-    if (mark_at > 0) {
-        const enum decimal_mark mark = text.p[mark_at] == ',' ? MARK_COMMA : MARK_POINT;
-        n->value[mark]               = number / (double)divisor;
-        n->fits[!mark]  = divisor == 1000 && mark_at - first <= 3 && text.p[first] != '0';
-        n->value[!mark] = n->fits[!mark] ? number : n->value[mark];
-    }
-    return true;
-}
-
-struct cell_number
-cell_number_parse(struct str text)
-{
-    struct cell_number n;
-    if (parse_simple_number(text, &n))
-        return n;
-    n = (struct cell_number){CELL_NUMBER, .is_digits = count_digits(text) == text.n};
+    struct cell_number n = {CELL_NUMBER, .is_digits = count_digits(text) == text.n};
     /* A long number or a word such as "on" has one meaning, unless a point may precede thousands.
      */
     if ((text.n < 5 || text.p[text.n - 4] != '.') && body_field_parse(text, n.value)) {
@@ -249,4 +206,42 @@ cell_number_parse(struct str text)
     bool is_missing = word_find(
         "-,--,---,----,–,—,?,NaN,null,none,n/a,na,#N/A,unavailable,unknown,undefined", text);
     return (struct cell_number){.kind = is_missing ? CELL_MISSING : CELL_TEXT};
+}
+
+/* Most cells have a few digits with at most one mark, and perhaps a unit.  The general parser gives
+ * the same result for them, but takes several times as long.  The quotient is rounded correctly,
+ * since a double holds both of its terms exactly. */
+struct cell_number
+cell_number_parse(struct str text)
+{
+    const size_t first = text.n > 0 && text.p[0] == '-';
+    size_t       end = first, mark_at = 0;
+    int64_t      whole = 0, divisor = 1;
+    for (; end < text.n && end < DBL_DIG; end++) {
+        const uint8_t c = text.p[end];
+        if (c >= '0' && c <= '9') {
+            whole = 10 * whole + (c - '0');
+            divisor *= mark_at > 0 ? 10 : 1;
+        } else if ((c == '.' || c == ',') && mark_at == 0 && end > first) {
+            mark_at = end;
+        } else {
+            break;
+        }
+    }
+    const struct str unit = str_cut(text, end + 1, text.n);
+    if (end == first ||
+        (end < text.n && (text.p[end] != ' ' || (text.p[first] == '0' && mark_at != first + 1) ||
+                          unit.n == 0 || unit.p[0] == ' ' || !unit_is_known(unit))))
+        return parse_any_cell(text);
+    const double number = first ? -(double)whole : (double)whole;
+    if (mark_at == 0)
+        return (struct cell_number){
+            CELL_NUMBER, {true, true}, first == 0 && unit.n == 0, {number, number}, unit};
+    const bool   may_be_thousands = divisor == 1000 && mark_at - first <= 3 && text.p[first] != '0';
+    const double decimal = number / (double)divisor, other = may_be_thousands ? number : decimal;
+    if (text.p[mark_at] == ',')
+        return (struct cell_number){
+            CELL_NUMBER, {may_be_thousands, true}, false, {other, decimal}, unit};
+    return (struct cell_number){
+        CELL_NUMBER, {true, may_be_thousands}, false, {decimal, other}, unit};
 }

@@ -38,13 +38,16 @@ add_message(struct table_file *f, struct entry e)
         history_add_message(f->in, &e);
 }
 
-/* A blank after the separator hides the apostrophe of a formula from csv_unescape_cell(). */
+/* Returns a copy in f->scratch, which must have room for it.  A blank after the separator hides the
+ * apostrophe of a formula from csv_unescape_cell(). */
 static struct str
 unescape_cell(struct table_file *f, struct str text)
 {
     const struct str rest = str_cut(text, 1, text.n);
-    return reading_text_unescape(&f->row.bytes,
-                                 str_starts(text, STR("'")) && formula_begins(rest) ? rest : text);
+    const size_t     from = f->scratch.n;
+    CHECK(buf_add(&f->scratch, str_starts(text, STR("'")) && formula_begins(rest) ? rest : text) ==
+          ERR_OK);
+    return reading_text_unescape(&f->scratch, str_cut(buf_str(&f->scratch), from, SIZE_MAX));
 }
 
 /* Without --decimal, a cell may have the other mark if it can be read in only one way. */
@@ -70,6 +73,9 @@ add_exported_row(struct table_file *f, int64_t ns)
                               " also needs topic, field and value");
         return;
     }
+    buf_reset(&f->scratch);
+    buf_reserve(&f->scratch, cell_of(f, COLUMN_TOPIC).n + cell_of(f, COLUMN_FIELD).n +
+                                 table_cell(&f->row, value).n + 1);
     const struct str topic     = unescape_cell(f, cell_of(f, COLUMN_TOPIC)),
                      text      = unescape_cell(f, table_cell(&f->row, value));
     const struct cell_number n = cell_number_parse(text);
@@ -169,8 +175,10 @@ add_cell(struct table_file *f, const struct column *c, struct str cell, struct s
                           f->in, item.topic,
         f->table.single[COLUMN_FIELD] != NO_COLUMN ? cell_of(f, COLUMN_FIELD) : c->field, false);
     if (choose_number(f, c, &n, &r->number)) {
-        const struct unit unit = choose_unit(
-            f, c, n.unit.n > 0 ? n.unit : table_cell(&f->row, c->unit_column), &r->number);
+        const struct str name = n.unit.n > 0 ? n.unit : table_cell(&f->row, c->unit_column);
+        struct unit      unit = c->title_unit;
+        if (name.n > 0 || f->in->layout.units)
+            unit = choose_unit(f, c, name, &r->number);
         history_add_measured(f->in, &item, unit.name.n > 0 ? &unit : NULL);
     } else if (n.kind == CELL_NUMBER || (n.kind == CELL_MALFORMED && c->is_strict)) {
         char why[200];
@@ -263,37 +271,23 @@ add_row(struct table_file *f)
 
 /* ---- the second pass ---- */
 
-struct copied_row {
-    uint32_t line_step, bytes;
-};
-
 static void
 convert_rows(struct table_file *f)
 {
     struct history_input *in   = f->in;
     const uint64_t        line = in->line;
-    struct copied_row     head;
-    in->spool.has_failed |= fflush(f->copy) != 0 || fseeko(f->copy, 0, SEEK_SET) != 0;
-    in->line = 0;
+    in->spool.has_failed |= !table_copy_rewind(&f->copy);
     for (uint64_t i = 0; i < f->table.row_count && in->failure == ERR_OK && !in->spool.has_failed &&
                          stop_signal() == 0;
          i++) {
-        uint8_t *room;
-        buf_reset(&f->row.bytes);
-        /* The parentheses avoid a macro of glibc, which causes a warning. */
-        in->spool.has_failed = (fread_unlocked)(&head, sizeof head, 1, f->copy) != 1 ||
-                               buf_room(&f->row.bytes, head.bytes, &room) != ERR_OK ||
-                               (fread_unlocked)(room, head.bytes, 1, f->copy) != 1;
-        if (in->spool.has_failed)
-            break;
-        buf_grew(&f->row.bytes, head.bytes);
-        table_split_row(&f->row);
-        in->line += head.line_step;
-        add_row(f);
+        if (table_copy_read(&f->copy, &f->row, &in->line))
+            add_row(f);
+        else
+            in->spool.has_failed = true;
         progress_share(&in->progress, "converting", i, f->table.row_count);
     }
     in->line = line;
-    rewind(f->copy);
+    in->spool.has_failed |= !table_copy_reset(&f->copy);
 }
 
 static void
@@ -330,6 +324,15 @@ keep_zone_remark(struct table_file *f, struct str text)
         buf_sayf(&f->remarks, "%.*s\n", STR_ARG(text));
 }
 
+static bool
+repeats_header(const struct table_file *f)
+{
+    for (size_t i = 0; i < f->row.used_count; i++)
+        if (!str_eq(f->row.cell[i], table_cell(&f->header, i)))
+            return false;
+    return f->row.used_count == f->header.used_count;
+}
+
 /* A row without a time is a further header, a remark, a sum, or an error. */
 static void
 read_other_row(struct table_file *f)
@@ -337,16 +340,13 @@ read_other_row(struct table_file *f)
     const struct str time = table_cell(&f->row, f->table.time[0]), first = f->row.cell[0];
     size_t           filled_count = 0;
     bool             has_digits   = time.n > 0 && isdigit(time.p[0]);
-    if (str_eq(buf_str(&f->row.bytes), buf_str(&f->header.bytes)))
+    if (repeats_header(f))
         return;
     if (table_is_header(f)) {
-        struct buf titles = f->row.bytes;
-        f->row.bytes      = (struct buf){0};
+        table_keep_row(&f->next_header, &f->row);
         finish_table(f);
-        buf_fini(&f->header.bytes);
-        f->header.bytes = titles;
-        f->units.count  = 0;
-        table_split_row(&f->header);
+        table_keep_row(&f->header, &f->next_header);
+        f->units.count = 0;
         return;
     }
     for (size_t i = 0; i < f->row.used_count; i++) {
@@ -379,12 +379,8 @@ survey_row(struct table_file *f)
         history_complain(f->in, "it has a stray quote, or more cells than the header; put quotes "
                                 "around a cell that contains the separator");
     } else {
-        const struct copied_row head = {(uint32_t)(f->in->line - t->copied_line),
-                                        (uint32_t)f->row.bytes.n};
-        t->copied_line               = f->in->line;
         table_survey_row(f, &time);
-        f->in->spool.has_failed |= (fwrite_unlocked)(&head, sizeof head, 1, f->copy) != 1 ||
-                                   (fwrite_unlocked)(f->row.bytes.p, head.bytes, 1, f->copy) != 1;
+        f->in->spool.has_failed |= !table_copy_write(&f->copy, &f->row, f->in->line);
     }
 }
 
@@ -429,16 +425,16 @@ history_read_table(struct history_input *in, struct str head)
     struct table_file *f = mem_new(sizeof *f);
     f->in                = in;
     bool has_header      = table_find_header(f, head);
-    if (has_header && !(f->copy = spool_new_file()))
+    if (has_header && !(f->copy.file = spool_new_file()))
         in->spool.has_failed = true;
-    if (f->copy) {
+    if (f->copy.file) {
         read_rows(f);
-        fclose(f->copy);
+        fclose(f->copy.file);
     }
-    struct buf *all[] = {
-        &f->row.bytes, &f->header.bytes,   &f->units.bytes, &f->remarks, &f->measurement,
-        &f->tags,      &f->aligned_titles, &f->dashes,      &f->scratch, &f->joined_time,
-        &f->time_text, &f->topic,          &f->zone_name,   NULL};
+    struct buf *all[] = {&f->row.bytes,   &f->header.bytes, &f->units.bytes,       &f->remarks,
+                         &f->measurement, &f->tags,         &f->aligned_titles,    &f->dashes,
+                         &f->scratch,     &f->joined_time,  &f->time_text,         &f->topic,
+                         &f->zone_name,   &f->copy.chunk,   &f->next_header.bytes, NULL};
     for (struct buf **b = all; *b; b++)
         buf_fini(*b);
     mem_free(f);

@@ -8,6 +8,7 @@
  *
  *     table_header.c   rows, the header, and the columns of the time
  *     table_columns.c  the survey and the judgement
+ *     table_copy.c     the temporary copy of the rows
  *     table_names.c    the judgement of names
  *     table_zone.c     from local times to instants
  *     history_table.c  both passes */
@@ -20,7 +21,7 @@
 enum { COLUMNS_MAX = 2000, NO_COLUMN = COLUMNS_MAX, TIME_COLUMNS_MAX = 7, DISTINCT_BITS = 4096 };
 
 struct table_row {
-    struct buf bytes;             /* each cell after its length */
+    struct buf bytes;             /* each cell after its length, unless the cells are borrowed */
     size_t     count, used_count; /* the latter is without the empty cells at the end */
     bool       is_damaged;
     struct str cell[COLUMNS_MAX];
@@ -86,8 +87,7 @@ struct table {
     size_t         time[TIME_COLUMNS_MAX], time_count;
     bool           has_dates_in_titles;
     struct str
-             title_time; /* the first title that is a time, as in a table with a row for each day */
-    uint64_t copied_line;
+        title_time; /* the first title that is a time, as in a table with a row for each day */
 
     /* The survey.  A row *clashes* with an earlier one that has its time and its known names. */
     uint64_t   row_count, clock_count, offset_count, span_count, zone_count;
@@ -115,21 +115,33 @@ struct table {
     uint64_t     skipped_time_count;
 };
 
+/* The rows between the two passes. */
+struct table_copy {
+    FILE      *file;
+    struct buf chunk;      /* the rows that are being written or read */
+    struct str unread;     /* a part of the chunk */
+    uint64_t   line;       /* of the previous row */
+    size_t     cell_count; /* likewise, but 0 at the start of a chunk */
+    struct {
+        uint32_t at, bytes;
+    } cell[COLUMNS_MAX]; /* that row's cells in the chunk */
+};
+
 struct table_file {
     struct history_input *in;
     uint8_t               separator; /* a blank for the aligned columns of the influx shell */
     uint64_t              header_rows, remark_count;
     bool                  is_windows_text;
     bool begins_like_chart, begins_like_web_ui; /* like `history --columns`, or a saved chart */
-    struct table     table;
-    struct table_row row, header, units;
-    struct buf       remarks; /* the remarks that may mention a zone */
-    struct buf       measurement, tags, aligned_titles, dashes; /* lines of the influx shell */
-    struct buf       scratch, joined_time, topic, zone_name;
-    struct buf       time_text; /* the latest one of table_parse_time(), with its result: */
-    struct cell_time time;
-    bool             is_time;
-    FILE            *copy;
+    struct table      table;
+    struct table_row  row, header, next_header, units;
+    struct buf        remarks; /* the remarks that may mention a zone */
+    struct buf        measurement, tags, aligned_titles, dashes; /* lines of the influx shell */
+    struct buf        scratch, joined_time, topic, zone_name;
+    struct buf        time_text; /* the latest one of table_parse_time(), with its result: */
+    struct cell_time  time;
+    bool              is_time;
+    struct table_copy copy;
 };
 
 static inline struct str
@@ -146,11 +158,10 @@ table_has_messages(const struct table *t)
 
 /* ---- table_header.c ---- */
 
-/* Moves the first row of *rest to `row`, in UTF-8. */
+/* Moves the first row of *rest to `row`, in UTF-8.  The cells may borrow from *rest. */
 void table_take_row(struct table_file *f, struct str *rest, struct table_row *row);
-void table_copy_row(struct table_row *to, const struct table_row *from);
-/* Sets the cells from row->bytes. */
-void table_split_row(struct table_row *row);
+/* Gives `to` its own copy of the cells. */
+void table_keep_row(struct table_row *to, const struct table_row *from);
 /* Finds the separator and the header.  If it fails, it refuses a file that looks like a table. */
 bool table_find_header(struct table_file *f, struct str head);
 /* Returns true if f->row, which has no time, is a further header. */
@@ -162,6 +173,16 @@ bool table_parse_time(struct table_file *f, struct str title, struct cell_time *
 /* Returns the column that an option names by its title or its number, or NO_COLUMN. */
 size_t table_find_column(const struct table_row *header, struct str name);
 bool   title_has_word(struct str title, const char *list);
+
+/* ---- table_copy.c; each function returns false if the file fails ---- */
+
+bool table_copy_write(struct table_copy *c, const struct table_row *row, uint64_t line);
+/* Ends the writing, and goes to the first row. */
+bool table_copy_rewind(struct table_copy *c);
+/* The cells borrow from the copy, and `row` must not change between two calls. */
+bool table_copy_read(struct table_copy *c, struct table_row *row, uint64_t *line);
+/* Prepares for writing the next table. */
+bool table_copy_reset(struct table_copy *c);
 
 /* ---- table_columns.c ---- */
 

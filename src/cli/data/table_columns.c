@@ -232,6 +232,8 @@ compare_row(struct table *t, const struct table_row *row, uint64_t key)
     uint32_t row_count = ++hash[t->width];
     bool     differs   = false;
     for (size_t i = 0; i < t->width; i++) {
+        if (i == t->single[COLUMN_TOPIC] || t->column[i].role == COLUMN_TIME)
+            continue; /* these are part of the key */
         uint32_t own = (uint32_t)hash64(table_cell(row, i));
         hash[i]      = row_count == 1 ? own : hash[i];
         differs |= own != hash[i];

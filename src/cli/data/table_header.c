@@ -22,16 +22,22 @@ enum { ROWS_JUDGED = 200, SURE_ROWS = 3 };
 
 /* ---- rows ---- */
 
-void
-table_split_row(struct table_row *row)
+static void
+count_used_cells(struct table_row *row)
+{
+    row->used_count = row->count;
+    while (row->used_count > 0 && row->cell[row->used_count - 1].n == 0)
+        row->used_count--;
+}
+
+static void
+split_row(struct table_row *row)
 {
     struct str rest = buf_str(&row->bytes);
     for (row->count = 0; rest.n > 0 && row->count < COLUMNS_MAX; row->count++)
         CHECK(varint_take_text(&rest, &row->cell[row->count]));
     row->is_damaged = rest.n > 0;
-    row->used_count = row->count;
-    while (row->used_count > 0 && row->cell[row->used_count - 1].n == 0)
-        row->used_count--;
+    count_used_cells(row);
 }
 
 static inline struct str
@@ -113,16 +119,29 @@ take_aligned_row(struct table_file *f, struct str line, struct table_row *row)
 static bool
 take_plain_row(struct str *rest, uint8_t separator, struct table_row *row)
 {
-    struct str line = str_cut(*rest, 0, str_index(*rest, '\r'));
-    line.n          = str_index(line, '\n');
-    if (str_index(line, '"') < line.n || str_index(line, '\'') < line.n || !utf8_is_valid(line))
-        return false;
-    const size_t ending = str_starts(str_cut(*rest, line.n, SIZE_MAX), STR("\r\n")) ? 2 : 1;
-    *rest               = str_cut(*rest, line.n + ending, SIZE_MAX);
-    for (size_t from = 0, bytes; from <= line.n; from += bytes + 1) {
-        bytes = str_index(str_cut(line, from, line.n), separator);
-        varint_append_text(&row->bytes, trim_cell(str_cut(line, from, from + bytes)));
+    const struct str text = *rest;
+    size_t           from = 0, count = 0, at = 0;
+    bool             is_ascii = true;
+    for (;; at++) {
+        while (at < text.n && (int8_t)text.p[at] > '\'' && text.p[at] != separator)
+            at++;
+        const uint8_t c = at < text.n ? text.p[at] : '\n';
+        if (c == '"' || c == '\'' || count == COLUMNS_MAX)
+            return false;
+        is_ascii &= c < 0x80;
+        if (c != separator && c != '\r' && c != '\n')
+            continue;
+        row->cell[count++] = trim_cell(str_cut(text, from, at));
+        from               = at + 1;
+        if (c != separator)
+            break;
     }
+    if (!is_ascii && !utf8_is_valid(str_cut(text, 0, at)))
+        return false;
+    *rest      = str_cut(text, from + str_starts(str_cut(text, at, text.n), STR("\r\n")), text.n);
+    row->count = count;
+    row->is_damaged = false;
+    count_used_cells(row);
     return true;
 }
 
@@ -136,8 +155,9 @@ take_cells(struct table_file *f, struct str *rest, uint8_t separator, struct tab
         (void)text_skip_bom(rest);
     if (separator == ' ' && text_next_line(rest, &line))
         take_aligned_row(f, line, row);
-    bool is_taken = separator == ' ' || take_plain_row(rest, separator, row);
-    for (struct cell c = {0}; !is_taken && !c.ends_row;) {
+    if (separator != ' ' && take_plain_row(rest, separator, row))
+        return;
+    for (struct cell c = {0}; separator != ' ' && !c.ends_row;) {
         c = csv_next_cell(rest, separator);
         is_damaged |= c.is_damaged;
         if (str_index(c.text, '\'') < c.text.n ||
@@ -147,7 +167,7 @@ take_cells(struct table_file *f, struct str *rest, uint8_t separator, struct tab
         }
         append_cell(f, row, c.text);
     }
-    table_split_row(row);
+    split_row(row);
     row->is_damaged |= is_damaged;
 }
 
@@ -158,11 +178,12 @@ table_take_row(struct table_file *f, struct str *rest, struct table_row *row)
 }
 
 void
-table_copy_row(struct table_row *to, const struct table_row *from)
+table_keep_row(struct table_row *to, const struct table_row *from)
 {
     buf_reset(&to->bytes);
-    CHECK(buf_add(&to->bytes, buf_str(&from->bytes)) == ERR_OK);
-    table_split_row(to);
+    for (size_t i = 0; i < from->count; i++)
+        varint_append_text(&to->bytes, from->cell[i]);
+    split_row(to);
 }
 
 /* ---- the time ---- */
@@ -373,12 +394,12 @@ consider_header(struct table_file *f, struct row_shape s, uint64_t number)
                                                  : is_old_sure || s.date_count > 0 ||
                                           (s.number_count > 0 && f->row.count <= f->header.count);
     if (follows && s.unit_count > 0 && s.unit_count == s.filled_count && !s.has_time_word) {
-        table_copy_row(&f->units, &f->row);
+        table_keep_row(&f->units, &f->row);
     } else if (f->row.used_count < 2 || (is_worse && !s.has_time_title)) {
         return;
     } else if (!follows || f->row.cell[0].n + f->header.cell[0].n > 0 || s.has_time_word ||
                count_distinct_cells(&f->row) >= count_distinct_cells(&f->header)) {
-        table_copy_row(&f->header, &f->row);
+        table_keep_row(&f->header, &f->row);
         f->units.count = 0;
     }
     f->header_rows = number;
