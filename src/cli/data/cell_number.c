@@ -137,6 +137,7 @@ move_digits(struct str *at, uint8_t **to)
 }
 
 #define DURATIONS "hour,hours,day,days,week,weeks" /* units in a cell, but not in a title */
+#define FULL_WIDTH "\xef\xbc"                      /* the first bytes of such digits */
 #define BLANKS " |\xc2\xa0|\xe2\x80\xaf|\xe2\x80\x89"
 
 /* Reads an unsigned number, and leaves its unit in *at. */
@@ -201,7 +202,7 @@ parse_any_cell(struct str text)
     if (reading_parse(text, n.value))
         return (struct cell_number){CELL_NUMBER, {true, true}, .value = {n.value[0], n.value[0]}};
     take_any(&at, "(|'");
-    if (count_digits(at) > 0 || str_starts(at, STR("\xef\xbc"))) /* the digits of full width */
+    if (count_digits(at) > 0 || str_starts(at, STR(FULL_WIDTH)))
         return (struct cell_number){.kind = CELL_MALFORMED};
     bool is_missing = word_find(
         "-,--,---,----,–,—,?,NaN,null,none,n/a,na,#N/A,unavailable,unknown,undefined", text);
@@ -244,4 +245,14 @@ cell_number_parse(struct str text)
             CELL_NUMBER, {may_be_thousands, true}, false, {other, decimal}, unit};
     return (struct cell_number){
         CELL_NUMBER, {true, may_be_thousands}, false, {decimal, other}, unit};
+}
+
+bool
+cell_number_is_misspelled(struct str text)
+{
+    if (text.n >= 3 && str_starts(text, STR(FULL_WIDTH)))
+        return text.p[2] >= 0x90 && text.p[2] <= 0x99;
+    const bool has_bracket = str_starts(text, STR("("));
+    return text.n >= 2 && text.p[text.n - 1] == (has_bracket ? ')' : '-') &&
+           cell_number_parse(str_cut(text, has_bracket, text.n - 1)).kind == CELL_NUMBER;
 }

@@ -32,6 +32,8 @@ struct unit {
 };
 
 struct cell_number cell_number_parse(struct str text);
+/* Returns true for a malformed cell that is surely meant as a number, such as (3.5) or 3.5-. */
+bool cell_number_is_misspelled(struct str text);
 
 bool        unit_is_known(struct str name);
 struct unit unit_parse(struct str name);

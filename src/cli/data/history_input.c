@@ -20,6 +20,8 @@
 enum {
     HEAD_BYTES       = 64 << 10, /* the part of a file from which its kind is judged */
     JOINED_BYTES_MAX = 2 << 20,
+    ZIGZAGS_MIN      = 3,
+    SURE_ZIGZAGS     = 10,
     COMPLAINTS_MAX   = 10,
     MESSAGE_BYTES    = 2000,
     NOTES_BYTES_MAX  = 1 << 20,
@@ -250,10 +252,8 @@ check_names(struct history_input *in, struct str topic, struct str field)
         history_refuse(
             in,
             "line %llu: the column '%.*s' has '%.*s', but %s gave %.*s#%.*s the readings of "
-            "'%.*s'. "
-            "If these are different things, %sgive --name-column %zu, also for each other column "
-            "of "
-            "names. If they are not, %s --name-column none",
+            "'%.*s'. If these are different things, %sgive --name-column %zu, also for each other "
+            "column of names. If they are not, %s --name-column none",
             (unsigned long long)in->line, STR_ARG(c->title), STR_ARG(str_cut(c->text, 0, 40)),
             is_earlier ? "an earlier import" : "an earlier row", STR_ARG(topic), STR_ARG(field),
             STR_ARG(label->text),
@@ -471,6 +471,36 @@ advise(struct str head)
     return NULL;
 }
 
+/* One thing may have several readings at a time now and then.  It may even do so regularly if it
+ * reports faster than the table's clock ticks, or if its topic names it: then its times are at most
+ * in->burst_step_ns apart.  But unless it is a switch, it does not alternate between two levels. */
+static bool
+has_several_things(const struct history_input *in, const struct spool_series *x)
+{
+    const struct spool_repeats *r          = &x->repeats;
+    const bool                  is_regular = 3 * r->shared_count > r->time_count;
+    const bool alternates = r->zigzag_count >= (is_regular ? ZIGZAGS_MIN : SURE_ZIGZAGS) &&
+                            4 * r->zigzag_count >= 3 * r->shared_count;
+    const bool may_burst = (r->step_ns > 0 ? r->step_ns : UINT64_MAX) <= in->burst_step_ns;
+    return (is_regular && !may_burst) || (alternates && !(x->min == 0 && x->max == 1));
+}
+
+static void
+check_repeats(struct history_input *in, const struct spool_name *field)
+{
+    const struct spool_repeats *r = &field->series->repeats;
+    char                        time[WALL_TEXT_BYTES];
+    if (influx_topic_has_prefix(field->topic->text) || !has_several_things(in, field->series))
+        return;
+    wall_text((struct wall){time_index(r->example_ns, NS_PER_MS)}, time);
+    history_refuse(in,
+                   "%.*s#%.*s has several different values at %llu of its %llu times, such as %s. "
+                   "If they come from different things, give --name-column, or divide the file; to "
+                   "count them all in one series, give --keep-repeats",
+                   STR_ARG(field->topic->text), STR_ARG(field->text),
+                   (unsigned long long)r->shared_count, (unsigned long long)r->time_count, time);
+}
+
 /* Only the sorted readings show whether a series returns to a time (spool.h). */
 static void
 check_returns(struct history_input *in)
@@ -520,6 +550,8 @@ history_read(struct history_input *in)
         const struct spool_name *field = in->spool.name[i];
         if (field->series)
             settle_unit(in, field->topic->text, field->text, field->series);
+        if (field->series && in->spool.checks_returns)
+            check_repeats(in, field);
     }
     if (in->failure == ERR_OK && in->spool.checks_returns && in->spool.may_return)
         check_returns(in);

@@ -56,6 +56,7 @@ struct history_input {
     struct labels       labels;
     struct buf          name_cells;    /* of struct name_cell */
     int64_t             chart_step_ms; /* 0 unless the table looks like `history --columns` */
+    uint64_t            burst_step_ns; /* see has_several_things() in history_input.c */
     struct progress     progress;
     uint64_t            bytes, total_bytes; /* `total_bytes` is 0 for a pipe */
 

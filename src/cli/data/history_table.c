@@ -180,7 +180,9 @@ add_cell(struct table_file *f, const struct column *c, struct str cell, struct s
         if (name.n > 0 || f->in->layout.units)
             unit = choose_unit(f, c, name, &r->number);
         history_add_measured(f->in, &item, unit.name.n > 0 ? &unit : NULL);
-    } else if (n.kind == CELL_NUMBER || (n.kind == CELL_MALFORMED && c->is_strict)) {
+    } else if (n.kind == CELL_NUMBER ||
+               (n.kind == CELL_MALFORMED && (c->is_strict || (c->kind_count[CELL_NUMBER] > 0 &&
+                                                              cell_number_is_misspelled(cell))))) {
         char why[200];
         snprintf(
             why, sizeof why,

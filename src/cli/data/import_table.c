@@ -152,8 +152,7 @@ read_row(struct import_table *t, struct cell cell[IMPORT_COLUMNS], bool *is_empt
                "the column that is not meant";
     if (cell[COLUMN_TOPIC].text.n == 0)
         return "it has no topic; remove the row. If your spreadsheet shows each message in a "
-               "single "
-               "cell, open the export again and choose the comma as separator";
+               "single cell, open the export again and choose the comma as separator";
     return cell[COLUMN_BODY].text.n + cell[COLUMN_BASE64].text.n == 0
                ? check_empty_body(t, position)
                : NULL;

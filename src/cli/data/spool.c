@@ -10,6 +10,7 @@
 #include "store/statistics/statistics.h"
 
 #include <limits.h>
+#include <math.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -154,8 +155,26 @@ note_unit(struct spool *s, struct spool_series *x, const struct unit *unit, doub
 }
 
 static void
+note_repeats(struct spool_repeats *r, int64_t previous_ns, int64_t ns, double number)
+{
+    const uint64_t step_ns =
+        (uint64_t)time_max(ns, previous_ns) - (uint64_t)time_min(ns, previous_ns);
+    if (r->time_count == 0 || step_ns > 0) {
+        if (r->time_count++ > 0 && (r->step_ns == 0 || step_ns < r->step_ns))
+            r->step_ns = step_ns;
+        r->zigzag_count += 3 * fabs(number - r->first) < fabs(number - r->other);
+        r->first = r->other = number;
+    } else if (number != r->first) {
+        r->shared_count += r->other == r->first;
+        r->other      = number;
+        r->example_ns = ns;
+    }
+}
+
+static void
 note_number(struct spool_series *x, int64_t ns, double number)
 {
+    note_repeats(&x->repeats, x->previous_ns, ns, number);
     x->min      = x->count == 0 || number < x->min ? number : x->min;
     x->max      = x->count == 0 || number > x->max ? number : x->max;
     x->first    = ns < x->first_ns ? number : x->first;

@@ -10,6 +10,7 @@
  *     table_columns.c  the survey and the judgement
  *     table_copy.c     the temporary copy of the rows
  *     table_names.c    the judgement of names
+ *     table_rivals.c   further columns of dates
  *     table_zone.c     from local times to instants
  *     history_table.c  both passes */
 #ifndef CLI_DATA_TABLE_H
@@ -19,6 +20,7 @@
 #include "cli/data/history_input.h"
 
 enum { COLUMNS_MAX = 2000, NO_COLUMN = COLUMNS_MAX, TIME_COLUMNS_MAX = 7, DISTINCT_BITS = 4096 };
+enum { HEAD_ROWS = 128 };
 
 struct table_row {
     struct buf bytes;             /* each cell after its length, unless the cells are borrowed */
@@ -59,9 +61,11 @@ struct column {
     uint8_t    seen[DISTINCT_BITS / 8];
     struct str first, other_text, two_ways; /* examples: any cell, no number, a number like 1,250 */
     uint64_t   state_count;                 /* different cells that are words such as "idle" */
-    uint64_t   turn_count;                  /* cells that are 1, or 1 more than `last_number` */
-    double     last_number;
-    bool       varies, has_units, has_zero, is_in_first_row;
+    double     min, max;                    /* of the cells with only digits, like the next */
+    uint64_t   round_count;                 /* multiples of 5 */
+    double     head[HEAD_ROWS];             /* the numbers in the first rows, or 0 */
+    struct rival *rival; /* NULL unless the column may be the one with the times */
+    bool          varies, has_units, is_in_first_row;
 
     /* The judgement. */
     enum decimal_mark mark;
@@ -91,6 +95,7 @@ struct table {
 
     /* The survey.  A row *clashes* with an earlier one that has its time and its known names. */
     uint64_t   row_count, clock_count, offset_count, span_count, zone_count;
+    bool       hides_seconds;                         /* in the first row */
     uint64_t   dots_count, two_ways_count, iso_count; /* of dates */
     uint64_t   compared_count, clash_count, clash_rows_max;
     uint64_t   chart_time_count; /* of times in the two forms of `history --columns` */
@@ -172,7 +177,9 @@ bool table_choose_time(struct table_file *f);
 bool table_parse_time(struct table_file *f, struct str title, struct cell_time *time);
 /* Returns the column that an option names by its title or its number, or NO_COLUMN. */
 size_t table_find_column(const struct table_row *header, struct str name);
-bool   title_has_word(struct str title, const char *list);
+/* Returns true if the titles show that the times of the readings are not in this other column. */
+bool table_rules_out_time(const struct table_file *f, size_t column);
+bool title_has_word(struct str title, const char *list);
 
 /* ---- table_copy.c; each function returns false if the file fails ---- */
 
@@ -204,6 +211,13 @@ bool title_is_of_message(struct str title);
 bool cell_is_state(struct str cell);
 bool column_has_numbers(const struct column *c);
 bool column_has_times(const struct column *c);
+
+/* ---- table_rivals.c ---- */
+
+/* Takes a cell that is not a number, before the survey counts the row's `time`. */
+void table_survey_rival(struct table_file *f, struct column *c, struct str cell,
+                        const struct cell_time *time);
+void table_judge_rivals(struct table_file *f);
 
 /* ---- table_zone.c ---- */
 

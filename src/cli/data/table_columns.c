@@ -134,7 +134,11 @@ static void
 survey_time(struct table_file *f, const struct cell_time *time, bool is_clash)
 {
     struct table *t = &f->table;
-    t->row_count++;
+    if (t->row_count++ == 0) {
+        const struct str text = buf_str(&f->time_text);
+        t->hides_seconds      = !time->is_number &&
+                           !str_starts(str_cut(text, str_index(text, ':') + 3, text.n), STR(":"));
+    }
     t->clock_count += time->has_clock && time->clock_ns > 0;
     t->offset_count += time->has_offset;
     t->zone_count += time->zone.n > 0;
@@ -198,10 +202,12 @@ survey_cell(struct table *t, struct column *c, struct str cell)
         c->seen[bit / 8] |= (uint8_t)(1u << bit % 8);
     }
     if (n.is_digits) {
-        c->turn_count += n.value[0] == 1 || n.value[0] == c->last_number + 1;
-        c->has_zero |= n.value[0] == 0;
-        c->last_number = n.value[0];
+        c->min = c->digits_count == 1 || n.value[0] < c->min ? n.value[0] : c->min;
+        c->max = n.value[0] > c->max ? n.value[0] : c->max;
+        c->round_count += cell.p[cell.n - 1] == '0' || cell.p[cell.n - 1] == '5';
     }
+    if (t->row_count < HEAD_ROWS && n.kind == CELL_NUMBER)
+        c->head[t->row_count] = n.value[n.fits[MARK_POINT] ? MARK_POINT : MARK_COMMA];
     return n.kind;
 }
 
@@ -255,9 +261,12 @@ table_survey_row(struct table_file *f, const struct cell_time *time)
         struct column   *c    = &t->column[i];
         const struct str cell = f->row.cell[i];
         bool is_key = c->role == COLUMN_TOPIC || c->role == COLUMN_FIELD || c->role == COLUMN_NAME;
-        if (cell.n > 0 && !is_exported_text && (c->role == COLUMN_VALUES || c->role == COLUMN_BODY))
-            is_key = survey_cell(t, c, cell) != CELL_NUMBER && c->has_name_title &&
-                     t->single[COLUMN_TOPIC] == NO_COLUMN;
+        if (cell.n > 0 && !is_exported_text &&
+            (c->role == COLUMN_VALUES || c->role == COLUMN_BODY) &&
+            survey_cell(t, c, cell) != CELL_NUMBER) {
+            is_key = c->has_name_title && t->single[COLUMN_TOPIC] == NO_COLUMN;
+            table_survey_rival(f, c, cell, time);
+        }
         if (str_eq(c->title, STR("tags")))
             survey_tags(t, cell);
         t->json_count += c->role == COLUMN_BODY && str_starts(cell, STR("{"));
@@ -305,6 +314,10 @@ judge_times(struct table_file *f)
     if (t->span_count == t->offset_count)
         t->offset_count = 0;
     judge_order(f);
+    table_judge_rivals(f);
+    f->in->burst_step_ns = t->single[COLUMN_TOPIC] != NO_COLUMN
+                               ? UINT64_MAX
+                               : (t->hides_seconds ? 60000U : 1000U) * (uint64_t)NS_PER_MS;
     table_choose_zone(f);
     buf_reset(text);
     for (size_t i = 0; i < t->time_count; i++)
@@ -474,7 +487,7 @@ judge_chart(struct table_file *f)
     for (const struct column *c = t->column + 1; c < t->column + t->width; c++) {
         if (c->role != COLUMN_VALUES || c->kind_count[CELL_NUMBER] < c->filled_count)
             return;
-        has_counts &= c->digits_count == c->filled_count && !c->has_zero;
+        has_counts &= c->digits_count == c->filled_count && (c->min > 0 || c->filled_count == 0);
     }
     f->in->chart_step_ms = step_ms > 0 ? step_ms : t->clock_count > 0 ? HOUR_MS : DAY_MS;
     if (has_counts)

@@ -12,7 +12,7 @@ enum { ROWS_JUDGED = 200, SURE_ROWS = 3 };
 
 /* The first of these titles is the best. */
 #define TIME_TITLES "time,_time,timestamp,datetime,last_changed,date/time,date,zeit,datum"
-#define START_WORDS "start,from,begin,von,beginn,van,od"
+#define START_WORDS "start,from,begin,von,beginn,van,vanaf,od"
 #define END_WORDS "end,to,until,stop,bis,ende,tot,do,fin"
 #define CLOCK_WORDS                                                                                \
     "time,hour,interval,period,slot,zeit,uhrzeit,tijd,heure,hora,ora,cas,tid," START_WORDS
@@ -275,6 +275,31 @@ rank_date_column(const struct table_file *f, size_t i)
     return 4 + title_has_word(title, TIME_WORDS);
 }
 
+/* Of two full times, the first stays unless the second has a title such as "time", or starts an
+ * interval.  A title such as "boot time" or "start_time" alone does not show that. */
+static bool
+may_replace_time(const struct table_file *f, size_t chosen, size_t other)
+{
+    struct cell_time time;
+    for (size_t i = 0; i < f->header.count; i++)
+        if (title_has_word(f->header.cell[i], END_WORDS))
+            return true;
+    return word_find(TIME_TITLES "," START_WORDS, f->header.cell[other]) ||
+           !cell_time_parse(table_cell(&f->row, chosen), f->in->layout.time_format, &time) ||
+           time.is_number || !time.has_clock;
+}
+
+bool
+table_rules_out_time(const struct table_file *f, size_t column)
+{
+    const struct str chosen = table_cell(&f->header, f->table.time[0]),
+                     other  = f->header.cell[column];
+    return f->in->layout.time_columns || f->table.title_time.n > 0 ||
+           word_find(TIME_TITLES, chosen) || title_is_value(other) || str_eq(chosen, other) ||
+           (title_has_word(other, END_WORDS) && !title_has_word(chosen, END_WORDS)) ||
+           title_has_word(chosen, "utc,gmt") != title_has_word(other, "utc,gmt");
+}
+
 /* A column such as "sunrise" or "run time" does not have the time of the readings. */
 static size_t
 find_clock_column(const struct table_file *f, size_t date)
@@ -308,7 +333,7 @@ table_choose_time(struct table_file *f)
     for (unsigned i = 0; given && i < given->count; i++)
         t->time[t->time_count++] = table_find_column(&f->header, str_of(given->text[i]));
     for (size_t i = 0; !given && i < f->header.count; i++)
-        if (rank_date_column(f, i) > best) {
+        if (rank_date_column(f, i) > best && (best == 0 || may_replace_time(f, t->time[0], i))) {
             best          = rank_date_column(f, i);
             t->time[0]    = i;
             t->time_count = 1;

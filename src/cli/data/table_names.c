@@ -9,6 +9,7 @@
 #include "cli/data/table.h"
 
 #include <float.h>
+#include <math.h>
 
 enum {
     ID_DIGITS      = 6,
@@ -16,7 +17,9 @@ enum {
     SURE_CLASHES   = 20,
     SURE_CELLS     = 20,  /* if this many cells hardly recur, they are free text */
     NAMES_MAX      = 750, /* more different cells are free text in any case */
-    NUMBERED_MAX   = 16,  /* things that are told apart by the order of their numbers */
+    BLOCKS_MAX = 4, /* things that follow each other, and have nothing but an arbitrary number */
+    COMPARED_COLUMNS = 32,
+    NUMBERED_MAX     = 16, /* things that are told apart by the order of their numbers */
 };
 
 #define ID_WORDS "id,ean,serial,nr,nummer,mpan,meternummer,zählernummer"
@@ -37,6 +40,12 @@ enum {
 #define LIKELY_STATE_TITLES                                                                        \
     "wind,wind dir,wind_dir,winddir,wind direction,wind_direction,windrichtung,level,battery,"     \
     "ip"
+/* Whole numbers under these titles are measurements or settings, however they are ordered. */
+#define QUANTITY_WORDS                                                                             \
+    "temp,temperature,temperatur,hum,humidity,feuchte,pressure,druck,power,leistung,watt,watts,"   \
+    "energy,usage,verbrauch,volt,volts,voltage,spannung,current,strom,load,speed,rpm,fan,stage,"   \
+    "stufe,gear,level,position,setpoint,target,soll,limit,brightness,lux,illuminance,color,"       \
+    "battery,soc,rssi,lqi,linkquality,signal,heap,free,cpu,count,total,price,year,week,minute"
 #define TARIFF_WORDS "tariff,tarif,tarief,rate,tou"
 /* Words such as "heating" and "night" are missing, because they also name meters. */
 #define STATE_CELLS                                                                                \
@@ -286,6 +295,71 @@ judge_clashes(struct table_file *f)
             STR_ARG(suspect->title));
 }
 
+static size_t
+count_head_rows(const struct table *t)
+{
+    return t->row_count < HEAD_ROWS ? (size_t)t->row_count : HEAD_ROWS;
+}
+
+/* Returns true if the column begins like 1, 2, 3, 1, 2, 3. */
+static bool
+takes_turns(const struct table *t, const struct column *c)
+{
+    for (size_t i = 0; i < count_head_rows(t); i++)
+        if (c->head[i] != 1 && (i == 0 || c->head[i] != c->head[i - 1] + 1))
+            return false;
+    return c->change_count + 1 == t->row_count && t->row_count >= 3 * c->distinct_count;
+}
+
+/* Returns true if `values` is much smoother within the rows of each id than from row to row.  A
+ * column that is computed from the supposed ids does not change at all within them. */
+static bool
+untangles_values(const struct table *t, const struct column *ids, const struct column *values)
+{
+    double across = 0, within = 0;
+    for (size_t row = 2; row < count_head_rows(t); row++) {
+        size_t same = row - 1;
+        while (same > 0 && ids->head[same] != ids->head[row])
+            same--;
+        if (same < row - 1 && ids->head[same] == ids->head[row]) {
+            across += fabs(values->head[row] - values->head[row - 1]);
+            within += fabs(values->head[row] - values->head[same]);
+        }
+    }
+    return within > 0 && across > 4 * within;
+}
+
+/* Judges a few recurring whole numbers whose title does not say what they are.  Ids usually precede
+ * the values, and change in many rows, whereas a setting stays for a while.  Ids also have either
+ * arbitrary numbers, such as 4711 and 8150, or different levels in another column. */
+static bool
+behaves_like_ids(const struct table *t, const struct column *c)
+{
+    if (t->single[COLUMN_TOPIC] != NO_COLUMN || t->has_names || c->filled_count < t->row_count ||
+        !c->varies || !cells_recur(c) || c->distinct_count > HEAD_ROWS / 2 ||
+        (c->max <= 1 && !c->has_name_title) || c->has_time_title ||
+        title_has_word(c->title, QUANTITY_WORDS "," TARIFF_WORDS) ||
+        str_index(c->title, '/') < c->title.n || str_index(c->title, '#') < c->title.n)
+        return false;
+    bool leads = true, untangles = false,
+         says_thing = word_find(THING_WORDS, c->title) && (c->min <= 1 || c->min >= 100);
+    for (const struct column *other = t->column;
+         other < t->column + t->width && other < t->column + COMPARED_COLUMNS; other++) {
+        if (other == c || other->role != COLUMN_VALUES || !column_has_numbers(other))
+            continue;
+        leads &= other > c;
+        untangles |= untangles_values(t, c, other);
+        says_thing |= word_find("value,reading,wert", other->title) > 0;
+    }
+    const bool is_arbitrary = c->round_count < c->filled_count && c->min > 0 &&
+                              c->max < 10 * c->min && c->max > 1.1 * c->min &&
+                              c->max - c->min > 8 * (double)c->distinct_count;
+    if (3 * c->change_count < t->row_count || c->change_count < c->distinct_count)
+        return leads && is_arbitrary && c->min >= 1000 && c->distinct_count <= BLOCKS_MAX;
+    return leads ? untangles || says_thing || (is_arbitrary && c->distinct_count <= NUMBERED_MAX)
+                 : untangles && (says_thing || is_arbitrary);
+}
+
 static bool
 may_have_ids(const struct table *t, const struct column *c)
 {
@@ -297,11 +371,10 @@ may_have_ids(const struct table *t, const struct column *c)
     if (says_id || says_thing)
         return (cells_recur(c) && (says_id || c->distinct_count <= NUMBERED_MAX)) ||
                (says_id && title_has_word(c->title, THING_WORDS));
-    bool takes_turns = c->turn_count == t->row_count && c->change_count + 1 == t->row_count &&
-                       c->distinct_count <= NUMBERED_MAX && t->row_count >= 3 * c->distinct_count;
-    return (takes_turns && t->clock_count > 0) ||
-           (has_blocks(t, c) && c->filled_count == t->row_count &&
-            c->distinct_count <= NUMBERED_MAX);
+    if (c->filled_count == t->row_count && c->distinct_count <= NUMBERED_MAX &&
+        (has_blocks(t, c) || (takes_turns(t, c) && t->clock_count > 0)))
+        return true;
+    return behaves_like_ids(t, c);
 }
 
 /* Things that never report at the same time cause no clash.  In a table of the influx shell that
@@ -330,10 +403,10 @@ table_judge_names(struct table_file *f)
     judge_names(f);
     if (has_readings)
         judge_clashes(f);
-    for (const struct column *c = t->column; c < t->column + t->width; c++)
+    for (const struct column *c = t->column; c < t->column + t->width; c++) {
         number_count += column_has_numbers(c);
-    for (struct column *c = t->column; c < t->column + t->width; c++) {
-        c->may_have_names |= may_have_names(f, c, number_count);
         t->has_names |= c->role == COLUMN_NAME;
     }
+    for (struct column *c = t->column; c < t->column + t->width; c++)
+        c->may_have_names |= may_have_names(f, c, number_count);
 }

@@ -202,6 +202,9 @@ numbers_and_units(void **state)
                 "t#p 10:00 1250;");
     expect_with((struct table_layout){.units = LIST("W")}, "time;p\n" AT_10 ";5\n" AT_11 ";2 kW\n",
                 "t#p 10:00 5;t#p 11:00 2000;");
+    expect("time,topic,p\n" AT_10 ",a,1\n" AT_11 ",a,(3)\n", "!line 3: '(3)'");
+    expect("time,topic,p\n" AT_10 ",a,1\n" AT_11 ",a,3.5-\n", "!line 3: '3.5-'");
+    expect("time,topic,p\n" AT_10 ",a,1\n" AT_11 ",b,1.2.3\n", "a#p 10:00 1;");
     expect("date\tp\n5/20/2025\t1,250\n", "!--decimal");
     expect("time,topic,p\n" AT_10 ",a,1.250\n" AT_10 ",b,\"2,5\"\n", "!--decimal");
     expect("time,p,unit\n" AT_10 ",5,Wh\n" AT_11 ",2,kWh\n", "t#p 10:00 5;t#p 11:00 2000;");
@@ -270,6 +273,102 @@ unclear_names(void **state)
     expect("time,sensor,payload\n" AT_10 ",a,1\n" AT_11 ",b,2\n", "t/a# 10:00 1;t/b# 11:00 2;");
     expect("time,obis,p\n" AT_10 ",1.8.0,1\n" AT_11 ",2.8.0,2\n",
            "t/1.8.0#p 10:00 1;t/2.8.0#p 11:00 2;");
+}
+
+/* Gives `rows`, which blanks separate, times from 10:00 on.  Each time has `each` rows. */
+static const char *
+make_table(const char *titles, int step_s, int each, const char *rows)
+{
+    static char table[TEXT_BYTES];
+    FILE       *to = fmemopen(table, sizeof table, "w");
+    assert_non_null(to);
+    fprintf(to, "time,%s\n", titles);
+    for (int i = 0; *rows != '\0'; i++) {
+        const size_t bytes = strcspn(rows, " ");
+        fprintf(to, "%d,%.*s\n", 1747735200 + i / each * step_s, (int)bytes, rows);
+        rows += bytes + (rows[bytes] == ' ');
+    }
+    fclose(to);
+    return table;
+}
+
+static void
+expect_one_series(struct table_layout layout, const char *table)
+{
+    char   result[TEXT_BYTES];
+    size_t row_count = 0, reading_count = 0;
+    import(str_of(table), layout, result);
+    for (const char *at = table; (at = strchr(at, '\n')); at++)
+        row_count += at[1] != '\0';
+    for (const char *at = result; (at = strstr(at, "t#p ")); at++)
+        reading_count++;
+    if (reading_count != row_count || strstr(result, "hearsay import"))
+        fail_msg("%s\ngave %s", table, result);
+}
+
+/* Broken if numbered things end in one series, or if whole numbers that are measured need an
+ * option. */
+static void
+ids_under_unknown_titles(void **state)
+{
+    static const char *const ids[][2]      = {{"wo,p", "3,20.1 1,5.2 1,5.3 3,20.2 1,5.1 3,20.4"},
+                                              {"wo,p", "17,20.1 42,20.2 17,20.3 42,20.2"},
+                                              {"wo,p", "4711,20.1 4711,20.2 8150,20.3 8150,20.2"},
+                                              {"room,p", "2,20.1 1,20.2 1,20.3 2,20.2"},
+                                              {"p,wo", "20.1,101 5.2,317 20.3,101 5.1,317"}};
+    static const char *const measured[][2] = {{"fan,p", "3,20.1 1,5.2 1,5.3 3,20.2 1,5.1 3,20.4"},
+                                              {"x,p", "0,0.1 1,60.2 0,0.2 1,60.4"},
+                                              {"x,p", "45,20.1 46,20.2 45,20.3 46,20.2"},
+                                              {"x,p", "20,68 21,69.8 20,68 21,69.8"},
+                                              {"x,p", "2700,8.1 2700,8.2 4000,9.3 4000,9.2"},
+                                              {"room,p", "21,5.1 20,5.2 21,5.3 20,5.2"}};
+    (void)state;
+    for (size_t i = 0; i < sizeof ids / sizeof *ids; i++) {
+        const char *table = make_table(ids[i][0], 60, 1, ids[i][1]);
+        expect(table, "!--name-column");
+        expect_one_series((struct table_layout){.name_columns = LIST("none")}, table);
+    }
+    for (size_t i = 0; i < sizeof measured / sizeof *measured; i++)
+        expect_one_series((struct table_layout){0},
+                          make_table(measured[i][0], 60, 1, measured[i][1]));
+}
+
+/* Broken if two unnamed things end in one series, or if one thing that reports quickly is refused.
+ */
+static void
+shared_times(void **state)
+{
+    const struct table_layout plain  = {0};
+    const char               *levels = "20 5 21 6 20 5 21 4", *rising = "1 2 3 4 5 6 7 8";
+    (void)state;
+    expect(make_table("p", 60, 2, rising), "!--keep-repeats");
+    expect(make_table("p", 1, 2, levels), "!--keep-repeats");
+    expect(make_table("topic,p", 60, 2, "t,20 t,5 t,21 t,6 t,20 t,5 t,21 t,4"), "!--keep-repeats");
+    expect_one_series((struct table_layout){.keeps_repeats = true}, make_table("p", 60, 2, levels));
+    expect_one_series(plain, make_table("p", 1, 2, rising));
+    expect_one_series(plain, make_table("p", 60, 2, "1 1 2 2 3 4 5"));
+    expect_one_series(plain, make_table("topic,p", 60, 2, "t,1 t,0 t,1 t,0 t,1 t,0 t,1 t,0"));
+    expect_one_series(plain, "time,p\n" AT_10 ",1\n" AT_10 ",2\n2025-05-20 10:01Z,3\n");
+}
+
+/* Broken if the first of two columns of times is a guess, or if a harmless second one needs an
+ * option. */
+static void
+several_columns_of_dates(void **state)
+{
+    const char *late   = "saved,measured,p\n" AT_12 "," AT_10 ",1\n" AT_13 "," AT_11 ",2\n";
+    const char *wanted = "t#p 10:00 1;t#p 11:00 2;";
+    (void)state;
+    expect(late, "!--time-column 1 or --time-column 2");
+    expect_with((struct table_layout){.time_columns = LIST("2")}, late, wanted);
+    expect("a,b,p\n" AT_10 "," AT_12 ",1\n" AT_11 "," AT_13 ",2\n", "!--time-column");
+    expect("Billed;Read;p\n20.05.2025;02.05.2025;1\n20.06.2025;03.06.2025;2\n", "!--time-column");
+    expect("time,b,p\n" AT_10 "," AT_12 ",1\n" AT_11 "," AT_13 ",2\n", wanted);
+    expect("a,b,p\n" AT_10 "," AT_11 ",1\n" AT_11 "," AT_12 ",2\n", wanted);
+    expect("a,b,p\n" AT_11 "," AT_12 ",2\n" AT_10 "," AT_11 ",1\n", wanted);
+    expect("a,b,p\n" AT_10 ",2025-05-20 12:00,1\n" AT_11 ",2025-05-20 13:00,2\n", wanted);
+    expect("when,boot time,p\n" AT_10 "," AT_10 ",1\n" AT_11 "," AT_10 ",2\n", wanted);
+    expect("when,start_time,p\n" AT_10 "," AT_10 ",1\n" AT_11 "," AT_10 ",2\n", wanted);
 }
 
 /* Broken if a table with the states of one thing, which version 0.3.0 took, needs an option. */
@@ -378,11 +477,19 @@ int
 main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(forms_of_times), cmocka_unit_test(unclear_times),
-        cmocka_unit_test(zones),          cmocka_unit_test(numbers_and_units),
-        cmocka_unit_test(names),          cmocka_unit_test(headers),
-        cmocka_unit_test(unclear_names),  cmocka_unit_test(states_are_not_names),
-        cmocka_unit_test(other_programs), cmocka_unit_test(many_readings_are_sorted),
+        cmocka_unit_test(forms_of_times),
+        cmocka_unit_test(unclear_times),
+        cmocka_unit_test(zones),
+        cmocka_unit_test(numbers_and_units),
+        cmocka_unit_test(names),
+        cmocka_unit_test(headers),
+        cmocka_unit_test(unclear_names),
+        cmocka_unit_test(states_are_not_names),
+        cmocka_unit_test(ids_under_unknown_titles),
+        cmocka_unit_test(shared_times),
+        cmocka_unit_test(several_columns_of_dates),
+        cmocka_unit_test(other_programs),
+        cmocka_unit_test(many_readings_are_sorted),
     };
     setenv("TZ", "Europe/Berlin", 1);
     tzset();

@@ -41,8 +41,7 @@ use_zone(struct table_file *f, struct str name)
     if (!t->zone && !is_own)
         history_refuse(f->in,
                        "the zone '%.*s' is unknown or has several meanings: give one such as --tz "
-                       "Europe/Berlin, "
-                       "or --tz +01:00 for a clock without summer time",
+                       "Europe/Berlin, or --tz +01:00 for a clock without summer time",
                        STR_ARG(name));
 }
 
