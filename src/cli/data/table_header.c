@@ -7,6 +7,7 @@
 #include "cli/data/csv_cell.h"
 
 #include <ctype.h>
+#include <endian.h>
 
 enum { ROWS_JUDGED = 200, SURE_ROWS = 3 };
 
@@ -114,6 +115,23 @@ take_aligned_row(struct table_file *f, struct str line, struct table_row *row)
     append_cell(f, row, line);
 }
 
+/* Looks at eight bytes at a time.  It stops at the separator, at a byte outside '(' to 0x7f, such
+ * as a quote or a line break, and when fewer than eight bytes are left. */
+static inline size_t
+skip_ordinary_bytes(struct str text, size_t at, uint8_t separator)
+{
+    const uint64_t ones = UINT64_C(0x0101010101010101);
+    for (uint64_t word; text.n - at >= sizeof word; at += sizeof word) {
+        memcpy(&word, text.p + at, sizeof word);
+        word = le64toh(word);
+        const uint64_t stops =
+            (word | (word - '(' * ones) | ((word ^ separator * ones) - ones)) & 0x80 * ones;
+        if (stops != 0)
+            return at + (size_t)__builtin_ctzll(stops) / 8;
+    }
+    return at;
+}
+
 /* Takes a row that is UTF-8 and has no quotes or apostrophes, as most rows are.  For any other row,
  * it takes nothing and returns false. */
 static bool
@@ -123,8 +141,7 @@ take_plain_row(struct str *rest, uint8_t separator, struct table_row *row)
     size_t           from = 0, count = 0, at = 0;
     bool             is_ascii = true;
     for (;; at++) {
-        while (at < text.n && (int8_t)text.p[at] > '\'' && text.p[at] != separator)
-            at++;
+        at              = skip_ordinary_bytes(text, at, separator);
         const uint8_t c = at < text.n ? text.p[at] : '\n';
         if (c == '"' || c == '\'' || count == COLUMNS_MAX)
             return false;

@@ -184,7 +184,7 @@ count_block(struct statistics *st, struct str topic, struct samples *list)
     size_t             kept = 0;
     for (struct sample *s = list->at; s < list->at + list->count; s++) {
         const uint64_t refused = st->refused;
-        if (repair_is_deleted(st, topic, s))
+        if (st->settings.deletions && repair_is_deleted(st, topic, s))
             continue;
         if (!is_kept(st, s->ms)) {
             st->derived.refused_count++;
