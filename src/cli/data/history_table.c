@@ -297,6 +297,7 @@ finish_table(struct table_file *f)
 {
     struct table *t = &f->table;
     map_fini(&t->first_rows);
+    map_fini(&t->owners);
     if (t->row_count > 0 && f->in->failure == ERR_OK && stop_signal() == 0) {
         table_judge(f);
         f->in->spool.checks_returns |= !f->in->layout.keeps_repeats && !table_has_messages(t) &&

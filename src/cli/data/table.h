@@ -66,6 +66,7 @@ struct column {
     double     head[HEAD_ROWS];             /* the numbers in the first rows, or 0 */
     struct rival *rival; /* NULL unless the column may be the one with the times */
     bool          varies, has_units, is_in_first_row;
+    bool          is_shared; /* one of its series has rows with different names */
 
     /* The judgement. */
     enum decimal_mark mark;
@@ -101,6 +102,7 @@ struct table {
     uint64_t   chart_time_count; /* of times in the two forms of `history --columns` */
     uint64_t   json_count;       /* of the bodies */
     struct map first_rows; /* the hashes of their cells, and the number of rows with their key */
+    struct map owners;     /* for each series, the hash of the names in its first row */
     uint32_t  *last_row;
     uint64_t   last_key;
     struct order_survey orders[DATE_ORDERS];

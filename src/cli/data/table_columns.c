@@ -5,7 +5,7 @@
 #include "cli/data/csv_cell.h"
 #include "cli/data/reading_text.h"
 
-enum { COMPARED_BYTES = 12 << 20, EXAMPLE_BYTES = 64 };
+enum { COMPARED_BYTES = 12 << 20, OWNERS_MAX = 50000, EXAMPLE_BYTES = 64 };
 
 #define VALUE_TITLES "value,_value,state"
 
@@ -251,11 +251,30 @@ compare_row(struct table *t, const struct table_row *row, uint64_t key)
     return row_count > 1;
 }
 
+/* `names` is the hash of the row's words under titles such as "sensor". */
+static void
+survey_owners(struct table *t, const struct table_row *row, uint64_t names)
+{
+    for (size_t i = 0; i < row->used_count; i++) {
+        struct column *c = &t->column[i];
+        if (c->role != COLUMN_VALUES || c->is_shared || row->cell[i].n == 0)
+            continue;
+        const uint64_t series = hash64(table_cell(row, t->single[COLUMN_TOPIC])) * 31 +
+                                hash64(table_cell(row, t->single[COLUMN_FIELD])) + i;
+        uint64_t *owner = map_get(&t->owners, series);
+        if (!owner && t->owners.count < OWNERS_MAX) {
+            map_add(&t->owners, series, owner = arena_take(&t->arena, sizeof *owner));
+            *owner = names;
+        }
+        c->is_shared = !owner || *owner != names;
+    }
+}
+
 void
 table_survey_row(struct table_file *f, const struct cell_time *time)
 {
-    struct table *t       = &f->table;
-    uint64_t      key     = hash64(buf_str(&f->time_text));
+    struct table *t   = &f->table;
+    uint64_t      key = hash64(buf_str(&f->time_text)), names = 0;
     bool is_exported_text = str_eq_nocase(table_cell(&f->row, t->single[COLUMN_KIND]), STR("text"));
     for (size_t i = 0; i < f->row.used_count; i++) {
         struct column   *c    = &t->column[i];
@@ -265,6 +284,7 @@ table_survey_row(struct table_file *f, const struct cell_time *time)
             (c->role == COLUMN_VALUES || c->role == COLUMN_BODY) &&
             survey_cell(t, c, cell) != CELL_NUMBER) {
             is_key = c->has_name_title && t->single[COLUMN_TOPIC] == NO_COLUMN;
+            names  = c->has_name_title ? names * 31 + hash64(cell) : names;
             table_survey_rival(f, c, cell, time);
         }
         if (str_eq(c->title, STR("tags")))
@@ -272,6 +292,8 @@ table_survey_row(struct table_file *f, const struct cell_time *time)
         t->json_count += c->role == COLUMN_BODY && str_starts(cell, STR("{"));
         key = is_key ? key * 31 + hash64(cell) : key;
     }
+    if (names != 0)
+        survey_owners(t, &f->row, names);
     survey_time(f, time, compare_row(t, &f->row, key));
 }
 

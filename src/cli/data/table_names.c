@@ -213,8 +213,23 @@ has_names(const struct table_file *f, const struct column *c, const struct colum
             (history_knows_level(f->in, c->first) && knows_any_field(f, HISTORY_ANY_SUBTOPIC)));
 }
 
-/* A single name adds no level to the topic, as in version 0.3.0.  But the table may be a part of a
- * file with more names, so the broker's series show how the earlier parts were imported. */
+/* Returns false if the fields or topics already keep the names in this column apart. */
+static bool
+splits_series(const struct table_file *f, const struct column *c)
+{
+    const struct table *t           = &f->table;
+    const bool          lacks_topic = t->single[COLUMN_TOPIC] == NO_COLUMN && f->in->topic.n == 0;
+    bool                is_shared = !c->has_name_title || c->kind_count[CELL_TEXT] < t->row_count ||
+                     table_has_messages(t) || t->title_time.n > 0 ||
+                     (lacks_topic && t->single[COLUMN_FIELD] != NO_COLUMN);
+    for (const struct column *other = t->column; other < t->column + t->width; other++)
+        is_shared |= other->is_shared && other->kind_count[CELL_NUMBER] > 0;
+    return c->varies && is_shared;
+}
+
+/* If each series has a single name, that adds no level to the topic, as in version 0.3.0.  But the
+ * table may be a part of a file with more names, so the broker's series show how the earlier parts
+ * were imported. */
 static void
 accept_names(struct table_file *f, struct column *c)
 {
@@ -226,12 +241,12 @@ accept_names(struct table_file *f, struct column *c)
     for (const struct column *other = t->column; other < t->column + t->width; other++)
         is_only &= other == c || !(other->role == COLUMN_NAME ||
                                    (other->has_name_title && !column_has_numbers(other)));
-    bool is_needed = c->varies || is_known || str_holds(c->first, STR("topic=")) ||
+    bool is_needed = splits_series(f, c) || is_known || str_holds(c->first, STR("topic=")) ||
                      (is_only && has_named && !has_plain);
     c->role           = is_needed ? COLUMN_NAME : COLUMN_UNUSED;
     c->may_have_names = !is_needed;
-    c->reason         = "it has only one name; if other files have other names, use --name-column";
-    if (is_only && c->varies && has_plain && !has_named)
+    c->reason = "each series has one name; if other files have other names, use --name-column";
+    if (is_only && splits_series(f, c) && has_plain && !has_named)
         history_refuse(f->in,
                        "the broker has these fields without the names in the column '%.*s': give "
                        "--name-column %td. If an earlier part of this file had only one name, undo "
@@ -278,7 +293,7 @@ judge_clashes(struct table_file *f)
     size_t               count        = 0;
     bool                 is_explained = has_no_other_names(f);
     for (const struct column *c = t->column; c < t->column + t->width; c++) {
-        is_explained |= c->role == COLUMN_NAME && c->differ_count > 0;
+        is_explained |= (c->role == COLUMN_NAME || c->may_have_names) && c->differ_count > 0;
         count += c->role == COLUMN_VALUES && c->filled_count > 0;
         if (!suspect && c->role == COLUMN_VALUES && 2 * c->differ_count > t->clash_count &&
             (t->clock_count == 0 || column_has_times(c) ||

@@ -226,6 +226,12 @@ names(void **state)
     expect("time,meter,p,p\n" AT_10 ",7,1,2\n", "t#meter 10:00 7;t#p 10:00 1;t#p (4) 10:00 2;");
     expect("time,p\n" AT_10 ",1\n" AT_11 ",2\n" AT_10 ",1\n", "t#p 10:00 1;t#p 11:00 2;");
     expect("time,sensor_id,p\n" AT_10 ",1,5\n" AT_11 ",2,6\n", "t/1#p 10:00 5;t/2#p 11:00 6;");
+    expect("time,sensor,p,q\n" AT_10 ",a,1,\n" AT_10 ",b,,2\n", "t#p 10:00 1;t#q 10:00 2;");
+    expect("time,sensor,p,q\n" AT_10 ",a,1,\n" AT_11 ",b,2,3\n",
+           "t/a#p 10:00 1;t/b#p 11:00 2;t/b#q 11:00 3;");
+    expect("_time,_measurement,_field,_value\n" AT_10 ",a,p,1\n" AT_10 ",b,q,2\n",
+           "t#p 10:00 1;t#q 10:00 2;");
+    expect("name,time,p,topic\nm,1747735200,1,x\nn,1747735200,2,y\n", "x#p 10:00 1;y#p 10:00 2;");
     expect(phases, "!--name-column");
     expect_with((struct table_layout){.name_columns = LIST("phase")}, phases,
                 "t/1#p 10:00 5;t/1#p 11:00 7;t/2#p 10:00 6;t/2#p 11:00 8;");
