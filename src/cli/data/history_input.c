@@ -477,12 +477,12 @@ advise(struct str head)
 static bool
 has_several_things(const struct history_input *in, const struct spool_series *x)
 {
-    const struct spool_repeats *r          = &x->repeats;
-    const bool                  is_regular = 3 * r->shared_count > r->time_count;
-    const bool alternates = r->zigzag_count >= (is_regular ? ZIGZAGS_MIN : SURE_ZIGZAGS) &&
+    const struct spool_repeats *r = &x->repeats;
+    const bool is_regular         = r->shared_count > 1 && 3 * r->shared_count > r->time_count;
+    const bool alternates         = r->zigzag_count >= (is_regular ? ZIGZAGS_MIN : SURE_ZIGZAGS) &&
                             4 * r->zigzag_count >= 3 * r->shared_count;
-    const bool may_burst = (r->step_ns > 0 ? r->step_ns : UINT64_MAX) <= in->burst_step_ns;
-    return (is_regular && !may_burst) || (alternates && !(x->min == 0 && x->max == 1));
+    return (is_regular && r->step_ns > in->burst_step_ns) ||
+           (alternates && !(x->min == 0 && x->max == 1));
 }
 
 static void

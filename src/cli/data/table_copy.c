@@ -1,9 +1,9 @@
 /* table_copy.c - keeps the rows of a table in a temporary file, for the second pass.
  *
- * The file consists of chunks, each after its size.  A row is its distance in lines from the
- * previous row, its two counts of cells, and its cells.  A cell is its length plus 1 and its text,
- * or just 0 if it equals the cell above it.  That halves the copy of a table with one value in each
- * row, where either the name or the time repeats. */
+ * The file consists of chunks, each preceded by its size.  A row holds the distance in lines from
+ * the previous row, the two counts of struct table_row, and the cells.  A cell is stored as length
+ * plus 1 and text, or as 0 if the previous row has the same cell.  In a table with one value in
+ * each row, either the name or the time repeats, so the copy takes about half the room. */
 #include "cli/data/table.h"
 
 #include "base/varint_buf.h"

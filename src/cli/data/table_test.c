@@ -354,7 +354,8 @@ shared_times(void **state)
     expect_one_series(plain, make_table("p", 1, 2, rising));
     expect_one_series(plain, make_table("p", 60, 2, "1 1 2 2 3 4 5"));
     expect_one_series(plain, make_table("topic,p", 60, 2, "t,1 t,0 t,1 t,0 t,1 t,0 t,1 t,0"));
-    expect_one_series(plain, "time,p\n" AT_10 ",1\n" AT_10 ",2\n2025-05-20 10:01Z,3\n");
+    expect_one_series(plain, "time,p\n" AT_10 ",1\n" AT_10
+                             ",2\n2025-05-20 10:01Z,3\n2025-05-20 10:01Z,4\n");
 }
 
 /* Broken if the first of two columns of times is a guess, or if a harmless second one needs an
