@@ -197,5 +197,7 @@ def test_the_page_draws_the_figures(cluster: Cluster) -> None:
         page.wait(".tile", "increase per year")
         page.go("#charts?topic=setpoint&since=1h")
         page.wait(".legend", "average 21.5")
-        assert page("return page.locator('.plot .curve').evaluate(e => e.getBBox().width)") > 300
+        # A redraw replaces the curve, and a detached curve has no width.
+        measure = "return page.locator('.plot .curve').evaluate(e => e.getBBox().width)"
+        wait_for(lambda: page(measure) > 300, what="a line across the whole chart")
         page.check()
