@@ -8,8 +8,10 @@ SOAK  ?=
 PARTS ?=
 # The T of make fuzz has a default of its own.
 SOAK_T = $(if $(filter command environment,$(firstword $(origin T))),$(T),30m)
-$(addprefix $(BUILD)/bench/,bare lagging mqtt_load sink): %: %.o $(BUILD)/libload.a
+$(addprefix $(BUILD)/bench/,bare lagging sink): %: %.o $(BUILD)/libload.a
 	$(CC) $(LDFLAGS) -o $@ $^ -lm
+$(BUILD)/bench/mqtt_load: $(BUILD)/bench/mqtt_load.o $(call lib_of,load base)
+	$(CC) $(LDFLAGS) -o $@ $^ $(LIBS)
 DRIVERS = $(patsubst %.c,$(BUILD)/%.o,$(wildcard bench/driver*.c)) $(BUILD)/libload.a
 $(BUILD)/bench/generator: $(BUILD)/bench/generator.o $(DRIVERS)
 	$(CC) $(LDFLAGS) -o $@ $^ -lm
@@ -53,7 +55,7 @@ bench-house: $(BUILD)/hearsay $(BUILD)/bench/mqtt_load
 
 #   make bench-bridge          the rate of a bridge, the memory of its backlog, and a hub with 1,000
 bench-bridge: $(BUILD)/hearsay $(BUILD)/bench/generator
-	bench/bridge --build $(BUILD)
+	bench/bridge --build $(BUILD) $(BENCH)
 .PHONY: bench-bridge
 
 #   make bench-delete          deleting one of 200 topics from 10 million messages

@@ -1,6 +1,7 @@
 """What bench/run and bench/peers share: figures, the machine, ids."""
 
 import array
+import ctypes
 import os
 import platform
 import sqlite3
@@ -14,6 +15,18 @@ ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 
 def say(text):
     print(text, file=sys.stderr, flush=True)
+
+
+class Fault(Exception):
+    """A round has lost, repeated or damaged a message."""
+
+
+def processor_s(pid: int) -> float:
+    """Returns the processor time of all threads of a process, with a finer resolution than /proc/PID/stat has."""
+    clock = ctypes.c_int()
+    if error := ctypes.CDLL(None).clock_getcpuclockid(pid, ctypes.byref(clock)):
+        raise OSError(error, os.strerror(error))
+    return time.clock_gettime(clock.value)
 
 
 class Results:

@@ -33,7 +33,15 @@ def is_listening(port):
     return False
 
 
-class Peer:
+class Server:
+    def catch_up(self) -> None:
+        """Waits for the work that the server does after it has delivered the messages."""
+
+    def check(self, message_count: int) -> None:
+        """Raises Fault if that work has left out a message."""
+
+
+class Peer(Server):
     """Another project's broker: its Debian packages, its command line, and its configuration file."""
 
     def __init__(self, name, package, command, config=""):
@@ -71,7 +79,7 @@ class Peer:
             ports = free_ports(2 * nodes)
             self.ports, self.cluster_ports, self.log = ports[:nodes], ports[nodes:], pathlib.Path(self.folder, "log")
             processes = [stack.enter_context(self.run_node(node)) for node in range(nodes)]
-            self.port, self.pid = ports[0], processes[0].pid
+            self.port, self.pid, self.pids = ports[0], processes[0].pid, [process.pid for process in processes]
 
             def has_started():
                 if any(process.poll() is not None for process in processes):
@@ -99,13 +107,13 @@ class NatsMqtt(Peer):
         return False
 
 
-class Hearsay:
+class Hearsay(Server):
     """With `live`, it stores nothing. fill(folder) may prepare its data."""
 
     name = "Hearsay"
 
-    def __init__(self, options=(), fill=None, live=False):
-        self.options, self.fill, self.live, self.pid = options, fill, live, None
+    def __init__(self, options=(), fill=None, live=False, program=BIN):
+        self.options, self.fill, self.live, self.program, self.pid = options, fill, live, program, None
 
     def rules(self, folder):
         if not self.live:
@@ -118,16 +126,17 @@ class Hearsay:
     @contextlib.contextmanager
     def run(self, nodes=1):
         with new_folder() as self.folder, contextlib.ExitStack() as stack:
-            self.ports = free_ports(nodes)
+            self.ports, self.pids = free_ports(nodes), []
             for node, self.port in enumerate(self.ports):
                 joins = [word for port in self.ports[:node] for word in ("--join", f"127.0.0.1:{port}")]
-                self.broker = Broker(self.folder, self.port, args=[*self.options, *self.rules(self.folder), *joins])
+                self.broker = Broker(self.folder, self.port, args=[*self.options, *self.rules(self.folder), *joins], program=self.program)
                 if self.fill:
                     os.makedirs(self.broker.data)
                     self.fill(self.broker.data)
                 begin = time.monotonic()
                 stack.callback(self.broker.start().stop)
                 self.started, self.pid = time.monotonic() - begin, self.broker.pid
+                self.pids.append(self.pid)
             yield self
 
 
