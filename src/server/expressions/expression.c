@@ -12,6 +12,7 @@
 #include "series/reading.h"
 #include "server/expressions/expression_form.h"
 #include "server/expressions/fields.h"
+#include "server/expressions/threshold.h"
 
 #include <sqlite3.h>
 #include <stdio.h>
@@ -38,7 +39,8 @@ struct expression {
     struct fields_cache *const *cache;
     sqlite3                    *db;
     sqlite3_stmt               *statement;
-    const struct entry         *message; /* while it runs */
+    struct threshold           *threshold; /* NULL unless the expression is that simple */
+    const struct entry         *message;   /* while it runs */
     struct expression_result    result;
     struct buf                  text; /* of the result */
     uint32_t                    select_count;
@@ -395,7 +397,8 @@ expression_read_line(const struct config_section *section, const struct config_s
     open_database(x);
     if (sqlite3_prepare_v2(x->db, sql, -1, &x->statement, NULL) == SQLITE_OK) {
         sqlite3_set_authorizer(x->db, NULL, NULL); /* SQLite may compile the statement again */
-        *out = x;
+        x->threshold = threshold_read(str_of(line->value), x->db);
+        *out         = x;
         return ERR_OK;
     }
     const char *advice = advise_on(sqlite3_errmsg(x->db));
@@ -419,6 +422,7 @@ expression_free(struct expression *x)
     sqlite3_finalize(x->statement);
     sqlite3_close(x->db);
     buf_fini(&x->text);
+    mem_free(x->threshold);
     mem_free(x);
 }
 
@@ -454,6 +458,8 @@ note_failure(struct expression *x, int code, const struct entry *e, struct failu
 struct expression_result
 expression_run(struct expression *x, const struct entry *e, struct failure_tally *failures)
 {
+    if (x->threshold && e->body.n <= READING_BODY_BYTES_MAX)
+        return threshold_run(x->threshold, x->cache ? *x->cache : NULL, e->body);
     x->message = e;
     x->result  = (struct expression_result){.is_null = true, .text = STR("")};
     int code   = sqlite3_step(x->statement);

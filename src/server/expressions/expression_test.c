@@ -12,7 +12,8 @@
 
 enum { TEXT_BYTES = 600 };
 
-static struct failure_tally failures;
+static struct failure_tally     failures;
+static struct expression_result last_result; /* of evaluate(); its text has been freed */
 
 /* Returns the result as text, "NULL", or the reason why the line is refused. */
 static const char *
@@ -29,7 +30,7 @@ evaluate(const char *text, struct str body)
         assert_null(config_sections_add_line(&all, &l, "f", getenv));
     if (expression_read(all.at[0], "when", &x, &problem) == ERR_OK) {
         const struct entry       e = {.topic = STR("home/hall/climate"), .body = body};
-        struct expression_result r = expression_run(x, &e, &failures);
+        struct expression_result r = last_result = expression_run(x, &e, &failures);
         snprintf(result, sizeof result, "%.*s", STR_ARG(r.is_null ? STR("NULL") : r.text));
     } else {
         snprintf(result, sizeof result, "%.*s", STR_ARG(buf_str(&problem)));
@@ -71,6 +72,50 @@ expressions_read_the_message(void **state)
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++)
         assert_string_equal(evaluate(cases[i][0], str_of(cases[i][1])), cases[i][2]);
     assert_int_equal(failures.count, 0);
+}
+
+/* Broken when the shortcut of threshold.h gives another result than SQLite, which evaluates the
+ * same expression in brackets. */
+static void
+thresholds_agree_with_sqlite(void **state)
+{
+    static const char *const texts[]  = {"value('t') < 21.7",     "value('t')<=21.7",
+                                         "value('t') > -3",       "value('t') >= -3.",
+                                         "VALUE ( 't' ) = 1",     "value('t') == 0",
+                                         "value('t') != .1",      "value() <> 1",
+                                         "value('') > 0",         "value('it''s') > 0",
+                                         "value('t') > 30-9",     "value('t') > 1 AND 0",
+                                         "value('t') << 1",       "value('t') < 9007199254740993",
+                                         "value('t' || 'u') > 0", "text('t') > 30",
+                                         "value(1) > 0",          "value('t') < '1'"};
+    static const char *const bodies[] = {"{\"t\":21.7}",
+                                         "{\"t\":21.8}",
+                                         "{\"t\":-3}",
+                                         "{\"t\":-4}",
+                                         "{\"t\":-0}",
+                                         "{\"t\":0.1}",
+                                         "{\"t\":\"on\"}",
+                                         "{\"t\":\"22 °C\"}",
+                                         "{\"t\":null}",
+                                         "{\"t\":nan}",
+                                         "{\"t\":9007199254740992}",
+                                         "{\"it's\":1,\"1\":1}",
+                                         "{\"t\":1",
+                                         "1",
+                                         ""};
+    char                     bracketed[TEXT_BYTES / 2], expected[TEXT_BYTES];
+    (void)state;
+    for (size_t i = 0; i < sizeof texts / sizeof *texts; i++) {
+        snprintf(bracketed, sizeof bracketed, "(%s)", texts[i]);
+        for (size_t k = 0; k < sizeof bodies / sizeof *bodies; k++) {
+            snprintf(expected, sizeof expected, "%s", evaluate(bracketed, str_of(bodies[k])));
+            const struct expression_result slow = last_result;
+            assert_string_equal(evaluate(texts[i], str_of(bodies[k])), expected);
+            assert_true(last_result.number == slow.number);
+            assert_int_equal(last_result.is_number, slow.is_number);
+            assert_int_equal(last_result.lacks_field, slow.lacks_field);
+        }
+    }
 }
 
 /* Broken when an expression can reach beyond its message, can run for long, or is refused without
@@ -220,10 +265,12 @@ a_body_is_parsed_once(void **state)
 int
 main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(expressions_read_the_message), cmocka_unit_test(mistakes_are_named),
-        cmocka_unit_test(flaws_are_named_with_the_right_spelling),
-        cmocka_unit_test(a_body_is_parsed_once), cmocka_unit_test(failures_give_null)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(expressions_read_the_message),
+                                       cmocka_unit_test(thresholds_agree_with_sqlite),
+                                       cmocka_unit_test(mistakes_are_named),
+                                       cmocka_unit_test(flaws_are_named_with_the_right_spelling),
+                                       cmocka_unit_test(a_body_is_parsed_once),
+                                       cmocka_unit_test(failures_give_null)};
     trace_set_sink(trace_drop, NULL);
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
