@@ -479,10 +479,15 @@ connect_clients(uint32_t count)
 {
     uint64_t deadline = deadline_in(SETUP_MS);
     for (uint32_t opened = 0; total.ready < count; run_turn()) {
-        if (now_ns >= deadline)
+        if (now_ns >= deadline) {
+            fprintf(stderr, "mqtt_load: %u of %u clients are ready\n", (unsigned)total.ready,
+                    count);
             fail("the broker has not answered all clients");
-        while (opened < count && opened - total.ready < HANDSHAKES_MAX)
+        }
+        while (opened < count && opened - total.ready < HANDSHAKES_MAX) {
             open_client(opened++);
+            deadline = deadline_in(SETUP_MS);
+        }
     }
 }
 
