@@ -28,6 +28,7 @@ evaluate(const char *text, struct str body)
     struct str rest = str_of(line);
     for (struct config_line l = {0}; config_next_line(&rest, &l);)
         assert_null(config_sections_add_line(&all, &l, "f", getenv));
+    CHECK(all.at);
     if (expression_read(all.at[0], "when", &x, &problem) == ERR_OK) {
         const struct entry       e = {.topic = STR("home/hall/climate"), .body = body};
         struct expression_result r = last_result = expression_run(x, &e, &failures);
