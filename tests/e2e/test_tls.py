@@ -523,6 +523,19 @@ def test_brokers_with_the_same_key(cluster):
         assert any(says in b.stderr() for b in brokers), says
 
 
+def test_a_peer_that_dies_in_the_handshake_is_not_said_to_lack_the_key(cluster):
+    # Broken if the operator is told to replace a correct key because a broker has crashed.
+    port, dying_port = free_ports(2)
+    with socket.create_server(("127.0.0.1", dying_port)) as dying:
+        dying.settimeout(20)
+        args = ["--cluster-key", make_key(cluster, "one"), "--join", f"127.0.0.1:{dying_port}"]
+        broker = cluster.add(port, args=args).start(ready=False)
+        with dying.accept()[0] as link:
+            link.recv(1)
+    wait_for(lambda: "no link with the broker at" in broker.stderr(), 20, what="the warning")
+    assert "does not have the key" not in broker.stderr()
+
+
 def test_a_paused_peer_is_not_said_to_lack_the_key(cluster):
     # Broken if the operator is told to replace a correct key because a broker did not answer.
     a, b = cluster.make(2, args=["--cluster-key", make_key(cluster, "one")])

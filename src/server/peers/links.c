@@ -51,8 +51,7 @@ static const uint8_t allowed[PEER_STATE_COUNT] = {
 struct peer {
     enum peer_state state;
     bool            dialled;
-    bool            is_overdue; /* the dial has timed out */
-    struct addr     addr;       /* dialled: whom */
+    struct addr     addr; /* dialled: whom */
     uint32_t        link;
     size_t          head_seen;
     struct buf      in;      /* bytes of a head or a frame that is not whole */
@@ -394,7 +393,6 @@ peer_deadline(struct conn *c)
 {
     struct peer *p = c->state;
     if (p->state != PEER_LINKED) {
-        p->is_overdue = true;
         conn_close(c); /* no 101 in time */
         return;
     }
@@ -411,7 +409,7 @@ on_key_refused(const struct conn *c)
     struct endpoint    dialled = endpoint_of(&p->addr);
     if (s->config->cluster_key_optional)
         s->peers->keyless[s->peers->keyless_next++ % LINKS_MAX] = p->addr;
-    else if (p->is_overdue)
+    else if (!sock_is_tls_settled(c->sock))
         complain(s, &dialled,
                  "it did not answer the TLS handshake: check that it runs and has a cluster-key");
     else
