@@ -98,6 +98,8 @@ function judgeIdle(section, report) {
   if (report && isFailing(report)) return {word: "Not running", tone: "warn", detail: report.last_error ?? ""};
   if (["starting", "standby"].includes(report?.state) || (section && !report))
     return {word: "Starting", tone: "", detail: ""};
+  // The built-in alarm gets its states from the brokers' checks, and so needs no messages.
+  if (!section && report?.name === "hearsay") return {word: "OK", tone: "ok", detail: ""};
   if (report?.watched_topics === 0)
     return {word: "No data", tone: "warn", detail: "No messages have arrived on its topics."};
   if (report?.last_value_time === null)

@@ -197,3 +197,10 @@ def test_a_rule_is_replayed_as_the_broker_runs_it(broker):
         )
         assert found == [spans for _, spans in cases]
         page.wait("#alarms-obstacle", "shared-sections")
+
+
+def test_a_healthy_broker_has_no_warning_for_its_own_alarm(cluster):
+    """Broken if the built-in alarm, which reads no messages, looks like one that cannot fire."""
+    [broker] = cluster.make(1, args=["--self-alarms", "yes"])
+    with Page(broker.url("/#alarms")) as page:
+        page.wait(".alarm .badge", "OK")
