@@ -259,7 +259,8 @@ report(const struct history_input *in, const struct options *o, const struct sen
             (unsigned long long)sum->rows, (unsigned long long)sum->changed);
     if (in->text_count > 0 && !is_quiet)
         cli_sayf(o, "the file also has %llu texts%s\n", (unsigned long long)in->text_count,
-                 sum->keeps_texts ? "" : ", which a broker keeps only with the option readings");
+                 sum->keeps_texts ? ", which the broker keeps, too"
+                                  : ", which a broker keeps only with the option readings");
     if (sum->refused > 0)
         cli_sayf(o,
                  "the broker left out %llu rows: they are older than its option statistics, or a "
