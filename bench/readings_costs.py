@@ -56,7 +56,7 @@ def measure_years(results: Results, folder: Path, _: argparse.Namespace) -> None
             import_hours(ten, range(year * YEAR_HOURS, (year + 1) * YEAR_HOURS))
         with Http(one.port) as first, Http(ten.port) as second:
             times = time_in_turns(
-                [(first, one.pid), (second, ten.pid)], ["/series/plug/7?field=power&since=365d"], b'"mean"'
+                [(first, one.pid), (second, ten.pid)], [["/series/plug/7?field=power&since=365d"]] * 2, b'"mean"'
             )
         for kind, (one_ms, ten_ms) in times.items():
             results.add(f"a year of one series, {kind}", f"{one_ms:.1f} ms", "<= 30 ms", one_ms <= 30)

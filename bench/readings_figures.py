@@ -37,7 +37,7 @@ def measure_speed(results: Results, folder: Path, _: argparse.Namespace) -> None
         for field, step in itertools.product(("energy", "power"), ("1d", "1h")):
             with Http(broker.port) as http:
                 path = f"/series/plug?field={field}&since=365d&step={step}&with=average,increase"
-                [ms] = time_in_turns([(http, broker.pid)], [path], b'"increase"')["processor"]
+                [ms] = time_in_turns([(http, broker.pid)], [[path]], b'"increase"')["processor"]
             results.add(f"a year of {field} with both figures, step {step}", f"{ms:.1f} ms", "<= 60 ms", ms <= 60)
 
 

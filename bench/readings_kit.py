@@ -81,10 +81,13 @@ def processor_seconds(pid: int) -> float:
     return sum(int(path.read_text().split()[0]) for path in Path(f"/proc/{pid}/task").glob("*/schedstat")) / 1e9
 
 
-def time_in_turns(servers: list[Server], paths: list[str], expected: bytes) -> dict[str, list[float]]:
-    """Returns two kinds of milliseconds for each server.  Both depend little on the machine's other work."""
+def time_in_turns(servers: list[Server], paths: list[list[str]], expected: bytes) -> dict[str, list[float]]:
+    """Returns two kinds of milliseconds for each server and its paths.  Both depend little on other work."""
     began = [processor_seconds(pid) for _, pid in servers]
-    rounds = [[sum(time_ms(http, path, expected) for path in paths) for http, _ in servers] for _ in range(ROUNDS)]
+    rounds = [
+        [sum(time_ms(http, path, expected) for path in own) for (http, _), own in zip(servers, paths, strict=True)]
+        for _ in range(ROUNDS)
+    ]
     used = [(processor_seconds(pid) - seconds) * 1000 / ROUNDS for (_, pid), seconds in zip(servers, began)]
     return {"fastest": [min(times) for times in zip(*rounds)], "processor": used}
 

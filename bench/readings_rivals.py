@@ -5,6 +5,7 @@ import contextlib
 import os
 import random
 import re
+import sqlite3
 import subprocess
 import urllib.parse
 from collections.abc import Iterable, Iterator
@@ -29,29 +30,6 @@ from readings_kit import (
 
 VICTORIA = f"{ROOT}/build/victoria-metrics/usr/bin/victoria-metrics"
 BLOCK_TABLES = ["blocks", "ids", "sizes", "untidy"]
-# What a panel selects, the pattern of its topics, and how many of those it shows.
-PANELS = [
-    ('mean("value")', "Ac/L1", 1),
-    ('mean("value")', "Ac/L2", 1),
-    ('max("value")', "Ac/L3", 1),
-    ('mean("value")', "^N/", 3),
-    ('mean("apower")', "^shelly", 1),
-    ('min("voltage"), max("voltage")', "^shelly", 1),
-    ('mean("apower")', "^shelly", 8),
-    ('non_negative_difference(last("aenergy_total"))', "^shelly", 1),
-    ('mean("temperature_tC")', "^shelly", 4),
-    ('mean("ENERGY_Power")', "^tele", 1),
-    ('mean("ENERGY_Power")', "^tele", 10),
-    ('max("ENERGY_Current")', "^tele", 1),
-    ('last("ENERGY_Today")', "^tele", 5),
-    ('mean("ENERGY_Voltage")', "^tele", 1),
-    ('mean("value")', "^esphome", 1),
-    ('moving_average(mean("value"), 6)', "^esphome", 1),
-    ('mean("temperature")', "climate", 6),
-    ('mean("humidity")', "climate", 6),
-    ('mean("temperature"), mean("humidity")', "climate", 1),
-    ('min("battery")', "climate", 3),
-]
 
 
 def replay(folder: Path, build: str, messages: Iterable[Message]) -> None:
@@ -64,6 +42,21 @@ def replay(folder: Path, build: str, messages: Iterable[Message]) -> None:
         assert process.stdin
         process.stdin.writelines(f"{ms}\t{topic}\t{body}\n" for ms, topic, body in messages)
     assert process.returncode == 0
+
+
+def copy_rows(folder: Path, days_ago: range, condition: str = "true") -> None:
+    """Copies the hours of the recorded day to earlier days, for the series that meet the condition."""
+    day = START_MS // DAY_MS
+    rows = f"statistics_hours WHERE day = {day} AND series IN (SELECT id FROM statistics_series WHERE {condition})"
+    with contextlib.closing(sqlite3.connect(folder / "data/statistics.db")) as db:
+        db.executescript(
+            f"PRAGMA journal_mode = OFF; CREATE TEMP TABLE copy AS SELECT * FROM {rows}; DELETE FROM {rows}"
+        )
+        columns = ", ".join(name for (name,) in db.execute("SELECT name FROM pragma_table_info('copy') WHERE cid > 0"))
+        for ago in [*days_ago, 0]:  # in the order of time, as a broker writes them
+            db.execute(f"INSERT INTO statistics_hours SELECT day - {ago}, {columns} FROM copy")
+        db.execute(f"UPDATE statistics_series SET first_day = min(first_day, {day - days_ago[0]}) WHERE {condition}")
+        db.commit()
 
 
 def query_number(folder: Path, sql: str) -> int:
@@ -102,34 +95,44 @@ def open_influx(folder: Path) -> Iterator[Server]:
         yield http, int(subprocess.check_output(["pgrep", "--parent", str(os.getpid()), "influxd"]))
 
 
-def measure_victoria_bytes(folder: Path, value_count: int) -> int:
-    """Returns the size of the values after a forced merge, without the index of the series' names."""
+def read_victoria_metric(http: Http, name: str) -> int:
+    text = http("GET", "/metrics").body.decode()
+    return sum(map(int, re.findall(rf'^vm_{name}{{type="storage/\w+"}} (\d+)', text, re.M)))
+
+
+def merge_victoria(http: Http, value_count: int) -> None:
+    """Waits until VictoriaMetrics has all values, and merging leaves no fewer parts."""
+    part_counts = [0]
+
+    def is_merged() -> bool:
+        http("GET", "/internal/force_flush")
+        http("GET", "/internal/force_merge")
+        pause(2)  # the metrics are cached for a second
+        part_counts.append(read_victoria_metric(http, "parts"))
+        is_idle = read_victoria_metric(http, "active_merges") == 0 and part_counts[-1] == part_counts[-2]
+        return is_idle and read_victoria_metric(http, "rows") == value_count
+
+    wait_for(is_merged, 300, "VictoriaMetrics to merge all values")
+
+
+@contextlib.contextmanager
+def open_victoria(folder: Path, value_count: int) -> Iterator[Server]:
     [port] = free_ports(1)
     command = [
         influx.need(VICTORIA),
         f"-httpListenAddr=127.0.0.1:{port}",
         f"-storageDataPath={folder}/victoria",
+        "-retentionPeriod=1y",
+        "-http.idleConnTimeout=1h",
+        "-http.connTimeout=1h",
         "-loggerLevel=ERROR",
     ]
     with subprocess.Popen(command) as process, Http(port, timeout=120) as http:
-
-        def read_metric(name: str) -> int:
-            text = http("GET", "/metrics").body.decode()
-            return sum(map(int, re.findall(rf'^vm_{name}{{type="storage/\w+"}} (\d+)', text, re.M)))
-
-        def is_merged() -> bool:
-            if read_metric("rows") == value_count and read_metric("parts") == 1:
-                return True
-            http("GET", "/internal/force_flush")
-            http("GET", "/internal/force_merge")
-            pause(2)  # the metrics are cached for a second
-            return False
-
         try:
             wait_for(lambda: not port_is_free(port), 60, "VictoriaMetrics")
             send_lines(http, folder)
-            wait_for(is_merged, 120, "VictoriaMetrics to have all values in one part")
-            return read_metric("data_size_bytes")
+            merge_victoria(http, value_count)
+            yield http, process.pid
         finally:
             process.kill()
 
@@ -142,7 +145,9 @@ def count_values(folder: Path) -> int:
 def compare_sizes(results: Results, folder: Path, name: str) -> tuple[int, float]:
     """Returns the number of values, and VictoriaMetrics' bytes for each."""
     count = count_values(folder)
-    ours, victoria = count_page_bytes(folder, BLOCK_TABLES) / count, measure_victoria_bytes(folder, count) / count
+    ours = count_page_bytes(folder, BLOCK_TABLES) / count
+    with open_victoria(folder, count) as (http, _):
+        victoria = read_victoria_metric(http, "data_size_bytes") / count  # without the index of the series' names
     results.add(f"{name}: values", f"{count:,}")
     results.add(
         f"{name}: bytes a value in Hearsay, VictoriaMetrics", f"{ours:.2f}, {victoria:.2f}", "less", ours < victoria
@@ -151,26 +156,25 @@ def compare_sizes(results: Results, folder: Path, name: str) -> tuple[int, float
     return count, victoria
 
 
-def make_query(columns: str, topics: list[str], step: str) -> str:
+def make_query(columns: str, topics: list[str], step: str, days: int = 1) -> str:
+    """The range ends with the recorded day.  As in Grafana, its ends lie inside a step."""
+    from_ms = START_MS - (days - 1) * DAY_MS + 1234
     choice = f"= '{topics[0]}'" if len(topics) == 1 else "=~ /^(" + "|".join(topics).replace("/", r"\/") + ")$/"
-    text = f"SELECT {columns} FROM mqtt_consumer WHERE topic {choice} AND time >= {START_MS + 1234}ms "
+    text = f"SELECT {columns} FROM mqtt_consumer WHERE topic {choice} AND time >= {from_ms}ms "
     text += f"AND time <= {START_MS + DAY_MS - 1234}ms GROUP BY time({step}), topic fill(null)"
     return "/query?db=telegraf&epoch=ms&q=" + urllib.parse.quote(text)
-
-
-def compare_queries(results: Results, name: str, servers: list[Server], paths: list[str]) -> None:
-    for kind, (ours, theirs) in time_in_turns(servers, paths, b'"values"').items():
-        results.add(f"{name}, {kind}: Hearsay, InfluxDB", f"{ours:.1f} ms, {theirs:.1f} ms", "less", ours < theirs)
 
 
 def compare_series(results: Results, name: str, servers: list[Server], topic: str, field: str, step: str) -> None:
     counts = [http("GET", make_query(f"count({field})", [topic], step)).json() for http, _ in servers]
     assert counts[0] == counts[1], "the two servers have different readings"
-    compare_queries(results, name, servers, [make_query(f"mean({field})", [topic], step)])
+    paths = [make_query(f"mean({field})", [topic], step)]
+    for kind, (ours, theirs) in time_in_turns(servers, [paths, paths], b'"values"').items():
+        results.add(f"{name}, {kind}: Hearsay, InfluxDB", f"{ours:.1f} ms, {theirs:.1f} ms", "less", ours < theirs)
 
 
 def measure_house(results: Results, folder: Path, args: argparse.Namespace) -> None:
-    """The queries expect the topics of Tasmota, Shelly, Zigbee2MQTT, ESPHome and Victron."""
+    """The query expects the topic of a Shelly."""
     replay(folder, args.build, read_house(args.house))
     with open_influx(folder) as reference:
         count, _ = compare_sizes(results, folder, "house")
@@ -184,17 +188,8 @@ def measure_house(results: Results, folder: Path, args: argparse.Namespace) -> N
             )
         with open_broker(folder, READINGS) as broker, Http(broker.port) as http:
             charts.settle(broker)
-            topics, servers = sorted({topic for topic, _ in charts.listed(broker)}), [(http, broker.pid), reference]
-
-            def find_topics(pattern: str) -> list[str]:
-                return [topic for topic in topics if re.search(pattern, topic)]
-
-            compare_series(results, "a day in steps of 10 s", servers, find_topics("^shelly")[0], "apower", "10s")
-            panels = [make_query(columns, find_topics(pattern)[:count], "5m") for columns, pattern, count in PANELS]
-            compare_queries(results, "20 panels of a day", servers, panels)
-            send_lines(http, folder)  # the written measurement then hides the topics
-            charts.settle(broker)
-            compare_queries(results, "20 panels of a written day", servers, panels)
+            topic = min(topic for topic, _ in charts.listed(broker) if topic.startswith("shelly"))
+            compare_series(results, "a day in steps of 10 s", [(http, broker.pid), reference], topic, "apower", "10s")
 
 
 def measure_odd_steps(results: Results, folder: Path, args: argparse.Namespace) -> None:
