@@ -7,31 +7,62 @@
 
 enum { DECIMALS_MAX = 6 };
 
+/* Writes the sign of `value`, the whole part, and the last digits of `scaled` as decimals. */
+static void
+write_parts(struct buf *out, double value, uint64_t whole, uint64_t scaled, unsigned decimals)
+{
+    char digits[DIGITS_U64_MAX + 1] = ".";
+    render(out, value < 0 ? STR("-") : STR(""));
+    render_u64(out, whole);
+    digits_fixed(digits + 1, decimals, scaled);
+    render(out, (struct str){(const uint8_t *)digits, decimals > 0 ? decimals + 1 : 0});
+}
+
 /* Returns false unless a number with few decimals lies within this relative error. */
 static bool
 write_short(struct buf *out, double value, double error_max)
 {
-    char     digits[DECIMALS_MAX + 1] = ".";
-    uint64_t unit                     = 1;
-    double   size                     = fabs(value);
+    uint64_t unit = 1;
+    double   size = fabs(value);
     for (unsigned decimals = 0; decimals <= DECIMALS_MAX && size * (double)unit < 1e15;
          decimals++, unit *= 10) {
         uint64_t scaled = ((uint64_t)(2 * size * (double)unit) + 1) / 2;
         if (fabs((double)scaled / (double)unit - size) > size * error_max)
             continue;
-        render(out, value < 0 ? STR("-") : STR(""));
-        render_u64(out, scaled / unit);
-        digits_fixed(digits + 1, decimals, scaled % unit);
-        render(out, (struct str){(const uint8_t *)digits, decimals > 0 ? decimals + 1 : 0});
+        write_parts(out, value, scaled / unit, scaled, decimals);
         return true;
     }
     return false;
 }
 
+/* Writes the same text as the format "%.17g", which most means need.  Returns false for a size
+ * whose fraction does not fit into 60 bits, or that may need an exponent. */
+static bool
+write_long(struct buf *out, double value)
+{
+    const uint64_t one  = UINT64_C(1) << 60;
+    double         size = fabs(value);
+    if (!(size >= 0x1p-8 && size < 1e15))
+        return false;
+    uint64_t whole = (uint64_t)size, scaled = whole;
+    uint64_t rest     = (uint64_t)((size - (double)whole) * (double)one);
+    unsigned decimals = 0;
+    for (; scaled < UINT64_C(10000000000000000); decimals++) {
+        scaled = scaled * 10 + rest * 10 / one;
+        rest   = rest * 10 % one;
+    }
+    /* A tie goes to the even digit.  17 digits tell all doubles apart, so `whole` gets no carry. */
+    scaled += rest + scaled % 2 > one / 2;
+    for (; decimals > 0 && scaled % 10 == 0; decimals--)
+        scaled /= 10;
+    write_parts(out, value, whole, scaled, decimals);
+    return true;
+}
+
 void
 decimal_write_exact(struct buf *out, double value)
 {
-    if (!write_short(out, value, 0))
+    if (!write_short(out, value, 0) && !write_long(out, value))
         buf_sayf(out, "%.17g", value);
 }
 

@@ -28,6 +28,10 @@ numbers_equal_those_of_printf(void **state)
         decimal_write_exact(&out, value);
         snprintf(expected, sizeof expected, "%.*s", STR_ARG(buf_str(&out)));
         assert_true(strtod(expected, NULL) == value);
+        snprintf(expected, sizeof expected, "%.15g", value);
+        bool is_short = strtod(expected, NULL) == value;
+        snprintf(expected, sizeof expected, "%.17g", value);
+        assert_true(is_short || str_eq(buf_str(&out), str_of(expected)));
     }
     buf_fini(&out);
 }
