@@ -330,11 +330,17 @@ block_encode(struct block_coder *c, const struct sample *samples, size_t count, 
 
 /* ---- decoding ---- */
 
+/* The samples that the caller wants: `count` of the block's `total`, from the index `first` on. */
+struct part {
+    struct sample *at;
+    size_t         first, count, total;
+};
+
 /* The section of a chosen field. */
 struct section {
     struct str name, unread;
-    uint16_t  *sample_index; /* of each reading */
-    size_t     count;
+    uint16_t  *sample_index;      /* within the part, for each of its readings */
+    size_t     count, first, end; /* the readings from `first` up to `end` belong to the part */
 };
 
 static bool
@@ -343,8 +349,26 @@ is_within(int64_t ms, int64_t limit_ms)
     return ms >= -limit_ms && ms <= limit_ms;
 }
 
-static void
-get_heads(struct block_coder *c, struct str *in, struct sample *samples, size_t count)
+/* Checks the times of all samples, and replaces *times with their span. */
+static struct part
+choose_part(struct column_coder *columns, const int64_t *ms, size_t count, struct span *times)
+{
+    size_t first = 0, end = 0;
+    bool   is_valid = count > 0 && is_within(ms[0], FAR_MS - DAY_MS - 1) &&
+                    is_within(ms[count - 1], FAR_MS - DAY_MS - 1);
+    for (size_t i = 1; i < count; i++)
+        is_valid &= ms[i - 1] <= ms[i];
+    if (!column_require(columns, is_valid))
+        return (struct part){.total = count};
+    for (; end < count && ms[end] < times->until; end++)
+        first += ms[end] < times->from;
+    *times = (struct span){ms[0], ms[count - 1] + 1};
+    return (struct part){NULL, first, end - first, count};
+}
+
+static struct part
+get_heads(struct block_coder *c, struct str *in, size_t count, struct span *times,
+          struct samples *out)
 {
     struct column_coder *columns  = &c->columns;
     size_t               streams  = (size_t)column_get_varint(columns, in, count);
@@ -356,14 +380,20 @@ get_heads(struct block_coder *c, struct str *in, struct sample *samples, size_t 
         head[k] = c->table + k * count;
         column_get_integers(columns, in, head[k], count);
     }
-    for (size_t i = 0; i < count && column_require(columns, head[HEAD_STREAM][i] < streams); i++) {
+    struct part part = choose_part(columns, (const int64_t *)head[HEAD_MS], count, times);
+    part.at          = samples_extend(out, part.count);
+    for (size_t i = 0;
+         i < part.first + part.count && column_require(columns, head[HEAD_STREAM][i] < streams);
+         i++) {
         uint64_t ms = head[HEAD_MS][i], step = head[HEAD_SEQ][i], expiry = head[HEAD_EXPIRY][i];
         struct previous *p = &previous[head[HEAD_STREAM][i]];
         p->seq += step;
         p->lamport += step + head[HEAD_LAMPORT][i];
         p->message_ms = head[HEAD_MESSAGE_MS][i] + (step == 0 ? p->message_ms : ms);
+        if (i < part.first)
+            continue;
 
-        struct sample *s = &samples[i];
+        struct sample *s = &part.at[i - part.first];
         s->ms            = (int64_t)ms;
         s->ns            = (uint32_t)head[HEAD_NS][i];
         s->position      = (uint32_t)head[HEAD_POSITION][i];
@@ -374,27 +404,34 @@ get_heads(struct block_coder *c, struct str *in, struct sample *samples, size_t 
         s->expires_ms = expiry ? (int64_t)(p->message_ms + (uint64_t)zigzag_decode(expiry - 1)) : 0;
         s->delayed_id = (struct mark){head[HEAD_DELAYED_STREAM][i], head[HEAD_DELAYED_SEQ][i]};
         column_require(columns,
-                       is_within(s->ms, FAR_MS - DAY_MS - 1) && (i == 0 || s[-1].ms <= s->ms));
-        column_require(columns,
                        is_within(s->message_ms, FAR_MS) && is_within(s->expires_ms, FAR_MS));
         column_require(columns, head[HEAD_NS][i] < NS_PER_MS && head[HEAD_IS_POINT][i] <= 1 &&
                                     head[HEAD_POSITION][i] <= UINT32_MAX);
     }
+    return part;
 }
 
 /* Reads which samples have the field, and counts the reading in each of them. */
 static void
-get_absences(struct block_coder *c, struct section *section, struct sample *samples, size_t count)
+get_absences(struct block_coder *c, struct section *section, struct part part)
 {
     uint64_t *absences    = c->table;
     section->sample_index = take_scratch(c, section->count, sizeof *section->sample_index);
     column_get_integers(&c->columns, &section->unread, absences, section->count);
     for (size_t i = 0; i < section->count; i++) {
-        if (!column_require(&c->columns, absences[i] <= count - section->count &&
+        if (!column_require(&c->columns, absences[i] <= part.total - section->count &&
                                              (i == 0 || absences[i - 1] <= absences[i])))
             return;
-        section->sample_index[i] = (uint16_t)(i + absences[i]);
-        samples[section->sample_index[i]].count++;
+        size_t index = i + (size_t)absences[i];
+        if (index >= part.first + part.count)
+            return;
+        section->end++;
+        if (index < part.first) {
+            section->first++;
+            continue;
+        }
+        section->sample_index[i] = (uint16_t)(index - part.first);
+        part.at[index - part.first].count++;
     }
 }
 
@@ -423,7 +460,9 @@ get_readings(struct block_coder *c, struct section *section, struct sample *samp
     column_require(columns, in->n == 0);
 
     bool has_long_text = false;
-    for (size_t i = 0; i < count && !columns->is_corrupt; i++) {
+    for (size_t i = 0; i < section->first && !columns->is_corrupt; i++)
+        next[kinds[i]]++;
+    for (size_t i = section->first; i < section->end && !columns->is_corrupt; i++) {
         struct sample  *s    = &samples[section->sample_index[i]];
         struct reading *r    = &s->reading[s->count++];
         uint64_t        kind = kinds[i], value = *next[kind]++;
@@ -462,8 +501,8 @@ check_weights(struct column_coder *columns, const struct sample *samples, size_t
 
 /* The readings of a sample lie side by side, so a first pass over the sections counts them. */
 static void
-get_fields(struct block_coder *c, struct str *in, struct field_choice choice,
-           struct sample *samples, size_t count, struct arena *home)
+get_fields(struct block_coder *c, struct str *in, struct field_choice choice, struct part part,
+           struct arena *home)
 {
     struct column_coder *columns = &c->columns;
     size_t               fields  = (size_t)column_get_varint(columns, in, BLOCK_READINGS_MAX);
@@ -472,19 +511,19 @@ get_fields(struct block_coder *c, struct str *in, struct field_choice choice,
     size_t          chosen_count = 0, chosen_readings = 0, readings = 0;
     for (size_t i = 0; i < fields; i++) {
         struct section section = {.name = names[i], .unread = column_get_bytes(columns, in)};
-        section.count          = (size_t)column_get_varint(columns, &section.unread, count);
+        section.count          = (size_t)column_get_varint(columns, &section.unread, part.total);
         readings += section.count;
         if (!column_require(columns, section.count > 0 && readings <= BLOCK_READINGS_MAX &&
                                          (i == 0 || str_compare(names[i - 1], names[i]) < 0)))
             return;
         if (choice.wants && !choice.wants(choice.ctx, section.name))
             continue;
-        get_absences(c, &section, samples, count);
+        get_absences(c, &section, part);
         chosen[chosen_count++] = section;
-        chosen_readings += section.count;
+        chosen_readings += section.end - section.first;
     }
     struct reading *room = arena_take(home, chosen_readings * sizeof *room);
-    for (struct sample *s = samples; s < samples + count; s++) {
+    for (struct sample *s = part.at; s < part.at + part.count; s++) {
         column_require(columns, s->count <= SAMPLE_READINGS_MAX);
         s->reading = room;
         room += s->count;
@@ -492,14 +531,21 @@ get_fields(struct block_coder *c, struct str *in, struct field_choice choice,
     }
     bool has_long_text = false;
     for (size_t i = 0; i < chosen_count; i++)
-        has_long_text |= get_readings(c, &chosen[i], samples, home);
+        has_long_text |= get_readings(c, &chosen[i], part.at, home);
     if (has_long_text)
-        check_weights(columns, samples, count);
+        check_weights(columns, part.at, part.count);
 }
 
 enum err
 block_decode(struct block_coder *c, struct str block, struct field_choice fields,
              struct samples *out)
+{
+    return block_decode_part(c, block, fields, &SPAN_ALL, out);
+}
+
+enum err
+block_decode_part(struct block_coder *c, struct str block, struct field_choice fields,
+                  struct span *times, struct samples *out)
 {
     if (block.n <= CHECKSUM_BYTES || block.n > BLOCK_BYTES_MAX || block.p[0] != VERSION)
         return ERR_CORRUPT;
@@ -508,13 +554,12 @@ block_decode(struct block_coder *c, struct str block, struct field_choice fields
         return ERR_CORRUPT;
 
     column_coder_reset(&c->columns, BLOCK_BYTES_MAX);
-    struct str     in      = str_cut(block, 1, end);
-    size_t         count   = (size_t)column_get_varint(&c->columns, &in, BLOCK_SAMPLES_MAX);
-    struct sample *samples = samples_extend(out, count);
-    get_heads(c, &in, samples, count);
-    get_fields(c, &in, fields, samples, count, &out->arena);
-    if (column_require(&c->columns, count > 0 && in.n == 0))
+    struct str        in    = str_cut(block, 1, end);
+    size_t            count = (size_t)column_get_varint(&c->columns, &in, BLOCK_SAMPLES_MAX);
+    const struct part part  = get_heads(c, &in, count, times, out);
+    get_fields(c, &in, fields, part, &out->arena);
+    if (column_require(&c->columns, in.n == 0))
         return ERR_OK;
-    out->count -= count;
+    out->count -= part.count;
     return ERR_CORRUPT;
 }

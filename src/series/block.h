@@ -37,5 +37,10 @@ struct field_choice {
  * Returns CORRUPT, and appends nothing, if the bytes are not exactly one intact block. */
 MUST_USE enum err block_decode(struct block_coder *c, struct str block, struct field_choice fields,
                                struct samples *out);
+/* Does the same for the samples within *times, which may be none, and sets *times to those of the
+ * whole block.  It does not check the readings of the other samples. */
+MUST_USE enum err block_decode_part(struct block_coder *c, struct str block,
+                                    struct field_choice fields, struct span *times,
+                                    struct samples *out);
 
 #endif

@@ -108,6 +108,27 @@ the_golden_block_keeps_its_meaning(void **state)
     samples_fini(&decoded);
 }
 
+/* Broken if skipping some samples shifted the ids, the kinds or the values of the others. */
+static void
+each_part_of_a_block_equals_its_samples(void **state)
+{
+    (void)state;
+    const struct field_choice all  = {0};
+    struct samples            part = {0};
+    add_golden_samples();
+    for (size_t first = 0; first < list.count; first++)
+        for (size_t count = 0; first + count <= list.count; count++, samples_reset(&part)) {
+            struct span times = {list.at[first].ms, list.at[first].ms + 1000 * (int64_t)count};
+            assert_int_equal(block_decode_part(coder, GOLDEN, all, &times, &part), ERR_OK);
+            assert_true(times.from == list.at->ms && times.until == list.at[list.count - 1].ms + 1);
+            assert_int_equal(part.count, count);
+            for (size_t i = 0; i < count; i++)
+                kit_check_decoded(&list.at[first + i], &part.at[i], all);
+        }
+    samples_reset(&list);
+    samples_fini(&part);
+}
+
 static void
 the_example_of_the_manual_is_encoded_as_shown(void **state)
 {
@@ -397,6 +418,7 @@ main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_golden_block_keeps_its_meaning),
+        cmocka_unit_test(each_part_of_a_block_equals_its_samples),
         cmocka_unit_test(the_example_of_the_manual_is_encoded_as_shown),
         cmocka_unit_test(cut_and_changed_blocks_are_refused),
         cmocka_unit_test(few_bytes_cannot_claim_much_memory),

@@ -284,7 +284,9 @@ column_get_integers(struct column_coder *c, struct str *in, uint64_t *values, si
     uint64_t centre = form >= FORM_VALUES ? get_signed(c, in) : value;
     uint64_t unit   = form >= FORM_VALUES ? column_get_varint(c, in, UINT64_MAX) : 0;
     values[0]       = value;
-    if (unit == 0) {
+    if (unit == 0 && centre == 0) {
+        memset(values + 1, 0, (count - 1) * sizeof *values);
+    } else if (unit == 0) {
         for (size_t i = 1; i < count; i++)
             values[i] = centre;
     } else {

@@ -27,15 +27,13 @@ add_bytes(struct statistics *st, struct kept_topic *t, int64_t bytes)
     t->has_new_size = true;
 }
 
-/* Returns the number of samples that the block has taken. */
-static size_t
-write_block(struct statistics *st, struct kept_topic *t, const struct sample *at, size_t count,
-            enum block_stage stage)
+/* The block has taken the first samples of those that were offered. */
+static void
+insert_block(struct statistics *st, struct kept_topic *t, struct str block, const struct sample *at,
+             size_t taken, size_t offered, enum block_stage stage)
 {
     int64_t day = time_index(at->ms, DAY_MS), newest_ms = at->ms, expires_ms = FAR_MS;
     size_t  weight = 0;
-    buf_reset(&st->block);
-    size_t taken = block_encode(st->coder, at, count, &st->block);
     for (const struct sample *s = at; s < at + taken; s++) {
         newest_ms  = time_max(newest_ms, s->message_ms);
         expires_ms = s->expires_ms != 0 ? time_min(expires_ms, s->expires_ms) : expires_ms;
@@ -46,20 +44,26 @@ write_block(struct statistics *st, struct kept_topic *t, const struct sample *at
     }
     if (stage == STAGE_FRAGMENT)
         tidy_note_day(st, day);
-    if (taken < count || 2 * taken > BLOCK_SAMPLES_MAX || 2 * weight > BLOCK_READINGS_MAX)
+    if (taken < offered || 2 * taken > BLOCK_SAMPLES_MAX || 2 * weight > BLOCK_READINGS_MAX)
         stage = STAGE_FULL;
     sqlite3_stmt *q = BIND(st, BLOCK_ADD, day, t->messages.id, at->ms, at[taken - 1].ms + 1, stage,
                            time_index(newest_ms, DAY_MS), expires_ms < FAR_MS ? expires_ms : 0);
-    sqlite3_bind_blob(q, 8, buf_str(&st->block).p, (int)st->block.n, SQLITE_STATIC);
+    sqlite3_bind_blob(q, 8, block.p, (int)block.n, SQLITE_STATIC);
     keeper_change(st, q);
-    st->change_count += st->block.n / ROW_BYTES;
+    st->change_count += block.n / ROW_BYTES;
     if (newest_ms < st->blocks_from_ms)
         st->tidying.old_day = time_min(st->tidying.old_day, day);
     if (t->messages.id == st->shortcut.topic && at[taken - 1].ms >= st->shortcut.at_ms)
         st->shortcut.from_ms = time_min(st->shortcut.from_ms, at->ms);
     t->first_block_day = time_min(t->first_block_day, day);
-    add_bytes(st, t, (int64_t)st->block.n + ROW_BYTES);
-    return taken;
+    add_bytes(st, t, (int64_t)block.n + ROW_BYTES);
+}
+
+void
+blocks_write_packed(struct statistics *st, struct kept_topic *t, const struct samples *list,
+                    struct str packed)
+{
+    insert_block(st, t, packed, list->at, list->count, list->count, STAGE_FRAGMENT);
 }
 
 void
@@ -70,7 +74,10 @@ blocks_write(struct statistics *st, struct kept_topic *t, const struct sample *a
         for (int64_t until_ms = span_around(at[first].ms, DAY_MS).until;
              end < count && at[end].ms < until_ms;)
             end++;
-        first += write_block(st, t, at + first, end - first, stage);
+        buf_reset(&st->block);
+        size_t taken = block_encode(st->coder, at + first, end - first, &st->block);
+        insert_block(st, t, buf_str(&st->block), at + first, taken, end - first, stage);
+        first += taken;
     }
 }
 
@@ -213,6 +220,13 @@ bool
 blocks_read(struct statistics *st, const struct kept_topic *t, const struct listed_block *b,
             struct field_choice fields, struct samples *out)
 {
+    return blocks_read_part(st, t, b, fields, SPAN_ALL, out);
+}
+
+bool
+blocks_read_part(struct statistics *st, const struct kept_topic *t, const struct listed_block *b,
+                 struct field_choice fields, struct span times, struct samples *out)
+{
     size_t        before = out->count;
     sqlite3_stmt *q      = BIND(st, BLOCK_GET, b->id);
     if (b->stage == STAGE_DAMAGED)
@@ -221,9 +235,9 @@ blocks_read(struct statistics *st, const struct kept_topic *t, const struct list
         keeper_fail(st, ERR_CORRUPT);
         return false;
     }
-    bool is_intact = block_decode(st->coder, keeper_text(q, 0), fields, out) == ERR_OK &&
-                     out->count > before && out->at[before].ms == b->times.from &&
-                     out->at[out->count - 1].ms == b->times.until - 1;
+    bool is_intact =
+        block_decode_part(st->coder, keeper_text(q, 0), fields, &times, out) == ERR_OK &&
+        times.from == b->times.from && times.until == b->times.until;
     sqlite3_reset(q);
     if (!is_intact) {
         out->count = before;

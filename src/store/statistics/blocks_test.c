@@ -337,6 +337,52 @@ a_deleted_reading_is_not_fetched(void **state)
     close_pair(f);
 }
 
+/* Adds a block of the topic "forged" to each answer. */
+static void
+carry_with_block(struct site *asker, struct site *peer, struct str question, void *block)
+{
+    struct buf answer = {0};
+    statistics_answer(peer->st, question, &(struct vector){0}, &answer);
+    varint_append_text(&answer, STR("forged"));
+    varint_append_text(&answer, buf_str(block));
+    statistics_take_answer(asker->st, peer->settings.nonce, buf_str(&answer));
+    buf_fini(&answer);
+}
+
+/* Broken if the broker stored a peer's block as it is, although it has to leave out or split some
+ * of it. */
+static void
+a_fetched_block_obeys_the_rules_of_this_broker(void **state)
+{
+    (void)state;
+    enum { PLAIN, FOREIGN_ID, DELETED_ID, NEXT_DAY, UNKEPT_TEXT, CASE_COUNT };
+    for (int fault = PLAIN; fault < CASE_COUNT; fault++) {
+        struct reading r[] = {{STR("x"), .number = 8},
+                              {STR("x"), .text = STR("off"), .kind = READING_TEXT}};
+        struct sample  s[] = {{YESTERDAY_MS - DAY_MS, .id = {1, 1}, .count = 1, .reading = &r[0]},
+                              {YESTERDAY_MS - 1, .id = {1, 2}, .count = 1, .reading = &r[1]}};
+        struct site    f[2];
+        struct buf     block = {0};
+        struct samples kept  = {0};
+        open_pair(f, 1);
+        s[1].id.stream += fault == FOREIGN_ID;
+        s[1].ms += fault == NEXT_DAY;
+        f[1].settings.keeps_texts = fault != UNKEPT_TEXT;
+        delete_id(&f[1], fault == DELETED_ID ? 2 : 3);
+        assert_int_equal(block_encode(f->st->coder, s, 2, &block), 2);
+        site_fetch(&f[1], f, 2, carry_with_block, &block);
+        site_scan(&f[1], "forged", SPAN_ALL, &kept);
+        assert_int_equal(kept.count, fault == FOREIGN_ID || fault == DELETED_ID ? 1 : 2);
+        if (kept.count == 2)
+            assert_int_equal(kept.at[1].reading->kind,
+                             fault == UNKEPT_TEXT ? READING_END : READING_TEXT);
+        assert_int_equal(site_query(&f[1], HOURS_SUM " AND topic = 'forged'"), 8);
+        samples_fini(&kept);
+        buf_fini(&block);
+        close_pair(f);
+    }
+}
+
 /* Delivers each question only when the asker has sent the next one. */
 static void
 carry_slowly(struct site *asker, struct site *peer, struct str question, void *previous)
@@ -417,6 +463,7 @@ main(void)
         cmocka_unit_test(the_neighbours_of_a_damaged_block_reach_a_new_peer),
         cmocka_unit_test(the_blocks_of_a_damaged_file_are_copied),
         cmocka_unit_test(a_deleted_reading_is_not_fetched),
+        cmocka_unit_test(a_fetched_block_obeys_the_rules_of_this_broker),
         cmocka_unit_test(an_answer_counts_after_its_question_was_repeated),
         cmocka_unit_test(garbled_frames_do_no_harm),
     };

@@ -200,12 +200,27 @@ write_fragments(struct statistics *st, struct kept_topic *t)
     buffer_drop(st, w);
 }
 
-void
-buffer_bypass(struct statistics *st, struct kept_topic *t, struct samples *list)
+static void
+mark_busy(struct statistics *st, struct kept_topic *t)
 {
+    if (!t->is_busy)
+        CHECK(buf_add(&st->busy_topics,
+                      (struct str){(const uint8_t *)&t->messages.id, sizeof(int64_t)}) == ERR_OK);
+    t->is_busy = true;
+}
+
+void
+buffer_bypass(struct statistics *st, struct kept_topic *t, struct samples *list, struct str packed)
+{
+    size_t count = list->count;
+    mark_busy(st, t);
     samples_sort(list);
     drop_known(st, t, list);
-    blocks_write(st, t, list->at, list->count, STAGE_FRAGMENT);
+    if (packed.n > 0 && list->count == count &&
+        span_has(span_around(list->at->ms, DAY_MS), list->at[count - 1].ms))
+        blocks_write_packed(st, t, list, packed);
+    else
+        blocks_write(st, t, list->at, list->count, STAGE_FRAGMENT);
     for (size_t i = 0; i < list->count;)
         derive_later(st, t, take_hours(list, &i));
 }
@@ -246,10 +261,7 @@ buffer_add(struct statistics *st, struct kept_topic *t, const struct sample *s,
     if (t->waiting && (t->waiting->sample_count == BLOCK_SAMPLES_MAX ||
                        t->waiting->weight + weight > BLOCK_READINGS_MAX))
         write_fragments(st, t);
-    if (!t->is_busy)
-        CHECK(buf_add(&st->busy_topics,
-                      (struct str){(const uint8_t *)&t->messages.id, sizeof(int64_t)}) == ERR_OK);
-    t->is_busy = true;
+    mark_busy(st, t);
     if (!t->waiting) {
         t->waiting = mem_new(sizeof *t->waiting);
         st->buffer_bytes += sizeof *t->waiting;

@@ -173,11 +173,23 @@ derive_waiting_rows(struct statistics *st, struct str topic)
         buffer_settle_topic(st, t);
 }
 
-/* Has the effect of count_sample() for each point.  But the points fill a block already, so they
- * need not wait in the buffer. */
-static void
-count_block(struct statistics *st, struct str topic, struct samples *list)
+/* Counting only takes samples, readings and texts away, so this number shows any change. */
+static size_t
+measure_content(const struct samples *list)
 {
+    size_t total = list->count;
+    for (const struct sample *s = list->at; s < list->at + list->count; s++)
+        for (uint32_t i = 0; i < s->count; i++)
+            total += s->reading[i].kind == READING_TEXT ? 2 : 1;
+    return total;
+}
+
+/* Has the effect of count_sample() for each sample.  But they fill a block already, so they
+ * need not wait in the buffer. */
+void
+count_block(struct statistics *st, struct str topic, struct samples *list, struct str packed)
+{
+    const size_t        content = packed.n > 0 ? measure_content(list) : 0;
     struct kept_series *series[SAMPLE_READINGS_MAX];
     catalog_make_room(st);
     struct kept_topic *t    = catalog_topic(st, topic);
@@ -204,7 +216,8 @@ count_block(struct statistics *st, struct str topic, struct samples *list)
     }
     list->count = kept;
     if (t)
-        buffer_bypass(st, t, list);
+        buffer_bypass(st, t, list,
+                      content > 0 && measure_content(list) == content ? packed : STR(""));
 }
 
 /* Deletions rely on READING_AHEAD_MS.  If a point lies further ahead, the broker's clock was
@@ -234,7 +247,7 @@ count_points(struct statistics *st, const struct entry *e)
             s->is_point   = true;
         }
         if (is_counted)
-            count_block(st, topic, &list);
+            count_block(st, topic, &list, STR(""));
         else
             st->derived.refused_count += list.count;
         samples_reset(&list);

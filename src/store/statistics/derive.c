@@ -131,7 +131,7 @@ derive_soon(struct statistics *st, struct kept_topic *t, struct span hours)
 {
     if (span_is_empty(hours))
         return;
-    if (!span_meets(hours, t->underived))
+    if (!span_includes(hours, t->underived))
         derive_rows(st, t, t->underived);
     t->underived = (struct span){hours.until - HOUR_MS, hours.until};
     derive_rows(st, t, (struct span){hours.from, t->underived.from});

@@ -72,7 +72,12 @@ write_next_block(struct statistics *st, const struct ids *ids, struct span times
             !repair_is_deleted(st, t->name, &list->at[i]))
             list->at[kept++] = list->at[i];
     b->next = scan.next;
-    if (kept > 0) {
+    if (kept > 0 && kept == list->count && scan.whole_block != 0) {
+        for (sqlite3_stmt *q = BIND(st, BLOCK_GET, scan.whole_block); keeper_next(st, q);) {
+            varint_append_text(page, t->name);
+            varint_append_text(page, keeper_text(q, 0));
+        }
+    } else if (kept > 0) {
         buf_reset(&st->block);
         size_t taken = block_encode(st->coder, list->at, kept, &st->block);
         varint_append_text(page, t->name);
@@ -355,18 +360,36 @@ take_offer(struct statistics *st, struct source *s, struct str page)
     return is_valid;
 }
 
+static void
+take_block(struct statistics *st, struct str topic, struct samples *list, struct str block)
+{
+    size_t count = list->count;
+    list->count  = 0;
+    for (size_t i = 0; i < count; i++)
+        if (ids_meet(&st->hole, id_range_of(list->at[i].id)))
+            list->at[list->count++] = list->at[i];
+    count_block(st, topic, list, list->count == count ? block : STR(""));
+}
+
+/* The rows of a topic are derived after its last block in the page, so that they need one scan. */
 static bool
 take_readings(struct statistics *st, struct str page)
 {
     struct samples list     = {0};
     bool           is_valid = true;
-    for (struct str topic, block; is_valid && page.n > 0; samples_reset(&list)) {
+    for (struct str topic, block; page.n > 0; samples_reset(&list)) {
         is_valid = varint_take_text(&page, &topic) && !topic_problem(topic) &&
                    varint_take_text(&page, &block) &&
                    block_decode(st->coder, block, (struct field_choice){0}, &list) == ERR_OK;
-        for (size_t i = 0; i < list.count; i++)
-            if (ids_meet(&st->hole, id_range_of(list.at[i].id)))
-                (void)count_sample(st, topic, &list.at[i], SAMPLE_FETCHED);
+        if (!is_valid)
+            break;
+        take_block(st, topic, &list, block);
+        struct kept_topic *t    = catalog_topic(st, topic);
+        struct str         rest = page, next_topic;
+        if (t && !varint_take_text(&rest, &next_topic))
+            derive_soon(st, t, t->underived); /* the next page may continue the last hour */
+        else if (t && !str_eq(next_topic, topic))
+            buffer_settle_topic(st, t);
     }
     samples_fini(&list);
     return is_valid;

@@ -351,6 +351,8 @@ open_file(struct statistics *st)
     check_result(st, vfs_open(st->path, &st->db));
     if (st->error == ERR_OK)
         sqlite3_db_config(st->db, SQLITE_DBCONFIG_ENABLE_TRIGGER, !st->ignores_triggers, NULL);
+    if (st->error == ERR_OK)
+        check_result(st, rows_define_function(st->db));
     bool is_new = st->error == ERR_OK && prepare_schema(st);
     for (int i = 0; i < STATEMENT_COUNT && st->error == ERR_OK; i++)
         check_result(st, sqlite3_prepare_v2(st->db, statement_text[i], -1, &st->sql[i], NULL));

@@ -427,6 +427,11 @@ void rows_note_time(struct statistics *st, int64_t ms);
 /* Writes the cached rows, and forgets them.  Call it before any other statement uses the tables. */
 void rows_flush(struct statistics *st);
 void rows_flush_series(struct statistics *st, struct kept_series *s);
+/* Defines the SQL function that the next one needs, and returns SQLite's result code. */
+int rows_define_function(sqlite3 *db);
+/* Reads the hours of a day.  Those without a row get the count 0. */
+void rows_get_day(struct statistics *st, const struct kept_series *s, int64_t day,
+                  struct summary hour[HOURS_A_DAY]);
 /* Reads the steps of an hour, and returns their sum. */
 struct summary rows_get_steps(struct statistics *st, const struct kept_series *s, int64_t hour,
                               struct summary step[STEPS_AN_HOUR]);
@@ -457,6 +462,8 @@ void count_message(struct statistics *st, const struct entry *e, enum sample_sou
  * here, because a topic that they leave out keeps the readings that it had. */
 bool count_sample(struct statistics *st, struct str topic, struct sample *s,
                   enum sample_source source);
+/* Counts imported or fetched samples through buffer_bypass(), and changes the list. */
+void count_block(struct statistics *st, struct str topic, struct samples *list, struct str packed);
 
 /* ---- buffer.c ---- */
 
@@ -469,9 +476,10 @@ void buffer_read(const struct statistics *st, const struct kept_topic *t,
 /* These two write the waiting samples as fragments, and derive the rows that lack readings. */
 void buffer_settle_topic(struct statistics *st, struct kept_topic *t);
 void buffer_flush(struct statistics *st);
-/* Writes samples that lack their rows as fragments at once, and changes the list.  The caller
- * settles the topic before its first call and after its last one. */
-void buffer_bypass(struct statistics *st, struct kept_topic *t, struct samples *list);
+/* Writes samples that lack their rows as fragments at once, and changes the list.  Their hours
+ * stay underived.  `packed` is empty, or a block that has exactly these samples. */
+void buffer_bypass(struct statistics *st, struct kept_topic *t, struct samples *list,
+                   struct str packed);
 void buffer_drop(struct statistics *st, struct waiting *w);
 
 /* ---- blocks.c ---- */
@@ -485,6 +493,9 @@ struct listed_block {
 /* Writes sorted samples as new blocks. */
 void blocks_write(struct statistics *st, struct kept_topic *t, const struct sample *at,
                   size_t count, enum block_stage stage);
+/* Stores a block as it is.  It must have exactly these sorted samples, which lie within one day. */
+void blocks_write_packed(struct statistics *st, struct kept_topic *t, const struct samples *list,
+                         struct str packed);
 /* Moves to the first place from there on that has blocks.  Returns false if there is none. */
 bool blocks_next_place(struct statistics *st, struct block_place *place);
 /* Returns the first day that meets the times and has blocks of the topic, or NO_KEY. */
@@ -503,6 +514,10 @@ size_t blocks_list(struct statistics *st, const struct kept_topic *t, struct spa
 /* Appends the samples.  Returns false after an error, or if the block is damaged. */
 bool blocks_read(struct statistics *st, const struct kept_topic *t, const struct listed_block *b,
                  struct field_choice fields, struct samples *out);
+/* Does the same for the samples within the times. */
+bool blocks_read_part(struct statistics *st, const struct kept_topic *t,
+                      const struct listed_block *b, struct field_choice fields, struct span times,
+                      struct samples *out);
 /* `t` may be NULL. */
 void blocks_drop(struct statistics *st, struct kept_topic *t, int64_t id);
 /* Drops about so many bytes of the topic's first day.  Returns false if it has no blocks. */
@@ -524,6 +539,7 @@ struct scan {
     struct samples samples;
     struct sample  next; /* the next window begins here; only its order counts */
     bool           has_begun;
+    int64_t        whole_block; /* the id of a block that has exactly the window's samples, or 0 */
 };
 
 /* Moves to the next window, which is never empty.  Returns false at the end. */

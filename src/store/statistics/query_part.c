@@ -130,20 +130,15 @@ query_part_has_valid_rows(const struct kept_series *s, struct span hour)
 static void
 read_rows(struct query_part *p, struct part_column *c)
 {
-    struct statistics *st                  = p->st;
-    struct series_set *set                 = p->remainder->set;
-    struct summary     values[HOURS_A_DAY] = {0};
+    struct statistics *st  = p->st;
+    struct series_set *set = p->remainder->set;
+    struct summary     values[HOURS_A_DAY];
     int64_t            day = time_index(p->period.from, DAY_MS), open_step = INT64_MIN;
-    for (sqlite3_stmt *q = BIND(st, HOURS_GET, day, c->id); keeper_next(st, q);) {
-        int64_t i = sqlite3_column_int64(q, 0);
-        if (i < 0 || i >= HOURS_A_DAY ||
-            !rows_read(q, 1, row_span(HOURS, day * HOURS_A_DAY + i), &values[i]))
-            keeper_fail(st, ERR_CORRUPT);
-        p->work += ROW_WORK;
-    }
+    rows_get_day(st, c->series, day, values);
     for (int i = 0; i < HOURS_A_DAY && st->error == ERR_OK; i++) {
         const struct span hour    = row_span(HOURS, day * HOURS_A_DAY + i);
         bool              is_open = hour.from >= st->state.closed_until_ms;
+        p->work += values[i].count > 0 ? ROW_WORK : 0;
         if (!span_meets(hour, span_common(p->period, series_times(set))))
             continue;
         if (is_open && open_step < hour.from / STEP_MS)

@@ -232,6 +232,63 @@ rows_note_time(struct statistics *st, int64_t ms)
 
 /* ---- several rows ---- */
 
+/* The aggregate pack_day() gives the 24 summaries of a day as one blob, with times that count from
+ * midnight.  SQLite would take 60 % longer to return the rows one by one. */
+#define PACKED_DAY_BYTES (HOURS_A_DAY * sizeof(struct summary))
+
+static void
+pack_hour(sqlite3_context *call, int count, sqlite3_value **column)
+{
+    struct summary *day    = sqlite3_aggregate_context(call, PACKED_DAY_BYTES);
+    int64_t         i      = sqlite3_value_int64(column[0]);
+    int64_t         age_ms = sqlite3_value_int64(column[6]);
+    (void)count;
+    if (!day) {
+        sqlite3_result_error_nomem(call);
+        return;
+    }
+    bool has_valid_time = i >= 0 && i < HOURS_A_DAY && age_ms >= 0 && age_ms < HOUR_MS;
+    if (has_valid_time)
+        day[i] = (struct summary){.count   = (uint64_t)sqlite3_value_int64(column[1]),
+                                  .min     = sqlite3_value_double(column[2]),
+                                  .max     = sqlite3_value_double(column[3]),
+                                  .sum     = sqlite3_value_double(column[4]),
+                                  .last    = sqlite3_value_double(column[5]),
+                                  .last_ms = (i + 1) * HOUR_MS - 1 - age_ms};
+    if (!has_valid_time || !rows_are_valid(row_span(HOURS, i), &day[i]))
+        sqlite3_result_error_code(call, SQLITE_CORRUPT);
+}
+
+static void
+return_packed_day(sqlite3_context *call)
+{
+    const void *day = sqlite3_aggregate_context(call, 0);
+    if (day)
+        sqlite3_result_blob(call, day, PACKED_DAY_BYTES, SQLITE_TRANSIENT);
+}
+
+int
+rows_define_function(sqlite3 *db)
+{
+    return sqlite3_create_function(db, "pack_day", 7, SQLITE_UTF8 | SQLITE_DIRECTONLY, NULL, NULL,
+                                   pack_hour, return_packed_day);
+}
+
+void
+rows_get_day(struct statistics *st, const struct kept_series *s, int64_t day,
+             struct summary hour[HOURS_A_DAY])
+{
+    sqlite3_stmt    *q      = BIND(st, DAY_GET, day, s->id);
+    const struct str packed = keeper_next(st, q) ? keeper_text(q, 0) : STR("");
+    if (packed.n == PACKED_DAY_BYTES)
+        memcpy(hour, packed.p, packed.n);
+    else
+        memset(hour, 0, PACKED_DAY_BYTES);
+    sqlite3_reset(q);
+    for (int i = 0; i < HOURS_A_DAY; i++)
+        hour[i].last_ms += day * DAY_MS;
+}
+
 struct summary
 rows_get_steps(struct statistics *st, const struct kept_series *s, int64_t hour,
                struct summary step[STEPS_AN_HOUR])

@@ -8,11 +8,14 @@
 
 /* A load is a number of samples and readings, weighted by their memory. */
 enum { SAMPLE_LOAD = 2, LOAD_ENOUGH = 8192, LOAD_KEPT = 16384, LOAD_MAX = 65536 };
+/* The load does not show the texts of a block that is read in part, so their number has a limit. */
+enum { PARTS_MAX = 4 };
 
 struct window {
     struct samples *samples;
     struct sample   from, until; /* only their order counts; `until` is exclusive */
-    size_t          load;
+    size_t          load, block_count;
+    int64_t         whole_block; /* see struct scan */
 };
 
 static size_t
@@ -34,7 +37,8 @@ trim_samples(struct window *w, size_t first)
             sample_compare(&list->at[i], &w->until) < 0)
             list->at[kept++] = list->at[i];
     }
-    list->count = kept;
+    w->whole_block = kept == list->count ? w->whole_block : 0;
+    list->count    = kept;
     return load;
 }
 
@@ -81,12 +85,16 @@ fill_window(struct statistics *st, const struct kept_topic *t, struct field_choi
         if (w->load > LOAD_MAX)
             shrink_window(w);
         size_t first = w->samples->count;
-        (void)blocks_read(st, t, &b, fields, w->samples);
+        (void)blocks_read_part(st, t, &b, fields, w->block_count < PARTS_MAX ? times : SPAN_ALL,
+                               w->samples);
+        w->whole_block = ++w->block_count == 1 && span_includes(times, b.times) ? b.id : 0;
         w->load += trim_samples(w, first);
     }
     blocks_stop(st);
-    if (t->waiting && span_meets(t->waiting->times, (struct span){w->from.ms, w->until.ms + 1}))
+    if (t->waiting && span_meets(t->waiting->times, (struct span){w->from.ms, w->until.ms + 1})) {
         buffer_read(st, t, fields, w->samples);
+        w->whole_block = 0;
+    }
     (void)trim_samples(w, 0);
 }
 
@@ -124,7 +132,8 @@ scan_next(struct statistics *st, const struct kept_topic *t, struct scan *scan)
                            ms > scan->next.ms ? (struct sample){.ms = ms} : scan->next,
                            .until = {.ms = time_min(span_around(ms, DAY_MS).until, times.until)}};
         fill_window(st, t, scan->fields, &w);
-        scan->next = w.until;
+        scan->next        = w.until;
+        scan->whole_block = t->stale ? 0 : w.whole_block;
     } while (scan->samples.count == 0);
     for (size_t i = 0; t->stale && i < scan->samples.count; i++)
         sample_drop_removed(&scan->samples.at[i], t->name, st->settings.deletions);
