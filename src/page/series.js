@@ -24,7 +24,7 @@ const POINTS = 400, LOADS_MAX = 4;
 const REST_FACTOR = 5; // after a load, a series rests this many times as long, which leaves the broker time for other work
 const RELOAD_MS = 5 * MINUTE_MS, BUSY_RELOAD_MS = 5000; // a reload also brings the readings that arrived late
 
-let zone = Intl.DateTimeFormat().resolvedOptions().timeZone, loads = 0;
+let zone, loads = 0;
 const waiting = [];
 
 async function inTurn(task) {
@@ -40,7 +40,7 @@ async function inTurn(task) {
 
 /** A broker without the package tzdata knows no names of zones, and gets today's offset instead. */
 async function askInZone(path, signal) {
-  const tried = zone;
+  const tried = zone ??= Intl.DateTimeFormat().resolvedOptions().timeZone; // the first call is slow, so only a chart makes it
   try {
     return await askJson(`${path}&tz=${encodeURIComponent(tried)}`, {signal, wait: 120});
   } catch (problem) {
