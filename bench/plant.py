@@ -100,7 +100,11 @@ class PlantHearsay(Hearsay):
         self.ask("/series?filter=none")  # a list makes the statistics commit
 
     def check(self, message_count: int) -> None:
-        counts = dict(charts.query(charts.path_of(self.broker), "SELECT field, sum(count) FROM statistics WHERE seconds = 300 GROUP BY 1"))
+        counts = dict(
+            charts.query(
+                charts.path_of(self.broker), "SELECT field, sum(count) FROM statistics WHERE seconds = 300 GROUP BY 1"
+            )
+        )
         if counts != dict.fromkeys(FIELDS, message_count + 1):
             raise Fault(f"the history should have {message_count + 1} readings of each field, but has {counts}")
         status = self.ask("/cluster")["statistics"]
