@@ -115,6 +115,23 @@ one_millisecond_can_fill_several_windows(void **state)
     check_overlapping_blocks(1);
 }
 
+/* Broken if an old hour that a wrong clock has opened again had a step for only its new reading. */
+static void
+a_reopened_hour_counts_its_old_and_new_readings(void **state)
+{
+    (void)state;
+    struct site f;
+    site_open(&f, 400);
+    count(&f, "t", 1, START_MS - 70 * DAY_MS, 1);
+    site_commit(&f);
+    site_wait(&f, 2 * HOUR_MS);
+    f.now.wall.ms -= 365 * DAY_MS;
+    site_wait(&f, 0);
+    count(&f, "t", 2, START_MS - 70 * DAY_MS + 1, 2);
+    assert_int_equal(site_query(&f, "SELECT max(sum) FROM statistics"), 3);
+    site_close(&f);
+}
+
 /* Broken if rows were derived while a message was in its row, but not yet in the buffer. */
 static void
 the_message_that_overflows_the_buffer_stays_in_its_row(void **state)
@@ -453,6 +470,7 @@ main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(overlapping_blocks_are_read_in_bounded_windows),
         cmocka_unit_test(one_millisecond_can_fill_several_windows),
+        cmocka_unit_test(a_reopened_hour_counts_its_old_and_new_readings),
         cmocka_unit_test(the_message_that_overflows_the_buffer_stays_in_its_row),
         cmocka_unit_test(the_largest_topic_pays_and_blocks_go_before_rows),
         cmocka_unit_test(a_fetched_series_survives_the_removal_of_old_rows),

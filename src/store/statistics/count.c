@@ -89,11 +89,15 @@ choose_readings(struct statistics *st, struct str name, struct kept_topic **t, s
     st->refused += is_line && !*t && kept > 0;
 }
 
-/* A late text changes the figures of its hour, although it adds to no row. */
+/* Returns true if adding the sample to its rows is not enough.  An hour that a wrong clock has
+ * opened again may lack the steps of its older readings, and lies in that clock's future.  A late
+ * text changes the figures of its hour, although it adds to no row. */
 static bool
-ends_closed_number(const struct statistics *st, const struct sample *s,
+needs_derived_rows(const struct statistics *st, const struct sample *s,
                    struct kept_series *const *series)
 {
+    if (s->ms >= time_max(st->state.closed_until_ms, st->state.aged_ms + DAY_MS))
+        return true;
     for (uint32_t i = 0; s->ms < st->state.closed_until_ms && i < s->count; i++)
         if (series[i] && !reading_is_number(&s->reading[i]))
             return true;
@@ -149,7 +153,7 @@ count_sample(struct statistics *st, struct str topic, struct sample *s, enum sam
     bool is_over =
         time_max(s->ms, s->message_ms) < st->blocks_from_ms || sample_is_expired(s, st->now.wall);
     if (s->id.seq > 0 && (!is_added || !is_over))
-        buffer_add(st, t, s, series, !is_added || ends_closed_number(st, s, series));
+        buffer_add(st, t, s, series, !is_added || needs_derived_rows(st, s, series));
     if (is_added && t->field_count > 0) {
         rows_note_time(st, time_min(s->message_ms, st->now.wall.ms));
         for (uint32_t i = 0; i < s->count; i++)
