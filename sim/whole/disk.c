@@ -166,18 +166,21 @@ flip_in_file(struct fs_file *f, struct str row)
 /* The bit flips in broker.db itself.  A flip in the WAL would break its checksums, and so cut off
  * all later commits, which is the fault of an old disk. */
 void
-disk_flip_bit(uint32_t broker)
+disk_flip_bit_in(uint32_t broker, const char *topics)
 {
     static const char query[] =
         "SELECT CAST(digest || ifnull(headers, '') || body AS BLOB),"
-        " ifnull((SELECT name FROM topics WHERE id = messages.topic), ''), body FROM messages"
-        " WHERE length(body) BETWEEN 1 AND 1000 ORDER BY (lsn * ?1) % 1009 LIMIT 20";
+        " ifnull((SELECT name FROM topics WHERE id = messages.topic), '') AS name, body"
+        " FROM messages WHERE length(body) BETWEEN 1 AND 1000 AND name GLOB ?2"
+        " ORDER BY (lsn * ?1) % 1009 LIMIT 20";
     struct machine *m    = os_machine(broker);
     sqlite3        *db   = disk_open_database(broker);
     sqlite3_stmt   *rows = NULL;
     CHECK(!m->process);
-    if (db && sqlite3_prepare_v2(db, query, -1, &rows, NULL) == SQLITE_OK)
+    if (db && sqlite3_prepare_v2(db, query, -1, &rows, NULL) == SQLITE_OK) {
         sqlite3_bind_int(rows, 1, (int)world_draw(STREAM_DISKS, 1, 1008));
+        sqlite3_bind_text(rows, 2, topics, -1, SQLITE_STATIC);
+    }
     while (rows && sqlite3_step(rows) == SQLITE_ROW) {
         struct str row = {.p = sqlite3_column_blob(rows, 0)};
         row.n          = (size_t)sqlite3_column_bytes(rows, 0);
@@ -189,6 +192,12 @@ disk_flip_bit(uint32_t broker)
     }
     sqlite3_finalize(rows);
     sqlite3_close(db);
+}
+
+void
+disk_flip_bit(uint32_t broker)
+{
+    disk_flip_bit_in(broker, "*");
 }
 
 static void

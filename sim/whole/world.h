@@ -189,6 +189,8 @@ const char *machine_name(uint32_t broker);
 void disk_erase(uint32_t broker);
 void disk_restore(uint32_t broker, uint32_t from_backup_of);
 void disk_flip_bit(uint32_t broker); /* in the body of a stored message, if there is one */
+/* Does the same in a message whose topic matches this pattern of GLOB. */
+void disk_flip_bit_in(uint32_t broker, const char *topics);
 /* Gives a new body to the one record that contains the text, as if a faulty broker had written it.
  * The broker must be down.  A peer that has the true record may repair it. */
 void disk_forge_record(uint32_t broker, const char *text, const char *body);

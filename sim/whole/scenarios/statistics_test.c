@@ -181,6 +181,26 @@ SCENARIO(an_import_reaches_the_peers_and_an_empty_broker)
     expect_within(PATIENCE_MS, sum_at(A) == 5);
 }
 
+/* B gets only the digest of the announcement, and so cannot know the times of the rows. */
+SCENARIO(an_import_reaches_a_peer_although_its_announcement_is_damaged)
+{
+    /* Like `page`, but with an hour of 2022. */
+    static const char old_page[] = "\x04t\x09x\x03\xc0\x93\x38\x01\x01\x14\x14\x14\x14";
+    start_with_statistics(3, "");
+    expect_within(PATIENCE_MS, is_text(state_of(B, "hole_hours"), "0"));
+    post(A, "u?acks=all", "0", 0);
+    stop_broker(B);
+    expect_text(member_of(expect_http(200, A, "POST /series", old_page), "changed"), "1");
+    world_run_for(10000); /* C fetches the rows, so A will not announce them again */
+    stop_broker(C);
+    stop_broker(A);
+    disk_flip_bit_in(A, "$hearsay/statistics");
+    start_broker(A);
+    start_broker(B);
+    world_run_for(30000);
+    expect_text(member_of(get(B, "/series"), "series.0.topic"), "t");
+}
+
 /* The cluster has no hole of its own, so only the announcement makes it ask the newcomer. */
 SCENARIO(a_broker_brings_its_imports_into_a_cluster)
 {

@@ -76,6 +76,16 @@ has_lost_readings(const struct statistics *st, const struct msg *m)
             reading_rules_find(st->settings.rules, m->topic).is_counted);
 }
 
+/* A message that was not erased on purpose is as unknown as a gap: it may have announced the rows
+ * of an import, which can have any time. */
+static struct span
+find_lost_times(const struct msg *m, struct wall wall)
+{
+    if (m->flags == MSG_DIGEST_ONLY)
+        return SPAN_ALL;
+    return (struct span){wall.ms - READING_AHEAD_MS, wall.ms + READING_LATE_MS};
+}
+
 static struct entry
 entry_at(const struct batch *b, uint64_t index)
 {
@@ -100,8 +110,7 @@ count_batch(struct statistics *st, const struct batch *b)
         if (has_lost_readings(st, &b->msg[i]) && span_has(SPAN_ALL, e.wall.ms)) {
             st->state.skipped += !(b->msg[i].flags & MSG_DELETED);
             add_unseen_to_hole(st, id_range_of(e.mark));
-            keeper_widen_hole(
-                st, (struct span){e.wall.ms - READING_AHEAD_MS, e.wall.ms + READING_LATE_MS});
+            keeper_widen_hole(st, find_lost_times(&b->msg[i], e.wall));
         } else if (b->msg[i].flags & MSG_DIGEST_ONLY) {
             continue;
         } else if (str_eq(e.topic, STR(STATISTICS_IMPORT_TOPIC))) {
