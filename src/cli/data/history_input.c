@@ -471,9 +471,10 @@ advise(struct str head)
     return NULL;
 }
 
-/* One thing may have several readings at a time now and then.  It may even do so regularly if it
- * reports faster than the table's clock ticks, or if its topic names it: then its times are at most
- * in->burst_step_ns apart.  But unless it is a switch, it does not alternate between two levels. */
+/* A device may have several readings with the same timestamp now and then.  Regular repeats are
+ * plausible only if the device reports faster than the table's clock ticks, or if a topic names
+ * the device; in both cases, the timestamps are at most in->burst_step_ns apart.  Only a switch
+ * alternates between two levels. */
 static bool
 has_several_things(const struct history_input *in, const struct spool_series *x)
 {
