@@ -7,6 +7,8 @@
 enum {
     BUSY_HOUR_READINGS = 2000, /* from there on, the rows of 5 minutes cost less than they save */
     UNREAD_RANGES_MAX  = 16384,
+    /* A scan leaps over this long a gap between split rows.  Each leap may decode a block again. */
+    LEAP_MS_MIN = 6 * HOUR_MS,
 };
 
 /* A series of the part. */
@@ -330,7 +332,7 @@ end_part(struct query_part *p)
     p->column_count = 0;
 }
 
-/* Returns the times of the split rows that end after `from_ms`. */
+/* Returns the times of the split rows that end after `from_ms`, up to the next long gap. */
 static struct span
 find_split_times(struct query_part *p, int64_t from_ms)
 {
@@ -338,10 +340,15 @@ find_split_times(struct query_part *p, int64_t from_ms)
     if (p->mode == PART_SAMPLES)
         return span_common((struct span){time_max(from_ms, p->period.from), p->period.until},
                            series_times(p->remainder->set));
-    COLUMNS_EACH (c, p)
-        if (move_to_row(c, from_ms))
-            times =
-                span_hull(times, span_hull(c->split[c->next].times, c->split[c->count - 1].times));
+    COLUMNS_EACH (c, p) {
+        const struct split_row *first = move_to_row(c, from_ms), *last = first;
+        if (!first)
+            continue;
+        while (last + 1 < c->split + c->count &&
+               last[1].times.from - last->times.until < LEAP_MS_MIN)
+            last++;
+        times = span_hull(times, span_hull(first->times, last->times));
+    }
     return times;
 }
 
@@ -417,11 +424,15 @@ query_part_continue(struct query_part *p)
              i++)
             if (query_part_take_sample(p, t, &scan->samples.at[i]))
                 add_sample(p, &scan->samples.at[i]);
-        const struct span rest = find_split_times(p, scan->next.ms);
+    } else {
+        scan->next = (struct sample){.ms = scan->times.until};
+    }
+    const struct span rest = find_split_times(p, scan->next.ms);
+    if (!span_is_empty(rest)) {
+        scan->times.until = rest.until;
         if (rest.from > scan->next.ms)
             scan->next = (struct sample){.ms = rest.from};
-        if (!span_is_empty(rest))
-            return;
+        return;
     }
     COLUMNS_EACH (c, p)
         settle_rows(p, c);
