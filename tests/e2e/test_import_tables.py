@@ -42,6 +42,16 @@ def test_a_dry_run_and_a_refusal_store_nothing(broker: Broker) -> None:
     assert listed(broker) == [] and broker.read_all() == []
 
 
+def test_the_report_names_its_assumptions(broker: Broker) -> None:
+    # Broken if coarse timestamps need an option, or if a guess or an omitted row goes unmentioned.
+    coarse = "time,p\n" + "".join(f"{START + i // 3 * 60},{i}\n" for i in range(9))
+    assert "come from the same thing" in import_text(broker, coarse, "--topic", "t")
+    assert values(broker) == [str(i) for i in range(9)]
+    switch = "time,k,p\n" + "".join(f"{START + i},{i // 3},{i}\n" for i in range(6))
+    assert "column 'k': assumed to have values" in import_text(broker, switch, "--topic", "u")
+    assert "line 8: left out" in import_text(broker, f"{switch}{START},3,15\n", "--topic", "u")
+
+
 @pytest.mark.parametrize("count", [1, 300])
 def test_the_printed_command_undoes_a_correction(broker: Broker, count: int) -> None:
     # Broken if the command lacks an id, or has more of them than a deletion takes.

@@ -20,8 +20,6 @@
 enum {
     HEAD_BYTES       = 64 << 10, /* the part of a file from which its kind is judged */
     JOINED_BYTES_MAX = 2 << 20,
-    ZIGZAGS_MIN      = 3,
-    SURE_ZIGZAGS     = 10,
     COMPLAINTS_MAX   = 10,
     MESSAGE_BYTES    = 2000,
     NOTES_BYTES_MAX  = 1 << 20,
@@ -145,6 +143,16 @@ static uint64_t
 hash_name(struct str topic, struct str name)
 {
     return hash64(topic) * 31 + hash64(name);
+}
+
+bool
+history_has_all_names(const struct history_input *in)
+{
+    const struct option_value *given = in->layout.name_columns;
+    for (unsigned i = 0; given && i < given->count; i++)
+        if (strcmp(given->text[i], "none") == 0)
+            return true;
+    return false;
 }
 
 bool
@@ -471,56 +479,45 @@ advise(struct str head)
     return NULL;
 }
 
-/* A device may have several readings with the same timestamp now and then.  Regular repeats are
- * plausible only if the device reports faster than the table's clock ticks, or if a topic names
- * the device; in both cases, the timestamps are at most in->burst_step_ns apart.  Only a switch
- * alternates between two levels. */
-static bool
-has_several_things(const struct history_input *in, const struct spool_series *x)
-{
-    const struct spool_repeats *r = &x->repeats;
-    const bool is_regular         = r->shared_count > 1 && 3 * r->shared_count > r->time_count;
-    const bool alternates         = r->zigzag_count >= (is_regular ? ZIGZAGS_MIN : SURE_ZIGZAGS) &&
-                            4 * r->zigzag_count >= 3 * r->shared_count;
-    return (is_regular && r->step_ns > in->burst_step_ns) ||
-           (alternates && !(x->min == 0 && x->max == 1));
-}
-
 static void
 check_repeats(struct history_input *in, const struct spool_name *field)
 {
-    const struct spool_repeats *r = &field->series->repeats;
-    char                        time[WALL_TEXT_BYTES];
-    if (influx_topic_has_prefix(field->topic->text) || !has_several_things(in, field->series))
-        return;
-    wall_text((struct wall){time_index(r->example_ns, NS_PER_MS)}, time);
-    history_refuse(in,
-                   "%.*s#%.*s has several different values at %llu of its %llu times, such as %s. "
-                   "If they come from different things, give --name-column, or divide the file; to "
-                   "count them all in one series, give --keep-repeats",
-                   STR_ARG(field->topic->text), STR_ARG(field->text),
-                   (unsigned long long)r->shared_count, (unsigned long long)r->time_count, time);
+    if (repeats_show_several_things(*field->series->repeats) && !history_has_all_names(in) &&
+        !influx_topic_has_prefix(field->topic->text) &&
+        !word_find(HISTORY_COUNTER_TITLES, field->text))
+        history_refuse(in,
+                       "%.*s#%.*s alternates between different levels in rows with the same time. "
+                       "If these are different things, give --name-column, or divide the file; if "
+                       "a column has the rest of the time, give --time-column for each part; if "
+                       "they are one thing, give --name-column none",
+                       STR_ARG(field->topic->text), STR_ARG(field->text));
 }
 
 /* Only the sorted readings show whether a series returns to a time (spool.h). */
 static void
 check_returns(struct history_input *in)
 {
-    struct spool *s = &in->spool;
+    struct spool *s           = &in->spool;
+    const bool    counts_both = history_has_all_names(in);
     char          time[WALL_TEXT_BYTES];
     history_begin_step(in);
     spool_rewind(s);
     for (struct spooled item;
-         s->conflict.topic.n == 0 && stop_signal() == 0 && spool_next(s, &item);)
+         (counts_both || s->conflict.topic.n == 0) && stop_signal() == 0 && spool_next(s, &item);)
         progress_share(&in->progress, "checking", s->read_count, s->added_count);
     wall_text((struct wall){time_index(s->conflict.time_ns, NS_PER_MS)}, time);
-    if (s->conflict.topic.n > 0)
-        history_refuse(
-            in,
-            "two parts of the file have different values for %.*s#%.*s at %s. If these "
-            "are two things, give --name-column, or divide the file; if the clocks were "
-            "changed, give --tz; if one is a sum, remove it; to count both, give --keep-repeats",
-            STR_ARG(s->conflict.topic), STR_ARG(s->conflict.reading.field), time);
+    if (s->conflict.topic.n > 0 && counts_both)
+        history_note(in,
+                     "warning: two parts of the file have different values, as for %.*s#%.*s at "
+                     "%s; both count",
+                     STR_ARG(s->conflict.topic), STR_ARG(s->conflict.reading.field), time);
+    else if (s->conflict.topic.n > 0)
+        history_refuse(in,
+                       "two parts of the file have different values for %.*s#%.*s at %s. If these "
+                       "are two things, give --name-column, or divide the file; if the clocks were "
+                       "changed, give --tz; if downloads overlap, import them one by one; to count "
+                       "both, give --name-column none",
+                       STR_ARG(s->conflict.topic), STR_ARG(s->conflict.reading.field), time);
 }
 
 bool
@@ -551,7 +548,7 @@ history_read(struct history_input *in)
         const struct spool_name *field = in->spool.name[i];
         if (field->series)
             settle_unit(in, field->topic->text, field->text, field->series);
-        if (field->series && in->spool.checks_returns)
+        if (field->series && field->series->repeats)
             check_repeats(in, field);
     }
     if (in->failure == ERR_OK && in->spool.checks_returns && in->spool.may_return)

@@ -25,6 +25,9 @@
     "write the readings with 'hearsay export --history'. If it does have readings, give "          \
     "--time-column time"
 
+/* These titles count the rows within a timestamp, so their numbers start over like ids. */
+#define HISTORY_COUNTER_TITLES "ms,msec,millis,milliseconds,sec,second,seconds,sample,seq,sequence"
+
 /* Stands for all topics that are one level below --topic. */
 #define HISTORY_ANY_SUBTOPIC STR("+")
 
@@ -33,7 +36,7 @@ struct table_layout {
     const struct option_value *time_columns, *columns, *name_columns, *units;
     const char                *time_format, *zone, *header;
     char                       decimal;
-    bool                       keeps_repeats, is_given; /* the latter: any of them */
+    bool                       is_given; /* any of them */
 };
 
 /* A cell of the current row that may name the thing which the row is about. */
@@ -56,7 +59,6 @@ struct history_input {
     struct labels       labels;
     struct buf          name_cells;    /* of struct name_cell */
     int64_t             chart_step_ms; /* 0 unless the table looks like `history --columns` */
-    uint64_t            burst_step_ns; /* see has_several_things() in history_input.c */
     struct progress     progress;
     uint64_t            bytes, total_bytes; /* `total_bytes` is 0 for a pipe */
 
@@ -91,6 +93,8 @@ void history_note(struct history_input *in, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 /* Starts the estimate of the remaining time again. */
 void history_begin_step(struct history_input *in);
+/* Returns true after --name-column none, by which the user vouches that no series mixes things. */
+bool history_has_all_names(const struct history_input *in);
 /* Returns true if a series of the broker has this level below --topic. */
 bool history_knows_level(const struct history_input *in, struct str name);
 /* Returns true if the broker has this series.  `topic` may be HISTORY_ANY_SUBTOPIC, and `name` a

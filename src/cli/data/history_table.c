@@ -273,6 +273,16 @@ add_row(struct table_file *f)
 
 /* ---- the second pass ---- */
 
+/* A sum without a label is the first or the last row, and borrows the time of another row. */
+static bool
+is_sum_row(const struct table_file *f, uint64_t index)
+{
+    const struct table *t = &f->table;
+    return (index == 0 ? t->first_clashes : index + 1 == t->row_count && t->last_clashes) &&
+           (t->clash_count == 1 || !table_clashes_often(t)) && !t->has_names &&
+           t->single[COLUMN_TOPIC] == NO_COLUMN && table_row_has_sums(f, true);
+}
+
 static void
 convert_rows(struct table_file *f)
 {
@@ -282,10 +292,13 @@ convert_rows(struct table_file *f)
     for (uint64_t i = 0; i < f->table.row_count && in->failure == ERR_OK && !in->spool.has_failed &&
                          stop_signal() == 0;
          i++) {
-        if (table_copy_read(&f->copy, &f->row, &in->line))
-            add_row(f);
-        else
+        if (!table_copy_read(&f->copy, &f->row, &in->line))
             in->spool.has_failed = true;
+        else if (is_sum_row(f, i))
+            history_note(in, "line %llu: left out, since it has the sums of the other rows",
+                         (unsigned long long)in->line);
+        else
+            add_row(f);
         progress_share(&in->progress, "converting", i, f->table.row_count);
     }
     in->line = line;
@@ -300,8 +313,8 @@ finish_table(struct table_file *f)
     map_fini(&t->owners);
     if (t->row_count > 0 && f->in->failure == ERR_OK && stop_signal() == 0) {
         table_judge(f);
-        f->in->spool.checks_returns |= !f->in->layout.keeps_repeats && !table_has_messages(t) &&
-                                       t->single[COLUMN_KIND] == NO_COLUMN;
+        f->in->spool.checks_returns |=
+            !table_has_messages(t) && t->single[COLUMN_KIND] == NO_COLUMN;
         history_begin_step(f->in);
         convert_rows(f);
     }
@@ -358,7 +371,7 @@ read_other_row(struct table_file *f)
     }
     keep_zone_remark(f, first);
     bool is_label = str_index(first, ':') < first.n && isalpha(first.p[0]) && !has_digits;
-    if (str_starts(first, STR("#")) || is_label ||
+    if (str_starts(first, STR("#")) || is_label || (time.n == 0 && table_row_has_sums(f, false)) ||
         (title_has_word(first, "total,totals,sum,summe,gesamt,totaal,average") &&
          (time.n == 0 || time.p == first.p)) ||
         !(has_digits || (filled_count > 1 && f->row.count >= f->header.count)))

@@ -48,7 +48,6 @@ static const struct option_row rows[] = {
     {"unit", OPTION_LIST, NULL, "UNIT", "convert to this unit, such as W; repeatable"},
     {"header", OPTION_TEXT, NULL, "TITLES",
      "column titles for a table without a header, such as time,power"},
-    {"keep-repeats", OPTION_FLAG, NULL, "", "count all rows of a table that share a timestamp"},
     {"topic", OPTION_LIST, NULL, "FILTER",
      "with --from: only topics that match; with --history: the topic of a table"},
     {"replace", OPTION_FLAG, NULL, "", "with --from: also replace existing retained messages"},

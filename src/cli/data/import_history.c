@@ -237,9 +237,8 @@ is_dry_run(const struct options *o)
 const char *
 import_history_table_option(const struct options *o)
 {
-    static const char *const names[] = {"time-column", "time-format", "tz",
-                                        "decimal",     "column",      "name-column",
-                                        "unit",        "header",      "keep-repeats"};
+    static const char *const names[] = {"time-column", "time-format", "tz",   "decimal",
+                                        "column",      "name-column", "unit", "header"};
     for (size_t i = 0; i < sizeof names / sizeof *names; i++)
         if (find_typed(o, names[i]))
             return names[i];
@@ -379,7 +378,6 @@ read_layout(const struct options *o, struct table_layout *l)
                                                 .zone         = find_typed_text(o, "tz"),
                                                 .header       = find_typed_text(o, "header")};
     l->is_given         = import_history_table_option(o) != NULL;
-    l->keeps_repeats    = find_typed(o, "keep-repeats") && options_flag(o, "keep-repeats");
     if (decimal && (strcmp(decimal, ",") == 0 || strcmp(decimal, "comma") == 0))
         l->decimal = ',';
     if (decimal && word_find(".,point,dot", str_of(decimal)))

@@ -47,7 +47,9 @@ import_report_series(const struct history_input *in, FILE *to)
         fputc('\n', to);
     }
     if (s->repeat_count > 0)
-        fprintf(to, "%llu of these readings have the same time as the one before them; all count\n",
+        fprintf(to,
+                "%llu of these readings have the same time as the one before them; all count, "
+                "on the assumption that they come from the same thing\n",
                 (unsigned long long)s->repeat_count);
     if (s->copy_count > 0)
         fprintf(to, "%llu of these readings are copies from an overlap, and are left out\n",

@@ -10,7 +10,6 @@
 #include "store/statistics/statistics.h"
 
 #include <limits.h>
-#include <math.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -155,32 +154,24 @@ note_unit(struct spool *s, struct spool_series *x, const struct unit *unit, doub
 }
 
 static void
-note_repeats(struct spool_repeats *r, int64_t previous_ns, int64_t ns, double number)
+note_number(struct spool *s, struct spool_series *x, int64_t ns, double number)
 {
-    const uint64_t step_ns =
-        (uint64_t)time_max(ns, previous_ns) - (uint64_t)time_min(ns, previous_ns);
-    if (r->time_count == 0 || step_ns > 0) {
-        if (r->time_count++ > 0 && (r->step_ns == 0 || step_ns < r->step_ns))
-            r->step_ns = step_ns;
-        r->zigzag_count += 3 * fabs(number - r->first) < fabs(number - r->other);
-        r->first = r->other = number;
-    } else if (number != r->first) {
-        r->shared_count += r->other == r->first;
-        r->other      = number;
-        r->example_ns = ns;
+    if (!x->repeats && x->count > 0 && ns == x->previous_ns && s->checks_returns) {
+        x->repeats  = arena_take(&s->arena, sizeof *x->repeats);
+        *x->repeats = (struct repeats){.time_count = x->count - 1};
+        repeats_add(x->repeats, ns, x->previous);
     }
-}
-
-static void
-note_number(struct spool_series *x, int64_t ns, double number)
-{
-    note_repeats(&x->repeats, x->previous_ns, ns, number);
+    if (x->repeats)
+        repeats_add(x->repeats, ns, number);
+    x->previous = number;
     x->min      = x->count == 0 || number < x->min ? number : x->min;
     x->max      = x->count == 0 || number > x->max ? number : x->max;
     x->first    = ns < x->first_ns ? number : x->first;
     x->last     = ns >= x->last_ns ? number : x->last;
     x->first_ns = time_min(x->first_ns, ns);
     x->last_ns  = time_max(x->last_ns, ns);
+    if ((uint64_t)x->last_ns - (uint64_t)ns > x->lag_ns)
+        x->lag_ns = (uint64_t)x->last_ns - (uint64_t)ns;
     x->has_risen |= x->count > 0 && ns > x->previous_ns;
     x->has_fallen |= x->count > 0 && ns < x->previous_ns;
     x->previous_ns = ns;
@@ -268,7 +259,7 @@ spool_add(struct spool *s, const struct spooled *item, const struct unit *unit)
     if (x && !note_unit(s, x, unit, reading_number(r)))
         return x;
     if (x)
-        note_number(x, item->time_ns, reading_number(r) * factor);
+        note_number(s, x, item->time_ns, reading_number(r) * factor);
     const struct waiting w = {item->time_ns, field->index, (uint32_t)s->values.n};
     append_bytes(&s->waiting, &w, sizeof w);
     size_t number_bytes = x ? sizeof r->integer + (factor != 1) * sizeof factor : 0;
@@ -375,6 +366,13 @@ spool_rewind(struct spool *s)
     }
 }
 
+static bool
+is_nearly_in_order(const struct spool_series *x)
+{
+    return x->lag_ns <= 60000 * NS_PER_MS &&
+           4 * x->lag_ns < (uint64_t)x->last_ns - (uint64_t)x->first_ns;
+}
+
 /* Returns false if the run's current reading is a copy. */
 static bool
 decode_reading(struct spool *s, const struct spool_run *run, struct spooled *item)
@@ -401,9 +399,12 @@ decode_reading(struct spool *s, const struct spool_run *run, struct spooled *ite
     if (x->is_converted)
         r->number = unit_scale(r->number, factor / x->unit.factor);
     if (x->previous_ns != run->time_ns) {
-        x->previous_ns = run->time_ns;
-        x->previous    = reading_number(r);
-    } else if (s->checks_returns && !(tag & TAG_REPEAT)) {
+        x->previous_ns  = run->time_ns;
+        x->previous     = reading_number(r);
+        x->has_returned = false;
+    } else if (s->checks_returns && (x->has_returned || !(tag & TAG_REPEAT)) &&
+               !is_nearly_in_order(x)) {
+        x->has_returned = true;
         if (x->previous == reading_number(r))
             return false;
         s->conflict = *item;

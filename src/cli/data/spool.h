@@ -9,13 +9,15 @@
  * so those that repeat a time get the following nanoseconds, in the order of the file.  Tables
  * differ if a series *returns* to a time after it has had other times: with the same value, two
  * downloads overlap and the copy is dropped; with another value, two things share the series.
- * Below $influx, the last of the repeats wins, as it does in InfluxDB. */
+ * Rows that are merely up to a minute late are not returns.  Below $influx, the last of the repeats
+ * wins, as it does in InfluxDB. */
 #ifndef CLI_DATA_SPOOL_H
 #define CLI_DATA_SPOOL_H
 
 #include "base/buf.h"
 #include "base/map.h"
 #include "cli/data/cell_number.h"
+#include "cli/data/repeats.h"
 #include "series/sample.h"
 
 #include <stdio.h>
@@ -30,28 +32,20 @@ spool_time_ns(int64_t ms)
     return time_max(-limit_ms, time_min(ms, limit_ms)) * NS_PER_MS;
 }
 
-/* Evidence on whether the consecutive numbers of one time come from several things. */
-struct spool_repeats {
-    uint64_t time_count, shared_count; /* the latter: times with different numbers */
-    uint64_t
-        zigzag_count;    /* shared times after which the series jumps back to their first number */
-    uint64_t step_ns;    /* the smallest distance between consecutive times, or 0 */
-    int64_t  example_ns; /* a shared time */
-    double   first, other; /* of the current time; they are equal unless it is shared */
-};
-
 /* The numbers of one field.  The figures are in the base of the unit. */
 struct spool_series {
-    uint64_t             count;
-    int64_t              first_ns, last_ns;
-    double               first, last, min, max;
-    struct unit          unit;         /* the base, if the numbers had several units */
-    bool                 is_converted; /* spool_next() converts the numbers to `unit` */
-    bool                 has_bare;     /* a number other than 0 had no unit */
-    bool                 has_risen, has_fallen;
-    int64_t              previous_ns; /* of the number that was added or read last */
-    double               previous;    /* while reading, the first number of that time */
-    struct spool_repeats repeats;
+    uint64_t        count;
+    int64_t         first_ns, last_ns;
+    double          first, last, min, max;
+    struct unit     unit;         /* the base, if the numbers had several units */
+    bool            is_converted; /* spool_next() converts the numbers to `unit` */
+    bool            has_bare;     /* a number other than 0 had no unit */
+    bool            has_risen, has_fallen;
+    int64_t         previous_ns;  /* of the number that was added or read last */
+    double          previous;     /* that number; while reading, the first of its time */
+    bool            has_returned; /* while reading, to that time */
+    uint64_t        lag_ns;       /* the farthest that a number was behind an earlier row */
+    struct repeats *repeats;      /* NULL until a time repeats */
 };
 
 /* A topic, or one of its fields. */

@@ -58,6 +58,9 @@ struct column {
     uint64_t   differ_count;                 /* clashing rows that differ in this column */
     uint64_t   distinct_count;               /* too low if hashes collide in the next array */
     uint64_t   change_count, last_hash;      /* of words and integers, from one row to the next */
+    uint64_t   run_length, lone_count; /* of equal cells in a row; the runs of a single cell */
+    uint64_t   nonzero_count;
+    double     sum[DECIMAL_MARKS];
     uint8_t    seen[DISTINCT_BITS / 8];
     struct str first, other_text, two_ways; /* examples: any cell, no number, a number like 1,250 */
     uint64_t   state_count;                 /* different cells that are words such as "idle" */
@@ -96,9 +99,11 @@ struct table {
 
     /* The survey.  A row *clashes* with an earlier one that has its time and its known names. */
     uint64_t   row_count, clock_count, offset_count, span_count, zone_count;
-    bool       hides_seconds;                         /* in the first row */
+    bool       first_clashes, last_clashes; /* the first row with the second; the last with any */
+    int32_t    head_clock_ms[HEAD_ROWS];    /* the times of day in the first rows */
+    uint32_t   head_topic[HEAD_ROWS];       /* the hashes of their topics */
     uint64_t   dots_count, two_ways_count, iso_count; /* of dates */
-    uint64_t   compared_count, clash_count, clash_rows_max;
+    uint64_t   clash_count, clash_rows_max;
     uint64_t   chart_time_count; /* of times in the two forms of `history --columns` */
     uint64_t   json_count;       /* of the bodies */
     struct map first_rows; /* the hashes of their cells, and the number of rows with their key */
@@ -157,6 +162,13 @@ table_cell(const struct table_row *row, size_t column)
     return column < row->count ? row->cell[column] : STR("");
 }
 
+/* A few rows also clash when summer time ends. */
+static inline bool
+table_clashes_often(const struct table *t)
+{
+    return t->clash_count > 0 && 10 * t->clash_count >= t->row_count;
+}
+
 static inline bool
 table_has_messages(const struct table *t)
 {
@@ -181,6 +193,7 @@ bool table_parse_time(struct table_file *f, struct str title, struct cell_time *
 size_t table_find_column(const struct table_row *header, struct str name);
 /* Returns true if the titles show that the times of the readings are not in this other column. */
 bool table_rules_out_time(const struct table_file *f, size_t column);
+bool title_is_clock(struct str title);
 bool title_has_word(struct str title, const char *list);
 
 /* ---- table_copy.c; each function returns false if the file fails ---- */
@@ -198,6 +211,8 @@ bool table_copy_reset(struct table_copy *c);
 void table_begin(struct table_file *f);
 void table_survey_row(struct table_file *f, const struct cell_time *time);
 void table_judge(struct table_file *f);
+/* Returns true if f->row has the sums of the other rows that the survey has counted. */
+bool table_row_has_sums(const struct table_file *f, bool is_surveyed);
 
 bool title_is_value(struct str title);
 bool title_is_unit(struct str title);

@@ -5,7 +5,9 @@
 #include "cli/data/csv_cell.h"
 #include "cli/data/reading_text.h"
 
-enum { COMPARED_BYTES = 12 << 20, OWNERS_MAX = 50000, EXAMPLE_BYTES = 64 };
+#include <math.h>
+
+enum { SUMMANDS_MIN = 3, COMPARED_BYTES = 12 << 20, OWNERS_MAX = 50000, EXAMPLE_BYTES = 64 };
 
 #define VALUE_TITLES "value,_value,state"
 
@@ -134,11 +136,14 @@ static void
 survey_time(struct table_file *f, const struct cell_time *time, bool is_clash)
 {
     struct table *t = &f->table;
-    if (t->row_count++ == 0) {
-        const struct str text = buf_str(&f->time_text);
-        t->hides_seconds      = !time->is_number &&
-                           !str_starts(str_cut(text, str_index(text, ':') + 3, text.n), STR(":"));
+    if (t->row_count < HEAD_ROWS) {
+        t->head_clock_ms[t->row_count] = (int32_t)(time->clock_ns / NS_PER_MS);
+        t->head_topic[t->row_count] =
+            (uint32_t)hash64(table_cell(&f->row, t->single[COLUMN_TOPIC]));
     }
+    t->first_clashes |= is_clash && t->row_count == 1;
+    t->last_clashes = is_clash;
+    t->row_count++;
     t->clock_count += time->has_clock && time->clock_ns > 0;
     t->offset_count += time->has_offset;
     t->zone_count += time->zone.n > 0;
@@ -176,6 +181,10 @@ survey_time(struct table_file *f, const struct cell_time *time, bool is_clash)
 static enum cell_kind
 survey_cell(struct table *t, struct column *c, struct str cell)
 {
+    /* Programs such as pandas write the id 3 as 3.0. */
+    if (c->has_name_title && cell.n >= 3 && str_eq(str_cut(cell, cell.n - 2, cell.n), STR(".0")) &&
+        str_index(cell, '.') == cell.n - 2 && (cell.n == 3 || title_has_word(c->title, "id")))
+        cell.n -= 2;
     const struct cell_number n = cell_number_parse(cell);
     if (c->filled_count++ == 0)
         c->first = keep_text(t, cell, FIELD_PATH_BYTES_MAX);
@@ -194,7 +203,9 @@ survey_cell(struct table *t, struct column *c, struct str cell)
     if (n.is_digits || n.kind != CELL_NUMBER) {
         uint64_t hash = hash64(cell), bit = hash % DISTINCT_BITS;
         c->change_count += c->distinct_count > 0 && hash != c->last_hash;
-        c->last_hash = hash;
+        c->lone_count += c->run_length == 1 && hash != c->last_hash;
+        c->run_length = hash == c->last_hash ? c->run_length + 1 : 1;
+        c->last_hash  = hash;
         if (!(c->seen[bit / 8] >> bit % 8 & 1)) {
             c->distinct_count++;
             c->state_count += n.kind == CELL_TEXT && cell_is_state(cell);
@@ -206,6 +217,9 @@ survey_cell(struct table *t, struct column *c, struct str cell)
         c->max = n.value[0] > c->max ? n.value[0] : c->max;
         c->round_count += cell.p[cell.n - 1] == '0' || cell.p[cell.n - 1] == '5';
     }
+    for (int mark = 0; mark < DECIMAL_MARKS; mark++)
+        c->sum[mark] += n.value[mark];
+    c->nonzero_count += n.value[MARK_POINT] != 0 || n.value[MARK_COMMA] != 0;
     if (t->row_count < HEAD_ROWS && n.kind == CELL_NUMBER)
         c->head[t->row_count] = n.value[n.fits[MARK_POINT] ? MARK_POINT : MARK_COMMA];
     return n.kind;
@@ -245,7 +259,6 @@ compare_row(struct table *t, const struct table_row *row, uint64_t key)
         differs |= own != hash[i];
         t->column[i].differ_count += own != hash[i];
     }
-    t->compared_count++;
     t->clash_count += differs;
     t->clash_rows_max = row_count > t->clash_rows_max ? row_count : t->clash_rows_max;
     return row_count > 1;
@@ -297,6 +310,26 @@ table_survey_row(struct table_file *f, const struct cell_time *time)
     survey_time(f, time, compare_row(t, &f->row, key));
 }
 
+/* The rows may be rounded, and the sums may stand beside means, such as that of a price. */
+bool
+table_row_has_sums(const struct table_file *f, bool is_surveyed)
+{
+    size_t number_count = 0, sum_count = 0;
+    for (size_t i = 0; i < f->table.width; i++) {
+        const struct column *c = &f->table.column[i];
+        if (c->nonzero_count < (uint64_t)SUMMANDS_MIN + is_surveyed)
+            continue;
+        const struct cell_number n      = cell_number_parse(table_cell(&f->row, i));
+        bool                     is_sum = false;
+        for (int mark = 0; mark < DECIMAL_MARKS; mark++)
+            is_sum |= n.fits[mark] && fabs(c->sum[mark] - (1 + is_surveyed) * n.value[mark]) <
+                                          fabs(n.value[mark]) / 1000;
+        number_count += n.kind == CELL_NUMBER;
+        sum_count += is_sum;
+    }
+    return sum_count > 0 && 2 * sum_count >= number_count;
+}
+
 /* ---- the judgement of times ---- */
 
 static void
@@ -337,9 +370,6 @@ judge_times(struct table_file *f)
         t->offset_count = 0;
     judge_order(f);
     table_judge_rivals(f);
-    f->in->burst_step_ns = t->single[COLUMN_TOPIC] != NO_COLUMN
-                               ? UINT64_MAX
-                               : (t->hides_seconds ? 60000U : 1000U) * (uint64_t)NS_PER_MS;
     table_choose_zone(f);
     buf_reset(text);
     for (size_t i = 0; i < t->time_count; i++)

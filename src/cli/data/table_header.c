@@ -19,6 +19,7 @@ enum { ROWS_JUDGED = 200, SURE_ROWS = 3 };
     "time,hour,interval,period,slot,zeit,uhrzeit,tijd,heure,hora,ora,cas,tid," START_WORDS
 #define EPOCH_WORDS                                                                                \
     "time,timestamp,datetime,date,day,ts,epoch,unix,unixtime,utc,zeit,zeitstempel,datum"
+#define DURATION_WORDS "run,running,operating,on,up,idle,total,elapsed,charging,sleep,duration"
 #define TIME_WORDS CLOCK_WORDS "," EPOCH_WORDS
 
 /* ---- rows ---- */
@@ -218,6 +219,12 @@ title_has_word(struct str title, const char *list)
     return false;
 }
 
+bool
+title_is_clock(struct str title)
+{
+    return title_has_word(title, CLOCK_WORDS ",hr,stunde,uur,minute,quarter");
+}
+
 size_t
 table_find_column(const struct table_row *header, struct str name)
 {
@@ -327,7 +334,8 @@ find_clock_column(const struct table_file *f, size_t date)
         if (cell_time_is_clock(table_cell(&f->row, i)) &&
             (found == NO_COLUMN || !title_has_word(title, END_WORDS)) &&
             (word_find(TIME_WORDS, title) || title_has_word(title, START_WORDS) ||
-             (i == date + 1 && (title.n == 0 || title_has_word(title, TIME_WORDS)))))
+             (i == date + 1 && !title_has_word(title, DURATION_WORDS) &&
+              (title.n == 0 || title_has_word(title, TIME_WORDS)))))
             found = i;
     }
     return found;

@@ -113,7 +113,8 @@ forms_of_times(void **state)
            "t#p 12:00 1;t#p 14:00 2;");
     expect("Date,Time,AM/PM,p\n5/20/2025,2:00,PM,1\n", "t#p 12:00 1;");
     expect("date,sunrise,p\n2025-05-21,05:10,1\n", "t#p 22:00 1;");
-    expect("meter,start,p\n1612345678," AT_10 ",1\n", "t#p 10:00 1;");
+    expect("date,run time,p\n2025-05-21,05:10,1\n", "t#p 22:00 1;");
+    expect("meter,start,p\n1612345678," AT_10 ",1\n", "t#meter 10:00 1612345678;t#p 10:00 1;");
     expect("Day;10:00;24:00\n20.05.2025;1;2\n", "t# 08:00 1;t# 22:00 2;");
     expect("time,p\n05/06/2025 2:00,1\n05/20/2025 2:00,2\n", "t#p 2025-05-06T00:00 1;t#p 00:00 2;");
     expect("time,p\n20/05/25 2:00,1\n21/05/25 2:00,2\n", "t#p 00:00 1;t#p 2025-05-21T00:00 2;");
@@ -232,11 +233,13 @@ names(void **state)
     expect("_time,_measurement,_field,_value\n" AT_10 ",a,p,1\n" AT_10 ",b,q,2\n",
            "t#p 10:00 1;t#q 10:00 2;");
     expect("name,time,p,topic\nm,1747735200,1,x\nn,1747735200,2,y\n", "x#p 10:00 1;y#p 10:00 2;");
-    expect(phases, "!--name-column");
-    expect_with((struct table_layout){.name_columns = LIST("phase")}, phases,
-                "t/1#p 10:00 5;t/1#p 11:00 7;t/2#p 10:00 6;t/2#p 11:00 8;");
-    expect(stacked, "!--keep-repeats");
-    expect_with((struct table_layout){.keeps_repeats = true}, stacked,
+    expect(phases, "t/1#p 10:00 5;t/1#p 11:00 7;t/2#p 10:00 6;t/2#p 11:00 8;");
+    expect("time,room,p\n" AT_10 ",3,5\n" AT_11 ",2,6\n" AT_12 ",3,7\n" AT_13 ",3,8\n",
+           "t/3#p 10:00 5;t/3#p 12:00 7;t/3#p 13:00 8;t/2#p 11:00 6;");
+    expect("time,sensor_id,p\n" AT_10 ",17.0,5\n" AT_11 ",42.0,6\n",
+           "t/17.0#p 10:00 5;t/42.0#p 11:00 6;");
+    expect(stacked, "!--name-column none");
+    expect_with((struct table_layout){.name_columns = LIST("none")}, stacked,
                 "t#p 10:00 1;t#p 10:00 3;t#p 11:00 2;");
 }
 
@@ -320,14 +323,21 @@ ids_under_unknown_titles(void **state)
     static const char *const ids[][2]      = {{"wo,p", "3,20.1 1,5.2 1,5.3 3,20.2 1,5.1 3,20.4"},
                                               {"wo,p", "17,20.1 42,20.2 17,20.3 42,20.2"},
                                               {"wo,p", "4711,20.1 4711,20.2 8150,20.3 8150,20.2"},
-                                              {"room,p", "2,20.1 1,20.2 1,20.3 2,20.2"},
+                                              {"room,p", "102,20.1 101,20.2 101,20.3 102,20.2"},
+                                              {"k,p", "0,20.1 1,25.2 0,20.2 1,25.1 0,20.3 1,25.3"},
+                                              {"unit,p", "1,20.1 2,25.2 1,20.2 2,25.1"},
+                                              {"topic,k,p", "t,17,20.1 t,42,25.2 t,17,20.2 t,42,25.1"},
                                               {"p,wo", "20.1,101 5.2,317 20.3,101 5.1,317"}};
-    static const char *const measured[][2] = {{"fan,p", "3,20.1 1,5.2 1,5.3 3,20.2 1,5.1 3,20.4"},
-                                              {"x,p", "0,0.1 1,60.2 0,0.2 1,60.4"},
-                                              {"x,p", "45,20.1 46,20.2 45,20.3 46,20.2"},
-                                              {"x,p", "20,68 21,69.8 20,68 21,69.8"},
-                                              {"x,p", "2700,8.1 2700,8.2 4000,9.3 4000,9.2"},
-                                              {"room,p", "21,5.1 20,5.2 21,5.3 20,5.2"}};
+    static const char *const measured[][2] = {
+        {"fan,p", "3,20.1 1,5.2 1,5.3 3,20.2 1,5.1 3,20.4"},
+        {"x,p", "0,0.1 1,60.2 0,0.2 1,60.4"},
+        {"meter,p", "123456789,1 123456789,2 123456790,3 123456790,4"},
+        {"channel,p", "1,1 1,2 1,3 6,4 6,5 6,6 1,7 1,8 1,9 6,8 6,7 6,6"},
+        {"relay,p", "0,20.1 1,25.2 0,20.2 1,25.1 0,20.3 1,25.3"},
+        {"x,p", "45,20.1 46,20.2 45,20.3 46,20.2"},
+        {"x,p", "20,68 21,69.8 20,68 21,69.8"},
+        {"x,p", "2700,8.1 2700,8.2 4000,9.3 4000,9.2"},
+        {"room,p", "21,5.1 20,5.2 21,5.3 20,5.2"}};
     (void)state;
     for (size_t i = 0; i < sizeof ids / sizeof *ids; i++) {
         const char *table = make_table(ids[i][0], 60, 1, ids[i][1]);
@@ -344,18 +354,66 @@ ids_under_unknown_titles(void **state)
 static void
 shared_times(void **state)
 {
-    const struct table_layout plain  = {0};
-    const char               *levels = "20 5 21 6 20 5 21 4", *rising = "1 2 3 4 5 6 7 8";
+    static const char *const several[][2] = {
+        {"p", "20 5 21 6 20 5 21 4"},
+        {"p", "20 5 20 5"},
+        {"topic,p", "t,20 t,5 t,21 t,6"},
+        {"p", "1 6 3 9 2 5 4 8 1 7 3 5 2 9 4 6 1 8 3 7 2 5 4 9 1 6"},
+        {"k,p", "1,5 2,6 1,7 2,8"}};
+    static const char *const  single[][2] = {{"p", "1 2 3 4 5 6 7 8"},
+                                             {"p", "7 8 5 6 3 4 1 2"},
+                                             {"p", "1 1 2 2 3 4 5"},
+                                             {"p", "45 46 45 46"},
+                                             {"p", "20 21 20 21 21 21"},
+                                             {"p", "1 0 1 0 1 0 1 0"},
+                                             {"door,p", "1,5 0,6 1,7 0,8"},
+                                             {"sample,p", "1,5 2,6 1,7 2,8"},
+                                             {"x,p", "idle,1 idle,1 idle,2 running,3 running,4"}};
+    const struct table_layout plain = {0}, one_thing = {.name_columns = LIST("none")};
     (void)state;
-    expect(make_table("p", 60, 2, rising), "!--keep-repeats");
-    expect(make_table("p", 1, 2, levels), "!--keep-repeats");
-    expect(make_table("topic,p", 60, 2, "t,20 t,5 t,21 t,6 t,20 t,5 t,21 t,4"), "!--keep-repeats");
-    expect_one_series((struct table_layout){.keeps_repeats = true}, make_table("p", 60, 2, levels));
-    expect_one_series(plain, make_table("p", 1, 2, rising));
-    expect_one_series(plain, make_table("p", 60, 2, "1 1 2 2 3 4 5"));
-    expect_one_series(plain, make_table("topic,p", 60, 2, "t,1 t,0 t,1 t,0 t,1 t,0 t,1 t,0"));
-    expect_one_series(plain, "time,p\n" AT_10 ",1\n" AT_10
-                             ",2\n2025-05-20 10:01Z,3\n2025-05-20 10:01Z,4\n");
+    for (size_t i = 0; i < sizeof several / sizeof *several; i++) {
+        const char *table = make_table(several[i][0], 1, 2, several[i][1]);
+        expect(table, "!--name-column none");
+        expect_one_series(one_thing, table);
+    }
+    for (size_t i = 0; i < sizeof single / sizeof *single; i++)
+        expect_one_series(plain, make_table(single[i][0], 600, 2, single[i][1]));
+    expect_one_series(plain, "date,p,price\n2025-05-20,1.5,3.1\n2025-05-20,2.5,5.2\n");
+    expect_one_series(plain, "time,p\n1747735200,1\n1747735201,2\n1747735200,3\n1747735260,4\n");
+    expect("time,p\n" AT_10 ",1\n" AT_10 ",2\n" AT_11 ",3\n" AT_10 ",1\n" AT_10 ",2\n", "!overlap");
+    expect("time,p\n26.10.25 1:59,1\n26.10.25 1:59,2\n26.10.25 2:00,3\n26.10.25 2:00,4\n",
+           "!T00:00 3;t#p 2025-10-26T00:00 4;");
+    expect(make_table("p", 60, 3, "20 5 20 21 6 21"), "!--name-column none");
+    expect(
+        "date,wo,hour,p\n2025-05-20,a,1,5\n2025-05-20,b,1,6\n2025-05-20,a,2,7\n2025-05-20,b,2,8\n",
+        "!'hour': give --time-column");
+    char rare[TEXT_BYTES] = "time,p\n";
+    for (int i = 0; i < 50; i++)
+        snprintf(rare + strlen(rare), sizeof rare - strlen(rare), "%d,%d\n",
+                 1747735200 + i - (i + 1) / 5, i % 5 == 4 ? 5 : 20);
+    expect(rare, "!--name-column none");
+    char day[TEXT_BYTES] = "date,p\n";
+    for (int hour = 0; hour < 24; hour++)
+        snprintf(day + strlen(day), sizeof day - strlen(day), "2025-05-20,%d.5\n", hour);
+    expect(day, "!midnight");
+}
+
+/* Broken if a sum without a label becomes a reading, or if a reading is taken for a sum. */
+static void
+sums_without_labels(void **state)
+{
+#define THREE_ROWS AT_10 ",1\n" AT_11 ",2\n" AT_12 ",4\n"
+    const char *wanted = "t#p 10:00 1;t#p 11:00 2;t#p 12:00 4;";
+    (void)state;
+    expect("time,p\n" THREE_ROWS AT_10 ",7\n", wanted);
+    expect("time,p\n" THREE_ROWS AT_12 ",7\n", wanted);
+    expect("time,p\n" AT_10 ",7\n" THREE_ROWS, wanted);
+    expect("time,p\n" THREE_ROWS ",7\n", wanted);
+    expect("time,p\n" THREE_ROWS ",8\n", "!line 5");
+    expect("time,p\n" THREE_ROWS AT_10 ",8\n", "!two parts");
+    expect_one_series((struct table_layout){0}, "time,p\n" THREE_ROWS AT_13 ",7\n");
+    expect_one_series((struct table_layout){0},
+                      "time,p\n" AT_10 ",1\n" AT_11 ",0\n" AT_12 ",0\n" AT_12 ",1\n");
 }
 
 /* Broken if the first of two columns of times is a guess, or if a harmless second one needs an
@@ -385,6 +443,7 @@ states_are_not_names(void **state)
     static const char *const cases[][5] = {{"pump", "idle", "heating", "idle", "heating"},
                                            {"pump", "running", "running", "stopped", "stopped"},
                                            {"wind", "S", "W", "S", "W"},
+                                           {"Validatiestatus", "a", "b", "a", "b"},
                                            {"Bemerkung", "a", "b", "c", "d"},
                                            {"x", "", "new battery", "", "moved"},
                                            {"tariff", "T1", "T1", "T2", "T2"},
@@ -398,6 +457,8 @@ states_are_not_names(void **state)
                  c[0], c[1], c[2], c[3], c[4]);
         expect(table, "t# 10:00 1;t# 11:00 2;t# 12:00 3;t# 13:00 4;");
     }
+    expect_one_series((struct table_layout){0},
+                      make_table("x,p", 60, 1, "a,1 a,2 a,3 b,4 b,5 b,6 a,7 a,8 a,9 b,8 b,7 b,6"));
     expect("time,wo,p\n" AT_10 ",a,1\n" AT_11 ",unknown,2\n", "t#p 10:00 1;t#p 11:00 2;");
     expect("time,p,q\n" AT_10 ",1,---\n" AT_11 ",2,---\n" AT_12 ",3,4\n",
            "t#p 10:00 1;t#p 11:00 2;t#p 12:00 3;t#q 12:00 4;");
@@ -494,6 +555,7 @@ main(void)
         cmocka_unit_test(states_are_not_names),
         cmocka_unit_test(ids_under_unknown_titles),
         cmocka_unit_test(shared_times),
+        cmocka_unit_test(sums_without_labels),
         cmocka_unit_test(several_columns_of_dates),
         cmocka_unit_test(other_programs),
         cmocka_unit_test(many_readings_are_sorted),

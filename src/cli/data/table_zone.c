@@ -104,10 +104,13 @@ find_offset_ms(const struct table *t, int64_t ms)
                                            : 0;
 }
 
+/* A time that is written twice means nothing in a table that repeats its other times, too. */
 static bool
-is_after_change(struct table *t, int64_t local_ms, uint64_t series)
+is_after_change(struct table_file *f, int64_t local_ms, uint64_t series)
 {
-    const struct order_survey *times      = &t->orders[t->order % DATE_ORDERS];
+    struct table *t                  = &f->table;
+    const bool    has_repeats        = 10 * f->in->spool.repeat_count > f->in->spool.added_count;
+    const struct order_survey *times = &t->orders[t->order % DATE_ORDERS];
     bool                       is_falling = times->fall_count > times->rise_count;
     int64_t                    ms         = is_falling ? -local_ms : local_ms;
     uint64_t                   key        = series * 31 + (uint64_t)t->cached_day;
@@ -124,14 +127,15 @@ is_after_change(struct table *t, int64_t local_ms, uint64_t series)
         map_add(&t->folds, key, fold);
     }
     fold->has_turned |= ms < fold->farthest_ms;
-    bool is_second    = fold->has_turned || ms == fold->farthest_ms;
+    bool is_second    = fold->has_turned || (ms == fold->farthest_ms && !has_repeats);
     fold->farthest_ms = time_max(ms, fold->farthest_ms);
     return is_second != is_falling;
 }
 
 static int64_t
-choose_offset_ms(struct table *t, int64_t day, int64_t local_ms, uint64_t series)
+choose_offset_ms(struct table_file *f, int64_t day, int64_t local_ms, uint64_t series)
 {
+    struct table *t = &f->table;
     if (day != t->cached_day) {
         t->cached_day   = day;
         t->offset_ms[0] = find_offset_ms(t, (day - 1) * DAY_MS);
@@ -143,7 +147,7 @@ choose_offset_ms(struct table *t, int64_t day, int64_t local_ms, uint64_t series
     bool fits_after  = find_offset_ms(t, local_ms - t->offset_ms[1]) == t->offset_ms[1];
     t->skipped_time_count += !fits_before && !fits_after;
     return t
-        ->offset_ms[fits_before && fits_after ? is_after_change(t, local_ms, series) : fits_after];
+        ->offset_ms[fits_before && fits_after ? is_after_change(f, local_ms, series) : fits_after];
 }
 
 bool
@@ -156,7 +160,7 @@ table_find_instant(struct table_file *f, const struct cell_time *time, uint64_t 
     if (time->zone.n > 0 && (!f->in->layout.zone || str_index(time->zone, '/') < time->zone.n))
         use_zone(f, time->zone);
     ms -= time->has_offset && t->offset_count > 0 ? time->offset_ms
-                                                  : choose_offset_ms(t, day, ms, series);
+                                                  : choose_offset_ms(f, day, ms, series);
     *ns = spool_time_ns(ms) + time->clock_ns % NS_PER_MS;
     return f->in->failure == ERR_OK;
 }
