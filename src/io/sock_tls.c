@@ -100,6 +100,8 @@ sock_begin_tls(struct sock *s, const struct tls_keys *keys, struct str first)
 void
 sock_dial_tls(struct sock *s, const struct tls_keys *keys)
 {
+    if (s->state == SOCK_DOOMED) /* without a route, sock_dial() fails at once */
+        return;
     CHECK(!s->tls && s->state == SOCK_DIALLING);
     s->tls = tls_new_link(keys);
 }
