@@ -369,7 +369,9 @@ series_add(struct series_set *set, const struct entry *e)
         return set->outcome == SERIES_OK;
     }
     double              values[SERIES_SET_FIELDS_MAX];
-    const struct sample time = {.ms = series_find_values(set, &stored, values)};
+    const uint32_t      count = set->field_count;
+    const struct sample time  = {.ms = series_find_values(set, &stored, values)};
+    CHECK(set->field_count == count);
     if (!span_has(set->range, time.ms))
         return set->outcome == SERIES_OK;
     series_add_values(set, e->topic, &time, values);

@@ -60,10 +60,10 @@ struct received {
 /* A member from which this broker fetches the rows of the current hole. */
 struct source {
     struct addr addr;
+    bool        was_asked; /* a pass has ended */
     uint64_t    nonce;
     struct span rest; /* the times that have to be asked of it */
     struct mono retry_at;
-    bool        was_asked; /* a pass has ended */
 };
 
 enum pass_state { PASS_IDLE, PASS_DUE, PASS_ASKED, PASS_MERGING };
@@ -385,7 +385,7 @@ update_sources(struct server *s, struct span hole)
             continue;
         reachable |= (uint32_t)(m->reachable || m->linked) << f->source_count;
         struct source *source = &f->source[f->source_count++];
-        *source               = (struct source){m->addr, m->nonce, .rest = hole};
+        *source               = (struct source){m->addr, .nonce = m->nonce, .rest = hole};
         for (uint32_t i = 0; i < old_count; i++)
             if (addr_cmp(&old[i].addr, &m->addr) == 0 && old[i].nonce == m->nonce) {
                 *source = old[i];

@@ -374,7 +374,7 @@ carry_badly(struct site *asker, struct site *peer, struct str question, void *mo
 {
     struct buf answer = {0};
     int64_t    fault  = draw(model, 12);
-    uint64_t   number, type;
+    uint64_t   number, type = 0;
     struct str bookmark;
     statistics_answer(peer->st, question, &(struct vector){0}, &answer);
     struct str page = buf_str(&answer);
