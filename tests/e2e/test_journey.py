@@ -95,7 +95,7 @@ class Journey:
 
     def copy_retained_messages(self):
         [block] = from_guide(MOSQUITTO, "Copy the retained messages")
-        self.first.run(block.replace("&\n", "&\nuntil nc -z 127.0.0.1 1884; do kill -0 $!; done\n"))  # a person types more slowly
+        self.first.run(block.replace("sleep 2", "until nc -z 127.0.0.1 1884; do kill -0 $!; done"))  # this machine may be busy
 
     def pass_options_on(self):
         self.first.run(from_guide(FAILOVER, "Change the options")[1])
