@@ -6,15 +6,22 @@
 
 enum { ESCAPE_BYTES = 3, FIRST_PRINTABLE_LATIN_1 = 0xa0 };
 
+static const uint8_t hex_digits[] = "0123456789ABCDEF";
+
+static inline bool
+is_plain_ascii(uint32_t c)
+{
+    return c > '=' ? c < 0x7f
+                   : c >= ' ' && c != '%' && c != '/' && c != '+' && c != '#' && c != '=';
+}
+
 /* Returns the length of the first character, or 0 if its first byte needs an escape. */
 static inline size_t
 count_plain_bytes(struct str name)
 {
     uint32_t c = name.p[0];
-    if (c > '=' && c < 0x7f)
-        return 1;
-    if (c < 0x7f)
-        return c >= ' ' && c != '%' && c != '/' && c != '+' && c != '#' && c != '=';
+    if (c < 0x80)
+        return is_plain_ascii(c);
     size_t bytes = utf8_decode(name, &c);
     return bytes > 0 && c >= FIRST_PRINTABLE_LATIN_1 ? bytes : 0;
 }
@@ -23,14 +30,13 @@ count_plain_bytes(struct str name)
 static size_t
 escape_name(struct str name, uint8_t *to)
 {
-    static const uint8_t hex[] = "0123456789ABCDEF";
-    size_t               used  = 0;
+    size_t used = 0;
     for (size_t at = 0; at < name.n;) {
         size_t bytes = count_plain_bytes((struct str){name.p + at, name.n - at});
         if (bytes == 0) {
             to[used++] = '%';
-            to[used++] = hex[name.p[at] / 16];
-            to[used++] = hex[name.p[at++] % 16];
+            to[used++] = hex_digits[name.p[at] / 16];
+            to[used++] = hex_digits[name.p[at++] % 16];
         }
         while (bytes-- > 0)
             to[used++] = name.p[at++];
@@ -67,21 +73,30 @@ influx_topic_build(struct buf *out, const struct influx_key *key)
     return out->n - start <= TOPIC_BYTES_MAX;
 }
 
-/* A needless escape is refused, because it would give a series a second topic. */
+/* A needless escape is refused, because it would give a series a second topic.  Outside ASCII, the
+ * need depends on the neighbouring bytes, so such a name is escaped again and compared. */
 static bool
 unescape_name(struct str text, uint8_t **room, struct str *name)
 {
-    uint8_t again[ESCAPE_BYTES * TOPIC_BYTES_MAX];
-    size_t  bytes = 0;
+    uint8_t again[ESCAPE_BYTES * TOPIC_BYTES_MAX], *to = *room;
+    bool    is_ascii = true;
     for (size_t at = 0; at < text.n; at++) {
-        int high = text.p[at] == '%' && at + 2 < text.n ? digits_hex_value(text.p[at + 1]) : -1;
-        int low  = high >= 0 ? digits_hex_value(text.p[at + 2]) : -1;
-        (*room)[bytes++] = low >= 0 ? (uint8_t)(16 * high + low) : text.p[at];
-        at += low >= 0 ? 2 : 0;
+        uint8_t byte = text.p[at];
+        if (byte == '%' && at + 2 < text.n) {
+            uint8_t high = text.p[++at], low = text.p[++at];
+            byte = (uint8_t)(16 * digits_hex_value(high) + digits_hex_value(low));
+            if (high != hex_digits[byte / 16] || low != hex_digits[byte % 16] ||
+                is_plain_ascii(byte))
+                return false;
+        } else if (byte < 0x80 && !is_plain_ascii(byte)) {
+            return false;
+        }
+        is_ascii &= byte < 0x80;
+        *to++ = byte;
     }
-    *name = (struct str){*room, bytes};
-    *room += bytes;
-    return bytes > 0 && str_eq(text, (struct str){again, escape_name(*name, again)});
+    *name = (struct str){*room, (size_t)(to - *room)};
+    *room = to;
+    return text.n > 0 && (is_ascii || str_eq(text, (struct str){again, escape_name(*name, again)}));
 }
 
 bool

@@ -45,9 +45,11 @@ a_series_has_only_one_topic(void **state)
 {
     (void)state;
     const char *const others[] = {
-        "$influx/d/p",      "$influx/d//m",          "$influx/d/p/%6D",
-        "$influx/d/p/%2f",  "$influx/d/p/%",         "$influx/d/p/m/",
-        "$influx/d/p/m/a=", "$influx/d/p/m/b=1/a=1", "$influx/d/p/m/a=1/a=2"};
+        "$influx/d/p",         "$influx/d//m",          "$influx/d/p/%6D",
+        "$influx/d/p/%2f",     "$influx/d/p/%",         "$influx/d/p/m/",
+        "$influx/d/p/m/a=",    "$influx/d/p/m/b=1/a=1", "$influx/d/p/m/a=1/a=2",
+        "$influx/d/p/m/a=1=2", "$influx/d/p/%C3%BC",    "$influx/d/p/\xff",
+        "$influx/d/p/\x7f"};
     uint8_t           room[TOPIC_BYTES_MAX];
     struct influx_key key;
     for (size_t i = 0; i < sizeof others / sizeof *others; i++)
