@@ -124,6 +124,36 @@ def test_rarer_forms_get_the_answers_of_influxdb(cluster: Cluster, tmp_path: Pat
     assert not differences, "\n".join(differences)
 
 
+def test_series_that_the_condition_leaves_out_still_shape_the_answer(cluster: Cluster, tmp_path: Path) -> None:
+    lines = ["m,k=a x=1", 'm,k=b,extra=e x=2,y=3i,s="on"', "moved,k=a x=4", 'moved x=5,k="a"', 'moved,k=b x=6,k="a"']
+    times = f"time >= {START}s AND time < {START + 120}s"
+    queries = [
+        f"SELECT sum(x), sum(y) FROM m WHERE k = 'a' AND {times} GROUP BY time(1m) fill(7)",
+        "SELECT * FROM m WHERE k = 'a'",
+        "SELECT x FROM m WHERE k = 'a' GROUP BY *",
+        "SELECT x FROM m WHERE k = 'a' AND s != 'on'",
+        "SELECT x FROM m WHERE k = 'a' AND extra != 'e'",
+        "SELECT x FROM m WHERE k = 'a' OR x = 2",
+        "SELECT x FROM m WHERE k = 'a' OR k =~ /b/",
+        "SELECT x FROM m WHERE k = 'old'",
+        "SELECT x FROM year.m WHERE k = 'old'",
+        "SELECT x FROM m WHERE k = '' AND k::tag =~ /^$/",
+        "SELECT x FROM moved WHERE k = 'a'",
+        "SELECT x FROM moved WHERE k = 'b'",
+        "SELECT x FROM moved WHERE k::tag = 'a'",
+    ]
+    [broker] = cluster.make(1, args=READINGS)
+    publish(broker, [("m", {"x": 9})])
+    with influxd(str(tmp_path / "influxdb")) as reference, Http(broker.port) as http:
+        ask(reference, "CREATE RETENTION POLICY year ON telegraf DURATION INF REPLICATION 1")
+        for policy, batch in ("autogen", lines), ("year", ["m,k=old x=8"]):
+            body = "".join(f"{line} {START + i}\n" for i, line in enumerate(batch))
+            for server in http, reference:
+                assert server("POST", f"/write?db=telegraf&rp={policy}&precision=s", body).status == 204
+            for text in queries:
+                assert ask(http, text) == ask(reference, text), text
+
+
 def test_a_clause_without_effect_gets_a_warning(broker: Broker) -> None:
     with Http(broker.port) as http:
         for text in (

@@ -144,11 +144,11 @@ is_comparison(const struct influx_node *n)
     return n->kind == NODE_OPERATION && n->op >= OP_EQUAL && n->op < OP_ADD;
 }
 
-static bool
-is_about_text(const struct influx_node *comparison)
+bool
+condition_is_about_text(const struct influx_node *n)
 {
-    return comparison->left->kind == NODE_NAME &&
-           (comparison->right->kind == NODE_STRING || comparison->right->kind == NODE_PATTERN);
+    return is_comparison(n) && n->left->kind == NODE_NAME &&
+           (n->right->kind == NODE_STRING || n->right->kind == NODE_PATTERN);
 }
 
 static bool
@@ -168,8 +168,8 @@ plan_comparison(struct influx_run *r, struct influx_node *n)
     if (is_topic(n->left) && n->right->kind == NODE_NAME)
         influx_fail(r, "invalid condition: a text needs single quotes, as in topic = 'home/hall'");
     condition_compile(r, n->right);
-    n->has_fields = !is_about_text(n) || !is_topic(n->left);
-    r->compares_texts |= is_about_text(n) && n->has_fields;
+    n->has_fields = !condition_is_about_text(n) || !is_topic(n->left);
+    r->compares_texts |= condition_is_about_text(n) && n->has_fields;
 }
 
 /* Returns the condition without its times, or NULL if nothing else is left. */
@@ -206,7 +206,8 @@ condition_find_topic(struct influx_run *r, const struct influx_node *n)
 {
     if (!n || n->kind != NODE_OPERATION)
         return (struct str){0};
-    if ((n->op == OP_EQUAL || n->op == OP_MATCHES) && is_about_text(n) && is_topic(n->left))
+    if ((n->op == OP_EQUAL || n->op == OP_MATCHES) && condition_is_about_text(n) &&
+        is_topic(n->left))
         return condition_find_literal(r, n->right);
     struct str topic = n->op == OP_AND ? condition_find_topic(r, n->left) : (struct str){0};
     return topic.p || n->op != OP_AND ? topic : condition_find_topic(r, n->right);
@@ -280,10 +281,10 @@ resolve(struct influx_run *r, struct influx_node *n)
         n->has_fields |= resolve(r, n->right);
         return n->has_fields;
     }
-    if (is_about_text(n))
+    if (condition_is_about_text(n))
         resolve_text_comparison(r, n->left, n->right);
     n->has_fields = resolve_arithmetic(r, n->left);
-    n->has_fields |= !is_about_text(n) && resolve_arithmetic(r, n->right);
+    n->has_fields |= !condition_is_about_text(n) && resolve_arithmetic(r, n->right);
     return n->has_fields;
 }
 
@@ -367,7 +368,7 @@ compare(struct influx_run *r, const struct influx_node *n, const struct influx_s
     bool is_word = n->right->is_word && n->has_fields && scope->series->input != INPUT_WRITTEN;
     if (is_word && value_is_number(left))
         right = VALUE_FLOAT(n->right->number);
-    else if (!is_word && is_about_text(n) && left.type != TYPE_TEXT &&
+    else if (!is_word && condition_is_about_text(n) && left.type != TYPE_TEXT &&
              (!n->has_fields || scope->series->input == INPUT_MQTT))
         left = value_of_text(STR(""));
     if (value_is_null(left) || value_is_null(right) ||
@@ -404,6 +405,25 @@ condition_allows(struct influx_run *r, const struct influx_series *s)
 {
     return influx_charge(r, 1) &&
            (!r->condition || evaluate(r, r->condition, &(struct influx_scope){.series = s}));
+}
+
+bool
+condition_contradicts(struct influx_run *r, const struct influx_node *n,
+                      const struct influx_key *key)
+{
+    if (n->kind != NODE_OPERATION || !influx_charge(r, 1))
+        return false;
+    if (n->op == OP_AND)
+        return condition_contradicts(r, n->left, key) || condition_contradicts(r, n->right, key);
+    if (n->op == OP_OR)
+        return condition_contradicts(r, n->left, key) && condition_contradicts(r, n->right, key);
+    if (!condition_is_about_text(n) || n->left->type == NAME_FIELD ||
+        (n->op != OP_EQUAL && n->op != OP_MATCHES) || str_eq(n->left->text, STR("_name")))
+        return false;
+    const struct str value = influx_key_find_tag(key, n->left->text);
+    return value.n > 0 &&
+           !(n->right->kind == NODE_PATTERN ? condition_node_matches(r, n->right, value)
+                                            : str_eq(n->right->text, value));
 }
 
 /* Skips the parts that have to hold for the series as a whole. */

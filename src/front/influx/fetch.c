@@ -140,8 +140,9 @@ ask_for_readings(struct influx_run *r, struct series_set *set)
     bool needs_one_end =
         is_only_last || plan_has_only(r, FUNCTION_FIRST) || kept_rows_needed(r) > 0;
     memcpy(set->field, r->field, sizeof set->field);
-    set->field_count = r->field_count;
-    set->range       = (struct span){-time_index(-ns.from, MS_NS), time_index(ns.until, MS_NS) + 1};
+    set->has_flat_names = true;
+    set->field_count    = r->field_count;
+    set->range = (struct span){-time_index(-ns.from, MS_NS), time_index(ns.until, MS_NS) + 1};
     set->from_lead_ns  = (uint32_t)((MS_NS - ns.from % MS_NS) % MS_NS);
     set->until_lead_ns = (uint32_t)((MS_NS - 1 - ns.until % MS_NS) % MS_NS);
     set->need          = find_need(r);
@@ -165,10 +166,9 @@ begin_read(struct influx_run *r, enum influx_stage stage, enum influx_input inpu
     struct series_set *set = r->set = mem_new(sizeof *set);
     set->grid =
         r->grid.step_ms > 0 ? r->grid : (struct grid){.step_ms = 2 * FAR_MS, .offset_ms = -FAR_MS};
-    set->range          = SPAN_ALL;
-    set->rules          = r->query->request.rules;
-    set->need           = NEEDS_NAMES;
-    set->has_flat_names = true;
+    set->range = SPAN_ALL;
+    set->rules = r->query->request.rules;
+    set->need  = NEEDS_NAMES;
     if (set->rules)
         blob_keep(set->rules);
     if (stage > STAGE_PLAN)
@@ -325,6 +325,10 @@ fetch_advance(struct influx_run *r)
     case STAGE_BEGIN:
         return begin_statement(r);
     case STAGE_WRITTEN_NAMES:
+        if (sources_need_full_list(r)) {
+            r->extent = EXTENT_ALL;
+            return begin_read(r, STAGE_WRITTEN_NAMES, INPUT_WRITTEN);
+        }
         sources_choose(r);
         r->stage = STAGE_PLAN;
         return needs_mqtt_names(r) && begin_read(r, STAGE_MQTT_NAMES, INPUT_MQTT);

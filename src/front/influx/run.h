@@ -244,6 +244,13 @@ enum influx_stage {
     STAGE_WRITE,
 };
 
+/* How many of the sources' series STAGE_WRITTEN_NAMES lists (sources.c). */
+enum influx_extent {
+    EXTENT_ALL,
+    EXTENT_MAY_SKIP, /* the list may be short, but has skipped no series yet */
+    EXTENT_SHORT,
+};
+
 struct influx_run {
     struct influx_query     *query;
     struct influx_statement *statement;
@@ -263,6 +270,7 @@ struct influx_run {
     struct map          verdicts;       /* on topics and on patterns */
     /* The series whose fields are being listed, and the series under whose name they are kept. */
     const struct influx_series *listed, *field_owner;
+    enum influx_extent          extent;
 
     /* condition.c */
     struct zone        *zone;      /* may be the parent's */
@@ -387,6 +395,8 @@ struct influx_value names_keep_value(struct influx_run *r, struct influx_value v
 
 /* Sets the filter for STAGE_WRITTEN_NAMES. */
 void sources_begin(struct influx_run *r);
+/* Returns true if that stage has skipped series on which the plan may depend. */
+bool sources_need_full_list(const struct influx_run *r);
 /* After that stage, chooses among the written series, and sets the filter for MQTT topics. */
 void sources_choose(struct influx_run *r);
 /* Collects the fields and the keys of all sources, whose subqueries must have their plans. */
@@ -422,6 +432,12 @@ bool condition_list_matches(struct influx_run *r, const struct influx_node *list
 struct str condition_find_literal(struct influx_run *r, const struct influx_node *n);
 /* Does the same for the values of `topic` that the condition allows. */
 struct str condition_find_topic(struct influx_run *r, const struct influx_node *n);
+/* Returns true if the node compares a name with a string or a pattern. */
+bool condition_is_about_text(const struct influx_node *n);
+/* Returns true if the tags that the key has rule out the condition, unless fields hide them.  It
+ * also works before condition_resolve(). */
+bool condition_contradicts(struct influx_run *r, const struct influx_node *n,
+                           const struct influx_key *key);
 /* Returns true if some values of the fields would let a sample of the series count. */
 bool condition_allows(struct influx_run *r, const struct influx_series *s);
 /* Returns true if the sample counts.  The condition must allow its series. */

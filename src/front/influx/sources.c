@@ -8,7 +8,11 @@
  *
  * No default policy is stored.  A writer that names none writes to autogen, so a policy that the
  * database lacks stands for autogen.  A source without a policy reads autogen, or else the only
- * policy that its measurement has. */
+ * policy that its measurement has.
+ *
+ * A panel usually shows a few of a measurement's series, and listing hundreds of others would take
+ * a large part of its time.  So a SELECT first makes a *short list*, without the series whose tags
+ * contradict WHERE.  If that list leaves a name or the policy in doubt, all series are listed. */
 #include "front/influx/run.h"
 
 #include "base/hash.h"
@@ -82,6 +86,23 @@ names_other_policy(const struct influx_node *source)
     return source->policy.n > 0 && !str_eq(source->policy, DEFAULT_POLICY);
 }
 
+/* Returns the measurement if FROM names exactly one; otherwise p is NULL. */
+static struct str
+find_only_measurement(const struct influx_statement *s)
+{
+    return s->sources && !s->sources->next ? s->sources->literal : (struct str){0};
+}
+
+/* A wildcard stands for the fields or tags of all series. */
+static bool
+can_use_short_list(const struct influx_statement *s)
+{
+    for (const struct influx_node *n = s->dimensions; n; n = n->next)
+        if (n->kind == NODE_STAR || n->kind == NODE_PATTERN)
+            return false;
+    return s->kind == STATEMENT_SELECT && find_only_measurement(s).p && !plan_has_wildcard(s);
+}
+
 /* A source with a policy lists the whole database, to learn whether that policy exists. */
 void
 sources_begin(struct influx_run *r)
@@ -101,9 +122,10 @@ sources_begin(struct influx_run *r)
     }
     if (database.n == 0 && !is_any)
         return;
+    r->extent = r->condition && can_use_short_list(s) ? EXTENT_MAY_SKIP : EXTENT_ALL;
     render(&filter, STR(INFLUX_TOPIC_PREFIX));
     influx_topic_add_name(&filter, is_any ? STR("") : database);
-    if (!is_any && !s->sources->next && s->sources->literal.p && !names_other_policy(s->sources)) {
+    if (!is_any && find_only_measurement(s).p && !names_other_policy(s->sources)) {
         render(&filter, STR("/+/"));
         influx_topic_add_name(&filter, s->sources->literal);
     }
@@ -131,7 +153,40 @@ wants_written_names(struct influx_run *r, struct str topic)
     const struct influx_node *source = r->statement->sources;
     while (source && !has_measurement(r, source, key.database, key.measurement))
         source = source->next;
-    return source != NULL;
+    if (!source || r->extent == EXTENT_ALL || !condition_contradicts(r, r->condition, &key))
+        return source != NULL;
+    r->extent = EXTENT_SHORT;
+    return false;
+}
+
+/* Returns true if the short list has each name of these expressions.  A name that is compared with
+ * a text must be a tag that no field hides, since the list was made on that assumption. */
+static bool
+knows_names(const struct influx_run *r, const struct influx_node *n, bool needs_tag)
+{
+    for (; n; n = n->next) {
+        if (!knows_names(r, n->left, condition_is_about_text(n)) ||
+            !knows_names(r, n->right, false))
+            return false;
+        if (n->kind != NODE_NAME || n->type == NAME_TAG)
+            continue;
+        bool is_field = names_find(&r->names[INPUT_WRITTEN], r->field_owner->name, n->text) != NULL;
+        bool is_tag   = !is_field && sources_find_tag(r->field_owner, n->text).n > 0;
+        if (needs_tag && n->type == NAME_ANY ? !is_tag : !is_field)
+            return false;
+    }
+    return true;
+}
+
+bool
+sources_need_full_list(const struct influx_run *r)
+{
+    if (r->extent != EXTENT_SHORT)
+        return false;
+    bool has_one_policy = r->field_owner && r->field_owner == r->series[INPUT_WRITTEN].at[0]->data;
+    bool knows_policy   = r->statement->sources->policy.n > 0 || r->policies.count == 1;
+    return !has_one_policy || !knows_policy || !knows_names(r, r->statement->columns, false) ||
+           !knows_names(r, r->condition, false);
 }
 
 /* As in InfluxDB, the lists of tags and measurements cover all policies. */
@@ -218,8 +273,8 @@ sources_choose(struct influx_run *r)
         else
             r->has_topic_sources |= !names_find(&r->measurements, n->database, n->literal);
     struct str topic = condition_find_topic(r, r->condition);
-    if (!topic.p && !r->has_consumer && !s->sources->next)
-        topic = s->sources->literal;
+    if (!topic.p && !r->has_consumer)
+        topic = find_only_measurement(s);
     if (r->has_consumer || r->has_topic_sources)
         r->filter[INPUT_MQTT] = !topic.p || client_topic_problem(topic) ? STR("#") : topic;
 }
