@@ -283,8 +283,11 @@ resolve(struct influx_run *r, struct influx_node *n)
     }
     if (condition_is_about_text(n))
         resolve_text_comparison(r, n->left, n->right);
+    /* Grafana puts the value of a variable into a condition such as '$room' =~ /All/. */
+    bool matches_text = condition_is_about_text(n) ||
+                        (n->left->kind == NODE_STRING && n->right->kind == NODE_PATTERN);
     n->has_fields = resolve_arithmetic(r, n->left);
-    n->has_fields |= !condition_is_about_text(n) && resolve_arithmetic(r, n->right);
+    n->has_fields |= !matches_text && resolve_arithmetic(r, n->right);
     return n->has_fields;
 }
 

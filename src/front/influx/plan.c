@@ -30,6 +30,7 @@ static const struct influx_function functions[] = {
      NULL},
     {"elapsed", FUNCTION_ELAPSED, TAKES_TEXTS | TAKES_UNIT | GIVES_INTEGER, NULL},
     {"moving_average", FUNCTION_MOVING_AVERAGE, NEEDS_NUMBER | GIVES_FLOAT, NULL},
+    {"exponential_moving_average", FUNCTION_EXPONENTIAL_AVERAGE, NEEDS_NUMBER | GIVES_FLOAT, NULL},
     {"cumulative_sum", FUNCTION_CUMULATIVE_SUM, 0, NULL},
     {"abs", FUNCTION_ABS, 0, NULL},
     {"round", FUNCTION_MATH, 0, round},
@@ -214,7 +215,7 @@ check_arguments(struct influx_run *r, const struct influx_node *call)
     bool is_whole = last->kind == NODE_NUMBER && last->number == (double)last->integer;
     if (f->id == FUNCTION_MOVING_AVERAGE && (!is_whole || last->integer < 2))
         return influx_fail(r, "moving_average window must be an integer greater than 1");
-    if (is_top(call) && (!is_whole || last->integer < 1))
+    if ((is_top(call) || f->id == FUNCTION_EXPONENTIAL_AVERAGE) && (!is_whole || last->integer < 1))
         return influx_fail(r, "the last argument to %s must be an integer of at least 1", f->name);
     if (f->id == FUNCTION_PERCENTILE && last->kind != NODE_NUMBER)
         return influx_fail(r, "expected float argument in percentile()");
@@ -275,8 +276,8 @@ plan_call(struct influx_run *r, struct influx_call *call, struct influx_node *n)
 {
     struct influx_node     *argument = n->left;
     enum influx_function_id id       = n->function->id;
-    r->read_reach_max =
-        time_max(r->read_reach_max, id == FUNCTION_MOVING_AVERAGE ? argument->next->integer : 1);
+    bool has_window   = id == FUNCTION_MOVING_AVERAGE || id == FUNCTION_EXPONENTIAL_AVERAGE;
+    r->read_reach_max = time_max(r->read_reach_max, has_window ? argument->next->integer : 1);
     call->reach += r->grid.step_ms > 0 && !influx_is_aggregate(n) && id != FUNCTION_CUMULATIVE_SUM;
     if (call->reach > INFLUX_REACH_MAX)
         return influx_fail(r, "at most 4 transformations may be nested");

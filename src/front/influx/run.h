@@ -82,10 +82,11 @@ enum influx_function_id {
     FUNCTION_DISTINCT,
     FUNCTION_TOP,
     FUNCTION_BOTTOM,
-    FUNCTION_DIFFERENCE, /* this and the next four are *transformations* of a stream */
+    FUNCTION_DIFFERENCE, /* this and the next five are *transformations* of a stream */
     FUNCTION_DERIVATIVE,
     FUNCTION_ELAPSED,
     FUNCTION_MOVING_AVERAGE,
+    FUNCTION_EXPONENTIAL_AVERAGE,
     FUNCTION_CUMULATIVE_SUM,
     FUNCTION_ABS, /* this and the next ones are arithmetic */
     FUNCTION_POW,

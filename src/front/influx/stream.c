@@ -261,6 +261,21 @@ take_moving_averages(struct influx_stream *s, uint64_t window)
     s->count = kept;
 }
 
+/* As in InfluxDB, the window grows with the first points, and gives no result until it is full. */
+static void
+take_exponential_averages(struct influx_stream *s, int64_t window)
+{
+    double average = 0;
+    size_t kept    = 0;
+    for (size_t i = 0; i < s->count; i++) {
+        int64_t count = time_min((int64_t)i + 1, window);
+        average += (value_number(s->at[i].value) - average) * (2 / (double)(count + 1));
+        if (count == window)
+            s->at[kept++] = (struct influx_point){s->at[i].ns, VALUE_FLOAT(average), NULL};
+    }
+    s->count = kept;
+}
+
 /* Applies the transformations from the innermost one up to this one. */
 static void
 transform(const struct influx_run *r, const struct influx_node *call, struct influx_stream *s)
@@ -276,6 +291,8 @@ transform(const struct influx_run *r, const struct influx_node *call, struct inf
     s->count = kept;
     if (call->function->id == FUNCTION_MOVING_AVERAGE)
         take_moving_averages(s, (uint64_t)call->left->next->integer);
+    else if (call->function->id == FUNCTION_EXPONENTIAL_AVERAGE)
+        take_exponential_averages(s, call->left->next->integer);
     else if (call->function->id == FUNCTION_CUMULATIVE_SUM)
         for (size_t i = 1; i < s->count; i++)
             s->at[i].value = value_combine(OP_ADD, s->at[i].value, s->at[i - 1].value);
