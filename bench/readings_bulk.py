@@ -1,9 +1,12 @@
 """The parts of bench/readings that read a whole file: for one query, and for an empty peer."""
 
 import argparse
+import contextlib
 import json
+import os
 import random
 import shutil
+import sqlite3
 import statistics
 import time
 from pathlib import Path
@@ -16,6 +19,8 @@ from readings_kit import DAY_MS, READINGS, START_MS, finish_work, open_broker, p
 from readings_rivals import copy_rows, count_values, replay
 
 YEAR_DAYS, TOPIC_COUNT, FIELD_COUNT = 365, 144, 10
+# With longer limits than those of bench/replay, the full broker would fetch everything back from the empty one.
+REPLAY_LIMITS = ["--statistics", "3650d", "--readings", "3650d"]
 
 
 def make_year(folder: Path, build: str) -> None:
@@ -51,7 +56,7 @@ def time_fetch(folder: Path, original: Path) -> list[float]:
     folder.mkdir()
     cluster = Cluster(folder)
     try:
-        full, empty = cluster.make(2, args=READINGS)
+        full, empty = cluster.make(2, args=REPLAY_LIMITS)
         cluster.wait_linked()
         for broker in empty, full:
             broker.stop()
@@ -59,6 +64,7 @@ def time_fetch(folder: Path, original: Path) -> list[float]:
         shutil.copy(original, charts.path_of(full))
         full.start(ready=False).wait_ready(120)
         wait_idle(full)
+        assert charts.status(full)["hole_hours"] == 0, "the full broker wants to fetch, too"
         peer_began, began = processor_seconds(full.pid), time.monotonic()
         empty.start(ready=False).wait_ready(600)
         charts.settle(empty, 600)
@@ -68,21 +74,29 @@ def time_fetch(folder: Path, original: Path) -> list[float]:
         return seconds
     finally:
         cluster.close()
+        shutil.rmtree(folder)
+
+
+def replay_days(folder: Path, args: argparse.Namespace) -> None:
+    """Repeats the house's day on days that are spread evenly over the last year.  So about a twelfth
+    of them are young enough for rows of 5 minutes, as in a whole year."""
+    topics = set(sorted({topic for _, topic, _ in read_house(args.house)})[:: args.fetch_every])
+    day = [message for message in read_house(args.house) if message[1] in topics]
+    ages_ms = [i * YEAR_DAYS // args.fetch_days * DAY_MS for i in reversed(range(args.fetch_days))]
+    (folder / "lines").symlink_to(os.devnull)  # no other database needs the values
+    replay(folder, args.build, ((ms - age_ms, topic, body) for age_ms in ages_ms for ms, topic, body in day))
+    with contextlib.closing(sqlite3.connect(folder / "data/statistics.db")) as db:
+        # A new file wants the rows of its peers, which a member would have fetched a year ago.
+        db.executescript("UPDATE statistics_state SET value = 0 WHERE name IN ('hole_from_ms', 'hole_until_ms')")
 
 
 def measure_fetch(results: Results, folder: Path, args: argparse.Namespace) -> None:
-    """Takes every fifth topic of the house, for two spans, to show that the time grows linearly.
-    Like most of a year, these days are too old for rows of 5 minutes."""
-    house = list(read_house(args.house))
-    topics = set(sorted({topic for _, topic, _ in house})[::5])
-    day = [message for message in house if message[1] in topics]
-    for days in 2, 6:
-        home = folder / str(days)
-        replay(
-            home, args.build, ((ms + (i - 60) * DAY_MS, topic, body) for i in range(days) for ms, topic, body in day)
-        )
-        millions = count_values(home) / 1e6
-        elapsed_s, own_s, peer_s = time_fetch(home / "cluster", home / "data/statistics.db")
-        name, rate = f"fetching {millions:.1f} million values", millions / elapsed_s
-        results.add(name, f"{rate:.1f} million a second", ">= 20", rate >= 20)
-        results.add(f"{name}, processor: broker, peer", f"{own_s:.2f} s, {peer_s:.2f} s")
+    """The time runs from the start of the empty broker until it has committed all readings and rows.
+    Only numbers count as values, although the texts are fetched too."""
+    replay_days(folder, args)
+    millions = count_values(folder) / 1e6
+    runs = [time_fetch(folder / "cluster", folder / "data/statistics.db") for _ in range(3)]
+    elapsed_s, own_s, peer_s = (statistics.median(run[i] for run in runs) for i in range(3))
+    name, rate = f"fetching {millions:.1f} million values", millions / elapsed_s
+    results.add(name, f"{rate:.1f} million a second", ">= 20", rate >= 20)
+    results.add(f"{name}, processor: broker, peer", f"{own_s:.2f} s, {peer_s:.2f} s")
