@@ -43,4 +43,11 @@ MUST_USE enum err block_decode_part(struct block_coder *c, struct str block,
                                     struct field_choice fields, struct span *times,
                                     struct samples *out);
 
+/* A quick test for two readings of one field.  It may miss those of different blocks. */
+static inline bool
+block_shares_field(const struct reading *a, const struct reading *b)
+{
+    return a->field.p == b->field.p && a->field.n == b->field.n;
+}
+
 #endif

@@ -11,6 +11,7 @@
 #include "server/services.h"
 
 enum { BUSY_MS = 100, IDLE_MS = 900 }; /* between two looks at the hole */
+enum { AHEAD_JOBS_MAX = 4 };
 
 /* Version 0.3.0 ignores a frame with one of these types. */
 #define QUESTION STATISTICS_FRAME "\x05"
@@ -24,6 +25,8 @@ struct fetch_job {
     struct vector         log_end;
 
     /* Only for asking. */
+    bool                    has_answer; /* `in` comes from the member with this nonce */
+    uint64_t                peer_nonce;
     struct exchange_members members;
     struct addr             addr[MEMBERS_MAX];
     uint64_t                link_ups;
@@ -81,9 +84,8 @@ run_ask(struct statistics_job *job, struct statistics *st)
     struct fetch_job *j        = (struct fetch_job *)job;
     struct buf        question = {0};
     uint32_t          member   = 0;
-    for (uint32_t i = 0; j->in.n > 0 && i < j->members.count; i++)
-        if (addr_cmp(&j->addr[i], &j->peer) == 0)
-            statistics_take_answer(st, j->members.at[i].nonce, find_payload(j));
+    if (j->has_answer)
+        statistics_take_answer(st, j->peer_nonce, find_payload(j));
     j->state = statistics_ask(st, &j->members, &j->log_end, &question, &member);
     j->peer  = j->addr[member];
     buf_sayf(&j->out, "%s", QUESTION);
@@ -103,6 +105,27 @@ on_asked(struct statistics_job *job, struct server *s)
     end_job(job, s);
 }
 
+static void
+run_ask_ahead(struct statistics_job *job, struct statistics *st)
+{
+    struct fetch_job *j = (struct fetch_job *)job;
+    buf_sayf(&j->out, "%s", QUESTION);
+    statistics_ask_ahead(st, j->peer_nonce, find_payload(j), &j->out);
+}
+
+/* A question leaves only when its job has ended, so this one needs a job of its own. */
+static void
+ask_ahead(struct server *s, const struct fetch_job *answer)
+{
+    struct fetch_job *j = mem_new(sizeof *j);
+    j->job              = (struct statistics_job){.run = run_ask_ahead, .done = end_job};
+    j->peer             = answer->peer;
+    j->peer_nonce       = answer->peer_nonce;
+    CHECK(buf_add(&j->in, buf_str(&answer->in)) == ERR_OK);
+    s->statistician->fetching.job_count++;
+    statistician_submit(s, &j->job);
+}
+
 /* The job first takes the answer that it may have. */
 static void
 ask_members(struct server *s, struct fetch_job *j)
@@ -114,6 +137,10 @@ ask_members(struct server *s, struct fetch_job *j)
         int slot = roster_find(broker_roster(server_broker(s)), &m->addr);
         if (slot <= ROSTER_SELF)
             continue;
+        if (j->in.n > 0 && addr_cmp(&m->addr, &j->peer) == 0) {
+            j->has_answer = true;
+            j->peer_nonce = m->nonce;
+        }
         j->addr[j->members.count] = m->addr;
         j->members.at[j->members.count++] =
             (struct exchange_member){m->nonce, m->reachable || m->linked,
@@ -126,6 +153,9 @@ ask_members(struct server *s, struct fetch_job *j)
     f->ask_at   = MONO_NEVER;
     if (!vector_covers(&s->statistician->cursor, &j->log_end))
         statistician_count(s);
+    /* With many members, the thread is busy anyway, and their frames need the room. */
+    if (j->has_answer && f->job_count <= AHEAD_JOBS_MAX)
+        ask_ahead(s, j);
     statistician_submit(s, &j->job);
 }
 

@@ -400,6 +400,91 @@ a_fetched_block_obeys_the_rules_of_this_broker(void **state)
     }
 }
 
+enum { LONG_DAY_SAMPLES = 8 * BLOCK_SAMPLES_MAX };
+
+/* These samples fill several pages.  Hours lie across their blocks, and the field "late" begins
+ * with the third block. */
+static void
+count_long_day(struct site *f)
+{
+    for (uint64_t i = 0; i < LONG_DAY_SAMPLES; i++) {
+        struct reading r[] = {{STR("x"), .number = (double)(prng_next(&(struct prng){i}) >> 36)},
+                              {STR("late"), .number = (double)i}};
+        int64_t        ms  = time_floor(YESTERDAY_MS, DAY_MS) + (int64_t)i * 1000;
+        site_count(f, "t",
+                   &(struct sample){ms, .id = {1, i + 1}, .lamport = i + 1, .message_ms = ms,
+                                    .count = i < 2 * BLOCK_SAMPLES_MAX ? 1 : 2, .reading = r});
+    }
+}
+
+/* Broken if the rows of fetched blocks lacked a neighbouring block or the broker's own readings. */
+static void
+fetched_blocks_give_the_rows_that_counting_gives(void **state)
+{
+    (void)state;
+    /* These lie between two blocks, within one, and behind the last one. */
+    const int64_t     own_seconds[] = {BLOCK_SAMPLES_MAX, 4 * BLOCK_SAMPLES_MAX + 4000,
+                                       LONG_DAY_SAMPLES + 9};
+    const char *const checks[]      = {
+             "SELECT sum(count * (step % 288 + 1) + sum) FROM statistics_steps",
+             "SELECT sum(count * (hour + 1) + sum) FROM statistics_hours",
+             "SELECT sum(covered_ms + first + length(runs)) FROM statistics_hours"};
+    struct site f[2], counter;
+    open_pair(f, 0);
+    site_open(&counter, 400);
+    count_long_day(f);
+    count_long_day(&counter);
+    for (uint64_t i = 0; i < 3; i++) {
+        struct reading r  = {STR("x"), .number = 7};
+        int64_t        ms = time_floor(YESTERDAY_MS, DAY_MS) + own_seconds[i] * 1000 - 500;
+        struct sample  s  = {ms,         .id = {2, i + 1}, .lamport = i + 1, .message_ms = ms,
+                             .count = 1, .reading = &r};
+        site_count(&counter, "t", &s);
+        site_count(&f[1], "t", &s);
+    }
+    site_commit(&counter);
+    site_wait(&counter, 2 * HOUR_MS); /* tidying gives its rows their figures */
+    site_fetch(&f[1], f, 2, carry_faithfully, NULL);
+    for (int i = 0; i < 3; i++)
+        assert_int_equal(site_query(&f[1], checks[i]), site_query(&counter, checks[i]));
+    site_close(&counter);
+    close_pair(f);
+}
+
+/* Asks ahead as the server does, and damages the page with which it first does so. */
+static void
+carry_ahead(struct site *asker, struct site *peer, struct str question, void *ahead_count)
+{
+    struct buf answer = {0}, next = {0};
+    for (; question.n > 0; question = buf_str(&next)) {
+        buf_reset(&answer);
+        statistics_answer(peer->st, question, &(struct vector){0}, &answer);
+        buf_reset(&next);
+        statistics_ask_ahead(asker->st, peer->settings.nonce, buf_str(&answer), &next);
+        if (next.n > 0 && ++*(int *)ahead_count == 1)
+            answer.p[answer.n - 1] ^= 1;
+        statistics_take_answer(asker->st, peer->settings.nonce, buf_str(&answer));
+    }
+    buf_fini(&answer);
+    buf_fini(&next);
+}
+
+/* Broken if the answer to an early question made the broker skip a page that it has refused. */
+static void
+a_refused_page_is_fetched_again_after_asking_ahead(void **state)
+{
+    (void)state;
+    struct site f[2];
+    int         ahead_count = 0;
+    open_pair(f, 0);
+    count_long_day(f);
+    site_fetch(&f[1], f, 2, carry_ahead, &ahead_count);
+    assert_true(ahead_count > 1);
+    assert_int_equal(count_samples(&f[1], "t", SPAN_ALL), LONG_DAY_SAMPLES);
+    assert_int_equal(site_query(&f[1], HOURS_SUM), site_query(f, HOURS_SUM));
+    close_pair(f);
+}
+
 /* Delivers each question only when the asker has sent the next one. */
 static void
 carry_slowly(struct site *asker, struct site *peer, struct str question, void *previous)
@@ -482,6 +567,8 @@ main(void)
         cmocka_unit_test(the_blocks_of_a_damaged_file_are_copied),
         cmocka_unit_test(a_deleted_reading_is_not_fetched),
         cmocka_unit_test(a_fetched_block_obeys_the_rules_of_this_broker),
+        cmocka_unit_test(fetched_blocks_give_the_rows_that_counting_gives),
+        cmocka_unit_test(a_refused_page_is_fetched_again_after_asking_ahead),
         cmocka_unit_test(an_answer_counts_after_its_question_was_repeated),
         cmocka_unit_test(garbled_frames_do_no_harm),
     };

@@ -129,13 +129,14 @@ buffer_read(const struct statistics *st, const struct kept_topic *t, struct fiel
 
 /* ---- flushing ---- */
 
-/* Takes out of a sorted list the samples that the blocks have already. */
-static void
+/* Takes out of a sorted list the samples that the blocks have already.  For a list within one day,
+ * returns true if the topic has any sample within the list's times. */
+static bool
 drop_known(struct statistics *st, struct kept_topic *t, struct samples *list)
 {
     struct scan scan = {0};
     size_t      kept = 0, at = 0;
-    bool        has_more = false;
+    bool        has_more = false, overlaps = false;
     for (size_t i = 0; i < list->count; i++) {
         const struct sample s = list->at[i];
         if (!span_has(scan.times, s.ms)) {
@@ -150,6 +151,7 @@ drop_known(struct statistics *st, struct kept_topic *t, struct samples *list)
             if (at++ == scan.samples.count) {
                 has_more = scan_next(st, t, &scan);
                 at       = 0;
+                overlaps |= has_more;
             }
         if (!has_more || sample_compare(&scan.samples.at[at], &s) != 0 ||
             scan.samples.at[at].count < s.count)
@@ -157,6 +159,7 @@ drop_known(struct statistics *st, struct kept_topic *t, struct samples *list)
     }
     list->count = kept;
     scan_fini(&scan);
+    return overlaps;
 }
 
 void
@@ -192,7 +195,7 @@ write_fragments(struct statistics *st, struct kept_topic *t)
     t->waiting = NULL;
     samples_sort(list);
     if (w->lacks_rows)
-        drop_known(st, t, list);
+        (void)drop_known(st, t, list);
     blocks_write(st, t, list->at, list->count, STAGE_FRAGMENT);
     for (size_t i = 0; w->lacks_rows && i < list->count;)
         derive_soon(st, t, take_hours(list, &i));
@@ -215,12 +218,15 @@ buffer_bypass(struct statistics *st, struct kept_topic *t, struct samples *list,
     size_t count = list->count;
     mark_busy(st, t);
     samples_sort(list);
-    drop_known(st, t, list);
-    if (packed.n > 0 && list->count == count &&
-        span_has(span_around(list->at->ms, DAY_MS), list->at[count - 1].ms))
+    bool overlaps = drop_known(st, t, list);
+    bool is_whole = packed.n > 0 && list->count == count &&
+                    span_has(span_around(list->at->ms, DAY_MS), list->at[count - 1].ms);
+    if (is_whole)
         blocks_write_packed(st, t, list, packed);
     else
         blocks_write(st, t, list->at, list->count, STAGE_FRAGMENT);
+    if (is_whole && !overlaps && derive_from_samples(st, t, list))
+        return;
     for (size_t i = 0; i < list->count;)
         derive_later(st, t, take_hours(list, &i));
 }

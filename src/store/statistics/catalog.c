@@ -453,6 +453,7 @@ catalog_make_room(struct statistics *st)
 {
     if (st->fields.count < STATISTICS_SERIES_MAX || st->now.boot_ms < st->sweep_at_ms)
         return;
+    derive_finish(st);
     struct crowd crowd = find_largest_crowd(st, false, true);
     if (crowd.count < EVICTED_SERIES)
         crowd = find_largest_crowd(st, true, true);

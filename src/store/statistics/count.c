@@ -188,12 +188,27 @@ measure_content(const struct samples *list)
     return total;
 }
 
+/* Returns true if choose_readings() would treat both samples alike. */
+static bool
+have_same_shape(const struct sample *a, const struct sample *b)
+{
+    bool is_same = a->count == b->count && a->is_point == b->is_point;
+    for (uint32_t i = 0; is_same && i < a->count; i++) {
+        const struct reading *x = &a->reading[i], *y = &b->reading[i];
+        is_same = block_shares_field(x, y) && x->kind == y->kind &&
+                  reading_weight(x) == reading_weight(y);
+    }
+    return is_same;
+}
+
 /* Has the effect of count_sample() for each sample.  But they fill a block already, so they
  * need not wait in the buffer. */
 void
 count_block(struct statistics *st, struct str topic, struct samples *list, struct str packed)
 {
-    const size_t        content = packed.n > 0 ? measure_content(list) : 0;
+    const size_t  content = packed.n > 0 ? measure_content(list) : 0;
+    struct sample chosen  = {
+         0}; /* the last result of choose_readings(), to which `series` belongs */
     struct kept_series *series[SAMPLE_READINGS_MAX];
     catalog_make_room(st);
     struct kept_topic *t    = catalog_topic(st, topic);
@@ -207,7 +222,10 @@ count_block(struct statistics *st, struct str topic, struct samples *list, struc
             continue;
         }
         sample_drop_removed(s, topic, st->settings.deletions);
-        choose_readings(st, topic, &t, s, series);
+        if (!t || !have_same_shape(s, &chosen)) {
+            choose_readings(st, topic, &t, s, series);
+            chosen = *s;
+        }
         st->derived.refused_count += st->refused != refused;
         if (!t || s->id.seq == 0)
             continue;

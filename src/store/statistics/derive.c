@@ -90,39 +90,105 @@ fold_reading(struct statistics *st, struct fold *f, const struct sample *s, cons
     }
 }
 
+/* Returns NULL if the field had no series when the derivation began. */
+static struct fold *
+find_fold(const struct statistics *st, struct str field)
+{
+    const struct derivation  *d = &st->derivation;
+    const struct kept_series *s = catalog_series(st, d->topic, field);
+    return s && d->folds[s->fold_index].series == s ? &d->folds[s->fold_index] : NULL;
+}
+
+static void
+fold_samples(struct statistics *st, const struct samples *list)
+{
+    const struct derivation *d                         = &st->derivation;
+    struct fold             *fold[SAMPLE_READINGS_MAX] = {0}; /* of the last sample's readings */
+    for (size_t k = 0; k < list->count; k++) {
+        const struct sample *s = &list->at[k];
+        if (!s->is_point && d->fold_count > 1)
+            fold_reading(st, d->folds, s, &(struct reading){0});
+        for (uint32_t i = 0; i < s->count; i++) {
+            const struct reading *r = &s->reading[i];
+            if (k == 0 || i >= s[-1].count || !block_shares_field(r, &s[-1].reading[i]))
+                fold[i] = find_fold(st, r->field);
+            if (fold[i])
+                fold_reading(st, fold[i], s, r);
+        }
+    }
+}
+
+static void
+fold_stored_samples(struct statistics *st, int64_t until_ms)
+{
+    struct derivation *d    = &st->derivation;
+    struct scan        scan = {.times = {d->until_ms, until_ms}};
+    while (scan_next(st, d->topic, &scan))
+        fold_samples(st, &scan.samples);
+    scan_fini(&scan);
+    d->until_ms = until_ms;
+}
+
+static void
+begin_derivation(struct statistics *st, struct kept_topic *t, int64_t ms)
+{
+    struct derivation *d = &st->derivation;
+    derive_finish(st);
+    *d = (struct derivation){t, mem_new((t->field_count + 1) * sizeof *d->folds),
+                             .until_ms = time_floor(ms, HOUR_MS)};
+    SERIES_EACH (s, t) {
+        rows_flush_series(st, s);
+        s->fold_index                         = d->fold_count++;
+        d->folds[s->fold_index].series        = s;
+        d->folds[s->fold_index].hour.stale_ms = figures_stale_ms(t->rule.stale_after_ms);
+    }
+}
+
+void
+derive_finish(struct statistics *st)
+{
+    struct derivation *d = &st->derivation;
+    if (!d->topic)
+        return;
+    fold_stored_samples(st, span_around(d->until_ms - 1, HOUR_MS).until);
+    for (struct fold *f = d->folds; f < d->folds + d->fold_count; f++) {
+        move_to_step(st, f, FAR_MS / STEP_MS);
+        mem_free(f->hour.runs.at);
+    }
+    mem_free(d->folds);
+    *d = (struct derivation){0};
+}
+
 void
 derive_rows(struct statistics *st, struct kept_topic *t, struct span times)
 {
     times = span_common(times, (struct span){st->state.kept_from_ms, FAR_MS});
     if (span_is_empty(times))
         return;
-    struct scan scan = {
-        .times = {time_floor(times.from, HOUR_MS), span_around(times.until - 1, HOUR_MS).until}};
-    struct fold *folds = mem_new((t->field_count + 1) * sizeof *folds);
-    uint32_t     count = 0;
-    SERIES_EACH (s, t) {
-        rows_flush_series(st, s);
-        s->fold_index              = count;
-        folds[count].hour.stale_ms = figures_stale_ms(t->rule.stale_after_ms);
-        folds[count++].series      = s;
-    }
-    while (scan_next(st, t, &scan))
-        for (const struct sample *s = scan.samples.at; s < scan.samples.at + scan.samples.count;
-             s++) {
-            if (!s->is_point && t->field_count > 0)
-                fold_reading(st, folds, s, &(struct reading){0});
-            for (uint32_t i = 0; i < s->count; i++) {
-                const struct kept_series *series = catalog_series(st, t, s->reading[i].field);
-                if (series)
-                    fold_reading(st, &folds[series->fold_index], s, &s->reading[i]);
-            }
-        }
-    for (uint32_t i = 0; i < count; i++) {
-        move_to_step(st, &folds[i], FAR_MS / STEP_MS);
-        mem_free(folds[i].hour.runs.at);
-    }
-    scan_fini(&scan);
-    mem_free(folds);
+    begin_derivation(st, t, times.from);
+    fold_stored_samples(st, span_around(times.until - 1, HOUR_MS).until);
+    derive_finish(st);
+}
+
+/* A new derivation reads the earlier blocks of its first hour.  A flood has thousands of those, so
+ * a block within a single hour begins none. */
+bool
+derive_from_samples(struct statistics *st, struct kept_topic *t, struct samples *list)
+{
+    struct derivation *d         = &st->derivation;
+    const struct span  times     = {list->at[0].ms, list->at[list->count - 1].ms + 1};
+    const struct span  hour      = span_around(times.from, HOUR_MS);
+    bool               continues = d->topic == t && d->fold_count == t->field_count + 1 &&
+                     d->until_ms >= hour.from && d->until_ms <= times.from;
+    if (span_meets(t->underived, times) || (!continues && span_includes(hour, times)))
+        return false;
+    if (!continues)
+        begin_derivation(st, t, times.from);
+    fold_stored_samples(st, times.from);
+    samples_hide(list);
+    fold_samples(st, list);
+    d->until_ms = times.until;
+    return true;
 }
 
 /* The last hour waits, because the next block of a busy topic will change it again. */
@@ -140,6 +206,7 @@ derive_soon(struct statistics *st, struct kept_topic *t, struct span hours)
 void
 derive_later(struct statistics *st, struct kept_topic *t, struct span hours)
 {
+    derive_finish(st);
     if (!span_meets(hours, t->underived)) {
         derive_rows(st, t, t->underived);
         t->underived = SPAN_NONE;

@@ -217,8 +217,9 @@ struct source {
 
     /* The current pass. */
     struct ids asked, offered;
-    struct buf bookmark; /* empty before the first answer */
-    uint64_t   number;   /* of the question that awaits its answer, or 0 */
+    struct buf bookmark;     /* empty before the first answer */
+    uint64_t   number;       /* of the question that awaits its answer, or 0 */
+    uint64_t   number_ahead; /* of the question for the page after that answer, or 0 */
     uint64_t   ask_at_ms;
 };
 
@@ -294,11 +295,31 @@ close_hole(struct statistics *st)
     ids_clear(&supplied);
 }
 
+static bool
+may_ask(const struct statistics *st)
+{
+    return st->db && !st->damaged && !st->state.is_rereading && st->repair.phase == REPAIR_NONE;
+}
+
+static uint64_t
+make_question_number(struct statistics *st)
+{
+    return st->settings.nonce / 2 + ++st->serial;
+}
+
+static void
+write_question(uint64_t number, struct str bookmark, const struct ids *asked, struct buf *question)
+{
+    varint_append(question, number);
+    varint_append_text(question, bookmark);
+    ids_write(asked, question);
+}
+
 enum exchange_state
 statistics_ask(struct statistics *st, const struct exchange_members *members,
                const struct vector *log_end, struct buf *question, uint32_t *member)
 {
-    if (!st->db || st->damaged || st->state.is_rereading || st->repair.phase != REPAIR_NONE)
+    if (!may_ask(st))
         return EXCHANGE_BUSY;
     enum exchange_state state = vector_covers(&st->cursor, log_end) ? EXCHANGE_DONE : EXCHANGE_BUSY;
     update_sources(st, members);
@@ -325,12 +346,11 @@ statistics_ask(struct statistics *st, const struct exchange_members *members,
         if (question->n > 0 || st->now.boot_ms < s->ask_at_ms)
             continue;
         if (s->number == 0) /* on a slow link, the answer to a repeated question is still to come */
-            s->number = st->settings.nonce / 2 + ++st->serial;
+            s->number = make_question_number(st);
         *member      = i;
         s->ask_at_ms = st->now.boot_ms + ANSWER_MS;
-        varint_append(question, s->number);
-        varint_append_text(question, s->bookmark.n > 0 ? buf_str(&s->bookmark) : STR(""));
-        ids_write(&s->asked, question);
+        write_question(s->number, s->bookmark.n > 0 ? buf_str(&s->bookmark) : STR(""), &s->asked,
+                       question);
     }
     return keeper_settle(st) == ERR_OK ? state : EXCHANGE_BUSY;
 }
@@ -371,7 +391,7 @@ take_block(struct statistics *st, struct str topic, struct samples *list, struct
     count_block(st, topic, list, list->count == count ? block : STR(""));
 }
 
-/* The rows of a topic are derived after its last block in the page, so that they need one scan. */
+/* Hours that stay underived wait for the topic's last block in the page, and then need one scan. */
 static bool
 take_readings(struct statistics *st, struct str page)
 {
@@ -391,28 +411,51 @@ take_readings(struct statistics *st, struct str page)
         else if (t && !str_eq(next_topic, topic))
             buffer_settle_topic(st, t);
     }
+    derive_finish(st);
     samples_fini(&list);
     return is_valid;
+}
+
+/* Takes all but the page from the answer.  Returns the source that awaits the answer, or NULL. */
+static struct source *
+open_answer(struct statistics *st, uint64_t nonce, struct str *answer, uint64_t *type,
+            struct str *bookmark)
+{
+    uint64_t number;
+    if (!varint_take(answer, &number) || !varint_take(answer, type) || *type > ANSWER_NOT_YET ||
+        !varint_take_text(answer, bookmark) || bookmark->n > BOOKMARK_BYTES_MAX || bookmark->n == 0)
+        return NULL;
+    for (uint32_t i = 0; st->sources && i < st->sources->count; i++)
+        if (st->sources->at[i].nonce == nonce && st->sources->at[i].number == number && number != 0)
+            return &st->sources->at[i];
+    return NULL;
+}
+
+void
+statistics_ask_ahead(struct statistics *st, uint64_t nonce, struct str answer, struct buf *question)
+{
+    struct str     bookmark;
+    uint64_t       type;
+    struct source *s = open_answer(st, nonce, &answer, &type, &bookmark);
+    if (!s || type != ANSWER_READINGS || !may_ask(st))
+        return;
+    s->number_ahead = make_question_number(st);
+    write_question(s->number_ahead, bookmark, &s->asked, question);
 }
 
 void
 statistics_take_answer(struct statistics *st, uint64_t nonce, struct str answer)
 {
-    struct source *s = NULL;
     struct str     bookmark;
-    uint64_t       number, type;
-    if (!varint_take(&answer, &number) || !varint_take(&answer, &type) || type > ANSWER_NOT_YET ||
-        !varint_take_text(&answer, &bookmark) || bookmark.n > BOOKMARK_BYTES_MAX || bookmark.n == 0)
-        return;
-    for (uint32_t i = 0; st->sources && i < st->sources->count; i++)
-        if (st->sources->at[i].nonce == nonce && st->sources->at[i].number == number && number != 0)
-            s = &st->sources->at[i];
+    uint64_t       type;
+    struct source *s = open_answer(st, nonce, &answer, &type, &bookmark);
     if (!s)
         return;
     bool is_taken = type != ANSWER_NOT_YET && st->repair.phase == REPAIR_NONE &&
                     (type == ANSWER_OFFER ? take_offer(st, s, answer) : take_readings(st, answer));
-    s->number    = 0;
-    s->ask_at_ms = st->now.boot_ms + (is_taken ? 0 : NOT_YET_MS);
+    s->number       = is_taken ? s->number_ahead : 0; /* a refused page must not be skipped */
+    s->number_ahead = 0;
+    s->ask_at_ms    = st->now.boot_ms + (!is_taken ? NOT_YET_MS : s->number != 0 ? ANSWER_MS : 0);
     if (is_taken && type != ANSWER_END) {
         buf_reset(&s->bookmark);
         CHECK(buf_add(&s->bookmark, bookmark) == ERR_OK);

@@ -39,6 +39,10 @@ enum exchange_state statistics_ask(struct statistics *st, const struct exchange_
  * the broker has.  `st` is NULL for a broker without statistics. */
 void statistics_answer(struct statistics *st, struct str question, const struct vector *log_end,
                        struct buf *answer);
+/* Appends the question for the page that follows this answer, if there is one, so that the member
+ * can work while this broker stores the answer.  The next call has to take the same answer. */
+void statistics_ask_ahead(struct statistics *st, uint64_t nonce, struct str answer,
+                          struct buf *question);
 /* Ignores an answer that is malformed, or is not that to the last question to this process. */
 void statistics_take_answer(struct statistics *st, uint64_t nonce, struct str answer);
 

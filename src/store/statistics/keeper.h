@@ -169,6 +169,15 @@ struct block_shortcut {
     int64_t topic, at_ms, from_ms;
 };
 
+/* Rows that are being derived.  The folds have all samples of the topic from the start of an hour
+ * up to `until_ms`.  No derivation stays open when a public function returns. */
+struct derivation {
+    struct kept_topic *topic; /* NULL: none is open */
+    struct fold       *folds; /* one for each series that the topic had at the beginning */
+    uint32_t           fold_count;
+    int64_t            until_ms;
+};
+
 struct families {
     struct map by_hash;
     uint32_t   series_count;
@@ -272,6 +281,7 @@ struct statistics {
     int64_t noted_ids[NOTED_IDS][3];  /* a cache of ranges in statistics_ids */
     struct block_shortcut shortcut;
     struct tidying        tidying;
+    struct derivation     derivation;
     struct points_result  derived, points_results[POINTS_RESULTS]; /* the latter is a ring */
     uint64_t              points_count;
 
@@ -477,7 +487,8 @@ void buffer_read(const struct statistics *st, const struct kept_topic *t,
 void buffer_settle_topic(struct statistics *st, struct kept_topic *t);
 void buffer_flush(struct statistics *st);
 /* Writes samples that lack their rows as fragments at once, and changes the list.  Their hours
- * stay underived.  `packed` is empty, or a block that has exactly these samples. */
+ * may stay underived.  `packed` is empty, or a block that has exactly these samples; in that case,
+ * call derive_finish() after the last block. */
 void buffer_bypass(struct statistics *st, struct kept_topic *t, struct samples *list,
                    struct str packed);
 void buffer_drop(struct statistics *st, struct waiting *w);
@@ -554,6 +565,12 @@ void derive_rows(struct statistics *st, struct kept_topic *t, struct span times)
 void derive_soon(struct statistics *st, struct kept_topic *t, struct span hours);
 /* Leaves all of the hours there, so that consecutive blocks are read only once. */
 void derive_later(struct statistics *st, struct kept_topic *t, struct span hours);
+/* Derives rows from the sorted samples of a new block, so that it need not be decoded again.  The
+ * topic must have no other sample within the block's times.  Returns false if the hours are better
+ * derived later.  Otherwise the derivation stays open for the topic's next block. */
+bool derive_from_samples(struct statistics *st, struct kept_topic *t, struct samples *list);
+/* Completes the open derivation, if there is one.  Call it before a series leaves the catalog. */
+void derive_finish(struct statistics *st);
 
 /* ---- tidy.c ---- */
 
