@@ -133,26 +133,33 @@ write_row(struct influx_run *r, int64_t ns, const struct influx_scope *scope)
     }
 }
 
+static const struct influx_point *
+peek_point(const struct influx_stream *s)
+{
+    return s->next < s->count ? &s->at[s->next] : NULL;
+}
+
 /* These two return false if the group has no further row. */
 static bool
 write_joined_row(struct influx_run *r)
 {
     const struct influx_point *first = NULL;
-    for (const struct influx_stream *s = r->stream; s < r->stream + r->call_count; s++)
-        if (s->next < s->count &&
-            (!first || (s->at[s->next].ns == first->ns
-                            ? s->at[s->next].value.type == TYPE_UNKNOWN
-                            : (s->at[s->next].ns < first->ns) != r->statement->is_descending)))
-            first = &s->at[s->next];
+    for (const struct influx_stream *s = r->stream; s < r->stream + r->call_count; s++) {
+        const struct influx_point *point = peek_point(s);
+        if (point && (!first || (point->ns == first->ns
+                                     ? point->value.type == TYPE_UNKNOWN
+                                     : (point->ns < first->ns) != r->statement->is_descending)))
+            first = point;
+    }
     if (!first)
         return false;
     const struct influx_value missing =
         first->value.type == TYPE_UNKNOWN ? first->value : VALUE_NONE;
     for (uint32_t i = 0; i < r->call_count; i++) {
-        struct influx_stream *s = &r->stream[i];
-        set_value(r, i,
-                  s->next < s->count && s->at[s->next].ns == first->ns ? s->at[s->next++].value
-                                                                       : missing);
+        const struct influx_point *point     = peek_point(&r->stream[i]);
+        bool                       is_in_row = point && point->ns == first->ns;
+        r->stream[i].next += is_in_row;
+        set_value(r, i, is_in_row ? point->value : missing);
     }
     const struct influx_row *row = first->row;
     write_row(r, first->ns,
