@@ -270,8 +270,8 @@ struct live_origin {
     uint64_t nonce, stamp;
 };
 struct gossip {
-    struct deferral   *deferral;       /* set by the broker */
-    uint32_t           silent_members; /* likewise, while there is a carrier: a bit for each slot */
+    struct deferral   *deferral;          /* set by the broker */
+    uint32_t           silent_members;    /* likewise: a bit for each slot */
     bool               has_absent_member; /* likewise, for repair_hope(): some member has no link */
     struct gossip_link link[LINKS_MAX];
     uint64_t           up; /* a bit for each link that is */

@@ -96,6 +96,26 @@ a_silent_carrier_is_replaced_soon(void **state)
     close_desk(&d);
 }
 
+/* A healed cut would leave all peers dependent on a carrier, although the uplink is wide. */
+static void
+queues_for_silent_peers_show_no_narrow_uplink(void **state)
+{
+    (void)state;
+    struct desk   d;
+    struct writer w = writer_of(OWN);
+    open_narrow(&d);
+    d.g.silent_members = UINT32_MAX;
+    publish(&d, &w);
+    turn_in(&d, 0);
+    turn_in(&d, NARROW_MS);
+    d.g.silent_members = 0;
+    turn_in(&d, 0);
+    assert_false(gossip_is_narrow(&d.g));
+    turn_in(&d, NARROW_MS);
+    assert_true(gossip_is_narrow(&d.g));
+    close_desk(&d);
+}
+
 /* Broken when a peer of an older version, which cannot be told to wait, gets nothing. */
 static void
 who_does_not_know_parts_is_pushed_to(void **state)
@@ -159,6 +179,7 @@ main(void)
         cmocka_unit_test(who_takes_nothing_does_not_carry),
         cmocka_unit_test(a_slow_carrier_stays_when_there_is_no_other),
         cmocka_unit_test(a_silent_carrier_is_replaced_soon),
+        cmocka_unit_test(queues_for_silent_peers_show_no_narrow_uplink),
         cmocka_unit_test(who_does_not_know_parts_is_pushed_to),
         cmocka_unit_test(all_data_of_a_pull_is_progress),
         cmocka_unit_test(strange_origins_are_nobodys),

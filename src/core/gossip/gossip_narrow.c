@@ -157,14 +157,15 @@ clear_carrier(struct gossip *g)
 }
 
 /* Updates for each link the time since which its queue has never been empty.  Returns the number of
- * links for which that is at least NARROW_MS and own batches are queued. */
+ * links for which that is at least NARROW_MS and own batches are queued.  The queue for a silent
+ * peer does not count, because it shows a cut and not a narrow uplink. */
 static uint32_t
 count_waiting(struct gossip *g, struct mono now)
 {
     uint32_t n = 0;
     for (uint32_t i = next_up(g, 0); i < LINKS_MAX; i = next_up(g, i + 1)) {
         struct gossip_link *l = &g->link[i];
-        if (l->queued == 0)
+        if (l->queued == 0 || is_silent(g, l))
             l->waits = MONO_NEVER;
         else if (l->was_empty || l->waits.ms == MONO_NEVER.ms)
             l->waits = now;
