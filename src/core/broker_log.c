@@ -50,7 +50,7 @@ broker_may_repeat(const struct broker *b, const struct entry *e)
 {
     /* A peer with a slow disk may announce the last messages of our earlier process only later. */
     bool is_returned = e->lamport < b->repeats.ceiling && e->lsn > b->repeats.start_lsn &&
-                       str_eq(e->origin, b->origin);
+                       (str_eq(e->origin, b->origin) || e->lamport <= b->repeats.peer_stamp);
     return is_returned || repeats_have(&b->repeats, e);
 }
 

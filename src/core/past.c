@@ -137,13 +137,24 @@ past_on_sealed(struct broker *b, const struct batch *batch)
 
 /* ---- events ---- */
 
+/* Includes the messages that wait for a commit, since a peer may have delivered them already. */
+static uint64_t
+find_highest_stamp(const struct broker *b)
+{
+    const struct stream *s;
+    uint64_t stamp = b->journal.stamp > b->unstored.stamp ? b->journal.stamp : b->unstored.stamp;
+    for (uint32_t at = 0; (s = pool_next(&b->journal.streams, &at));)
+        stamp = s->held_stamp > stamp ? s->held_stamp : stamp;
+    return stamp;
+}
+
 void
 past_on_link(struct broker *b, uint32_t link)
 {
-    uint8_t           slot = b->link[link].member;
-    struct past      *p    = &b->past;
-    struct past_peer *peer = &p->peer[slot];
-    uint64_t stamp = b->journal.stamp > b->unstored.stamp ? b->journal.stamp : b->unstored.stamp;
+    uint8_t           slot  = b->link[link].member;
+    struct past      *p     = &b->past;
+    struct past_peer *peer  = &p->peer[slot];
+    uint64_t          stamp = find_highest_stamp(b);
     if (b->link[link].capabilities & CAN_CLOCKS)
         out_send(&b->out, link, &(struct frame){.kind = FRAME_CLOCKS, .clocks = {b->wall, stamp}});
     send_all_ages(b, link);
@@ -164,6 +175,7 @@ past_on_clocks(struct broker *b, uint32_t link, const struct frame *f)
     struct past *p    = &b->past;
     if (f->clocks.stamp <= RAISED_STAMP_MAX) {
         stamp_merge(&b->clock, f->clocks.stamp);
+        repeats_on_stamp(&b->repeats, slot, f->clocks.stamp);
         p->has_peer_stamp = true;
     }
     if (!(p->announced >> slot & 1) && is_sane(f->clocks.wall))

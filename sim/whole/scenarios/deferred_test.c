@@ -288,6 +288,24 @@ SCENARIO(a_crash_repeats_no_deferred_message_that_a_peer_announces_late)
     expect_one_toggle(lamp);
 }
 
+/* The same happens to a command of the peer itself, which pushes it before it shows it. */
+SCENARIO(a_crash_repeats_no_deferred_message_that_its_origin_announces_late)
+{
+    start_cluster(2);
+    struct actor *lamp   = connect_lamp(A, "client=lamp expiry=3600");
+    struct actor *other  = connects(A, "client=other clean");
+    struct actor *sensor = connect_busy_sensor(B);
+    disk_set_slow(B, 1500, 0);
+    publishes(other, "topic=other payload=urgent qos=1");
+    world_run_for(DELIVERY_MS);
+    publish_at_most_once(sensor, "topic=t payload=toggle");
+    expect_text(payloads(lamp), "toggle");
+    machine_kill(A);
+    start_broker(A);
+    disk_set_slow(B, 0, 0);
+    expect_one_toggle(lamp);
+}
+
 /* A second crash leaves a record only at the peer, so the peer's replica replaces the session. */
 SCENARIO(a_replica_of_the_session_repeats_no_qos_0_message)
 {

@@ -15,6 +15,13 @@ repeats_on_heads(struct repeats *r, const struct journal *j, uint32_t slot,
     }
 }
 
+void
+repeats_on_stamp(struct repeats *r, uint32_t slot, uint64_t stamp)
+{
+    if (!(r->heard >> slot & 1) && stamp > r->peer_stamp)
+        r->peer_stamp = stamp;
+}
+
 bool
 repeats_have(const struct repeats *r, const struct entry *e)
 {
