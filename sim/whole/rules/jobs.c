@@ -1,5 +1,6 @@
 /* The rules about work groups.  One group has the messages of the kind MESSAGE_JOB, and an ordered
  * one those of MESSAGE_ORDERED_JOB. */
+#include "base/stall.h"
 #include "sim/whole/rules/losses.h"
 
 enum {
@@ -284,6 +285,18 @@ may_hide_lost_lease(const struct judge *j, int64_t due_at, int64_t at, const str
     return false;
 }
 
+/* After a stall, a coordinator first waits to hear whether it has a successor (base/stall.h). */
+static bool
+recovers_from_stall(const struct history *h, uint32_t coordinators, int64_t at)
+{
+    EACH_ROW(incident, i, h, incidents)
+        if (i->kind == INCIDENT_PAUSE && coordinators >> i->broker & 1 &&
+            i->ended_ms - i->began_ms > STALL_MS && i->ended_ms <= (uint64_t)at &&
+            (uint64_t)at - i->ended_ms <= STALL_RECOVERY_MS)
+            return true;
+    return false;
+}
+
 /* May a fault have kept the job of the lease `next` from the broker during the span? */
 static bool
 may_pause(const struct judge *j, const struct lease *next, int64_t due_at, uint32_t broker,
@@ -307,6 +320,7 @@ may_pause(const struct judge *j, const struct lease *next, int64_t due_at, uint3
         return true;
     /* A paused broker that runs alone is apart from no other broker. */
     return timeline_lasted(t, 1 << INCIDENT_PAUSE, 1u << broker, from, to) ||
+           recovers_from_stall(j->history, coordinators, from) ||
            timeline_has_changed(t, involved, since, to) ||
            timeline_were_apart_from(t, involved, involved, since, to) ||
            timeline_lasted(t, DISK_TROUBLES, involved, since, to) ||

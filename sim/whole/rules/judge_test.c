@@ -464,6 +464,20 @@ remove_only_at_peer(void)
 }
 
 static void
+remove_at_peer_with_our_backup(void)
+{
+    remove_only_at_peer();
+    add_fault(INCIDENT_STOP, B, T + 8000, T + 9000);
+    history_add_incident(h, &(struct incident){.kind     = INCIDENT_OLD_DISK,
+                                               .broker   = B,
+                                               .other    = A,
+                                               .amount   = T + 3000,
+                                               .began_ms = T + 8500,
+                                               .ended_ms = T + 8500,
+                                               .down_ms  = T + 8500});
+}
+
+static void
 remove_without_replica(void)
 {
     keep_until(h->messages, A, T + 16000);
@@ -598,6 +612,25 @@ stop_coordinator(void)
 {
     stop_bystander();
     h->terms->broker = C;
+}
+
+static void
+pause_coordinator(int64_t from, int64_t to)
+{
+    history_add_term(h, (struct term){A, 0, END});
+    add_fault(INCIDENT_PAUSE, A, from, to);
+}
+
+static void
+stall_coordinator(void)
+{
+    pause_coordinator(T - 2000, T - 500);
+}
+
+static void
+stall_coordinator_earlier(void)
+{
+    pause_coordinator(T - 5000, T - 3500);
 }
 
 static void
@@ -1238,6 +1271,13 @@ worker_waits(void)
 }
 
 static void
+worker_waits_at_coordinator(void)
+{
+    struct lease *l = lease(publish(MESSAGE_JOB, 1, T), A, T + 5000, T + 5010, JOB_DONE);
+    history_add_idle_wait(h, (struct idle_wait){l->worker, A, T, T + 2000});
+}
+
+static void
 key_is_stored_twice(void)
 {
     struct message *m = publish(MESSAGE_KEYED, 1, T);
@@ -1626,6 +1666,8 @@ static const struct damage damages[] = {
     NOT_EXCUSED(delivered_message_is_missing, delivered_is_stored, set_retention),
     NOT_EXCUSED(session_misses_message, session_misses_nothing, remove_only_at_peer),
     EXCUSED(session_misses_message, session_misses_nothing, remove_when_old, removed_by_retention),
+    EXCUSED(session_misses_message, session_misses_nothing, remove_at_peer_with_our_backup,
+            removed_by_retention),
     NOT_EXCUSED(session_skips_message, session_misses_nothing, remove_in_cut),
     NOT_EXCUSED(share_misses_message, share_misses_nothing, remove_only_at_peer),
     EXCUSED(share_misses_message, share_misses_nothing, remove_when_old, removed_by_retention),
@@ -1673,6 +1715,8 @@ static const struct damage damages[] = {
     NOT_EXCUSED(qos2_comes_again, delivered_once, pause_bystander),
     NOT_EXCUSED(job_has_many_attempts, job_has_limited_attempts, crash_bystander),
     NOT_EXCUSED(worker_waits, group_keeps_working, stop_bystander),
+    NOT_EXCUSED(worker_waits_at_coordinator, group_keeps_working, stall_coordinator_earlier),
+    EXCUSED(worker_waits_at_coordinator, group_keeps_working, stall_coordinator, group_pauses),
     EXCUSED(worker_waits, group_keeps_working, stop_coordinator, group_pauses),
 };
 #define EACH_DAMAGE(d)                                                                             \

@@ -254,13 +254,24 @@ was_passed_over(const struct judge *j, const struct message *m, const struct con
     return false;
 }
 
+/* A broker that starts from the backup of another one takes over that broker's sessions. */
+static uint32_t
+find_session_hosts(const struct judge *j, const struct connection *c)
+{
+    uint32_t hosts = 1u << c->broker;
+    EACH_ROW(incident, i, j->history, incidents)
+        if (i->kind == INCIDENT_OLD_DISK && hosts >> i->other & 1 && i->amount >= c->accepted_at)
+            hosts |= 1u << i->broker;
+    return hosts;
+}
+
 bool
 losses_was_removed_unread(const struct judge *j, const struct message *m,
                           const struct client *client, int64_t by)
 {
     EACH_LINKED(connection, c, client->first) {
-        const struct connection *next       = judge_next_accepted(c);
-        int64_t                  removed_at = losses_removed_at(j, m, NULL, 1u << c->broker);
+        const struct connection *next = judge_next_accepted(c);
+        int64_t removed_at            = losses_removed_at(j, m, NULL, find_session_hosts(j, c));
         if (removed_at == NEVER || removed_at > by)
             continue;
         /* A broker keeps the session until it has heard that the client has moved. */
