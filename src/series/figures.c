@@ -19,8 +19,7 @@ figures_add(struct figures *f, int64_t ms, const struct reading *r)
     f->has_ended = !reading_is_number(r);
     if (f->has_ended)
         return;
-    const struct summary   one = summary_of(reading_number(r), ms);
-    const struct meter_run run = meter_run_of(ms, one.last);
+    const struct summary one = summary_of(reading_number(r), ms);
     if (f->values.count == 0) {
         f->first    = one.last;
         f->first_ms = ms;
@@ -28,10 +27,12 @@ figures_add(struct figures *f, int64_t ms, const struct reading *r)
     summary_merge(&f->values, &one);
     if (runs->count == WAITING_RUNS_MAX)
         meter_join(runs, WAITING_RUNS_MAX / 4, NULL, NULL);
-    if (runs->count > 0 && runs->at[runs->count - 1].last == one.last)
+    if (runs->count > 0 && runs->at[runs->count - 1].last == one.last) {
         runs->at[runs->count - 1].at.last_ms = ms;
-    else
+    } else {
+        const struct meter_run run = meter_run_of(ms, one.last);
         meter_append(runs, &run);
+    }
 }
 
 void

@@ -369,24 +369,27 @@ is_leap(const struct trial *t, const struct habit *h, const struct meter_run *be
     return size > LEAP_FACTOR * expect_rise(t, h, before->at.last_ms, index);
 }
 
-static struct meter_verdict
+/* Fills in a zeroed verdict. */
+static void
 judge_change(const struct trial *t, const struct habit *h, const struct meter_run *before,
-             uint32_t index)
+             uint32_t index, struct meter_verdict *v)
 {
     double value = t->run[index].first, change = add_decimals(value, -before->last);
     double counted = value < before->last / 2 ? value : change, gain = larger(counted, 0);
     double rise = larger(change, 0), fall = larger(-counted, 0);
     bool   is_ordinary =
         fabs(change) <= (h->rise_count == PACE_RANK ? ordinary_max(h) : DETOUR_DIGITS * h->digit);
-    if (!is_ordinary && is_leap(t, h, before, index, fabs(counted)))
-        return (struct meter_verdict){.change = CHANGE_LEAP, .edges.has_change = true};
+    if (!is_ordinary && is_leap(t, h, before, index, fabs(counted))) {
+        *v = (struct meter_verdict){.change = CHANGE_LEAP, .edges.has_change = true};
+        return;
+    }
     if ((value == 0) != (before->last == 0)) /* the hours around may show that the 0 is wrong */
         is_ordinary = false;
-    return (struct meter_verdict){is_ordinary ? CHANGE_ORDINARY : CHANGE_LARGE,
-                                  {rise, rise, change != 0},
-                                  gain,
-                                  h->pace > 0 ? smaller(gain, h->pace) : gain,
-                                  .small_fall = fall};
+    v->change     = is_ordinary ? CHANGE_ORDINARY : CHANGE_LARGE;
+    v->edges      = (struct meter_edges){rise, rise, change != 0};
+    v->gain       = gain;
+    v->pace       = h->pace > 0 ? smaller(gain, h->pace) : gain;
+    v->small_fall = fall;
 }
 
 static void
@@ -403,8 +406,8 @@ judge_changes(struct trial *t, const struct buf *days, struct meter_verdict *ver
         while (i < back)
             verdict[i++].change = CHANGE_DETOUR;
         if (back == 0) {
-            verdict[i] = judge_change(t, &habit, &t->run[before], i);
-            before     = i++;
+            judge_change(t, &habit, &t->run[before], i, &verdict[i]);
+            before = i++;
         }
     }
 }

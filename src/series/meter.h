@@ -75,10 +75,11 @@ struct meter_verdict {
     double increase, run_increase; /* the gain and the run's rise, less the debts that they repay */
 };
 
+/* If a member were left out, gcc would first clear the struct with a slow instruction. */
 static inline struct meter_run
 meter_run_of(int64_t ms, double value)
 {
-    return (struct meter_run){{ms, ms, 0}, .first = value, .last = value};
+    return (struct meter_run){{ms, ms, 0}, value, value, 0, 0, 0, 0, 0, {0, 0, false}};
 }
 
 /* Leaves out a negative reading. */

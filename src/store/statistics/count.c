@@ -206,9 +206,9 @@ have_same_shape(const struct sample *a, const struct sample *b)
 void
 count_block(struct statistics *st, struct str topic, struct samples *list, struct str packed)
 {
-    const size_t  content = packed.n > 0 ? measure_content(list) : 0;
-    struct sample chosen  = {
-         0}; /* the last result of choose_readings(), to which `series` belongs */
+    const size_t content = packed.n > 0 ? measure_content(list) : 0;
+    /* The last result of choose_readings(), and its series. */
+    struct sample       chosen = {0};
     struct kept_series *series[SAMPLE_READINGS_MAX];
     catalog_make_room(st);
     struct kept_topic *t    = catalog_topic(st, topic);
