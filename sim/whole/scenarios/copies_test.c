@@ -114,6 +114,19 @@ SCENARIO(no_publish_overtakes_a_refusal_that_waits)
     expect_text(stored(A, "t"), "1");
 }
 
+/* A closing connection would confirm a subscription that a power cut can still undo. */
+SCENARIO(a_refusal_does_not_release_an_unsaved_suback)
+{
+    start_with_majority();
+    stop_broker(B);
+    stop_broker(C);
+    struct actor *meter = connects(A, "client=meter version=4");
+    disk_set_slow(A, 500, 0);
+    sends(meter, "PUBLISH topic=t payload=1 qos=1");
+    sends(meter, "SUBSCRIBE filter=u qos=1");
+    is_disconnected(meter);
+}
+
 /* A stopping broker would drop the acknowledgements that only waited for their copies. */
 SCENARIO(a_stop_waits_for_the_copies)
 {

@@ -272,6 +272,7 @@ mqtt_session_detach(struct conn *c, struct mqtt_conn *m, bool sends_will)
     mqtt_retained_on_disconnect(s->retained);
     mqtt_retained_end_resend(m);
     mqtt_history_on_disconnect(c, s);
+    mqtt_hold(c, m); /* the output of this turn may confirm a change that is not saved */
     /* If CONNACK is dropped with the held output, no DISCONNECT may follow (MQTT-3.14.0-1). */
     if (m->held->packets.n > 0 && buf_str(&m->held->packets).p[0] >> 4 == MQTT_CONNACK)
         m->version = 0;

@@ -452,10 +452,8 @@ mqtt_held_free(struct mqtt_conn *m)
 void
 mqtt_held_drop(struct conn *c, struct mqtt_conn *m)
 {
-    if (m->held->packets.n > 0) {
-        conn_out(c)->n = m->web_framed + m->released_bytes;
+    if (m->held->packets.n > 0)
         conn_hold(c, 0);
-    }
     mqtt_held_free(m);
 }
 

@@ -200,10 +200,9 @@ void mqtt_save_end_write(struct mqtt_session *s);
  * is held too.  The connection keeps its own reference to the body's blob instead of copying the
  * bytes, unless another large body is held already. */
 void mqtt_write_large(struct conn *c, struct mqtt_conn *m, const struct large_body *body);
-/* Discards the held output of `c`, whose state is `m`, including a held large body.  The packets
- * that were written behind it are discarded, too, or the client would get them without the earlier
- * ones.  Call it when the connection leaves its session, and write DISCONNECT only afterwards.  It
- * does nothing if no output is held. */
+/* Discards the held output of `c`, whose state is `m`, including a held large body.  Call it when
+ * the connection leaves its session, and write DISCONNECT only afterwards.  Call mqtt_hold() first,
+ * or the client would get the latest packets without the earlier ones. */
 void mqtt_held_drop(struct conn *c, struct mqtt_conn *m);
 /* Only frees m->held, for a connection that is closed. */
 void mqtt_held_free(struct mqtt_conn *m);
