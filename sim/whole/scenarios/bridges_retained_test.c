@@ -278,6 +278,42 @@ SCENARIO(the_hub_ends_with_the_winner_when_both_sides_of_a_cut_have_sent)
     expect_soon(retained(HUB, "t"), "winner");
 }
 
+/* Both runners have saved their progress when they meet, so neither sends the other's message. */
+static void
+expect_clearing_to_win_after_cut(uint32_t clearer)
+{
+    start_with_plain_hub(2, "out = t");
+    retain(A, "t", "old");
+    expect_soon(retained(HUB, "t"), "old");
+    net_cut(A, B);
+    net_cut(B, A);
+    for (int i = 0; i < 500; i++)
+        post(clearer, "other", "x");
+    retain(clearer, "t", "");
+    world_run_for(40000);
+    retain(A + B - clearer, "t", "loser");
+    world_run_for(40000);
+    expect_text(retained(HUB, "t"), "loser");
+    net_isolate(1u << HUB);
+    world_run_for(10000);
+    net_heal(A, B);
+    net_heal(B, A);
+    world_run_for(20000);
+    heal_link();
+    expect_text(retained(A + B - clearer, "t"), "");
+    expect_text(retained(HUB, "t"), "");
+}
+
+SCENARIO(a_clearing_by_the_first_of_two_runners_wins_at_the_hub)
+{
+    expect_clearing_to_win_after_cut(A);
+}
+
+SCENARIO(a_clearing_by_the_second_of_two_runners_wins_at_the_hub)
+{
+    expect_clearing_to_win_after_cut(B);
+}
+
 /* The second runner sends the loser, and then the winner, which the hub drops as a repeat. */
 SCENARIO(the_hub_ends_with_a_winner_that_it_has_had_before)
 {

@@ -100,13 +100,13 @@ static void
 request_page(struct bridge *b, enum retained_request request, struct str filter, struct str from)
 {
     struct retained_sync *r = &b->retained;
-    /* A rival may have brought in an empty message, which has won against ours.  An empty message
+    /* An empty message may have won against one that a rival or we passed on.  An empty message
      * of ours may have cleared a topic for which the far side still has an older one queued.  And
      * it may be the only sign that an earlier release has brought in a command (inherited.h). */
     bool wants_empty =
         request == REQUEST_LOAD &&
-        (r->load.rule < b->settings->out.count ? b->settings->has_both_ways
-                                               : r->has_rival || b->position.inherited.n > 0);
+        (r->has_rival || (r->load.rule < b->settings->out.count ? b->settings->has_both_ways
+                                                                : b->position.inherited.n > 0));
     /* After BUSY, the next tick asks again. */
     if (server_standing(b->dialer.conn, filter, from, PAGE_BYTES,
                         wants_empty ? STANDING_CLEARED : STANDING_EARLY,

@@ -316,16 +316,32 @@ is_behind_reader(const struct bridge *b, const struct crossing *row, const struc
            (row->way == CROSSED_OUT && row->lamport == e->lamport && row->stream == e->mark.stream);
 }
 
+/* Would a message of this topic return to the place from which the bridge has brought it? */
+static bool
+is_two_way(struct bridge *b, struct str local_topic)
+{
+    const struct bridge_rule *in = bridge_rules_match(&b->settings->in, buf_str(&b->far_topic));
+    return in && bridge_rule_map(in, buf_str(&b->far_topic), &b->topic) &&
+           str_eq(buf_str(&b->topic), local_topic);
+}
+
 void
 retained_load_outgoing(struct bridge *b, const struct entry *e)
 {
     struct crossing *row = find_outgoing_row(b, e->topic);
     if (!row || e->live != 0 || crossing_outranks(row, e) || bridge_has_brought(b, e))
         return;
-    if (!is_behind_reader(b, row, e))
+    if (!is_behind_reader(b, row, e)) {
         note_unsent_change(row, e);
-    else if (row->lamport != e->lamport)
+        return;
+    }
+    if (row->lamport != e->lamport)
         note_crossing(b, row, e, CROSSED_OUT);
+    /* With two runners, a message that has lost against this empty one may have crossed after it.
+     * The resend leaves out cleared topics, and only a topic that also comes in gets an offer. */
+    if (e->body.n == 0 && b->retained.has_rival && b->settings->resends_retained &&
+        !is_two_way(b, e->topic))
+        retained_owe(b, e->topic);
 }
 
 void
@@ -345,15 +361,6 @@ retained_load_incoming(struct bridge *b, const struct entry *e, uint32_t rule)
         note_crossing(b, row, e, CROSSED_IN);
     else if (row->way == CROSSED_NEVER && row->unsent.seq == 0)
         row->body = crossing_hash(e->body);
-}
-
-/* Would a message of this topic return to the place from which the bridge has brought it? */
-static bool
-is_two_way(struct bridge *b, struct str local_topic)
-{
-    const struct bridge_rule *in = bridge_rules_match(&b->settings->in, buf_str(&b->far_topic));
-    return in && bridge_rule_map(in, buf_str(&b->far_topic), &b->topic) &&
-           str_eq(buf_str(&b->topic), local_topic);
 }
 
 /* Call this right after find_outgoing_row(). */
