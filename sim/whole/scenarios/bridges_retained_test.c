@@ -385,6 +385,26 @@ SCENARIO(a_broker_from_a_backup_does_not_send_its_old_state_in_a_cut)
 
 /* ---- both ways ---- */
 
+SCENARIO(a_clearing_by_the_hub_prevails_although_it_has_lost_between_two_runners)
+{
+    start_with_plain_hub(2, "out = t\nin = t");
+    net_isolate(1u << B);
+    for (int i = 0; i < 500; i++)
+        post(A, "other", "x");
+    retain(HUB, "t", "on");
+    world_run_for(30000);
+    expect_text(retained(A, "t"), "on");
+    net_heal_all();
+    net_isolate(1u << A);
+    world_run_for(40000);
+    retain(HUB, "t", "");
+    world_run_for(10000);
+    net_heal_all();
+    world_run_for(60000);
+    expect_text(retained(HUB, "t"), "");
+    expect_text(retained(A, "t"), "");
+}
+
 SCENARIO(a_change_in_the_backlog_wins_and_otherwise_the_far_side)
 {
     start_with_plain_hub(1, "out = #\nin = #");
