@@ -339,6 +339,46 @@ the_blocks_of_a_damaged_file_are_copied(void **state)
     }
 }
 
+static bool
+file_has_text(const struct site *f, const char *suffix, struct str text)
+{
+    static uint8_t bytes[1 << 20];
+    char           path[sizeof f->path + sizeof "-wal"];
+    snprintf(path, sizeof path, "%s%s", f->path, suffix);
+    FILE *file = fopen(path, "rb");
+    assert_non_null(file);
+    size_t length = fread(bytes, 1, sizeof bytes, file);
+    assert_true(feof(file));
+    fclose(file);
+    return str_holds((struct str){bytes, length}, text);
+}
+
+/* Broken if a later commit wrote a deleted text again, from the unused part of a cached page. */
+static void
+erased_bytes_do_not_return(void **state)
+{
+    (void)state;
+    struct site f;
+    site_open(&f, 400);
+    count(&f, "secret", 1, YESTERDAY_MS, 1);
+    int64_t page =
+        site_query(&f, "SELECT rootpage FROM sqlite_schema WHERE name = 'statistics_state'");
+    site_stop(&f);
+    /* SQLite may leave such a copy when it balances a tree.  Each commit changes this page. */
+    FILE *file = fopen(f.path, "r+b");
+    assert_non_null(file);
+    assert_int_equal(fseek(file, (long)(page - 1) * 4096 + 1024, SEEK_SET), 0);
+    assert_true(fputs("secret", file) >= 0);
+    assert_int_equal(fclose(file), 0);
+    site_restart(&f);
+    delete_id(&f, 1);
+    assert_false(file_has_text(&f, "", STR("secret")));
+    count(&f, "t", 2, YESTERDAY_MS, 1);
+    site_commit(&f);
+    assert_false(file_has_text(&f, "-wal", STR("secret")));
+    site_close(&f);
+}
+
 /* ---- frames ---- */
 
 /* Broken if a peer that has not heard of a deletion brought its reading back. */
@@ -565,6 +605,7 @@ main(void)
         cmocka_unit_test(a_peer_replaces_a_damaged_block),
         cmocka_unit_test(the_neighbours_of_a_damaged_block_reach_a_new_peer),
         cmocka_unit_test(the_blocks_of_a_damaged_file_are_copied),
+        cmocka_unit_test(erased_bytes_do_not_return),
         cmocka_unit_test(a_deleted_reading_is_not_fetched),
         cmocka_unit_test(a_fetched_block_obeys_the_rules_of_this_broker),
         cmocka_unit_test(fetched_blocks_give_the_rows_that_counting_gives),

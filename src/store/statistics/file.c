@@ -548,6 +548,10 @@ keeper_empty_wal(struct statistics *st)
                  : SQLITE_BUSY;
     if (rc != SQLITE_BUSY) /* another program reads the file */
         check_result(st, rc);
+    /* Pages are wiped only on their way into the file (store_wipe.h).  Their cached copies still
+     * have the deleted bytes, and the next commit would write those to the WAL again. */
+    if (rc == SQLITE_OK)
+        sqlite3_db_release_memory(st->db);
     execute(st, "BEGIN");
     return rc == SQLITE_OK;
 }
