@@ -69,16 +69,17 @@ statistician_shrinks_at_once(const struct server *s)
 
 /* ---- what the log has to keep ---- */
 
-/* Paused statistics keep their hold on the log until that hold is overdue.  Then the broker
- * releases the hold, because paused statistics cannot commit, and erasing may free the space that
- * they need. */
+/* Paused statistics keep their hold on the log until that hold is overdue.  Then they try to
+ * commit, since the cause of the pause may be over.  If they stay paused, the broker releases the
+ * hold, because erasing may free the space that they need. */
 static void
 update_hold(struct server *s)
 {
     struct statistician *x   = s->statistician;
     uint64_t             lsn = x->status.finished_lsn + 1;
-    x->is_hold_overdue &= statistician_is_paused(s);
-    if (!statistician_is_on(s) || x->is_hold_overdue)
+    if (x->hold == HOLD_RELEASED && !statistician_is_paused(s))
+        x->hold = HOLD_KEPT;
+    if (!statistician_is_on(s) || x->hold == HOLD_RELEASED)
         lsn = 0;
     else if (statistician_is_paused(s) && lsn < x->held_lsn) /* a closed file knows no place */
         lsn = x->held_lsn;
@@ -108,7 +109,8 @@ statistician_commit_soon(struct server *s)
 void
 statistician_on_overdue_hold(struct server *s)
 {
-    s->statistician->is_hold_overdue = true;
+    if (s->statistician->hold == HOLD_KEPT)
+        s->statistician->hold = HOLD_OVERDUE;
     statistician_commit_soon(s);
 }
 
@@ -208,6 +210,7 @@ struct count_job {
     struct statistics_news news;
     struct buf             batches;
     struct vector          end;
+    enum hold_phase        hold; /* when the job was made */
     bool                   has_more;
 };
 
@@ -225,7 +228,9 @@ static void
 run_count(struct statistics_job *job, struct statistics *st)
 {
     struct count_job *j = (struct count_job *)job;
-    j->has_more         = statistics_work(st, &j->news);
+    if (j->hold == HOLD_OVERDUE)
+        statistics_retry(st);
+    j->has_more = statistics_work(st, &j->news);
     drop_batches(&j->batches);
 }
 
@@ -243,6 +248,10 @@ on_counted(struct statistics_job *job, struct server *s)
     struct count_job    *j = (struct count_job *)job;
     struct statistician *x = s->statistician;
     x->count_job_count--;
+    if (j->hold == HOLD_OVERDUE) {
+        x->hold = statistician_is_paused(s) ? HOLD_RELEASED : HOLD_KEPT;
+        update_hold(s);
+    }
     if (j->has_more || x->counts_again)
         statistician_count(s);
     free_count_job(j);
@@ -255,6 +264,7 @@ make_count_job(struct server *s)
     const struct journal *journal = broker_journal(server_broker(s));
     struct count_job     *j       = mem_new(sizeof *j);
     j->job                        = (struct statistics_job){.run = run_count, .done = on_counted};
+    j->hold                       = x->hold;
     j->batches                    = x->batches;
     x->batches                    = (struct buf){0};
     x->batch_bytes                = 0;

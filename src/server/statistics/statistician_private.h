@@ -59,6 +59,13 @@ struct history {
     struct vector first_end;
 };
 
+/* The hold keeps the messages in the log that the statistics have not committed. */
+enum hold_phase {
+    HOLD_KEPT,
+    HOLD_OVERDUE,  /* a limit of the log waits for one attempt to commit */
+    HOLD_RELEASED, /* that attempt has left the statistics paused */
+};
+
 struct statistician {
     struct statistics    *statistics; /* NULL without a file; belongs to the thread while it runs */
     struct store_reader  *log;
@@ -78,8 +85,9 @@ struct statistician {
     uint32_t   count_job_count; /* the jobs that count and are under way */
     bool       counts_again;    /* another such job is wanted after them */
     bool       wants_commit;    /* from the next such job */
-    bool       is_hold_overdue;
-    uint64_t   held_lsn; /* as last passed to the store */
+
+    enum hold_phase hold;
+    uint64_t        held_lsn; /* as last passed to the store */
 
     uint32_t    client_job_count;
     struct list merges, imports; /* that wait for the cursor; for their announcement */

@@ -649,6 +649,15 @@ statistics_configure(struct statistics *st, const struct statistics_settings *se
     keeper_settle(st);
 }
 
+void
+statistics_retry(struct statistics *st)
+{
+    if (st->db)
+        return;
+    st->retry_at_ms = 0;
+    statistics_configure(st, &st->settings, &st->now);
+}
+
 struct statistics_status
 statistics_status(const struct statistics *st)
 {

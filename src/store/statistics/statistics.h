@@ -126,6 +126,8 @@ void statistics_count_value(struct statistics *st, struct str topic, struct str 
                             double value);
 /* Returns OK, or the error that has undone all changes since the last commit. */
 enum err statistics_commit(struct statistics *st);
+/* If an error has closed the file, tries to open it now instead of after the usual wait. */
+void statistics_retry(struct statistics *st);
 
 /* ---- imports ---- */
 
