@@ -50,6 +50,9 @@ void meters_judge(struct caller *c);
 /* These two do the same for alarms and republishing, if the run has rooms. */
 void rooms_configure(struct buf *sections);
 void rooms_judge(void);
+/* If the run has rooms, waits until no former address of a broker pauses the timers of `silent`.
+ * The caller must still hold the last answer of inspect_await_cluster(). */
+void rooms_await_hearing(struct caller *c);
 /* Checks the shared sections, if the run has editors. */
 void editors_judge(struct caller *c);
 /* Records the retained messages at both ends of the bridge, if the run has one. */

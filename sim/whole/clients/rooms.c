@@ -12,6 +12,7 @@
  *     reading_is_copied_once     while brokers only restart one by one, it has only one */
 #include "sim/whole/clients/cast.h"
 
+#include "core/members/roster.h"
 #include "sim/whole/clients/inspect.h"
 #include "sim/whole/rules/judge.h"
 
@@ -19,6 +20,7 @@
 #include <stdlib.h>
 
 enum { ANSWER_MS = 6000, LINKING_MS = 4000, ROOMS = 4, TEXT_BYTES = 80 };
+enum { POLL_MS = 1000 };
 
 struct sensor {
     struct caller caller;
@@ -86,6 +88,28 @@ troupe_rooms(void)
     rooms.eraser.secret = cast.secret;
     if (world_chance(50))
         cast_repeat(3000, 20000, send_deletion, NULL);
+}
+
+/* Reads the answer of GET /cluster. */
+static bool
+lists_lost_member(const struct caller *c)
+{
+    for (uint32_t i = 0; caller_member(c, "members.%u.host", i).n > 0; i++)
+        if (str_eq(caller_member(c, "members.%u.reachable", i), STR("false")))
+            return true;
+    return false;
+}
+
+/* A broker that has lost both its disk and its address cannot prove that the member at the old
+ * address was itself.  It forgets that member only after a long silence. */
+void
+rooms_await_hearing(struct caller *c)
+{
+    uint64_t end_ms = world_now_ms() + ROSTER_LIFE_MS + ROSTER_REPLACED_MS;
+    while (rooms.is_active && lists_lost_member(c) && world_now_ms() < end_ms) {
+        world_run_for(POLL_MS);
+        inspect_await_cluster(c, 0);
+    }
 }
 
 /* ---- the rules: each query returns what is wrong ---- */

@@ -199,7 +199,8 @@ finish(struct caller *caller)
     note_first_starts(NULL);
     h->has_recovered = inspect_await_cluster(caller, RECOVERY_MS);
     cast.phase       = PHASE_FINISHING;
-    int64_t  end_at  = cast_now() + FINISH_MAX_MS;
+    rooms_await_hearing(caller);
+    int64_t  end_at = cast_now() + FINISH_MAX_MS;
     uint32_t progress;
     world_run_for(FINISH_MS - QUIET_MS);
     do {

@@ -398,6 +398,22 @@ SCENARIO(an_unplugged_broker_invents_no_silence)
     expect_text(notices(A), "");
 }
 
+SCENARIO(a_replaced_machine_pauses_an_alarm_until_its_old_address_is_forgotten)
+{
+    start_with_alarm(2, "silent = 10s");
+    measure(A, 20);
+    machine_cut_power(B);
+    disk_erase(B);
+    machine_move(B);
+    start_broker(B);
+    await_cluster();
+    world_run_for(UINT64_C(30) * SECOND_MS);
+    expect_text(states(A), "");
+    expect_that(is_text(reported(A, "state"), "paused") || is_text(reported(B, "state"), "paused"));
+    world_run_for(MINUTE_MS);
+    expect_text(states(A), "on");
+}
+
 SCENARIO(a_spare_that_is_unplugged_for_long_blames_no_device)
 {
     start_with_alarm(2, "silent = 30s");
