@@ -337,9 +337,9 @@ SCENARIO(the_hub_ends_with_a_winner_that_it_has_had_before)
 }
 
 /* After its crash, the second runner no longer knows that it has sent the loser. */
-SCENARIO(the_hub_ends_with_a_winner_that_a_crashed_runner_has_replaced)
+static void
+expect_winner_after_two_crashes(void)
 {
-    start_with_plain_hub(2, "out = t");
     uint32_t runner = find_runner(), other = A + B - runner;
     net_isolate(1u << other);
     retain(other, "t", "loser");
@@ -361,6 +361,21 @@ SCENARIO(the_hub_ends_with_a_winner_that_a_crashed_runner_has_replaced)
     start_broker(HUB);
     world_run_for(60000);
     expect_text(retained(HUB, "t"), "winner");
+}
+
+SCENARIO(the_hub_ends_with_a_winner_that_a_crashed_runner_has_replaced)
+{
+    start_with_plain_hub(2, "out = t");
+    expect_winner_after_two_crashes();
+}
+
+/* The copy of another topic is the oldest item of the backlog, and would hide the winner. */
+SCENARIO(the_hub_ends_with_a_winner_that_waits_behind_a_copy)
+{
+    start_with_plain_hub(2, "out = s\nout = t");
+    retain(A, "s", "steady");
+    world_run_for(30000);
+    expect_winner_after_two_crashes();
 }
 
 SCENARIO(a_broker_from_a_backup_does_not_send_its_old_state_in_a_cut)

@@ -121,9 +121,14 @@ request_page(struct bridge *b, enum retained_request request, struct str filter,
 static bool
 has_delivered_old_messages(const struct bridge *b)
 {
-    const struct item *oldest = backlog_oldest(b);
-    return b->backlog.is_at_end && (!oldest || oldest->is_retained_copy ||
-                                    oldest->entry.lamport > b->retained.doubtful_stamp);
+    LIST_EACH(node, &b->backlog.items)
+    {
+        const struct item *item = ITEM_OF(node);
+        if (item->state < ITEM_DEAD && !item->is_retained_copy &&
+            item->entry.lamport <= b->retained.doubtful_stamp)
+            return false;
+    }
+    return b->backlog.is_at_end;
 }
 
 static void
