@@ -6,6 +6,7 @@ import heapq
 import itertools
 import json
 import re
+import statistics
 import time
 from collections.abc import Iterable, Iterator
 from pathlib import Path
@@ -82,14 +83,14 @@ def processor_seconds(pid: int) -> float:
 
 
 def time_in_turns(servers: list[Server], paths: list[list[str]], expected: bytes) -> dict[str, list[float]]:
-    """Returns two kinds of milliseconds for each server and its paths.  Both depend little on other work."""
+    """Returns the median elapsed and the mean processor milliseconds of each server for its paths."""
     began = [processor_seconds(pid) for _, pid in servers]
     rounds = [
         [sum(time_ms(http, path, expected) for path in own) for (http, _), own in zip(servers, paths, strict=True)]
         for _ in range(ROUNDS)
     ]
     used = [(processor_seconds(pid) - seconds) * 1000 / ROUNDS for (_, pid), seconds in zip(servers, began)]
-    return {"fastest": [min(times) for times in zip(*rounds)], "processor": used}
+    return {"elapsed": [statistics.median(times) for times in zip(*rounds)], "processor": used}
 
 
 def wait_idle(broker: Broker) -> None:
