@@ -396,6 +396,7 @@ loop_free(struct loop *l)
     poller_close(&l->poller);
     poller_close(&l->newcomers);
     mem_free(l->heap);
+    send_ring_close(l->ring);
     sock_free_spares(l);
     buf_fini(&l->text);
     if (l->socks.object_bytes > 0)

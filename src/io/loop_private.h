@@ -9,6 +9,7 @@
 #include "io/loop_spin.h"
 #include "io/poller.h"
 #include "io/resolve.h"
+#include "io/send_ring.h"
 #include "io/threads.h"
 #include "io/tls.h"
 
@@ -48,6 +49,9 @@ struct loop {
     struct threads   *threads;    /* NULL: there are none */
     uint32_t          small_jobs; /* of this turn: sock_task.c */
     struct parsed    *parsed;     /* of the bytes that a sock is being given; or NULL */
+
+    struct send_ring *ring; /* NULL until sock_batch.c needs it, and where the system has none */
+    bool              has_tried_ring;
 
     struct loop_timer **heap;
     uint32_t            heap_count, heap_cap;

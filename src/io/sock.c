@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/mem.h"
+#include "io/sock_batch.h"
 #include "io/sock_private.h"
 
 #include <errno.h>
@@ -514,13 +515,15 @@ void
 sock_flush_all(struct loop *l)
 {
     struct turn_budget share = turns_budget(&l->turns, SENDING_SHARE_US);
+    struct sock_batch  batch = {0};
     /* What is written meanwhile comes behind the end, and is sent as well. */
     while (sock_has_unsent(l) && !budget_is_spent(&share, SEND_US)) {
         struct sock *s = next_unsent(l);
         list_remove(&s->dirty);
         loop_spin_on_send(&l->spin, s);
-        sock_pump(s);
+        sock_batch_pump(&batch, s);
     }
+    sock_batch_send(&batch);
     l->is_behind = sock_has_unsent(l);
 }
 

@@ -758,6 +758,56 @@ test_accepting_goes_on_behind_a_failure(void **state)
     UNTIL(lab.side[6].ended);
 }
 
+static void
+read_available(int fd, struct buf *in)
+{
+    uint8_t bytes[16384];
+    for (ssize_t n; (n = recv(fd, bytes, sizeof bytes, MSG_DONTWAIT)) > 0;)
+        assert_int_equal(buf_add(in, (struct str){bytes, (size_t)n}), ERR_OK);
+}
+
+/* Broken when a full or a reset socket in a batch (sock_batch.h) stalls the loop, or when any
+ * socket of that batch loses or repeats bytes. */
+static void
+test_batch_survives_full_and_reset_sockets(void **state)
+{
+    enum { COUNT = 8, FULL = 5, RESET = 6 };
+    struct buf written = {0}, in[COUNT] = {0};
+    int        fd[COUNT];
+    (void)state;
+    lab.has_endless_turns = true;
+    for (int i = 0; i < COUNT; i++) {
+        fd[i] = raw_client();
+        UNTIL(lab.accepted == i + 1);
+    }
+    for (int round = 0; sock_pending_bytes(lab.side[FULL].sock) == 0; round++) {
+        size_t from = written.n;
+        for (int i = 0; i < 199; i++)
+            buf_sayf(&written, "%05d.%03d ", round, i);
+        if (round == 3)
+            close(fd[RESET]);
+        for (int i = 0; i < COUNT; i++) {
+            if (i != FULL && i != RESET)
+                read_available(fd[i], &in[i]);
+            if (lab.side[i].sock)
+                assert_int_equal(buf_add(sock_out(lab.side[i].sock),
+                                         str_cut(buf_str(&written), from, written.n)),
+                                 ERR_OK);
+        }
+        sock_flush_all(lab.loop);
+    }
+    assert_true(sock_is_closing(lab.side[RESET].sock));
+    for (int i = 0; i < COUNT; i++) {
+        if (i == RESET)
+            continue;
+        UNTIL((read_available(fd[i], &in[i]), in[i].n >= written.n));
+        assert_true(str_eq(buf_str(&in[i]), buf_str(&written)));
+        buf_fini(&in[i]);
+        close(fd[i]);
+    }
+    buf_fini(&written);
+}
+
 #define TEST(f) cmocka_unit_test_setup_teardown(f, begin, end)
 
 int
@@ -779,6 +829,7 @@ main(void)
         TEST(test_what_is_hastened_leaves_first),
         TEST(test_a_receipt_overtakes_a_backlog),
         TEST(test_receipts_leave_others_a_share),
+        TEST(test_batch_survives_full_and_reset_sockets),
         TEST(test_dial_that_fails),
         TEST(test_port_in_use),
         cmocka_unit_test_setup_teardown(test_connections_over_the_limit_are_closed,
