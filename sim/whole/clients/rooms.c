@@ -12,7 +12,6 @@
  *     reading_is_copied_once     while brokers only restart one by one, it has only one */
 #include "sim/whole/clients/cast.h"
 
-#include "core/members/roster.h"
 #include "sim/whole/clients/inspect.h"
 #include "sim/whole/rules/judge.h"
 
@@ -20,7 +19,7 @@
 #include <stdlib.h>
 
 enum { ANSWER_MS = 6000, LINKING_MS = 4000, ROOMS = 4, TEXT_BYTES = 80 };
-enum { POLL_MS = 1000 };
+enum { POLL_MS = 1000, FORGETTING_MS = 70000 };
 
 struct sensor {
     struct caller caller;
@@ -105,7 +104,7 @@ lists_lost_member(const struct caller *c)
 void
 rooms_await_hearing(struct caller *c)
 {
-    uint64_t end_ms = world_now_ms() + ROSTER_LIFE_MS + ROSTER_REPLACED_MS;
+    uint64_t end_ms = world_now_ms() + FORGETTING_MS;
     while (rooms.is_active && lists_lost_member(c) && world_now_ms() < end_ms) {
         world_run_for(POLL_MS);
         inspect_await_cluster(c, 0);
