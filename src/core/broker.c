@@ -592,7 +592,7 @@ on_turn(struct broker *b, const struct fact *f)
     side.gathered   = gossip_has_offers(&b->gossip) && cluster_is_gathered(b);
     side.all_linked = cluster_is_linked(b);
 
-    b->gossip.silent_members = ~roster_heard_members(&b->roster, b->now);
+    b->gossip.silent_members = b->link_end > 0 ? ~roster_heard_members(&b->roster, b->now) : 0;
     gossip_turn(&in, &side);
     log_show_deferred(b); /* a waiver or a gap may have released some */
     compare_turn(&b->compare, &in);
