@@ -303,8 +303,8 @@ retained_on_finished(struct bridge *b, const struct item *item, bool is_accepted
     row->accepted_at    = server_now(b->server);
     if (item->refusal_count > 0 && crossing_outranks(row, e)) /* a probe has overtaken it */
         retained_owe(b, e->topic);
-    /* A Hearsay hub takes its own message for a loop, unless it has lost its disk.  It has offered
-     * nothing, so it may have cleared the topic. */
+    /* A Hearsay hub takes its own message for a loop, except after the loss of its disk.  The hub
+     * has offered nothing, and so may have cleared the topic. */
     if (item->is_retained_copy && b->dialer.far.drops_repeats && bridge_has_brought(b, e))
         note_contest(b, row, e->topic, STR(""));
 }
