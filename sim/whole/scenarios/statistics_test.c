@@ -403,6 +403,22 @@ SCENARIO(a_failure_that_is_over_loses_no_reading_to_retention)
     expect_number(sum_at(A), 1);
 }
 
+/* The message is due during the failure, and the log recovers before the statistics do. */
+SCENARIO(a_disk_that_fails_for_seconds_loses_no_reading_to_retention)
+{
+    start_with_statistics(1, "");
+    machine_set_option(A, "retention", "4s");
+    machine_reload(A);
+    post(A, "t", "1", 0);
+    disk_set_failing(A, 100);
+    expect_http(503, A, "GET /series", "");
+    world_run_for(12000);
+    disk_set_failing(A, 0);
+    expect_within(PATIENCE_MS, is_text(stored(A, "t"), ""));
+    expect_within(PATIENCE_MS, is_text(state_of(A, "state"), "ok"));
+    expect_number(sum_at(A), 1);
+}
+
 /* Leaves B stopped, and A with the readings 1, 2 and 4 of one step, but without their messages.
  * Returns the id of the second. */
 static const char *

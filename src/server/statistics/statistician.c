@@ -69,6 +69,17 @@ statistician_shrinks_at_once(const struct server *s)
 
 /* ---- what the log has to keep ---- */
 
+/* Erasing cures no I/O error, and such errors often pass.  So the log waits for as long as the
+ * statistics may take between two commits in any case. */
+static bool
+must_release_hold(const struct server *s)
+{
+    const struct statistician *x = s->statistician;
+    if (x->has_room && x->status.failure == ERR_IO)
+        return mono_since(server_now(s), x->unpaused_at) >= STEP_MS;
+    return statistician_is_paused(s);
+}
+
 /* Paused statistics keep their hold on the log until that hold is overdue.  Then they try to
  * commit, since the cause of the pause may be over.  If they stay paused, the broker releases the
  * hold, because erasing may free the space that they need. */
@@ -77,6 +88,8 @@ update_hold(struct server *s)
 {
     struct statistician *x   = s->statistician;
     uint64_t             lsn = x->status.finished_lsn + 1;
+    if (!statistician_is_paused(s) || x->unpaused_at.ms == 0)
+        x->unpaused_at = server_now(s);
     if (x->hold == HOLD_RELEASED && !statistician_is_paused(s))
         x->hold = HOLD_KEPT;
     if (!statistician_is_on(s) || x->hold == HOLD_RELEASED)
@@ -249,7 +262,7 @@ on_counted(struct statistics_job *job, struct server *s)
     struct statistician *x = s->statistician;
     x->count_job_count--;
     if (j->hold == HOLD_OVERDUE) {
-        x->hold = statistician_is_paused(s) ? HOLD_RELEASED : HOLD_KEPT;
+        x->hold = must_release_hold(s) ? HOLD_RELEASED : HOLD_KEPT;
         update_hold(s);
     }
     if (j->has_more || x->counts_again)

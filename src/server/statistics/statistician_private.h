@@ -87,7 +87,8 @@ struct statistician {
     bool       wants_commit;    /* from the next such job */
 
     enum hold_phase hold;
-    uint64_t        held_lsn; /* as last passed to the store */
+    struct mono     unpaused_at; /* the last time without a pause, or the start */
+    uint64_t        held_lsn;    /* as last passed to the store */
 
     uint32_t    client_job_count;
     struct list merges, imports; /* that wait for the cursor; for their announcement */
