@@ -794,4 +794,35 @@ SCENARIO(a_deletion_covers_the_states_that_quote_the_topic)
     expect_text(listed(A, "message"), "public");
 }
 
+/* The new runner gets its peer's position, but the state behind the pictures comes much later. */
+SCENARIO(a_position_that_is_ahead_of_the_log_hides_no_state)
+{
+    start_with_alarm(2, WARM);
+    reload_with(B, "");
+    world_run_for(MINUTE_MS);
+    net_isolate(1u << B);
+    struct actor *camera = connects(A, "client=camera");
+    for (int i = 0; i < 200; i++)
+        publishes(camera, "topic=picture payload=x pad=60000 qos=1");
+    measure(A, 35);
+    expect_within(PATIENCE_MS, is_text(states(A), "on"));
+    world_run_for(MINUTE_MS);
+    net_heal_all();
+    net_delay(A, B, 200);
+    expect_within(PATIENCE_MS, *query(B, "SELECT 1 FROM log WHERE topic = 'picture'") != '\0');
+    world_run_for(UINT64_C(3) * SECOND_MS);
+    machine_kill(A);
+    reload_with(B, section(WARM));
+    world_run_for(MINUTE_MS);
+    for (int i = 0; i < 300; i++) /* the next reading has to be the newer one */
+        expect_http(201, B, "POST /topics/other", "x");
+    measure(B, 20);
+    expect_text(states(B), "");
+    net_heal_all();
+    machine_set_sections(A, "");
+    start_broker(A);
+    world_run_for(MINUTE_MS);
+    expect_text(states(B), "on off");
+}
+
 SCENARIOS_MAIN

@@ -62,11 +62,12 @@ struct section_task {
     struct position   position; /* from RECALLING on, unless the section has been removed */
     struct checkpoint checkpoint;
     uint64_t          reader;
-    uint64_t          live_stamp; /* the lowest of the live messages that this reader has taken */
-    struct scan      *scan;
-    bool              is_at_end, needs_rescan;
-    enum occasion     survey;   /* SURVEY or GAP */
-    struct vector     surveyed; /* the reader has passed these messages when the survey begins */
+    struct vector unarrived;  /* the reader skips up to these messages, which were not here yet */
+    uint64_t      live_stamp; /* the lowest of the live messages that this reader has taken */
+    struct scan  *scan;
+    bool          is_at_end, needs_rescan;
+    enum occasion survey;   /* SURVEY or GAP */
+    struct vector surveyed; /* the reader has passed these messages when the survey begins */
     /* The numbers of the broker's own publishes: the last before the start, and our last. */
     uint64_t first_number, last_number;
     enum err refusal; /* of a publish, or OK */
@@ -493,6 +494,19 @@ begin_waiting(struct section_task *t)
     enter(t, PHASE_WAITING);
 }
 
+/* Returns true if any of the marks has arrived. */
+static bool
+drop_arrived_marks(struct section_task *t)
+{
+    struct vector *marks = &t->unarrived;
+    const uint32_t count = marks->count;
+    marks->count         = 0;
+    for (uint32_t i = 0; i < count; i++)
+        if (!server_has(t->server, marks->at[i]))
+            marks->at[marks->count++] = marks->at[i];
+    return marks->count < count;
+}
+
 static void
 end_waiting(struct section_task *t)
 {
@@ -501,6 +515,9 @@ end_waiting(struct section_task *t)
     t->refusal      = ERR_OK;
     t->live_stamp   = UINT64_MAX;
     t->first_number = t->last_number = server_own_publishes(t->server).taken;
+    if (t->reader != 0 && t->automaton->kind == &alarm_kind)
+        CHECK(vector_copy(&t->unarrived, &t->position.cursor) == ERR_OK);
+    (void)drop_arrived_marks(t);
     begin_recalling(t);
 }
 
@@ -616,6 +633,9 @@ task_work(struct section_task *t)
         position_merge(&t->position, s);
     if (t->reader != 0 && is_tick)
         move_position(t);
+    /* A position can arrive ahead of the log.  Only a scan finds the states that it skips. */
+    if (is_tick && t->phase == PHASE_RUNNING && drop_arrived_marks(t))
+        begin_recalling(t);
     advance(t);
     if (is_tick && t->is_at_end && t->automaton->kind == &alarm_kind) {
         self_alarm_feed(s, t->automaton);
@@ -660,6 +680,7 @@ task_stop(struct section_task *t)
     vector_fini(&t->checkpoint.cursor);
     vector_fini(&t->announced);
     vector_fini(&t->surveyed);
+    vector_fini(&t->unarrived);
     mem_free(t);
 }
 
