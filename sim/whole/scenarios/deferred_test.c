@@ -288,7 +288,7 @@ SCENARIO(a_crash_repeats_no_deferred_message_that_a_peer_announces_late)
     expect_one_toggle(lamp);
 }
 
-/* The same happens to a command of the peer itself, which pushes it before it shows it. */
+/* The peer pushes its own command at once, but announces the command only after a slow commit. */
 SCENARIO(a_crash_repeats_no_deferred_message_that_its_origin_announces_late)
 {
     start_cluster(2);
