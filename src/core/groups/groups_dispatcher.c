@@ -137,7 +137,7 @@ request_report(struct groups *gs, struct group_member *s)
 {
     struct group_action *act = groups_add_action(gs, GROUP_SEND);
     act->to                  = s->addr;
-    s->sent_at               = gs->now;
+    s->awaited_since         = gs->now;
     buf_sayf(&act->text, "a ");
 }
 
@@ -380,6 +380,8 @@ read_report(struct groups *gs, uint32_t member, struct str text)
         s->nonce = instance;
         s->sent  = received;
     }
+    if (received != s->received)
+        s->awaited_since = gs->now;
     s->received     = received;
     s->has_reported = true;
     while (group_parse_number(&text, &id)) {
@@ -439,13 +441,16 @@ dispatcher_on_report(struct groups *gs, const struct addr *from, struct str text
 static struct buf *
 begin_grant(struct groups *gs, uint32_t member, bool restarts)
 {
-    struct group_action *act   = groups_add_action(gs, GROUP_SEND);
-    act->to                    = gs->member[member].addr;
-    gs->member[member].sent_at = gs->now;
+    struct group_member *s   = &gs->member[member];
+    struct group_action *act = groups_add_action(gs, GROUP_SEND);
+    act->to                  = s->addr;
+    /* A grant that follows a lost one is refused, so it must not prolong the wait. */
+    if (restarts || s->sent == s->received)
+        s->awaited_since = gs->now;
     buf_sayf(&act->text, "g ");
     group_put_number(&act->text, gs->token.epoch);
     group_put_number(&act->text, gs->token.nonce);
-    group_put_number(&act->text, ++gs->member[member].sent);
+    group_put_number(&act->text, ++s->sent);
     group_put_number(&act->text, restarts);
     return &act->text;
 }
@@ -509,13 +514,13 @@ tick_member(struct groups *gs, uint32_t i)
 {
     struct group_member *s = &gs->member[i];
     read_reports(gs, i);
-    if (s->is_reachable && !s->has_reported &&
-        mono_since(gs->now, s->sent_at) >= 2 * (uint64_t)GROUP_REPORT_MS)
+    if (!s->is_reachable || mono_since(gs->now, s->awaited_since) < 2 * (uint64_t)GROUP_REPORT_MS)
+        return;
+    if (!s->has_reported)
         request_report(gs, s);
     /* A grant that stays unconfirmed for this long was lost.  An empty grant with RESTARTS cancels
      * all earlier grants that the member has not received. */
-    if (s->is_reachable && s->has_reported && s->sent > s->received &&
-        mono_since(gs->now, s->sent_at) >= 2 * (uint64_t)GROUP_REPORT_MS)
+    if (s->has_reported && s->sent > s->received)
         begin_grant(gs, i, true);
 }
 

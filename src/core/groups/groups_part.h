@@ -234,7 +234,8 @@ struct group_member {
     struct addr addr; /* family 0: this slot is free */
     uint64_t    nonce;
     bool        is_reachable, has_reported;
-    struct mono lost_at, sent_at;
+    struct mono lost_at;
+    struct mono awaited_since; /* when the wait for its first report or next confirmation began */
     /* Numbers of the last grant sent to it, and the last that it confirmed. */
     uint64_t sent, received;
     /* Reports that are not applied yet, each preceded by its length as "BYTES ".  The first one

@@ -443,6 +443,26 @@ a_lost_grant_is_taken_back(void **state)
     assert_int_equal(next_for(2, 21), 1);
 }
 
+/* Broken if new messages postponed the repair of a lost grant: the member refuses all grants that
+ * follow the lost one. */
+static void
+a_lost_grant_is_taken_back_while_messages_arrive(void **state)
+{
+    (void)state;
+    run(0);
+    group_wait(group(1), 11, 10);
+    run(0);
+    for (uint64_t seq = 1; seq <= 8 && d->gives == 0; seq++) {
+        d->loses_grants = seq == 1;
+        read_messages(seq, seq);
+        run(GROUP_REPORT_MS / 2);
+    }
+    assert_int_not_equal(d->gives, 0);
+    group_wait(group(1), 12, 10);
+    run(0);
+    assert_int_not_equal(group_lease_token(group(1), (struct mark){8, 1}), 0);
+}
+
 /* Broken if the coordinator trusted a report whose records it does not have yet. */
 static void
 a_report_waits_for_its_records(void **state)
@@ -858,6 +878,7 @@ main(void)
         TEST(who_comes_late_is_told_so),
         TEST(a_new_coordinator_asks_first),
         TEST(a_lost_grant_is_taken_back),
+        TEST(a_lost_grant_is_taken_back_while_messages_arrive),
         TEST(a_report_waits_for_its_records),
         TEST(what_is_done_is_summed_up),
         TEST(a_worker_gets_what_there_is),
