@@ -256,6 +256,18 @@ find_position(struct range_job *job)
     return e == ERR_OK ? vector_merge(&job->end, &w->read.have) : e;
 }
 
+/* The query and the remainder write to the visitor's set when they are freed, so they have to end
+ * before the visitor finishes and frees that set. */
+static void
+end_query(struct range_job *job)
+{
+    if (!job->query)
+        return;
+    statistics_query_free(job->query);
+    remainder_fini(&job->remainder);
+    job->query = NULL;
+}
+
 static void
 run_step(struct background_work *w)
 {
@@ -281,6 +293,7 @@ run_step(struct background_work *w)
         }
         if (job->query)
             remainder_settle(&job->remainder);
+        end_query(job);
         job->result.err = find_position(job);
         job->phase      = v->finish ? PHASE_FINISH : PHASE_DONE;
         break;
@@ -401,8 +414,7 @@ end_job(struct range_job *job, struct conn *c)
     job->result.filter_count = job->range.filter_count;
     job->result.position     = &job->position;
     job->result.end          = &job->end;
-    statistics_query_free(job->query);
-    remainder_fini(&job->remainder);
+    end_query(job);
     job->visitor->done(job->visitor, c, &job->result);
     if (c)
         conn_count_unsent(c);
@@ -488,7 +500,7 @@ on_step_done(struct background_work *w)
     if (c && job->rights_version !=
                  rights_reading_version(c, job->range.filter, job->range.filter_count))
         job->result.err = ERR_STALE;
-    if (c && job->query && conn_has_ended(c) && !job->has_probed) {
+    if (c && job->range.series && conn_has_ended(c) && !job->has_probed) {
         job->has_probed = true;
         sock_probe(c->sock);
     }
