@@ -326,7 +326,7 @@ SCENARIO(a_copy_does_not_end_the_alarm_of_an_unstored_reading)
     expect_text(alarm_states(), "on");
 }
 
-/* The alarm, which pauses while the disk is full, would afterwards see only the older reading. */
+/* After a restart, the alarm would find only the older reading in the log, and end. */
 SCENARIO(an_outdated_copy_ends_no_alarm_at_a_single_broker)
 {
     open_cluster(1, false);
@@ -339,6 +339,10 @@ SCENARIO(an_outdated_copy_ends_no_alarm_at_a_single_broker)
     publish_at(A, "payload=35 qos=0");
     set_full(A, false);
     expect_state(1, "20");
+    expect_text(alarm_states(), "on");
+    stop_broker(A);
+    start_broker(A);
+    world_run_for(SETTLE_MS);
     expect_text(alarm_states(), "on");
 }
 
