@@ -447,13 +447,13 @@ enqueue_job(struct range_queue *queue, struct range_job *job, bool is_urgent)
     queue->parked_bytes += job->parked_bytes;
 }
 
-/* Returns false if the job keeps its turn. */
+/* Returns false if the job keeps its turn.  A job that needs a slice always has a set of series. */
 static bool
 park_job(struct range_queue *queue, struct range_job *job)
 {
     if (!queue->first || !needs_slice(job))
         return false;
-    const struct series_set *set = job->range.series;
+    const struct series_set *set = job->range.series; /* NOLINTNEXTLINE(*.NullDereference) */
     size_t item_count = (size_t)set->point_count + set->piece_count + job->remainder.claims.count +
                         job->remainder.bare_rows.count +
                         (set->courses ? set->courses->item_count : 0);
