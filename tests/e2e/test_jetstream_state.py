@@ -49,7 +49,7 @@ def forget_keys(server):
     with nats.Direct(server) as direct:
         for i in range(2):
             config = direct.api(f"STREAM.INFO.hearsay-hearsay-{i}")["config"]
-            # After an update, NATS 2.15 sometimes schedules its purge by the previous window, so that has to be short, too.
+            # NATS 2.15 sometimes keeps ids for the previous window after an update, so both windows are short.
             for window_ns in 200_000_000, 100_000_000:
                 direct.api(f"STREAM.UPDATE.hearsay-hearsay-{i}", {**config, "duplicate_window": window_ns})
             probe = f"hearsay.hearsay.log.{i}.probe", b"", "Nats-Msg-Id: probe\r\n"
