@@ -17,6 +17,7 @@ with open(os.path.join(ROOT, "tests", "earlier")) as table:
 SCHEMAS = {commit: int(schema) for commit, schema, *_ in ROWS}
 PROGRAMS = [commit for commit, _, tried, *_ in ROWS if tried == "program"]
 STATISTICS = {row[0]: int(row[3]) for row in ROWS if len(row) > 3}
+BLOCKS = {row[0]: int(row[4]) for row in ROWS if len(row) > 4}
 
 
 def is_in_history(commit: str) -> bool:

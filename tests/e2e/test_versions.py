@@ -13,7 +13,7 @@ from clocks import DAY, HOUR, LOOKS_OFTEN, Machine, kept_without
 import charts
 from cluster import BIN, Broker, clean_env, free_ports, hearsay, wait_for
 from mqtt import V311, Client
-from releases import PROGRAMS, SCHEMAS, STATISTICS, build
+from releases import BLOCKS, PROGRAMS, SCHEMAS, STATISTICS, build
 from test_access import basic
 from test_groups import done, make, show, take
 
@@ -354,6 +354,36 @@ def test_its_statistics(cluster, commit):
     assert broker.stop() == 0
     assert hearsay("restore", "--data", broker.data, "--force", backup).returncode == 0
     assert charts.rows(broker.start()) == expected
+
+
+@pytest.mark.parametrize("commit", BLOCKS)
+def test_its_blocks(cluster, commit):
+    # Broken if an upgrade, or the restore of an earlier release's backup, loses a reading that is only in a block.
+    def versions():
+        charts.settle(broker)
+        return {data[0] for (data,) in charts.query(charts.path_of(broker), "SELECT data FROM statistics_blocks")}
+
+    def readings():
+        charts.settle(broker)
+        return run(broker.program, broker, "export", "--history").splitlines()
+
+    [broker] = cluster.make(1, program=build(commit), args=[*charts.ON, "--readings", "10y", "--retention", "1s"])
+    values = ["1", "-2.5", "1e300", "heat", '{"a":{"b":0.1}}']
+    charts.publish(broker, [("t", value, charts.midnight(100) + i) for i, value in enumerate(values)])
+    wait_for(lambda: broker.sqlite("SELECT count(*) FROM log WHERE topic = 't'") == ["0"], 30, "retention")
+    expected, backup = readings(), os.path.join(cluster.folder, "backup.db")
+    assert len(expected) == 1 + len(values)
+    assert versions() == {BLOCKS[commit]}, "tests/earlier names another version"
+    subprocess.run([broker.program, "backup", "--data", broker.data, backup], env=clean_env(), timeout=30, check=True)
+    broker.program = BIN
+    broker.restart()
+    assert readings() == expected
+    assert broker.stop() == 0
+    assert hearsay("restore", "--data", broker.data, "--force", backup).returncode == 0
+    broker.start()
+    assert readings() == expected
+    broker.publish("t", "3")
+    assert set(range(1, max(versions()))) <= set(BLOCKS.values()), "tests/earlier lacks a version"
 
 
 # ---- commands --------------------------------------------------------------
