@@ -190,8 +190,8 @@ enum { TICKS_MAX = 1 << 24 };
 static void
 check_stamps(struct sim *s, uint32_t i, const struct batch *b)
 {
-    uint64_t highest = TICKS_MAX + s->stamped * STAMP_AHEAD_MAX +
-                       (uint64_t)s->highest_wall_ms * PAST_STAMPS_PER_MS;
+    uint64_t highest =
+        TICKS_MAX + s->stamped * STAMP_AHEAD_MAX + (uint64_t)s->highest_wall_ms * STAMPS_PER_MS;
     sim_must(s, batch_stamp(b) <= highest, "S14: a client moved the clock too far", i);
     for (uint32_t d = 0; d < b->deps_count; d++) {
         const struct sim_batch *dep = past_find(s, b->deps[d]);

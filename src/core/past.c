@@ -1,16 +1,14 @@
 #include "core/past.h"
 
 #include "core/broker_part.h"
+#include "core/types/types_points.h"
 #include "core/types/types_record.h"
 #include "core/types/vector.h"
 
 /* Both clocks count whole milliseconds, and each is read twice. */
 enum { ROUNDING_MS = 2 };
 
-/* Neither a peer's claim nor a wrong wall clock may use up the stamps.  Half of them stay for
- * events, as in stamp.h.  The wall clock reaches that limit in the year 2112. */
-#define RAISED_STAMP_MAX (STAMP_MAX / 2)
-#define WALL_MS_MAX ((int64_t)(RAISED_STAMP_MAX / PAST_STAMPS_PER_MS))
+#define WALL_MS_MAX ((int64_t)(RAISED_STAMP_MAX / STAMPS_PER_MS))
 
 void
 past_release(struct past *p)
@@ -216,21 +214,28 @@ needs_higher_stamps(const struct broker *b)
 }
 
 void
+broker_set_stamp_floor(struct broker *b, uint64_t stamp)
+{
+    b->past.stamp_floor = stamp <= RAISED_STAMP_MAX ? stamp : 0;
+}
+
+void
 past_raise_clock(struct broker *b)
 {
+    stamp_merge(&b->clock, b->past.stamp_floor);
     if (needs_higher_stamps(b))
-        stamp_merge(&b->clock, (uint64_t)b->wall.ms * PAST_STAMPS_PER_MS);
+        stamp_merge(&b->clock, (uint64_t)b->wall.ms * STAMPS_PER_MS);
 }
 
 void
 past_before_seal(struct broker *b)
 {
-    if (!needs_higher_stamps(b))
+    if (!needs_higher_stamps(b) && b->clock.now >= b->past.stamp_floor)
         return;
     uint32_t          count;
     const struct msg *msg = queue_front(&b->own.queue, 0, &count);
     for (uint32_t i = 0; i < count; i++)
-        if (!topic_is_internal(msg[i].topic))
+        if (!topic_is_internal(msg[i].topic) || str_eq(msg[i].topic, STR(POINTS_TOPIC)))
             past_raise_clock(b);
 }
 

@@ -28,7 +28,9 @@
  * Stamps.  Among the retained messages of a topic, the highest Lamport time wins, and the clock of
  * a broker that is behind is too low.  So CLOCKS also has the sender's highest stamp.  A broker
  * that has members and has got no such stamp raises its clock to the microseconds of its wall clock
- * before it stores a message.  overruled.h repairs the cases in which neither helps.
+ * before it stores a message.  overruled.h repairs the cases in which neither helps.  The same
+ * goes for points, and the statistics may have points of a log that is lost.  Their highest stamp
+ * is the *floor* for new messages.  Records raise no clock, so a stale one loses against a peer's.
  *
  * Other modules apply the rule to subscriptions (front/mqtt/deliver/past.h), and to bridges,
  * hooks and work groups (server/sections/start.h). */
@@ -37,9 +39,6 @@
 
 #include "core/anchors.h"
 #include "core/types/types_request.h"
-
-/* No cluster's stamps rise faster than this.  The 2^20 that a crash adds are then one second. */
-enum { PAST_STAMPS_PER_MS = 1000 };
 
 struct past_peer {
     struct vector heads; /* of its first announcement, in the streams where this broker lagged */
@@ -59,6 +58,7 @@ struct past {
     enum past_phase  phase;
     uint64_t         arrivals;       /* see struct past_view */
     uint64_t         supplied_count; /* `arrivals` has reported this many supplied messages */
+    uint64_t         stamp_floor;
     bool             has_caught_up, has_peer_stamp;
 };
 
@@ -70,6 +70,9 @@ struct past_view broker_past(const struct broker *b);
 /* Returns a time of the monotonic clock, in milliseconds, at which the message had already been
  * published.  It may be negative.  Returns PAST_NOT if the message is not part of the past. */
 int64_t broker_published_by(const struct broker *b, const struct entry *e);
+
+/* Makes the next messages and points get higher stamps than this.  Call it between two steps. */
+void broker_set_stamp_floor(struct broker *b, uint64_t stamp);
 
 /* ---- for core ---- */
 

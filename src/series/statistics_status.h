@@ -39,6 +39,7 @@ struct statistics_status {
     /* The version of the deletions that no crash can make the statistics forget, and that of the
      * deletions whose bytes have left the file. */
     uint64_t noted_deletions, erased_deletions;
+    uint64_t stamp;        /* no reading has a higher Lamport time */
     uint64_t finished_lsn; /* they will not need the log up to here again, whatever crashes */
     uint64_t written_bytes, read_pages; /* since the start */
 };

@@ -49,7 +49,8 @@ CREATE TABLE statistics_stale (
     is_pause INTEGER NOT NULL -- the rules leave the topic out, and the rows stay until that ends
 );
 
--- The deletions that have reached the rows, or the table above.
+-- The deletions that have reached the rows, or the table above.  A negative id is the complement of
+-- one that may have left the log (statistics/applied.c).
 CREATE TABLE statistics_deletions (id INTEGER PRIMARY KEY);
 
 -- The keys begin with the time, so the view lists the times first.  A query for one series then

@@ -13,8 +13,15 @@
 #define CORE_TYPES_STAMP_H
 
 #include "base/err.h"
+#include "base/limits.h"
 
 #include <stdint.h>
+
+/* No cluster's stamps rise faster than this.  The 2^20 that a crash adds are then one second. */
+enum { STAMPS_PER_MS = 1000 };
+/* Neither a peer's claim, a damaged file nor a wrong wall clock may use up the stamps.  The wall
+ * clock reaches this limit in the year 2112. */
+#define RAISED_STAMP_MAX (STAMP_MAX / 2)
 
 struct stamp;
 

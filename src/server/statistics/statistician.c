@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "base/trace.h"
 #include "core/log/journal.h"
+#include "core/past.h"
 #include "core/types/vector.h"
 #include "front/deletions.h"
 #include "front/statistics.h"
@@ -187,6 +188,7 @@ on_job_done(void *ctx, void *job)
     x->committed       = j->committed;
     bool has_recovered = x->status.failure != ERR_OK && j->status.failure == ERR_OK;
     x->status          = j->status;
+    broker_set_stamp_floor(server_broker(ctx), x->status.stamp);
     if (has_recovered)
         update_marker(ctx);
     ids_clear(&x->seen);
@@ -471,6 +473,22 @@ statistician_unpack_backup(struct server *s, struct buf *problem)
     return bundle_unpack(log, path, access(path, F_OK) != 0, problem);
 }
 
+/* The log has had the streams that it has retired. */
+static void
+compare_log(struct server *s)
+{
+    struct statistics   *st     = s->statistician->statistics;
+    const struct vector *cursor = statistics_cursor(st);
+    struct vector        end    = {0};
+    CHECK(vector_copy(&end, server_vector(s)) == ERR_OK);
+    for (uint32_t i = 0; i < cursor->count; i++)
+        if (journal_retired(broker_journal(server_broker(s)), cursor->at[i].stream))
+            (void)!vector_raise(&end, cursor->at[i]);
+    statistics_compare_log(st, &end, broker_stamp(server_broker(s)));
+    broker_set_stamp_floor(server_broker(s), statistics_status(st).stamp);
+    vector_fini(&end);
+}
+
 static enum err
 open_file(struct server *s, struct buf *problem)
 {
@@ -494,6 +512,7 @@ open_file(struct server *s, struct buf *problem)
                "statistics = 0, so %s gets no new rows and loses no old ones; remove the file if "
                "you do not need them",
                path);
+    compare_log(s);
     x->status      = statistics_status(x->statistics);
     x->unannounced = x->status.unsent;
     ids_unite(&x->seen, statistics_seen(x->statistics));

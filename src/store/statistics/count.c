@@ -123,6 +123,7 @@ is_newest(struct statistics *st, struct kept_topic *t, int64_t ms)
 static void
 note_sample(struct statistics *st, struct kept_topic *t, const struct sample *s)
 {
+    keeper_note_stamp(st, s->lamport);
     if (s->is_point && s->lamport >= t->points_until)
         t->points_until = s->lamport + 1;
     if (t->samples_until_ms != 0)

@@ -129,6 +129,8 @@ damage_begin_copy(struct statistics *st)
     st->damaged_blocks_place = (struct block_place){-FAR_MS / DAY_MS, 0};
     if (!st->damaged && access(add_suffix(st->path, DAMAGED_SUFFIX, name), F_OK) == 0)
         st->damaged = keeper_open_damaged(name, st->log);
+    if (st->damaged)
+        keeper_note_stamp(st, st->damaged->stamp);
 }
 
 /* ---- the end of the copy ---- */
@@ -325,6 +327,8 @@ damage_continue_copy(struct statistics *st)
     TOPICS_EACH (t, st->damaged)
         days = span_hull(days, series_days(&t->messages));
     rows_flush(st);
+    if (place->part == PAGES_START)
+        applied_inherit(st, st->damaged);
     if (place->part == PAGES_END) {
         if (!copy_blocks(st, days))
             end_copy(st);

@@ -191,6 +191,7 @@ save_state(struct statistics *st)
     ids_write(&st->hole, &cursor);
     save_value(st, "ids", 0, &cursor);
     buf_fini(&cursor);
+    save_value(st, "stamp", (int64_t)st->stamp, NULL);
 #define X(name) save_value(st, #name, st->state.name, NULL);
     STATE_NUMBERS(X)
     STATE_PARTS(X)
@@ -233,6 +234,7 @@ load_state(struct statistics *st)
     STATE_NUMBERS(X)
     STATE_PARTS(X)
 #undef X
+    keeper_note_stamp(st, (uint64_t)keeper_number(st, select_state(st, "stamp"), 0));
     sqlite3_stmt *q    = select_state(st, "cursor");
     struct str    rest = keeper_next(st, q) ? keeper_text(q, 0) : STR("");
     for (struct mark m; rest.n > 0 && st->error == ERR_OK;) {
@@ -427,7 +429,7 @@ keeper_open_damaged(const char *path, struct store_reader *log)
     load_state(old);
     if (old->error == ERR_OK)
         old->last_state = old->state;
-    old->state = (struct saved_state){0};
+    old->state = (struct saved_state){.deletions_version = old->last_state.deletions_version};
     old->error = ERR_OK;
     catalog_load(old);
     repair_load(old);
@@ -581,6 +583,24 @@ statistics_open(struct statistics **out, const char *path, struct str cluster,
     return ERR_OK;
 }
 
+/* A file of an earlier release has not saved its highest Lamport time.  The log knows it, unless
+ * messages are lost.  Then the wall clock gives a bound, as it does for a broker that is behind. */
+void
+statistics_compare_log(struct statistics *st, const struct vector *log_end, uint64_t log_stamp)
+{
+    bool has_lost_messages = !vector_covers(log_end, &st->cursor);
+    st->is_log_older       = has_lost_messages;
+    for (uint32_t i = 0; i < log_end->count; i++)
+        st->is_log_older &= ids_meet(&st->seen, id_range_of(log_end->at[i]));
+    if (st->stamp == 0 && st->block_bytes > 0 && has_lost_messages) {
+        keeper_note_stamp(st, (uint64_t)st->state.counted_ms * STAMPS_PER_MS);
+        keeper_note_stamp(st, (uint64_t)st->state.aged_ms * STAMPS_PER_MS);
+    }
+    TOPICS_EACH (t, st)
+        keeper_note_stamp(st, t->points_until - 1);
+    keeper_note_stamp(st, log_stamp);
+}
+
 enum err
 statistics_commit(struct statistics *st)
 {
@@ -646,7 +666,7 @@ statistics_configure(struct statistics *st, const struct statistics_settings *se
         keeper_commit(st);
     }
     repair_plan(st);
-    keeper_settle(st);
+    st->is_log_older &= keeper_settle(st) != ERR_OK;
 }
 
 void
@@ -690,6 +710,7 @@ statistics_status(const struct statistics *st)
         .unsent           = {st->state.unsent_from_ms, st->state.unsent_until_ms},
         .noted_deletions  = st->noted_deletions,
         .erased_deletions = st->erased_deletions,
+        .stamp            = st->stamp,
         .finished_lsn     = st->finished_lsn,
         .written_bytes    = st->meter.bytes,
         .read_pages       = (uint64_t)read_pages,

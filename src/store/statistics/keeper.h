@@ -20,6 +20,7 @@
  *     tidy.c           merges small blocks, and removes old readings
  *     ageing.c         follows the clock and the limits, closes hours, and removes old rows
  *     deleted_rows.c   finds the rows that a deletion touches
+ *     applied.c        remembers which deletions the file has applied
  *     repair.c         applies deletions and new rules
  *     kinds.c          notes which fields have texts or other types
  *     field_types.c    finds the points whose types conflict with earlier ones
@@ -39,6 +40,7 @@
 #define STORE_STATISTICS_KEEPER_H
 
 #include "base/map.h"
+#include "core/types/stamp.h"
 #include "series/block.h"
 #include "series/clock_watch.h"
 #include "series/decode.h"
@@ -118,7 +120,7 @@ struct stale {
     struct span   times;
     bool          is_pause;
     /* The id of the series whose rows are stale.  The topic's own id stands for all its series, and
-     * its negative for none: a field that has only texts has no rows. */
+     * its negative for none: only the blocks are searched. */
     int64_t series;
 };
 
@@ -252,6 +254,8 @@ struct statistics {
     uint64_t           hole_serial;
     struct span        touched;
     bool               is_catching_up;
+    bool               is_log_older; /* than the file; only until the first deletions are noted */
+    uint64_t           stamp;        /* see struct statistics_status; a rollback leaves it alone */
 
     struct map         topics, fields, ids, kinds; /* by name; by topic and field; by id */
     struct kept_topic *first_topic, *last_topic;
@@ -303,6 +307,14 @@ static inline int64_t
 keeper_now_ms(const struct statistics *st)
 {
     return time_max(st->state.aged_ms, time_min(st->now.wall.ms, FAR_MS / 2));
+}
+
+/* A higher time than any clock would accept comes from damage, and must not hide the true one. */
+static inline void
+keeper_note_stamp(struct statistics *st, uint64_t stamp)
+{
+    if (stamp > st->stamp && stamp <= RAISED_STAMP_MAX)
+        st->stamp = stamp;
 }
 
 static inline struct statistics_limits
@@ -609,6 +621,22 @@ bool ageing_limit_blocks(struct statistics *st);
 /* The first measures what the second needs for statistics_status.readings_days. */
 void     ageing_forecast(struct statistics *st);
 uint64_t ageing_readings_days(const struct statistics *st);
+
+/* ---- applied.c ---- */
+
+struct deletion;
+
+enum deletion_past {
+    DELETION_NEW,
+    DELETION_IN_FORCE, /* it was applied, and has kept its readings out ever since */
+    DELETION_RETURNED, /* it was applied, but the log has lacked it for some time */
+};
+
+enum deletion_past applied_find(struct statistics *st, const struct deletion *d);
+/* Notes that the log has exactly these deletions now, and that they are applied. */
+void applied_note(struct statistics *st, const struct deletions *set);
+/* Takes over the earlier deletions of a damaged file, before its rows are copied. */
+void applied_inherit(struct statistics *st, struct statistics *old);
 
 /* ---- repair.c ---- */
 

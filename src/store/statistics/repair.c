@@ -6,7 +6,9 @@
  * a crash only makes the repair begin again.  Meanwhile the cursor stands still, and reads of the
  * marked topics go to the log.
  *
- * A removal of one field's readings marks only that series, so the others keep their bare rows.
+ * A removal of one field's readings marks only that series, so the others keep their bare rows.  A
+ * deletion that returns to the log (applied.c) marks no rows at all.  The repair then only searches
+ * the blocks, for readings that have arrived while the deletion was missing.
  *
  * A topic that the rules leave out keeps its readings, and gets a mark for the time from then on.
  * The messages of that *pause* are reread when the rules take the topic in again. */
@@ -129,10 +131,17 @@ mark_deleted_id(void *st, struct kept_topic *t, struct span times)
 }
 
 static void
-mark_removed(struct statistics *st, const struct deletion *d)
+mark_blocks(void *st, struct kept_topic *t, struct span times)
+{
+    add_mark(st, t, -t->messages.id, times, false);
+}
+
+/* A field that has only texts has no series. */
+static void
+mark_removed(struct statistics *st, const struct deletion *d, bool is_new)
 {
     struct kept_topic        *t = catalog_topic(st, d->filter);
-    const struct kept_series *s = t ? catalog_series(st, t, d->field) : NULL;
+    const struct kept_series *s = t && is_new ? catalog_series(st, t, d->field) : NULL;
     if (t)
         add_mark(st, t, s ? s->id : -t->messages.id, (struct span){d->since.ms, d->before.ms},
                  false);
@@ -144,11 +153,15 @@ plan_deletions(struct statistics *st)
     const struct deletions *set = st->settings.deletions;
     for (uint32_t i = 0; set && i < set->count && st->topics.count > 0; i++) {
         const struct deletion *d = &set->at[i];
-        if (deletion_is_retirement(d) || !deletion_removes_readings(d) ||
-            keeper_number(st, BIND(st, DELETION_GET, (int64_t)d->id), 0) != 0)
+        if (deletion_is_retirement(d) || !deletion_removes_readings(d))
+            continue;
+        enum deletion_past past = applied_find(st, d);
+        if (past == DELETION_IN_FORCE)
             continue;
         if (d->kind == DELETE_READINGS)
-            mark_removed(st, d);
+            mark_removed(st, d, past == DELETION_NEW);
+        else if (past == DELETION_RETURNED)
+            deleted_rows_visit(st, d, mark_blocks, st);
         else
             deleted_rows_visit(st, d, d->filter.n > 0 ? mark_deleted : mark_deleted_id, st);
         /* The peers may have bare rows that were counted after the deletion. */
@@ -156,9 +169,7 @@ plan_deletions(struct statistics *st)
                           (struct span){time_max(-FAR_MS, time_min(d->made.ms, keeper_now_ms(st))),
                                         keeper_now_ms(st) + 1});
     }
-    keeper_change(st, st->sql[DELETIONS_CLEAR]);
-    for (uint32_t i = 0; set && i < set->count; i++)
-        keeper_change(st, BIND(st, DELETION_ADD, (int64_t)set->at[i].id));
+    applied_note(st, set);
 }
 
 static void
@@ -297,12 +308,35 @@ restore_series(struct statistics *st, const struct kept_topic *t, const struct s
             (void)catalog_admit(st, t->name, s->reading[i].field, STATISTICS_FIELDS_MAX);
 }
 
+static void
+drop_step(struct statistics *st, struct kept_series *s, int64_t step)
+{
+    rows_drop(st, STEPS, s, step);
+    drop_hours(st, s, time_index(step * STEP_MS, DAY_MS), row_span(STEPS, step));
+}
+
+static void
+drop_unmarked_removed_rows(struct statistics *st, struct kept_topic *t, const struct sample *s)
+{
+    const struct deletions *set  = st->settings.deletions;
+    int64_t                 step = time_index(s->ms, STEP_MS);
+    if (!deletions_cover_field(set, t->name, (struct str){0}, s->id, s->ms))
+        return;
+    for (const struct reading *r = s->reading; r < s->reading + s->count; r++) {
+        struct kept_series *series = catalog_series(st, t, r->field);
+        if (series && !repair_is_due_for(series, row_span(STEPS, step)) &&
+            deletions_cover_field(set, t->name, series->field, s->id, s->ms))
+            drop_step(st, series, step);
+    }
+}
+
 /* A deleted message may have brought a reading for a time beyond the marks. */
 static bool
 drop_if_deleted(struct statistics *st, struct kept_topic *t, struct sample *s, void *last_step)
 {
     int64_t step = time_index(s->ms, STEP_MS);
     if (!repair_is_deleted(st, t->name, s)) {
+        drop_unmarked_removed_rows(st, t, s);
         sample_drop_removed(s, t->name, st->settings.deletions);
         restore_series(st, t, s);
         return s->is_point && s->count == 0;
@@ -310,10 +344,8 @@ drop_if_deleted(struct statistics *st, struct kept_topic *t, struct sample *s, v
     if (step == *(int64_t *)last_step || repair_is_due_for(&t->messages, row_span(STEPS, step)))
         return true;
     *(int64_t *)last_step = step;
-    SERIES_EACH (series, t) {
-        rows_drop(st, STEPS, series, step);
-        drop_hours(st, series, time_index(s->ms, DAY_MS), row_span(STEPS, step));
-    }
+    SERIES_EACH (series, t)
+        drop_step(st, series, step);
     return true;
 }
 

@@ -19,6 +19,9 @@
  * Messages may be gone before they are counted.  Their ids are the *hole*, which the peers fill
  * with their readings (exchange.h).  Rows whose readings no broker has travel as pages (pages.h).
  *
+ * The file stands on its own, because the log may be rebuilt or restored without it.  It remembers
+ * which deletions it has applied, and the highest Lamport time of its readings.
+ *
  * One thread at a time may call the functions, except for statistics_interrupt().  keeper.h says
  * which file does what, and docs/internals/READINGS.md follows a reading to its chart. */
 #ifndef STORE_STATISTICS_STATISTICS_H
@@ -80,6 +83,12 @@ MUST_USE enum err statistics_open(struct statistics **st, const char *path, stru
  * for a missing file if the file `marker` exists, which is then kept instead.  Call this function
  * first, if the broker has run before. */
 void statistics_keep_lost_file(const char *path, const char *marker);
+/* Call it once after statistics_open(), with the heads and the highest Lamport time of the log.  If
+ * the file has counted all of that log and more, the log comes from an earlier backup.  The
+ * deletions of the first settings then count as applied, even if the file does not remember them.
+ */
+void statistics_compare_log(struct statistics *st, const struct vector *log_end,
+                            uint64_t log_stamp);
 /* Commits, and frees the statistics.  Accepts NULL. */
 void statistics_close(struct statistics *st);
 /* Makes a long read end soon, and all later ones at once.  Any thread may call it. */
