@@ -21,9 +21,11 @@ void broker_fetch_deletions(struct broker *b, const struct addr *from);
 /* Returns true if the present instance of the member in this slot has had a link with this one, so
  * that its capabilities are known. */
 bool broker_has_met_member(const struct broker *b, uint8_t slot);
+/* Returns the capabilities in the HELLO of a member that this broker has met. */
+uint32_t broker_member_capabilities(const struct broker *b, uint8_t slot);
 /* Returns false if the member in this slot of the roster is known to lack CAN_ERASE. */
 bool broker_knows_deletions(const struct broker *b, uint8_t slot);
-/* Does the same for CAN_KINDS. */
+/* Does the same for CAN_KINDS.  It only chooses frames; requests ask front/releases.h. */
 bool broker_knows_deletion_kinds(const struct broker *b, uint8_t slot);
 
 #endif

@@ -101,6 +101,12 @@ broker_has_met_member(const struct broker *b, uint8_t slot)
     return m && b->release[slot].nonce != 0 && b->release[slot].nonce == m->nonce;
 }
 
+uint32_t
+broker_member_capabilities(const struct broker *b, uint8_t slot)
+{
+    return b->release[slot].capabilities;
+}
+
 /* Returns true if the member has all the capabilities in `what`.  An instance that never had a link
  * with this broker is assumed to have them, since other members do not pass capabilities on. */
 static bool

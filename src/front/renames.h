@@ -9,8 +9,6 @@
 
 /* The result is borrowed for the turn, and may be NULL. */
 struct renames *server_renames(struct server *s);
-/* Returns false if some member runs a release that would go on showing the uncorrected history. */
-bool server_may_correct(const struct server *s);
 /* Returns NULL, or why the rename is not possible. */
 const char *server_check_rename(struct server *s, const struct rename *r);
 /* Publishes a checked rename, or its undoing if r->to is zeroed, like server_publish(). */

@@ -37,6 +37,7 @@
 
 #include "base/buf.h"
 #include "core/types/types_record.h"
+#include "core/types/types_release.h"
 
 enum {
     DELETION_MARKS_MAX = 24576, /* so many fit into a record of 1 MiB */
@@ -47,6 +48,22 @@ enum {
 #define DELETION_ANY_TIME ((struct wall){INT64_MAX})
 
 enum deletion_kind { DELETE_EVERYTHING, DELETE_MESSAGES_ONLY, DELETE_READINGS, DELETE_KIND_COUNT };
+
+/* Returns the first release that knew the kind. */
+static inline enum release_number
+deletion_first_release(enum deletion_kind kind)
+{
+    switch (kind) {
+    case DELETE_EVERYTHING:
+        return RELEASE_0_3_0;
+    case DELETE_MESSAGES_ONLY:
+    case DELETE_READINGS:
+        return RELEASE_0_4_0;
+    case DELETE_KIND_COUNT:
+        break;
+    }
+    return RELEASE_OWN;
+}
 
 struct deletion {
     uint64_t           id; /* the stream of its record's mark */

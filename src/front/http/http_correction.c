@@ -12,6 +12,7 @@
 #include "front/http/http_feature.h"
 #include "front/http/http_removal.h"
 #include "front/http/series_text.h"
+#include "front/releases.h"
 #include "front/renames.h"
 #include "front/render.h"
 #include "front/statistics.h"
@@ -30,13 +31,10 @@ http_correction_refuse(struct conn *c, const char *detail)
 bool
 http_correction_admit(struct conn *c)
 {
-    struct http_problem p = http_feature_problem(conn_server(c), FEATURE_CORRECTIONS);
-    if (p.status == 0 && !server_may_correct(conn_server(c)))
-        p = (struct http_problem){
-            409, "older_broker",
-            "a member of the cluster runs version 0.3.0 or older, which cannot correct history, or "
-            "is down and has not shown its version, so nothing was changed: upgrade and start all "
-            "brokers, or 'hearsay forget' one that is gone for good"};
+    struct http_problem p     = http_feature_problem(conn_server(c), FEATURE_CORRECTIONS);
+    const char         *older = server_find_older_member(conn_server(c), RELEASE_0_4_0);
+    if (p.status == 0 && older)
+        p = (struct http_problem){409, "older_broker", older};
     if (p.status != 0)
         http_reply_problem_with(c, conn_state(c), &p, NULL);
     return p.status == 0;

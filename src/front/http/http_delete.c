@@ -10,6 +10,7 @@
 #include "front/inquiry.h"
 #include "front/partners.h"
 #include "front/past.h"
+#include "front/releases.h"
 #include "front/render.h"
 #include "front/take.h"
 
@@ -53,12 +54,6 @@ problem_of(enum err err)
         return (struct http_problem){409, "older_broker",
                                      "a reachable broker runs a release that cannot delete: "
                                      "'hearsay delete --status' names it; upgrade it first"};
-    if (err == ERR_STALE)
-        return (struct http_problem){
-            409, "older_broker",
-            "a member of the cluster runs a release that cannot keep the statistics, or is down "
-            "and has not shown its release, so nothing was deleted: upgrade and start all brokers, "
-            "or 'hearsay forget' one that is gone for good"};
     if (err == ERR_BUSY)
         return (struct http_problem){503, "too_many",
                                      "too many requests to delete are under way: try again later"};
@@ -208,6 +203,10 @@ start_delete(struct conn *c, const struct http_ask *ask, bool has_filter)
     if (wrong)
         return (struct http_problem){400, "bad_parameter", wrong};
     enum err err = server_start_deletion(c, &request, on_delete_done);
+    if (err == ERR_STALE)
+        return (struct http_problem){
+            409, "older_broker",
+            server_find_older_member(conn_server(c), deletion_first_release(request.kind))};
     return err == ERR_OK ? p : problem_of(err);
 }
 

@@ -7,6 +7,7 @@
 #include "front/access.h"
 #include "front/http/http.h"
 #include "front/mutes.h"
+#include "front/releases.h"
 #include "front/render.h"
 #include "series/summary.h"
 
@@ -88,12 +89,15 @@ reply_to_change(struct conn *c, struct http_conn *h, enum err e)
         {ERR_LIMIT, 507, "too_many", "an alarm can have 64 mutes: use a filter with wildcards"},
         {ERR_INVALID, 400, "bad_parameter",
          "a mute of more topics covers this one: end that mute instead"},
-        {ERR_REFUSED, 409, "older_broker",
-         "a broker of the cluster runs an older release, which would ignore the mute: upgrade it"},
         {ERR_UNAVAILABLE, 503, "not_ready",
          "the broker has not caught up yet: try again in a moment"},
         {ERR_FULL, 507, "disk_full", "the disk is full: free some space, or ask another broker"},
     };
+    if (e == ERR_REFUSED) {
+        http_reply_problem(c, h, 409, "older_broker",
+                           server_find_known_older_member(conn_server(c), RELEASE_0_4_0));
+        return;
+    }
     for (size_t i = 0; i < sizeof refusals / sizeof *refusals; i++)
         if (refusals[i].err == e) {
             http_reply_problem(c, h, refusals[i].status, refusals[i].code, refusals[i].text);

@@ -3,7 +3,6 @@
 #include "base/blob.h"
 #include "base/mem.h"
 #include "base/text.h"
-#include "core/broker_deletions.h"
 #include "core/topics/alarm_topic.h"
 #include "front/past.h"
 #include "front/take.h"
@@ -568,15 +567,6 @@ automation_free(struct server *s)
     map_fini(&s->automation->by_session);
     mem_free(s->automation);
     s->automation = NULL;
-}
-
-bool
-automation_has_older_member(const struct server *s)
-{
-    for (uint32_t slot = 0; slot < MEMBERS_MAX; slot++)
-        if (!broker_knows_deletion_kinds(server_broker(s), (uint8_t)slot))
-            return true;
-    return false;
 }
 
 void

@@ -28,8 +28,6 @@ struct server;
 void automation_open(struct server *s);
 /* Call it after the threads have stopped. */
 void automation_free(struct server *s);
-/* Returns true if a member runs a release that knows neither mutes nor the lines `reads`. */
-bool automation_has_older_member(const struct server *s);
 /* Handles a ready session whose ref is TASK_SESSION_REF. */
 void automation_on_session_ready(struct server *s, uint64_t session);
 

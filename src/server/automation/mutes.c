@@ -5,6 +5,7 @@
 #include "core/topics/alarm_topic.h"
 #include "core/topics/filter_cover.h"
 #include "front/access.h"
+#include "front/releases.h"
 #include "server/automation/automation.h"
 #include "server/sections/sections.h"
 #include "server/server_private.h"
@@ -141,7 +142,7 @@ server_mute(struct server *s, struct mute wanted)
     struct buf body  = {0};
     uint32_t   count = 1;
     enum err   e     = check_change(s, wanted.alarm);
-    if (e != ERR_OK || automation_has_older_member(s))
+    if (e != ERR_OK || server_find_known_older_member(s, RELEASE_0_4_0))
         return e != ERR_OK ? e : ERR_REFUSED;
     const struct mute_reader first = open_record(s, find_record(s, wanted.alarm));
     buf_sayf(&body, "%.*s\n", STR_ARG(wanted.alarm));

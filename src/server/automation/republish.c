@@ -481,19 +481,22 @@ check_rule(struct str text)
 
 #define AT(field) .offset = offsetof(struct republish_options, field)
 const struct section_option republish_option_table[] = {
-    {"topic", SECTION_REPEATED, AT(topic), .is_required = true, .check = check_rule,
-     .help = "The topics to copy and their new names, as FILTER -> FILTER."},
-    {"when", SECTION_TEXT, AT(when), .help = "Only messages for which this is true are copied."},
-    {"body", SECTION_TEXT, AT(body),
+    {"topic", SECTION_REPEATED, AT(topic), .since = RELEASE_0_4_0, .is_required = true,
+     .check = check_rule, .help = "The topics to copy and their new names, as FILTER -> FILTER."},
+    {"when", SECTION_TEXT, AT(when), .since = RELEASE_0_4_0,
+     .help = "Only messages for which this is true are copied."},
+    {"body", SECTION_TEXT, AT(body), .since = RELEASE_0_4_0,
      .help = "The body of the copy; by default, that of the message."},
-    {"every", SECTION_TIME, AT(every_ms), .least = "10ms", .most = "7d",
+    {"every", SECTION_TIME, AT(every_ms), .since = RELEASE_0_4_0, .least = "10ms", .most = "7d",
      .help = "Each new topic gets at most one message in this time."},
-    {"changed", SECTION_TEXT, AT(changed),
+    {"changed", SECTION_TEXT, AT(changed), .since = RELEASE_0_4_0,
      .help = "A message is copied only if this value has changed."},
-    {"by", SECTION_TEXT, AT(by), .help = "A changed number has to differ by at least this much."},
-    {"level", SECTION_REPEATED, AT(level),
+    {"by", SECTION_TEXT, AT(by), .since = RELEASE_0_4_0,
+     .help = "A changed number has to differ by at least this much."},
+    {"level", SECTION_REPEATED, AT(level), .since = RELEASE_0_4_0,
      .help = "The result becomes one more level at the end of the new topic."},
-    {"retain", SECTION_FLAG, AT(retain), .help = "Whether the copies are retained."},
+    {"retain", SECTION_FLAG, AT(retain), .since = RELEASE_0_4_0,
+     .help = "Whether the copies are retained."},
     {0},
 };
 

@@ -7,6 +7,7 @@
 #include "core/types/vector.h"
 #include "front/deletions.h"
 #include "front/past.h"
+#include "front/releases.h"
 #include "front/take.h"
 #include "server/automation/automation.h"
 #include "server/automation/blindness.h"
@@ -431,8 +432,9 @@ static const char *
 find_obstacle(const struct section_task *t)
 {
     bool is_alarm = t->automaton->kind == &alarm_kind;
-    if (is_alarm && (!broker_may_alarm(server_broker(t->server)) ||
-                     (t->automaton->join && automation_has_older_member(t->server))))
+    if (is_alarm &&
+        (!broker_may_alarm(server_broker(t->server)) ||
+         (t->automaton->join && server_find_known_older_member(t->server, RELEASE_0_4_0))))
         return "a broker of the cluster runs an older release, which would show its states to the "
                "wrong users: upgrade that broker";
     if (!is_alarm && t->phase == PHASE_WAITING &&

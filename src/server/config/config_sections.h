@@ -16,6 +16,7 @@
 #define SERVER_CONFIG_CONFIG_SECTIONS_H
 
 #include "base/buf.h"
+#include "core/types/types_release.h"
 #include "server/config/config_lexer.h"
 
 enum {
@@ -103,6 +104,9 @@ struct section_option {
     /* Optional.  Returns NULL, or a static text that says what is wrong with one value. */
     const char *(*check)(struct str value);
     const char *help; /* a sentence for forms, if a shared section can have the option */
+    /* The first release that knew the option in a shared section.  Each option of a kind that can
+     * be shared needs it. */
+    enum release_number since;
 };
 
 /* Sets each field of `out` that the table names.  Returns INVALID and appends a message with the

@@ -5,8 +5,8 @@
 #include "core/broker_deletions.h"
 #include "core/log/batch.h"
 #include "core/members/roster.h"
+#include "front/releases.h"
 #include "server/embedded/embedded.h"
-#include "server/sections/older.h"
 #include "server/statistics/statistician.h"
 
 #include <stdio.h>
@@ -105,7 +105,7 @@ deleting_check_members(const struct server *s, enum deletion_kind kind)
         if (reachable >> slot & 1 && !broker_knows_deletions(server_broker(s), (uint8_t)slot))
             return ERR_REFUSED;
     }
-    return kind != DELETE_EVERYTHING && older_has_member(s) ? ERR_STALE : ERR_OK;
+    return server_find_older_member(s, deletion_first_release(kind)) ? ERR_STALE : ERR_OK;
 }
 
 static bool

@@ -123,12 +123,6 @@ server_renames(struct server *s)
     return x->renames;
 }
 
-bool
-server_may_correct(const struct server *s)
-{
-    return deleting_check_members(s, DELETE_READINGS) == ERR_OK;
-}
-
 const char *
 server_check_rename(struct server *s, const struct rename *r)
 {

@@ -1,19 +1,25 @@
-/* older.h - tells whether a member may still run release 0.3.0.
+/* older.h - remembers the release of each member, for the checks of front/releases.h.
  *
- * That release cannot follow shared sections and corrections.  Core learns a member's release from
- * a link, so after a restart it knows nothing about a member that is down.  A broker with shared
- * sections or statistics therefore writes a record for each up-to-date member that it links to.
- * An absent member counts as older unless it has such a record. */
+ * Core learns a member's release from the HELLO of a link.  So it knows nothing about a member
+ * behind a third broker, and after a restart nothing about a member that is away.  A broker with
+ * shared sections, statistics or alarms therefore writes two records about itself, and about each
+ * member that it has met:
+ *
+ *     section/release/HASH    the capabilities of the member at an address, as a decimal number
+ *     section/upgraded/HASH   "1" if the member with a name runs 0.4.0 or later, or else empty
+ *
+ * Release 0.4.0 reads and writes only the second record, so that one decides between 0.3.0 and
+ * 0.4.0.  The first one has the bits as they came, including those of later releases.  All brokers
+ * thus write the same body, and a record changes only with an upgrade or a downgrade.
+ *
+ * A member without a record may run any release.  A downgrade goes unnoticed until some broker has
+ * had a link with the downgraded member. */
 #ifndef SERVER_SECTIONS_OLDER_H
 #define SERVER_SECTIONS_OLDER_H
 
-#include <stdbool.h>
-
 struct server;
 
-/* Updates the records from the present links.  Call it regularly. */
+/* Updates the records from what core knows.  Call it regularly. */
 void older_note_members(struct server *s);
-/* Returns true if a member runs 0.3.0 or earlier, or may do so.  Needs the embedded engine. */
-bool older_has_member(const struct server *s);
 
 #endif

@@ -13,7 +13,8 @@
  *     section/shared/HASH    a section that belongs to the cluster (shared.h)
  *     section/mute/HASH      the mutes of an alarm (automation/mutes.h)
  *     section/troubles/HASH  what is wrong with a broker (health/troubles.h)
- *     section/upgraded/HASH  a member runs a later release than 0.3.0 (older.h)
+ *     section/release/HASH   the release of a member (older.h)
+ *     section/upgraded/HASH  the same, for brokers that run 0.4.0
  *     section/start/HASH     where a section begins at a broker that is behind (start.h)
  *     section/cluster/ID     a random id of this cluster (front/cluster_id.h)
  *
@@ -44,6 +45,7 @@ enum section_record_kind {
     SECTION_CROSSED,
     SECTION_MUTE,
     SECTION_TROUBLES,
+    SECTION_RELEASE,
     SECTION_UPGRADED,
     SECTION_AUTOMATON,
     SECTION_RECORD_KINDS
@@ -85,6 +87,7 @@ struct sections {
     uint64_t position_changes; /* counts the writes and arrivals of positions */
     /* A peer had a position of a bridge or group that this broker lacked, and may have further. */
     bool has_past_positions;
+    char older_member[384]; /* the last message of front/releases.h */
 };
 
 /* Reads the records from the store.  Call it before the store's thread starts. */

@@ -5,11 +5,11 @@
 #include "front/sharing.h"
 
 #include "front/access.h"
+#include "front/releases.h"
 #include "front/render.h"
 #include "server/access/access_private.h"
 #include "server/automation/flaws.h"
 #include "server/core_access.h"
-#include "server/sections/older.h"
 #include "server/sections/reconciler.h"
 #include "server/sections/sections.h"
 #include "server/sections/shared.h"
@@ -174,11 +174,9 @@ server_admit_section_change(struct conn *c, struct buf *problem)
     struct server *s = c->server;
     if (!server_broker(s))
         return refuse(SECTION_UNSUPPORTED, problem, shared_obstacle(s));
-    if (s->config->shared_sections && older_has_member(s))
-        return refuse(SECTION_OLDER_BROKER, problem,
-                      "a member of the cluster runs 0.3.0 or earlier, which has no shared "
-                      "sections, or is down and has not shown its release: upgrade and start it, "
-                      "or remove it with 'hearsay forget'");
+    const char *older = server_find_older_member(s, RELEASE_0_4_0);
+    if (s->config->shared_sections && older)
+        return refuse(SECTION_OLDER_BROKER, problem, older);
     if (shared_obstacle(s))
         return refuse(SECTION_NOT_SHARING, problem, shared_obstacle(s));
     if (!sections_are_loaded(s))
@@ -229,6 +227,22 @@ count_shared(const struct server *s)
     return count;
 }
 
+/* An older member would show the section as broken, and could not take it over. */
+static enum err
+check_releases(const struct server *s, const struct section_module *module,
+               const struct config_section *section, struct buf *problem)
+{
+    for (const struct section_option *o = module->options; o->name; o++) {
+        const char *older =
+            config_section_setting(section, o->name) ? server_find_older_member(s, o->since) : NULL;
+        if (older) {
+            config_section_refuse(section, o->name, problem, "%s", older);
+            return ERR_STALE;
+        }
+    }
+    return ERR_OK;
+}
+
 enum section_answer
 server_check_section_change(struct server *s, struct section_change *change)
 {
@@ -259,10 +273,12 @@ server_check_section_change(struct server *s, struct section_change *change)
         e = reconciler_try(s, all.at[all.count - 1], problem);
     if (e == ERR_OK)
         e = automation_find_flaw(s->config, all.at[all.count - 1], problem);
+    if (e == ERR_OK)
+        e = check_releases(s, module, all.at[all.count - 1], problem);
     config_sections_free(&all);
     change->option = config_section_refused_option(buf_str(problem));
     if (e != ERR_OK)
-        return SECTION_WRONG;
+        return e == ERR_STALE ? SECTION_OLDER_BROKER : SECTION_WRONG;
     struct str stored = sections_get(s, SECTION_SHARED, shared_id(change->kind, change->name));
     return str_eq(stored, buf_str(&change->record)) ? SECTION_UNCHANGED : SECTION_ACCEPTED;
 }

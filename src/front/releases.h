@@ -1,0 +1,21 @@
+/* releases.h - lets a request check that all members of the cluster know what it would store.
+ *
+ * An older member skips a record that it does not know, and the brokers then disagree for good.  So
+ * a member also counts while it is away.  server/sections/older.h says how a broker remembers the
+ * releases of its members. */
+#ifndef FRONT_RELEASES_H
+#define FRONT_RELEASES_H
+
+#include "core/types/types_release.h"
+
+struct server;
+
+/* Returns NULL if all members run the release `needed` or a later one, and always with the engine
+ * `jetstream`.  Otherwise it returns an error message that names the first member that is or may be
+ * older, and says what to do.  The message is valid until the next call of either function. */
+const char *server_find_older_member(const struct server *s, enum release_number needed);
+/* The same, but a member whose release is unknown passes.  Only for what 0.4.0 accepted in that
+ * case. */
+const char *server_find_known_older_member(const struct server *s, enum release_number needed);
+
+#endif
