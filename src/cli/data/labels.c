@@ -1,25 +1,52 @@
 #include "cli/data/labels.h"
 
 #include "base/hash.h"
+#include "base/mem.h"
 #include "base/text.h"
 #include "cli/print/plain.h"
 #include "cli/print/view.h"
+#include "core/topics/side_record.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
-#define TOPIC "$imports"
-
 enum { TEXT_BYTES_MAX = 40, HEAD_BYTES = 2 * 17, LINE_BYTES_MAX = HEAD_BYTES + TEXT_BYTES_MAX + 1 };
 
-static struct label *
-find_key(struct labels *l, uint64_t key)
+/* Each text that the broker has for a label gets a further entry, whose key shows that it exists.
+ */
+enum { ENTRIES_MAX = 2 * LABELS_MAX };
+
+static uint64_t
+key_of_text(uint64_t key, uint64_t hash)
 {
-    struct label *label = map_get(&l->all, key);
-    if (label || l->all.count == LABELS_MAX)
+    return ~key * 31 + hash;
+}
+
+static bool
+is_same_label(const void *a, const void *b)
+{
+    const struct label *x = a, *y = b;
+    return x->key == y->key && str_eq(x->topic, y->topic);
+}
+
+static struct label *
+find_key(const struct labels *l, struct str topic, uint64_t key)
+{
+    return map_find(&l->all, key, is_same_label, &(struct label){.key = key, .topic = topic});
+}
+
+static struct label *
+add_key(struct labels *l, struct str topic, uint64_t key)
+{
+    struct label *label = find_key(l, topic, key);
+    if (label || l->all.count == ENTRIES_MAX)
         return label;
+    if (topic.n > 0 && !str_eq(topic, l->latest_topic)) {
+        uint8_t *room   = arena_take(&l->arena, topic.n);
+        l->latest_topic = str_copy(&room, topic);
+    }
     label  = arena_take(&l->arena, sizeof *label);
-    *label = (struct label){.key = key};
+    *label = (struct label){.key = key, .topic = topic.n > 0 ? l->latest_topic : STR("")};
     map_add(&l->all, key, label);
     return label;
 }
@@ -27,7 +54,22 @@ find_key(struct labels *l, uint64_t key)
 struct label *
 labels_find(struct labels *l, struct str topic, struct str field, struct str title)
 {
-    return find_key(l, (hash64(topic) * 31 + hash64(field)) * 31 + hash64(title));
+    const uint64_t      key   = (hash64(topic) * 31 + hash64(field)) * 31 + hash64(title);
+    const struct label *plain = find_key(l, STR(""), key);
+    struct label       *label = add_key(l, topic, key);
+    if (label && plain && label->source != LABEL_FROM_FILE && plain->lamport >= label->lamport) {
+        topic        = label->topic;
+        *label       = *plain;
+        label->topic = topic;
+    }
+    return label;
+}
+
+bool
+labels_have_had(const struct labels *l, const struct label *label, struct str text)
+{
+    const uint64_t key = key_of_text(label->key, hash64(text));
+    return find_key(l, label->topic, key) || find_key(l, STR(""), key);
 }
 
 bool
@@ -58,16 +100,17 @@ labels_set(struct labels *l, struct label *label, struct str text)
 }
 
 static void
-read_body(struct labels *l, struct str body, uint64_t lamport)
+read_body(struct labels *l, struct str topic, struct str body, uint64_t lamport)
 {
     for (struct str line; text_next_line(&body, &line);) {
         char head[HEAD_BYTES + 1], *end;
         snprintf(head, sizeof head, "%.*s", STR_ARG(line));
         const uint64_t key = strtoull(head, &end, 16), hash = strtoull(end, &end, 16);
-        struct label  *label = end == head + HEAD_BYTES - 1 ? find_key(l, key) : NULL;
-        if (!label || label->lamport > lamport)
+        struct label  *label = end == head + HEAD_BYTES - 1 ? add_key(l, topic, key) : NULL;
+        if (!label || !add_key(l, topic, key_of_text(key, hash)) || label->lamport > lamport)
             continue;
-        *label = (struct label){LABEL_FROM_BROKER, .key = key, .hash = hash, .lamport = lamport};
+        *label = (struct label){LABEL_FROM_BROKER, .key = key, .hash = hash, .lamport = lamport,
+                                .topic = label->topic};
         keep_text(l, label, str_cut(line, HEAD_BYTES, line.n));
     }
 }
@@ -75,19 +118,20 @@ read_body(struct labels *l, struct str body, uint64_t lamport)
 enum hearsay_status
 labels_fetch(struct labels *l, struct hearsay *h)
 {
-    struct buf          next = {0}, room = {0};
+    struct buf          next = {0}, room = {0}, topic = {0};
     enum hearsay_status status;
     do {
         const struct hearsay_pair from = {"from", (const char *)next.p};
         struct view               page, message;
         const char               *body;
         size_t                    bytes;
-        status = hearsay_get(h, "/retained/" TOPIC "/+", &from, next.n > 0, &body, &bytes);
+        status = hearsay_get(h, "/retained/" IMPORT_TOPICS "#", &from, next.n > 0, &body, &bytes);
         if (status != HEARSAY_OK || !view_open(&page, (struct str){(const uint8_t *)body, bytes}))
             break;
         struct str rest = view_items(view_get(&page, "messages"));
         for (struct json_value item; view_next(&rest, &item) && view_open(&message, item.raw);)
-            read_body(l, view_text(&message, "body", &room), view_count(&message, "lamport"));
+            read_body(l, side_record_subject(view_text(&message, "topic", &topic)),
+                      view_text(&message, "body", &room), view_count(&message, "lamport"));
         const struct str token = view_text(&page, "next", &room);
         buf_reset(&next);
         if (token.n > 0)
@@ -95,43 +139,80 @@ labels_fetch(struct labels *l, struct hearsay *h)
     } while (next.n > 0);
     buf_fini(&next);
     buf_fini(&room);
+    buf_fini(&topic);
     return status;
 }
 
-static enum hearsay_status
-publish_body(struct hearsay *h, struct str body, struct buf *ids)
+enum { RECORD_TOPIC_BYTES = sizeof IMPORT_TOPICS + 17 + TOPIC_BYTES_MAX };
+
+static const char *
+name_record(char room[RECORD_TOPIC_BYTES], struct str topic, struct str body)
 {
-    char                   topic[sizeof TOPIC "/" + 16];
-    struct hearsay_receipt receipt;
-    snprintf(topic, sizeof topic, TOPIC "/%016llx", (unsigned long long)hash64(body));
-    hearsay_set_retain(h, 1);
-    enum hearsay_status status = hearsay_publish(
-        h, &(struct hearsay_publish){.topic = topic, .body = body.p, .body_bytes = body.n},
-        &receipt);
-    hearsay_set_retain(h, 0);
-    if (status == HEARSAY_OK && receipt.stored)
-        buf_sayf(ids, "%s,", receipt.id);
+    snprintf(room, RECORD_TOPIC_BYTES, IMPORT_TOPICS "%016llx/%.*s",
+             (unsigned long long)hash64(body), STR_ARG(topic));
+    return room;
+}
+
+bool
+labels_fit_topic(struct str topic)
+{
+    char room[RECORD_TOPIC_BYTES];
+    return !topic_problem(str_of(name_record(room, topic, STR(""))));
+}
+
+/* Takes all answers, also after a failure, because each stored record has an id to report. */
+static enum hearsay_status
+take_receipts(struct hearsay *h, enum hearsay_status status, struct buf *ids)
+{
+    while (hearsay_outstanding(h) > 0) {
+        struct hearsay_receipt    receipt;
+        const enum hearsay_status own = hearsay_publish_end(h, &receipt);
+        if (own == HEARSAY_OK && receipt.stored)
+            buf_sayf(ids, "%s,", receipt.id);
+        status = status == HEARSAY_OK ? own : status;
+    }
     return status;
+}
+
+static int
+compare_labels(const void *a, const void *b)
+{
+    const struct label *x = a, *y = b;
+    const int           order = str_compare(x->topic, y->topic);
+    return order != 0 ? order : (x->key > y->key) - (x->key < y->key);
 }
 
 enum hearsay_status
 labels_publish(const struct labels *l, struct hearsay *h, size_t bytes_max, struct buf *ids)
 {
+    struct label       *list   = mem_new((l->all.count + 1) * sizeof *list);
     struct buf          body   = {0};
     enum hearsay_status status = HEARSAY_OK;
-    size_t              at     = 0;
-    const struct label *label;
-    do {
-        label = map_next(&l->all, &at);
-        if (label && label->is_new)
-            buf_sayf(&body, "%016llx %016llx %.*s\n", (unsigned long long)label->key,
-                     (unsigned long long)label->hash, STR_ARG(label->text));
-        if (label ? body.n + LINE_BYTES_MAX > bytes_max : body.n > 0) {
-            status = publish_body(h, buf_str(&body), ids);
-            buf_reset(&body);
-        }
-    } while (label && status == HEARSAY_OK);
+    size_t              at = 0, count = 0;
+    char                room[RECORD_TOPIC_BYTES];
+    for (const struct label *label; (label = map_next(&l->all, &at));)
+        if (label->is_new && labels_fit_topic(label->topic))
+            list[count++] = *label;
+    qsort(list, count, sizeof *list, compare_labels);
+    hearsay_set_retain(h, 1);
+    for (size_t i = 0; i < count && status == HEARSAY_OK; i++) {
+        buf_sayf(&body, "%016llx %016llx %.*s\n", (unsigned long long)list[i].key,
+                 (unsigned long long)list[i].hash, STR_ARG(list[i].text));
+        if (i + 1 < count && str_eq(list[i].topic, list[i + 1].topic) &&
+            body.n + LINE_BYTES_MAX <= bytes_max)
+            continue;
+        status = hearsay_publish_begin(
+            h, &(struct hearsay_publish){.topic = name_record(room, list[i].topic, buf_str(&body)),
+                                         .body  = body.p,
+                                         .body_bytes = body.n});
+        buf_reset(&body);
+        if (hearsay_outstanding(h) == HEARSAY_OUTSTANDING_MAX)
+            status = take_receipts(h, status, ids);
+    }
+    status = take_receipts(h, status, ids);
+    hearsay_set_retain(h, 0);
     buf_fini(&body);
+    mem_free(list);
     return status;
 }
 

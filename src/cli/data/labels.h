@@ -6,8 +6,9 @@
  * a fact: the series, the title of a column, and the one text that the column had.  A series has
  * the same labels in all rows and in all imports.
  *
- * An import publishes its new labels as a retained message below $imports, and undoing the import
- * deletes that message.  Each line of the body is "KEY HASH TEXT", with two hexadecimal numbers. */
+ * An import publishes its new labels in a side record for each topic (core/topics/side_record.h),
+ * and undoing the import deletes these.  Each line of the body is "KEY HASH TEXT", with two
+ * hexadecimal numbers.  A record counts only for its own subject, whatever keys it has. */
 #ifndef CLI_DATA_LABELS_H
 #define CLI_DATA_LABELS_H
 
@@ -25,6 +26,7 @@ struct label {
     bool              is_new;    /* the broker lacks it */
     uint64_t          key, hash; /* the latter is that of the whole text */
     uint64_t          lamport;   /* of its message; the newest message counts */
+    struct str        topic;     /* empty in a record without a subject */
     struct str        text;      /* printable, and perhaps shortened */
 };
 
@@ -32,14 +34,20 @@ struct label {
 struct labels {
     struct map   all;
     struct arena arena;
+    struct str   latest_topic; /* in the arena */
 };
 
 /* Returns the label of a series for a column's title, which is empty for the unit.  A missing label
  * is added with the source LABEL_NONE.  Returns NULL if that would exceed LABELS_MAX. */
 struct label *labels_find(struct labels *l, struct str topic, struct str field, struct str title);
 bool          label_has_text(const struct label *label, struct str text);
+/* Returns true if any record of the broker, not only the newest, gives the label this text. */
+bool labels_have_had(const struct labels *l, const struct label *label, struct str text);
 /* Gives the label a text from the file. */
 void labels_set(struct labels *l, struct label *label, struct str text);
+
+/* Returns false if the topic is too long or too deep to have a side record. */
+bool labels_fit_topic(struct str topic);
 
 enum hearsay_status labels_fetch(struct labels *l, struct hearsay *h);
 /* Publishes the new labels in bodies of at most `bytes_max`, and appends the id of each message

@@ -7,6 +7,7 @@
 #include "core/topics/alarm_topic.h"
 #include "core/topics/filter.h"
 #include "core/topics/filter_cover.h"
+#include "core/topics/side_record.h"
 #include "core/types/types_delayed.h"
 #include "core/types/types_points.h"
 #include "core/types/types_text.h"
@@ -486,12 +487,14 @@ has_id(const struct deletion *d, const struct entry *e)
            (is_dead_letter(e->topic) && has_id_of_header(d, e->headers, STR("meta-dead-id: ")));
 }
 
-/* The part of a message that is judged. */
-enum part { PART_MESSAGE, PART_READINGS };
+/* The part of a message that is judged, or else a side record that describes its topic. */
+enum part { PART_MESSAGE, PART_READINGS, PART_SIDE_RECORD };
 
 static bool
 removes_part(const struct deletion *d, enum part part)
 {
+    if (part == PART_SIDE_RECORD)
+        return d->kind == DELETE_EVERYTHING && d->before.ms == DELETION_ANY_TIME.ms;
     return d->kind != DELETE_READINGS && (part == PART_MESSAGE || deletion_removes_readings(d));
 }
 
@@ -509,7 +512,8 @@ covers_by_id(const struct deletions *set, const struct entry *e, enum part part)
 }
 
 /* Returns true if a deletion's filter matches `topic`, and if that deletion covers the time and id
- * of `e`, unless `e` is NULL.  Only the filters that begin with levels of the topic are tried. */
+ * of `e`, unless `e` is NULL.  Only the filters that begin with levels of the topic are tried.  An
+ * empty topic stands for all of them. */
 static bool
 covers_by_filter(const struct deletions *set, struct str topic, const struct entry *e,
                  enum part part)
@@ -519,7 +523,8 @@ covers_by_filter(const struct deletions *set, struct str topic, const struct ent
         for (uint32_t i = find_first_with_prefix(set, hash);
              i < set->count && set->at[i].prefix_hash == hash; i++) {
             const struct deletion *d = &set->at[i];
-            if (removes_part(d, part) && filter_match(d->filter, topic) &&
+            if (removes_part(d, part) &&
+                (topic.n > 0 ? filter_match(d->filter, topic) : str_eq(d->filter, STR("#"))) &&
                 (!e || (e->wall.ms < d->before.ms && has_id(d, e))))
                 return true;
         }
@@ -538,10 +543,23 @@ covers_quoted_topic(const struct deletions *set, const struct entry *e)
     return false;
 }
 
+static bool
+covers_side_record(const struct deletions *set, struct str topic, const struct entry *e)
+{
+    while (topic_is_side_record(topic)) {
+        topic = side_record_subject(topic);
+        if (covers_by_filter(set, topic, e, PART_SIDE_RECORD))
+            return true;
+    }
+    return false;
+}
+
 /* `topic` is that of the message, or of the original of a dead letter. */
 static bool
 covers_subject(const struct deletions *set, struct str topic, const struct entry *e)
 {
+    if (topic_is_side_record(topic))
+        return covers_side_record(set, topic, e);
     return str_starts(topic, STR(ALARM_TOPICS)) &&
            headers_have_line(e->headers, STR(ALARM_STAMP_HEADER)) &&
            alarm_topic_strip(topic).n > 0 &&
@@ -632,6 +650,6 @@ bool
 deletions_concern(const struct deletions *set, struct str topic)
 {
     return set && (set->id_count > 0 || topic_is_internal(topic) || is_dead_letter(topic) ||
-                   str_starts(topic, STR(ALARM_TOPICS)) ||
+                   str_starts(topic, STR(ALARM_TOPICS)) || covers_side_record(set, topic, NULL) ||
                    covers_by_filter(set, topic, NULL, PART_MESSAGE));
 }

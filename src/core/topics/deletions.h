@@ -22,6 +22,7 @@
  * A deletion also covers the copies that brokers make of a message: the record in which it waits
  * while it is delayed, its publication when it is due, its dead letters, and the states of alarms.
  * A copy is judged by the original's topic, by the original's id or its own, and by its own time.
+ * A side record (side_record.h) goes with a deletion of everything, at any time, of its subject.
  * A message with imported points is judged by their topic, and by the earliest of their times.
  *
  * A deletion never changes.  If another one of its kind covers all that it covers, it is

@@ -2,13 +2,19 @@
 
 #include "core/topics/filter.h"
 #include "core/topics/filter_cover.h"
+#include "core/topics/side_record.h"
 
-/* Removes "$dead/GROUP/" or "$again/GROUP/" from the front of a topic or filter.  Returns false if
- * it has neither.  The result may name a copy again, since a group may work on dead letters. */
+/* Removes "$dead/GROUP/", "$again/GROUP/" or the prefix of a side record from a topic or filter.
+ * Returns false if it has none.  The result may have a prefix again, since a group may work on dead
+ * letters. */
 static bool
 strip_copy_prefix(struct str *name)
 {
     bool has_more;
+    if (topic_is_side_record(*name)) {
+        *name = side_record_subject(*name);
+        return true;
+    }
     if (!str_starts(*name, STR("$dead/")) && !str_starts(*name, STR("$again/")))
         return false;
     filter_level(name, &has_more);

@@ -3,7 +3,7 @@
  * A deny rule is a topic filter.  It differs from other filters in one way: work groups copy
  * messages to "$dead/GROUP/TOPIC" and "$again/GROUP/TOPIC", and a rule that denies TOPIC denies
  * these copies, too.  If such a name would be too long, the copy goes to "$dead/GROUP".  Its origin
- * is then unknown, so every rule denies it.
+ * is then unknown, so every rule denies it.  Side records (side_record.h) count as copies, too.
  *
  * `rules` may be NULL, which denies nothing.  Topics and filters must be valid (filter.h). */
 #ifndef CORE_TOPICS_DENY_H

@@ -29,6 +29,14 @@ rules_deny_topics_and_their_copies(void **state)
         {"$dead/#", SOME},
         {"$dead/g/#", SOME},
         {"$dead/g/+/x", SOME},
+        {"$names/a/open", NONE},
+        {"$names/a/secret", ALL},
+        {"$names/#", SOME},
+        {"$imports/1/a/open/#", NONE},
+        {"$imports/1/a/secret", ALL},
+        {"$imports/1", ALL},
+        {"$imports/+/a/#", SOME},
+        {"$dead/g/$names/a/secret", ALL},
     };
     struct filters *rules = filters_new((struct str[]){STR("a/secret/#"), STR("$SYS/x")}, 2);
     (void)state;

@@ -7,6 +7,7 @@
 #include "core/topics/deny.h"
 #include "core/topics/filter.h"
 #include "core/topics/filter_cover.h"
+#include "core/topics/side_record.h"
 #include "server/access/access_private.h"
 
 #include <stdio.h>
@@ -71,14 +72,11 @@ is_allowed_by_role(struct rules r, struct str filter)
     return r.allows_all || (r.allows_sys && str_starts(filter, STR("$SYS/")));
 }
 
-/* Returns the rule FILTER_DOLLAR_TOPICS if the user has it and it covers `filter`, or else NULL. It
- * leaves out the broker's own topics, and the names that Mosquitto reserves. */
+/* Returns the rule FILTER_DOLLAR_TOPICS if the user has it and it covers `filter`, or else NULL. */
 static const struct str *
 find_dollar_rule(struct rules r, struct str filter)
 {
-    if (!str_starts(filter, STR("$")) || str_starts(filter, STR("$SYS")) ||
-        str_starts(filter, STR("$hearsay")) || str_starts(filter, STR("$share")) ||
-        str_starts(filter, STR("$CONTROL")))
+    if (!readable_is_dollar_name(filter))
         return NULL;
     for (uint32_t i = 0; r.allowed && i < r.allowed->count; i++)
         if (str_eq(r.allowed->at[i], STR(FILTER_DOLLAR_TOPICS)))
@@ -136,14 +134,36 @@ find_barred_read(struct rules r, struct str filter)
     return STR("");
 }
 
+/* Returns false for a side record if the user lacks the right to its subject. */
+static bool
+allows_described(struct rules r, struct str topic)
+{
+    if (r.allows_all || !topic_is_side_record(topic))
+        return true;
+    const struct str subject = side_record_subject(topic);
+    return subject.n > 0 ? allows_topic(r, subject)
+                         : readable_has_widest_rule(r.allowed) && !r.denied;
+}
+
+/* Returns the filter for the subjects of the side records that `filter` matches.  It is empty for
+ * other filters, and if the subjects may be any topics, even those below $SYS. */
+static struct str
+find_described(struct str filter)
+{
+    const struct str subjects =
+        topic_is_side_record(filter) ? side_record_subject(filter) : STR("");
+    return subjects.n == 0 || strchr("+#", subjects.p[0]) ? STR("") : subjects;
+}
+
 static bool
 allows_topic(struct rules r, struct str topic)
 {
     struct str subject = alarm_topic_subject(r.alarms, topic);
     return (is_allowed_by_role(r, subject) || (r.allowed && filters_match(r.allowed, subject)) ||
             find_dollar_rule(r, subject)) &&
-           !(r.denied && readable_is_denied(&(struct readable){NULL, r.denied, r.alarms}, topic)) &&
-           find_barred_read(r, topic).n == 0;
+           !(r.denied && readable_is_denied(
+                             &(struct readable){.denied = r.denied, .alarms = r.alarms}, topic)) &&
+           find_barred_read(r, topic).n == 0 && allows_described(r, subject);
 }
 
 static bool
@@ -163,6 +183,10 @@ subjects_of(struct str filter)
 static bool
 allows_some(struct rules r, struct str filter)
 {
+    if (filter_is_literal(filter)
+            ? !allows_described(r, filter)
+            : find_described(filter).n > 0 && !allows_some(r, find_described(filter)))
+        return false;
     if (fits_an_alarm(r, filter, filter_overlaps) && !deny_find_covering(r.denied, filter) &&
         (allows_some(r, subjects_of(filter)) ||
          (r.allows_sys && filter_level_is(subjects_of(filter), '#'))))
@@ -176,6 +200,11 @@ allows_some(struct rules r, struct str filter)
 static bool
 allows_every(struct rules r, struct str filter)
 {
+    if (!r.allows_all && topic_is_side_record(filter) &&
+        !(filter_is_literal(filter)
+              ? allows_described(r, filter)
+              : find_described(filter).n > 0 && allows_every(r, find_described(filter))))
+        return false;
     if (r.denied && fits_an_alarm(r, deny_original(filter), filter_overlaps) &&
         deny_find_overlapping(r.denied, subjects_of(deny_original(filter))))
         return false;
@@ -256,10 +285,10 @@ conn_may_join_share(const struct conn *c, struct str filter)
 struct readable
 rights_share_reading(const struct conn *c, const struct str *asked, uint32_t asked_count)
 {
-    const struct rules r      = rules_of_conn(c, MAY_SUBSCRIBE);
-    struct readable    shared = {r.allowed, r.denied, r.alarms};
-    struct str        *more   = mem_new((asked_count + 1) * sizeof *more);
-    uint32_t           count  = 0;
+    const struct rules r   = rules_of_conn(c, MAY_SUBSCRIBE);
+    struct readable shared = {r.allowed, r.denied, r.alarms, find_dollar_rule(r, STR("$")) != NULL};
+    struct str     *more   = mem_new((asked_count + 1) * sizeof *more);
+    uint32_t        count  = 0;
     if (r.allows_sys)
         more[count++] = STR("$SYS/+/#");
     for (uint32_t i = 0; i < asked_count; i++) {
@@ -344,6 +373,12 @@ explain_rules(struct rules r, const struct right_question *q, struct buf *reason
         buf_sayf(reason, "the rule deny-%s '%.*s' forbids it", action, STR_ARG(*denying));
         return EXTENT_NONE;
     }
+    if (topic_is_side_record(q->topic) && allowing && !allows_some(r, q->topic)) {
+        const struct str subject = side_record_subject(q->topic);
+        buf_sayf(reason, "it describes '%.*s', and the user may not %s to that",
+                 STR_ARG(subject.n > 0 ? subject : STR("#")), action);
+        return EXTENT_NONE;
+    }
     if (is_allowed_by_role(r, q->topic) || (r.role == ROLE_VIEWER && covering)) {
         buf_sayf(reason, "the role %s allows it", user_role_name(r.role));
     } else if (allowing) {
@@ -359,6 +394,8 @@ explain_rules(struct rules r, const struct right_question *q, struct buf *reason
     if ((denying = deny_find_overlapping(r.denied, q->topic)))
         buf_sayf(reason, ", except for what the rule deny-%s '%.*s' forbids", action,
                  STR_ARG(*denying));
+    else if (topic_is_side_record(q->topic) && !allows_every(r, q->topic))
+        buf_sayf(reason, ", if the user may also %s to the topics that they describe", action);
     return allows_every(r, q->topic) ? EXTENT_ALL : EXTENT_SOME;
 }
 

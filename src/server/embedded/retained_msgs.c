@@ -11,6 +11,7 @@
 #include "base/mem.h"
 #include "core/topics/filter.h"
 #include "core/topics/filters.h"
+#include "core/topics/side_record.h"
 #include "core/types/page.h"
 #include "front/access.h"
 #include "server/access/rights.h"
@@ -44,9 +45,10 @@ want_topic(const void *ctx, struct str topic, struct buf *from)
     enum names_next                then   = filter_next(&filter, topic, from);
     if (then != NAMES_WANTED || readable_has(&job->readable, topic))
         return then;
-    /* The allowed filters do not say where the readable states of alarms lie. */
+    /* The allowed filters do not say where the readable states of alarms or side records lie. */
     bool may_precede_state = job->readable.alarms && topic.p[0] <= '$';
-    if (!may_precede_state && !readable_is_denied(&job->readable, topic))
+    if (!may_precede_state && !topic_is_side_record(topic) &&
+        !readable_is_denied(&job->readable, topic))
         return skip_to_readable(job->readable.allowed, topic, from);
     buf_reset(from);
     buf_sayf(from, "%.*s ", STR_ARG(topic)); /* the lowest name after this one */

@@ -1,17 +1,21 @@
 /* deletion_walk.c - finds the messages of one deletion, and counts or erases them; see removal.h.
  *
  * The logs are walked in parallel, each with one request to its leader at a time.  A pass searches
- * the log or its kept stream for one filter.  Dead letters need passes of their own, because they
- * are deleted with their originals.  The kept stream comes last, when it can no longer copy a
- * deleted message from the log. */
+ * the log or its kept stream for one filter.  Dead letters and side records need passes of their
+ * own, because they are deleted with other topics.  The kept stream comes last, when it can no
+ * longer copy a deleted message from the log. */
 #include "server/jetstream/removal.h"
 
 #include "base/blob.h"
 #include "base/mem.h"
+#include "core/topics/side_record.h"
 #include "server/jetstream/subject.h"
 
-/* These three passes go over the log, and then the same three over the kept stream. */
-enum { PASS_TOPICS, PASS_DEAD, PASS_AGAIN, PASSES };
+/* These passes go over the log, and then the same ones over the kept stream. */
+enum { PASS_TOPICS, PASS_DEAD, PASS_AGAIN, PASS_NAMES, PASS_IMPORTS, PASSES };
+
+static const char *const pass_filters[PASSES] = {"#", "$dead/#", "$again/#", NAME_TOPICS "#",
+                                                 IMPORT_TOPICS "#"};
 
 struct log_walk {
     struct deletion_walk *walk;
@@ -30,18 +34,20 @@ is_in_kept(const struct log_walk *p)
 static struct str
 filter_of(const struct log_walk *p)
 {
-    const struct str filter       = p->walk->set->at->filter;
-    const struct str each[PASSES] = {filter.n > 0 ? filter : STR("#"), STR("$dead/#"),
-                                     STR("$again/#")};
-    return each[p->pass % PASSES];
+    const struct str filter = p->walk->set->at->filter;
+    return p->pass % PASSES == PASS_TOPICS && filter.n > 0 ? filter
+                                                           : str_of(pass_filters[p->pass % PASSES]);
 }
 
 static uint32_t
 pass_of(struct str topic)
 {
-    return str_starts(topic, STR("$dead/"))    ? PASS_DEAD
-           : str_starts(topic, STR("$again/")) ? PASS_AGAIN
-                                               : PASS_TOPICS;
+    for (uint32_t pass = PASS_DEAD; pass < PASSES; pass++) {
+        const struct str filter = str_of(pass_filters[pass]);
+        if (str_starts(topic, str_cut(filter, 0, filter.n - 1)))
+            return pass;
+    }
+    return PASS_TOPICS;
 }
 
 /* Moves `next` past the numbers that the deletion cannot cover.  Returns false if none is left. */

@@ -10,6 +10,8 @@
 #include "io/entropy.h"
 #include "server/jetstream/heads.h"
 
+#define END_OF_9999_MS INT64_C(253402300799999)
+
 struct js_delete_job {
     struct head_wait       wait;
     struct jetstream      *js;
@@ -83,6 +85,10 @@ make_deletion(struct js_delete_job *j, const struct conn *c)
                                       .before = r->before,
                                       .filter = r->filter,
                                       .marks  = marks};
+    /* Version 0.3.0 may share the streams, and would skip a deletion of another kind.  Without
+     * statistics, that kind only spares the side records, as any limit of the time does. */
+    if (r->kind == DELETE_MESSAGES_ONLY && r->filter.n > 0 && d.before.ms > END_OF_9999_MS)
+        d.before.ms = END_OF_9999_MS;
     for (const struct mark *id = r->ids; id < r->ids + r->id_count; id++)
         if (!vector_has(&js->heads, *id) && (id->stream != records->id || id->seq > records->head))
             return ERR_NOTFOUND;
