@@ -85,10 +85,6 @@ make_deletion(struct js_delete_job *j, const struct conn *c)
                                       .before = r->before,
                                       .filter = r->filter,
                                       .marks  = marks};
-    /* Version 0.3.0 may share the streams, and would skip a deletion of another kind.  Without
-     * statistics, that kind only spares the side records, as any limit of the time does. */
-    if (r->kind == DELETE_MESSAGES_ONLY && r->filter.n > 0 && d.before.ms > END_OF_9999_MS)
-        d.before.ms = END_OF_9999_MS;
     for (const struct mark *id = r->ids; id < r->ids + r->id_count; id++)
         if (!vector_has(&js->heads, *id) && (id->stream != records->id || id->seq > records->head))
             return ERR_NOTFOUND;
@@ -138,9 +134,13 @@ js_delete(struct conn *c, const struct delete_request *request, delete_done *don
                                                .request = *request,
                                                .result  = {.is_dry_run = request->is_dry_run}};
     j->request.filter = str_copy(&text, request->filter);
-    /* This engine has no statistics, so the kind that all releases know has the same effect. */
-    if (request->kind == DELETE_MESSAGES_ONLY)
+    /* This engine has no statistics, so the kind that all releases know has the same effect, if a
+     * limit of the time makes it spare the side records. */
+    if (request->kind == DELETE_MESSAGES_ONLY) {
         j->request.kind = DELETE_EVERYTHING;
+        if (request->filter.n > 0 && request->before.ms > END_OF_9999_MS)
+            j->request.before.ms = END_OF_9999_MS;
+    }
     heads_refresh_all(js, &j->wait, on_heads);
     return ERR_OK;
 }
