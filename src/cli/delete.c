@@ -247,7 +247,8 @@ send_request(struct hearsay *h, struct request *r, bool is_dry_run, struct view 
 }
 
 static void
-print_count(FILE *to, const struct request *r, const struct view *answer, const char *ending)
+print_count(FILE *to, FILE *details, const struct request *r, const struct view *answer,
+            const char *ending)
 {
     unsigned long long count   = view_count(answer, r->is_retained ? "retained" : "messages");
     unsigned long long delayed = view_count(answer, "delayed");
@@ -256,9 +257,10 @@ print_count(FILE *to, const struct request *r, const struct view *answer, const 
     if (delayed > 0)
         fprintf(to, " and %llu delayed message%s", delayed, delayed == 1 ? "" : "s");
     fprintf(to, " %s\n", ending);
+    fflush(to);
     if (r->is_messages_only)
-        fprintf(to, "The statistics would stay.\n");
-    bool has_series = !r->is_retained && delete_preview_print(to, answer);
+        fprintf(details, "The statistics would stay.\n");
+    bool has_series = !r->is_retained && delete_preview_print(details, answer);
     if (count + delayed == 0 && !has_series && r->ids.n == 0 && r->before[0] == '\0')
         fprintf(stderr, "hearsay " NAME ": nothing matches at this broker; 'hearsay topics' lists "
                         "the topics, and a filter such as 'home/#' includes subtopics\n");
@@ -304,11 +306,13 @@ run_request(struct hearsay *h, const struct options *o, struct request *r)
         code = send_request(h, r, true, &answer);
         if (code >= 0)
             return code;
+        /* A script takes the number from the only line of a dry run. */
+        FILE *to      = is_dry_run || !asks ? stdout : stderr;
+        FILE *details = is_dry_run && !isatty(STDOUT_FILENO) ? stderr : to;
         if (r->is_readings)
-            delete_preview_print_readings(is_dry_run || !asks ? stdout : stderr, &answer,
-                                          is_dry_run ? "would" : "will");
+            delete_preview_print_readings(to, details, &answer, is_dry_run ? "would" : "will");
         else
-            print_count(is_dry_run ? stdout : stderr, r, &answer,
+            print_count(to, details, r, &answer,
                         r->is_retained ? "would be cleared" : "would be deleted");
         warn_of_retained(r, &answer, false);
         if (is_dry_run)
@@ -327,7 +331,7 @@ run_request(struct hearsay *h, const struct options *o, struct request *r)
                 "messages that only they have. Repeat the command when they are linked\n");
     if (!r->is_retained)
         return await_brokers(h, r->is_readings, (uint64_t)options_ms(o, "timeout"));
-    print_count(stdout, r, &answer, "cleared");
+    print_count(stdout, stdout, r, &answer, "cleared");
     return cli_finish(NAME);
 }
 

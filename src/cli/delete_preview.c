@@ -113,7 +113,7 @@ add_count(struct buf *out, const char *before, const struct view *v, const char 
 }
 
 void
-delete_preview_print_readings(FILE *to, const struct view *answer, const char *verb)
+delete_preview_print_readings(FILE *to, FILE *details, const struct view *answer, const char *verb)
 {
     struct buf        lines = {0}, warnings = {0};
     struct json_value item;
@@ -129,13 +129,15 @@ delete_preview_print_readings(FILE *to, const struct view *answer, const char *v
     if (view_get(answer, "texts"))
         add_count(&lines, view_get(answer, "min") ? ", " : ": ", answer, "texts");
     buf_sayf(&lines, "\n");
-    size_t first_line_bytes = lines.n;
+    fprintf(to, "%.*s", STR_ARG(buf_str(&lines)));
+    fflush(to);
+    buf_reset(&lines);
     for (struct str rest = view_items(view_get(answer, "statistics"));
          view_next(&rest, &item) && view_open(&loss, item.raw);) {
         add_removed_series(&lines, &loss);
         add_warnings(&warnings, &loss);
     }
-    if (view_get(answer, "fields") && lines.n == first_line_bytes) {
+    if (view_get(answer, "fields") && lines.n == 0) {
         view_show_member(&warnings,
                          WARNING
                          "no reading matches; check the topic, the span and --field. The fields in "
@@ -143,8 +145,8 @@ delete_preview_print_readings(FILE *to, const struct view *answer, const char *v
                          answer, "fields");
         buf_sayf(&warnings, "\n");
     }
-    fprintf(to, "%.*s", STR_ARG(buf_str(&lines)));
-    fflush(to);
+    fprintf(details, "%.*s", STR_ARG(buf_str(&lines)));
+    fflush(details);
     if (warnings.n > 0)
         fprintf(stderr, "%.*s", STR_ARG(buf_str(&warnings)));
     buf_fini(&lines);

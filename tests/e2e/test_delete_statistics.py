@@ -27,7 +27,7 @@ from charts import (
     settle,
     status,
 )
-from cluster import Broker, Cluster, free_ports, hearsay, wait_for
+from cluster import BIN, Broker, Cluster, free_ports, hearsay, wait_for
 from disk import MiB, SmallDisk, runs_as_root
 from releases import build
 from terminal import Terminal
@@ -46,6 +46,30 @@ def losses(broker: Broker, target: str) -> Any:
     return answer.json()["statistics"]
 
 
+def preview(broker: Broker, *options: str) -> str:
+    """Returns the only line of standard output, followed by standard error."""
+    done = broker.cli("delete", *options, "--dry-run")
+    assert done.returncode == 0 and len(done.stdout.splitlines()) == 1, done
+    return done.stdout + done.stderr
+
+
+def test_a_dry_run_has_one_line_except_at_a_terminal(counting: Broker) -> None:
+    # Broken if `delete --dry-run | cut -d' ' -f1` gives a script more than the number.
+    message = counting.publish("t", "1")["id"]
+    for options, detail in (
+        (["--topic", "t"], "The statistics of 1 series"),
+        (["--id", message], "The statistics of 1 series"),
+        (["--topic", "t", "--messages-only"], "The statistics would stay"),
+        (["--topic", "t", "--readings", "--since", "1h", "--until", iso(time.time() + 60)], "  t# at "),
+    ):
+        said = preview(counting, *options)
+        assert said.startswith("1 ") and detail in said
+    command = f"{BIN} delete --host {counting.ip} --port {counting.port} --topic t --dry-run 2>/dev/null"
+    terminal = Terminal("-c", command, program="sh")
+    assert terminal.wait("The statistics of 1 series") == "1 message would be deleted\n"
+    assert terminal.end() == 0
+
+
 def test_the_dry_run_and_the_prompt_name_a_year_without_messages(counting: Broker) -> None:
     # Broken if "0 messages" is all that the user reads, or if other rows go than were named.
     first = midnight(400)
@@ -54,7 +78,7 @@ def test_the_dry_run_and_the_prompt_name_a_year_without_messages(counting: Broke
     )
     options = ("--topic", "meter", "--before", iso(first + 100 * DAY + 60))
     line = f"  {iso(first)} to {iso(first + 100 * DAY + HOUR)}  meter#power"
-    said = delete(counting, *options, "--dry-run")
+    said = preview(counting, *options)
     assert said.startswith("0 messages") and line in said and "--messages-only" in said
     assert losses(counting, "/topics/meter?before=500d") == []
     terminal = Terminal("delete", "--host", counting.ip, "--port", str(counting.port), *options)
@@ -82,7 +106,7 @@ def test_ids_name_their_whole_rows(counting: Broker) -> None:
 def test_many_series_are_counted_and_the_oldest_are_named(counting: Broker) -> None:
     # Broken if the list has no bound, hides the longest history, or passes an escape sequence on.
     publish(counting, [(f"t/{i}", "1") for i in range(99)] + [("t/z", {"x\x1b[2J": 1}, time.time() - DAY)])
-    lines = delete(counting, "--topic", "t/#", "--dry-run").splitlines()
+    lines = preview(counting, "--topic", "t/#").splitlines()
     assert "100 series" in lines[1] and "t/z#x" in lines[2] and "\x1b" not in lines[2]
     assert lines[22] == "  and 80 more series"
 
@@ -118,7 +142,7 @@ def test_a_rule_that_hides_statistics_is_announced(cluster: Cluster, tmp_path: p
         for done in (hearsay("broker", "--check-config", "--config", str(config)), broker.cli("reload")):
             assert done.returncode == 0
             assert (f"sets {option}, which hides the statistics" in done.stderr) == (not choice)
-        assert ("t (hidden" in delete(broker, "--topic", "t", "--dry-run")) == (not choice)
+        assert ("t (hidden" in preview(broker, "--topic", "t")) == (not choice)
 
 
 def test_restore_names_the_statistics_that_it_replaces(counting: Broker) -> None:
