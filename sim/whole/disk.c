@@ -33,6 +33,7 @@ disk_erase(uint32_t broker)
 {
     replace_files(broker, fs_new());
     incident_begin(INCIDENT_EMPTY_DISK, broker, broker, 0);
+    incident_begin(INCIDENT_LOST_STATISTICS, broker, broker, 0);
 }
 
 void
@@ -50,6 +51,41 @@ disk_restore(uint32_t broker, uint32_t from_backup_of)
     replace_files(broker, backup ? fs_copy(backup) : fs_new());
     incident_begin(INCIDENT_OLD_DISK, broker, from_backup_of,
                    (int64_t)backups[from_backup_of].made_ms);
+    incident_begin(INCIDENT_LOST_STATISTICS, broker, broker, 0);
+}
+
+/* Without a backup, the database is only removed. */
+static void
+replace_database(uint32_t broker, enum disk_file file, const struct fs *backup)
+{
+    static const char *const paths[][2] = {[DISK_LOG]        = {DATABASE, DATABASE "-wal"},
+                                           [DISK_STATISTICS] = {STATISTICS, STATISTICS "-wal"}};
+    struct fs               *fs         = os_machine(broker)->fs;
+    for (size_t i = 0; i < 2; i++) {
+        const struct fs_file *old = backup ? fs_find(backup, paths[file][i]) : NULL;
+        fs_remove(fs, paths[file][i]);
+        if (old)
+            fs_put(fs, paths[file][i], buf_str(&old->bytes));
+    }
+    replace_files(broker, fs);
+    if (file == DISK_STATISTICS)
+        incident_begin(INCIDENT_LOST_STATISTICS, broker, broker, 0);
+    else if (backup)
+        incident_begin(INCIDENT_OLD_DISK, broker, broker, (int64_t)backups[broker].made_ms);
+    else
+        incident_begin(INCIDENT_EMPTY_DISK, broker, broker, 0);
+}
+
+void
+disk_erase_file(uint32_t broker, enum disk_file file)
+{
+    replace_database(broker, file, NULL);
+}
+
+void
+disk_restore_file(uint32_t broker, enum disk_file file)
+{
+    replace_database(broker, file, backups[broker].fs);
 }
 
 void

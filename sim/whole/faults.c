@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "base/list.h"
 #include "base/mem.h"
+#include "base/stall.h"
 #include "sim/whole/os/os.h"
 
 #include <stdio.h>
@@ -20,6 +21,9 @@ enum {
     RECHECK_MS      = 50,
     RECOVERY_MS     = 60000,
     DISK_LOSSES_MAX = 2, /* in a run; with more, hardly a promise would be left to check */
+    HOUR_MS         = 3600000,
+    DAY_S           = 86400,
+    QUIET_MIN_S     = 7 * DAY_S, /* a stream retires after this time or the retention */
 };
 
 typedef void action(uint32_t a, uint32_t b);
@@ -41,6 +45,11 @@ static struct {
     uint32_t    disk_losses;
     uint32_t    retention_s[WORLD_BROKERS_MAX];
     const char *login;
+    struct {
+        uint32_t side; /* a bit for each broker on one side */
+        uint32_t count, left_hours;
+        bool     is_on;
+    } long_cut;
     struct {
         struct line *line; /* NULL once it is answered */
         uint32_t     broker;
@@ -142,8 +151,11 @@ start_when_free(uint32_t broker, uint32_t unused)
             return;
         }
     }
-    if (faults.next_start[broker].change)
+    if (faults.next_start[broker].change) {
+        workload_before_change();
         faults.next_start[broker].change(broker, faults.next_start[broker].other);
+        workload_after_change();
+    }
     faults.next_start[broker].change = NULL;
     for (uint32_t i = 0; i < faults.broker_count; i++)
         faults.next_start[i].waits_for &= ~(1u << broker);
@@ -396,6 +408,85 @@ inject_delay(uint32_t broker, uint32_t other)
     return true;
 }
 
+/* ---- weeks ----
+ *
+ * A long cut is a series of leaps of the clocks, with some seconds between them in which the
+ * clients publish on both sides.  A broker takes a leap for a stall, so each leap happens during a
+ * real pause of all brokers, which the checker knows. */
+
+static bool
+is_nobody_stopping(void *ctx)
+{
+    for (uint32_t i = 0; i < faults.broker_count; i++)
+        if (machine_state(i) == MACHINE_STOPPING)
+            return false;
+    return true;
+}
+
+static void
+resume_all(uint32_t a, uint32_t b)
+{
+    for (uint32_t i = 0; i < WORLD_BROKERS_MAX; i++)
+        machine_resume(i);
+}
+
+static void
+set_long_cut(void (*set)(uint32_t from, uint32_t to))
+{
+    for (uint32_t a = 0; a < faults.broker_count; a++)
+        for (uint32_t b = 0; b < faults.broker_count; b++)
+            if ((faults.long_cut.side >> a & 1) != (faults.long_cut.side >> b & 1))
+                set(a, b);
+}
+
+static void begin_long_cut(uint32_t a, uint32_t b);
+
+/* In a second cut, the streams that the first one has revived retire again. */
+static void
+end_long_cut(uint32_t a, uint32_t b)
+{
+    faults.long_cut.is_on = false;
+    set_long_cut(net_heal);
+    if (faults.long_cut.count == 1 && draw(0, 2) == 0)
+        schedule(draw(0, 12000), begin_long_cut, 0, 0);
+}
+
+/* A broker ends its own stream if it publishes nothing for half a week.  Most leaps are shorter. */
+static void
+leap_on(uint32_t a, uint32_t b)
+{
+    if (!is_nobody_stopping(NULL)) { /* the leap would end its wait for its peers */
+        schedule_quietly(RECHECK_MS, leap_on, a, b);
+        return;
+    }
+    uint32_t hours = draw(0, 7) == 0 ? draw(84, 240) : draw(56, 80);
+    set_long_cut(net_cut); /* the end of another cut may have healed a part */
+    for (uint32_t i = 0; i < WORLD_BROKERS_MAX; i++)
+        machine_pause(i);
+    world_leap((uint64_t)hours * HOUR_MS);
+    schedule_quietly(STALL_MS + RECHECK_MS, resume_all, 0, 0);
+    faults.long_cut.left_hours -=
+        hours < faults.long_cut.left_hours ? hours : faults.long_cut.left_hours;
+    schedule(STALL_MS + draw(500, STALL_RECOVERY_MS + 1500),
+             faults.long_cut.left_hours > 0 ? leap_on : end_long_cut, a, b);
+}
+
+/* In a cluster of one, only the weeks pass. */
+static void
+begin_long_cut(uint32_t a, uint32_t b)
+{
+    uint32_t broker = draw_broker(), other = draw_other(broker), quiet_s = QUIET_MIN_S;
+    for (uint32_t i = 0; i < faults.broker_count; i++)
+        quiet_s = faults.retention_s[i] > quiet_s ? faults.retention_s[i] : quiet_s;
+    faults.long_cut.side       = (draw(0, 63) | 1u << broker) & ~(1u << other);
+    faults.long_cut.left_hours = quiet_s / 3600 + 1;
+    faults.long_cut.is_on      = true;
+    faults.long_cut.count++;
+    set_long_cut(net_cut);
+    world_count("fault long_cut", 1);
+    schedule(draw(100, 3000), leap_on, a, b);
+}
+
 /* ---- disks ---- */
 
 static void
@@ -486,13 +577,61 @@ go_back_to_backup(uint32_t broker, uint32_t unused)
 }
 
 static bool
-inject_old_disk(uint32_t broker, uint32_t other)
+back_up_for(uint32_t broker, action *go_back, uint32_t file)
 {
     if (faults.disk_losses == DISK_LOSSES_MAX)
         return false;
     disk_back_up(broker);
-    schedule(draw(100, 10000), go_back_to_backup, broker, 0);
+    schedule(draw(100, 10000), go_back, broker, file);
     return true;
+}
+
+static bool
+inject_old_disk(uint32_t broker, uint32_t other)
+{
+    return back_up_for(broker, go_back_to_backup, 0);
+}
+
+static void
+erase_file(uint32_t broker, uint32_t file)
+{
+    disk_erase_file(broker, (enum disk_file)file);
+}
+
+static bool
+inject_lost_log(uint32_t broker, uint32_t other)
+{
+    return lose_disk(broker, erase_file, DISK_LOG);
+}
+
+static bool
+inject_lost_statistics(uint32_t broker, uint32_t other)
+{
+    return lose_disk(broker, erase_file, DISK_STATISTICS);
+}
+
+static void
+restore_file(uint32_t broker, uint32_t file)
+{
+    disk_restore_file(broker, (enum disk_file)file);
+}
+
+static void
+go_back_to_old_file(uint32_t broker, uint32_t file)
+{
+    lose_disk(broker, restore_file, file);
+}
+
+static bool
+inject_old_log(uint32_t broker, uint32_t other)
+{
+    return back_up_for(broker, go_back_to_old_file, DISK_LOG);
+}
+
+static bool
+inject_old_statistics(uint32_t broker, uint32_t other)
+{
+    return back_up_for(broker, go_back_to_old_file, DISK_STATISTICS);
 }
 
 static void
@@ -669,15 +808,20 @@ inject_any(uint32_t a, uint32_t b)
 void
 faults_prepare(const struct plan *plan)
 {
-    static const uint32_t retentions_s[] = {5, 15, 40};
-    faults.plan                          = *plan;
-    faults.broker_count                  = plan->world.brokers;
+    static const uint32_t retentions_s[]      = {5, 15, 40};
+    static const uint32_t long_retentions_s[] = {2 * DAY_S, 6 * DAY_S, 10 * DAY_S};
+    faults.plan                               = *plan;
+    faults.broker_count                       = plan->world.brokers;
     list_init(&faults.calendar);
     for (uint32_t i = 0; i < WORLD_BROKERS_MAX; i++) {
         os_machine(i)->has_slow_cpu = has(FAULT_slow_cpu) && draw(0, 2) > 0;
-        if (has(FAULT_retention)) {
-            char value[16];
+        if (has(FAULT_retention))
             faults.retention_s[i] = retentions_s[draw(0, 2)];
+        else if (has(FAULT_long_cut))
+            faults.retention_s[i] =
+                i > 0 && draw(0, 3) > 0 ? faults.retention_s[0] : long_retentions_s[draw(0, 2)];
+        if (faults.retention_s[i] > 0) {
+            char value[16];
             snprintf(value, sizeof value, "%us", faults.retention_s[i]);
             machine_set_option(i, "retention", value);
         }
@@ -706,15 +850,14 @@ faults_begin(void)
     faults.is_on = true;
     machines_watch(on_broker_down);
     schedule(draw(0, faults.plan.gap_ms), inject_any, 0, 0);
+    if (has(FAULT_long_cut))
+        schedule(draw(1000, faults.plan.trouble_ms / 3), begin_long_cut, 0, 0);
 }
 
 static bool
-is_nobody_stopping(void *ctx)
+is_long_cut_over(void *ctx)
 {
-    for (uint32_t i = 0; i < faults.broker_count; i++)
-        if (machine_state(i) == MACHINE_STOPPING)
-            return false;
-    return true;
+    return !faults.long_cut.is_on;
 }
 
 static bool
@@ -729,6 +872,7 @@ is_everybody_listening(void *ctx)
 void
 faults_end(void)
 {
+    world_run_until(is_long_cut_over, NULL, RECOVERY_MS);
     faults.is_on = false;
     LIST_EACH(node, &faults.calendar)
     cancel_appointment(LIST_OF(node, struct appointment, in_calendar));

@@ -23,6 +23,7 @@ static const char usage[] =
     "  --failures N    start no more seeds after N have failed (5)\n"
     "options, which a replay has to repeat:\n"
     "  --without LIST  leave out these classes of sim/whole/faults.def, such as crash,cut\n"
+    "  --with LIST     add these classes to those that the seed draws\n"
     "  --only LIST     use exactly these classes; none for a run without faults\n"
     "  --brokers N     use so many brokers, from 1 to 5\n"
     "  --clients LIST  use only these kinds of clients\n"
@@ -30,7 +31,7 @@ static const char usage[] =
 
 static struct {
     uint64_t    seed, seeds, first, jobs, failures, brokers;
-    uint64_t    without, only; /* classes of faults */
+    uint64_t    without, with, only; /* classes of faults */
     const char *clients, *log_levels;
     bool        has_only, keeps_going;
     char        repeated[512]; /* the options that a replay has to repeat */
@@ -67,7 +68,7 @@ plan_of(uint64_t seed)
         plan.profile = "chosen";
         plan.faults  = arg.only;
     }
-    plan.faults &= ~arg.without;
+    plan.faults = (plan.faults | arg.with) & ~arg.without;
     if (arg.brokers > 0)
         plan.world.brokers = (uint32_t)arg.brokers;
     return plan;
@@ -255,6 +256,8 @@ read_option(const char *name, const char *value)
     }
     if (strcmp(name, "--without") == 0) {
         arg.without |= read_classes(name, value);
+    } else if (strcmp(name, "--with") == 0) {
+        arg.with |= read_classes(name, value);
     } else if (strcmp(name, "--only") == 0) {
         arg.only |= read_classes(name, value);
         arg.has_only = true;

@@ -11,6 +11,8 @@ enum family {
     PLACES  = 1 << 5,
     CLIENTS = 1 << 6,
     THREADS = 1 << 7,
+    WEEKS   = 1 << 8,
+    FILES   = 1 << 9,
 };
 
 static const struct {
@@ -21,7 +23,8 @@ static const struct {
 #include "sim/whole/faults.def"
 };
 
-/* The percentages add up to 100.  Each run also has the family CLIENTS, and some have THREADS. */
+/* The percentages add up to 100.  Each run also has the family CLIENTS, and some have THREADS.
+ * Some runs with DISKS have FILES. */
 static const struct profile {
     const char *name;
     uint32_t    percent, families;
@@ -95,5 +98,7 @@ plan_draw(uint64_t seed)
     /* Most faults of a broker that is behind need a lost or an old disk. */
     plan.has_flows   = prng_below(&r, 100) < (profile->families & DISKS ? 80 : 25);
     plan.has_bridges = prng_below(&r, 4) == 0;
+    if (profile->families & DISKS && prng_below(&r, 3) != 0)
+        plan.faults |= draw_classes(&r, FILES);
     return plan;
 }

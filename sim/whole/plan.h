@@ -38,7 +38,7 @@ enum fault fault_class_of(struct str name);
 
 /* Sets the options that the traits of the plan need.  The main program calls it. */
 void faults_prepare(const struct plan *plan);
-/* Returns the broker's retention in a run with the fault `retention`. */
+/* Returns the broker's retention, or 0 if no message can grow that old in the run. */
 uint32_t faults_retention_ms(uint32_t broker);
 /* From now on, faults of the plan happen at random times while the world runs. */
 void faults_begin(void);
@@ -56,5 +56,9 @@ void workload_run(const struct plan *plan);
 /* The clients implement this too.  It is called up to 20 ms before each fault and each repair, so
  * that they can have messages in flight at that moment. */
 void workload_before_fault(void);
+/* The clients implement these two as well.  They are called just before and after a fault changes a
+ * broker that is down, so that the clients can see what the files of the cluster have lost. */
+void workload_before_change(void);
+void workload_after_change(void);
 
 #endif

@@ -36,7 +36,8 @@ $(WHOLE)/scenarios/tests: TEST_WRAP = malloc calloc realloc free
 WHOLE_SEEDS = $(if $(filter command environment,$(firstword $(origin SEEDS))),$(SEEDS),100)
 sim-whole: $(BUILD)/whole-simulator
 	$< $(if $(SEED),--seed $(SEED),--seeds $(WHOLE_SEEDS) --jobs $(JOBS) $(if $(FIRST),--first $(FIRST))) \
-	    $(if $(WITHOUT),--without $(WITHOUT)) $(if $(ONLY),--only $(ONLY)) $(if $(CLIENTS),--clients $(CLIENTS))
+	    $(if $(WITH),--with $(WITH)) $(if $(WITHOUT),--without $(WITHOUT)) $(if $(ONLY),--only $(ONLY)) \
+	    $(if $(CLIENTS),--clients $(CLIENTS))
 
 scenarios: $(WHOLE_TESTS)
 	tools/run-tests $^
@@ -49,6 +50,6 @@ mutants-whole:
 tidy: $(WHOLE_RENAMED)
 
 .PHONY: sim-whole scenarios mutants-whole
-#: make sim-whole SEEDS=100 whole brokers and their clients under random faults; SEED=, WITHOUT= and ONLY= as for sim
+#: make sim-whole SEEDS=100 whole brokers and their clients under random faults; SEED=, WITHOUT= and ONLY= as for sim; WITH= adds faults
 #: make scenarios           the scripted scenarios with whole brokers (make test has them too)
 #: make mutants-whole       undoes one fix at a time; a scenario or a seed has to notice (part of make mutants)

@@ -19,7 +19,7 @@ struct entry {
 static struct {
     struct world_config config;
     struct prng         stream[STREAM_COUNT];
-    uint64_t            now_us, hash;
+    uint64_t            now_us, leapt_ms, hash;
     struct entry       *heap; /* a binary heap; index 0 is unused */
     uint32_t            count, capacity;
     uint64_t            next_order;
@@ -154,7 +154,19 @@ world_now_ms(void)
 int64_t
 world_wall_ms(void)
 {
-    return WALL_AT_START_MS + (int64_t)world_now_ms();
+    return WALL_AT_START_MS + (int64_t)(world_now_ms() + world.leapt_ms);
+}
+
+void
+world_leap(uint64_t ms)
+{
+    world.leapt_ms += ms;
+    for (uint32_t i = 0; i < WORLD_BROKERS_MAX; i++) {
+        os_machine(i)->uptime_offset_us += ms * 1000;
+        if (os_machine(i)->process)
+            process_wake_loop(os_machine(i)->process);
+    }
+    incident_begin(INCIDENT_LEAP, 0, 0, (int64_t)ms);
 }
 
 /* ---- random numbers and the hash ---- */

@@ -45,7 +45,12 @@ void world_run_for(uint64_t ms);
 /* Asks is_done() before each event.  Returns false if `limit_ms` passed first. */
 bool world_run_until(bool (*is_done)(void *ctx), void *ctx, uint64_t limit_ms);
 
-/* The true time since world_open(). */
+/* Lets days pass at no cost: all clocks of all machines, also the monotonic ones, leap forward by
+ * this time, and so does world_wall_ms().  A broker that runs takes that for a stall.  The timers
+ * of the world, and so the clients and TCP, notice nothing. */
+void world_leap(uint64_t ms);
+
+/* The true time since world_open(), without the leaps. */
 uint64_t world_now_ms(void);
 uint64_t world_now_us(void);
 /* What a correct wall clock shows, in milliseconds since 1970. */
@@ -191,6 +196,13 @@ void disk_restore(uint32_t broker, uint32_t from_backup_of);
 void disk_flip_bit(uint32_t broker); /* in the body of a stored message, if there is one */
 /* Does the same in a message whose topic matches this pattern of GLOB. */
 void disk_flip_bit_in(uint32_t broker, const char *topics);
+
+enum disk_file { DISK_LOG, DISK_STATISTICS };
+/* These two remove one database, or take it from the broker's own backup, and leave the rest of the
+ * folder alone.  The broker must be down. */
+void disk_erase_file(uint32_t broker, enum disk_file file);
+void disk_restore_file(uint32_t broker, enum disk_file file);
+
 /* Gives a new body to the one record that contains the text, as if a faulty broker had written it.
  * The broker must be down.  A peer that has the true record may repair it. */
 void disk_forge_record(uint32_t broker, const char *text, const char *body);
@@ -255,8 +267,11 @@ enum incident_kind {
     INCIDENT_RELOAD,
     INCIDENT_CLOCK_STEP, /* by `amount` ms */
     INCIDENT_NEW_ADDRESS,
+    INCIDENT_LEAP, /* of all clocks, by `amount` ms */
+    /* The next two concern broker.db.  The loss of a whole disk is also recorded as the third. */
     INCIDENT_EMPTY_DISK,
-    INCIDENT_OLD_DISK, /* the backup of `other`, made at the time `amount` */
+    INCIDENT_OLD_DISK,        /* the backup of `other`, made at the time `amount` */
+    INCIDENT_LOST_STATISTICS, /* the file is gone, or is an old copy */
     INCIDENT_FLIPPED_BIT,
     INCIDENT_FORGET, /* an operator told `other` to forget `broker` */
     INCIDENT_KINDS

@@ -45,6 +45,10 @@ void troupe_probes(void);  /* probes.c */
 void flows_configure(struct buf *sections);
 void bridges_configure(struct buf *sections);
 void meters_configure(struct buf *sections);
+/* If the run has meters, these note which readings and deletions a change of a disk has destroyed.
+ */
+void meters_before_change(void);
+void meters_after_change(void);
 /* Checks the statistics of all brokers, if the run has meters. */
 void meters_judge(struct caller *c);
 /* These two do the same for alarms and republishing, if the run has rooms. */

@@ -1,7 +1,7 @@
 #include "sim/whole/clients/files.h"
 
 #include "sim/whole/clients/inspect.h"
-#include "sim/whole/rules/timeline.h"
+#include "sim/whole/rules/judge.h"
 
 #include <stdlib.h>
 
@@ -12,7 +12,7 @@ enum { ANSWER_MS = 6000 };
     "SELECT id, topic, body, origin, "                                                             \
     "CAST(round((julianday(time) - 2440587.5) * 86400000) AS INTEGER), lamport, kind FROM log "    \
     "WHERE kind IN ('message', 'late') AND topic NOT LIKE 'probe/%' "                              \
-    "AND topic NOT LIKE 'meter/%' AND topic NOT LIKE '$hearsay/%' "                                \
+    "AND topic NOT LIKE 'meter/%' AND topic NOT LIKE '$influx/%' AND topic NOT LIKE '$hearsay/%' " \
     "AND topic NOT LIKE 'room/%' AND topic NOT LIKE 'edit/%' AND topic NOT LIKE '$alarms/%' "      \
     "AND topic NOT LIKE 'bridged/%' AND topic NOT LIKE '$SYS/%' ORDER BY lsn"
 
@@ -40,6 +40,17 @@ struct file {
     uint64_t own_stamp; /* the highest among the broker's own messages so far */
 };
 
+/* Returns when a correct wall clock showed this time. */
+static int64_t
+find_true_time(int64_t wall_ms)
+{
+    int64_t at = wall_ms - (world_wall_ms() - cast_now());
+    for (uint32_t n = incident_count(); n-- > 0;)
+        if (incident_at(n)->kind == INCIDENT_LEAP && at < (int64_t)incident_at(n)->began_ms)
+            at += incident_at(n)->amount;
+    return at;
+}
+
 /* Reads a row of LOG_QUERY.  Its message is NULL if nobody has published this topic and body. */
 static struct stay
 parse_row(uint32_t broker, const struct str *columns)
@@ -56,7 +67,7 @@ parse_row(uint32_t broker, const struct str *columns)
                          .broker         = broker,
                          .origin         = inspect_broker_of(columns[3]),
                          .is_dead_letter = is_dead_letter,
-                         .stored_at      = wall_ms - (world_wall_ms() - cast_now()),
+                         .stored_at      = find_true_time(wall_ms),
                          .seen_at        = cast_now(),
                          .gone_at        = NEVER};
 }
@@ -88,10 +99,15 @@ look_at_logs(void)
             s->gone_at = cast_now();
 }
 
+/* With a retention of days, messages grow old only in a leap.  The brokers pause for longer than
+ * LOOK_MS after each, so one look finds all that they are about to remove. */
 static void
 on_look_due(void *timer)
 {
-    look_at_logs();
+    if (cast.history->messages_count > 0 &&
+        (plan_has(cast.plan, FAULT_retention) ||
+         incident_find(1u << INCIDENT_LEAP, ANY_BROKER, world_now_ms() - LOOK_MS, WORLD_NEVER)))
+        look_at_logs();
     world_timer_set(timer, LOOK_MS);
 }
 
@@ -173,4 +189,32 @@ files_read(struct caller *c)
     for (uint32_t broker = 0; broker < WORLD_BROKERS_MAX; broker++)
         if (machine_is_member(broker) && cast.history->accounts_count > 0)
             read_users(c, broker);
+}
+
+static void
+note_greeting(void *brokers, const struct str *columns)
+{
+    *(uint32_t *)brokers |= 1u << inspect_broker_of(columns[0]);
+}
+
+void
+files_check_hearing(struct caller *c)
+{
+    uint32_t greeters = 0;
+    for (uint32_t broker = 0; broker < WORLD_BROKERS_MAX; broker++) {
+        if (!machine_is_member(broker))
+            continue;
+        caller_request(c, broker, "POST /topics/probe/greeting", STR("hello"), ANSWER_MS);
+        greeters |= (uint32_t)(caller_await(c) == 201) << broker;
+    }
+    world_run_for(PROMPT_MS);
+    for (uint32_t broker = 0; broker < WORLD_BROKERS_MAX; broker++) {
+        uint32_t heard = 0;
+        if (!machine_is_member(broker))
+            continue;
+        inspect_file(broker,
+                     "SELECT origin FROM log WHERE topic = 'probe/greeting' AND length(body) > 0",
+                     note_greeting, &heard);
+        cast.history->unheard[broker] = greeters & ~heard;
+    }
 }

@@ -8,5 +8,7 @@
 void files_watch_retention(void);
 /* At the end, reads each broker's log and retained messages, and asks it for its users. */
 void files_read(struct caller *c);
+/* After that, publishes a message at each broker, and notes which of them the other logs lack. */
+void files_check_hearing(struct caller *c);
 
 #endif

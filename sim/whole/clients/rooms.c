@@ -213,7 +213,7 @@ has_only_single_restarts(void)
 void
 rooms_judge(void)
 {
-    bool may_lack_messages = plan_has(cast.plan, FAULT_retention) ||
+    bool may_lack_messages = faults_retention_ms(0) > 0 ||
                              has_incident(1u << INCIDENT_EMPTY_DISK | 1u << INCIDENT_OLD_DISK |
                                           1u << INCIDENT_FLIPPED_BIT);
     bool is_orderly = !may_lack_messages && has_only_single_restarts();

@@ -217,6 +217,7 @@ finish(struct caller *caller)
     rooms_judge();
     editors_judge(caller);
     files_read(caller);
+    files_check_hearing(caller);
     h->ended_at = cast_now();
     for (uint32_t i = 0; i < incident_count(); i++)
         if (!is_foreign(incident_at(i)->broker) && !is_foreign(incident_at(i)->other))
@@ -246,13 +247,25 @@ workload_before_fault(void)
 }
 
 void
+workload_before_change(void)
+{
+    meters_before_change();
+}
+
+void
+workload_after_change(void)
+{
+    meters_after_change();
+}
+
+void
 workload_run(const struct plan *plan)
 {
     static struct caller      caller;
     static struct verdict     verdict;
     static struct world_timer term_timer = {.fire = note_coordinators, .ctx = &term_timer};
     cast = (struct cast){.plan = plan, .history = history_new(), .mqtt_disks = 1};
-    if (plan_has(plan, FAULT_retention))
+    if (faults_retention_ms(0) > 0)
         files_watch_retention();
     world_timer_set(&term_timer, TERM_STEP_MS);
     caller_init(&caller, "operator", SITE_OUTSIDE, NULL, NULL);

@@ -42,11 +42,12 @@ undo_flip(const struct judge *j, const struct mirror *m)
 
 /* Retention never removes a retained message, but it does remove the empty one that ends it. */
 static bool
-is_end_removed(const struct history *h, const struct mirror *m)
+is_end_removed(const struct judge *j, const struct mirror *m)
 {
+    const struct history *h = j->history;
     for (uint32_t broker = 0; broker < WORLD_BROKERS_MAX; broker++)
         if (h->started_at[broker] != NEVER &&
-            m->emptied_at + h->retention_ms[broker] <= h->ended_at)
+            timeline_after(j->timeline, m->emptied_at, h->retention_ms[broker]) <= h->ended_at)
             return true;
     return false;
 }
@@ -59,7 +60,7 @@ judge_bridges(struct judge *j)
     EACH_ROW(mirror, m, j->history, mirrors) {
         char          way       = m->topic[strlen("bridged/")];
         bool          is_unseen = m->ours[0] == '\0'
-                                      ? way != 'i' && (has_lost || is_end_removed(j->history, m))
+                                      ? way != 'i' && (has_lost || is_end_removed(j, m))
                                       : way == 'i' && m->theirs[0] == '\0' &&
                                    (j->history->has_emptied_far_side || has_two_runners);
         struct mirror intact    = undo_flip(j, m);

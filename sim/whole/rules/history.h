@@ -307,7 +307,9 @@ struct history {
     int64_t prepared_at;                   /* all brokers have the users, groups and shares */
     int64_t ended_at;
     int64_t retention_ms[WORLD_BROKERS_MAX]; /* NEVER if it is longer than any run */
-    bool    has_recovered, has_mqtt_acks, has_hook, has_emptied_far_side;
+    /* For each broker, a bit for each one whose message of the very end has not reached its log. */
+    uint32_t unheard[WORLD_BROKERS_MAX];
+    bool     has_recovered, has_mqtt_acks, has_hook, has_emptied_far_side;
     /* The settings of both work groups, and the sum of their backlogs at all brokers in the end. */
     int64_t  lease_ms, retry_ms;
     uint32_t attempts_max, backlog;

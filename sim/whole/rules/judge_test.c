@@ -11,7 +11,7 @@
 
 #include <cmocka.h>
 
-enum { A, B, C, T = 50000, END = 200000 };
+enum { A, B, C, T = 50000, END = 200000, DAY_MS = 86400000 };
 
 static struct history *h;
 
@@ -443,6 +443,29 @@ keep_until(struct message *m, uint32_t broker, int64_t gone_at)
 }
 
 static void
+leap_later(void)
+{
+    add_fault(INCIDENT_LEAP, A, T + 30000, T + 30000);
+    h->incidents[h->incidents_count - 1].amount = 3 * DAY_MS;
+}
+
+static void
+remove_after_leap(void)
+{
+    leap_later();
+    keep_until(h->messages, A, T + 31000);
+    keep_until(h->messages, B, T + 31000);
+    h->retention_ms[A] = h->retention_ms[B] = 2 * DAY_MS;
+}
+
+static void
+remove_after_too_short_leap(void)
+{
+    remove_after_leap();
+    h->retention_ms[A] = h->retention_ms[B] = 4 * DAY_MS;
+}
+
+static void
 remove_when_old(void)
 {
     keep_until(h->messages, A, T + 16000);
@@ -675,6 +698,12 @@ static void
 cluster_stays_apart(void)
 {
     h->has_recovered = false;
+}
+
+static void
+broker_stays_deaf(void)
+{
+    h->unheard[B] = 1 << A;
 }
 
 static void
@@ -1346,6 +1375,14 @@ qos0_comes_again_after_a_short_connection(void)
 }
 
 static void
+reader_gets_gap(void)
+{
+    struct message_id id = publish(MESSAGE_DATA, 1, T)->copies->id;
+    history_add_reading(h,
+                        (struct reading){add_client(ROLE_READER), id, id.seq, T + 2000, A, NULL});
+}
+
+static void
 reader_gets_twice(void)
 {
     struct message *m = publish(MESSAGE_DATA, 1, T);
@@ -1489,11 +1526,14 @@ struct damage {
 
 static const struct damage damages[] = {
     FORBIDDEN(cluster_stays_apart, cluster_recovers),
+    NOT_EXCUSED(broker_stays_deaf, brokers_hear_each_other, cut),
     NOT_EXCUSED(copy_is_missing, logs_are_equal, cut),
     FORBIDDEN(phantom_is_stored, stored_was_published),
     FORBIDDEN(answer_is_late, publish_is_answered),
     EXCUSED(message_is_lost, acknowledged_is_stored, lose_disk, lost_with_disk),
     EXCUSED(message_is_lost, acknowledged_is_stored, remove_when_old, removed_by_retention),
+    EXCUSED(message_is_lost, acknowledged_is_stored, remove_after_leap, removed_by_retention),
+    NOT_EXCUSED(message_is_lost, acknowledged_is_stored, remove_after_too_short_leap),
     NOT_EXCUSED(message_is_lost, acknowledged_is_stored, crash),
     EXCUSED(qos2_is_stored_twice, stored_once, cut, unacknowledged_stored_again),
     NOT_EXCUSED(qos2_is_stored_twice, stored_once, stop),
@@ -1624,11 +1664,14 @@ static const struct damage damages[] = {
     EXCUSED(job_has_many_attempts, job_has_limited_attempts, crash, attempts_counted_again),
     EXCUSED(worker_waits, group_keeps_working, crash, group_pauses),
     EXCUSED(key_is_stored_twice, key_is_stored_once, cut, key_not_announced),
+    NOT_EXCUSED(key_is_stored_twice, key_is_stored_once, leap_later),
     EXCUSED(key_is_stored_twice, key_is_stored_once, set_clock, key_expired_by_clock),
     FORBIDDEN(delayed_is_early, delay_is_kept),
     EXCUSED(delayed_is_late, delay_is_kept, crash, delay_waits_for_cluster),
     EXCUSED(delayed_comes_twice, delayed_is_published_once, cut, delayed_published_by_two),
     FORBIDDEN(reader_skips, reader_gets_each_once),
+    NOT_EXCUSED(reader_gets_gap, gap_is_true, cut),
+    EXCUSED(reader_gets_gap, gap_is_true, fill_disk, gap_after_disk_fault),
     EXCUSED(read_message_is_missing, read_is_stored, lose_disk, lost_with_disk),
     EXCUSED(delivered_message_is_missing, delivered_is_stored, crash, deferred_lost_in_crash),
     EXCUSED(delivered_message_is_missing, delivered_is_stored, fill_disk, delivered_without_disk),

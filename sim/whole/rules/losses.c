@@ -144,7 +144,8 @@ find_birth(const struct judge *j, const struct stay *s)
 static int64_t
 find_old_age(const struct judge *j, const struct stay *s, uint32_t broker)
 {
-    return find_birth(j, s) + j->history->retention_ms[broker] - BOUND_removed_by_retention;
+    return timeline_after(j->timeline, find_birth(j, s),
+                          j->history->retention_ms[broker] - BOUND_removed_by_retention);
 }
 
 bool
@@ -199,9 +200,9 @@ static bool
 may_have_passed_unseen(const struct judge *j, struct change change)
 {
     int64_t old_ms = j->history->retention_ms[change.broker] - LOOK_MS - BOUND_removed_by_retention;
+    int64_t old_at = timeline_after(j->timeline, change.from, old_ms);
     int64_t to     = change.to + (is_deferred(change) ? BOUND_deferred_lost_in_crash : 0);
-    return to - change.from >= old_ms &&
-           timeline_lasted(j->timeline, STALLS, 1u << change.broker, change.from + old_ms, to);
+    return to >= old_at && timeline_lasted(j->timeline, STALLS, 1u << change.broker, old_at, to);
 }
 
 bool

@@ -35,12 +35,14 @@ was_not_announced(const struct judge *j, const struct copy *first, const struct 
     return false;
 }
 
-/* A key may seem old because its first broker's clock was behind, or its second broker's is ahead.
- */
+/* A key may be old, or seem so because its first broker's clock was behind, or its second broker's
+ * is ahead. */
 static bool
-has_clock_leapt(const struct history *h)
+may_be_expired(const struct judge *j, const struct copy *first, const struct copy *second)
 {
-    EACH_ROW(incident, i, h, incidents)
+    if (timeline_after(j->timeline, first->stored_at, KEYS_KEPT_MS) <= second->stored_at)
+        return true;
+    EACH_ROW(incident, i, j->history, incidents)
         if (i->kind == INCIDENT_CLOCK_STEP &&
             (i->amount >= KEYS_KEPT_MS || i->amount <= -KEYS_KEPT_MS))
             return true;
@@ -51,7 +53,8 @@ static void
 check_key(struct judge *j, const struct message *m)
 {
     for (const struct copy *first = m->copies; first && first->next; first = first->next)
-        if (!judge_excuses(j, EXCEPTION_key_expired_by_clock, has_clock_leapt(j->history)) &&
+        if (!judge_excuses(j, EXCEPTION_key_expired_by_clock,
+                           may_be_expired(j, first, first->next)) &&
             !judge_excuses(j, EXCEPTION_key_not_announced,
                            was_not_announced(j, first, first->next) ||
                                (timeline_began(j->timeline, CLOCK_STEPS, ANY_BROKER, 0, NEVER) &&
@@ -99,7 +102,7 @@ check_delay(struct judge *j, const struct message *m)
                        !timeline_was_calm(t, due, due + PROMPT_MS) &&
                            sent->stored_at <=
                                timeline_quiet_at(t, due, BOUND_delay_waits_for_cluster));
-    if (is_late || sent->stored_at < a->sent_at + m->delay_ms - 1)
+    if (is_late || sent->stored_at < timeline_after(t, a->sent_at, m->delay_ms - 1))
         judge_violate(j, RULE_delay_is_kept, "%s was due at %.3f, and %c published it at %.3f",
                       m->text, SECONDS(a->sent_at + m->delay_ms), LETTER(sent->origin),
                       SECONDS(sent->stored_at));
@@ -120,24 +123,44 @@ check_reading_order(struct judge *j, const struct reading *r)
     }
 }
 
-static bool
-has_read(const struct history *h, const struct client *reader, struct message_id id)
+/* Returns the row with the message, or else one with a gap for it, or NULL. */
+static const struct reading *
+find_reading(const struct history *h, const struct client *reader, struct message_id id)
 {
-    EACH_ROW(reading, r, h, readings)
-        if (r->reader == reader && r->id.stream == id.stream &&
-            (r->id.seq == id.seq || (r->id.seq < id.seq && id.seq <= r->gap_end)))
-            return true;
-    return false;
+    const struct reading *gap = NULL;
+    EACH_ROW(reading, r, h, readings) {
+        if (r->reader != reader || r->id.stream != id.stream)
+            continue;
+        if (r->gap_end == 0 && r->id.seq == id.seq)
+            return r;
+        if (r->id.seq <= id.seq && id.seq <= r->gap_end)
+            gap = r;
+    }
+    return gap;
 }
 
 static void
 check_reader(struct judge *j, const struct client *reader)
 {
-    EACH_ROW(copy, c, j->history, copies)
-        if (c->message && c->message->kind == MESSAGE_DATA && !has_read(j->history, reader, c->id))
+    EACH_ROW(copy, c, j->history, copies) {
+        if (!c->message || c->message->kind != MESSAGE_DATA)
+            continue;
+        const struct reading *r = find_reading(j->history, reader, c->id);
+        if (!r)
             judge_violate(j, RULE_reader_gets_each_once,
                           "%s got neither %s, stored by %c at %.3f, nor a gap for it", reader->name,
                           c->message->text, LETTER(c->origin), SECONDS(c->stored_at));
+        else if (r->gap_end > 0 &&
+                 !judge_excuses(j, EXCEPTION_removed_by_retention,
+                                losses_removed_at(j, c->message, &c->id, ANY_BROKER) <= r->at) &&
+                 !judge_excuses(j, EXCEPTION_gap_after_disk_fault,
+                                timeline_began(j->timeline, DISK_LOSSES | DISK_TROUBLES, ANY_BROKER,
+                                               0, r->at)))
+            judge_violate(j, RULE_gap_is_true,
+                          "%s got a gap from %c at %.3f for %s, stored by %c at %.3f", reader->name,
+                          LETTER(r->broker), SECONDS(r->at), c->message->text, LETTER(c->origin),
+                          SECONDS(c->stored_at));
+    }
 }
 
 void

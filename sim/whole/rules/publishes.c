@@ -18,6 +18,10 @@ check_logs(struct judge *j)
             brokers |= 1u << broker;
     if (!h->has_recovered)
         judge_violate(j, RULE_cluster_recovers, "the cluster is not whole after the faults");
+    for (uint32_t broker = 0; broker < WORLD_BROKERS_MAX; broker++)
+        if (h->unheard[broker] != 0)
+            judge_violate(j, RULE_brokers_hear_each_other, "%c does not get a new message of %c",
+                          LETTER(broker), LETTER(__builtin_ctz(h->unheard[broker])));
     EACH_ROW(copy, c, h, copies) {
         if (!c->message) {
             judge_violate(j, RULE_stored_was_published, "nobody has published %016llx-%llu",

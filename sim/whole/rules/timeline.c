@@ -222,6 +222,8 @@ mark_incident(struct timeline *t, const struct incident *i)
         break;
     case INCIDENT_RELOAD:
     case INCIDENT_CLOCK_STEP:
+    case INCIDENT_LEAP:
+    case INCIDENT_LOST_STATISTICS:
     case INCIDENT_KINDS:
         break;
     }
@@ -330,6 +332,18 @@ timeline_lasted(const struct timeline *t, uint32_t kinds, uint32_t brokers, int6
         if (is_kind(i, kinds) && brokers >> i->broker & 1 && overlaps(t, i, from, to))
             return true;
     return false;
+}
+
+int64_t
+timeline_after(const struct timeline *t, int64_t from, int64_t ms)
+{
+    int64_t at = from + ms;
+    EACH_ROW(incident, i, t->history, incidents) {
+        int64_t leapt_at = time_of(i->began_ms);
+        if (i->kind == INCIDENT_LEAP && leapt_at >= from && leapt_at < at)
+            at = at - i->amount > leapt_at ? at - i->amount : leapt_at;
+    }
+    return at;
 }
 
 bool

@@ -48,6 +48,9 @@ bool timeline_crashed(const struct timeline *t, uint32_t brokers, int64_t from, 
 bool timeline_lasted(const struct timeline *t, uint32_t kinds, uint32_t brokers, int64_t from,
                      int64_t to);
 
+/* Returns when `ms` have passed since `from` on the brokers' clocks, which make the leaps. */
+int64_t timeline_after(const struct timeline *t, int64_t from, int64_t ms);
+
 /* Did one of these brokers go down or start in the span? */
 bool timeline_has_changed(const struct timeline *t, uint32_t brokers, int64_t from, int64_t to);
 /* Were two running brokers apart, as rules.def defines it, at some time in the span? */
