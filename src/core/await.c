@@ -31,13 +31,11 @@ awaits_fini(struct awaits *a)
     misses_fini(&a->misses);
 }
 
-/* Nothing of a retired stream comes here any more, nor what is lost: who waits for it would wait in
- * vain. */
+/* Neither a retired message nor a lost one will come here: a wait for it would be in vain. */
 static bool
 is_here(const struct misses *misses, const struct journal *j, struct mark m)
 {
-    return vector_has(&j->visible, m) || journal_retired(j, m.stream) ||
-           misses_is_lost(misses, j, m);
+    return journal_has(j, m) || misses_is_lost(misses, j, m);
 }
 
 static bool

@@ -164,8 +164,8 @@ covered_waits_for_the_disk(void **state)
     close_desk(&d);
 }
 
-/* Broken when a cursor that still has a mark of a retired stream waits in vain: whatever seq it
- * names, nothing of it will come. */
+/* Broken when a cursor that still has a mark of a retired stream waits in vain, or when a mark
+ * above the retired head counts as covered. */
 static void
 what_is_retired_is_covered(void **state)
 {
@@ -173,18 +173,18 @@ what_is_retired_is_covered(void **state)
     struct desk               d;
     const struct stream_floor floor = {.stream = 7, .floor = 3};
     open_desk(&d, 0);
-    wait_for(&d, AWAIT_COVERED, (struct mark){7, 4}, 0, 1000);
-    assert_int_equal(check(&d), 0);
     journal_retain(&d.j, &(struct retained){.lsn_first     = 4,
                                             .floor         = &floor,
                                             .count         = 1,
                                             .retired       = &floor.stream,
                                             .retired_count = 1});
     assert_int_equal(d.j.visible.count, 0);
+    wait_for(&d, AWAIT_COVERED, (struct mark){7, 3}, 0, 1000);
     assert_int_equal(check(&d), 1);
-    assert_awaited(&d, 410, true, 0);
-    wait_for(&d, AWAIT_COVERED, (struct mark){8, 1}, 0, 1000); /* another one */
+    assert_awaited(&d, 310, true, 0);
+    wait_for(&d, AWAIT_COVERED, (struct mark){7, 4}, 0, 1000); /* a member may have that one */
     assert_int_equal(check(&d), 0);
+    assert_non_null(journal_retired(&d.j, 7)); /* but a client's word revives no stream */
     close_desk(&d);
 }
 

@@ -198,17 +198,19 @@ refuse_queue(struct broker *b)
     log_answer(b, serial, count, ERR_FULL, NULL);
 }
 
+/* A stream is given up long before the peers that hear it may retire it.  It is also given up if a
+ * peer of an older release has retired it behind a network cut, since that peer revives none. */
 static bool
-is_quiet(const struct broker *b)
+must_end_stream(const struct broker *b)
 {
-    return b->retire_ms > 0 && mono_since(b->now, b->sealed) >= b->retire_ms / 2;
+    return (b->retire_ms > 0 && mono_since(b->now, b->sealed) >= b->retire_ms / 2) ||
+           (b->own.stream != 0 && b->own.stream == b->unheard_stream);
 }
 
-/* No retired stream ever goes on, since it is given up long before others may retire it. */
 static void
-burn_when_quiet(struct broker *b)
+end_stream_if_due(struct broker *b)
 {
-    if (is_quiet(b) && b->own.stream != 0 && b->commits.own == 0)
+    if (must_end_stream(b) && b->own.stream != 0 && b->commits.own == 0)
         own_burn(&b->own, &b->journal);
 }
 
@@ -325,7 +327,7 @@ batch_persisted(struct broker *b, const struct pending *p, uint64_t lsn)
         return;
     /* The store gets its next batch first, or it would be idle while we answer and deliver this
      * one.  Burning a stream and refusing publishes are left to the turn. */
-    if (b->commits.own == 0 && !is_quiet(b))
+    if (b->commits.own == 0 && !must_end_stream(b))
         seal_batches(b);
     log_answer(b, p->serial, p->batch->count, ERR_OK, p);
 }
@@ -491,6 +493,7 @@ on_frame(struct broker *b, const struct fact *f)
     const struct frame *frame        = f->frame.frame;
     bool                is_announced = readiness_is_announced(b, f->frame.link, frame);
     link_frame(b, f->frame.link, frame);
+    sessions_on_revivals(&b->sessions, &b->journal);
     if (is_announced) {
         ready_on_heads(&b->ready, &b->journal, &frame->heads, b->now);
         past_on_heads(b, f->frame.link, &frame->heads);
@@ -579,7 +582,7 @@ on_turn(struct broker *b, const struct fact *f)
     live_release(b);
     live_spread(b);
     unstored_copies_tick(b);
-    burn_when_quiet(b);
+    end_stream_if_due(b);
     if (b->commits.own == 0 || b->commits.bytes <= COMMITS_BYTES_MAX) /* long messages */
         seal(b);
     links_tick(b);
@@ -594,6 +597,7 @@ on_turn(struct broker *b, const struct fact *f)
 
     b->gossip.silent_members = b->link_end > 0 ? ~roster_heard_members(&b->roster, b->now) : 0;
     gossip_turn(&in, &side);
+    sessions_on_revivals(&b->sessions, &b->journal);
     log_show_deferred(b); /* a waiver or a gap may have released some */
     compare_turn(&b->compare, &in);
     past_tick(b);

@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "base/trace.h"
 #include "core/log/batch.h"
+#include "core/types/vector.h"
 
 #include <string.h>
 
@@ -409,7 +410,10 @@ on_retired(struct broker *b, uint32_t i, const struct frame *f)
 {
     const struct intake in     = broker_intake(b);
     uint64_t            before = b->journal.retirements;
-    (void)i;
+    for (uint32_t k = 0; k < f->retired.count && !(b->link[i].capabilities & CAN_0_5_0); k++)
+        if (f->retired.at[k].id == b->own.stream &&
+            f->retired.at[k].head <= vector_seq(&b->journal.visible, b->own.stream))
+            b->unheard_stream = b->own.stream;
     gossip_on_retired(&in, &f->retired);
     if (b->journal.retirements > before)
         sessions_told_retired(&b->sessions, &b->journal);

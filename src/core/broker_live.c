@@ -54,7 +54,7 @@ lacks_deps(const struct broker *b, const struct batch *batch)
     for (uint32_t i = 0; i < batch->deps_count; i++) {
         const struct mark    dep = batch->deps[i];
         const struct stream *s   = journal_find(&b->journal, dep.stream);
-        if (s ? s->visible < dep.seq && !s->frozen : !journal_retired(&b->journal, dep.stream))
+        if (s ? s->visible < dep.seq && !s->frozen : !journal_has(&b->journal, dep))
             return broker_disk_works(b);
     }
     return false;

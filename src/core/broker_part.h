@@ -156,7 +156,8 @@ struct broker {
     struct mono           sealed;         /* when an own batch last was */
     const char           *stream_problem; /* as in struct readiness */
     struct mono           streams_check_at;
-    uint64_t              retire_ms; /* 0: never */
+    uint64_t              retire_ms;      /* 0: never */
+    uint64_t              unheard_stream; /* an own one that a peer has retired for good, or 0 */
     uint64_t              probe_ms;
     uint64_t              pings;
     bool                  disk_works, probing, saving_members, stopping, said_goodbye;

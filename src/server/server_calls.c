@@ -469,8 +469,7 @@ embedded_stamp(const struct server *s)
 bool
 embedded_has(const struct server *s, struct mark m)
 {
-    return vector_has(server_visible_vector(s), m) ||
-           journal_retired(broker_journal(s->embedded->broker), m.stream);
+    return journal_has(broker_journal(s->embedded->broker), m);
 }
 
 void

@@ -224,6 +224,8 @@ append_batch(struct store *s, const struct commit *c, struct wall received)
     struct stream      *st = streams_find(&s->streams, b->stream);
     if (!st)
         st = streams_add(&s->streams, b->stream);
+    if (st->head == 0 && b->first > 1)
+        streams_recall(st, b);
     CHECK(b->first == st->head + 1); /* the store rule: core's promise */
     enum err e = pack_add(s, c, received);
     sql_bind_u64(s->sql[SQL_MESSAGE], 2, b->stream);

@@ -326,6 +326,31 @@ take_owed(struct store *s, sqlite3_stmt *q)
     return e;
 }
 
+/* Releases up to 0.4.0 stored no waiver when a batch depended on a retired stream that had gone on.
+ * Such a batch is late.  The first batch of a stream names all deps and the newest ones name the
+ * highest, so a start need not read the whole log to find them. */
+#define LATE_DEPS(which)                                                                           \
+    "SELECT b.deps FROM streams s CROSS JOIN batches b ON b.stream = s.stream AND " which          \
+    " WHERE s.flags & 2 = 0 AND b.flags & 6 = 2"
+
+static const char late_deps[] = LATE_DEPS("b.first = 1") " UNION ALL " LATE_DEPS(
+    "b.first >= ifnull((SELECT first FROM batches WHERE stream = s.stream"
+    " ORDER BY first DESC LIMIT 1 OFFSET 63), 0)");
+
+static enum err
+take_late_deps(struct store *s, sqlite3_stmt *q)
+{
+    struct mark_list *deps     = NULL;
+    bool              is_whole = marks_read(sql_bytes(q, 0), &deps) == ERR_OK;
+    for (uint32_t i = 0; is_whole && deps && i < deps->count; i++) {
+        struct stream_state *st = find_state(&s->recovered, deps->at[i].stream);
+        if (st && deps->at[i].seq > st->head && deps->at[i].seq > st->waived)
+            st->waived = deps->at[i].seq;
+    }
+    blob_drop(deps);
+    return ERR_OK;
+}
+
 static enum err
 take_gap(struct store *s, sqlite3_stmt *q)
 {
@@ -478,6 +503,8 @@ load_recovered(struct store *s)
         e = each_row(s, "SELECT name, value FROM meta", 0, take_meta);
     if (e == ERR_OK)
         e = ended_load(s);
+    if (e == ERR_OK && r->member_count > 0 && s->retired_count + r->ended_count > 0)
+        e = each_row(s, late_deps, 0, take_late_deps);
     if (e == ERR_OK)
         e = load_bare_from(s);
     for (uint32_t i = 0; i < r->stream_count; i++)

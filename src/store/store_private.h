@@ -295,6 +295,9 @@ void           streams_fini(struct streams *all);
 /* When something of the log's end came, by the clock of now. */
 int64_t streams_moved(const struct store *s);
 void    streams_forget(struct streams *all, uint64_t stream);
+/* Gives an empty stream a floor just below `b`.  Retention may forget a retired stream while core
+ * revives it. */
+void streams_recall(struct stream *st, const struct batch *b);
 /* `b` was appended and ends at s->lsn.  Makes the row of the stream dirty. */
 void streams_append(struct store *s, struct stream *st, const struct batch *b,
                     struct wall received);

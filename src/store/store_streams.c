@@ -116,6 +116,16 @@ jump_floor(struct stream *st, const struct batch *gap)
 }
 
 void
+streams_recall(struct stream *st, const struct batch *b)
+{
+    st->head = st->floor = b->first - 1;
+    st->floor_chain      = b->prev;
+    st->floor_stamp      = st->floor; /* the lowest that it can have been */
+    st->floor_is_dirty   = true;
+    st->origin           = ORIGIN_UNKNOWN;
+}
+
+void
 streams_append(struct store *s, struct stream *st, const struct batch *b, struct wall received)
 {
     if (batch_is_gap(b) && st->floor == st->head)

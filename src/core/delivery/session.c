@@ -170,36 +170,69 @@ highest(uint64_t a, uint64_t b)
     return a > b ? a : b;
 }
 
-/* The cursor may lack a stream because the client's last broker has retired it, although this one
- * has not yet.  If a peer has said so, the stream counts as read.  If only its age suggests so, the
- * client may as well never have met it: a gap neither repeats its messages nor hides them.  A
- * reader that ignores gaps gets the messages instead, since the age may come from a wrong clock. */
-static void
-pass_streams_retired_elsewhere(struct session *s, const struct journal *j)
+/* Returns true if the session lacks the stream because it has dropped it at this retired head. */
+static bool
+has_dropped(const struct session *s, const struct retired *r)
 {
-    for (uint32_t i = 0; j->retire_ms > 0 && i < j->visible.count; i++) {
-        struct mark          head = j->visible.at[i];
-        const struct stream *st   = journal_find(j, head.stream);
-        enum err             e    = ERR_OK;
-        if (st->visible_stamp > s->stamp || seen_seq(&s->seen, st->id) > 0)
+    return r && r->stamp <= s->stamp && seen_seq(&s->seen, r->id) == 0 &&
+           vector_seq(&s->gone, r->id) == 0;
+}
+
+static void
+resume_at(struct session *s, const struct retired *r)
+{
+    enum err e = seen_raise(&s->seen, (struct mark){r->id, r->head});
+    (void)e; /* LIMIT: the client reads the stream like any other */
+}
+
+/* The cursor may lack a stream because the client's last broker has retired it, although this one
+ * has not yet.  If a peer has said so, the stream counts as read.  If only its age suggests so, or
+ * if it may have been dropped at an earlier retired head, the client may as well never have met
+ * its messages: a gap neither repeats them nor hides them.  A reader that ignores gaps gets the
+ * messages that are only old, since the age may come from a wrong clock. */
+static void
+pass_if_retired_elsewhere(struct session *s, const struct journal *j, const struct stream *st)
+{
+    struct mark head    = {st->id, st->visible};
+    bool        is_over = st->over_at > 0 && st->over_stamp <= s->stamp;
+    enum err    e       = ERR_OK;
+    if (st->visible == 0 || st->visible_stamp > s->stamp)
+        return;
+    if (is_over && st->revival == 0)
+        e = seen_raise(&s->seen, head);
+    else if (is_over || (!s->ignores_gaps && journal_may_be_retired(j, st)))
+        e = vector_raise(&s->gone, head);
+    (void)e; /* LIMIT: the client reads the stream like any other */
+}
+
+static void
+place_in_missing_streams(struct session *s, const struct journal *j)
+{
+    const struct stream *st;
+    for (uint32_t at = 0; (st = pool_next(&j->streams, &at));) {
+        const struct retired *r = journal_retired_head(j, st);
+        if (seen_seq(&s->seen, st->id) > 0)
             continue;
-        if (st->over_at > 0 && st->over_stamp <= s->stamp)
-            e = seen_raise(&s->seen, head);
-        else if (!s->ignores_gaps && journal_may_be_retired(j, st))
-            e = vector_raise(&s->gone, head);
-        (void)e; /* LIMIT: the client reads the stream like any other */
+        if (has_dropped(s, r))
+            resume_at(s, r);
+        pass_if_retired_elsewhere(s, j, st);
     }
 }
 
 /* Streams that are not in `seen` were read to their end, and then dropped, or never: that is
- * for the stamp to say.  *at is behind the one that is returned. */
+ * for the stamp to say.  A revived stream counts if its messages up to the retired head are gone,
+ * because no page names them before the disk has revived it, too.  *at is behind the one that is
+ * returned. */
 static const struct retired *
 next_retired(const struct session *s, const struct journal *j, uint32_t *at)
 {
     const struct retired *r;
     while ((r = pool_next(&j->retired, at))) {
         uint64_t seq = seen_seq(&s->seen, r->id);
-        if (seq < r->head && (seq > 0 || r->stamp > s->stamp))
+        if (seq >= r->head || (seq == 0 && r->stamp <= s->stamp))
+            continue;
+        const struct stream *revived = journal_find(j, r->id);
+        if (!revived || revived->floor >= r->head)
             return r;
     }
     return NULL;
@@ -257,7 +290,7 @@ session_start_at(struct sessions *all, struct session *s, const struct journal *
         return e;
     s->stamp = stamp;
     journal_drop_retired(j, &s->seen.more, s->stamp);
-    pass_streams_retired_elsewhere(s, j);
+    place_in_missing_streams(s, j);
     bool lacks_retired = next_retired(s, j, &(uint32_t){0});
     if (vector_covers(&s->seen.more, session_end_vector(s, j)) && !lacks_retired) {
         enter_head(s, j);
@@ -518,6 +551,31 @@ sessions_told_retired(struct sessions *all, const struct journal *j)
             journal_drop_retired(j, &s->seen.more, highest(s->stamp, session_end_stamp(s, j)));
 }
 
+/* A session in HEAD has seen all that the log has of a stream. */
+void
+sessions_on_revivals(struct sessions *all, const struct journal *j)
+{
+    const struct stream *st;
+    struct session      *s;
+    if (all->revivals == j->revivals)
+        return;
+    drop_below(all);
+    for (uint32_t i = 0; (st = pool_next(&j->streams, &i));) {
+        const struct retired *r = journal_retired_head(j, st);
+        if (st->revival <= all->revivals || (st->visible > 0 && !st->is_retired_on_disk))
+            continue; /* the sessions have not dropped a stream that has stayed in the vectors */
+        for (uint32_t at = 0; (s = pool_next(&all->pool, &at));) {
+            if (s->state == SESSION_LEAVING || (s->state == SESSION_HEAD && st->visible > 0))
+                continue;
+            if (s->state == SESSION_HEAD)
+                s->stamp = highest(s->stamp, session_end_stamp(s, j));
+            if (has_dropped(s, r))
+                resume_at(s, r);
+        }
+    }
+    all->revivals = j->revivals;
+}
+
 /* ---- pulling ---- */
 
 /* Cut a gap down to what was not seen; false: all of it was. */
@@ -544,6 +602,8 @@ pull_retired(struct session *s, const struct journal *j, struct entry *entry)
         }
         *entry = (struct entry){
             .mark = {r->id, 1}, .gap_to = r->head, .gap_expired = r->expired, .lamport = r->stamp};
+        if (r->stored && r->stored->stamp <= s->stamp && seen_seq(&s->seen, r->id) == 0)
+            entry->mark.seq = r->stored->head + 1; /* a peer has retired the stream further on */
         if (take_gap(s, entry, 0))
             return true;
     }

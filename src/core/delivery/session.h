@@ -54,7 +54,8 @@ void sessions_fini(struct sessions *all);
 MUST_USE enum err session_open(struct sessions *all, const struct str *filter,
                                uint32_t filter_count, uint64_t ref, struct session **out);
 /* Go on from what `seen` holds.  A retired stream that it lacks is named by a gap when its
- * last stamp is above `stamp`.  LIMIT: more streams than a vector takes. */
+ * last stamp is above `stamp`.  Otherwise it counts as read, and a revived one is read from its
+ * retired head on.  LIMIT: more streams than a vector takes. */
 MUST_USE enum err session_start_at(struct sessions *all, struct session *s, const struct journal *j,
                                    const struct vector *seen, uint64_t stamp);
 /* Go on from the oldest message on: `floors` are where it lies. */
@@ -105,6 +106,9 @@ void session_take_live(struct sessions *all, struct session *from, struct sessio
 void sessions_retired(struct sessions *all, const struct journal *j, uint64_t stream);
 /* Peers told of streams that are retired, and of which nothing was ever here. */
 void sessions_told_retired(struct sessions *all, const struct journal *j);
+/* Sessions that have dropped a stream resume at its retired head.  Call it after each step that may
+ * have revived a stream, before more of the stream becomes visible. */
+void sessions_on_revivals(struct sessions *all, const struct journal *j);
 
 /* As broker_pull(). */
 MUST_USE enum err session_pull(struct sessions *all, struct session *s, const struct journal *j,
@@ -190,6 +194,7 @@ struct sessions {
     uint32_t         reads;      /* under way, also for sessions that are gone */
     size_t           page_bytes; /* of all pages that sessions hold */
     uint64_t         deliveries;
+    uint64_t         revivals;   /* journal.revivals at the last sessions_on_revivals() */
     struct mark_list *below;     /* what lies below an lsn, for all that are woken there ... */
     uint64_t          below_lsn; /* ... which is this one; 0: none */
     struct tail_item  borrowed;  /* see sessions_lend(); lsn 0: none */

@@ -550,7 +550,7 @@ a_stream_is_retired_under_one_that_lags(void **state)
 }
 
 /* Broken when one that had read all, or asked for newer messages alone, is told of it; or when
- * who had read more of it elsewhere carries it in its cursor for as long as it stays. */
+ * one that has read more of it elsewhere loses that mark, and so reads it again after a revival. */
 static void
 a_stream_is_retired_under_others(void **state)
 {
@@ -570,7 +570,8 @@ a_stream_is_retired_under_others(void **state)
     sessions_page(&d.all, pool_handle(since), assert_reads(&d, since, READ_SINCE));
     assert_next(&d, since, 5, 1);
     assert_quiet(&d, since);
-    assert_cursor(&d, ahead, &VECTOR({5, 1}));
+    assert_cursor(&d, ahead, &VECTOR({3, 2}, {5, 1}));
+    assert_cursor(&d, live, &VECTOR({5, 1}));
     store(&d, write_one(&b));
     assert_next(&d, live, 5, 2);
     assert_quiet(&d, live);

@@ -186,7 +186,7 @@ gossip_on_heads(struct gossip *g, struct journal *j, uint32_t link, const struct
     l->told_all |= (heads->flags & HEADS_FULL) != 0;
     l->hold_off = heads->hold_off;
     for (uint32_t i = 0; i < heads->count; i++) {
-        journal_goes_on(j, (struct mark){heads->head[i].stream, heads->head[i].head});
+        journal_revive(j, (struct mark){heads->head[i].stream, heads->head[i].head});
         struct stream *s = journal_stream(j, heads->head[i].stream);
         if (!s) /* retired here; or no room for it: counted where its batches are refused */
             continue;
@@ -757,6 +757,7 @@ gossip_turn(const struct intake *in, const struct gossip_side *side)
     floors_settle(g, in->j);
     narrow_turn(in);
     retired_turn(g, side);
+    retired_save_heads(in);
     latest_turn(g);
     tell(g, in->j, in->out, in->now, &side->accepted);
     ask(g, in->j, in->out, side->all_linked, in->now);

@@ -300,9 +300,11 @@ struct gossip {
     uint32_t         gaps_storing, latest_storing;
     uint32_t         reads; /* under way, also for pulls that are over */
     uint64_t         ids, pulls, refused;
-    uint64_t         link_ups;             /* so far */
-    uint64_t         waived, late, holes;  /* marks; messages; batches dropped behind a hole */
-    uint64_t         gaps;                 /* taken */
+    uint64_t         link_ups;            /* so far */
+    uint64_t         waived, late, holes; /* marks; messages; batches dropped behind a hole */
+    uint64_t         gaps;                /* taken */
+    uint64_t         missed_streams; /* that peers have retired with messages that never came */
+    uint64_t         revivals_saved; /* journal.revivals up to which retired heads are committed */
     uint64_t         live_in, live_missed; /* messages: came; not sent to a slow peer */
     struct left_outs left_out;
     struct backfill  backfill;

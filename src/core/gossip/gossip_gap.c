@@ -142,6 +142,7 @@ gossip_on_gap(const struct intake *in, uint32_t link, const struct frame_gap *ga
         g->pull_progress = now;
     repair_on_gone(g, link, (struct mark){gap->stream, gap->from}, gap->to, now);
     backfill_on_gap(g, link, gap);
+    journal_revive(in->j, (struct mark){gap->stream, gap->to});
     struct stream *s   = journal_stream(in->j, gap->stream);
     struct offer fresh = {.gap = batch_gap(gap, gap->from, gap->came), .link = link, .since = now};
     /* What it told before we took the link was not heard; a gap builds on the floors in it. */

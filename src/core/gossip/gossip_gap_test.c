@@ -587,7 +587,6 @@ some_streams_take_no_gaps(void **state)
                                       .retired       = &retired});
     assert_non_null(journal_retired(&d.j, 3));
     blob_drop(write_batch(&f, (struct writing){.count = 5}));
-    blob_drop(write_batch(&r, (struct writing){.count = 5}));
     const struct writer *all[] = {&f, &own, &r};
     for (int i = 0; i < 3; i++) {
         struct frame_gap gap = gap_upto(all[i], 1, &nothing);

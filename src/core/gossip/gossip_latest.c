@@ -131,6 +131,7 @@ void
 gossip_recover(struct gossip *g, struct journal *j, const struct recovered *was)
 {
     const struct mark_list *list = was ? was->left_out : NULL;
+    g->revivals_saved            = j->revivals;
     gossip_look_for_bare(g, j, was ? was->bare_from : 0);
     for (uint32_t i = 0; list && i < list->count; i++)
         if (list->at[i].stream == ANY_RETIRED.stream)

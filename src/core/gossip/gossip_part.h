@@ -67,6 +67,8 @@ void release(const struct intake *in);
 
 /* Announces the retired streams that the peer does not know yet, before a HEADS or without one. */
 void retired_tell(struct gossip_link *l, struct journal *j, struct out *out, uint32_t link);
+/* Commits the retired heads of the streams that were revived since the last call. */
+void retired_save_heads(const struct intake *in);
 /* Whom to pull from only for what is kept of such streams. */
 bool retired_pick(struct gossip *g, const struct journal *j, uint32_t *link);
 void retired_turn(struct gossip *g, const struct gossip_side *side);

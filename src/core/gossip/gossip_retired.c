@@ -4,7 +4,8 @@
  * or may never have heard of them.  It would bring those streams back into the cluster.  So each
  * link begins with RETIRED frames, which list the sender's retired streams with the seq at which
  * each ended for the sender.  If some broker has more of a stream, the sender was merely cut off,
- * and the stream continues.
+ * and the stream is revived.  Its retired head is still announced and is saved, because cursors
+ * that have dropped the stream may come to any broker at any time.
  *
  * Peers may keep the newest message of a topic even after its stream has retired.  They send these
  * messages with the first PULL of a link, and no vector shows which broker lacks them.  So a broker
@@ -46,6 +47,37 @@ names_incomplete_stream(const struct journal *j, const struct frame_retired *ret
     return false;
 }
 
+/* Takes over the list.  Returns false if the store cannot take it now. */
+static bool
+save_ended(const struct intake *in, struct ended_list *list)
+{
+    bool may_save = in->g->disk_works && in->c->count < COMMITS_MAX;
+    if (may_save && list->count > 0)
+        commits_add(in->c, in->out,
+                    &(struct pending){.commit = {.kind = COMMIT_ENDED, .ended = list}});
+    else
+        blob_drop(list);
+    return may_save;
+}
+
+void
+retired_save_heads(const struct intake *in)
+{
+    const struct journal *j = in->j;
+    const struct stream  *s;
+    if (in->g->revivals_saved == j->revivals || !in->g->disk_works)
+        return;
+    struct ended_list *list = blob_new(sizeof *list + j->streams.used * sizeof(struct ended));
+    list->count             = 0;
+    for (uint32_t at = 0; (s = pool_next(&j->streams, &at));) {
+        const struct retired *r = journal_retired_head(j, s);
+        if (r && s->revival > in->g->revivals_saved)
+            list->at[list->count++] = (struct ended){r->id, r->head, r->stamp, j->retire_ms};
+    }
+    if (save_ended(in, list))
+        in->g->revivals_saved = j->revivals;
+}
+
 /* A broker with a longer retention than the sender's, or with none, does not retire the listed
  * streams.  Such a broker only checks whether the sender may keep messages that are missing. */
 void
@@ -72,14 +104,11 @@ gossip_on_retired(const struct intake *in, const struct frame_retired *retired)
     }
     if (news->count > 0)
         set_lacks_retired(in->g);
+    in->g->missed_streams += news->count;
     /* Save `lacks_retired` first: after a restart, these streams are no longer news that would set
      * the flag. */
     latest_note(in);
-    if (news->count > 0 && in->g->disk_works && in->c->count < COMMITS_MAX)
-        commits_add(in->c, in->out,
-                    &(struct pending){.commit = {.kind = COMMIT_ENDED, .ended = news}});
-    else
-        blob_drop(news);
+    save_ended(in, news);
     release(in);
 }
 

@@ -100,8 +100,12 @@ what_is_here_of_it_stays_for_who_lacks_it(void **state)
     assert_int_equal(first_of(&d, stamp, &e), ERR_OK);
     assert_int_equal(e.mark.seq, 1);
 
-    get_heads(&d, 0, S, 4); /* it goes on */
+    get_heads(&d, 0, S, 4); /* it goes on, and such a client resumes at the retired head */
+    w = writer_of(S);
+    for (int i = 0; i < 4; i++)
+        push(&d, &w);
     assert_int_equal(first_of(&d, stamp + 5, &e), ERR_OK);
+    assert_int_equal(e.mark.seq, 4);
     close_desk(&d);
 }
 

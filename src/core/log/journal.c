@@ -31,10 +31,32 @@ is_retired(const void *retired, const void *id)
     return ((const struct retired *)retired)->id == *(const uint64_t *)id;
 }
 
+static struct retired *
+find_retired(const struct journal *j, uint64_t stream)
+{
+    return map_find(&j->retired_by_id, stream, is_retired, &stream);
+}
+
 const struct retired *
 journal_retired(const struct journal *j, uint64_t stream)
 {
-    return map_find(&j->retired_by_id, stream, is_retired, &stream);
+    const struct retired *r = find_retired(j, stream);
+    return r && !journal_find(j, stream) ? r : NULL;
+}
+
+const struct retired *
+journal_retired_head(const struct journal *j, const struct stream *s)
+{
+    return s->revival > 0 ? find_retired(j, s->id) : NULL;
+}
+
+bool
+journal_has(const struct journal *j, struct mark m)
+{
+    if (vector_has(&j->visible, m))
+        return true;
+    const struct retired *r = journal_retired(j, m.stream);
+    return r && m.seq <= r->head;
 }
 
 void
@@ -46,21 +68,17 @@ journal_drop_retired(const struct journal *j, struct vector *seen, uint64_t stam
     for (uint32_t i = 0; i < seen->count; i++) {
         struct mark           m = seen->at[i];
         const struct retired *r = journal_retired(j, m.stream);
-        if (!r || m.seq < r->head || r->stamp > stamp)
+        if (!r || m.seq != r->head || r->stamp > stamp)
             seen->at[n++] = m;
     }
     seen->count = n;
 }
 
-struct stream *
-journal_stream(struct journal *j, uint64_t stream)
+/* Returns NULL if there is no room. */
+static struct stream *
+add_stream(struct journal *j, uint64_t stream)
 {
-    struct stream *s = journal_find(j, stream);
-    if (s)
-        return s;
-    if (journal_retired(j, stream))
-        return NULL;
-    s = pool_take(&j->streams);
+    struct stream *s = pool_take(&j->streams);
     if (!s)
         return NULL;
     s->id = stream;
@@ -72,6 +90,13 @@ journal_stream(struct journal *j, uint64_t stream)
     list_init(&s->offers);
     map_add(&j->by_id, stream, s);
     return s;
+}
+
+struct stream *
+journal_stream(struct journal *j, uint64_t stream)
+{
+    struct stream *s = journal_find(j, stream);
+    return s || find_retired(j, stream) ? s : add_stream(j, stream);
 }
 
 static void
@@ -105,19 +130,24 @@ free_parts(struct stream *s)
     blob_drop(s->floor_owed);
 }
 
-/* False: something waits for it all the same. */
 static bool
+is_awaited(const struct stream *s)
+{
+    return !list_is_empty(&s->waiting) || !list_is_empty(&s->lacking) || !list_is_empty(&s->offers);
+}
+
+/* The stream stays if something waits for it. */
+static void
 remove_stream(struct journal *j, struct stream *s)
 {
-    if (!list_is_empty(&s->waiting) || !list_is_empty(&s->lacking) || !list_is_empty(&s->offers))
-        return false;
+    if (is_awaited(s))
+        return;
     list_remove(&s->by_change);
     list_remove(&s->deps_dirty);
     list_remove(&s->released);
     map_remove(&j->by_id, s->id, s);
     free_parts(s);
     pool_give(&j->streams, s);
-    return true;
 }
 
 void
@@ -127,25 +157,37 @@ journal_drop(struct journal *j, struct stream *s)
     remove_stream(j, s);
 }
 
-/* False: there is no room. */
-static bool
+/* Returns NULL if there is no room. */
+static struct retired *
 add_retired(struct journal *j, struct retired fresh)
 {
     uint32_t        same = fresh.is_told ? j->retired_told : j->retired.used - j->retired_told;
     struct retired *r    = same < RETIRED_MAX ? pool_take(&j->retired) : NULL;
     if (!r)
-        return false;
+        return NULL;
     *r        = fresh;
     r->serial = ++j->retirements;
     j->retired_told += r->is_told;
     map_add(&j->retired_by_id, r->id, r);
-    return true;
+    return r;
+}
+
+static void
+drop_stored(struct retired *r)
+{
+    if (r->stored)
+        blob_drop((void *)(uintptr_t)r->stored->owed);
+    mem_free(r->stored);
+    r->stored = NULL;
 }
 
 static void
 drop_retired(struct journal *j, struct retired *r)
 {
+    if (!r)
+        return;
     j->retired_told -= r->is_told;
+    drop_stored(r);
     map_remove(&j->retired_by_id, r->id, r);
     pool_give(&j->retired, r);
 }
@@ -168,17 +210,29 @@ journal_note_change(struct journal *j, struct stream *s)
     list_push_back(&j->by_change, &s->by_change);
 }
 
-static void
-recover_stream(struct journal *j, const struct stream_state *from)
+/* Remembers a stream that the disk has as retired.  Without room, it is as good as forgotten. */
+static struct retired *
+add_stored(struct journal *j, const struct stream_state *from)
 {
-    if (from->retired) { /* more than there is room for are as good as forgotten */
-        (void)add_retired(j, (struct retired){.id      = from->stream,
-                                              .head    = from->head,
-                                              .stamp   = from->stamp,
-                                              .expired = from->floor_expired});
-        return;
-    }
-    struct stream *s = journal_stream(j, from->stream);
+    struct retired *r = add_retired(j, (struct retired){.id      = from->stream,
+                                                        .head    = from->head,
+                                                        .stamp   = from->stamp,
+                                                        .expired = from->floor_expired});
+    if (!r)
+        return NULL;
+    r->stored     = mem_new(sizeof *r->stored + from->origin.n);
+    *r->stored    = *from;
+    uint8_t *text = (uint8_t *)(r->stored + 1);
+    if (from->origin.n > 0)
+        memcpy(text, from->origin.p, from->origin.n);
+    r->stored->origin.p = text;
+    r->stored->owed = r->stored->floor_owed = kept(from->floor_owed);
+    return r;
+}
+
+static void
+restore_stream(struct journal *j, struct stream *s, const struct stream_state *from)
+{
     CHECK(s); /* the store holds no more than STREAMS_MAX */
     s->held = s->visible = from->head;
     s->durable           = from->head;
@@ -219,8 +273,13 @@ journal_init(struct journal *j, const struct recovered *recovered, size_t tail_b
     list_init(&j->by_change);
     list_init(&j->deps_dirty);
     if (recovered) {
-        for (uint32_t i = 0; i < recovered->stream_count; i++)
-            recover_stream(j, &recovered->stream[i]);
+        for (uint32_t i = 0; i < recovered->stream_count; i++) {
+            const struct stream_state *from = &recovered->stream[i];
+            if (from->retired)
+                (void)add_stored(j, from);
+            else
+                restore_stream(j, add_stream(j, from->stream), from);
+        }
         j->lsn       = recovered->lsn;
         j->stamp     = recovered->stamp;
         j->lsn_first = recovered->lsn_first;
@@ -240,6 +299,9 @@ journal_fini(struct journal *j)
     struct stream *s;
     for (uint32_t at = 0; (s = pool_next(&j->streams, &at));)
         free_parts(s);
+    struct retired *r;
+    for (uint32_t at = 0; (r = pool_next(&j->retired, &at));)
+        drop_stored(r);
     tail_fini(&j->tail);
     pool_fini(&j->streams);
     pool_fini(&j->retired);
@@ -274,6 +336,23 @@ journal_awaits(const struct journal *j, struct mark m)
     return s && !s->live && !stream_is_closed(s) && s->visible < m.seq;
 }
 
+static bool
+may_revive(const struct journal *j, const struct retired *r)
+{
+    return j->streams.used < j->streams.limit && !(r->stored && r->stored->frozen);
+}
+
+/* Returns true if a batch is to wait for this message, which is not held and has not retired. */
+static bool
+may_come(const struct journal *j, const struct stream *s, const struct retired *r, uint64_t seq)
+{
+    if (s)
+        return !s->frozen && s->over_at < seq && s->waived < seq;
+    if (r)
+        return may_revive(j, r) && !(r->stored && r->stored->waived >= seq);
+    return j->streams.used < j->streams.limit;
+}
+
 bool
 journal_covers(const struct journal *j, struct mark m, bool *late)
 {
@@ -283,9 +362,7 @@ journal_covers(const struct journal *j, struct mark m, bool *late)
     const struct retired *r = s ? NULL : journal_retired(j, m.stream);
     if (r && r->head >= m.seq)
         return true;
-    /* Nor can a stream come that there is no room for. */
-    bool comes =
-        s ? !stream_is_closed(s) && s->waived < m.seq : !r && j->streams.used < j->streams.limit;
+    bool comes = may_come(j, s, r, m.seq);
     *late |= !comes;
     return !comes;
 }
@@ -356,11 +433,20 @@ is_chained(const struct stream *s, struct hash128 prev)
            (s->held > 0 && hash128_eq(s->held_chain, (struct hash128){0}));
 }
 
+/* Until the revival, batches did not wait for what lay below the retired head, or was waived. */
+static bool
+may_follow_effects(const struct journal *j, const struct stream *s, const struct batch *b)
+{
+    const struct retired *r = journal_retired_head(j, s);
+    return r && (b->first <= r->head || b->first <= s->waived);
+}
+
 enum verdict
 journal_judge(struct journal *j, const struct batch *b, struct mark *missing, bool *late)
 {
     CHECK(!batch_is_gap(b));
     *late = false;
+    journal_revive(j, (struct mark){b->stream, batch_last(b)});
     if (journal_retired(j, b->stream))
         return VERDICT_DUPLICATE;
     struct stream *s = journal_stream(j, b->stream);
@@ -380,7 +466,11 @@ journal_judge(struct journal *j, const struct batch *b, struct mark *missing, bo
      * on another chain or an older stamp, belongs to another branch. */
     if (b->first <= s->held || !is_chained(s, b->prev) || b->lamport_first <= s->held_stamp)
         return VERDICT_REFUSE;
-    return deps_are_held(j, s, b, missing, late) ? VERDICT_STORE : VERDICT_WAIT;
+    *late = may_follow_effects(j, s, b);
+    if (deps_are_held(j, s, b, missing, late))
+        return VERDICT_STORE;
+    journal_revive(j, *missing); /* the origin of the batch had that message */
+    return VERDICT_WAIT;
 }
 
 void
@@ -640,6 +730,16 @@ journal_floors(const struct journal *j, struct vector *v)
     return ERR_OK;
 }
 
+/* Peers are told of the stream again. */
+static void
+move_retired_head(struct journal *j, struct retired *r, uint64_t head, uint64_t stamp)
+{
+    r->head    = head;
+    r->stamp   = stamp;
+    r->expired = 0;
+    r->serial  = ++j->retirements;
+}
+
 /* A stream that goes on after all (its batch is on its way to the store, which takes it
  * back then) stays. */
 static void
@@ -648,14 +748,25 @@ retire(struct journal *j, uint64_t id)
     struct stream *s = journal_find(j, id);
     if (s)
         s->is_retired_on_disk = s->floor == s->visible;
-    if (!s || s->live || s->held != s->visible || s->floor != s->visible ||
-        j->retired.used - j->retired_told == RETIRED_MAX)
+    if (!s || s->live || s->held != s->visible || s->floor != s->visible || is_awaited(s) ||
+        j->retired.used - j->retired_told >= RETIRED_MAX + (s->revival > 0))
         return;
-    struct retired r = {
-        .id = id, .head = s->visible, .stamp = s->visible_stamp, .expired = s->floor_expired};
-    if (!remove_stream(j, s))
-        return;
-    (void)add_retired(j, r);
+    drop_retired(j, find_retired(j, id));
+    struct retired *r = add_stored(j, &(struct stream_state){.stream        = id,
+                                                             .head          = s->visible,
+                                                             .floor         = s->floor,
+                                                             .chain         = s->visible_chain,
+                                                             .floor_chain   = s->floor_chain,
+                                                             .stamp         = s->visible_stamp,
+                                                             .floor_stamp   = s->floor_stamp,
+                                                             .floor_expired = s->floor_expired,
+                                                             .waived        = s->waived_durable,
+                                                             .origin        = s->origin,
+                                                             .frozen        = s->frozen,
+                                                             .floor_owed    = s->floor_owed});
+    if (r && s->over_at > r->head)
+        move_retired_head(j, r, s->over_at, s->over_stamp);
+    remove_stream(j, s);
     enum err e = vector_set(&j->visible, (struct mark){id, 0});
     CHECK(e == ERR_OK);
     CHECK(vector_set(&j->durable, (struct mark){id, 0}) == ERR_OK);
@@ -690,27 +801,47 @@ forget_waived(struct journal *j, uint64_t id)
 static void
 forget(struct journal *j, uint64_t id)
 {
-    struct retired *r = map_find(&j->retired_by_id, id, is_retired, &id);
-    if (!r) {
+    if (journal_retired(j, id))
+        drop_retired(j, find_retired(j, id));
+    else
         forget_waived(j, id);
+}
+
+/* Cursors do not say where they have dropped a stream.  The lowest head hides no message. */
+static void
+note_retired_head(struct journal *j, struct stream *s, uint64_t head, uint64_t stamp)
+{
+    struct retired *r = find_retired(j, s->id);
+    if (r && r->head <= head)
         return;
-    }
-    drop_retired(j, r);
+    if (r)
+        move_retired_head(j, r, head, stamp);
+    else if (!add_retired(j, (struct retired){s->id, head, stamp, .is_told = true}))
+        return;
+    s->revival = ++j->revivals;
 }
 
 bool
-journal_told_retired(struct journal *j, const struct retired *r, uint64_t shown)
+journal_told_retired(struct journal *j, const struct retired *told, uint64_t shown)
 {
-    struct stream *s = journal_find(j, r->id);
-    if (!s)
-        return !journal_retired(j, r->id) &&
-               add_retired(j,
-                           (struct retired){
-                               .id = r->id, .head = r->head, .stamp = r->stamp, .is_told = true});
-    if (s->live || s->held > r->head || shown > r->head || s->over_at >= r->head)
+    struct stream  *s = journal_find(j, told->id);
+    struct retired *r = find_retired(j, told->id);
+    if (!s && !r)
+        return add_retired(j, (struct retired){told->id, told->head, told->stamp, .is_told = true});
+    if (!s) {
+        bool is_higher = told->head > r->head;
+        if (is_higher)
+            move_retired_head(j, r, told->head, told->stamp);
+        return is_higher;
+    }
+    if (s->held > told->head || shown > told->head || (s->live && s->held == told->head)) {
+        note_retired_head(j, s, told->head, told->stamp);
         return false;
-    s->over_at    = r->head;
-    s->over_stamp = r->stamp;
+    }
+    if (s->live || s->over_at >= told->head)
+        return false;
+    s->over_at    = told->head;
+    s->over_stamp = told->stamp;
     return true;
 }
 
@@ -725,15 +856,37 @@ journal_recover_ended(struct journal *j, const struct recovered *was)
     }
 }
 
+/* The disk has the stream as retired until its next batch is stored. */
+static void
+revive(struct journal *j, struct retired *r)
+{
+    struct stream *s = add_stream(j, r->id);
+    s->revival       = ++j->revivals;
+    if (!r->stored)
+        return;
+    restore_stream(j, s, r->stored);
+    CHECK(vector_set(&j->durable, (struct mark){s->id, s->durable}) == ERR_OK);
+    s->came               = j->passed;
+    s->is_retired_on_disk = true;
+    j->floor_moves++;
+    j->is_waived |= s->waived > s->held;
+    r->head    = s->visible;
+    r->stamp   = s->visible_stamp;
+    r->expired = s->floor_expired;
+    drop_stored(r);
+}
+
 void
-journal_goes_on(struct journal *j, struct mark m)
+journal_revive(struct journal *j, struct mark m)
 {
     struct stream  *s = journal_find(j, m.stream);
-    struct retired *r = s ? NULL : map_find(&j->retired_by_id, m.stream, is_retired, &m.stream);
-    if (s && s->over_at < m.seq)
+    struct retired *r = s ? NULL : find_retired(j, m.stream);
+    if (s && s->over_at > 0 && s->over_at < m.seq) {
+        note_retired_head(j, s, s->over_at, s->over_stamp);
         s->over_at = 0;
-    if (r && r->is_told && r->head < m.seq)
-        drop_retired(j, r);
+    }
+    if (r && r->head < m.seq && may_revive(j, r))
+        revive(j, r);
 }
 
 void

@@ -15,7 +15,12 @@
  * reach has any more; it moves `floor` too when nothing of its stream lies before it.
  * A gap needs no deps to be stored, since nobody reads it: what its messages depended on
  * is `owed`, and must be held before the next batch of the stream is.  That is never less
- * than it was, but mostly more; so what is stamped later than the gap's end is left out. */
+ * than it was, but mostly more; so what is stamped later than the gap's end is left out.
+ *
+ * A stream that has expired and is quiet for long *retires*: it leaves vectors and cursors.  But a
+ * broker cannot tell a stream that has ended from one behind a network cut.  So a member that has
+ * more of the stream *revives* it, and the stream goes on from the head that the disk has.  The
+ * journal keeps the *retired head*, at which cursors without the stream resume. */
 #ifndef CORE_LOG_JOURNAL_H
 #define CORE_LOG_JOURNAL_H
 
@@ -70,6 +75,7 @@ struct stream {
                                             * by journal.passed */
     uint64_t    gap;                       /* end of the highest that is durable; 0: none */
     uint64_t    bare;                      /* gossip: up to here messages may lack their text */
+    uint64_t    revival;                   /* see journal.revivals; 0: no retired head is known */
     uint64_t    changed;                   /* journal.changes when one of its ends last moved */
     struct list by_change;                 /* journal.by_change: oldest change first */
     struct list deps_dirty;                /* moved since the last own batch was sealed */
@@ -103,14 +109,18 @@ void journal_drop(struct journal *j, struct stream *s);
 
 /* NULL: it is not retired. */
 const struct retired *journal_retired(const struct journal *j, uint64_t stream);
+/* Returns the head at which this broker or a peer had retired a stream that goes on, or NULL. */
+const struct retired *journal_retired_head(const struct journal *j, const struct stream *s);
+/* Returns true if the message is visible, or lies in a stream that has retired after it. */
+bool journal_has(const struct journal *j, struct mark m);
 
 /* Of a stream that is retired a cursor needs no mark once its stamp says that it was seen; so
- * cursors shrink. */
+ * cursors shrink.  A mark above the retired head stays, because the stream may be revived. */
 void journal_drop_retired(const struct journal *j, struct vector *seen, uint64_t stamp);
 
 /* The store rule, for a batch of messages.  It is valid and its digests are filled in.  On
  * WAIT, *missing says what must be held first; on STORE, *late that only a waiver or a
- * frozen stream lets it in. */
+ * frozen stream lets it in, or that it is of a revived stream and may follow its effects. */
 enum verdict journal_judge(struct journal *j, const struct batch *b, struct mark *missing,
                            bool *late);
 /* A batch that waits for something else: when it is the next of its stream, nothing before its
@@ -173,13 +183,16 @@ uint64_t journal_retire_postponed(struct journal *j, uint32_t *at);
 /* Returns true if messages of the stream are still here, although it has been quiet for so long
  * that other brokers may have removed them and retired it.  That happens after a long time off. */
 bool journal_may_be_retired(const struct journal *j, const struct stream *s);
-/* A peer retired it.  Unknown here: it is remembered as retired.  Else no more of it is taken, and
- * what is here goes in its time.  True: that is news. */
+/* A peer retired it.  If the stream is unknown or retired here, the highest head is remembered.  If
+ * it has gone on, here or at a member (`shown`), the head is its retired head.  Otherwise no more
+ * of it is taken, and what is here goes in its time.  Returns true if this broker has learnt that
+ * the stream has ended, or has ended later than it thought. */
 bool journal_told_retired(struct journal *j, const struct retired *r, uint64_t shown);
 /* What peers told an earlier process; not what was quiet for less than retire_ms of now. */
 void journal_recover_ended(struct journal *j, const struct recovered *was);
-/* Somebody has more of it than there was where it was retired: that one was cut off. */
-void journal_goes_on(struct journal *j, struct mark m);
+/* A member has this message.  If its stream was retired before it, here or at a peer, the stream is
+ * revived, unless it is frozen or there is no room.  Never call this with a client's mark. */
+void journal_revive(struct journal *j, struct mark m);
 /* The floors of all streams: where `earliest` begins. */
 MUST_USE enum err journal_floors(const struct journal *j, struct vector *v);
 /* A step of retention is on disk. */
@@ -205,10 +218,11 @@ struct journal {
     bool          names_lost; /* ... and becomes a gap: gossip_lost.h */
     bool          is_waived;  /* some stream may be, beyond what is held */
     struct list   by_change, deps_dirty;
-    struct pool   retired;
+    struct pool   retired; /* also has the retired heads of streams that go on */
     struct map    retired_by_id;
     uint32_t      retired_told; /* of `retired`, by peers */
     uint64_t      retirements;  /* counts what is added there */
+    uint64_t      revivals;     /* counts the retired heads that streams have got */
     uint64_t      lsn_first;    /* oldest that retention left; lsn + 1: none */
     struct tail   tail;         /* up to lsn */
     uint64_t      frozen_count;

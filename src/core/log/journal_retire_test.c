@@ -4,6 +4,7 @@
 
 #include "core/delivery/session.h"
 #include "core/types/page.h"
+#include "core/types/vector.h"
 
 #include "tests/core_kit.h"
 
@@ -75,13 +76,10 @@ what_is_retired_is_over(void **state)
     assert_int_equal(l.j.visible.count, 0);
     assert_int_equal(journal_retired(&l.j, S)->head, HEAD);
     assert_null(journal_stream(&l.j, S));
+    l.w = writer_of(S);
     assert_int_equal(judge_next(&l), VERDICT_DUPLICATE);
     bool late = false;
     assert_true(journal_covers(&l.j, (struct mark){S, HEAD}, &late));
-    assert_false(late);
-    assert_true(journal_covers(&l.j, (struct mark){S, HEAD + 1}, &late));
-    assert_true(late); /* it cannot come any more */
-    late = false;
     assert_false(journal_covers(&l.j, (struct mark){S + 1, 1}, &late));
     assert_false(late);
     retire(&l, S); /* once more is nothing */
@@ -89,6 +87,94 @@ what_is_retired_is_over(void **state)
     forget(&l, S);
     assert_null(journal_retired(&l.j, S));
     forget(&l, S);
+    close_lab(&l);
+}
+
+/* Broken when a broker stays deaf to a peer from which it was cut off for weeks. */
+static void
+a_higher_batch_revives_a_stream(void **state)
+{
+    (void)state;
+    struct lab l;
+    open_lab(&l, true);
+    retire(&l, S);
+    journal_revive(&l.j, (struct mark){S, HEAD});
+    assert_null(journal_find(&l.j, S));
+    assert_false(journal_has(&l.j, (struct mark){S, HEAD + 1}));
+    assert_int_equal(judge_next(&l), VERDICT_STORE);
+    assert_null(journal_retired(&l.j, S));
+    assert_int_equal(vector_seq(&l.j.durable, S), HEAD);
+    assert_int_equal(journal_retired_head(&l.j, journal_find(&l.j, S))->head, HEAD);
+    /* Nothing is stored, so the disk will not report the retirement again. */
+    assert_int_equal(journal_retire_postponed(&l.j, &(uint32_t){0}), S);
+    assert_int_equal(l.j.visible.count, 0);
+    close_lab(&l);
+
+    open_lab(&l, true);
+    journal_find(&l.j, S)->frozen = true;
+    retire(&l, S);
+    assert_int_equal(judge_next(&l), VERDICT_DUPLICATE);
+    close_lab(&l);
+}
+
+/* Broken when an answer does not wait for a question in a retired stream, or when the question
+ * follows it without a mark. */
+static void
+a_dep_revives_a_stream_and_its_message_may_be_late(void **state)
+{
+    (void)state;
+    const struct mark question = {S, HEAD + 1};
+    struct lab        l;
+    struct mark       missing;
+    bool              late;
+    struct writer     other = writer_of(S + 1);
+    struct batch     *answer =
+        write_batch(&other, (struct writing){.deps = &question, .deps_count = 1});
+    open_lab(&l, true);
+    retire(&l, S);
+    assert_int_equal(journal_judge(&l.j, answer, &missing, &late), VERDICT_WAIT);
+    blob_drop(answer);
+    journal_waive(journal_find(&l.j, S), question.seq);
+    for (uint64_t seq = question.seq; seq <= question.seq + 1; seq++) {
+        struct batch *b = write_one(&l.w);
+        assert_int_equal(journal_judge(&l.j, b, &missing, &late), VERDICT_STORE);
+        assert_int_equal(late, seq == question.seq);
+        journal_put(&l.j, b);
+    }
+    close_lab(&l);
+}
+
+/* Broken when a subscriber that is behind during the revival is told of a gap for what it has read,
+ * or when a cursor loses a mark that it needs after the revival. */
+static void
+a_session_resumes_at_the_retired_head(void **state)
+{
+    (void)state;
+    const struct str filter = STR("#");
+    struct lab       l;
+    struct sessions  all;
+    struct session  *behind, *ahead;
+    struct entry     e;
+    struct writer    other = writer_of(S + 1);
+    open_lab(&l, true);
+    retire(&l, S);
+    journal_put(&l.j, write_one(&other));
+    sessions_init(&all);
+    assert_int_equal(session_open(&all, &filter, 1, 1, &behind), ERR_OK);
+    assert_int_equal(session_start_at(&all, behind, &l.j, &(struct vector){0}, l.j.stamp), ERR_OK);
+    assert_int_equal(session_open(&all, &filter, 1, 2, &ahead), ERR_OK);
+    assert_int_equal(session_start_at(&all, ahead, &l.j, &VECTOR({S, HEAD + 1}), l.j.stamp),
+                     ERR_OK);
+    journal_revive(&l.j, (struct mark){S, HEAD + 1});
+    sessions_on_revivals(&all, &l.j);
+    assert_int_equal(seen_seq(&behind->seen, S), HEAD);
+    journal_put(&l.j, write_one(&l.w));
+    assert_int_equal(session_pull(&all, behind, &l.j, &e), ERR_OK);
+    assert_int_equal(session_pull(&all, behind, &l.j, &e), ERR_OK);
+    assert_int_equal(e.mark.seq, HEAD + 1);
+    assert_int_equal(session_pull(&all, ahead, &l.j, &e), ERR_OK);
+    assert_int_equal(session_pull(&all, ahead, &l.j, &e), ERR_MORE);
+    sessions_fini(&all);
     close_lab(&l);
 }
 
@@ -266,6 +352,9 @@ main(void)
 {
     const struct CMUnitTest test[] = {
         cmocka_unit_test(what_is_retired_is_over),
+        cmocka_unit_test(a_higher_batch_revives_a_stream),
+        cmocka_unit_test(a_dep_revives_a_stream_and_its_message_may_be_late),
+        cmocka_unit_test(a_session_resumes_at_the_retired_head),
         cmocka_unit_test(what_goes_on_is_not_retired),
         cmocka_unit_test(only_time_that_passed_counts),
         cmocka_unit_test(what_may_be_retired_elsewhere),

@@ -157,8 +157,7 @@ ack_replica(struct broker *b, const struct qos2_replica *s)
 static bool
 is_visible(const struct broker *b, struct mark m)
 {
-    return m.stream == 0 || vector_has(&b->journal.visible, m) ||
-           journal_retired(&b->journal, m.stream);
+    return m.stream == 0 || journal_has(&b->journal, m);
 }
 
 /* A replica tells the highest stamp on its sender's disk sooner than the next checkpoint does.  If

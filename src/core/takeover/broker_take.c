@@ -677,12 +677,6 @@ begin_reads(struct broker *b)
 
 /* ---- ticks and deadlines ---- */
 
-static bool
-is_visible(const struct broker *b, struct mark m)
-{
-    return vector_has(&b->journal.visible, m) || journal_retired(&b->journal, m.stream);
-}
-
 /* Does this disk have all messages that the take waits for?  A message that is stored stays stored,
  * so each call continues at the first mark that was missing. */
 static bool
@@ -692,7 +686,7 @@ is_stored(struct broker *b, struct take *t)
     for (; t->stored < t->after_count + seen; t->stored++) {
         bool        is_after = t->stored < t->after_count;
         struct mark m = is_after ? t->after[t->stored] : t->best->seen[t->stored - t->after_count];
-        if (is_visible(b, m))
+        if (journal_has(&b->journal, m))
             continue;
         if (!overdue_note(&b->takeover.overdue, &b->journal, m.stream, b->now, TAKE_STORE_MS))
             return false;

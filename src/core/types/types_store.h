@@ -20,21 +20,24 @@ struct stream_state {
     uint64_t       waived; /* counts as held, for deps alone; 0: none */
     struct str     origin;
     bool           frozen;  /* refused from here on: first branch kept */
-    bool           retired; /* fully expired and long quiet: in no vector, refused */
+    bool           retired; /* fully expired and long quiet: in no vector */
     /* What must be held before anything above head, and above floor, is stored; mostly NULL. */
     const struct mark_list *owed, *floor_owed;
 };
 
 /* A stream that is fully expired and was quiet for long: it is in no vector, and nothing
- * of it is taken. */
+ * of it up to `head` is taken. */
 struct retired {
     uint64_t id, head, stamp;
-    uint64_t serial;  /* journal.retirements when it was added */
-    bool     is_told; /* by a peer: nothing of it was ever here */
+    uint64_t serial;  /* journal.retirements when it was added or changed */
+    bool     is_told; /* by a peer; this broker has not retired it */
     uint64_t expired; /* so many of its last messages had expired, as far as this broker knows */
+    /* The stream as the disk has it, which may end below `head`; owned.  NULL if none of it was
+     * ever here, and after a revival. */
+    struct stream_state *stored;
 };
 
-/* The same as a peer told it, of a stream of which nothing is here, or not all. */
+/* A retirement that the row of the stream does not show: see store/retention/store_ended.h. */
 struct ended {
     uint64_t stream, head, stamp;
     uint64_t quiet_ms; /* the peer retires what was quiet for so long */
@@ -94,7 +97,7 @@ enum commit_kind {
     COMMIT_LATEST,   /* each message of `batch` is kept if it is the newest of its topic */
     COMMIT_REPAIR,   /* `batch` is stored, and damaged: its rows are written anew */
     COMMIT_KNOWN,    /* what a peer has on disk, for the view `lag` */
-    COMMIT_ENDED,    /* streams that a peer retired */
+    COMMIT_ENDED,    /* streams that a peer retired, or that were revived */
     COMMIT_NOTES,    /* what this broker remembers for itself; never from core */
     COMMIT_RECORDS,  /* rows of a peer, as core/types/types_compare.h says */
     COMMIT_WHOLE,    /* up to `lsn` no message is a digest alone: no start looks for such there */
@@ -178,7 +181,7 @@ struct retained {
     bool                       more;      /* there is more to take at once */
     uint32_t                   count, retired_count, forgotten_count;
     const struct stream_floor *floor;     /* those that moved */
-    const uint64_t            *retired;   /* streams: in no vector from now on, refused */
+    const uint64_t            *retired;   /* streams: in no vector from now on */
     const uint64_t            *forgotten; /* retired for as long again: unknown from now on */
 };
 

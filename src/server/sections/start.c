@@ -230,16 +230,24 @@ start_read(const struct server *s, uint64_t subject, bool is_new, struct start *
     }
 }
 
-/* A stream that has retired here, or at a peer, would never leave the cursors again. */
+/* A stream that has retired here, or at a peer, would never leave the cursors again.  A mark beyond
+ * the retirement shows that the stream has gone on. */
+static bool
+is_worth_keeping(const struct journal *j, struct mark m)
+{
+    const struct stream  *stream  = journal_find(j, m.stream);
+    const struct retired *retired = journal_retired(j, m.stream);
+    return stream ? !stream->frozen && m.seq > stream->over_at : retired && m.seq > retired->head;
+}
+
 bool
 start_raise_cursor(const struct server *s, struct vector *cursor, const struct vector *other)
 {
     bool has_risen = false;
     for (uint32_t i = 0; server_broker(s) && i < other->count; i++) {
-        struct mark          m      = other->at[i];
-        const struct stream *stream = journal_find(broker_journal(server_broker(s)), m.stream);
-        has_risen |= stream && !stream_is_closed(stream) && !vector_has(cursor, m) &&
-                     vector_raise(cursor, m) == ERR_OK;
+        struct mark m = other->at[i];
+        has_risen |= is_worth_keeping(broker_journal(server_broker(s)), m) &&
+                     !vector_has(cursor, m) && vector_raise(cursor, m) == ERR_OK;
     }
     return has_risen;
 }

@@ -3,7 +3,9 @@
 
 #include "base/mem.h"
 #include "core/broker_deletions.h"
+#include "core/gossip/gossip.h"
 #include "core/log/batch.h"
+#include "core/log/journal.h"
 #include "core/members/roster.h"
 #include "core/types/vector.h"
 #include "front/cluster.h"
@@ -62,11 +64,29 @@ run_answer(struct statistics_job *job, struct statistics *st)
     statistics_answer(st, find_payload(j), &j->log_end, &j->out);
 }
 
+/* An older release revives no stream, so its log never gets the rest of one that it has retired.
+ * It does fetch the readings of a stream that our log seems to lack. */
+static void
+hide_revived_streams(const struct server *s, struct fetch_job *j)
+{
+    const struct broker  *core    = server_broker(s);
+    const struct journal *journal = broker_journal(core);
+    int                   slot    = roster_find(broker_roster(core), &j->peer);
+    if (slot <= ROSTER_SELF || broker_member_capabilities(core, (uint8_t)slot) & CAN_0_5_0)
+        return;
+    for (uint32_t i = j->log_end.count; i-- > 0;) {
+        uint64_t stream = j->log_end.at[i].stream;
+        if (journal_retired_head(journal, journal_find(journal, stream)))
+            CHECK(vector_set(&j->log_end, (struct mark){stream, 0}) == ERR_OK);
+    }
+}
+
 static void
 answer_question(struct server *s, struct fetch_job *j)
 {
     j->job = (struct statistics_job){.run = run_answer, .done = end_job};
     CHECK(vector_copy(&j->log_end, server_visible_vector(s)) == ERR_OK);
+    hide_revived_streams(s, j);
     if (statistician_is_on(s)) {
         statistician_count(s);
         statistician_submit(s, &j->job);
@@ -148,9 +168,10 @@ ask_members(struct server *s, struct fetch_job *j)
     }
     vector_lower(&s->statistician->history.first_end, server_vector(s)); /* streams retire */
     CHECK(vector_copy(&j->log_end, &s->statistician->history.first_end) == ERR_OK);
-    j->link_ups = server_link_ups(s);
-    j->job      = (struct statistics_job){.run = run_ask, .done = on_asked};
-    f->ask_at   = MONO_NEVER;
+    j->members.missed_streams = broker_gossip(server_broker(s))->missed_streams;
+    j->link_ups               = server_link_ups(s);
+    j->job                    = (struct statistics_job){.run = run_ask, .done = on_asked};
+    f->ask_at                 = MONO_NEVER;
     if (!vector_covers(&s->statistician->cursor, &j->log_end))
         statistician_count(s);
     /* With many members, the thread is busy anyway, and their frames need the room. */

@@ -273,6 +273,11 @@ static void
 append(struct store_mem *m, struct batch *b, bool late, struct wall received)
 {
     struct mem_stream *st = stream_of(m, b->stream);
+    if (st->state.head == 0 && b->first > 1) { /* see streams_recall() */
+        st->state.head = st->state.floor = st->state.floor_stamp = b->first - 1;
+        st->state.floor_chain                                    = b->prev;
+        st->state.origin                                         = ORIGIN_UNKNOWN;
+    }
     if (m->count == m->cap) {
         m->cap = m->cap > 0 ? m->cap * 2 : 64;
         m->at  = mem_resize(m->at, m->cap * sizeof *m->at);

@@ -7,6 +7,9 @@
  * is told of the retirement, and lacks some or all of the stream, stores the stream's last seq in
  * the table `ended`.
  *
+ * A row also keeps the retired head of a revived stream (core/log/journal.h).  The stream's head is
+ * then above the row's seq.
+ *
  * Each row also stores a hash of its values, because a damaged row could end a stream that is still
  * in use.  The table holds at most RETIRED_MAX rows.  Further streams are remembered only in
  * memory.

@@ -226,6 +226,7 @@ struct source {
 struct sources {
     struct source at[MEMBERS_MAX];
     uint32_t      count;
+    uint64_t      missed_streams; /* as in struct exchange_members */
 };
 
 static void
@@ -257,17 +258,23 @@ exchange_free(struct statistics *st)
 }
 
 /* If the members change, all are asked again, because one may have passed its readings to another
- * that has answered already. */
+ * that has answered already.  So they are if the log has missed the end of a stream.  No gap tells
+ * of those messages, and their readings may have aged out, so the rows are fetched as well. */
 static void
 update_sources(struct statistics *st, const struct exchange_members *members)
 {
+    if (members->missed_streams != (st->sources ? st->sources->missed_streams : 0)) {
+        keeper_widen_hole(st, SPAN_ALL);
+        exchange_reset(st);
+    }
     bool is_same = st->sources && !st->has_stale_sources && st->sources->count == members->count;
     for (uint32_t i = 0; is_same && i < members->count; i++)
         is_same = st->sources->at[i].nonce == members->at[i].nonce;
     if (is_same)
         return;
     exchange_free(st);
-    st->sources = mem_new(sizeof *st->sources);
+    st->sources                 = mem_new(sizeof *st->sources);
+    st->sources->missed_streams = members->missed_streams;
     for (; st->sources->count < members->count; st->sources->count++)
         st->sources->at[st->sources->count].nonce = members->at[st->sources->count].nonce;
 }
