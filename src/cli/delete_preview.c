@@ -14,14 +14,15 @@ add_brokers(struct buf *out, const char *before, const struct view *loss)
 }
 
 static void
-add_series(struct buf *out, const struct view *loss)
+add_series(struct buf *out, const struct view *loss, bool is_undo)
 {
     struct json_value item;
     struct view       series;
     uint64_t          count = view_count(loss, "count"), shown = 0;
     if (count == 0)
         return;
-    view_show_member(out, "The statistics of ", loss, "count");
+    view_show_member(out, is_undo ? "The imported readings of up to " : "The statistics of ", loss,
+                     "count");
     view_show_member(out, " series would be deleted from ", loss, "since");
     view_show_member(out, " to ", loss, "until");
     add_brokers(out, ", at ", loss);
@@ -67,11 +68,14 @@ delete_preview_print(FILE *to, const struct view *answer)
                                     "the statistics of these topics, but cannot name them\n");
     for (struct str rest = view_items(view_get(answer, "statistics"));
          view_next(&rest, &item) && view_open(&loss, item.raw);) {
-        add_series(&lines, &loss);
+        add_series(&lines, &loss, view_get(answer, "undo") != NULL);
         add_warnings(&warnings, &loss);
     }
     bool has_loss = lines.n > 0;
-    if (has_loss)
+    if (has_loss && view_get(answer, "undo"))
+        fprintf(to, "%.*sOther readings stay, and replaced ones return.\n",
+                STR_ARG(buf_str(&lines)));
+    else if (has_loss)
         fprintf(to,
                 "%.*sWhole rows of 5 minutes or an hour are removed where the broker has only "
                 "their sums; other readings in these times stay.\n"

@@ -38,9 +38,14 @@ struct delete_result {
      * LIMIT     There are too many deletions or streams.
      * FULL      The deletion could not be written.
      * IO        The messages could not be read.
-     * UNAVAILABLE  See feature.h. */
+     * UNAVAILABLE  See feature.h.
+     * The rest is only for ids that belong to an import:
+     * STALE     A member's release does not know DELETE_UNDO.
+     * INVALID   The import has replaced rows that had no readings left.
+     * MORE      No reachable broker has all readings of the rows that the import has changed.
+     * BUSY      The statistics cannot tell at present. */
     enum err err;
-    bool     is_dry_run;
+    bool     is_dry_run, is_undo;
     uint64_t messages, delayed, bytes; /* what a dry run has found at this broker */
     /* The retained messages that the deletion covers.  The engine jetstream does not count them. */
     uint64_t retained;

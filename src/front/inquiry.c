@@ -68,7 +68,7 @@ inquiry_get(struct str *from, struct inquiry *q)
     return inquiry_get_number(from, &q->kind) && inquiry_get_number(from, &q->flags) &&
            inquiry_get_number(from, &q->limit) && inquiry_get_number(from, &q->from) &&
            get_text(from, &q->text) && get_text(from, &q->admin) && q->kind >= INQUIRY_SESSIONS &&
-           q->kind <= INQUIRY_DELETION && q->limit <= INQUIRY_ROWS_MAX;
+           q->kind <= INQUIRY_UNDO && q->limit <= INQUIRY_ROWS_MAX;
 }
 
 bool

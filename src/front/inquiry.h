@@ -29,6 +29,7 @@ enum inquiry_kind {
     INQUIRY_KICK,
     INQUIRY_END,
     INQUIRY_DELETION, /* `text` and the only row are those of server_preview_deletion() */
+    INQUIRY_UNDO,     /* likewise, of server_check_undo() */
 };
 enum inquiry_flag {
     INQUIRY_ALL   = 1, /* ask all members, and not only this broker */
@@ -62,6 +63,7 @@ struct inquiry_answer {
 
 struct inquired_broker {
     char name[HOST_BYTES_MAX + sizeof "[]:65535"];
+    bool is_self;
     bool is_store; /* the session store, which comes last, and whose positions may exceed 32 bits */
     const char           *problem; /* why there is no answer; NULL if there is one */
     struct inquiry_answer answer;  /* zero and without rows if there is none */

@@ -66,22 +66,29 @@ struct import_result {
     enum err err;
     uint64_t row_count, changed_count, refused_count;
     /* The rest is only for points. */
-    uint64_t   bare_count;
-    struct str ids; /* of the messages, as the items of a JSON array */
-    bool       keeps_texts;
+    uint64_t    bare_count;
+    struct str  ids; /* of the messages, as the items of a JSON array */
+    bool        keeps_texts;
+    struct mark import;       /* the id to go on with, or zeros if the request has named none */
+    bool        has_replaced; /* the page has replaced bare rows, so it cannot be undone */
 };
 typedef void import_done(struct conn *c, const struct import_result *result);
 
 /* Merges a copy of a page of rows (store/statistics/pages.h), and tells the other brokers.  `done`
  * follows in a later turn, unless the connection closes.  The result is as above. */
 MUST_USE enum err server_import_rows(struct conn *c, struct str page, import_done *done);
-/* Does the same for a page of points (store/statistics/points.h), which go through the log. */
-MUST_USE enum err server_import_points(struct conn *c, struct str page, import_done *done);
+/* Does the same for a page of points (store/statistics/points.h), which go through the log.  Unless
+ * `import` is zeros, the broker records the page under that id.  An empty page begins that import,
+ * or with `is_last` finishes it. */
+MUST_USE enum err server_import_points(struct conn *c, struct str page, struct mark import,
+                                       bool is_last, import_done *done);
 
 /* Finds what a deletion would remove from this broker's statistics.  `body` is that of its record.
  * `done` is called once, perhaps at once, with a borrowed JSON object (docs/operation/DELETE.md),
  * or with an empty text if the deletion does not concern the statistics. */
 typedef void preview_done(struct server *s, void *ctx, struct str object);
 void server_preview_deletion(struct server *s, struct str body, preview_done *done, void *ctx);
+/* Does the same for an undo, with the members of struct undo_check (store/statistics/places.h). */
+void server_check_undo(struct server *s, struct str body, preview_done *done, void *ctx);
 
 #endif

@@ -7,9 +7,11 @@
 #include "cli/data/table.h"
 #include "cli/history_list.h"
 #include "cli/stop.h"
+#include "client/handle.h"
 #include "core/topics/filter.h"
 #include "core/types/types_text.h"
 #include "io/clock.h"
+#include "io/entropy.h"
 #include "series/zone.h"
 #include "store/statistics/pages.h"
 
@@ -106,20 +108,67 @@ struct sender {
     enum hearsay_status   status; /* of the last request */
     uint64_t              rows, changed, refused, bare;
     bool                  keeps_texts;
-    struct buf            ids; /* of the stored messages, each followed by a comma */
+    /* The id of the import (server/statistics/import_records.h).  The broker may choose another. */
+    char import[MARK_TEXT_BYTES];
+    bool is_recorded, is_last, has_replaced_rows;
+    /* The ids of the messages that a broker without such records has stored, each with a comma. */
+    struct buf ids;
 };
+
+/* The hash tells a repeat of the same file. */
+static void
+propose_id(struct sender *s)
+{
+    const struct spool *spool = &s->in->spool;
+    uint64_t            hash  = s->in->line;
+    struct buf          text  = {0};
+    for (size_t i = 0; i < spool->names.count; i++) {
+        const struct spool_series *x = spool->name[i]->series;
+        buf_reset(&text);
+        buf_sayf(&text, "%llu %.*s", (unsigned long long)hash, STR_ARG(spool->name[i]->text));
+        if (x)
+            buf_sayf(&text, " %lld %lld %a %a", (long long)x->first_ns, (long long)x->last_ns,
+                     x->min, x->max);
+        hash = hash64(buf_str(&text));
+    }
+    (void)mark_text((struct mark){hash >> 33 << 32 | (uint32_t)entropy_u64() | 1, 1}, s->import);
+    buf_fini(&text);
+}
+
+static void
+note_ids(struct sender *s, const struct view *answer)
+{
+    const struct json_value *import      = view_get(answer, "import"),
+                            *is_undoable = view_get(answer, "undoable");
+    struct mark id;
+    if (import && mark_parse(import->raw, &id)) {
+        (void)mark_text(id, s->import);
+        s->is_recorded = true;
+        s->has_replaced_rows |= is_undoable && is_undoable->kind == JSON_KIND_FALSE;
+        return;
+    }
+    struct str ids = view_get(answer, "ids") ? view_items(view_get(answer, "ids")) : STR("");
+    for (struct json_value item; view_next(&ids, &item);)
+        if (mark_parse(item.raw, &id))
+            buf_sayf(&s->ids, "%.*s,", STR_ARG(item.raw));
+}
 
 /* The broker is busy while its statistics catch up with the log. */
 static bool
 send_page(void *ctx, struct str page, uint64_t read_count)
 {
-    struct sender               *s       = ctx;
-    const struct hearsay_request request = {"POST", s->route, "application/octet-stream", page.p,
-                                            page.n};
-    const char                  *body;
-    size_t                       bytes;
-    struct view                  answer;
-    while ((s->status = hearsay_send(s->h, &request, &body, &bytes)) != HEARSAY_OK &&
+    struct sender            *s       = ctx;
+    const struct hearsay_pair param[] = {{"import", s->import}, {"last", s->is_last ? "1" : "0"}};
+    const struct request_call request = {.method      = "POST",
+                                         .path        = s->route,
+                                         .param       = param,
+                                         .param_count = 2,
+                                         .type        = "application/octet-stream",
+                                         .body        = page};
+    const char               *body;
+    size_t                    bytes;
+    struct view               answer;
+    while ((s->status = handle_call(s->h, &request, &body, &bytes)) != HEARSAY_OK &&
            hearsay_http_status(s->h) == 503 && strstr(hearsay_text(s->h), "try again soon") &&
            stop_signal() == 0) {
         progress_show(&s->in->progress, s->rows, "rows/s",
@@ -133,10 +182,7 @@ send_page(void *ctx, struct str page, uint64_t read_count)
         s->changed += view_count(&answer, "changed");
         s->refused += view_count(&answer, "refused");
         s->bare += view_count(&answer, "bare");
-        struct str ids = view_get(&answer, "ids") ? view_items(view_get(&answer, "ids")) : STR("");
-        for (struct json_value id; view_next(&ids, &id);)
-            if (mark_parse(id.raw, &(struct mark){0}))
-                buf_sayf(&s->ids, "%.*s,", STR_ARG(id.raw));
+        note_ids(s, &answer);
     }
     progress_share(&s->in->progress, "sending", read_count, s->in->spool.added_count);
     return s->status == HEARSAY_OK && stop_signal() == 0;
@@ -287,17 +333,38 @@ send_spool(struct sender *s)
 {
     struct spool *spool = &s->in->spool;
     history_begin_step(s->in);
+    propose_id(s);
     bool takes_points = send_page(s, STR(""), 0);
     if (!takes_points && hearsay_http_status(s->h) == 404) {
         spool->has_failed |= !send_rows(s, spool_folder());
     } else if (takes_points) {
         do { /* the labels go first, so that an interrupted import has them too */
-            s->status = labels_publish(&s->in->labels, s->h, s->page_bytes, &s->ids);
+            s->status = labels_publish(&s->in->labels, s->h, s->page_bytes,
+                                       s->is_recorded ? s->import : NULL, &s->ids);
             if (s->status == HEARSAY_OK)
                 point_pages_send(spool, s->page_bytes, send_page, s);
         } while (shrink_pages(s));
+        s->is_last =
+            s->is_recorded && s->status == HEARSAY_OK && !spool->has_failed && stop_signal() == 0;
+        if (s->is_last)
+            (void)send_page(s, STR(""), spool->read_count);
     }
     progress_clear(&s->in->progress);
+}
+
+static void
+offer_undo(const struct options *o, const struct sender *s)
+{
+    if (s->has_replaced_rows) {
+        cli_sayf(o, "the import cannot be undone, because it has replaced rows whose individual "
+                    "readings were gone\n");
+        return;
+    }
+    if (!s->is_recorded && s->bare > 0)
+        cli_sayf(
+            o,
+            "upgrade the brokers before an undo: their release would delete the rows that stay\n");
+    import_report_undo(o, buf_str(&s->ids));
 }
 
 /* A table with nothing but words has probably been misread, and is not sent. */
@@ -317,10 +384,12 @@ import_input(struct history_input *in, const struct options *o, struct hearsay *
         cli_sayf(o, "cannot write to %s: set TMPDIR to a folder with more room\n", spool_folder());
     else if (is_read && stop_signal() == 0)
         code = s.status == HEARSAY_OK ? report(in, o, &s) : cli_fail(NAME, h, s.status);
+    if (s.is_recorded)
+        buf_sayf(&s.ids, "%s,", s.import);
     if (s.ids.n > 0 && (in->spool.has_failed || stop_signal() > 0 || s.status != HEARSAY_OK))
         cli_sayf(o, "the import is incomplete: run the same command again to complete it\n");
     if (s.ids.n > 0 && !options_flag(o, "quiet"))
-        import_report_undo(o, buf_str(&s.ids));
+        offer_undo(o, &s);
     buf_fini(&s.ids);
     return code;
 }

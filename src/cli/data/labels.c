@@ -167,7 +167,7 @@ take_receipts(struct hearsay *h, enum hearsay_status status, struct buf *ids)
     while (hearsay_outstanding(h) > 0) {
         struct hearsay_receipt    receipt;
         const enum hearsay_status own = hearsay_publish_end(h, &receipt);
-        if (own == HEARSAY_OK && receipt.stored)
+        if (own == HEARSAY_OK && receipt.stored && ids)
             buf_sayf(ids, "%s,", receipt.id);
         status = status == HEARSAY_OK ? own : status;
     }
@@ -183,7 +183,8 @@ compare_labels(const void *a, const void *b)
 }
 
 enum hearsay_status
-labels_publish(const struct labels *l, struct hearsay *h, size_t bytes_max, struct buf *ids)
+labels_publish(const struct labels *l, struct hearsay *h, size_t bytes_max, const char *import,
+               struct buf *ids)
 {
     struct label       *list   = mem_new((l->all.count + 1) * sizeof *list);
     struct buf          body   = {0};
@@ -204,12 +205,14 @@ labels_publish(const struct labels *l, struct hearsay *h, size_t bytes_max, stru
         status = hearsay_publish_begin(
             h, &(struct hearsay_publish){.topic = name_record(room, list[i].topic, buf_str(&body)),
                                          .body  = body.p,
-                                         .body_bytes = body.n});
+                                         .body_bytes = body.n,
+                                         .meta       = &(struct hearsay_pair){"import", import},
+                                         .meta_count = import != NULL});
         buf_reset(&body);
         if (hearsay_outstanding(h) == HEARSAY_OUTSTANDING_MAX)
-            status = take_receipts(h, status, ids);
+            status = take_receipts(h, status, import ? NULL : ids);
     }
-    status = take_receipts(h, status, ids);
+    status = take_receipts(h, status, import ? NULL : ids);
     hearsay_set_retain(h, 0);
     buf_fini(&body);
     mem_free(list);

@@ -50,10 +50,10 @@ void labels_set(struct labels *l, struct label *label, struct str text);
 bool labels_fit_topic(struct str topic);
 
 enum hearsay_status labels_fetch(struct labels *l, struct hearsay *h);
-/* Publishes the new labels in bodies of at most `bytes_max`, and appends the id of each message
- * and a comma to `ids`. */
+/* Publishes the new labels in bodies of at most `bytes_max`.  They name the id of their import, so
+ * that its undo covers them.  If that is NULL, the id of each message and a comma go to `ids`. */
 enum hearsay_status labels_publish(const struct labels *l, struct hearsay *h, size_t bytes_max,
-                                   struct buf *ids);
+                                   const char *import, struct buf *ids);
 void                labels_fini(struct labels *l);
 
 #endif

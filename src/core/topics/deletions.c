@@ -21,6 +21,7 @@ static const struct {
     [DELETE_EVERYTHING]    = {"", true},
     [DELETE_MESSAGES_ONLY] = {"messages-only", false},
     [DELETE_READINGS]      = {"readings", true},
+    [DELETE_UNDO]          = {"undo", true},
 };
 
 struct str
@@ -95,8 +96,8 @@ find_mark(const struct mark *marks, uint32_t count, struct mark m)
     return low;
 }
 
-static bool
-has_mark(const struct deletion *d, struct mark m)
+bool
+deletion_has_id(const struct deletion *d, struct mark m)
 {
     uint32_t at = find_mark(d->marks, d->mark_count, m);
     return at < d->mark_count && d->marks[at].stream == m.stream &&
@@ -105,8 +106,8 @@ has_mark(const struct deletion *d, struct mark m)
 
 /* ---- records ---- */
 
-static struct str
-write_key(uint64_t id, char key[DELETION_KEY_BYTES])
+struct str
+deletion_key(uint64_t id, char key[DELETION_KEY_BYTES])
 {
     memcpy(key, DELETION_RECORDS, sizeof DELETION_RECORDS);
     digits_hex64(key + sizeof DELETION_RECORDS - 1, id);
@@ -128,7 +129,9 @@ deletion_record(const struct deletion *d, char key[DELETION_KEY_BYTES], struct b
         buf_sayf(body, "\n%s", kinds[d->kind].name);
     if (d->kind == DELETE_READINGS)
         buf_sayf(body, "\n%lld\n%.*s", (long long)d->since.ms, STR_ARG(d->field));
-    return (struct record){.key     = write_key(d->id, key),
+    if (d->kind == DELETE_UNDO)
+        buf_sayf(body, "\n%.*s", STR_ARG(d->footprint));
+    return (struct record){.key     = deletion_key(d->id, key),
                            .mark    = {d->id, 1},
                            .lamport = 1,
                            .wall    = d->made,
@@ -185,7 +188,7 @@ parse_record(const struct record *r, struct arena *arena, struct deletion *d)
     uint32_t    count = 0;
 
     enum deletion_kind kind;
-    if (!str_eq(r->key, write_key(r->mark.stream, key)) ||
+    if (!str_eq(r->key, deletion_key(r->mark.stream, key)) ||
         !parse_kind(cut_until(&rest, '\n'), &kind) ||
         (filter.n > 0 && client_filter_problem(filter) &&
          !str_eq(filter, STR(DELETION_RETIREMENT))) ||
@@ -193,7 +196,7 @@ parse_record(const struct record *r, struct arena *arena, struct deletion *d)
         return false;
     if (kind == DELETE_READINGS
             ? topic_problem(filter) || !parse_time(cut_until(&rest, '\n'), &since)
-            : rest.n > 0 || until.ms < 0)
+            : (kind == DELETE_UNDO ? filter.n > 0 : rest.n > 0) || until.ms < 0)
         return false;
     struct mark *marks = arena_take(arena, (ids.n / DIGITS_HEX64 + 1) * sizeof *marks);
     for (; ids.n > 0; count++)
@@ -224,7 +227,7 @@ includes(const struct deletion *wide, const struct deletion *d)
         (d->filter.n > 0 && !filter_covers(wide->filter, d->filter)))
         return false;
     for (uint32_t i = 0; i < d->mark_count; i++)
-        if (!has_mark(wide, d->marks[i]))
+        if (!deletion_has_id(wide, d->marks[i]))
             return false;
     return true;
 }
@@ -240,7 +243,7 @@ static void
 note_replaced(struct buf *replaced, const struct deletion *d)
 {
     char       text[DELETION_KEY_BYTES];
-    struct str key = write_key(d->id, text);
+    struct str key = deletion_key(d->id, text);
     buf_sayf(replaced, "%.*s\n", STR_ARG(key));
 }
 
@@ -266,7 +269,7 @@ judge_by_prefix(const struct candidates *all, uint32_t index, uint64_t hash)
             return IS_REPEATED;
         if (other->id != d->id &&
             (replaces(other, d) ||
-             (deletion_is_retirement(other) && has_mark(other, (struct mark){d->id, 1}))))
+             (deletion_is_retirement(other) && deletion_has_id(other, (struct mark){d->id, 1}))))
             return IS_REPLACED;
     }
     return STAYS;
@@ -367,7 +370,7 @@ deletions_parse(struct str bodies)
     struct deletions *set      = NULL;
     for (uint64_t id = 1; bodies.n > 0 && id <= REMOVALS_AT_ONCE; id++) {
         const struct record record = {
-            .key = write_key(id, key), .mark = {id, 1}, .body = cut_until(&bodies, '\0')};
+            .key = deletion_key(id, key), .mark = {id, 1}, .body = cut_until(&bodies, '\0')};
         struct deletions *grown = deletions_add(set, &record, 1, &replaced);
         blob_drop(set);
         set = grown;
@@ -381,6 +384,15 @@ deletions_have(const struct deletions *set, uint64_t id)
 {
     for (uint32_t i = 0; set && i < set->count; i++)
         if (set->at[i].id == id)
+            return true;
+    return false;
+}
+
+bool
+deletions_undo(const struct deletions *set, struct mark id)
+{
+    for (uint32_t i = 0; set && i < set->count && set->at[i].filter.n == 0; i++)
+        if (set->at[i].kind == DELETE_UNDO && deletion_has_id(&set->at[i], id))
             return true;
     return false;
 }
@@ -474,7 +486,7 @@ has_id_of_header(const struct deletion *d, struct str headers, struct str name)
     struct str  value;
     struct mark id;
     while (next_header(&headers, name, &value))
-        if (mark_parse(value, &id) && has_mark(d, id))
+        if (mark_parse(value, &id) && deletion_has_id(d, id))
             return true;
     return false;
 }
@@ -482,9 +494,12 @@ has_id_of_header(const struct deletion *d, struct str headers, struct str name)
 static bool
 has_id(const struct deletion *d, const struct entry *e)
 {
-    return has_mark(d, e->mark) || has_id_of_header(d, e->headers, STR("meta-delayed-id: ")) ||
+    return deletion_has_id(d, e->mark) ||
+           has_id_of_header(d, e->headers, STR("meta-delayed-id: ")) ||
            has_id_of_header(d, e->headers, STR(ALARM_CAUSE_HEADER)) ||
-           (is_dead_letter(e->topic) && has_id_of_header(d, e->headers, STR("meta-dead-id: ")));
+           (is_dead_letter(e->topic) && has_id_of_header(d, e->headers, STR("meta-dead-id: "))) ||
+           (d->filter.n == 0 && str_starts(e->topic, STR(IMPORT_TOPICS)) &&
+            has_id_of_header(d, e->headers, STR("meta-import: ")));
 }
 
 /* The part of a message that is judged, or else a side record that describes its topic. */
@@ -641,7 +656,8 @@ deletions_cover_field(const struct deletions *set, struct str topic, struct str 
     for (const struct deletion *d = set->at + find_first_with_prefix(set, hash);
          d < set->at + set->count && d->prefix_hash == hash; d++)
         if (d->kind == DELETE_READINGS && ms >= d->since.ms && ms < d->before.ms &&
-            (!field.p || str_eq(d->field, field)) && str_eq(d->filter, topic) && has_mark(d, id))
+            (!field.p || str_eq(d->field, field)) && str_eq(d->filter, topic) &&
+            deletion_has_id(d, id))
             return true;
     return false;
 }

@@ -19,11 +19,15 @@
  * one topic.  Its times are those of the readings.  A fifth line has the first time, and a sixth
  * the field.  The log still has these readings, so a removal is never retired.
  *
+ * An *undo*, the kind DELETE_UNDO, is a deletion by id of the pages of an import.  Its fifth line
+ * says in which rows their points lie (store/statistics/footprint.h).
+ *
  * A deletion also covers the copies that brokers make of a message: the record in which it waits
  * while it is delayed, its publication when it is due, its dead letters, and the states of alarms.
  * A copy is judged by the original's topic, by the original's id or its own, and by its own time.
- * A side record (side_record.h) goes with a deletion of everything, at any time, of its subject.
- * A message with imported points is judged by their topic, and by the earliest of their times.
+ * A side record (side_record.h) goes with a deletion of everything, at any time, of its subject,
+ * and with the id of the import that has published it. A message with imported points is judged by
+ * their topic, and by the earliest of their times.
  *
  * A deletion never changes.  If another one of its kind covers all that it covers, it is
  * *replaced*, and every broker drops it by itself.  So brokers with the same records have the same
@@ -48,7 +52,13 @@ enum {
 #define DELETION_RETIREMENT "$hearsay/retired"
 #define DELETION_ANY_TIME ((struct wall){INT64_MAX})
 
-enum deletion_kind { DELETE_EVERYTHING, DELETE_MESSAGES_ONLY, DELETE_READINGS, DELETE_KIND_COUNT };
+enum deletion_kind {
+    DELETE_EVERYTHING,
+    DELETE_MESSAGES_ONLY,
+    DELETE_READINGS,
+    DELETE_UNDO,
+    DELETE_KIND_COUNT
+};
 
 /* Returns the first release that knew the kind. */
 static inline enum release_number
@@ -60,6 +70,8 @@ deletion_first_release(enum deletion_kind kind)
     case DELETE_MESSAGES_ONLY:
     case DELETE_READINGS:
         return RELEASE_0_4_0;
+    case DELETE_UNDO:
+        return RELEASE_0_5_0;
     case DELETE_KIND_COUNT:
         break;
     }
@@ -74,8 +86,11 @@ struct deletion {
     uint32_t           mark_count;
     enum deletion_kind kind;
     uint64_t           prefix_hash; /* of the filter's levels before its first wildcard */
-    struct wall        since;       /* only in a removal, like the next */
-    struct str         field;
+    struct wall        since;       /* only in a removal */
+    union {
+        struct str field;     /* of a removal */
+        struct str footprint; /* of an undo */
+    };
 };
 
 /* An immutable blob.  In all functions below, NULL stands for the empty set. */
@@ -91,10 +106,13 @@ struct deletions {
 /* Returns the kind's name in records and requests, which is empty for DELETE_EVERYTHING. */
 struct str deletion_kind_name(enum deletion_kind kind);
 bool       deletion_removes_readings(const struct deletion *d);
+/* Returns true if the id is one of the deletion's ids, or lies below one of its heads. */
+bool deletion_has_id(const struct deletion *d, struct mark id);
 
 /* Sorts marks by stream and seq, and returns how many are left without duplicates.  With
  * `are_heads`, only the highest mark of each stream stays. */
-uint32_t deletion_sort_marks(struct mark *marks, uint32_t count, bool are_heads);
+uint32_t   deletion_sort_marks(struct mark *marks, uint32_t count, bool are_heads);
+struct str deletion_key(uint64_t id, char key[DELETION_KEY_BYTES]);
 /* Returns the record of a deletion, without an origin.  Its texts lie in `key`, and in the empty
  * buffer `body`. */
 struct record deletion_record(const struct deletion *d, char key[DELETION_KEY_BYTES],
@@ -110,7 +128,9 @@ struct deletions *deletions_parse(struct str bodies);
 /* Copies a set into `room`, which has blob_bytes(set) zeroed bytes.  The copy is not a blob. */
 const struct deletions *deletions_copy(const struct deletions *set, void *room);
 bool                    deletions_have(const struct deletions *set, uint64_t id);
-/* Does the same for a deletion of another set, without looking at all deletions. */
+/* Returns true if an undo has this id. */
+bool deletions_undo(const struct deletions *set, struct mark id);
+/* Does what deletions_have() does for a deletion of another set, without a search. */
 bool deletions_include(const struct deletions *set, const struct deletion *d);
 
 bool deletion_is_retirement(const struct deletion *d);

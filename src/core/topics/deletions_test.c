@@ -248,10 +248,36 @@ a_removal_covers_only_its_readings(void **state)
     blob_drop(set);
 }
 
+/* Broken if an undo lost its footprint, or covered a later page or the labels of another import. */
+static void
+an_undo_covers_its_pages_and_labels(void **state)
+{
+    struct deletions *set   = NULL;
+    struct entry      label = {.mark = {2, 1}, .topic = STR("$imports/1/t")};
+    (void)state;
+    add(&set, 1, "t\n\n" S1 "5\nundo\nt 1 0 2 3;");
+    assert_null(set);
+    add(&set, 2, "\n\n" S1 "5\nundo\nt 1 0 2 3;");
+    add(&set, 3, "\n\n" S1 "5," S1 "9");
+    assert_int_equal(set->count, 2);
+    assert_true(str_eq(set->at[0].footprint, STR("t 1 0 2 3;")));
+    assert_true(deletions_undo(set, (struct mark){1, 5}));
+    assert_false(deletions_undo(set, (struct mark){1, 6}) ||
+                 deletions_undo(set, (struct mark){1, 9}));
+    label.headers = STR("meta-import: " S1 "8\n");
+    assert_false(deletions_cover(set, &label));
+    label.headers = STR("meta-import: " S1 "9\n");
+    assert_true(deletions_cover(set, &label));
+    label.topic = STR("t");
+    assert_false(deletions_cover(set, &label));
+    blob_drop(set);
+}
+
 int
 main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(an_undo_covers_its_pages_and_labels),
         cmocka_unit_test(a_removal_covers_only_its_readings),
         cmocka_unit_test(a_deletion_covers_what_it_names),
         cmocka_unit_test(a_deletion_replaces_only_its_own_kind),

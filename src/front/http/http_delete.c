@@ -72,6 +72,34 @@ problem_of(enum err err)
         "the messages cannot be read from disk, so nothing was deleted: use another broker"};
 }
 
+static struct http_problem
+explain_failure(struct conn *c, const struct delete_result *result)
+{
+    if (result->err == ERR_UNAVAILABLE)
+        return http_unavailable(c);
+    if (result->err == ERR_STALE)
+        return (struct http_problem){
+            409, "older_broker",
+            server_find_older_member(conn_server(c), deletion_first_release(DELETE_UNDO))};
+    if (result->err == ERR_INVALID)
+        return (struct http_problem){
+            409, "no_undo",
+            "the import has replaced rows whose individual readings were gone, so an undo cannot "
+            "bring them back, and nothing was deleted: import the right readings, or remove the "
+            "times with 'hearsay delete --readings'"};
+    if (result->err == ERR_MORE)
+        return (struct http_problem){
+            409, "no_undo",
+            "an undo would cost whole rows, because no reachable broker has all their individual "
+            "readings, so nothing was deleted: start a broker that has them, or remove the times "
+            "with 'hearsay delete --readings'"};
+    if (result->err == ERR_BUSY)
+        return (struct http_problem){503, "too_many",
+                                     "the statistics cannot check the undo now, so nothing was "
+                                     "deleted: see 'hearsay status', and try again"};
+    return problem_of(result->err);
+}
+
 static bool
 is_same_answer(const struct inquired_broker *a, const struct inquired_broker *b)
 {
@@ -123,11 +151,12 @@ http_delete_reply(struct conn *c, const struct delete_result *result)
 {
     struct http_conn *h = conn_state(c);
     if (result->err != ERR_OK) {
-        const struct http_problem p =
-            result->err == ERR_UNAVAILABLE ? http_unavailable(c) : problem_of(result->err);
+        const struct http_problem p = explain_failure(c, result);
         http_reply_problem_with(c, h, &p, NULL);
         return;
     }
+    if (result->is_dry_run && result->is_undo)
+        render(&h->text, STR("\"undo\":true,"));
     if (result->retained > 0)
         buf_sayf(&h->text, "\"retained\":%llu,", (unsigned long long)result->retained);
     if (server_past(conn_server(c)).is_behind && server_has_others(conn_server(c)) &&

@@ -7,6 +7,7 @@
 #include "codec/base64.h"
 #include "codec/http_url.h"
 #include "core/topics/filter.h"
+#include "core/types/types_text.h"
 #include "front/access.h"
 #include "front/render.h"
 #include "front/statistics.h"
@@ -230,32 +231,50 @@ on_imported(struct conn *c, const struct import_result *result)
         buf_sayf(&h->text, ",\"bare\":%llu,\"keeps_texts\":%s,\"ids\":[%.*s]",
                  (unsigned long long)result->bare_count, result->keeps_texts ? "true" : "false",
                  STR_ARG(result->ids));
+    if (result->import.seq > 0) {
+        char id[MARK_TEXT_BYTES];
+        (void)mark_text(result->import, id);
+        buf_sayf(&h->text, ",\"import\":\"%s\",\"undoable\":%s", id,
+                 result->has_replaced ? "false" : "true");
+    }
     buf_sayf(&h->text, "}\n");
     http_reply(c, h,
                &(struct http_said){.status = 200, .type = HTTP_JSON, .body = buf_str(&h->text)});
 }
 
-static enum err
-import_page(struct conn *c, struct http_conn *h, const struct http_ask *ask,
-            enum err (*import)(struct conn *c, struct str page, import_done *done))
+/* Returns false if it has answered. */
+static bool
+takes_page(struct conn *c, struct http_conn *h, const struct http_ask *ask)
 {
-    if (ask->body.n > BATCH_BODY_BYTES_MAX)
-        http_reply_problem(
-            c, h, 413, "body_too_large",
-            "a page of statistics has at most 1 MiB: use 'hearsay import --history'");
-    else if (has_statistics(c, h) && import(c, ask->body, on_imported) != ERR_OK)
-        reply_failure(c, h, ERR_BUSY);
-    return ERR_OK;
+    if (ask->body.n <= BATCH_BODY_BYTES_MAX)
+        return has_statistics(c, h);
+    http_reply_problem(c, h, 413, "body_too_large",
+                       "a page of statistics has at most 1 MiB: use 'hearsay import --history'");
+    return false;
 }
 
 enum err
 http_series_import(struct conn *c, struct http_conn *h, const struct http_ask *ask)
 {
-    return import_page(c, h, ask, server_import_rows);
+    if (takes_page(c, h, ask) && server_import_rows(c, ask->body, on_imported) != ERR_OK)
+        reply_failure(c, h, ERR_BUSY);
+    return ERR_OK;
 }
 
 enum err
 http_readings_import(struct conn *c, struct http_conn *h, const struct http_ask *ask)
 {
-    return import_page(c, h, ask, server_import_points);
+    struct mark import = {0};
+    struct str  id, last = STR("0");
+    (void)http_query_find(ask->request->query, STR("last"), &last);
+    if (http_query_find(ask->request->query, STR("import"), &id) &&
+        (!mark_parse(id, &import) || import.seq != 1 ||
+         !(str_eq(last, STR("0")) || str_eq(last, STR("1")))))
+        http_reply_problem(c, h, 400, "bad_parameter",
+                           "import must be an id such as 00c0ffee00c0ffee-1, and last 0 or 1");
+    else if (takes_page(c, h, ask) &&
+             server_import_points(c, ask->body, import, str_eq(last, STR("1")), on_imported) !=
+                 ERR_OK)
+        reply_failure(c, h, ERR_BUSY);
+    return ERR_OK;
 }

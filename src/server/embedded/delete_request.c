@@ -5,7 +5,9 @@
  * knowledge of its stream, so the reader's thread first looks for such messages, page by page, and
  * adds their marks to the heads.  It also counts the retained messages that the deletion covers,
  * because their subscribers are not told.  Then the deletion is stored.  A dry run counts all
- * messages instead. */
+ * messages instead.
+ *
+ * Ids that belong to imports get further records, which are stored in the same commit (undo.h). */
 #include "server/embedded/deleting.h"
 
 #include "base/blob.h"
@@ -21,11 +23,13 @@
 #include "io/entropy.h"
 #include "series/ids.h"
 #include "server/embedded/store_jobs.h"
+#include "server/embedded/undo.h"
 #include "server/statistics/statistician.h"
 
 enum {
-    PAGE_BYTES        = 1 << 20,
-    RETIRED_HEADS_MAX = DELETION_MARKS_MAX / 2, /* further ones count if messages are left here */
+    PAGE_BYTES         = 1 << 20,
+    QUESTION_BYTES_MAX = 128 << 10,
+    RETIRED_HEADS_MAX  = DELETION_MARKS_MAX / 2, /* further ones count if messages are left here */
 };
 
 struct delete_job {
@@ -45,6 +49,7 @@ struct delete_job {
     struct record          record;
     char                   key[DELETION_KEY_BYTES];
     struct census_cursor   census;
+    struct undo            undo;
     uint8_t                texts[TOPIC_BYTES_MAX + FIELD_PATH_BYTES_MAX];
 };
 
@@ -67,8 +72,23 @@ write_question(struct delete_job *j)
                                         .marks      = r->filter.n > 0 ? &any : r->ids,
                                         .mark_count = r->filter.n > 0 ? 1 : r->id_count};
     buf_reset(&j->body);
-    if (deletion_removes_readings(&d))
+    if (j->undo.body_count > 0) /* a preview of its first footprints is better than none */
+        j->result.question = str_cut(buf_str(j->undo.body), 0, QUESTION_BYTES_MAX);
+    else if (deletion_removes_readings(&d))
         j->result.question = deletion_record(&d, j->key, &j->body).body;
+}
+
+static void
+free_job(struct delete_job *j)
+{
+    *j->slot = NULL;
+    vector_fini(&j->visible);
+    buf_fini(&j->heads);
+    buf_fini(&j->body);
+    blob_drop(j->counted);
+    blob_drop(j->earlier);
+    undo_fini(&j->undo);
+    mem_free(j);
 }
 
 static void
@@ -79,13 +99,16 @@ finish_job(struct delete_job *j, enum err err)
         write_question(j);
     if (conn_of(j))
         j->done(conn_of(j), &j->result);
-    *j->slot = NULL;
-    vector_fini(&j->visible);
-    buf_fini(&j->heads);
-    buf_fini(&j->body);
-    blob_drop(j->counted);
-    blob_drop(j->earlier);
-    mem_free(j);
+    free_job(j);
+}
+
+void
+delete_request_free_abandoned(struct deleting *x, bool frees_all)
+{
+    for (uint32_t i = 0; i < DELETE_JOBS_MAX; i++)
+        if (x->jobs[i] &&
+            (frees_all || (undo_is_asking(&x->jobs[i]->undo) && !conn_of(x->jobs[i]))))
+            free_job(x->jobs[i]);
 }
 
 void
@@ -126,8 +149,16 @@ store_deletion(struct delete_job *j)
         finish_job(j, ERR_LIMIT);
         return;
     }
+    struct record rows[1 + UNDO_RECORDS_MAX] = {j->record};
+    char          key[UNDO_RECORDS_MAX][DELETION_KEY_BYTES];
+    for (uint32_t i = 0; i < j->undo.body_count; i++) {
+        rows[1 + i]             = j->record;
+        rows[1 + i].mark.stream = entropy_u64() >> 1 | 1;
+        rows[1 + i].key         = deletion_key(rows[1 + i].mark.stream, key[i]);
+        rows[1 + i].body        = buf_str(&j->undo.body[i]);
+    }
     deletion_log(conn_of(j), &j->record);
-    deleting_store_rows(j->server, &j->record, 1);
+    deleting_store_rows(j->server, rows, 1 + j->undo.body_count);
 }
 
 static void
@@ -267,6 +298,14 @@ add_head(struct delete_job *j, struct mark m)
 }
 
 static void
+sort_heads(struct delete_job *j)
+{
+    j->heads.n =
+        sizeof(struct mark) *
+        deletion_sort_marks((void *)j->heads.p, (uint32_t)(j->heads.n / sizeof(struct mark)), true);
+}
+
+static void
 add_known_heads(struct delete_job *j)
 {
     const struct journal         *journal = broker_journal(server_broker(j->server));
@@ -301,6 +340,29 @@ add_known_heads(struct delete_job *j)
 }
 
 static void
+on_undo_checked(struct undo *u, enum err err)
+{
+    struct delete_job *j = LIST_OF(u, struct delete_job, undo);
+    if (err != ERR_OK || !conn_of(j)) {
+        finish_job(j, err);
+        return;
+    }
+    j->result.is_undo = u->body_count > 0;
+    CHECK(u->known_ids.n == 0 || buf_add(&j->heads, buf_str(&u->known_ids)) == ERR_OK);
+    sort_heads(j);
+    make_deletion(j);
+}
+
+struct undo *
+delete_request_find_undo(struct conn *c)
+{
+    struct delete_job **j = c->server->embedded->deleting.jobs;
+    while (!*j || (*j)->conn != pool_handle(c) || !undo_is_asking(&(*j)->undo))
+        j++;
+    return &(*j)->undo;
+}
+
+static void
 run_search(struct background_work *w)
 {
     struct delete_job *j    = (struct delete_job *)w;
@@ -312,9 +374,7 @@ run_search(struct background_work *w)
         return;
     for (uint32_t i = 0; i < page->count; i++)
         add_head(j, page->entry[i].mark);
-    j->heads.n =
-        sizeof(struct mark) *
-        deletion_sort_marks((void *)j->heads.p, (uint32_t)(j->heads.n / sizeof(struct mark)), true);
+    sort_heads(j);
     j->next_page = page->lsn_next;
     page_drop(page);
 }
@@ -327,6 +387,8 @@ on_searched(struct background_work *w)
         finish_job(j, ERR_IO);
     else if (j->next_page != 0)
         server_start_background_read(j->server, w);
+    else if (j->request.id_count > 0 && j->request.kind == DELETE_EVERYTHING)
+        undo_begin(&j->undo);
     else
         make_deletion(j);
 }
@@ -356,6 +418,7 @@ embedded_start_deletion(struct conn *c, const struct delete_request *request, de
                                             .made    = server_wall(s)};
     j->request.filter = str_copy(&text, request->filter);
     j->request.field  = request->field.n > 0 ? str_copy(&text, request->field) : STR("");
+    j->undo           = (struct undo){s, j->conn, &j->request, .done = on_undo_checked};
     vector_init(&j->visible);
     buf_init(&j->heads, 0);
     buf_init(&j->body, 0);

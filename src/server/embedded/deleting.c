@@ -243,6 +243,7 @@ retire_old_deletions(struct server *s)
 void
 deleting_tick(struct server *s)
 {
+    delete_request_free_abandoned(&s->embedded->deleting, false);
     retire_old_deletions(s);
     continue_erasing(s);
     deleting_report(s);

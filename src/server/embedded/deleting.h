@@ -17,6 +17,7 @@
  * A start repeats these steps, so a crash loses nothing.
  *
  *     delete_request.c    turns an administrator's request into a deletion, or counts for it
+ *     undo.c              checks the ids that belong to imports
  *     deleting.c          steps 1 to 3
  *     deleting_status.c   step 4 */
 #ifndef SERVER_EMBEDDED_DELETING_H
@@ -76,5 +77,8 @@ void deleting_on_frame(struct server *s, const struct addr *from, struct str tex
 
 /* Answers the request that has made the deletion `id`. */
 void delete_request_on_stored(struct server *s, uint64_t id, enum err err);
+/* Frees the requests that nothing else will end: an undo whose client has gone while it asked the
+ * other brokers, or with `frees_all` those of a broker that has stopped. */
+void delete_request_free_abandoned(struct deleting *x, bool frees_all);
 
 #endif

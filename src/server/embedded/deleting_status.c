@@ -111,13 +111,15 @@ deleting_check_members(const struct server *s, enum deletion_kind kind)
 static bool
 knows_all_deletions(const struct server *s, uint8_t slot)
 {
-    const struct deletions *set = server_deletions(s);
-    if (broker_knows_deletion_kinds(server_broker(s), slot))
-        return true;
+    const struct deletions *set  = server_deletions(s);
+    const struct broker    *core = server_broker(s);
     for (uint32_t i = 0; set && i < set->count; i++)
-        if (set->at[i].kind != DELETE_EVERYTHING)
+        if (set->at[i].kind == DELETE_UNDO
+                ? broker_has_met_member(core, slot) &&
+                      !(broker_member_capabilities(core, slot) & CAN_0_5_0)
+                : set->at[i].kind != DELETE_EVERYTHING && !broker_knows_deletion_kinds(core, slot))
             return false;
-    return broker_knows_deletions(server_broker(s), slot);
+    return broker_knows_deletions(core, slot);
 }
 
 uint32_t

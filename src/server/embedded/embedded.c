@@ -50,6 +50,7 @@ embedded_free(struct embedded *e)
 {
     if (e->lock_fd >= 0)
         lockdir_release(e->lock_fd);
+    delete_request_free_abandoned(&e->deleting, true);
     buf_fini(&e->deleting.obsolete);
     renaming_fini(&e->renaming);
     mem_free(e->askers.at);

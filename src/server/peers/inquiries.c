@@ -120,7 +120,8 @@ start_preview(struct server *s, const struct inquiry *q, struct inquirer asker)
 {
     struct inquirer *copy = mem_new(sizeof *copy);
     *copy                 = asker;
-    server_preview_deletion(s, q->text, on_previewed, copy);
+    (q->kind == INQUIRY_UNDO ? server_check_undo : server_preview_deletion)(s, q->text,
+                                                                            on_previewed, copy);
 }
 
 static void
@@ -135,7 +136,7 @@ answer_next_question(struct inquiries *all)
     buf_init(&a.rows, 0);
     bool is_accepted = inquiry_get_number(&text, &rank) && inquiry_get(&text, &q) &&
                        peer_longest_queue_bytes(all->server) < LINK_BACKLOG_BYTES_MAX;
-    if (is_accepted && q.kind == INQUIRY_DELETION) {
+    if (is_accepted && q.kind >= INQUIRY_DELETION) {
         start_preview(all->server, &q, (struct inquirer){head.from, head.serial, false});
     } else if (is_accepted) {
         answer_here(all->server, NULL, &q, rank, &a);
@@ -298,6 +299,8 @@ can_answer(const struct server *s, const struct cluster_member *m, uint64_t kind
     if (!core)
         return m->shares;
     uint8_t slot = (uint8_t)roster_find(broker_roster(core), &m->addr);
+    if (kind == INQUIRY_UNDO)
+        return broker_member_capabilities(core, slot) & CAN_0_5_0;
     return kind == INQUIRY_DELETION ? broker_knows_deletion_kinds(core, slot)
                                     : broker_knows_inquiries(core, slot);
 }
@@ -342,7 +345,7 @@ server_inquire(struct conn *c, const struct inquiry *q, inquiry_done *done)
     struct server    *s          = c->server;
     struct inquiries *all        = s->peers->inquiries;
     bool              asks_all   = q->flags & INQUIRY_ALL;
-    bool              is_preview = q->kind == INQUIRY_DELETION;
+    bool              is_preview = q->kind >= INQUIRY_DELETION;
     uint32_t          slot = 0, own_rank = 0;
     uint32_t          count;
     while ((asks_all || is_preview) && all->open[slot])
@@ -367,7 +370,8 @@ server_inquire(struct conn *c, const struct inquiry *q, inquiry_done *done)
         o->addr[rank]                = server_services(s)->frame_address(m);
         name_broker(b, m);
         buf_init(&b->answer.rows, 0);
-        own_rank = m->self ? rank : own_rank;
+        b->is_self = m->self;
+        own_rank   = m->self ? rank : own_rank;
         if (m->self && is_preview)
             b->problem = no_answer;
         else if (m->self)

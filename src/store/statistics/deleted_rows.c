@@ -5,39 +5,48 @@
 #include "core/topics/filter.h"
 #include "core/types/page.h"
 #include "store/statistics/keeper.h"
+#include "store/statistics/footprint.h"
 
 #include <stdlib.h>
 
 /* ---- the times that a deletion covers ---- */
+
+const struct entry *
+deleted_rows_read_message(struct statistics *st, struct mark id, struct page **page)
+{
+    struct located_list *list = mem_new(sizeof *list + sizeof *list->at);
+    struct read          read = {.start = READ_PLACES, .lsn_last = INT64_MAX - 1, .want_ctx = list};
+    struct page         *place   = NULL;
+    list->at[list->count++].mark = id;
+    enum err          e          = st->log ? store_read(st->log, &read, &place) : ERR_OK;
+    uint64_t          lsn        = e == ERR_OK && place ? place->entry->lsn : 0;
+    const struct read one        = {
+               .start = READ_AT_LSN, .lsn = lsn, .lsn_last = lsn, .bytes_max = 1, .count_max = 1};
+    if (lsn > 0)
+        e = store_read(st->log, &one, page);
+    const struct entry *m =
+        *page && (*page)->count > 0 ? &(*page)->entry[(*page)->count - 1] : NULL;
+    if (e != ERR_OK && e != ERR_CORRUPT)
+        keeper_fail(st, e);
+    page_drop(place);
+    mem_free(list);
+    return m && m->lsn == lsn && m->gap_to == 0 && span_has(SPAN_ALL, m->wall.ms) ? m : NULL;
+}
 
 /* For a bare row, only the log knows the place of an id, so it erases the message after this.
  * Returns false if the log no longer has the message. */
 static bool
 visit_id(struct statistics *st, struct mark id, deleted_rows_visitor *visit, void *ctx)
 {
-    struct located_list *list = mem_new(sizeof *list + sizeof *list->at);
-    struct read          read = {.start = READ_PLACES, .lsn_last = INT64_MAX - 1, .want_ctx = list};
-    struct page         *place = NULL, *page = NULL;
-    list->at[list->count++].mark = id;
-    enum err          e          = store_read(st->log, &read, &place);
-    uint64_t          lsn        = e == ERR_OK ? place->entry->lsn : 0;
-    const struct read one        = {
-               .start = READ_AT_LSN, .lsn = lsn, .lsn_last = lsn, .bytes_max = 1, .count_max = 1};
-    if (lsn > 0)
-        e = store_read(st->log, &one, &page);
-    const struct entry *m = page && page->count > 0 ? &page->entry[page->count - 1] : NULL;
-    bool is_located       = m && m->lsn == lsn && m->gap_to == 0 && span_has(SPAN_ALL, m->wall.ms);
-    struct kept_topic *t  = is_located ? catalog_topic(st, m->topic) : NULL;
+    struct page        *page = NULL;
+    const struct entry *m    = deleted_rows_read_message(st, id, &page);
+    struct kept_topic  *t    = m ? catalog_topic(st, m->topic) : NULL;
     if (t) {
         int64_t ms = reading_time(m, &t->rule);
-        visit(ctx, t, (struct span){ms, ms + 1});
+        visit(ctx, t, (struct span){ms, ms + 1}, DELETED_MESSAGE);
     }
-    if (e != ERR_OK && e != ERR_CORRUPT)
-        keeper_fail(st, e);
     page_drop(page);
-    page_drop(place);
-    mem_free(list);
-    return is_located;
+    return m != NULL;
 }
 
 static bool
@@ -53,13 +62,22 @@ struct id_search {
     void                 *ctx;
 };
 
+static enum deleted_sample
+classify_sample(const struct statistics *st, const struct sample *s)
+{
+    if (!s->is_point)
+        return DELETED_MESSAGE;
+    return deletions_undo(st->settings.deletions, s->id) ? DELETED_UNDONE_POINT : DELETED_POINT;
+}
+
 /* Neighbouring steps are visited as one span, since an import has thousands. */
 static void
 search_topic(struct statistics *st, struct kept_topic *t, struct span times,
              struct id_search *search)
 {
-    struct scan scan = {.times = times, .fields.wants = wants_no_field};
-    struct span run  = SPAN_NONE;
+    struct scan         scan     = {.times = times, .fields.wants = wants_no_field};
+    struct span         run      = SPAN_NONE;
+    enum deleted_sample run_kind = DELETED_MESSAGE;
     while (scan_next(st, t, &scan))
         for (const struct sample *s = scan.samples.at; s < scan.samples.at + scan.samples.count;
              s++) {
@@ -69,14 +87,16 @@ search_topic(struct statistics *st, struct kept_topic *t, struct span times,
             ids_add(&search->found, id_range_of(is_own ? s->id : s->delayed_id));
             const struct span row =
                 span_around(s->ms, s->ms < st->state.steps_from_ms ? HOUR_MS : STEP_MS);
-            if (!span_is_empty(run) && row.from > run.until) {
-                search->visit(search->ctx, t, run);
+            const enum deleted_sample kind = classify_sample(st, s);
+            if (!span_is_empty(run) && (row.from > run.until || kind != run_kind)) {
+                search->visit(search->ctx, t, run, run_kind);
                 run = SPAN_NONE;
             }
-            run = span_hull(run, row);
+            run      = span_hull(run, row);
+            run_kind = kind;
         }
     if (!span_is_empty(run))
-        search->visit(search->ctx, t, run);
+        search->visit(search->ctx, t, run, run_kind);
     scan_fini(&scan);
 }
 
@@ -99,7 +119,7 @@ visit_ids(struct statistics *st, const struct deletion *d, deleted_rows_visitor 
     }
     for (uint32_t i = 0; i < d->mark_count; i++)
         unlocated_count += !ids_meet(&search.found, id_range_of(d->marks[i])) &&
-                           !(st->log && visit_id(st, d->marks[i], visit, ctx));
+                           !visit_id(st, d->marks[i], visit, ctx);
     ids_clear(&search.wanted);
     ids_clear(&search.found);
     return unlocated_count;
@@ -111,12 +131,16 @@ deleted_rows_visit(struct statistics *st, const struct deletion *d, deleted_rows
 {
     if (!deletion_removes_readings(d) || st->topics.count == 0)
         return 0;
+    if (d->kind == DELETE_UNDO) {
+        footprint_visit_topics(st, d->footprint, visit, ctx);
+        return 0;
+    }
     if (d->filter.n == 0)
         return visit_ids(st, d, visit, ctx);
     TOPICS_EACH (t, st)
         if (filter_match(d->filter, t->name))
-            visit(ctx, t,
-                  (struct span){-FAR_MS, time_max(-FAR_MS, time_min(d->before.ms, FAR_MS))});
+            visit(ctx, t, (struct span){-FAR_MS, time_max(-FAR_MS, time_min(d->before.ms, FAR_MS))},
+                  DELETED_MESSAGE);
     return 0;
 }
 
@@ -198,8 +222,9 @@ struct covered_times {
 };
 
 static void
-note_times(void *list, struct kept_topic *t, struct span times)
+note_times(void *list, struct kept_topic *t, struct span times, enum deleted_sample kind)
 {
+    (void)kind;
     const struct covered_times covered = {t, times};
     CHECK(buf_add(list, (struct str){(const uint8_t *)&covered, sizeof covered}) == ERR_OK);
 }

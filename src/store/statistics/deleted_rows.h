@@ -39,11 +39,20 @@ MUST_USE enum err statistics_preview_removals(struct statistics *st, const struc
 /* ---- for this folder ---- */
 
 struct kept_topic;
+struct page;
+
+/* A message takes its bare row along.  A point does not, since it may have left that row as it was;
+ * only the footprint of an undo tells (footprint.h). */
+enum deleted_sample { DELETED_MESSAGE, DELETED_POINT, DELETED_UNDONE_POINT };
 
 /* Visits the times of the readings that the deletion may remove, perhaps several for one topic.
  * Returns the number of its ids that cannot be located. */
-typedef void deleted_rows_visitor(void *ctx, struct kept_topic *t, struct span times);
+typedef void deleted_rows_visitor(void *ctx, struct kept_topic *t, struct span times,
+                                  enum deleted_sample kind);
 uint32_t     deleted_rows_visit(struct statistics *st, const struct deletion *d,
                                 deleted_rows_visitor *visit, void *ctx);
+/* Returns the log's message with this id, or NULL.  It lies in *page, which the caller drops. */
+const struct entry *deleted_rows_read_message(struct statistics *st, struct mark id,
+                                              struct page **page);
 
 #endif

@@ -47,7 +47,7 @@ end_row(struct statistics *st, struct fold *f, enum row_table table)
         return;
     bool is_same = are_equal(&old, values) && (!is_field || old.last_ms == values->last_ms);
     st->derived.changed_count += is_field && !is_same;
-    if (values->count == 0)
+    if (values->count == 0 || st->derivation.drops_rows)
         rows_drop(st, table, f->series, index);
     else if (table == HOURS && is_field)
         rows_put_figures(st, f->series, index, &f->hour);
@@ -159,15 +159,28 @@ derive_finish(struct statistics *st)
     *d = (struct derivation){0};
 }
 
-void
-derive_rows(struct statistics *st, struct kept_topic *t, struct span times)
+static void
+derive_hours(struct statistics *st, struct kept_topic *t, struct span times, bool drops_rows)
 {
     times = span_common(times, (struct span){st->state.kept_from_ms, FAR_MS});
     if (span_is_empty(times))
         return;
     begin_derivation(st, t, times.from);
+    st->derivation.drops_rows = drops_rows;
     fold_stored_samples(st, span_around(times.until - 1, HOUR_MS).until);
     derive_finish(st);
+}
+
+void
+derive_rows(struct statistics *st, struct kept_topic *t, struct span times)
+{
+    derive_hours(st, t, times, false);
+}
+
+void
+derive_drop_rows(struct statistics *st, struct kept_topic *t, struct span times)
+{
+    derive_hours(st, t, times, true);
 }
 
 /* A new derivation reads the earlier blocks of its first hour.  A flood has thousands of those, so

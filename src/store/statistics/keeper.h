@@ -21,6 +21,8 @@
  *     ageing.c         follows the clock and the limits, closes hours, and removes old rows
  *     deleted_rows.c   finds the rows that a deletion touches
  *     applied.c        remembers which deletions the file has applied
+ *     row_walk.c       compares the rows of a series with its readings
+ *     footprint.c      says which rows an import has changed, and checks an undo
  *     repair.c         applies deletions and new rules
  *     kinds.c          notes which fields have texts or other types
  *     field_types.c    finds the points whose types conflict with earlier ones
@@ -178,6 +180,7 @@ struct derivation {
     struct fold       *folds; /* one for each series that the topic had at the beginning */
     uint32_t           fold_count;
     int64_t            until_ms;
+    bool               drops_rows; /* instead of writing them */
 };
 
 struct families {
@@ -573,7 +576,9 @@ void scan_fini(struct scan *scan);
 
 /* Derives the rows of all hours that meet the times. */
 void derive_rows(struct statistics *st, struct kept_topic *t, struct span times);
-/* Does the same for whole hours, but leaves the last one in t->underived. */
+/* Drops the rows that derive_rows() would write, so that only the bare ones stay. */
+void derive_drop_rows(struct statistics *st, struct kept_topic *t, struct span times);
+/* Derives the rows of whole hours, but leaves the last one in t->underived. */
 void derive_soon(struct statistics *st, struct kept_topic *t, struct span hours);
 /* Leaves all of the hours there, so that consecutive blocks are read only once. */
 void derive_later(struct statistics *st, struct kept_topic *t, struct span hours);

@@ -7,8 +7,9 @@
  * marked topics go to the log.
  *
  * A removal of one field's readings marks only that series, so the others keep their bare rows.  A
- * deletion that returns to the log (applied.c) marks no rows at all.  The repair then only searches
- * the blocks, for readings that have arrived while the deletion was missing.
+ * deletion of points by their ids marks no rows at all, and neither does one that returns to the
+ * log (applied.c).  The repair then searches the blocks, and a point takes only the rows along that
+ * can be derived again.  The footprint of an undo names the bare rows that go too.
  *
  * A topic that the rules leave out keeps its readings, and gets a mark for the time from then on.
  * The messages of that *pause* are reread when the rules take the topic in again. */
@@ -17,7 +18,7 @@
 #include "base/mem.h"
 #include "core/topics/deletions.h"
 #include "core/types/types_text.h"
-#include "store/statistics/deleted_rows.h"
+#include "store/statistics/footprint.h"
 
 enum { DROP_WORK = 20000 }; /* statements in one call, or a hundred times as many comparisons */
 enum { DAYS_AT_ONCE = 8 };  /* of one topic's blocks */
@@ -116,24 +117,34 @@ repair_load(struct statistics *st)
 
 /* ---- planning ---- */
 
+/* Whole days keep the marks few. */
 static void
-mark_deleted(void *st, struct kept_topic *t, struct span times)
+mark_blocks(void *st, struct kept_topic *t, struct span times, enum deleted_sample kind)
 {
-    repair_mark(st, t, times, false);
+    (void)kind;
+    if (!span_is_empty(times))
+        add_mark(st, t, -t->messages.id,
+                 span_hull(span_around(times.from, DAY_MS), span_around(times.until - 1, DAY_MS)),
+                 false);
 }
 
 static void
-mark_deleted_id(void *st, struct kept_topic *t, struct span times)
+mark_deleted(void *st, struct kept_topic *t, struct span times, enum deleted_sample kind)
 {
-    repair_mark(st, t, times, false);
-    for (int64_t hour = time_index(times.from, HOUR_MS); hour * HOUR_MS < times.until; hour++)
+    if (kind == DELETED_MESSAGE)
+        repair_mark(st, t, times, false);
+    else
+        mark_blocks(st, t, times, kind);
+}
+
+/* The peers know the footprint of an undo, so their rows lack its points. */
+static void
+mark_deleted_id(void *st, struct kept_topic *t, struct span times, enum deleted_sample kind)
+{
+    mark_deleted(st, t, times, kind);
+    for (int64_t hour = time_index(times.from, HOUR_MS);
+         kind != DELETED_UNDONE_POINT && hour * HOUR_MS < times.until; hour++)
         keeper_change(st, BIND(st, PURGED_ADD, hour, (int64_t)hash64(t->name)));
-}
-
-static void
-mark_blocks(void *st, struct kept_topic *t, struct span times)
-{
-    add_mark(st, t, -t->messages.id, times, false);
 }
 
 /* A field that has only texts has no series. */
@@ -158,6 +169,8 @@ plan_deletions(struct statistics *st)
         enum deletion_past past = applied_find(st, d);
         if (past == DELETION_IN_FORCE)
             continue;
+        if (d->kind == DELETE_UNDO && past == DELETION_NEW && !st->is_damaged)
+            footprint_drop_bare_rows(st, d);
         if (d->kind == DELETE_READINGS)
             mark_removed(st, d, past == DELETION_NEW);
         else if (past == DELETION_RETURNED)
@@ -330,20 +343,42 @@ drop_unmarked_removed_rows(struct statistics *st, struct kept_topic *t, const st
     }
 }
 
+/* Returns true if a mark that drops no rows meets the times. */
+static bool
+spares_bare_rows(const struct kept_topic *t, struct span times)
+{
+    for (const struct stale *stale = t->stale; stale; stale = stale->next)
+        if (stale->series < 0 && span_meets(stale->times, times))
+            return true;
+    return false;
+}
+
+struct purge {
+    int64_t last_step;
+    bool    spares_bare_rows; /* of points; the whole rows of the day are dropped already */
+};
+
 /* A deleted message may have brought a reading for a time beyond the marks. */
 static bool
-drop_if_deleted(struct statistics *st, struct kept_topic *t, struct sample *s, void *last_step)
+drop_if_deleted(struct statistics *st, struct kept_topic *t, struct sample *s, void *ctx)
 {
-    int64_t step = time_index(s->ms, STEP_MS);
+    struct purge *purge = ctx;
+    int64_t       step  = time_index(s->ms, STEP_MS);
     if (!repair_is_deleted(st, t->name, s)) {
         drop_unmarked_removed_rows(st, t, s);
         sample_drop_removed(s, t->name, st->settings.deletions);
         restore_series(st, t, s);
         return s->is_point && s->count == 0;
     }
-    if (step == *(int64_t *)last_step || repair_is_due_for(&t->messages, row_span(STEPS, step)))
+    if (s->is_point && purge->spares_bare_rows) {
+        for (const struct reading *r = s->reading; r < s->reading + s->count; r++)
+            if (!reading_is_number(r) && catalog_series(st, t, r->field))
+                rows_drop_ends(st, catalog_series(st, t, r->field), span_around(s->ms, 1));
         return true;
-    *(int64_t *)last_step = step;
+    }
+    if (step == purge->last_step || repair_is_due_for(&t->messages, row_span(STEPS, step)))
+        return true;
+    purge->last_step = step;
     SERIES_EACH (series, t)
         drop_step(st, series, step);
     return true;
@@ -353,7 +388,7 @@ drop_if_deleted(struct statistics *st, struct kept_topic *t, struct sample *s, v
 static bool
 repair_next_day(struct statistics *st, struct kept_topic *t)
 {
-    int64_t day = NO_KEY, last_step = NO_KEY;
+    int64_t day = NO_KEY;
     for (const struct stale *stale = t->stale; stale; stale = stale->next) {
         const struct span rest = {time_max(stale->times.from, st->repair.key * DAY_MS),
                                   stale->times.until + READING_AHEAD_MS};
@@ -361,8 +396,12 @@ repair_next_day(struct statistics *st, struct kept_topic *t)
     }
     if (day == NO_KEY)
         return false;
-    blocks_purge(st, t, span_around(day * DAY_MS, DAY_MS), drop_if_deleted, &last_step);
-    derive_rows(st, t, span_around(day * DAY_MS, DAY_MS));
+    const struct span times = span_around(day * DAY_MS, DAY_MS);
+    struct purge      purge = {NO_KEY, spares_bare_rows(t, times)};
+    if (purge.spares_bare_rows)
+        derive_drop_rows(st, t, times);
+    blocks_purge(st, t, times, drop_if_deleted, &purge);
+    derive_rows(st, t, times);
     st->repair.key = day + 1;
     return true;
 }

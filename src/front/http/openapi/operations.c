@@ -450,8 +450,12 @@ const struct api_operation api_operations[] = {
         .answers    = JSON_ANSWER("a page of the readings, by topic and time", "Readings"),
     },
     {
-        .route   = "POST /readings",
-        .id      = "importReadings",
+        .route = "POST /readings",
+        .id    = "importReadings",
+        .query = API_FIELDS(
+            {"import?", "string",
+             "record the page under this id, which ends in -1; an empty page begins that import"},
+            {"last?", "0..1", "the import is finished with this page"}),
         .body    = API_CONTENT({"application/octet-stream", "bytes"}),
         .answers = JSON_ANSWER("the readings are stored and counted", "ImportedReadings"),
     },

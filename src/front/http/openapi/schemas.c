@@ -209,6 +209,8 @@ static const struct api_field imported_readings[] = {
     {"refused", "integer", "the points that their time, a rule or a limit has kept out"},
     {"keeps_texts", "boolean", "false if the broker lacks the option readings"},
     {"ids", "string[]", "deleting these messages undoes the request"},
+    {"import?", "string", "the id for the further pages; deleting it undoes all of them"},
+    {"undoable?", "boolean", "false if the page has replaced rows that had no readings left"},
     {0},
 };
 
@@ -300,6 +302,7 @@ static const struct api_field deleted_statistics[] = {
 static const struct api_field deleted[] = {
     {"deleted?", "boolean", "absent in a dry run"},
     {"behind?", "boolean", "other brokers may have messages that this one has not heard of"},
+    {"undo?", "boolean", "in a dry run: the ids belong to an import"},
     {"messages?", "integer", "in a dry run: the messages that would be deleted"},
     {"bytes?", "integer", "in a dry run: their size"},
     {"delayed?", "integer", "in a dry run: the delayed messages that would be deleted"},
@@ -345,7 +348,7 @@ static const struct api_field deletion[] = {
     {"id", "string", ""},
     {"time", "time", "when the deletion was made"},
     {"before?", "time", "it covers only older messages"},
-    {"kind?", "'messages-only'|'readings'", "absent if it removes both"},
+    {"kind?", "'messages-only'|'readings'|'undo'", "absent if it removes both"},
     {"since?", "time", "for readings: the time of the first"},
     {"field?", "string", "for readings"},
     {"filter?", "string", ""},
