@@ -29,7 +29,7 @@
  *   S22  a deleted record does not come back
  *   S23  an acknowledged record is among the records
  *   L1   all vectors become equal: 12 s after all brokers are linked, 15 s more for what died with
- *        a disk
+ *        a disk; only a message at or below a head at which its stream has retired may be missing
  *   L2   every subscriber has everything 6 s later
  *   L3   a publish is acknowledged within 1 s, whatever the peers do
  *   L4   there is one coordinator, the highest address; a restart changes it twice at most

@@ -22,7 +22,7 @@ is_owed(const struct sim *s, uint32_t i, const struct sim_publish *p)
     if (p->node != i || p->outcome != ERR_OK || s->node[i].lost_ms >= p->answered_ms)
         return false;
     st = past_stream(s, p->mark.stream);
-    return !st->retired && st->at[i].floor < p->mark.seq;
+    return st->retired < p->mark.seq && st->at[i].floor < p->mark.seq;
 }
 
 /* All on the disk of `i` gets this number. */

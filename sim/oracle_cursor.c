@@ -93,7 +93,7 @@ oracle_cursor(struct sim *s, struct sim_sub *sub)
 }
 
 /* Who has seen all that there is carries what is in the vector, and streams that its broker
- * does not know; not what was retired. */
+ * does not know, or not so far; not what was retired. */
 void
 oracle_cursor_at_head(struct sim *s, uint32_t number)
 {
@@ -101,6 +101,8 @@ oracle_cursor_at_head(struct sim *s, uint32_t number)
     const struct broker  *b   = s->node[sub->node].broker;
     sim_hear_cursor(s, number);
     for (uint32_t k = 0; k < sub->cursor.count; k++)
-        sim_must(s, !journal_retired(&b->journal, sub->cursor.at[k].stream),
+        sim_must(s,
+                 !journal_retired(&b->journal, sub->cursor.at[k].stream) ||
+                     !journal_has(&b->journal, sub->cursor.at[k]),
                  "S13: a cursor carries what is retired", sub->node);
 }

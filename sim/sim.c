@@ -606,12 +606,14 @@ sim_broker(const struct sim *s, uint32_t i)
     return s->node[i].broker;
 }
 
-/* Some have retired it and some not yet.  Who has some of it takes no more once it is told so. */
+/* Some have retired it and some not yet.  Who has some of it takes no more once it is told so.  But
+ * no broker may do without a message that lies beyond every retirement of its stream. */
 static bool
-is_over(const struct sim *s, uint32_t i, uint64_t stream)
+is_over(const struct sim *s, uint32_t i, struct mark m)
 {
-    const struct stream *js = journal_find(broker_journal(s->node[i].broker), stream);
-    return past_stream(s, stream)->retired && (!js || js->visible == 0 || js->over_at > 0);
+    const struct stream *js = journal_find(broker_journal(s->node[i].broker), m.stream);
+    return past_stream(s, m.stream)->retired >= m.seq &&
+           (!js || js->visible == 0 || js->over_at > 0);
 }
 
 /* Has i all that j has? */
@@ -621,7 +623,7 @@ covers(const struct sim *s, uint32_t i, uint32_t j)
     const struct vector *v = broker_vector(s->node[i].broker);
     const struct vector *w = broker_vector(s->node[j].broker);
     for (uint32_t k = 0; k < w->count; k++)
-        if (!vector_has(v, w->at[k]) && !is_over(s, i, w->at[k].stream))
+        if (!vector_has(v, w->at[k]) && !is_over(s, i, w->at[k]))
             return false;
     return true;
 }

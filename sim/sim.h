@@ -159,6 +159,8 @@ uint64_t sim_late(const struct sim *s, uint32_t sub);
 void sim_waits(const struct sim *s, uint64_t *all, uint64_t *too_few);
 /* How many streams some disk retired. */
 uint64_t sim_retired(const struct sim *s);
+/* How many streams went on at a disk that had retired them. */
+uint64_t sim_revived(const struct sim *s);
 /* How often a disk forgot a stream that was retired. */
 uint64_t sim_forgotten(const struct sim *s);
 /* "body body body", in the order of delivery, of those that are stored. */

@@ -130,7 +130,16 @@ sim_retired(const struct sim *s)
 {
     uint64_t n = 0;
     for (uint32_t k = 0; k < s->stream_count; k++)
-        n += s->stream[k].retired;
+        n += s->stream[k].retired > 0;
+    return n;
+}
+
+uint64_t
+sim_revived(const struct sim *s)
+{
+    uint64_t n = 0;
+    for (uint32_t k = 0; k < s->stream_count; k++)
+        n += s->stream[k].was_revived;
     return n;
 }
 

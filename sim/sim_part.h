@@ -169,7 +169,7 @@ struct sim_held {
     uint64_t       known, known_floor; /* as its broker's memory has it */
     struct hash128 chain;
     bool           gap;     /* some of it came here as a gap */
-    bool           retired; /* the broker takes nothing more of it */
+    bool           retired; /* at the broker, unless it has been revived since */
 };
 
 /* All that ever reached a disk of a stream, in order. */
@@ -179,8 +179,9 @@ struct sim_stream {
     uint32_t          count, cap;
     struct sim_held   at[SIM_BROKERS_MAX];
     uint64_t          waived;  /* somewhere; up to here it may be missing */
-    bool              retired; /* somewhere, at some time */
-    uint64_t          owner;   /* life of the process that appends to it; 0: not known yet */
+    uint64_t          retired; /* the highest head at which some disk has retired it; 0: none has */
+    bool              was_revived;
+    uint64_t          owner; /* life of the process that appends to it; 0: not known yet */
 };
 
 /* From one node to another. */

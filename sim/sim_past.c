@@ -119,7 +119,7 @@ bool
 past_is_excused(const struct sim *s, struct mark m)
 {
     const struct sim_stream *st = find(s, m.stream);
-    return st && (st->retired || st->waived >= m.seq);
+    return st && (st->retired >= m.seq || st->waived >= m.seq);
 }
 
 static uint64_t
@@ -292,13 +292,16 @@ check_past(struct sim *s, uint32_t i, const struct sim_batch *it, const struct c
         bool                     held = of && of->at[i].head >= m.seq;
         sim_must_where(s, held, held || past_is_excused(s, m), "S9: its past is not held", i);
     }
-    bool lacks = past_stream(s, c->batch->stream)->at[i].gap; /* then that may owe something */
+    const struct sim_stream *own = past_stream(s, c->batch->stream);
+    /* A gap may owe something, and a revived stream may follow its effects. */
+    bool lacks = own->at[i].gap || own->retired >= c->batch->first ||
+                 (own->retired > 0 && own->waived >= c->batch->first);
     for (uint32_t d = 0; d < c->batch->deps_count; d++) {
         struct mark                m     = c->batch->deps[d];
         const struct sim_stream   *of    = find(s, m.stream);
         const struct stream_state *state = store_mem_state(s->node[i].disk, m.stream);
-        lacks |= of->at[i].head < m.seq || of->retired;
-        if (of->at[i].head >= m.seq || of->retired)
+        lacks |= of->at[i].head < m.seq || of->retired > 0;
+        if (of->at[i].head >= m.seq || of->retired >= m.seq)
             continue;
         sim_must(s, c->late, "S9: late, and not flagged so", i);
         sim_must(s, state && (state->frozen || state->waived >= m.seq), "S9: late without a waiver",
@@ -313,7 +316,9 @@ static void
 append(struct sim *s, uint32_t i, struct sim_stream *st, const struct batch *b)
 {
     struct sim_held *held = &st->at[i];
-    sim_must(s, !held->retired, "S7: of a stream that is retired", i);
+    sim_must(s, !held->retired || b->first > held->head, "S7: of a stream that is retired", i);
+    st->was_revived |= held->retired;
+    held->retired = false;
     sim_must(s, b->first > held->head, "S2: stored twice", i);
     sim_must(s, b->first == held->head + 1, "S2: a hole in a stream", i);
     bool is_lost = held->head > 0 && hash128_eq(held->chain, (struct hash128){0});
@@ -461,13 +466,19 @@ check_ages(struct sim *s, uint32_t i, const struct stream_floor *f)
     }
 }
 
+static void
+note_retired(struct sim_stream *st, uint32_t i)
+{
+    st->retired = st->at[i].head > st->retired ? st->at[i].head : st->retired;
+}
+
 void
 past_retain(struct sim *s, uint32_t i, const struct retained *r)
 {
     for (uint32_t k = 0; k < r->count; k++)
         check_ages(s, i, &r->floor[k]);
     for (uint32_t k = 0; k < r->retired_count; k++)
-        make(s, r->retired[k])->retired = true;
+        note_retired(make(s, r->retired[k]), i);
     for (uint32_t k = 0; k < s->stream_count; k++)
         check_fall(s, i, &s->stream[k], store_mem_state(s->node[i].disk, s->stream[k].id));
 }
@@ -593,7 +604,7 @@ past_is_silent(const struct sim *s, const struct sim_sub *sub, uint64_t stream, 
                uint64_t to)
 {
     const struct sim_stream *st = find(s, stream);
-    for (uint64_t seq = from; seq <= to && !(st && st->retired); seq++) {
+    for (uint64_t seq = st && st->retired >= from ? st->retired + 1 : from; seq <= to; seq++) {
         const struct sim_batch *it = past_find(s, (struct mark){stream, seq});
         if (!it || wants(s, sub, it->batch, seq))
             return false;
@@ -682,12 +693,17 @@ check_gap(struct sim *s, const struct sim_sub *sub, const struct entry *e)
 }
 
 /* A cursor does not say that a stream was read which is retired somewhere; who has not retired
- * it yet may tell of a gap that is none. */
+ * it yet may tell of a gap that is none.  A broker that has revived the stream knows better. */
 static bool
-is_harmless(const struct sim *s, const struct entry *e)
+is_harmless(const struct sim *s, const struct sim_sub *sub, const struct entry *e)
 {
     const struct sim_stream *st = find(s, e->mark.stream);
-    return e->gap_to > 0 && st && st->retired;
+    const struct journal    *j  = broker_journal(s->node[sub->node].broker);
+    const struct stream     *js = journal_find(j, e->mark.stream);
+    const struct retired    *r  = js ? journal_retired_head(j, js) : NULL;
+    bool is_known = r && !r->is_told && e->mark.seq <= r->head && r->head < e->gap_to &&
+                    vector_seq(&sub->told, r->id) >= r->head;
+    return e->gap_to > 0 && st && st->retired > 0 && !is_known;
 }
 
 /* The client's cursor has dropped a retired stream, and an old copy of a disk brings it back: here,
@@ -730,7 +746,7 @@ past_deliver(struct sim *s, struct sim_sub *sub, const struct entry *e)
     struct mark m       = e->mark;
     uint64_t    last    = e->gap_to > 0 ? e->gap_to : m.seq;
     uint64_t    told    = vector_seq(&sub->told, m.stream);
-    bool        excused = is_harmless(s, e) || is_back_with_a_copy(s, sub, m);
+    bool        excused = is_harmless(s, sub, e) || is_back_with_a_copy(s, sub, m);
     sim_must(s, m.seq > told || excused, "S11: given again", sub->node);
     check_silent(s, sub, m.stream, told + 1, m.seq - 1);
     if (!e->late && !excused)

@@ -66,7 +66,7 @@ reach_waived(struct sim *s, uint32_t i, struct mark m)
     uint64_t wait = s->config.causal_wait_ms > 0 ? s->config.causal_wait_ms : WAIT_DEFAULT_MS;
     const struct sim_stream *st = past_stream(s, m.stream);
     const struct sim_batch  *it = past_find(s, m);
-    for (uint32_t k = 0; it && !st->retired && k < s->config.brokers; k++) {
+    for (uint32_t k = 0; it && st->retired < m.seq && k < s->config.brokers; k++) {
         struct sim_talk t    = last_talk(s, i, k);
         uint64_t        told = t.since_ms > it->held_ms[k] ? t.since_ms : it->held_ms[k];
         bool            had  = k != i && st->at[k].head >= m.seq && t.until_ms > 0;

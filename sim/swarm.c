@@ -282,7 +282,7 @@ window(struct swarm *w, bool is_calm, uint32_t publishes, uint64_t end_ms)
         w->has_forgotten = false;
 }
 
-/* Who is cut off for half the time after which streams retire is not told of all of them. */
+/* These faults end long before a stream retires; swarm_long_cut() has the longer ones. */
 static void
 trouble(struct swarm *w)
 {
@@ -330,6 +330,10 @@ run_twice(struct swarm *w)
     trouble(w);
     fill_up(w);
     swarm_judge(w);
+    if (w->o->brokers > 1) {
+        swarm_long_cut(w);
+        swarm_judge(w);
+    }
     /* Of what is forgotten an old disk would bring all back: none comes from here on. */
     remember(w, REMEMBERED_CALM);
     sim_run(w->s, 20000);
@@ -357,6 +361,7 @@ sum_up(struct swarm *w)
         r->mended += broker_gossip(sim_broker(s, i))->repairs.mended;
     }
     r->rare[RARE_retired]   = sim_retired(s);
+    r->rare[RARE_revived]   = sim_revived(s);
     r->rare[RARE_forgotten] = sim_forgotten(s);
     sim_waits(s, &r->rare[RARE_all], &r->rare[RARE_too_few]);
     for (int f = FAULT_retention; f <= FAULT_retire; f++) /* traits */

@@ -2,7 +2,8 @@
  *
  *   swarm.c         a run, its windows, what clients do
  *   swarm_faults.c  what goes wrong                       swarm_moves.c  the same, of addresses
- *   swarm_judge.c   all is mended, and what must hold then */
+ *   swarm_judge.c   all is mended, and what must hold then
+ *   swarm_long_cut.c  a network cut that outlasts the retirement of streams */
 #ifndef SIM_SWARM_PART_H
 #define SIM_SWARM_PART_H
 
@@ -58,6 +59,11 @@ bool fault_address(struct swarm *w);
 bool fault_swap(struct swarm *w);
 bool fault_all_move(struct swarm *w);
 bool fault_clone(struct swarm *w);
+
+/* ---- swarm_long_cut.c ---- */
+
+/* Cuts the cluster in two until the sides have retired each other's streams, and mends it. */
+void swarm_long_cut(struct swarm *w);
 
 /* ---- swarm_judge.c ---- */
 
