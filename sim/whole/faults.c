@@ -824,6 +824,7 @@ faults_prepare(const struct plan *plan)
             char value[16];
             snprintf(value, sizeof value, "%us", faults.retention_s[i]);
             machine_set_option(i, "retention", value);
+            world_trace("%c has retention = %s", world_letter(i), value);
         }
     }
     if (has(FAULT_threads)) {

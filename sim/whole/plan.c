@@ -24,7 +24,7 @@ static const struct {
 };
 
 /* The percentages add up to 100.  Each run also has the family CLIENTS, and some have THREADS.
- * Some runs with DISKS have FILES. */
+ * Some runs with DISKS have FILES, and some with CUTS have WEEKS. */
 static const struct profile {
     const char *name;
     uint32_t    percent, families;
@@ -100,5 +100,7 @@ plan_draw(uint64_t seed)
     plan.has_bridges = prng_below(&r, 4) == 0;
     if (profile->families & DISKS && prng_below(&r, 3) != 0)
         plan.faults |= draw_classes(&r, FILES);
+    if (profile->families & CUTS && prng_below(&r, 3) == 0)
+        plan.faults |= draw_classes(&r, WEEKS);
     return plan;
 }

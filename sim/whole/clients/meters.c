@@ -131,11 +131,13 @@ measure(void *ctx)
         send_reading(m);
 }
 
-/* A broker that has not started again since its answer to a correction shows that correction. */
+/* A broker shows a correction that it has acknowledged, until it starts again or its statistics
+ * pause.  After a failed write, only the log answers for a while (store/statistics/query.h). */
 static void
 check_shown_point(const struct caller *c, const struct meter_reading *shown)
 {
-    uint32_t ends = 1u << INCIDENT_STOP | 1u << INCIDENT_KILL | 1u << INCIDENT_POWER_CUT;
+    uint32_t ends = 1u << INCIDENT_STOP | 1u << INCIDENT_KILL | 1u << INCIDENT_POWER_CUT |
+                    1u << INCIDENT_FULL_DISK | 1u << INCIDENT_FAILING_DISK;
     for (const struct meter_reading *r = shown; r < meters.reading + meters.reading_count; r++)
         if (r->replaced == shown && r->is_acknowledged && r->broker == c->broker &&
             r->answered_ms < c->sent_ms &&

@@ -181,6 +181,8 @@ effects_end(const struct timeline *t, const struct incident *i)
         return disk_trouble_end(t, i);
     if (i->kind == INCIDENT_RESET)
         return reset_end(t, i);
+    if (i->kind == INCIDENT_LEAP) /* it makes each link and each dial time out */
+        return began + RELINK_MS;
     if (i->kind == INCIDENT_NEW_ADDRESS || i->kind == INCIDENT_FORGET)
         return next_start(t, i->broker, began) + REJOIN_MS;
     return ended;
@@ -215,6 +217,10 @@ mark_incident(struct timeline *t, const struct incident *i)
     case INCIDENT_FORGET:
         part(t, i->broker, ANY_BROKER, began, end, true);
         break;
+    case INCIDENT_LEAP:
+        EACH_BROKER(broker)
+            part(t, broker, ANY_BROKER, began, end, true);
+        break;
     case INCIDENT_EMPTY_DISK:
     case INCIDENT_OLD_DISK:
     case INCIDENT_FLIPPED_BIT:
@@ -222,7 +228,6 @@ mark_incident(struct timeline *t, const struct incident *i)
         break;
     case INCIDENT_RELOAD:
     case INCIDENT_CLOCK_STEP:
-    case INCIDENT_LEAP:
     case INCIDENT_LOST_STATISTICS:
     case INCIDENT_KINDS:
         break;
