@@ -18,6 +18,10 @@ typedef void offer_done(struct offer *offer, struct conn *c);
  *   BUSY  Too many requests wait; try again after resume(). */
 MUST_USE enum err server_offer_points(struct conn *c, struct offer *offer, offer_done *done);
 
+/* Counts readings that a limit has kept from reaching the log, for the status and the broker's own
+ * alarm.  The reason goes into a warning, at most once an hour. */
+void server_note_refused_readings(struct server *s, uint64_t count, struct str reason);
+
 /* Returns the time for lines without one.  It differs for each call, although the clock has only
  * milliseconds, because points of one time would replace each other. */
 int64_t server_take_point_time_ns(struct server *s);

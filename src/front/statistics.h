@@ -28,7 +28,7 @@ struct statistics_report {
     uint64_t    lag;           /* the messages on disk that they have not counted yet */
     uint64_t    lag_ms;        /* with a lag, the age of the message that they have counted last */
     uint64_t    hole_hours;    /* 0 at a broker without peers, since nothing can fill its hole */
-    char        warning[1280]; /* of lowered limits, damage and older members, or empty */
+    char        warning[1536]; /* of lowered limits, damage, older members and room, or empty */
     struct statistics_status status;
 };
 struct statistics_report server_statistics_report(const struct server *s);

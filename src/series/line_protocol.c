@@ -214,6 +214,13 @@ parse_value(struct arena *arena, struct str text, struct reading *r)
 /* ---- a whole line ---- */
 
 static const char *
+exceed_limit(struct line_parser *p, const char *why)
+{
+    p->is_over_limit = true;
+    return why;
+}
+
+static const char *
 add_tag(struct line_parser *p, struct str text)
 {
     struct influx_key *key = &p->key;
@@ -230,7 +237,7 @@ add_tag(struct line_parser *p, struct str text)
     if (is_listed(p->dropped_tags, tag.key))
         return NULL;
     if (key->tag_count == INFLUX_TAGS_MAX)
-        return "a line may have 28 tags: drop some with the option influx-drop-tags";
+        return exceed_limit(p, "a line may have 28 tags: drop some with the option influx-drop-tags");
     uint32_t at = key->tag_count++;
     for (; at > 0 && str_compare(key->tag[at - 1].key, tag.key) > 0; at--)
         key->tag[at] = key->tag[at - 1];
@@ -265,13 +272,14 @@ add_field(struct line_parser *p, struct str text)
         return problem;
     f.name          = line_unescape(&p->arena, f.name, NAME_ESCAPES);
     f.reading.field = make_path(&p->arena, f.name);
-    if (f.reading.field.n > FIELD_PATH_BYTES_MAX || !utf8_is_valid(f.name))
+    p->is_over_limit = f.reading.field.n > FIELD_PATH_BYTES_MAX;
+    if (p->is_over_limit || !utf8_is_valid(f.name))
         return "the name of a field must be UTF-8, and may have 256 bytes";
     uint32_t at = 0;
     while (at < p->field_count && !str_eq(p->field[at].name, f.name))
         at++;
     if (at == LINE_FIELDS_MAX)
-        return "a line may have 1000 fields";
+        return exceed_limit(p, "a line may have 1000 fields");
     if (at == p->field_cap) {
         p->field_cap = 2 * at + 16;
         p->field     = mem_resize(p->field, p->field_cap * sizeof f);
@@ -310,6 +318,7 @@ line_parse(struct line_parser *p, struct str line)
     const char       *problem = part.n == 0 ? "missing measurement" : NULL;
     p->key.measurement        = line_unescape(&p->arena, part, NAME_ESCAPES);
     p->key.tag_count = p->field_count = 0;
+    p->is_over_limit                  = false;
     while (!problem && has_sequel(part, parts.key)) {
         part    = line_take_name(&parts.key, ',');
         problem = add_tag(p, part);
@@ -333,21 +342,21 @@ line_parser_fini(struct line_parser *p)
 /* ---- its message ---- */
 
 const char *
-line_make_topic(const struct line_parser *p, struct buf *topic)
+line_make_topic(struct line_parser *p, struct buf *topic)
 {
     size_t weight = 0;
     for (uint32_t i = 0; i < p->field_count; i++)
         weight += reading_weight(&p->field[i].reading);
     if (weight > SAMPLE_READINGS_MAX)
-        return "the strings of a line may have 64 KiB together, or less beside many other fields: "
-               "shorten them, or write them in separate lines";
+        return exceed_limit(p, "the strings of a line may have 64 KiB together, or less beside many other fields: "
+               "shorten them, or write them in separate lines");
     if (p->field_count == 0)
         return "invalid field name: a field cannot be named \"time\"";
     if (influx_key_find_tag(&p->key, STR("time")).n > 0)
         return "invalid tag key: a tag cannot be named \"time\"";
     if (!influx_topic_build(topic, &p->key))
-        return "max key length exceeded: the database, policy, measurement and tags must fit into "
-               "a topic of 512 bytes; drop long tags with the option influx-drop-tags";
+        return exceed_limit(p, "max key length exceeded: the database, policy, measurement and tags must fit into "
+               "a topic of 512 bytes; drop long tags with the option influx-drop-tags");
     return NULL;
 }
 

@@ -52,6 +52,7 @@ struct line_parser {
     struct line_field *field; /* of two fields with one name, the last counts */
     uint32_t           field_count, field_cap;
     bool               has_time;
+    bool               is_over_limit; /* a limit is the cause of its problem, not the syntax */
     int64_t            time_ns;
     struct arena       arena;
 };
@@ -59,7 +60,7 @@ struct line_parser {
 /* Returns NULL, or why the line is malformed or exceeds a limit. */
 const char *line_parse(struct line_parser *p, struct str line);
 /* Appends the topic of the parsed line.  Returns NULL, or why the line cannot be stored. */
-const char *line_make_topic(const struct line_parser *p, struct buf *topic);
+const char *line_make_topic(struct line_parser *p, struct buf *topic);
 /* Appends its fields as JSON, in which only integers have neither a point nor an exponent. */
 void line_make_body(const struct line_parser *p, struct buf *body);
 void line_parser_fini(struct line_parser *p);

@@ -24,7 +24,10 @@ struct offered_point {
 struct offer {
     struct offered_point *point;
     uint32_t              count;
-    struct buf            refusal; /* gets the reason for the first refusal, if it is empty */
+    /* Gets the reason for the first refusal, if it is empty.  That may concern only the texts of a
+     * point, which is then published for the sake of its numbers. */
+    struct buf refusal;
+    uint64_t   over_limit_count; /* grows by the readings of the points that a limit refuses */
 };
 
 #endif

@@ -16,7 +16,15 @@ statistics_limits_are_equal(struct statistics_limits a, struct statistics_limits
     return a.keep_ms == b.keep_ms && a.bytes_max == b.bytes_max && a.readings_ms == b.readings_ms;
 }
 
+enum readings_room {
+    ROOM_ENOUGH,
+    ROOM_SHORT, /* the file can grow for less than a day, so old readings go before their time */
+    ROOM_NONE,  /* the rows fill the file, so even new readings go */
+};
+
 struct statistics_status {
+    enum readings_room room;
+
     enum err    failure;      /* OK, or why the statistics pause */
     bool        is_repairing; /* they apply a deletion, or copy the rows of a damaged file */
     uint64_t    series_count, file_bytes, block_bytes, damaged_blocks;

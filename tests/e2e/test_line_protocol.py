@@ -10,6 +10,7 @@ import urllib.parse
 
 import pytest
 
+import charts
 from cluster import JETSTREAM, wait_for
 from disk import SmallDisk, runs_as_root
 from rights import add_user, ask, authorization, start_closed
@@ -110,6 +111,48 @@ def test_a_partial_write_keeps_the_good_lines(cluster):
         error = write(broker, f"{line}\nm v=1 {OLD + i}", status=400)
         assert error.startswith("partial write: ") and reason in error
     assert len(messages(broker)) == 6 and select(broker, "SELECT count(v) FROM m") == [[0, 6]]
+
+
+def count_refused(broker):
+    charts.listed(broker)
+    return charts.status(broker)["refused"]
+
+
+def test_each_limit_counts_the_readings_that_it_refuses(cluster):
+    broker = start(cluster)
+    write(broker, "m " + ",".join(f"f{i}=1" for i in range(1000)))
+    write(broker, 'm v=on\nm f0="text"\nm,time=1 f0=1', status=400)
+    assert count_refused(broker) == 0, "mistakes are not limits"
+    tags = ",".join(f"t{i}=a" for i in range(29))
+    for line, total in ("m f0=1,z=1", 2), ("n v=1 1000", 3), (f"n,t={'x' * 500} a=1,b=1", 5), (f"n,{tags} v=1", 6):
+        write(broker, line, status=400)
+        assert count_refused(broker) == total
+    assert "refused some of a client's points: '$influx/home/autogen/m' would have" in broker.stderr()
+    charts.publish(broker, [("wordy", {f"k{i}": "heat" for i in range(103)})])
+    assert count_refused(broker) == 9 and "the topic 'wordy' are left out" in broker.stderr()
+    broker.cli("import", "--history", "--topic", "old", stdin="time,a,b\n2001-01-01,1,2\n")
+    assert count_refused(broker) == 11
+
+
+def test_a_string_that_no_query_would_find_is_refused_without_its_numbers(cluster):
+    broker = start(cluster)
+    lines = ["m v=1," + ",".join(f'f{k}_{i}="a"' for i in range(600)) + f" {OLD + k}" for k in range(2)]
+    error = write(broker, "\n".join(lines), status=400)
+    assert error.startswith("partial write: ") and "no strings in new fields" in error and error.endswith("dropped=0")
+    assert select(broker, "SELECT sum(v), count(f0_599), count(f1_0) FROM m") == [[0, 2, 1, 1]]
+    assert count_refused(broker) == 100
+    write(broker, f'm f0_0="b" {OLD + 2}')
+
+
+def test_a_file_without_room_for_readings_says_so(cluster):
+    broker = start(cluster, "--statistics-bytes", "64K")
+    write(broker, "m v=1")
+    assert "no room for single readings" in write(broker, f'm v=2,s="a" {int(time.time()) - 60}', status=400)
+    for _ in range(2):
+        assert select(broker, "SELECT sum(v) FROM m") == [[0, 3]]
+        wait_for(lambda: charts.status(broker)["state"] == "full", 10, "the state")
+        assert charts.status(broker)["readings_days"] == 0 and "statistics-bytes" in charts.status(broker)["warning"]
+        broker.restart()
 
 
 def test_a_field_keeps_its_type_for_a_week(cluster):

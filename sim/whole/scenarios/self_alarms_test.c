@@ -196,3 +196,20 @@ SCENARIO(a_hook_that_has_worked_is_reported_after_three_dead_letters_in_a_row)
 }
 
 SCENARIOS_MAIN
+
+SCENARIO(refused_points_and_a_full_file_raise_the_alarm)
+{
+    open_cluster(1, false);
+    machine_set_option(A, "self-alarms", "yes");
+    machine_set_option(A, "readings", "10y");
+    start_cluster(1);
+    expect_http(400, A, "POST /write?db=home", "m v=1 1000");
+    expect_within(PATIENCE_MS, is_text(states(A, "/statistics"), "on"));
+    restart(A);
+    expect_text(states(A, "/statistics"), "on off");
+    stop_broker(A);
+    disk_erase(A);
+    machine_set_option(A, "statistics-bytes", "64K");
+    start_broker(A);
+    expect_within(PATIENCE_MS, is_text(states(A, "/statistics"), "on"));
+}

@@ -90,11 +90,20 @@ note_malformed(struct http_points *w, struct str line, const char *why)
 static void
 drop_line(struct http_points *w, struct str line, const char *why)
 {
-    if (w->dropped_count++ > 0)
+    w->dropped_count++;
+    if (w->offer.refusal.n > 0)
         return;
     buf_sayf(&w->offer.refusal, "%s, for '", why);
     line_append_printable(&w->offer.refusal, line);
     render(&w->offer.refusal, STR("'"));
+}
+
+/* The parser stops at a limit, so it may not have seen all fields. */
+static void
+count_if_over_limit(struct http_points *w)
+{
+    if (w->parser.is_over_limit)
+        w->offer.over_limit_count += w->parser.field_count > 0 ? w->parser.field_count : 1;
 }
 
 static void
@@ -103,6 +112,7 @@ add_line(struct conn *c, struct http_points *w, struct str line, struct buf *scr
     struct line_parser *p   = &w->parser;
     const char         *why = line_parse(p, line);
     if (why) {
+        count_if_over_limit(w);
         note_malformed(w, line, why);
         return;
     }
@@ -118,9 +128,12 @@ add_line(struct conn *c, struct http_points *w, struct str line, struct buf *scr
     if (!why)
         line_make_body(p, scratch);
     if (scratch->n - topic_bytes > READING_BODY_BYTES_MAX ||
-        scratch->n - topic_bytes > server_facts(conn_server(c))->message_bytes)
+        scratch->n - topic_bytes > server_facts(conn_server(c))->message_bytes) {
         why = "as JSON, the fields of a line may have 1 MiB, and no more than max-message";
+        p->is_over_limit = true;
+    }
     if (why) {
+        count_if_over_limit(w);
         drop_line(w, line, why);
         return;
     }
@@ -202,6 +215,7 @@ parse_next_piece(struct conn *c, struct http_points *w, struct buf *scratch)
         const struct str line = peek_line(w);
         if (line.n > LINE_BYTES_MAX) {
             note_malformed(w, line, "it is longer than 1 MiB, so the rest of the body is ignored");
+            w->offer.over_limit_count++;
             end_inflating(w);
             buf_reset(&w->text);
             break;
@@ -248,13 +262,18 @@ publish_slice(struct conn *c, struct http_points *w, struct buf *headers)
             w->failure = http_publish_problem(c, e);
         w->unanswered_count += e == ERR_OK;
     }
+    const struct str reason = buf_str(w->offer.refusal.n > 0 ? &w->offer.refusal : &w->malformed);
+    server_note_refused_readings(conn_server(c), w->offer.over_limit_count,
+                                 str_cut(reason, 0, str_index(reason, '\n')));
+    w->offer.over_limit_count = 0;
     arena_reset(&w->parser.arena);
     w->slice_bytes = w->offer.count = w->published_count = 0;
     w->phase = has_more_lines(w) ? WRITE_PARSING : WRITE_ENDED;
     return true;
 }
 
-/* As in InfluxDB, `dropped` does not count the malformed lines. */
+/* As in InfluxDB, `dropped` does not count the malformed lines.  Nor does it count those that
+ * have lost only texts. */
 static struct http_problem
 describe_bad_lines(struct conn *c, const struct http_points *w, struct buf *text)
 {
@@ -263,7 +282,7 @@ describe_bad_lines(struct conn *c, const struct http_points *w, struct buf *text
         problem = http_denied(c, HTTP_NEEDS_PUBLISH);
     render(text, w->parsed_count > 0 ? STR("partial write: ") : STR(""));
     render(text, buf_str(&w->offer.refusal));
-    render(text, w->dropped_count > 0 && w->malformed_count > 0 ? STR("\n") : STR(""));
+    render(text, w->offer.refusal.n > 0 && w->malformed_count > 0 ? STR("\n") : STR(""));
     render(text, buf_str(&w->malformed));
     if (w->malformed_count > QUOTED_LINES_MAX)
         buf_sayf(text, "\nunable to parse %u more lines", w->malformed_count - QUOTED_LINES_MAX);
@@ -281,7 +300,7 @@ send_answer(struct conn *c, struct http_conn *h)
     struct http_problem       problem = w->failure;
     struct buf                text    = {0};
     struct http_header        header  = {STR("X-Influxdb-Version"), STR(INFLUX_VERSION)};
-    if (problem.status == 0 && w->malformed_count + w->dropped_count > 0)
+    if (problem.status == 0 && w->malformed.n + w->offer.refusal.n > 0)
         problem = describe_bad_lines(c, w, &text);
     http_points_close(h);
     if (problem.status == 0) {

@@ -141,6 +141,16 @@ update_marker(const struct server *s)
 
 /* ---- jobs ---- */
 
+/* The statistics pause when about twice the reserve is left. */
+static uint64_t
+find_spare_bytes(const struct server *s)
+{
+    const struct statistician *x = s->statistician;
+    if (x->disk_bytes == 0)
+        return 0;
+    return (uint64_t)time_max(1, (int64_t)x->free_bytes - 2 * (int64_t)s->config->disk_reserve);
+}
+
 static struct statistics_settings
 current_settings(const struct server *s)
 {
@@ -149,6 +159,7 @@ current_settings(const struct server *s)
                                         .readings_ms = (uint64_t)statistician_limits(s).readings_ms,
                                         .keeps_texts = s->config->readings > 0,
                                         .disk_bytes  = s->statistician->disk_bytes,
+                                        .spare_bytes = find_spare_bytes(s),
                                         .nonce       = server_nonce(s),
                                         .is_refilling    = s->statistician->history.is_refilling,
                                         .shrinks_at_once = statistician_shrinks_at_once(s),
@@ -433,9 +444,10 @@ statistician_wake(struct server *s, uint64_t ms)
 }
 
 void
-statistician_tick(struct server *s, bool has_room)
+statistician_tick(struct server *s, bool has_room, uint64_t free_bytes)
 {
     struct statistician *x = s->statistician;
+    x->free_bytes          = free_bytes;
     if (statistician_is_on(s) && x->has_room && !has_room)
         tracef(
             TRACE_WARN,
@@ -538,6 +550,7 @@ statistician_open(struct server *s, struct buf *problem)
     x->filling    = filling_new();
     x->timer      = (struct loop_timer){.fire = on_timer, .ctx = s};
     x->disk_bytes = disk->total_bytes;
+    x->free_bytes = disk->free_bytes;
     list_init(&x->fetching.frames);
     list_init(&x->merges);
     list_init(&x->imports);
@@ -697,7 +710,10 @@ server_statistics_report(const struct server *s)
               : x->status.is_repairing                                             ? "repairing"
               : is_starting || is_lagging || is_fetching || x->status.is_rereading ? "catching-up"
               : is_damaged                                                         ? "damaged"
-                                                                                   : "ok";
+              : x->status.room == ROOM_NONE ? "full" : "ok";
+    r.status.refused += x->refused_count;
+    if (!x->has_room || x->status.failure == ERR_FULL)
+        r.status.readings_days = 0;
     if (is_alone) {
         r.status.missed += r.status.skipped;
         r.status.hole_messages = 0;

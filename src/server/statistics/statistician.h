@@ -47,7 +47,7 @@ void statistician_close(struct server *s);
 
 /* Call it once a second, but not from an effect.  `has_room` says that the disk has room for more
  * than the log. */
-void statistician_tick(struct server *s, bool has_room);
+void statistician_tick(struct server *s, bool has_room, uint64_t free_bytes);
 void statistician_on_batch(struct server *s, struct batch *batch, uint64_t lsn);
 void statistician_on_frame(struct server *s, const struct addr *from, struct str text);
 

@@ -72,7 +72,7 @@ struct statistician {
     struct worker        *worker;
     struct reading_rules *rules;
     bool                  has_room;
-    uint64_t              disk_bytes;
+    uint64_t              disk_bytes, free_bytes;
     struct statistics_limits confirmed; /* lowered limits that need not wait */
     struct ids               seen;      /* as the last job has left them */
 
@@ -89,6 +89,9 @@ struct statistician {
     enum hold_phase hold;
     struct mono     unpaused_at; /* the last time without a pause, or the start */
     uint64_t        held_lsn;    /* as last passed to the store */
+
+    uint64_t    refused_count; /* readings that a limit has kept from reaching the log */
+    struct mono refusal_warning_at;
 
     uint32_t    client_job_count;
     struct list merges, imports; /* that wait for the cursor; for their announcement */

@@ -3,6 +3,7 @@
 
 #include "base/trace.h"
 #include "core/types/types_text.h"
+#include "front/offers.h"
 #include "front/take.h"
 #include "server/config/config_value.h"
 
@@ -105,6 +106,34 @@ name_missing_readings(const struct server *s, struct buf *text)
             choose_joint(text), (unsigned long long)status->hole_messages);
 }
 
+static void
+name_lack_of_room(const struct server *s, struct buf *text)
+{
+    const struct statistics_status *status = &s->statistician->status;
+    if (status->room == ROOM_ENOUGH || statistician_is_paused(s))
+        return;
+    buf_sayf(text, "%s" STATISTICS_FILE " has %s. It may take statistics-bytes, and at most half of "
+                   "its file system. Give it more room, or leave topics out with statistics = no",
+             choose_joint(text),
+             status->room == ROOM_NONE
+                 ? "no room for single readings, so it keeps only sums, and no texts"
+                 : "too little room to keep single readings for as long as the options say");
+}
+
+void
+server_note_refused_readings(struct server *s, uint64_t count, struct str reason)
+{
+    struct statistician *x = s->statistician;
+    if (count == 0 || !statistician_is_on(s))
+        return;
+    x->refused_count += count;
+    if (!mono_reached(server_now(s), x->refusal_warning_at))
+        return;
+    x->refusal_warning_at = mono_after(server_now(s), HOUR_MS);
+    tracef(TRACE_WARN, "statistics: a limit has refused some of a client's points: %.*s",
+           STR_ARG(reason));
+}
+
 void
 warnings_write(const struct server *s, char *to, size_t bytes)
 {
@@ -119,6 +148,7 @@ warnings_write(const struct server *s, char *to, size_t bytes)
                  ".damaged*, where no deletion reaches it. " STATISTICS_DAMAGE_ADVICE,
                  choose_joint(&text));
     name_missing_readings(s, &text);
+    name_lack_of_room(s, &text);
     snprintf(to, bytes, "%.*s", STR_ARG(text.n > 0 ? buf_str(&text) : STR("")));
     buf_fini(&text);
 }

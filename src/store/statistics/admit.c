@@ -2,8 +2,18 @@
 
 #include "core/types/types_text.h"
 #include "store/statistics/field_types.h"
+#include "store/statistics/kinds.h"
 
-enum verdict { ADMITTED, TOO_OLD, BARE_HOUR, OTHER_TYPE, TOO_MANY_FIELDS, TOO_MANY_SERIES };
+enum verdict {
+    ADMITTED,
+    TOO_MANY_TEXTS, /* this and the next refuse only texts */
+    NO_ROOM_FOR_TEXTS,
+    OTHER_TYPE, /* from here on, the whole point is refused */
+    TOO_OLD,    /* from here on, a limit is the cause */
+    BARE_HOUR,
+    TOO_MANY_FIELDS,
+    TOO_MANY_SERIES,
+};
 
 /* Without the readings of a row, nobody can tell whether a point adds to it or replaces one. */
 static bool
@@ -60,6 +70,20 @@ reserve_series(struct statistics *st, const struct kept_topic *t, const struct o
     return ADMITTED;
 }
 
+/* Queries find a text only through the note of its field, and only in a block. */
+static enum verdict
+reserve_texts(struct statistics *st, struct kept_topic *t, const struct offered_point *p)
+{
+    enum verdict verdict = ADMITTED;
+    for (const struct offered_field *f = p->field; f < p->field + p->field_count; f++) {
+        if (f->kind == READING_TEXT && ageing_has_no_room(st))
+            return NO_ROOM_FOR_TEXTS;
+        if (f->kind == READING_TEXT && !kinds_admit(st, t, f->path))
+            verdict = TOO_MANY_TEXTS;
+    }
+    return verdict;
+}
+
 static enum verdict
 admit_point(struct statistics *st, const struct offered_point *p)
 {
@@ -74,9 +98,11 @@ admit_point(struct statistics *st, const struct offered_point *p)
         return BARE_HOUR;
     enum types_verdict types   = field_types_judge(st, p, NULL);
     enum verdict       verdict = types == TYPES_CONFLICT ? OTHER_TYPE : reserve_series(st, t, p);
-    if (verdict == ADMITTED && types == TYPES_NEW)
+    if (verdict != ADMITTED)
+        return verdict;
+    if (types == TYPES_NEW)
         field_types_reserve(st, p);
-    return verdict;
+    return reserve_texts(st, t ? t : catalog_topic(st, p->topic), p);
 }
 
 /* Telegraf looks for the words "points beyond retention policy". */
@@ -88,6 +114,18 @@ explain_verdict(struct statistics *st, const struct offered_point *p, enum verdi
     wall_text((struct wall){time_index(p->time_ns, MS_NS)}, time);
     switch (verdict) {
     case ADMITTED:
+        break;
+    case TOO_MANY_TEXTS:
+        buf_sayf(out,
+                 "'%.*s' keeps its numbers, but no strings in new fields, because a topic may have "
+                 "%d fields, and all topics %d: use the same names in each line",
+                 STR_ARG(p->topic), TOPIC_NOTES_MAX, NOTES_MAX);
+        break;
+    case NO_ROOM_FOR_TEXTS:
+        buf_sayf(out,
+                 "'%.*s' keeps the sums of its numbers, but no strings, because the statistics "
+                 "have no room for single readings: see 'hearsay status'",
+                 STR_ARG(p->topic));
         break;
     case TOO_OLD:
         buf_sayf(out,
@@ -122,11 +160,14 @@ statistics_admit(struct statistics *st, struct offer *offer)
     if (!st->db)
         return;
     for (struct offered_point *p = offer->point; p < offer->point + offer->count; p++) {
-        enum verdict verdict = admit_point(st, p);
+        const uint64_t refused = st->refused;
+        enum verdict   verdict = admit_point(st, p);
+        st->refused            = refused; /* the caller counts the whole point */
         if (st->error != ERR_OK) /* the statistics pause, and the log keeps the points for them */
             break;
-        p->is_refused = verdict != ADMITTED;
-        if (p->is_refused && offer->refusal.n == 0)
+        p->is_refused = verdict >= OTHER_TYPE;
+        offer->over_limit_count += verdict >= TOO_OLD ? p->field_count : 0;
+        if (offer->refusal.n == 0)
             explain_verdict(st, p, verdict, &offer->refusal);
     }
     (void)keeper_settle(st);

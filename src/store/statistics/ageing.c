@@ -303,30 +303,74 @@ ageing_limit_blocks(struct statistics *st)
                blocks_drop_oldest(st, t, time_min(t->block_bytes - level, st->block_bytes - goal)))
             continue;
     keeper_measure(st);
+    st->forecast_hour = 0; /* a flood may have begun within this hour */
+    if (st->file_bytes <= limit || st->block_bytes <= 0)
+        ageing_forecast(st);
     return true;
 }
 
-/* Assumes that each day brings as much as the last one. */
+/* Assumes that each day brings as much as the last one that has readings. */
 void
 ageing_forecast(struct statistics *st)
 {
     int64_t hour = time_index(st->state.aged_ms, HOUR_MS), day = time_index(hour, HOURS_A_DAY);
-    if (hour != st->forecast_hour || st->day_bytes == 0)
-        st->day_bytes = time_max(keeper_number(st, BIND(st, DAY_BYTES, day - 1), 0),
+    if (hour == st->forecast_hour && st->day_bytes > 0)
+        return;
+    day = time_max(-FAR_MS / DAY_MS, keeper_number(st, BIND(st, BLOCKS_LAST_DAY, day), day));
+    st->day_bytes     = time_max(keeper_number(st, BIND(st, DAY_BYTES, day - 1), 0),
                                  keeper_number(st, BIND(st, DAY_BYTES, day), 0));
     st->forecast_hour = hour;
+}
+
+static int64_t
+estimate_day_of_rows(const struct statistics *st)
+{
+    return (int64_t)st->fields.count * HOURS_A_DAY * ROW_BYTES;
+}
+
+/* Returns for how many days the file can go on growing. */
+static int64_t
+count_days_of_growth(const struct statistics *st)
+{
+    int64_t limit = find_blocks_limit(st), growth = st->day_bytes + estimate_day_of_rows(st);
+    int64_t room = limit > 0 ? time_max(0, limit - st->file_bytes) : FAR_MS;
+    if (st->settings.spare_bytes > 0)
+        room = time_min(room, (int64_t)st->settings.spare_bytes);
+    return room / time_max(1, growth);
+}
+
+static int64_t
+count_wanted_days(const struct statistics *st)
+{
+    return time_min(st->state.readings_ms, st->state.keep_ms) / DAY_MS;
+}
+
+/* Old rows go a day at a time, so a file that has been full keeps a little room. */
+bool
+ageing_has_no_room(const struct statistics *st)
+{
+    int64_t limit    = find_blocks_limit(st);
+    bool    was_full = st->blocks_warning_at_ms > 0 || st->size_warning_at_ms > 0;
+    return limit > 0 && st->row_bytes + (was_full ? estimate_day_of_rows(st) : 0) >= limit;
 }
 
 uint64_t
 ageing_readings_days(const struct statistics *st)
 {
-    int64_t days  = time_min(st->state.readings_ms, st->state.keep_ms) / DAY_MS,
-            limit = find_blocks_limit(st);
-    if (limit == 0 || st->day_bytes == 0)
-        return (uint64_t)days;
-    int64_t growth = st->day_bytes + (int64_t)st->fields.count * HOURS_A_DAY * ROW_BYTES;
-    return (uint64_t)time_min(days, st->block_bytes / st->day_bytes +
-                                        time_max(0, limit - st->file_bytes) / growth);
+    int64_t held_days = st->day_bytes > 0 ? st->block_bytes / st->day_bytes : 0;
+    return ageing_has_no_room(st)
+               ? 0
+               : (uint64_t)time_min(count_wanted_days(st), held_days + count_days_of_growth(st));
+}
+
+enum readings_room
+ageing_find_room(const struct statistics *st)
+{
+    if (ageing_has_no_room(st))
+        return ROOM_NONE;
+    bool is_short =
+        count_days_of_growth(st) == 0 && (int64_t)ageing_readings_days(st) < count_wanted_days(st);
+    return is_short ? ROOM_SHORT : ROOM_ENOUGH;
 }
 
 /* Rows go only when no block is left.  The oldest steps go first, because their hours remain. */

@@ -6,6 +6,7 @@
  * point that may hide an earlier reading. */
 #include "store/statistics/keeper.h"
 
+#include "base/trace.h"
 #include "base/varint_buf.h"
 #include "core/topics/filter.h"
 #include "series/influx_topic.h"
@@ -14,10 +15,35 @@
 enum { TEXTS_MAX = SAMPLE_READINGS_MAX - STATISTICS_FIELDS_MAX }; /* of fields without a series */
 enum { CACHE_LINE_BYTES = 64 };
 
+#define TOO_OLD "their times are older than the option statistics allows. Check these times"
+#define TOO_WIDE "a body has too many fields or texts. Split it, or set statistics = no for it"
+#define TOO_MANY "there are too many topics or series. Remove some with 'hearsay delete'"
+
 static bool
 is_kept(const struct statistics *st, int64_t ms)
 {
     return ms >= st->state.kept_from_ms && ms > DAY_MS - FAR_MS && ms < FAR_MS - DAY_MS;
+}
+
+/* The catalog warns of its own limits. */
+static void
+refuse_readings(struct statistics *st, struct str topic, uint32_t count, const char *why)
+{
+    st->refused += count;
+    if (count == 0 || st->now.boot_ms < st->refusal_warning_at_ms)
+        return;
+    st->refusal_warning_at_ms = st->now.boot_ms + HOUR_MS;
+    tracef(TRACE_WARN, "statistics: readings of the topic '%.*s' are left out, because %s",
+           STR_ARG(topic), why);
+}
+
+static uint32_t
+count_values(const struct sample *s)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < s->count; i++)
+        count += s->reading[i].kind != READING_END;
+    return count;
 }
 
 static bool
@@ -53,19 +79,24 @@ choose_readings(struct statistics *st, struct str name, struct kept_topic **t, s
     st->serial++;
     /* A device keeps the order of its fields, and a lookup among all series misses the cache. */
     struct kept_series *expected = *t ? (*t)->messages.next : NULL;
-    for (uint32_t i = 0; i < s->count && weight < SAMPLE_READINGS_MAX; i++) {
+    for (uint32_t i = 0; i < s->count; i++) {
         struct reading      r   = s->reading[i];
         struct kept_series *own = expected;
         if (*t && !(own && str_eq(own->field, r.field)))
             own = catalog_series(st, *t, r.field);
         bool fits = is_line ? weight + reading_weight(&r) <= SAMPLE_READINGS_MAX
                             : st->settings.keeps_texts && reading_weight(&r) == 1;
-        if (r.kind == READING_TEXT && !fits)
+        if (r.kind == READING_TEXT && !fits) {
+            refuse_readings(st, name, is_line, TOO_WIDE);
             r = (struct reading){.field = r.field, .kind = READING_END};
+        }
         bool is_wanted =
             is_line || reading_is_number(&r) || (r.kind == READING_TEXT && text_count < TEXTS_MAX);
-        if (own ? own->message_serial == st->serial
-                : !is_wanted || (text_count > 0 && has_field(s, kept, r.field)))
+        if (weight >= SAMPLE_READINGS_MAX || !(own || is_wanted)) {
+            refuse_readings(st, name, r.kind != READING_END, TOO_WIDE);
+            continue;
+        }
+        if (own ? own->message_serial == st->serial : text_count > 0 && has_field(s, kept, r.field))
             continue;
         if (!own && reading_is_number(&r) &&
             !(own = catalog_admit(st, name, r.field,
@@ -86,7 +117,8 @@ choose_readings(struct statistics *st, struct str name, struct kept_topic **t, s
     if (!*t && kept > 0 && (is_line || st->topics.count < STATISTICS_SERIES_MAX / 2) &&
         catalog_admit_topic(st, name))
         *t = catalog_topic(st, name);
-    st->refused += is_line && !*t && kept > 0;
+    if (!*t)
+        refuse_readings(st, name, kept, TOO_MANY);
 }
 
 /* Returns true if adding the sample to its rows is not enough.  An hour that a wrong clock has
@@ -140,8 +172,11 @@ count_sample(struct statistics *st, struct str topic, struct sample *s, enum sam
     uint64_t           refused = st->refused;
     if (repair_is_deleted(st, topic, s))
         return true;
-    if (!is_kept(st, s->ms))
+    if (!is_kept(st, s->ms)) { /* old messages and a peer's old readings have simply aged out */
+        if (source == SAMPLE_NEW && is_kept(st, s->message_ms))
+            refuse_readings(st, topic, count_values(s), TOO_OLD);
         return false;
+    }
     sample_drop_removed(s, topic, st->settings.deletions);
     choose_readings(st, topic, &t, s, series);
     if (!t)
@@ -227,12 +262,13 @@ count_block(struct statistics *st, struct str topic, struct samples *list, struc
             choose_readings(st, topic, &t, s, series);
             chosen = *s;
         }
+        if (t && s->id.seq > 0)
+            kinds_note(st, t, s, series);
         st->derived.refused_count += st->refused != refused;
         if (!t || s->id.seq == 0)
             continue;
         note_sample(st, t, s);
         catalog_extend(st, &t->messages, s->ms);
-        kinds_note(st, t, s, series);
         if (s != &list->at[kept])
             list->at[kept] = *s;
         kept++;
@@ -246,7 +282,7 @@ count_block(struct statistics *st, struct str topic, struct samples *list, struc
 /* Deletions rely on READING_AHEAD_MS.  If a point lies further ahead, the broker's clock was
  * behind, so the point gets a later time for its message. */
 static void
-count_points(struct statistics *st, const struct entry *e)
+count_points(struct statistics *st, const struct entry *e, enum sample_source source)
 {
     const struct str topic    = reading_find_header(e->headers, STR(POINTS_TOPIC_HEADER));
     struct samples   list     = {0};
@@ -255,6 +291,7 @@ count_points(struct statistics *st, const struct entry *e)
     if (topic_problem(topic))
         return;
     bool is_counted = reading_rules_find(st->settings.rules, topic).is_counted;
+    bool is_new     = is_counted && source == SAMPLE_NEW && is_kept(st, e->wall.ms);
     derive_waiting_rows(st, topic);
     st->derived = (struct points_result){.id = e->mark, .key = hash64(e->headers)};
     for (int i = 0; i < POINTS_BLOCKS_MAX && varint_take_text(&rest, &block) &&
@@ -268,6 +305,8 @@ count_points(struct statistics *st, const struct entry *e)
             s->expires_ms = 0;
             s->delayed_id = (struct mark){0};
             s->is_point   = true;
+            if (is_new && !is_kept(st, s->ms))
+                refuse_readings(st, topic, count_values(s), TOO_OLD);
         }
         if (is_counted)
             count_block(st, topic, &list, STR(""));
@@ -307,7 +346,7 @@ count_message(struct statistics *st, const struct entry *e, enum sample_source s
             clock_watch_note(&t->clock, e, &rule, s.ms, &st->clock_warning_count);
         (void)count_sample(st, e->topic, &s, source);
     } else if (str_eq(e->topic, STR(POINTS_TOPIC))) {
-        count_points(st, e);
+        count_points(st, e, source);
     }
 }
 

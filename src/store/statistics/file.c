@@ -290,6 +290,7 @@ void
 keeper_measure(struct statistics *st)
 {
     st->file_bytes = PAGE_BYTES * keeper_number(st, st->sql[USED_PAGES], 0);
+    st->row_bytes  = st->file_bytes - st->block_bytes;
     meter_note_size(&st->meter, (uint64_t)st->file_bytes + (uint64_t)PAGE_BYTES * FREE_PAGES_MAX);
 }
 
@@ -685,6 +686,7 @@ statistics_status(const struct statistics *st)
     if (st->db)
         sqlite3_db_status(st->db, SQLITE_DBSTATUS_CACHE_MISS, &read_pages, &unused, 0);
     return (struct statistics_status){
+        .room            = ageing_find_room(st),
         .failure         = st->failure,
         .is_repairing    = st->repair.phase != REPAIR_NONE || st->damaged,
         .series_count    = st->fields.count,

@@ -136,6 +136,38 @@ a_scan_passes_each_block_only_a_few_times(void **state)
     site_close(&f);
 }
 
+/* Broken if the forecast relied on a quiet beginning of the hour, on the days that have no
+ * readings, or on a disk that other files have filled. */
+static void
+the_forecast_knows_when_room_is_short(void **state)
+{
+    struct site f;
+    (void)state;
+    site_open(&f, 400);
+    count_body(&f, "quiet", (struct mark){9, 1}, START_MS, "1");
+    site_commit(&f);
+    assert_int_equal(statistics_status(f.st).readings_days, 400);
+    assert_int_equal(statistics_status(f.st).room, ROOM_ENOUGH);
+    f.settings.spare_bytes = 20000;
+    site_wait(&f, 0);
+    assert_in_range(statistics_status(f.st).readings_days, 1, 20);
+
+    f.settings.spare_bytes = 0;
+    f.settings.bytes_max   = statistics_status(f.st).file_bytes + 100000;
+    send_flood(&f, (struct flood){.count = 30000, .has_texts = true});
+    site_commit(&f);
+    for (int restarts = 0; restarts < 2; restarts++, site_restart(&f)) {
+        site_wait(&f, restarts * 5 * DAY_MS);
+        assert_in_range(statistics_status(f.st).readings_days, 0, 2);
+        assert_int_equal(statistics_status(f.st).room, ROOM_SHORT);
+    }
+    f.settings.disk_bytes = 2;
+    site_wait(&f, 0);
+    assert_int_equal(statistics_status(f.st).readings_days, 0);
+    assert_int_equal(statistics_status(f.st).room, ROOM_NONE);
+    site_close(&f);
+}
+
 int
 main(void)
 {
@@ -145,6 +177,7 @@ main(void)
         cmocka_unit_test(ever_different_hours_push_out_only_themselves),
         cmocka_unit_test(random_times_end_in_blocks_that_hardly_overlap),
         cmocka_unit_test(a_scan_passes_each_block_only_a_few_times),
+        cmocka_unit_test(the_forecast_knows_when_room_is_short),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -257,8 +257,10 @@ work_with_room(struct statistics *st, const struct statistics_news *news)
 {
     if (st->log && follow_log(st, news))
         return true;
-    if (st->is_catching_up)
+    if (st->is_catching_up) {
         keeper_commit(st);
+        ageing_forecast(st); /* there may have been nothing to commit */
+    }
     st->is_catching_up = false;
     if (st->damaged && (!st->log || st->next_lsn > news->lsn_last)) {
         damage_continue_copy(st);

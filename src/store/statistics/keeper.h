@@ -247,7 +247,7 @@ struct statistics {
     uint64_t aged_at_ms, began_at_ms;
     int64_t  downtime_ms;  /* before this start, while it may still turn out to count */
     uint64_t change_count; /* since the last commit */
-    int64_t  committed_step, file_bytes;
+    int64_t  committed_step, file_bytes, row_bytes; /* the last is the part without blocks */
     uint64_t noted_deletions, erased_deletions;
 
     struct saved_state state;
@@ -268,7 +268,7 @@ struct statistics {
     uint64_t           refused;
     uint64_t blocked[BLOCKED_PATTERNS_MAX]; /* hashes of patterns that get no new series */
     uint32_t blocked_count;
-    uint64_t sweep_at_ms, size_warning_at_ms, blocks_warning_at_ms;
+    uint64_t sweep_at_ms, size_warning_at_ms, blocks_warning_at_ms, refusal_warning_at_ms;
     uint32_t clock_warning_count;
 
     struct families families;
@@ -343,7 +343,7 @@ struct str    keeper_text(sqlite3_stmt *q, int column);
 struct id_range keeper_id_range(sqlite3_stmt *q, int column);
 /* Compares two int64_t for qsort(). */
 int keeper_compare_numbers(const void *a, const void *b);
-/* Sets file_bytes. */
+/* Sets file_bytes and row_bytes. */
 void keeper_measure(struct statistics *st);
 /* Returns true if the statement has another row.  Otherwise it resets the statement. */
 bool keeper_next(struct statistics *st, sqlite3_stmt *q);
@@ -483,7 +483,7 @@ enum sample_source {
 };
 
 void count_message(struct statistics *st, const struct entry *e, enum sample_source source);
-/* Changes *s.  Returns false if a limit or its age has kept a number out.  The rules do not apply
+/* Changes *s.  Returns false if a limit or its age has kept a reading out.  The rules do not apply
  * here, because a topic that they leave out keeps the readings that it had. */
 bool count_sample(struct statistics *st, struct str topic, struct sample *s,
                   enum sample_source source);
@@ -626,6 +626,8 @@ bool ageing_limit_blocks(struct statistics *st);
 /* The first measures what the second needs for statistics_status.readings_days. */
 void     ageing_forecast(struct statistics *st);
 uint64_t ageing_readings_days(const struct statistics *st);
+bool ageing_has_no_room(const struct statistics *st);
+enum readings_room ageing_find_room(const struct statistics *st);
 
 /* ---- applied.c ---- */
 

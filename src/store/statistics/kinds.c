@@ -5,9 +5,6 @@
 #include "series/influx_topic.h"
 #include "store/statistics/field_types.h"
 
-/* A field that has a series gets its note even beyond these limits. */
-enum { NOTES_MAX = 2 * STATISTICS_SERIES_MAX, TOPIC_NOTES_MAX = SAMPLE_READINGS_MAX };
-
 static uint64_t
 hash_note(const struct kept_topic *t, struct str field)
 {
@@ -61,9 +58,8 @@ has_room(const struct statistics *st, const struct kept_topic *t)
     return st->kinds.count < NOTES_MAX && t->kinds_count < TOPIC_NOTES_MAX;
 }
 
-/* Returns NULL if a limit keeps the field out. */
-static struct field_kinds *
-admit_field(struct statistics *st, struct kept_topic *t, struct str field)
+struct field_kinds *
+kinds_admit(struct statistics *st, struct kept_topic *t, struct str field)
 {
     struct field_kinds *k        = kinds_find(st, t, field);
     bool                had_room = has_room(st, t);
@@ -88,9 +84,11 @@ kinds_note(struct statistics *st, struct kept_topic *t, const struct sample *s,
         if (!has_types && reading_is_number(r))
             continue;
         struct field_kinds *k = series[i] ? series[i]->kinds : NULL;
-        k                     = k ? k : admit_field(st, t, r->field);
+        k                     = k ? k : kinds_admit(st, t, r->field);
         if (series[i])
             series[i]->kinds = k;
+        if (r->kind == READING_TEXT && (!k || ageing_has_no_room(st)))
+            st->refused++;
         if (!k || ((k->kinds & reading_kind_bit(r)) && span_has(k->days, s->ms)))
             continue;
         k->kinds |= reading_kind_bit(r);

@@ -10,6 +10,9 @@
 #include "series/series.h"
 #include "store/statistics/keeper.h"
 
+/* A field that has a series gets its note even beyond these limits. */
+enum { NOTES_MAX = 2 * STATISTICS_SERIES_MAX, TOPIC_NOTES_MAX = SAMPLE_READINGS_MAX };
+
 struct field_kinds {
     struct field_kinds *next; /* of the same topic */
     struct str          field;
@@ -21,6 +24,9 @@ struct field_kinds {
 
 /* The catalog must be loaded. */
 void kinds_load(struct statistics *st);
+/* Finds or adds a note.  Returns NULL if a limit keeps the field out. */
+struct field_kinds *kinds_admit(struct statistics *st, struct kept_topic *t, struct str field);
+/* Counts the texts that no query will find as refused. */
 void kinds_note(struct statistics *st, struct kept_topic *t, const struct sample *s,
                 struct kept_series *const *series);
 /* Returns NULL if the field has no note. */

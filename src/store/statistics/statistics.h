@@ -57,6 +57,7 @@ struct statistics_settings {
     uint64_t bytes_max;   /* beyond it, blocks go, and then the oldest rows; 0: no limit */
     uint64_t readings_ms; /* for how long blocks are kept, within keep_ms */
     uint64_t disk_bytes;  /* of the file system; beyond half of it, blocks go; 0: unknown */
+    uint64_t spare_bytes; /* the file can grow by this much before the disk is full; 0: unknown */
     bool     keeps_texts;
     uint64_t nonce;           /* of this process */
     bool     shrinks_at_once; /* lowered limits need not wait */
