@@ -237,7 +237,8 @@ add_tag(struct line_parser *p, struct str text)
     if (is_listed(p->dropped_tags, tag.key))
         return NULL;
     if (key->tag_count == INFLUX_TAGS_MAX)
-        return exceed_limit(p, "a line may have 28 tags: drop some with the option influx-drop-tags");
+        return exceed_limit(p,
+                            "a line may have 28 tags: drop some with the option influx-drop-tags");
     uint32_t at = key->tag_count++;
     for (; at > 0 && str_compare(key->tag[at - 1].key, tag.key) > 0; at--)
         key->tag[at] = key->tag[at - 1];
@@ -270,8 +271,8 @@ add_field(struct line_parser *p, struct str text)
     const char *problem = parse_value(&p->arena, f.literal, &f.reading);
     if (problem || str_eq(f.name, STR("time")))
         return problem;
-    f.name          = line_unescape(&p->arena, f.name, NAME_ESCAPES);
-    f.reading.field = make_path(&p->arena, f.name);
+    f.name           = line_unescape(&p->arena, f.name, NAME_ESCAPES);
+    f.reading.field  = make_path(&p->arena, f.name);
     p->is_over_limit = f.reading.field.n > FIELD_PATH_BYTES_MAX;
     if (p->is_over_limit || !utf8_is_valid(f.name))
         return "the name of a field must be UTF-8, and may have 256 bytes";
@@ -348,14 +349,16 @@ line_make_topic(struct line_parser *p, struct buf *topic)
     for (uint32_t i = 0; i < p->field_count; i++)
         weight += reading_weight(&p->field[i].reading);
     if (weight > SAMPLE_READINGS_MAX)
-        return exceed_limit(p, "the strings of a line may have 64 KiB together, or less beside many other fields: "
+        return exceed_limit(
+            p, "the strings of a line may have 64 KiB together, or less beside many other fields: "
                "shorten them, or write them in separate lines");
     if (p->field_count == 0)
         return "invalid field name: a field cannot be named \"time\"";
     if (influx_key_find_tag(&p->key, STR("time")).n > 0)
         return "invalid tag key: a tag cannot be named \"time\"";
     if (!influx_topic_build(topic, &p->key))
-        return exceed_limit(p, "max key length exceeded: the database, policy, measurement and tags must fit into "
+        return exceed_limit(
+            p, "max key length exceeded: the database, policy, measurement and tags must fit into "
                "a topic of 512 bytes; drop long tags with the option influx-drop-tags");
     return NULL;
 }

@@ -363,8 +363,10 @@ server_on_tend(void *ctx)
     mqtt_server_tick(s->mqtt);
     gate_review(s);
     deleting_tick(s);
-    statistician_tick(s, (s->embedded->disk.has_room && !s->embedded->disk.is_scarce) ||
-                             s->embedded->deleting.awaits_statistics, s->embedded->disk.free_bytes);
+    statistician_tick(s,
+                      (s->embedded->disk.has_room && !s->embedded->disk.is_scarce) ||
+                          s->embedded->deleting.awaits_statistics,
+                      s->embedded->disk.free_bytes);
     if (s->counters.reads != s->embedded->reads_tended) {
         s->embedded->reads_tended = s->counters.reads;
         s->embedded->reader_rests = false;

@@ -288,9 +288,10 @@ check_statistics(struct troubles *t, const struct server *s)
                    "The statistics of the broker %s have lost readings: see 'hearsay status'.",
                    t->self);
     else if (r.status.room == ROOM_NONE)
-        note_fault(t, subject, 0,
-                   "The statistics of the broker %s have no room for readings: see 'hearsay status'.",
-                   t->self);
+        note_fault(
+            t, subject, 0,
+            "The statistics of the broker %s have no room for readings: see 'hearsay status'.",
+            t->self);
 }
 
 /* ---- for the server ---- */

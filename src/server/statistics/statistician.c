@@ -710,7 +710,8 @@ server_statistics_report(const struct server *s)
               : x->status.is_repairing                                             ? "repairing"
               : is_starting || is_lagging || is_fetching || x->status.is_rereading ? "catching-up"
               : is_damaged                                                         ? "damaged"
-              : x->status.room == ROOM_NONE ? "full" : "ok";
+              : x->status.room == ROOM_NONE                                        ? "full"
+                                                                                   : "ok";
     r.status.refused += x->refused_count;
     if (!x->has_room || x->status.failure == ERR_FULL)
         r.status.readings_days = 0;

@@ -112,8 +112,9 @@ name_lack_of_room(const struct server *s, struct buf *text)
     const struct statistics_status *status = &s->statistician->status;
     if (status->room == ROOM_ENOUGH || statistician_is_paused(s))
         return;
-    buf_sayf(text, "%s" STATISTICS_FILE " has %s. It may take statistics-bytes, and at most half of "
-                   "its file system. Give it more room, or leave topics out with statistics = no",
+    buf_sayf(text,
+             "%s" STATISTICS_FILE " has %s. It may take statistics-bytes, and at most half of "
+             "its file system. Give it more room, or leave topics out with statistics = no",
              choose_joint(text),
              status->room == ROOM_NONE
                  ? "no room for single readings, so it keeps only sums, and no texts"

@@ -9,6 +9,7 @@
 #include "base/trace.h"
 #include "base/varint_buf.h"
 #include "core/topics/filter.h"
+#include "core/types/vector.h"
 #include "series/influx_topic.h"
 #include "store/statistics/kinds.h"
 
@@ -344,6 +345,10 @@ count_message(struct statistics *st, const struct entry *e, enum sample_source s
         struct sample s = decode_message(&st->decoder, e, &rule);
         if (t && source == SAMPLE_NEW)
             clock_watch_note(&t->clock, e, &rule, s.ms, &st->clock_warning_count);
+        if (source == SAMPLE_REREAD)
+            s.ms = recall_time(st, e, &rule, &s);
+        else if (st->damaged && vector_has(&st->damaged->cursor, e->mark))
+            s.ms = recall_time(st->damaged, e, &rule, &s);
         (void)count_sample(st, e->topic, &s, source);
     } else if (str_eq(e->topic, STR(POINTS_TOPIC))) {
         count_points(st, e, source);

@@ -221,6 +221,7 @@ load_ids(struct statistics *st)
             ids_add(&st->seen,
                     (struct id_range){head->stream & INT64_MAX, 1, head->seq & INT64_MAX});
         ids_unite(&st->lacking, &st->seen);
+        st->state.predates_zones |= st->state.readings_ms == 0;
         follow_reread(st, -FAR_MS);
     }
     sqlite3_reset(q);
@@ -430,7 +431,9 @@ keeper_open_damaged(const char *path, struct store_reader *log)
     load_state(old);
     if (old->error == ERR_OK)
         old->last_state = old->state;
-    old->state = (struct saved_state){.deletions_version = old->last_state.deletions_version};
+    old->state = (struct saved_state){.deletions_version = old->last_state.deletions_version,
+                                      .predates_zones    = old->last_state.keep_ms > 0 &&
+                                                        old->last_state.readings_ms == 0};
     old->error = ERR_OK;
     catalog_load(old);
     repair_load(old);

@@ -181,10 +181,12 @@ follow_reread(struct statistics *st, int64_t until_ms)
         st->state.is_rereading ? time_max(st->state.reread_until_ms, until_ms) : until_ms;
     st->state.is_rereading = 1;
     st->reread_lsn = st->finished_lsn = 0;
+    TOPICS_EACH (t, st)
+        t->has_guess = false;
     st->change_count++;
 }
 
-/* A message that was decoded before is left alone, since another `time-field` would double it. */
+/* A pause begins with a whole row, so its first messages may have been counted. */
 static void
 reread_message(struct statistics *st, const struct batch *b, uint64_t index)
 {
@@ -200,7 +202,8 @@ reread_message(struct statistics *st, const struct batch *b, uint64_t index)
     bool               was_left_out = t ? repair_is_paused(t, e.wall.ms) : st->state.seeks_topics;
     if (!is_lacking && !was_left_out && e.wall.ms >= st->state.reread_until_ms)
         return;
-    count_message(st, &e, SAMPLE_FETCHED);
+    bool is_uncounted = t && was_left_out && repair_is_paused(t, e.wall.ms - STEP_MS);
+    count_message(st, &e, is_uncounted ? SAMPLE_FETCHED : SAMPLE_REREAD);
     if (!t && was_left_out && (t = catalog_topic(st, e.topic)))
         repair_mark(st, t, SPAN_ALL, true);
 }
@@ -219,7 +222,7 @@ continue_rereading(struct statistics *st, uint64_t lsn_last)
     if (st->reread_lsn == 0)
         st->reread_lsn_last = lsn_last;
     if (!st->log || st->reread_lsn > st->reread_lsn_last) {
-        st->state.is_rereading = st->state.seeks_topics = 0;
+        st->state.is_rereading = st->state.seeks_topics = st->state.predates_zones = 0;
         repair_end_pauses(st);
         keeper_commit(st);
         return true;

@@ -6,6 +6,7 @@
  *     admit.c          tells a writer which points cannot be kept
  *     follow.c         follows the log, and orders all work
  *     count.c          decides which readings are kept
+ *     recall.c         finds the time at which the rows have counted a message before
  *     buffer.c         holds the newest samples, until they become a fragment
  *     blocks.c         reads and writes single blocks
  *     scan.c           yields the samples of a topic in their order
@@ -103,6 +104,8 @@ struct kept_topic {
     bool                is_partial;
     struct clock_watch  clock;
     struct stale       *stale; /* a list, or NULL */
+    uint32_t            guess; /* at the earlier rule for its times; see recall.c */
+    bool                has_guess;
 
     struct field_kinds *kinds; /* a list (kinds.h), or NULL */
     uint32_t            kinds_count;
@@ -152,6 +155,7 @@ struct stale {
     X(is_refilling)                                                                                \
     X(is_rereading)                                                                                \
     X(reread_until_ms) /* rereading takes all messages before this time */                         \
+    X(predates_zones)  /* 1: version 0.3.0 has made the rows, and knew no `time-zone` */           \
     X(seeks_topics)    /* 1: it also takes those of unknown topics */
 #define STATE_DOUBT(X, of) X(of.ms) X(of.lasting_ms) X(of.lasted_ms)
 #define STATE_PARTS(X)                                                                             \
@@ -479,7 +483,8 @@ void keeper_commit_if_due(struct statistics *st);
 
 enum sample_source {
     SAMPLE_NEW,     /* no row can have it */
-    SAMPLE_FETCHED, /* or reread, imported, or copied from a damaged file */
+    SAMPLE_FETCHED, /* or imported, copied from a damaged file, or reread after a pause */
+    SAMPLE_REREAD,  /* a row may have it at the time that an earlier rule gave it */
 };
 
 void count_message(struct statistics *st, const struct entry *e, enum sample_source source);
@@ -489,6 +494,13 @@ bool count_sample(struct statistics *st, struct str topic, struct sample *s,
                   enum sample_source source);
 /* Counts imported or fetched samples through buffer_bypass(), and changes the list. */
 void count_block(struct statistics *st, struct str topic, struct samples *list, struct str packed);
+
+/* ---- recall.c ---- */
+
+/* Returns the time at which the file's rows count the message, or most likely would.  `s` is what
+ * the rule has decoded.  The messages of a topic have to come in the order of the log. */
+int64_t recall_time(struct statistics *file, const struct entry *e, const struct reading_rule *rule,
+                    const struct sample *s);
 
 /* ---- buffer.c ---- */
 
@@ -624,9 +636,9 @@ bool ageing_work(struct statistics *st);
 /* Removes some blocks if the file is too large.  Returns false if it is not, or has no blocks. */
 bool ageing_limit_blocks(struct statistics *st);
 /* The first measures what the second needs for statistics_status.readings_days. */
-void     ageing_forecast(struct statistics *st);
-uint64_t ageing_readings_days(const struct statistics *st);
-bool ageing_has_no_room(const struct statistics *st);
+void               ageing_forecast(struct statistics *st);
+uint64_t           ageing_readings_days(const struct statistics *st);
+bool               ageing_has_no_room(const struct statistics *st);
 enum readings_room ageing_find_room(const struct statistics *st);
 
 /* ---- applied.c ---- */

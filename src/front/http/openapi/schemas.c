@@ -224,7 +224,8 @@ static const struct api_field imported[] = {
 static const struct api_field statistics[] = {
     {"state", "'ok'|'catching-up'|'repairing'|'paused'|'damaged'|'full'", ""},
     {"problem?", "string", "why they pause"},
-    {"warning?", "string", "a lowered limit will remove rows, a damaged file is kept, or room is short"},
+    {"warning?", "string",
+     "a lowered limit will remove rows, a damaged file is kept, or room is short"},
     {"series", "integer", ""},
     {"bytes", "integer", "the size of their file"},
     {"lag", "integer", "stored messages that are not counted yet"},
