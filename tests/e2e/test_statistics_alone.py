@@ -9,7 +9,7 @@ import pytest
 from charts import ON, import_text, iso, midnight, points, publish, settle
 from cluster import BIN, Broker, Cluster, free_ports, wait_for
 from releases import build
-from test_readings_upgrade import add_old, import_year
+from test_readings_upgrade import BRIEF, add_old, import_year
 from test_versions import Versioned
 
 READINGS = [*ON, "--readings", "10y", "--accept-empty", "yes"]
@@ -72,16 +72,18 @@ def delete_meter(broker: Broker) -> None:
 @pytest.mark.parametrize("lost", ["broker.db", "statistics.db"])
 def test_a_file_that_is_rebuilt_from_a_peer_repeats_no_deletion(cluster: Cluster, lost: str) -> None:
     first = add_old(cluster, free_ports(1)[0])
+    first.args = [*ON, *BRIEF]
     first.start()
     delete_meter(first)
     import_year(first, "meter")
     first.binary = BIN
     first.restart()
-    second = cluster.add(free_ports(1)[0], args=[*ON, "--join", f"127.0.0.1:{first.port}"])
+    second = cluster.add(free_ports(1)[0], args=[*ON, *BRIEF, "--join", f"127.0.0.1:{first.port}"])
     second.start()
     assert count_days(second) == 360
     assert second.stop() == 0
-    remove(second, lost)
+    with open(os.path.join(second.data, lost), "r+b") as file:
+        file.write(bytes(4096))
     second.start()
     wait_for(
         lambda: [b["state"] for b in first.http("GET", "/deletions").json()["brokers"]] == ["erased"] * 2,
