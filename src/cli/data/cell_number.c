@@ -57,6 +57,31 @@ unit_parse(struct str name)
 }
 
 bool
+unit_is_synonym(struct str a, struct str b)
+{
+    static const char *const groups[] = {"hPa,mbar",
+                                         "lx,lux",
+                                         "%,%RH,percent",
+                                         "°C,C,℃,degC,Celsius",
+                                         "°F,F,℉,degF,Fahrenheit",
+                                         "€,EUR",
+                                         "$,USD",
+                                         "km/h,kmh,kph",
+                                         "Ω,Ω,Ohm",
+                                         "m²,m2",
+                                         "lb,lbs",
+                                         "W,watt,watts",
+                                         "V,volt,volts",
+                                         "µg/m³,μg/m³,ug/m³,µg/m3,μg/m3,ug/m3"};
+    if (a.n == 0 || b.n == 0 || str_eq(a, b))
+        return false;
+    for (size_t i = 0; i < sizeof groups / sizeof *groups; i++)
+        if (word_find(groups[i], a) && word_find(groups[i], b))
+            return true;
+    return false;
+}
+
+bool
 unit_is_known(struct str name)
 {
     uint8_t text[UNIT_BYTES_MAX + 2] = "1 ";

@@ -37,6 +37,8 @@ bool cell_number_is_misspelled(struct str text);
 
 bool        unit_is_known(struct str name);
 struct unit unit_parse(struct str name);
+/* Returns true for two different names of one unit, such as hPa and mbar. */
+bool unit_is_synonym(struct str a, struct str b);
 /* Returns the unit in a title such as "Load (kW)" or "Import kWh", or an empty text. */
 struct str unit_find_in_title(struct str title);
 /* Multiplies so that 1.1 kW are 1100 W, and not 1100.0000000000002. */

@@ -8,7 +8,7 @@
  *
  * Without that option, the readings continue those of MQTT topics.  The tag `topic` is the topic,
  * or else the measurement and the values of the other tags form its levels.  That loses names, so
- * origins.h checks that no two series end in one. */
+ * origins.h checks that no two series mix in one. */
 #include "cli/data/history_input.h"
 
 #include "base/hash.h"
@@ -27,8 +27,9 @@ struct reader {
     struct line_parser    parser;
     struct buf            database, policy; /* of the current part of the file; may be empty */
     struct buf            taken_database;   /* of the lines that go to --database */
-    struct origins        origins;
+    struct origins        origins, text_origins;
     uint64_t              own_policy_count, default_policy_count, autogen_count; /* of lines */
+    uint64_t              internal_count;
     struct buf            topic, name, plain; /* reusable memory */
 };
 
@@ -216,18 +217,38 @@ add_to_topic(struct reader *r, struct point p)
         if (is_exported && reading.kind == READING_BOOLEAN &&
             str_holds(pair, STR(READING_END_SUFFIX "=")))
             reading.kind = READING_END;
-        if (!is_exported && reading.kind != READING_END)
-            origins_note(&r->origins, topic, reading.field, origin, p.ms);
+        if (!is_exported && reading.kind != READING_END && !history_has_all_names(r->in))
+            origins_note(reading_is_number(&reading) ? &r->origins : &r->text_origins, topic,
+                         reading.field, origin, p.ms);
         r->in->text_count += reading.kind == READING_TEXT;
         history_add_reading(r->in, topic, p.time_ns, reading);
     }
-    if (r->origins.mixed_line > 0)
+}
+
+static void
+review_origins(struct reader *r)
+{
+    origins_finish(&r->origins);
+    const struct line_pair mixed = r->origins.mixed, joined = r->origins.joined;
+    if (mixed.first > 0)
         history_refuse(r->in,
                        "the lines %llu and %llu differ in their measurement, tags, retention "
-                       "policy or database, but would mix in one series of the topic '%.*s'. To "
-                       "keep them apart, add --database NAME",
-                       (unsigned long long)r->origins.mixed_line, (unsigned long long)r->in->line,
-                       STR_ARG(topic));
+                       "policy or database, but would mix in one series. To keep them apart, add "
+                       "--database NAME. If they are one thing, add --name-column none",
+                       (unsigned long long)mixed.first, (unsigned long long)mixed.second);
+    else if (joined.first > 0)
+        history_warn(
+            r->in,
+            "the lines %llu and %llu differ in their measurement, tags, retention policy "
+            "or database, and become one series, since their times do not overlap. If they are "
+            "different things, undo the import, and add --database NAME",
+            (unsigned long long)joined.first, (unsigned long long)joined.second);
+    if (r->text_origins.mixed.first > 0)
+        history_warn(r->in,
+                     "the texts of the lines %llu and %llu mix in one field. To keep them apart, "
+                     "undo the import, and add --database NAME",
+                     (unsigned long long)r->text_origins.mixed.first,
+                     (unsigned long long)r->text_origins.mixed.second);
 }
 
 /* ---- the file ---- */
@@ -267,15 +288,18 @@ read_context(struct str line, struct str prefix, struct buf *name)
         set_text(name, text_clean_value(str_cut(line, prefix.n, line.n)));
 }
 
-/* The database _internal has InfluxDB's figures about itself. */
 static void
 read_line(struct reader *r, struct str line)
 {
     struct point p;
     read_context(line, STR(DATABASE_CONTEXT), &r->database);
     read_context(line, STR(POLICY_CONTEXT), &r->policy);
-    if (is_comment(line) || str_eq(buf_str(&r->database), STR("_internal")))
+    if (is_comment(line))
         return;
+    if (str_eq(buf_str(&r->database), STR("_internal"))) {
+        r->internal_count++;
+        return;
+    }
     arena_reset(&r->parser.arena);
     bool is_valid = parse_point(line, &p);
     if (r->in->database.n > 0 && p.exported_field.p)
@@ -296,10 +320,16 @@ history_read_influx(struct history_input *in, struct str head)
         .parser = {.unit_ns = 1, .dropped_tags = in->dropped_tags, .key.database = in->database}};
     if (!is_line_protocol(head, in->database.n > 0))
         return false;
-    for (struct str line; history_next_line(in, ends_in_string, &line);)
+    in->spool.keeps_last = true;
+    for (struct str line;
+         r.origins.mixed.first == 0 && history_next_line(in, ends_in_string, &line);)
         read_line(&r, line);
     if (in->database.n > 0 && in->failure == ERR_OK)
         review_database(&r);
+    review_origins(&r);
+    if (r.internal_count > 0)
+        history_note(in, "left out: %llu lines of _internal, InfluxDB's figures about itself",
+                     (unsigned long long)r.internal_count);
     buf_fini(&r.database);
     buf_fini(&r.policy);
     buf_fini(&r.taken_database);
@@ -307,6 +337,7 @@ history_read_influx(struct history_input *in, struct str head)
     buf_fini(&r.name);
     buf_fini(&r.plain);
     origins_fini(&r.origins);
+    origins_fini(&r.text_origins);
     line_parser_fini(&r.parser);
     return true;
 }

@@ -21,9 +21,15 @@ enum {
     HEAD_BYTES       = 64 << 10, /* the part of a file from which its kind is judged */
     JOINED_BYTES_MAX = 2 << 20,
     COMPLAINTS_MAX   = 10,
+    WARNINGS_MAX     = 1000,
     MESSAGE_BYTES    = 2000,
     NOTES_BYTES_MAX  = 1 << 20,
+    SIMILAR_FACTOR   = 10, /* between numbers that have one unit; a prefix makes 1000 */
 };
+
+#define BARE_NUMBERS_ADVICE                                                                        \
+    "has numbers in %.*s, and others without a unit: give their unit with --unit, or export the "  \
+    "numbers unformatted"
 
 /* ---- messages ---- */
 
@@ -77,6 +83,21 @@ history_note(struct history_input *in, const char *format, ...)
     plain_add(&in->notes, str_of(text), PLAIN_LINE);
     buf_sayf(&in->notes, "\n%s",
              in->notes.n >= NOTES_BYTES_MAX ? "(further notes are not shown)\n" : "");
+}
+
+void
+history_warn(struct history_input *in, const char *format, ...)
+{
+    char    text[MESSAGE_BYTES];
+    va_list args;
+    va_start(args, format);
+    vsnprintf(text, sizeof text, format, args);
+    va_end(args);
+    if (++in->warning_count > WARNINGS_MAX)
+        return;
+    buf_sayf(&in->warnings, "hearsay import: warning: ");
+    plain_add(&in->warnings, str_of(text), PLAIN_LINE);
+    buf_sayf(&in->warnings, "\n");
 }
 
 void
@@ -229,45 +250,32 @@ history_find_path(struct history_input *in, struct str topic, struct str name, b
 
 /* ---- labels ---- */
 
-/* Returns NULL after refusing the file.  A label of a series that the broker no longer has is
- * replaced by `text`, like a missing one. */
-static struct label *
-find_label(struct history_input *in, struct str topic, struct str field, struct str title,
-           struct str text)
+void
+history_refuse_many_labels(struct history_input *in)
 {
-    struct label *label = labels_find(&in->labels, topic, field, title);
-    if (!label)
-        history_refuse(in,
-                       "the series have more than %d names and units: give --name-column none, or "
-                       "remove the retained messages below $imports",
-                       LABELS_MAX);
-    else if (label->source == LABEL_NONE ||
-             (label->source == LABEL_FROM_BROKER && !history_knows_field(in, topic, field)))
-        labels_set(&in->labels, label, text);
-    return label;
+    history_refuse(in,
+                   "the series have more than %d names and units: give --name-column none, or "
+                   "remove the retained messages below $imports",
+                   LABELS_MAX);
 }
 
-static void
-check_names(struct history_input *in, struct str topic, struct str field)
+struct label *
+history_find_label(struct history_input *in, const struct spool_name *field, struct str title,
+                   struct str text)
 {
-    const struct name_cell *cells = (const void *)in->name_cells.p;
-    for (size_t i = 0; i < in->name_cells.n / sizeof *cells; i++) {
-        const struct name_cell *c     = &cells[i];
-        const struct label     *label = find_label(in, topic, field, c->title, c->text);
-        if (!label || label_has_text(label, c->text))
-            continue;
-        bool is_earlier = label->source == LABEL_FROM_BROKER;
-        history_refuse(
-            in,
-            "line %llu: the column '%.*s' has '%.*s', but %s gave %.*s#%.*s the readings of "
-            "'%.*s'. If these are different things, %sgive --name-column %zu, also for each other "
-            "column of names. If they are not, %s --name-column none",
-            (unsigned long long)in->line, STR_ARG(c->title), STR_ARG(str_cut(c->text, 0, 40)),
-            is_earlier ? "an earlier import" : "an earlier row", STR_ARG(topic), STR_ARG(field),
-            STR_ARG(label->text),
-            is_earlier ? "choose another --topic, or undo that import and for all parts " : "",
-            c->column + 1, in->layout.name_columns ? "add" : "give");
-    }
+    const struct str topic = field->topic->text;
+    struct label    *label = labels_find(&in->labels, topic, field->text, title);
+    if (!label)
+        history_refuse_many_labels(in);
+    else if (label->source == LABEL_NONE ||
+             (label->source == LABEL_FROM_BROKER && !history_knows_field(in, topic, field->text)))
+        labels_set(&in->labels, label, text);
+    if (!labels_fit_topic(topic))
+        history_warn(in,
+                     "the topic %.*s is too long or too deep for a record of '%.*s', so a later "
+                     "import cannot check it",
+                     STR_ARG(topic), STR_ARG(label ? label->text : STR("")));
+    return label;
 }
 
 static bool
@@ -279,16 +287,36 @@ is_given_unit(const struct history_input *in, struct str name)
     return false;
 }
 
+/* Beside "1.9 kW", a bare 950 may be W, but a bare 1.8 is not.  In "1.9 K", the K may mean
+ * thousands. */
+static void
+settle_bare_numbers(struct history_input *in, const struct spool_name *field)
+{
+    struct spool_series *x = field->series;
+    if (x->bare_max == 0 || (x->unit.factor == 1 && !str_eq(x->unit.name, STR("K"))))
+        return;
+    if (x->bare_max > SIMILAR_FACTOR * x->unit_max || x->unit_max > SIMILAR_FACTOR * x->bare_max)
+        history_refuse(in, "%.*s#%.*s " BARE_NUMBERS_ADVICE, STR_ARG(field->topic->text),
+                       STR_ARG(field->text), STR_ARG(x->unit.name));
+    history_warn(in,
+                 "%.*s#%.*s has numbers without a unit, which are taken to be in %.*s like the "
+                 "others; --unit names another unit",
+                 STR_ARG(field->topic->text), STR_ARG(field->text), STR_ARG(x->unit.name));
+    x->bare_factor          = x->unit.factor;
+    in->spool.needs_recount = true;
+}
+
 /* A series keeps the unit of its first import, unless --unit asks for another one.  A unit that is
  * part of the series' name needs no label. */
 static void
-settle_unit(struct history_input *in, struct str topic, struct str field, struct spool_series *x)
+settle_unit(struct history_input *in, const struct spool_name *name)
 {
-    const struct str own = x->unit.name;
+    struct spool_series *x     = name->series;
+    const struct str     topic = name->topic->text, field = name->text, own = x->unit.name;
     if (own.n == 0 || str_eq(own, unit_find_in_title(field.n > 0 ? field : topic)))
         return;
-    struct label *label = find_label(in, topic, field, STR(""), own);
-    if (!label || label_has_text(label, own))
+    struct label *label = history_find_label(in, name, STR(""), own);
+    if (!label || label_has_text(label, own) || unit_is_synonym(label->text, own))
         return;
     const struct unit earlier = unit_parse(label->text);
     if (is_given_unit(in, own)) {
@@ -343,16 +371,20 @@ history_time_ns(int64_t ms, struct str text)
 void
 history_add_measured(struct history_input *in, const struct spooled *item, const struct unit *unit)
 {
-    const struct reading      *r     = &item->reading;
-    const struct spool_series *other = NULL;
-    if (in->name_cells.n > 0 && reading_is_number(r))
-        check_names(in, item->topic, r->field);
+    const struct reading      *r           = &item->reading;
+    const struct spool_series *other       = NULL;
+    const uint64_t             added_count = in->spool.added_count;
+    struct spooled             own         = *item;
+    own.source                             = in->source;
     if (unit && fabs(r->number * unit->factor) > 1e100)
         history_complain(in, "a number is larger than 1e100");
     else if (r->field.n <= FIELD_PATH_BYTES_MAX && utf8_is_valid(r->field))
-        other = spool_add(&in->spool, item, unit);
+        other = spool_add(&in->spool, &own, unit);
     else if (reading_is_number(r))
         history_complain(in, "the name of a field is longer than 256 bytes, or is not UTF-8");
+    if (in->name_cells.n > 0 && reading_is_number(r) && in->spool.added_count > added_count)
+        name_changes_note(in, in->spool.latest, time_index(item->time_ns, NS_PER_MS),
+                          reading_number(r));
     if (other && unit && !str_eq(unit->base, other->unit.base))
         history_refuse(in,
                        "line %llu: %.*s#%.*s has numbers in %.*s and in %.*s: tell them apart with "
@@ -360,9 +392,7 @@ history_add_measured(struct history_input *in, const struct spooled *item, const
                        (unsigned long long)in->line, STR_ARG(item->topic), STR_ARG(r->field),
                        STR_ARG(other->unit.name), STR_ARG(unit->name));
     else if (other)
-        history_refuse(in,
-                       "line %llu: %.*s#%.*s has numbers in %.*s, and others without a unit: give "
-                       "their unit with --unit, or export the numbers unformatted",
+        history_refuse(in, "line %llu: %.*s#%.*s " BARE_NUMBERS_ADVICE,
                        (unsigned long long)in->line, STR_ARG(item->topic), STR_ARG(r->field),
                        STR_ARG(other->unit.name));
 }
@@ -375,15 +405,21 @@ history_add_reading(struct history_input *in, struct str topic, int64_t time_ns,
 
 /* As in the broker, the first of two fields with one path counts. */
 void
-history_add_message(struct history_input *in, const struct entry *e)
+history_add_message(struct history_input *in, const struct entry *e, struct str id)
 {
-    if (!history_accepts(in, e->topic, e->wall.ms) || !span_has(SPAN_ALL, e->wall.ms))
+    const uint64_t reserved_count = in->reserved_count;
+    if (!history_accepts(in, e->topic, e->wall.ms) || !span_has(SPAN_ALL, e->wall.ms)) {
+        in->reserved_message_count += in->reserved_count - reserved_count;
         return;
+    }
     const struct sample s = decode_message(&in->decoder, e, &in->rule);
     if (!s.is_point && influx_topic_has_prefix(e->topic)) {
         history_complain(in, "the point lacks its own time: use 'hearsay export --history'");
         return;
     }
+    const uint32_t row_source = in->source;
+    if (mark_parse(id, &(struct mark){0}))
+        in->source = (uint32_t)(hash64(id) * 31 + hash64(e->body)) | 1;
     for (uint32_t i = 0; i < s.count; i++) {
         const struct reading *first = s.reading;
         while (!str_eq(first->field, s.reading[i].field))
@@ -391,6 +427,7 @@ history_add_message(struct history_input *in, const struct entry *e)
         if (first == &s.reading[i])
             history_add_reading(in, e->topic, spool_time_ns(s.ms) + s.ns, *first);
     }
+    in->source = row_source;
 }
 
 /* ---- the lines of an export ---- */
@@ -434,16 +471,17 @@ read_object(struct history_input *in, struct str line, uint8_t *room, struct buf
     const struct json_value *coded = json_given(&m, STR("body_base64"));
     e.topic                        = read_text(json_given(&m, STR("topic")), &room);
     e.body                         = read_text(json_given(&m, STR("body")), &room);
+    const struct str id            = read_text(json_given(&m, STR("id")), &room);
     read_time_headers(json_given(&m, STR("meta")), headers);
     e.headers = buf_str(headers);
     if (!reading_parse_time(read_text(json_given(&m, STR("time")), &room), &e.wall.ms))
         history_complain(in, "it has no time such as \"2026-01-02T03:04:05Z\"");
-    else if (!coded == !json_given(&m, STR("body")))
+    else if (coded ? e.body.n > 0 : !json_member(&m, STR("body")))
         history_complain(in, "it needs either \"body\" or \"body_base64\"");
     else if (coded && base64_decode(coded->raw, room, &e.body) != ERR_OK)
         history_complain(in, "its body_base64 is not base64");
     else
-        history_add_message(in, &e);
+        history_add_message(in, &e, id);
 }
 
 static void
@@ -493,15 +531,15 @@ check_repeats(struct history_input *in, const struct spool_name *field)
                        STR_ARG(field->topic->text), STR_ARG(field->text));
 }
 
-/* Only the sorted readings show whether a series returns to a time (spool.h). */
+/* Only the sorted readings show the copies, and whether a series returns to a time (spool.h). */
 static void
-check_returns(struct history_input *in)
+check_sorted_readings(struct history_input *in)
 {
     struct spool *s           = &in->spool;
     const bool    counts_both = history_has_all_names(in);
     char          time[WALL_TEXT_BYTES];
     history_begin_step(in);
-    spool_rewind(s);
+    spool_recount(s);
     for (struct spooled item;
          (counts_both || s->conflict.topic.n == 0) && stop_signal() == 0 && spool_next(s, &item);)
         progress_share(&in->progress, "checking", s->read_count, s->added_count);
@@ -535,8 +573,11 @@ history_read(struct history_input *in)
         if (in->layout.is_given || !history_read_influx(in, head))
             history_refuse(in, "--database takes only line protocol with times, as influx_inspect "
                                "or influx_export.py writes it (docs/guides/GRAFANA.md)");
-    } else if (in->layout.is_given) {
+    } else if (in->layout.is_for_tables) {
         if (!history_read_table(in, head))
+            history_refuse(in, "it is not a table, so leave out the options for tables");
+    } else if (in->layout.is_given) {
+        if (!history_read_influx(in, head) && !history_read_table(in, head))
             history_refuse(in, "it is not a table, so leave out the options for tables");
     } else if (text_clean_value(head).n == 0 || str_starts(text_clean_value(head), STR("{")))
         read_objects(in);
@@ -544,15 +585,20 @@ history_read(struct history_input *in)
         history_refuse(
             in, "it is neither the output of 'hearsay export' or 'hearsay export --history', nor a "
                 "table with a column of times, nor InfluxDB's line protocol");
+    if (in->failure == ERR_OK)
+        name_changes_judge(in);
     for (size_t i = 0; in->failure == ERR_OK && i < in->spool.names.count; i++) {
         const struct spool_name *field = in->spool.name[i];
-        if (field->series)
-            settle_unit(in, field->topic->text, field->text, field->series);
-        if (field->series && field->series->repeats)
+        if (!field->series)
+            continue;
+        settle_bare_numbers(in, field);
+        settle_unit(in, field);
+        if (field->series->repeats)
             check_repeats(in, field);
     }
-    if (in->failure == ERR_OK && in->spool.checks_returns && in->spool.may_return)
-        check_returns(in);
+    if (in->failure == ERR_OK &&
+        (in->spool.needs_recount || (in->spool.checks_returns && in->spool.may_return)))
+        check_sorted_readings(in);
     if (in->reserved_count > 0)
         history_note(in, "left out: %llu entries of topics below $, which have no statistics",
                      (unsigned long long)in->reserved_count);
@@ -569,7 +615,9 @@ history_input_fini(struct history_input *in)
     map_fini(&in->levels);
     labels_fini(&in->labels);
     buf_fini(&in->name_cells);
+    name_changes_fini(&in->name_changes);
     buf_fini(&in->notes);
+    buf_fini(&in->warnings);
     spool_close(&in->spool);
     decoder_fini(&in->decoder);
     lines_fini(&in->lines);

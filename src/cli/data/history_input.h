@@ -12,6 +12,7 @@
 
 #include "cli/args/options.h"
 #include "cli/data/labels.h"
+#include "cli/data/name_changes.h"
 #include "cli/data/spool.h"
 #include "cli/lines.h"
 #include "cli/print/progress.h"
@@ -37,12 +38,14 @@ struct table_layout {
     const char                *time_format, *zone, *header;
     char                       decimal;
     bool                       is_given; /* any of them */
+    bool is_for_tables; /* any but --name-column none, which line protocol also takes */
 };
 
 /* A cell of the current row that may name the thing which the row is about. */
 struct name_cell {
     struct str title, text;
     size_t     column;
+    bool       is_permanent; /* another name cannot be a successor (name_changes.h) */
 };
 
 struct history_input {
@@ -55,19 +58,25 @@ struct history_input {
     struct str          topic;                                  /* of --topic; may be empty */
     struct str          database, default_policy, dropped_tags; /* likewise, for line protocol */
     int64_t             now_ms;
-    struct map          paths; /* see history_note_series() */
+    struct map          paths;        /* see history_note_series() */
+    bool                is_offline;   /* a dry run that gets no list of series */
+    uint64_t            listed_count; /* of the broker's series */
     struct labels       labels;
-    struct buf          name_cells;    /* of struct name_cell */
+    struct buf          name_cells; /* of struct name_cell */
+    struct name_changes name_changes;
+    uint32_t            source;        /* of the current line's readings (spool.h) */
     int64_t             chart_step_ms; /* 0 unless the table looks like `history --columns` */
     struct progress     progress;
     uint64_t            bytes, total_bytes; /* `total_bytes` is 0 for a pipe */
 
-    uint64_t   line, bad_count; /* the latter counts lines or rows */
-    uint64_t   text_count;      /* of values that the file itself marks as texts */
-    enum err   failure;         /* of reading or of the temporary file; INVALID: refused */
-    uint64_t   bad_line;        /* the line of the last complaint */
-    uint64_t   reserved_count;  /* entries left out because their topic begins with $ */
-    struct buf notes;
+    uint64_t   line, bad_count;        /* the latter counts lines or rows */
+    uint64_t   text_count;             /* of values that the file itself marks as texts */
+    enum err   failure;                /* of reading or of the temporary file; INVALID: refused */
+    uint64_t   bad_line;               /* the line of the last complaint */
+    uint64_t   reserved_count;         /* entries left out because their topic begins with $ */
+    uint64_t   reserved_message_count; /* of those; unlike the others, they never were series */
+    uint64_t   warning_count;
+    struct buf notes, warnings;
     struct buf joined, path;
 };
 
@@ -91,6 +100,14 @@ void history_refuse(struct history_input *in, const char *format, ...)
 /* Adds a line to the report that --dry-run prints. */
 void history_note(struct history_input *in, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
+/* Notes a doubt, which the command prints on standard error, also with --quiet. */
+void history_warn(struct history_input *in, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+void history_refuse_many_labels(struct history_input *in);
+/* Returns NULL after refusing the file.  A label of a series that the broker no longer has is
+ * replaced by `text`, like a missing one. */
+struct label *history_find_label(struct history_input *in, const struct spool_name *field,
+                                 struct str title, struct str text);
 /* Starts the estimate of the remaining time again. */
 void history_begin_step(struct history_input *in);
 /* Returns true after --name-column none, by which the user vouches that no series mixes things. */
@@ -112,7 +129,8 @@ void       history_add_reading(struct history_input *in, struct str topic, int64
 /* `unit` may be NULL. */
 void history_add_measured(struct history_input *in, const struct spooled *item,
                           const struct unit *unit);
-void history_add_message(struct history_input *in, const struct entry *e);
+/* `id` is the text with which the file names the message, and may be empty. */
+void history_add_message(struct history_input *in, const struct entry *e, struct str id);
 
 /* Both return false, and read nothing, if `head`, the start of the input, has another format. */
 bool history_read_table(struct history_input *in, struct str head);

@@ -65,16 +65,38 @@ import(struct str content, char rows[TEXT_BYTES])
     return in.bad_count;
 }
 
-/* Broken if readings of one file hide each other, or if a time loses its nanoseconds. */
+/* Broken if a reading that a file has twice counts twice, or if two readings of one millisecond
+ * count once. */
+static void
+each_reading_counts_once(void **state)
+{
+#define ID "00c0ffee00c0ffee-"
+#define MESSAGE(n) "{\"id\":\"" ID n "\",\"topic\":\"t\",\"time\":1746532800,\"body\":\"1\"}\n"
+#define ROW(n) ID n ",1746532800,t,1\n"
+#define ONE "1746532800,t,,1,number\n"
+#define EXPORT "time,topic,field,value,stored_as\n" ONE ONE "1746532801,t,,2,number\n"
+    char                                                rows[TEXT_BYTES];
+    (void)state;
+    import(STR("t a=3 1746532800000000001\nu a=5 1746532800000000007\nt a=1,b=4 1746532800\n"
+               "t a=2 1746532800\n"),
+           rows);
+    assert_string_equal(rows, "t#a 0 2;t#b 0 4;t#a 1 3;u#a 7 5;");
+    import(STR(MESSAGE("1") MESSAGE("2") MESSAGE("1") MESSAGE("2")), rows);
+    assert_string_equal(rows, "t# 0 1;t# 1 1;");
+    import(STR("id,time,topic,body\n" ROW("1") ROW("2") ROW("2")), rows);
+    assert_string_equal(rows, "t# 0 1;t# 1 1;");
+    import(STR(EXPORT EXPORT), rows);
+    assert_string_equal(rows, "t# 0 1;t# 1 1;t# 1000000000 2;");
+}
+
+/* Broken if readings of one table hide each other, or if a time loses its nanoseconds. */
 static void
 repeats_get_the_following_nanoseconds(void **state)
 {
     char rows[TEXT_BYTES];
     (void)state;
-    import(STR("t a=3 1746532800000000001\nu a=5 1746532800000000007\nt a=1 1746532800\n"
-               "t a=2,b=4 1746532800\n"),
-           rows);
-    assert_string_equal(rows, "t#a 0 1;t#a 1 2;t#b 0 4;t#a 2 3;u#a 7 5;");
+    import(STR("time,t\n1746532800,1\n1746532800,2\n1746532800000000001,3\n"), rows);
+    assert_string_equal(rows, "t# 0 1;t# 1 2;t# 2 3;");
     import(STR("time,t\n2025-05-06T14:00:00.1234567891+02:00,1\n"), rows);
     assert_string_equal(rows, "t# 123456789 1;");
 }
@@ -132,6 +154,7 @@ main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(all_formats_give_the_same_row),
         cmocka_unit_test(repeats_get_the_following_nanoseconds),
+        cmocka_unit_test(each_reading_counts_once),
         cmocka_unit_test(bad_lines_are_counted),
         cmocka_unit_test(changed_bytes_do_no_harm),
     };

@@ -9,6 +9,7 @@
 #include "codec/base64.h"
 
 #include <ctype.h>
+#include <math.h>
 
 enum { REMARKS_BYTES_MAX = 64 << 10 };
 
@@ -35,7 +36,7 @@ add_message(struct table_file *f, struct entry e)
     else if (coded.n == 0 && f->row.count <= f->table.single[COLUMN_BODY])
         history_complain(f->in, "it ends before the column 'body'; is the file complete?");
     else
-        history_add_message(f->in, &e);
+        history_add_message(f->in, &e, table_cell(&f->row, f->table.id_column));
 }
 
 /* Returns a copy in f->scratch, which must have room for it.  A blank after the separator hides the
@@ -56,6 +57,8 @@ choose_number(const struct table_file *f, const struct column *c, const struct c
               double *value)
 {
     *value = n->value[n->fits[c->mark] ? c->mark : !c->mark];
+    if (c->has_no_thousands && n->fits[!c->mark] && fabs(n->value[!c->mark]) < fabs(*value))
+        *value = n->value[!c->mark];
     return n->kind == CELL_NUMBER && (n->fits[c->mark] || f->in->layout.decimal == '\0');
 }
 
@@ -80,6 +83,11 @@ add_exported_row(struct table_file *f, int64_t ns)
                      text      = unescape_cell(f, table_cell(&f->row, value));
     const struct cell_number n = cell_number_parse(text);
     struct reading           r = {.field = unescape_cell(f, cell_of(f, COLUMN_FIELD))};
+    /* Two equal readings may share a time, but a copy also has the same place among such rows. */
+    const uint64_t moment = hash64(topic) * 31 + (uint64_t)ns;
+    f->moment_rows        = moment == f->moment ? f->moment_rows + 1 : 0;
+    f->moment             = moment;
+    f->in->source         = (uint32_t)(hash64(text) + 2 * f->moment_rows) | 1;
     if (!reading_text_parse_kind(cell_of(f, COLUMN_KIND), &r.kind))
         history_complain(f->in, "its " READING_KIND_TITLE
                                 " is none of number, integer, boolean, text and end");
@@ -230,7 +238,8 @@ list_name_cells(struct table_file *f)
             (c->kind_count[CELL_MISSING] > 0 &&
              cell_number_parse(f->row.cell[i]).kind == CELL_MISSING))
             continue;
-        const struct name_cell cell = {c->title.n > 0 ? c->title : STR("?"), f->row.cell[i], i};
+        const struct name_cell cell = {c->title.n > 0 ? c->title : STR("?"), f->row.cell[i], i,
+                                       f->in->layout.name_columns || c->has_permanent_names};
         CHECK(buf_add(&f->in->name_cells, (struct str){(const uint8_t *)&cell, sizeof cell}) ==
               ERR_OK);
     }
@@ -244,6 +253,9 @@ add_row(struct table_file *f)
     if (t->title_time.n == 0 && !find_time(f, STR(""), &item))
         return;
     list_name_cells(f);
+    f->in->source = 0;
+    for (size_t i = 0; t->repeats_are_copies && i < f->row.used_count; i++)
+        f->in->source = (uint32_t)((f->in->source + hash64(f->row.cell[i])) * 31) | 1;
     if (t->single[COLUMN_KIND] != NO_COLUMN) {
         add_exported_row(f, item.time_ns);
         return;

@@ -36,6 +36,8 @@ static const struct option_row rows[] = {
      "with --database: the retention policy that becomes autogen"},
     {"influx-drop-tags", OPTION_TEXT, NULL, "TAG,TAG", "with --database: leave these tags out"},
     {"dry-run", OPTION_FLAG, NULL, "", "with --history: only show how FILE would be read"},
+    {"fill-gaps", OPTION_FLAG, NULL, "",
+     "with --history: leave out readings where the broker has some"},
     {"time-column", OPTION_LIST, NULL, "COLUMN",
      "a table's time column, by title or number; repeat for separate date and time columns"},
     {"time-format", OPTION_TEXT, NULL, "FORMAT",
@@ -71,8 +73,8 @@ static const struct command_line usage = {
                     "With --history, the command adds old readings to the broker's statistics,\n"
                     "without delivering them to subscribers. FILE may be an export, a table with\n"
                     "a time column, or InfluxDB's line protocol. A second import changes\n"
-                    "nothing, and a corrected file replaces the values. --dry-run and the\n"
-                    "options for tables ignore the environment.\n\n"
+                    "nothing, and a corrected file replaces the values. --dry-run, --fill-gaps\n"
+                    "and the options for tables ignore the environment.\n\n"
                     "With --from, it copies the retained messages of another MQTT broker, such\n"
                     "as Mosquitto. Existing retained messages are kept, so it is safe to run\n"
                     "again.",
@@ -362,7 +364,8 @@ cli_import(int argc, char **argv)
                         "mqtt://HOST\n");
         return EXIT_USAGE;
     }
-    const char *extra = options_value(&o, "dry-run")->flags > 0 ? "dry-run"
+    const char *extra = options_value(&o, "dry-run")->flags > 0     ? "dry-run"
+                        : options_value(&o, "fill-gaps")->flags > 0 ? "fill-gaps"
                         : options_value(&o, "database")->flags > 0
                             ? "database"
                             : import_history_table_option(&o);

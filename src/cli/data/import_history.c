@@ -2,7 +2,9 @@
 
 #include "base/blob.h"
 #include "base/mem.h"
+#include "cli/data/broker_readings.h"
 #include "cli/data/import_report.h"
+#include "cli/data/overlap.h"
 #include "cli/data/point_pages.h"
 #include "cli/data/table.h"
 #include "cli/history_list.h"
@@ -12,6 +14,7 @@
 #include "core/types/types_text.h"
 #include "io/clock.h"
 #include "io/entropy.h"
+#include "series/influx_topic.h"
 #include "series/zone.h"
 #include "store/statistics/pages.h"
 
@@ -291,8 +294,54 @@ import_history_table_option(const struct options *o)
     return NULL;
 }
 
+/* Compares the file with what the broker has.  Returns false if nothing is to be imported. */
+static bool
+check_broker(struct history_input *in, const struct options *o, struct hearsay *h)
+{
+    const bool fills_gaps = find_typed(o, "fill-gaps") && options_flag(o, "fill-gaps");
+    if (in->is_offline && !fills_gaps)
+        return true;
+    broker_readings_flush(h);
+    if (overlap_list_series(&in->spool, h, o, &in->listed_count) != EXIT_OK ||
+        (!fills_gaps && !check_chart(in, h)))
+        return false;
+    overlap_check(in, h, fills_gaps);
+    name_changes_judge_overlap(in, fills_gaps);
+    return in->failure == ERR_OK;
+}
+
+/* A series may lose only readings that are older than the option statistics allows.  Near its
+ * limit, of which unlisted series below $influx may take nine tenths, the broker may also drop
+ * series that it has accepted.  It does not list topics that have only texts, so after a refusal
+ * they may be missing. */
+static bool
+has_all_series(struct history_input *in, const struct options *o, const struct sender *sum)
+{
+    const struct spool      *spool   = &in->spool;
+    const struct spool_name *example = NULL;
+    uint64_t                 count   = 0;
+    bool                     is_sure = true;
+    if (is_dry_run(o) ||
+        (sum->refused == 0 && in->listed_count + spool->series_count < STATISTICS_SERIES_MAX / 10))
+        return true;
+    if (overlap_list_series(&in->spool, sum->h, o, &in->listed_count) != EXIT_OK)
+        return false;
+    for (size_t i = 0; i < spool->names.count; i++) {
+        const struct spool_name   *name = spool->name[i];
+        const struct spool_series *x    = name->series;
+        is_sure &= name->topic || name->series_count > 0 || sum->refused == 0 ||
+                   !influx_topic_has_prefix(name->text);
+        if (x && x->count > 0 && x->known_days.from > time_index(x->last_ns, NS_PER_MS) &&
+            count++ == 0)
+            example = name;
+    }
+    if (example)
+        import_report_missing(o, example, count);
+    return is_sure && count == 0;
+}
+
 static int
-report(const struct history_input *in, const struct options *o, const struct sender *sum)
+report(struct history_input *in, const struct options *o, const struct sender *sum)
 {
     bool is_useless =
         in->line > 0 && in->spool.series_count == 0 && !(in->text_count > 0 && sum->keeps_texts);
@@ -320,12 +369,20 @@ report(const struct history_input *in, const struct options *o, const struct sen
     if (in->spool.refused_count > 0)
         cli_sayf(o, "%llu readings are beyond the limits on series and fields\n",
                  (unsigned long long)in->spool.refused_count);
+    const uint64_t reserved_count = in->reserved_count - in->reserved_message_count;
+    if (reserved_count > 0)
+        cli_sayf(o,
+                 "%llu entries were left out, because their topics begin with $: give them other "
+                 "topics, or for line protocol add --database NAME\n",
+                 (unsigned long long)reserved_count);
+    const bool is_complete =
+        has_all_series(in, o, sum) && in->spool.refused_count + reserved_count == 0;
     if (in->bad_count > 0)
         cli_sayf(o, "%llu line%s could not be used; correct the file, and import it again\n",
                  (unsigned long long)in->bad_count, in->bad_count == 1 ? "" : "s");
     if (is_useless && in->bad_count == 0)
         cli_sayf(o, "the file has no numbers\n");
-    return in->bad_count > 0 || in->spool.refused_count > 0 || is_useless ? EXIT_ERROR : EXIT_OK;
+    return in->bad_count > 0 || !is_complete || is_useless ? EXIT_ERROR : EXIT_OK;
 }
 
 static void
@@ -372,12 +429,14 @@ static int
 import_input(struct history_input *in, const struct options *o, struct hearsay *h)
 {
     struct sender s = {in, h, "/readings", .page_bytes = PAGE_BYTES, .keeps_texts = is_dry_run(o)};
-    bool          is_read =
-        history_read(in) && check_chart(in, h) && !in->spool.has_failed && stop_signal() == 0;
+    bool          is_read = history_read(in) && stop_signal() == 0 && check_broker(in, o, h) &&
+                   !in->spool.has_failed && stop_signal() == 0;
     int code = EXIT_ERROR;
     progress_clear(&in->progress);
     if (is_read && (is_dry_run(o) || !options_flag(o, "quiet")))
         import_report_series(in, is_dry_run(o) ? stdout : stderr);
+    if (is_read && in->warnings.n > 0)
+        fwrite(in->warnings.p, 1, in->warnings.n, stderr);
     if (is_read && !is_dry_run(o) && in->spool.series_count + in->text_count > 0)
         send_spool(&s);
     if (in->spool.has_failed)
@@ -447,6 +506,10 @@ read_layout(const struct options *o, struct table_layout *l)
                                                 .zone         = find_typed_text(o, "tz"),
                                                 .header       = find_typed_text(o, "header")};
     l->is_given         = import_history_table_option(o) != NULL;
+    l->is_for_tables    = l->time_columns || l->columns || l->units || l->time_format || l->zone ||
+                       l->header || decimal ||
+                       (l->name_columns && (l->name_columns->count > 1 ||
+                                            strcmp(l->name_columns->text[0], "none") != 0));
     if (decimal && (strcmp(decimal, ",") == 0 || strcmp(decimal, "comma") == 0))
         l->decimal = ',';
     if (decimal && word_find(".,point,dot", str_of(decimal)))
@@ -499,7 +562,9 @@ import_history(const struct options *o, struct hearsay *h)
     const char *body;
     size_t      bytes;
     int         code = EXIT_OK;
-    if (is_dry_run(o) && hearsay_get(h, "/series", NULL, 0, &body, &bytes) != HEARSAY_OK)
+    in.is_offline =
+        is_dry_run(o) && hearsay_get(h, "/series", NULL, 0, &body, &bytes) != HEARSAY_OK;
+    if (in.is_offline)
         history_note(&in,
                      "the broker does not list its series, so the import may adapt names to them");
     else /* this also shows, before the file is read, whether the broker has statistics */

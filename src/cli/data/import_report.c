@@ -26,7 +26,7 @@ import_report_series(const struct history_input *in, FILE *to)
         fwrite(in->notes.p, 1, in->notes.n, to);
     for (size_t i = 0; i < s->names.count; i++) {
         const struct spool_series *x = s->name[i]->series;
-        if (!x)
+        if (!x || x->count == 0)
             continue;
         const struct str unit   = x->unit.name;
         double           factor = x->unit.factor;
@@ -52,8 +52,23 @@ import_report_series(const struct history_input *in, FILE *to)
                 "on the assumption that they come from the same thing\n",
                 (unsigned long long)s->repeat_count);
     if (s->copy_count > 0)
-        fprintf(to, "%llu of these readings are copies from an overlap, and are left out\n",
-                (unsigned long long)s->copy_count);
+        fprintf(to, "left out: %llu reading%s that the file repeats or overwrites\n",
+                (unsigned long long)s->copy_count, s->copy_count == 1 ? "" : "s");
+    buf_fini(&name);
+}
+
+void
+import_report_missing(const struct options *o, const struct spool_name *example, uint64_t count)
+{
+    struct buf name = {0};
+    plain_add(&name, example->topic->text, PLAIN_LINE);
+    buf_sayf(&name, "%s", example->text.n > 0 ? "#" : "");
+    plain_add(&name, example->text, PLAIN_LINE);
+    cli_sayf(o,
+             "the import is incomplete: the broker left out %llu series, such as %.*s. Check its "
+             "log, its "
+             "option statistics and its [topic] sections, and keep the file\n",
+             (unsigned long long)count, STR_ARG(buf_str(&name)));
     buf_fini(&name);
 }
 

@@ -121,8 +121,8 @@ pack_items(struct packer *p)
         int64_t ns = p->items[i].time_ns, ms = time_index(ns, NS_PER_MS);
         size_t  own_weight = reading_weight(&p->items[i].reading);
         weight += own_weight;
-        if (!point || p->items[i].replaces || ns != p->items[i - 1].time_ns ||
-            weight > SAMPLE_READINGS_MAX || weight > p->bytes_max / READING_BYTES / 4) {
+        if (!point || ns != p->items[i - 1].time_ns || weight > SAMPLE_READINGS_MAX ||
+            weight > p->bytes_max / READING_BYTES / 4) {
             weight = own_weight;
             point  = samples_extend(list, 1);
             *point = (struct sample){ms, (uint32_t)(ns - ms * NS_PER_MS), .is_point = true,

@@ -1,6 +1,6 @@
 /* In a run, a reading is the index of its field, the difference to the previous time, and its value
- * after the value's length.  A value is a tag, and then a text, or a number and perhaps a factor.
- */
+ * after the value's length.  A value is a tag, perhaps a source, and then a text, or a number and
+ * perhaps a factor. */
 #include "cli/data/spool.h"
 
 #include "base/hash.h"
@@ -10,6 +10,7 @@
 #include "store/statistics/statistics.h"
 
 #include <limits.h>
+#include <math.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -19,7 +20,9 @@ enum {
     RUN_BYTES      = 6 << 20,
     READ_BYTES     = 4096,                 /* the memory for each run while merging */
     HEAD_BYTES_MAX = 3 * VARINT_BYTES_MAX, /* of a reading, before its value */
-    TAG_REPEAT     = 0x80,                 /* the other bits are the kind of the reading */
+    TAG_REPEAT     = 0x80,
+    TAG_SOURCE     = 0x40, /* the other bits are the kind of the reading */
+    SOURCES_MAX    = 4096, /* that are remembered for one time */
 };
 
 struct waiting {
@@ -74,6 +77,8 @@ spool_close(struct spool *s)
     buf_fini(&s->values);
     buf_fini(&s->runs);
     buf_fini(&s->text);
+    buf_fini(&s->sources);
+    buf_fini(&s->left_out);
 }
 
 /* ---- series ---- */
@@ -100,13 +105,23 @@ find_name(struct spool *s, struct spool_name *topic, struct str text, bool may_a
     struct spool_name      *name = map_find(&s->names, hash, is_same_name, &key);
     if (name || !may_add)
         return name;
-    name       = arena_take(&s->arena, sizeof *name);
-    *name      = key;
-    name->text = keep_text(s, text);
+    name             = arena_take(&s->arena, sizeof *name);
+    *name            = key;
+    name->text       = keep_text(s, text);
+    name->given_ns   = INT64_MIN;
+    name->keeps_last = !topic && (s->keeps_last || influx_topic_has_prefix(text));
+    s->has_written_points |= !topic && influx_topic_has_prefix(text);
     if ((key.index & (key.index + 1)) == 0)
         s->name = mem_resize(s->name, 2 * ((size_t)key.index + 1) * sizeof(void *));
     map_add(&s->names, hash, name);
     return s->name[key.index] = name;
+}
+
+struct spool_name *
+spool_find(struct spool *s, struct str topic, struct str field)
+{
+    struct spool_name *owner = find_name(s, NULL, topic, false);
+    return owner ? find_name(s, owner, field, false) : NULL;
 }
 
 /* Returns NULL beyond the limits. */
@@ -137,20 +152,30 @@ find_field(struct spool *s, const struct spooled *item)
     return s->latest = field;
 }
 
-/* Beside "1.9 kW", a bare 950 may be either W or kW.  Beside "1.9 K", the K means thousands. */
+/* Beside both W and kW, a bare 950 may have either unit. */
 static bool
 note_unit(struct spool *s, struct spool_series *x, const struct unit *unit, double number)
 {
     if (unit && x->unit.name.n == 0)
         x->unit = unit_parse(keep_text(s, unit->name));
-    x->has_bare |= !unit && number != 0;
+    double *largest = unit ? &x->unit_max : &x->bare_max;
+    *largest        = fabs(number) > *largest ? fabs(number) : *largest;
     x->is_converted |= unit && unit->factor != x->unit.factor;
-    if ((unit && !str_eq(unit->base, x->unit.base)) ||
-        (x->has_bare && (x->is_converted || x->unit.factor != 1 || str_eq(x->unit.name, STR("K")))))
+    if ((unit && !str_eq(unit->base, x->unit.base)) || (x->bare_max > 0 && x->is_converted))
         return false;
     if (x->is_converted)
         x->unit = (struct unit){x->unit.base, x->unit.base, 1};
     return true;
+}
+
+static void
+count_number(struct spool_series *x, int64_t ns, double number)
+{
+    x->min   = x->count == 0 || number < x->min ? number : x->min;
+    x->max   = x->count == 0 || number > x->max ? number : x->max;
+    x->first = x->count == 0 || ns < x->first_ns ? number : x->first;
+    x->last  = ns >= x->last_ns ? number : x->last;
+    x->count++;
 }
 
 static void
@@ -164,18 +189,14 @@ note_number(struct spool *s, struct spool_series *x, int64_t ns, double number)
     if (x->repeats)
         repeats_add(x->repeats, ns, number);
     x->previous = number;
-    x->min      = x->count == 0 || number < x->min ? number : x->min;
-    x->max      = x->count == 0 || number > x->max ? number : x->max;
-    x->first    = ns < x->first_ns ? number : x->first;
-    x->last     = ns >= x->last_ns ? number : x->last;
+    x->has_risen |= x->count > 0 && ns > x->previous_ns;
+    x->has_fallen |= x->count > 0 && ns < x->previous_ns;
+    count_number(x, ns, number);
     x->first_ns = time_min(x->first_ns, ns);
     x->last_ns  = time_max(x->last_ns, ns);
     if ((uint64_t)x->last_ns - (uint64_t)ns > x->lag_ns)
         x->lag_ns = (uint64_t)x->last_ns - (uint64_t)ns;
-    x->has_risen |= x->count > 0 && ns > x->previous_ns;
-    x->has_fallen |= x->count > 0 && ns < x->previous_ns;
     x->previous_ns = ns;
-    x->count++;
 }
 
 /* ---- writing runs ---- */
@@ -195,6 +216,16 @@ compare_waiting(const void *a, const void *b)
     return (x->value_at > y->value_at) - (x->value_at < y->value_at);
 }
 
+/* Puts the repeats of a field next to each other, so that the last one can be recognised. */
+static int
+compare_waiting_by_field(const void *a, const void *b)
+{
+    const struct waiting *x = a, *y = b;
+    if (x->time_ns == y->time_ns && x->field != y->field)
+        return x->field < y->field ? -1 : 1;
+    return compare_waiting(a, b);
+}
+
 /* Groups the readings by topic with a counting sort, and then sorts the topics that need it. */
 static void
 sort_waiting(struct spool *s, struct waiting *to, size_t count)
@@ -208,10 +239,13 @@ sort_waiting(struct spool *s, struct waiting *to, size_t count)
         to[s->name[from[i].field]->topic->place++] = from[i];
     for (uint32_t i = 0, begin = 0; i < s->names.count; i++) {
         uint32_t end = s->name[i]->place, at = begin + 1;
-        while (at < end && to[at - 1].time_ns <= to[at].time_ns)
+        int (*compare)(const void *, const void *) =
+            s->name[i]->keeps_last ? compare_waiting_by_field : compare_waiting;
+        while (at < end &&
+               (to[at - 1].time_ns < to[at].time_ns || compare(&to[at - 1], &to[at]) < 0))
             at++;
         if (at < end)
-            qsort(to + begin, end - begin, sizeof *to, compare_waiting);
+            qsort(to + begin, end - begin, sizeof *to, compare);
         s->name[i]->place = 0;
         begin             = end;
     }
@@ -253,9 +287,13 @@ spool_add(struct spool *s, const struct spooled *item, const struct unit *unit)
         s->refused_count += r->kind != READING_END;
         return NULL;
     }
-    struct spool_series *x         = reading_is_number(r) ? field->series : NULL;
-    double               factor    = unit ? unit->factor : 1;
-    bool                 is_repeat = x && x->count > 0 && x->previous_ns == item->time_ns;
+    struct spool_series *x = reading_is_number(r) ? field->series : NULL;
+    if (x && unit && unit_is_synonym(unit->name, x->unit.name))
+        unit = &x->unit;
+    double       factor = unit ? unit->factor : 1;
+    const size_t source_bytes =
+        item->source != 0 && !field->topic->keeps_last ? sizeof item->source : 0;
+    bool is_repeat = x && x->count > 0 && x->previous_ns == item->time_ns;
     if (x && !note_unit(s, x, unit, reading_number(r)))
         return x;
     if (x)
@@ -263,8 +301,13 @@ spool_add(struct spool *s, const struct spooled *item, const struct unit *unit)
     const struct waiting w = {item->time_ns, field->index, (uint32_t)s->values.n};
     append_bytes(&s->waiting, &w, sizeof w);
     size_t number_bytes = x ? sizeof r->integer + (factor != 1) * sizeof factor : 0;
-    varint_append(&s->values, 1 + (r->kind == READING_TEXT ? r->text.n : number_bytes));
-    append_bytes(&s->values, &(uint8_t){(uint8_t)(r->kind | (is_repeat ? TAG_REPEAT : 0))}, 1);
+    varint_append(&s->values,
+                  1 + source_bytes + (r->kind == READING_TEXT ? r->text.n : number_bytes));
+    append_bytes(&s->values,
+                 &(uint8_t){(uint8_t)(r->kind | (is_repeat ? TAG_REPEAT : 0) |
+                                      (source_bytes > 0 ? TAG_SOURCE : 0))},
+                 1);
+    append_bytes(&s->values, &item->source, source_bytes);
     if (r->kind == READING_TEXT)
         append_bytes(&s->values, r->text.p, r->text.n);
     if (x)
@@ -272,7 +315,10 @@ spool_add(struct spool *s, const struct spooled *item, const struct unit *unit)
     if (x && factor != 1)
         append_bytes(&s->values, &factor, sizeof factor);
     s->may_return |= x && x->has_risen && x->has_fallen;
-    s->repeat_count += is_repeat && !influx_topic_has_prefix(item->topic);
+    s->repeat_count += is_repeat && !field->topic->keeps_last;
+    s->needs_recount |=
+        (field->topic->keeps_last || source_bytes > 0) && item->time_ns <= field->given_ns;
+    field->given_ns = time_max(field->given_ns, item->time_ns);
     s->added_count++;
     field->topic->place++;
     if (s->waiting.n + s->values.n >= RUN_BYTES)
@@ -324,7 +370,10 @@ is_before(const struct spool_run *a, const struct spool_run *b)
 {
     if (a->field->topic != b->field->topic)
         return a->field->topic->index < b->field->topic->index;
-    return a->time_ns != b->time_ns ? a->time_ns < b->time_ns : a < b;
+    if (a->time_ns != b->time_ns)
+        return a->time_ns < b->time_ns;
+    return a->field->topic->keeps_last && a->field != b->field ? a->field->index < b->field->index
+                                                               : a < b;
 }
 
 static void
@@ -350,6 +399,8 @@ spool_rewind(struct spool *s)
     size_t            count = s->runs.n / sizeof *run;
     s->heap                 = mem_resize(s->heap, (count + 1) * sizeof(void *));
     s->read_count = s->copy_count = s->heap_count = 0;
+    s->is_recounting                              = false;
+    buf_reset(&s->sources);
     for (size_t i = 0; i < count; i++) {
         run[i].at      = run[i].begin;
         run[i].time_ns = 0;
@@ -366,6 +417,48 @@ spool_rewind(struct spool *s)
     }
 }
 
+void
+spool_recount(struct spool *s)
+{
+    spool_rewind(s);
+    s->is_recounting = true;
+    s->repeat_count  = 0;
+    for (size_t i = 0; i < s->names.count; i++)
+        if (s->name[i]->series)
+            s->name[i]->series->count = 0;
+}
+
+void
+spool_leave_out(struct spool *s, uint64_t read_count)
+{
+    while (s->left_out.n <= read_count / 8)
+        append_bytes(&s->left_out, &(uint64_t){0}, sizeof(uint64_t));
+    s->left_out.p[read_count / 8] |= (uint8_t)(1u << read_count % 8);
+}
+
+struct known_source {
+    const struct spool_name *field;
+    int64_t                  time_ns;
+    uint32_t                 source;
+};
+
+/* Returns true if an earlier reading had the field, the time and the source of this one. */
+static bool
+note_source(struct spool *s, const struct known_source *own)
+{
+    const struct known_source *known = (void *)s->sources.p;
+    if (s->sources.n > 0 &&
+        (known->time_ns != own->time_ns || known->field->topic != own->field->topic))
+        buf_reset(&s->sources);
+    const size_t count = s->sources.n / sizeof *known;
+    for (size_t i = 0; own->field->given_ns >= own->time_ns && i < count; i++)
+        if (known[i].field == own->field && known[i].source == own->source)
+            return true;
+    if (count < SOURCES_MAX)
+        append_bytes(&s->sources, own, sizeof *own);
+    return false;
+}
+
 static bool
 is_nearly_in_order(const struct spool_series *x)
 {
@@ -377,15 +470,22 @@ is_nearly_in_order(const struct spool_series *x)
 static bool
 decode_reading(struct spool *s, const struct spool_run *run, struct spooled *item)
 {
-    struct spool_series *x      = run->field->series;
-    struct reading      *r      = &item->reading;
-    const uint8_t        tag    = run->value.p[0];
-    const struct str     data   = str_cut(run->value, 1, run->value.n);
-    double               factor = 1;
+    struct spool_series *x    = run->field->series;
+    struct reading      *r    = &item->reading;
+    const uint8_t        tag  = run->value.p[0];
+    struct str           data = str_cut(run->value, 1, run->value.n);
 
-    *item = (struct spooled){
-        run->field->topic->text, run->time_ns,
-        .reading = {run->field->text, .kind = (enum reading_kind)(tag & ~TAG_REPEAT)}};
+    *item =
+        (struct spooled){run->field->topic->text, run->time_ns,
+                         .reading = {run->field->text,
+                                     .kind = (enum reading_kind)(tag & ~(TAG_REPEAT | TAG_SOURCE))},
+                         .name    = run->field};
+    if (tag & TAG_SOURCE) {
+        memcpy(&item->source, data.p, sizeof item->source);
+        data = str_cut(data, sizeof item->source, data.n);
+        if (note_source(s, &(struct known_source){run->field, run->time_ns, item->source}))
+            return false;
+    }
     if (r->kind == READING_TEXT) {
         buf_reset(&s->text);
         append_bytes(&s->text, data.p, data.n);
@@ -393,6 +493,7 @@ decode_reading(struct spool *s, const struct spool_run *run, struct spooled *ite
     }
     if (!reading_is_number(r))
         return true;
+    double factor = x->bare_factor != 0 ? x->bare_factor : 1;
     memcpy(&r->integer, data.p, sizeof r->integer);
     if (data.n > sizeof r->number)
         memcpy(&factor, data.p + sizeof r->number, sizeof factor);
@@ -406,7 +507,7 @@ decode_reading(struct spool *s, const struct spool_run *run, struct spooled *ite
                !is_nearly_in_order(x)) {
         x->has_returned = true;
         if (x->previous == reading_number(r))
-            return false;
+            return run->field->topic->keeps_last; /* then the earlier one is dropped instead */
         s->conflict = *item;
     }
     return true;
@@ -415,20 +516,27 @@ decode_reading(struct spool *s, const struct spool_run *run, struct spooled *ite
 bool
 spool_next(struct spool *s, struct spooled *item)
 {
-    for (; s->heap_count > 0 && !s->has_failed; s->copy_count++) {
+    while (s->heap_count > 0 && !s->has_failed) {
         struct spool_name *field  = s->heap[0]->field;
-        bool               is_new = decode_reading(s, s->heap[0], item);
+        bool               counts = decode_reading(s, s->heap[0], item);
         if (!advance_run(s, s->heap[0]))
             s->heap[0] = s->heap[--s->heap_count];
         sift_down(s, 0);
         s->read_count++;
-        if (is_new) {
-            item->replaces =
-                item->time_ns == field->given_ns && influx_topic_has_prefix(item->topic);
-            item->time_ns = field->given_ns =
-                time_max(item->time_ns, field->given_ns + !item->replaces);
-            return true;
+        if (!counts || (field->topic->keeps_last && s->heap_count > 0 &&
+                        s->heap[0]->field == field && s->heap[0]->time_ns == item->time_ns)) {
+            s->copy_count++;
+            continue;
         }
+        if (s->is_recounting && reading_is_number(&item->reading)) {
+            count_number(field->series, item->time_ns,
+                         reading_number(&item->reading) * field->series->unit.factor);
+            s->repeat_count += item->time_ns <= field->given_ns;
+        }
+        item->time_ns = field->given_ns = time_max(item->time_ns, field->given_ns + 1);
+        if (s->read_count / 8 >= s->left_out.n ||
+            !(s->left_out.p[s->read_count / 8] >> s->read_count % 8 & 1))
+            return true;
     }
     return false;
 }

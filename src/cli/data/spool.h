@@ -5,12 +5,15 @@
  * each topic in order already, which SQLite's sorter cannot exploit.  Times are nanoseconds since
  * 1970.
  *
- * A point hides the earlier readings of its series and time.  All readings of a file are to count,
- * so those that repeat a time get the following nanoseconds, in the order of the file.  Tables
- * differ if a series *returns* to a time after it has had other times: with the same value, two
- * downloads overlap and the copy is dropped; with another value, two things share the series.
- * Rows that are merely up to a minute late are not returns.  Below $influx, the last of the repeats
- * wins, as it does in InfluxDB. */
+ * A point hides the earlier readings of its series and time.  A sensor may report twice within one
+ * tick of its logger's clock, so readings that repeat a time get the following nanoseconds, in the
+ * order of the file.  But a reading that the file has twice counts once:
+ *
+ *     - In line protocol and below $influx, the last of the repeats wins, as it does in InfluxDB.
+ *     - A repeat is a *copy* if it has the same *source*, such as the id of a message.
+ *     - In a table, a series may *return* to a time after it has had other times.  With the same
+ *       value, two downloads overlap, and that is a copy; with another value, two things share the
+ *       series.  Rows that are merely up to a minute late are not returns. */
 #ifndef CLI_DATA_SPOOL_H
 #define CLI_DATA_SPOOL_H
 
@@ -34,18 +37,24 @@ spool_time_ns(int64_t ms)
 
 /* The numbers of one field.  The figures are in the base of the unit. */
 struct spool_series {
-    uint64_t        count;
-    int64_t         first_ns, last_ns;
-    double          first, last, min, max;
-    struct unit     unit;         /* the base, if the numbers had several units */
-    bool            is_converted; /* spool_next() converts the numbers to `unit` */
-    bool            has_bare;     /* a number other than 0 had no unit */
-    bool            has_risen, has_fallen;
-    int64_t         previous_ns;  /* of the number that was added or read last */
-    double          previous;     /* that number; while reading, the first of its time */
-    bool            has_returned; /* while reading, to that time */
-    uint64_t        lag_ns;       /* the farthest that a number was behind an earlier row */
-    struct repeats *repeats;      /* NULL until a time repeats */
+    uint64_t    count;
+    int64_t     first_ns, last_ns;
+    double      first, last, min, max;
+    struct unit unit;               /* the base, if the numbers had several units */
+    bool        is_converted;       /* spool_next() converts the numbers to `unit` */
+    double      bare_max, unit_max; /* the largest magnitudes as written, without and with one */
+    double      bare_factor;        /* of the unit that such numbers are taken to have, or 0 */
+    bool        has_risen, has_fallen;
+    int64_t     previous_ns;  /* of the number that was added or read last */
+    double      previous;     /* that number; while reading, the first of its time */
+    bool        has_returned; /* while reading, to that time */
+    uint64_t    lag_ns;       /* the farthest that a number was behind an earlier row */
+    struct repeats *repeats;  /* NULL until a time repeats */
+
+    /* The comparison with the broker (overlap.h). */
+    bool        has_new_name; /* see name_changes.h */
+    struct span known_days, shared_times;
+    uint64_t    shared_count;
 };
 
 /* A topic, or one of its fields. */
@@ -55,14 +64,16 @@ struct spool_name {
     struct spool_series *series;   /* NULL without a number */
     struct str           text;
     uint32_t             index, series_count, place; /* the last is for sorting a run */
-    int64_t              given_ns;
+    int64_t              given_ns;   /* the latest time that was added, or that was read */
+    bool                 keeps_last; /* of a topic's repeats */
 };
 
 struct spooled {
-    struct str     topic;
-    int64_t        time_ns;
-    struct reading reading;
-    bool replaces; /* it has the field and the time of an earlier one, and is to hide that */
+    struct str         topic;
+    int64_t            time_ns;
+    struct reading     reading;
+    uint32_t           source; /* for spool_add(): a hash, or 0 if it is unknown */
+    struct spool_name *name;   /* of its field, from spool_next() */
 };
 
 struct spool {
@@ -71,8 +82,12 @@ struct spool {
     uint64_t added_count, read_count;
     uint64_t repeat_count;   /* numbers with the same time as the one before them */
     bool     has_failed;     /* the temporary file cannot be written or read */
-    bool     checks_returns; /* set it before adding */
-    bool     may_return;     /* the times of a series neither only rise nor only fall */
+    bool     checks_returns; /* set it before adding, like the next */
+    bool     keeps_last;
+    bool     has_written_points; /* a topic lies below $influx */
+    bool     needs_recount; /* the figures may include repeats that do not count, or lack a unit */
+    bool     is_recounting;
+    bool     may_return; /* the times of a series neither only rise nor only fall */
 
     /* The copies and the conflict that spool_next() has found since the last rewind. */
     uint64_t       copy_count;
@@ -85,7 +100,9 @@ struct spool {
     struct buf          waiting, values, runs;
     struct spool_run  **heap;
     size_t              heap_count;
-    struct buf          text; /* of the current reading */
+    struct buf          text;     /* of the current reading */
+    struct buf          sources;  /* of the readings with its topic and time */
+    struct buf          left_out; /* a bit for each reading */
 };
 
 /* Returns TMPDIR or /var/tmp. */
@@ -98,8 +115,14 @@ void spool_close(struct spool *s);
 /* `unit` may be NULL.  Returns NULL, or the series if its unit cannot be converted to this one. */
 const struct spool_series *spool_add(struct spool *s, const struct spooled *item,
                                      const struct unit *unit);
+/* Returns NULL unless a reading has had this field. */
+struct spool_name *spool_find(struct spool *s, struct str topic, struct str field);
 /* Ends the adding, and goes to the first reading.  It may be called again. */
 void spool_rewind(struct spool *s);
+/* Rewinds, and lets spool_next() compute the figures of the series again. */
+void spool_recount(struct spool *s);
+/* Makes later passes skip the reading after which `read_count` had this value. */
+void spool_leave_out(struct spool *s, uint64_t read_count);
 /* Returns false at the end.  A text is valid until the next call, and names as long as the spool.
  * The times of a topic fall only after a reading that has got a later nanosecond. */
 bool spool_next(struct spool *s, struct spooled *item);

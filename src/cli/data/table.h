@@ -60,6 +60,7 @@ struct column {
     uint64_t   change_count, last_hash;      /* of words and integers, from one row to the next */
     uint64_t   run_length, lone_count; /* of equal cells in a row; the runs of a single cell */
     uint64_t   nonzero_count;
+    bool       has_both_marks; /* in one number, such as 1.250,5 */
     double     sum[DECIMAL_MARKS];
     uint8_t    seen[DISTINCT_BITS / 8];
     struct str first, other_text, two_ways; /* examples: any cell, no number, a number like 1,250 */
@@ -74,26 +75,29 @@ struct column {
     /* The judgement. */
     enum decimal_mark mark;
     size_t            unit_column;
-    bool              is_strict;      /* a malformed number is an error, and not a text */
-    bool              may_have_names; /* so its cell must not change within a series (labels.h) */
-    const char       *reason;         /* for COLUMN_UNUSED */
-    struct str        topic, field;   /* unless the row gives them */
+    bool              has_no_thousands;    /* each mark is a decimal mark */
+    bool              is_strict;           /* a malformed number is an error, and not a text */
+    bool              may_have_names;      /* so name_changes.h watches its cells */
+    bool              has_permanent_names; /* see struct name_cell */
+    const char       *reason;              /* for COLUMN_UNUSED */
+    struct str        topic, field;        /* unless the row gives them */
 };
 
 /* How the times of a table look if its dates have a certain order. */
 struct order_survey {
     uint64_t count, rise_count, fall_count;
     int64_t  first_ms, previous_ms, min_ms, max_ms;
-    int64_t  step_ms;     /* the smallest rise, or 0 */
+    int64_t  step_ms;     /* the smallest change, or 0 */
     bool     turns_early; /* in their first hour, the times go back and forth, or repeat */
 };
 
 struct table {
     struct arena   arena;
     struct column *column;
-    size_t         width, single[SINGLE_ROLES];
+    size_t         width, single[SINGLE_ROLES], id_column;
     size_t         time[TIME_COLUMNS_MAX], time_count;
     bool           has_dates_in_titles;
+    struct str     unknown_zone_title; /* of a column of zones that cannot be read */
     struct str
         title_time; /* the first title that is a time, as in a table with a row for each day */
 
@@ -104,6 +108,7 @@ struct table {
     uint32_t   head_topic[HEAD_ROWS];       /* the hashes of their topics */
     uint64_t   dots_count, two_ways_count, iso_count; /* of dates */
     uint64_t   clash_count, clash_rows_max;
+    uint64_t   repeat_count; /* of rows with the key of an earlier one, whether they clash or not */
     uint64_t   chart_time_count; /* of times in the two forms of `history --columns` */
     uint64_t   json_count;       /* of the bodies */
     struct map first_rows; /* the hashes of their cells, and the number of rows with their key */
@@ -118,6 +123,7 @@ struct table {
     /* The judgement. */
     enum date_order order; /* DATE_ORDERS: only dates that need none are valid */
     bool            has_names;
+    bool            repeats_are_copies; /* of rows with one series and time */
 
     /* table_zone.c */
     struct zone *zone; /* NULL: that of the process */
@@ -154,6 +160,7 @@ struct table_file {
     struct cell_time  time;
     bool              is_time;
     struct table_copy copy;
+    uint64_t moment, moment_rows; /* a hash of the last topic and time, and their rows before it */
 };
 
 static inline struct str
@@ -193,6 +200,7 @@ bool table_parse_time(struct table_file *f, struct str title, struct cell_time *
 size_t table_find_column(const struct table_row *header, struct str name);
 /* Returns true if the titles show that the times of the readings are not in this other column. */
 bool table_rules_out_time(const struct table_file *f, size_t column);
+bool title_is_of_epoch(struct str title);
 bool title_is_clock(struct str title);
 bool title_has_word(struct str title, const char *list);
 
@@ -223,6 +231,8 @@ bool title_is_unit(struct str title);
 void table_judge_names(struct table_file *f);
 
 bool title_is_name(struct str title);
+/* Returns true for a title such as "firmware" or "id", whose cells are not measured. */
+bool title_is_of_labels(struct str title);
 /* Returns true for a title such as "qos", which a log of messages has beside the bodies. */
 bool title_is_of_message(struct str title);
 bool cell_is_state(struct str cell);

@@ -6,6 +6,7 @@
 #include "cli/data/reading_text.h"
 
 #include <math.h>
+#include <stdlib.h>
 
 enum { SUMMANDS_MIN = 3, COMPARED_BYTES = 12 << 20, OWNERS_MAX = 50000, EXAMPLE_BYTES = 64 };
 
@@ -96,8 +97,9 @@ table_begin(struct table_file *f)
 {
     struct table    *t = &f->table;
     struct cell_time time;
-    t->width  = f->header.count;
-    t->column = arena_take(&t->arena, t->width * sizeof *t->column);
+    t->width     = f->header.count;
+    t->id_column = table_find_column(&f->header, STR("id"));
+    t->column    = arena_take(&t->arena, t->width * sizeof *t->column);
     for (size_t i = 0; i < t->width; i++) {
         struct column *c      = &t->column[i];
         c->title              = f->header.cell[i];
@@ -121,7 +123,9 @@ table_begin(struct table_file *f)
         for (struct str titles = str_of(titles_of[role]), title;
              *at == NO_COLUMN && str_next_item(&titles, &title);)
             *at = table_find_column(&f->header, title);
-        if (*at != NO_COLUMN && t->column[*at].is_chosen)
+        if (*at != NO_COLUMN && (t->column[*at].is_chosen ||
+                                 (role == COLUMN_KIND && t->single[COLUMN_TOPIC] == NO_COLUMN &&
+                                  t->single[COLUMN_FIELD] == NO_COLUMN)))
             *at = NO_COLUMN;
         if (*at != NO_COLUMN)
             t->column[*at].role = (enum column_role)role;
@@ -143,6 +147,7 @@ survey_time(struct table_file *f, const struct cell_time *time, bool is_clash)
     }
     t->first_clashes |= is_clash && t->row_count == 1;
     t->last_clashes = is_clash;
+    t->repeat_count += is_clash;
     t->row_count++;
     t->clock_count += time->has_clock && time->clock_ns > 0;
     t->offset_count += time->has_offset;
@@ -167,8 +172,9 @@ survey_time(struct table_file *f, const struct cell_time *time, bool is_clash)
             continue;
         if (o->count++ == 0)
             o->first_ms = o->previous_ms = o->min_ms = o->max_ms = ms;
-        if (ms > o->previous_ms && (o->rise_count++ == 0 || ms - o->previous_ms < o->step_ms))
-            o->step_ms = ms - o->previous_ms;
+        if (ms != o->previous_ms && (o->step_ms == 0 || llabs(ms - o->previous_ms) < o->step_ms))
+            o->step_ms = llabs(ms - o->previous_ms);
+        o->rise_count += ms > o->previous_ms;
         o->fall_count += ms < o->previous_ms;
         o->turns_early |= o->max_ms - o->min_ms < HOUR_MS &&
                           (is_clash || (o->rise_count > 0 && o->fall_count > 0));
@@ -192,6 +198,8 @@ survey_cell(struct table *t, struct column *c, struct str cell)
     c->varies = c->varies || !str_eq(str_cut(cell, 0, FIELD_PATH_BYTES_MAX), c->first);
     c->kind_count[n.kind]++;
     c->has_units |= n.unit.n > 0;
+    c->has_both_marks |= n.kind == CELL_NUMBER && !n.is_digits && str_index(cell, ',') < cell.n &&
+                         str_index(cell, '.') < cell.n;
     c->digits_count += n.is_digits;
     c->hundreds_count += n.is_digits && cell.n == 3;
     if (n.kind != CELL_NUMBER && c->other_text.n == 0)
@@ -378,8 +386,7 @@ judge_times(struct table_file *f)
         else
             buf_sayf(text, "%scolumn %zu", i > 0 ? " and " : "", t->time[i] + 1);
     if (t->has_number_times && t->row_count > 1 && t->orders->min_ms == t->orders->max_ms &&
-        !f->in->layout.time_columns &&
-        !title_has_word(buf_str(text), "time,timestamp,datetime,date"))
+        !f->in->layout.time_columns && !title_is_of_epoch(buf_str(text)))
         history_refuse(f->in,
                        "the number in %.*s never changes: name the column of the time "
                        "with --time-column",
@@ -399,6 +406,11 @@ judge_times(struct table_file *f)
     else if (t->offset_count + t->zone_count < t->row_count)
         buf_sayf(text, ", in this machine's zone (--tz names another)");
     history_note(f->in, "times: from %.*s", STR_ARG(buf_str(text)));
+    if (t->unknown_zone_title.n > 0 && t->zone_name.n == 0)
+        history_warn(f->in,
+                     "the column '%.*s' has no known zone, so the times are read in this machine's "
+                     "zone; --tz names another",
+                     STR_ARG(t->unknown_zone_title));
 }
 
 /* ---- the judgement of roles ---- */
@@ -491,11 +503,16 @@ judge_mark(struct table_file *f, struct column *c, const uint64_t all[DECIMAL_MA
                    (is_clear && count != all && f->table.single[COLUMN_TOPIC] == NO_COLUMN);
     if (f->in->layout.decimal != '\0')
         c->mark = f->in->layout.decimal == ',' ? MARK_COMMA : MARK_POINT;
-    else if (c->two_ways.n > 0 && !is_clear)
-        history_refuse(f->in,
-                       "'%.*s' in the column '%.*s' may have decimals or thousands: give --decimal "
-                       "point or --decimal comma",
-                       STR_ARG(c->two_ways), STR_ARG(c->title));
+    if (f->in->layout.decimal != '\0' || c->two_ways.n == 0 || is_clear)
+        return;
+    /* Where a comma can be a decimal mark, both marks are, unless something points to thousands. */
+    c->has_no_thousands = f->separator != ',' && f->separator != ' ' && !may_reach_thousands &&
+                          !c->has_both_marks && f->table.order != ORDER_MDY;
+    (c->has_no_thousands ? history_warn : history_refuse)(
+        f->in, "'%.*s' in the column '%.*s' %s: give --decimal point or --decimal comma",
+        STR_ARG(c->two_ways), STR_ARG(c->title),
+        c->has_no_thousands ? "is read with decimals, but may have thousands"
+                            : "may have decimals or thousands");
 }
 
 /* Columns with the same title get their numbers, so that they stay apart. */
@@ -521,7 +538,21 @@ name_series(struct table_file *f, struct column *c)
         c->field = STR("value");
     }
     c->is_strict = t->single[COLUMN_TOPIC] == NO_COLUMN &&
-                   c->kind_count[CELL_NUMBER] > c->kind_count[CELL_TEXT];
+                   c->kind_count[CELL_NUMBER] > c->kind_count[CELL_TEXT] &&
+                   !title_is_of_labels(c->title);
+}
+
+/* Most steps of a chart count the same number of readings. */
+static bool
+is_mostly_constant(const struct table *t, const struct column *c)
+{
+    const size_t count      = t->row_count < HEAD_ROWS ? (size_t)t->row_count : HEAD_ROWS;
+    size_t       near_count = 0, filled_count = 0;
+    for (size_t i = 0; i < count; i++) {
+        filled_count += c->head[i] > 0;
+        near_count += c->head[i] > 0 && c->head[i] == c->head[count / 2];
+    }
+    return 2 * near_count >= filled_count;
 }
 
 /* The table of `hearsay history --columns` does not say which figure it has.  Means and extremes
@@ -531,7 +562,7 @@ judge_chart(struct table_file *f)
 {
     const struct table *t          = &f->table;
     const int64_t       step_ms    = t->orders[ORDER_YMD].step_ms;
-    bool                has_counts = t->chart_time_count == t->row_count;
+    bool                has_counts = t->chart_time_count == t->row_count, is_constant = true;
     if (!(has_counts || f->begins_like_web_ui) ||
         t->orders[ORDER_YMD].rise_count + 1 < t->row_count || f->in->topic.n > 0 ||
         f->in->layout.time_columns || t->has_names)
@@ -540,10 +571,28 @@ judge_chart(struct table_file *f)
         if (c->role != COLUMN_VALUES || c->kind_count[CELL_NUMBER] < c->filled_count)
             return;
         has_counts &= c->digits_count == c->filled_count && (c->min > 0 || c->filled_count == 0);
+        is_constant &= c->max != 1 && is_mostly_constant(t, c);
     }
     f->in->chart_step_ms = step_ms > 0 ? step_ms : t->clock_count > 0 ? HOUR_MS : DAY_MS;
     if (has_counts)
-        history_refuse(f->in, HISTORY_CHART_ADVICE);
+        (is_constant ? history_refuse : history_warn)(f->in, HISTORY_CHART_ADVICE);
+}
+
+/* A table with a fixed pace has one row for each step, so an identical row is a copy.  But a log of
+ * pulses has equal rows, too: many of them, and all with the same number. */
+static void
+judge_repeats(struct table_file *f)
+{
+    struct table              *t      = &f->table;
+    const struct order_survey *o      = &t->orders[t->order % DATE_ORDERS];
+    bool                       varies = false;
+    for (const struct column *c = t->column; c < t->column + t->width; c++)
+        varies |= c->role == COLUMN_VALUES && c->varies && column_has_numbers(c);
+    t->repeats_are_copies = t->clash_count == 0 && t->repeat_count > 0 &&
+                            !history_has_all_names(f->in) && o->rise_count + o->fall_count >= 2 &&
+                            (double)(o->rise_count + o->fall_count) * (double)o->step_ms >=
+                                0.9 * (double)(o->max_ms - o->min_ms) &&
+                            (varies || 10 * t->repeat_count <= t->row_count);
 }
 
 static void
@@ -591,6 +640,7 @@ table_judge(struct table_file *f)
         has_commas |= c->mark == MARK_COMMA;
         describe_column(f, c);
     }
+    judge_repeats(f);
     if (has_commas)
         history_note(f->in, "numbers: with decimal commas");
 }

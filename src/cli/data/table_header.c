@@ -220,6 +220,12 @@ title_has_word(struct str title, const char *list)
 }
 
 bool
+title_is_of_epoch(struct str title)
+{
+    return title_has_word(title, EPOCH_WORDS);
+}
+
+bool
 title_is_clock(struct str title)
 {
     return title_has_word(title, CLOCK_WORDS ",hr,stunde,uur,minute,quarter");
@@ -349,7 +355,8 @@ table_choose_time(struct table_file *f)
     struct cell_time           time;
     int                        best = 0;
     /* The energy dashboard of Home Assistant has a row for each series. */
-    t->time_count = 0;
+    t->time_count         = 0;
+    t->unknown_zone_title = STR("");
     t->has_dates_in_titles =
         str_eq(table_cell(&f->header, 0), STR("entity_id")) &&
         cell_time_parse(table_cell(&f->header, f->header.count - 1), NULL, &time);
@@ -380,6 +387,10 @@ table_choose_time(struct table_file *f)
                       word_find("timezone,time zone,time_zone,tz,utc offset,utc_offset,zeitzone",
                                 title)) {
             t->time[t->time_count++] = i;
+            if (!table_parse_time(f, STR(""), &time)) {
+                t->time_count--;
+                t->unknown_zone_title = title;
+            }
             break;
         }
     }

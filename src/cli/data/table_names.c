@@ -3,8 +3,8 @@
  * A column of words may name things ("kitchen"), or be a state of one thing ("idle").  The signs of
  * names are a title such as "sensor", cells that tell apart rows with the same time, and a single
  * column of numbers with the title "value".  The signs of states are known words in the title or in
- * the cells.  Any other column of words *may* have names, and the file is refused if such a column
- * changes within one series (labels.h).  A column of numbers has values, unless the title or the
+ * the cells.  Any other column of words *may* have names, and name_changes.h judges such a column
+ * if it changes within one series.  A column of numbers has values, unless the title or the
  * order of the cells suggests ids. */
 #include "cli/data/table.h"
 
@@ -30,6 +30,10 @@ enum {
     "name,sensor,device,meter,room,location,place,site,station,host,node,circuit,register,"        \
     "channel,series,metric,measurement,parameter,variable,entity,item,tags,gerät,raum,ort,"       \
     "standort,zähler,zimmer,obis,mac"
+/* Unlike a device, a place or a quantity has no successor with another name. */
+#define PERMANENT_WORDS                                                                            \
+    "room,location,place,site,circuit,register,channel,series,metric,measurement,parameter,"       \
+    "variable,raum,ort,standort,zimmer,kanal,phase,obis"
 /* Small numbers under these titles are ids.  Under the further ones, they may also be settings. */
 #define COUNTED_TITLES "sensor,device,gerät,node,probe,inverter,room,raum,zimmer,station,site"
 #define NUMBERED_TITLES                                                                            \
@@ -73,6 +77,14 @@ title_is_name(struct str title)
 {
     return title_has_word(title, ID_WORDS "," THING_WORDS) && !title_has_word(title, STATE_WORDS) &&
            str_index(title, '#') == title.n && str_index(title, '/') == title.n;
+}
+
+bool
+title_is_of_labels(struct str title)
+{
+    return !title_is_value(title) &&
+           title_has_word(title, ID_WORDS ",note,notes,comment,comments,remark,remarks,description,"
+                                          "bemerkung,kommentar,notiz,version,firmware,uuid,hash");
 }
 
 bool
@@ -312,12 +324,19 @@ accept_names(struct table_file *f, struct column *c)
     c->role           = is_needed ? COLUMN_NAME : is_exact_number ? COLUMN_VALUES : COLUMN_UNUSED;
     c->may_have_names = !is_needed;
     c->reason = "each series has one name; if other files have other names, use --name-column";
-    if (is_only && splits_series(f, c) && has_plain && !has_named)
+    if (!is_only || !splits_series(f, c) || !has_plain || has_named)
+        return;
+    if (!table_clashes_often(t) && !title_has_word(c->title, PERMANENT_WORDS)) {
+        c->role           = is_exact_number ? COLUMN_VALUES : COLUMN_UNUSED;
+        c->may_have_names = true; /* one may be the successor of the other */
+        c->reason         = "the broker has these fields without names";
+    } else {
         history_refuse(f->in,
                        "the broker has these fields without the names in the column '%.*s': give "
                        "--name-column %td. If an earlier part of this file had only one name, undo "
                        "its import, and repeat it with that option",
                        STR_ARG(c->title), c - t->column + 1);
+    }
 }
 
 static void
@@ -346,8 +365,8 @@ may_explain_clashes(const struct table *t, const struct column *c)
 {
     if (c->role != COLUMN_VALUES || 2 * c->differ_count <= t->clash_count)
         return false;
-    if (column_has_times(c))
-        return !has_state_title(c);
+    if (column_has_times(c)) /* a whole further time, beside one with a clock, is not its rest */
+        return !has_state_title(c) && (t->clock_count == 0 || cell_time_is_clock(c->first));
     const bool has_numbering = numbers_the_rows(t, c) && !has_quantity_title(c);
     if (t->clock_count == 0 && (has_numbering || title_is_clock(c->title) ||
                                 c->kind_count[CELL_MALFORMED] == t->row_count))
@@ -355,6 +374,13 @@ may_explain_clashes(const struct table *t, const struct column *c)
     return clashes_mostly(t) && cells_recur(c) &&
            (has_numbering ||
             (c->kind_count[CELL_TEXT] == t->row_count && c->differ_count == t->clash_count));
+}
+
+/* The day on which summer time ends has an hour more. */
+static bool
+fills_a_day(uint64_t row_count)
+{
+    return row_count % DAY_ROWS == 0 || row_count % (DAY_ROWS + 1) == 0;
 }
 
 /* Looks for signs that rows share their times only because a column was misunderstood.  The values
@@ -385,10 +411,11 @@ judge_clashes(struct table_file *f)
             "none",
             STR_ARG(suspect->title), suspect - t->column + 1);
     else if (t->clock_count == 0 && (double)t->clash_rows_max >= DAY_ROWS * named_rows)
-        history_refuse(f->in,
-                       "%llu rows of one day would all be at midnight: give --time-column for the "
-                       "date and for the time of day, or --name-column none to accept that",
-                       (unsigned long long)t->clash_rows_max);
+        (fills_a_day(t->clash_rows_max) ? history_refuse : history_warn)(
+            f->in,
+            "%llu rows of one day share its midnight: give --time-column for the "
+            "date and for the time of day, or --name-column none to accept that",
+            (unsigned long long)t->clash_rows_max);
 }
 
 static size_t
@@ -535,6 +562,8 @@ table_judge_names(struct table_file *f)
     }
     for (struct column *c = t->column; c < t->column + t->width; c++) {
         c->may_have_names |= may_have_names(f, c, number_count);
+        c->has_permanent_names =
+            t->single[COLUMN_TOPIC] == NO_COLUMN && title_has_word(c->title, PERMANENT_WORDS);
         if (c->role == COLUMN_VALUES && number_count > 1 && !f->in->layout.name_columns &&
             c->distinct_count <= NUMBERED_MAX && has_unexplained_integers(t, c))
             history_note(f->in,

@@ -1,18 +1,24 @@
-/* table_rivals.c - refuses a table in which two columns may have the times of the readings.
+/* table_rivals.c - judges a table in which two columns may have the times of the readings.
  *
  * A *rival* is a further column of dates that the titles do not rule out, such as "measured" beside
  * "saved".  It is harmless if it agrees with the chosen column, if it has the ends of consecutive
- * intervals, or if it changes much less often, like the date of the export. */
+ * intervals, or if it changes much less often, like the date of the export.  Otherwise the chosen
+ * column stays, with a warning, only if its title says that it has the measurements' times, or if
+ * it has the earlier times, because nothing is saved or updated before it is measured. */
 #include "cli/data/table.h"
 
 #include <stdlib.h>
 
 enum { AGREED_MS = 60000 };
 
+#define MEASURED_WORDS                                                                             \
+    "measured,measurement,read,reading,observed,observation,sampled,taken,recorded,gemessen"
+
 /* The order of day and month is not known yet, so a column has one of these for each order. */
 struct rival {
     int64_t  previous_ms;
     uint64_t change_count, stray_count; /* the latter: changes to a time that is not harmless */
+    uint64_t earlier_count;             /* of the latter */
 };
 
 void
@@ -45,9 +51,17 @@ table_survey_rival(struct table_file *f, struct column *c, struct str cell,
             ms > row_ms && (is_first || llabs(r->previous_ms - row_ms) <= slack_ms ||
                             llabs(ms - t->orders[order].previous_ms) <= slack_ms);
         r->stray_count += !agrees && !ends_interval;
+        r->earlier_count += !agrees && ms - own.offset_ms < row_ms - time->offset_ms;
         r->change_count++;
         r->previous_ms = ms;
     }
+}
+
+static int
+rank_title(struct str title)
+{
+    return title_has_word(title, "last,previous,prev,next") ? -1
+                                                            : title_has_word(title, MEASURED_WORDS);
 }
 
 void
@@ -58,12 +72,17 @@ table_judge_rivals(struct table_file *f)
     const uint64_t      time_count = 1 + t->orders[order].rise_count + t->orders[order].fall_count;
     for (size_t i = 0; i < t->width; i++) {
         const struct rival *r = t->column[i].rival ? &t->column[i].rival[order] : NULL;
-        if (r && 2 * r->change_count > time_count && 10 * r->stray_count > r->change_count)
-            history_refuse(f->in,
-                           "the columns '%.*s' and '%.*s' have different times: choose those of "
-                           "the readings with --time-column %zu or --time-column %zu%s",
-                           STR_ARG(t->column[t->time[0]].title), STR_ARG(t->column[i].title),
-                           t->time[0] + 1, i + 1,
-                           t->time_count > 1 ? ", and repeat the option for the time of day" : "");
+        if (!r || 2 * r->change_count <= time_count || 10 * r->stray_count <= r->change_count)
+            continue;
+        const struct str chosen = t->column[t->time[0]].title, other = t->column[i].title;
+        const int        lead  = rank_title(chosen) - rank_title(other);
+        const bool       stays = t->time[0] < i && 2 * time_count > r->change_count &&
+                           (lead != 0 ? lead > 0 : 10 * r->earlier_count <= r->stray_count);
+        (stays ? history_warn : history_refuse)(
+            f->in,
+            "the columns '%.*s' and '%.*s' have different times%s: choose those of "
+            "the readings with --time-column %zu or --time-column %zu%s",
+            STR_ARG(chosen), STR_ARG(other), stays ? ", and the first is used" : "", t->time[0] + 1,
+            i + 1, t->time_count > 1 ? ", and repeat the option for the time of day" : "");
     }
 }

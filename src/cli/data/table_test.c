@@ -34,6 +34,8 @@ import(struct str content, struct table_layout layout, char result[TEXT_BYTES])
     if (history_read(&in))
         spool_rewind(&in.spool);
     dup2(errors, STDERR_FILENO);
+    if (in.failure == ERR_OK && in.warnings.n > 0)
+        dprintf(output[1], "%.*s", STR_ARG(buf_str(&in.warnings)));
     for (struct spooled item; in.failure == ERR_OK && spool_next(&in.spool, &item);) {
         char time[WALL_TEXT_BYTES];
         wall_text((struct wall){item.time_ns / NS_PER_MS}, time);
@@ -51,7 +53,8 @@ import(struct str content, struct table_layout layout, char result[TEXT_BYTES])
     history_input_fini(&in);
 }
 
-/* A result that begins with "!" is part of an error message.  Damaged copies must not crash. */
+/* A result that begins with "!" is part of an error message, and one that begins with "?" part of a
+ * warning.  Damaged copies must not crash. */
 static void
 expect_with(struct table_layout layout, const char *table, const char *wanted)
 {
@@ -61,7 +64,9 @@ expect_with(struct table_layout layout, const char *table, const char *wanted)
     size_t            bytes = strlen(table);
     struct prng       r     = {bytes};
     import(str_of(table), layout, result);
-    if (wanted[0] == '!' ? !strstr(result, wanted + 1) : strcmp(result, wanted) != 0)
+    const bool is_warned = strstr(result, "warning: ");
+    if (is_warned != (wanted[0] == '?') ||
+        (strchr("!?", wanted[0]) ? !strstr(result, wanted + 1) : strcmp(result, wanted) != 0))
         fail_msg("%s\ngave %s\ninstead of %s", table, result, wanted);
     for (int i = 0; i < 10; i++) {
         memcpy(copy, table, bytes + 1);
@@ -259,7 +264,7 @@ unclear_names(void **state)
     expect("time,note,p\n" AT_10 ",a,1\n" AT_10 ",b,2\n" AT_11 ",a,3\n" AT_11 ",b,4\n",
            "!--name-column");
     expect("time,wo,p\n" AT_10 ",a,1\n" AT_11 ",a,2\n" AT_12 ",b,3\n" AT_13 ",b,4\n",
-           "!--name-column 2");
+           "?--name-column 2");
     expect("time,p,wo\n" AT_10 ",1,a\n" AT_11 ",2,b\n", "!--name-column 3");
     expect("time,wo,p\n" AT_10 ",a,1\n" AT_11 ",,2\n" AT_12 ",b,3\n" AT_13 ",,4\n",
            "!--name-column 2");
@@ -323,7 +328,7 @@ ids_under_unknown_titles(void **state)
     static const char *const ids[][2] = {
         {"wo,p", "3,20.1 1,5.2 1,5.3 3,20.2 1,5.1 3,20.4"},
         {"wo,p", "17,20.1 42,20.2 17,20.3 42,20.2"},
-        {"wo,p", "4711,20.1 4711,20.2 8150,20.3 8150,20.2"},
+
         {"room,p", "102,20.1 101,20.2 101,20.3 102,20.2"},
         {"k,p", "0,20.1 1,25.2 0,20.2 1,25.1 0,20.3 1,25.3"},
         {"unit,p", "1,20.1 2,25.2 1,20.2 2,25.1"},
@@ -429,7 +434,7 @@ several_columns_of_dates(void **state)
     (void)state;
     expect(late, "!--time-column 1 or --time-column 2");
     expect_with((struct table_layout){.time_columns = LIST("2")}, late, wanted);
-    expect("a,b,p\n" AT_10 "," AT_12 ",1\n" AT_11 "," AT_13 ",2\n", "!--time-column");
+    expect("a,b,p\n" AT_10 "," AT_12 ",1\n" AT_11 "," AT_13 ",2\n", "?--time-column");
     expect("Billed;Read;p\n20.05.2025;02.05.2025;1\n20.06.2025;03.06.2025;2\n", "!--time-column");
     expect("time,b,p\n" AT_10 "," AT_12 ",1\n" AT_11 "," AT_13 ",2\n", wanted);
     expect("a,b,p\n" AT_10 "," AT_11 ",1\n" AT_11 "," AT_12 ",2\n", wanted);
@@ -468,6 +473,51 @@ states_are_not_names(void **state)
     expect("time,topic,model,p\n" AT_10 ",x,a,1\n" AT_11 ",y,b,2\n", "x#p 10:00 1;y#p 11:00 2;");
     expect("name,time,host,p,said,topic\nm," AT_10 ",a,1,x,t\nm," AT_11 ",b,2,y,t\n",
            "t#p 10:00 1;t#p 11:00 2;");
+}
+
+/* Broken if a table that version 0.3.0 read correctly is refused, if a doubt goes unmentioned, or
+ * if a table that it read wrongly is accepted. */
+static void
+doubts_are_warnings(void **state)
+{
+    static const char *const cases[][3] = {
+        {"wo,p", "4711,20.1 4711,20.2 8150,20.3 8150,20.2", "?both '4711' and '8150'"},
+        {"sponsor,p", "a,1.5 b,2.5 b,1.7 c,2.1 c,1.2 b,2.6 b,1.1 a,2.2 a,1.4 c,2.3",
+         "?both 'a' and 'b'"},
+        {"sponsor,p", "a,1.5 b,9.5 b,9.7 c,5.1 c,5.2 b,9.6 b,9.1 a,1.2 a,1.4 c,5.3",
+         "!--name-column 2"},
+        {"topic,room,p", "t,a,1 t,a,2 t,b,3 t,b,4", "?both 'a' and 'b'"},
+        {"p", "1.8 1.9kW", "?taken to be in kW"},
+        {"p", "1013hPa 1014mbar", "t#p 10:00 1013;t#p 10:01 1014;"},
+        {"firmware", "1.2 1.2.1", "t#firmware 10:00 1.2;"},
+        {"stored as,p", "raw,1", "t#p 10:00 1;"}};
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++)
+        expect(make_table(cases[i][0], 60, 1, cases[i][1]), cases[i][2]);
+    expect(make_table("shift,p", 43200, 1, "a,1 b,2 a,3 b,4"), "?--name-column 2");
+    expect("time,p\n" AT_10 ",1.5\n" AT_11 ",2 kW\n", "?t#p 10:00 1.5;t#p 11:00 2;");
+    expect("created_at,updated_at,p\n" AT_10 "," AT_12 ",1\n" AT_11 "," AT_13 ",2\n",
+           "?t#p 10:00 1;t#p 11:00 2;");
+    expect("measured,clock,p\n" AT_12 "," AT_10 ",1\n" AT_13 "," AT_11 ",2\n",
+           "?t#p 12:00 1;t#p 13:00 2;");
+    expect("Zeit;p\n20.05.2025 12:00;1.250\n", "?t#p 10:00 1.25;");
+    expect("time;p\n" AT_10 ";1.5\n" AT_11 ";2,5\n" AT_12 ";1,125\n", "?t#p 12:00 1.125;");
+    expect("Zeit;p\n20.05.2025 12:00;1.250\n20.05.2025 13:00;950\n", "!--decimal");
+    expect("Zeit (MEZ);p\n20.05.2025 12:00;1\n", "t#p 10:00 1;");
+    expect("time,p,timezone\n2025-05-20 12:00,1,local\n", "?t#p 10:00 1;");
+    expect("ts,topic,value\n1747735200,a,1\n1747735200,b,2\n", "a# 10:00 1;b# 10:00 2;");
+}
+
+/* Broken if a row that a table has twice counts twice, or if a second pulse is taken for a copy. */
+static void
+identical_rows(void **state)
+{
+    const char *twice = "time,p\n" AT_10 ",1\n" AT_11 ",2\n" AT_11 ",2\n" AT_12 ",3\n";
+    (void)state;
+    expect(twice, "t#p 10:00 1;t#p 11:00 2;t#p 12:00 3;");
+    expect_one_series((struct table_layout){.name_columns = LIST("none")}, twice);
+    expect_one_series((struct table_layout){0}, make_table("p", 60, 2, "1 1 1 1 1 1 1 1"));
+    expect_one_series((struct table_layout){0}, make_table("p", 60, 2, "1 1 2 2 3 4"));
 }
 
 /* Broken if a remark or a sum becomes a reading, or a reading becomes a header. */
@@ -544,6 +594,32 @@ many_readings_are_sorted(void **state)
     spool_close(&s);
 }
 
+/* Broken if an overwritten reading survives because its successor lies in another run. */
+static void
+the_last_repeat_wins_across_runs(void **state)
+{
+    enum { TIMES = 1000, ROUNDS = 400 };
+    struct spool   s;
+    struct spooled item;
+    int64_t        count = 0;
+    (void)state;
+    spool_open(&s);
+    s.keeps_last = true;
+    for (int64_t i = 0; i < TIMES * ROUNDS; i++) {
+        const int64_t round = i / TIMES;
+        item                = (struct spooled){STR("a"), i % TIMES / 2,
+                                               .reading = {i % 2 ? STR("x") : STR("y"), .number = (double)round}};
+        spool_add(&s, &item, NULL);
+    }
+    spool_recount(&s);
+    assert_true(s.heap_count > 1);
+    for (; spool_next(&s, &item); count++)
+        assert_true(item.time_ns == count / 2 && item.reading.number == ROUNDS - 1);
+    assert_true(count == TIMES && s.latest->series->count == TIMES / 2 &&
+                s.latest->series->min == ROUNDS - 1);
+    spool_close(&s);
+}
+
 int
 main(void)
 {
@@ -560,8 +636,11 @@ main(void)
         cmocka_unit_test(shared_times),
         cmocka_unit_test(sums_without_labels),
         cmocka_unit_test(several_columns_of_dates),
+        cmocka_unit_test(doubts_are_warnings),
+        cmocka_unit_test(identical_rows),
         cmocka_unit_test(other_programs),
         cmocka_unit_test(many_readings_are_sorted),
+        cmocka_unit_test(the_last_repeat_wins_across_runs),
     };
     setenv("TZ", "Europe/Berlin", 1);
     tzset();

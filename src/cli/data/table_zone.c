@@ -28,8 +28,9 @@ use_zone(struct table_file *f, struct str name)
     if (str_eq(name, t->zone_name))
         return;
     tzset();
-    bool is_own = !str_eq(name, STR("UTC")) &&
-                  (str_eq(name, str_of(tzname[0])) || str_eq(name, str_of(tzname[1])));
+    const struct str usual = word_find("MEZ,MESZ,CET/CEST,MEZ/MESZ", name) ? STR("CET") : name;
+    bool is_own = !str_eq(name, STR("UTC")) && (str_eq_nocase(usual, str_of(tzname[0])) ||
+                                                str_eq_nocase(usual, str_of(tzname[1])));
     bool is_abbreviation =
         str_index(name, '/') == name.n && name.p[name.n - 1] != 'C' && isalpha(name.p[0]);
     mem_free(t->zone);
@@ -56,6 +57,8 @@ find_zone_in(struct table_file *f, struct str text)
         struct cell_time z     = {0};
         struct zone     *known = str_index(word, '/') < word.n ? zone_open(word) : NULL;
         char             offset[32];
+        if (str_eq(word, STR("ist")) || str_eq(word, STR("est"))) /* German and French words */
+            continue;
         if (known ||
             word_find("CET,CEST,CET/"
                       "CEST,MEZ,MESZ,EET,EEST,BST,IST,JST,EST,EDT,CST,CDT,MST,MDT,PST,PDT,AEST",

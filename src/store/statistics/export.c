@@ -147,8 +147,11 @@ statistics_export(struct statistics *st, const struct topic_choice *topics,
     page->bare = SPAN_NONE;
     rows_flush(st);
     sqlite3_stmt *q = st->sql[TOPICS_FROM];
-    keeper_bind_text(q, 1, from);
-    while (e == ERR_OK && keeper_next(st, q)) {
+    /* An import asks for each of its topics, so a single topic must not cost a walk through all. */
+    const bool is_single = filter_is_literal(topics->filter);
+    keeper_bind_text(q, 1, is_single ? topics->filter : from);
+    for (bool has_more = true; has_more && e == ERR_OK && keeper_next(st, q);
+         has_more      = !is_single) {
         struct kept_topic *t = catalog_topic_by_id(st, sqlite3_column_int64(q, 0));
         if (!t || !t->rule.is_counted || !filter_match(topics->filter, t->name) ||
             !topics->allows(topics->ctx, t->name))
