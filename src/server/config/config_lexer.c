@@ -101,9 +101,10 @@ read_quoted_name(struct config_line *l, struct str rest)
     size_t end      = 1;
     while (end < rest.n && rest.p[end] != '"')
         end += is_topic && rest.p[end] == '\\' ? 2 : 1;
-    l->section = str_cut(rest, 1, end);
-    if (!str_starts(rest, STR("\"")) || !str_starts(str_cut(rest, end, rest.n), STR("\"]")) ||
-        !is_comment(str_trim(str_cut(rest, end + 2, rest.n))))
+    l->section      = str_cut(rest, 1, end);
+    struct str tail = str_trim(str_cut(rest, end + 1, rest.n));
+    if (!str_starts(rest, STR("\"")) || !str_starts(tail, STR("]")) ||
+        !is_comment(str_trim(str_cut(tail, 1, tail.n))))
         l->problem = is_topic ? "write [topic \"FILTER\"], with \\\" and \\\\ for \" and \\"
                               : "write [user \"NAME\"]";
 }
@@ -111,8 +112,8 @@ read_quoted_name(struct config_line *l, struct str rest)
 static void
 read_header(struct config_line *l, struct str text)
 {
-    struct str line = str_trim(l->text), inside = str_trim(str_cut(line, 1, line.n));
-    size_t     n = 0;
+    struct str inside = str_trim(str_cut(text, 1, text.n));
+    size_t     n      = 0;
     while (n < inside.n && isalpha(inside.p[n]))
         n++;
     struct str rest = str_cut(inside, n, inside.n);
@@ -124,12 +125,12 @@ read_header(struct config_line *l, struct str text)
         l->section = text_clean_value(str_cut(rest, 0, end));
         if (end == rest.n || !is_comment(str_trim(str_cut(rest, end + 1, rest.n))))
             l->problem = "write the header on a line of its own, such as [hook \"door\"]";
-    } else if (l->kind && (str_starts(l->text, STR("[topic")) || str_starts(line, STR("[user"))) &&
+    } else if (l->kind && (l->kind->form == CONFIG_TOPIC || l->kind->form == CONFIG_USER) &&
                (rest.n == 0 || strchr(" \t\"]", rest.p[0]))) {
         read_quoted_name(l, str_trim(rest));
     } else {
         l->section     = str_cut(text, 1, str_index(text, ']'));
-        bool is_broker = l->section.n == 0 || str_eq_nocase(l->section, STR("broker"));
+        bool is_broker = l->section.n == 0 || str_eq_nocase(str_trim(l->section), STR("broker"));
         l->kind        = &kinds[is_broker ? CONFIG_BROKER : CONFIG_UNKNOWN];
         l->problem     = str_holds(cut_at_semicolon(text), STR("]")) ? NULL : "write name = value";
     }

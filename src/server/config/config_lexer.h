@@ -3,6 +3,9 @@
  * Every reader of that format uses this lexer.  It yields each line, also a comment, so that
  * `hearsay init` can write a file back.  Its results are slices of the text.
  *
+ * Every header may be indented, may have blanks inside its brackets, and may name its kind in any
+ * case.  A filter and a user's name need double quotes, because they may contain ']'.
+ *
  * A ';' after a blank begins a comment.  But '#' is also a topic filter, and ';' occurs in URLs, so
  * the rest depends on the kind of section.  Existing files rely on each of these rules:
  *

@@ -489,6 +489,37 @@ test_rules_for_topics(void **state)
 }
 
 static void
+test_all_headers_have_one_grammar(void **state)
+{
+    /* Broken if a way to write a header works for one kind of section, but not for another. */
+    (void)state;
+    static const char *const before[]   = {"", "port = 1\n", "[hook \"h\"]\n", "[topic \"t\"]\n"};
+    static const char *const kinds[][2] = {
+        {"topic", "Topic"}, {"user", "USER"}, {"alarm", "ALARM"}};
+    static const char *const forms[][3] = {{"[", " ", "]"},
+                                           {"    [", " ", "]"},
+                                           {"\t[", "", "] "},
+                                           {"[ ", "\t", " ]"},
+                                           {" [", " ", "] # x"}};
+    for (size_t i = 0; i < 4 * 3 * 5 * 2; i++) {
+        const char *const *kind = kinds[i / 4 % 3], *const *form = forms[i / 12 % 5];
+        char               text[100];
+        struct config_line line = {0}, header = {0};
+        snprintf(text, sizeof text, "%s%s%s%s\"a b\"%s", before[i % 4], form[0], kind[i / 60],
+                 form[1], form[2]);
+        for (struct str rest = str_of(text); config_next_line(&rest, &line);)
+            header = line;
+        if (header.type != CONFIG_HEADER || header.problem ||
+            strcmp(header.kind->name, kind[0]) != 0 || !str_eq(header.section, STR("a b")))
+            fail_msg("%s", text);
+    }
+    write_file("    [topic \"ticks/#\"]\n    store = no\n  [ Broker ]\n  port = 4711\n");
+    assert_int_equal(LOAD("--config", path), CONFIG_RUN);
+    rule_is(0, "ticks/#", false);
+    assert_int_equal(config.port, 4711);
+}
+
+static void
 test_too_many_rules(void **state)
 {
     /* Broken if a file with more rules than core takes ends the broker, or as many do not fit. */
@@ -544,6 +575,7 @@ main(void)
         TEST(test_mistyped_variables_are_told),
         TEST(test_the_example_is_of_the_table),
         TEST(test_rules_for_topics),
+        TEST(test_all_headers_have_one_grammar),
         TEST(test_too_many_rules),
         TEST(test_words_that_do_not_run),
     };
