@@ -1,41 +1,88 @@
-"""A route that takes a form does not succeed without the parameters of a body in another format."""
+"""A route that takes a form applies a body in another format, or says that it has ignored the body."""
 
 import json
 
-from cluster import Broker
+from cluster import Answer, Broker
 from raw import FORM
 
 JSON = "application/json"
+TYPES = [FORM[1], JSON, "text/plain"]
+MULTIPART = "multipart/form-data; boundary=b"
 
 
-def test_parameters_in_json_are_refused(broker: Broker) -> None:
-    assert broker.http("POST", "/groups/g?topic=t", "").status == 200
-    message = broker.publish("t", "x")["id"]
+def is_ignored(answer: Answer) -> bool:
+    assert answer.status < 300, answer
+    return answer.headers.get("Hearsay-Ignored") == "body"
+
+
+def make_parts(name: str, value: object) -> str:
+    return f'--b\r\nContent-Disposition: form-data; name="{name}"\r\n\r\n{value}\r\n--b--\r\n'
+
+
+def test_the_settings_of_a_group_may_be_json(broker: Broker) -> None:
+    # Broken if a group silently gets the default lease, or if the body overrules the URL.
+    broker.publish("é/a", "early")
+    numbers = {"attempts": 3, "in_flight": 7, "per_worker": 2, "ordered_by": 1}
+    settings = {"topic": "é/#", "start": "earliest", "lease": "5m", "retry": "2s", "note": [], **numbers}
+    for index, kind in enumerate(TYPES):
+        path = f"/groups/g{index}"
+        assert not is_ignored(broker.http("POST", path + "?retry=9s", json.dumps(settings), {"Content-Type": kind}))
+        expected = {"topic": "é/#", "lease_ms": 300000, "retry_ms": 9000, **numbers}
+        assert expected.items() <= broker.http("GET", path).json().items()
+        assert broker.http("POST", path + "/take").json()["messages"][0]["body"] == "early"
+    assert not is_ignored(broker.http("POST", "/groups/g0", '{"max-deliver":"4","lease":null}'.encode("utf-8-sig")))
+    assert broker.http("GET", "/groups/g0").json()["attempts"] == 4
+
+
+def test_a_wrong_setting_in_json_is_refused(broker: Broker) -> None:
+    for body in {"lease": "soon"}, {"attempts": 1.5}, {"attempts": -1}, {"retry": True}, {"start": ["earliest"]}:
+        answer = broker.http("POST", "/groups/g?topic=t", json.dumps(body))
+        assert (answer.status, answer.json()["code"]) == (400, "bad_parameter"), body
+    for topic in ["a"], "", "a\0b", "a/#/b":
+        assert broker.http("POST", "/groups/g", json.dumps({"topic": topic})).status == 400, topic
+    assert broker.http("GET", "/groups/g").status == 404
+
+
+def test_a_body_without_readable_settings_is_ignored(broker: Broker) -> None:
+    lease = '{"lease":"5m"}'
+    bodies: list[str | bytes] = ["'{lease:5m}'", f"\n [{lease}]", json.dumps(lease), lease[:-1], lease.encode("utf-16")]
+    bodies += ["{}", "[]", '{"note":"&lease=x&"}', '{"lease_ms":1000}']
+    for body, kind in [(make_parts("lease", "5m"), MULTIPART), *((b, JSON) for b in bodies)]:
+        assert is_ignored(broker.http("POST", "/groups/g?topic=t", body, {"Content-Type": kind})), body
+    for body in "", "null", "note=1", '{"topic":"t","lease":null}':
+        assert not is_ignored(broker.http("POST", "/groups/g?topic=t", body, {"Content-Type": JSON})), body
+    assert broker.http("GET", "/groups/g").json()["lease_ms"] == 30000
+
+
+def test_a_worker_that_sends_json_does_its_jobs(broker: Broker) -> None:
+    # Broken if such a worker is refused, or gets more jobs than it has always got.
+    assert broker.http("POST", "/groups/g?topic=t&retry=0s", "").status == 200
+    for body, kind in (make_parts("limit", 5), MULTIPART), ('{"limit":5,"attempt":9,"delay":"1h"}', JSON):
+        ids = {broker.publish("t", "x")["id"] for _ in range(2)}
+        for verbs in ["extend", "later"], ["fail"], ["done"], ["done"]:
+            answer = broker.http("POST", "/groups/g/take", body, {"Content-Type": kind})
+            [job] = answer.json()["messages"]
+            assert is_ignored(answer) and job["id"] in ids
+            for verb in verbs:
+                assert is_ignored(broker.http("POST", f"/groups/g/{verb}?id={job['id']}", body, {"Content-Type": kind}))
+
+
+def test_reads_ignore_a_body_that_is_no_form(broker: Broker) -> None:
+    broker.publish("t", "x")
     for method, path, name, value in (
-        ("POST", "/groups/g", "lease", "5m"),
-        ("POST", "/groups/new?topic=t", "start", "earliest"),
-        ("POST", "/groups/g/take?wait=0", "limit", 5),
-        ("POST", "/groups/g/take?wait=0", "wait", 5),
-        ("POST", f"/groups/g/fail?id={message}", "delay", "1h"),
-        ("POST", "/query?q=SHOW+DATABASES", "epoch", "ms"),
+        ("POST", "/query?q=SHOW+DATABASES", "q", "SHOW MEASUREMENTS"),
+        ("GET", "/query?q=SELECT+value+FROM+t", "epoch", "ms"),
         ("GET", "/topics/t?wait=0", "cursor", "earliest"),
+        ("GET", "/topics?filter=t&wait=0", "cursor", "earliest"),
         ("GET", "/topics", "prefix", "a"),
     ):
-        for kind in [FORM[1], JSON, "text/plain"] if method == "POST" else [FORM[1]]:
-            answer = broker.http(method, path, json.dumps({name: value}), {"Content-Type": kind})
-            assert answer.status == 415 and f"put {name} into".encode() in answer.body, path
-    assert broker.http("GET", "/groups/new").status == 404
+        for body, kind in (make_parts(name, value), MULTIPART), *((json.dumps({name: value}), k) for k in TYPES):
+            answer = broker.http(method, path, body, {"Content-Type": kind})
+            assert is_ignored(answer) and answer.body == broker.http(method, path).body, (path, kind)
 
 
-def test_other_bodies_that_are_no_forms_are_refused(broker: Broker) -> None:
-    lease = '{"lease":"5m"}'
-    part = '--b\r\nContent-Disposition: form-data; name="lease"\r\n\r\n5m\r\n--b--\r\n'
-    bodies: list[str | bytes] = ["'{lease:5m}'", f"\n [{lease}]", json.dumps(lease), lease[:-1]]
-    bodies += [lease.encode("utf-8-sig"), lease.encode("utf-16")]
-    for body, kind in [(part, "multipart/form-data; boundary=b"), *((b, JSON) for b in bodies)]:
-        assert broker.http("POST", "/groups/g?topic=t", body, {"Content-Type": kind}).status == 415
-
-
-def test_a_body_that_changes_nothing_is_accepted(broker: Broker) -> None:
-    for body in "{}", "[]", "null", '{"note":"&lease=x&"}', '{"topic":"t","lease":null}', "note=1":
-        assert broker.http("POST", "/groups/g?topic=t", body, {"Content-Type": JSON}).status == 200
+def test_a_request_that_needs_its_body_says_where_the_parameters_belong(broker: Broker) -> None:
+    assert broker.http("POST", "/groups/g?topic=t", "").status == 200
+    for path, name, status in ("/groups/g/done", "id", 400), ("/query", "q", 400), ("/renames", "from", 415):
+        answer = broker.http("POST", path, json.dumps({name: "a"}), {"Content-Type": JSON})
+        assert answer.status == status and f"put {name}".encode() in answer.body and b"into the URL" in answer.body

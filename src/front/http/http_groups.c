@@ -1,12 +1,16 @@
 /* http_groups.c - the handlers of /groups.
  *
  * front/group_request.h validates and applies the requests; this file reads them from the query or
- * a form, and writes the answers.  A definition or a settlement is answered once it is on disk. */
+ * a form, and writes the answers.  A definition or a settlement is answered once it is on disk.
+ *
+ * Only a definition may also be a JSON object.  The other calls ignore such a body: a worker that
+ * sends {"limit":10} has always got one message, and may not look for more. */
 #include "front/http/http_groups.h"
 
 #include "base/blob.h"
 #include "base/mem.h"
 #include "codec/http_url.h"
+#include "codec/json.h"
 #include "front/access.h"
 #include "front/group_request.h"
 #include "front/http/http_form.h"
@@ -62,41 +66,59 @@ add_ids(struct str form, struct buf *ids)
     return true;
 }
 
-/* Reads the parameters from the query, or from the body as a form.  The decoded values are kept in
- * h->text.  Returns false for invalid percent-encoding. */
+/* Adds the settings in a body that is a JSON object, unless the query has them, too.  `room` has
+ * body.n bytes.  Returns false if a setting is neither a string nor a number. */
 static bool
-read_group_request(struct http_conn *h, const struct http_ask *ask, struct group_request *a)
+read_json_settings(struct http_conn *h, struct str body, uint8_t *room, struct group_request *a)
 {
-    struct str query = ask->request->query, form = http_form_of(ask), raw;
-    uint8_t   *room;
+    struct json_members members;
+    const char         *why;
+    if (json_parse(body, &members, &why) != ERR_OK)
+        return true;
+    for (int i = GROUP_TOPIC; i <= GROUP_ORDERED_BY; i++) {
+        const struct json_value *value = json_given(&members, str_of(group_parameter_name[i]));
+        h->as.unread &= !value;
+        if (!value || a->given[i].p)
+            continue;
+        if (value->kind == JSON_KIND_NUMBER)
+            a->given[i] = value->raw;
+        else if (!json_text(value, room, &a->given[i]))
+            return false;
+        room += value->raw.n;
+    }
+    return true;
+}
+
+/* Reads the parameters from the query, and from the body.  The decoded values are kept in h->text.
+ * Returns NULL, or what is wrong. */
+static const char *
+read_group_request(struct http_conn *h, const struct http_ask *ask, bool is_definition,
+                   struct group_request *a)
+{
+    static const char bad_escape[] = "a % in a parameter must be followed by two hex digits";
+    struct str        query = ask->request->query, form = http_form_of(ask), raw;
+    uint8_t          *room;
+    h->as.unread = form.n < ask->body.n;
     buf_reset(&h->text);
     if (!add_ids(query, &h->text) || !add_ids(form, &h->text))
-        return false;
+        return bad_escape;
     size_t ids = h->text.n;
-    CHECK(buf_room(&h->text, query.n + form.n + 1, &room) == ERR_OK);
+    CHECK(buf_room(&h->text, query.n + ask->body.n + 1, &room) == ERR_OK);
     for (int i = 0; i < GROUP_PARAMETERS; i++) {
         struct str name = str_of(group_parameter_name[i]);
         if (!http_query_find(query, name, &raw) && !http_query_find(form, name, &raw))
             continue;
         if ((i == GROUP_TOPIC ? http_filter_decode : http_url_decode)(raw, room, &a->given[i]) !=
             ERR_OK)
-            return false;
+            return bad_escape;
         if (!a->given[i].p)
             a->given[i] = STR("");
         room += raw.n;
     }
     a->ids = str_cut(buf_str(&h->text), 0, ids);
-    return true;
-}
-
-static const char *
-parameters_of(struct str verb)
-{
-    if (verb.n == 0)
-        return "topic, start, lease, retry, attempts, max-deliver, in_flight, per_worker, "
-               "ordered_by";
-    return str_eq(verb, STR("take")) ? "limit, wait, hold"
-                                     : "id, attempt, lease_token, delay, lease";
+    if (is_definition && h->as.unread && !read_json_settings(h, ask->body, room, a))
+        return "the settings of a group must be strings or numbers";
+    return NULL;
 }
 
 /* ---- answers ---- */
@@ -382,7 +404,6 @@ http_group_call(struct conn *c, struct http_conn *h, const struct http_ask *ask)
     struct group_request a = {0};
     struct group_refusal refusal;
     size_t               end = str_index(ask->param, '/');
-    h->as.unread             = false;
     a.name                   = str_cut(ask->param, 0, end);
     struct str verb          = str_cut(ask->param, end + 1, ask->param.n);
     if (ask->body.n > HTTP_FORM_BYTES_MAX) { /* a million ids would block the loop */
@@ -390,11 +411,11 @@ http_group_call(struct conn *c, struct http_conn *h, const struct http_ask *ask)
                            "the body is longer than 272 KiB: name fewer messages at a time");
         return ERR_OK;
     }
-    if (!http_form_admit(c, ask, parameters_of(verb)))
-        return ERR_OK;
-    if (!read_group_request(h, ask, &a)) {
-        http_reply_problem(c, h, 400, "bad_parameter",
-                           "a % in a parameter must be followed by two hex digits");
+    const char *wrong = read_group_request(h, ask, end == ask->param.n, &a);
+    if (!wrong && h->as.unread && a.ids.n == 0 && group_request_is_settle_verb(verb))
+        wrong = "id is missing, and a body that is not a form is ignored: put id into the URL";
+    if (wrong) {
+        http_reply_problem(c, h, 400, "bad_parameter", wrong);
         return ERR_OK;
     }
     if (!server_group_is_known(c, str_eq(verb, STR("take")) ? a.name : STR("")))

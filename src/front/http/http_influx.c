@@ -196,11 +196,9 @@ http_query(struct conn *c, struct http_conn *h, const struct http_ask *ask)
 {
     struct influx_request request = {0};
     struct str            epoch;
-    if (!http_form_admit(c, ask, "q, params, db, epoch"))
-        return ERR_OK;
-    const struct str form   = http_form_is_announced(ask) ? http_form_of(ask) : STR("");
-    const struct str shown  = str_cut(form, 0, HTTP_FORM_BYTES_MAX);
-    uint8_t         *memory = mem_new(shown.n + ask->request->query.n + 1), *room = memory;
+    const struct str      form   = http_form_is_announced(ask) ? http_form_of(ask) : STR("");
+    const struct str      shown  = str_cut(form, 0, HTTP_FORM_BYTES_MAX);
+    uint8_t              *memory = mem_new(shown.n + ask->request->query.n + 1), *room = memory;
     h->as.unread = form.n < ask->body.n;
     if (!read_parameter(ask, shown, STR("q"), &room, &request.text) ||
         !read_parameter(ask, shown, STR("params"), &room, &request.parameters) ||
@@ -212,7 +210,10 @@ http_query(struct conn *c, struct http_conn *h, const struct http_ask *ask)
                                        INFLUX_QUERY_BYTES_MAX) {
         http_reply_problem(c, h, 413, "body_too_large", "a query may have 64 KiB: split it");
     } else if (str_trim(request.text).n == 0) {
-        http_reply_problem(c, h, 400, "bad_query", "missing required parameter \"q\"");
+        http_reply_problem(c, h, 400, "bad_query",
+                           h->as.unread ? "missing required parameter \"q\": the body is not a "
+                                          "form, so put q into the URL"
+                                        : "missing required parameter \"q\"");
     } else {
         request.epoch_ns = find_epoch_ns(epoch);
         begin_query(c, h, &request);

@@ -695,14 +695,10 @@ read_and_start(struct conn *c, struct http_conn *h, const struct http_ask *ask, 
         start(c, h, &w);
 }
 
-#define READ_PARAMETERS                                                                            \
-    "cursor, from, since, until, last, order, page, limit, wait, covered, early, skip_rest"
-
 enum err
 http_poll(struct conn *c, struct http_conn *h, const struct http_ask *ask)
 {
-    if (http_form_admit(c, ask, READ_PARAMETERS))
-        read_and_start(c, h, ask, true);
+    read_and_start(c, h, ask, true);
     return ERR_OK;
 }
 
@@ -713,8 +709,6 @@ http_topics(struct conn *c, struct http_conn *h, const struct http_ask *ask)
     struct wish   w = {0};
     struct str    any;
     h->as.unread = h->as.unread && p.in[1].n == 0;
-    if (!http_form_admit(c, ask, READ_PARAMETERS ", filter, prefix, after"))
-        return ERR_OK;
     if (find(&p, STR("filter"), &any))
         read_and_start(c, h, ask, false);
     else if (!check_list_names(&p, &w) || !none_is_lost(ask, &p, false, &w))

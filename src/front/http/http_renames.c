@@ -215,8 +215,13 @@ begin_rename(struct conn *c, const struct http_ask *ask, struct rename_request *
     struct wall              at = {r->rename.made.ms + 1};
     if (ask->body.n > HTTP_HEAD_BYTES_MAX)
         return http_correction_refuse(c, "the body is too long: send a form with from and to");
-    if (!http_form_admit(c, ask, "from, to, at") ||
-        !http_correction_parse(c, query, names, value, room) ||
+    if (http_form_of(ask).n < ask->body.n) {
+        http_reply_problem(c, conn_state(c), 415, "unsupported_type",
+                           "this request takes no JSON or multipart body: put from, to and at into "
+                           "the URL, or into a form such as from=a&to=b");
+        return false;
+    }
+    if (!http_correction_parse(c, query, names, value, room) ||
         !http_correction_parse(c, ask->body, names, value, room + query.n) ||
         !read_name(c, value[FROM], r->names, &r->rename.from) ||
         !read_name(c, value[TO], r->names + NAME_BYTES_MAX, &r->rename.to) ||
