@@ -224,7 +224,7 @@ take_environment(struct options *o, const struct command_line *c)
     for (unsigned i = 0; i < c->row_count; i++) {
         char name[OPTION_SOURCE_BYTES];
         name_variable(&c->row[i], name);
-        const char *text = c->row[i].kind == OPTION_PATH ? NULL : getenv(name);
+        const char *text = variable_exists(c->name, c->row[i].name) ? getenv(name) : NULL;
         text             = text ? clean_variable(o, &c->row[i], text) : NULL;
         if (text)
             o->value[i] = (struct option_value){.text = {text}, .count = 1};

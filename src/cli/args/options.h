@@ -1,9 +1,10 @@
 /* options.h - one table of rows makes the flags, the environment and the help of a command.
  *
- * --name VALUE, --name=VALUE, or HEARSAY_NAME ('-' becomes '_'); a flag wins over the
- * environment, and what it overrules is not looked at.  -h HOST, -p PORT and -t TOPIC are as other
- * programs have them.  "--" ends the options.  What is not an option is an operand, and so is a
- * negative number.  A variable whose value does not fit may be ignored: see variables.h. */
+ * --name VALUE, --name=VALUE, or, if variables.c lists the option, HEARSAY_NAME ('-' becomes '_').
+ * A flag wins over the environment, and what it overrules is not looked at.
+ * -h HOST, -p PORT and -t TOPIC are as other programs have them.  "--" ends the options.  What is
+ * not an option is an operand, and so is a negative number.  A variable whose value does not fit
+ * may be ignored: see variables.h. */
 #ifndef CLI_ARGS_OPTIONS_H
 #define CLI_ARGS_OPTIONS_H
 

@@ -1,5 +1,6 @@
 /* Prints `hearsay COMMAND --help` from the command's table of options (options.h). */
 #include "cli/cli.h"
+#include "cli/args/variables.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -47,17 +48,27 @@ print_accepted(const struct command_line *c)
 const char *
 options_variables_text(const struct command_line *c)
 {
-    static char text[200];
-    size_t      n     = 0;
-    const char *joint = "\nThere is no variable for";
-    n += (size_t)snprintf(
-        text, sizeof text,
-        "Options are also environment variables: HEARSAY_PORT=3001 for --port 3001.");
-    for (unsigned i = 0; i < c->row_count && n < sizeof text; i++)
-        if (c->row[i].kind == OPTION_PATH) {
-            n += (size_t)snprintf(text + n, sizeof text - n, "%s --%s.", joint, c->row[i].name) - 1;
-            joint = " or";
-        }
+    static char text[(OPTION_ROWS_MAX + 2) * LINE_COLUMNS];
+    const char *name[OPTION_ROWS_MAX];
+    unsigned    count = 0;
+    for (unsigned i = 0; i < c->row_count; i++)
+        if (!variable_exists(c->name, c->row[i].name))
+            name[count++] = c->row[i].name;
+    char *end =
+        stpcpy(text, "Options are also environment variables: HEARSAY_PORT=3001 for --port 3001.");
+    const char *line = end + 1;
+    end              = stpcpy(end, count > 0 ? "\nThere is no variable for" : "");
+    for (unsigned i = 0; i < count; i++) {
+        char item[LINE_COLUMNS];
+        int  n       = snprintf(item, sizeof item, "--%s%s", name[i],
+                         i + 1 == count   ? "."
+                                : i + 2 == count ? " or"
+                                                 : ",");
+        bool is_full = end - line + 1 + n > LINE_COLUMNS;
+        *end++       = is_full ? '\n' : ' ';
+        line         = is_full ? end : line;
+        end          = stpcpy(end, item);
+    }
     return text;
 }
 

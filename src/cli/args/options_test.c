@@ -11,9 +11,10 @@ static const struct option_row rows[] = {
     {"cursor-file", OPTION_TEXT, NULL, "F", "file"},
     {"timeout", OPTION_TIME, "10s", "TIME", "time"},
     {"json", OPTION_FLAG, NULL, "", "json"},
+    {"dry-run", OPTION_FLAG, NULL, "", "an option that the real command lacks"},
 };
 static const struct command_line usage = {
-    .name = "try", .operands = "", .about = "", .operands_max = 2, CLI_ROWS(rows)};
+    .name = "subscribe", .operands = "", .about = "", .operands_max = 2, CLI_ROWS(rows)};
 
 /* Values point into the words, so these stay until the process ends. */
 static char    *kept[200];
@@ -198,6 +199,20 @@ a_flag_wins_over_the_environment(void **state)
 }
 
 static void
+a_new_option_has_no_variable(void **state)
+{
+    (void)state;
+    /* Broken: a variable that a script sets for one command would change another after an upgrade.
+     */
+    struct options o;
+    setenv("HEARSAY_DRY_RUN", "yes", 1);
+    assert_int_equal(PARSE(&o, "a"), -1);
+    assert_false(options_flag(&o, "dry-run"));
+    assert_non_null(strstr(options_variables_text(&usage), " for --data, --config or --dry-run."));
+    unsetenv("HEARSAY_DRY_RUN");
+}
+
+static void
 knows_times_and_near_names(void **state)
 {
     (void)state;
@@ -257,6 +272,7 @@ main(void)
         cmocka_unit_test(platforms_set_variables),
         cmocka_unit_test(reads_places),
         cmocka_unit_test(a_flag_wins_over_the_environment),
+        cmocka_unit_test(a_new_option_has_no_variable),
         cmocka_unit_test(knows_times_and_near_names),
         cmocka_unit_test(takes_the_options_of_others),
     };

@@ -12,6 +12,78 @@
 
 enum { KEY_BYTES_MAX = 255 };
 
+#define CONNECTION "host, port, broker, cafile, user, credentials, "
+
+/* The options that have a variable.  Add one only if no other command, and not the broker, has an
+ * option of that name.  A new command may also have the connection's variables, and "json". */
+static const struct {
+    const char *command, *options;
+} readers[] = {
+    {"alarms", CONNECTION "for, json"},
+    {"backup", "data, force, rotate, damaged, no-readings, quiet"},
+    {"bench", "host, port, topic, topics, publish, subscribe, publishers, "
+              "subscribers, window, rate, size, count, warm, time, ids, json, user, "
+              "credentials"},
+    {"clients", CONNECTION "data, ended, sort, json"},
+    {"compact", "data, dry-run, damaged, quiet"},
+    {"config", CONNECTION "json"},
+    {"copy", "from, to, topic, from-credentials, to-credentials, cafile, follow, "
+             "quiet"},
+    {"delayed", CONNECTION "topic, cancel, json"},
+    {"delete", CONNECTION "topic, before, id, messages-only, retained, all, dry-run, yes, status, "
+                          "timeout"},
+    {"export", CONNECTION "topic, since, until, last, order, csv, line-protocol, force, quiet"},
+    {"forget", CONNECTION},
+    {"health", "host, port, ready, writable"},
+    {"history", CONNECTION "topic, field, since, until, step, tz, with, list, chart, csv, columns, "
+                           "json, early, timeout"},
+    {"hook", CONNECTION "body"},
+    {"import", "from, from-credentials, from-cafile, history, time-field, database, "
+               "default-policy, time-column, time-format, decimal, column, "
+               "name-column, unit, header, topic, replace, skip, quiet, timeout, host, "
+               "port, cafile, user, credentials"},
+    {"init", "dir, service, container, host, port, mqtt-port, tls, add-tls, alias, "
+             "admin, from-mosquitto, dry-run, yes"},
+    {"invite", "dir, service, host"},
+    {"join", "dir, service, container"},
+    {"pub", CONNECTION "password, url, message, file, null-message, stdin-file, topic, lines, "
+                       "crlf, bom, utf16, once, json, type, encoding, meta, retain, expire, "
+                       "delay, at, key, lamport, after, acks, timeout, quiet"},
+    {"publish", CONNECTION "topic, lines, crlf, bom, utf16, once, json, type, encoding, meta, "
+                           "retain, expire, delay, at, key, lamport, after, acks, timeout, quiet"},
+    {"reload", CONNECTION "shrink-statistics"},
+    {"rename", CONNECTION "undo, json"},
+    {"restore", "data, force, damaged, quiet"},
+    {"section", CONNECTION "prune, json"},
+    {"status", CONNECTION "timeout, watch, json"},
+    {"sub", CONNECTION "password, url, topic, from, until, last, order, cursor-file, early, "
+                       "json, format, exec, count, timeout, verbose, no-newline, no-retained, "
+                       "retained-only, remove-retained, quiet"},
+    {"subscribe", CONNECTION "topic, from, until, last, order, cursor-file, early, json, format, "
+                             "exec, count, timeout, quiet"},
+    {"tls", "host, dir, rsa"},
+    {"topics", CONNECTION "timeout, prefix, after, limit, sizes, levels, estimate, json"},
+    {"try", CONNECTION "config, since, until, json"},
+    {"user", CONNECTION "data, publish, subscribe, deny-publish, deny-subscribe, role, "
+                        "password-stdin, new-secret, yes, allow-anonymous, certificate-users, "
+                        "client-id, json"},
+    {"verify", "data, quiet"},
+    {"work", CONNECTION "group, topic, ordered-by, jobs, retry-dead, quiet"},
+};
+
+bool
+variable_exists(const char *command, const char *option)
+{
+    for (size_t i = 0; i < sizeof readers / sizeof *readers; i++) {
+        if (strcmp(command, readers[i].command) != 0)
+            continue;
+        for (struct str rest = str_of(readers[i].options), name; str_next_item(&rest, &name);)
+            if (str_eq(name, str_of(option)))
+                return true;
+    }
+    return false;
+}
+
 /* Do not add names to this list: scripts that use such a variable for another purpose would start
  * to fail. */
 static const char *const basic[] = {

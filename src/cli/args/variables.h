@@ -1,15 +1,20 @@
-/* variables.h - environment variables that may be meant for another program.
+/* variables.h - which options are also environment variables, and when a variable is ignored.
  *
- * Every option of a command is also a variable, so each new option claims a name that a container
- * image or a script may already use for itself: HEARSAY_PREFIX=/usr/local, HEARSAY_DELAY=5.  Such
- * a script has to keep working.  If the value of a variable does not fit its option, the command
- * therefore warns and ignores the variable.  Only the basic variables, such as HEARSAY_PORT, are
- * always the command's own, and a wrong value in one of them is an error. */
+ * All commands share the names of the variables.  A script that sets HEARSAY_DRY_RUN for `delete`
+ * would stop importing on the day that `import` gains a --dry-run that reads it.  So an option has
+ * a variable only if a list in variables.c says so, and a new option has none.
+ *
+ * A container image or a script may also use such a name for itself: HEARSAY_PREFIX=/usr/local,
+ * HEARSAY_DELAY=5.  If the value of a variable does not fit its option, the command therefore warns
+ * and ignores the variable.  Only the basic variables, such as HEARSAY_PORT, are always the
+ * command's own, and a wrong value in one of them is an error. */
 #ifndef CLI_ARGS_VARIABLES_H
 #define CLI_ARGS_VARIABLES_H
 
 #include <stdbool.h>
 
+/* Returns true if `command` reads a variable for `option`, such as "delay" of "publish". */
+bool variable_exists(const char *command, const char *option);
 /* Returns true if the variable of `option` is one of the basic variables, which are a fixed list
  * in variables.c.  `option` is the name without the leading dashes, such as "cursor-file". */
 bool variable_is_basic(const char *option);

@@ -1,0 +1,60 @@
+"""A variable that is set for one command does not change a later option of another: src/cli/args/variables.h."""
+
+import pathlib
+import re
+import subprocess
+
+from charts import ON, iso, midnight, points
+from cluster import BIN, Cluster, clean_env, hearsay
+from releases import build
+
+CONNECTION = {"host", "port", "broker", "cafile", "user", "credentials"}
+
+
+def list_variables(program: str) -> dict[str, set[str]]:
+    """Returns the options of each command that have a variable."""
+
+    def read_help(*words: str) -> str:
+        return subprocess.run([program, *words], env=clean_env(), capture_output=True, text=True, check=True).stdout
+
+    found = {}
+    for command in re.findall(r"^  ([a-z]+)  +\S", read_help("help"), re.M):
+        text = read_help(command, "--help")
+        table = text if command == "broker" else text[: text.index("\n  --help ") + 1].rsplit("\n\n", 1)[1]
+        without = "".join(re.findall(r"There is no variable for[^.]*", text))
+        found[command] = set(re.findall(r"^  (?:-\w, )?--([\w-]+)", table, re.M)) - set(
+            re.findall(r"--([\w-]+)", without)
+        )
+    return found
+
+
+def test_no_command_gains_the_variable_of_another_or_loses_its_own() -> None:
+    # Broken if the same environment makes a command do something else after an upgrade.
+    before, released, now = map(list_variables, (build("8c1487a7"), build("08899128"), BIN))
+    for command, names in now.items():
+        others = [options for other, options in now.items() if other != command]
+        taken = set().union(*(before.values() if command == "broker" else others))
+        own = before.get(command, CONNECTION | {"json"})
+        assert names & taken <= own, command
+        assert names >= {name for name in released.get(command, ()) if name in own or name not in taken}, command
+        assert names >= before.get(command, set()), command
+
+
+def test_a_script_with_the_variables_of_other_commands(cluster: Cluster, tmp_path: pathlib.Path) -> None:
+    # Broken if an import is only shown, lands in another zone, or if an export of messages has readings.
+    [broker] = cluster.make(1, args=ON)
+    env = {"HEARSAY_DRY_RUN": "yes", "HEARSAY_TZ": "Asia/Tokyo", "HEARSAY_HISTORY": "yes", "HEARSAY_TIMEOUT": "soon"}
+
+    def run(command: str, *args: str) -> str:
+        done = hearsay(command, "--host", broker.ip, "--port", str(broker.port), *args, env={**env, "TZ": "UTC"})
+        assert done.returncode == 0, done.stderr
+        return done.stdout
+
+    run("health")
+    del env["HEARSAY_TIMEOUT"]
+    (tmp_path / "table").write_text(f"time,value\n{iso(midnight(3))[:19]},5\n")
+    run("import", "--history", "--topic", "t", str(tmp_path / "table"))
+    assert points(broker, "t", "since=1y&step=1h", "time", "last") == [(iso(midnight(3)), 5)]
+    broker.publish("u", "a message")
+    assert '"a message"' in run("export", "--topic", "u")
+    assert run("delete", "--topic", "u") == "1 message would be deleted\n"
