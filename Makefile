@@ -119,7 +119,7 @@ $(BUILD)/gen/%.inc: src/store/%.sql
 	@mkdir -p $(@D)
 	sed 's/\\/\\\\/g; s/"/\\"/g; s/^/"/; s/$$/\\n"/' $< > $@
 SCHEMA := $(patsubst src/store/%.sql,$(BUILD)/gen/%.inc,$(wildcard src/store/*.sql))
-$(BUILD)/src/store/store_schema.o $(BUILD)/src/store/statistics/file.o: $(SCHEMA)
+$(BUILD)/src/store/store_schema.o $(addprefix $(BUILD)/src/store/statistics/,file.o bundle.o): $(SCHEMA)
 
 # So is the page for browsers.
 $(BUILD)/gen/page.inc: tools/embed $(wildcard src/page/*)

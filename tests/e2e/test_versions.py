@@ -356,6 +356,42 @@ def test_its_statistics(cluster, commit):
     assert charts.rows(broker.start()) == expected
 
 
+@pytest.mark.parametrize("commit, args", [*((c, []) for c in SCHEMAS), *((c, charts.ON) for c in STATISTICS)])
+def test_the_way_back(cluster, commit, args):
+    # Broken if a release does not start, or has lost something, after today's program has restored its backup.
+    def contents():
+        return rows(broker), charts.rows(broker) if args else None
+
+    earlier, backup = build(commit), os.path.join(cluster.folder, "backup.db")
+    [broker] = cluster.make(1, program=earlier, args=args)
+    broker.publish("t", "1")
+    if args:
+        charts.publish(broker, [("late", "2", charts.midnight(3))])
+    expected = contents()
+    makers = [earlier] * (commit in PROGRAMS and commit not in WITHOUT_USERS) + [BIN]
+    for index, program in enumerate(makers):
+        subprocess.run([program, "backup", "--data", broker.data, f"{backup}{index}"], env=clean_env(), timeout=30, check=True)
+    for index in range(len(makers)):
+        if index > 0 and not args:
+            os.rename(f"{backup}.statistics", charts.path_of(broker))
+        broker.program, broker.args = BIN, [*charts.ON, "--readings", "10y", "--self-alarms", "yes", "--shared-sections", "yes"]
+        broker.restart().publish("t", "3")
+        charts.settle(broker)
+        assert broker.stop() == 0
+        done = hearsay("restore", "--data", broker.data, "--force", f"{backup}{index}")
+        assert done.returncode == 0 and ("older release" in done.stderr) == (not args), done.stderr
+        if not args:
+            os.rename(charts.path_of(broker), f"{backup}.statistics")
+        broker.program, broker.args = earlier, args
+        broker.start()
+        assert contents() == expected
+        assert "error" not in broker.stderr()
+    if args:
+        charts.publish(broker, [("late", "4", charts.midnight(3))])
+        assert charts.points(broker, "late", "since=1y&step=1d", "mean") == [3]
+        subprocess.run([earlier, "backup", "--data", broker.data, backup], env=clean_env(), timeout=30, check=True)
+
+
 @pytest.mark.parametrize("commit", BLOCKS)
 def test_its_blocks(cluster, commit):
     # Broken if an upgrade, or the restore of an earlier release's backup, loses a reading that is only in a block.

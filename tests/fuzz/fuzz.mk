@@ -53,7 +53,7 @@ $(FUZZ_TARGETS): %: $(FUZZ)/%
 $(FUZZ)/llhttp/%.o: $(LLHTTP)/%.c tests/fuzz/fuzz.mk
 	@mkdir -p $(@D)
 	$(FUZZ_CC) $(FUZZ_FLAGS) -fsanitize=fuzzer-no-link -c -o $@ $<
-$(FUZZ)/src/store/store_schema.o $(FUZZ)/src/store/statistics/file.o: $(SCHEMA)
+$(FUZZ)/src/store/store_schema.o $(addprefix $(FUZZ)/src/store/statistics/,file.o bundle.o): $(SCHEMA)
 $(FUZZ)/%.o: %.c tests/fuzz/fuzz.mk
 	@mkdir -p $(@D)
 	$(FUZZ_CC) $(FUZZ_FLAGS) -fsanitize=fuzzer-no-link -c -o $@ $<

@@ -172,11 +172,17 @@ install_backup(const struct options *o, const char *dir, struct data_file *d)
 static void
 report_success(const struct data_file *d, const char *dir)
 {
-    char text[200];
+    char text[200], log[PATH_MAX], statistics[PATH_MAX];
+    snprintf(log, sizeof log, "%s/broker.db", dir);
     fprintf(stderr, "restored to %s: %s\n", dir, data_file_describe(d, text));
     fprintf(stderr,
             "Start the broker with its usual options. In a cluster, it fetches the messages "
             "that are newer than the backup from the other brokers.\n");
+    if (!d->statistics.has_statistics && data_file_find_statistics(log, statistics))
+        fprintf(stderr,
+                "The backup has no statistics, so '%s' stays. If you go back to an older release, "
+                "which may refuse that file, move it out of the folder.\n",
+                statistics);
     if (d->found.messages > 0 && time(NULL) - d->found.first.ms / 1000 > RETENTION_DAYS * DAY_S)
         fprintf(stderr,
                 "An hour after the start, it removes messages older than --retention (%d days by "

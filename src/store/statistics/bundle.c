@@ -25,17 +25,27 @@ enum { BUSY_MS = 10000, FILE_MODE = 0640, FAULTS_REPORTED_MAX = 20, WRITE_VERSIO
 enum content { OLD_ROWS = 1, ROWS = 2, BLOCKS = 4, SALVAGED_BLOCKS = 8 };
 enum { WITH_READINGS = BLOCKS | SALVAGED_BLOCKS, ALWAYS = OLD_ROWS | ROWS | WITH_READINGS };
 
+/* A copy keeps the version of its source, so that the release that wrote a backup can still start
+ * after a later one has restored it.  Only a broker converts the file. */
+static const char old_schema[] =
+#include "statistics.inc"
+    "CREATE TABLE statistics_late (topic INTEGER NOT NULL, hour INTEGER NOT NULL,"
+    " from_ms INTEGER NOT NULL, until_ms INTEGER NOT NULL, PRIMARY KEY (topic, hour)) WITHOUT "
+    "ROWID";
+
 static const struct {
     unsigned    contents;
     const char *text;
 } copy_steps[] = {
+    {OLD_ROWS, old_schema},
+    {ROWS | WITH_READINGS, statistics_schema},
     {ALWAYS, COPY("state", "name, value")},
     {ALWAYS, COPY("series", "id, topic, field, first_day, last_day, is_partial")},
     {ALWAYS, COPY("steps", "step, series, " VALUES)},
     {ALWAYS, COPY("stale", "topic, from_ms, until_ms, is_pause")},
     {ALWAYS, COPY("deletions", "id")},
     {OLD_ROWS, COPY("hours", "day, series, hour, " VALUES)},
-    {OLD_ROWS, "UPDATE main.statistics_state SET value = 2 WHERE name = 'version'"},
+    {OLD_ROWS, COPY("late", "topic, hour, from_ms, until_ms")},
     {ROWS | WITH_READINGS, COPY("hours", "day, series, hour, " VALUES ", " FIGURES)},
     {ROWS | WITH_READINGS, COPY("ends", "series, hour, ms")},
     {ROWS | WITH_READINGS, COPY("purged", "hour, topic")},
@@ -129,8 +139,6 @@ copy_content(sqlite3 *db, enum content content)
 {
     uint64_t version = 0;
     int      rc      = sqlite3_exec(db, "BEGIN", NULL, NULL, NULL);
-    if (rc == SQLITE_OK)
-        rc = sqlite3_exec(db, statistics_schema, NULL, NULL, NULL);
     if (rc == SQLITE_OK)
         rc = read_number(
             db, "SELECT max(value) FROM source.statistics_state WHERE name = 'version'", &version);
@@ -241,11 +249,13 @@ write_statistics(const char *backup, const char *statistics, struct buf *problem
 {
     char     temp[PATH_MAX], side[PATH_MAX], pragmas[200];
     sqlite3 *db = NULL;
+    bool     is_old =
+        ask_file(backup, "SELECT value FROM statistics_state WHERE name = 'version'") == 1;
     snprintf(temp, sizeof temp, "%s.new", statistics);
     snprintf(pragmas, sizeof pragmas,
              "PRAGMA page_size = 4096; PRAGMA auto_vacuum = INCREMENTAL; PRAGMA application_id = "
              "%d; PRAGMA user_version = %d",
-             STATISTICS_APPLICATION_ID, STATISTICS_VERSION);
+             STATISTICS_APPLICATION_ID, is_old ? 1 : STATISTICS_VERSION);
     int error = create_like(temp, backup),
         rc    = error == 0 ? open_file(temp, SQLITE_OPEN_READWRITE, &db) : SQLITE_OK;
     if (db && rc == SQLITE_OK)
