@@ -92,12 +92,61 @@ a_stream_that_retires_and_goes_on_is_read_again(void **state)
     disk_close(&d);
 }
 
+/* Without it the broker crashes if retention forgets a retired stream while core revives it. */
+static void
+a_forgotten_stream_goes_on_above_a_floor(void **state)
+{
+    (void)state;
+    for (int in_memory = 0; in_memory <= 1; in_memory++) {
+        struct disk   d;
+        struct writer a = kit_writer(5);
+        disk_open(&d, in_memory);
+        blob_drop(kit_batch(&a, 3, "a/"));
+        disk_put(&d, kit_batch(&a, 2, "a/"), 1);
+        disk_restart(&d);
+        assert_int_equal(d.found->stream[0].floor, 3);
+        assert_int_equal(d.found->stream[0].head, 5);
+        disk_close(&d);
+    }
+}
+
+/* Without it the messages that an earlier release has refused follow their effects unmarked. */
+static void
+a_start_waives_what_late_batches_lack_of_a_retired_stream(void **state)
+{
+    const struct msg answer = {.topic = STR("answer")};
+    struct disk      d;
+    struct writer    asker = kit_writer(5), answerer = kit_writer(6);
+    (void)state;
+    disk_open(&d, false);
+    disk_put(&d, kit_batch(&asker, 3, "a/"), 1);
+    for (int i = 0; i < 3; i++)
+        retained_drop(disk_retain(&d, &(struct retention){.age_ms = 10, .retire_ms = 1000}, 1500));
+    for (uint64_t seq = 4; seq <= 100; seq++) {
+        struct commit_result result;
+        struct commit        c = {.kind = COMMIT_BATCH,
+                                  .batch = kit_seal(&answerer, &answer, 1, &(struct mark){5, seq}, 1),
+                                  .late = true};
+        disk_commit(&d, &c, 1, 1501, &result);
+        blob_drop(c.batch);
+    }
+    disk_stop(&d);
+    disk_execute(&d,
+                 "INSERT INTO peers VALUES ('127.0.0.1:1', 4, x'7f000001', 1, 'peer', 1, 1, 0)");
+    disk_start(&d);
+    assert_true(d.found->stream[0].retired);
+    assert_int_equal(d.found->stream[0].waived, 100);
+    disk_close(&d);
+}
+
 int
 main(void)
 {
     const struct CMUnitTest test[] = {
         cmocka_unit_test(streams_that_retired_cost_readers_nothing),
         cmocka_unit_test(a_stream_that_retires_and_goes_on_is_read_again),
+        cmocka_unit_test(a_forgotten_stream_goes_on_above_a_floor),
+        cmocka_unit_test(a_start_waives_what_late_batches_lack_of_a_retired_stream),
     };
     return cmocka_run_group_tests_name("store streams", test, NULL, NULL);
 }
