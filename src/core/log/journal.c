@@ -864,6 +864,10 @@ revive(struct journal *j, struct retired *r)
     s->revival       = ++j->revivals;
     if (!r->stored)
         return;
+    tracef(TRACE_INFO,
+           "a member has messages of %.*s that this broker has missed for longer than its "
+           "retention: it fetches those that are left",
+           STR_ARG(r->stored->origin));
     restore_stream(j, s, r->stored);
     CHECK(vector_set(&j->durable, (struct mark){s->id, s->durable}) == ERR_OK);
     s->came               = j->passed;
