@@ -61,6 +61,9 @@ swarm_long_cut(struct swarm *w)
         if (one_in(w, 3))
             move_client(w);
     }
+    uint32_t absent = any(w, SUBS); /* its cursor misses the revival, unless it moves before */
+    sim_hear_cursor(w->s, w->sub[absent]);
+    sim_leave(w->s, w->sub[absent]);
     sim_tell(w->s, "---- it heals");
     if (one_in(w, 2))
         sim_heal_all(w->s);
@@ -74,5 +77,6 @@ swarm_long_cut(struct swarm *w)
         if (one_in(w, 2))
             move_client(w);
     }
+    sim_move(w->s, w->sub[absent], w->sub_at[absent]);
     swarm_mend(w);
 }
