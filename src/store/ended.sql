@@ -1,4 +1,4 @@
--- ended.sql - streams that peers retired before this broker had all their messages
+-- ended.sql - streams that peers have retired before this broker
 -- (retention/store_ended.h).  Streams that this broker retired itself are flagged in `streams`.
 -- A row below the head of its stream says where the stream was retired before its revival.
 -- The table needs no new schema version: an older release leaves it alone.

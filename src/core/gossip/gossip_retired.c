@@ -18,13 +18,13 @@
 #include "core/gossip/gossip_part.h"
 
 /* Adds the stream to the list for the store, because after a restart no peer may be there to
- * announce it again.  A stream that this broker holds in full is left out, since no part of it can
- * come back. */
+ * announce it again.  A stream that has expired here in full is left out: no part of it can come
+ * back, and no cursor that has dropped it can get its messages again. */
 static void
-add_if_incomplete(struct ended_list *news, const struct retired *r, const struct stream *s,
-                  uint64_t quiet_ms)
+add_unless_expired(struct ended_list *news, const struct retired *r, const struct stream *s,
+                   uint64_t quiet_ms)
 {
-    if (!s || s->held < r->head)
+    if (!s || s->floor < r->head)
         news->at[news->count++] = (struct ended){r->id, r->head, r->stamp, quiet_ms};
 }
 
@@ -95,16 +95,17 @@ gossip_on_retired(const struct intake *in, const struct frame_retired *retired)
         uint64_t              shown = s ? stream_shown(s) : 0;
         if (!journal_told_retired(in->j, r, shown))
             continue;
-        add_if_incomplete(news, r, s, retired->quiet_ms);
+        add_unless_expired(news, r, s, retired->quiet_ms);
+        if (!s || s->held < r->head) {
+            set_lacks_retired(in->g);
+            in->g->missed_streams++;
+        }
         if (!s)
             continue;
         gossip_judge_lack(in->g, s, in->now);
         /* Batches that wait for more of the stream need not wait any longer. */
         stream_released(in->g, s);
     }
-    if (news->count > 0)
-        set_lacks_retired(in->g);
-    in->g->missed_streams += news->count;
     /* Save `lacks_retired` first: after a restart, these streams are no longer news that would set
      * the flag. */
     latest_note(in);

@@ -216,7 +216,8 @@ what_was_told_outlives_the_process(void **state)
     push(&d, &here);
     push(&d, &half);
     get_retired(&d, RETIRE_MS, (struct retired){.id = HERE, .head = 1, .stamp = 9});
-    assert_int_equal(d.commit_count, 0); /* nothing of it can come back */
+    assert_int_equal(d.commit_count, 1); /* for cursors that have dropped it; nothing is lacked */
+    store_answers_all(&d, ERR_OK);
     get_retired(&d, RETIRE_MS + 1, (struct retired){.id = S, .head = 2, .stamp = 9});
     get_retired(&d, RETIRE_MS, (struct retired){.id = HALF, .head = 2, .stamp = 9});
     get_retired(&d, RETIRE_MS, (struct retired){.id = HALF, .head = 2, .stamp = 9});

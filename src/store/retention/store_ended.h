@@ -1,11 +1,11 @@
-/* store_ended.h - remembers streams that peers retired before this broker had all their messages.
+/* store_ended.h - remembers streams that peers have retired before this broker.
  *
  * A peer that was switched off for weeks may come back with old messages of a stream that the
  * cluster has retired meanwhile.  This broker must not accept those messages as new.  It has to
  * remember the retirement on disk, because all brokers that know of it may restart at the same
  * time.  A broker that retires a stream itself records that in the table `streams`.  A broker that
- * is told of the retirement, and lacks some or all of the stream, stores the stream's last seq in
- * the table `ended`.
+ * is told of the retirement, and lacks or still keeps some of the stream, stores the stream's last
+ * seq in the table `ended`.
  *
  * A row also keeps the retired head of a revived stream (core/log/journal.h).  The stream's head is
  * then above the row's seq.
