@@ -48,9 +48,11 @@ lose_log(struct site *f)
 static void
 start_with_log(struct site *f, struct mark end)
 {
-    struct buf problem = {0};
+    struct buf         problem = {0};
+    struct statistics *opened  = NULL;
     site_stop(f);
-    assert_int_equal(statistics_open(&f->st, f->path, STR("c"), NULL, &problem), ERR_OK);
+    assert_int_equal(statistics_open(&opened, f->path, STR("c"), NULL, &problem), ERR_OK);
+    f->st = opened;
     statistics_compare_log(f->st, &(struct vector){&end, 1, 1}, 7);
 }
 

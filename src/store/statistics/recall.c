@@ -147,6 +147,8 @@ recall_time(struct statistics *file, const struct entry *e, const struct reading
         return s->ms;
 
     int64_t kept_ms = t->has_guess ? guess_time(&x, t->guess) : s->ms;
+    if (x.number_count == 0) /* no row can tell */
+        return kept_ms;
     if (t->has_guess && weigh_time(&x, kept_ms) != CONTRADICTS)
         return prefer_proven_guess(&x, t, kept_ms);
     for (uint32_t guess = 0; guess < BY_FIELD + ZONES * x.field_count;
