@@ -180,13 +180,21 @@ statistician_on_frame(struct server *s, const struct addr *from, struct str text
     statistician_wake(s, 0);
 }
 
-/* A stream that has retired here has left this broker's cursor. */
+/* Lowers a peer's cursor to what the statistics here can reach.  A stream that has retired here has
+ * left their cursor, and the log takes no more messages of a closed one. */
 static void
-drop_retired(const struct server *s, struct vector *cursor)
+lower_to_reachable(const struct server *s, struct vector *cursor)
 {
-    for (uint32_t i = cursor->count; i-- > 0;)
-        if (journal_retired(broker_journal(server_broker(s)), cursor->at[i].stream))
-            CHECK(vector_set(cursor, (struct mark){cursor->at[i].stream, 0}) == ERR_OK);
+    const struct journal *j = broker_journal(server_broker(s));
+    for (uint32_t i = cursor->count; i-- > 0;) {
+        struct mark          m      = cursor->at[i];
+        const struct stream *stream = journal_find(j, m.stream);
+        if (journal_retired(j, m.stream))
+            m.seq = 0;
+        else if (stream && stream_is_closed(stream) && stream->visible < m.seq)
+            m.seq = stream->visible;
+        CHECK(vector_set(cursor, m) == ERR_OK);
+    }
 }
 
 /* ---- answering ---- */
@@ -234,7 +242,7 @@ answer_question(struct server *s, struct received *r)
         on_answered(&r->job, s);
         return;
     }
-    drop_retired(s, &r->frame.cursor);
+    lower_to_reachable(s, &r->frame.cursor);
     statistician_hurry(s, &r->frame.cursor);
     r->job = (struct statistics_job){.run = run_answer, .done = on_answered};
     statistician_submit(s, &r->job);
@@ -337,7 +345,7 @@ merge_answer(struct server *s, struct exchange *answer)
                                        .on_result         = on_page_merged};
     answer->page      = (struct buf){0};
     answer->cursor    = (struct vector){0};
-    drop_retired(s, &m->needed);
+    lower_to_reachable(s, &m->needed);
     f->peer_has_all &= answer->type == ROWS;
     f->question.times = span_hull(f->question.times, answer->times);
     f->question.place = answer->place;

@@ -1,0 +1,41 @@
+/* Brokers that were down or apart for longer than a stream takes to retire. */
+#include "sim/whole/scenarios/kit.h"
+
+#define DAY_MS UINT64_C(86400000)
+
+/* The topic "u", its field "x", and a step of 2025-12-31 with one reading of 5. */
+static const char page[] = "\x04u\x09x\x02\xc2\x86\xcf\x05\x01\x01\x14\x14\x14\x14";
+
+static bool
+has_series(uint32_t broker, const char *topic)
+{
+    struct request *r = expect_http(200, broker, text_of("GET /series?filter=%s", topic), "");
+    hang_up(r);
+    return is_text(member_of(r, "series.0.topic"), topic);
+}
+
+/* B would wait with A's rows until it had counted messages that its log no longer accepts. */
+SCENARIO(rows_come_from_a_peer_that_still_has_a_retired_stream)
+{
+    open_cluster(3, false);
+    machine_set_option(ALL_BROKERS, "statistics", "10y");
+    machine_set_option(ALL_BROKERS, "retention", "2d");
+    start_cluster(3);
+    expect_http(201, A, "POST /topics/t?acks=3", "1");
+    stop_broker(B);
+    expect_http(201, A, "POST /topics/t?acks=2", "2");
+    stop_broker(A);
+    world_leap(8 * DAY_MS);
+    world_run_for(20000);
+
+    start_broker(B);
+    world_run_for(10000);
+    stop_broker(C);
+    start_broker(A);
+    await_cluster();
+    expect_http(200, A, "POST /series", page);
+    world_run_for(20000);
+    expect_that(has_series(B, "u"));
+}
+
+SCENARIOS_MAIN
