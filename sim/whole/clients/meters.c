@@ -1,28 +1,32 @@
-/* Meters whose readings the statistics count, and an operator who imports, corrects and deletes
- * readings.  A run has these clients only with `--clients meters`. */
+/* Meters whose readings the statistics count, and an operator who imports, corrects, deletes and
+ * undoes.  A run has these clients only with `--clients meters`. */
 #include "sim/whole/clients/meters.h"
 
 #include "base/varint_buf.h"
 #include "sim/whole/clients/point_page.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 
 enum { METERS = 2, HOUR_MS = 3600000 };
 
-const char *const meter_topic_names[TOPIC_COUNT] = {"meter/plain",     "meter/brief",
-                                                    "meter/private",   "$influx/meter/autogen/plug",
-                                                    "meter/corrected", "meter/imported"};
+const char *const meter_topic_names[TOPIC_COUNT] = {"meter/plain",    "meter/brief",
+                                                    "meter/private",  "$influx/meter/autogen/plug",
+                                                    "meter/imported", "meter/imported"};
+
+/* A point takes all of these requests if it is imported, and otherwise the first and the last. */
+enum meter_step { STEP_ASKING, STEP_BEGINNING_IMPORT, STEP_SENDING };
 
 struct meter_client {
     struct caller caller;
     uint32_t      reading; /* of the present request, or the first one that a deletion may spare */
-    bool          is_asking; /* for the point that the reading will replace */
+    enum meter_step step;
 };
 
 struct meters meters;
 
 static struct {
-    struct meter_client meter[METERS], eraser, cleaner, reader;
+    struct meter_client meter[METERS], eraser, undoer, cleaner, reader;
     int64_t             first_slot_ms;
     bool                has_open_deletion; /* it got no answer, and may take effect at any time */
 } own;
@@ -80,12 +84,13 @@ send_reading(struct meter_client *m)
     if (r->topic == TOPIC_ROWS) {
         snprintf(request, sizeof request, "POST /series");
         write_rows(&body, field);
-    } else if (r->topic == TOPIC_WRITTEN && world_chance(75)) {
+    } else if (r->import != 0) {
+        snprintf(request, sizeof request, "POST /readings?import=%016" PRIx64 "-1", r->import);
+        if (m->step == STEP_SENDING)
+            point_page_write(&body, meter_topic_names[r->topic], slot_ms, m->reading, field);
+    } else if (r->topic == TOPIC_WRITTEN) {
         snprintf(request, sizeof request, "POST /write?db=meter&precision=ms");
         buf_sayf(&body, "plug all=%u,%s=1 %lld", m->reading, field, (long long)slot_ms);
-    } else if (meters_have_points(r->topic)) {
-        snprintf(request, sizeof request, "POST /readings");
-        point_page_write(&body, meter_topic_names[r->topic], slot_ms, m->reading, field);
     } else {
         snprintf(request, sizeof request, "POST /topics/%s\nHearsay-Meta-Measured: %lld",
                  meter_topic_names[r->topic],
@@ -124,11 +129,19 @@ measure(void *ctx)
     r->slot                 = (uint32_t)world_random(METER_SLOTS);
     r->may_be_deleted =
         r->topic == TOPIC_PRIVATE && (own.eraser.caller.is_waiting || own.has_open_deletion);
-    m->is_asking = meters_have_points(r->topic);
-    if (m->is_asking)
+    if (r->topic == TOPIC_CORRECTED || (r->topic == TOPIC_WRITTEN && world_chance(25)))
+        r->import = (m->reading + UINT64_C(1)) << 32 | 1;
+    m->step = meters_have_points(r->topic) ? STEP_ASKING : STEP_SENDING;
+    if (m->step == STEP_ASKING)
         meters_ask(&m->caller, r->broker, r->topic);
     else
         send_reading(m);
+}
+
+static bool
+is_being_undone(const struct meter_reading *r)
+{
+    return own.undoer.caller.is_waiting && r == &meters.reading[own.undoer.reading];
 }
 
 /* A broker shows a correction that it has acknowledged, until it starts again or its statistics
@@ -140,7 +153,7 @@ check_shown_point(const struct caller *c, const struct meter_reading *shown)
                     1u << INCIDENT_FULL_DISK | 1u << INCIDENT_FAILING_DISK;
     for (const struct meter_reading *r = shown; r < meters.reading + meters.reading_count; r++)
         if (r->replaced == shown && r->is_acknowledged && r->broker == c->broker &&
-            r->answered_ms < c->sent_ms &&
+            !r->may_be_deleted && !is_being_undone(r) && r->answered_ms < c->sent_ms &&
             !incident_find(ends, 1u << c->broker, r->answered_ms, WORLD_NEVER))
             world_violation("later_point_wins", "%s shows r%td_, which r%td_ has replaced there",
                             machine_name(c->broker), shown - meters.reading, r - meters.reading);
@@ -152,19 +165,21 @@ on_meter_answer(void *ctx)
     struct meter_client  *m = ctx;
     struct meter_reading *r = &meters.reading[m->reading];
     uint64_t              number;
-    if (!m->is_asking) {
+    if (m->step == STEP_SENDING) {
         r->is_acknowledged = m->caller.status / 100 == 2;
         r->answered_ms     = world_now_ms();
         r->may_be_deleted |= r->topic == TOPIC_ROWS && may_have_missed_deletion(r->broker);
         return;
     }
     /* Only the same connection is sure to reach the same process. */
+    if (!m->caller.line)
+        r->replaced = NULL;
     for (uint32_t i = 0; m->caller.line && meters_read_value(&m->caller, i, &number); i++)
         if (number < meters.reading_count && meters.reading[number].slot == r->slot)
             r->replaced = &meters.reading[number];
-    if (r->replaced)
+    if (m->step == STEP_ASKING && r->replaced)
         check_shown_point(&m->caller, r->replaced);
-    m->is_asking = false;
+    m->step = m->step == STEP_ASKING && r->import != 0 ? STEP_BEGINNING_IMPORT : STEP_SENDING;
     send_reading(m);
 }
 
@@ -197,6 +212,38 @@ on_deleted(void *ctx)
         r->is_deleted |= m->caller.status == 200 && r->topic == TOPIC_PRIVATE &&
                          r->is_acknowledged && !r->may_be_forgotten &&
                          r->broker == m->caller.broker;
+}
+
+/* Undoes an import that has ended, with or without an answer, and usually at its own broker. */
+static void
+send_undo(void *ctx)
+{
+    struct meter_client *m = ctx;
+    char                 request[METER_TEXT_BYTES];
+    if (m->caller.is_waiting || meters.reading_count == 0)
+        return;
+    m->reading = (uint32_t)world_random(meters.reading_count);
+    while (m->reading > 0 && meters.reading[m->reading].import == 0)
+        m->reading--;
+    const struct meter_reading *r = &meters.reading[m->reading];
+    if (r->import == 0 || r->answered_ms == 0)
+        return;
+    snprintf(request, sizeof request, "DELETE /topics?id=%016" PRIx64 "-1", r->import);
+    caller_request(&m->caller, world_chance(70) ? r->broker : cast_any_broker(), request, STR(""),
+                   METER_ANSWER_MS);
+}
+
+/* An undo that is refused deletes nothing.  Another broker may not have the import's page yet. */
+static void
+on_undone(void *ctx)
+{
+    const struct meter_client *m      = ctx;
+    struct meter_reading      *r      = &meters.reading[m->reading];
+    int                        status = m->caller.status;
+    world_count("statistics: refused undos", status == 409 || status == 503);
+    r->may_be_deleted |= status != STATUS_NOT_SENT && status / 100 != 4 && status != 503;
+    r->is_deleted |= status == 200 && r->is_acknowledged && !r->may_be_forgotten &&
+                     r->broker == m->caller.broker;
 }
 
 static void
@@ -255,6 +302,9 @@ troupe_meters(void)
     add_client(&own.eraser, "eraser", on_deleted);
     if (world_chance(60))
         cast_repeat(3000, 20000, send_deletion, &own.eraser);
+    add_client(&own.undoer, "undoer", on_undone);
+    if (world_chance(60))
+        cast_repeat(500, 6000, send_undo, &own.undoer);
     add_client(&own.cleaner, "cleaner", NULL);
     if (world_chance(30))
         cast_repeat(3000, 20000, send_deletion_of_messages, &own.cleaner);

@@ -5,7 +5,8 @@
  * that many readings share, and tells the single readings apart.
  *
  * Points have one of a few times, their *slots*, so they replace each other's field "all".  A meter
- * first asks a broker for the present value of a slot, and then sends its correction there. */
+ * first asks a broker for the present value of a slot, and then sends its correction there.
+ * Each imported point is an import of its own, which the operator may undo. */
 #ifndef SIM_WHOLE_CLIENTS_METERS_H
 #define SIM_WHOLE_CLIENTS_METERS_H
 
@@ -23,7 +24,7 @@ enum meter_topic {
     TOPIC_BRIEF,     /* `keep` erases its messages */
     TOPIC_PRIVATE,   /* the operator deletes it again and again */
     TOPIC_WRITTEN,   /* has points from /write and from imports */
-    TOPIC_CORRECTED, /* has points from imports */
+    TOPIC_CORRECTED, /* has points from imports, and the name of the next one */
     TOPIC_ROWS, /* has imported rows, and no single readings; it may be deleted before the run */
     TOPIC_COUNT
 };
@@ -35,6 +36,7 @@ struct meter_reading {
     const struct meter_reading *replaced; /* the point that the broker showed just before */
     bool                        is_acknowledged;
     uint64_t                    answered_ms;
+    uint64_t                    import; /* the identity of its import, or 0 */
     bool                        may_be_deleted, is_deleted;
     bool                        may_be_lost; /* after the loss of a file, no other file had it */
     bool                        may_be_forgotten; /* the same for the files of its own broker */

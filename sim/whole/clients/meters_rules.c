@@ -7,7 +7,9 @@
  *     statistics_are_equal     all brokers have the same readings, also from imports
  *     deleted_reading_is_gone  no broker has a row or a byte of a deleted reading
  *     later_reading_stays      a deletion removes nothing that was sent after its answer
- *     later_point_wins         a point replaces the one that its broker showed just before */
+ *     later_point_wins         a point replaces the one that its broker showed just before
+ *     undo_restores            after an accepted undo, no broker has the imported point, and each
+ *                              shows the point that it had replaced, or a later one */
 #include "sim/whole/clients/meters.h"
 
 #include "sim/whole/clients/inspect.h"
@@ -215,7 +217,8 @@ judge_reading(const struct meter_reading *r, uint32_t members)
     bool        is_due = r->is_acknowledged && !r->may_be_lost && !r->may_be_deleted;
     snprintf(field, sizeof field, "r%u_", number_of(r));
     world_count("statistics: readings", r->counted_by != 0);
-    world_count("statistics: deleted readings", r->is_deleted);
+    world_count("statistics: deleted readings", r->is_deleted && r->import == 0);
+    world_count("statistics: undone imports", r->is_deleted && r->import != 0);
     world_count("statistics: readings lost with a file",
                 r->is_acknowledged && r->may_be_lost && !r->may_be_deleted && !r->counted_by);
     world_count("statistics: single readings without a message", r->listed_by && !r->logged_by);
@@ -235,24 +238,25 @@ judge_reading(const struct meter_reading *r, uint32_t members)
         (r->topic != TOPIC_ROWS || r->is_acknowledged))
         world_violation("statistics_are_equal", "%s of %s is in the statistics %#x of %#x", field,
                         topic, r->counted_by, members);
+    if (r->is_deleted && r->import != 0 && r->counted_by != 0)
+        world_violation("undo_restores", "%s of %s is still in the statistics %#x", field, topic,
+                        r->counted_by);
     EACH_MEMBER(broker)
-        if (r->is_deleted && disk_statistics_have_text(broker, field))
+        if (r->is_deleted && r->import == 0 && disk_statistics_have_text(broker, field))
             world_violation("deleted_reading_is_gone", "%c still has %s", LETTER(broker), field);
 }
 
 static void
 judge_point(const struct meter_reading *point, uint32_t members)
 {
-    const char *topic = meter_topic_names[point->topic];
-    uint32_t    shown = 0;
+    const char *topic    = meter_topic_names[point->topic];
+    uint32_t    shown    = 0;
+    bool        has_undo = false;
     world_count("statistics: points that replace another", point->replaced && point->counted_by);
     if (point->replaced && point->replaced->listed_by & point->counted_by)
         world_violation("later_point_wins", "%c shows r%u_ of %s, which r%u_ has replaced at %c",
                         LETTER(__builtin_ctz(point->replaced->listed_by & point->counted_by)),
                         number_of(point->replaced), topic, number_of(point), LETTER(point->broker));
-    if (point->listed_by != 0 && point->listed_by != members)
-        world_violation("statistics_are_equal", "r%u_ of %s wins at the brokers %#x of %#x",
-                        number_of(point), topic, point->listed_by, members);
     EACH_READING(r) {
         if (r->topic != point->topic || r->slot != point->slot)
             continue;
@@ -260,10 +264,15 @@ judge_point(const struct meter_reading *point, uint32_t members)
             world_violation("later_point_wins", "r%u_ of %s is shown beside another point",
                             number_of(r), topic);
         shown |= r->listed_by;
+        has_undo |= r->may_be_deleted;
     }
+    if (point->listed_by != 0 && point->listed_by != members &&
+        !(has_undo && meters.has_lost_deletion))
+        world_violation("statistics_are_equal", "r%u_ of %s wins at the brokers %#x of %#x",
+                        number_of(point), topic, point->listed_by, members);
     if (point->counted_by & ~shown)
-        world_violation("later_point_wins", "the time of r%u_ of %s has no value", number_of(point),
-                        topic);
+        world_violation(has_undo ? "undo_restores" : "later_point_wins",
+                        "the time of r%u_ of %s has no value", number_of(point), topic);
 }
 
 static void
