@@ -4,10 +4,10 @@
 #include "store/statistics/statistics.h"
 
 /* Far below the first limit, the import fails for the number of its series. */
-enum { NOTED_MAX = 4 * STATISTICS_SERIES_MAX, SERIES_SPELLS_MAX = 1000 };
+enum { NOTED_MAX = 4 * STATISTICS_SERIES_MAX, SERIES_ORIGINS_MAX = 1000 };
 
 /* An origin may pause while another one takes its place, but only a few times, and for long. */
-enum { SPELLS_MAX = 8, PAUSE_INTERVALS = 10 };
+enum { SPELLS_MAX = 8, PAUSES_MAX = 64, PAUSE_INTERVALS = 10 }; /* of an origin; of a series */
 
 /* The lines of an origin between two pauses. */
 struct spell {
@@ -45,12 +45,12 @@ find_spell(struct origins *all, uint64_t hash, struct origin origin, int64_t ms)
     for (; *end; end = &(*end)->next, count++)
         own = are_same((*end)->origin, origin) ? *end : own;
     const int64_t step_ms = own ? time_max(own->times.from - ms, ms + 1 - own->times.until) : 0;
-    if (own && (own->number == SPELLS_MAX || own->interval_ms == 0 ||
+    if (own && (own->number == SPELLS_MAX || count >= PAUSES_MAX || own->interval_ms == 0 ||
                 step_ms < time_max(HOUR_MS, PAUSE_INTERVALS * own->interval_ms))) {
         own->interval_ms = time_max(own->interval_ms, step_ms);
         return own;
     }
-    if (count == SERIES_SPELLS_MAX)
+    if (count == SERIES_ORIGINS_MAX + PAUSES_MAX)
         return NULL;
     *end  = arena_take(&all->arena, sizeof **end);
     **end = (struct spell){NULL, origin, SPAN_NONE, find_times(all, origin),
