@@ -109,3 +109,11 @@ def test_an_import_fails_if_it_leaves_a_series_out(cluster: Cluster, tmp_path) -
     ]:
         assert word in import_text(broker, f"{good}{line}\n", "--quiet", code=1)
     import_text(broker, f'm v=1 {START}\nn s="text" {old}\n', "--database", "home", code=1)
+
+
+def test_an_import_fails_if_its_rows_do_not_fit(cluster: Cluster) -> None:
+    # Broken if the command succeeds, and the broker then removes the rows to keep its limit.
+    broker = cluster.make(1, args=[*ON, "--statistics-bytes", "1M"])[0]
+    rows = "".join(f"{START - i * HOUR},t/{i // 5000},{i / 7}\n" for i in range(30000))
+    said = import_text(broker, "time,topic,value\n" + rows, "--quiet", code=1)
+    assert "statistics-bytes" in said and "series, such as t/" in said

@@ -2,6 +2,7 @@
 
 #include "base/blob.h"
 #include "base/mem.h"
+#include "cli/data/arrival.h"
 #include "cli/data/broker_readings.h"
 #include "cli/data/import_report.h"
 #include "cli/data/overlap.h"
@@ -14,7 +15,6 @@
 #include "core/types/types_text.h"
 #include "io/clock.h"
 #include "io/entropy.h"
-#include "series/influx_topic.h"
 #include "series/zone.h"
 #include "store/statistics/pages.h"
 
@@ -310,36 +310,6 @@ check_broker(struct history_input *in, const struct options *o, struct hearsay *
     return in->failure == ERR_OK;
 }
 
-/* A series may lose only readings that are older than the option statistics allows.  Near its
- * limit, of which unlisted series below $influx may take nine tenths, the broker may also drop
- * series that it has accepted.  It does not list topics that have only texts, so after a refusal
- * they may be missing. */
-static bool
-has_all_series(struct history_input *in, const struct options *o, const struct sender *sum)
-{
-    const struct spool      *spool   = &in->spool;
-    const struct spool_name *example = NULL;
-    uint64_t                 count   = 0;
-    bool                     is_sure = true;
-    if (is_dry_run(o) ||
-        (sum->refused == 0 && in->listed_count + spool->series_count < STATISTICS_SERIES_MAX / 10))
-        return true;
-    if (overlap_list_series(&in->spool, sum->h, o, &in->listed_count) != EXIT_OK)
-        return false;
-    for (size_t i = 0; i < spool->names.count; i++) {
-        const struct spool_name   *name = spool->name[i];
-        const struct spool_series *x    = name->series;
-        is_sure &= name->topic || name->series_count > 0 || sum->refused == 0 ||
-                   !influx_topic_has_prefix(name->text);
-        if (x && x->count > 0 && x->known_days.from > time_index(x->last_ns, NS_PER_MS) &&
-            count++ == 0)
-            example = name;
-    }
-    if (example)
-        import_report_missing(o, example, count);
-    return is_sure && count == 0;
-}
-
 static int
 report(struct history_input *in, const struct options *o, const struct sender *sum)
 {
@@ -375,8 +345,8 @@ report(struct history_input *in, const struct options *o, const struct sender *s
                  "%llu entries were left out, because their topics begin with $: give them other "
                  "topics, or for line protocol add --database NAME\n",
                  (unsigned long long)reserved_count);
-    const bool is_complete =
-        has_all_series(in, o, sum) && in->spool.refused_count + reserved_count == 0;
+    const bool is_complete = (is_dry_run(o) || arrival_check(in, sum->h, o, sum->refused > 0)) &&
+                             in->spool.refused_count + reserved_count == 0;
     if (in->bad_count > 0)
         cli_sayf(o, "%llu line%s could not be used; correct the file, and import it again\n",
                  (unsigned long long)in->bad_count, in->bad_count == 1 ? "" : "s");

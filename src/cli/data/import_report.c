@@ -57,21 +57,6 @@ import_report_series(const struct history_input *in, FILE *to)
     buf_fini(&name);
 }
 
-void
-import_report_missing(const struct options *o, const struct spool_name *example, uint64_t count)
-{
-    struct buf name = {0};
-    plain_add(&name, example->topic->text, PLAIN_LINE);
-    buf_sayf(&name, "%s", example->text.n > 0 ? "#" : "");
-    plain_add(&name, example->text, PLAIN_LINE);
-    cli_sayf(o,
-             "the import is incomplete: the broker left out %llu series, such as %.*s. Check its "
-             "log, its "
-             "option statistics and its [topic] sections, and keep the file\n",
-             (unsigned long long)count, STR_ARG(buf_str(&name)));
-    buf_fini(&name);
-}
-
 static void
 append_shell_word(struct buf *out, const char *word)
 {

@@ -6,9 +6,6 @@
 
 /* Prints the readers' notes, and two lines for each series. */
 void import_report_series(const struct history_input *in, FILE *to);
-/* Says that the broker lacks `count` series of the file. */
-void import_report_missing(const struct options *o, const struct spool_name *example,
-                           uint64_t count);
 /* Prints the command that deletes the import's messages.  In `ids`, a comma follows each id.  If
  * there are many, they go to a file in the spool's folder. */
 void import_report_undo(const struct options *o, struct str ids);

@@ -1,0 +1,16 @@
+/* arrival.h - checks that the broker has kept every series of an import.
+ *
+ * A script may remove the old database after the exit code 0.  So a series may lose only readings
+ * that are older than the option statistics allows.  The broker's answers to the pages do not show
+ * that, because it may also drop a series that it has accepted, to make room for others. */
+#ifndef CLI_DATA_ARRIVAL_H
+#define CLI_DATA_ARRIVAL_H
+
+#include "cli/data/history_input.h"
+
+/* Call this after the last page.  `has_refusals` says that the broker has refused some points.
+ * Returns false, after saying why, if a series is missing or may be. */
+bool arrival_check(struct history_input *in, struct hearsay *h, const struct options *o,
+                   bool has_refusals);
+
+#endif
