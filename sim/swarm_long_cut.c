@@ -62,6 +62,8 @@ swarm_long_cut(struct swarm *w)
             move_client(w);
     }
     uint32_t absent = any(w, SUBS); /* its cursor misses the revival, unless it moves before */
+    sim_move(w->s, w->sub[absent], w->sub_at[absent]); /* a crash may have disconnected it */
+    sim_run(w->s, 100);
     sim_hear_cursor(w->s, w->sub[absent]);
     sim_leave(w->s, w->sub[absent]);
     sim_tell(w->s, "---- it heals");
