@@ -450,6 +450,13 @@ leap_later(void)
 }
 
 static void
+leap_by_a_week(void)
+{
+    add_fault(INCIDENT_LEAP, A, T + 2, T + 2);
+    h->incidents[h->incidents_count - 1].amount = 7 * DAY_MS;
+}
+
+static void
 remove_after_leap(void)
 {
     leap_later();
@@ -1677,7 +1684,8 @@ static const struct damage damages[] = {
     EXCUSED(delivered_message_is_missing, delivered_is_stored, fill_disk, delivered_without_disk),
     EXCUSED(qos0_comes_again_after_a_short_connection, crash_repeats_no_qos0, crash,
             connection_not_saved),
-    FORBIDDEN(reader_gets_twice, reader_gets_each_once),
+    EXCUSED(reader_gets_twice, reader_gets_each_once, leap_by_a_week, retirement_not_told),
+    NOT_EXCUSED(reader_gets_twice, reader_gets_each_once, cut),
     EXCUSED(gate_gets_old_command, subscription_gets_nothing_older, cut, unknown_across_cut),
     NOT_EXCUSED(gate_gets_old_command, subscription_gets_nothing_older, start_peer_in_cut),
     EXCUSED(old_state_wins, newer_state_stays, cut, unknown_across_cut),

@@ -1,7 +1,7 @@
 /* The rules about idempotency keys, delayed messages and the cursors of HTTP readers. */
 #include "sim/whole/rules/losses.h"
 
-enum { KEYS_KEPT_MS = 24 * 3600 * 1000 };
+enum { KEYS_KEPT_MS = 24 * 3600 * 1000, QUIET_MIN_MS = 7 * KEYS_KEPT_MS };
 
 /* Was `second` published at a broker to which nobody had announced `first`? */
 static bool
@@ -108,13 +108,25 @@ check_delay(struct judge *j, const struct message *m)
                       SECONDS(sent->stored_at));
 }
 
+/* A broker measures the quiet time of a stream from the arrival of its messages.  May another
+ * broker have retired the stream up to this message, without being able to tell this one? */
+static bool
+may_be_retired_elsewhere(const struct judge *j, const struct reading *r)
+{
+    if (!r->message || !r->message->attempts)
+        return false;
+    int64_t retired_at = timeline_after(j->timeline, r->message->attempts->sent_at, QUIET_MIN_MS);
+    return retired_at <= r->at && !timeline_was_calm(j->timeline, r->at, r->at);
+}
+
 static void
 check_reading_order(struct judge *j, const struct reading *r)
 {
     for (const struct reading *before = r; before-- != j->history->readings;) {
         if (before->reader != r->reader || before->id.stream != r->id.stream || before->gap_end > 0)
             continue;
-        if (before->id.seq >= r->id.seq)
+        if (before->id.seq >= r->id.seq &&
+            !judge_excuses(j, EXCEPTION_retirement_not_told, may_be_retired_elsewhere(j, r)))
             judge_violate(j, RULE_reader_gets_each_once, "%s got %016llx-%llu at %.3f, after -%llu",
                           r->reader->name, (unsigned long long)r->id.stream,
                           (unsigned long long)r->id.seq, SECONDS(r->at),
