@@ -38,4 +38,25 @@ SCENARIO(rows_come_from_a_peer_that_still_has_a_retired_stream)
     expect_that(has_series(B, "u"));
 }
 
+/* The group would wait for ever for the lost job, and so would the later jobs of its key. */
+SCENARIO(a_group_passes_over_an_open_job_of_a_retired_stream)
+{
+    open_cluster(1, false);
+    machine_set_option(ALL_BROKERS, "retention", "2d");
+    start_cluster(1);
+    expect_http(200, A, "POST /groups/g?topic=job/%23&ordered_by=2&retry=10ms", "");
+    stop_broker(A);
+    start_broker(A);
+    expect_http(201, A, "POST /topics/job/1", "the first message of its stream");
+    expect_http(200, A, "POST /groups/g/take?wait=10&hold=0", "");
+    world_run_for(40000); /* the lease expires */
+    world_leap(8 * DAY_MS);
+    world_run_for(20000);
+
+    expect_http(201, A, "POST /topics/job/1", "new");
+    expect_text(
+        member_of(expect_http(200, A, "POST /groups/g/take?wait=10", ""), "messages.0.body"),
+        "new");
+}
+
 SCENARIOS_MAIN

@@ -264,17 +264,20 @@ subscribe_to_grant(struct server *s, struct reader *r)
     return has_begun;
 }
 
-/* A hook's group can get another filter while messages of the old one are open. The session passes
- * over those, and the hook would wait for them without end. */
+/* A session passes over some messages without a gap, and the group would wait for them without end.
+ * A hook's group may have got another filter.  And a cursor that begins before the first message
+ * of a stream lacks that stream, so it counts as read up to its retired head. */
 static void
 drop_passed_messages(struct server *s, struct reader *r)
 {
-    struct vector passed;
-    uint64_t      stamp;
+    const struct journal *j = broker_journal(server_broker(s));
+    struct vector         passed;
+    uint64_t              stamp;
     vector_init(&passed);
     if (server_services(s)->cursor(s, r->session, &passed, &stamp))
         for (struct granted_msg *w = r->wanted; w < r->wanted + r->count; w++)
-            if (!w->is_found && vector_has(&passed, w->mark))
+            if (!w->is_found && (vector_has(&passed, w->mark) ||
+                                 (journal_retired(j, w->mark.stream) && journal_has(j, w->mark))))
                 deliver_message(s, r, w, &(struct entry){.mark = w->mark, .gap_to = w->mark.seq});
     vector_fini(&passed);
 }
@@ -315,7 +318,7 @@ grant_read(struct server *s, struct reader *r)
             move_to_dead_letters(s, r, w, &e);
         }
     }
-    if (r->left > 0 && !r->fetch && group_belongs_to_hook(groups_by_id(server_groups(s), r->group)))
+    if (r->left > 0 && !r->fetch)
         drop_passed_messages(s, r);
     if (is_take_full(s, r))
         grant_give_back(s, r);
