@@ -309,7 +309,10 @@ may_pause(const struct judge *j, const struct lease *next, int64_t due_at, uint3
     uint32_t               involved     = 1u << broker | 1u << origin | coordinators;
     for (const struct lease *l = next->message->leases; l != next; l = l->next)
         involved |= 1u << l->broker;
-    /* A new coordinator waits for a report from every broker. */
+    /* A new coordinator waits for a report from every broker, and any of them may hold up an
+     * election. */
+    if (coordinators == 0)
+        involved = ANY_BROKER;
     EACH_ROW(term, term, j->history, terms)
         if ((term->from >= since && term->from <= to) || (term->to >= since && term->to < to))
             involved = ANY_BROKER;

@@ -178,6 +178,16 @@ find_late_fetch(const struct judge *j, const struct stay *copy, uint32_t broker)
     return (has_had ? has_lost : was_held_up) ? old_at : NEVER;
 }
 
+/* A broker that was down keeps old messages for another hour, but passes over them once a peer has
+ * retired their stream.  Returns the earliest time for that, or NEVER. */
+static int64_t
+find_retirement(const struct judge *j, const struct stay *s)
+{
+    int64_t quiet_ms = later_of(QUIET_MIN_MS, j->history->retention_ms[s->broker]);
+    int64_t at       = timeline_after(j->timeline, find_birth(j, s), quiet_ms);
+    return at <= j->history->ended_at ? at : NEVER;
+}
+
 int64_t
 losses_removed_at(const struct judge *j, const struct message *m, const struct message_id *id,
                   uint32_t brokers)
@@ -188,6 +198,8 @@ losses_removed_at(const struct judge *j, const struct message *m, const struct m
             continue;
         if (brokers >> s->broker & 1 && losses_has_aged_out(j, s))
             at = earlier_of(at, s->seen_at);
+        if (brokers >> s->broker & 1)
+            at = earlier_of(at, find_retirement(j, s));
         for (uint32_t broker = 0; is_member(j, broker); broker++)
             if (brokers >> broker & 1)
                 at = earlier_of(at, find_late_fetch(j, s, broker));

@@ -42,6 +42,9 @@ bool losses_is_record_lost(const struct judge *j, uint32_t origin, int64_t made_
 
 /* ---- retention ---- */
 
+/* A stream retires when it has been quiet for this long, or for the retention if that is longer. */
+enum { QUIET_MIN_MS = 7 * 86400000 };
+
 /* Did the copy leave that broker's log when it was old enough? */
 bool losses_has_aged_out(const struct judge *j, const struct stay *s);
 /* Returns the earliest time at which retention may have taken the copy with this id from one of the

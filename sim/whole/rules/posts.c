@@ -1,7 +1,7 @@
 /* The rules about idempotency keys, delayed messages and the cursors of HTTP readers. */
 #include "sim/whole/rules/losses.h"
 
-enum { KEYS_KEPT_MS = 24 * 3600 * 1000, QUIET_MIN_MS = 7 * KEYS_KEPT_MS };
+enum { KEYS_KEPT_MS = 24 * 3600 * 1000 };
 
 /* Was `second` published at a broker to which nobody had announced `first`? */
 static bool
