@@ -527,6 +527,7 @@ automation_open(struct server *s)
                                                   .is_idle         = are_tasks_idle};
     server_add_hook(s, &all->hook);
     s->sections->on_automaton = update_alarm_topics;
+    s->sections->merge_mutes  = mutes_merge;
 }
 
 static void

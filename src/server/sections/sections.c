@@ -125,26 +125,29 @@ publish_merges(struct server *s)
 {
     if (server_past(s).phase != PAST_NONE)
         return;
-    LIST_EACH(node, &s->sections->records[SECTION_BRIDGE])
-    {
-        if (!RECORD_OF(node)->is_merged)
-            continue;
-        RECORD_OF(node)->is_urgent = true;
-        queue_record(s, RECORD_OF(node));
+    static const enum section_record_kind kinds[] = {SECTION_BRIDGE, SECTION_MUTE};
+    for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++) {
+        LIST_EACH(node, &s->sections->records[kinds[i]])
+        {
+            if (!RECORD_OF(node)->is_merged)
+                continue;
+            RECORD_OF(node)->is_urgent = true;
+            queue_record(s, RECORD_OF(node));
+        }
     }
 }
 
 static void
-merge_position(struct server *s, struct section_record *r, struct str loser)
+merge_record(struct server *s, struct section_record *r, struct str loser)
 {
     struct buf merged;
     buf_init(&merged, 0);
-    if (position_merge_records(s, buf_str(&r->body), loser, &merged)) {
+    if (r->kind == SECTION_MUTE ? s->sections->merge_mutes(s, buf_str(&r->body), loser, &merged)
+                                : position_merge_records(s, buf_str(&r->body), loser, &merged)) {
         set_body(r, buf_str(&merged));
         r->is_merged = true;
         publish_merges(s);
     }
-    s->sections->position_changes++;
     buf_fini(&merged);
 }
 
@@ -196,8 +199,13 @@ sections_on_record(struct server *s, const struct record *stored)
     case SECTION_BRIDGE:
         if (!server_broker(s) || s->life == LIFE_STARTING)
             break;
-        merge_position(s, r, wins ? buf_str(&before) : stored->body);
+        merge_record(s, r, wins ? buf_str(&before) : stored->body);
+        s->sections->position_changes++;
         start_on_position(s, start_subject_of_bridge(r->id), stored, true);
+        break;
+    case SECTION_MUTE:
+        if (s->sections->merge_mutes)
+            merge_record(s, r, wins ? buf_str(&before) : stored->body);
         break;
     case SECTION_SHARED:
         if (wins && s->life != LIFE_STARTING)
@@ -214,7 +222,6 @@ sections_on_record(struct server *s, const struct record *stored)
     case SECTION_CLUSTER:
     case SECTION_POSTED:
     case SECTION_RULES:
-    case SECTION_MUTE:
     case SECTION_CROSSED:
     case SECTION_TROUBLES:
     case SECTION_RELEASE:

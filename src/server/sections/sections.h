@@ -21,8 +21,8 @@
  * A write takes effect in memory at once.  The module publishes it when the log can take it, in the
  * order of the writes, and again if the commit fails.
  *
- * The write with the highest Lamport time wins, except that positions are merged.  A broker whose
- * merge has more than the winning record publishes the result. */
+ * The write with the highest Lamport time wins, except that positions and mutes are merged.  A
+ * broker whose merge has more than the winning record publishes the result. */
 #ifndef SERVER_SECTIONS_SECTIONS_H
 #define SERVER_SECTIONS_SECTIONS_H
 
@@ -83,6 +83,9 @@ struct sections {
     void (*on_orphan)(struct server *s, struct str label);
     /* Called when a SECTION_AUTOMATON record has arrived.  May be NULL. */
     void (*on_automaton)(struct server *s);
+    /* Merges two SECTION_MUTE records, like position_merge_records().  May be NULL. */
+    bool (*merge_mutes)(const struct server *s, struct str winner, struct str loser,
+                        struct buf *out);
     uint64_t shared_writer;    /* the connection whose shared section is not stored yet, or 0 */
     uint64_t position_changes; /* counts the writes and arrivals of positions */
     /* A peer had a position of a bridge or group that this broker lacked, and may have further. */
