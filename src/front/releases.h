@@ -15,7 +15,7 @@ struct server;
  * older, and says what to do.  The message is valid until the next call of either function. */
 const char *server_find_older_member(const struct server *s, enum release_number needed);
 /* The same, but a member whose release is unknown passes.  Only for what 0.4.0 accepted in that
- * case. */
+ * case, and for records that an older member may ignore without harm. */
 const char *server_find_known_older_member(const struct server *s, enum release_number needed);
 
 #endif

@@ -14,12 +14,14 @@
  *   groups_handover.c    the leases of a broker that stops in good order
  *   groups_dispatcher.c  the dispatcher, which runs on the coordinator
  *   groups_workers.c     the table of workers, and their names
+ *   groups_settings.c    the records of single options
  *   groups_owner.c       the user who created each group */
 #ifndef CORE_GROUPS_GROUPS_PART_H
 #define CORE_GROUPS_GROUPS_PART_H
 
 #include "core/groups/groups_awake.h"
 #include "core/groups/groups_owner.h"
+#include "core/groups/groups_settings.h"
 
 #include "base/check.h"
 #include "base/digits.h"
@@ -154,16 +156,17 @@ struct group {
     struct list    awake, reserved; /* in the lists of struct groups with these names */
     bool           was_woken;       /* since the last groups_let_sleep() */
     /* `generation` rises each time that the name is deleted.  For `ref`, see group_ref(). */
-    uint64_t             id, generation, ref;
-    bool                 exists; /* false: its definition has not arrived yet, or it has ended */
-    char                 name[GROUP_NAME_BYTES_MAX + 1];
-    struct buf           filter;
-    struct group_options options;
-    struct vector        start;
-    struct wall          since;
-    uint64_t             lamport; /* stamp of the definition's record, whose mark is `mark` */
-    struct mark          mark;
-    struct group_owner   owner;
+    uint64_t              id, generation, ref;
+    bool                  exists; /* false: its definition has not arrived yet, or it has ended */
+    char                  name[GROUP_NAME_BYTES_MAX + 1];
+    struct buf            filter;
+    struct group_options  options;
+    struct vector         start;
+    struct wall           since;
+    uint64_t              lamport; /* stamp of the definition's record, whose mark is `mark` */
+    struct mark           mark;
+    struct group_owner    owner;
+    struct group_settings settings;
 
     struct vector seen;  /* messages that it covers are done, unless they have an open item */
     struct map    items; /* all items, by mark */
@@ -211,6 +214,7 @@ struct group {
         uint64_t    count;
     } state[ITEM_STATE_COUNT];
     struct group_member_counts counts[GROUP_MEMBERS_MAX];
+    bool has_returned; /* a message that was held has joined the end of the ready ones */
     /* Messages that group_add_backlog() has counted, minus those passed to group_on_message().  It
      * is negative while the reader that counts is behind the other reader. */
     int64_t unread_backlog;

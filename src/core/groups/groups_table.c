@@ -444,10 +444,11 @@ apply_definition(struct group *g, const struct record *r, struct str body)
     o.ordered_by = exists > 0 ? exists - 1 : 0;
     if (o.ordered_by != g->options.ordered_by || !str_eq(buf_str(&g->filter), filter))
         dispatcher_restart_reading(g);
-    g->lamport = r->lamport;
-    g->mark    = r->mark;
-    g->options = o;
-    g->since   = (struct wall){(int64_t)since};
+    g->lamport          = r->lamport;
+    g->mark             = r->mark;
+    g->settings.defined = o;
+    settings_apply(g);
+    g->since = (struct wall){(int64_t)since};
     memset(g->name, 0, sizeof g->name);
     memcpy(g->name, name.p, name.n);
     buf_reset(&g->filter);
@@ -559,8 +560,10 @@ groups_restore_record(struct groups *gs, const struct record *r, uint64_t age_ms
     int        parts;
     struct str body = r->body;
     gs->now         = now; /* also for an owner record, whose group must not seem long gone */
-    if (!read_key(r->key, part, &parts) || !group_parse_number(&body, &generation))
+    if (!read_key(r->key, part, &parts) || !group_parse_number(&body, &generation)) {
+        settings_on_record(gs, r);
         return;
+    }
     bool          was_known = groups_peek(gs, part[0]);
     struct group *g         = groups_by_id(gs, part[0]);
     bool          is_own    = parts > 1 && part[1] == gs->writer;

@@ -7,6 +7,8 @@
 
 #include "base/mem.h"
 #include "base/trace.h"
+#include "front/releases.h"
+#include "front/take.h"
 #include "io/entropy.h"
 #include "server/access/access_private.h"
 #include "server/core_access.h"
@@ -146,21 +148,25 @@ is_member_equal(const struct user *a, const struct user *b, enum user_member m)
     return same;
 }
 
-/* Publishes a record for each member that differs. If none differs, one member is published anyway,
- * because the reply to the administrator waits for a record.
+/* Publishes a record for each member that differs. If none differs, the name is published, because
+ * the reply to the administrator waits for a record, and any other one could undo a change from the
+ * other side of a network partition.
  *
  * A crash may keep only the first of these records. The user must then not have a right that
  * neither `old` nor `new` has. So new deny rules come before the filters that they restrict, and
  * filters are emptied before their deny rules are replaced.
  *
  * When the last extended rule goes, the filters are stored again in the form that older brokers
- * understand (user_render_stored()). */
+ * understand (user_render_stored()). That could undo such a change as well, so it is left out if
+ * the cluster is known to have no older broker. */
 static enum err
 publish_changes(struct conn *c, const struct user *old, const struct user *new, uint64_t ref,
                 uint32_t *answers)
 {
     const struct user empty = {.id = old->id};
-    bool is_plain_again     = user_has_extended_rules(old) && !user_has_extended_rules(new);
+    bool              is_plain_again =
+        user_has_extended_rules(old) && !user_has_extended_rules(new) &&
+        (!server_has_others(c->server) || server_find_older_member(c->server, RELEASE_0_5_0));
     bool differs[USER_MEMBERS];
     for (int m = 0; m < USER_MEMBERS; m++)
         differs[m] = !is_member_equal(old, new, (enum user_member)m);
@@ -177,7 +183,8 @@ publish_changes(struct conn *c, const struct user *old, const struct user *new, 
         {new, USER_DENY_SUBSCRIBE, differs[USER_DENY_SUBSCRIBE]},
         {new, USER_ROLE, new->role > old->role},
         {new, USER_PUBLISH, differs[USER_PUBLISH] || is_plain_again},
-        {new, USER_SUBSCRIBE, differs[USER_SUBSCRIBE] || is_plain_again || user_is_same(old, new)},
+        {new, USER_SUBSCRIBE, differs[USER_SUBSCRIBE] || is_plain_again},
+        {new, USER_NAME, user_is_same(old, new)},
     };
     enum err e = ERR_OK;
     for (size_t i = 0; i < sizeof steps / sizeof *steps && e == ERR_OK; i++) {

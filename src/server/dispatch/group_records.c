@@ -4,10 +4,13 @@
  * its owner, and which messages are finished. */
 #include "base/hash.h"
 #include "core/groups/groups_owner.h"
+#include "core/groups/groups_settings.h"
 #include "core/types/vector.h"
 #include "front/access.h"
 #include "front/hook_group.h"
 #include "front/partners.h"
+#include "front/releases.h"
+#include "front/take.h"
 #include "server/core_access.h"
 #include "server/dispatch/dispatch_private.h"
 #include "server/sections/start.h"
@@ -142,6 +145,28 @@ write_owner(struct server *s, struct str group, uint64_t user)
     return e;
 }
 
+/* Beside an older member, the brokers would disagree about the options after a cut. */
+static enum err
+write_settings(struct server *s, const struct group_definition *made)
+{
+    const struct group *g = groups_find(server_groups(s), made->name);
+    enum err            e = ERR_OK;
+    if (!g || (!made->ends &&
+               (!server_has_others(s) || server_find_known_older_member(s, RELEASE_0_5_0))))
+        return ERR_OK;
+    for (uint32_t i = 0; i < GROUP_SETTINGS && e == ERR_OK; i++) {
+        struct buf headers = {0}, body = {0};
+        if (group_write_setting(g, made, i, &headers, &body))
+            e = server_publish_own(s, &(struct publish_args){.topic   = STR(RECORD_TOPIC),
+                                                             .headers = buf_str(&headers),
+                                                             .body    = buf_str(&body),
+                                                             .keep    = true});
+        buf_fini(&headers);
+        buf_fini(&body);
+    }
+    return e;
+}
+
 /* `c` gets the answer, unless it is NULL. */
 static enum err
 write_definition(struct server *s, struct conn *c, const struct group_definition *made,
@@ -177,7 +202,7 @@ server_define_group(struct conn *c, const struct group_definition *made, uint64_
     uint64_t       user   = is_new ? server_group_owner(c) : 0;
     if (is_new && !server_knows_log_end(c))
         return ERR_BUSY;
-    enum err e = user != 0 ? write_owner(s, made->name, user) : ERR_OK;
+    enum err e = user != 0 ? write_owner(s, made->name, user) : write_settings(s, made);
     if (e == ERR_BUSY)
         server_wait_busy(c);
     struct group_definition definition = *made;

@@ -1,0 +1,38 @@
+/* groups_settings.h - keeps the changes that two sides of a cut make to different options of a
+ * group.
+ *
+ * A definition has all options, and only one definition wins.  So in a cluster, a change also
+ * writes a record "group/ID/OPTION" with the body "GENERATION VALUE" for each option that it
+ * changes, directly before its definition.  Such a definition is *partial*: it has merely copied
+ * the other options, and yields to all of these records.  Any other definition replaces the earlier
+ * ones.
+ *
+ * Releases up to 0.4.0 ignore the records, and their definitions are never partial. */
+#ifndef CORE_GROUPS_GROUPS_SETTINGS_H
+#define CORE_GROUPS_GROUPS_SETTINGS_H
+
+#include "core/groups/groups.h"
+
+enum { GROUP_SETTINGS = 5 }; /* the options that may change */
+
+struct group_settings {
+    struct group_options defined; /* those of the definition */
+    struct group_setting {
+        uint64_t    generation, value, lamport;
+        struct mark mark; /* stream 0: there is no record */
+    } at[GROUP_SETTINGS];
+};
+
+/* Returns true, and appends the record of the option with this index, if the definition of an
+ * existing group has to be preceded by one.  When the group ends, that record is a deletion. */
+bool group_write_setting(const struct group *g, const struct group_definition *definition,
+                         uint32_t index, struct buf *headers, struct buf *body);
+
+/* ---- for the rest of this folder ---- */
+
+/* Applies the record, if it is that of an option. */
+void settings_on_record(struct groups *gs, const struct record *r);
+/* Sets the group's options from g->settings. */
+void settings_apply(struct group *g);
+
+#endif
