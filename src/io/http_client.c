@@ -79,11 +79,13 @@ struct transfer {
     X509_STORE        *authorities; /* a reference, or NULL */
     struct buf         body;        /* of the answer */
     size_t             body_bytes_max, header_bytes;
+    size_t             upload_bytes;
     uint32_t           timeout_ms;
     int                status;
     bool               was_sent, is_too_long;
     char               error[CURL_ERROR_SIZE];
     void (*on_answer)(void *ctx, const struct http_client_answer *answer);
+    bool (*is_outdated)(void *ctx);
     void *ctx;
 };
 
@@ -130,6 +132,8 @@ on_connected(void *ctx, char *far_ip, char *near_ip, int far_port, int near_port
 {
     struct transfer *t = ctx;
     (void)far_ip, (void)near_ip, (void)far_port, (void)near_port;
+    if (t->is_outdated && t->is_outdated(t->ctx))
+        return CURL_PREREQFUNC_ABORT;
     t->was_sent = true;
     return CURL_PREREQFUNC_OK;
 }
@@ -250,6 +254,7 @@ http_client_send(struct http_client *client, const struct http_client_request *r
     t->body_bytes_max = request->answer_bytes_max;
     t->timeout_ms     = request->timeout_ms;
     t->on_answer      = request->on_answer;
+    t->is_outdated    = request->is_outdated;
     t->ctx            = request->ctx;
     buf_init(&t->body, 0);
     list_push_back(&client->transfers, &t->link);
@@ -282,6 +287,7 @@ http_client_send(struct http_client *client, const struct http_client_request *r
     if (request->method && strcmp(request->method, "GET") != 0) {
         curl.easy_setopt(easy, CURLOPT_CUSTOMREQUEST, request->method);
         const char *body = request->body.n > 0 ? (const char *)request->body.p : "";
+        t->upload_bytes  = request->body.n;
         curl.easy_setopt(easy, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)request->body.n);
         CHECK(curl.easy_setopt(easy, CURLOPT_COPYPOSTFIELDS, body) == CURLE_OK);
     }
@@ -343,8 +349,10 @@ finish_transfer(struct http_client *client, CURL *easy, CURLcode code)
     curl.easy_getinfo(easy, CURLINFO_PRIVATE, &owner);
     curl.easy_getinfo(easy, CURLINFO_RETRY_AFTER, &retry_s);
     struct transfer          *t      = owner;
-    struct http_client_answer answer = {
-        .status = t->status, .was_sent = t->was_sent, .body = buf_str(&t->body)};
+    struct http_client_answer answer = {.status        = t->status,
+                                        .was_sent      = t->was_sent,
+                                        .was_withdrawn = code == CURLE_ABORTED_BY_CALLBACK,
+                                        .body          = buf_str(&t->body)};
     if (retry_s > 0)
         answer.retry_after_ms = (uint64_t)(retry_s < INT32_MAX ? retry_s : INT32_MAX) * 1000;
     if (code != CURLE_OK)
@@ -357,10 +365,26 @@ finish_transfer(struct http_client *client, CURL *easy, CURLcode code)
 
 /* ---- sockets and the timer ---- */
 
+/* on_connected() stops the outdated requests that have not begun. */
+static void
+withdraw_outdated_uploads(struct http_client *client)
+{
+    LIST_EACH(node, &client->transfers)
+    {
+        struct transfer *t          = LIST_OF(node, struct transfer, link);
+        curl_off_t       sent_bytes = 0;
+        if (t->was_sent && t->is_outdated && t->is_outdated(t->ctx) &&
+            curl.easy_getinfo(t->easy, CURLINFO_SIZE_UPLOAD_T, &sent_bytes) == CURLE_OK &&
+            (size_t)sent_bytes < t->upload_bytes)
+            finish_transfer(client, t->easy, CURLE_ABORTED_BY_CALLBACK);
+    }
+}
+
 static void
 run_libcurl(struct http_client *client, curl_socket_t fd, int events)
 {
     int count;
+    withdraw_outdated_uploads(client);
     curl.multi_socket_action(client->multi, fd, events, &count);
     for (CURLMsg *message; (message = curl.multi_info_read(client->multi, &count));)
         if (message->msg == CURLMSG_DONE)

@@ -26,6 +26,7 @@ struct http_client_answer {
      * and an error. */
     int        status;
     bool       was_sent;       /* false if the request cannot have reached the server */
+    bool       was_withdrawn;  /* is_outdated() has ended the request */
     uint64_t   retry_after_ms; /* from the header Retry-After, or 0 */
     struct str body;
 };
@@ -44,6 +45,8 @@ struct http_client_request {
     /* Called once, and never from within http_client_send().  The answer is valid during the call.
      * The callback may send further requests, but must not free the client. */
     void (*on_answer)(void *ctx, const struct http_client_answer *answer);
+    /* Optional.  If it returns true, a request that has not left completely goes no further. */
+    bool (*is_outdated)(void *ctx);
     void *ctx;
 };
 

@@ -21,6 +21,15 @@
 
 #include "core/log/batch.h"
 
+/* Only the group of a hook has a longer lease (front/hook_group.h). */
+enum { CLIENT_LEASE_MS_MAX = 24 * 3600 * 1000 };
+
+static bool
+is_of_hook(const struct group *g)
+{
+    return g->options.lease_ms > CLIENT_LEASE_MS_MAX;
+}
+
 static bool
 is_free(const struct group_member *s)
 {
@@ -34,6 +43,7 @@ dispatcher_set_state(struct group *g, struct group_item *it, enum group_item_sta
 {
     it->order_key->held -= it->state == ITEM_HELD;
     it->order_key->held += to == ITEM_HELD;
+    g->has_returned |= it->state == ITEM_HELD && to == ITEM_READY;
     list_remove(&it->in);
     list_push_back(&g->state[to].items, &it->in);
     g->state[it->state].count--;
@@ -476,6 +486,29 @@ pick_member(const struct groups *gs, const struct group *g)
     return best;
 }
 
+/* A hook's endpoint may keep the last value that it gets.  So the broker that takes a hook over
+ * gets nothing until its predecessor's messages are back, and then gets those first.  Returns false
+ * while the member has to wait. */
+static bool
+prepare_hook_grant(struct group *g, uint32_t member)
+{
+    LIST_EACH(in, &g->state[ITEM_HELD].items)
+    {
+        if (LIST_OF(in, struct group_item, in)->holders & ~(1u << member))
+            return false;
+    }
+    if (!g->has_returned)
+        return true;
+    LIST_EACH(all, &g->item)
+    {
+        struct group_item *it = LIST_OF(all, struct group_item, all);
+        if (it->state == ITEM_READY)
+            dispatcher_set_state(g, it, ITEM_READY);
+    }
+    g->has_returned = false;
+    return true;
+}
+
 /* Grants a series of ready messages to one member.  Returns false if no message may be granted, or
  * no member can take one. */
 static bool
@@ -484,7 +517,7 @@ send_grant(struct groups *gs, struct group *g)
     uint32_t member = pick_member(gs, g);
     uint64_t held = g->state[ITEM_HELD].count, n = g->state[ITEM_READY].count;
     if (member == GROUP_MEMBERS_MAX || n == 0 || held >= g->options.in_flight ||
-        has_held_without_key(g))
+        has_held_without_key(g) || (is_of_hook(g) && !prepare_hook_grant(g, member)))
         return false;
     if (n > g->options.in_flight - held)
         n = g->options.in_flight - held;
@@ -560,9 +593,6 @@ count_backlog(const struct group *g)
     return g->open + (uint64_t)(unread > 0 ? unread : 0);
 }
 
-/* Only the group of a hook has a longer lease (front/hook_group.h). */
-enum { CLIENT_LEASE_MS_MAX = 24 * 3600 * 1000 };
-
 /* The status has the form "s (ID BACKLOG LEASED WAITING DEAD REMOVED OLDEST)... ".  It leaves
  * out a hook whose backlog is not counted yet, because 0 would say that all is delivered.  The
  * groups of clients are always listed, because clients expect the figures at once. */
@@ -573,7 +603,7 @@ render_status(struct groups *gs, struct buf *text)
     buf_sayf(text, "s ");
     for (struct group *g; (g = groups_next(gs, &at));) {
         struct group_member_counts sum = {0};
-        if (g->options.lease_ms > CLIENT_LEASE_MS_MAX && !g->is_counted)
+        if (is_of_hook(g) && !g->is_counted)
             continue;
         for (uint32_t i = 0; i < GROUP_MEMBERS_MAX; i++) {
             sum.capacity += g->counts[i].capacity;

@@ -10,6 +10,7 @@
 #include "core/types/vector.h"
 #include "core/unstored.h"
 #include "front/alarm_state.h"
+#include "front/cluster.h"
 #include "front/deletions.h"
 #include "front/past.h"
 #include "front/take.h"
@@ -80,6 +81,8 @@ struct hook_audit {
      * return of a peer until its messages have arrived. */
     struct mono   healed_at;
     struct vector healed;
+    /* The corrections date from before a stall.  They wait until a later scan has checked them. */
+    bool has_outdated_corrections;
 
     struct http_client *client;
     struct hook_state   sending; /* the open correction; its topic is 0 if there is none */
@@ -100,6 +103,12 @@ hook_state_of(const struct entry *e)
 }
 
 /* ---- the cluster ---- */
+
+bool
+hook_may_be_replaced(const struct server *s)
+{
+    return server_has_stalled(s) && (server_has_others(s) || !server_broker(s));
+}
 
 static void
 observe_members(struct hook_audit *a)
@@ -278,6 +287,8 @@ on_answer(void *ctx, const struct http_client_answer *answer)
     const struct hook_options *o     = *a->owner.options;
     struct hook_state          state = a->sending;
     a->sending.topic                 = 0;
+    if (answer->was_withdrawn)
+        return;
     if (answer->status / 100 == 2) {
         a->retry_ms = 0;
         set_note(a, state, false);
@@ -294,6 +305,15 @@ on_answer(void *ctx, const struct http_client_answer *answer)
         mono_after(server_now(a->server), asked_ms > a->retry_ms ? asked_ms : a->retry_ms);
 }
 
+/* Without a disk there are no scans, and the states in memory are all that this broker has. */
+static bool
+are_corrections_outdated(void *ctx)
+{
+    const struct hook_audit *a = ctx;
+    return hook_may_be_replaced(a->server) ||
+           (a->has_outdated_corrections && a->diskless_since.ms == MONO_NEVER.ms);
+}
+
 /* The note moves to the end of `wrong`, so that a correction that fails holds up no other. */
 static void
 send_correction(struct hook_audit *a, struct note *n)
@@ -306,7 +326,8 @@ send_correction(struct hook_audit *a, struct note *n)
     uint64_t tag      = a->salt + n->accepted_at.ms + state.topic + state.lamport;
     if (!server_is_deleted(a->server, &e) && hook_options_shape(o, &e, a->owner.failures) &&
         hook_post_make_extra(&post, o, &e, is_first ? 0 : tag)) {
-        a->sending = state;
+        a->sending       = state;
+        post.is_outdated = are_corrections_outdated;
         list_remove(&n->wrong_link);
         list_push_back(&a->wrong, &n->wrong_link);
         hook_post_send(&post, o, a->client, on_answer, a);
@@ -451,6 +472,7 @@ is_beyond_doubt(const struct hook_audit *a, const struct note *n, struct mono no
 static void
 end_round(struct hook_audit *a)
 {
+    a->has_outdated_corrections &= mono_reached(a->changed_at, a->scan->began);
     LIST_EACH(node, &a->notes)
     {
         if (a->absence == ABSENCE_NONE && is_beyond_doubt(a, NOTE_OF(node), a->scan->began))
@@ -545,8 +567,12 @@ hook_audit_turn(struct hook_audit *a, bool may_send, bool is_stalled)
                     str_holds(buf_str(&(*a->owner.options)->filters), STR(ALARM_TOPICS));
     if (a->is_stalled && a->timer.slot == 0)
         server_timer(a->server, &a->timer, server_now(a->server));
-    while (!list_is_empty(&a->wrong) && may_send && a->sending.topic == 0 &&
-           mono_reached(server_now(a->server), a->retry_at))
+    if (hook_may_be_replaced(a->server)) {
+        a->changed_at               = server_now(a->server);
+        a->has_outdated_corrections = true;
+    }
+    while (!list_is_empty(&a->wrong) && may_send && !are_corrections_outdated(a) &&
+           a->sending.topic == 0 && mono_reached(server_now(a->server), a->retry_at))
         send_correction(a, LIST_OF(a->wrong.next, struct note, wrong_link));
 }
 

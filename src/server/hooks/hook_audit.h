@@ -34,6 +34,9 @@ struct hook_audit;
 /* Returns what a hook has to remember of the message. */
 struct hook_state hook_state_of(const struct entry *e);
 
+/* Returns true if this broker has just stalled, so that another one may have run its hooks. */
+bool hook_may_be_replaced(const struct server *s);
+
 /* The parts of the sender that an audit borrows. */
 struct hook_audit_owner {
     const struct own_worker          *worker;

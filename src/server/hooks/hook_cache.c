@@ -72,7 +72,7 @@ keep_message(struct hook_cache *c, struct hook_job *job, const struct entry *e)
 
 void
 hook_cache_on_fetched(struct hook_cache *c, struct mark mark, const struct entry *e,
-                      bool is_unwanted, struct hook_state state)
+                      bool is_unwanted, struct hook_state state, uint64_t subject)
 {
     LIST_EACH(node, &c->fetching)
     {
@@ -82,6 +82,7 @@ hook_cache_on_fetched(struct hook_cache *c, struct mark mark, const struct entry
         list_remove(&job->fetch_link);
         job->is_unwanted = is_unwanted;
         job->state       = e ? state : job->state;
+        job->subject     = e ? subject : job->subject;
         if (e)
             keep_message(c, job, e);
         else if (job->is_busy)

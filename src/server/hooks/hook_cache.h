@@ -26,7 +26,7 @@ void hook_cache_fetch(struct hook_cache *c, struct hook_job *const *jobs, uint32
 /* Handles on_fetched() of the worker, and sets the job's `message` if there is room.  If the lease
  * has ended, a busy job gets `has_ended`, and any other is removed. */
 void hook_cache_on_fetched(struct hook_cache *c, struct mark mark, const struct entry *e,
-                           bool is_unwanted, struct hook_state state);
+                           bool is_unwanted, struct hook_state state, uint64_t subject);
 
 /* Drops the job's message, if it has one.  Call it before the job is freed. */
 void hook_cache_drop(struct hook_cache *c, struct hook_job *job);

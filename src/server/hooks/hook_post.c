@@ -149,6 +149,7 @@ make_unsigned(struct hook_post *post, const struct hook_options *o, struct entry
     buf_init(&post->url, 0);
     buf_init(&post->headers, 0);
     buf_init(&post->body, 0);
+    post->is_outdated = NULL;
     if (!hook_url_expand(str_of(o->url), messages[0]->topic, &post->url))
         return false;
     render(&post->headers, buf_str(&o->headers));
@@ -198,6 +199,7 @@ hook_post_send(const struct hook_post *post, const struct hook_options *o,
         .timeout_ms       = (uint32_t)o->timeout_ms,
         .answer_bytes_max = ANSWER_BYTES_MAX,
         .on_answer        = on_answer,
+        .is_outdated      = post->is_outdated,
         .ctx              = ctx,
     };
     http_client_send(client, &request);

@@ -13,6 +13,7 @@ struct hook_post {
     struct buf url;     /* with a terminating zero */
     struct buf headers; /* each followed by '\n' */
     struct buf body;
+    bool (*is_outdated)(void *ctx); /* see http_client.h; the caller may set it before sending */
 };
 
 /* Initialises *post with the request for the messages, of which there is exactly one unless the

@@ -43,7 +43,7 @@ hook_queue_add(struct hook_queue *q, struct own_lease lease, struct mono now)
     struct hook_job *job = mem_new(sizeof *job);
     job->lease           = lease;
     job->batch_max       = lease.attempt > 1 ? 1 : UINT32_MAX;
-    job->retry_at        = mono_after(now, q->wait_ms);
+    job->retry_at        = mono_after(now, q->has_waited ? 0 : q->wait_ms);
     list_init(&job->fetch_link);
     list_push_back(&q->jobs, &job->link);
     q->count++;
@@ -54,9 +54,9 @@ void
 hook_queue_remove(struct hook_queue *q, struct hook_job *job)
 {
     list_remove(&job->link);
-    for (struct list *node = q->jobs.next; job->state.topic != 0 && node != &q->jobs;
+    for (struct list *node = q->jobs.next; job->holds_another && node != &q->jobs;
          node              = node->next)
-        if (JOB_OF(node)->state.topic == job->state.topic)
+        if (JOB_OF(node)->subject == job->subject)
             JOB_OF(node)->held_until = AT_ONCE;
     list_remove(&job->fetch_link);
     mem_free(job);
@@ -79,14 +79,15 @@ bool
 hook_queue_hold(struct hook_queue *q, struct hook_job *job, struct hook_job *const *preceding,
                 uint32_t count, struct mono now)
 {
-    struct list *earlier = job->state.topic != 0 ? job->link.prev : &q->jobs;
-    while (earlier != &q->jobs && JOB_OF(earlier)->state.topic != job->state.topic)
+    struct list *earlier = job->subject != 0 ? job->link.prev : &q->jobs;
+    while (earlier != &q->jobs && JOB_OF(earlier)->subject != job->subject)
         earlier = earlier->prev;
     if (earlier == &q->jobs)
         return false;
     while (count > 0)
         if (preceding[--count] == JOB_OF(earlier))
             return false;
+    JOB_OF(earlier)->holds_another = true;
     if (job->held_until.ms == 0)
         job->held_until = mono_after(now, HOOK_HOLD_MS);
     return !mono_reached(now, job->held_until);
@@ -175,6 +176,7 @@ hook_queue_pick(struct hook_queue *q, struct mono now, uint32_t open_requests,
         jobs[count++] = job;
     }
     q->serial++;
+    q->has_waited = false;
     return count;
 }
 

@@ -11,9 +11,11 @@
  * While the endpoint is not up, the queue releases one request at a time as a probe, at growing
  * intervals.  A batch that fails is halved until the bad message is alone.
  *
- * The state of an alarm is *held* while the queue has an earlier state of its topic, so that "off"
- * cannot overtake "on".  But the earlier one may be a suspect that nothing else gets past, and must
- * not silence the alarm for ever.  So a hold ends after HOOK_HOLD_MS.
+ * Some messages overwrite earlier ones at the endpoint: those with the same *subject*, which is the
+ * topic of an alarm's state, or the topic and time of a point.  A message is *held* while the queue
+ * has an earlier one with its subject, so that "off" cannot overtake "on".  But the earlier one may
+ * be a suspect that nothing else gets past, and must not silence the alarm for ever.  So a hold
+ * ends after HOOK_HOLD_MS.
  *
  * A job is one message that the hook has leased.  The queue does no I/O and reads no clock. */
 #ifndef SERVER_HOOKS_HOOK_QUEUE_H
@@ -67,7 +69,9 @@ struct hook_job {
     struct mono retry_at; /* or, before its first request, the end of its wait for a batch */
 
     struct hook_state state;      /* zero until the first fetch */
+    uint64_t          subject;    /* a hash; 0 if it has none, and until the first fetch */
     struct mono       held_until; /* zero unless the job has been held */
+    bool              holds_another;
 
     /* For hook_cache.h. */
     struct wall   published;  /* 0 until the first fetch */
@@ -83,7 +87,8 @@ struct hook_queue {
     uint64_t    retry_ms, wait_ms;
     struct list jobs; /* in the order of their leases */
     uint32_t    count;
-    struct mono wake_at; /* hook_queue_pick() finds nothing before this time */
+    struct mono wake_at;    /* hook_queue_pick() finds nothing before this time */
+    bool        has_waited; /* until the next request, new jobs do not wait for a batch */
 
     enum endpoint_state state;
     /* Requests are numbered from 1.  These are the latest one, the latest that was accepted, and
@@ -108,8 +113,8 @@ void hook_queue_remove(struct hook_queue *q, struct hook_job *job);
 /* Lets a busy job wait again at its old place. */
 void hook_queue_release(struct hook_queue *q, struct hook_job *job);
 
-/* Returns true if a fetched job has to be released, because an earlier state of its topic is open.
- * The `count` jobs that precede it in its own request are no obstacle. */
+/* Returns true if a fetched job has to be released, because an earlier one with its subject is
+ * open. The `count` jobs that precede it in its own request are no obstacle. */
 bool hook_queue_hold(struct hook_queue *q, struct hook_job *job, struct hook_job *const *preceding,
                      uint32_t count, struct mono now);
 

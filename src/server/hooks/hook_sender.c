@@ -7,6 +7,7 @@
 #include "front/past.h"
 #include "io/clock.h"
 #include "io/http_client.h"
+#include "series/reading.h"
 #include "server/hooks/hook_audit.h"
 #include "server/hooks/hook_cache.h"
 #include "server/hooks/hook_lines.h"
@@ -48,6 +49,7 @@ struct hook_sender {
     struct loop_timer          timer;
     struct list                fetching, sent; /* of requests */
     uint32_t                   request_count;
+    bool                       has_doubtful_leases; /* from a stall until the queue is empty */
 
     struct own_lease unsettled[UNSETTLED_MAX]; /* of accepted messages */
     uint32_t         unsettled_count;
@@ -249,9 +251,11 @@ on_answer(void *ctx, const struct http_client_answer *answer)
     struct hook_sender *h       = r->sender;
     struct hook_outcome outcome = {r->serial, classify_answer(h->options, answer),
                                    answer->retry_after_ms};
-    if (outcome.result != HOOK_ACCEPTED)
+    if (outcome.result != HOOK_ACCEPTED && !answer->was_withdrawn)
         note_failure(h, r, answer, outcome.result);
-    switch (hook_queue_judge(&h->queue, server_now(h->server), outcome, r->job, r->count)) {
+    switch (answer->was_withdrawn
+                ? VERDICT_KEEP
+                : hook_queue_judge(&h->queue, server_now(h->server), outcome, r->job, r->count)) {
     case VERDICT_DONE:
         note_success(h, answer);
         accept_jobs(h, r);
@@ -279,6 +283,19 @@ on_lease(void *ctx, struct own_lease lease)
     hook_queue_add(&h->queue, lease, server_now(h->server));
 }
 
+/* `e` has the body that the hook posts.  A line of line protocol ends with its time. */
+static uint64_t
+find_point_subject(const struct hook_options *o, const struct entry *e)
+{
+    int64_t ns;
+    if (!o->lines)
+        return reading_find_point_time(e, &ns) ? (hash64(e->topic) + 2 * (uint64_t)ns) | 1 : 0;
+    size_t time_at = e->body.n;
+    while (time_at > 0 && e->body.p[time_at - 1] != ' ')
+        time_at--;
+    return (3 * hash64(e->topic) + hash64(str_cut(e->body, time_at, e->body.n))) | 1;
+}
+
 static void
 on_fetched(void *ctx, struct mark mark, const struct entry *e)
 {
@@ -286,8 +303,11 @@ on_fetched(void *ctx, struct mark mark, const struct entry *e)
     struct entry        shaped      = e ? *e : (struct entry){0};
     bool                is_unwanted = e && !hook_options_shape(h->options, &shaped, &h->failures);
     shaped.body.n                   = is_unwanted ? 0 : shaped.body.n;
-    hook_cache_on_fetched(&h->cache, mark, e ? &shaped : NULL, is_unwanted,
-                          e ? hook_state_of(e) : (struct hook_state){0});
+    struct hook_state state         = e ? hook_state_of(e) : (struct hook_state){0};
+    uint64_t          subject       = state.topic == 0 && e && !is_unwanted
+                                          ? find_point_subject(h->options, &shaped)
+                                          : state.topic;
+    hook_cache_on_fetched(&h->cache, mark, e ? &shaped : NULL, is_unwanted, state, subject);
 }
 
 static void
@@ -361,6 +381,13 @@ trim_request(struct hook_sender *h, struct request *r, uint32_t most)
     r->count = kept;
 }
 
+static bool
+is_request_outdated(void *ctx)
+{
+    const struct request *r = ctx;
+    return r->sender->has_doubtful_leases || hook_may_be_replaced(r->sender->server);
+}
+
 static void
 send_request(struct hook_sender *h, struct request *r)
 {
@@ -374,6 +401,7 @@ send_request(struct hook_sender *h, struct request *r)
             hook_cache_drop(&h->cache, r->job[i]);
         list_remove(&r->link);
         list_push_back(&h->sent, &r->link);
+        post.is_outdated = is_request_outdated;
         hook_post_send(&post, h->options, h->client, on_answer, r);
     } else { /* never a batch, whose URL has no placeholders */
         settle_job(
@@ -406,6 +434,12 @@ hook_sender_turn(struct hook_sender *h, enum hook_duty duty)
     duty = duty == DUTY_NO_DISK ? DUTY_GIVE_UP : duty;
     hook_audit_turn(h->audit, duty == DUTY_GIVE_UP || !is_paused(h),
                     q->count > 0 && (q->state != ENDPOINT_UP || q->failures > 0));
+    h->has_doubtful_leases =
+        hook_may_be_replaced(h->server) || (h->has_doubtful_leases && q->count > 0);
+    if (h->has_doubtful_leases) {
+        duty = DUTY_GIVE_UP;
+        q->has_waited |= q->count > 0; /* or else frequent stalls would put a batch off for ever */
+    }
     if (duty == DUTY_GIVE_UP && !list_is_empty(&h->cache.fetching))
         own_worker_cancel_fetches(&h->worker);
     LIST_EACH(node, &h->fetching)

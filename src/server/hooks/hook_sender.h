@@ -1,7 +1,11 @@
 /* hook_sender.h - the worker of a hook's group, which posts the messages and settles them.
  *
  * hook_queue.h chooses the messages of a request and judges its answer, hook_cache.h fetches them
- * from the log, and hook_post.h makes the bytes.  hook_audit.h corrects the states of alarms. */
+ * from the log, and hook_post.h makes the bytes.  hook_audit.h corrects the states of alarms.
+ *
+ * While a broker stalls, another one may take the hook over, and post the same messages and later
+ * ones.  The stalled broker is not told that its leases have ended.  So it gives all messages back
+ * when it wakes up, and posts only those that the group then hands out again. */
 #ifndef SERVER_HOOKS_HOOK_SENDER_H
 #define SERVER_HOOKS_HOOK_SENDER_H
 
