@@ -210,6 +210,17 @@ config_section_setting(const struct config_section *section, const char *name)
     return NULL;
 }
 
+const struct section_option *
+config_section_newest_option(const struct config_section *section,
+                             const struct section_option *options)
+{
+    const struct section_option *newest = NULL;
+    for (const struct section_option *o = options; o->name; o++)
+        if (config_section_setting(section, o->name) && (!newest || o->since > newest->since))
+            newest = o;
+    return newest;
+}
+
 static enum err
 refuse_line(const struct config_section *section, int line, const char *option, const char *text,
             struct buf *problem)

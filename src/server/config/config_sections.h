@@ -114,6 +114,10 @@ struct section_option {
 MUST_USE enum err config_section_read(const struct config_section *section,
                                       const struct section_option *options, void *out,
                                       struct buf *problem);
+/* Returns the option of the table that the section sets and that has the highest `since`, or NULL.
+ */
+const struct section_option *config_section_newest_option(const struct config_section *section,
+                                                          const struct section_option *options);
 /* Appends a message such as `config file 'F', line 7: [hook "door"], url: TEXT` to `problem`, and
  * returns INVALID.  `option` may be NULL for a problem of the whole section. */
 enum err config_section_refuse(const struct config_section *section, const char *option,

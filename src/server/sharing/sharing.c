@@ -232,15 +232,12 @@ static enum err
 check_releases(const struct server *s, const struct section_module *module,
                const struct config_section *section, struct buf *problem)
 {
-    for (const struct section_option *o = module->options; o->name; o++) {
-        const char *older =
-            config_section_setting(section, o->name) ? server_find_older_member(s, o->since) : NULL;
-        if (older) {
-            config_section_refuse(section, o->name, problem, "%s", older);
-            return ERR_STALE;
-        }
-    }
-    return ERR_OK;
+    const struct section_option *newest = config_section_newest_option(section, module->options);
+    const char                  *older = newest ? server_find_older_member(s, newest->since) : NULL;
+    if (!older)
+        return ERR_OK;
+    config_section_refuse(section, newest->name, problem, "%s", older);
+    return ERR_STALE;
 }
 
 enum section_answer
