@@ -1,4 +1,4 @@
-"""What a broker knows of the releases of its members, and mutes beside the last release."""
+"""What a broker knows of the releases of its members, and mutes and work groups beside the last release."""
 
 import pathlib
 
@@ -87,3 +87,24 @@ def test_mutes_survive_the_upgrade_and_merge_beside_the_last_release(cluster):
     change_mute(old.start(), "POST", "fridge"), change_mute(old, "DELETE", "wine")
     new.start()
     wait_for(lambda: muted(new) == muted(old) == ["cheese", "fridge"], 30, "the merge")
+
+
+def test_the_options_of_a_group_follow_a_change_by_the_last_release(cluster):
+    # Broken if the record of a single option outranks a later definition of 0.4.0, at once or after the next change.
+    def change(broker, query, lease_ms, attempts):
+        wait_for(lambda: broker.http("POST", "/groups/g?topic=job&" + query, "").status == 200, 30, "the change")
+        for member in cluster.brokers:
+            wait_for(
+                lambda m=member: [m.http("GET", "/groups/g").json().get(key) for key in ("lease_ms", "attempts")]
+                == [lease_ms, attempts]
+            )
+
+    first, second = cluster.make(2)
+    cluster.wait_linked()
+    change(first, "lease=1s&attempts=1", 1000, 1)
+    change(first, "lease=2s", 2000, 1)
+    switch(second, build(RELEASE_0_4))
+    change(second, "lease=1s", 1000, 1)
+    switch(second, BIN)
+    cluster.wait_linked()
+    change(first, "attempts=2", 1000, 2)
