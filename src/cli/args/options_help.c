@@ -51,7 +51,7 @@ options_variables_text(const struct command_line *c)
     static char text[(OPTION_ROWS_MAX + 2) * LINE_COLUMNS];
     const char *name[OPTION_ROWS_MAX];
     unsigned    count = 0;
-    for (unsigned i = 0; i < c->row_count; i++)
+    for (unsigned i = 0; i < c->row_count && count < OPTION_ROWS_MAX; i++)
         if (!variable_exists(c->name, c->row[i].name))
             name[count++] = c->row[i].name;
     char *end =

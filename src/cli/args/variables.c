@@ -74,6 +74,8 @@ static const struct {
 bool
 variable_exists(const char *command, const char *option)
 {
+    if (strcmp(command, "broker") == 0) /* it reads its options by itself, and each has one */
+        return true;
     for (size_t i = 0; i < sizeof readers / sizeof *readers; i++) {
         if (strcmp(command, readers[i].command) != 0)
             continue;
