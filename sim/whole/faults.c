@@ -439,6 +439,12 @@ set_long_cut(void (*set)(uint32_t from, uint32_t to))
                 set(a, b);
 }
 
+static uint32_t
+find_quiet_s(uint32_t broker)
+{
+    return faults.retention_s[broker] > QUIET_MIN_S ? faults.retention_s[broker] : QUIET_MIN_S;
+}
+
 static void begin_long_cut(uint32_t a, uint32_t b);
 
 /* In a second cut, the streams that the first one has revived retire again. */
@@ -475,9 +481,9 @@ leap_on(uint32_t a, uint32_t b)
 static void
 begin_long_cut(uint32_t a, uint32_t b)
 {
-    uint32_t broker = draw_broker(), other = draw_other(broker), quiet_s = QUIET_MIN_S;
+    uint32_t broker = draw_broker(), other = draw_other(broker), quiet_s = 0;
     for (uint32_t i = 0; i < faults.broker_count; i++)
-        quiet_s = faults.retention_s[i] > quiet_s ? faults.retention_s[i] : quiet_s;
+        quiet_s = find_quiet_s(i) > quiet_s ? find_quiet_s(i) : quiet_s;
     faults.long_cut.side       = (draw(0, 63) | 1u << broker) & ~(1u << other);
     faults.long_cut.left_hours = quiet_s / 3600 + 1;
     faults.long_cut.is_on      = true;
@@ -820,6 +826,8 @@ faults_prepare(const struct plan *plan)
         else if (has(FAULT_long_cut))
             faults.retention_s[i] =
                 i > 0 && draw(0, 3) > 0 ? faults.retention_s[0] : long_retentions_s[draw(0, 2)];
+        if (!has(FAULT_unequal_quiet) && find_quiet_s(i) != find_quiet_s(0))
+            faults.retention_s[i] = faults.retention_s[0];
         if (faults.retention_s[i] > 0) {
             char value[16];
             snprintf(value, sizeof value, "%us", faults.retention_s[i]);

@@ -13,6 +13,7 @@ enum family {
     THREADS = 1 << 7,
     WEEKS   = 1 << 8,
     FILES   = 1 << 9,
+    UNDRAWN = 1 << 10, /* only with the option --with or --only */
 };
 
 static const struct {

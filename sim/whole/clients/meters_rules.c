@@ -3,7 +3,8 @@
  *
  *     statistics_settle        the statistics of each broker have no lag and no hole
  *     reading_counts_once      they have each acknowledged reading once, singly and in their rows,
- *                              unless a fault has destroyed the last file that had it
+ *                              unless a fault has destroyed the last file that had it, or it has
+ *                              left the log while they were paused, and counts as `missed`
  *     statistics_are_equal     all brokers have the same readings, also from imports
  *     deleted_reading_is_gone  no broker has a row or a byte of a deleted reading
  *     later_reading_stays      a deletion removes nothing that was sent after its answer
@@ -19,7 +20,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { SETTLE_MS = 180000 /* a peer that gave no answer is asked again after a minute */ };
+enum {
+    SETTLE_MS = 180000, /* a peer that gave no answer is asked again after a minute */
+    RETRY_MS  = 10000,  /* the statistics stay paused for this long after a failed write */
+};
 
 #define EACH_READING(r)                                                                            \
     for (struct meter_reading * (r) = meters.reading; (r) < meters.reading + meters.reading_count; \
@@ -163,6 +167,8 @@ meters_after_change(void)
 
 /* ---- the answers at the end ---- */
 
+static bool has_missed; /* a broker has said so */
+
 /* A broker without peers cannot know what a lost statistics.db had, and has to say so. */
 static bool
 has_settled(const struct caller *c)
@@ -186,6 +192,7 @@ find_unsettled(struct caller *c)
         caller_request(c, broker, "GET /cluster", STR(""), METER_ANSWER_MS);
         if (caller_await(c) != 200 || !has_settled(c))
             return broker;
+        has_missed |= !str_eq(caller_member(c, "statistics.missed"), STR("0"));
     }
     return ALL_BROKERS;
 }
@@ -209,12 +216,22 @@ note_listed(struct caller *c, uint32_t broker, enum meter_topic topic)
 
 /* ---- the rules ---- */
 
+/* Paused statistics do not hold the log for ever (docs/operation/DISKS.md). */
+static bool
+may_be_missed(const struct meter_reading *r)
+{
+    uint32_t troubles = 1u << INCIDENT_FULL_DISK | 1u << INCIDENT_FAILING_DISK;
+    return has_missed && faults_retention_ms(r->broker) > 0 && r->counted_by == 0 &&
+           incident_find(troubles, 1u << r->broker,
+                         r->answered_ms > RETRY_MS ? r->answered_ms - RETRY_MS : 0, WORLD_NEVER);
+}
+
 static void
 judge_reading(const struct meter_reading *r, uint32_t members)
 {
     const char *topic = meter_topic_names[r->topic];
     char        field[METER_TEXT_BYTES];
-    bool        is_due = r->is_acknowledged && !r->may_be_lost && !r->may_be_deleted;
+    bool is_due = r->is_acknowledged && !r->may_be_lost && !r->may_be_deleted && !may_be_missed(r);
     snprintf(field, sizeof field, "r%u_", number_of(r));
     world_count("statistics: readings", r->counted_by != 0);
     world_count("statistics: deleted readings", r->is_deleted && r->import == 0);

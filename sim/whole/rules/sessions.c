@@ -417,6 +417,15 @@ was_held_up_twice(const struct judge *j, const struct attempt *first, const stru
                            second->sent_at, BOUND_publisher_moved_in_fault) == SPREAD_HELD_UP;
 }
 
+/* May retention have removed the first copy of a repeated publish before the delivery? */
+static bool
+may_be_second_copy(const struct judge *j, const struct message *m, const struct delivery *early)
+{
+    int64_t retention_ms = j->history->retention_ms[early->connection->broker];
+    return m->attempts->next && m->qos < 2 &&
+           timeline_after(j->timeline, m->attempts->sent_at, retention_ms) <= early->at;
+}
+
 /* The client got `late`, although it had got `early`, which was published after it. */
 static void
 check_overtaking(struct judge *j, const struct delivery *late, const struct delivery *early)
@@ -451,6 +460,7 @@ check_overtaking(struct judge *j, const struct delivery *late, const struct deli
     }
     if (!judge_excuses(j, EXCEPTION_publisher_moved_in_fault, is_held_up) &&
         !judge_excuses(j, EXCEPTION_session_change_not_replicated, may_have_skipped(j, late)) &&
+        !judge_excuses(j, EXCEPTION_removed_by_retention, may_be_second_copy(j, m, early)) &&
         !judge_excuses(j, EXCEPTION_removed_by_retention,
                        late->connection != early->connection &&
                            losses_was_removed_unread(j, m, late->connection->client, early->at)))
