@@ -216,6 +216,13 @@ note_listed(struct caller *c, uint32_t broker, enum meter_topic topic)
 
 /* ---- the rules ---- */
 
+/* A broker may have applied a deletion before the last log with its record was lost. */
+static bool
+is_in_doubt(const struct meter_reading *r)
+{
+    return r->may_be_deleted && meters.has_lost_deletion;
+}
+
 /* Paused statistics do not hold the log for ever (docs/operation/DISKS.md). */
 static bool
 may_be_missed(const struct meter_reading *r)
@@ -239,8 +246,7 @@ judge_reading(const struct meter_reading *r, uint32_t members)
     world_count("statistics: readings lost with a file",
                 r->is_acknowledged && r->may_be_lost && !r->may_be_deleted && !r->counted_by);
     world_count("statistics: single readings without a message", r->listed_by && !r->logged_by);
-    /* A broker may have applied a deletion before the last log with its record was lost. */
-    if (r->may_be_deleted && meters.has_lost_deletion)
+    if (is_in_doubt(r))
         return;
     if (r->logged_by & ~r->counted_by || (is_due && r->counted_by != members))
         world_violation(r->topic == TOPIC_PRIVATE || r->topic == TOPIC_ROWS ? "later_reading_stays"
@@ -296,9 +302,12 @@ static void
 judge_shared_rows(uint32_t broker, enum meter_topic topic)
 {
     struct shared_rows known = {0}, found = shared[broker][topic];
-    EACH_READING(r)
+    EACH_READING(r) {
+        if (r->topic == topic && is_in_doubt(r)) /* a peer's row may have brought it back */
+            return;
         if (r->topic == topic && r->listed_by >> broker & 1)
             known = (struct shared_rows){known.count + 1, known.sum + number_of(r)};
+    }
     if (found.count != known.count || found.sum != known.sum)
         world_violation(
             "reading_counts_once",
