@@ -145,6 +145,18 @@ troupe_editors(void)
 
 /* ---- the rules ---- */
 
+/* The operator's login may have been lost if each broker has lost its log. */
+static bool
+is_login_lost(struct caller *c)
+{
+    for (uint32_t broker = 0; broker < cast.plan->world.brokers; broker++)
+        if (!incident_find(1u << INCIDENT_EMPTY_DISK | 1u << INCIDENT_OLD_DISK, 1u << broker, 0,
+                           WORLD_NEVER))
+            return false;
+    caller_request(c, 0, "GET /sections", STR(""), ANSWER_MS);
+    return caller_await(c) == 401;
+}
+
 static void
 judge_agreement(struct caller *c)
 {
@@ -216,7 +228,7 @@ judge_section(struct caller *c, uint32_t kind)
 void
 editors_judge(struct caller *c)
 {
-    if (edits.write_count == 0)
+    if (edits.write_count == 0 || is_login_lost(c))
         return;
     judge_agreement(c);
     caller_request(c, cast_any_broker(), "POST /topics/edit/last\nHearsay-Retain: 1", STR("99"),
