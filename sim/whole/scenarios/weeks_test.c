@@ -38,6 +38,29 @@ SCENARIO(rows_come_from_a_peer_that_still_has_a_retired_stream)
     expect_that(has_series(B, "u"));
 }
 
+/* The coordinator B would wait for a record that A has applied, and that its own log no longer
+ * accepts. */
+SCENARIO(groups_work_with_a_peer_that_still_has_a_retired_stream)
+{
+    open_cluster(3, false);
+    machine_set_option(ALL_BROKERS, "retention", "2d");
+    start_cluster(3);
+    expect_http(201, A, "POST /topics/t?acks=3", "1");
+    stop_broker(B);
+    expect_http(200, A, "POST /groups/g?topic=job/%23", "");
+    stop_broker(A);
+    world_leap(8 * DAY_MS);
+    world_run_for(20000);
+
+    start_broker(B);
+    world_run_for(10000);
+    stop_broker(C);
+    start_broker(A);
+    await_cluster();
+    expect_http(201, A, "POST /topics/job/1", "new");
+    expect_http(200, A, "POST /groups/g/take?wait=25", "");
+}
+
 /* The group would wait for ever for the lost job, and so would the later jobs of its key. */
 SCENARIO(a_group_passes_over_an_open_job_of_a_retired_stream)
 {

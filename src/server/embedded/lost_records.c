@@ -26,7 +26,8 @@ begin_period(struct lost_records *records, const struct journal *j, struct mono 
     struct vector old = records->missing_before;
     for (uint32_t i = 0; i < old.count; i++) {
         const struct stream *s = journal_find(j, old.at[i].stream);
-        if (s && (s->visible >= old.at[i].seq || stream_shown(s) > s->visible))
+        if (s &&
+            (s->visible >= old.at[i].seq || (stream_shown(s) > s->visible && !stream_is_closed(s))))
             continue;
         /* A full vector starts again; the records that still matter are found anew. */
         if (vector_raise(&records->lost, old.at[i]) != ERR_OK)

@@ -4,7 +4,7 @@
  * applied (core/groups/groups.h).  But a broker can get a record from a comparison, ahead of its
  * log.  If the only log with that record is then lost or switched off, all groups would wait for
  * ever.  So a record counts as lost when it has been missing for LOST_RECORD_MS, and no linked
- * broker has announced more of its stream than this broker has. */
+ * broker has announced more of its stream than this broker has, or can still accept. */
 #ifndef SERVER_EMBEDDED_LOST_RECORDS_H
 #define SERVER_EMBEDDED_LOST_RECORDS_H
 
