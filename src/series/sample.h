@@ -29,8 +29,8 @@ enum reading_kind {
     READING_NUMBER,
     READING_INTEGER, /* only in a point, like the next */
     READING_BOOLEAN,
-    READING_TEXT,
-    READING_END, /* a text that is not kept, which still ends the number before it */
+    READING_TEXT, /* empty if it stands for a word that is not kept */
+    READING_END,  /* null, a date or a long text, which still ends the number before it */
 };
 
 struct reading {

@@ -332,6 +332,18 @@ series_time_of(const struct series_set *set, const struct entry *e)
                                                                 : e->wall.ms;
 }
 
+/* A word becomes an empty text. */
+static struct reading
+read_plain_value(const struct series_set *set, struct str text)
+{
+    uint8_t        room[READING_TEXT_BYTES_MAX];
+    struct reading r = {0};
+    if (parse_value(set, text, &r.number))
+        return r;
+    bool is_word = decode_value(STR(""), text, room).kind != READING_END;
+    return (struct reading){.text = STR(""), .kind = is_word ? READING_TEXT : READING_END};
+}
+
 /* Without statistics, only a written point has types and a time of its own, and no text is kept. */
 static void
 pass_message_on(struct series_set *set, const struct entry *e, struct str topic)
@@ -351,8 +363,8 @@ pass_message_on(struct series_set *set, const struct entry *e, struct str topic)
         memset(search.text, 0, set->field_count * sizeof *search.text);
         bool is_valid = body_fields_visit(e->body, note_if_sought, &search);
         for (uint32_t i = 0; is_valid && i < set->field_count; i++) {
-            plain[i].kind =
-                parse_value(set, search.text[i], &plain[i].number) ? READING_NUMBER : READING_END;
+            if (search.text[i].p)
+                plain[i] = read_plain_value(set, search.text[i]);
             readings[i] = search.text[i].p ? &plain[i] : NULL;
         }
     }

@@ -8,10 +8,12 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
+import pytest
+
 import bridges
 import rights
 from charts import ON, import_text, midnight, publish, settle
-from cluster import Broker, Cluster, Http
+from cluster import Broker, Cluster, Http, wait_for
 from influx import ask, influxd, rows, write
 from test_influxql_alike import is_alike
 
@@ -260,6 +262,57 @@ def test_a_text_ends_a_number_and_is_a_value_if_it_is_kept(cluster: Cluster) -> 
     assert broker.http("DELETE", "/topics/fan").status == 200
     with Http(broker.port) as http:
         assert rows(http, "SELECT last(value) FROM fan") == rows(http, "SHOW FIELD KEYS FROM fan") == []
+
+
+@pytest.mark.parametrize("args", [[], ON, READINGS], ids=["log", "statistics", "readings"])
+def test_only_a_word_ends_a_number(cluster: Cluster, args: list[str]) -> None:
+    # Broken if null hides a meter's last value, if a dead sensor keeps its number, or if a name gets an empty tile.
+    [broker] = cluster.make(1, args=args)
+    ends = {"null": None, "date": "2026-01-02", "dead": "unavailable", "word": "heat"}
+    publish(broker, [(topic, {"v": v, "n": 1}) for topic, end in ends.items() for v in (7, end)])
+    publish(broker, [("name", {"v": "Kitchen plug"}), ("never", {"v": None}), ("unknown", {"v": "unknown"})])
+    shown = {"null": 7, "date": 7} | ({"word": "heat", "name": "Kitchen plug"} if args == READINGS else {})
+
+    def tiles(columns: str, rest: str = "") -> dict[str, Any]:
+        with Http(broker.port) as http:
+            [result] = ask(http, f"SELECT {columns} FROM mqtt_consumer GROUP BY topic{rest}")
+        return {series["tags"]["topic"]: series["values"][0][1] for series in result["series"]}
+
+    for _ in "from the log", "from the blocks":
+        assert tiles("last(v)") == tiles("last(v), n") == tiles("last(v)", " fill(0)") == shown
+        assert tiles("last(v)", ", time(1000w)") == {"dead": None, "word": None} | shown
+        assert tiles("last(v), count(v)") == {"dead": None, "word": None} | shown
+        assert tiles("last(v)", " SLIMIT 2") == dict(sorted(shown.items())[:2])
+        with Http(broker.port) as http:
+            assert values(http, 'SELECT last(v) FROM "null"') == [7]
+        if not args:
+            break
+        broker.args = [*args, "--retention", "1s"]
+        broker.restart()
+        wait_for(lambda: broker.sqlite("SELECT count(*) FROM log WHERE topic = 'unknown'") == ["0"], 20, "retention")
+
+
+def test_previous_and_linear_fill_the_steps_within_a_row(cluster: Cluster) -> None:
+    # Broken if an old chart loses its line, or if the power of a meter gets spikes from that.
+    [broker] = cluster.make(1, args=ON)
+    readings = [(h * 4, START + 3600 * h + 60 * minute) for h in (0, 1, 3) for minute in range(60)]
+    import_text(broker, "".join(f"mqtt_consumer,topic=m kwh={kwh} {at * 10**9}\n" for kwh, at in readings))
+    rest = f"WHERE time >= {START}s AND time <= {START + 3 * 3600}s GROUP BY time(30m)"
+    with Http(broker.port) as http:
+        for fill, expected in ("previous", [0, 0, 4, 4, 4, 4, 12]), ("linear", [0, 2, 4, 6, 8, 10, 12]):
+            for function in "mean", "last", "median":
+                assert values(http, f"SELECT {function}(kwh) FROM m {rest} fill({fill})") == expected
+            inner = f"(SELECT max(kwh) AS x FROM m {rest} fill({fill}))"
+            assert values(http, f"SELECT sum(x) FROM {inner} {rest}") == expected
+            assert (
+                values(http, f"SELECT max(x) FROM (SELECT max(kwh) AS x FROM m {rest}) {rest} fill({fill})") == expected
+            )
+        first_hour = rest.replace(f"{START + 3 * 3600}s", f"{START + 3600}s")
+        assert values(http, f"SELECT derivative(last(kwh), 1h) FROM m {first_hour} fill(linear)") == [4, 4]
+        assert values(http, f"SELECT derivative(last(kwh), 1h) FROM m {first_hour} fill(previous)") == [4]
+        inner = f"(SELECT last(kwh) AS x FROM m {first_hour} fill(previous))"
+        assert values(http, f"SELECT derivative(sum(x), 1h) FROM {inner} {first_hour}") == [4]
+        assert values(http, f"SELECT cumulative_sum(count(kwh)) FROM m {first_hour} fill(previous)") == [60, 120]
 
 
 def test_rows_stand_for_readings_that_are_gone_and_are_not_filled(cluster: Cluster) -> None:

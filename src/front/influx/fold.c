@@ -139,6 +139,7 @@ add_to_cells(struct influx_run *r, const struct influx_series *s, struct influx_
         if (call->reach != r->reach || (!is_taken && value.type != TYPE_UNKNOWN))
             continue;
         struct influx_cell *cell = cells_find(r, &use_group(r, g)->cells[i], ns);
+        g->cells[i].has_value |= is_taken && value.type != TYPE_ENDED;
         if (is_taken)
             cells_add(r, call, s, cell, (struct influx_reading){ns, value});
         else
@@ -207,6 +208,8 @@ convert_reading(struct influx_run *r, const struct reading *reading, enum influx
     if (reading->kind == READING_TEXT &&
         (is_written || (r->query->request.keeps_texts && !means_no_value(reading->text))))
         return value_of_text(reading->text);
+    if (reading->kind == READING_END && !is_written) /* null, or another value that is no word */
+        return VALUE_NONE;
     if (!reading_is_number(reading))
         return (struct influx_value){.type = TYPE_ENDED};
     if (reading->kind == READING_NUMBER || !is_written || type == TYPE_FLOAT)
@@ -261,6 +264,7 @@ add_sum(struct influx_run *r, struct influx_series *s, struct influx_group *g,
         if (call->reach != r->reach || call->field != sum->field)
             continue;
         struct influx_cell *cell = cells_find(r, &use_group(r, g)->cells[i], ns);
+        g->cells[i].has_value |= counts;
         if (sum->kind != SUM_EXACT)
             cell->bare_until_ms = time_max(cell->bare_until_ms, sum->times.until);
         if (counts && !call->uses_rows &&

@@ -242,7 +242,7 @@ plan_function(struct influx_run *r, struct influx_node *call)
     return false;
 }
 
-/* A text ends a number for last(), but not inside a transformation: difference(last(x)) should
+/* A word ends a number for last(), but not inside a transformation: difference(last(x)) should
  * give the daily yield of an inverter that is "unavailable" each night. */
 static bool
 plan_innermost_call(struct influx_run *r, struct influx_call *call, const struct influx_node *n)

@@ -198,6 +198,7 @@ struct influx_cells {
     struct influx_cell *at;
     uint32_t            count, cap, recent; /* the last is the index of the latest change */
     struct map         *places; /* by their times, once the cells are out of order; else NULL */
+    bool has_value;             /* a cell has got a reading that an answer does not show as null */
 };
 
 struct influx_group {

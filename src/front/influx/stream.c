@@ -104,22 +104,56 @@ interpolate(const struct influx_run *r, const struct influx_point *before,
                       before->value.type);
 }
 
+/* A bare row's value in each of its intervals would add up many times in cumulative_sum().  With
+ * fill(previous), a meter would also seem to stand still, and then to jump. */
+static bool
+is_misled_by_fill(const struct influx_node *call, enum influx_fill fill)
+{
+    for (; call->kind == NODE_CALL && !influx_is_aggregate(call); call = call->left) {
+        enum influx_function_id id = call->function->id;
+        if (id == FUNCTION_CUMULATIVE_SUM ||
+            (fill == FILL_PREVIOUS && (id == FUNCTION_DIFFERENCE || id == FUNCTION_DERIVATIVE)))
+            return true;
+    }
+    return false;
+}
+
+/* Returns true if the intervals inside a bare row are filled, too.  A constant never fills them,
+ * because they had readings. */
+static bool
+fills_bare_rows(const struct influx_run *r, const struct influx_call *call)
+{
+    enum influx_fill fill = r->statement->fill;
+    for (const struct influx_run *outer = r->parent; outer; outer = outer->parent)
+        for (uint32_t i = 0; i < outer->call_count; i++)
+            if (is_misled_by_fill(outer->call[i].node, fill))
+                return false;
+    return (fill == FILL_PREVIOUS || fill == FILL_LINEAR) && !is_misled_by_fill(call->node, fill);
+}
+
+static bool
+is_gap(const struct influx_point *p, bool fills_rows)
+{
+    return p->value.type == TYPE_NONE || (fills_rows && p->value.type == TYPE_UNKNOWN);
+}
+
 /* Counts are 0 instead of null. */
 static void
-fill_gaps(const struct influx_run *r, const struct influx_node *aggregate, struct influx_stream *s)
+fill_gaps(const struct influx_run *r, const struct influx_call *call, struct influx_stream *s)
 {
     const struct influx_point *before = NULL, *after = s->at, *end = s->at + s->count;
-    enum influx_fill           fill   = r->statement->fill;
-    const struct influx_value  number = plan_fill_value(r, plan_type_of(r, aggregate));
+    enum influx_fill           fill       = r->statement->fill;
+    const struct influx_value  number     = plan_fill_value(r, plan_type_of(r, call->aggregate));
+    bool                       fills_rows = fills_bare_rows(r, call);
     for (struct influx_point *p = s->at; p < end; p++) {
-        if (p->value.type != TYPE_NONE) {
+        if (!is_gap(p, fills_rows)) {
             before = p->value.type == TYPE_UNKNOWN ? before : p;
             continue;
         }
-        while (after < end && (after <= p || after->value.type == TYPE_NONE))
+        while (after < end && (after <= p || is_gap(after, fills_rows)))
             after++;
         if (fill == FILL_NUMBER ||
-            (fill == FILL_NULL && (aggregate->function->traits & GIVES_INTEGER)))
+            (fill == FILL_NULL && (call->aggregate->function->traits & GIVES_INTEGER)))
             p->value = number;
         else if (fill == FILL_PREVIOUS && before)
             p->value = before->value;
@@ -212,7 +246,7 @@ compute_aggregate(struct influx_run *r, const struct influx_call *call, struct i
         add_empty_intervals(r, call, cells, s);
     put_in_order(r, s);
     if (is_filled && s->count > 0)
-        fill_gaps(r, call->aggregate, s);
+        fill_gaps(r, call, s);
 }
 
 /* ---- transformations ---- */

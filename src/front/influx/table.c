@@ -11,6 +11,39 @@ enum { STEPS_A_CALL = 20000, STEPS_A_VALUE = 4 };
 
 /* ---- groups ---- */
 
+/* Without an interval, only the newest reading counts for last(). */
+static bool
+call_has_value(struct influx_run *r, struct influx_group *g, uint32_t index)
+{
+    const struct influx_call  *call  = &r->call[index];
+    const struct influx_cells *cells = &g->cells[index];
+    struct buf                *rows  = &g->rows[call->reach];
+    bool is_final                    = r->grid.step_ms == 0 && (call->types & (1u << TYPE_ENDED));
+    if (!call->uses_rows)
+        return cells->has_value && !(is_final && cells->at->high.value.type == TYPE_ENDED);
+    for (size_t i = is_final ? kept_rows_sort(r, rows) : kept_rows_count(r, rows); i-- > 0;) {
+        const struct influx_value value = kept_rows_at(r, rows, i)->value[call->field];
+        if (influx_takes(call, value) && (is_final || value.type != TYPE_ENDED))
+            return value.type != TYPE_ENDED;
+    }
+    return false;
+}
+
+/* A topic that carries only a name or an address would get an empty tile from last(). */
+static bool
+has_only_words(struct influx_run *r, struct influx_group *g)
+{
+    bool takes_words = false;
+    for (uint32_t i = 0; i < r->call_count; i++)
+        takes_words |= (r->call[i].types & (1u << TYPE_ENDED)) != 0;
+    if (!takes_words || g->input != INPUT_MQTT)
+        return false;
+    for (uint32_t i = 0; i < r->call_count; i++)
+        if (call_has_value(r, g, i))
+            return false;
+    return true;
+}
+
 /* SLIMIT and SOFFSET count within each measurement, before ORDER BY. */
 static void
 choose_groups(struct influx_run *r)
@@ -24,7 +57,7 @@ choose_groups(struct influx_run *r)
     r->shown_count = r->shown_index = 0;
     for (uint32_t i = 0; i < r->groups.count; i++) {
         struct influx_group *g = r->groups.at[i]->data;
-        if (!g->cells)
+        if (!g->cells || has_only_words(r, g))
             continue;
         index = str_eq(g->series.measurement, last) ? index + 1 : 0;
         last  = g->series.measurement;

@@ -4,11 +4,12 @@
 
 #include "front/influx/syntax.h"
 
-/* An answer shows the first three as null.  fill() replaces only the first. */
+/* An answer shows the first three as null.  fill() replaces the first, and may replace the second.
+ */
 enum influx_type {
     TYPE_NONE,
     TYPE_UNKNOWN, /* the interval lies inside a bare row */
-    TYPE_ENDED,   /* a text that is not kept has ended the number */
+    TYPE_ENDED,   /* a word that is not shown has ended the number */
     TYPE_TEXT,
     TYPE_BOOLEAN, /* this and the next two count as numbers */
     TYPE_INTEGER,

@@ -431,8 +431,9 @@ a_fetched_block_obeys_the_rules_of_this_broker(void **state)
         site_scan(&f[1], "forged", SPAN_ALL, &kept);
         assert_int_equal(kept.count, fault == FOREIGN_ID || fault == DELETED_ID ? 1 : 2);
         if (kept.count == 2)
-            assert_int_equal(kept.at[1].reading->kind,
-                             fault == UNKEPT_TEXT ? READING_END : READING_TEXT);
+            assert_true(
+                kept.at[1].reading->kind == READING_TEXT &&
+                str_eq(kept.at[1].reading->text, str_of(fault == UNKEPT_TEXT ? "" : "off")));
         assert_int_equal(site_query(&f[1], HOURS_SUM " AND topic = 'forged'"), 8);
         samples_fini(&kept);
         buf_fini(&block);

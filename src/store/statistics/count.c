@@ -85,16 +85,17 @@ choose_readings(struct statistics *st, struct str name, struct kept_topic **t, s
         struct kept_series *own = expected;
         if (*t && !(own && str_eq(own->field, r.field)))
             own = catalog_series(st, *t, r.field);
-        bool fits = is_line ? weight + reading_weight(&r) <= SAMPLE_READINGS_MAX
-                            : st->settings.keeps_texts && reading_weight(&r) == 1;
-        if (r.kind == READING_TEXT && !fits) {
+        bool fits     = is_line ? weight + reading_weight(&r) <= SAMPLE_READINGS_MAX
+                                : st->settings.keeps_texts && reading_weight(&r) == 1;
+        bool is_value = reading_is_number(&r) || (r.kind == READING_TEXT && fits);
+        if (r.kind == READING_TEXT && !fits) { /* last() still has to tell a word from null */
             refuse_readings(st, name, is_line, TOO_WIDE);
-            r = (struct reading){.field = r.field, .kind = READING_END};
+            r.kind = is_line || reading_weight(&r) > 1 ? READING_END : READING_TEXT;
+            r.text = STR("");
         }
-        bool is_wanted =
-            is_line || reading_is_number(&r) || (r.kind == READING_TEXT && text_count < TEXTS_MAX);
+        bool is_wanted = is_line || reading_is_number(&r) || (is_value && text_count < TEXTS_MAX);
         if (weight >= SAMPLE_READINGS_MAX || !(own || is_wanted)) {
-            refuse_readings(st, name, r.kind != READING_END, TOO_WIDE);
+            refuse_readings(st, name, is_value, TOO_WIDE);
             continue;
         }
         if (own ? own->message_serial == st->serial : text_count > 0 && has_field(s, kept, r.field))
@@ -221,7 +222,7 @@ measure_content(const struct samples *list)
     size_t total = list->count;
     for (const struct sample *s = list->at; s < list->at + list->count; s++)
         for (uint32_t i = 0; i < s->count; i++)
-            total += s->reading[i].kind == READING_TEXT ? 2 : 1;
+            total += s->reading[i].kind == READING_TEXT ? 2 + s->reading[i].text.n : 1;
     return total;
 }
 
@@ -233,7 +234,8 @@ have_same_shape(const struct sample *a, const struct sample *b)
     for (uint32_t i = 0; is_same && i < a->count; i++) {
         const struct reading *x = &a->reading[i], *y = &b->reading[i];
         is_same = block_shares_field(x, y) && x->kind == y->kind &&
-                  reading_weight(x) == reading_weight(y);
+                  reading_weight(x) == reading_weight(y) &&
+                  (x->kind != READING_TEXT || (x->text.n == 0) == (y->text.n == 0));
     }
     return is_same;
 }
