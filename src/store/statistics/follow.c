@@ -39,7 +39,8 @@ note_import(struct statistics *st, struct str body)
         keeper_widen_hole(st, (struct span){(int64_t)from - FAR_MS, (int64_t)until - FAR_MS});
 }
 
-static void
+/* Returns the number of added ids. */
+static uint64_t
 add_unseen_to_hole(struct statistics *st, struct id_range range)
 {
     struct ids unseen = {0};
@@ -48,20 +49,24 @@ add_unseen_to_hole(struct statistics *st, struct id_range range)
         ids_subtract(&unseen, &st->seen);
     IDS_EACH (r, &unseen)
         holes_add(st, *r);
+    uint64_t count = ids_size(&unseen);
     ids_clear(&unseen);
+    return count;
 }
 
 /* Nobody knows the times of messages that have left the log.  The first messages of a new file are
- * not missed, since it has never had the chance to count them. */
+ * not missed, since it has never had the chance to count them.  A revived stream has left the
+ * cursor, but `seen` still has it up to its retired head. */
 static void
 skip_to(struct statistics *st, struct mark last)
 {
     uint64_t seq = vector_seq(&st->cursor, last.stream);
     if (last.seq <= seq)
         return;
-    if (st->state.counted_ms != 0 && seq > 0)
-        st->state.skipped += (int64_t)(last.seq - seq);
-    add_unseen_to_hole(st, (struct id_range){last.stream, seq + 1, last.seq});
+    bool     is_revived = seq == 0 && ids_meet(&st->seen, id_range_of_stream(last.stream));
+    uint64_t unseen     = add_unseen_to_hole(st, (struct id_range){last.stream, seq + 1, last.seq});
+    if (st->state.counted_ms != 0 && (seq > 0 || is_revived))
+        st->state.skipped += (int64_t)(is_revived ? unseen : last.seq - seq);
     keeper_widen_hole(st, SPAN_ALL);
     if (vector_raise(&st->cursor, last) != ERR_OK)
         keeper_fail(st, ERR_LIMIT);
