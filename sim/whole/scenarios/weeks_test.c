@@ -82,4 +82,29 @@ SCENARIO(a_group_passes_over_an_open_job_of_a_retired_stream)
         "new");
 }
 
+/* A would not offer the reading, since its log has the message, but B's log no longer takes that.
+ */
+SCENARIO(readings_come_from_a_peer_that_still_has_a_retired_stream)
+{
+    open_cluster(2, false);
+    machine_set_option(ALL_BROKERS, "readings", "10y");
+    machine_set_option(ALL_BROKERS, "retention", "2d");
+    start_cluster(2);
+    expect_http(201, A, "POST /topics/t?acks=2", "{\"x\":5}");
+    stop_broker(A);
+    world_leap(8 * DAY_MS);
+    world_run_for(20000);
+    stop_broker(B);
+
+    disk_erase_file(B, DISK_STATISTICS);
+    start_broker(B);
+    start_broker(A);
+    world_run_for(20000);
+    struct request *r = expect_http(200, B, "GET /query?q=SELECT+x+FROM+t", "");
+    expect_text(member_of(r, "results.0.series.0.values.0.1"), "5");
+    expect_text(member_of(r, "results.0.series.0.values.0.0"),
+                member_of(expect_http(200, A, "GET /query?q=SELECT+x+FROM+t", ""),
+                          "results.0.series.0.values.0.0"));
+}
+
 SCENARIOS_MAIN

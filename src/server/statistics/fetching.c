@@ -12,6 +12,8 @@
 #include "server/core_access.h"
 #include "server/services.h"
 
+#include <stdlib.h>
+
 enum { BUSY_MS = 100, IDLE_MS = 900 }; /* between two looks at the hole */
 enum { AHEAD_JOBS_MAX = 4 };
 
@@ -29,6 +31,7 @@ struct fetch_job {
     /* Only for asking. */
     bool                    has_answer; /* `in` comes from the member with this nonce */
     uint64_t                peer_nonce;
+    struct ids              retired; /* only with an answer */
     struct exchange_members members;
     struct addr             addr[MEMBERS_MAX];
     uint64_t                link_ups;
@@ -45,6 +48,7 @@ end_job(struct statistics_job *job, struct server *s)
     buf_fini(&j->in);
     buf_fini(&j->out);
     vector_fini(&j->log_end);
+    ids_clear(&j->retired);
     mem_free(j);
 }
 
@@ -104,8 +108,10 @@ run_ask(struct statistics_job *job, struct statistics *st)
     struct fetch_job *j        = (struct fetch_job *)job;
     struct buf        question = {0};
     uint32_t          member   = 0;
-    if (j->has_answer)
+    if (j->has_answer) {
+        statistics_want_retired(st, j->peer_nonce, find_payload(j), &j->retired);
         statistics_take_answer(st, j->peer_nonce, find_payload(j));
+    }
     j->state = statistics_ask(st, &j->members, &j->log_end, &question, &member);
     j->peer  = j->addr[member];
     buf_sayf(&j->out, "%s", QUESTION);
@@ -146,6 +152,26 @@ ask_ahead(struct server *s, const struct fetch_job *answer)
     statistician_submit(s, &j->job);
 }
 
+static int
+compare_streams(const void *left, const void *right)
+{
+    const struct id_range *a = left, *b = right;
+    return (a->stream > b->stream) - (a->stream < b->stream);
+}
+
+/* Fills an empty set.  There may be tens of thousands of streams, so it sorts them only once. */
+static void
+list_retired(const struct journal *journal, struct ids *set)
+{
+    const struct retired *r;
+    set->cap = journal->retired.used + 1;
+    set->at  = mem_new(set->cap * sizeof *set->at);
+    for (uint32_t at = 0; (r = pool_next(&journal->retired, &at));)
+        if (r->head > 0 && journal_retired(journal, r->id))
+            set->at[set->count++] = (struct id_range){r->id, 1, r->head};
+    qsort(set->at, set->count, sizeof *set->at, compare_streams);
+}
+
 /* The job first takes the answer that it may have. */
 static void
 ask_members(struct server *s, struct fetch_job *j)
@@ -168,6 +194,8 @@ ask_members(struct server *s, struct fetch_job *j)
     }
     vector_lower(&s->statistician->history.first_end, server_vector(s)); /* streams retire */
     CHECK(vector_copy(&j->log_end, &s->statistician->history.first_end) == ERR_OK);
+    if (j->has_answer)
+        list_retired(broker_journal(server_broker(s)), &j->retired);
     j->members.missed_streams = broker_gossip(server_broker(s))->missed_streams;
     j->link_ups               = server_link_ups(s);
     j->job                    = (struct statistics_job){.run = run_ask, .done = on_asked};

@@ -451,6 +451,23 @@ statistics_ask_ahead(struct statistics *st, uint64_t nonce, struct str answer, s
 }
 
 void
+statistics_want_retired(struct statistics *st, uint64_t nonce, struct str answer,
+                        const struct ids *retired)
+{
+    struct str bookmark;
+    uint64_t   type;
+    struct ids wanted = {0};
+    if (open_answer(st, nonce, &answer, &type, &bookmark) && type == ANSWER_OFFER && may_ask(st) &&
+        st->seen.count < SEEN_RANGES_MAX && ids_read(&wanted, &answer)) {
+        ids_intersect(&wanted, retired);
+        ids_subtract(&wanted, &st->seen);
+        IDS_EACH (r, &wanted)
+            holes_add(st, *r);
+    }
+    ids_clear(&wanted);
+}
+
+void
 statistics_take_answer(struct statistics *st, uint64_t nonce, struct str answer)
 {
     struct str     bookmark;

@@ -44,6 +44,11 @@ void statistics_answer(struct statistics *st, struct str question, const struct 
  * can work while this broker stores the answer.  The next call has to take the same answer. */
 void statistics_ask_ahead(struct statistics *st, uint64_t nonce, struct str answer,
                           struct buf *question);
+/* If the answer is an offer, adds those of its ids to the hole that are `retired` in this broker's
+ * log, and were never seen.  The member's log may still have them, but this one never will.  The
+ * next call has to take the same answer. */
+void statistics_want_retired(struct statistics *st, uint64_t nonce, struct str answer,
+                             const struct ids *retired);
 /* Ignores an answer that is malformed, or is not that to the last question to this process. */
 void statistics_take_answer(struct statistics *st, uint64_t nonce, struct str answer);
 
