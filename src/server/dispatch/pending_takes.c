@@ -318,7 +318,7 @@ grant_read(struct server *s, struct reader *r)
             move_to_dead_letters(s, r, w, &e);
         }
     }
-    if (r->left > 0 && !r->fetch)
+    if (r->left > 0 && !r->fetch && r->session != 0) /* the cache alone may have filled the take */
         drop_passed_messages(s, r);
     if (is_take_full(s, r))
         grant_give_back(s, r);
