@@ -352,6 +352,23 @@ read_definition(const struct conn *c, const struct group_request *request, const
     return g || has_room_for_group(c, request->name, w);
 }
 
+bool
+group_request_accepts(const struct server *s, struct str name, enum group_parameter p,
+                      struct str value)
+{
+    const struct group     *g     = groups_find(server_groups(s), name);
+    struct group_request    alone = {0};
+    struct group_definition made  = {.options = {.lease_ms = LEASE_MS}};
+    struct group_refusal    w;
+    if (p == GROUP_TOPIC)
+        return g ? str_eq(value, group_filter(g)) : !client_filter_problem(value);
+    alone.given[p]          = value;
+    made.options.ordered_by = g ? group_options_of(g)->ordered_by : 0;
+    return read_options(&alone, &made.options, &w) && read_order(&alone, g, &made.options, &w) &&
+           read_start(s, &alone, &made, &w) &&
+           (made.options.per_worker == 0 || server_may_limit_workers(s));
+}
+
 enum err
 group_request_define(struct conn *c, const struct group_request *request, bool *is_new,
                      struct group_refusal *refusal, uint64_t ref)

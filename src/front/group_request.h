@@ -74,6 +74,11 @@ void group_request_render_group(const struct group *g, struct buf *out);
  * that they can follow the output of group_request_render_group(). */
 void group_request_render_workers(const struct group_workers *workers, struct buf *out);
 
+/* Returns true if group_request_define() accepts this value of a parameter from GROUP_TOPIC to
+ * GROUP_ORDERED_BY for the group `name`.  It does not check the client's rights. */
+bool group_request_accepts(const struct server *s, struct str name, enum group_parameter p,
+                           struct str value);
+
 /* Creates the group, or changes the options that the request gives.  A new group needs "topic".  An
  * existing group ignores "start", and refuses a different "topic" or "ordered_by".  Whatever the
  * result, *is_new tells whether the group was missing before the call.

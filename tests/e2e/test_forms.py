@@ -23,10 +23,10 @@ def test_the_settings_of_a_group_may_be_json(broker: Broker) -> None:
     # Broken if a group silently gets the default lease, or if the body overrules the URL.
     broker.publish("é/a", "early")
     numbers = {"attempts": 3, "in_flight": 7, "per_worker": 2, "ordered_by": 1}
-    settings = {"topic": "é/#", "start": "earliest", "lease": "5m", "retry": "2s", "note": [], **numbers}
+    settings = {"topic": "é/#", "start": "earliest", "lease": "5m", "retry": "2s", **numbers}
     for index, kind in enumerate(TYPES):
         path = f"/groups/g{index}"
-        assert not is_ignored(broker.http("POST", path + "?retry=9s", json.dumps(settings), {"Content-Type": kind}))
+        assert is_ignored(broker.http("POST", path + "?retry=9s", json.dumps(settings), {"Content-Type": kind}))
         expected = {"topic": "é/#", "lease_ms": 300000, "retry_ms": 9000, **numbers}
         assert expected.items() <= broker.http("GET", path).json().items()
         assert broker.http("POST", path + "/take").json()["messages"][0]["body"] == "early"
@@ -34,10 +34,21 @@ def test_the_settings_of_a_group_may_be_json(broker: Broker) -> None:
     assert broker.http("GET", "/groups/g0").json()["attempts"] == 4
 
 
-def test_a_wrong_setting_in_json_is_refused(broker: Broker) -> None:
-    for body in {"lease": "soon"}, {"attempts": 1.5}, {"attempts": -1}, {"retry": True}, {"start": ["earliest"]}:
-        answer = broker.http("POST", "/groups/g?topic=t", json.dumps(body))
-        assert (answer.status, answer.json()["code"]) == (400, "bad_parameter"), body
+def test_a_setting_in_json_that_cannot_be_applied_is_ignored(broker: Broker) -> None:
+    # Broken if a program of 0.3.0 is refused, or is not told that a part of its body did not count.
+    wrong: list[dict[str, object]] = [{"lease": 30}, {"lease": "soon"}, {"retry": True}, {"retry": 5}, {"start": 0}]
+    wrong += [{"attempts": 1.5}, {"start": ["earliest"]}, {"ordered_by": 99}, {"topic": ["t"]}, {"topic": "u"}]
+    wrong += [{"lease_ms": 1000}, {"max_deliver": 2}, {"in-flight": 2}, {"limit": 2}]
+    expected = {"topic": "t", "lease_ms": 30000, "retry_ms": 1000, "attempts": 10, "in_flight": 7, "ordered_by": 0}
+    for index, body in enumerate(wrong):
+        assert is_ignored(broker.http("POST", f"/groups/g{index}?topic=t", json.dumps({**body, "in_flight": 7}))), body
+        assert expected.items() <= broker.http("GET", f"/groups/g{index}").json().items(), body
+    for query, body in ("", {"ordered_by": 1}), ("", {"topic": "u"}), ("?max-deliver=10", {"attempts": 2}):
+        assert is_ignored(broker.http("POST", "/groups/g0" + query, json.dumps(body))), body
+    assert expected.items() <= broker.http("GET", "/groups/g0").json().items()
+
+
+def test_a_new_group_needs_a_valid_topic_in_json(broker: Broker) -> None:
     for topic in ["a"], "", "a\0b", "a/#/b":
         assert broker.http("POST", "/groups/g", json.dumps({"topic": topic})).status == 400, topic
     assert broker.http("GET", "/groups/g").status == 404

@@ -66,34 +66,51 @@ add_ids(struct str form, struct buf *ids)
     return true;
 }
 
-/* Adds the settings in a body that is a JSON object, unless the query has them, too.  `room` has
- * body.n bytes.  Returns false if a setting is neither a string nor a number. */
+/* Returns the value that the request has for a setting so far, under any of its names. */
+static struct str
+find_setting(const struct group_request *a, enum group_parameter p)
+{
+    if (p != GROUP_ATTEMPTS && p != GROUP_MAX_DELIVER)
+        return a->given[p];
+    return a->given[a->given[GROUP_ATTEMPTS].p ? GROUP_ATTEMPTS : GROUP_MAX_DELIVER];
+}
+
+/* Adds the settings in a body that is a JSON object, unless the query has them, too.  It skips a
+ * value that would be refused, because programs for 0.3.0 send such values and expect success.
+ * `room` has body.n bytes.  Returns true if the body has settings, and all of it counts. */
 static bool
-read_json_settings(struct http_conn *h, struct str body, uint8_t *room, struct group_request *a)
+read_json_settings(const struct server *s, struct str body, uint8_t *room, struct group_request *a)
 {
     struct json_members members;
     const char         *why;
+    uint32_t            used = 0, nulls = 0;
     if (json_parse(body, &members, &why) != ERR_OK)
-        return true;
-    for (int i = GROUP_TOPIC; i <= GROUP_ORDERED_BY; i++) {
-        const struct json_value *value = json_given(&members, str_of(group_parameter_name[i]));
-        h->as.unread &= !value;
-        if (!value || a->given[i].p)
+        return false;
+    for (enum group_parameter p = GROUP_TOPIC; p <= GROUP_ORDERED_BY; p++) {
+        const struct json_value *value = json_given(&members, str_of(group_parameter_name[p]));
+        if (!value)
             continue;
-        if (value->kind == JSON_KIND_NUMBER)
-            a->given[i] = value->raw;
-        else if (!json_text(value, room, &a->given[i]))
-            return false;
+        struct str text = value->raw, earlier = find_setting(a, p);
+        if (value->kind != JSON_KIND_NUMBER && !json_text(value, room, &text))
+            continue;
         room += value->raw.n;
+        if (earlier.p) {
+            used += str_eq(earlier, text);
+        } else if (group_request_accepts(s, a->name, p, text)) {
+            a->given[p] = text;
+            used++;
+        }
     }
-    return true;
+    for (uint32_t i = 0; i < members.count; i++)
+        nulls += members.at[i].value.kind == JSON_KIND_NULL;
+    return used > 0 && used + nulls == members.count;
 }
 
 /* Reads the parameters from the query, and from the body.  The decoded values are kept in h->text.
  * Returns NULL, or what is wrong. */
 static const char *
-read_group_request(struct http_conn *h, const struct http_ask *ask, bool is_definition,
-                   struct group_request *a)
+read_group_request(const struct conn *c, struct http_conn *h, const struct http_ask *ask,
+                   bool is_definition, struct group_request *a)
 {
     static const char bad_escape[] = "a % in a parameter must be followed by two hex digits";
     struct str        query = ask->request->query, form = http_form_of(ask), raw;
@@ -116,8 +133,8 @@ read_group_request(struct http_conn *h, const struct http_ask *ask, bool is_defi
         room += raw.n;
     }
     a->ids = str_cut(buf_str(&h->text), 0, ids);
-    if (is_definition && h->as.unread && !read_json_settings(h, ask->body, room, a))
-        return "the settings of a group must be strings or numbers";
+    if (is_definition && h->as.unread)
+        h->as.unread = !read_json_settings(conn_server(c), ask->body, room, a);
     return NULL;
 }
 
@@ -411,7 +428,7 @@ http_group_call(struct conn *c, struct http_conn *h, const struct http_ask *ask)
                            "the body is longer than 272 KiB: name fewer messages at a time");
         return ERR_OK;
     }
-    const char *wrong = read_group_request(h, ask, end == ask->param.n, &a);
+    const char *wrong = read_group_request(c, h, ask, end == ask->param.n, &a);
     if (!wrong && h->as.unread && a.ids.n == 0 && group_request_is_settle_verb(verb))
         wrong = "id is missing, and a body that is not a form is ignored: put id into the URL";
     if (wrong) {
