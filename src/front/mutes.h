@@ -22,7 +22,7 @@ struct mute {
 /* Sets a mute, and replaces those whose filters it covers.
  *
  *   NOTFOUND     No alarm has this name.
- *   LIMIT        The alarm has MUTES_MAX other mutes.
+ *   LIMIT        The alarm has MUTES_MAX mutes or more, and this one replaces none.
  *   REFUSED      A member runs an older release, which would ignore the mute.
  *   UNAVAILABLE  The broker has not caught up yet.
  *   FULL         The disk is full, so the other brokers would not learn of the mute. */

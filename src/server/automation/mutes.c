@@ -115,13 +115,16 @@ save_change(struct server *s, struct mute m)
 enum err
 server_mute(struct server *s, struct mute wanted)
 {
-    uint32_t others = 0;
-    enum err e      = check_change(s, wanted.alarm);
+    uint32_t others = 0, replaced = 0;
+    enum err e = check_change(s, wanted.alarm);
     if (e != ERR_OK || server_find_known_older_member(s, RELEASE_0_4_0))
         return e != ERR_OK ? e : ERR_REFUSED;
-    for (struct mute_reader r = open_record(s, find_record(s, wanted.alarm)); next_mute(&r);)
-        others += is_in_force(&r) && !mute_list_covers(wanted.filter, r.mute.filter);
-    if (others >= MUTES_MAX)
+    for (struct mute_reader r = open_record(s, find_record(s, wanted.alarm)); next_mute(&r);) {
+        bool is_covered = mute_list_covers(wanted.filter, r.mute.filter);
+        others += is_in_force(&r) && !is_covered;
+        replaced += is_in_force(&r) && is_covered;
+    }
+    if (others >= MUTES_MAX && replaced == 0) /* a merge may have passed the limit */
         return ERR_LIMIT;
     save_change(s, wanted);
     return ERR_OK;
