@@ -120,6 +120,17 @@ SCENARIO(a_broker_whose_clock_is_behind_ends_and_replaces_mutes)
     expect_text(muted(B), "cellar/fridge");
 }
 
+SCENARIO(a_mute_can_be_extended_when_a_merge_has_passed_the_limit)
+{
+    start_with_alarm(2);
+    cut_with_winner(B);
+    for (uint32_t i = 0; i < 66; i++)
+        expect_http(200, i % 2, text_of("POST /alarms/warm/mute?for=1d&topic=cellar/%u", i), "");
+    heal();
+    expect_http(200, A, "POST /alarms/warm/mute?for=7d&topic=cellar/1", "");
+    expect_http(507, A, "POST /alarms/warm/mute?for=7d&topic=cellar/wine", "");
+}
+
 /* ---- work groups ---- */
 
 static const char *
@@ -138,6 +149,10 @@ change_options_apart(uint32_t winner)
     expect_http(200, A, "POST /groups/g?lease=2s", "");
     expect_http(200, B, "POST /groups/g?attempts=2", "");
     heal();
+    /* Releases up to 0.4.0 read only the definition. */
+    expect_text(query(A, "SELECT count(*) FROM records WHERE CAST(body AS TEXT) GLOB "
+                         "'0 1 2000 1000 2 * g job'"),
+                "1");
     restart(A);
     expect_text(options(A), "2000 2");
     expect_text(options(B), "2000 2");
@@ -166,6 +181,136 @@ SCENARIO(a_new_group_inherits_no_options_of_its_namesake)
     expect_http(200, A, "POST /groups/g?topic=job&lease=3s&attempts=1", "");
     expect_http(200, A, "POST /groups/g?attempts=2", "");
     expect_within(1000, is_text(options(B), "3000 2"));
+}
+
+SCENARIO(a_merge_of_two_sides_does_not_undo_the_change_of_a_third)
+{
+    start_cluster(3);
+    expect_http(200, A, "POST /groups/g?topic=job&lease=1s&attempts=1", "");
+    world_run_for(1000);
+    net_isolate(1u << C);
+    cut_with_winner(B);
+    expect_http(200, A, "POST /groups/g?lease=2s", "");
+    expect_http(200, B, "POST /groups/g?attempts=2", "");
+    expect_http(200, C, "POST /groups/g?retry=7s", "");
+    net_heal_all();
+    net_isolate(1u << C);
+    world_run_for(SETTLE_MS);
+    expect_text(options(A), "2000 2");
+    heal();
+    for (uint32_t broker = A; broker <= C; broker++) {
+        expect_text(options(broker), "2000 2");
+        expect_text(shown(broker, "/groups/g", "retry_ms"), "7000");
+    }
+}
+
+/* B has the higher Lamport times, so the records keep its definition. */
+static void
+remove_group_at_a(void)
+{
+    start_cluster(2);
+    expect_http(200, A, "POST /groups/g?topic=old", "");
+    cut_with_winner(B);
+    expect_http(200, A, "DELETE /groups/g", "");
+}
+
+static void
+finishes(uint32_t broker, const char *body)
+{
+    struct request *take = expect_http(200, broker, "POST /groups/g/take?wait=20", "");
+    expect_text(member_of(take, "messages.0.body"), body);
+    expect_http(200, broker, text_of("POST /groups/g/done?id=%s", member_of(take, "messages.0.id")),
+                "");
+}
+
+/* `request` is what B does to the old group, while A replaces it. */
+static void
+replace_group_apart(const char *request)
+{
+    remove_group_at_a();
+    expect_http(200, A, "POST /groups/g?topic=new", "");
+    expect_http(201, A, "POST /topics/new", "early");
+    expect_http(200, B, request, "");
+    heal();
+    finishes(B, "early");
+    for (uint32_t broker = A; broker <= B; broker++) {
+        expect_text(shown(broker, "/groups/g", "topic"), "new");
+        restart(broker);
+        expect_text(options(broker), "30000 10");
+        expect_http(201, broker, "POST /topics/new", "late");
+        finishes(broker, "late");
+    }
+}
+
+SCENARIO(a_new_group_survives_a_change_of_its_namesake)
+{
+    replace_group_apart("POST /groups/g?attempts=3");
+}
+
+SCENARIO(a_new_group_survives_a_second_removal_of_its_namesake)
+{
+    replace_group_apart("DELETE /groups/g");
+}
+
+static void
+expect_group_stays_removed(void)
+{
+    for (uint32_t broker = A; broker <= B; broker++) {
+        expect_http(404, broker, "GET /groups/g", "");
+        restart(broker);
+        expect_http(404, broker, "GET /groups/g", "");
+    }
+    expect_http(200, B, "POST /groups/g?topic=new", "");
+    expect_http(201, B, "POST /topics/new", "job");
+    world_run_for(1000);
+    finishes(A, "job");
+}
+
+SCENARIO(a_change_brings_no_removed_group_back)
+{
+    remove_group_at_a();
+    expect_http(200, B, "POST /groups/g?attempts=3", "");
+    heal();
+    expect_group_stays_removed();
+}
+
+/* B changes the old group, and never gets the messages with A's definitions. */
+static void
+change_group_beyond_the_log(void)
+{
+    expect_http(200, B, "POST /groups/g?attempts=3", "");
+    expect_within(600000,
+                  *query(A, "SELECT 1 FROM messages WHERE CAST(body AS TEXT) GLOB '* g old' "
+                            "OR CAST(body AS TEXT) GLOB '* g new'") == '\0');
+}
+
+SCENARIO(a_new_group_loses_no_job_after_an_outage_that_outlasts_the_log)
+{
+    open_cluster(2, false);
+    machine_set_option(ALL_BROKERS, "retention", "60s");
+    remove_group_at_a();
+    expect_http(200, A, "POST /groups/g?topic=new", "");
+    expect_http(201, A, "POST /topics/new", "first");
+    finishes(A, "first");
+    change_group_beyond_the_log();
+    expect_http(201, A, "POST /topics/new", "second");
+    struct request *take = http_begin(B, "POST /groups/g/take?wait=60", "");
+    heal();
+    expect_text(member_of(take, "messages.0.body"), "second");
+    expect_text(shown(B, "/groups/g", "topic"), "new");
+}
+
+/* After its restart, A has only a tombstone of the group. */
+SCENARIO(a_removal_stands_after_an_outage_that_outlasts_the_log)
+{
+    open_cluster(2, false);
+    machine_set_option(ALL_BROKERS, "retention", "10s");
+    remove_group_at_a();
+    change_group_beyond_the_log();
+    stop_broker(A);
+    start_broker(A);
+    heal();
+    expect_group_stays_removed();
 }
 
 /* ---- users ---- */

@@ -145,7 +145,7 @@ void
 group_bury(struct group *g)
 {
     struct group_tombstone *p = mem_new(sizeof *p);
-    *p                        = (struct group_tombstone){g->id, g->generation, g->lamport, g->mark};
+    *p = (struct group_tombstone){g->id, g->generation, g->lamport, g->rank, g->mark};
     map_add(&g->all->tombstones, p->id, p);
     map_remove(&g->all->by_id, g->id, g);
     free_group(g);
@@ -159,7 +159,7 @@ forget_oldest_gone(struct groups *gs)
     struct group *g = list_is_empty(&gs->gone) ? NULL : LIST_OF(gs->gone.next, struct group, gone);
     if (!g || mono_since(gs->now, g->gone_at) < GROUP_KEPT_MS)
         return false;
-    if (is_empty(g))
+    if (is_empty(g) && !group_needs_restating(g))
         group_bury(g);
     else
         group_mark_gone(g);
@@ -183,6 +183,7 @@ restore_tombstone(struct group *g)
         return;
     g->generation = p->generation;
     g->lamport    = p->lamport;
+    g->rank       = p->rank;
     g->mark       = p->mark;
     map_remove(&g->all->tombstones, p->id, p);
     mem_free(p);

@@ -15,12 +15,14 @@
  *   groups_dispatcher.c  the dispatcher, which runs on the coordinator
  *   groups_workers.c     the table of workers, and their names
  *   groups_settings.c    the records of single options
+ *   groups_restate.c     definitions that have to be published again
  *   groups_owner.c       the user who created each group */
 #ifndef CORE_GROUPS_GROUPS_PART_H
 #define CORE_GROUPS_GROUPS_PART_H
 
 #include "core/groups/groups_awake.h"
 #include "core/groups/groups_owner.h"
+#include "core/groups/groups_restate.h"
 #include "core/groups/groups_settings.h"
 
 #include "base/check.h"
@@ -165,6 +167,8 @@ struct group {
     struct wall           since;
     uint64_t              lamport; /* stamp of the definition's record, whose mark is `mark` */
     struct mark           mark;
+    uint64_t              rank;              /* of the definition: see groups_table.c */
+    uint64_t              outranked_lamport; /* newest stamp of a definition with a lower rank */
     struct group_owner    owner;
     struct group_settings settings;
 
@@ -229,7 +233,7 @@ struct group {
 /* The remains of a group that ended long ago.  They let the broker ignore records of that group
  * that arrive late. */
 struct group_tombstone {
-    uint64_t    id, generation, lamport;
+    uint64_t    id, generation, lamport, rank;
     struct mark mark;
 };
 

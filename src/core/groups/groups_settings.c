@@ -11,6 +11,7 @@ static const struct {
     {"/attempts", offsetof(struct group_options, attempts)},
     {"/in-flight", offsetof(struct group_options, in_flight)},
     {"/per-worker", offsetof(struct group_options, per_worker)},
+    [GROUP_RESTATED] = {"/restated", 0},
 };
 
 static uint64_t
@@ -32,10 +33,15 @@ bool
 group_write_setting(const struct group *g, const struct group_definition *definition,
                     uint32_t index, struct buf *headers, struct buf *body)
 {
-    const struct group_setting *s     = &g->settings.at[index];
-    uint64_t                    value = value_of(&definition->options, index);
-    bool differs = value != value_of(&g->options, index) || (has_record(g, s) && value != s->value);
-    if (definition->ends ? s->mark.stream == 0 : !differs)
+    const struct group_setting *s         = &g->settings.at[index];
+    uint64_t                    value     = 0;
+    bool                        is_needed = definition->is_restated;
+    if (index != GROUP_RESTATED) {
+        value = value_of(&definition->options, index);
+        is_needed =
+            value != value_of(&g->options, index) || (has_record(g, s) && value != s->value);
+    }
+    if (definition->ends ? s->mark.stream == 0 : !is_needed)
         return false;
     buf_sayf(headers, RECORD_LINE GROUP_RECORDS "%016llx%s\n", (unsigned long long)g->id,
              options[index].suffix);
@@ -54,7 +60,7 @@ settings_apply(struct group *g)
     for (uint32_t i = 0; i < GROUP_SETTINGS; i++)
         is_partial |= at[i].mark.stream == g->mark.stream && at[i].mark.seq + 1 == g->mark.seq;
     g->options = g->settings.defined;
-    for (uint32_t i = 0; i < GROUP_SETTINGS; i++)
+    for (uint32_t i = 0; i < GROUP_RESTATED; i++)
         if (has_record(g, &at[i]) && (is_partial || at[i].lamport > g->lamport))
             memcpy((char *)&g->options + options[i].offset, &at[i].value, sizeof at[i].value);
 }

@@ -5,7 +5,8 @@
  * writes a record "group/ID/OPTION" with the body "GENERATION VALUE" for each option that it
  * changes, directly before its definition.  Such a definition is *partial*: it has merely copied
  * the other options, and yields to all of these records.  Any other definition replaces the earlier
- * ones.
+ * ones.  A restated definition changes no option, so the record "group/ID/restated" makes it
+ * partial.
  *
  * Releases up to 0.4.0 ignore the records, and their definitions are never partial. */
 #ifndef CORE_GROUPS_GROUPS_SETTINGS_H
@@ -13,7 +14,8 @@
 
 #include "core/groups/groups.h"
 
-enum { GROUP_SETTINGS = 5 }; /* the options that may change */
+/* The options that may change have the indexes below GROUP_RESTATED. */
+enum { GROUP_RESTATED = 5, GROUP_SETTINGS };
 
 struct group_settings {
     struct group_options defined; /* those of the definition */

@@ -9,6 +9,11 @@
  * deleted.  Records of an earlier generation are ignored.  groups.h describes the three kinds of
  * record: definition, snapshot and delta.
  *
+ * Of two definitions, the one with the higher *rank* counts, and of equal ranks the newer one.  The
+ * rank rises when the group is deleted, and again when it is created anew, so neither is undone by
+ * a broker that still acts on the old group.  The store knows no ranks, and keeps the newer record.
+ * If that is the wrong one, brokers restate the definition: see groups_restate.h.
+ *
  * A writer reuses the keys of its deltas, so that the number of its records stays bounded.  It has
  * two regions of keys, and switches to the other region with each snapshot. */
 #include "core/groups/groups_handover.h"
@@ -415,45 +420,88 @@ apply_start(struct group *g)
 /* A definition has the form
  *   "GENERATION EXISTS LEASE RETRY ATTEMPTS IN_FLIGHT SINCE START NAME FILTER".
  * EXISTS is 0 for a deleted group, and otherwise `ordered_by` + 1.  IN_FLIGHT has `per_worker` in
- * its upper 32 bits.  The caller has already parsed GENERATION. */
-static void
-apply_definition(struct group *g, const struct record *r, struct str body)
+ * its upper 32 bits. */
+struct parsed_definition {
+    uint64_t             generation, exists, since;
+    struct group_options options;
+    struct str           start; /* begins with START */
+    struct str           name, filter;
+};
+
+static bool
+parse_definition(struct str body, struct parsed_definition *d)
 {
-    struct group_options o;
-    uint64_t             exists, since;
-    bool                 loses =
+    struct group_options *o     = &d->options;
+    struct vector         start = {0};
+    if (!group_parse_number(&body, &d->generation) || !group_parse_number(&body, &d->exists) ||
+        !group_parse_number(&body, &o->lease_ms) || !group_parse_number(&body, &o->retry_ms) ||
+        !group_parse_number(&body, &o->attempts) || !group_parse_number(&body, &o->in_flight) ||
+        !group_parse_number(&body, &d->since))
+        return false;
+    d->start       = body;
+    bool has_start = group_parse_vector(&body, &start);
+    vector_fini(&start);
+    size_t end    = str_index(body, ' ');
+    d->name       = str_cut(body, 0, end);
+    d->filter     = str_cut(body, end + 1, body.n);
+    o->per_worker = o->in_flight >> 32;
+    o->in_flight &= UINT32_MAX;
+    o->ordered_by = d->exists > 0 ? d->exists - 1 : 0;
+    return has_start && group_name_is_valid(d->name) && d->filter.n > 0;
+}
+
+static void
+set_name_and_filter(struct group *g, const struct parsed_definition *d)
+{
+    memset(g->name, 0, sizeof g->name);
+    memcpy(g->name, d->name.p, d->name.n);
+    buf_reset(&g->filter);
+    CHECK(buf_add(&g->filter, d->filter) == ERR_OK);
+}
+
+static void
+note_outranked(struct group *g, uint64_t lamport)
+{
+    if (lamport > g->outranked_lamport)
+        g->outranked_lamport = lamport;
+}
+
+static void
+apply_definition(struct group *g, const struct record *r)
+{
+    struct parsed_definition d;
+    if (!parse_definition(r->body, &d))
+        return;
+    uint64_t rank = 2 * d.generation + (d.exists != 0);
+    if (rank < g->rank) {
+        note_outranked(g, r->lamport);
+        if (g->filter.n == 0) /* a tombstone has neither, and restating needs both */
+            set_name_and_filter(g, &d);
+        return;
+    }
+    bool is_older =
         r->lamport < g->lamport || (r->lamport == g->lamport && r->mark.stream < g->mark.stream);
-    if (loses && !g->exists)
-        return;
-    if (!group_parse_number(&body, &exists) || !group_parse_number(&body, &o.lease_ms) ||
-        !group_parse_number(&body, &o.retry_ms) || !group_parse_number(&body, &o.attempts) ||
-        !group_parse_number(&body, &o.in_flight) || !group_parse_number(&body, &since) ||
-        !group_parse_vector(&body, &g->start))
-        return;
-    size_t     end  = str_index(body, ' ');
-    struct str name = str_cut(body, 0, end), filter = str_cut(body, end + 1, body.n);
-    if (!group_name_is_valid(name) || filter.n == 0)
+    bool loses = rank == g->rank && is_older;
+    if (d.generation < g->generation || (loses && !g->exists) ||
+        !group_parse_vector(&d.start, &g->start))
         return;
     g->changes += g->exists && r->mark.stream != g->mark.stream;
     if (loses) {
         apply_start(g);
         return;
     }
-    o.per_worker = o.in_flight >> 32;
-    o.in_flight &= UINT32_MAX;
-    o.ordered_by = exists > 0 ? exists - 1 : 0;
-    if (o.ordered_by != g->options.ordered_by || !str_eq(buf_str(&g->filter), filter))
+    if (is_older)
+        note_outranked(g, g->lamport);
+    if (d.options.ordered_by != g->options.ordered_by || !str_eq(buf_str(&g->filter), d.filter))
         dispatcher_restart_reading(g);
+    g->rank             = rank;
     g->lamport          = r->lamport;
     g->mark             = r->mark;
-    g->settings.defined = o;
+    g->settings.defined = d.options;
     settings_apply(g);
-    g->since = (struct wall){(int64_t)since};
-    memset(g->name, 0, sizeof g->name);
-    memcpy(g->name, name.p, name.n);
-    buf_reset(&g->filter);
-    CHECK(buf_add(&g->filter, filter) == ERR_OK);
-    group_set_exists(g, exists != 0);
+    g->since = (struct wall){(int64_t)d.since};
+    set_name_and_filter(g, &d);
+    group_set_exists(g, d.exists != 0);
     g->all->has_news = true;
     if (g->exists) {
         list_remove(&g->gone);
@@ -576,16 +624,16 @@ groups_restore_record(struct groups *gs, const struct record *r, uint64_t age_ms
         vector_reset(&g->start);
         g->generation = generation;
     }
-    if (generation < g->generation)
-        return;
     if (parts == 1)
-        apply_definition(g, r, body);
+        apply_definition(g, r);
+    else if (generation < g->generation)
+        return;
     else if (parts == 2)
         apply_snapshot(g, body);
     else
         apply_delta(g, body, &(struct delta_source){r->lamport, age_ms, is_own && is_new});
     /* A start or a comparison brings the ends of all groups that ever existed. */
-    if (parts == 1 && !g->exists && !was_known)
+    if (parts == 1 && !g->exists && !was_known && !group_needs_restating(g))
         group_bury(g);
 }
 

@@ -104,6 +104,7 @@ dispatch_restore_record(struct server *s, const struct record *r)
     int64_t age_ms = server_wall(s).ms - r->wall.ms;
     groups_restore_record(server_groups(s), r, age_ms > 0 ? (uint64_t)age_ms : 0, server_now(s));
     groups_read_owner(server_groups(s), r);
+    dispatch_schedule_restating(s, r);
     if (groups_writer_of_key(r->key) != 0)
         leftovers_on_record(&s->dispatch.groups->leftovers, r);
 }

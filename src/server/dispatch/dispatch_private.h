@@ -77,9 +77,17 @@ struct dispatch {
     struct list           own_workers;
     struct worker_queries worker_queries;
     struct leftovers      leftovers;
-    size_t                recent_bytes; /* bytes in the `recent` caches of all readers */
-    struct buf damaged; /* the keys and bodies of the records that the start found damaged */
+    struct loop_timer     restate_timer;
+    uint64_t   restated;     /* number of the last restated definition among the own publishes */
+    size_t     recent_bytes; /* bytes in the `recent` caches of all readers */
+    struct buf damaged;      /* the keys and bodies of the records that the start found damaged */
 };
+
+/* ---- group_records.c ---- */
+
+/* Call this for each record of a group, after it is applied.  If a definition needs restating
+ * (core/groups/groups_restate.h), a timer publishes it until it is stored. */
+void dispatch_schedule_restating(struct server *s, const struct record *r);
 
 /* ---- group_starts.c ---- */
 

@@ -2,8 +2,10 @@
  *
  * core/groups/groups.h defines the records and composes their contents: the definition of a group,
  * its owner, and which messages are finished. */
+#include "base/digits.h"
 #include "base/hash.h"
 #include "core/groups/groups_owner.h"
+#include "core/groups/groups_restate.h"
 #include "core/groups/groups_settings.h"
 #include "core/types/vector.h"
 #include "front/access.h"
@@ -14,6 +16,8 @@
 #include "server/core_access.h"
 #include "server/dispatch/dispatch_private.h"
 #include "server/sections/start.h"
+
+enum { RESTATE_RETRY_MS = 1000 };
 
 bool
 server_may_group(const struct server *s)
@@ -41,6 +45,7 @@ dispatch_on_record(struct server *s, const struct record *r)
 {
     groups_on_record(server_groups(s), r, server_now(s));
     groups_read_owner(server_groups(s), r);
+    dispatch_schedule_restating(s, r);
     leftovers_on_record(&s->dispatch.groups->leftovers, r);
     if (server_broker(s))
         group_starts_on_record(s, r);
@@ -190,6 +195,42 @@ enum err
 dispatch_define_group(struct server *s, const struct group_definition *definition)
 {
     return write_definition(s, NULL, definition, 0);
+}
+
+static void
+restate_definitions(void *server)
+{
+    struct server          *s = server;
+    struct dispatch        *h = s->dispatch.groups;
+    struct group_definition same;
+    size_t                  at        = 0;
+    bool                    may_write = server_may_group(s) && server_has_caught_up(s) &&
+                     server_services(s)->can_store(s) &&
+                     server_own_publishes(s).answered >= h->restated;
+    for (const struct group *g; (g = groups_next_to_restate(h->groups, &at, &same));) {
+        loop_timer_set(s->loop, &h->restate_timer, mono_after(server_now(s), RESTATE_RETRY_MS));
+        if (!may_write || write_settings(s, &same) != ERR_OK ||
+            dispatch_define_group(s, &same) != ERR_OK)
+            return;
+        h->restated = server_own_publishes(s).taken;
+        if (group_is_stored_outranked(g))
+            tracef(TRACE_WARN,
+                   "work group %.*s: a broker changed or removed it without knowing that it had "
+                   "been %s, so that request has no effect",
+                   STR_ARG(same.name), same.ends ? "removed" : "created anew");
+    }
+}
+
+void
+dispatch_schedule_restating(struct server *s, const struct record *r)
+{
+    struct loop_timer *timer = &s->dispatch.groups->restate_timer;
+    timer->fire              = restate_definitions;
+    timer->ctx               = s;
+    if (r->key.n == sizeof GROUP_RECORDS - 1 + DIGITS_HEX64) /* a definition */
+        loop_timer_set(s->loop, timer, server_now(s));
+    else if (timer->slot == 0 && groups_writer_of_key(r->key) == 0) /* its definition may follow */
+        loop_timer_set(s->loop, timer, mono_after(server_now(s), RESTATE_RETRY_MS));
 }
 
 /* The owner is written first, so that a crash cannot leave a group that counts against no user's
