@@ -67,7 +67,9 @@ struct import_result {
     uint64_t row_count, changed_count, refused_count;
     /* The rest is only for points. */
     uint64_t    bare_count;
-    struct str  ids; /* of the messages, as the items of a JSON array */
+    uint64_t    excluded_count; /* the refused points that have lost a value to a rule or a limit */
+    int64_t     kept_from_ms;   /* earlier points are too old; it is set if some were refused */
+    struct str  ids;            /* of the messages, as the items of a JSON array */
     bool        keeps_texts;
     struct mark import;       /* the id to go on with, or zeros if the request has named none */
     bool        has_replaced; /* the page has replaced bare rows, so it cannot be undone */

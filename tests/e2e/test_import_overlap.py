@@ -2,7 +2,7 @@
 
 import pytest
 
-from charts import DAY, HOUR, ON, import_text, listed, midnight, points, publish, settle
+from charts import DAY, HOUR, ON, import_text, iso, listed, midnight, points, publish, settle
 from cluster import BIN, Broker, Cluster, wait_for
 from releases import build
 
@@ -62,8 +62,36 @@ def test_gaps_beside_the_sums_of_an_earlier_release(cluster: Cluster) -> None:
     assert counts(old) == [8] and old.stop() == 0
     old.program = BIN
     settle(old.start())
+    said = import_text(old, table(range(6)), "--topic", "meter", "--dry-run")
+    assert all(words in said for words in ("6 of its readings", "of 1 hour", "cannot be undone", "--fill-gaps"))
+    assert "undone" not in import_text(old, table(range(3)), "--topic", "meter", "--dry-run")
     assert "8 lie in hours" in import_text(old, table(range(12)), "--topic", "meter", "--fill-gaps")
     assert points(old, "meter", f"since={START * 1000}&step=1h", "mean", "count") == [(5, 4), (5, 4), (1.5, 4)]
+    assert "the import cannot be undone" in import_text(old, table(range(4)), "--topic", "meter", "--quiet")
+
+
+def test_the_comparison_follows_renames(broker: Broker) -> None:
+    # Broken if a chart counts a reading under both its old and its new name, or if a rename's cutoff is ignored.
+    publish(broker, [("first", '{"p":1}', START + i * QUARTER) for i in range(8)])
+    for names in ("first", "second"), ("second#p", "meter#"):
+        assert broker.cli("rename", *names, "--at", iso(START + HOUR)).returncode == 0
+    assert "4 of its readings" in import_text(broker, table(range(12)), "--topic", "meter", "--dry-run")
+    assert "4 readings left out" in import_text(broker, table(range(12)), "--topic", "meter", "--fill-gaps")
+    assert counts(broker) == [12]
+    import_text(broker, table(range(-4, 0)), "--topic", "meter")
+    earlier = table(range(-8, 0)).replace("value", "p")
+    assert "4 readings left out" in import_text(broker, earlier, "--topic", "first", "--fill-gaps")
+    assert points(broker, "meter", f"since={(START - DAY) * 1000}&step=1d", "count") == [8, 12]
+
+
+def test_the_report_counts_the_texts_that_fill_no_gap(cluster: Cluster) -> None:
+    # Broken if the report says that the broker keeps a text that was left out.
+    broker = cluster.make(1, args=[*ON, "--readings", "1y"])[0]
+    lines = [f'm s="a b" {START + i * QUARTER}\n' for i in range(3)]
+    assert "1 line gave" in import_text(broker, lines[0])
+    said = import_text(broker, "".join(lines[:2]), "--fill-gaps")
+    assert "1 reading left out" in said and "has 1 text, which the broker keeps" in said
+    assert "2 readings left out" in import_text(broker, "".join(lines[:2]), "--fill-gaps")
 
 
 def test_a_successor_continues_the_series(broker: Broker) -> None:
@@ -109,6 +137,24 @@ def test_an_import_fails_if_it_leaves_a_series_out(cluster: Cluster, tmp_path) -
     ]:
         assert word in import_text(broker, f"{good}{line}\n", "--quiet", code=1)
     import_text(broker, f'm v=1 {START}\nn s="text" {old}\n', "--database", "home", code=1)
+
+
+def test_an_import_fails_if_it_leaves_a_series_of_texts_out(cluster: Cluster, tmp_path) -> None:
+    # Broken if texts are lost in silence, or if a failed import that has stored something conceals its undo.
+    config = tmp_path / "rules.conf"
+    config.write_text('statistics = 1y\nreadings = 1y\n[topic "private/#"]\nstatistics = no\n')
+    broker, good = cluster.make(1, args=["--config", str(config)])[0], f'm,topic=t v=1,s="a b" {START}\n'
+    old, long = START - 400 * DAY, "x" * 100
+    assert "older than" in import_text(broker, f'{good}m,topic=t s="c d" {old}\n')
+    assert "line 2" in import_text(broker, f'{good}m,topic=t s="{long}" {START + 1}\n', "--quiet")
+    for lines, word in [
+        (f'm,topic=private/a s="a b" {START}', "a limit"),
+        (f'm,topic=t gone="a b" {old}', "t#gone"),
+        ("\n".join(f'm,topic=wide f{i}="a b" {START + i}' for i in range(1300)), "a limit"),
+    ]:
+        said = import_text(broker, f"{good}{lines}\n", code=1)
+        assert word in said and "keeps, too" not in said
+    assert "to undo it" in import_text(broker, f"{good}m,topic=private/a v=1 {START}\n", "--quiet", code=1)
 
 
 def test_an_import_fails_if_its_rows_do_not_fit(cluster: Cluster) -> None:

@@ -113,3 +113,46 @@ def test_an_import_has_a_record_for_each_topic(cluster):
         assert broker.http("POST", "/topics/" + topic, records["a"], {"Hearsay-Retain": "1"}).status == 201
         said = broker.cli("import", "--history", "--dry-run", stdin=f"time,a#p\n{start},5 W\n").stdout
         assert ("converted to kW" in said) == is_converted
+
+
+def import_hour(broker, topic, hour, cells="Lodger,1 kW", *args):
+    return import_text(broker, f"time,name,p\n{midnight(9) + hour * 3600},{cells}\n", "--topic", topic, *args)
+
+
+def converts(broker, topic):
+    return "converted to kW" in import_hour(broker, topic, 99, "Lodger,5 W")
+
+
+def list_records(broker):
+    return broker.http("GET", "/retained/$imports/%23").json()["messages"]
+
+
+@pytest.mark.parametrize("topic", ["a/" * 31 + "b", "x" * 500], ids=["deep", "long"])
+def test_the_longest_topics_have_records_too(cluster, topic):
+    # Broken if such a topic mixes units, or if a record that its deletion cannot find reveals a name.
+    broker = cluster.make(1, args=ON)[0]
+    assert "warning" not in import_hour(broker, topic, 0) and converts(broker, topic)
+    assert "Lodger" not in json.dumps(list_records(broker))
+    assert "an earlier import" in import_hour(broker, topic, 1, "Owner,1 kW")
+
+
+def test_a_record_lasts_while_an_import_needs_it(cluster):
+    # Broken if an undo takes the unit of another import along, leaves its own behind, or if records pile up.
+    broker = cluster.make(1, args=ON)[0]
+
+    def undo(said):
+        assert broker.cli("delete", "--id", said.split("--id ")[1].strip()).returncode == 0
+
+    for topic, undone in ("a", 0), ("b", 1):
+        said = [import_hour(broker, topic, hour) for hour in range(2)]
+        undo(said.pop(undone))
+        said.append(import_hour(broker, topic, 2, "Lodger,5 W"))
+        assert "converted to kW" in said[1]
+        for one in said:
+            undo(one)
+        assert list_records(broker) == []
+    said = [import_hour(broker, "c", hour) for hour in range(7)]
+    assert len(list_records(broker)) == 5
+    for one in said[:-1]:
+        undo(one)
+    assert converts(broker, "c")

@@ -6,7 +6,6 @@
 #include "cli/print/view.h"
 #include "cli/stop.h"
 #include "io/clock.h"
-#include "series/influx_topic.h"
 #include "store/statistics/statistics.h"
 
 /* The series below $influx, which are not always listed, may take the other nine tenths. */
@@ -50,6 +49,9 @@ wait_for_removals(struct hearsay *h, const struct options *o)
     return true;
 }
 
+#define BROKER_ADVICE                                                                              \
+    "keep the file, and check the broker's log, its option statistics and its [topic] sections"
+
 static void
 report_missing(const struct options *o, const struct spool_name *example, uint64_t count)
 {
@@ -57,44 +59,48 @@ report_missing(const struct options *o, const struct spool_name *example, uint64
     plain_add(&name, example->topic->text, PLAIN_LINE);
     buf_sayf(&name, "%s", example->text.n > 0 ? "#" : "");
     plain_add(&name, example->text, PLAIN_LINE);
-    cli_sayf(o,
-             "the broker left out %llu series, such as %.*s: keep the file, and check the broker's "
-             "log, its option statistics and its [topic] sections\n",
+    cli_sayf(o, "the broker left out %llu series, such as %.*s: " BROKER_ADVICE "\n",
              (unsigned long long)count, STR_ARG(buf_str(&name)));
     buf_fini(&name);
 }
 
-/* The broker does not list the topics that have only texts, so any refusal may concern them. */
+/* The broker does not list the fields that have only texts, so its answers have to vouch for them.
+ */
 static bool
-has_all_series(const struct spool *spool, const struct options *o, bool has_refusals)
+has_all_series(const struct spool *spool, const struct options *o, const struct arrival *a)
 {
     const struct spool_name *example   = NULL;
     uint64_t                 count     = 0;
-    bool                     is_unsure = false;
+    bool                     has_texts = false;
     for (size_t i = 0; i < spool->names.count; i++) {
         const struct spool_name   *name = spool->name[i];
         const struct spool_series *x    = name->series;
-        is_unsure |= has_refusals && !name->topic && name->series_count == 0 &&
-                     influx_topic_has_prefix(name->text);
-        if (name->topic && x && x->count > 0 &&
-            x->known_days.from > time_index(x->last_ns, NS_PER_MS) && count++ == 0)
+        const bool is_text              = !x && name->last_text_ns != INT64_MIN && a->keeps_texts;
+        has_texts |= is_text;
+        const bool is_missing =
+            is_text ? a->has_reasons && time_index(name->last_text_ns, NS_PER_MS) < a->kept_from_ms
+                    : x && x->count > 0 && x->known_days.from > time_index(x->last_ns, NS_PER_MS);
+        if (is_missing && count++ == 0)
             example = name;
     }
+    const bool is_unsure = has_texts && a->refused_count > 0 && !a->has_reasons;
     if (example)
         report_missing(o, example, count);
+    else if (a->excluded_count > 0)
+        cli_sayf(o, "a rule or a limit has kept out readings of %llu point%s: " BROKER_ADVICE "\n",
+                 (unsigned long long)a->excluded_count, history_plural(a->excluded_count));
     else if (is_unsure)
-        cli_sayf(o,
-                 "the broker may have left out measurements that have only texts: keep the file\n");
-    return !example && !is_unsure;
+        cli_sayf(o, "the broker may have left out series that have only texts: keep the file\n");
+    return !example && a->excluded_count == 0 && !is_unsure;
 }
 
 bool
 arrival_check(struct history_input *in, struct hearsay *h, const struct options *o,
-              bool has_refusals)
+              const struct arrival *a)
 {
-    if (!wait_for_removals(h, o) && !has_refusals &&
+    if (!wait_for_removals(h, o) && a->refused_count == 0 &&
         in->listed_count + in->spool.series_count < SAFE_SERIES_MAX)
         return true;
     return overlap_list_series(&in->spool, h, o, &in->listed_count) == EXIT_OK &&
-           has_all_series(&in->spool, o, has_refusals);
+           has_all_series(&in->spool, o, a);
 }

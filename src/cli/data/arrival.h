@@ -8,9 +8,18 @@
 
 #include "cli/data/history_input.h"
 
-/* Call this after the last page.  `has_refusals` says that the broker has refused some points.
- * Returns false, after saying why, if a series is missing or may be. */
+/* The broker's answers to the pages. */
+struct arrival {
+    uint64_t refused_count;  /* points */
+    uint64_t excluded_count; /* of those, the ones that have lost a value to a rule or a limit */
+    int64_t  kept_from_ms;   /* the other ones lie before this time */
+    bool     has_reasons;    /* older releases give only the first count */
+    bool     keeps_texts;
+};
+
+/* Call this after the last page.  Returns false, after saying why, if a series is missing or may
+ * be. */
 bool arrival_check(struct history_input *in, struct hearsay *h, const struct options *o,
-                   bool has_refusals);
+                   const struct arrival *a);
 
 #endif

@@ -30,7 +30,9 @@ struct reader {
     struct origins        origins, text_origins;
     uint64_t              own_policy_count, default_policy_count, autogen_count; /* of lines */
     uint64_t              internal_count;
-    struct buf            topic, name, plain; /* reusable memory */
+    uint64_t              lost_count, lost_line; /* of unusable values; the line of the first */
+    uint64_t              blank_count;           /* of strings that are a date or "null" */
+    struct buf            topic, name, plain;    /* reusable memory */
 };
 
 static struct str
@@ -146,11 +148,12 @@ make_topic(struct reader *r, struct str key)
     return origin;
 }
 
-/* A string such as "ON" is a number, as it is in a message, unless an export has written it. */
+/* A string such as "ON" is a number, as it is in a message, unless an export has written it.  A
+ * value that cannot be kept still ends the one before it. */
 static struct reading
 parse_value(struct reader *reader, struct str topic, struct str text, bool is_exported)
 {
-    struct reading r = {.kind = READING_TEXT};
+    struct reading r = {.kind = READING_TEXT}, as_text = r;
     uint8_t        room[READING_TEXT_BYTES_MAX];
     if (text.n >= 2 && text.p[0] == '"') {
         text =
@@ -159,15 +162,19 @@ parse_value(struct reader *reader, struct str topic, struct str text, bool is_ex
             text = reading_text_unescape(&reader->plain, set_text(&reader->plain, text));
         else
             r = decode_value(STR(""), text, room);
-        if (r.kind == READING_TEXT && !reading_text_parse_value(topic, text, &r))
-            r.kind = READING_END;
-        return r;
+        if (reading_is_number(&r))
+            return r;
+        const bool fits = reading_text_parse_value(topic, text, &as_text);
+        reader->lost_count += !fits;
+        reader->blank_count += fits && r.kind == READING_END;
+        return fits && r.kind == READING_TEXT ? as_text : (struct reading){.kind = READING_END};
     }
     bool is_integer = text.n > 0 && (text.p[text.n - 1] == 'i' || text.p[text.n - 1] == 'u');
     text.n -= is_integer;
     r.kind = is_integer ? READING_INTEGER : READING_BOOLEAN;
     if (!reading_text_parse_value(topic, text, &r))
         r.kind = reading_parse(text, &r.number) ? READING_NUMBER : READING_END;
+    reader->lost_count += r.kind == READING_END;
     return r;
 }
 
@@ -222,6 +229,8 @@ add_to_topic(struct reader *r, struct point p)
                          reading.field, origin, p.ms);
         r->in->text_count += reading.kind == READING_TEXT;
         history_add_reading(r->in, topic, p.time_ns, reading);
+        if (r->lost_count > 0 && r->lost_line == 0)
+            r->lost_line = r->in->line;
     }
 }
 
@@ -327,9 +336,19 @@ history_read_influx(struct history_input *in, struct str head)
     if (in->database.n > 0 && in->failure == ERR_OK)
         review_database(&r);
     review_origins(&r);
+    if (r.lost_count > 0)
+        history_warn(
+            in,
+            "left out %llu value%s, as in line %llu: a value must be a number, or a text of at "
+            "most %d bytes in UTF-8. To keep longer texts, add --database NAME",
+            (unsigned long long)r.lost_count, history_plural(r.lost_count),
+            (unsigned long long)r.lost_line, READING_TEXT_BYTES_MAX);
+    if (r.blank_count > 0)
+        history_note(in, "left out: %llu text%s with only a date or null, which --database keeps",
+                     (unsigned long long)r.blank_count, history_plural(r.blank_count));
     if (r.internal_count > 0)
-        history_note(in, "left out: %llu lines of _internal, InfluxDB's figures about itself",
-                     (unsigned long long)r.internal_count);
+        history_note(in, "left out: %llu line%s of _internal, InfluxDB's figures about itself",
+                     (unsigned long long)r.internal_count, history_plural(r.internal_count));
     buf_fini(&r.database);
     buf_fini(&r.policy);
     buf_fini(&r.taken_database);

@@ -270,11 +270,6 @@ history_find_label(struct history_input *in, const struct spool_name *field, str
     else if (label->source == LABEL_NONE ||
              (label->source == LABEL_FROM_BROKER && !history_knows_field(in, topic, field->text)))
         labels_set(&in->labels, label, text);
-    if (!labels_fit_topic(topic))
-        history_warn(in,
-                     "the topic %.*s is too long or too deep for a record of '%.*s', so a later "
-                     "import cannot check it",
-                     STR_ARG(topic), STR_ARG(label ? label->text : STR("")));
     return label;
 }
 
@@ -380,7 +375,7 @@ history_add_measured(struct history_input *in, const struct spooled *item, const
         history_complain(in, "a number is larger than 1e100");
     else if (r->field.n <= FIELD_PATH_BYTES_MAX && utf8_is_valid(r->field))
         other = spool_add(&in->spool, &own, unit);
-    else if (reading_is_number(r))
+    else if (r->kind != READING_END)
         history_complain(in, "the name of a field is longer than 256 bytes, or is not UTF-8");
     if (in->name_cells.n > 0 && reading_is_number(r) && in->spool.added_count > added_count)
         name_changes_note(in, in->spool.latest, time_index(item->time_ns, NS_PER_MS),
@@ -600,8 +595,8 @@ history_read(struct history_input *in)
         (in->spool.needs_recount || (in->spool.checks_returns && in->spool.may_return)))
         check_sorted_readings(in);
     if (in->reserved_count > 0)
-        history_note(in, "left out: %llu entries of topics below $, which have no statistics",
-                     (unsigned long long)in->reserved_count);
+        history_note(in, "left out: %llu entr%s of topics below $, which have no statistics",
+                     (unsigned long long)in->reserved_count, in->reserved_count == 1 ? "y" : "ies");
     return in->failure == ERR_OK;
 }
 

@@ -71,6 +71,7 @@ struct history_input {
 
     uint64_t   line, bad_count;        /* the latter counts lines or rows */
     uint64_t   text_count;             /* of values that the file itself marks as texts */
+    uint64_t   known_text_count;       /* of those, the ones that --fill-gaps has left out */
     enum err   failure;                /* of reading or of the temporary file; INVALID: refused */
     uint64_t   bad_line;               /* the line of the last complaint */
     uint64_t   reserved_count;         /* entries left out because their topic begins with $ */
@@ -86,6 +87,13 @@ void history_note_series(struct history_input *in, struct str topic, struct str 
 /* Reads the whole input.  Returns false, after saying why, if nothing is to be imported. */
 bool history_read(struct history_input *in);
 void history_input_fini(struct history_input *in);
+
+/* Returns the ending of a noun after this count. */
+static inline const char *
+history_plural(uint64_t count)
+{
+    return count == 1 ? "" : "s";
+}
 
 /* ---- for the readers ---- */
 

@@ -15,6 +15,7 @@
 #include "core/types/types_text.h"
 #include "io/clock.h"
 #include "io/entropy.h"
+#include "series/line_protocol.h"
 #include "series/zone.h"
 #include "store/statistics/pages.h"
 
@@ -109,8 +110,8 @@ struct sender {
     const char           *route;
     size_t                page_bytes;
     enum hearsay_status   status; /* of the last request */
-    uint64_t              rows, changed, refused, bare;
-    bool                  keeps_texts;
+    uint64_t              rows, changed, bare;
+    struct arrival        arrival;
     /* The id of the import (server/statistics/import_records.h).  The broker may choose another. */
     char import[MARK_TEXT_BYTES];
     bool is_recorded, is_last, has_replaced_rows;
@@ -179,11 +180,15 @@ send_page(void *ctx, struct str page, uint64_t read_count)
         thread_sleep_us(BUSY_US);
     }
     if (s->status == HEARSAY_OK && view_open(&answer, (struct str){(const uint8_t *)body, bytes})) {
-        const struct json_value *texts = view_get(&answer, "keeps_texts");
-        s->keeps_texts = s->in->database.n > 0 || (texts && str_eq(texts->raw, STR("true")));
+        const struct json_value *texts      = view_get(&answer, "keeps_texts"),
+                                *kept_since = view_get(&answer, "kept_since_ms");
+        struct arrival *a                   = &s->arrival;
+        a->keeps_texts = s->in->database.n > 0 || (texts && str_eq(texts->raw, STR("true")));
+        a->has_reasons |= kept_since && line_parse_integer(kept_since->raw, &a->kept_from_ms);
+        a->refused_count += view_count(&answer, "refused");
+        a->excluded_count += view_count(&answer, "excluded");
         s->rows += view_count(&answer, "rows");
         s->changed += view_count(&answer, "changed");
-        s->refused += view_count(&answer, "refused");
         s->bare += view_count(&answer, "bare");
         note_ids(s, &answer);
     }
@@ -200,7 +205,7 @@ shrink_pages(struct sender *s)
         s->page_bytes <= PAGE_BYTES_MIN)
         return false;
     s->page_bytes /= 4;
-    s->rows = s->refused = s->bare = 0;
+    s->rows = s->bare = s->arrival.refused_count = s->arrival.excluded_count = 0;
     return true;
 }
 
@@ -310,26 +315,41 @@ check_broker(struct history_input *in, const struct options *o, struct hearsay *
     return in->failure == ERR_OK;
 }
 
+/* --quiet hides the counts, but no loss. */
+static void
+report_counts(const struct history_input *in, const struct options *o, const struct sender *sum)
+{
+    const struct arrival *a          = &sum->arrival;
+    const uint64_t        text_count = in->text_count - in->known_text_count;
+    const bool            is_quiet   = options_flag(o, "quiet") || is_dry_run(o);
+    if (!is_quiet)
+        cli_sayf(
+            o,
+            "%llu line%s gave %llu series with %llu row%s, of which %llu were new to the broker\n",
+            (unsigned long long)in->line, history_plural(in->line),
+            (unsigned long long)in->spool.series_count, (unsigned long long)sum->rows,
+            history_plural(sum->rows), (unsigned long long)sum->changed);
+    if (text_count > 0 && !(is_quiet && a->keeps_texts))
+        cli_sayf(o, "the file also has %llu text%s%s\n", (unsigned long long)text_count,
+                 history_plural(text_count),
+                 !a->keeps_texts ? ", which a broker keeps only with the option readings"
+                 : a->refused_count + in->spool.refused_count == 0 ? ", which the broker keeps, too"
+                                                                   : "");
+    if (a->refused_count > 0)
+        cli_sayf(
+            o,
+            "the broker left out %llu row%s older than its option statistics, or excluded by a "
+            "[topic] section or a limit\n",
+            (unsigned long long)a->refused_count, history_plural(a->refused_count));
+}
+
 static int
 report(struct history_input *in, const struct options *o, const struct sender *sum)
 {
-    bool is_useless =
-        in->line > 0 && in->spool.series_count == 0 && !(in->text_count > 0 && sum->keeps_texts);
-    bool is_quiet = options_flag(o, "quiet") || is_dry_run(o);
-    if (!is_quiet)
-        cli_sayf(
-            o, "%llu lines gave %llu series with %llu rows, of which %llu were new to the broker\n",
-            (unsigned long long)in->line, (unsigned long long)in->spool.series_count,
-            (unsigned long long)sum->rows, (unsigned long long)sum->changed);
-    if (in->text_count > 0 && !is_quiet)
-        cli_sayf(o, "the file also has %llu texts%s\n", (unsigned long long)in->text_count,
-                 sum->keeps_texts ? ", which the broker keeps, too"
-                                  : ", which a broker keeps only with the option readings");
-    if (sum->refused > 0)
-        cli_sayf(o,
-                 "the broker left out %llu rows: they are older than its option statistics, or a "
-                 "[topic] section or a limit excludes them\n",
-                 (unsigned long long)sum->refused);
+    const struct arrival *a = &sum->arrival;
+    bool                  is_useless =
+        in->line > 0 && in->spool.series_count == 0 && !(in->text_count > 0 && a->keeps_texts);
+    report_counts(in, o, sum);
     if (sum->bare > 0)
         cli_sayf(
             o,
@@ -337,15 +357,16 @@ report(struct history_input *in, const struct options *o, const struct sender *s
             "the file has. To replace such an hour, import all of its readings\n",
             (unsigned long long)sum->bare);
     if (in->spool.refused_count > 0)
-        cli_sayf(o, "%llu readings are beyond the limits on series and fields\n",
-                 (unsigned long long)in->spool.refused_count);
+        cli_sayf(o, "%llu reading%s beyond the limits on series and fields\n",
+                 (unsigned long long)in->spool.refused_count,
+                 in->spool.refused_count == 1 ? " is" : "s are");
     const uint64_t reserved_count = in->reserved_count - in->reserved_message_count;
     if (reserved_count > 0)
         cli_sayf(o,
-                 "%llu entries were left out, because their topics begin with $: give them other "
+                 "left out %llu entr%s of topics that begin with $: choose other "
                  "topics, or for line protocol add --database NAME\n",
-                 (unsigned long long)reserved_count);
-    const bool is_complete = (is_dry_run(o) || arrival_check(in, sum->h, o, sum->refused > 0)) &&
+                 (unsigned long long)reserved_count, reserved_count == 1 ? "y" : "ies");
+    const bool is_complete = (is_dry_run(o) || arrival_check(in, sum->h, o, a)) &&
                              in->spool.refused_count + reserved_count == 0;
     if (in->bad_count > 0)
         cli_sayf(o, "%llu line%s could not be used; correct the file, and import it again\n",
@@ -366,8 +387,8 @@ send_spool(struct sender *s)
         spool->has_failed |= !send_rows(s, spool_folder());
     } else if (takes_points) {
         do { /* the labels go first, so that an interrupted import has them too */
-            s->status = labels_publish(&s->in->labels, s->h, s->page_bytes,
-                                       s->is_recorded ? s->import : NULL, &s->ids);
+            s->status = labels_publish(&s->in->labels, s->h, s->page_bytes, s->import,
+                                       s->is_recorded ? NULL : &s->ids);
             if (s->status == HEARSAY_OK)
                 point_pages_send(spool, s->page_bytes, send_page, s);
         } while (shrink_pages(s));
@@ -398,7 +419,8 @@ offer_undo(const struct options *o, const struct sender *s)
 static int
 import_input(struct history_input *in, const struct options *o, struct hearsay *h)
 {
-    struct sender s = {in, h, "/readings", .page_bytes = PAGE_BYTES, .keeps_texts = is_dry_run(o)};
+    struct sender s       = {in, h, "/readings", .page_bytes = PAGE_BYTES,
+                             .arrival.keeps_texts = is_dry_run(o)};
     bool          is_read = history_read(in) && stop_signal() == 0 && check_broker(in, o, h) &&
                    !in->spool.has_failed && stop_signal() == 0;
     int code = EXIT_ERROR;
@@ -417,7 +439,7 @@ import_input(struct history_input *in, const struct options *o, struct hearsay *
         buf_sayf(&s.ids, "%s,", s.import);
     if (s.ids.n > 0 && (in->spool.has_failed || stop_signal() > 0 || s.status != HEARSAY_OK))
         cli_sayf(o, "the import is incomplete: run the same command again to complete it\n");
-    if (s.ids.n > 0 && !options_flag(o, "quiet"))
+    if (s.ids.n > 0 && (!options_flag(o, "quiet") || code != EXIT_OK || s.has_replaced_rows))
         offer_undo(o, &s);
     buf_fini(&s.ids);
     return code;

@@ -16,6 +16,8 @@ enum { TEXT_BYTES_MAX = 40, HEAD_BYTES = 2 * 17, LINE_BYTES_MAX = HEAD_BYTES + T
  */
 enum { ENTRIES_MAX = 2 * LABELS_MAX };
 
+enum { OWN_RECORDS_MAX = 4 }; /* of one label and text; further imports share a lasting record */
+
 static uint64_t
 key_of_text(uint64_t key, uint64_t hash)
 {
@@ -62,14 +64,25 @@ labels_find(struct labels *l, struct str topic, struct str field, struct str tit
         *label       = *plain;
         label->topic = topic;
     }
+    if (label) {
+        label->is_used = true;
+        label->is_name = title.n > 0;
+    }
     return label;
+}
+
+static uint32_t
+count_records(const struct labels *l, const struct label *label, uint64_t hash)
+{
+    const uint64_t      key = key_of_text(label->key, hash);
+    const struct label *own = find_key(l, label->topic, key), *plain = find_key(l, STR(""), key);
+    return (own ? own->record_count : 0) + (plain ? plain->record_count : 0);
 }
 
 bool
 labels_have_had(const struct labels *l, const struct label *label, struct str text)
 {
-    const uint64_t key = key_of_text(label->key, hash64(text));
-    return find_key(l, label->topic, key) || find_key(l, STR(""), key);
+    return count_records(l, label, hash64(text)) > 0;
 }
 
 bool
@@ -92,8 +105,7 @@ void
 labels_set(struct labels *l, struct label *label, struct str text)
 {
     if (!label_has_text(label, text)) {
-        label->is_new = true;
-        label->hash   = hash64(text);
+        label->hash = hash64(text);
         keep_text(l, label, text);
     }
     label->source = LABEL_FROM_FILE;
@@ -107,7 +119,10 @@ read_body(struct labels *l, struct str topic, struct str body, uint64_t lamport)
         snprintf(head, sizeof head, "%.*s", STR_ARG(line));
         const uint64_t key = strtoull(head, &end, 16), hash = strtoull(end, &end, 16);
         struct label  *label = end == head + HEAD_BYTES - 1 ? add_key(l, topic, key) : NULL;
-        if (!label || !add_key(l, topic, key_of_text(key, hash)) || label->lamport > lamport)
+        struct label  *entry = label ? add_key(l, topic, key_of_text(key, hash)) : NULL;
+        if (entry)
+            entry->record_count++;
+        if (!entry || label->lamport > lamport)
             continue;
         *label = (struct label){LABEL_FROM_BROKER, .key = key, .hash = hash, .lamport = lamport,
                                 .topic = label->topic};
@@ -145,19 +160,16 @@ labels_fetch(struct labels *l, struct hearsay *h)
 
 enum { RECORD_TOPIC_BYTES = sizeof IMPORT_TOPICS + 17 + TOPIC_BYTES_MAX };
 
-static const char *
-name_record(char room[RECORD_TOPIC_BYTES], struct str topic, struct str body)
+/* Returns false if the topic cannot be the record's subject. */
+static bool
+name_record(char room[RECORD_TOPIC_BYTES], struct str topic, uint64_t id)
 {
-    snprintf(room, RECORD_TOPIC_BYTES, IMPORT_TOPICS "%016llx/%.*s",
-             (unsigned long long)hash64(body), STR_ARG(topic));
-    return room;
-}
-
-bool
-labels_fit_topic(struct str topic)
-{
-    char room[RECORD_TOPIC_BYTES];
-    return !topic_problem(str_of(name_record(room, topic, STR(""))));
+    snprintf(room, RECORD_TOPIC_BYTES, IMPORT_TOPICS "%016llx/%.*s", (unsigned long long)id,
+             STR_ARG(topic));
+    if (!topic_problem(str_of(room)))
+        return true;
+    snprintf(room, RECORD_TOPIC_BYTES, IMPORT_TOPICS "%016llx", (unsigned long long)id);
+    return false;
 }
 
 /* Takes all answers, also after a failure, because each stored record has an id to report. */
@@ -179,6 +191,8 @@ compare_labels(const void *a, const void *b)
 {
     const struct label *x = a, *y = b;
     const int           order = str_compare(x->topic, y->topic);
+    if (order == 0 && x->is_lasting != y->is_lasting)
+        return x->is_lasting - y->is_lasting;
     return order != 0 ? order : (x->key > y->key) - (x->key < y->key);
 }
 
@@ -192,27 +206,34 @@ labels_publish(const struct labels *l, struct hearsay *h, size_t bytes_max, cons
     size_t              at = 0, count = 0;
     char                room[RECORD_TOPIC_BYTES];
     for (const struct label *label; (label = map_next(&l->all, &at));)
-        if (label->is_new && labels_fit_topic(label->topic))
-            list[count++] = *label;
+        if (label->is_used) {
+            list[count]              = *label;
+            list[count++].is_lasting = count_records(l, label, label->hash) >= OWN_RECORDS_MAX;
+        }
     qsort(list, count, sizeof *list, compare_labels);
     hearsay_set_retain(h, 1);
     for (size_t i = 0; i < count && status == HEARSAY_OK; i++) {
-        buf_sayf(&body, "%016llx %016llx %.*s\n", (unsigned long long)list[i].key,
-                 (unsigned long long)list[i].hash, STR_ARG(list[i].text));
-        if (i + 1 < count && str_eq(list[i].topic, list[i + 1].topic) &&
-            body.n + LINE_BYTES_MAX <= bytes_max)
+        const struct label *one = &list[i];
+        const struct str    text =
+            one->is_name && !name_record(room, one->topic, 0) ? STR("...") : one->text;
+        buf_sayf(&body, "%016llx %016llx %.*s\n", (unsigned long long)one->key,
+                 (unsigned long long)one->hash, STR_ARG(text));
+        if (i + 1 < count && str_eq(one->topic, one[1].topic) &&
+            one->is_lasting == one[1].is_lasting && body.n + LINE_BYTES_MAX <= bytes_max)
             continue;
+        (void)name_record(room, one->topic,
+                          hash64(buf_str(&body)) + (one->is_lasting ? 1 : hash64(str_of(import))));
         status = hearsay_publish_begin(
-            h, &(struct hearsay_publish){.topic = name_record(room, list[i].topic, buf_str(&body)),
-                                         .body  = body.p,
+            h, &(struct hearsay_publish){.topic      = room,
+                                         .body       = body.p,
                                          .body_bytes = body.n,
                                          .meta       = &(struct hearsay_pair){"import", import},
-                                         .meta_count = import != NULL});
+                                         .meta_count = !one->is_lasting});
         buf_reset(&body);
         if (hearsay_outstanding(h) == HEARSAY_OUTSTANDING_MAX)
-            status = take_receipts(h, status, import ? NULL : ids);
+            status = take_receipts(h, status, ids);
     }
-    status = take_receipts(h, status, import ? NULL : ids);
+    status = take_receipts(h, status, ids);
     hearsay_set_retain(h, 0);
     buf_fini(&body);
     mem_free(list);

@@ -6,9 +6,16 @@
  * a fact: the series, the title of a column, and the one text that the column had.  A series has
  * the same labels in all rows and in all imports.
  *
- * An import publishes its new labels in a side record for each topic (core/topics/side_record.h),
- * and undoing the import deletes these.  Each line of the body is "KEY HASH TEXT", with two
- * hexadecimal numbers.  A record counts only for its own subject, whatever keys it has. */
+ * An import publishes the labels that it has used in a side record for each topic
+ * (core/topics/side_record.h), and undoing the import deletes these.  So a label lasts as long as
+ * any import that needs it.  A daily import must not add records for ever, so a label that has
+ * several already goes into a *lasting* record instead, which all imports share and no undo
+ * deletes.
+ *
+ * Each line of the body is "KEY HASH TEXT", with two hexadecimal numbers.  A record counts only for
+ * its own subject, whatever keys it has.  If a topic is too long or too deep to be a subject, its
+ * record has none.  Deleting the topic cannot find that record, so it has only the hashes of names.
+ */
 #ifndef CLI_DATA_LABELS_H
 #define CLI_DATA_LABELS_H
 
@@ -23,11 +30,14 @@ enum label_source { LABEL_NONE, LABEL_FROM_BROKER, LABEL_FROM_FILE };
 
 struct label {
     enum label_source source;
-    bool              is_new;    /* the broker lacks it */
-    uint64_t          key, hash; /* the latter is that of the whole text */
-    uint64_t          lamport;   /* of its message; the newest message counts */
-    struct str        topic;     /* empty in a record without a subject */
-    struct str        text;      /* printable, and perhaps shortened */
+    bool              is_used;      /* by this import */
+    bool              is_name;      /* or else a unit; it is set with `is_used` */
+    bool              is_lasting;   /* while it is being published */
+    uint32_t          record_count; /* in the further entry for a text */
+    uint64_t          key, hash;    /* the latter is that of the whole text */
+    uint64_t          lamport;      /* of its message; the newest message counts */
+    struct str        topic;        /* empty in a record without a subject */
+    struct str        text;         /* printable, and perhaps shortened */
 };
 
 /* A zeroed struct has no labels. */
@@ -46,12 +56,9 @@ bool labels_have_had(const struct labels *l, const struct label *label, struct s
 /* Gives the label a text from the file. */
 void labels_set(struct labels *l, struct label *label, struct str text);
 
-/* Returns false if the topic is too long or too deep to have a side record. */
-bool labels_fit_topic(struct str topic);
-
 enum hearsay_status labels_fetch(struct labels *l, struct hearsay *h);
-/* Publishes the new labels in bodies of at most `bytes_max`.  They name the id of their import, so
- * that its undo covers them.  If that is NULL, the id of each message and a comma go to `ids`. */
+/* Publishes the used labels in bodies of at most `bytes_max`.  They name the id of their import, so
+ * that its undo covers them.  Unless `ids` is NULL, it gets the id of each message and a comma. */
 enum hearsay_status labels_publish(const struct labels *l, struct hearsay *h, size_t bytes_max,
                                    const char *import, struct buf *ids);
 void                labels_fini(struct labels *l);

@@ -196,13 +196,13 @@ static void
 compare_with_label(struct history_input *in, struct name_trail *t)
 {
     struct label *label = history_find_label(in, t->field, t->cell.title, t->cell.text);
-    if (!label || label_has_text(label, t->cell.text) ||
-        labels_have_had(&in->labels, label, t->cell.text))
+    if (!label || label_has_text(label, t->cell.text))
         return;
     t->other        = label->text;
-    t->has_new_name = t->field->series->has_new_name = true;
+    t->has_new_name = !labels_have_had(&in->labels, label, t->cell.text);
+    t->field->series->has_new_name |= t->has_new_name;
     labels_set(&in->labels, label, t->cell.text);
-    if (t->cell.is_permanent)
+    if (t->has_new_name && t->cell.is_permanent)
         refuse_change(in, t);
 }
 

@@ -3,6 +3,7 @@
 #include "cli/data/overlap.h"
 
 #include "base/mem.h"
+#include "cli/data/aliases.h"
 #include "cli/data/broker_readings.h"
 #include "cli/history_list.h"
 #include "cli/stop.h"
@@ -23,7 +24,7 @@ struct candidate {
     uint64_t ordinal;    /* the spool's `read_count` */
     uint32_t field;      /* the index of its name */
     uint32_t hour_count; /* the broker's numbers in its hour; only the hour's first one has this */
-    bool     is_number, overlaps, has_same_time, is_in_bare_hour;
+    bool     is_number, is_text, overlaps, has_same_time, is_in_bare_hour;
 };
 
 /* The candidates of one field.  The broker's numbers have passed those before `next`, and its
@@ -44,9 +45,13 @@ struct comparison {
     struct candidate        *at;
     size_t                   count, seen_count; /* the latter: of the broker's readings */
     struct slice            *slices;            /* by the index of a name */
+    struct aliases           aliases;           /* their owners are such indexes */
+    int64_t                  seen_ms;           /* the time of the broker's latest sample */
+    struct span              own_bare;          /* broker.bare also has the hours of aliases */
 
     uint64_t         overlap_count, bare_count, replaced_count;
-    bool             is_partial; /* more readings may overlap */
+    uint64_t         lost_row_count; /* the bare hours of a series that the file would replace */
+    bool             is_partial;     /* more readings may overlap */
     struct candidate example;
 };
 
@@ -155,7 +160,7 @@ find_time(const struct comparison *c, const struct slice *s, int64_t ms)
 
 /* A word such as "unavailable" marks an outage, so it stands for none of the file's numbers. */
 static void
-compare_reading(struct comparison *c, struct slice *s, int64_t ms, bool is_number)
+compare_reading(struct comparison *c, struct slice *s, int64_t ms, bool is_number, bool is_own)
 {
     for (; s->next_word < s->end && c->at[s->next_word].ms <= ms + s->reach_ms; s->next_word++)
         c->at[s->next_word].overlaps |=
@@ -164,10 +169,10 @@ compare_reading(struct comparison *c, struct slice *s, int64_t ms, bool is_numbe
         return;
     for (; s->next < s->end && c->at[s->next].ms <= ms + s->reach_ms; s->next++)
         c->at[s->next].overlaps |= c->at[s->next].ms > ms - s->reach_ms;
-    for (size_t i = find_time(c, s, ms); i < s->end && c->at[i].ms == ms && !c->at[i].has_same_time;
-         i++)
+    for (size_t i = find_time(c, s, ms);
+         is_own && i < s->end && c->at[i].ms == ms && !c->at[i].has_same_time; i++)
         c->at[i].has_same_time = true;
-    const size_t first = c->is_thorough ? find_time(c, s, time_floor(ms, HOUR_MS)) : s->end;
+    const size_t first = find_time(c, s, time_floor(ms, HOUR_MS));
     if (first < s->end && span_has(span_around(ms, HOUR_MS), c->at[first].ms))
         c->at[first].hour_count++;
 }
@@ -179,11 +184,39 @@ compare_samples(void *ctx, struct str topic, const struct samples *list)
     for (const struct sample *s = list->at; s < list->at + list->count; s++)
         for (const struct reading *r = s->reading; r < s->reading + s->count; r++) {
             const struct spool_name *field = spool_find(&c->in->spool, topic, r->field);
-            if (field)
-                compare_reading(c, &c->slices[field->index], s->ms, reading_is_number(r));
+            size_t                   count;
+            const struct alias      *alias =
+                aliases_find(&c->aliases, (struct series_name){topic, r->field}, &count);
+            if (field && field->topic == c->topic)
+                compare_reading(c, &c->slices[field->index], s->ms, reading_is_number(r), true);
+            for (size_t i = 0; i < count; i++)
+                if (span_has(alias[i].part.times, s->ms))
+                    compare_reading(c, &c->slices[alias[i].owner], s->ms, reading_is_number(r),
+                                    false);
             c->seen_count++;
+            c->seen_ms = s->ms;
         }
     return stop_signal() == 0 && (c->is_thorough || c->seen_count < c->count + SPARE_READINGS);
+}
+
+/* `first` is the first candidate in or after the hour, and the hour's row counts `bare_count`
+ * readings more than the broker has.  The file replaces the row if it adds at least as many.  The
+ * row of an alias is never replaced, so both count. */
+static void
+mark_bare_hour(struct comparison *c, const struct slice *s, size_t first, int64_t ms,
+               uint64_t bare_count)
+{
+    const bool is_own      = span_has(c->own_bare, ms);
+    uint64_t   added_count = 0;
+    for (struct candidate *one = &c->at[first]; one < &c->at[s->end] && one->ms < ms + HOUR_MS;
+         one++) {
+        c->bare_count += c->fills_gaps ? !one->overlaps && (one->is_number || one->is_text)
+                                       : is_own && one->is_number;
+        added_count += one->is_number && !one->has_same_time;
+        one->is_in_bare_hour = is_own;
+        one->overlaps        = true;
+    }
+    c->lost_row_count += is_own && added_count >= bare_count;
 }
 
 /* Compares the rows of some hours with the readings that the broker has sent. */
@@ -214,14 +247,9 @@ compare_rows(struct comparison *c, const struct spool_name *field, struct span h
         if (!view_open(&view, item.raw) || !view_get(&view, "time") ||
             !reading_parse_time(view_get(&view, "time")->raw, &ms))
             continue;
-        size_t i = find_time(c, s, ms);
-        if (i == s->end || view_count(&view, "count") <= c->at[i].hour_count)
-            continue;
-        for (; i < s->end && c->at[i].ms < ms + HOUR_MS; i++) {
-            c->bare_count += !c->at[i].overlaps && c->fills_gaps;
-            c->at[i].is_in_bare_hour = true;
-            c->at[i].overlaps        = true;
-        }
+        const size_t i = find_time(c, s, ms);
+        if (i < s->end && view_count(&view, "count") > c->at[i].hour_count)
+            mark_bare_hour(c, s, i, ms, view_count(&view, "count") - c->at[i].hour_count);
     }
 }
 
@@ -249,30 +277,65 @@ note_overlap(struct comparison *c, const struct candidate *one)
     c->replaced_count += x && one->has_same_time;
     if (c->fills_gaps)
         spool_leave_out(&c->in->spool, one->ordinal);
-    if (x && (c->fills_gaps || !(one->has_same_time || one->is_in_bare_hour)) &&
+    c->in->known_text_count += c->fills_gaps && one->is_text;
+    if ((c->fills_gaps ? x || one->is_text : x && !one->has_same_time && !one->is_in_bare_hour) &&
         c->overlap_count++ == 0)
         c->example = *one;
+}
+
+/* Returns the time from which the comparison lacks readings. */
+static int64_t
+compare_topic(struct comparison *c, struct str topic, struct span times)
+{
+    char filter[TOPIC_BYTES_MAX + 1], since[WALL_TEXT_BYTES], until[WALL_TEXT_BYTES];
+    for (size_t i = 0; i < c->count; i = c->slices[c->at[i].field].end) {
+        struct slice *s = &c->slices[c->at[i].field];
+        s->next = s->next_word = s->begin;
+    }
+    snprintf(filter, sizeof filter, "%.*s", STR_ARG(topic));
+    wall_text((struct wall){times.from}, since);
+    wall_text((struct wall){time_max(times.until, DAY_MS)}, until);
+    c->broker.was_stopped = false;
+    c->seen_count         = 0;
+    c->seen_ms            = times.from;
+    c->status = broker_readings_fetch(&c->broker, filter, times.from > 0 ? since : NULL, until);
+    c->is_partial |= c->broker.was_stopped;
+    return c->broker.was_stopped ? time_floor(c->seen_ms, HOUR_MS) : times.until;
+}
+
+/* Compares the batch with its own topic, and then with each topic that has an alias. */
+static void
+compare_topics(struct comparison *c, struct span times)
+{
+    buf_reset(&c->aliases.list);
+    for (size_t i = 0; i < c->count; i = c->slices[c->at[i].field].end) {
+        const struct spool_name *field = c->in->spool.name[c->at[i].field];
+        aliases_add(&c->aliases, (struct series_name){c->topic->text, field->text}, times,
+                    field->index);
+    }
+    aliases_sort(&c->aliases);
+    c->broker.bare          = SPAN_NONE;
+    int64_t until_ms        = compare_topic(c, c->topic->text, times);
+    c->own_bare             = c->broker.bare;
+    const struct alias *all = (const void *)c->aliases.list.p;
+    for (size_t i = 0; i < c->aliases.list.n / sizeof *all && c->status == HEARSAY_OK; i++) {
+        const struct str topic = all[i].part.name.topic;
+        if (!str_eq(topic, c->topic->text) &&
+            (i == 0 || !str_eq(topic, all[i - 1].part.name.topic)))
+            until_ms = time_min(until_ms, compare_topic(c, topic, times));
+    }
+    c->broker.bare.until = time_min(c->broker.bare.until, until_ms);
 }
 
 static void
 compare_batch(struct comparison *c)
 {
-    char filter[TOPIC_BYTES_MAX + 1], since[WALL_TEXT_BYTES], until[WALL_TEXT_BYTES];
     if (c->count == 0 || c->status != HEARSAY_OK)
         return;
-    struct span times = make_slices(c);
-    if (c->is_thorough)
-        times =
-            (struct span){time_floor(times.from, HOUR_MS), span_around(times.until, HOUR_MS).until};
-    snprintf(filter, sizeof filter, "%.*s", STR_ARG(c->topic->text));
-    wall_text((struct wall){times.from}, since);
-    wall_text((struct wall){time_max(times.until, DAY_MS)}, until);
-    c->broker.bare        = SPAN_NONE;
-    c->broker.was_stopped = false;
-    c->seen_count         = 0;
-    c->status = broker_readings_fetch(&c->broker, filter, times.from > 0 ? since : NULL, until);
-    c->is_partial |= c->broker.was_stopped;
-    if (c->is_thorough)
+    const struct span times = make_slices(c);
+    compare_topics(
+        c, (struct span){time_floor(times.from, HOUR_MS), span_around(times.until, HOUR_MS).until});
+    if (!span_is_empty(c->broker.bare))
         compare_bare_hours(c);
     for (const struct candidate *one = c->at; one < c->at + c->count; one++) {
         struct slice *s = &c->slices[one->field];
@@ -289,20 +352,24 @@ enum need { NEEDS_NOTHING, NEEDS_WARNING, NEEDS_ALL };
 
 /* Sets the need of each topic, by its index.  Returns false if no topic needs a comparison. */
 static bool
-find_needs(const struct spool *spool, bool fills_gaps, enum need *needs)
+find_needs(const struct spool *spool, const struct aliases *aliases, bool fills_gaps,
+           enum need *needs)
 {
     bool has_need = false;
     for (size_t i = 0; i < spool->names.count; i++) {
         const struct spool_name   *field = spool->name[i];
         const struct spool_series *x     = field->series;
         enum need                  need  = NEEDS_NOTHING;
-        if (field->topic && (fills_gaps || (x && x->has_new_name)))
+        if (!field->topic)
+            continue;
+        if (fills_gaps || (x && x->has_new_name))
             need = NEEDS_ALL;
-        else if (x && span_meets(x->known_days,
-                                 (struct span){time_index(x->first_ns, NS_PER_MS) - HOUR_MS,
-                                               time_index(x->last_ns, NS_PER_MS) + HOUR_MS}))
+        else if (x && (aliases_concern(aliases, field->topic->text) ||
+                       span_meets(x->known_days,
+                                  (struct span){time_index(x->first_ns, NS_PER_MS) - HOUR_MS,
+                                                time_index(x->last_ns, NS_PER_MS) + HOUR_MS})))
             need = NEEDS_WARNING;
-        if (field->topic && need > needs[field->topic->index])
+        if (need > needs[field->topic->index])
             needs[field->topic->index] = need;
         has_need |= need != NEEDS_NOTHING;
     }
@@ -327,7 +394,8 @@ compare_spool(struct comparison *c, const enum need *needs)
         c->is_thorough = needs[topic->index] == NEEDS_ALL;
         if (needs[topic->index] != NEEDS_NOTHING && c->status == HEARSAY_OK)
             c->at[c->count++] = (struct candidate){ms, spool->read_count, item.name->index,
-                                                   .is_number = reading_is_number(&item.reading)};
+                                                   .is_number = reading_is_number(&item.reading),
+                                                   .is_text   = item.reading.kind == READING_TEXT};
         progress_share(&c->in->progress, "comparing", spool->read_count, spool->added_count);
     }
     compare_batch(c);
@@ -357,6 +425,24 @@ report_gaps(const struct comparison *c)
 }
 
 static void
+report_bare_hours(const struct comparison *c)
+{
+    struct buf outcome = {0};
+    if (c->lost_row_count > 0)
+        buf_sayf(&outcome, "The import replaces the sums of %llu hour%s, and this cannot be undone",
+                 (unsigned long long)c->lost_row_count, history_plural(c->lost_row_count));
+    else
+        buf_sayf(&outcome, "The file has too few readings to replace those sums");
+    history_warn(
+        c->in,
+        "the file overlaps the broker's readings: %s%llu of its readings lie%s in hours of "
+        "which the broker has only sums. %.*s; --fill-gaps imports only what the broker lacks",
+        c->is_partial ? "at least " : "", (unsigned long long)c->bare_count,
+        c->bare_count == 1 ? "s" : "", STR_ARG(buf_str(&outcome)));
+    buf_fini(&outcome);
+}
+
+static void
 report_overlap(const struct comparison *c)
 {
     char time[WALL_TEXT_BYTES];
@@ -367,6 +453,8 @@ report_overlap(const struct comparison *c)
                      "the broker has a reading for the exact time of %llu of these, and the file's "
                      "value replaces it",
                      (unsigned long long)c->replaced_count);
+    if (c->bare_count > 0)
+        report_bare_hours(c);
     if (c->overlap_count > 0)
         history_warn(c->in,
                      "the file overlaps the broker's readings: %s%llu of its readings lie%s beside "
@@ -383,22 +471,28 @@ report_overlap(const struct comparison *c)
 void
 overlap_check(struct history_input *in, struct hearsay *h, bool fills_gaps)
 {
-    const size_t      name_count = in->spool.names.count;
-    enum need        *needs      = mem_new((name_count + 1) * sizeof *needs);
-    struct comparison c          = {in,
-                                    {h, NULL, &in->progress, compare_samples, &c, .bare = SPAN_NONE},
-                                    .fills_gaps = fills_gaps};
-    if (find_needs(&in->spool, fills_gaps, needs)) {
+    const size_t name_count = in->spool.names.count;
+    const size_t batch_count =
+        (size_t)time_min(2 * (int64_t)BATCH_READINGS, (int64_t)in->spool.added_count + 1);
+    enum need *needs = mem_new((name_count + 1) * sizeof *needs);
+
+    struct comparison c = {in,
+                           {h, NULL, &in->progress, compare_samples, &c, .bare = SPAN_NONE},
+                           .fills_gaps = fills_gaps};
+    /* Older releases have no renames, and a dry run needs no right to list them. */
+    const enum hearsay_status status = aliases_fetch(&c.aliases, h);
+    if (status != HEARSAY_OK && fills_gaps && hearsay_http_status(h) != 404)
+        c.status = status;
+    if (find_needs(&in->spool, &c.aliases, fills_gaps, needs)) {
         c.broker.coder = block_coder_new();
         c.slices       = mem_new(name_count * sizeof *c.slices);
-        c.at           = mem_new(
-                      (size_t)time_min(2 * (int64_t)BATCH_READINGS, (int64_t)in->spool.added_count + 1) *
-                      sizeof *c.at);
+        c.at           = mem_new(batch_count * sizeof *c.at);
         compare_spool(&c, needs);
         if (stop_signal() == 0)
             (fills_gaps ? report_gaps : report_overlap)(&c);
         block_coder_free(c.broker.coder);
     }
+    aliases_fini(&c.aliases);
     mem_free(c.at);
     mem_free(c.slices);
     mem_free(needs);

@@ -9,7 +9,8 @@
  *     the broker   10:00:03   10:15:03                      11:00:03
  *                  overlaps   overlaps   gap     gap        overlaps
  *
- * An hour of which the broker has only sums has no gaps.  The command decides before it sends
+ * The broker's readings include those of the series' aliases (aliases.h).  An hour of which the
+ * broker has only sums has no gaps.  The command decides before it sends
  * anything, so all brokers get the same points, whatever readings they have. */
 #ifndef CLI_DATA_OVERLAP_H
 #define CLI_DATA_OVERLAP_H
@@ -23,7 +24,8 @@ int overlap_list_series(struct spool *spool, struct hearsay *h, const struct opt
 
 /* Needs the list.  With `fills_gaps`, it leaves the overlapping readings out of the spool, or
  * refuses the file if the broker cannot tell them.  Otherwise it warns of those that would be added
- * without replacing one.  It also sets `shared_count` and `shared_times` in each series. */
+ * without replacing one, and of those in hours that have only sums.  It also sets `shared_count`
+ * and `shared_times` in each series. */
 void overlap_check(struct history_input *in, struct hearsay *h, bool fills_gaps);
 
 #endif

@@ -105,11 +105,12 @@ find_name(struct spool *s, struct spool_name *topic, struct str text, bool may_a
     struct spool_name      *name = map_find(&s->names, hash, is_same_name, &key);
     if (name || !may_add)
         return name;
-    name             = arena_take(&s->arena, sizeof *name);
-    *name            = key;
-    name->text       = keep_text(s, text);
-    name->given_ns   = INT64_MIN;
-    name->keeps_last = !topic && (s->keeps_last || influx_topic_has_prefix(text));
+    name               = arena_take(&s->arena, sizeof *name);
+    *name              = key;
+    name->text         = keep_text(s, text);
+    name->given_ns     = INT64_MIN;
+    name->last_text_ns = INT64_MIN;
+    name->keeps_last   = !topic && (s->keeps_last || influx_topic_has_prefix(text));
     s->has_written_points |= !topic && influx_topic_has_prefix(text);
     if ((key.index & (key.index + 1)) == 0)
         s->name = mem_resize(s->name, 2 * ((size_t)key.index + 1) * sizeof(void *));
@@ -319,6 +320,8 @@ spool_add(struct spool *s, const struct spooled *item, const struct unit *unit)
     s->needs_recount |=
         (field->topic->keeps_last || source_bytes > 0) && item->time_ns <= field->given_ns;
     field->given_ns = time_max(field->given_ns, item->time_ns);
+    if (r->kind == READING_TEXT)
+        field->last_text_ns = time_max(field->last_text_ns, item->time_ns);
     s->added_count++;
     field->topic->place++;
     if (s->waiting.n + s->values.n >= RUN_BYTES)

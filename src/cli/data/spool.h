@@ -64,8 +64,9 @@ struct spool_name {
     struct spool_series *series;   /* NULL without a number */
     struct str           text;
     uint32_t             index, series_count, place; /* the last is for sorting a run */
-    int64_t              given_ns;   /* the latest time that was added, or that was read */
-    bool                 keeps_last; /* of a topic's repeats */
+    int64_t              given_ns;     /* the latest time that was added, or that was read */
+    bool                 keeps_last;   /* of a topic's repeats */
+    int64_t              last_text_ns; /* INT64_MIN without a text */
 };
 
 struct spooled {

@@ -231,6 +231,9 @@ on_imported(struct conn *c, const struct import_result *result)
         buf_sayf(&h->text, ",\"bare\":%llu,\"keeps_texts\":%s,\"ids\":[%.*s]",
                  (unsigned long long)result->bare_count, result->keeps_texts ? "true" : "false",
                  STR_ARG(result->ids));
+    if (result->ids.p && result->refused_count > 0)
+        buf_sayf(&h->text, ",\"excluded\":%llu,\"kept_since_ms\":%lld",
+                 (unsigned long long)result->excluded_count, (long long)result->kept_from_ms);
     if (result->import.seq > 0) {
         char id[MARK_TEXT_BYTES];
         (void)mark_text(result->import, id);

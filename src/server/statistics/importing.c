@@ -121,6 +121,8 @@ run_commit(struct statistics_job *job, struct statistics *st)
         i->result.row_count += r.row_count;
         i->result.changed_count += r.changed_count;
         i->result.refused_count += r.refused_count;
+        i->result.excluded_count += r.excluded_count;
+        i->result.kept_from_ms = r.kept_from_ms;
         i->result.bare_count += r.bare_count;
         i->result.has_replaced |= has_replaced_rows(st, r.id, buf_str(&i->footprint[k]));
         (void)mark_text(r.id, id);

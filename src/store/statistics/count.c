@@ -268,6 +268,7 @@ count_block(struct statistics *st, struct str topic, struct samples *list, struc
         if (t && s->id.seq > 0)
             kinds_note(st, t, s, series);
         st->derived.refused_count += st->refused != refused;
+        st->derived.excluded_count += st->refused != refused;
         if (!t || s->id.seq == 0)
             continue;
         note_sample(st, t, s);
@@ -296,7 +297,8 @@ count_points(struct statistics *st, const struct entry *e, enum sample_source so
     bool is_counted = reading_rules_find(st->settings.rules, topic).is_counted;
     bool is_new     = is_counted && source == SAMPLE_NEW && is_kept(st, e->wall.ms);
     derive_waiting_rows(st, topic);
-    st->derived = (struct points_result){.id = e->mark, .key = hash64(e->headers)};
+    st->derived = (struct points_result){
+        .id = e->mark, .key = hash64(e->headers), .kept_from_ms = st->state.kept_from_ms};
     for (int i = 0; i < POINTS_BLOCKS_MAX && varint_take_text(&rest, &block) &&
                     block_decode(st->coder, block, (struct field_choice){0}, &list) == ERR_OK;
          i++) {
@@ -310,6 +312,7 @@ count_points(struct statistics *st, const struct entry *e, enum sample_source so
             s->is_point   = true;
             if (is_new && !is_kept(st, s->ms))
                 refuse_readings(st, topic, count_values(s), TOO_OLD);
+            st->derived.excluded_count += !is_counted && count_values(s) > 0;
         }
         if (is_counted)
             count_block(st, topic, &list, STR(""));

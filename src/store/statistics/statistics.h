@@ -148,7 +148,9 @@ struct points_result {
     uint64_t    key;                      /* hash64() of the message's headers */
     uint64_t    row_count, changed_count; /* the rows of the hours that have got points */
     uint64_t    bare_count;               /* those that stay, because they count more readings */
-    uint64_t    refused_count; /* points that the rules, a limit or their age have kept out */
+    uint64_t    refused_count;  /* points that the rules, a limit or their age have kept out */
+    uint64_t    excluded_count; /* those that have lost a value to a rule or a limit */
+    int64_t     kept_from_ms;   /* earlier points are too old */
 };
 
 /* Returns false if the message is not among the last POINTS_RESULTS that were counted. */

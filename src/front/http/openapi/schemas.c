@@ -207,6 +207,8 @@ static const struct api_field imported_readings[] = {
     {"changed", "integer", "the rows that are new, or have other figures now"},
     {"bare", "integer", "the rows that stay, because they sum up more readings than are stored"},
     {"refused", "integer", "the points that their time, a rule or a limit has kept out"},
+    {"excluded?", "integer", "the refused points that have lost a value to a rule or a limit"},
+    {"kept_since_ms?", "integer", "earlier points are too old; present if some were refused"},
     {"keeps_texts", "boolean", "false if the broker lacks the option readings"},
     {"ids", "string[]", "deleting these messages undoes the request"},
     {"import?", "string", "the id for the further pages; deleting it undoes all of them"},
