@@ -311,6 +311,40 @@ SCENARIO(a_cloned_session_that_has_moved_does_not_outrank_its_replica)
     resume_at_clone(A);
 }
 
+/* A copy of a broker's disk that ran alone with a clock that was ahead would win with the record
+ * that it wrote at its start.  The client would get again what it had got since the copy. */
+SCENARIO(a_cloned_session_does_not_outrank_a_later_connection)
+{
+    start_cluster(2);
+    struct actor *lamp = lamp_at(A, 2000000000);
+    world_run_for(2000);
+    stop_broker(B);
+    stop_broker(A);
+    disk_back_up(A);
+    disk_restore(B, A);
+    machine_step_clock(B, INT64_C(86400000));
+    start_broker(B);
+    expect_http(201, B, "POST /topics/other", "x"); /* the Lamport clock follows the wall clock */
+    world_run_for(5000);
+    stop_broker(B);
+    start_broker(A);
+    world_run_for(5000);
+    reconnects(lamp, A, "present=1");
+    post(A, "meanwhile");
+    world_run_for(2000);
+    stop_broker(A);
+    net_isolate(1 << A);
+    start_broker(A);
+    start_broker(B);
+    net_heal_all();
+    await_cluster();
+    world_run_for(2000);
+    reconnects(lamp, A, "present=1");
+    post(B, "later");
+    world_run_for(2000);
+    expect_text(payloads(lamp), "meanwhile later");
+}
+
 /* A restarted broker would keep its copy of a session because its Lamport clock was ahead, although
  * the client is connected to another broker.  The client would later get messages again. */
 SCENARIO(a_restored_session_yields_to_a_connection_with_a_lower_stamp)

@@ -133,6 +133,9 @@ publish_session(struct mqtt_server *mqtt, struct mqtt_session *s)
         image.cursor = str_of(s->position.cursor);
     else /* for brokers that have no checkpoint of this process */
         image.since = mqtt_position_since(s);
+    /* Without a stamp, the time of this record would pass for that of a connection. */
+    if (mqtt_is_restored(s))
+        image.flags |= SESSION_MOVED;
     image.process = server_nonce(mqtt->server);
     image_put_record(body, &image);
     s->has_record           = mqtt_records_publish(mqtt, buf_str(line), buf_str(body));

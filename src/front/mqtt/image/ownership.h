@@ -9,8 +9,8 @@
  *
  * Rivals.  A broker that was down or cut off has missed the TAKE of a client that moved.  Its copy
  * of the session is stale: it must not be resumed, expire, or count as a member of a share.  So
- * each broker watches the session records of the others.  After its first move, a session's record
- * has the stamp:
+ * each broker watches the session records of the others.  A session's record has the stamp after
+ * the first move, and if it is written between a start and the client's return:
  *
  *     the other broker's record   client offline here         client connected here
  *     has a lower stamp           ours is written again       ours is written again
