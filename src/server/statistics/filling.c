@@ -333,6 +333,17 @@ on_page_merged(struct merge *m, struct server *s)
     merge_free(m);
 }
 
+/* The rows of version 0.3.0 know of no points. */
+static enum page_ties
+judge_ties(const struct server *s, const struct addr *from, const struct exchange *answer)
+{
+    int slot = roster_find(broker_roster(server_broker(s)), from);
+    return answer->type == ROWS && slot > ROSTER_SELF &&
+                   broker_knows_deletion_kinds(server_broker(s), (uint8_t)slot)
+               ? TIES_YIELD
+               : TIES_STAY;
+}
+
 static void
 merge_answer(struct server *s, struct exchange *answer)
 {
@@ -341,6 +352,7 @@ merge_answer(struct server *s, struct exchange *answer)
     *m                = (struct merge){.page              = answer->page,
                                        .needed            = answer->cursor,
                                        .deletions_version = answer->deletions_version,
+                                       .ties              = judge_ties(s, &f->source[f->current].addr, answer),
                                        .deadline          = mono_after(server_now(s), MERGE_MS),
                                        .on_result         = on_page_merged};
     answer->page      = (struct buf){0};

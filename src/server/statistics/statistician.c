@@ -370,7 +370,7 @@ run_merge(struct statistics_job *job, struct statistics *st)
     if (!vector_covers(statistics_cursor(st), &m->needed) ||
         (!is_import && m->deletions_version != statistics_status(st).noted_deletions))
         return;
-    m->err = statistics_merge_page(st, buf_str(&m->page), &m->result);
+    m->err = statistics_merge_page(st, buf_str(&m->page), m->ties, &m->result);
     if (m->err != ERR_OK || !is_import)
         return;
     statistics_set_unsent(st, span_hull(statistics_status(st).unsent, m->result.times));

@@ -30,6 +30,7 @@ struct merge {
     struct buf            page;
     struct vector         needed;
     uint64_t              deletions_version; /* of the sender; MERGE_ANY_DELETIONS: an import */
+    enum page_ties        ties;
     struct mono           deadline;
     /* Gets the result, with BUSY after the deadline, and frees the merge with merge_free(). */
     void (*on_result)(struct merge *m, struct server *s);

@@ -10,8 +10,7 @@
 
 #include "base/trace.h"
 
-#define PLAUSIBLE_MS INT64_C(1000000000000) /* an earlier time shows that no clock was set */
-#define SETTLING_MS HOUR_MS                 /* after a start, in which the clock may still be set */
+#define SETTLING_MS HOUR_MS            /* after a start, in which the clock may still be set */
 #define DOWNTIME_MS_MAX (366 * DAY_MS) /* a wrong time server is more likely than a longer one */
 
 enum {

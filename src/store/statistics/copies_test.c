@@ -212,6 +212,90 @@ a_preview_names_what_a_deletion_would_remove(void **state)
     site_close(&f);
 }
 
+static void
+count_point(struct site *f, uint64_t seq, int64_t ms, int64_t message_ms, double value)
+{
+    struct reading r = {STR("x"), .number = value};
+    site_count(f, "t",
+               &(struct sample){ms, .id = {1, seq}, .lamport = seq, .message_ms = message_ms,
+                                .is_point = true, .count = 1, .reading = &r});
+}
+
+static void
+copy_rows(struct site *from, struct site *to, enum page_ties ties)
+{
+    struct buf         page = {0};
+    struct page_result result;
+    for (struct page_place place = {0}; place.part != PAGES_END; buf_reset(&page)) {
+        assert_int_equal(statistics_write_page(from->st, SPAN_ALL, &place, PAGE_BYTES, &page),
+                         ERR_OK);
+        assert_int_equal(statistics_merge_page(to->st, buf_str(&page), ties, &result), ERR_OK);
+    }
+    buf_fini(&page);
+}
+
+/* Broken if a broker from an old backup kept the row of a point that was replaced since, or if the
+ * row of a peer won against the broker's own readings. */
+static void
+a_complete_peer_corrects_a_bare_row_with_the_same_count(void **state)
+{
+    (void)state;
+    struct site peer, restored;
+    site_open(&peer, 400);
+    site_open(&restored, 400);
+    count_point(&peer, 2, START_MS - 100 * DAY_MS, START_MS, 7);
+    statistics_count_value(restored.st, STR("t"), STR("x"), START_MS - 100 * DAY_MS, 3);
+    copy_rows(&peer, &restored, TIES_STAY);
+    assert_int_equal(site_query(&restored, HOURS_SUM), 3);
+    copy_rows(&peer, &restored, TIES_YIELD);
+    assert_int_equal(site_query(&restored, HOURS_SUM), 7);
+    count_point(&restored, 3, START_MS - 100 * DAY_MS, START_MS, 9);
+    copy_rows(&peer, &restored, TIES_YIELD);
+    assert_int_equal(site_query(&restored, HOURS_SUM), 9);
+    site_close(&peer);
+    site_close(&restored);
+}
+
+/* Broken if a deleted point stayed in the row of the current hour, which a peer had sent because
+ * its clock was ahead. */
+static void
+a_deleted_point_leaves_the_row_of_an_open_hour(void **state)
+{
+    (void)state;
+    const struct mark id = {1, 1};
+    struct site       ahead, f;
+    site_open(&ahead, 400);
+    site_open(&f, 400);
+    count_point(&ahead, 1, START_MS, START_MS, 7);
+    count_point(&f, 1, START_MS, START_MS, 7);
+    site_wait(&ahead, 2 * HOUR_MS);
+    copy_rows(&ahead, &f, TIES_STAY);
+    site_delete(
+        &f, &(struct deletion){1, {START_MS}, DELETION_ANY_TIME, STR(""), &id, .mark_count = 1});
+    site_wait(&f, 1);
+    assert_int_equal(site_query(&f, "SELECT count(*) FROM statistics"), 0);
+    site_close(&ahead);
+    site_close(&f);
+}
+
+/* Broken if an old point lost its reading at once, because the broker that accepted it had started
+ * in 1970. */
+static void
+a_point_from_an_unset_clock_ages_from_its_arrival(void **state)
+{
+    (void)state;
+    struct site f;
+    site_open(&f, 30);
+    count_point(&f, 1, START_MS - 100 * DAY_MS, 100000, 7);
+    site_wait(&f, 2 * DAY_MS);
+    site_commit(&f);
+    assert_int_equal(check_file(f.path).reading_count, 1);
+    site_wait(&f, 30 * DAY_MS);
+    site_commit(&f);
+    assert_int_equal(check_file(f.path).reading_count, 0);
+    site_close(&f);
+}
+
 int
 main(void)
 {
@@ -220,6 +304,9 @@ main(void)
         cmocka_unit_test(a_peer_completes_a_backup_without_readings),
         cmocka_unit_test(a_bad_page_of_a_backup_costs_only_its_block),
         cmocka_unit_test(a_preview_names_what_a_deletion_would_remove),
+        cmocka_unit_test(a_complete_peer_corrects_a_bare_row_with_the_same_count),
+        cmocka_unit_test(a_deleted_point_leaves_the_row_of_an_open_hour),
+        cmocka_unit_test(a_point_from_an_unset_clock_ages_from_its_arrival),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

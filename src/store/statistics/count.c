@@ -26,6 +26,15 @@ is_kept(const struct statistics *st, int64_t ms)
     return ms >= st->state.kept_from_ms && ms > DAY_MS - FAR_MS && ms < FAR_MS - DAY_MS;
 }
 
+/* A reading ages from the time of its message.  That of a clock that was never set would cost an
+ * old point its reading at once, and bring back the earlier point that it hides. */
+static int64_t
+find_point_message_ms(const struct statistics *st, const struct entry *e, int64_t point_ms)
+{
+    return time_max(e->wall.ms < PLAUSIBLE_MS ? keeper_now_ms(st) : e->wall.ms,
+                    point_ms - READING_AHEAD_MS);
+}
+
 /* The catalog warns of its own limits. */
 static void
 refuse_readings(struct statistics *st, struct str topic, uint32_t count, const char *why)
@@ -306,7 +315,7 @@ count_points(struct statistics *st, const struct entry *e, enum sample_source so
             s->position   = position++;
             s->id         = e->mark;
             s->lamport    = e->lamport;
-            s->message_ms = time_max(e->wall.ms, s->ms - READING_AHEAD_MS);
+            s->message_ms = find_point_message_ms(st, e, s->ms);
             s->expires_ms = 0;
             s->delayed_id = (struct mark){0};
             s->is_point   = true;
@@ -348,6 +357,8 @@ count_message(struct statistics *st, const struct entry *e, enum sample_source s
         return;
     if (rule.is_counted) {
         struct sample s = decode_message(&st->decoder, e, &rule);
+        if (s.is_point)
+            s.message_ms = find_point_message_ms(st, e, s.ms);
         if (t && source == SAMPLE_NEW)
             clock_watch_note(&t->clock, e, &rule, s.ms, &st->clock_warning_count);
         if (source == SAMPLE_REREAD)

@@ -18,16 +18,6 @@ struct fold {
     uint64_t hidden_count;        /* the most that a row has counted at the current time */
 };
 
-static bool
-are_equal(const struct summary *a, const struct summary *b)
-{
-    double difference = a->sum > b->sum ? a->sum - b->sum : b->sum - a->sum;
-    double largest    = a->max > -a->min ? a->max : -a->min;
-    return a->count == b->count && a->min == b->min && a->max == b->max && a->last == b->last &&
-           difference <=
-               largest * (double)a->count * 1e-15; /* the order of a sum changes its rounding */
-}
-
 static void
 end_row(struct statistics *st, struct fold *f, enum row_table table)
 {
@@ -37,15 +27,21 @@ end_row(struct statistics *st, struct fold *f, enum row_table table)
     uint64_t              count    = values->count + f->surplus[table];
     bool                  is_field = f->series != &f->series->topic->messages;
     f->surplus[table]              = 0;
-    if (count == 0 ||
-        (table == STEPS ? from_ms < st->state.steps_from_ms : from_ms >= st->state.closed_until_ms))
+    if (count == 0 || (table == STEPS && from_ms < st->state.steps_from_ms))
         return;
     const struct summary old = rows_get(st, table, f->series, index);
+    if (table == HOURS && from_ms >= st->state.closed_until_ms) {
+        /* Only a later clock has given this hour a row, which would outlast changes of its steps.
+         */
+        if (old.count > 0 && old.count <= count)
+            rows_drop(st, table, f->series, index);
+        return;
+    }
     st->derived.row_count += is_field;
     st->derived.bare_count += is_field && old.count > count;
     if (old.count > count)
         return;
-    bool is_same = are_equal(&old, values) && (!is_field || old.last_ms == values->last_ms);
+    bool is_same = rows_are_equal(&old, values) && (!is_field || old.last_ms == values->last_ms);
     st->derived.changed_count += is_field && !is_same;
     if (values->count == 0 || st->derivation.drops_rows)
         rows_drop(st, table, f->series, index);

@@ -58,6 +58,7 @@
 #include <stdatomic.h>
 
 #define STEPS_KEPT_MS (30 * DAY_MS)
+#define PLAUSIBLE_MS INT64_C(1000000000000) /* an earlier time shows that no clock was set */
 #define DAMAGED_SUFFIX ".damaged"
 
 enum { STATISTICS_APPLICATION_ID = 0x48727374, STATISTICS_VERSION = 2 };
@@ -434,6 +435,7 @@ series_days(const struct kept_series *s)
  * contradict each other. */
 bool rows_read(sqlite3_stmt *q, int column, struct span row, struct summary *values);
 bool rows_are_valid(struct span row, const struct summary *values);
+bool rows_are_equal(const struct summary *a, const struct summary *b); /* but for `last_ms` */
 /* These four bypass the cached rows.  The count is 0 if there is no such row. */
 struct summary rows_get(struct statistics *st, enum row_table table, const struct kept_series *s,
                         int64_t index);

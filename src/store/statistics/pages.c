@@ -256,7 +256,7 @@ find_series(struct statistics *st, struct named_series *named)
  * is still open here is kept, since a peer with a later clock may no longer have its steps. */
 static void
 merge_row(struct statistics *st, struct named_series *named, const struct page_row *row,
-          struct page_result *result)
+          enum page_ties ties, struct page_result *result)
 {
     const struct span times = row_span(row->table, row->index);
     if (row->table == STEPS && times.from < st->state.steps_from_ms)
@@ -271,17 +271,22 @@ merge_row(struct statistics *st, struct named_series *named, const struct page_r
             result->too_old_count += row->values.count;
         return;
     }
-    result->times = span_hull(result->times, times);
-    if (row->values.count <= rows_get(st, row->table, named->series, row->index).count)
+    result->times            = span_hull(result->times, times);
+    const struct summary own = rows_get(st, row->table, named->series, row->index);
+    if (row->values.count < own.count ||
+        (row->values.count == own.count &&
+         (ties == TIES_STAY || rows_are_equal(&own, &row->values))))
         return;
     rows_put(st, row->table, named->series, row->index, &row->values);
+    if (row->values.count == own.count) /* the blocks win if the row was not bare */
+        derive_rows(st, named->series->topic, times);
     result->changed_count++;
     if (row->table == STEPS && times.from < st->state.closed_until_ms)
         sum_changed_hour(st, named, time_index(times.from, HOUR_MS));
 }
 
 static enum err
-merge_page(struct statistics *st, struct str page, struct page_result *result)
+merge_page(struct statistics *st, struct str page, enum page_ties ties, struct page_result *result)
 {
     struct page_item item = {0};
     for (struct str rest = page; rest.n > 0;)
@@ -295,7 +300,7 @@ merge_page(struct statistics *st, struct str page, struct page_result *result)
             named[item.series_count - 1] =
                 (struct named_series){item.topic, item.field, NULL, NO_HOUR};
         else if (item.kind != ITEM_TOPIC)
-            merge_row(st, &named[item.row.series], &item.row, result);
+            merge_row(st, &named[item.row.series], &item.row, ties, result);
     }
     for (uint64_t i = 0; i < item.series_count; i++)
         sum_changed_hour(st, &named[i], NO_HOUR);
@@ -304,12 +309,13 @@ merge_page(struct statistics *st, struct str page, struct page_result *result)
 }
 
 enum err
-statistics_merge_page(struct statistics *st, struct str page, struct page_result *result)
+statistics_merge_page(struct statistics *st, struct str page, enum page_ties ties,
+                      struct page_result *result)
 {
     *result = (struct page_result){0};
     if (!st->db || st->repair.phase != REPAIR_NONE)
         return st->db ? ERR_BUSY : st->failure;
-    enum err e = merge_page(st, page, result);
+    enum err e = merge_page(st, page, ties, result);
     return e == ERR_OK ? keeper_settle(st) : e;
 }
 

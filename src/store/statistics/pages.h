@@ -1,8 +1,9 @@
 /* pages.h - carries rows from one file of statistics to another.
  *
- * Of two rows for the same series and time, the one with the higher count stays.  So a page can be
- * merged twice, and nothing counts twice.  But the receiver must have counted all messages that the
- * sender has, or it would add them to rows that include them already.
+ * Of two rows for the same series and time, the one with the higher count stays, and enum
+ * page_ties decides between equal counts.  So a page can be merged twice, and nothing counts twice.
+ * But the receiver must have counted all messages that the sender has, or it would add them to rows
+ * that include them already.
  *
  * A page is a list of items.  Each begins with a varint, whose lowest two bits give its kind:
  *
@@ -38,10 +39,14 @@ struct page_result {
     struct span times;         /* of the rows that were not refused */
 };
 
+/* What becomes of a bare row if the page has other values with the same count.  A point that
+ * replaces a reading leaves the count alone, so only a peer that has missed nothing can tell. */
+enum page_ties { TIES_STAY, TIES_YIELD };
+
 /* Merges a page without a commit.  Returns PROTO, and changes nothing, if the page is malformed;
  * BUSY while a repair is under way; or the error that has undone all changes since the last commit.
  */
-MUST_USE enum err statistics_merge_page(struct statistics *st, struct str page,
+MUST_USE enum err statistics_merge_page(struct statistics *st, struct str page, enum page_ties ties,
                                         struct page_result *result);
 
 /* Notes the times of imported rows.  The last page that a peer gets for such times clears them. */

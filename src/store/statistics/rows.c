@@ -23,6 +23,16 @@ rows_are_valid(struct span row, const struct summary *v)
 }
 
 bool
+rows_are_equal(const struct summary *a, const struct summary *b)
+{
+    double difference = a->sum > b->sum ? a->sum - b->sum : b->sum - a->sum;
+    double largest    = a->max > -a->min ? a->max : -a->min;
+    return a->count == b->count && a->min == b->min && a->max == b->max && a->last == b->last &&
+           difference <=
+               largest * (double)a->count * 1e-15; /* the order of a sum changes its rounding */
+}
+
+bool
 rows_read(sqlite3_stmt *q, int column, struct span row, struct summary *values)
 {
     int64_t age_ms = time_max(-1, time_min(sqlite3_column_int64(q, column + 5), HOUR_MS));

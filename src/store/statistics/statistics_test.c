@@ -312,7 +312,7 @@ copy_pages(struct file_fixture *from, struct file_fixture *to)
     uint64_t           changed = 0;
     for (struct page_place place = {0}; place.part != PAGES_END; buf_reset(&page)) {
         assert_int_equal(statistics_write_page(from->st, SPAN_ALL, &place, 500, &page), ERR_OK);
-        assert_int_equal(statistics_merge_page(to->st, buf_str(&page), &result), ERR_OK);
+        assert_int_equal(statistics_merge_page(to->st, buf_str(&page), TIES_STAY, &result), ERR_OK);
         changed += result.changed_count;
     }
     buf_fini(&page);
@@ -372,8 +372,8 @@ changed_and_cut_pages_do_no_harm(void **state)
         size_t  at     = i % page.n;
         uint8_t before = page.p[at];
         page.p[at]     = (uint8_t)prng_next(&r);
-        enum err e =
-            statistics_merge_page(f.st, (struct str){page.p, i < page.n ? at : page.n}, &result);
+        enum err e     = statistics_merge_page(f.st, (struct str){page.p, i < page.n ? at : page.n},
+                                               TIES_STAY, &result);
         assert_true(e == ERR_OK || e == ERR_PROTO);
         page.p[at] = before;
     }
