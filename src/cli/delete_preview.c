@@ -73,7 +73,9 @@ delete_preview_print(FILE *to, const struct view *answer)
     }
     bool has_loss = lines.n > 0;
     if (has_loss && view_get(answer, "undo"))
-        fprintf(to, "%.*sOther readings stay, and replaced ones return.\n",
+        fprintf(to,
+                "%.*sOther readings stay, and replaced ones return unless the broker had only "
+                "their sums.\n",
                 STR_ARG(buf_str(&lines)));
     else if (has_loss)
         fprintf(to,

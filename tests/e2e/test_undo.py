@@ -4,6 +4,7 @@ import re
 import select
 import shutil
 import socket
+import subprocess
 import threading
 
 import pytest
@@ -198,6 +199,27 @@ def test_the_ids_that_the_last_release_printed_get_the_same_guard(cluster, tmp_p
     assert refusal(broker, undo_id(over)) == "no_undo"
     undo(broker, beside)
     assert rows(broker) == before
+
+
+def test_a_page_of_an_older_client_that_replaced_bare_rows_is_not_undone(cluster, tmp_path):
+    # Broken if the undo that the command of 0.4.0 prints empties the hours that its import has replaced.
+    [broker] = cluster.make(1, args=KEEP)
+    import_table(broker, [OLD], 200)
+    drop_readings(broker, tmp_path)
+    (tmp_path / "table.csv").write_text(table([OLD + 30], 9000))
+    command = [
+        build(RELEASE_0_4),
+        "import",
+        "--port",
+        str(broker.port),
+        "--history",
+        "--topic",
+        "meter",
+        tmp_path / "table.csv",
+    ]
+    said = subprocess.run(command, capture_output=True, text=True, timeout=60, check=True).stderr
+    assert refusal(broker, undo_id(said)) == "no_undo"
+    assert highest(broker) == 9000
 
 
 def test_an_undo_waits_for_the_upgrade_of_every_member(cluster):

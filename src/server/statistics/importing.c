@@ -82,6 +82,24 @@ find_footprint(struct points_import *i, struct statistics *st)
     return e;
 }
 
+/* An older client names no import, and undoes it by the ids of its pages.  Once a page is counted,
+ * only its record can tell that it has replaced bare rows.  So such a page is an import of its own.
+ */
+static enum err
+name_if_over_bare_rows(struct points_import *i, struct statistics *st)
+{
+    bool has_bare_rows = false;
+    if (find_footprint(i, st) != ERR_OK)
+        return ERR_OK;
+    for (uint32_t k = 0; k < i->page.count; k++)
+        has_bare_rows |= footprint_name_bare_rows(buf_str(&i->footprint[k]));
+    if (!has_bare_rows)
+        return ERR_OK;
+    i->result.import = (struct mark){hash64(buf_str(&i->bytes)) | 1, 1};
+    i->is_last       = true;
+    return begin_import(i);
+}
+
 static void
 run_check(struct statistics_job *job, struct statistics *st)
 {
@@ -89,6 +107,8 @@ run_check(struct statistics_job *job, struct statistics *st)
     enum err              e = points_check_page(buf_str(&i->bytes), &i->page) ? ERR_OK : ERR_PROTO;
     if (e == ERR_OK && has_id(i))
         e = i->page.count == 0 && !i->is_last ? begin_import(i) : find_footprint(i, st);
+    else if (e == ERR_OK)
+        e = name_if_over_bare_rows(i, st);
     i->result.err = e;
     i->phase      = i->page.count > 0 || has_id(i) ? PUBLISHING : COMMITTED;
 }
