@@ -47,7 +47,8 @@ mqtt_server_restore_record(struct mqtt_server *mqtt, const struct record *r, boo
     struct mqtt_session *s     = mqtt_records_find_session(mqtt, r->key);
     struct session_image image = {0};
     bool is_sound = r->key.n == MQTT_SESSION_KEY_BYTES && !r->ended && image_get_record(r, &image);
-    if (s && (r->ended || (!is_own && is_sound && image.stamp > 0)))
+    if (s &&
+        (r->ended || (!is_own && is_sound && ownership_is_ordered_by_stamp(&s->ownership, &image))))
         report_record(s, r, r->ended ? NULL : &image);
     mqtt_records_restore(mqtt, r, image.cursor.p ? image.cursor : STR(""), is_own);
 }

@@ -79,6 +79,12 @@ answer_take(struct ownership *o, const struct ownership_fact *f)
 
 /* ---- rivals ---- */
 
+bool
+ownership_is_ordered_by_stamp(const struct ownership *o, const struct session_image *record)
+{
+    return record->stamp > 0 && (o->has_moved || record->stamp != o->stamp);
+}
+
 static enum rival
 judge_record(const struct ownership *o, const struct ownership_fact *f)
 {
@@ -88,7 +94,7 @@ judge_record(const struct ownership *o, const struct ownership_fact *f)
         return RIVAL_NONE;
     /* A record without a stamp comes from the session's first broker, or from an older release.
      * Its own time counts instead, unless the session has since left that broker. */
-    bool     has_stamp = f->image->stamp > 0;
+    bool     has_stamp = ownership_is_ordered_by_stamp(o, f->image);
     uint64_t stamp     = has_stamp ? f->image->stamp : o->has_moved ? 0 : f->record.lamport;
     int      order     = session_copy_compare((struct session_copy){HANDOVER_SESSION, stamp, 0},
                                               (struct session_copy){HANDOVER_SESSION, o->stamp, 0});
@@ -107,7 +113,8 @@ note_rival(struct ownership *o, const struct ownership_fact *f)
     if (verdict == RIVAL_NONE || verdict < before)
         return DO_NOTHING;
     o->rival = verdict;
-    if (verdict == RIVAL_NEWER && f->image->stamp == 0 && o->state == OWNED_RESTORED)
+    if (verdict == RIVAL_NEWER && !ownership_is_ordered_by_stamp(o, f->image) &&
+        o->state == OWNED_RESTORED)
         o->stamp = 0;
     if (o->state == OWNED_CONNECTED)
         return DO_LISTEN;

@@ -122,6 +122,10 @@ enum ownership_decision {
 /* A CHECK fails if the fact cannot occur in the current state. */
 enum ownership_decision ownership_step(struct ownership *o, const struct ownership_fact *fact);
 
+/* Returns false if the record has no stamp, or that of a session that has never moved.  The latter
+ * comes from a copy of the same disk, and counts as a record without a stamp. */
+bool ownership_is_ordered_by_stamp(const struct ownership *o, const struct session_image *record);
+
 /* Has the session been ended by a broker that may not have known of its latest connection?  That
  * is not so if the session's id began with that connection, because the broker knew the id. */
 bool ownership_ended_unawares(const struct ownership *o);
