@@ -124,9 +124,9 @@ a_start_waives_what_late_batches_lack_of_a_retired_stream(void **state)
         retained_drop(disk_retain(&d, &(struct retention){.age_ms = 10, .retire_ms = 1000}, 1500));
     for (uint64_t seq = 4; seq <= 100; seq++) {
         struct commit_result result;
-        struct commit        c = {.kind = COMMIT_BATCH,
-                                  .batch = kit_seal(&answerer, &answer, 1, &(struct mark){5, seq}, 1),
-                                  .late = true};
+        struct mark          dep = {5, seq};
+        struct commit        c   = {.kind = COMMIT_BATCH, .late = true};
+        c.batch                  = kit_seal(&answerer, &answer, 1, &dep, 1);
         disk_commit(&d, &c, 1, 1501, &result);
         blob_drop(c.batch);
     }

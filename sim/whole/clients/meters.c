@@ -120,13 +120,14 @@ measure(void *ctx)
         meters.reading_count == METER_READINGS_MAX)
         return;
     struct meter_reading *r = &meters.reading[m->reading = meters.reading_count++];
-    r->topic                = world_chance(4)
-                                  ? TOPIC_ROWS
-                                  : (enum meter_topic)CAST_ONE_OF(TOPIC_PLAIN, TOPIC_PLAIN, TOPIC_BRIEF,
-                                                                  TOPIC_BRIEF, TOPIC_PRIVATE, TOPIC_PRIVATE,
-                                                                  TOPIC_WRITTEN, TOPIC_CORRECTED);
-    r->broker               = cast_any_broker();
-    r->slot                 = (uint32_t)world_random(METER_SLOTS);
+    if (world_chance(4))
+        r->topic = TOPIC_ROWS;
+    else
+        r->topic = (enum meter_topic)CAST_ONE_OF(TOPIC_PLAIN, TOPIC_PLAIN, TOPIC_BRIEF, TOPIC_BRIEF,
+                                                 TOPIC_PRIVATE, TOPIC_PRIVATE, TOPIC_WRITTEN,
+                                                 TOPIC_CORRECTED);
+    r->broker = cast_any_broker();
+    r->slot   = (uint32_t)world_random(METER_SLOTS);
     r->may_be_deleted =
         r->topic == TOPIC_PRIVATE && (own.eraser.caller.is_waiting || own.has_open_deletion);
     if (r->topic == TOPIC_CORRECTED || (r->topic == TOPIC_WRITTEN && world_chance(25)))

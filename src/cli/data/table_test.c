@@ -606,9 +606,9 @@ the_last_repeat_wins_across_runs(void **state)
     spool_open(&s);
     s.keeps_last = true;
     for (int64_t i = 0; i < TIMES * ROUNDS; i++) {
-        const int64_t round = i / TIMES;
-        item                = (struct spooled){STR("a"), i % TIMES / 2,
-                                               .reading = {i % 2 ? STR("x") : STR("y"), .number = (double)round}};
+        const int64_t        round = i / TIMES;
+        const struct reading r     = {i % 2 ? STR("x") : STR("y"), .number = (double)round};
+        item                       = (struct spooled){STR("a"), i % TIMES / 2, .reading = r};
         spool_add(&s, &item, NULL);
     }
     spool_recount(&s);

@@ -27,57 +27,58 @@ add(struct deletions **set, unsigned id, const char *body)
     return count;
 }
 
+static const struct {
+    bool        is_covered;
+    struct mark mark;
+    int64_t     ms;
+    const char *topic, *headers, *body;
+} coverings[] = {
+    {true, {1, 5}, 0, "cars/7/position", "", ""},
+    {true, {1, 1}, 0, "cars/7", "", ""},
+    {false, {1, 6}, 0, "cars/7/position", "", ""},
+    {false, {3, 1}, 0, "cars/7/position", "", ""},
+    {false, {1, 5}, 0, "cars/70", "", ""},
+    {false, {1, 0}, 0, "cars/7", "", ""},
+    {true, {2, 1}, 99, "/log", "", ""},
+    {false, {2, 1}, 100, "/log", "", ""},
+    {false, {1, 1}, 99, "/log", "", ""},
+    {true, {1, 1}, 0, "door", "", ""},
+    {false, {1, 1}, 0, "door/bell", "", ""},
+    {true, {2, 20}, 0, "any", "", ""},
+    {false, {2, 19}, 0, "any", "", ""},
+    {false, {2, 20}, 0, "", "", ""},
+    {true, {3, 1}, 0, "door", "a: b\nmeta-delayed-id: " S1 "5\n", ""},
+    {false, {3, 1}, 0, "door", "meta-delayed-id: x\nmeta-delayed-id: " S1 "6\n", ""},
+    {true, {3, 1}, 0, "$dead/g/door", "meta-dead-id: " S1 "5\n", ""},
+    {true, {3, 1}, 0, "$dead/g/any", "meta-dead-id: " S2 "20\n", ""},
+    {false, {3, 1}, 0, "any", "meta-dead-id: " S2 "20\n", ""},
+    {false, {3, 1}, 0, "$dead/g/door", "meta-dead-id: " S1 "6\n", ""},
+    {true, {1, 1}, 0, "$again/g/door", "", ""},
+    {true, {1, 1}, 0, "$dead/g", "meta-dead-topic: door\n", ""},
+    {false, {1, 1}, 0, "$dead/g", "meta-dead-topic: cars/7/#\n", ""},
+    {false, {1, 1}, 0, "$dead/g", "", ""},
+    {true, {1, 5}, 0, "$names/cars/7", "", ""},
+    {false, {1, 6}, 0, "$names/cars/7", "", ""},
+    {false, {1, 5}, 0, "$names/cars", "", ""},
+    {false, {2, 1}, 99, "$names//log", "", ""},
+    {true, {1, 5}, 0, "$imports/1/door", "", ""},
+    {false, {1, 5}, 0, "$imports/door", "", ""},
+    {true, {3, 1}, 0, "$dead/g/$names/door", "meta-dead-id: " S1 "5\n", ""},
+    {true, {1, 1}, 0, RECORD_TOPIC, DELAYED, "9 11 0 $names/dooropen"},
+    {true, {1, 1}, 0, RECORD_TOPIC, DELAYED, "9 4 0 dooropen"},
+    {false, {1, 1}, 0, RECORD_TOPIC, DELAYED, "9 3 0 dooropen"},
+    {false, {2, 20}, 0, RECORD_TOPIC, DELAYED, "9 0 0 door"},
+    {false, {2, 20}, 0, RECORD_TOPIC, DELAYED, "9 5 0 door"},
+    {false, {2, 20}, 0, RECORD_TOPIC, DELAYED, "9 4 1 door"},
+    {false, {2, 20}, 0, RECORD_TOPIC, DELAYED, ""},
+    {false, {2, 20}, 0, RECORD_TOPIC, "record: user/1\n", "9 4 0 door"},
+    {false, {2, 20}, 0, "$hearsay/erased/00", "", ""},
+};
+
 /* Broken if a deletion misses a message or one of its copies, or hits any other message. */
 static void
 a_deletion_covers_what_it_names(void **state)
 {
-    static const struct {
-        bool        is_covered;
-        struct mark mark;
-        int64_t     ms;
-        const char *topic, *headers, *body;
-    } cases[] = {
-        {true, {1, 5}, 0, "cars/7/position", "", ""},
-        {true, {1, 1}, 0, "cars/7", "", ""},
-        {false, {1, 6}, 0, "cars/7/position", "", ""},
-        {false, {3, 1}, 0, "cars/7/position", "", ""},
-        {false, {1, 5}, 0, "cars/70", "", ""},
-        {false, {1, 0}, 0, "cars/7", "", ""},
-        {true, {2, 1}, 99, "/log", "", ""},
-        {false, {2, 1}, 100, "/log", "", ""},
-        {false, {1, 1}, 99, "/log", "", ""},
-        {true, {1, 1}, 0, "door", "", ""},
-        {false, {1, 1}, 0, "door/bell", "", ""},
-        {true, {2, 20}, 0, "any", "", ""},
-        {false, {2, 19}, 0, "any", "", ""},
-        {false, {2, 20}, 0, "", "", ""},
-        {true, {3, 1}, 0, "door", "a: b\nmeta-delayed-id: " S1 "5\n", ""},
-        {false, {3, 1}, 0, "door", "meta-delayed-id: x\nmeta-delayed-id: " S1 "6\n", ""},
-        {true, {3, 1}, 0, "$dead/g/door", "meta-dead-id: " S1 "5\n", ""},
-        {true, {3, 1}, 0, "$dead/g/any", "meta-dead-id: " S2 "20\n", ""},
-        {false, {3, 1}, 0, "any", "meta-dead-id: " S2 "20\n", ""},
-        {false, {3, 1}, 0, "$dead/g/door", "meta-dead-id: " S1 "6\n", ""},
-        {true, {1, 1}, 0, "$again/g/door", "", ""},
-        {true, {1, 1}, 0, "$dead/g", "meta-dead-topic: door\n", ""},
-        {false, {1, 1}, 0, "$dead/g", "meta-dead-topic: cars/7/#\n", ""},
-        {false, {1, 1}, 0, "$dead/g", "", ""},
-        {true, {1, 5}, 0, "$names/cars/7", "", ""},
-        {false, {1, 6}, 0, "$names/cars/7", "", ""},
-        {false, {1, 5}, 0, "$names/cars", "", ""},
-        {false, {2, 1}, 99, "$names//log", "", ""},
-        {true, {1, 5}, 0, "$imports/1/door", "", ""},
-        {false, {1, 5}, 0, "$imports/door", "", ""},
-        {true, {3, 1}, 0, "$dead/g/$names/door", "meta-dead-id: " S1 "5\n", ""},
-        {true, {1, 1}, 0, RECORD_TOPIC, DELAYED, "9 11 0 $names/dooropen"},
-        {true, {1, 1}, 0, RECORD_TOPIC, DELAYED, "9 4 0 dooropen"},
-        {false, {1, 1}, 0, RECORD_TOPIC, DELAYED, "9 3 0 dooropen"},
-        {false, {2, 20}, 0, RECORD_TOPIC, DELAYED, "9 0 0 door"},
-        {false, {2, 20}, 0, RECORD_TOPIC, DELAYED, "9 5 0 door"},
-        {false, {2, 20}, 0, RECORD_TOPIC, DELAYED, "9 4 1 door"},
-        {false, {2, 20}, 0, RECORD_TOPIC, DELAYED, ""},
-        {false, {2, 20}, 0, RECORD_TOPIC, "record: user/1\n", "9 4 0 door"},
-        {false, {2, 20}, 0, "$hearsay/erased/00", "", ""},
-    };
     struct deletions *set = NULL;
     (void)state;
     add(&set, 1, "cars/7/#\n\n" S1 "5");
@@ -90,13 +91,13 @@ a_deletion_covers_what_it_names(void **state)
     add(&set, 4, "\n\n" S2 "20," S2 "30");
     add(&set, 5, "\n\n" S2 "10," S2 "20");
     assert_true(deletions_concern(set, STR("any")) && set->id_count == 3);
-    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
-        const struct entry e = {.mark    = cases[i].mark,
-                                .wall    = {cases[i].ms},
-                                .topic   = str_of(cases[i].topic),
-                                .headers = str_of(cases[i].headers),
-                                .body    = str_of(cases[i].body)};
-        if (deletions_cover(set, &e) != cases[i].is_covered)
+    for (size_t i = 0; i < sizeof coverings / sizeof *coverings; i++) {
+        const struct entry e = {.mark    = coverings[i].mark,
+                                .wall    = {coverings[i].ms},
+                                .topic   = str_of(coverings[i].topic),
+                                .headers = str_of(coverings[i].headers),
+                                .body    = str_of(coverings[i].body)};
+        if (deletions_cover(set, &e) != coverings[i].is_covered)
             fail_msg("case %zu", i);
     }
     blob_drop(set);

@@ -124,11 +124,11 @@ start_job(struct server *s, struct str                                          
         return;
     }
     struct preview_job *j = mem_new(sizeof *j);
-    *j                    = (struct preview_job){{.run = run, .done = on_previewed},
-                                                 set,
-                                                 done,
-                                                 ctx,
-                                                 .deadline = mono_after(server_now(s), REPAIR_WAIT_MS)};
+    j->job                = (struct statistics_job){.run = run, .done = on_previewed};
+    j->set                = set;
+    j->done               = done;
+    j->ctx                = ctx;
+    j->deadline           = mono_after(server_now(s), REPAIR_WAIT_MS);
     x->client_job_count++;
     statistician_submit_after_batches(s, &j->job);
 }

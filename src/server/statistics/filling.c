@@ -352,9 +352,9 @@ merge_answer(struct server *s, struct exchange *answer)
     *m                = (struct merge){.page              = answer->page,
                                        .needed            = answer->cursor,
                                        .deletions_version = answer->deletions_version,
-                                       .ties              = judge_ties(s, &f->source[f->current].addr, answer),
                                        .deadline          = mono_after(server_now(s), MERGE_MS),
                                        .on_result         = on_page_merged};
+    m->ties           = judge_ties(s, &f->source[f->current].addr, answer);
     answer->page      = (struct buf){0};
     answer->cursor    = (struct vector){0};
     lower_to_reachable(s, &m->needed);

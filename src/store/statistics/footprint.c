@@ -20,8 +20,8 @@ add_run(struct buf *runs, struct span times, bool continues)
 }
 
 #define RUNS_EACH(run, runs)                                                                       \
-    for (const struct span *run = (const void *)(runs)->p;                                         \
-         run && (const uint8_t *)run < (runs)->p + (runs)->n; run++)
+    for (const struct span *(run) = (const void *)(runs)->p;                                       \
+         (run) && (const uint8_t *)(run) < (runs)->p + (runs)->n; (run)++)
 
 static struct span
 find_hull(const struct buf *runs)
@@ -89,8 +89,9 @@ collect_point(struct collector *c, const struct sample *s)
         if (!f) {
             const struct kept_topic *t = catalog_topic(c->st, c->topic);
             f                          = mem_new(sizeof *f);
-            *f                         = (struct field_steps){c->first, hash,
-                                                              .series = t ? catalog_series(c->st, t, r->field) : NULL};
+            f->next                    = c->first;
+            f->hash                    = hash;
+            f->series                  = t ? catalog_series(c->st, t, r->field) : NULL;
             c->first                   = f;
             map_add(&c->by_hash, hash, f);
         }
