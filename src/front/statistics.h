@@ -90,7 +90,7 @@ MUST_USE enum err server_import_points(struct conn *c, struct str page, struct m
  * or with an empty text if the deletion does not concern the statistics. */
 typedef void preview_done(struct server *s, void *ctx, struct str object);
 void server_preview_deletion(struct server *s, struct str body, preview_done *done, void *ctx);
-/* Does the same for an undo, with the members of struct undo_check (store/statistics/places.h). */
+/* Does the same for an undo, with the members of struct undo_check (footprint.h). */
 void server_check_undo(struct server *s, struct str body, preview_done *done, void *ctx);
 
 #endif

@@ -4,8 +4,7 @@
  * import with an id of the form "IDENTITY-1", which no message has, and the broker writes records:
  *
  *     import/IDENTITY        "running", or "finished"
- *     import/IDENTITY/KEY    the footprint (store/statistics/footprint.h) of one message with
- * points
+ *     import/IDENTITY/KEY    the footprint (store/statistics/footprint.h) of one page
  *
  * The second record directly follows that message in its stream, and usually in its batch.  So the
  * message's id is one below the record's, and a crash leaves both or neither.

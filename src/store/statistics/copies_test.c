@@ -256,6 +256,29 @@ a_complete_peer_corrects_a_bare_row_with_the_same_count(void **state)
     site_close(&restored);
 }
 
+/* Broken if the readings of an old backup, which stay until the clock has proven their age, brought
+ * back a point that was replaced since. */
+static void
+a_complete_peer_corrects_readings_that_are_overdue(void **state)
+{
+    (void)state;
+    struct site peer, restored;
+    site_open(&peer, 30);
+    site_open(&restored, 30);
+    count_point(&restored, 1, START_MS - DAY_MS, START_MS, 3);
+    count_point(&peer, 2, START_MS - DAY_MS, START_MS, 7);
+    site_wait(&peer, 42 * DAY_MS);
+    site_commit(&restored);
+    restored.now.wall.ms += 42 * DAY_MS;
+    site_restart(&restored);
+    assert_int_equal(check_file(restored.path).reading_count, 1);
+    copy_rows(&peer, &restored, TIES_YIELD);
+    assert_int_equal(site_query(&restored, HOURS_SUM), 7);
+    assert_int_equal(check_file(restored.path).reading_count, 0);
+    site_close(&peer);
+    site_close(&restored);
+}
+
 /* Broken if a deleted point stayed in the row of the current hour, which a peer had sent because
  * its clock was ahead. */
 static void
@@ -305,6 +328,7 @@ main(void)
         cmocka_unit_test(a_bad_page_of_a_backup_costs_only_its_block),
         cmocka_unit_test(a_preview_names_what_a_deletion_would_remove),
         cmocka_unit_test(a_complete_peer_corrects_a_bare_row_with_the_same_count),
+        cmocka_unit_test(a_complete_peer_corrects_readings_that_are_overdue),
         cmocka_unit_test(a_deleted_point_leaves_the_row_of_an_open_hour),
         cmocka_unit_test(a_point_from_an_unset_clock_ages_from_its_arrival),
     };

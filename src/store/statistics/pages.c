@@ -252,6 +252,24 @@ find_series(struct statistics *st, struct named_series *named)
     return named->series != NULL;
 }
 
+static bool
+is_overdue(struct statistics *st, struct kept_topic *t, struct sample *s, void *times)
+{
+    (void)t;
+    return span_has(*(const struct span *)times, s->ms) &&
+           time_max(s->ms, s->message_ms) <
+               time_floor(st->state.aged_ms - st->state.readings_ms, DAY_MS);
+}
+
+/* The broker's own readings win against a peer's row with the same count.  But those of an old
+ * backup stay only while the clock is in doubt, and the points that replaced them have aged out. */
+static void
+settle_tie(struct statistics *st, struct kept_topic *t, struct span times)
+{
+    blocks_purge(st, t, times, is_overdue, &times);
+    derive_rows(st, t, times);
+}
+
 /* A step that is too old is needless, because its hour has the readings.  The row of an hour that
  * is still open here is kept, since a peer with a later clock may no longer have its steps. */
 static void
@@ -278,8 +296,8 @@ merge_row(struct statistics *st, struct named_series *named, const struct page_r
          (ties == TIES_STAY || rows_are_equal(&own, &row->values))))
         return;
     rows_put(st, row->table, named->series, row->index, &row->values);
-    if (row->values.count == own.count) /* the blocks win if the row was not bare */
-        derive_rows(st, named->series->topic, times);
+    if (row->values.count == own.count)
+        settle_tie(st, named->series->topic, times);
     result->changed_count++;
     if (row->table == STEPS && times.from < st->state.closed_until_ms)
         sum_changed_hour(st, named, time_index(times.from, HOUR_MS));
