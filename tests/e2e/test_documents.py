@@ -25,7 +25,7 @@ CLEAR = (
     "a revocation list in ... outdated", "... removes the user 'anonymous'", "the file '...' in ... cannot be",
     "the user 'anonymous' is missing or damaged", "...; 'hearsay user --data' has to use",
     "the record ... of a user is damaged", "accept-empty is set", "log-file ... cannot be opened",
-    "the work groups could not be read from the disk: ...",
+    "the work groups could not be read from the disk: ...", "work group ...: a broker changed or removed it",
     "the positions of bridges could not be read from the disk: ...",
     "messages that are to be published later could not be read from the disk: ...",
     "MQTT publishes with QoS 1 and 2 are refused: mqtt-acks", "MQTT clients are disconnected: after",

@@ -216,7 +216,7 @@ restate_definitions(void *server)
         if (group_is_stored_outranked(g))
             tracef(TRACE_WARN,
                    "work group %.*s: a broker changed or removed it without knowing that it had "
-                   "been %s, so that request has no effect",
+                   "been %s, so that request has no effect; repeat it if it is still wanted",
                    STR_ARG(same.name), same.ends ? "removed" : "created anew");
     }
 }
