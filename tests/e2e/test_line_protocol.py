@@ -121,17 +121,17 @@ def count_refused(broker):
 def test_each_limit_counts_the_readings_that_it_refuses(cluster):
     broker = start(cluster)
     write(broker, "m " + ",".join(f"f{i}=1" for i in range(1000)))
-    write(broker, 'm v=on\nm f0="text"\nm,time=1 f0=1', status=400)
-    assert count_refused(broker) == 0, "mistakes are not limits"
+    write(broker, 'm v=on\nm f0="text"\nm,time=1 f0=1\nn v=1 1000', status=400)
+    assert count_refused(broker) == 0, "mistakes and old times are not limits"
     tags = ",".join(f"t{i}=a" for i in range(29))
-    for line, total in ("m f0=1,z=1", 2), ("n v=1 1000", 3), (f"n,t={'x' * 500} a=1,b=1", 5), (f"n,{tags} v=1", 6):
+    for line, total in ("m f0=1,z=1", 2), (f"n,t={'x' * 500} a=1,b=1", 4), (f"n,{tags} v=1", 5):
         write(broker, line, status=400)
         assert count_refused(broker) == total
     assert "refused some of a client's points: '$influx/home/autogen/m' would have" in broker.stderr()
     charts.publish(broker, [("wordy", {f"k{i}": "heat" for i in range(103)})])
-    assert count_refused(broker) == 9 and "the topic 'wordy' are left out" in broker.stderr()
-    broker.cli("import", "--history", "--topic", "old", stdin="time,a,b\n2001-01-01,1,2\n")
-    assert count_refused(broker) == 11
+    assert count_refused(broker) == 8 and "the topic 'wordy' are left out" in broker.stderr()
+    assert broker.cli("import", "--history", "--topic", "old", stdin="time,a,b\n2001-01-01,1,2\n").returncode == 1
+    assert count_refused(broker) == 8
 
 
 def test_a_string_that_no_query_would_find_is_refused_without_its_numbers(cluster):

@@ -2,6 +2,7 @@
 #include "sim/whole/scenarios/kit.h"
 #include "sim/whole/web.h"
 
+#include <stdio.h>
 #include <string.h>
 
 enum { MINUTE_MS = 60000 };
@@ -203,7 +204,9 @@ SCENARIO(refused_points_and_a_full_file_raise_the_alarm)
     machine_set_option(A, "self-alarms", "yes");
     machine_set_option(A, "readings", "10y");
     start_cluster(1);
-    expect_http(400, A, "POST /write?db=home", "m v=1 1000");
+    char line[600];
+    snprintf(line, sizeof line, "m,tag=%0512d v=1", 0); /* too long for a topic */
+    expect_http(400, A, "POST /write?db=home", line);
     expect_within(PATIENCE_MS, is_text(states(A, "/statistics"), "on"));
     restart(A);
     expect_text(states(A, "/statistics"), "on off");

@@ -6,7 +6,6 @@
 #include "core/topics/filters.h"
 #include "core/types/vector.h"
 #include "front/access.h"
-#include "front/offers.h"
 #include "front/statistics.h"
 #include "front/take.h"
 #include "server/access/rights.h"
@@ -164,8 +163,6 @@ end_import(struct server *s, struct import *i, enum err err)
     const struct page_result *rows = &i->merge.result;
     struct conn              *c    = requests_find_client(s, i->conn);
     s->statistician->client_job_count--;
-    server_note_refused_readings(s, rows->too_old_count,
-                                 STR("an import is older than the option statistics allows"));
     if (c)
         i->done(c, &(struct import_result){err, rows->row_count, rows->changed_count,
                                            .refused_count = rows->refused_count});

@@ -9,9 +9,9 @@ enum verdict {
     TOO_MANY_TEXTS, /* this and the next refuse only texts */
     NO_ROOM_FOR_TEXTS,
     OTHER_TYPE, /* from here on, the whole point is refused */
-    TOO_OLD,    /* from here on, a limit is the cause */
+    TOO_OLD,
     BARE_HOUR,
-    TOO_MANY_FIELDS,
+    TOO_MANY_FIELDS, /* from here on, a limit is the cause */
     TOO_MANY_SERIES,
 };
 
@@ -166,7 +166,7 @@ statistics_admit(struct statistics *st, struct offer *offer)
         if (st->error != ERR_OK) /* the statistics pause, and the log keeps the points for them */
             break;
         p->is_refused = verdict >= OTHER_TYPE;
-        offer->over_limit_count += verdict >= TOO_OLD ? p->field_count : 0;
+        offer->over_limit_count += verdict >= TOO_MANY_FIELDS ? p->field_count : 0;
         if (offer->refusal.n == 0)
             explain_verdict(st, p, verdict, &offer->refusal);
     }

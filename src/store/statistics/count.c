@@ -35,16 +35,23 @@ find_point_message_ms(const struct statistics *st, const struct entry *e, int64_
                     point_ms - READING_AHEAD_MS);
 }
 
-/* The catalog warns of its own limits. */
 static void
-refuse_readings(struct statistics *st, struct str topic, uint32_t count, const char *why)
+warn_of_readings(struct statistics *st, struct str topic, uint32_t count, const char *why)
 {
-    st->refused += count;
     if (count == 0 || st->now.boot_ms < st->refusal_warning_at_ms)
         return;
     st->refusal_warning_at_ms = st->now.boot_ms + HOUR_MS;
     tracef(TRACE_WARN, "statistics: readings of the topic '%.*s' are left out, because %s",
            STR_ARG(topic), why);
+}
+
+/* The catalog warns of its own limits.  The age of a reading is no limit: a broker may keep fewer
+ * years than the one that has accepted an import. */
+static void
+refuse_readings(struct statistics *st, struct str topic, uint32_t count, const char *why)
+{
+    st->refused += count;
+    warn_of_readings(st, topic, count, why);
 }
 
 static uint32_t
@@ -185,7 +192,7 @@ count_sample(struct statistics *st, struct str topic, struct sample *s, enum sam
         return true;
     if (!is_kept(st, s->ms)) { /* old messages and a peer's old readings have simply aged out */
         if (source == SAMPLE_NEW && is_kept(st, s->message_ms))
-            refuse_readings(st, topic, count_values(s), TOO_OLD);
+            warn_of_readings(st, topic, count_values(s), TOO_OLD);
         return false;
     }
     sample_drop_removed(s, topic, st->settings.deletions);
@@ -320,7 +327,7 @@ count_points(struct statistics *st, const struct entry *e, enum sample_source so
             s->delayed_id = (struct mark){0};
             s->is_point   = true;
             if (is_new && !is_kept(st, s->ms))
-                refuse_readings(st, topic, count_values(s), TOO_OLD);
+                warn_of_readings(st, topic, count_values(s), TOO_OLD);
             st->derived.excluded_count += !is_counted && count_values(s) > 0;
         }
         if (is_counted)

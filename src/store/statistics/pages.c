@@ -285,8 +285,6 @@ merge_row(struct statistics *st, struct named_series *named, const struct page_r
     if (times.from < st->state.kept_from_ms || keeper_number(st, purged, 0) != 0 ||
         !find_series(st, named)) {
         result->refused_count++;
-        if (times.from < st->state.kept_from_ms && named->field.p)
-            result->too_old_count += row->values.count;
         return;
     }
     result->times            = span_hull(result->times, times);

@@ -35,7 +35,6 @@ MUST_USE enum err statistics_write_page(struct statistics *st, struct span times
 struct page_result {
     uint64_t    row_count, changed_count;
     uint64_t    refused_count; /* the rules, the limits or their age have kept these rows out */
-    uint64_t    too_old_count; /* the readings in the rows that were too old */
     struct span times;         /* of the rows that were not refused */
 };
 
