@@ -493,7 +493,8 @@ on_frame(struct broker *b, const struct fact *f)
     const struct frame *frame        = f->frame.frame;
     bool                is_announced = readiness_is_announced(b, f->frame.link, frame);
     link_frame(b, f->frame.link, frame);
-    sessions_on_revivals(&b->sessions, &b->journal);
+    if (b->sessions.revivals != b->journal.revivals)
+        sessions_on_revivals(&b->sessions, &b->journal);
     if (is_announced) {
         ready_on_heads(&b->ready, &b->journal, &frame->heads, b->now);
         past_on_heads(b, f->frame.link, &frame->heads);
@@ -597,7 +598,8 @@ on_turn(struct broker *b, const struct fact *f)
 
     b->gossip.silent_members = b->link_end > 0 ? ~roster_heard_members(&b->roster, b->now) : 0;
     gossip_turn(&in, &side);
-    sessions_on_revivals(&b->sessions, &b->journal);
+    if (b->sessions.revivals != b->journal.revivals)
+        sessions_on_revivals(&b->sessions, &b->journal);
     log_show_deferred(b); /* a waiver or a gap may have released some */
     compare_turn(&b->compare, &in);
     past_tick(b);

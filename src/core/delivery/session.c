@@ -557,8 +557,6 @@ sessions_on_revivals(struct sessions *all, const struct journal *j)
 {
     const struct stream *st;
     struct session      *s;
-    if (all->revivals == j->revivals)
-        return;
     drop_below(all);
     for (uint32_t i = 0; (st = pool_next(&j->streams, &i));) {
         const struct retired *r = journal_retired_head(j, st);

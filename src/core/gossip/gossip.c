@@ -757,7 +757,8 @@ gossip_turn(const struct intake *in, const struct gossip_side *side)
     floors_settle(g, in->j);
     narrow_turn(in);
     retired_turn(g, side);
-    retired_save_heads(in);
+    if (g->revivals_saved != in->j->revivals)
+        retired_save_heads(in);
     latest_turn(g);
     tell(g, in->j, in->out, in->now, &side->accepted);
     ask(g, in->j, in->out, side->all_linked, in->now);

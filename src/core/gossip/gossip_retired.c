@@ -65,7 +65,7 @@ retired_save_heads(const struct intake *in)
 {
     const struct journal *j = in->j;
     const struct stream  *s;
-    if (in->g->revivals_saved == j->revivals || !in->g->disk_works)
+    if (!in->g->disk_works)
         return;
     struct ended_list *list = blob_new(sizeof *list + j->streams.used * sizeof(struct ended));
     list->count             = 0;
