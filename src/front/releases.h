@@ -14,8 +14,8 @@ struct server;
  * `jetstream`.  Otherwise it returns an error message that names the first member that is or may be
  * older, and says what to do.  The message is valid until the next call of either function. */
 const char *server_find_older_member(const struct server *s, enum release_number needed);
-/* The same, but a member whose release is unknown passes.  Only for what 0.4.0 accepted in that
- * case, and for records that an older member may ignore without harm. */
+/* Does the same, but accepts a member whose release is unknown.  Use it only for requests that
+ * 0.4.0 accepts beside such a member, and for records that an older member may safely ignore. */
 const char *server_find_known_older_member(const struct server *s, enum release_number needed);
 
 #endif

@@ -102,7 +102,7 @@ send_reading(struct meter_client *m)
     buf_fini(&body);
 }
 
-/* Rows have no ids, so an old deletion hits those that a broker gets before it hears of it. */
+/* Rows have no ids, so an old deletion also removes the rows that reach a broker before it. */
 static bool
 may_have_missed_deletion(uint32_t broker)
 {

@@ -299,7 +299,7 @@ import_history_table_option(const struct options *o)
     return NULL;
 }
 
-/* Compares the file with what the broker has.  Returns false if nothing is to be imported. */
+/* Compares the file with the broker's readings.  Returns false if nothing is to be imported. */
 static bool
 check_broker(struct history_input *in, const struct options *o, struct hearsay *h)
 {

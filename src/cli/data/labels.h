@@ -57,8 +57,8 @@ bool labels_have_had(const struct labels *l, const struct label *label, struct s
 void labels_set(struct labels *l, struct label *label, struct str text);
 
 enum hearsay_status labels_fetch(struct labels *l, struct hearsay *h);
-/* Publishes the used labels in bodies of at most `bytes_max`.  They name the id of their import, so
- * that its undo covers them.  Unless `ids` is NULL, it gets the id of each message and a comma. */
+/* Publishes the used labels in bodies of at most `bytes_max`.  Each message names its import, so
+ * that an undo deletes it.  Unless `ids` is NULL, it gets the id of each message and a comma. */
 enum hearsay_status labels_publish(const struct labels *l, struct hearsay *h, size_t bytes_max,
                                    const char *import, struct buf *ids);
 void                labels_fini(struct labels *l);

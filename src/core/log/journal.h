@@ -184,9 +184,9 @@ uint64_t journal_retire_postponed(struct journal *j, uint32_t *at);
  * that other brokers may have removed them and retired it.  That happens after a long time off. */
 bool journal_may_be_retired(const struct journal *j, const struct stream *s);
 /* A peer retired it.  If the stream is unknown or retired here, the highest head is remembered.  If
- * it has gone on, here or at a member (`shown`), the head is its retired head.  Otherwise no more
- * of it is taken, and what is here goes in its time.  Returns true if this broker has learnt that
- * the stream has ended, or has ended later than it thought. */
+ * it has gone on, here or at a member (`shown`), the head is its retired head.  Otherwise the
+ * broker accepts no more of its messages, and retention removes the stored ones.  Returns true if
+ * this broker has learnt that the stream has ended, or has ended later than it thought. */
 bool journal_told_retired(struct journal *j, const struct retired *r, uint64_t shown);
 /* What peers told an earlier process; not what was quiet for less than retire_ms of now. */
 void journal_recover_ended(struct journal *j, const struct recovered *was);

@@ -3,7 +3,7 @@
  *     $names/TOPIC        the names that the web UI shows for TOPIC
  *     $imports/ID/TOPIC   the names and units that an import has found for it
  *
- * TOPIC is the record's *subject*.  Whoever reads or writes the record needs that right to both
+ * TOPIC is the record's *subject*.  A user who reads or writes the record needs that right to both
  * topics, and deleting the whole subject deletes the record.  A record without a subject, as
  * version 0.4.0 writes them, may describe any topic, so it counts as describing all of them. */
 #ifndef CORE_TOPICS_SIDE_RECORD_H

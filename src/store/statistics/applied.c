@@ -1,4 +1,4 @@
-/* applied.c - remembers which deletions the file has applied, whatever becomes of the log.
+/* applied.c - remembers which deletions the file has applied, even if the log is lost.
  *
  * A bare row has no ids, so a deletion removes it whole.  That is right only once.  If a botched
  * import is deleted and the correct file is imported, the same deletion would now erase that, too.

@@ -1,4 +1,4 @@
-/* The file remembers its deletions and its highest Lamport time, whatever becomes of the log. */
+/* The file remembers its deletions and its highest Lamport time, even if the log is lost. */
 #include "tests/readings_kit.h"
 
 #define HOURS_SUM "SELECT total(sum) FROM statistics WHERE seconds = 3600"

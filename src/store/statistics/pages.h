@@ -38,8 +38,9 @@ struct page_result {
     struct span times;         /* of the rows that were not refused */
 };
 
-/* What becomes of a bare row if the page has other values with the same count.  A point that
- * replaces a reading leaves the count alone, so only a peer that has missed nothing can tell. */
+/* Decides whether a bare row yields to a page's row that has the same count but other values.  A
+ * point that replaces a reading leaves the count alone, so only a peer that has missed no message
+ * knows the right values. */
 enum page_ties { TIES_STAY, TIES_YIELD };
 
 /* Merges a page without a commit.  Returns PROTO, and changes nothing, if the page is malformed;
