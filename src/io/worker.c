@@ -180,11 +180,13 @@ hand_back(void *ctx)
         loop_wake(w->waker);
         return;
     }
+    /* A call that begins with jobs left over takes no new ones, but may use up their wake-up. */
+    bool had_rest = w->returned < w->returning.count;
     take_finished(w);
     while (w->returned < w->returning.count && !budget_is_spent(&share, JOB_US))
         w->config.done(w->config.ctx, w->returning.at[w->returned++]);
-    if (w->returned < w->returning.count)
-        loop_wake(w->waker); /* the rest, and what was finished since */
+    if (had_rest || w->returned < w->returning.count)
+        loop_wake(w->waker);
 }
 
 static void

@@ -227,6 +227,65 @@ test_stop_in_a_long_turn(void **state)
     loop_free(lab.loop);
 }
 
+static void
+spend_share_of_turn(void *ctx, void *job)
+{
+    const struct lab *lab = ctx;
+    if (lab->done == 0)
+        spend_us(1000);
+    done(ctx, job);
+}
+
+static void
+report_run(void *ctx)
+{
+    struct lab *lab = ctx;
+    sem_post(&lab->answered);
+}
+
+static void
+give_and_await_run(struct worker *w, struct lab *lab, int index)
+{
+    assert_int_equal(worker_give(w, &lab->job[index]), ERR_OK);
+    while (sem_wait(&lab->answered) != 0)
+        ;
+}
+
+static void
+test_a_job_returns_behind_those_that_a_turn_has_left(void **state)
+{
+    /* Broken if a commit that ends during a busy turn is answered only with the next commit. */
+    (void)state;
+    enum { LAST = 100 };
+    struct lab           lab    = {.loop = loop_new(), .gate = PTHREAD_MUTEX_INITIALIZER};
+    struct worker_config config = {.loop     = lab.loop,
+                                   .name     = "test",
+                                   .jobs_max = JOBS,
+                                   .run      = run,
+                                   .done     = spend_share_of_turn,
+                                   .after    = report_run,
+                                   .ctx      = &lab};
+    sem_init(&lab.answered, 0, 0);
+    struct worker     *w     = worker_start(&config);
+    struct loop_waker *other = loop_waker_new(lab.loop, nothing, NULL);
+    for (int i = 0; i < LAST; i++)
+        give_and_await_run(w, &lab, i);
+    while (lab.done == 0)
+        loop_step(lab.loop);
+    assert_true(lab.done < LAST);
+
+    give_and_await_run(w, &lab, LAST);
+    for (int turn = 0; turn < JOBS; turn++) {
+        loop_wake(other); /* so that a lost wake-up fails the test, instead of blocking it */
+        loop_step(lab.loop);
+    }
+    assert_int_equal(lab.done, LAST + 1);
+    worker_stop(w);
+    loop_waker_free(other);
+    sem_destroy(&lab.answered);
+    loop_free(lab.loop);
+}
+
 int
 main(void)
 {
@@ -238,6 +297,7 @@ main(void)
         cmocka_unit_test(test_offered_jobs_leave_room_for_given_ones),
         cmocka_unit_test(test_stop_finishes_what_was_given),
         cmocka_unit_test(test_stop_in_a_long_turn),
+        cmocka_unit_test(test_a_job_returns_behind_those_that_a_turn_has_left),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
