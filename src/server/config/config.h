@@ -52,11 +52,12 @@ struct config_given {
 };
 
 struct config {
-#define OPTION(field, kind, name, fallback, least, most, when, shape, help) config_##kind field;
+#define OPTION(field, kind, name, fallback, least, most, when, scope, shape, help)                 \
+    config_##kind field;
 #include "server/config/config.def"
 #undef OPTION
     struct {
-#define OPTION(field, kind, name, fallback, least, most, when, shape, help)                        \
+#define OPTION(field, kind, name, fallback, least, most, when, scope, shape, help)                 \
     struct config_given field;
 #include "server/config/config.def"
 #undef OPTION

@@ -91,7 +91,7 @@ swap_bytes(void *a, void *b, size_t bytes)
 void
 config_swap(struct config *current, struct config *fresh)
 {
-#define OPTION(field, kind, name, fallback, least, most, when, shape, help)                        \
+#define OPTION(field, kind, name, fallback, least, most, when, scope, shape, help)                 \
     if ((when) == AT_SIGHUP) {                                                                     \
         SWAP(field);                                                                               \
         SWAP(given.field);                                                                         \

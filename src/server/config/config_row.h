@@ -8,16 +8,18 @@
 
 enum config_kind { TEXT, LIST, PORT, SIZE, QUOTA, LEVELS, FORMAT, TIME, FLAG, COUNT, COPIES };
 enum config_when { AT_START, AT_SIGHUP };
+enum config_scope { COPIED, OWN, DERIVED };
 
 struct config_row {
-    const char      *name, *fallback, *least, *most, *shape, *help;
-    enum config_kind kind;
-    enum config_when when;
-    size_t           value, given; /* offsets in struct config */
+    const char       *name, *fallback, *least, *most, *shape, *help;
+    enum config_kind  kind;
+    enum config_when  when;
+    enum config_scope scope;
+    size_t            value, given; /* offsets in struct config */
 };
 
 static const struct config_row row[] = {
-#define OPTION(field, kind, name, fallback, least, most, when, shape, help)                        \
+#define OPTION(field, kind, name, fallback, least, most, when, scope, shape, help)                 \
     {name,                                                                                         \
      fallback,                                                                                     \
      least,                                                                                        \
@@ -26,6 +28,7 @@ static const struct config_row row[] = {
      help,                                                                                         \
      kind,                                                                                         \
      when,                                                                                         \
+     scope,                                                                                        \
      offsetof(struct config, field),                                                               \
      offsetof(struct config, given.field)},
 #include "server/config/config.def"
