@@ -84,8 +84,9 @@ find_candidate(const struct bully *b, const struct roster_view *view)
 static bool
 needs_election(const struct bully *b, const struct roster_view *view)
 {
-    return find_holder(view, &b->accepted) < 0 ||
-           (is_able(view) && is_higher(b, &b->accepted.addr));
+    int holder = find_holder(view, &b->accepted);
+    return holder < 0 ||
+           (is_able(view) && (is_higher(b, &b->accepted.addr) || !(view->able & BIT(holder))));
 }
 
 /* ---- moves ---- */
@@ -287,7 +288,9 @@ tick_state(struct bully *b, struct mono now, const struct roster_view *view, str
         if (needs_election(b, view))
             canvass(b, now);
         return;
-    case BULLY_CLAIM: /* the disk has the word */
+    case BULLY_CLAIM: /* a claim on a hanging disk must not block the token of a successor */
+        if (!is_able(view) && find_candidate(b, view) > ROSTER_SELF)
+            canvass(b, now);
         return;
     case BULLY_STATE_COUNT:
         break;

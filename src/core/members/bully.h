@@ -15,6 +15,9 @@
  * whomever it came; but a coordinator that is able and higher answers with a claim of
  * its own.  Before that it only raises the highest epoch seen.
  *
+ * A holder that is not able keeps its office only while no reachable member is able.  An able
+ * member calls an election without the holder's help, and so does the holder when it is well again.
+ *
  * Two rules beyond the textbook: a broker is ready to claim one second after it became
  * able, so that the rows of all that start together have told of each other; and a
  * coordinator to which a reachable member shows, for 3 s, a greater token of a lost

@@ -379,6 +379,49 @@ after_the_last_epoch_nobody_claims(void **state)
     assert_int_equal(b.state, BULLY_CANVASS);
 }
 
+/* Without it a coordinator with a full disk keeps its office, and all jobs wait for that disk. */
+static void
+an_unable_coordinator_is_replaced_by_an_able_member(void **state)
+{
+    (void)state;
+    struct bully       b;
+    struct roster_view view = view_of_three(&b);
+    (void)show(&b, &view, FRAME_COORDINATOR, (struct token){1, addr_of(2), 102});
+    view.able = 0;
+    assert_false(tick_after(&b, &view, 60000).persist);
+    assert_int_equal(b.state, BULLY_FOLLOW);
+
+    view.able = 3;
+    assert_int_equal(tick_after(&b, &view, 0).election, 4);
+    struct bully_do out = tick_after(&b, &view, 1000);
+    assert_true(out.persist);
+    (void)bully_persisted(&b, now, &view, &out.token, ERR_OK);
+    assert_true(bully_is_leading(&b));
+
+    view.able = 7;
+    (void)show(&b, &view, FRAME_COORDINATOR, (struct token){3, addr_of(2), 102});
+    assert_int_equal(b.state, BULLY_FOLLOW);
+}
+
+/* Without it a broker whose disk hangs in a claim never reports to the next dispatcher. */
+static void
+a_hanging_claim_gives_way_to_a_lower_member(void **state)
+{
+    (void)state;
+    struct bully       b;
+    struct roster_view view = view_of_three(&b);
+    view.able               = 3;
+    (void)tick_after(&b, &view, 3000);
+    struct bully_do claim = tick_after(&b, &view, 1000);
+    assert_true(claim.persist);
+    view.able = 2;
+    (void)tick_after(&b, &view, 10000);
+    (void)show(&b, &view, FRAME_PING, (struct token){1, addr_of(0), 100});
+    (void)bully_persisted(&b, now, &view, &claim.token, ERR_OK);
+    assert_int_equal(b.state, BULLY_FOLLOW);
+    assert_int_equal(bully_token(&b).nonce, 100);
+}
+
 int
 main(void)
 {
@@ -398,6 +441,8 @@ main(void)
         cmocka_unit_test(who_waits_looks_up),
         cmocka_unit_test(a_claim_that_failed_leaves_the_old_token),
         cmocka_unit_test(after_the_last_epoch_nobody_claims),
+        cmocka_unit_test(an_unable_coordinator_is_replaced_by_an_able_member),
+        cmocka_unit_test(a_hanging_claim_gives_way_to_a_lower_member),
     };
     return cmocka_run_group_tests_name("bully", test, NULL, NULL);
 }
