@@ -116,6 +116,7 @@ broker_free(struct broker *b)
     if (!b)
         return;
     ready_fini(&b->ready);
+    lag_fini(&b->lag);
     past_release(&b->past);
     supplied_release(&b->supplied);
     vector_fini(&b->latest);
@@ -656,9 +657,11 @@ on_room(struct broker *b, const struct fact *f)
 {
     gossip_room(&b->gossip, f->room.too_large > 0 ? f->room.too_large : SIZE_MAX, b->now);
     b->deferral.is_disk_scarce = f->room.is_scarce;
-    if (b->has_room == f->room.enough)
+    b->disk_hangs              = f->room.hangs;
+    bool has_room              = f->room.enough && !f->room.hangs;
+    if (b->has_room == has_room)
         return ERR_OK;
-    b->has_room = f->room.enough;
+    b->has_room = has_room;
     tell_disk(b);
     if (!b->has_room && b->commits.own == 0)
         refuse_queue(b);

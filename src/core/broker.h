@@ -58,7 +58,7 @@ enum fact_kind {
     FACT_FORGET,     /* the operator removes a member; out: OK, NOTFOUND, INVALID (self) */
     FACT_IDLE,       /* nothing was stored for a while: memory is given back */
     FACT_RETAINED,   /* a step of retention is on disk */
-    FACT_ROOM,       /* free disk fell below the reserve, or is above it again */
+    FACT_ROOM,       /* free disk fell below the reserve, the disk hangs, or that is over */
     FACT_OPTIONS,    /* the operator changed what can change */
     FACT_TAKE,       /* a client connected; out: see struct client_connected */
     FACT_TAKE_DROP,  /* it left, before or after TAKEN */
@@ -170,6 +170,7 @@ struct fact {
             bool   enough;
             size_t too_large; /* texts of so many bytes and more do not fit; 0: all do */
             bool   is_scarce; /* little more than the reserve is free */
+            bool   hangs;     /* commits do not end, which has the effects of a full disk */
         } room;
         struct {
             struct str filter; /* valid; empty: any message */
@@ -337,5 +338,7 @@ bool broker_is_superseded(const struct broker *b, const struct entry *e);
 /* May clients be sent here?  See ready.h.  A full disk matters only beside an able member. */
 struct readiness broker_readiness(const struct broker *b, struct mono now);
 bool broker_has_caught_up(const struct broker *b); /* once, whatever became of its disk since */
+/* Only this broker and its linked peers are ever known to be ill. */
+enum illness broker_illness(const struct broker *b, uint8_t slot);
 
 #endif

@@ -22,6 +22,7 @@
 #include "core/await.h"
 #include "core/broker.h"
 #include "core/members/bully.h"
+#include "core/members/lag.h"
 #include "core/log/commits.h"
 #include "core/gossip/compare.h"
 #include "core/gossip/gossip.h"
@@ -134,6 +135,7 @@ struct broker {
     struct roster    roster;
     struct bully     bully;
     struct ready     ready;
+    struct lag       lag;
     struct past      past;
     struct supplied  supplied;
     struct vector    latest;            /* the last result of broker_latest() */
@@ -163,6 +165,7 @@ struct broker {
     bool                  disk_works, probing, saving_members, stopping, said_goodbye;
     bool                  made_last_probe;
     bool                  has_room;             /* FACT_ROOM; publishes and batches in want both */
+    bool                  disk_hangs;           /* that is why `has_room` is false */
     bool                  is_full;              /* that is why the disk does not work */
     uint64_t              answered;             /* serial of the last stored publish that was */
     uint64_t              live_published;       /* messages */
@@ -349,7 +352,7 @@ void readiness_tick(struct broker *b);
 /* Brings b->stream_problem up to date, and logs a change. */
 void readiness_check_streams(struct broker *b);
 void readiness_tell(struct broker *b);
-/* What changed in the cluster, for the operator. */
+/* Finds the members that are behind, and logs what has changed in the cluster. */
 void report_changes(struct broker *b);
 /* Is every member there, so that what nobody shows is lost? */
 void look_for_lost(struct broker *b);

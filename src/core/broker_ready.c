@@ -1,8 +1,8 @@
-/* broker_ready.c - connects the broker with three modules that watch the cluster.
+/* broker_ready.c - connects the broker with four modules that watch the cluster.
  *
  * This file gathers the state of links, roster and disk for ready.h (may clients be sent here?),
- * gossip_lost.h (are missing messages lost for good?) and report.h (which changes are logged for
- * the operator?), and acts on their answers. */
+ * lag.h (which members are behind?), gossip_lost.h (are missing messages lost for good?) and
+ * report.h (which changes are logged for the operator?), and acts on their answers. */
 #include "core/broker_part.h"
 #include "core/gossip/gossip_lost.h"
 #include "core/log/stream_quota.h"
@@ -107,20 +107,55 @@ can_publish(const struct broker *b)
     return !b->newcomer.is_waiting && broker_disk_works(b) && !b->stream_problem;
 }
 
-void
-readiness_tell(struct broker *b)
-{
-    roster_disk(&b->roster, b->ready.is_ready && can_publish(b));
-}
-
-/* Returns true if another reachable member accepts publishes, so that clients are better off
- * there. */
-static bool
-is_another_able(const struct broker *b, struct mono now)
+static uint32_t
+find_able_peers(const struct broker *b, struct mono now)
 {
     struct roster_view view;
     roster_view(&b->roster, now, &view);
     return view.reachable & view.able & ~(1u << ROSTER_SELF);
+}
+
+/* Two brokers that are behind each other both stay able, because neither would do better. */
+static bool
+is_behind_able_peer(const struct broker *b, struct mono now)
+{
+    uint32_t better = b->lag.ahead & ~b->lag.behind;
+    return better != 0 && (better & find_able_peers(b, now)) != 0;
+}
+
+void
+readiness_tell(struct broker *b)
+{
+    roster_disk(&b->roster, b->ready.is_ready && can_publish(b) && !is_behind_able_peer(b, b->now));
+}
+
+static void
+review_lag(struct broker *b)
+{
+    uint32_t peers = 0;
+    for (uint32_t i = 0; i < b->link_end; i++)
+        if (b->gossip.link[i].up && b->gossip.link[i].told_all)
+            peers |= 1u << b->gossip.link[i].member;
+    lag_review(&b->lag, &b->journal, peers, b->now);
+    readiness_tell(b);
+}
+
+enum illness
+broker_illness(const struct broker *b, uint8_t slot)
+{
+    uint32_t link = link_of(b, slot);
+    if (slot == ROSTER_SELF ? !broker_disk_works(b)
+                            : link < LINKS_MAX && b->gossip.link[link].their_flags & HEADS_NO_STORE)
+        return ILLNESS_NO_STORE;
+    return b->lag.behind >> slot & 1 ? ILLNESS_BEHIND : ILLNESS_NONE;
+}
+
+static bool
+is_coordinator_behind(const struct broker *b)
+{
+    const struct token token = bully_token(&b->bully);
+    int                slot  = b->lag.behind != 0 ? roster_find(&b->roster, &token.addr) : -1;
+    return slot >= 0 && b->lag.behind >> slot & 1;
 }
 
 static struct readiness
@@ -131,9 +166,9 @@ find_readiness(const struct broker *b, struct mono now)
     /* Disk problems are reported first, because missing messages cannot be stored without a
      * disk. */
     uint64_t missing = b->ready.is_ready ? 0 : ready_missing(&b->ready, &b->journal);
-    if (!b->disk_works && !b->is_full)
+    if (b->disk_hangs || (!b->disk_works && !b->is_full))
         return (struct readiness){.kind = READINESS_DISK, .missing = missing};
-    if (!broker_disk_works(b) && (!b->ready.is_ready || is_another_able(b, now)))
+    if (!broker_disk_works(b) && (!b->ready.is_ready || find_able_peers(b, now) != 0))
         return (struct readiness){.kind = READINESS_FULL, .missing = missing};
     if (b->newcomer.is_waiting)
         return (struct readiness){.kind = READINESS_NEWCOMER, .missing = missing};
@@ -152,6 +187,10 @@ broker_readiness(const struct broker *b, struct mono now)
     r.stream_problem    = b->stream_problem;
     r.holds_publishes   = log_is_recovering(b);
     r.accepts_publishes = !b->stopping && can_publish(b);
+    r.disk_hangs        = b->disk_hangs;
+    r.is_relieved =
+        broker_disk_works(b) ? is_behind_able_peer(b, now) : find_able_peers(b, now) != 0;
+    r.are_jobs_late = b->lag.behind >> ROSTER_SELF & 1 || is_coordinator_behind(b);
     return r;
 }
 
@@ -232,6 +271,7 @@ report_changes(struct broker *b)
 {
     if (b->said_goodbye || !report_is_due(&b->report, b->now))
         return; /* after our goodbye the peers close their links, which is not worth logging */
+    review_lag(b);
     const struct report_view view = {.roster   = &b->roster,
                                      .silent   = find_silent_members(b),
                                      .accepted = bully_token(&b->bully),

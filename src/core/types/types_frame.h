@@ -108,7 +108,7 @@ struct frame_refuse {
 
 struct member_row {
     uint8_t  member; /* index into the frame's members */
-    bool     able;   /* its disk works and it is up for 3 s */
+    bool     able;   /* it can be the coordinator: see front/cluster.h */
     uint64_t nonce;
     uint64_t count; /* rises with each row of one instance */
     uint32_t heard; /* bit i: heard the frame's member i within 3 s */

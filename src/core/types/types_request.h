@@ -59,7 +59,7 @@ enum readiness_kind {
     /* Its disk is full or short of room, and either another reachable member accepts publishes or
      * this broker has not caught up. */
     READINESS_FULL,
-    READINESS_DISK,     /* its disk is failing */
+    READINESS_DISK,     /* its disk fails or hangs */
     READINESS_STOPPING, /* it is shutting down */
     READINESS_ENGINE,   /* the external servers that store its messages cannot be used */
     READINESS_NEWCOMER, /* it started empty, and waits for the records of its cluster */
@@ -81,6 +81,19 @@ struct readiness {
     /* The broker admits clients and stores their publishes.  That may be so before it is READY, and
      * need not be so while it is: a broker with a full disk is READY if no other one is better. */
     bool accepts_publishes;
+    bool disk_hangs;
+    /* The broker is ill, and another one is able.  So it leaves its jobs, its part of shared
+     * subscriptions and the wills that it cannot store to that broker. */
+    bool is_relieved;
+    /* This broker or the coordinator is behind, so this broker's workers get their jobs late. */
+    bool are_jobs_late;
+};
+
+/* What keeps a running broker from doing its part of the cluster's work. */
+enum illness {
+    ILLNESS_NONE,
+    ILLNESS_NO_STORE, /* its disk is full, fails or hangs */
+    ILLNESS_BEHIND,   /* see core/members/lag.h */
 };
 
 /* The steps in which a broker fetches the messages from before its start; see core/past.h. */

@@ -1,0 +1,35 @@
+/* lag.h - finds the members that do not keep up with the others, whatever the cause.
+ *
+ * The number of missing messages says little: a busy broker always lacks thousands, and a single
+ * record that never arrives can stop all work groups.  So the measure is time.  The broker notes
+ * which messages a member lacks, and waits until the member has these.  That is one *round*.  A
+ * member is *behind* from a round that lasts LAG_BEHIND_MS until one ends within LAG_LEVEL_MS.
+ *
+ * Each broker judges itself and its linked peers, from their HEADS.  It therefore also notices a
+ * peer that does not know of its own lack, for example because that peer refuses a stream. */
+#ifndef CORE_MEMBERS_LAG_H
+#define CORE_MEMBERS_LAG_H
+
+#include "core/log/journal.h"
+
+enum {
+    LAG_BEHIND_MS = 15000, /* longer than the default of causal-wait, and than two syncs of 5 s */
+    LAG_LEVEL_MS  = 5000,
+};
+
+/* A zeroed struct is the initial state.  The index and the bits are slots of the roster. */
+struct lag {
+    struct lag_round {
+        struct vector wanted;
+        uint64_t      age_ms;
+    } round[MEMBERS_MAX];
+    uint32_t    behind;
+    uint32_t    ahead; /* while this broker is behind: the peers whose messages it has lacked */
+    struct mono looked_at;
+};
+
+/* Call this about once a second.  `peers` are the linked members that have told their heads. */
+void lag_review(struct lag *lag, const struct journal *j, uint32_t peers, struct mono now);
+void lag_fini(struct lag *lag);
+
+#endif

@@ -1,0 +1,115 @@
+#include "core/members/lag.h"
+
+#include "tests/core_kit.h"
+
+enum { PEER = 1, SELF_BIT = 1, PEER_BIT = 1 << PEER };
+
+struct lag_fixture {
+    struct lag     lag;
+    struct journal journal;
+    struct stream *stream;
+    struct mono    now;
+};
+
+static void
+open_fixture(struct lag_fixture *f)
+{
+    *f = (struct lag_fixture){0};
+    journal_init(&f->journal, NULL, 1 << 20);
+    f->stream = journal_stream(&f->journal, 7);
+}
+
+static void
+close_fixture(struct lag_fixture *f)
+{
+    lag_fini(&f->lag);
+    journal_fini(&f->journal);
+}
+
+/* Returns the members that are behind afterwards. */
+static uint32_t
+pass_seconds(struct lag_fixture *f, int seconds, uint64_t own_rate, uint64_t peer_rate)
+{
+    for (int i = 0; i < seconds; i++) {
+        f->stream->held = f->stream->durable += own_rate;
+        f->stream->known[PEER] += peer_rate;
+        f->now = mono_after(f->now, 1000);
+        lag_review(&f->lag, &f->journal, PEER_BIT, f->now);
+    }
+    return f->lag.behind;
+}
+
+static void
+test_time_counts_instead_of_messages(void **state)
+{
+    /* Broken if a busy peer counts as ill, or one that lacks a single message for ever does not. */
+    (void)state;
+    struct lag_fixture f;
+    open_fixture(&f);
+    assert_int_equal(pass_seconds(&f, 3, 100000, 0), 0);
+    assert_int_equal(pass_seconds(&f, 600, 100000, 100000), 0);
+    assert_int_equal(pass_seconds(&f, 1, 1, 300000), 0);
+    assert_int_equal(pass_seconds(&f, 14, 0, 0), 0);
+    assert_int_equal(pass_seconds(&f, 1, 0, 0), PEER_BIT);
+    close_fixture(&f);
+}
+
+static void
+test_a_member_is_behind_until_it_keeps_up(void **state)
+{
+    /* Broken if a broker on a narrow link takes its office back at the end of each round. */
+    (void)state;
+    struct lag_fixture f;
+    struct list        lacking;
+    open_fixture(&f);
+    list_init(&lacking);
+    list_push_back(&lacking, &f.stream->lacking);
+    assert_int_equal(pass_seconds(&f, 20, 0, 10), SELF_BIT);
+    for (int i = 0; i < 100; i++)
+        assert_int_equal(pass_seconds(&f, 1, 10, 10), SELF_BIT);
+    assert_int_equal(f.lag.ahead, PEER_BIT);
+    assert_int_equal(pass_seconds(&f, 2, 100, 0) & PEER_BIT, 0);
+    assert_int_equal(pass_seconds(&f, 1, 0, 0), 0);
+    assert_int_equal(f.lag.ahead, 0);
+    close_fixture(&f);
+}
+
+static void
+test_removed_and_retired_messages_are_not_lacked(void **state)
+{
+    /* Broken if a peer with a shorter retention is reported as ill for ever. */
+    (void)state;
+    struct lag_fixture f;
+    open_fixture(&f);
+    f.stream->durable = f.stream->over_at = 50;
+    assert_int_equal(pass_seconds(&f, 60, 0, 0), 0);
+    assert_int_equal(pass_seconds(&f, 20, 1, 0), PEER_BIT);
+    f.stream->floor = 70;
+    assert_int_equal(pass_seconds(&f, 2, 0, 0), 0);
+    close_fixture(&f);
+}
+
+static void
+test_an_own_stall_blames_nobody(void **state)
+{
+    /* Broken if a machine that wakes up reports a peer whose answer it has not read yet. */
+    (void)state;
+    struct lag_fixture f;
+    open_fixture(&f);
+    assert_int_equal(pass_seconds(&f, 1, 1, 0), 0);
+    f.now = mono_after(f.now, 3600000);
+    assert_int_equal(pass_seconds(&f, 1, 0, 0), 0);
+    close_fixture(&f);
+}
+
+int
+main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_time_counts_instead_of_messages),
+        cmocka_unit_test(test_a_member_is_behind_until_it_keeps_up),
+        cmocka_unit_test(test_removed_and_retired_messages_are_not_lacked),
+        cmocka_unit_test(test_an_own_stall_blames_nobody),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
