@@ -214,6 +214,10 @@ void server_send_share_frame(struct server *s, const struct addr *to, struct str
  * so the server may call it while it carries out core's effects. */
 void mqtt_server_on_share_frame(struct mqtt_server *mqtt, const struct addr *from, struct str text);
 
+/* The frames about wills that a broker cannot store travel in the same way. */
+#define MQTT_WILL_FRAME "+ "
+void mqtt_server_on_will_frame(struct mqtt_server *mqtt, const struct addr *from, struct str text);
+
 /* Reports that another broker now holds a QoS 2 replica, so that the client's output need no longer
  * wait for it.  `client` is the hash of the client id.  `serial` is the number with which the
  * replica was sent; any but the session's latest is ignored.  If `client` is 0, no broker is left

@@ -466,7 +466,7 @@ static void
 on_status(struct groups *gs, struct str text)
 {
     uint64_t            id, oldest;
-    struct group_status s = {.known = 1};
+    struct group_status s = {.known = 1, .arrived_at = gs->now};
     while (group_parse_number(&text, &id) && group_parse_number(&text, &s.backlog) &&
            group_parse_number(&text, &s.leased) && group_parse_number(&text, &s.waiting) &&
            group_parse_number(&text, &s.dead) && group_parse_number(&text, &s.removed) &&
@@ -535,6 +535,8 @@ groups_turn(struct groups *gs, const struct groups_view *view)
     if (gs->items.used == 0) /* give the memory back after a busy time */
         pool_fini(&gs->items);
     dispatcher_on_view(gs, view);
+    if (view->gives_up_leases)
+        leases_give_up(gs);
     leases_tick(gs);
     if (gs->token.epoch > 0 && (gs->count > 0 || view->is_asked) &&
         (gs->leads || !view->holds_back) && !waits_for_snapshot(gs) &&

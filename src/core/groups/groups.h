@@ -176,9 +176,10 @@ struct group_status {
     /* The number of dead letters, and of messages lost to retention or expiry.  Each is the sum of
      * the brokers' counts.  A broker keeps its counts only in memory, so the sums can fall when a
      * broker restarts or becomes unreachable. */
-    uint64_t dead, removed;
-    int64_t  oldest_ms; /* wall-clock publish time of the oldest open message; 0: none */
-    uint64_t known;     /* 0: no status has arrived yet */
+    uint64_t    dead, removed;
+    int64_t     oldest_ms; /* wall-clock publish time of the oldest open message; 0: none */
+    uint64_t    known;     /* 0: no status has arrived yet */
+    struct mono arrived_at;
 };
 /* Returns the status that this broker received last, borrowed from the group.  All fields are 0
  * until the first status arrives. */
@@ -202,9 +203,12 @@ struct groups_view {
     /* The disk is full or failing, so this broker asks for no messages: it could not record the
      * results. */
     bool is_full;
-    /* This broker's workers must get no new messages, because it has just started or is stopping.
-     * The broker asks for none, and returns those that are still granted to it. */
+    /* This broker's workers must get no new messages, because it has just started, is stopping, or
+     * is ill. The broker asks for none, and returns those that are still granted to it. */
     bool is_passive;
+    /* The broker cannot record results, and another one can.  It ends its leases without a record,
+     * so that the dispatcher hands the messages out again, and counts no attempt. */
+    bool gives_up_leases;
     /* `token` may name this broker although another one has succeeded it, for example because the
      * token dates from before a restart.  The broker then does not act as the coordinator. */
     bool is_token_doubtful;

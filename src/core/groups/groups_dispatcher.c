@@ -21,15 +21,6 @@
 
 #include "core/log/batch.h"
 
-/* Only the group of a hook has a longer lease (front/hook_group.h). */
-enum { CLIENT_LEASE_MS_MAX = 24 * 3600 * 1000 };
-
-static bool
-is_of_hook(const struct group *g)
-{
-    return g->options.lease_ms > CLIENT_LEASE_MS_MAX;
-}
-
 static bool
 is_free(const struct group_member *s)
 {
@@ -517,7 +508,7 @@ send_grant(struct groups *gs, struct group *g)
     uint32_t member = pick_member(gs, g);
     uint64_t held = g->state[ITEM_HELD].count, n = g->state[ITEM_READY].count;
     if (member == GROUP_MEMBERS_MAX || n == 0 || held >= g->options.in_flight ||
-        has_held_without_key(g) || (is_of_hook(g) && !prepare_hook_grant(g, member)))
+        has_held_without_key(g) || (group_is_of_hook(g) && !prepare_hook_grant(g, member)))
         return false;
     if (n > g->options.in_flight - held)
         n = g->options.in_flight - held;
@@ -603,7 +594,7 @@ render_status(struct groups *gs, struct buf *text)
     buf_sayf(text, "s ");
     for (struct group *g; (g = groups_next(gs, &at));) {
         struct group_member_counts sum = {0};
-        if (is_of_hook(g) && !g->is_counted)
+        if (group_is_of_hook(g) && !g->is_counted)
             continue;
         for (uint32_t i = 0; i < GROUP_MEMBERS_MAX; i++) {
             sum.capacity += g->counts[i].capacity;

@@ -444,6 +444,24 @@ group_on_disk_full(struct group *g)
     }
 }
 
+/* A result that is on its way to the disk keeps its usual time.  A hook returns each message itself
+ * when its request has ended, or else that request could overtake the posts of the next broker. */
+void
+leases_give_up(struct groups *gs)
+{
+    size_t at = 0;
+    for (struct group *g; gs->leased > 0 && (g = groups_next(gs, &at));)
+        LIST_EACH(in, &g->leases)
+        {
+            struct group_item *it = LIST_OF(in, struct group_item, lease);
+            if (it->is_ending ? !mono_reached(gs->now, it->until) : group_is_of_hook(g))
+                continue;
+            list_remove(&it->end);
+            lease_end(g, it);
+            group_item_drop_if_done(g, it);
+        }
+}
+
 /* Turns are frequent and there may be thousands of leases, so the function scans them only when the
  * earliest one may have expired. */
 void

@@ -298,6 +298,15 @@ struct groups {
     struct mono         status_at;
 };
 
+/* Only the group of a hook has a longer lease (front/hook_group.h). */
+enum { CLIENT_LEASE_MS_MAX = 24 * 3600 * 1000 };
+
+static inline bool
+group_is_of_hook(const struct group *g)
+{
+    return g->options.lease_ms > CLIENT_LEASE_MS_MAX;
+}
+
 /* ---- the text of records and frames: decimal numbers, each followed by a blank ---- */
 
 /* Appends `n` and a blank.  Here and below, the buffer must have no limit. */
@@ -416,6 +425,8 @@ void lease_on_recorded(struct group *g, struct group_item *it);
 /* Fails the attempts whose leases have expired, and queues again the results and dead letters that
  * did not reach the disk within GROUP_STORE_TIMEOUT_MS.  groups_turn() calls it. */
 void leases_tick(struct groups *gs);
+/* See groups_view.gives_up_leases. */
+void leases_give_up(struct groups *gs);
 /* Queues a GROUP_ENDED action for each worker in group.waiters.  The waits stay until the server
  * cancels them. */
 void leases_on_group_ended(struct group *g);

@@ -544,9 +544,10 @@ run_readers(struct server *s, bool counts)
 }
 
 /* Ends the readers of groups that this broker no longer leads, and the readers whose granted
- * messages have not arrived within GRANT_TIMEOUT_MS.  With many groups, it waits for the tick. */
+ * messages have not arrived within GRANT_TIMEOUT_MS, or before the broker was relieved.  With many
+ * groups, it waits for the tick. */
 static void
-end_stale_readers(struct server *s)
+end_stale_readers(struct server *s, bool is_relieved)
 {
     if (!s->dispatch.groups->has_ticked && groups_count(server_groups(s)) > GROUPS_FEW)
         return;
@@ -557,7 +558,8 @@ end_stale_readers(struct server *s)
         if (r->kind == READER_DISPATCH || r->kind == READER_BACKLOG) {
             if (!is_current_reader(s, r, groups_by_id(server_groups(s), r->group)))
                 reader_end(s, r);
-        } else if (mono_reached(server_now(s), r->until)) {
+        } else if (mono_reached(server_now(s), r->until) ||
+                   (is_relieved && r->kind == READER_GRANT)) {
             grant_give_back(s, r);
             reader_end(s, r);
         }
@@ -605,8 +607,10 @@ dispatch_turn(struct server *s)
         loop_timer_set(s->loop, &h->tick, mono_after(server_now(s), TICK_MS));
     server_services(s)->coordination(s, &cluster);
     bool is_passive            = !server_has_caught_up(s) || server_stop_phase(s) != STOP_NONE;
-    const struct groups_view v = {.is_asked          = is_asked,
-                                  .is_passive        = is_passive || group_starts_settle(s),
+    bool is_relieved           = server_readiness(s).is_relieved;
+    const struct groups_view v = {.is_asked   = is_asked,
+                                  .is_passive = is_passive || group_starts_settle(s) || is_relieved,
+                                  .gives_up_leases   = is_relieved && !can_store(s),
                                   .is_token_doubtful = is_token_doubtful(s, &cluster),
                                   .holds_back        = delays_are_publishing(s),
                                   .now               = server_now(s),
@@ -617,7 +621,7 @@ dispatch_turn(struct server *s)
                                   .is_full           = !can_store(s)};
     if (!server_may_group(s))
         return;
-    end_stale_readers(s);
+    end_stale_readers(s, is_relieved);
     if (server_stop_phase(s) == STOP_REPLICATE) /* workers may still extend their leases */
         dispatch_hand_over(s);
     int round = 0;
@@ -634,6 +638,6 @@ dispatch_turn(struct server *s)
     run_readers(s, true); /* the backlog is counted last: workers come first */
     groups_let_sleep(h->groups);
     h->has_work = h->has_work || round == ROUNDS_MAX;
-    delays_turn(s, groups_is_informed_leader(h->groups) && !is_passive &&
+    delays_turn(s, groups_is_informed_leader(h->groups) && !is_passive && !is_relieved &&
                        server_readiness(s).has_caught_up);
 }

@@ -191,6 +191,8 @@ carry_out(struct server *s, const struct effect *e)
     case EFFECT_GROUP:
         if (str_starts(e->group.text, STR(MQTT_SHARE_FRAME)))
             mqtt_server_on_share_frame(s->mqtt, &e->group.route.from, e->group.text);
+        else if (str_starts(e->group.text, STR(MQTT_WILL_FRAME)))
+            mqtt_server_on_will_frame(s->mqtt, &e->group.route.from, e->group.text);
         else if (str_starts(e->group.text, STR(DELETING_FRAME)))
             deleting_on_frame(s, &e->group.route.from, e->group.text);
         else if (str_starts(e->group.text, STR(STATISTICS_FRAME)))

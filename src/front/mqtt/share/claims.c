@@ -105,6 +105,16 @@ claims_on_progress(struct mqtt_share *s)
 
 /* ---- this broker's claim ---- */
 
+/* The log of an ill broker lacks the new messages, so they would wait in its slots. */
+static bool
+is_better_served_elsewhere(const struct mqtt_share *s)
+{
+    for (uint32_t i = 0; i < peers_of(s)->count; i++)
+        if (peers_of(s)->at[i].is_able && claim_of(s, i).members > 0)
+            return server_readiness(s->server).is_relieved;
+    return false;
+}
+
 /* A member that has lost its socket or its right to read gets no messages, and does not count. */
 static uint32_t
 count_members(const struct mqtt_share *s)
@@ -112,7 +122,7 @@ count_members(const struct mqtt_share *s)
     uint32_t               n        = 0;
     const struct partners *partners = server_partners(s->server);
     if (s->is_work || server_stop_phase(s->server) != STOP_NONE ||
-        (partners && !partners->is_active))
+        (partners && !partners->is_active) || is_better_served_elsewhere(s))
         return 0;
     for (uint32_t i = 0; i < s->count; i++)
         n += s->member[i]->conn && !conn_is_broken(s->member[i]->conn) &&
@@ -188,13 +198,13 @@ has_unheard_peer(const struct mqtt_share *s)
 void
 claims_update(struct mqtt_share *s)
 {
+    share_peers_refresh(server_mqtt(s->server));
     struct claims *c        = &s->claims;
     uint32_t       members  = count_members(s);
     uint32_t       sessions = s->is_work ? 0 : s->count;
-    share_peers_refresh(server_mqtt(s->server));
-    uint64_t slots = choose_slots(s, members);
-    uint64_t kept  = has_unheard_peer(s) ? 0 : slots;
-    c->link_ups    = peers_of(s)->link_ups;
+    uint64_t       slots    = choose_slots(s, members);
+    uint64_t       kept     = has_unheard_peer(s) ? 0 : slots;
+    c->link_ups             = peers_of(s)->link_ups;
     if (c->active & ~kept) {
         share_update_progress(s);
         c->active &= kept;

@@ -116,6 +116,7 @@ read_roster(struct mqtt_server *mqtt)
             p->id           = partners ? m.nonce : remember_member(mqtt, &m);
             p->is_linked    = m.linked;
             p->is_reachable = m.reachable;
+            p->is_able      = m.able;
             p->knows_shares = m.shares;
             p->is_lost =
                 !m.reachable &&

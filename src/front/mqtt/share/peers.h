@@ -26,7 +26,7 @@ struct share_peer {
     uint64_t    id; /* 0: the entry is unused */
     uint64_t    nonce;
     struct addr addr;
-    bool        is_linked, is_reachable, is_lost, knows_shares;
+    bool        is_linked, is_reachable, is_able, is_lost, knows_shares;
     bool        has_left;         /* it has said goodbye */
     bool        has_our_goodbye;  /* this broker has said goodbye to it */
     uint32_t    unanswered_ticks; /* seconds for which a question has waited for any frame of it */

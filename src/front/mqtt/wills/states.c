@@ -17,6 +17,7 @@
 #include "front/mqtt/image/parts.h"
 #include "front/mqtt/persist/save.h"
 #include "front/mqtt/wills/births.h"
+#include "front/mqtt/wills/proxy.h"
 #include "front/mqtt/wills/rank.h"
 #include "front/mqtt/wills/wills.h"
 
@@ -299,6 +300,7 @@ await_commit(struct mqtt_server *mqtt, struct device_state *d)
 {
     d->publish_count = server_own_publishes(mqtt->server).taken;
     list_move_back(&mqtt->states->storing, &d->in_storing);
+    wake_device(mqtt, d); /* the commit may hang */
 }
 
 void
@@ -329,6 +331,39 @@ mqtt_state_on_will(struct mqtt_server *mqtt, struct str client, const struct sto
         mqtt_wills_delete_record(mqtt, hash64(client), record_id, false);
     if (has_row)
         mqtt_save_row(mqtt, SAVED_WILL, client, STR(""));
+}
+
+static bool
+is_word_owed(const struct last_word *w)
+{
+    return w->state == WORD_DUE || !list_is_empty(&w->device->in_storing);
+}
+
+bool
+mqtt_state_adopt_will(struct mqtt_server *mqtt, struct str client,
+                      const struct stored_will *message, uint64_t record_id)
+{
+    const struct device_state *d = find_device(mqtt, key_of(hash64(client), message->topic));
+    const struct last_word    *w = mqtt_state_find_word(mqtt, hash64(client));
+    if (d && d->rank >= message->rank)
+        return server_has(mqtt->server, d->mark);
+    if (w && (w->state == WORD_HELD || is_word_owed(w))) /* a client has only one last word */
+        return false;
+    if (w && w->message->rank == message->rank)
+        return true;
+    mqtt_state_on_will(mqtt, client, message, ERR_FULL, record_id, false);
+    mqtt_timer_within(mqtt->server, &mqtt->states->timer, 0);
+    return false;
+}
+
+void
+mqtt_state_on_will_adopted(struct mqtt_server *mqtt, uint64_t client, uint64_t rank)
+{
+    struct last_word *w = mqtt_state_find_word(mqtt, client);
+    if (!w || w->message->rank != rank)
+        return;
+    list_remove(&w->device->in_storing);
+    forget_word(mqtt, w);
 }
 
 void
@@ -625,12 +660,15 @@ repair_due(void *ctx)
 {
     struct mqtt_server *mqtt  = ctx;
     uint64_t            limit = server_own_publishes(mqtt->server).taken + REPAIRS_AT_ONCE;
+    struct will_proxy   proxy = will_proxy_begin(mqtt);
     LIST_EACH(at, &mqtt->states->due)
     {
         struct device_state *d = LIST_OF(at, struct device_state, in_due);
         if (!mqtt_wills_are_current(mqtt) || mqtt_has_stalled(mqtt) ||
             server_own_publishes(mqtt->server).taken >= limit)
             break;
+        if (d->word && is_word_owed(d->word))
+            will_proxy_request(mqtt, &proxy, d->word);
         if (!repair_device(mqtt, d))
             continue;
         list_remove(at);
@@ -668,4 +706,5 @@ mqtt_states_fini(struct mqtt_server *mqtt)
     map_fini(&mqtt->states->words);
     map_fini(&mqtt->states->by_topic);
     buf_fini(&mqtt->states->rows);
+    buf_fini(&mqtt->states->proxy_answers);
 }

@@ -48,6 +48,7 @@ struct mqtt_states {
     struct list       due;           /* the devices that may need a repair */
     struct list       storing;       /* the devices whose repairs or wills are not on disk yet */
     struct buf        rows;          /* changes of rows that wait for the next batch of messages */
+    struct buf        proxy_answers; /* those that proxy.c has yet to send */
     size_t            bytes;         /* the size of all devices and words */
     uint32_t          reads;         /* running reads of the log */
     struct mono       incomplete_at; /* the last time at which some broker was unreachable */
@@ -95,6 +96,13 @@ void mqtt_state_keep_word(struct mqtt_session *s, const struct stored_will *mess
 void mqtt_state_on_will(struct mqtt_server *mqtt, struct str client,
                         const struct stored_will *message, enum err err, uint64_t record_id,
                         bool has_row);
+
+/* Sees to it that a will of another broker is published (proxy.h).  Returns true once that will or
+ * a later state is stored, or this broker has discarded the will. */
+bool mqtt_state_adopt_will(struct mqtt_server *mqtt, struct str client,
+                           const struct stored_will *message, uint64_t record_id);
+/* Reports that another broker has done so for the will with this rank. */
+void mqtt_state_on_will_adopted(struct mqtt_server *mqtt, uint64_t client, uint64_t rank);
 
 /* Call this before the session's will is freed.  The broker may have withheld that will from its
  * subscribers as a false one (mqtt_will_is_false()).  Unless a better state follows, it then
