@@ -141,6 +141,7 @@ serve(struct config *config, struct buf *problem)
     server_log_other_ports(s);
     server_run(s);
     int code = server_failed(s) ? EXIT_ERROR : EXIT_OK;
+    server_guard_exit(s);
     server_free(s);
     return code;
 }

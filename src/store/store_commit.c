@@ -550,6 +550,7 @@ are_unknown_to_core(const struct commit *commit, uint32_t count)
 {
     for (uint32_t i = 0; i < count; i++)
         if (commit[i].kind != COMMIT_NOTES &&
+            !(commit[i].id == 0 && commit[i].kind == COMMIT_PROBE) &&
             !(commit[i].id == 0 && commit[i].records && commit[i].records->uses_reserve))
             return false;
     return true;
@@ -609,4 +610,12 @@ store_commit_retain(struct store *s, const struct commit *commit, uint32_t count
     commit_all(s, commit, count, now, result, &rider);
     *out = rider.retained;
     return rider.went;
+}
+
+void
+store_write_probe(struct store *s, struct wall now)
+{
+    struct commit_result result;
+    if (!s->is_refusing && s->disk.has_room)
+        store_commit(s, &(struct commit){.kind = COMMIT_PROBE}, 1, now, &result);
 }

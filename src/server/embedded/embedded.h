@@ -14,6 +14,7 @@
 #include "server/core_access.h"
 #include "server/embedded/deleting.h"
 #include "server/embedded/renaming.h"
+#include "server/embedded/disk_watch.h"
 #include "server/embedded/lost_records.h"
 #include "server/server_private.h"
 #include "store/store_erase.h"
@@ -95,6 +96,9 @@ struct embedded {
     /* The last of the jobs that wait for the timer `release`, or NULL: see store_job_hold(). */
     struct store_job *held_job;
     struct loop_timer release;
+
+    struct disk_watch disk_watch;
+    uint64_t          jobs_done; /* by the store's thread */
 
     struct loop_timer tend; /* fires each TEND_MS */
     /* the server's counts of commits and of reads when `tend` fired last */
@@ -239,6 +243,8 @@ void server_on_erase(void *ctx);
  * passes FACT_ROOM to core if disk->has_room has changed, or disk->too_large, the size from which a
  * message no longer fits on the disk.  So do not call it from an effect. */
 void server_looked(struct server *s, const struct store_disk *disk);
+/* Tells core the last such report, and whether the disk hangs. */
+void server_tell_room(struct server *s);
 /* Makes the checks that follow each housekeeping and each successful reload of the options.  Call
  * it only with the embedded engine, and not from an effect, because it may pass facts to core:
  * FACT_STOP, for example, when it stops the server.  It does five things:

@@ -83,6 +83,8 @@ enum err
 server_topics(struct conn *c, uint64_t ref)
 {
     struct server *s = c->server;
+    if (disk_watch_sees_hang(&s->embedded->disk_watch))
+        return ERR_UNAVAILABLE;
     if (s->embedded->topics_waiting >= TOPICS_JOBS_MAX || server_is_output_full(s))
         return ERR_BUSY;
     struct store_job *j = store_job_new(JOB_TOPICS);
@@ -181,6 +183,8 @@ enum err
 embedded_latest(struct conn *c, struct str topic, bool is_early, uint64_t ref)
 {
     struct server *s = c->server;
+    if (disk_watch_sees_hang(&s->embedded->disk_watch))
+        return ERR_UNAVAILABLE;
     if (s->embedded->latest_waiting >= LATEST_JOBS_MAX || server_is_output_full(s))
         return ERR_BUSY;
     if (!is_early)

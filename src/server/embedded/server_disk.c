@@ -13,6 +13,18 @@
 /* ---- room ---- */
 
 void
+server_tell_room(struct server *s)
+{
+    const struct store_disk *disk  = &s->embedded->disk;
+    bool                     hangs = disk_watch_sees_hang(&s->embedded->disk_watch);
+    s->facts.engine.unavailable    = s->facts.engine.full =
+        hangs ? "the disk of this broker hangs: use another broker, or check the disk" : NULL;
+    server_step(s, &(struct fact){
+                       .kind = FACT_ROOM,
+                       .room = {disk->has_room, (size_t)disk->too_large, disk->is_scarce, hangs}});
+}
+
+void
 server_looked(struct server *s, const struct store_disk *disk)
 {
     bool turned = disk->has_room != s->embedded->disk.has_room ||
@@ -25,9 +37,7 @@ server_looked(struct server *s, const struct store_disk *disk)
     s->counters.file_bytes      = disk->file_bytes;
     s->counters.wal_bytes       = disk->wal_bytes;
     if (turned)
-        server_step(
-            s, &(struct fact){.kind = FACT_ROOM,
-                              .room = {disk->has_room, (size_t)disk->too_large, disk->is_scarce}});
+        server_tell_room(s);
 }
 
 /* ---- a file that is broken ---- */

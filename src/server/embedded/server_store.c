@@ -80,6 +80,8 @@ run_tend(struct server *s, struct tick_job *j)
         j->is_tidy = store_tend(s->embedded->store, j->idle) && j->idle;
     store_set_reserve(s->embedded->store, s->embedded->reserve_bytes);
     store_look(s->embedded->store);
+    if (j->is_probe)
+        store_write_probe(s->embedded->store, store_job_now(s));
     j->disk            = *store_disk(s->embedded->store);
     j->is_hold_overdue = store_is_hold_overdue(s->embedded->store);
 }
@@ -235,6 +237,7 @@ on_tend_done(struct server *s, struct tick_job *j)
     }
     s->embedded->is_tidy =
         j->is_tidy && !is_read && s->counters.commits == s->embedded->commits_tended;
+    disk_watch_on_tick_done(&s->embedded->disk_watch, j->is_probe);
     server_looked(s, &j->disk);
     retention_review_wait(s);
     if (j->is_hold_overdue)
@@ -263,6 +266,7 @@ on_store_job_done(void *ctx, void *job)
 {
     struct server    *s = ctx;
     struct store_job *j = job;
+    s->embedded->jobs_done++;
     switch (j->kind) {
     case JOB_COMMIT:
         on_commit_done(s, &j->commit);
@@ -346,18 +350,30 @@ server_start_background_work(struct server *s, struct background_work *w)
     w->done(w);
 }
 
-/* Each second: others may fill the disk while nothing is published. */
-void
-server_on_tend(void *ctx)
+static void
+submit_tick(struct server *s)
 {
-    struct server    *s         = ctx;
     struct store_job *j         = store_job_new(JOB_TICK);
     j->tend.idle                = s->counters.commits == s->embedded->commits_tended;
     j->tend.is_tidy             = j->tend.idle && s->embedded->is_tidy;
     j->tend.sync_interval_ms    = s->config->sync_interval;
+    j->tend.is_probe            = disk_watch_sees_hang(&s->embedded->disk_watch);
     s->embedded->commits_tended = s->counters.commits;
-    loop_timer_set(s->loop, &s->embedded->tend, mono_after(server_now(s), TEND_MS));
     store_job_submit(s, j);
+}
+
+/* Each second: others may fill the disk while nothing is published. */
+void
+server_on_tend(void *ctx)
+{
+    struct server *s        = ctx;
+    uint64_t       progress = s->embedded->jobs_done + store_writes(s->embedded->store).syncs;
+    loop_timer_set(s->loop, &s->embedded->tend, mono_after(server_now(s), TEND_MS));
+    if (disk_watch_on_second(&s->embedded->disk_watch, progress, s->config->disk_timeout))
+        submit_tick(s);
+    if (disk_watch_sees_hang(&s->embedded->disk_watch) !=
+        broker_readiness(server_broker(s), server_now(s)).disk_hangs)
+        server_tell_room(s);
     server_tick_tls(s);
     troubles_tick(s);
     mqtt_server_tick(s->mqtt);

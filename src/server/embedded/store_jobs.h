@@ -68,6 +68,7 @@ struct tick_job {
      * work, as after a retention step. After housekeeping, the job sets it to true if `idle` is set
      * and nothing is left to do, and to false otherwise. */
     bool              is_tidy;
+    bool              is_probe; /* see disk_watch.h */
     uint64_t          sync_interval_ms;
     struct store_disk disk;            /* result: the state of the disk */
     bool              is_hold_overdue; /* result: store_is_hold_overdue() */

@@ -3,6 +3,7 @@
 #include "store/store_private.h"
 
 #include <errno.h>
+#include <time.h>
 
 void
 wal_sync_init(struct wal_sync *w)
@@ -25,11 +26,44 @@ wal_sync_fini(struct wal_sync *w)
     pthread_cond_destroy(&w->has_ended);
 }
 
+/* These belong to the process, because their reader watches while the stores are freed. */
+static _Atomic uint32_t running_syncs;
+static _Atomic uint64_t waiting_since_ms;
+
+static uint64_t
+read_clock_ms(void)
+{
+    struct timespec now;
+    clock_gettime(CLOCK_MONOTONIC, &now);
+    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+}
+
+int
+watched_sync(sqlite3_file *file, int flags)
+{
+    if (running_syncs == 0)
+        waiting_since_ms = read_clock_ms();
+    running_syncs++;
+    int rc           = file->pMethods->xSync(file, flags);
+    waiting_since_ms = read_clock_ms();
+    running_syncs--;
+    return rc;
+}
+
+uint64_t
+store_sync_wait_ms(void)
+{
+    if (running_syncs == 0)
+        return 0;
+    uint64_t since_ms = waiting_since_ms; /* before the clock, so that it is not later */
+    return read_clock_ms() - since_ms;
+}
+
 static void
 sync_or_exit(struct wal_sync *w)
 {
     errno = 0;
-    if (w->wal->pMethods->xSync(w->wal, SQLITE_SYNC_NORMAL) != SQLITE_OK)
+    if (watched_sync(w->wal, SQLITE_SYNC_NORMAL) != SQLITE_OK)
         sql_exit_after_failed_sync(errno);
     ++*w->count;
 }

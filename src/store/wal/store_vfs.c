@@ -73,7 +73,7 @@ sync_file(sqlite3_file *file, int flags)
     if (rc != SQLITE_OK)
         return rc;
     if (!h->sync) {
-        rc = REAL(file, xSync, flags);
+        rc = watched_sync(FILE_OF(file)->real, flags);
         if (rc == SQLITE_OK && h->meter)
             h->meter->syncs++;
     } else if (h->gather && gather_postpones_sync(h->gather)) {

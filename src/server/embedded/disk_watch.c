@@ -1,0 +1,30 @@
+#include "server/embedded/disk_watch.h"
+
+#include "base/trace.h"
+
+bool
+disk_watch_on_second(struct disk_watch *w, uint64_t progress, uint64_t timeout_ms)
+{
+    bool was_queued   = w->is_tick_queued;
+    w->stuck_ms       = was_queued && progress == w->progress ? w->stuck_ms + 1000 : 0;
+    w->progress       = progress;
+    w->is_tick_queued = true;
+    if (timeout_ms > 0 && w->stuck_ms >= timeout_ms) {
+        if (!disk_watch_sees_hang(w))
+            tracef(
+                TRACE_ERROR,
+                "the disk has not answered for %llu s, so publishes are refused: check the disk, "
+                "or raise disk-timeout if it is only slow",
+                (unsigned long long)(w->stuck_ms / 1000));
+        w->probes_left = DISK_PROBES;
+    }
+    return !was_queued;
+}
+
+void
+disk_watch_on_tick_done(struct disk_watch *w, bool was_probe)
+{
+    w->is_tick_queued = false;
+    if (was_probe && --w->probes_left == 0)
+        tracef(TRACE_INFO, "the disk answers again");
+}

@@ -1,0 +1,39 @@
+/* disk_watch.h - decides when a disk hangs, and when it works again.
+ *
+ * A dying SD card or a lost network disk reports no error: its calls just do not return.  The
+ * broker gives the store's thread a small job each second, the tick.  The disk *hangs* when a tick
+ * has waited for `disk-timeout`, and neither a job nor a sync has ended in that time.  Syncs count
+ * because a commit behind a checkpoint needs four of them, and a disk that is merely slow should
+ * keep its work.  The watch counts seconds instead of reading a clock, so a stall of the whole
+ * process does not blame the disk.
+ *
+ * A broker with a hanging disk refuses publishes, so it has no commits that could show a recovery.
+ * Each tick therefore writes a probe, until DISK_PROBES have ended without a new hang.  At all
+ * other times an idle broker writes nothing, and notices a hang only after its next write. */
+#ifndef SERVER_EMBEDDED_DISK_WATCH_H
+#define SERVER_EMBEDDED_DISK_WATCH_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+enum { DISK_PROBES = 5 };
+
+/* A zeroed struct is the initial state. */
+struct disk_watch {
+    bool     is_tick_queued;
+    uint64_t progress, stuck_ms;
+    uint32_t probes_left;
+};
+
+static inline bool
+disk_watch_sees_hang(const struct disk_watch *w)
+{
+    return w->probes_left > 0;
+}
+
+/* Call this each second.  `progress` counts the jobs and syncs that have ended, and a `timeout_ms`
+ * of 0 is no limit.  Returns true if the caller has to queue a tick; only one waits at a time. */
+bool disk_watch_on_second(struct disk_watch *w, uint64_t progress, uint64_t timeout_ms);
+void disk_watch_on_tick_done(struct disk_watch *w, bool was_probe);
+
+#endif
