@@ -16,7 +16,7 @@ groups:
   - alert: HearsayDiskRefusesWrites
     expr: hearsay_disk_works == 0
     labels: {severity: critical}
-    annotations: {summary: "{{ $labels.instance }} refuses publishes: its disk is full or refuses writes"}
+    annotations: {summary: "{{ $labels.instance }} refuses publishes: its disk is full, refuses writes, or hangs"}
   - alert: HearsayNatsDisconnected # this alarm and the next are for engine = jetstream
     expr: hearsay_nats_connected == 0
     labels: {severity: critical}
@@ -35,6 +35,11 @@ groups:
     for: 1m
     labels: {severity: warning}
     annotations: {summary: "{{ $labels.instance }} does not reach all other brokers"}
+  - alert: HearsayMemberIll
+    expr: hearsay_member_ill == 1
+    for: 2m
+    labels: {severity: warning}
+    annotations: {summary: "{{ $labels.member }} cannot store, is behind or is unreachable: see hearsay status at {{ $labels.instance }}"}
   - alert: HearsayLacksMessages
     expr: hearsay_lack > 0 and delta(hearsay_lack[2m]) >= 0
     for: 1m

@@ -189,6 +189,30 @@ put_older(const struct view *all, const char *what, const char *format)
     mem_free(member);
 }
 
+static bool
+has_text(const struct view *of, const char *key, struct str text)
+{
+    return view_get(of, key) && json_text_is(view_get(of, key), text);
+}
+
+static void
+put_ill_members(const struct view *all)
+{
+    struct json_value item;
+    struct view       member;
+    struct str        rest = view_items(view_get(all, "members"));
+    while (view_next(&rest, &item) && view_open(&member, item.raw)) {
+        bool is_behind = has_text(&member, "health", STR("behind"));
+        if (!is_behind && !has_text(&member, "health", STR("cannot store")))
+            continue;
+        printf("%shealth%s       ", colour_escape(COLOUR_BAD), colour_escape(COLOUR_RESET));
+        put(is_behind ? "%.*s is behind, and lacks messages of other brokers: check its network "
+                        "and its log\n"
+                      : "%.*s cannot store: its disk is full, fails or hangs\n",
+            view_get(&member, "address"));
+    }
+}
+
 static const struct table_column stream_column[] = {
     {.key = "name", .title = "STREAM"},
     {.key = "up", .title = "UP", .bad = "no"},
@@ -257,6 +281,7 @@ put_head(const struct view *all)
     }
     put(", disk %.*s\n", view_get(all, "disk"));
     put_warning(all);
+    put_ill_members(all);
     printf("coordinator  ");
     put_member(all, "coordinator", "none yet");
     put(", epoch %.*s\n", view_get(all, "epoch"));
@@ -393,6 +418,8 @@ show(struct hearsay *h, bool json, bool clear)
             return -1; /* it cannot list its topics either */
         putchar('\n');
     }
+    if (has_text(&all, "disk", STR("hanging")))
+        return -1; /* the broker cannot list its topics then */
     const struct hearsay_pair param[] = {{"limit", "10"}, {"early", "1"}};
     code                              = view_ask_topics(&all, h, NAME, param, 2, false);
     if (code < 0)

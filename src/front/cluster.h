@@ -28,7 +28,7 @@ struct cluster_member {
      *   linked       this broker has a direct link to the member
      *   reachable    the member can be reached, directly or through others
      *   able         the member can be elected: it is ready, is no newcomer, has a working disk
-     *                with room, and has been up for 3 s
+     *                with room, is not behind an able peer, and has been up for 3 s
      *   away         the member has announced that it is stopping
      *   coordinator  the member is the coordinator */
     bool self, linked, reachable, able, away, coordinator;
@@ -41,9 +41,21 @@ struct cluster_member {
     uint32_t links;  /* bit i is set if this member and cluster_view.member[i] hear each other */
     /* Number of messages that this broker has on disk and the member is not known to have.  It is 0
      * for this broker, and CLUSTER_UNKNOWN for a member that is not linked. */
-    uint64_t lag;
-    uint64_t heard_ms; /* time since the last news of the member, direct or through others */
+    uint64_t     lag;
+    uint64_t     heard_ms; /* time since the last news of the member, direct or through others */
+    enum illness illness;  /* always ILLNESS_NONE with `jetstream` */
 };
+
+/* Returns the word for the member's state that operators see. */
+static inline const char *
+cluster_member_health(const struct cluster_member *m)
+{
+    if (!m->reachable)
+        return "unreachable";
+    if (m->illness != ILLNESS_NONE)
+        return m->illness == ILLNESS_NO_STORE ? "cannot store" : "behind";
+    return m->able ? "ok" : "not ready";
+}
 
 /* The strings in a view are borrowed from the engine.  Use them before returning to the loop, and
  * before the next server_cluster(). */

@@ -15,14 +15,17 @@ export function judgeBrokers(c) {
   const gone = c.members.filter(m => !m.reachable && !m.away);
   const silent = gone.filter(m => m.heard_ms !== null).map(m => m.heard_ms / 1000);
   if (c.engine?.problem) return ["bad", `${name} refuses publishes: ${c.engine.problem}`];
-  if (c.disk !== "ok") return ["bad", `The disk of ${name} is full: it refuses publishes`];
+  if (c.disk !== "ok") return ["bad", `The disk of ${name} is ${c.disk}: it refuses publishes`];
   const down = c.engine?.streams.filter(stream => !stream.up) ?? [];
   if (down.length > 0) return ["warn", `${count(down.length)} of ${many(c.engine.streams.length, "stream")} down: ${down[0].problem}`];
   if (gone.length > 0) {
     const time = silent.length > 0 ? ` for ${duration(Math.min(...silent))}` : "";
     return ["bad", `${count(gone.length)} of ${many(c.members.length, "broker")} unreachable${time}`];
   }
+  const diskless = c.members.find(m => m.health === "cannot store"), behind = c.members.find(m => m.health === "behind");
+  if (diskless) return ["bad", `${nameOf(diskless)} cannot store: its disk is full, fails or hangs`];
   if (!c.ready) return ["warn", c.missing > 0 ? `${name} is fetching ${many(c.missing, "message")}` : `${name} is looking for the other brokers`];
+  if (behind) return ["warn", `${nameOf(behind)} is behind the other brokers`];
   const stopped = c.members.filter(m => m.away);
   if (stopped.length > 0) return ["warn", `${many(stopped.length, "broker")} stopped`];
   const alone = c.members.length === 1;

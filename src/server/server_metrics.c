@@ -5,6 +5,7 @@
 #include "base/blob.h"
 #include "core/members/bully.h"
 #include "core/gossip/gossip.h"
+#include "core/log/batch.h"
 #include "core/log/journal.h"
 #include "core/members/roster.h"
 #include "core/unstored.h"
@@ -80,6 +81,21 @@ render_alarm_metrics(const struct server *s, struct buf *out)
                      (unsigned long long)r.alarms_on);
 }
 
+static void
+render_member_metrics(const struct server *s, struct buf *out)
+{
+    struct cluster_view view;
+    char                address[ADDR_TEXT_BYTES];
+    server_cluster(s, &view);
+    HEAD(member_ill, gauge, "1 when the member cannot store, is behind, or is unreachable");
+    for (uint32_t i = 0; i < view.member_count; i++) {
+        const struct cluster_member *m = &view.member[i];
+        addr_text(&m->addr, address);
+        buf_sayf(out, "hearsay_member_ill{member=\"%s\"} %d\n", address,
+                 !m->reachable || m->illness != ILLNESS_NONE);
+    }
+}
+
 void
 server_render_metrics(const struct server *s, struct buf *out)
 {
@@ -117,6 +133,8 @@ server_render_metrics(const struct server *s, struct buf *out)
 #undef STATISTICS
 #undef EMBEDDED
 #undef METRIC
+    if (b)
+        render_member_metrics(s, out);
     if (!list_is_empty(&s->connectors)) {
         render_connector_metrics(s, out);
         render_connector_errors(s, out);

@@ -103,6 +103,8 @@ members(struct buf *out, const struct cluster_view *v)
         links(out, v, m->links);
         number_or_null(out, "lag", m->lag);
         number_or_null(out, "heard_ms", m->heard_ms);
+        field(out, "health");
+        render_text(out, str_of(cluster_member_health(m)));
         render(out, STR("}"));
     }
     render(out, STR("]"));
@@ -231,7 +233,7 @@ http_cluster(struct conn *c, struct http_conn *h, const struct http_ask *ask)
     flag(out, "ready", v.ready.kind == READINESS_READY);
     number(out, "missing", v.ready.missing);
     field(out, "disk");
-    render(out, v.disk_works ? STR("\"ok\"") : STR("\"full\""));
+    render_text(out, str_of(v.ready.disk_hangs ? "hanging" : v.disk_works ? "ok" : "full"));
     number(out, "lamport", v.lamport);
     number(out, "stamp", v.stamp);
     coordinator(out, &v);
@@ -323,7 +325,8 @@ detail_of(const struct server *s, const struct readiness *r, char *text, size_t 
         return text;
     case READINESS_FULL:
     case READINESS_DISK:
-        return "the disk is full or refuses writes; reading continues";
+        return r->disk_hangs ? "the disk hangs: a write has not ended within disk-timeout"
+                             : "the disk is full or refuses writes; reading continues";
     case READINESS_STREAMS:
         return r->stream_problem;
     case READINESS_ENGINE:

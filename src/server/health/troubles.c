@@ -22,6 +22,7 @@
 enum {
     /* These count ticks, so the time in which the broker stands still does not count. */
     OUTAGE_S = 30,   /* a shorter outage, such as a restart, is not a trouble */
+    BEHIND_S = 60,   /* brokers that are behind each other, as after a partition, get more time */
     CALM_S   = 5,    /* a trouble ends when its fault has been absent for this long */
     LOSS_S   = 3600, /* a lost reading is a fault for this long */
 
@@ -150,6 +151,12 @@ check_members(struct troubles *t, const struct cluster_view *view)
         if (!m->self && !m->reachable)
             note_fault(t, make_subject(BROKERS, name, "gone"), OUTAGE_S,
                        "The broker %s is gone: %s cannot reach it.", name, t->self);
+        else if (m->illness == ILLNESS_BEHIND && (m->able || !m->self))
+            note_fault(t, make_subject(BROKERS, name, m->able ? "replication" : "gone"),
+                       m->able ? BEHIND_S : OUTAGE_S,
+                       "The broker %s is behind, and lacks messages of other brokers: check its "
+                       "network and its log.",
+                       name);
         else if (!m->self && !m->able)
             note_fault(t, make_subject(BROKERS, name, "gone"), OUTAGE_S,
                        "The broker %s cannot serve: its disk is full or fails, or it is not ready.",
@@ -238,7 +245,8 @@ check_disk(struct troubles *t, const struct server *s, const struct cluster_view
     uint64_t               free_bytes   = s->counters.disk_free_bytes;
     uint64_t               wanted_bytes = find_fault(t, subject) ? mark.high_bytes : mark.low_bytes;
     if (!view->disk_works)
-        note_fault(t, subject, 0, "The disk of the broker %s is full or fails.", t->self);
+        note_fault(t, subject, 0, "The disk of the broker %s %s.", t->self,
+                   view->ready.disk_hangs ? "hangs" : "is full or fails");
     else if (s->counters.disk_bytes > 0 && free_bytes < wanted_bytes)
         note_fault(t, subject, 0, "The disk of the broker %s will soon be full: %llu MiB are free.",
                    t->self, (unsigned long long)(free_bytes >> 20));
@@ -349,7 +357,7 @@ troubles_tick(struct server *s)
         sections_put(s, SECTION_TROUBLES, hash64(str_of(t->self)),
                      c->self_alarms && lines.n > 0 ? buf_str(&lines) : STR(""), true);
     buf_fini(&lines);
-    if (view.ready.kind == READINESS_READY && !has_own_trouble(t))
+    if (view.ready.kind == READINESS_READY && !view.ready.is_relieved && !has_own_trouble(t))
         heartbeat_send_if_due(&t->heartbeat, s->loop, c->heartbeat_url);
 }
 

@@ -21,6 +21,8 @@ enum {
     WINDOW_SUM_MAX = 2000, /* parallel times batch, over all hooks */
     DEFINE_MS      = 1000, /* a definition that has not taken effect is repeated after this time */
     WARNING_MS     = 60000,
+    STATUS_AGE_MS_MAX =
+        10000, /* a coordinator that hands out messages sends a status each second */
 };
 _Static_assert(2 * WINDOW_SUM_MAX + HOOKS_MAX * HOOK_LOOKAHEAD < GROUP_LEASES_MAX,
                "hooks that are all down must leave some leases to clients");
@@ -267,6 +269,18 @@ server_post_sample(struct conn *c, const struct hook_sample *sample, hook_sample
     return ERR_NOTFOUND;
 }
 
+/* Returns why messages do not reach the hook although it asks for them, or NULL. */
+static const char *
+find_starvation(const struct server *s, const struct group *g)
+{
+    if (server_readiness(s).are_jobs_late)
+        return "its messages are late, because this broker or the coordinator is behind: check "
+               "the network between the brokers";
+    if (mono_since(server_now(s), group_status(g)->arrived_at) > STATUS_AGE_MS_MAX)
+        return "no coordinator hands out its messages: look for a member that is not able";
+    return NULL;
+}
+
 static void
 report_hook(void *ctx, struct connector_report *report)
 {
@@ -295,6 +309,10 @@ report_hook(void *ctx, struct connector_report *report)
         report->last_error_time = h->obstacle_time;
     } else if (h->duty != DUTY_SEND) {
         report->state = CONNECTOR_STARTING;
+    } else if (g && report->state == CONNECTOR_UP && find_starvation(h->server, g)) {
+        report->state           = CONNECTOR_PAUSED;
+        report->last_error      = find_starvation(h->server, g);
+        report->last_error_time = server_wall(h->server);
     }
 }
 

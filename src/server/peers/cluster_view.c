@@ -61,6 +61,7 @@ member_of(const struct server *s, uint8_t slot)
         .shares      = broker_knows_shares(server_broker(s), slot),
         .lag         = CLUSTER_UNKNOWN,
         .heard_ms    = heard_ms(m, now),
+        .illness     = broker_illness(server_broker(s), slot),
     };
     if (m->linked)
         it.lag = lag_of(broker_journal(server_broker(s)), slot);

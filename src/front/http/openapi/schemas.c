@@ -467,6 +467,7 @@ static const struct api_field member[] = {
     {"links", "string[]", "the members with which it is linked"},
     {"lag", "integer|null", "how many messages it is not known to have"},
     {"heard_ms", "integer|null", "the age of the latest information about it"},
+    {"health", "'ok'|'cannot store'|'behind'|'not ready'|'unreachable'", ""},
     {0},
 };
 
@@ -584,7 +585,7 @@ static const struct api_field cluster[] = {
     {"self", "Identity", ""},
     {"ready", "boolean", ""},
     {"missing", "integer", "messages that this broker must fetch to become ready"},
-    {"disk", "'ok'|'full'", ""},
+    {"disk", "'ok'|'full'|'hanging'", ""},
     {"lamport", "integer", "the broker's Lamport clock"},
     {"stamp", "integer", "the highest Lamport time on its disk"},
     {"coordinator", "Identity|null", ""},
