@@ -243,6 +243,37 @@ def test_each_broker_keeps_its_own_listeners(tmp_path):
         assert re.findall("address = (.*)", (second / "hearsay.conf").read_text()) == ["10.8.0.2:1885"]
 
 
+def test_each_broker_keeps_its_own_options(tmp_path):
+    # Broken if one broker calls the heartbeat of the other, or a new invitation replaces a value that belongs to the invited broker.
+    first, second = tmp_path / "hearsay.conf", tmp_path / "second/hearsay.conf"
+    (tmp_path / "first.csv").write_text("localhost,3000\n")
+    first.write_text("bind = 0.0.0.0\nlog-file = first.log\npeers = first.csv\nretention = 1y\n"
+                     '[topic "a"]\nstore = no\n[broker]\nHEARTBEAT_URL = http://localhost:9/first\n')
+    done = ok("invite", "localhost:3100", cwd=tmp_path)
+    assert b"first" not in base64.b64decode(done.stdout[len(BEGIN):-len(END)]) and "leaves out heartbeat-url" in done.stderr
+    assert join(second.parent, done.stdout).returncode == 0
+    assert {"bind = 0.0.0.0", "log-file = hearsay.log"} <= set(second.read_text().split("\n"))
+
+    own = ["bind = 127.0.0.1", "log-file = own.log", "peers = own.csv", "accept-empty = yes", 'heartbeat-url = "http://localhost:9/a;b"']
+    (second.parent / "own.csv").write_text("localhost,3000\n")
+    second.write_text(re.sub("(bind|log-file) = .*\n", "", second.read_text()) + "\n".join(own))
+    first.write_text(first.read_text().replace("1y", "2y"))
+    for _ in range(2):
+        assert join(second.parent, ok("invite", "localhost:3100", cwd=tmp_path).stdout).returncode == 0
+        assert {*own, "retention = 2y"} <= set(second.read_text().split("\n"))
+
+
+def test_the_heartbeat_in_an_earlier_invitation_is_left_out(tmp_path):
+    # Broken if an invitation of 0.4.0, which has the URL of its author, is refused, or passes that URL on.
+    key, conf = ok("key", cwd=tmp_path).stdout.encode(), tmp_path / "hearsay.conf"
+    invitation = pack((b"cluster.key", key), (b"hearsay.conf", b"cluster-key = cluster.key\nheartbeat-url = http://localhost:9/first\n"))
+    for urls in [], ["http://localhost:9/second"]:
+        done = join(tmp_path, invitation)
+        assert done.returncode == 0 and re.findall("heartbeat-url = (.*)", conf.read_text()) == urls, done.stderr
+        assert "heartbeat-url belongs to the other broker" in done.stderr and "/first" not in done.stderr
+        conf.write_text(conf.read_text() + "heartbeat-url = http://localhost:9/second\n")
+
+
 def test_a_replaced_first_broker_signs_again(tmp_path):
     # Broken if each of two brokers sends the user to the other one for a new certificate.
     lost, second, new = tmp_path / "lost", tmp_path / "second", tmp_path / "new"

@@ -142,6 +142,13 @@ draft_is_of_own_listener(const struct draft_line *l)
 }
 
 bool
+draft_is_own_option(const struct draft_line *l)
+{
+    const struct config_row *r = l->text && !l->header ? config_row_named(l->name) : NULL;
+    return r && r->scope != COPIED;
+}
+
+bool
 draft_names_file(const struct draft_line *l)
 {
     if (!l->text || l->value[0] == '\0')
@@ -150,8 +157,7 @@ draft_names_file(const struct draft_line *l)
         return str_holds(str_of(l->name), STR("-file")) || strcmp(l->name, "credentials") == 0 ||
                (strcmp(l->name, "key") == 0 && is_header_of(l->header, "jwt"));
     const struct config_row *r = config_row_named(l->name);
-    return r && strcmp(r->shape, "FILE") == 0 && strcmp(r->name, "log-file") != 0 &&
-           strcmp(r->name, "peers") != 0;
+    return r && strcmp(r->shape, "FILE") == 0 && r->scope == COPIED;
 }
 
 void

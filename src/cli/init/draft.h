@@ -57,7 +57,9 @@ bool draft_is_listener_address(const struct draft_line *l);
 /* Returns true for each line of a [listener "own-NAME"].  Such a section belongs to one broker: no
  * invitation carries or removes it. */
 bool draft_is_of_own_listener(const struct draft_line *l);
-/* Returns true if the value is the path of a file that the broker reads. */
+/* Returns true for an option that belongs to one broker, according to config.def. */
+bool draft_is_own_option(const struct draft_line *l);
+/* Returns true if the value is the path of a file that goes along with a copy of the options. */
 bool draft_names_file(const struct draft_line *l);
 /* A NULL value removes the line. */
 void draft_change(struct draft *d, struct draft_line *l, const char *value);

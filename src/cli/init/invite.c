@@ -278,7 +278,11 @@ static void
 rewrite_options(struct invite *v)
 {
     struct draft *d    = &v->draft;
-    const char   *bind = draft_get(d, "bind");
+    const char   *bind = draft_get(d, "bind"), *log_file = draft_get(d, "log-file");
+    if (draft_get(d, "heartbeat-url")[0] != '\0')
+        place_say(&v->place,
+                  "the invitation leaves out heartbeat-url: make sure that %s has a different one",
+                  draft_format_address(d, v->guest));
     if (draft_get(d, "shared-address")[0] != '\0' && !can_guest_share(v)) {
         place_say(&v->place,
                   "warning: %s does not get the shared address, because it is not another machine "
@@ -297,19 +301,17 @@ rewrite_options(struct invite *v)
                       "warning: the url of %s names localhost, which is another machine "
                       "for the new broker; write this machine's name there",
                       l->header->text);
-        if ((l->text && str_starts(str_of(l->text), STR(INVITED_BY))) ||
+        if (draft_is_own_option(l) || (l->text && str_starts(str_of(l->text), STR(INVITED_BY))) ||
             (draft_is_option(l, "join") &&
              strcasecmp(l->value, draft_format_address(d, v->guest)) == 0))
             draft_change(d, l, NULL);
     }
-    if (bind[strspn(bind, "0.:")] != '\0')
-        draft_set(d, "bind", NULL);
-    if (draft_get(d, "log-file")[0] != '\0')
+    if (bind[0] != '\0' && bind[strspn(bind, "0.:")] == '\0')
+        draft_set(d, "bind", bind);
+    if (log_file[0] != '\0')
         draft_set(d, "log-file", "hearsay.log");
     if (draft_get(d, "allowed-hosts")[0] != '\0')
         draft_add(d, "allowed-hosts", v->self.host);
-    draft_set(d, "accept-empty", NULL); /* the guest has to wait for the users */
-    draft_set(d, "peers", NULL);
     draft_set(d, "data", INIT_DATA);
     draft_set(d, "host", v->guest.host);
     draft_set(d, "port", draft_format(d, "%ld", v->guest.port));

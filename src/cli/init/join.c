@@ -12,6 +12,7 @@
 #include "cli/stop.h"
 #include "io/file.h"
 #include "io/resolve.h"
+#include "server/config/config_row.h"
 
 #include <errno.h>
 #include <signal.h>
@@ -36,8 +37,9 @@ static const struct command_line usage = {
         "and messages from the cluster when it starts.\n\n"
         "If the broker is already a member of that cluster, it keeps its data, and gets\n"
         "the new options and certificates. The previous options are saved in\n"
-        "hearsay.conf.old. The broker also keeps 'bind', and each [listener] whose name\n"
-        "begins with \"own-\".\n\n"
+        "hearsay.conf.old. The broker also keeps the options that belong to it alone,\n"
+        "such as 'bind' and 'heartbeat-url', and each [listener] whose name begins\n"
+        "with \"own-\".\n\n"
         "If the invitation has a shared address, the command sets up keepalived, and needs root.",
     .examples = "  hearsay join --dir broker < invitation\n"
                 "  sudo hearsay join --service\n",
@@ -83,6 +85,20 @@ read_input(const struct place *p, struct buf *text)
            (n >= 0 || place_say(p, "cannot read standard input: %s", strerror(error)));
 }
 
+/* An invitation from release 0.4.0 has the heartbeat-url of the broker that wrote it. */
+static void
+drop_foreign_options(struct join *j)
+{
+    for (struct draft_line *l = j->draft.first; l; l = l->next)
+        if (draft_is_own_option(l) && config_row_named(l->name)->scope == OWN) {
+            place_say(&j->place,
+                      "the invitation's %s belongs to the other broker, and is left out: make sure "
+                      "that this broker has a different one",
+                      l->name);
+            draft_change(&j->draft, l, NULL);
+        }
+}
+
 static bool
 read_invitation(struct join *j)
 {
@@ -94,6 +110,7 @@ read_invitation(struct join *j)
     if (!ok || why)
         return why && place_say(&j->place, "%s", why);
     draft_append(&j->draft, bundle_find(&j->bundle, INIT_CONFIG)->text);
+    drop_foreign_options(j);
     if (j->is_for_container && draft_get(&j->draft, "shared-address")[0] != '\0')
         return place_say(&j->place,
                          "a broker in a container cannot take over the shared address of "
@@ -167,9 +184,10 @@ take_over_member(struct join *j)
                          "the invitation is for %s:%s, but the broker here is %s:%s: invite it by "
                          "that name, or move that broker's files away",
                          host, port, draft_get(&j->former, "host"), draft_get(&j->former, "port"));
+    for (const struct draft_line *l = j->former.first; l; l = l->next)
+        if (draft_is_own_option(l) && l->value[0] != '\0')
+            draft_set(&j->draft, l->name, l->value);
     draft_set(&j->draft, "data", draft_data_dir(&j->former));
-    if (draft_get(&j->former, "bind")[0] != '\0')
-        draft_set(&j->draft, "bind", draft_get(&j->former, "bind"));
     bool has_own_listener = false;
     for (const struct draft_line *l = j->former.first; l; l = l->next) {
         if (!draft_is_of_own_listener(l) || (l != l->header && l->name[0] == '\0'))

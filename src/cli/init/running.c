@@ -2,6 +2,7 @@
 
 #include "cli/local_admin.h"
 #include "cli/print/view.h"
+#include "server/config/config_row.h"
 
 static bool
 is_among(const char *name, const char *names)
@@ -51,7 +52,8 @@ compare_option(struct running *r, struct draft *d, const struct place *p, const 
                          "the broker runs with a flag or variable, which an invitation would "
                          "lack: first write '%s = %s' into %s",
                          name, value, p->config);
-    if (!is_among(name, "config, data, bind, default-listen, allowed-hosts"))
+    const struct config_row *known = config_row_named(name);
+    if ((!known || known->scope == COPIED) && !is_among(name, "default-listen, allowed-hosts"))
         place_say(p,
                   "warning: the invitation lacks the option %s of the broker's flags or variables",
                   name);
