@@ -115,12 +115,15 @@ find_able_peers(const struct broker *b, struct mono now)
     return view.reachable & view.able & ~(1u << ROSTER_SELF);
 }
 
-/* Two brokers that are behind each other both stay able, because neither would do better. */
+/* Two brokers that are behind each other both stay able, because neither would do better.  So do
+ * brokers that lack the same messages: the sender's uplink is then the bottleneck, and the
+ * cluster's work should not move behind it. */
 static bool
 is_behind_able_peer(const struct broker *b, struct mono now)
 {
     uint32_t better = b->lag.ahead & ~b->lag.behind;
-    return better != 0 && (better & find_able_peers(b, now)) != 0;
+    uint32_t able   = better != 0 ? find_able_peers(b, now) : 0;
+    return (able & better) != 0 && (able & b->lag.alike) == 0;
 }
 
 void

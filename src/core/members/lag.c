@@ -25,9 +25,16 @@ find_due_head(const struct stream *s, uint32_t slot)
     return head;
 }
 
-/* Returns true if the member still lacks a message of its round.  Also adds to lag->ahead. */
+static void
+compare_peers(struct lag *lag, const struct stream *s, uint64_t seq, uint32_t peers)
+{
+    for (uint32_t slot = 0; slot < MEMBERS_MAX; slot++)
+        *(s->known[slot] >= seq ? &lag->ahead : &lag->alike) |= peers & 1u << slot;
+}
+
+/* Returns true if the member still lacks a message of its round. */
 static bool
-check_round(struct lag *lag, const struct journal *j, uint32_t slot)
+check_round(struct lag *lag, const struct journal *j, uint32_t slot, uint32_t peers)
 {
     const struct vector *wanted  = &lag->round[slot].wanted;
     bool                 is_open = false;
@@ -37,8 +44,8 @@ check_round(struct lag *lag, const struct journal *j, uint32_t slot)
             head_at(s, slot) >= find_due_head(s, slot))
             continue;
         is_open = true;
-        for (uint32_t peer = 0; slot == ROSTER_SELF && peer < MEMBERS_MAX; peer++)
-            lag->ahead |= (uint32_t)(s->known[peer] > s->held) << peer;
+        if (slot == ROSTER_SELF && lag->round[slot].age_ms >= LAG_BEHIND_MS)
+            compare_peers(lag, s, wanted->at[i].seq, peers);
     }
     return is_open;
 }
@@ -68,7 +75,7 @@ lag_review(struct lag *lag, const struct journal *j, uint32_t peers, struct mono
             continue;
         }
         round->age_ms += passed_ms < STEP_MS_MAX ? passed_ms : STEP_MS_MAX;
-        if (check_round(lag, j, slot)) {
+        if (check_round(lag, j, slot, peers)) {
             lag->behind |= (uint32_t)(round->age_ms >= LAG_BEHIND_MS) << slot;
             continue;
         }
@@ -77,7 +84,7 @@ lag_review(struct lag *lag, const struct journal *j, uint32_t peers, struct mono
         begin_round(round, j, slot);
     }
     if (!(lag->behind >> ROSTER_SELF & 1))
-        lag->ahead = 0;
+        lag->ahead = lag->alike = 0;
 }
 
 void

@@ -23,8 +23,10 @@ struct lag {
         struct vector wanted;
         uint64_t      age_ms;
     } round[MEMBERS_MAX];
-    uint32_t    behind;
-    uint32_t    ahead; /* while this broker is behind: the peers whose messages it has lacked */
+    uint32_t behind;
+    /* While this broker is behind: the peers that had messages for which it waited too long, and
+     * those that lacked some of them as well. */
+    uint32_t    ahead, alike;
     struct mono looked_at;
 };
 
