@@ -31,8 +31,9 @@ void server_run(struct server *s);
 bool server_failed(const struct server *s);
 void server_stop(struct server *s);
 void server_free(struct server *s);
-/* Call this between server_run() and server_free().  If the disk hangs, the whole process then
- * exits with 1 when the time for a stop is over. */
+/* Call the first before server_open(), and the second between server_run() and server_free().  If
+ * the disk hangs, the whole process then exits with 1 when the time for a stop is over. */
+void server_watch_syncs(void);
 void server_guard_exit(const struct server *s);
 
 /* Logs the addresses of the TCP listeners on other ports than the main one. */

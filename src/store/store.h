@@ -134,9 +134,10 @@ void                     store_look(struct store *s);
 const struct store_disk *store_disk(const struct store *s);
 /* Writes and syncs one page, unless the store refuses commits or the disk has no room. */
 void store_write_probe(struct store *s, struct wall now);
-/* Returns for how long syncs of any store of this process have been running without one of them
- * ending; 0 if none runs.  Any thread may call it at any time. */
-uint64_t store_sync_wait_ms(void);
+/* Has `on_sync` called before and after each sync of any store of this process, on the thread that
+ * waits for it.  Call this before the first store is opened. */
+typedef void store_sync_observer(bool begins);
+void         store_observe_syncs(store_sync_observer *on_sync);
 /* Returns the bytes that the log takes in the file, or those of all used pages until retention has
  * measured the rest (store_survey.h).  Call it on the store's thread. */
 uint64_t store_log_bytes(struct store *s);

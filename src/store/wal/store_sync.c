@@ -3,7 +3,6 @@
 #include "store/store_private.h"
 
 #include <errno.h>
-#include <time.h>
 
 void
 wal_sync_init(struct wal_sync *w)
@@ -26,37 +25,23 @@ wal_sync_fini(struct wal_sync *w)
     pthread_cond_destroy(&w->has_ended);
 }
 
-/* These belong to the process, because their reader watches while the stores are freed. */
-static _Atomic uint32_t running_syncs;
-static _Atomic uint64_t waiting_since_ms;
+static store_sync_observer *observer;
 
-static uint64_t
-read_clock_ms(void)
+void
+store_observe_syncs(store_sync_observer *on_sync)
 {
-    struct timespec now;
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+    observer = on_sync;
 }
 
 int
 watched_sync(sqlite3_file *file, int flags)
 {
-    if (running_syncs == 0)
-        waiting_since_ms = read_clock_ms();
-    running_syncs++;
-    int rc           = file->pMethods->xSync(file, flags);
-    waiting_since_ms = read_clock_ms();
-    running_syncs--;
+    if (observer)
+        observer(true);
+    int rc = file->pMethods->xSync(file, flags);
+    if (observer)
+        observer(false);
     return rc;
-}
-
-uint64_t
-store_sync_wait_ms(void)
-{
-    if (running_syncs == 0)
-        return 0;
-    uint64_t since_ms = waiting_since_ms; /* before the clock, so that it is not later */
-    return read_clock_ms() - since_ms;
 }
 
 static void
