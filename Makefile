@@ -55,9 +55,9 @@ endif
 
 # The files that match the pattern $(2) in the folder $(1), at any depth.
 files_in  = $(wildcard $(1)/$(2)) $(foreach d,$(wildcard $(1)/*/.),$(call files_in,$(d:/.=),$(2)))
-# The server and its fronts call each other: they are one archive.
-# The sums of series are in one archive with the store, whose statistics keep them.
-parts_of  = $(1) $(if $(filter server,$(1)),front) $(if $(filter store,$(1)),series)
+# The server and its fronts call each other: they are one archive, which also has the layers.
+LAYERS    = history
+parts_of  = $(1) $(if $(filter server,$(1)),front $(LAYERS))
 src_of    = $(filter-out %_test.c,$(foreach f,$(call parts_of,$(1)),$(call files_in,src/$(f),*.c)))
 obj_of    = $(patsubst %.c,$(BUILD)/%.o,$(call src_of,$(1)))
 FOLDERS   = base core codec store io server client load cli
@@ -115,11 +115,12 @@ $(BUILD)/libllhttp.a: $(LLHTTP_OBJ)
 	rm -f $@ && $(AR) rcs $@ $^
 
 # The schema is kept as SQL and embedded as strings.
-$(BUILD)/gen/%.inc: src/store/%.sql
+vpath %.sql src/store src/history/store
+$(BUILD)/gen/%.inc: %.sql
 	@mkdir -p $(@D)
 	sed 's/\\/\\\\/g; s/"/\\"/g; s/^/"/; s/$$/\\n"/' $< > $@
-SCHEMA := $(patsubst src/store/%.sql,$(BUILD)/gen/%.inc,$(wildcard src/store/*.sql))
-$(BUILD)/src/store/store_schema.o $(addprefix $(BUILD)/src/store/statistics/,file.o bundle.o): $(SCHEMA)
+SCHEMA := $(patsubst %.sql,$(BUILD)/gen/%.inc,$(notdir $(wildcard src/store/*.sql src/history/store/*.sql)))
+$(BUILD)/src/store/store_schema.o $(addprefix $(BUILD)/src/history/store/,file.o bundle.o): $(SCHEMA)
 
 # So is the page for browsers.
 $(BUILD)/gen/page.inc: tools/embed $(wildcard src/page/*)
@@ -168,10 +169,10 @@ $(call programs_in,src/base): $(call lib_of,base)
 $(call programs_in,src/core): $(call lib_of,core base)
 $(call programs_in,src/codec): $(call lib_of,codec llhttp core base)
 $(call programs_in,src/store): $(BUILD)/tests/store_kit.o $(call lib_of,store io codec core base)
-$(call programs_in,src/series): $(call lib_of,store io codec core base)
+$(call programs_in,src/history/store): $(BUILD)/tests/store_kit.o
 $(call programs_in,src/io): $(call lib_of,io base)
 $(call programs_in,src/io): TEST_WRAP = budget_is_spent
-$(call programs_in,src/server) $(call programs_in,src/front): $(call lib_of,server store io codec llhttp core base)
+$(foreach f,server front $(LAYERS),$(call programs_in,src/$(f))): $(call lib_of,server store io codec llhttp core base)
 $(call programs_in,src/client): $(call lib_of,client io codec llhttp base)
 $(call programs_in,src/cli): $(call lib_of,cli server client load store io codec llhttp core base)
 $(BUILD)/sim/tests $(BUILD)/tests/scenario/tests: $(call lib_of,sim store codec llhttp core base)
@@ -197,13 +198,14 @@ page-load: $(BUILD)/hearsay
 .PHONY: page-load
 
 # With TSAN=1: those of the folders that have threads.
-threads: $(foreach f,io server front client,$(call programs_in,src/$(f)))
+threads: $(foreach f,io server front client $(filter-out history,$(LAYERS)),$(call programs_in,src/$(f)))
 	tools/run-tests $^
 .PHONY: threads
 
 # With SAN=1: the short tests of the folders that parse bytes from outside.  Whole folders are named, so
 # that the test of a new parser is included.
-PARSER_FOLDERS = base codec core/types core/topics io series front server client cli
+PARSER_FOLDERS = base codec core/types core/topics io front server client cli \
+                 $(filter-out history,$(LAYERS)) $(addprefix history/,decode series influx http server)
 test-parsers: $(foreach f,$(PARSER_FOLDERS),$(call programs_in,src/$(f)))
 	tools/run-tests --short $^
 .PHONY: test-parsers

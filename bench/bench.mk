@@ -70,7 +70,7 @@ bench-history: $(BUILD)/hearsay $(BUILD)/bench/history
 #   make bench-readings BENCH='years floods'   the statistics; bench/readings --help lists the parts
 bench-readings: $(BUILD)/hearsay $(BUILD)/bench/replay
 	bench/readings --build $(BUILD) $(BENCH)
-$(BUILD)/bench/replay: $(BUILD)/bench/replay.o $(call lib_of,store io codec core base)
+$(BUILD)/bench/replay: $(BUILD)/bench/replay.o $(call lib_of,server store io codec core base)
 	$(CC) $(LDFLAGS) -o $@ $^ $(LIBS)
 .PHONY: bench-readings
 

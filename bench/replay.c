@@ -7,8 +7,8 @@
  * It reads lines of the form "MILLISECONDS<tab>TOPIC<tab>BODY", in the order of their times.  It
  * prints their numbers as Telegraf's line protocol, so that other databases get the same values. */
 #include "base/blob.h"
-#include "series/decode.h"
-#include "store/statistics/statistics.h"
+#include "history/decode/decode.h"
+#include "history/store/statistics.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -5,8 +5,8 @@
 #include "base/big_endian.h"
 #include "base/hash.h"
 #include "base/utf8.h"
-#include "series/block.h"
-#include "series/body_fields.h"
+#include "history/series/block.h"
+#include "history/decode/body_fields.h"
 
 #include <math.h>
 #include <stdlib.h>

@@ -4,7 +4,7 @@
 #define TESTS_INFLUX_KIT_H
 
 #include "core/topics/filter.h"
-#include "front/influx/query.h"
+#include "history/influx/query.h"
 
 #include <stdio.h>
 

@@ -3,8 +3,8 @@
 #define TESTS_LINE_KIT_H
 
 #include "core/topics/filter.h"
-#include "series/decode.h"
-#include "series/line_protocol.h"
+#include "history/decode/decode.h"
+#include "history/decode/line_protocol.h"
 
 /* Checks that the message of a parsed line has exactly its names, types and values. */
 static inline void

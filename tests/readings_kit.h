@@ -8,8 +8,8 @@
 #include "base/varint_buf.h"
 #include "core/topics/deletions.h"
 #include "core/types/vector.h"
-#include "store/statistics/exchange.h"
-#include "store/statistics/keeper.h"
+#include "history/store/exchange.h"
+#include "history/store/keeper.h"
 #include "tests/store_kit.h"
 
 #define START_MS (20000 * DAY_MS)

@@ -13,7 +13,7 @@ ARM_SOURCES  = $(call files_in,src,*.c) $(call files_in,sim,*.c) \
                $(wildcard bench/*.c examples/*.c tests/*.c tests/scenario/*.c tests/crash/*.c tests/fuzz/*.c)
 ARM_STAMPS   = $(ARM_SOURCES:%.c=$(ARM)/%.ok)
 
-$(ARM)/src/store/store_schema.ok $(addprefix $(ARM)/src/store/statistics/,file.ok bundle.ok): $(SCHEMA)
+$(ARM)/src/store/store_schema.ok $(addprefix $(ARM)/src/history/store/,file.ok bundle.ok): $(SCHEMA)
 $(ARM)/src/front/http/http_page.ok: $(BUILD)/gen/page.inc
 $(ARM)/src/server/jetstream/nats_link.ok: $(BUILD)/gen/nats-$(NATS).stamp
 $(ARM)/%.ok: %.c Makefile tools/check-32.mk

@@ -16,5 +16,5 @@ covered: $(BUILD)/hearsay $(TESTS)
 	tools/run-tests $(COVER_FIRST)
 	tools/cover $(BUILD) $(COVER_PURE)
 	tools/run-tests --short $(filter-out $(COVER_FIRST),$(TESTS))
-	tools/cover $(BUILD) $(filter-out $(COVER_PURE),$(addprefix src/,$(FOLDERS) front series))
+	tools/cover $(BUILD) $(filter-out $(COVER_PURE),$(addprefix src/,$(FOLDERS) front $(LAYERS)))
 #: make cover               how much of each folder the tests run; a folder below its floor fails

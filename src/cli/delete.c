@@ -1,7 +1,7 @@
 /* `hearsay delete`: deletes messages at all brokers, and reports where their bytes are gone. */
 #include "base/hash.h"
-#include "cli/correction.h"
-#include "cli/delete_preview.h"
+#include "cli/history/correction.h"
+#include "cli/history/delete_preview.h"
 #include "cli/print/progress.h"
 #include "cli/print/view.h"
 

@@ -9,7 +9,7 @@
 #include "io/notify.h"
 #include "server/core_access.h"
 #include "server/server_private.h"
-#include "server/statistics/statistician.h"
+#include "history/server/statistician.h"
 
 enum { STOP_POLL_MS = 10 };
 

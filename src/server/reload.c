@@ -13,7 +13,7 @@
 #include "server/sections/announcements.h"
 #include "server/sections/runner.h"
 #include "server/server_private.h"
-#include "server/statistics/statistician.h"
+#include "history/server/statistician.h"
 
 #include <stdio.h>
 

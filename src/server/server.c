@@ -30,7 +30,7 @@
 #include "server/sections/reconciler.h"
 #include "server/sections/sections.h"
 #include "server/server_notify.h"
-#include "server/statistics/statistician.h"
+#include "history/server/statistician.h"
 #include "server/peers/server_take.h"
 #include "server/health/troubles.h"
 #include "server/health/heartbeat.h"

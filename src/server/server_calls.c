@@ -13,7 +13,7 @@
 #include "front/access.h"
 #include "front/drain.h"
 #include "front/inquiry.h"
-#include "front/statistics.h"
+#include "history/server/statistics.h"
 #include "front/take.h"
 #include "io/clock.h"
 #include "server/embedded/embedded.h"

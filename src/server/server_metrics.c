@@ -10,7 +10,7 @@
 #include "core/members/roster.h"
 #include "core/unstored.h"
 #include "front/connectors.h"
-#include "front/statistics.h"
+#include "history/server/statistics.h"
 #include "front/render.h"
 #include "server/embedded/embedded.h"
 

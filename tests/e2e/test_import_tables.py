@@ -1,4 +1,4 @@
-"""docs/reference/IMPORT.md with a real broker. The forms of tables are in src/cli/data/table_test.c."""
+"""docs/reference/IMPORT.md with a real broker. The forms of tables are in src/cli/history/table_test.c."""
 
 import os
 import resource

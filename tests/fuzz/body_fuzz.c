@@ -1,7 +1,7 @@
 /* body_fuzz.c - any message gives a valid sample, which survives being stored in a block.
  *
  * The input is the body, optionally followed by a form feed and the headers. */
-#include "series/decode.h"
+#include "history/decode/decode.h"
 #include "tests/block_kit.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);

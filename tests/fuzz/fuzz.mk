@@ -15,8 +15,9 @@
 T            ?= 60
 FUZZ_CC      ?= clang
 # Only the code that the targets link is instrumented, which is a third of the tree.
-FUZZ_FOLDERS ?= base core/types core/topics core/log codec store server/config front/influx
-FUZZ_FILES    = $(patsubst %,src/%.c,io/entropy io/file io/portable io/resolve io/secret front/websocket front/http/hosts \
+FUZZ_FOLDERS ?= base core/types core/topics core/log codec store server/config \
+                $(addprefix history/,decode series store influx)
+FUZZ_FILES    = $(patsubst %,src/%.c,io/entropy io/file io/portable io/resolve io/secret io/zone front/websocket front/http/hosts \
                   front/decimal front/inquiry front/render front/http/origin server/access/users server/jetstream/message server/jetstream/nats_url \
                   server/jetstream/notice server/jetstream/subject server/conn/proxy_header server/jwt/jwt server/jwt/jwt_keys)
 FUZZ          = $(BUILD)/fuzz
@@ -53,7 +54,7 @@ $(FUZZ_TARGETS): %: $(FUZZ)/%
 $(FUZZ)/llhttp/%.o: $(LLHTTP)/%.c tests/fuzz/fuzz.mk
 	@mkdir -p $(@D)
 	$(FUZZ_CC) $(FUZZ_FLAGS) -fsanitize=fuzzer-no-link -c -o $@ $<
-$(FUZZ)/src/store/store_schema.o $(addprefix $(FUZZ)/src/store/statistics/,file.o bundle.o): $(SCHEMA)
+$(FUZZ)/src/store/store_schema.o $(addprefix $(FUZZ)/src/history/store/,file.o bundle.o): $(SCHEMA)
 $(FUZZ)/%.o: %.c tests/fuzz/fuzz.mk
 	@mkdir -p $(@D)
 	$(FUZZ_CC) $(FUZZ_FLAGS) -fsanitize=fuzzer-no-link -c -o $@ $<

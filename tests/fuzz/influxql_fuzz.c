@@ -1,7 +1,7 @@
 /* influxql_fuzz.c - any bytes as a query: it ends soon, and its answer is an error or valid JSON.
  */
 #include "base/utf8.h"
-#include "series/body_fields.h"
+#include "history/decode/body_fields.h"
 #include "tests/influx_kit.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);

@@ -57,7 +57,7 @@ meters_read_value(const struct caller *c, uint32_t index, uint64_t *number)
 
 /* ---- readings ---- */
 
-/* Writes a page (store/statistics/pages.h) with one reading in an hour of the last years. */
+/* Writes a page (history/store/pages.h) with one reading in an hour of the last years. */
 static void
 write_rows(struct buf *page, const char *field)
 {
@@ -146,7 +146,7 @@ is_being_undone(const struct meter_reading *r)
 }
 
 /* A broker shows a correction that it has acknowledged, until it starts again or its statistics
- * pause.  After a failed write, only the log answers for a while (store/statistics/query.h). */
+ * pause.  After a failed write, only the log answers for a while (history/store/query.h). */
 static void
 check_shown_point(const struct caller *c, const struct meter_reading *shown)
 {

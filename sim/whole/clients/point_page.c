@@ -1,7 +1,7 @@
 #include "sim/whole/clients/point_page.h"
 
 #include "base/varint_buf.h"
-#include "series/block.h"
+#include "history/series/block.h"
 
 void
 point_page_write(struct buf *page, const char *topic, int64_t ms, uint32_t number,

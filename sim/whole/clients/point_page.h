@@ -1,4 +1,4 @@
-/* point_page.h - the page with which a meter imports one point (store/statistics/points.h). */
+/* point_page.h - the page with which a meter imports one point (history/store/points.h). */
 #ifndef SIM_WHOLE_CLIENTS_POINT_PAGE_H
 #define SIM_WHOLE_CLIENTS_POINT_PAGE_H
 

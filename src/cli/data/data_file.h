@@ -8,7 +8,7 @@
 
 #include "cli/data/new_file.h"
 #include "cli/print/progress.h"
-#include "store/statistics/bundle.h"
+#include "history/store/bundle.h"
 #include "store/whole/whole.h"
 
 #include <limits.h>

@@ -5,7 +5,7 @@
 #include "cli/args/range_options.h"
 #include "cli/cli.h"
 #include "cli/data/csv_cell.h"
-#include "cli/data/export_history.h"
+#include "cli/history/export_history.h"
 #include "cli/data/new_file.h"
 #include "cli/print/plain.h"
 #include "cli/print/progress.h"

@@ -6,7 +6,7 @@
  * with all their properties.  If a topic already has a retained message at the target, that message
  * is assumed to be newer, and stays unless --replace is given. */
 #include "cli/cli.h"
-#include "cli/data/import_history.h"
+#include "cli/history/import_history.h"
 #include "cli/data/import_lines.h"
 #include "cli/data/mqtt_link.h"
 #include "cli/find_broker.h"

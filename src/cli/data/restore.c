@@ -3,7 +3,7 @@
 #include "cli/data/data_file.h"
 #include "cli/find_broker.h"
 #include "io/lockdir.h"
-#include "store/statistics/outline.h"
+#include "history/store/outline.h"
 
 #include <errno.h>
 #include <stdio.h>

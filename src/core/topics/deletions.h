@@ -20,7 +20,7 @@
  * the field.  The log still has these readings, so a removal is never retired.
  *
  * An *undo*, the kind DELETE_UNDO, is a deletion by id of the pages of an import.  Its fifth line
- * says in which rows their points lie (store/statistics/footprint.h).
+ * says in which rows their points lie (history/store/footprint.h).
  *
  * A deletion also covers the copies that brokers make of a message: the record in which it waits
  * while it is delayed, its publication when it is due, its dead letters, and the states of alarms.

@@ -6,7 +6,7 @@
 #include "core/types/vector.h"
 #include "front/http/http_preparse.h"
 #include "front/http/http_groups.h"
-#include "front/http/http_points.h"
+#include "history/http/http_points.h"
 #include "front/http/http_poll.h"
 #include "front/http/http_range.h"
 #include "front/http/http_refusal.h"

@@ -8,7 +8,7 @@
 #include "front/rates.h"
 #include "front/reload.h"
 #include "front/render.h"
-#include "front/statistics.h"
+#include "history/server/statistics.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -9,7 +9,7 @@
 #include "front/mutes.h"
 #include "front/releases.h"
 #include "front/render.h"
-#include "series/summary.h"
+#include "history/series/summary.h"
 
 struct listing {
     struct conn *conn;

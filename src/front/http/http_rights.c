@@ -6,7 +6,7 @@
 
 #include "front/access.h"
 #include "front/render.h"
-#include "front/statistics.h"
+#include "history/server/statistics.h"
 #include "front/stranger.h"
 
 enum err

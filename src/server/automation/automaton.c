@@ -6,7 +6,7 @@
 #include "base/text.h"
 #include "base/trace.h"
 #include "core/topics/filter.h"
-#include "series/reading.h"
+#include "history/decode/reading.h"
 #include "server/automation/join.h"
 #include "server/config/config.h"
 #include "server/expressions/fields.h"

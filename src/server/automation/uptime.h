@@ -9,7 +9,7 @@
 #define SERVER_AUTOMATION_UPTIME_H
 
 #include "base/buf.h"
-#include "series/summary.h"
+#include "history/series/summary.h"
 
 enum { UPTIME_SPANS_MAX = 32 };
 

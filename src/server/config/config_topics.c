@@ -6,7 +6,7 @@
 #include "base/text.h"
 #include "core/topics/filter.h"
 #include "core/types/types_expiry.h"
-#include "series/zone.h"
+#include "io/zone.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -6,7 +6,7 @@
 #define SERVER_CONN_CONNECTIONS_H
 
 #include "base/pool.h"
-#include "front/databases.h"
+#include "history/server/databases.h"
 #include "front/http/hosts.h"
 #include "io/tls.h"
 #include "server/conn/conn.h"

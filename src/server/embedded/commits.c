@@ -11,7 +11,7 @@
 #include "server/keys.h"
 #include "server/access/access.h"
 #include "server/peers/server_take.h"
-#include "server/statistics/statistician.h"
+#include "history/server/statistician.h"
 
 /* a group ends at this many messages while retention has work */
 enum { RETAINING_MESSAGES = 2048 };

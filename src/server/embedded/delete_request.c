@@ -17,14 +17,14 @@
 #include "core/types/page.h"
 #include "core/types/vector.h"
 #include "front/delays.h"
-#include "front/renames.h"
-#include "front/statistics.h"
+#include "history/server/renames.h"
+#include "history/server/statistics.h"
 #include "front/users.h"
 #include "io/entropy.h"
-#include "series/ids.h"
+#include "history/series/ids.h"
 #include "server/embedded/store_jobs.h"
-#include "server/embedded/undo.h"
-#include "server/statistics/statistician.h"
+#include "history/server/undo.h"
+#include "history/server/statistician.h"
 
 enum {
     PAGE_BYTES         = 1 << 20,

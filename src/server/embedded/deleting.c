@@ -7,7 +7,7 @@
 #include "server/dispatch/delays.h"
 #include "server/dispatch/dispatch.h"
 #include "server/embedded/embedded.h"
-#include "server/statistics/statistician.h"
+#include "history/server/statistician.h"
 
 enum { ROWS_MAX = 128 }; /* in one commit */
 

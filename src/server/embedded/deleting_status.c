@@ -7,7 +7,7 @@
 #include "core/members/roster.h"
 #include "front/releases.h"
 #include "server/embedded/embedded.h"
-#include "server/statistics/statistician.h"
+#include "history/server/statistician.h"
 
 #include <stdio.h>
 

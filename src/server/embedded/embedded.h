@@ -13,7 +13,7 @@
 
 #include "server/core_access.h"
 #include "server/embedded/deleting.h"
-#include "server/embedded/renaming.h"
+#include "history/server/renaming.h"
 #include "server/embedded/disk_watch.h"
 #include "server/embedded/lost_records.h"
 #include "server/server_private.h"

@@ -9,7 +9,7 @@
 #include "server/peers/peers.h"
 #include "server/peers/server_take.h"
 #include "server/sections/announcements.h"
-#include "server/statistics/statistician.h"
+#include "history/server/statistician.h"
 
 #include "base/blob.h"
 #include "base/check.h"

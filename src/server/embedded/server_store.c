@@ -6,7 +6,7 @@
 #include "io/clock.h"
 #include "server/access/gate.h"
 #include "server/peers/peers.h"
-#include "server/statistics/statistician.h"
+#include "history/server/statistician.h"
 #include "server/health/troubles.h"
 
 enum {

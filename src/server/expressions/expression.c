@@ -9,7 +9,7 @@
 #include "core/topics/deny.h"
 #include "core/topics/filter.h"
 #include "io/clock.h"
-#include "series/reading.h"
+#include "history/decode/reading.h"
 #include "server/expressions/expression_form.h"
 #include "server/expressions/fields.h"
 #include "server/expressions/threshold.h"

@@ -1,6 +1,6 @@
 #include "server/expressions/expression_types.h"
 
-#include "series/reading.h"
+#include "history/decode/reading.h"
 #include "server/expressions/expression_form.h"
 
 #include <ctype.h>

@@ -4,7 +4,7 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
-#include "series/reading.h"
+#include "history/decode/reading.h"
 
 enum { CACHE_BYTES = 1 << 20, ITEM_BYTES_MAX = UINT16_MAX, SLOTS = 8192 };
 

@@ -1,7 +1,7 @@
 #include "server/expressions/threshold.h"
 
 #include "base/mem.h"
-#include "series/reading.h"
+#include "history/decode/reading.h"
 #include "server/expressions/expression_form.h"
 
 #include <sqlite3.h>

@@ -4,7 +4,7 @@
 #include "base/text.h"
 #include "core/types/types_text.h"
 #include "front/connectors.h"
-#include "front/statistics.h"
+#include "history/server/statistics.h"
 #include "io/tls.h"
 #include "server/health/disk_mark.h"
 #include "server/health/heartbeat.h"

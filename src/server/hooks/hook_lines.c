@@ -6,7 +6,7 @@
 #include "base/mem.h"
 #include "front/decimal.h"
 #include "front/render.h"
-#include "series/line_protocol.h"
+#include "history/decode/line_protocol.h"
 #include "server/config/config.h"
 
 /* Line protocol cannot express a control character, a backslash before a separator, or a # at the

@@ -10,7 +10,7 @@
 #ifndef SERVER_HOOKS_HOOK_LINES_H
 #define SERVER_HOOKS_HOOK_LINES_H
 
-#include "series/decode.h"
+#include "history/decode/decode.h"
 
 /* A zeroed struct from mem_new() is ready. */
 struct hook_lines {

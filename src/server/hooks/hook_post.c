@@ -7,7 +7,7 @@
 #include "core/types/types_text.h"
 #include "front/render.h"
 #include "io/clock.h"
-#include "series/body_fields.h"
+#include "history/decode/body_fields.h"
 
 #include <ctype.h>
 #include <openssl/core_names.h>

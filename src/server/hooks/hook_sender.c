@@ -7,7 +7,7 @@
 #include "front/past.h"
 #include "io/clock.h"
 #include "io/http_client.h"
-#include "series/reading.h"
+#include "history/decode/reading.h"
 #include "server/hooks/hook_audit.h"
 #include "server/hooks/hook_cache.h"
 #include "server/hooks/hook_lines.h"

@@ -8,7 +8,7 @@
 #include "front/inquiry.h"
 #include "front/render.h"
 #include "front/session_store.h"
-#include "front/statistics.h"
+#include "history/server/statistics.h"
 #include "front/take.h"
 #include "server/peers/peers.h"
 #include "server/services.h"

@@ -20,7 +20,7 @@
 #include "front/deletions.h"
 #include "server/dispatch/delays.h"
 #include "server/dispatch/dispatch.h"
-#include "server/embedded/renaming.h"
+#include "history/server/renaming.h"
 #include "server/peers/peers.h"
 #include "server/sections/sections.h"
 

@@ -1,0 +1,147 @@
+/* `hearsay rename`: lets a topic or a field begin with the past of another one. */
+#include "base/check.h"
+#include "cli/history/correction.h"
+#include "cli/print/view.h"
+#include "codec/http_url.h"
+
+#include <stdio.h>
+
+#define NAME "rename"
+
+enum { CONNECT_MS = 3000, ANSWER_MS = 600000 };
+
+static const struct option_row rows[] = {
+    CLI_BROKER_ROWS,
+    {"at", OPTION_PATH, NULL, "TIME",
+     "use the readings of OLD up to this time [the first reading of NEW, or now]"},
+    {"list", OPTION_FLAG, NULL, "", "list the renames"},
+    {"undo", OPTION_FLAG, NULL, "", "undo the rename of OLD"},
+    {"json", OPTION_FLAG, NULL, "", "print the broker's JSON answer unchanged"},
+};
+static const struct command_line usage = {
+    .name         = NAME,
+    .operands     = "[OLD [NEW]]",
+    .about        = "Shows the history of OLD as the earlier history of NEW, in charts, 'hearsay\n"
+                    "history' and InfluxQL, on all brokers. Both names are topics, or both are\n"
+                    "TOPIC#FIELD. No data is moved, and messages keep their topics. Requires the\n"
+                    "admin role.",
+    .operands_max = 2,
+    .examples     = "  hearsay rename zigbee/hall zigbee/hall-2\n"
+                    "  hearsay rename 'tele/plug/SENSOR#ENERGY.Power' 'shelly/plug#apower'\n"
+                    "  hearsay rename --list\n"
+                    "  hearsay rename --undo zigbee/hall\n",
+    CLI_ROWS(rows),
+};
+
+static void
+describe_list(const struct view *answer, struct buf *out)
+{
+    struct json_value item;
+    struct view       one;
+    for (struct str rest = view_items(view_get(answer, "renames"));
+         view_next(&rest, &item) && view_open(&one, item.raw);) {
+        view_show_member(out, "", &one, "from");
+        view_show_member(out, " -> ", &one, "to");
+        view_show_member(out, "  before ", &one, "at");
+        if (view_get(&one, "problem"))
+            view_show_member(out, ": ", &one, "problem");
+        buf_sayf(out, "\n");
+    }
+    if (out->n == 0)
+        fprintf(stderr, "there are no renames\n");
+}
+
+static void
+describe_change(const struct view *answer, struct buf *out)
+{
+    view_show_member(out, "", answer, "to");
+    if (!view_get(answer, "readings")) {
+        view_show_member(out, " no longer begins with the past of ", answer, "from");
+        buf_sayf(out, "\n");
+        return;
+    }
+    view_show_member(out, " now begins with the past of ", answer, "from");
+    view_show_member(out, " before ", answer, "at");
+    view_show_member(out, " (readings: ", answer, "readings");
+    buf_sayf(out, ")\n");
+    if (view_count(answer, "later") > 0) {
+        view_show_member(out, "Later readings stay with the old name (", answer, "later");
+        buf_sayf(out, "). To include them, undo this, and repeat it with --at now.\n");
+    } else if (view_count(answer, "readings") == 0) {
+        fprintf(
+            stderr,
+            "hearsay " NAME
+            ": this broker has no numbers under the old name. If that is misspelt, use --undo\n");
+    }
+}
+
+static enum hearsay_status
+send_rename(struct hearsay *h, const struct options *o, const char *at, const char **body,
+            size_t *bytes)
+{
+    const char *const param[][2] = {{"from", o->operand[0]}, {"to", o->operand[1]}, {"at", at}};
+    struct buf        form       = {0};
+    for (size_t i = 0; i < sizeof param / sizeof *param && param[i][1]; i++) {
+        buf_sayf(&form, "%s%s=", i > 0 ? "&" : "", param[i][0]);
+        CHECK(http_query_encode(&form, str_of(param[i][1])) == ERR_OK);
+    }
+    const struct hearsay_request request = {"POST", "/renames", "application/x-www-form-urlencoded",
+                                            form.p, form.n};
+    enum hearsay_status          status  = hearsay_send(h, &request, body, bytes);
+    buf_fini(&form);
+    return status;
+}
+
+static int
+run_request(struct hearsay *h, const struct options *o, const char *at)
+{
+    struct view answer;
+    struct buf  out = {0};
+    const char *body;
+    size_t      bytes;
+    /* Without statistics, the broker reads its whole log. */
+    hearsay_set_timeouts(h, CONNECT_MS, ANSWER_MS);
+    enum hearsay_status status =
+        o->operand_count == 0 ? hearsay_call(h, "GET", "/renames", &body, &bytes)
+        : o->operand_count == 1
+            ? hearsay_delete(h, "/renames", &(struct hearsay_pair){"from", o->operand[0]}, 1, &body,
+                             &bytes)
+            : send_rename(h, o, at, &body, &bytes);
+    if (status != HEARSAY_OK)
+        return correction_fail(NAME, h, status);
+    if (!view_open(&answer, str_of(body))) {
+        cli_sayf(o, "%s does not answer like a Hearsay broker\n", hearsay_broker(h));
+        return EXIT_ERROR;
+    }
+    if (options_flag(o, "json"))
+        buf_sayf(&out, "%s", body);
+    else
+        (o->operand_count == 0 ? describe_list : describe_change)(&answer, &out);
+    bool is_written = cli_write(NAME, buf_str(&out));
+    buf_fini(&out);
+    return is_written ? EXIT_OK : EXIT_ERROR;
+}
+
+int
+cli_rename(int argc, char **argv)
+{
+    struct options o;
+    char           at[WALL_TEXT_BYTES];
+    int            code = options_parse(&o, &usage, argc, argv);
+    if (code >= 0)
+        return code;
+    const char *given = options_text(&o, "at");
+    if (options_flag(&o, "list") != (o.operand_count == 0) ||
+        options_flag(&o, "undo") != (o.operand_count == 1) || (given && o.operand_count < 2)) {
+        cli_sayf(&o, "give OLD NEW, or --undo OLD, or --list\n");
+        return EXIT_USAGE;
+    }
+    if (given && !correction_read_time(given, at)) {
+        cli_sayf(&o, "--at takes " CORRECTION_TIMES "\n");
+        return EXIT_USAGE;
+    }
+    struct hearsay *h = cli_open(&o, NAME);
+    code              = h ? run_request(h, &o, given ? at : NULL) : EXIT_USAGE;
+    hearsay_close(h);
+    return code;
+}

@@ -1,0 +1,302 @@
+/* http_correction.c - the steps of http_correction.h, and DELETE /series/{topic}. */
+#include "history/http/http_correction.h"
+
+#include "base/blob.h"
+#include "base/mem.h"
+#include "base/utf8.h"
+#include "codec/http_url.h"
+#include "core/topics/filter.h"
+#include "core/types/types_text.h"
+#include "front/decimal.h"
+#include "front/deletions.h"
+#include "front/http/http_feature.h"
+#include "front/http/http_removal.h"
+#include "history/http/series_text.h"
+#include "front/releases.h"
+#include "history/server/renames.h"
+#include "front/render.h"
+#include "history/server/statistics.h"
+
+/* Times are written with four digits for the year. */
+#define TIME_MS_MIN INT64_C(-30610224000000)
+#define TIME_MS_MAX INT64_C(253402214400000)
+
+bool
+http_correction_refuse(struct conn *c, const char *detail)
+{
+    http_reply_problem(c, conn_state(c), 400, "bad_parameter", detail);
+    return false;
+}
+
+bool
+http_correction_admit(struct conn *c)
+{
+    struct http_problem p     = http_feature_problem(conn_server(c), FEATURE_CORRECTIONS);
+    const char         *older = server_find_older_member(conn_server(c), RELEASE_0_4_0);
+    if (p.status == 0 && older)
+        p = (struct http_problem){409, "older_broker", older};
+    if (p.status != 0)
+        http_reply_problem_with(c, conn_state(c), &p, NULL);
+    return p.status == 0;
+}
+
+bool
+http_correction_parse(struct conn *c, struct str form, const char *const *names, struct str *values,
+                      uint8_t *room)
+{
+    struct buf detail   = {0};
+    bool       is_valid = true;
+    for (struct str key, raw; is_valid && http_query_next(&form, &key, &raw); room += raw.n) {
+        size_t i = 0;
+        while (names[i] && !http_query_key_is(key, str_of(names[i])))
+            i++;
+        is_valid = names[i] && !values[i].p &&
+                   http_url_decode(raw.n > 0 ? raw : STR(""), room, &values[i]) == ERR_OK;
+    }
+    if (is_valid)
+        return true;
+    buf_sayf(&detail,
+             "a parameter is unknown, repeated or wrongly encoded, so nothing was changed: use");
+    for (size_t i = 0; names[i]; i++)
+        buf_sayf(&detail, " %s%c", names[i], names[i + 1] ? ',' : '\0');
+    http_correction_refuse(c, (const char *)detail.p);
+    buf_fini(&detail);
+    return false;
+}
+
+bool
+http_correction_parse_time(struct conn *c, struct str text, struct wall *time)
+{
+    return (http_time_parse(text, server_wall(conn_server(c)), time) && time->ms >= TIME_MS_MIN &&
+            time->ms <= TIME_MS_MAX) ||
+           http_correction_refuse(c, "a time cannot be read: give " HTTP_TIME_FORMS);
+}
+
+/* ---- reading a topic ---- */
+
+static void
+clear_tally(void *tally)
+{
+    *(struct tally *)tally = (struct tally){.first_ms = FAR_MS, .bare_times = SPAN_NONE};
+}
+
+static void
+tally_sample(void *tally, struct str topic, const struct sample *s,
+             const struct reading *const *readings)
+{
+    struct tally *t = tally;
+    (void)topic;
+    if (!readings[0])
+        return;
+    t->first_ms = time_min(t->first_ms, s->ms);
+    if (reading_is_number(readings[0])) {
+        const struct summary one = summary_of(reading_number(readings[0]), s->ms);
+        summary_merge(&t->numbers, &one);
+    } else {
+        t->text_count++;
+    }
+}
+
+static void
+tally_sum(void *tally, struct str topic, const struct series_sum *sum)
+{
+    struct tally *t = tally;
+    (void)topic;
+    if (sum->kind != SUM_EXACT)
+        t->bare_times = span_hull(t->bare_times, sum->times);
+    if (sum->values.count == 0)
+        return;
+    t->first_ms =
+        time_min(t->first_ms, sum->shape.is_known ? sum->shape.first_ms : sum->times.from);
+    summary_merge(&t->numbers, &sum->values);
+}
+
+static bool
+has_a_reading(void *tally, struct str topic)
+{
+    (void)topic;
+    return ((const struct tally *)tally)->first_ms < FAR_MS;
+}
+
+static void
+prepare_tally(struct correction_read *r)
+{
+    struct series_set *set       = &r->set;
+    bool               is_wanted = set->need != NEEDS_ALL;
+    clear_tally(&r->tally);
+    set->single_kinds = is_wanted ? KIND_TEXT | KIND_END : 0;
+    set->on_sample    = is_wanted ? tally_sample : NULL;
+    set->on_sum       = is_wanted ? tally_sum : NULL;
+    set->has_enough   = set->need == NEEDS_MESSAGES ? has_a_reading : NULL;
+    set->on_clear     = clear_tally;
+    set->ctx          = &r->tally;
+}
+
+static bool
+add_message(struct range_visitor *v, const struct entry *e)
+{
+    return series_add(&((struct correction_read *)v)->set, e);
+}
+
+bool
+http_correction_read(struct conn *c, struct correction_read *r, struct str topic, struct span times,
+                     int64_t step_count)
+{
+    struct series_set *set = &r->set;
+    series_clear(set);
+    prepare_tally(r);
+    if (!set->rules && (set->rules = server_reading_rules(conn_server(c))))
+        blob_keep(set->rules);
+    set->range       = times;
+    set->grid        = (struct grid){.step_ms   = (times.until - times.from - 1) / step_count + 1,
+                                     .offset_ms = times.from};
+    r->visitor.visit = add_message;
+    const struct range range = {.filter       = &topic,
+                                .filter_count = 1,
+                                .since        = {times.from},
+                                .until        = {times.until},
+                                .brief_bytes  = READING_BODY_BYTES_MAX,
+                                .series       = set->rules ? set : NULL,
+                                .corrected    = set};
+    return http_range_continue(c, &range, &r->visitor);
+}
+
+/* ---- removing readings ---- */
+
+struct removal {
+    struct correction_read read;
+    struct delete_request  request; /* its texts follow the struct */
+};
+
+static void
+on_removed(struct conn *c, const struct delete_result *result)
+{
+    if (result->err == ERR_LIMIT)
+        http_reply_problem(
+            c, conn_state(c), 507, "too_many",
+            "a limit is reached (8,192 removals of readings, 8 MiB of them, or 64 names of one "
+            "series): choose a span that includes earlier removals, or use the old names");
+    else
+        http_delete_reply(c, result);
+}
+
+/* Begins the answer's object. */
+static void
+render_found(struct buf *out, const struct removal *r)
+{
+    const struct series_set *set   = &r->read.set;
+    const struct tally      *t     = &r->read.tally;
+    const struct summary     all   = t->numbers;
+    const struct span        asked = {r->request.since.ms, r->request.before.ms};
+    char                     since[WALL_TEXT_BYTES], until[WALL_TEXT_BYTES];
+    wall_text(r->request.since, since);
+    wall_text(r->request.before, until);
+    buf_sayf(out, "{%s\"since\":\"%s\",\"until\":\"%s\",\"readings\":%llu,",
+             r->request.is_dry_run ? "" : "\"deleted\":true,", since, until,
+             (unsigned long long)all.count + t->text_count);
+    if (t->text_count > 0)
+        buf_sayf(out, "\"texts\":%llu,", (unsigned long long)t->text_count);
+    if (!span_includes(asked, span_hull(set->range, t->bare_times)))
+        render(out, STR("\"approximate\":true,"));
+    if (all.count > 0) {
+        render(out, STR("\"min\":"));
+        decimal_write_exact(out, all.min);
+        render(out, STR(",\"max\":"));
+        decimal_write_exact(out, all.max);
+        render(out, STR(","));
+    }
+    if (set->need != NEEDS_ALL)
+        return;
+    series_write_fields(set, out);
+    render(out, STR(","));
+}
+
+/* Returns true if another read has begun.  A bare row counts only in a range that has its start,
+ * and a user whose field has no readings needs the names of the other fields. */
+static bool
+continue_removal(struct conn *c, struct removal *r)
+{
+    struct series_set  *set        = &r->read.set;
+    const struct tally *t          = &r->read.tally;
+    const struct span   whole_rows = {span_hull(set->range, t->bare_times).from, set->range.until};
+    if (whole_rows.from < set->range.from)
+        return http_correction_read(c, &r->read, r->request.filter, whole_rows, 1);
+    if (t->first_ms == FAR_MS && set->need != NEEDS_ALL) {
+        set->need = NEEDS_ALL;
+        return http_correction_read(c, &r->read, r->request.filter, set->range, 1);
+    }
+    /* Other brokers may have more readings, so the removal is stored even if none is found. */
+    struct http_conn *h = conn_state(c);
+    buf_reset(&h->text);
+    render_found(&h->text, r);
+    enum err e = server_start_deletion(c, &r->request, on_removed);
+    if (e != ERR_OK)
+        on_removed(c, &(struct delete_result){.err = e});
+    return false;
+}
+
+static void
+on_counted(struct range_visitor *v, struct conn *c, const struct range_result *result)
+{
+    struct removal *r = (struct removal *)v;
+    if (http_range_end(c, result) && http_correction_admit(c) && continue_removal(c, r))
+        return;
+    series_fini(&r->read.set);
+    mem_free(r);
+}
+
+static bool
+read_removal(struct conn *c, const struct http_ask *ask, struct delete_request *r, uint8_t *text)
+{
+    enum { FIELD, SINCE, UNTIL, DRY_RUN, COUNT };
+    static const char *const names[COUNT + 1] = {"field", "since", "until", "dry-run"};
+    struct str               value[COUNT]     = {0}, topic;
+    uint8_t                  room[HTTP_HEAD_BYTES_MAX];
+    if (!http_correction_parse(c, ask->request->query, names, value, room + ask->param.n))
+        return false;
+    const struct str field = value[FIELD].p ? value[FIELD] : STR("");
+    r->kind                = DELETE_READINGS;
+    r->is_dry_run          = str_eq(value[DRY_RUN], STR("1"));
+    if (ask->body.n > 0)
+        return http_correction_refuse(
+            c, "this request takes no body: put its parameters into the URL");
+    if (value[DRY_RUN].p && !r->is_dry_run && !str_eq(value[DRY_RUN], STR("0")))
+        return http_correction_refuse(c, "dry-run must be 0 or 1");
+    if (http_read_filter(ask->param, room, &topic).status != 0 || topic_problem(topic))
+        return http_correction_refuse(
+            c, "readings are removed from one topic at a time: name it without wildcards");
+    if (field.n > FIELD_PATH_BYTES_MAX || !utf8_is_valid(field) || str_index(field, '\0') < field.n)
+        return http_correction_refuse(
+            c, "field must be a path of at most 256 bytes, such as ENERGY.Power");
+    if (!value[SINCE].p || !value[UNTIL].p)
+        return http_correction_refuse(c,
+                                      "give the span of the readings, with both since and until");
+    r->filter = str_copy(&text, topic);
+    r->field  = str_copy(&text, field);
+    return http_correction_parse_time(c, value[SINCE], &r->since) &&
+           http_correction_parse_time(c, value[UNTIL], &r->before) &&
+           (r->since.ms < r->before.ms ||
+            http_correction_refuse(c, "the span ends before it begins, or is empty: until must be "
+                                      "later than since (a duration counts back from now)"));
+}
+
+enum err
+http_remove_readings(struct conn *c, struct http_conn *h, const struct http_ask *ask)
+{
+    if (http_delete_must_wait(c, h))
+        return ERR_BUSY;
+    struct removal *r = mem_new(sizeof *r + TOPIC_BYTES_MAX + FIELD_PATH_BYTES_MAX);
+    bool            is_valid =
+        read_removal(c, ask, &r->request, (uint8_t *)(r + 1)) && http_correction_admit(c);
+    r->read.visitor.done    = on_counted;
+    r->read.set.field[0]    = r->request.field;
+    r->read.set.field_count = 1;
+    r->read.set.need        = NEEDS_POINTS;
+    if (!is_valid ||
+        !http_correction_read(c, &r->read, r->request.filter,
+                              (struct span){r->request.since.ms, r->request.before.ms}, 1)) {
+        series_fini(&r->read.set);
+        mem_free(r);
+    }
+    return ERR_OK;
+}

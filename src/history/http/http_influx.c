@@ -1,0 +1,259 @@
+/* http_influx.c - /query, /ping and /health of InfluxDB 1.x (docs/reference/INFLUXQL.md).
+ *
+ * A query runs as a chain of range reads.  The first one reads nothing: it only gets the query a
+ * turn on the reader's thread, where it is parsed.  So a query that waits holds only its text. */
+#include "front/http/http_range.h"
+
+#include "base/mem.h"
+#include "codec/http_url.h"
+#include "core/topics/filter.h"
+#include "front/access.h"
+#include "history/server/databases.h"
+#include "front/http/http_form.h"
+#include "history/http/http_points.h"
+#include "history/influx/query.h"
+#include "history/influx/syntax.h"
+#include "history/server/statistics.h"
+#include "history/decode/influx_topic.h"
+
+#include <stdio.h>
+
+#define HEADERS                                                                                    \
+    {                                                                                              \
+        {STR("X-Influxdb-Version"), STR(INFLUX_VERSION)},                                          \
+        {                                                                                          \
+            STR("X-Influxdb-Build"), STR("OSS")                                                    \
+        }                                                                                          \
+    }
+
+struct http_query {
+    struct range_visitor visitor; /* first, so that the callbacks find the struct */
+    struct influx_query *query;
+};
+
+/* ---- created databases ---- */
+
+static bool
+has_right_to_database(const struct conn *c, bool (*may)(const struct conn *, struct str),
+                      struct str         name)
+{
+    struct buf filter = {0};
+    buf_sayf(&filter, INFLUX_TOPIC_PREFIX);
+    influx_topic_add_name(&filter, name);
+    buf_sayf(&filter, "/#");
+    bool has_right = !filter_problem(buf_str(&filter)) && may(c, buf_str(&filter));
+    buf_fini(&filter);
+    return has_right;
+}
+
+static void
+note_created_databases(struct conn *c, const struct influx_query *query)
+{
+    struct created_databases *all   = server_created_databases(conn_server(c));
+    uint32_t                  index = 0;
+    for (struct str name; (name = influx_query_next_created(query, &index)).p;) {
+        bool is_new = name.n < CREATED_NAME_BYTES && str_index(name, 0) == name.n;
+        for (int i = 0; i < CREATED_DATABASES_MAX; i++)
+            is_new &= !str_eq(name, str_of(all->name[i]));
+        if (is_new && has_right_to_database(c, conn_may_publish_some, name))
+            snprintf(all->name[all->next++ % CREATED_DATABASES_MAX], CREATED_NAME_BYTES, "%.*s",
+                     STR_ARG(name));
+    }
+}
+
+static struct str
+list_created_databases(struct conn *c, struct buf *out)
+{
+    const struct created_databases *all = server_created_databases(conn_server(c));
+    buf_reset(out);
+    for (int i = 0; i < CREATED_DATABASES_MAX; i++)
+        if (all->name[i][0] != '\0' &&
+            has_right_to_database(c, conn_may_subscribe, str_of(all->name[i])))
+            buf_sayf(out, "%s%c", all->name[i], 0);
+    return buf_str(out);
+}
+
+/* ---- the reads ---- */
+
+static bool
+visit_message(struct range_visitor *v, const struct entry *e)
+{
+    return influx_query_visit(((struct http_query *)v)->query, e);
+}
+
+static bool
+wants_topic(struct range_visitor *v, struct str topic)
+{
+    return influx_query_wants_topic(((struct http_query *)v)->query, topic);
+}
+
+static bool
+do_work(struct range_visitor *v)
+{
+    return influx_query_work(((struct http_query *)v)->query);
+}
+
+static void
+send_answer(struct conn *c, struct influx_query *query)
+{
+    const struct http_header headers[] = HEADERS;
+    const char              *problem;
+    struct buf              *answer = influx_query_answer(query, &problem);
+    note_created_databases(c, query);
+    if (answer)
+        http_range_reply(c,
+                         &(struct http_said){
+                             .status = 200, .type = HTTP_JSON, .extra = headers, .extra_count = 2},
+                         answer);
+    else
+        http_reply_problem(c, conn_state(c), 400, "bad_query", problem);
+}
+
+static void
+free_query(struct http_query *q)
+{
+    influx_query_free(q->query);
+    mem_free(q);
+}
+
+static void
+on_read(struct range_visitor *v, struct conn *c, const struct range_result *result)
+{
+    struct http_query  *q       = (struct http_query *)v;
+    bool                is_read = http_range_end(c, result);
+    const struct range *next    = is_read ? influx_query_next_read(q->query) : NULL;
+    v->visit                    = visit_message;
+    if (next && http_range_continue(c, next, v))
+        return;
+    if (c)
+        ((struct http_conn *)conn_state(c))->is_querying = false;
+    if (is_read && !next)
+        send_answer(c, q->query);
+    free_query(q);
+}
+
+/* ---- the request ---- */
+
+/* Finds a parameter in the form or else in the URL, decodes it into *room, and moves *room
+ * behind it. */
+static bool
+read_parameter(const struct http_ask *ask, struct str form, struct str name, uint8_t **room,
+               struct str *value)
+{
+    struct str raw = STR("");
+    if (!http_query_find(form, name, &raw))
+        (void)http_query_find(ask->request->query, name, &raw);
+    uint8_t *text = *room;
+    *room += raw.n;
+    return http_form_decode(raw, text, value) == ERR_OK;
+}
+
+/* As in InfluxDB, an unknown unit means nanoseconds. */
+static int64_t
+find_epoch_ns(struct str name)
+{
+    static const struct {
+        const char *name;
+        int64_t     ns;
+    } units[] = {{"", 0},         {"rfc3339", 0},    {"u", 1000},        {"µ", 1000},
+                 {"ms", 1000000}, {"s", 1000000000}, {"m", 60000000000}, {"h", 3600000000000}};
+    for (size_t i = 0; i < sizeof units / sizeof *units; i++)
+        if (str_eq(name, str_of(units[i].name)))
+            return units[i].ns;
+    return 1;
+}
+
+/* A writer without the right to read sends CREATE DATABASE when it starts.  Whatever follows that,
+ * each read leaves out the topics that the client may not read. */
+static bool
+is_for_written_series(const struct conn *c, struct str text)
+{
+    const struct str all = STR(INFLUX_TOPIC_PREFIX "#");
+    return conn_may_subscribe(c, all) ||
+           (conn_may_publish_some(c, all) &&
+            str_eq_nocase(str_cut(str_trim(text), 0, strlen("CREATE")), STR("CREATE")));
+}
+
+static void
+begin_query(struct conn *c, struct http_conn *h, struct influx_request *request)
+{
+    const struct str   all = STR("#");
+    struct http_query *q   = mem_new(sizeof *q);
+    request->now           = server_wall(conn_server(c));
+    request->rules         = server_reading_rules(conn_server(c));
+    request->keeps_texts   = server_keeps_texts(conn_server(c));
+    request->databases     = list_created_databases(c, &h->text);
+    *q = (struct http_query){{NULL, do_work, on_read, wants_topic}, influx_query_new(request)};
+    h->is_querying =
+        (is_for_written_series(c, request->text) ? http_range_continue : http_range_start)(
+            c, &(struct range){.filter = &all, .filter_count = 1, .is_early = true}, &q->visitor);
+    if (!h->is_querying)
+        free_query(q);
+}
+
+enum err
+http_query(struct conn *c, struct http_conn *h, const struct http_ask *ask)
+{
+    struct influx_request request = {0};
+    struct str            epoch;
+    const struct str      form   = http_form_is_announced(ask) ? http_form_of(ask) : STR("");
+    const struct str      shown  = str_cut(form, 0, HTTP_FORM_BYTES_MAX);
+    uint8_t              *memory = mem_new(shown.n + ask->request->query.n + 1), *room = memory;
+    h->as.unread = form.n < ask->body.n;
+    if (!read_parameter(ask, shown, STR("q"), &room, &request.text) ||
+        !read_parameter(ask, shown, STR("params"), &room, &request.parameters) ||
+        !read_parameter(ask, shown, STR("db"), &room, &request.database) ||
+        !read_parameter(ask, shown, STR("epoch"), &room, &epoch)) {
+        http_reply_problem(c, h, 400, "bad_request",
+                           "a % in the URL or the form must be followed by two hex digits");
+    } else if (form.n > shown.n || request.text.n + request.parameters.n + request.database.n >
+                                       INFLUX_QUERY_BYTES_MAX) {
+        http_reply_problem(c, h, 413, "body_too_large", "a query may have 64 KiB: split it");
+    } else if (str_trim(request.text).n == 0) {
+        http_reply_problem(c, h, 400, "bad_query",
+                           h->as.unread ? "missing required parameter \"q\": the body is not a "
+                                          "form, so put q into the URL"
+                                        : "missing required parameter \"q\"");
+    } else {
+        request.epoch_ns = find_epoch_ns(epoch);
+        begin_query(c, h, &request);
+    }
+    mem_free(memory);
+    return ERR_OK;
+}
+
+/* ---- checks of health ---- */
+
+/* Without a body, the status is 204. */
+static void
+send_version(struct conn *c, struct http_conn *h, struct str json)
+{
+    const struct http_header headers[] = HEADERS;
+    struct http_said         said      = {.status = 204, .extra = headers, .extra_count = 2};
+    if (json.n > 0) {
+        said.status = 200;
+        said.type   = HTTP_JSON;
+        said.body   = json;
+    }
+    http_reply(c, h, &said);
+}
+
+enum err
+http_ping(struct conn *c, struct http_conn *h, const struct http_ask *ask)
+{
+    struct str verbose;
+    bool       is_verbose = http_query_find(ask->request->query, STR("verbose"), &verbose) &&
+                      str_eq(verbose, STR("true"));
+    send_version(c, h, is_verbose ? STR("{\"version\":\"" INFLUX_VERSION "\"}\n") : STR(""));
+    return ERR_OK;
+}
+
+enum err
+http_influx_health(struct conn *c, struct http_conn *h, const struct http_ask *ask)
+{
+    (void)ask;
+    send_version(
+        c, h,
+        STR("{\"name\":\"influxdb\",\"status\":\"pass\",\"version\":\"" INFLUX_VERSION "\"}\n"));
+    return ERR_OK;
+}

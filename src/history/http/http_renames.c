@@ -1,0 +1,274 @@
+/* http_renames.c - GET, POST and DELETE /renames.
+ *
+ * An old and a new sensor often run side by side for a while, and two meters must never be mixed.
+ * So unless the request names a time, the old name counts until the new one's first reading.  A
+ * last read counts the old readings on both sides of the time, so that the answer reveals a
+ * misspelt name. */
+#include "history/http/http_correction.h"
+
+#include "base/mem.h"
+#include "core/types/types_text.h"
+#include "front/http/http_form.h"
+#include "front/http/http_removal.h"
+#include "history/server/renames.h"
+#include "front/render.h"
+
+enum { NAME_BYTES_MAX = TOPIC_BYTES_MAX + 1 + FIELD_PATH_BYTES_MAX };
+
+/* Each phase is one read.  NAMING_OLD finds the fields of a whole topic. */
+enum rename_phase { SEARCHING_NEW, NAMING_OLD, COUNTING_OLD };
+
+struct rename_request {
+    struct correction_read read;
+    enum rename_phase      phase;
+    struct rename          rename;
+    uint8_t names[2 * NAME_BYTES_MAX], fields[SERIES_NAMED_FIELDS_MAX * FIELD_PATH_BYTES_MAX];
+};
+
+/* ---- answers ---- */
+
+static void
+render_name(struct buf *out, const char *key, struct series_name name)
+{
+    struct buf text = {0};
+    series_name_write(name, &text);
+    buf_sayf(out, "\"%s\":", key);
+    render_text(out, buf_str(&text));
+    render(out, STR(","));
+    buf_fini(&text);
+}
+
+/* Leaves the object open. */
+static void
+render_rename(struct buf *out, const struct rename *r)
+{
+    char at[WALL_TEXT_BYTES], made[WALL_TEXT_BYTES];
+    wall_text((struct wall){r->until_ms}, at);
+    wall_text(r->made, made);
+    render(out, STR("{"));
+    render_name(out, "from", r->from);
+    render_name(out, "to", r->to);
+    buf_sayf(out, "\"at\":\"%s\",\"time\":\"%s\"", at, made);
+    if (r->state != RENAME_WORKS)
+        buf_sayf(out,
+                 ",\"problem\":\"it has no effect, because it %s with renames that another broker "
+                 "accepted: undo one\"",
+                 r->state == RENAME_IN_CIRCLE ? "forms a circle" : "exceeds a limit");
+}
+
+/* Closes and sends the object in h->text. */
+void
+http_rename_reply(struct conn *c, struct http_conn *h, enum err err)
+{
+    render(&h->text, STR("}\n"));
+    if (err == ERR_OK) {
+        http_reply(
+            c, h, &(struct http_said){.status = 200, .type = HTTP_JSON, .body = buf_str(&h->text)});
+    } else if (err == ERR_BUSY) {
+        http_reply_problem(c, h, 503, "too_many",
+                           "the log is busy, so nothing was changed: try again");
+    } else {
+        const struct http_problem p = http_publish_problem(c, err);
+        http_reply_problem_with(c, h, &p, NULL);
+    }
+}
+
+static void
+publish_rename(struct conn *c, const struct rename *r)
+{
+    enum err e = server_rename(c, r, HTTP_REF_RENAME);
+    if (e != ERR_OK)
+        http_rename_reply(c, conn_state(c), e);
+}
+
+enum err
+http_renames(struct conn *c, struct http_conn *h, const struct http_ask *ask)
+{
+    const struct renames *all = server_renames(conn_server(c));
+    (void)ask;
+    buf_reset(&h->text);
+    render(&h->text, STR("{\"renames\":["));
+    for (uint32_t i = 0; all && i < all->count; i++) {
+        render_rename(&h->text, &all->at[i]);
+        render(&h->text, i + 1 < all->count ? STR("},") : STR("}"));
+    }
+    render(&h->text, STR("]"));
+    http_rename_reply(c, h, ERR_OK);
+    return ERR_OK;
+}
+
+/* ---- renaming ---- */
+
+static bool
+check_rename(struct conn *c, const struct rename *r)
+{
+    const char *wrong = server_check_rename(conn_server(c), r);
+    if (wrong)
+        http_reply_problem(c, conn_state(c), 409, "bad_rename", wrong);
+    return !wrong && http_correction_admit(c);
+}
+
+static bool
+search_new_name(struct conn *c, struct rename_request *r)
+{
+    struct series_set *set = &r->read.set;
+    r->phase               = SEARCHING_NEW;
+    set->need              = NEEDS_MESSAGES;
+    set->merges_fields     = !r->rename.to.field.p;
+    set->field[0]          = r->rename.to.field;
+    set->field_count       = 1;
+    return http_correction_read(c, &r->read, r->rename.to.topic,
+                                (struct span){0, time_max(r->rename.until_ms, 1)}, 1);
+}
+
+/* Reads two steps that meet at the rename's time.  A set names the fields of a topic only while it
+ * finds no value, so NAMING_OLD asks for a newline as the path. */
+static bool
+read_old_name(struct conn *c, struct rename_request *r)
+{
+    struct series_set       *set  = &r->read.set;
+    const struct series_name name = r->rename.from;
+    const int64_t            ms = r->rename.until_ms, reach_ms = FAR_MS - time_max(ms, -ms);
+    uint8_t                 *text  = r->fields;
+    uint32_t                 count = set->named_field_count;
+    r->phase      = name.field.p || r->phase == NAMING_OLD ? COUNTING_OLD : NAMING_OLD;
+    set->field[0] = name.field.p ? name.field : STR("\n");
+    for (uint32_t i = 0; i < count; i++)
+        set->field[i] = str_copy(&text, set->named_field[i].name);
+    series_clear(set);
+    set->need          = NEEDS_ALL;
+    set->merges_fields = false;
+    set->field_count   = count > 0 ? count : 1;
+    return http_correction_read(c, &r->read, name.topic,
+                                (struct span){ms - reach_ms, ms + reach_ms}, 2);
+}
+
+static void
+finish_rename(struct conn *c, const struct rename_request *r)
+{
+    const struct series_set *set      = &r->read.set;
+    struct http_conn        *h        = conn_state(c);
+    unsigned long long       count[2] = {0}; /* before the time, and from then on */
+    for (uint32_t i = 0; set->topic_count > 0 && i < set->field_count; i++) {
+        const struct series_points *points = &set->topic->field[i].points;
+        for (uint32_t k = 0; k < points->count; k++)
+            count[points->at[k].start_ms >= r->rename.until_ms] += points->at[k].values.count;
+    }
+    buf_reset(&h->text);
+    render_rename(&h->text, &r->rename);
+    buf_sayf(&h->text, ",\"readings\":%llu,\"later\":%llu", count[0], count[1]);
+    publish_rename(c, &r->rename);
+}
+
+/* Returns true if another read has begun. */
+static bool
+continue_rename(struct conn *c, struct rename_request *r)
+{
+    switch (r->phase) {
+    case SEARCHING_NEW:
+        r->rename.until_ms = time_min(r->rename.until_ms, r->read.tally.first_ms);
+        return read_old_name(c, r);
+    case NAMING_OLD:
+        return read_old_name(c, r);
+    case COUNTING_OLD:
+        if (check_rename(c, &r->rename))
+            finish_rename(c, r);
+        break;
+    }
+    return false;
+}
+
+static void
+free_request(struct rename_request *r)
+{
+    series_fini(&r->read.set);
+    mem_free(r);
+}
+
+static void
+on_read(struct range_visitor *v, struct conn *c, const struct range_result *result)
+{
+    struct rename_request *r = (struct rename_request *)v;
+    if (!http_range_end(c, result) || !continue_rename(c, r))
+        free_request(r);
+}
+
+/* The name gets a copy of the text in `room`, which has NAME_BYTES_MAX. */
+static bool
+read_name(struct conn *c, struct str text, uint8_t *room, struct series_name *name)
+{
+    const char *wrong =
+        text.p ? series_name_parse(text, name)
+               : "a name is missing: a rename needs from and to, and its undoing needs from";
+    return wrong ? http_correction_refuse(c, wrong)
+                 : !series_name_parse(str_copy(&room, text), name);
+}
+
+static bool
+begin_rename(struct conn *c, const struct http_ask *ask, struct rename_request *r)
+{
+    enum { FROM, TO, AT, COUNT };
+    static const char *const names[COUNT + 1] = {"from", "to", "at"};
+    const struct str         query            = ask->request->query;
+    struct str               value[COUNT]     = {0};
+    uint8_t                  room[2 * HTTP_HEAD_BYTES_MAX];
+    struct wall              at = {r->rename.made.ms + 1};
+    if (ask->body.n > HTTP_HEAD_BYTES_MAX)
+        return http_correction_refuse(c, "the body is too long: send a form with from and to");
+    if (http_form_of(ask).n < ask->body.n) {
+        http_reply_problem(c, conn_state(c), 415, "unsupported_type",
+                           "this request takes no JSON or multipart body: put from, to and at into "
+                           "the URL, or into a form such as from=a&to=b");
+        return false;
+    }
+    if (!http_correction_parse(c, query, names, value, room) ||
+        !http_correction_parse(c, ask->body, names, value, room + query.n) ||
+        !read_name(c, value[FROM], r->names, &r->rename.from) ||
+        !read_name(c, value[TO], r->names + NAME_BYTES_MAX, &r->rename.to) ||
+        (value[AT].p && !http_correction_parse_time(c, value[AT], &at)))
+        return false;
+    if (!r->rename.from.field.p != !r->rename.to.field.p)
+        return http_correction_refuse(c, "give two topics, or two names of the form TOPIC#FIELD; "
+                                         "'TOPIC#' means a body that is a plain value");
+    r->rename.until_ms = at.ms;
+    return check_rename(c, &r->rename) &&
+           (value[AT].p ? read_old_name(c, r) : search_new_name(c, r));
+}
+
+enum err
+http_rename(struct conn *c, struct http_conn *h, const struct http_ask *ask)
+{
+    if (http_delete_must_wait(c, h))
+        return ERR_BUSY;
+    struct rename_request *r = mem_new(sizeof *r);
+    r->read.visitor.done     = on_read;
+    r->rename.made           = server_wall(conn_server(c));
+    if (!begin_rename(c, ask, r))
+        free_request(r);
+    return ERR_OK;
+}
+
+/* A member that runs 0.3.0 ignores renames anyway, so an undo needs no upgrade. */
+enum err
+http_rename_undo(struct conn *c, struct http_conn *h, const struct http_ask *ask)
+{
+    static const char *const names[] = {"from", NULL};
+    struct str               from    = {0};
+    struct rename            undone  = {0};
+    uint8_t                  room[HTTP_HEAD_BYTES_MAX], name[NAME_BYTES_MAX];
+    if (http_delete_must_wait(c, h))
+        return ERR_BUSY;
+    if (!http_correction_parse(c, ask->request->query, names, &from, room) ||
+        !read_name(c, from, name, &undone.from))
+        return ERR_OK;
+    const struct rename *old = renames_find(server_renames(conn_server(c)), undone.from);
+    if (!old) {
+        http_reply_problem(c, h, 404, "not_found",
+                           "no rename has this old name: 'hearsay rename --list' shows them");
+        return ERR_OK;
+    }
+    buf_reset(&h->text);
+    render_rename(&h->text, old);
+    publish_rename(c, &undone);
+    return ERR_OK;
+}

@@ -1,0 +1,470 @@
+/* http_series.c - GET /series/{filter}: reads the request, and answers with a series
+ * (history/series/series.h). */
+#include "front/http/http_range.h"
+
+#include "base/blob.h"
+#include "base/digits.h"
+#include "base/mem.h"
+#include "base/text.h"
+#include "codec/http_url.h"
+#include "core/topics/filter.h"
+#include "front/http/http_param.h"
+#include "history/http/series_figures.h"
+#include "history/http/series_text.h"
+#include "front/render.h"
+#include "history/server/statistics.h"
+
+#include <stdio.h>
+
+enum {
+    POINTS_DEFAULT   = 300, /* of one topic, like the next limit */
+    POINTS_MAX       = 10000,
+    MONTH_DAYS       = 30, /* for the limits, and for `step_ms` */
+    STEP_DAYS_MAX    = 100000,
+    DETAIL_BYTES_MAX = 200 + 3 * TOPIC_BYTES_MAX,
+};
+
+struct series_request {
+    struct range_visitor visitor; /* first, so that the callbacks find the struct */
+    struct wall          since, until;
+    uint8_t              field[SERIES_FIELDS_MAX * FIELD_PATH_BYTES_MAX];
+    struct series_set    set;
+    struct series_writer writer;
+    struct buf           body;
+
+    struct range           range;   /* of the current read, or of the next one */
+    struct series_figures *figures; /* NULL if none is wanted */
+    bool                   is_last_read;
+    struct str             filter;
+    struct buf             filter_text, cursor; /* the latter is that of the first read */
+    uint64_t               unreadable;
+};
+
+/* ---- steps ---- */
+
+struct round_step {
+    char     text[24];
+    uint64_t ms;
+};
+
+/* Returns the shortest round step that gives at most `points`, wherever the range begins. */
+static struct round_step
+choose_step(const struct series_request *r, uint64_t points)
+{
+    static const char *const steps[]  = {"10ms", "100ms", "1s", "2s", "5s",  "10s", "15s",
+                                         "30s",  "1m",    "2m", "5m", "10m", "15m", "30m",
+                                         "1h",   "2h",    "3h", "6h", "12h"};
+    uint64_t                 least_ms = (uint64_t)(r->until.ms - r->since.ms) / (points - 1) + 1;
+    struct round_step        step;
+    for (size_t i = 0; i < sizeof steps / sizeof *steps; i++) {
+        snprintf(step.text, sizeof step.text, "%s", steps[i]);
+        if (text_to_ms(str_of(steps[i]), &step.ms) && step.ms >= least_ms)
+            return step;
+    }
+    uint64_t days = (least_ms - 1) / DAY_MS + 1;
+    step.ms       = days * DAY_MS;
+    snprintf(step.text, sizeof step.text, "%llud", (unsigned long long)days);
+    return step;
+}
+
+/* ---- the answer ---- */
+
+static bool
+add_message(struct range_visitor *v, const struct entry *e)
+{
+    struct series_request *r = (struct series_request *)v;
+    return r->figures && r->figures->read != FIGURES_NONE ? series_figures_visit(r->figures, e)
+                                                          : series_add(&r->set, e);
+}
+
+static bool
+wants_topic(struct range_visitor *v, struct str topic)
+{
+    return series_figures_wants_topic(((struct series_request *)v)->figures, topic);
+}
+
+static bool
+write_points(struct series_request *r)
+{
+    char since[WALL_TEXT_BYTES], until[WALL_TEXT_BYTES];
+    if (r->body.n == 0 && r->writer.format == SERIES_JSON) {
+        wall_text(r->since, since);
+        wall_text(r->until, until);
+        buf_sayf(&r->body, "{\"since\":\"%s\",\"until\":\"%s\",\"step_ms\":%lld,", since, until,
+                 (long long)r->set.grid.step_ms);
+    }
+    return r->set.outcome != SERIES_OK || series_write(&r->writer, &r->set, &r->body);
+}
+
+static bool
+finish_read(struct range_visitor *v)
+{
+    struct series_request *r = (struct series_request *)v;
+    if (!r->is_last_read && r->figures && r->set.outcome == SERIES_OK &&
+        series_figures_plan_read(r->figures, &r->range))
+        return true;
+    r->is_last_read = true;
+    return (!r->figures || series_figures_fold(r->figures, &r->set)) && write_points(r);
+}
+
+static void
+refuse_size(struct conn *c, struct series_request *r)
+{
+    char detail[DETAIL_BYTES_MAX];
+    if (r->figures && r->figures->set.outcome != SERIES_OK) {
+        http_reply_problem(c, conn_state(c), 400, "bad_parameter",
+                           "these figures need too much memory: choose fewer topics or a shorter "
+                           "range, and ask only meters for their increase");
+        return;
+    }
+    if (r->set.outcome == SERIES_TOO_MANY_POINTS || r->set.topic_count == 0) {
+        snprintf(
+            detail, sizeof detail,
+            "the topics have more than %d points together: choose fewer topics, or try step=%s",
+            SERIES_POINTS_MAX,
+            choose_step(r, SERIES_POINTS_MAX / SERIES_TOPICS_MAX / r->set.field_count).text);
+        http_reply_problem(c, conn_state(c), 400, "bad_parameter", detail);
+        return;
+    }
+    buf_reset(&r->body);
+    CHECK(http_path_encode(&r->body, r->set.topic[0].name) == ERR_OK);
+    snprintf(detail, sizeof detail,
+             "more than %d matching topics have values: use a narrower filter, such as %.*s",
+             SERIES_TOPICS_MAX, STR_ARG(buf_str(&r->body)));
+    http_reply_problem(c, conn_state(c), 400, "bad_filter", detail);
+}
+
+static void
+send_series(struct conn *c, struct series_request *r)
+{
+    struct str cursor = buf_str(&r->cursor);
+    uint8_t    digits[DIGITS_U64_MAX], omitted_digits[DIGITS_U64_MAX];
+    uint32_t   omitted = r->figures ? r->figures->omitted_count : 0;
+    if (r->writer.format == SERIES_JSON) {
+        if (omitted > 0)
+            buf_sayf(&r->body, ",\"omitted\":%u", omitted);
+        if (r->unreadable > 0) {
+            render(&r->body, STR(",\"unreadable\":"));
+            render_u64(&r->body, r->unreadable);
+        }
+        render(&r->body, STR(",\"cursor\":\""));
+        render(&r->body, cursor);
+        render(&r->body, STR("\"}\n"));
+    }
+    struct http_header headers[4] = {
+        {STR("Hearsay-Skipped"), {digits, digits_u64((char *)digits, series_skipped(&r->set))}}};
+    uint32_t header_count = 1;
+    if (cursor.n <= HTTP_CURSOR_HEADER_MAX)
+        headers[header_count++] = (struct http_header){STR("Hearsay-Cursor"), cursor};
+    if (r->figures && r->figures->is_approximate)
+        headers[header_count++] = (struct http_header){STR("Hearsay-Approximate"), STR("true")};
+    if (omitted > 0)
+        headers[header_count++] = (struct http_header){
+            STR("Hearsay-Omitted"), {omitted_digits, digits_u64((char *)omitted_digits, omitted)}};
+    struct http_said said = {
+        .status      = 200,
+        .type        = r->writer.format == SERIES_JSON ? HTTP_JSON : STR("text/csv; charset=utf-8"),
+        .extra       = headers,
+        .extra_count = header_count,
+    };
+    http_range_reply(c, &said, &r->body);
+}
+
+static void
+free_request(struct series_request *r)
+{
+    series_figures_free(r->figures);
+    series_fini(&r->set);
+    buf_fini(&r->filter_text);
+    buf_fini(&r->cursor);
+    buf_fini(&r->body);
+    mem_free(r);
+}
+
+static void
+on_series_read(struct range_visitor *v, struct conn *c, const struct range_result *result)
+{
+    struct series_request *r       = (struct series_request *)v;
+    bool                   is_read = http_range_end(c, result);
+    if (is_read && r->cursor.n == 0)
+        render(&r->cursor, http_cursor_text(conn_state(c), result->end, result->stamp));
+    if (result->unreadable > r->unreadable)
+        r->unreadable = result->unreadable;
+    if (is_read && !r->is_last_read) {
+        r->figures->set.caller_bytes = 2 * sizeof(struct series_point) * r->set.point_count;
+        v->wants_topic               = wants_topic;
+        if (http_range_continue(c, &r->range, v))
+            return;
+    } else if (is_read && r->set.outcome == SERIES_OK) {
+        send_series(c, r);
+    } else if (is_read) {
+        refuse_size(c, r);
+    }
+    free_request(r);
+}
+
+/* ---- the request ---- */
+
+/* The decoded parts of the URL.  A missing parameter has p == NULL. */
+struct parameters {
+    struct str filter, since, until, step, format, zone, value;
+    uint8_t    room[HTTP_HEAD_BYTES_MAX];
+    size_t     used;
+};
+
+static bool
+refuse_request(struct conn *c, const char *code, const char *detail)
+{
+    http_reply_problem(c, conn_state(c), 400, code, detail);
+    return false;
+}
+
+static bool
+decode_text(struct parameters *p, struct str raw, struct str *text)
+{
+    uint8_t *room = p->room + p->used;
+    p->used += raw.n;
+    return http_url_decode(raw, room, text) == ERR_OK;
+}
+
+static bool
+decode_parameter(struct parameters *p, struct str query, struct str name, struct str *text)
+{
+    struct str raw;
+    return !http_query_find(query, name, &raw) || decode_text(p, raw, text);
+}
+
+static bool
+is_time(struct str value, const void *now)
+{
+    struct wall time;
+    return http_time_parse(value, *(const struct wall *)now, &time);
+}
+
+static bool
+read_parameters(struct conn *c, const struct http_ask *ask, struct parameters *p,
+                struct range *range)
+{
+    static const struct http_param known[] = {
+        HTTP_PARAM("field", http_param_is_not_empty),
+        HTTP_PARAM("since", is_time),
+        HTTP_PARAM("until", is_time),
+        HTTP_PARAM("step", is_time),
+    };
+    struct str  query = ask->request->query;
+    struct wall now   = server_wall(conn_server(c));
+    if (!decode_text(p, ask->param, &p->filter) ||
+        !decode_parameter(p, query, STR("tz"), &p->zone) ||
+        !decode_parameter(p, query, STR("value"), &p->value) ||
+        !decode_parameter(p, query, STR("since"), &p->since) ||
+        !decode_parameter(p, query, STR("until"), &p->until) ||
+        !decode_parameter(p, query, STR("step"), &p->step) ||
+        !decode_parameter(p, query, STR("format"), &p->format))
+        return refuse_request(c, "bad_request",
+                              "a % in the URL must be followed by two hex digits");
+    const char *wrong = client_filter_problem(p->filter);
+    if (wrong)
+        return refuse_request(c, "bad_filter", wrong);
+    wrong = http_near_miss(query, STR(""), known, sizeof known / sizeof *known, &now);
+    if (!wrong)
+        wrong = http_param_read_early(query, STR(""), &range->is_early);
+    if (wrong)
+        return refuse_request(c, "bad_parameter", wrong);
+    return true;
+}
+
+static bool
+read_fields(struct conn *c, struct str query, struct parameters *p, struct series_request *r)
+{
+    struct series_set *set  = &r->set;
+    uint8_t           *text = r->field;
+    for (struct str key, raw, path; http_query_next(&query, &key, &raw);) {
+        if (!http_query_key_is(key, STR("field")))
+            continue;
+        if (!decode_text(p, raw, &path))
+            return refuse_request(c, "bad_request",
+                                  "a % in the URL must be followed by two hex digits");
+        if (path.n > FIELD_PATH_BYTES_MAX)
+            return refuse_request(
+                c, "bad_parameter",
+                "field must be a path of at most 256 bytes, such as ENERGY.Power or values[0]");
+        bool is_repeated = false;
+        for (uint32_t i = 0; i < set->field_count; i++)
+            is_repeated |= str_eq(set->field[i], path);
+        if (!is_repeated && set->field_count == SERIES_FIELDS_MAX)
+            return refuse_request(
+                c, "bad_parameter",
+                "a request takes at most 16 fields: ask for the others in a second one");
+        if (!is_repeated)
+            set->field[set->field_count++] = str_copy(&text, path);
+    }
+    set->field_count += set->field_count == 0; /* the whole body */
+    return true;
+}
+
+/* Returns the index of the text among the names, or `count`. */
+static size_t
+find_name(struct str text, const char *const *names, size_t count)
+{
+    size_t index = 0;
+    while (index < count && !str_eq(text, str_of(names[index])))
+        index++;
+    return index;
+}
+
+static bool
+read_format(struct conn *c, const struct http_ask *ask, const struct parameters *p,
+            struct series_writer *w)
+{
+    static const char *const formats[] = {
+        [SERIES_JSON] = "json", [SERIES_CSV] = "csv", [SERIES_COLUMNS] = "columns"};
+    const struct str types[] = {HTTP_JSON, STR("text/csv")};
+    size_t format = p->format.p ? find_name(p->format, formats, sizeof formats / sizeof *formats)
+                                : http_accept_pick(&ask->request->headers, types, 2) == 1;
+    if (format > SERIES_COLUMNS)
+        return refuse_request(c, "bad_parameter", "format must be json or csv, or columns");
+    size_t value = format == SERIES_COLUMNS && p->value.p
+                       ? find_name(p->value, series_value_names, SERIES_VALUES)
+                       : VALUE_MEAN;
+    if (value == SERIES_VALUES)
+        return refuse_request(
+            c, "bad_parameter",
+            "value must be mean, min, max, last, count or sum, or average, increase or integral");
+    w->format = (enum series_format)format;
+    w->value  = (enum series_value)value;
+    return true;
+}
+
+/* Columns have one value, which `with` may name instead of `value`. */
+static bool
+read_figures(struct conn *c, struct str query, struct parameters *p, struct series_request *r)
+{
+    struct series_writer *w     = &r->writer;
+    uint32_t              count = w->with[w->value] = w->value >= VALUE_AVERAGE;
+    for (struct str key, raw, list; http_query_next(&query, &key, &raw);) {
+        if (!http_query_key_is(key, STR("with")))
+            continue;
+        if (!decode_text(p, raw, &list))
+            return refuse_request(c, "bad_request",
+                                  "a % in the URL must be followed by two hex digits");
+        for (size_t comma; list.n > 0; list = str_cut(list, comma + 1, list.n)) {
+            comma                 = str_index(list, ',');
+            const struct str name = str_trim(str_cut(list, 0, comma));
+            if (str_eq(name, STR("total"))) {
+                w->with_total = true;
+                continue;
+            }
+            size_t value = find_name(name, series_value_names, SERIES_VALUES);
+            if (value < VALUE_AVERAGE || value == SERIES_VALUES)
+                return refuse_request(
+                    c, "bad_parameter",
+                    "with takes average, increase, integral and total, separated by commas");
+            count += !w->with[value];
+            w->with[value] = true;
+            w->value       = p->value.p ? w->value : (enum series_value)value;
+        }
+    }
+    if (w->format == SERIES_COLUMNS && count > 1 && !p->value.p)
+        return refuse_request(
+            c, "bad_parameter",
+            "columns show one figure: choose it with value=average, or use format=csv");
+    if (w->with_total && (w->format == SERIES_COLUMNS ? w->value < VALUE_AVERAGE : count == 0))
+        return refuse_request(c, "bad_parameter",
+                              "total needs a figure to show: average, increase or integral");
+    if (count == 0)
+        return true;
+    r->figures = series_figures_new(&r->set, server_keep_reading_rules(conn_server(c)),
+                                    server_wall(conn_server(c)), w->with[VALUE_INCREASE]);
+
+    w->courses             = &r->figures->courses;
+    r->range.sees_deferred = r->range.is_early;
+    return true;
+}
+
+/* With a zone, a year is a calendar year. */
+static bool
+parse_step(struct str text, struct grid *grid)
+{
+    uint64_t number = 0, ms;
+    if (grid_parse_months(text, &number)) {
+        grid->months  = (int64_t)number;
+        grid->step_ms = grid->months * MONTH_DAYS * DAY_MS;
+        return true;
+    }
+    if (!text_to_ms(text, &ms) || ms == 0 || ms / DAY_MS > STEP_DAYS_MAX)
+        return false;
+    grid->step_ms = (int64_t)ms;
+    return true;
+}
+
+static bool
+read_step(struct conn *c, const struct parameters *p, struct series_request *r)
+{
+    char         detail[DETAIL_BYTES_MAX];
+    struct grid *grid = &r->set.grid;
+    grid->step_ms     = (int64_t)choose_step(r, POINTS_DEFAULT).ms;
+    if (p->step.p && !parse_step(p->step, grid))
+        return refuse_request(
+            c, "bad_parameter",
+            "step must be a duration such as 10s, 5m or 1d, or months such as 1mo");
+    int64_t points =
+        time_index(r->until.ms - 1, grid->step_ms) - time_index(r->since.ms, grid->step_ms) + 1;
+    if (points <= POINTS_MAX)
+        return true;
+    snprintf(detail, sizeof detail,
+             "this step gives %lld points, and the limit is %d: shorten the range, or try step=%s",
+             (long long)points, POINTS_MAX, choose_step(r, POINTS_MAX).text);
+    return refuse_request(c, "bad_parameter", detail);
+}
+
+/* A day, or a time without an offset, belongs to the request's zone if it has one. */
+static bool
+read_times(struct conn *c, const struct parameters *p, struct series_request *r,
+           struct range *range)
+{
+    struct wall  now  = server_wall(conn_server(c));
+    struct zone *zone = r->set.grid.zone = p->zone.p ? zone_open(p->zone) : NULL;
+    char         since[WALL_TEXT_BYTES], until[WALL_TEXT_BYTES];
+    if (p->zone.p && !zone)
+        return refuse_request(c, "bad_parameter",
+                              "tz must be a time zone such as Europe/Berlin, UTC or +05:30; for "
+                              "names, the broker's system needs the package tzdata");
+    if (!http_range_read_times(c, zone_fix_time(zone, p->since, now, since),
+                               zone_fix_time(zone, p->until, now, until), now, range))
+        return false;
+    struct wall end = p->until.p ? range->until : now;
+    if (!p->since.p)
+        range->since.ms = end.ms - DAY_MS;
+    r->since     = range->since;
+    r->until     = end.ms > range->since.ms ? end : range->since;
+    r->set.range = span_common((struct span){range->since.ms, range->until.ms}, SPAN_ALL);
+    return true;
+}
+
+enum err
+http_series(struct conn *c, struct http_conn *h, const struct http_ask *ask)
+{
+    struct parameters      p     = {0};
+    struct series_request *r     = mem_new(sizeof *r);
+    struct str             query = ask->request->query;
+    (void)h;
+    r->range     = (struct range){.filter       = &r->filter,
+                                  .filter_count = 1,
+                                  .brief_bytes  = READING_BODY_BYTES_MAX,
+                                  .corrected    = &r->set};
+    r->visitor   = (struct range_visitor){add_message, finish_read, on_series_read, NULL};
+    r->set.rules = server_reading_rules(conn_server(c));
+    if (r->set.rules) {
+        blob_keep(r->set.rules);
+        r->range.series = &r->set;
+    }
+    bool is_valid = read_parameters(c, ask, &p, &r->range) && read_fields(c, query, &p, r) &&
+                    read_format(c, ask, &p, &r->writer) && read_times(c, &p, r, &r->range) &&
+                    read_step(c, &p, r) && read_figures(c, query, &p, r);
+    if (is_valid)
+        render(&r->filter_text, p.filter);
+    r->filter = buf_str(&r->filter_text);
+    if (!is_valid || !http_range_start(c, &r->range, &r->visitor))
+        free_request(r);
+    return ERR_OK;
+}

@@ -1,0 +1,215 @@
+#include "history/http/series_figures.h"
+
+#include "base/blob.h"
+#include "base/mem.h"
+#include "core/topics/filter.h"
+
+#include <math.h>
+#include <stdlib.h>
+
+static void
+add_sample(void *figures, struct str topic, const struct sample *s,
+           const struct reading *const *readings)
+{
+    struct series_figures *f = figures;
+    for (uint32_t i = 0; i < f->set.field_count; i++) {
+        const struct reading *r = readings[i];
+        if (!r)
+            continue;
+        struct course *c = courses_find(&f->courses, topic, i);
+        if (!c) {
+            c = courses_open(&f->courses, topic, i);
+            f->lacking_count += f->read == FIGURES_EARLIER;
+        }
+        if ((f->read == FIGURES_EARLIER && c->has_start) ||
+            (f->read == FIGURES_NEWEST &&
+             (f->set.leg || s->ms >= courses_window(&f->courses).from)))
+            continue;
+        course_add_reading(&f->courses, c, s->ms, reading_is_number(r) ? reading_number(r) : NAN);
+        f->lacking_count -= f->read == FIGURES_EARLIER && c->has_start;
+    }
+    if (courses_are_full(&f->courses))
+        f->set.outcome = SERIES_TOO_MANY_POINTS;
+}
+
+static void
+clear_courses(void *figures)
+{
+    courses_clear(&((struct series_figures *)figures)->courses);
+}
+
+struct series_figures *
+series_figures_new(const struct series_set *points, struct reading_rules *rules, struct wall now,
+                   bool wants_increase)
+{
+    struct series_figures *f = mem_new(sizeof *f);
+    f->rules                 = rules;
+    f->courses =
+        (struct courses){points->grid, points->range, now.ms, wants_increase, .rules = rules};
+    f->set = (struct series_set){.field_count = points->field_count,
+                                 .range       = courses_window(&f->courses),
+                                 .rules       = points->rules,
+                                 .need        = NEEDS_FIGURES,
+                                 .courses     = &f->courses,
+                                 .on_sample   = add_sample,
+                                 .on_clear    = clear_courses,
+                                 .ctx         = f};
+    memcpy(f->set.field, points->field, sizeof points->field);
+    if (f->set.rules)
+        blob_keep(f->set.rules);
+    return f;
+}
+
+void
+series_figures_free(struct series_figures *f)
+{
+    if (!f)
+        return;
+    courses_clear(&f->courses);
+    series_fini(&f->set);
+    blob_drop(f->rules);
+    mem_free(f->ranked);
+    mem_free(f);
+}
+
+/* ---- reading ---- */
+
+static bool
+is_counted(const struct series_figures *f, struct str topic)
+{
+    return f->set.rules && reading_rules_find(f->set.rules, topic).is_counted;
+}
+
+static bool
+may_match_uncounted(const struct series_figures *f, struct str filter)
+{
+    if (filter_is_literal(filter))
+        return !is_counted(f, filter);
+    bool has_exception = !f->set.rules || filter.p[0] == '$';
+    for (uint32_t i = 0; i < f->rules->count; i++)
+        has_exception |= !f->rules->at[i].is_counted;
+    return has_exception;
+}
+
+static bool
+is_read_needed(struct series_figures *f, struct str filter)
+{
+    size_t at = 0;
+    if (f->set.outcome != SERIES_OK || span_is_empty(f->set.range))
+        return false;
+    if (f->read == FIGURES_WINDOW)
+        return true;
+    if (f->read == FIGURES_NEWEST)
+        return !filter_is_literal(filter) && may_match_uncounted(f, filter);
+    for (uint32_t i = 0; i < f->set.field_count; i++)
+        if (filter_is_literal(filter) && !is_counted(f, filter))
+            (void)courses_open(&f->courses, filter, i);
+    for (const struct course *c; (c = map_next(&f->courses.all, &at));)
+        f->lacking_count += !c->has_start;
+    return f->lacking_count > 0 || f->may_lack_series;
+}
+
+bool
+series_figures_plan_read(struct series_figures *f, struct range *range)
+{
+    struct span times = courses_window(&f->courses);
+    do
+        f->read++;
+    while (f->read < FIGURES_DONE && !is_read_needed(f, range->filter[0]));
+    if (f->read != FIGURES_WINDOW)
+        times = (struct span){-FAR_MS, f->read == FIGURES_EARLIER ? times.from : FAR_MS};
+    f->set.range           = times;
+    f->courses.is_backward = f->read == FIGURES_EARLIER;
+    range->since.ms        = times.from > -FAR_MS ? times.from : RANGE_NO_SINCE.ms;
+    range->until.ms        = times.until < FAR_MS ? times.until : RANGE_NO_UNTIL.ms;
+    range->series          = f->read == FIGURES_WINDOW && f->set.rules ? &f->set : NULL;
+    range->corrected       = &f->set;
+    range->is_newest_only  = f->read == FIGURES_NEWEST;
+    range->is_backward     = f->read == FIGURES_EARLIER;
+    range->is_early = range->is_continuation = true;
+    return f->read < FIGURES_DONE;
+}
+
+bool
+series_figures_wants_topic(const struct series_figures *f, struct str topic)
+{
+    if (f->read != FIGURES_EARLIER)
+        return f->read != FIGURES_NEWEST || !is_counted(f, topic);
+    for (uint32_t i = 0; i < f->set.field_count; i++) {
+        const struct course *c = courses_find(&f->courses, topic, i);
+        if (c && (!c->has_start || f->set.renames)) /* a reading must not go back to its old name */
+            return true;
+        if (!c && f->may_lack_series && !is_counted(f, topic))
+            return true;
+    }
+    return false;
+}
+
+bool
+series_figures_visit(struct series_figures *f, const struct entry *e)
+{
+    /* The statistics are done, and a message that they lack may give a series its start. */
+    f->set.range.from = -FAR_MS;
+    if (!series_figures_wants_topic(f, e->topic))
+        return true;
+    if (!series_add(&f->set, e))
+        return false;
+    for (uint32_t i = 0; f->read == FIGURES_NEWEST && i < f->set.field_count; i++)
+        f->may_lack_series |= !courses_find(&f->courses, e->topic, i);
+    return f->read != FIGURES_EARLIER || f->lacking_count > 0 || f->may_lack_series;
+}
+
+/* ---- folding ---- */
+
+struct ranked_course {
+    struct course *course;
+    int64_t        heard_ms; /* the time of its last reading before the end of the range */
+};
+
+static int
+compare_ranks(const void *a, const void *b)
+{
+    const struct ranked_course *x = a, *y = b;
+    if (x->heard_ms != y->heard_ms)
+        return x->heard_ms > y->heard_ms ? -1 : 1;
+    return str_compare(x->course->topic, y->course->topic);
+}
+
+/* The list ends with an item that has no course. */
+static struct ranked_course *
+rank_courses(struct courses *set)
+{
+    struct ranked_course *list = mem_new((set->all.count + 1) * sizeof *list);
+    size_t                at = 0, count = 0;
+    for (struct course *c; (c = map_next(&set->all, &at)); count++) {
+        list[count] = (struct ranked_course){c, -FAR_MS};
+        for (uint32_t i = 0; i < c->hold_count; i++)
+            if (c->hold[i].at.first_ms < set->range.until)
+                list[count].heard_ms = time_max(list[count].heard_ms, c->hold[i].at.last_ms);
+    }
+    qsort(list, count, sizeof *list, compare_ranks);
+    return list;
+}
+
+bool
+series_figures_fold(struct series_figures *f, struct series_set *points)
+{
+    if (points->outcome == SERIES_OK)
+        points->outcome = f->set.outcome;
+    if (!f->ranked)
+        f->ranked = rank_courses(&f->courses);
+    struct course *c = f->ranked[f->fold_at].course;
+    if (!c || points->outcome != SERIES_OK)
+        return true;
+    f->fold_at++;
+    if (points->topic_count == SERIES_TOPICS_MAX && !series_find_topic(points, c->topic)) {
+        f->omitted_count += !course_fold(&f->courses, c, 0);
+        return false;
+    }
+    if (!course_fold(&f->courses, c, SERIES_POINTS_MAX))
+        points->outcome = SERIES_TOO_MANY_POINTS;
+    for (uint32_t i = 0; i < c->step_count && points->outcome == SERIES_OK; i++)
+        series_add_summary(points, c->topic, c->field, c->step[i].start_ms, &(struct summary){0});
+    f->is_approximate |= c->is_approximate;
+    return false;
+}

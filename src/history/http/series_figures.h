@@ -1,0 +1,52 @@
+/* series_figures.h - the reads behind GET /series?with=average,increase,integral.
+ *
+ * The figures (history/series/course.h) need readings beyond the range, so they have reads of their own,
+ * which follow that of the points.  The statistics find the last reading before the range
+ * themselves.  For other topics, two further reads look for it in the log. */
+#ifndef FRONT_HTTP_SERIES_FIGURES_H
+#define FRONT_HTTP_SERIES_FIGURES_H
+
+#include "front/range.h"
+#include "history/series/course.h"
+#include "history/series/series.h"
+
+enum figures_read {
+    FIGURES_NONE,
+    FIGURES_WINDOW,  /* the range, and the days around it that a meter needs */
+    FIGURES_NEWEST,  /* the newest message of each topic, for those that are silent in the window */
+    FIGURES_EARLIER, /* backwards from the window, until each series has its start */
+    FIGURES_DONE,
+};
+
+struct series_figures {
+    struct courses        courses;
+    struct series_set     set;
+    struct reading_rules *rules;
+    enum figures_read     read;
+    size_t                lacking_count; /* of the courses without a start */
+    bool may_lack_series; /* a newest message lacks a field, which any earlier one may have */
+    struct ranked_course *ranked; /* all courses, in the order in which they are folded */
+    size_t                fold_at;
+    uint32_t              omitted_count; /* of the silent series for which the answer has no room */
+    bool                  is_approximate; /* one of the folded courses is */
+};
+
+/* The set of the points has to outlive the result.  Takes over the reference to the rules. */
+struct series_figures *series_figures_new(const struct series_set *points,
+                                          struct reading_rules *rules, struct wall now,
+                                          bool wants_increase);
+/* Accepts NULL. */
+void series_figures_free(struct series_figures *f);
+
+/* Changes the range of the last read into that of the next.  Returns false if none is needed. */
+bool series_figures_plan_read(struct series_figures *f, struct range *range);
+/* These two serve the visitor of such a read. */
+bool series_figures_wants_topic(const struct series_figures *f, struct str topic);
+bool series_figures_visit(struct series_figures *f, const struct entry *e);
+
+/* Folds one course, and gives `points` an empty point for each of its steps without a reading.
+ * Topics without a reading in the range get the room that is left, the most recently heard first.
+ * Returns true if all are done, or if `points` has met a limit. */
+bool series_figures_fold(struct series_figures *f, struct series_set *points);
+
+#endif

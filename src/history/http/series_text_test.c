@@ -1,0 +1,64 @@
+#include "history/http/series_text.h"
+
+#include "tests/unit.h"
+
+#include <jansson.h>
+
+static enum series_outcome
+add_value(struct series_set *set, const char *topic, int64_t ms)
+{
+    series_add(set, &(struct entry){.topic = str_of(topic), .wall = {ms}, .body = STR("1")});
+    return set->outcome;
+}
+
+/* Broken if one request could take any amount of memory. */
+static void
+points_are_limited(void **state)
+{
+    struct series_set set = {.field_count = 1, .grid.step_ms = 1, .range = SPAN_ALL};
+    (void)state;
+    for (int i = 0; i < SERIES_POINTS_MAX; i++)
+        assert_int_equal(add_value(&set, i % 2 ? "a" : "b", i), SERIES_OK);
+    assert_int_equal(add_value(&set, "a", 1), SERIES_OK);
+    assert_int_equal(add_value(&set, "a", 2), SERIES_TOO_MANY_POINTS);
+    series_fini(&set);
+}
+
+/* Broken if a long answer lost points or commas between its pieces. */
+static void
+the_pieces_form_one_answer(void **state)
+{
+    struct series_set    set    = {.field_count = 1, .grid.step_ms = 10, .range = SPAN_ALL};
+    struct series_writer writer = {.format = SERIES_JSON};
+    struct buf           out;
+    int                  pieces = 1;
+    (void)state;
+    for (int ms = 5120; ms-- > -5120;) {
+        add_value(&set, "b", ms);
+        add_value(&set, "a", ms);
+    }
+    buf_init(&out, 0);
+    buf_sayf(&out, "{");
+    while (!series_write(&writer, &set, &out))
+        pieces++;
+    buf_sayf(&out, "}");
+    assert_true(pieces > 2);
+    json_t *answer = json_loadb((const char *)out.p, out.n, 0, NULL), *a = NULL, *b = NULL;
+    assert_int_equal(
+        json_unpack(answer, "{s:[{s:o},{s:o}!]}", "series", "points", &a, "points", &b), 0);
+    assert_int_equal(json_array_size(a), 1024);
+    assert_true(json_equal(a, b));
+    json_decref(answer);
+    buf_fini(&out);
+    series_fini(&set);
+}
+
+int
+main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(points_are_limited),
+        cmocka_unit_test(the_pieces_form_one_answer),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

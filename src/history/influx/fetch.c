@@ -1,0 +1,359 @@
+/* fetch.c - takes a statement through its stages, and chooses its reads.
+ *
+ * After the names and the plan, each input is read once for each reach, since the reach decides
+ * where the first row of the statistics is split.  A *probe* may shorten the range before that:
+ *
+ * - last() and LIMIT often need only one end of a long range.  The statistics begin at that end,
+ *   and stop when the statement has enough.  Without them, a probe reads the log in the same way.
+ *   The log is not quite in the order of the readings' times, so the ordinary read still follows.
+ * - A lone min() or max() has the time of its reading.  A probe finds its hour among the rows. */
+#include "history/influx/run.h"
+
+#include "base/blob.h"
+#include "base/mem.h"
+#include "core/topics/filter.h"
+
+enum { STEPS_A_READ = 100000 }; /* nested subqueries multiply their reads */
+
+/* ---- messages ---- */
+
+struct named_message {
+    struct influx_run *run;
+    struct str         topic;
+};
+
+static void
+note_if_number(void *ctx, struct str path, struct str text)
+{
+    const struct named_message *m = ctx;
+    double                      value;
+    if (body_field_parse(text, &value) && series_rename_path(m->run->set, &path))
+        sources_note_name(m->run, m->topic, path, KIND_NUMBER);
+}
+
+static void
+note_names(struct influx_run *r, const struct entry *e)
+{
+    if ((r->set->rules || r->input == INPUT_WRITTEN) && span_has(SPAN_ALL, e->wall.ms)) {
+        r->set->decoder.fields = (struct field_choice){0};
+        const struct sample s  = decode_message(&r->set->decoder, e, &(struct reading_rule){0});
+        for (uint32_t i = 0; i < s.count; i++)
+            if (series_rename_path(r->set, &s.reading[i].field))
+                sources_note_name(r, e->topic, s.reading[i].field, reading_kind_bit(&s.reading[i]));
+    } else if (body_fields_visit(e->body, NULL, NULL)) {
+        body_fields_visit(e->body, note_if_number, &(struct named_message){r, e->topic});
+    }
+}
+
+static bool
+has_probed_enough(struct influx_run *r)
+{
+    return r->stage != STAGE_READ && r->input == INPUT_MQTT && r->found_count > 0 &&
+           fold_has_enough(r, r->filter[INPUT_MQTT]);
+}
+
+bool
+fetch_visit(struct influx_run *r, const struct entry *e)
+{
+    r->is_in_log = true;
+    /* With a literal filter, the store does not call wants_topic(). */
+    if (!sources_want_topic(r, e->topic))
+        return true;
+    if (r->set->need != NEEDS_NAMES)
+        return series_add(r->set, e) && !has_probed_enough(r);
+    note_names(r, e);
+    return true;
+}
+
+/* ---- one read ---- */
+
+struct span
+fetch_times_ns(const struct influx_run *r, int64_t reach)
+{
+    struct span ns       = r->times_ns;
+    int64_t     extra_ns = influx_ns_of(reach * r->grid.step_ms);
+    if (r->statement->is_descending)
+        ns.until = time_min(ns.until, INT64_MAX - extra_ns) + extra_ns;
+    else
+        ns.from = time_max(ns.from, extra_ns - INT64_MAX) - extra_ns;
+    return ns;
+}
+
+/* As in InfluxDB, a subquery reads nothing outside the range of the outermost statement, not even
+ * the earlier interval that difference() needs. */
+static struct span
+find_read_ns(const struct influx_run *r)
+{
+    const struct span ns = fetch_times_ns(r, time_min(r->reach, r->read_reach_max));
+    return r->parent ? span_common(ns, find_read_ns(r->query->top)) : ns;
+}
+
+void
+fetch_free_set(struct influx_run *r)
+{
+    if (!r->set)
+        return;
+    r->set->grid.zone = NULL; /* the run owns it */
+    series_fini(r->set);
+    mem_free(r->set);
+    r->set = NULL;
+}
+
+static bool
+is_lone_extreme(const struct influx_run *r)
+{
+    return r->is_one_selector && (plan_has_only(r, FUNCTION_MIN) || plan_has_only(r, FUNCTION_MAX));
+}
+
+static enum series_need
+find_need(const struct influx_run *r)
+{
+    bool needs_samples =
+        !r->has_aggregates || condition_has_fields(r) ||
+        (is_lone_extreme(r) && r->input == INPUT_WRITTEN && r->stage == STAGE_READ);
+    for (const struct influx_call *c = r->call; c < r->call + r->call_count; c++)
+        needs_samples |=
+            c->reach == r->reach && (c->uses_rows || c->aggregate->function->id >= FUNCTION_FIRST);
+    return needs_samples                     ? NEEDS_MESSAGES
+           : plan_has_only(r, FUNCTION_LAST) ? NEEDS_LAST
+                                             : NEEDS_POINTS;
+}
+
+static unsigned
+find_single_kinds(const struct influx_run *r)
+{
+    unsigned kinds = r->set->need == NEEDS_MESSAGES ? KIND_LONG | KIND_TEXT : KIND_LONG;
+    for (uint32_t i = 0; i < r->call_count; i++) {
+        kinds |= r->call[i].types & (1u << TYPE_TEXT) ? KIND_TEXT : 0;
+        kinds |= r->call[i].types & (1u << TYPE_ENDED) && r->input == INPUT_WRITTEN ? KIND_END : 0;
+    }
+    return kinds;
+}
+
+static void
+ask_for_readings(struct influx_run *r, struct series_set *set)
+{
+    const struct span ns =
+        span_common(find_read_ns(r),
+                    (struct span){influx_ns_of(r->window.from), influx_ns_of(r->window.until) - 1});
+    bool is_only_last = plan_has_only(r, FUNCTION_LAST);
+    bool needs_one_end =
+        is_only_last || plan_has_only(r, FUNCTION_FIRST) || kept_rows_needed(r) > 0;
+    memcpy(set->field, r->field, sizeof set->field);
+    set->has_flat_names = true;
+    set->field_count    = r->field_count;
+    set->range = (struct span){-time_index(-ns.from, MS_NS), time_index(ns.until, MS_NS) + 1};
+    set->from_lead_ns  = (uint32_t)((MS_NS - ns.from % MS_NS) % MS_NS);
+    set->until_lead_ns = (uint32_t)((MS_NS - 1 - ns.until % MS_NS) % MS_NS);
+    set->need          = find_need(r);
+    set->single_kinds  = find_single_kinds(r);
+    set->points_max    = INFLUX_POINTS_MAX;
+    set->shows_ns      = r->query->request.epoch_ns < MS_NS;
+    set->is_backward   = is_only_last || (kept_rows_needed(r) > 0 && r->statement->is_descending);
+    set->has_enough    = needs_one_end && set->need == NEEDS_MESSAGES ? fold_has_enough : NULL;
+}
+
+/* Returns false if the statement does not have this input.  A written point may have any time,
+ * whenever its message came. */
+static bool
+begin_read(struct influx_run *r, enum influx_stage stage, enum influx_input input)
+{
+    bool probes_log = input == INPUT_MQTT && (stage == STAGE_NEWEST || stage == STAGE_PROBE);
+    r->stage        = stage;
+    r->input        = input;
+    if (!r->filter[input].p || !influx_charge(r, STEPS_A_READ))
+        return false;
+    struct series_set *set = r->set = mem_new(sizeof *set);
+    set->grid =
+        r->grid.step_ms > 0 ? r->grid : (struct grid){.step_ms = 2 * FAR_MS, .offset_ms = -FAR_MS};
+    set->range = SPAN_ALL;
+    set->rules = r->query->request.rules;
+    set->need  = NEEDS_NAMES;
+    if (set->rules)
+        blob_keep(set->rules);
+    if (stage > STAGE_PLAN)
+        ask_for_readings(r, set);
+    fold_connect(r, set);
+    r->found       = SPAN_NONE;
+    r->found_count = 0;
+    r->is_in_log   = false;
+
+    r->read = (struct range){
+        .filter          = &r->filter[input],
+        .filter_count    = 1,
+        .since           = input == INPUT_MQTT ? (struct wall){set->range.from} : RANGE_NO_SINCE,
+        .until           = input == INPUT_MQTT ? (struct wall){set->range.until} : RANGE_NO_UNTIL,
+        .is_backward     = probes_log && set->is_backward,
+        .is_newest_only  = set->need == NEEDS_NAMES || stage == STAGE_NEWEST,
+        .is_continuation = true,
+        .brief_bytes     = READING_BODY_BYTES_MAX,
+        .corrected       = set,
+        .series          = set->rules && !probes_log ? set : NULL};
+    return true;
+}
+
+static void
+end_read(struct influx_run *r)
+{
+    if (r->set->outcome != SERIES_OK && !r->is_disordered)
+        influx_fail(r,
+                    "max-select-point limit exceeded: more than %d points; shorten the range, "
+                    "choose fewer series, or use a longer GROUP BY time()",
+                    INFLUX_POINTS_MAX);
+    if (r->set->need == NEEDS_NAMES) { /* the next stage judges topics in another way */
+        map_fini(&r->verdicts);
+        map_init(&r->verdicts);
+    }
+    fold_settle(r);
+    fetch_free_set(r);
+}
+
+/* ---- stages ---- */
+
+static bool
+begin_statement(struct influx_run *r)
+{
+    if (!condition_plan(r) || !plan_dimensions(r))
+        return false;
+    sources_begin(r);
+    return begin_read(r, STAGE_WRITTEN_NAMES, INPUT_WRITTEN);
+}
+
+static bool
+needs_mqtt_names(const struct influx_run *r)
+{
+    return r->statement->kind != STATEMENT_SELECT || plan_has_wildcard(r->statement) ||
+           r->measurements.count > 0 || (r->compares_texts && r->query->request.keeps_texts);
+}
+
+static void
+continue_plan(struct influx_run *r)
+{
+    uint32_t index = 0;
+    for (const struct influx_node *n = r->statement->sources; n; n = n->next)
+        if (n->kind == NODE_SUBQUERY && index++ == r->child_count) {
+            r->query->run = r->child[r->child_count++] = influx_run_new(r->query, n->subquery, r);
+            return;
+        }
+    sources_collect_names(r);
+    condition_resolve(r);
+    sources_narrow(r);
+    r->stage = r->statement->kind == STATEMENT_SELECT ? STAGE_START : STAGE_WRITE;
+    if (r->stage == STAGE_START && plan_columns(r) && r->query->shared->is_partial)
+        influx_fail(r, "the topics have more than 200000 fields, which is too many for this "
+                       "statement: name a measurement, or add a condition on topic");
+    if (r->parent)
+        r->query->run = r->parent;
+}
+
+/* A probe of the log cannot know when it has seen all groups, so it needs a statement with one. */
+static bool
+start_reading(struct influx_run *r)
+{
+    const struct reading_rules *rules = r->query->request.rules;
+    const struct str            mqtt  = r->filter[INPUT_MQTT];
+    r->times_ns = r->parent ? span_common(r->own_ns, find_read_ns(r->parent)) : r->own_ns;
+    if (r->grid.step_ms > 0 && r->times_ns.until == INT64_MAX)
+        r->times_ns.until = influx_ns_of(r->query->request.now.ms + 1) - 1;
+    r->window     = SPAN_ALL;
+    r->read_count = r->reach = 0;
+    r->stage                 = r->field_count > 0 ? STAGE_READ : STAGE_WRITE;
+    if (r->field_count == 0 || r->child_count > 0 || (mqtt.p && r->filter[INPUT_WRITTEN].p))
+        return false;
+    if (!mqtt.p)
+        return rules && is_lone_extreme(r) && !condition_has_fields(r) && !r->call->uses_rows &&
+               begin_read(r, STAGE_PROBE, INPUT_WRITTEN);
+    bool is_one_topic = filter_is_literal(mqtt);
+    bool is_counted   = rules && (!is_one_topic || reading_rules_find(rules, mqtt).is_counted);
+    if (is_counted || (!is_one_topic && !r->is_one_mqtt_group) ||
+        (kept_rows_needed(r) == 0 && !plan_has_only(r, FUNCTION_LAST)))
+        return false;
+    return begin_read(r, r->has_aggregates && is_one_topic ? STAGE_NEWEST : STAGE_PROBE,
+                      INPUT_MQTT);
+}
+
+static void
+end_probe(struct influx_run *r)
+{
+    if (has_probed_enough(r))
+        r->window = r->read.is_backward ? (struct span){r->found.from, FAR_MS}
+                                        : (struct span){-FAR_MS, r->found.until};
+    if (r->input == INPUT_WRITTEN)
+        r->window = SPAN_NONE;
+    for (uint32_t i = 0; r->input == INPUT_WRITTEN && i < r->groups.count; i++) {
+        const struct influx_group *g = r->groups.at[i]->data;
+        if (g->cells && g->cells->count > 0 && g->cells->at->count > 0)
+            r->window = span_hull(
+                r->window,
+                span_around(time_index(cells_result(r->call, g->cells->at).ns, MS_NS), HOUR_MS));
+    }
+    fold_clear(r);
+    r->stage = span_is_empty(r->window) ? STAGE_WRITE : STAGE_READ;
+}
+
+static bool
+continue_reading(struct influx_run *r)
+{
+    if (r->is_disordered) {
+        for (struct influx_call *c = r->call; c < r->call + r->call_count; c++)
+            c->uses_rows |= c->aggregate->function->id == FUNCTION_INTEGRAL;
+        fold_clear(r);
+        r->is_disordered = false;
+        r->read_count    = 0;
+    }
+    while (r->read_count < (INPUT_SUBQUERY + r->child_count) * (INFLUX_REACH_MAX + 1)) {
+        uint32_t input = r->read_count / (INFLUX_REACH_MAX + 1);
+        r->reach       = r->read_count++ % (INFLUX_REACH_MAX + 1);
+        if (!r->has_reach[r->reach])
+            continue;
+        if (input < INPUT_SUBQUERY)
+            return begin_read(r, STAGE_READ, (enum influx_input)input);
+        r->query->run = r->child[input - INPUT_SUBQUERY];
+        influx_charge(r, STEPS_A_READ);
+        return false;
+    }
+    r->stage = STAGE_WRITE;
+    return false;
+}
+
+bool
+fetch_advance(struct influx_run *r)
+{
+    if (r->set)
+        end_read(r);
+    switch (influx_has_failed(r) ? STAGE_WRITE : r->stage) {
+    case STAGE_BEGIN:
+        return begin_statement(r);
+    case STAGE_WRITTEN_NAMES:
+        if (sources_need_full_list(r)) {
+            r->extent = EXTENT_ALL;
+            return begin_read(r, STAGE_WRITTEN_NAMES, INPUT_WRITTEN);
+        }
+        sources_choose(r);
+        r->stage = STAGE_PLAN;
+        return needs_mqtt_names(r) && begin_read(r, STAGE_MQTT_NAMES, INPUT_MQTT);
+    case STAGE_MQTT_NAMES:
+        r->stage = STAGE_PLAN;
+        break;
+    case STAGE_PLAN:
+        continue_plan(r);
+        break;
+    case STAGE_START:
+        return start_reading(r);
+    case STAGE_NEWEST:
+        if (has_probed_enough(r)) {
+            r->stage = STAGE_WRITE;
+            break;
+        }
+        fold_clear(r);
+        return begin_read(r, STAGE_PROBE, INPUT_MQTT);
+    case STAGE_PROBE:
+        end_probe(r);
+        break;
+    case STAGE_READ:
+        return continue_reading(r);
+    case STAGE_WRITE:
+        break;
+    }
+    return false;
+}

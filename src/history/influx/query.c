@@ -1,0 +1,283 @@
+#include "history/influx/query.h"
+
+#include "base/blob.h"
+#include "base/mem.h"
+#include "history/influx/pattern.h"
+#include "history/influx/run.h"
+#include "front/render.h"
+
+#include <stdio.h>
+
+enum { STEPS_A_BYTE = 16 };
+
+bool
+influx_fail(struct influx_run *r, const char *format, ...)
+{
+    va_list arguments;
+    if (influx_has_failed(r))
+        return false;
+    va_start(arguments, format);
+    vsnprintf(r->query->shared->problem, INFLUX_PROBLEM_BYTES, format, arguments);
+    va_end(arguments);
+    return false;
+}
+
+void
+influx_warn(struct influx_run *r, enum influx_warning kind, const char *format, ...)
+{
+    va_list arguments;
+    char   *text = r->query->shared->warning[kind];
+    if (text[0] != '\0')
+        return;
+    va_start(arguments, format);
+    vsnprintf(text, INFLUX_PROBLEM_BYTES, format, arguments);
+    va_end(arguments);
+}
+
+bool
+influx_charge(struct influx_run *r, int64_t steps)
+{
+    r->query->steps -= steps;
+    if (r->query->steps < 0)
+        influx_fail(r, "the query takes too many steps: simplify its regular expressions and "
+                       "arithmetic, or choose fewer topics");
+    return !influx_has_failed(r);
+}
+
+void *
+influx_allocate(struct influx_run *r, size_t bytes)
+{
+    influx_charge(r, STEPS_A_BYTE * (int64_t)bytes);
+    return influx_script_new(r->query->script, bytes);
+}
+
+struct str
+influx_keep_text(struct influx_run *r, struct buf *text)
+{
+    uint8_t         *room = influx_allocate(r, text->n);
+    const struct str kept = str_copy(&room, buf_str(text));
+    buf_fini(text);
+    return kept;
+}
+
+/* ---- one statement ---- */
+
+/* As in InfluxDB, a subquery has its parent's order, and gives no rows of nulls. */
+struct influx_run *
+influx_run_new(struct influx_query *q, struct influx_statement *s, struct influx_run *parent)
+{
+    struct influx_run *r = mem_new(sizeof *r);
+    r->query             = q;
+    r->statement         = s;
+    r->parent            = parent;
+    s->is_descending |= parent && parent->statement->is_descending;
+    if (parent && s->fill == FILL_NULL)
+        s->fill = FILL_NONE;
+    return r;
+}
+
+static void
+free_run(struct influx_run *r)
+{
+    struct influx_names *tables[] = {&r->series[INPUT_WRITTEN],
+                                     &r->series[INPUT_MQTT],
+                                     &r->names[INPUT_WRITTEN],
+                                     &r->names[INPUT_MQTT],
+                                     &r->policies,
+                                     &r->measurements,
+                                     &r->fields,
+                                     &r->keys,
+                                     &r->dimensions,
+                                     &r->groups,
+                                     &r->list};
+    for (uint32_t i = 0; i < r->child_count; i++)
+        free_run(r->child[i]);
+    fetch_free_set(r);
+    fold_clear(r);
+    for (size_t i = 0; i < sizeof tables / sizeof(struct influx_names *); i++)
+        names_fini(tables[i]);
+    for (uint32_t i = 0; i < r->call_count; i++)
+        stream_clear(&r->stream[i]);
+    map_fini(&r->verdicts);
+    if (r->statement->zone.p)
+        mem_free(r->zone);
+    mem_free((void *)r->shown);
+    mem_free(r);
+}
+
+static void
+begin_statement(struct influx_query *q)
+{
+    struct influx_statement *s = &q->script->statement[q->index];
+    q->shared                  = mem_new(sizeof *q->shared);
+    q->top = q->run = influx_run_new(q, s, NULL);
+    buf_sayf(&q->out, "%s{\"statement_id\":%u", q->index > 0 ? "," : "", q->index);
+    q->shared->answer_from = q->out.n;
+    if (s->kind == STATEMENT_REFUSED)
+        influx_fail(q->run, "%s", q->script->problem);
+    s->has_run = true;
+    if (s->has_other_default)
+        influx_warn(q->run, WARNING_POLICY,
+                    "the default retention policy stays autogen in Hearsay: name the other policy "
+                    "in all of its writes and queries, or in none of its writes");
+    if (s->has_duration)
+        influx_warn(q->run, WARNING_DURATION,
+                    "Hearsay does not apply the duration of a retention policy: set its options "
+                    "readings and statistics instead");
+}
+
+static void
+free_statement(struct influx_query *q)
+{
+    free_run(q->top);
+    for (uint32_t i = 0; i < q->shared->pattern_count; i++)
+        influx_pattern_free(q->shared->pattern[i]);
+    names_fini(&q->shared->texts);
+    mem_free(q->shared);
+    q->top = q->run = NULL;
+}
+
+static void
+write_warnings(struct influx_query *q)
+{
+    int count = 0;
+    for (int i = 0; i < WARNING_COUNT; i++) {
+        if (q->shared->warning[i][0] == '\0')
+            continue;
+        render(&q->out, count++ > 0 ? STR("},") : STR(",\"messages\":["));
+        render(&q->out, STR("{\"level\":\"warning\",\"text\":"));
+        render_text(&q->out, str_of(q->shared->warning[i]));
+    }
+    render(&q->out, count > 0 ? STR("}]") : STR(""));
+}
+
+/* As in InfluxDB, no statement runs after one that has failed. */
+static void
+end_statement(struct influx_query *q)
+{
+    q->index++;
+    if (influx_has_failed(q->top)) {
+        q->out.n = q->shared->answer_from;
+        render(&q->out, STR(",\"error\":"));
+        render_text(&q->out, str_of(q->shared->problem));
+        for (; q->index < q->script->count; q->index++)
+            buf_sayf(&q->out, "},{\"statement_id\":%u,\"error\":\"not executed\"", q->index);
+    } else {
+        render(&q->out, q->top->has_series ? STR("]") : STR(""));
+        write_warnings(q);
+        render(&q->out, q->shared->is_partial ? STR(",\"partial\":true") : STR(""));
+    }
+    render(&q->out, STR("}"));
+    free_statement(q);
+}
+
+/* Returns true if the statement needs a read. */
+static bool
+continue_statement(struct influx_query *q)
+{
+    bool is_done = q->top->statement->kind == STATEMENT_CREATE;
+    while (!is_done && q->run->stage != STAGE_WRITE && !influx_has_failed(q->run))
+        if (fetch_advance(q->run))
+            return true;
+    struct influx_run *r = q->run;
+    if (!is_done && !influx_has_failed(r))
+        is_done = r->statement->kind == STATEMENT_SELECT ? table_write(r) : show_write(r);
+    sources_warn_of_tag(r);
+    if (q->out.n > INFLUX_ANSWER_BYTES_MAX)
+        influx_fail(r,
+                    "the answer has more than 64 MiB: shorten the range, or use a longer interval");
+    if (influx_has_failed(r) || (is_done && !r->parent)) {
+        end_statement(q);
+    } else if (is_done) {
+        fold_clear(r);
+        r->stage = STAGE_START;
+        q->run   = r->parent;
+    }
+    return false;
+}
+
+/* ---- the request ---- */
+
+struct influx_query *
+influx_query_new(const struct influx_request *request)
+{
+    struct influx_query *q    = mem_new(sizeof *q + request->text.n + request->parameters.n +
+                                        request->database.n + request->databases.n);
+    uint8_t             *text = (uint8_t *)(q + 1);
+    q->request                = *request;
+    q->request.text           = str_copy(&text, request->text);
+    q->request.parameters     = str_copy(&text, request->parameters);
+    q->request.database       = str_copy(&text, request->database);
+    q->request.databases      = str_copy(&text, request->databases);
+    q->steps                  = INFLUX_STEPS_MAX;
+    if (request->rules)
+        blob_keep(request->rules);
+    return q;
+}
+
+void
+influx_query_free(struct influx_query *q)
+{
+    if (q->run)
+        free_statement(q);
+    if (q->script)
+        influx_script_fini(q->script);
+    mem_free(q->script);
+    blob_drop(q->request.rules);
+    buf_fini(&q->out);
+    mem_free(q);
+}
+
+bool
+influx_query_work(struct influx_query *q)
+{
+    if (!q->script) {
+        q->script   = mem_new(sizeof *q->script);
+        q->is_valid = influx_parse(q->script, q->request.text, q->request.parameters);
+        render(&q->out, STR("{\"results\":["));
+    }
+    if (q->is_valid && !q->run && q->index < q->script->count)
+        begin_statement(q);
+    if (q->run && continue_statement(q))
+        return true;
+    if (q->is_valid && q->index < q->script->count)
+        return false;
+    render(&q->out, STR("]}\n"));
+    return true;
+}
+
+const struct range *
+influx_query_next_read(struct influx_query *q)
+{
+    return q->run ? &q->run->read : NULL;
+}
+
+bool
+influx_query_visit(struct influx_query *q, const struct entry *e)
+{
+    return !influx_has_failed(q->run) && fetch_visit(q->run, e);
+}
+
+bool
+influx_query_wants_topic(struct influx_query *q, struct str topic)
+{
+    return sources_want_topic(q->run, topic);
+}
+
+struct buf *
+influx_query_answer(struct influx_query *q, const char **problem)
+{
+    *problem = q->script->problem;
+    return q->is_valid ? &q->out : NULL;
+}
+
+struct str
+influx_query_next_created(const struct influx_query *q, uint32_t *index)
+{
+    while (*index < q->script->count) {
+        const struct influx_statement *s = &q->script->statement[(*index)++];
+        if (s->kind == STATEMENT_CREATE && s->has_run)
+            return s->database;
+    }
+    return (struct str){0};
+}

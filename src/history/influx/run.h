@@ -1,0 +1,564 @@
+/* run.h - the state of one statement, which all files of this folder share.
+ *
+ *     written points -.                  .- cells -.
+ *     MQTT topics ----+- series - groups +         +- streams - table - answer
+ *     a subquery -----'                  '- rows --'
+ *
+ *     query.c       runs the statements of a request one after another
+ *     fetch.c       takes a statement through its stages, and chooses its reads
+ *     sources.c     finds the *series* that FROM stands for, each with a measurement and tags
+ *     condition.c   takes WHERE apart, and evaluates expressions
+ *     plan.c        finds the columns and calls of a SELECT
+ *     fold.c        brings each reading to its *group*, which is a series of the answer
+ *     cells.c       sums up a group's readings for one call and interval, in any order
+ *     kept_rows.c   keeps single readings, for a plain SELECT and for ranks.c, which has median()
+ *     stream.c      computes the results of a call for one group
+ *     table.c       joins the streams; show.c makes lists instead; answer.c writes the JSON
+ *
+ * A subquery is a run of its own, whose table goes into the fold of its parent.  After
+ * influx_fail(), the functions may go on, but their results are not used. */
+#ifndef FRONT_INFLUX_RUN_H
+#define FRONT_INFLUX_RUN_H
+
+#include "history/influx/query.h"
+#include "history/influx/value.h"
+#include "history/decode/influx_topic.h"
+#include "history/series/series.h"
+
+#include <math.h>
+
+#define CONSUMER STR("mqtt_consumer")
+#define TOPIC_TAG STR("topic")
+#define DEFAULT_POLICY STR(INFLUX_DEFAULT_POLICY)
+#define SECOND_NS (1000 * MS_NS)
+/* InfluxDB's times are nanoseconds in 64 bits.  These are their milliseconds. */
+#define INFLUX_TIMES ((struct span){-INT64_MAX / MS_NS, INT64_MAX / MS_NS})
+
+/* The first five limits apply to a statement together with its subqueries. */
+enum {
+    INFLUX_POINTS_MAX       = 500000,  /* single values that are kept without an aggregate */
+    INFLUX_RANKED_MAX       = 2000000, /* the same, for median() and for subqueries */
+    INFLUX_VALUES_MAX       = 1000000, /* the cells; also the results, including the filled ones */
+    INFLUX_PATTERNS_MAX     = 100,
+    INFLUX_NAMES_BYTES_MAX  = 128 << 20, /* of all tables of names */
+    INFLUX_GROUPS_MAX       = 10000,
+    INFLUX_SERIES_MAX       = 200000, /* groups times fields; the fields of all topics in a list */
+    INFLUX_COLUMNS_MAX      = 512,
+    INFLUX_REACH_MAX        = 4,         /* nested functions that each need one more interval */
+    INFLUX_STEPS_MAX        = 200000000, /* of all patterns and expressions of a request */
+    INFLUX_ANSWER_BYTES_MAX = 64 << 20,
+};
+
+static inline int64_t
+influx_ns_of(int64_t ms)
+{
+    return time_max(INFLUX_TIMES.from, time_min(ms, INFLUX_TIMES.until)) * MS_NS;
+}
+
+/* Two times may be further apart than a signed number can say. */
+static inline double
+influx_distance_ns(int64_t a, int64_t b)
+{
+    return (double)((uint64_t)time_max(a, b) - (uint64_t)time_min(a, b));
+}
+
+/* ---- functions ---- */
+
+enum influx_function_id {
+    FUNCTION_MEAN,
+    FUNCTION_MIN,
+    FUNCTION_MAX,
+    FUNCTION_SUM,
+    FUNCTION_COUNT,
+    FUNCTION_LAST,
+    FUNCTION_SPREAD,
+    FUNCTION_FIRST, /* this and the next aggregates need single readings */
+    FUNCTION_INTEGRAL,
+    FUNCTION_MEDIAN, /* this and the next ones need all readings of an interval at once */
+    FUNCTION_PERCENTILE,
+    FUNCTION_STDDEV,
+    FUNCTION_MODE,
+    FUNCTION_COUNT_DISTINCT,
+    FUNCTION_DISTINCT,
+    FUNCTION_TOP,
+    FUNCTION_BOTTOM,
+    FUNCTION_DIFFERENCE, /* this and the next five are *transformations* of a stream */
+    FUNCTION_DERIVATIVE,
+    FUNCTION_ELAPSED,
+    FUNCTION_MOVING_AVERAGE,
+    FUNCTION_EXPONENTIAL_AVERAGE,
+    FUNCTION_CUMULATIVE_SUM,
+    FUNCTION_ABS, /* this and the next ones are arithmetic */
+    FUNCTION_POW,
+    FUNCTION_LOG,
+    FUNCTION_ATAN2,
+    FUNCTION_MATH,
+};
+
+enum influx_trait {
+    TAKES_TEXTS     = 1 << 0,
+    TAKES_UNIT      = 1 << 1, /* as an optional second argument */
+    NEEDS_NUMBER    = 1 << 2, /* as its last argument */
+    GIVES_FLOAT     = 1 << 3, /* without this and the next, it gives the type of its argument */
+    GIVES_INTEGER   = 1 << 4,
+    GIVES_SEVERAL   = 1 << 5, /* values for one interval */
+    IS_SELECTOR     = 1 << 6, /* its result is one of the readings */
+    IS_NON_NEGATIVE = 1 << 7,
+};
+
+struct influx_function {
+    const char             *name;
+    enum influx_function_id id;
+    unsigned                traits;
+    double (*compute)(double); /* of FUNCTION_MATH */
+};
+
+static inline bool
+influx_is_aggregate(const struct influx_node *n)
+{
+    return n->kind == NODE_CALL && n->function->id < FUNCTION_DIFFERENCE;
+}
+
+static inline bool
+influx_is_math(const struct influx_node *n)
+{
+    return n->kind == NODE_CALL && n->function->id >= FUNCTION_ABS;
+}
+
+/* A call that only arithmetic encloses, such as derivative(max(x)). */
+struct influx_call {
+    const struct influx_node *node;
+    const struct influx_node *aggregate; /* the innermost call if it aggregates, or else NULL */
+    uint32_t                  field;
+    uint32_t                  reach; /* the number of intervals that it needs before the range */
+    bool                      uses_rows; /* instead of cells */
+    unsigned                  types;     /* a bit for each type of value that it takes */
+};
+
+static inline bool
+influx_takes(const struct influx_call *call, struct influx_value value)
+{
+    return (call->types & (1u << value.type)) != 0;
+}
+
+/* ---- data ---- */
+
+/* A pair of texts, such as a topic and a field. */
+struct influx_name {
+    struct str owner, text;
+    unsigned   kinds;     /* of a field: bits of enum kind_bit */
+    uint32_t   key_bytes; /* of a text that joins the key and the value of a tag */
+    void      *data;      /* NULL, or memory that the table frees */
+};
+
+struct influx_names {
+    struct map           by_name;
+    struct influx_name **at;
+    uint32_t             count, cap;
+};
+
+enum influx_input { INPUT_WRITTEN, INPUT_MQTT, INPUT_SUBQUERY };
+
+struct influx_series {
+    enum influx_input  input;
+    struct str         name; /* orders readings of the same time */
+    struct str         database, policy, measurement;
+    struct influx_tag *tag; /* sorted by their keys */
+    uint32_t           tag_count;
+    bool               is_chosen; /* FROM stands for this written series */
+    /* An MQTT topic belongs to mqtt_consumer, and to a measurement of its own name. */
+    struct influx_group *group[2];
+    uint32_t             group_count; /* 0 until the fold needs them */
+};
+
+/* The values of one sample, by field. */
+struct influx_row {
+    int64_t               ns;
+    struct influx_series *series;
+    uint32_t              serial;  /* keeps the order of samples with the same time */
+    bool                  is_part; /* it merges with other parts of the same series and time */
+    struct influx_value   value[];
+};
+
+struct influx_reading {
+    int64_t             ns;
+    struct influx_value value;
+};
+
+/* The running state of one aggregate for one interval. */
+struct influx_cell {
+    int64_t  start_ms, bare_until_ms; /* a bare row reaches from this interval to the latter */
+    uint64_t count;
+    struct influx_value sum; /* for integral(), the area between `low` and `high`, in ns */
+    /* The extremes by time for first(), last() and integral(), and otherwise by value. */
+    struct influx_reading low, high;
+};
+
+struct influx_cells {
+    struct influx_cell *at;
+    uint32_t            count, cap, recent; /* the last is the index of the latest change */
+    struct map         *places; /* by their times, once the cells are out of order; else NULL */
+    bool has_value;             /* a cell has got a reading that an answer does not show as null */
+};
+
+struct influx_group {
+    struct influx_series series; /* as the parent of a subquery sees it */
+    enum influx_input    input;  /* of its readings */
+    struct influx_cells *cells;  /* for each call; NULL until the group has a reading */
+    struct buf           rows[INFLUX_REACH_MAX + 1];
+};
+
+struct influx_point {
+    int64_t                  ns;
+    struct influx_value      value;
+    const struct influx_row *row; /* from which a selector has taken the value, or NULL */
+};
+
+/* The results of one call for one group, in the order of the answer. */
+struct influx_stream {
+    struct influx_point *at;
+    size_t               count, cap, next;
+};
+
+struct influx_column {
+    struct str          name;
+    struct influx_node *node;
+    uint32_t            outer_field; /* in the parent, or SERIES_NO_FIELD */
+};
+
+/* The values of the tags, fields and calls with which an expression is computed. */
+struct influx_scope {
+    const struct influx_series *series;
+    const struct influx_value  *field, *call;
+};
+
+/* ---- runs ---- */
+
+enum influx_stage {
+    STAGE_BEGIN,
+    STAGE_WRITTEN_NAMES, /* lists the written series and their fields */
+    STAGE_MQTT_NAMES,    /* does the same for MQTT topics, if the plan depends on them */
+    STAGE_PLAN,          /* of the subqueries, and then of the statement */
+    STAGE_START,         /* a subquery comes back here each time that its parent reads it */
+    STAGE_NEWEST,        /* looks for last() among the newest messages */
+    STAGE_PROBE,         /* finds out which part of the range the statement needs */
+    STAGE_READ,          /* once for each input and reach */
+    STAGE_WRITE,
+};
+
+/* How many of the sources' series STAGE_WRITTEN_NAMES lists (sources.c). */
+enum influx_extent {
+    EXTENT_ALL,
+    EXTENT_MAY_SKIP, /* the list may be short, but has skipped no series yet */
+    EXTENT_SHORT,
+};
+
+struct influx_run {
+    struct influx_query     *query;
+    struct influx_statement *statement;
+    struct influx_run       *parent, *child[INFLUX_SUBQUERIES_MAX];
+    uint32_t                 child_count;
+    enum influx_stage        stage;
+
+    /* sources.c */
+    struct influx_names series[INPUT_SUBQUERY],
+        names[INPUT_SUBQUERY];                  /* the latter: their fields */
+    struct influx_names policies;               /* by database */
+    struct influx_names measurements;           /* the written ones, by database */
+    struct influx_names fields, keys;           /* of all sources, without an owner */
+    struct str          filter[INPUT_SUBQUERY]; /* p is NULL if the input is not read */
+    bool                has_consumer, has_topic_sources;
+    bool                has_mqtt_topic; /* a topic has matched FROM */
+    struct map          verdicts;       /* on topics and on patterns */
+    /* The series whose fields are being listed, and the series under whose name they are kept. */
+    const struct influx_series *listed, *field_owner;
+    enum influx_extent          extent;
+
+    /* condition.c */
+    struct zone        *zone;      /* may be the parent's */
+    struct influx_node *condition; /* without its times; NULL: always true */
+    struct span         own_ns;    /* its times; both bounds are inclusive */
+    uint32_t            condition_node_count;
+    bool                compares_texts; /* with another name than `topic` */
+    struct str          foreign_tag;    /* a tag other than `topic` that the statement uses */
+
+    /* plan.c */
+    struct str           field[SERIES_SET_FIELDS_MAX];
+    enum influx_type     field_type[SERIES_SET_FIELDS_MAX];
+    bool                 is_selected[SERIES_SET_FIELDS_MAX]; /* a sample needs one such field */
+    struct influx_column column[INFLUX_COLUMNS_MAX];
+    struct influx_call   call[INFLUX_COLUMNS_MAX];
+    uint32_t             field_count, column_count, call_count, node_count;
+    struct str           time_name;
+    struct influx_names  dimensions; /* the sorted keys of GROUP BY */
+    struct grid          grid;       /* step_ms is 0 without GROUP BY time() */
+    bool                 has_own_interval, has_aggregates;
+    bool                 is_one_selector; /* so a row without an interval has the reading's time */
+    bool                 is_one_mqtt_group; /* all MQTT topics go into the same group */
+    bool                 has_reach[INFLUX_REACH_MAX + 1];
+    /* InfluxDB reads one interval before the range, or as many as the longest moving average has.
+     * Calls that reach further back get empty intervals there. */
+    int64_t read_reach_max;
+
+    /* fetch.c */
+    struct span        times_ns; /* `own_ns`, within the times that the parent reads */
+    struct span        window;   /* the milliseconds that a probe has left */
+    struct range       read;
+    struct series_set *set;
+    uint32_t           read_count, reach;
+    enum influx_input  input;
+    bool               is_in_log; /* the read is past the statistics */
+
+    /* fold.c */
+    struct influx_names   groups; /* by measurement and the values of their tags */
+    struct influx_series *recent;
+    struct buf            logged; /* rows of points from the log, which may replace each other */
+    uint32_t              used_group_count, serial, found_count;
+    struct span           found;         /* the times that a probe of the log has seen */
+    bool                  is_disordered; /* integral() needs another read, which keeps rows */
+
+    /* table.c and show.c */
+    struct influx_names   list;
+    struct influx_group **shown, *group; /* the latter is being written */
+    uint32_t              shown_count, shown_index, stream_count;
+    struct influx_stream  stream[INFLUX_COLUMNS_MAX];
+    struct influx_value   value[INFLUX_COLUMNS_MAX]; /* of the current row, by field or by call */
+    size_t                row_index, written_rows, value_count;
+    bool                  has_series;
+};
+
+enum influx_warning {
+    WARNING_TAG,
+    WARNING_ROWS,
+    WARNING_POLICY,
+    WARNING_DURATION,
+    WARNING_CAST,
+    WARNING_COUNT,
+};
+
+/* The state that a statement shares with its subqueries. */
+struct influx_shared {
+    char   problem[INFLUX_PROBLEM_BYTES], warning[WARNING_COUNT][INFLUX_PROBLEM_BYTES];
+    size_t answer_from; /* where its part of the answer begins */
+    struct influx_pattern *pattern[INFLUX_PATTERNS_MAX];
+    uint32_t               pattern_count;
+    struct influx_names    texts; /* owns the texts of kept values */
+    size_t                 names_bytes, cell_count, kept_count;
+    bool                   is_partial; /* a limit has kept names out of a list */
+};
+
+struct influx_query {
+    struct influx_request request;
+    struct influx_script *script; /* NULL until the first work */
+    bool                  is_valid;
+    uint32_t              index;     /* of the current statement */
+    struct influx_run    *top, *run; /* its run, and the one that works, which may be a subquery */
+    struct influx_shared *shared;
+    int64_t               steps; /* the remaining budget of the request */
+    struct buf            out;
+};
+
+/* ---- query.c ---- */
+
+struct influx_run *influx_run_new(struct influx_query *q, struct influx_statement *s,
+                                  struct influx_run *parent);
+/* Ends the statement with this error, unless it has one.  Returns false. */
+bool influx_fail(struct influx_run *r, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+/* Adds a message to the answer, unless it has one of this kind. */
+void influx_warn(struct influx_run *r, enum influx_warning kind, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+/* Takes steps from the request's budget.  Returns false if the statement has failed. */
+bool influx_charge(struct influx_run *r, int64_t steps);
+/* These two return memory that lasts as long as the request.  The second frees the buffer. */
+void      *influx_allocate(struct influx_run *r, size_t bytes);
+struct str influx_keep_text(struct influx_run *r, struct buf *text);
+
+static inline bool
+influx_has_failed(const struct influx_run *r)
+{
+    return r->query->shared->problem[0] != '\0';
+}
+
+/* ---- names.c ---- */
+
+/* Finds or adds a name.  If the tables become too large, it also fails the statement. */
+struct influx_name *names_add(struct influx_run *r, struct influx_names *names, struct str owner,
+                              struct str text);
+struct influx_name *names_find(const struct influx_names *names, struct str owner, struct str text);
+/* Gives the name zeroed data, and returns them. */
+void *names_attach(struct influx_run *r, struct influx_name *name, size_t bytes);
+void  names_sort(struct influx_names *names);
+void  names_fini(struct influx_names *names);
+/* Returns the value with a text that lasts as long as the statement. */
+struct influx_value names_keep_value(struct influx_run *r, struct influx_value value);
+
+/* ---- sources.c ---- */
+
+/* Sets the filter for STAGE_WRITTEN_NAMES. */
+void sources_begin(struct influx_run *r);
+/* Returns true if that stage has skipped series on which the plan may depend. */
+bool sources_need_full_list(const struct influx_run *r);
+/* After that stage, chooses among the written series, and sets the filter for MQTT topics. */
+void sources_choose(struct influx_run *r);
+/* Collects the fields and the keys of all sources, whose subqueries must have their plans. */
+void sources_collect_names(struct influx_run *r);
+/* Narrows the reads to the series that the resolved condition allows. */
+void sources_narrow(struct influx_run *r);
+/* These three concern the input that is being read. */
+bool sources_want_topic(struct influx_run *r, struct str topic);
+void sources_note_name(void *run, struct str topic, struct str path, unsigned kinds);
+struct influx_series *sources_find_series(struct influx_run *r, struct str topic);
+/* Finds the measurements under which the statement sees the series, and returns their number. */
+uint32_t sources_find_measurements(struct influx_run *r, const struct influx_series *s,
+                                   struct str names[2]);
+/* Returns the value of a tag, or an empty text. */
+struct str sources_find_tag(const struct influx_series *s, struct str key);
+/* Returns the kinds that the sources are known to have for the field, or 0. */
+unsigned         sources_field_kinds(const struct influx_run *r, struct str field);
+enum influx_type sources_type_of(unsigned kinds);
+/* Notes that the statement uses the name as a tag. */
+void sources_use_tag(struct influx_run *r, struct str key);
+void sources_warn_of_tag(struct influx_run *r);
+
+/* ---- condition.c ---- */
+
+/* Sets this file's members of the run.  Until condition_resolve(), only `topic` is a tag. */
+bool condition_plan(struct influx_run *r);
+void condition_resolve(struct influx_run *r);
+bool condition_compile(struct influx_run *r, struct influx_node *pattern);
+/* Returns true if the name, compiled pattern or star stands for the text. */
+bool condition_node_matches(struct influx_run *r, const struct influx_node *n, struct str text);
+bool condition_list_matches(struct influx_run *r, const struct influx_node *list, struct str text);
+/* Returns the only text that the name, string or pattern stands for; otherwise p is NULL. */
+struct str condition_find_literal(struct influx_run *r, const struct influx_node *n);
+/* Does the same for the values of `topic` that the condition allows. */
+struct str condition_find_topic(struct influx_run *r, const struct influx_node *n);
+/* Returns true if the node compares a name with a string or a pattern. */
+bool condition_is_about_text(const struct influx_node *n);
+/* Returns true if the tags that the key has rule out the condition, unless fields hide them.  It
+ * also works before condition_resolve(). */
+bool condition_contradicts(struct influx_run *r, const struct influx_node *n,
+                           const struct influx_key *key);
+/* Returns true if some values of the fields would let a sample of the series count. */
+bool condition_allows(struct influx_run *r, const struct influx_series *s);
+/* Returns true if the sample counts.  The condition must allow its series. */
+bool condition_holds(struct influx_run *r, const struct influx_series *s,
+                     const struct influx_value *values);
+/* Remembers and returns a verdict.  r->verdicts then has `r` for yes, and another address for no.
+ */
+bool                condition_keep_verdict(struct influx_run *r, uint64_t key, bool is_yes);
+struct influx_value condition_compute(const struct influx_node  *n,
+                                      const struct influx_scope *scope);
+/* Computes a time or a duration.  Returns false if the statement has failed. */
+bool condition_compute_ns(struct influx_run *r, const struct influx_node *n, int64_t *ns);
+
+static inline bool
+condition_has_fields(const struct influx_run *r)
+{
+    return r->condition && r->condition->has_fields;
+}
+
+/* ---- plan.c ---- */
+
+/* Makes the name a tag, or gives it the index of its field. */
+void plan_name(struct influx_run *r, struct influx_node *name);
+/* Sets call->function, and checks the arguments. */
+bool plan_function(struct influx_run *r, struct influx_node *call);
+/* Returns true if the columns depend on the fields that exist. */
+bool plan_has_wildcard(const struct influx_statement *s);
+/* Plans the part of GROUP BY that needs no names, and that subqueries inherit. */
+bool             plan_dimensions(struct influx_run *r);
+bool             plan_columns(struct influx_run *r);
+enum influx_type plan_type_of(const struct influx_run *r, const struct influx_node *n);
+/* Returns what fill(NUMBER) gives for a column of this type. */
+struct influx_value plan_fill_value(const struct influx_run *r, enum influx_type type);
+/* Returns true if the statement has no interval, and only calls of this function. */
+bool plan_has_only(const struct influx_run *r, enum influx_function_id id);
+
+/* ---- fetch.c ---- */
+
+/* Moves on to the next stage, or passes the work to another run.  Returns true if r->read is due.
+ */
+bool fetch_advance(struct influx_run *r);
+bool fetch_visit(struct influx_run *r, const struct entry *e);
+/* Returns the nanoseconds that calls with this reach cover; both bounds are inclusive. */
+struct span fetch_times_ns(const struct influx_run *r, int64_t reach);
+void        fetch_free_set(struct influx_run *r);
+
+/* ---- fold.c ---- */
+
+/* Sets the callbacks of a set. */
+void fold_connect(struct influx_run *r, struct series_set *set);
+/* Adds a sample of a series that the condition allows.  It has a value for each field. */
+void fold_add(struct influx_run *r, struct influx_series *s, int64_t ns,
+              const struct influx_value *values);
+/* Call it after each read. */
+void fold_settle(struct influx_run *r);
+/* Returns true if a read from one end of the range has found all that the topic's groups need. */
+bool fold_has_enough(void *run, struct str topic);
+/* Empties all groups. */
+void fold_clear(struct influx_run *r);
+
+/* ---- cells.c ---- */
+
+/* Returns the start of the interval that contains the time, or 0 without GROUP BY time(). */
+int64_t cells_start_ms(struct influx_run *r, int64_t ns);
+/* Finds or adds the cell for the time.  The pointer is valid until the next call. */
+struct influx_cell *cells_find(struct influx_run *r, struct influx_cells *cells, int64_t ns);
+/* Adds a reading.  Returns true if a selector has picked it. */
+bool cells_add(struct influx_run *r, const struct influx_call *call, const struct influx_series *s,
+               struct influx_cell *cell, struct influx_reading reading);
+void cells_add_sum(struct influx_run *r, const struct influx_call *call,
+                   const struct influx_series *s, struct influx_cell *cell,
+                   const struct series_sum *sum);
+/* The cell must have readings.  Only a selector's result has a time. */
+struct influx_reading cells_result(const struct influx_call *call, const struct influx_cell *cell);
+void                  cells_sort(struct influx_cells *cells);
+void                  cells_clear(struct influx_run *r, struct influx_cells *cells);
+
+/* ---- kept_rows.c ---- */
+
+size_t             kept_rows_count(const struct influx_run *r, const struct buf *rows);
+struct influx_row *kept_rows_at(const struct influx_run *r, const struct buf *rows, size_t index);
+void kept_rows_append(struct influx_run *r, struct buf *rows, const struct influx_row *head,
+                      const struct influx_value *values);
+/* Sorts the rows by time, merges their parts, and returns their number. */
+size_t kept_rows_sort(struct influx_run *r, struct buf *rows);
+/* Returns how many rows of a group can be in the answer or before it, or 0 for any number. */
+size_t kept_rows_needed(const struct influx_run *r);
+/* Drops the rows beyond kept_rows_needed(), once there are many. */
+void kept_rows_trim(struct influx_run *r, struct buf *rows);
+void kept_rows_clear(struct influx_run *r, struct buf *rows);
+
+/* ---- ranks.c ---- */
+
+/* Appends the results of an aggregate that uses rows, which must be sorted. */
+void ranks_compute(struct influx_run *r, const struct influx_call *call, const struct buf *rows,
+                   struct influx_stream *s);
+
+/* ---- stream.c ---- */
+
+/* Returns false if the statement has failed. */
+bool stream_append(struct influx_run *r, struct influx_stream *s, struct influx_point point);
+/* Fills the empty stream of a call with its results for r->group, whose rows must be sorted. */
+void stream_compute(struct influx_run *r, uint32_t call_index);
+void stream_clear(struct influx_stream *s);
+
+/* ---- table.c and show.c ---- */
+
+/* Each writes a part of the answer, and returns true once all of it is written. */
+bool table_write(struct influx_run *r);
+bool show_write(struct influx_run *r);
+
+/* ---- answer.c ---- */
+
+void answer_value(struct buf *out, struct influx_value value);
+void answer_time(const struct influx_run *r, int64_t ns);
+/* Opens a series, and writes its name unless that is empty. */
+void answer_begin_series(struct influx_run *r, struct str name);
+/* Opens the next row of the series.  For the first row, it also opens the list of rows. */
+void answer_begin_row(struct influx_run *r);
+void answer_end_series(struct influx_run *r);
+
+#endif

@@ -1,0 +1,379 @@
+#include "history/series/course.h"
+
+#include "base/mem.h"
+
+#include <math.h>
+#include <stdlib.h>
+
+enum {
+    UNJOINED_ITEMS = 1 << 16, /* all courses together may have these before they join any */
+    COURSE_ITEMS   = 32,      /* an empty course counts as this many */
+    STEP_RUNS_MAX  = 16,      /* that joining leaves for one step of one day */
+};
+
+/* ---- the set ---- */
+
+struct span
+courses_window(const struct courses *set)
+{
+    int64_t margin_ms = set->wants_increase ? METER_MARGIN_MS : 0;
+    return span_common((struct span){set->range.from - margin_ms, set->range.until + margin_ms},
+                       (struct span){-FAR_MS, set->now_ms + READING_AHEAD_MS + 1});
+}
+
+static int64_t
+find_cut(void *courses, int64_t ms)
+{
+    struct courses *set    = courses;
+    int64_t         cut_ms = span_around(ms, DAY_MS).until;
+    if (ms <= set->now_ms)
+        cut_ms = time_min(cut_ms, set->now_ms + 1);
+    if (span_has(set->range, ms))
+        return time_min(cut_ms, time_min(grid_step_at(&set->grid, ms).until, set->range.until));
+    return ms < set->range.from ? time_min(cut_ms, set->range.from) : cut_ms;
+}
+
+bool
+courses_fit(struct courses *set, struct span times)
+{
+    return times.until <= find_cut(set, times.from);
+}
+
+static bool
+has_name(const void *course, const void *other)
+{
+    const struct course *a = course, *b = other;
+    return a->field == b->field && str_eq(a->topic, b->topic);
+}
+
+struct course *
+courses_find(const struct courses *set, struct str topic, uint32_t field)
+{
+    return map_find(&set->all, hash64(topic) + field, has_name,
+                    &(struct course){topic, .field = field});
+}
+
+struct course *
+courses_open(struct courses *set, struct str topic, uint32_t field)
+{
+    struct course *c = courses_find(set, topic, field);
+    if (c)
+        return c;
+    c                 = mem_new(sizeof *c + topic.n);
+    uint8_t *text     = (uint8_t *)(c + 1);
+    c->topic          = str_copy(&text, topic);
+    c->field          = field;
+    c->oldest_ms      = FAR_MS;
+    c->shown_ms       = -FAR_MS;
+    c->stale_after_ms = reading_rules_find(set->rules, topic).stale_after_ms;
+    map_add(&set->all, hash64(topic) + field, c);
+    set->item_count += COURSE_ITEMS;
+    return c;
+}
+
+static uint32_t
+count_items(const struct course *c)
+{
+    return c->hold_count + c->runs.count;
+}
+
+void
+course_drop(struct courses *set, struct course *c)
+{
+    set->item_count -= count_items(c);
+    mem_free(c->hold);
+    mem_free(c->runs.at);
+    mem_free(c->step);
+    *c = (struct course){.stale_after_ms = c->stale_after_ms};
+}
+
+void
+courses_clear(struct courses *set)
+{
+    size_t at = 0;
+    for (struct course *c; (c = map_next(&set->all, &at)); mem_free(c))
+        course_drop(set, c);
+    map_fini(&set->all);
+    set->all        = (struct map){0};
+    set->item_count = 0;
+}
+
+/* ---- sorting and joining ---- */
+
+static int
+compare_stretches(const void *a, const void *b)
+{
+    const struct stretch *x = a, *y = b;
+    if (x->first_ms != y->first_ms)
+        return x->first_ms < y->first_ms ? -1 : 1;
+    if (x->last_ms != y->last_ms)
+        return x->last_ms < y->last_ms ? -1 : 1;
+    return (x->serial > y->serial) - (x->serial < y->serial);
+}
+
+/* Sorts holds or runs, and removes those that begin within another.  Returns how many are left. */
+static uint32_t
+sort_stretches(const struct courses *set, struct course *c, void *list, uint32_t count, size_t size)
+{
+    char    *item   = list;
+    uint32_t sorted = 1, kept = 0;
+    int64_t  end_ms = -FAR_MS;
+    while (sorted < count &&
+           compare_stretches(item + (sorted - 1) * size, item + sorted * size) < 0)
+        sorted++;
+    if (sorted < count)
+        qsort(list, count, size, compare_stretches);
+    for (uint32_t i = 0; i < count; i++) {
+        const struct stretch *at = (const void *)(item + i * size);
+        if (at->first_ms < end_ms) {
+            c->is_approximate |= span_has(set->range, at->first_ms);
+            continue;
+        }
+        end_ms = at->last_ms;
+        memmove(item + kept++ * size, at, size);
+    }
+    return kept;
+}
+
+static void
+sort_course(struct courses *set, struct course *c)
+{
+    set->item_count -= count_items(c);
+    c->hold_count = sort_stretches(set, c, c->hold, c->hold_count, sizeof *c->hold);
+    c->runs.count = sort_stretches(set, c, c->runs.at, c->runs.count, sizeof *c->runs.at);
+    set->item_count += count_items(c);
+}
+
+/* Returns the times in which the last value of a hold is valid, given the next reading. */
+static struct span
+find_held_times(const struct course *c, const struct hold *h, int64_t next_ms)
+{
+    int64_t longest_ms = isnan(h->last) ? 0 : c->stale_after_ms > 0 ? c->stale_after_ms : FAR_MS;
+    return (struct span){h->at.last_ms, time_min(next_ms, h->at.last_ms + longest_ms)};
+}
+
+static void
+join_if_long(struct courses *set, struct course *c)
+{
+    if (count_items(c) <
+        c->joined_count * 3 / 2 + COURSE_ITEMS + UNJOINED_ITEMS / (set->all.count + 1))
+        return;
+    sort_course(set, c);
+    set->item_count -= count_items(c);
+    struct hold *to = c->hold;
+    for (const struct hold *h = to + 1; h < c->hold + c->hold_count; h++) {
+        if (h->at.last_ms >= find_cut(set, to->at.first_ms)) {
+            *++to = *h;
+            continue;
+        }
+        int64_t held_ms = find_held_times(c, to, h->at.first_ms).until - to->at.last_ms;
+        to->area += h->area + (held_ms > 0 ? to->last * (double)held_ms : 0);
+        to->covered_ms += h->covered_ms + held_ms;
+        to->at.last_ms = h->at.last_ms;
+        to->last       = h->last;
+    }
+    c->hold_count = (uint32_t)(to + 1 - c->hold);
+    meter_join(&c->runs, STEP_RUNS_MAX, find_cut, set);
+    c->joined_count = count_items(c);
+    set->item_count += count_items(c);
+}
+
+/* ---- adding ---- */
+
+static int64_t
+next_serial(struct courses *set)
+{
+    set->serial++;
+    return set->is_backward ? -set->serial : set->serial;
+}
+
+static void
+add_hold(struct courses *set, struct course *c, struct hold h)
+{
+    if (c->hold_count == c->hold_cap) {
+        c->hold_cap += c->hold_cap / 2 + 8;
+        c->hold = mem_resize(c->hold, c->hold_cap * sizeof *c->hold);
+    }
+    h.at.serial              = next_serial(set);
+    c->hold[c->hold_count++] = h;
+    c->oldest_ms             = time_min(c->oldest_ms, h.at.last_ms);
+    if (h.last > 0 && h.at.last_ms < set->range.from)
+        c->shown_ms = time_max(c->shown_ms, h.at.last_ms);
+    c->has_start |=
+        c->oldest_ms < (set->wants_increase ? c->shown_ms - METER_MARGIN_MS : set->range.from);
+    set->item_count++;
+}
+
+static void
+add_run(struct courses *set, struct course *c, struct meter_run run)
+{
+    uint32_t count = c->runs.count;
+    run.at.serial  = next_serial(set);
+    if (set->wants_increase && !isnan(run.first))
+        meter_append(&c->runs, &run);
+    set->item_count += c->runs.count - count;
+}
+
+void
+course_add_reading(struct courses *set, struct course *c, int64_t ms, double value)
+{
+    add_hold(set, c, (struct hold){{ms, ms, 0}, .last = value});
+    add_run(set, c, meter_run_of(ms, value));
+    join_if_long(set, c);
+}
+
+/* A row does not know when the text after its last number came. */
+struct span
+course_hour_times(const struct figures *hour)
+{
+    return (struct span){hour->first_ms, hour->has_ended
+                                             ? span_around(hour->first_ms, HOUR_MS).until
+                                             : hour->values.last_ms + 1};
+}
+
+void
+course_add_hour(struct courses *set, struct course *c, const struct figures *hour)
+{
+    const struct span times = course_hour_times(hour);
+    add_hold(set, c,
+             (struct hold){{times.from, times.until - 1, 0},
+                           hour->has_ended ? NAN : hour->values.last,
+                           hour->area,
+                           hour->covered_ms});
+    for (uint32_t i = 0; i < hour->runs.count; i++)
+        add_run(set, c, hour->runs.at[i]);
+    c->is_approximate |=
+        span_meets(times, set->range) &&
+        (!courses_fit(set, times) || hour->stale_ms != figures_stale_ms(c->stale_after_ms));
+    join_if_long(set, c);
+}
+
+void
+course_add_row(struct courses *set, struct course *c, int64_t from_ms, const struct summary *values)
+{
+    const struct stretch at = {values->count > 1 ? from_ms : values->last_ms, values->last_ms, 0};
+    int64_t              covered_ms = at.last_ms - at.first_ms;
+    add_hold(
+        set, c,
+        (struct hold){at, values->last, summary_mean(values) * (double)covered_ms, covered_ms});
+    add_run(set, c, meter_run_of(at.last_ms, values->last));
+    c->is_approximate |= span_meets((struct span){at.first_ms, at.last_ms + 1}, set->range);
+    join_if_long(set, c);
+}
+
+void
+course_add_all(struct courses *set, struct course *to, const struct course *from)
+{
+    for (uint32_t i = 0; i < from->hold_count; i++)
+        add_hold(set, to, from->hold[i]);
+    for (uint32_t i = 0; i < from->runs.count; i++)
+        add_run(set, to, from->runs.at[i]);
+    join_if_long(set, to);
+}
+
+/* ---- folding ---- */
+
+/* Returns the times from the first value in the range to the present, or to the last reading. */
+static struct span
+find_folded_times(const struct courses *set, const struct course *c)
+{
+    struct span times = {FAR_MS, set->now_ms};
+    for (uint32_t i = 0; i < c->hold_count && c->hold[i].at.first_ms < set->range.until; i++) {
+        const struct hold *h       = &c->hold[i];
+        int64_t            next_ms = i + 1 < c->hold_count ? h[1].at.first_ms : set->now_ms;
+        int64_t end_ms = time_max(find_held_times(c, h, next_ms).until, h->at.last_ms + 1);
+        if (end_ms > set->range.from && (!isnan(h->last) || h->covered_ms > 0))
+            times.from = time_min(times.from, h->at.first_ms);
+        times.until = time_max(times.until, h->at.last_ms + 1);
+    }
+    for (uint32_t i = 0; i < c->runs.count; i++)
+        if (span_has(set->range, c->runs.at[i].at.first_ms))
+            times.from = time_min(times.from, c->runs.at[i].at.first_ms);
+    return span_common(times, set->range);
+}
+
+/* A pass through the steps of a course, for times that never fall. */
+struct pass {
+    struct step_figures *step, *last;
+    struct span          times;
+};
+
+/* Divides the figures evenly among the steps that meet the times. */
+static void
+spread(struct pass *p, struct span times, struct step_figures all)
+{
+    for (struct span rest = span_common(times, p->times); !span_is_empty(rest);) {
+        while (p->step < p->last && p->step[1].start_ms <= rest.from)
+            p->step++;
+        int64_t end_ms = p->step < p->last ? time_min(p->step[1].start_ms, rest.until) : rest.until;
+        double  share  = (double)(end_ms - rest.from) / (double)(times.until - times.from);
+        double  covered_ms = rint((double)all.covered_ms * share);
+        p->step->area += covered_ms > 0 ? all.area / (double)all.covered_ms * covered_ms : 0;
+        p->step->covered_ms += (int64_t)covered_ms;
+        p->step->increase += all.increase * share;
+        rest.from = end_ms;
+    }
+}
+
+static void
+fold_holds(const struct course *c, struct pass p)
+{
+    for (uint32_t i = 0; i < c->hold_count; i++) {
+        const struct hold *h = &c->hold[i];
+        const struct span  held =
+            find_held_times(c, h, i + 1 < c->hold_count ? h[1].at.first_ms : p.times.until);
+        int64_t held_ms = held.until - held.from;
+        spread(&p, (struct span){h->at.first_ms, h->at.last_ms},
+               (struct step_figures){.covered_ms = h->covered_ms, .area = h->area});
+        spread(&p, held,
+               (struct step_figures){.covered_ms = held_ms, .area = h->last * (double)held_ms});
+    }
+}
+
+static void
+fold_runs(struct course *c, struct pass p)
+{
+    struct meter_verdict *verdict = meter_judge(&c->runs);
+    for (uint32_t i = 0; i < c->runs.count; i++) {
+        const struct meter_run *run = &c->runs.at[i];
+        if (verdict[i].change == CHANGE_DETOUR)
+            continue;
+        spread(&p, span_around(run->at.first_ms, 1),
+               (struct step_figures){.increase = verdict[i].increase});
+        spread(&p, (struct span){run->at.first_ms, run->at.last_ms + 1},
+               (struct step_figures){.increase = verdict[i].run_increase});
+        if (span_has(p.times, run->at.first_ms))
+            c->leap_count += run->leap_count + (verdict[i].change == CHANGE_LEAP);
+    }
+    mem_free(verdict);
+}
+
+bool
+course_fold(struct courses *set, struct course *c, uint32_t steps_max)
+{
+    sort_course(set, c);
+    const struct span times = find_folded_times(set, c);
+    uint32_t          cap   = 0;
+    for (int64_t ms = times.from; ms < times.until; ms = grid_step_at(&set->grid, ms).until) {
+        if (c->step_count == steps_max)
+            return false;
+        if (c->step_count == cap) {
+            cap     = 2 * cap + 16;
+            c->step = mem_resize(c->step, cap * sizeof *c->step);
+        }
+        c->step[c->step_count++] =
+            (struct step_figures){.start_ms = grid_step_at(&set->grid, ms).from};
+    }
+    if (c->step_count == 0)
+        return true;
+    struct pass pass = {c->step, c->step + c->step_count - 1, times};
+    fold_runs(c, pass);
+    pass.times.until = time_min(times.until, set->now_ms);
+    fold_holds(c, pass);
+    for (uint32_t i = 0; i < c->step_count; i++) {
+        c->whole.area += c->step[i].area;
+        c->whole.covered_ms += c->step[i].covered_ms;
+        c->whole.increase += c->step[i].increase;
+    }
+    return true;
+}

@@ -1,0 +1,398 @@
+/* count.c - decides which readings of a sample are kept, and hands them to the buffer.
+ *
+ * A message beyond the cursor is new for sure, so its numbers are simply added to their rows, also
+ * to bare ones.  Any other sample may be in a row already, so its rows are derived from the blocks.
+ * So are those of a message that arrives after a later point, which may hide it, and those of a
+ * point that may hide an earlier reading. */
+#include "history/store/keeper.h"
+
+#include "base/trace.h"
+#include "base/varint_buf.h"
+#include "core/topics/filter.h"
+#include "core/types/vector.h"
+#include "history/decode/influx_topic.h"
+#include "history/store/kinds.h"
+
+enum { TEXTS_MAX = SAMPLE_READINGS_MAX - STATISTICS_FIELDS_MAX }; /* of fields without a series */
+enum { CACHE_LINE_BYTES = 64 };
+
+#define TOO_OLD "their times are older than the option statistics allows. Check these times"
+#define TOO_WIDE "a body has too many fields or texts. Split it, or set statistics = no for it"
+#define TOO_MANY "there are too many topics or series. Remove some with 'hearsay delete'"
+
+static bool
+is_kept(const struct statistics *st, int64_t ms)
+{
+    return ms >= st->state.kept_from_ms && ms > DAY_MS - FAR_MS && ms < FAR_MS - DAY_MS;
+}
+
+/* A reading ages from the time of its message.  That of a clock that was never set would cost an
+ * old point its reading at once, and bring back the earlier point that it hides. */
+static int64_t
+find_point_message_ms(const struct statistics *st, const struct entry *e, int64_t point_ms)
+{
+    return time_max(e->wall.ms < PLAUSIBLE_MS ? keeper_now_ms(st) : e->wall.ms,
+                    point_ms - READING_AHEAD_MS);
+}
+
+static void
+warn_of_readings(struct statistics *st, struct str topic, uint32_t count, const char *why)
+{
+    if (count == 0 || st->now.boot_ms < st->refusal_warning_at_ms)
+        return;
+    st->refusal_warning_at_ms = st->now.boot_ms + HOUR_MS;
+    tracef(TRACE_WARN, "statistics: readings of the topic '%.*s' are left out, because %s",
+           STR_ARG(topic), why);
+}
+
+/* The catalog warns of its own limits.  The age of a reading is no limit: a broker may keep fewer
+ * years than the one that has accepted an import. */
+static void
+refuse_readings(struct statistics *st, struct str topic, uint32_t count, const char *why)
+{
+    st->refused += count;
+    warn_of_readings(st, topic, count, why);
+}
+
+static uint32_t
+count_values(const struct sample *s)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < s->count; i++)
+        count += s->reading[i].kind != READING_END;
+    return count;
+}
+
+static bool
+has_field(const struct sample *s, uint32_t count, struct str field)
+{
+    for (uint32_t i = 0; i < count; i++)
+        if (str_eq(s->reading[i].field, field))
+            return true;
+    return false;
+}
+
+/* With many series, counting mostly waits for memory.  The field's name lies behind its series. */
+static struct kept_series *
+prefetch_series(struct kept_series *s)
+{
+    for (size_t at = 0; s && at < sizeof *s; at += CACHE_LINE_BYTES)
+        __builtin_prefetch((const char *)(s + 1) - at);
+    return s;
+}
+
+/* Takes the other readings out of the sample, and finds the series of each one that stays.  Only a
+ * number makes a series.  Of two fields with one path, the first counts.  Unlike the texts of a
+ * device, those in line protocol are meant to be stored, so all of them are kept. */
+static void
+choose_readings(struct statistics *st, struct str name, struct kept_topic **t, struct sample *s,
+                struct kept_series **series)
+{
+    bool     is_line = s->is_point && influx_topic_has_prefix(name);
+    uint32_t kept = 0, number_count = 0, text_count = 0;
+    size_t   weight = 0;
+    for (uint32_t i = 0; i < s->count; i++)
+        number_count += reading_is_number(&s->reading[i]);
+    st->serial++;
+    /* A device keeps the order of its fields, and a lookup among all series misses the cache. */
+    struct kept_series *expected = *t ? (*t)->messages.next : NULL;
+    for (uint32_t i = 0; i < s->count; i++) {
+        struct reading      r   = s->reading[i];
+        struct kept_series *own = expected;
+        if (*t && !(own && str_eq(own->field, r.field)))
+            own = catalog_series(st, *t, r.field);
+        bool fits     = is_line ? weight + reading_weight(&r) <= SAMPLE_READINGS_MAX
+                                : st->settings.keeps_texts && reading_weight(&r) == 1;
+        bool is_value = reading_is_number(&r) || (r.kind == READING_TEXT && fits);
+        if (r.kind == READING_TEXT && !fits) { /* last() still has to tell a word from null */
+            refuse_readings(st, name, is_line, TOO_WIDE);
+            r.kind = is_line || reading_weight(&r) > 1 ? READING_END : READING_TEXT;
+            r.text = STR("");
+        }
+        bool is_wanted = is_line || reading_is_number(&r) || (is_value && text_count < TEXTS_MAX);
+        if (weight >= SAMPLE_READINGS_MAX || !(own || is_wanted)) {
+            refuse_readings(st, name, is_value, TOO_WIDE);
+            continue;
+        }
+        if (own ? own->message_serial == st->serial : text_count > 0 && has_field(s, kept, r.field))
+            continue;
+        if (!own && reading_is_number(&r) &&
+            !(own = catalog_admit(st, name, r.field,
+                                  s->is_point ? STATISTICS_FIELDS_MAX : number_count)))
+            continue;
+        if (own) {
+            own->message_serial = st->serial;
+            *t                  = own->topic;
+            expected            = prefetch_series(own->next);
+        }
+        text_count += !own;
+        weight += reading_weight(&r);
+        series[kept]       = own;
+        s->reading[kept++] = r;
+    }
+    s->count = kept;
+    /* Topics that have only texts must leave room for those with numbers. */
+    if (!*t && kept > 0 && (is_line || st->topics.count < STATISTICS_SERIES_MAX / 2) &&
+        catalog_admit_topic(st, name))
+        *t = catalog_topic(st, name);
+    if (!*t)
+        refuse_readings(st, name, kept, TOO_MANY);
+}
+
+/* Returns true if adding the sample to its rows is not enough.  An hour that a wrong clock has
+ * opened again may lack the steps of its older readings, and lies in that clock's future.  A late
+ * text changes the figures of its hour, although it adds to no row. */
+static bool
+needs_derived_rows(const struct statistics *st, const struct sample *s,
+                   struct kept_series *const *series)
+{
+    if (s->ms >= time_max(st->state.closed_until_ms, st->state.aged_ms + DAY_MS))
+        return true;
+    for (uint32_t i = 0; s->ms < st->state.closed_until_ms && i < s->count; i++)
+        if (series[i] && !reading_is_number(&s->reading[i]))
+            return true;
+    return false;
+}
+
+/* Returns true if the time is later than all samples of the topic.  Most points are, and deriving
+ * their rows instead would make each query write a fragment, and read the whole hour. */
+static bool
+is_newest(struct statistics *st, struct kept_topic *t, int64_t ms)
+{
+    if (t->samples_until_ms == 0) {
+        const struct span   day = span_around(t->messages.last_day * DAY_MS, DAY_MS);
+        struct listed_block b;
+        t->samples_until_ms = time_max(day.from, t->waiting ? t->waiting->times.until : 1);
+        for (bool has_block = t->block_bytes > 0 && blocks_first(st, t, day, &b); has_block;
+             has_block      = blocks_next(st, &b))
+            t->samples_until_ms = time_max(t->samples_until_ms, b.times.until);
+    }
+    return ms >= t->samples_until_ms;
+}
+
+static void
+note_sample(struct statistics *st, struct kept_topic *t, const struct sample *s)
+{
+    keeper_note_stamp(st, s->lamport);
+    if (s->is_point && s->lamport >= t->points_until)
+        t->points_until = s->lamport + 1;
+    if (t->samples_until_ms != 0)
+        t->samples_until_ms = time_max(t->samples_until_ms, s->ms + 1);
+    st->touched = span_hull(st->touched, (struct span){s->ms, s->ms + 1});
+}
+
+bool
+count_sample(struct statistics *st, struct str topic, struct sample *s, enum sample_source source)
+{
+    struct kept_series *series[SAMPLE_READINGS_MAX];
+    catalog_make_room(st);
+    struct kept_topic *t       = catalog_topic(st, topic);
+    uint64_t           refused = st->refused;
+    if (repair_is_deleted(st, topic, s))
+        return true;
+    if (!is_kept(st, s->ms)) { /* old messages and a peer's old readings have simply aged out */
+        if (source == SAMPLE_NEW && is_kept(st, s->message_ms))
+            warn_of_readings(st, topic, count_values(s), TOO_OLD);
+        return false;
+    }
+    sample_drop_removed(s, topic, st->settings.deletions);
+    choose_readings(st, topic, &t, s, series);
+    if (!t)
+        return st->refused == refused;
+    bool is_added =
+        source == SAMPLE_NEW &&
+        (s->is_point ? is_newest(st, t, s->ms) : s->lamport >= t->points_until || s->id.seq == 0);
+    note_sample(st, t, s);
+    /* The buffer comes first, because making room in it may derive the rows of this sample. */
+    bool is_over =
+        time_max(s->ms, s->message_ms) < st->blocks_from_ms || sample_is_expired(s, st->now.wall);
+    if (s->id.seq > 0 && (!is_added || !is_over))
+        buffer_add(st, t, s, series, !is_added || needs_derived_rows(st, s, series));
+    if (is_added && t->field_count > 0) {
+        rows_note_time(st, time_min(s->message_ms, st->now.wall.ms));
+        for (uint32_t i = 0; i < s->count; i++)
+            if (reading_is_number(&s->reading[i]))
+                rows_add(st, series[i], s->ms, reading_number(&s->reading[i]));
+            else if (series[i])
+                rows_add_end(st, series[i], s->ms);
+        if (!s->is_point)
+            rows_add(st, &t->messages, s->ms, 0);
+    }
+    return st->refused == refused;
+}
+
+/* ---- imports ---- */
+
+static void
+derive_waiting_rows(struct statistics *st, struct str topic)
+{
+    struct kept_topic *t = catalog_topic(st, topic);
+    if (t)
+        buffer_settle_topic(st, t);
+}
+
+/* Counting only takes samples, readings and texts away, so this number shows any change. */
+static size_t
+measure_content(const struct samples *list)
+{
+    size_t total = list->count;
+    for (const struct sample *s = list->at; s < list->at + list->count; s++)
+        for (uint32_t i = 0; i < s->count; i++)
+            total += s->reading[i].kind == READING_TEXT ? 2 + s->reading[i].text.n : 1;
+    return total;
+}
+
+/* Returns true if choose_readings() would treat both samples alike. */
+static bool
+have_same_shape(const struct sample *a, const struct sample *b)
+{
+    bool is_same = a->count == b->count && a->is_point == b->is_point;
+    for (uint32_t i = 0; is_same && i < a->count; i++) {
+        const struct reading *x = &a->reading[i], *y = &b->reading[i];
+        is_same = block_shares_field(x, y) && x->kind == y->kind &&
+                  reading_weight(x) == reading_weight(y) &&
+                  (x->kind != READING_TEXT || (x->text.n == 0) == (y->text.n == 0));
+    }
+    return is_same;
+}
+
+/* Has the effect of count_sample() for each sample.  But they fill a block already, so they
+ * need not wait in the buffer. */
+void
+count_block(struct statistics *st, struct str topic, struct samples *list, struct str packed)
+{
+    const size_t content = packed.n > 0 ? measure_content(list) : 0;
+    /* The last result of choose_readings(), and its series. */
+    struct sample       chosen = {0};
+    struct kept_series *series[SAMPLE_READINGS_MAX];
+    catalog_make_room(st);
+    struct kept_topic *t    = catalog_topic(st, topic);
+    size_t             kept = 0;
+    for (struct sample *s = list->at; s < list->at + list->count; s++) {
+        const uint64_t refused = st->refused;
+        if (st->settings.deletions && repair_is_deleted(st, topic, s))
+            continue;
+        if (!is_kept(st, s->ms)) {
+            st->derived.refused_count++;
+            continue;
+        }
+        sample_drop_removed(s, topic, st->settings.deletions);
+        if (!t || !have_same_shape(s, &chosen)) {
+            choose_readings(st, topic, &t, s, series);
+            chosen = *s;
+        }
+        if (t && s->id.seq > 0)
+            kinds_note(st, t, s, series);
+        st->derived.refused_count += st->refused != refused;
+        st->derived.excluded_count += st->refused != refused;
+        if (!t || s->id.seq == 0)
+            continue;
+        note_sample(st, t, s);
+        catalog_extend(st, &t->messages, s->ms);
+        if (s != &list->at[kept])
+            list->at[kept] = *s;
+        kept++;
+    }
+    list->count = kept;
+    if (t)
+        buffer_bypass(st, t, list,
+                      content > 0 && measure_content(list) == content ? packed : STR(""));
+}
+
+/* Deletions rely on READING_AHEAD_MS.  If a point lies further ahead, the broker's clock was
+ * behind, so the point gets a later time for its message. */
+static void
+count_points(struct statistics *st, const struct entry *e, enum sample_source source)
+{
+    const struct str topic    = reading_find_header(e->headers, STR(POINTS_TOPIC_HEADER));
+    struct samples   list     = {0};
+    struct str       rest     = e->body, block;
+    uint32_t         position = 0;
+    if (topic_problem(topic))
+        return;
+    bool is_counted = reading_rules_find(st->settings.rules, topic).is_counted;
+    bool is_new     = is_counted && source == SAMPLE_NEW && is_kept(st, e->wall.ms);
+    derive_waiting_rows(st, topic);
+    st->derived = (struct points_result){
+        .id = e->mark, .key = hash64(e->headers), .kept_from_ms = st->state.kept_from_ms};
+    for (int i = 0; i < POINTS_BLOCKS_MAX && varint_take_text(&rest, &block) &&
+                    block_decode(st->coder, block, (struct field_choice){0}, &list) == ERR_OK;
+         i++) {
+        for (struct sample *s = list.at; s < list.at + list.count; s++) {
+            s->position   = position++;
+            s->id         = e->mark;
+            s->lamport    = e->lamport;
+            s->message_ms = find_point_message_ms(st, e, s->ms);
+            s->expires_ms = 0;
+            s->delayed_id = (struct mark){0};
+            s->is_point   = true;
+            if (is_new && !is_kept(st, s->ms))
+                warn_of_readings(st, topic, count_values(s), TOO_OLD);
+            st->derived.excluded_count += !is_counted && count_values(s) > 0;
+        }
+        if (is_counted)
+            count_block(st, topic, &list, STR(""));
+        else
+            st->derived.refused_count += list.count;
+        samples_reset(&list);
+    }
+    samples_fini(&list);
+    derive_waiting_rows(st, topic);
+    st->points_results[st->points_count++ % POINTS_RESULTS] = st->derived;
+}
+
+bool
+statistics_find_points_result(const struct statistics *st, uint64_t key,
+                              struct points_result *result)
+{
+    for (uint64_t i = 1; i <= POINTS_RESULTS && i <= st->points_count; i++) {
+        *result = st->points_results[(st->points_count - i) % POINTS_RESULTS];
+        if (result->key == key)
+            return true;
+    }
+    return false;
+}
+
+/* ---- messages ---- */
+
+void
+count_message(struct statistics *st, const struct entry *e, enum sample_source source)
+{
+    struct kept_topic        *t    = catalog_topic(st, e->topic);
+    const struct reading_rule rule = t ? t->rule : reading_rules_find(st->settings.rules, e->topic);
+    if (!span_has(SPAN_ALL, e->wall.ms))
+        return;
+    if (rule.is_counted) {
+        struct sample s = decode_message(&st->decoder, e, &rule);
+        if (s.is_point)
+            s.message_ms = find_point_message_ms(st, e, s.ms);
+        if (t && source == SAMPLE_NEW)
+            clock_watch_note(&t->clock, e, &rule, s.ms, &st->clock_warning_count);
+        if (source == SAMPLE_REREAD)
+            s.ms = recall_time(st, e, &rule, &s);
+        else if (st->damaged && vector_has(&st->damaged->cursor, e->mark))
+            s.ms = recall_time(st->damaged, e, &rule, &s);
+        (void)count_sample(st, e->topic, &s, source);
+    } else if (str_eq(e->topic, STR(POINTS_TOPIC))) {
+        count_points(st, e, source);
+    }
+}
+
+void
+statistics_count(struct statistics *st, const struct entry *e)
+{
+    if (!st->db)
+        return;
+    count_message(st, e, ids_meet(&st->seen, id_range_of(e->mark)) ? SAMPLE_FETCHED : SAMPLE_NEW);
+    ids_add(&st->seen, id_range_of(e->mark));
+}
+
+void
+statistics_count_value(struct statistics *st, struct str topic, struct str field, int64_t ms,
+                       double value)
+{
+    struct kept_series *s =
+        st->db && is_kept(st, ms) ? catalog_admit(st, topic, field, STATISTICS_FIELDS_MAX) : NULL;
+    if (s)
+        rows_add(st, s, ms, value);
+}

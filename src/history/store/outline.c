@@ -1,0 +1,27 @@
+#include "history/store/outline.h"
+
+#include <sqlite3.h>
+#include <stdio.h>
+
+static const char query[] = "SELECT count(*) || ' series' || coalesce("
+                            "' from ' || date(min(first_day) * 86400, 'unixepoch') || "
+                            "' to ' || date(max(last_day) * 86400, 'unixepoch'), '') "
+                            "|| iif(count(*) > 0 AND 'ids' NOT IN (SELECT name FROM "
+                            "statistics_state), ', without readings', '') "
+                            "FROM statistics_series WHERE field IS NOT NULL";
+
+bool
+outline_describe(const char *path, char text[OUTLINE_BYTES])
+{
+    sqlite3      *db    = NULL;
+    sqlite3_stmt *q     = NULL;
+    const char   *found = NULL;
+    if (sqlite3_open_v2(path, &db, SQLITE_OPEN_READONLY, NULL) == SQLITE_OK &&
+        sqlite3_prepare_v2(db, query, -1, &q, NULL) == SQLITE_OK && sqlite3_step(q) == SQLITE_ROW)
+        found = (const char *)sqlite3_column_text(q, 0);
+    bool is_read = found != NULL;
+    snprintf(text, OUTLINE_BYTES, "%s", is_read ? found : "unreadable");
+    sqlite3_finalize(q);
+    sqlite3_close(db);
+    return is_read;
+}

@@ -1,0 +1,449 @@
+#include "history/store/query_part.h"
+
+#include "base/mem.h"
+#include "history/decode/influx_topic.h"
+#include "history/store/query_figures.h"
+
+enum {
+    BUSY_HOUR_READINGS = 2000, /* from there on, the rows of 5 minutes cost less than they save */
+    UNREAD_RANGES_MAX  = 16384,
+    /* A scan leaps over this long a gap between split rows.  Each leap may decode a block again. */
+    LEAP_MS_MIN = 6 * HOUR_MS,
+};
+
+/* A series of the part. */
+struct part_column {
+    int64_t                   id;
+    const struct kept_series *series; /* valid for one call; NULL if it has been removed */
+    uint32_t                  field;
+    struct split_row         *split; /* sorted; the scan has passed those before `next` */
+    uint32_t                  count, next;
+};
+
+#define COLUMNS_EACH(c, p)                                                                         \
+    for (struct part_column * (c) = (p)->column; (c) && (c) < (p)->column + (p)->column_count;     \
+         (c)++)
+
+static uint32_t
+find_needed_field(const struct series_set *set, struct str topic, struct str path,
+                  struct span times)
+{
+    uint32_t field = series_field_index(set, path);
+    return field != SERIES_NO_FIELD && set->need == NEEDS_LAST &&
+                   set->find_last_ms(set->ctx, set->leg ? set->leg->to : topic, field) >=
+                       times.until
+               ? SERIES_NO_FIELD
+               : field;
+}
+
+uint32_t
+query_part_find_kinds(const struct series_set *set, const struct kept_topic *t,
+                      const struct field_kinds *k, struct span times)
+{
+    return (k->kinds & set->single_kinds) && span_meets(k->days, times)
+               ? find_needed_field(set, t->name, k->field, times)
+               : SERIES_NO_FIELD;
+}
+
+uint32_t
+query_part_find_field(const struct series_set *set, const struct kept_series *s, struct span times)
+{
+    if (!span_meets(series_days(s), times))
+        return SERIES_NO_FIELD;
+    if (s == &s->topic->messages)
+        return set->need == NEEDS_ALL && series_counts_messages(set) ? SERIES_MESSAGES
+                                                                     : SERIES_NO_FIELD;
+    return find_needed_field(set, s->topic->name, s->field, times);
+}
+
+/* ---- rows ---- */
+
+static void
+ask_for_readings(struct part_column *c, struct span times, const struct summary *values)
+{
+    if (c->count % HOURS_A_DAY == 0)
+        c->split = mem_resize(c->split, (c->count + HOURS_A_DAY) * sizeof *c->split);
+    c->split[c->count++] = (struct split_row){times, *values, .field = c->field};
+}
+
+/* A row is not split if all its readings come before the cut, as at the end of a range that reaches
+ * to the present. */
+static void
+add_row(struct query_part *p, struct part_column *c, struct span row, const struct summary *values)
+{
+    struct series_set *set  = p->remainder->set;
+    const struct span  used = {row.from, values->last_ms + 1};
+    if (values->count == 0 || !span_meets(used, series_times(set)))
+        return;
+    if (p->mode != PART_SUMS && !span_meets(used, p->period))
+        return;
+    if (p->mode != PART_SUMS || !series_fits(set, used)) {
+        ask_for_readings(c, row, values);
+        c->split[c->count - 1].is_single = p->mode != PART_SUMS;
+        return;
+    }
+    series_add_summary(set, p->claim->topic, c->field, row.from, values);
+    if (set->need != NEEDS_LAST)
+        return;
+    c->count = 0;
+    if (set->shows_ns) /* rows have only milliseconds */
+        ask_for_readings(c, span_around(values->last_ms, 1), &(struct summary){0});
+}
+
+/* Adds the rows of 5 minutes, unless they have none or another number of readings than expected.
+ * An hour from a peer or an import may lack them.  An expectation of 0 accepts any number. */
+static bool
+add_steps(struct query_part *p, struct part_column *c, struct span hour, uint64_t expected_count)
+{
+    struct summary step[STEPS_AN_HOUR];
+    if (!c->series || hour.from < p->st->state.steps_from_ms)
+        return false;
+    p->work += STEPS_AN_HOUR * STATEMENT_WORK;
+    uint64_t count = rows_get_steps(p->st, c->series, hour.from / HOUR_MS, step).count;
+    if (count == 0 || (expected_count > 0 && count != expected_count))
+        return false;
+    for (int i = 0; i < STEPS_AN_HOUR; i++)
+        add_row(p, c, row_span(STEPS, hour.from / STEP_MS + i), &step[i]);
+    return true;
+}
+
+static bool
+are_steps_useful(struct series_set *set, struct span hour, const struct summary *values)
+{
+    if (values->count == 0 || series_fits(set, (struct span){hour.from, values->last_ms + 1}))
+        return false;
+    for (int64_t ms = hour.from; values->count < BUSY_HOUR_READINGS && ms < hour.until;
+         ms += STEP_MS) {
+        const struct span step = {ms, ms + STEP_MS};
+        if (span_meets(step, series_times(set)) && !series_fits(set, step))
+            return false;
+    }
+    return true;
+}
+
+bool
+query_part_has_valid_rows(const struct kept_series *s, struct span hour)
+{
+    return s->topic->field_count > 0 &&
+           !repair_is_due_for(s, (struct span){hour.from - READING_AHEAD_MS, hour.until});
+}
+
+/* An open hour has a row only if some clock was ahead, and that row counts only without steps. */
+static void
+read_rows(struct query_part *p, struct part_column *c)
+{
+    struct statistics *st  = p->st;
+    struct series_set *set = p->remainder->set;
+    struct summary     values[HOURS_A_DAY];
+    int64_t            day = time_index(p->period.from, DAY_MS), open_step = INT64_MIN;
+    rows_get_day(st, c->series, day, values);
+    for (int i = 0; i < HOURS_A_DAY && st->error == ERR_OK; i++) {
+        const struct span hour    = row_span(HOURS, day * HOURS_A_DAY + i);
+        bool              is_open = hour.from >= st->state.closed_until_ms;
+        p->work += values[i].count > 0 ? ROW_WORK : 0;
+        if (!span_meets(hour, span_common(p->period, series_times(set))))
+            continue;
+        if (is_open && open_step < hour.from / STEP_MS)
+            open_step = rows_next_key(st, STEPS, hour.from / STEP_MS);
+        bool wants_steps = is_open
+                               ? open_step < hour.until / STEP_MS
+                               : p->mode == PART_SUMS && are_steps_useful(set, hour, &values[i]);
+        if (p->mode != PART_SUMS && !query_part_has_valid_rows(c->series, hour))
+            continue;
+        if (!query_part_has_valid_rows(c->series, hour))
+            ask_for_readings(c, hour, &(struct summary){0});
+        else if (!wants_steps || !add_steps(p, c, hour, is_open ? 0 : values[i].count))
+            add_row(p, c, hour, &values[i]);
+    }
+}
+
+/* The scan for samples ends with the range, so it cannot tell whether a row across that end is
+ * bare. Such a row gets a scan of its own, unless some of its readings have been found. */
+static bool
+is_cut_off(const struct query_part *p, const struct split_row *row)
+{
+    return p->mode == PART_SAMPLES &&
+           !span_includes(p->scan.times, (struct span){row->times.from, row->values.last_ms + 1});
+}
+
+static void
+read_shape(struct query_part *p, const struct part_column *c, struct split_row *hour)
+{
+    int64_t       day = time_index(hour->times.from, DAY_MS);
+    sqlite3_stmt *q =
+        BIND(p->st, SHAPE_GET, day, c->id, hour->times.from / HOUR_MS - day * HOURS_A_DAY);
+    while (keeper_next(p->st, q)) {
+        int64_t age_ms = time_max(0, time_min(sqlite3_column_int64(q, 0), HOUR_MS - 1));
+        hour->shape    = (struct series_shape){
+               true, time_min(hour->times.until - 1 - age_ms, hour->values.last_ms),
+               sqlite3_column_double(q, 1), sqlite3_column_double(q, 2)};
+    }
+    p->work += STATEMENT_WORK;
+}
+
+/* Leaves the column with the split rows of its bare hours. */
+static void
+settle_rows(struct query_part *p, struct part_column *c)
+{
+    struct split_row *rows  = c->split;
+    uint32_t          count = c->count;
+    *c                      = (struct part_column){c->id, c->series, .field = c->field};
+    for (uint32_t i = 0; i < count; i++) {
+        struct split_row *row     = &rows[i];
+        bool              is_bare = split_row_is_bare(row);
+        p->work += ROW_WORK + row->pieces.count;
+        bool is_passed_on = row->is_single && row->found_count > 0;
+        if (is_bare && row->is_single && row->times.until - row->times.from == HOUR_MS)
+            read_shape(p, c, row);
+        if (is_cut_off(p, row)) {
+            if (!is_passed_on)
+                add_row(p, c, row->times, &row->values);
+        } else if ((is_bare && row->times.until - row->times.from == HOUR_MS &&
+                    add_steps(p, c, row->times, row->values.count)) ||
+                   row->times.from < p->period.from)
+            split_row_reset(row, p->remainder->set);
+        else if (!is_bare || !p->is_rereading ||
+                 (is_passed_on && p->remainder->set->need != NEEDS_MESSAGES) ||
+                 !remainder_take_row(p->remainder, p->claim, row))
+            split_row_settle(row, p->remainder->set, p->claim->topic);
+    }
+    mem_free(rows);
+}
+
+/* ---- samples ---- */
+
+/* Fields mostly come in the same order, so the search begins at the index of the reading. */
+static struct part_column *
+find_column(const struct query_part *p, struct str path, uint32_t index)
+{
+    for (uint32_t i = 0; i < p->column_count; i++, index++) {
+        index                 = index < p->column_count ? index : 0;
+        struct part_column *c = &p->column[index];
+        if (c->series && c->field != SERIES_MESSAGES && str_eq(c->series->field, path))
+            return c;
+    }
+    return NULL;
+}
+
+static bool
+wants_field(const void *part, struct str path)
+{
+    const struct query_part *p = part;
+    return find_column(p, path, 0) ||
+           (p->mode == PART_SAMPLES &&
+            series_field_index(p->remainder->set, path) != SERIES_NO_FIELD);
+}
+
+/* Returns the first split row that ends after the time, or NULL.  The times must not fall. */
+static struct split_row *
+move_to_row(struct part_column *c, int64_t ms)
+{
+    while (c->next < c->count && c->split[c->next].times.until <= ms)
+        c->next++;
+    return c->next < c->count ? &c->split[c->next] : NULL;
+}
+
+static void
+add_reading(struct query_part *p, struct part_column *c, const struct sample *s, double value)
+{
+    struct split_row *row = move_to_row(c, s->ms);
+    if (row && row->times.from <= s->ms)
+        split_row_add(row, p->remainder->set, s, value);
+}
+
+bool
+query_part_take_sample(struct query_part *p, const struct kept_topic *t, const struct sample *s)
+{
+    const struct statistics *st     = p->st;
+    const struct id_range    id     = id_range_of(s->id);
+    struct ids              *unread = &p->remainder->unread;
+    if (sample_is_expired(s, st->now.wall) || (t->stale && repair_is_deleted(st, t->name, s)))
+        return false;
+    /* Without the option `readings`, an old import gives only rows, as in 0.3.0. */
+    if (s->is_point && !influx_topic_has_prefix(t->name))
+        return st->settings.keeps_texts || s->ms >= st->blocks_from_ms;
+    if (st->next_lsn != p->lsn && !ids_meet(&p->seen, id) && ids_meet(&st->seen, id))
+        return false;
+    if (unread->count == 0)
+        return true;
+    if (unread->count < UNREAD_RANGES_MAX)
+        ids_remove(unread, id);
+    return !ids_meet(unread, id);
+}
+
+static void
+add_sample(struct query_part *p, const struct sample *s)
+{
+    struct part_column *last = p->column_count > 0 ? &p->column[p->column_count - 1] : NULL;
+    for (uint32_t i = 0; i < s->count; i++) {
+        const struct reading *r = &s->reading[i];
+        struct part_column   *c = find_column(p, r->field, i);
+        if (c && !r->is_hidden && reading_is_number(r))
+            add_reading(p, c, s, reading_number(r));
+    }
+    if (last && last->field == SERIES_MESSAGES && !s->is_point)
+        add_reading(p, last, s, 0);
+    p->work += s->count / 2;
+}
+
+/* Points with the same time may have different fields, and become one sample, as in InfluxDB. */
+static void
+pass_samples_on(struct query_part *p, const struct kept_topic *t, const struct samples *list)
+{
+    struct series_set    *set                           = p->remainder->set;
+    const struct reading *readings[SERIES_NO_FIELD + 1] = {0};
+    const struct sample  *end                           = list->at + list->count;
+    bool                  has_readings                  = false;
+    for (const struct sample *s = list->at; s < end && set->outcome == SERIES_OK; s++) {
+        for (uint32_t i = query_part_take_sample(p, t, s) ? s->count : 0; i-- > 0;) {
+            const struct reading *r = &s->reading[i];
+            struct part_column   *c = find_column(p, r->field, i);
+            if (r->is_hidden)
+                continue;
+            if (c && reading_is_number(r))
+                add_reading(p, c, s, reading_number(r));
+            readings[c ? c->field : series_field_index(set, r->field)] = r;
+            has_readings                                               = true;
+        }
+        if (!has_readings || (s + 1 < end && s[1].is_point && s[1].ms == s->ms && s[1].ns == s->ns))
+            continue;
+        if (series_has_time(set, s->ms, s->ns))
+            set->on_sample(set->ctx, p->claim->topic, s, readings);
+        memset((void *)readings, 0, set->field_count * sizeof(struct reading *));
+        has_readings = false;
+        p->work += ROW_WORK + set->field_count;
+    }
+}
+
+/* ---- a part ---- */
+
+static void
+end_part(struct query_part *p)
+{
+    COLUMNS_EACH (c, p) {
+        for (uint32_t i = 0; i < c->count; i++)
+            split_row_reset(&c->split[i], p->remainder->set);
+        mem_free(c->split);
+    }
+    query_figures_end(p);
+    mem_free(p->column);
+    p->claim        = NULL;
+    p->column       = NULL;
+    p->column_count = 0;
+}
+
+/* Returns the times of the split rows that end after `from_ms`, up to the next long gap. */
+static struct span
+find_split_times(struct query_part *p, int64_t from_ms)
+{
+    struct span times = SPAN_NONE;
+    if (p->mode == PART_SAMPLES)
+        return span_common((struct span){time_max(from_ms, p->period.from), p->period.until},
+                           series_times(p->remainder->set));
+    COLUMNS_EACH (c, p) {
+        const struct split_row *first = move_to_row(c, from_ms), *last = first;
+        if (!first)
+            continue;
+        while (last + 1 < c->split + c->count &&
+               last[1].times.from - last->times.until < LEAP_MS_MIN)
+            last++;
+        times = span_hull(times, span_hull(first->times, last->times));
+    }
+    return times;
+}
+
+static void
+begin_scan(struct query_part *p)
+{
+    p->scan =
+        (struct scan){find_split_times(p, -FAR_MS), {wants_field, p}, .samples = p->scan.samples};
+    if (span_is_empty(p->scan.times))
+        end_part(p);
+}
+
+static void
+add_column(struct query_part *p, struct kept_series *s)
+{
+    const struct series_set *set   = p->remainder->set;
+    uint32_t                 field = query_part_find_field(set, s, p->period);
+    p->work += field == SERIES_NO_FIELD ? 1 : STATEMENT_WORK;
+    if (field == SERIES_NO_FIELD)
+        return;
+    struct part_column *c = &p->column[p->column_count++];
+    *c                    = (struct part_column){s->id, s, .field = field};
+    rows_flush_series(p->st, s);
+    read_rows(p, c);
+}
+
+void
+query_part_begin(struct query_part *p, const struct claim *claim, struct kept_topic *t,
+                 struct span period)
+{
+    if (p->lsn != p->st->next_lsn || p->remainder->milestones.n == 0) {
+        p->lsn = p->st->next_lsn;
+        ids_clear(&p->seen);
+        ids_unite(&p->seen, &p->st->seen);
+        remainder_add_milestone(p->remainder, &(struct milestone){period, claim->id, p->lsn});
+    }
+    p->claim  = claim;
+    p->period = period;
+    if (p->remainder->set->need == NEEDS_FIGURES) {
+        if (!query_figures_begin(p, t))
+            end_part(p);
+        return;
+    }
+    p->mode = p->remainder->set->need == NEEDS_MESSAGES ? PART_SAMPLES : PART_SUMS;
+    KINDS_EACH (k, t)
+        if (query_part_find_kinds(p->remainder->set, t, k, period) != SERIES_NO_FIELD)
+            p->mode = PART_SAMPLES;
+    p->column = mem_new((t->field_count + 1) * sizeof *p->column);
+    for (struct kept_series *s = t->messages.next; s; s = s->next)
+        add_column(p, s);
+    add_column(p, &t->messages);
+    begin_scan(p);
+}
+
+void
+query_part_continue(struct query_part *p)
+{
+    if (p->figures) {
+        if (!query_figures_continue(p))
+            end_part(p);
+        return;
+    }
+    const struct kept_topic *t    = catalog_topic_by_id(p->st, p->claim->id);
+    struct scan             *scan = &p->scan;
+    COLUMNS_EACH (c, p)
+        c->series = catalog_by_id(p->st, c->id);
+    if (t && scan_next(p->st, t, scan)) {
+        p->work += WINDOW_WORK + scan->samples.count;
+        if (p->mode == PART_SAMPLES)
+            pass_samples_on(p, t, &scan->samples);
+        for (size_t i = 0; p->mode != PART_SAMPLES && i < scan->samples.count &&
+                           p->remainder->set->outcome == SERIES_OK;
+             i++)
+            if (query_part_take_sample(p, t, &scan->samples.at[i]))
+                add_sample(p, &scan->samples.at[i]);
+    } else {
+        scan->next = (struct sample){.ms = scan->times.until};
+    }
+    const struct span rest = find_split_times(p, scan->next.ms);
+    if (!span_is_empty(rest)) {
+        scan->times.until = rest.until;
+        if (rest.from > scan->next.ms)
+            scan->next = (struct sample){.ms = rest.from};
+        return;
+    }
+    COLUMNS_EACH (c, p)
+        settle_rows(p, c);
+    p->mode = p->mode == PART_SUMS ? PART_SUMS : PART_CHECKS;
+    begin_scan(p);
+}
+
+void
+query_part_fini(struct query_part *p)
+{
+    end_part(p);
+    scan_fini(&p->scan);
+    ids_clear(&p->seen);
+}
