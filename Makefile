@@ -56,7 +56,7 @@ endif
 # The files that match the pattern $(2) in the folder $(1), at any depth.
 files_in  = $(wildcard $(1)/$(2)) $(foreach d,$(wildcard $(1)/*/.),$(call files_in,$(d:/.=),$(2)))
 # The server and its fronts call each other: they are one archive, which also has the layers.
-LAYERS    = history
+LAYERS    = history automation
 parts_of  = $(1) $(if $(filter server,$(1)),front $(LAYERS))
 src_of    = $(filter-out %_test.c,$(foreach f,$(call parts_of,$(1)),$(call files_in,src/$(f),*.c)))
 obj_of    = $(patsubst %.c,$(BUILD)/%.o,$(call src_of,$(1)))

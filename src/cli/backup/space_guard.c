@@ -2,7 +2,7 @@
 
 #include "base/check.h"
 #include "cli/cli.h"
-#include "server/health/disk_mark.h"
+#include "server/config/disk_mark.h"
 
 #include <poll.h>
 #include <stdio.h>

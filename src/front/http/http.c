@@ -12,7 +12,7 @@
 #include "front/http/http_refusal.h"
 #include "front/http/http_removal.h"
 #include "front/access.h"
-#include "front/http/http_sections.h"
+#include "automation/http/http_sections.h"
 #include "front/http/http_values.h"
 #include "front/refusal.h"
 #include "front/render.h"

@@ -7,7 +7,7 @@
 #include "server/access/gate.h"
 #include "server/peers/peers.h"
 #include "history/server/statistician.h"
-#include "server/health/troubles.h"
+#include "automation/health/troubles.h"
 
 enum {
     STORE_JOBS_MAX = 1 << 16, /* core bounds what it hands out far below */

@@ -22,7 +22,7 @@
 #include "server/jetstream/removal.h"
 #include "server/jetstream/subject.h"
 #include "server/jetstream/work.h"
-#include "server/health/troubles.h"
+#include "automation/health/troubles.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -5,7 +5,7 @@
 #include "server/sections/announcements.h"
 #include "server/sections/shared.h"
 #include "server/server_private.h"
-#include "server/automation/self_alarm.h"
+#include "automation/alarms/self_alarm.h"
 
 enum { MEMBERS_LOOK_MS = 1000 };
 

@@ -1,0 +1,579 @@
+#include "automation/alarms/automation.h"
+
+#include "base/blob.h"
+#include "base/mem.h"
+#include "base/text.h"
+#include "core/topics/alarm_topic.h"
+#include "front/past.h"
+#include "front/take.h"
+#include "automation/alarms/mutes.h"
+#include "server/core_access.h"
+#include "automation/alarms/task.h"
+#include "server/sections/reconciler.h"
+#include "server/sections/runner.h"
+#include "server/sections/sections.h"
+#include "server/sections/start.h"
+#include "server/server_private.h"
+
+#include <stdio.h>
+
+#define READS_PREFIX "reads "
+#define REMOVED_LINE "\nremoved\n"
+
+enum {
+    TICK_MS = 500,
+    /* A broker that has become able announces its sections within this time. */
+    ANNOUNCING_MS = 2000,
+    /* The uptime is saved four times in `silent`, but not more often than this. */
+    UPTIME_SAVE_MS_MIN = 600000,
+    NOTES_SAVE_MS_MIN  = 10000,
+    /* After this many other topics, only administrators may read the states of an alarm. */
+    OTHER_TOPICS_MAX = 64,
+};
+
+struct automation {
+    struct list           sections;
+    struct map            by_session; /* of struct section_task */
+    struct loop_timer     timer;
+    struct lifecycle_hook hook;
+    struct hearing        hearing;
+    struct mono           complete_since; /* all members are able; MONO_NEVER: they are not */
+    /* The ids of the sections that ran here until a moment ago.  All brokers lose a shared section
+     * at once, but learn only a little later that the others have lost it, too. */
+    struct buf  dropped;
+    struct mono dropped_at;
+};
+
+struct section {
+    struct list       link;
+    struct server    *server;
+    struct automaton *automaton;
+    struct runner    *runner; /* NULL: the section has been removed, and its task ends the states */
+    struct section_task    *task; /* NULL unless the section runs here */
+    struct connector        connector;
+    struct connector_report earlier; /* the counts of earlier tasks */
+    struct mono             save_at, save_notes_at;
+};
+
+#define SECTION_OF(node) LIST_OF(node, struct section, link)
+
+/* ---- records ---- */
+
+/* The first line of a record. */
+struct label {
+    const struct automaton_kind *kind;
+    struct str                   name;
+};
+
+static struct label
+label_of(const struct automaton *a)
+{
+    return (struct label){a->kind, str_of(a->name)};
+}
+
+static uint64_t
+id_of(struct label l)
+{
+    return position_id(l.kind->name, l.name);
+}
+
+/* Returns false for a deleted record, and for one of an unknown kind. */
+static bool
+read_label(struct str body, struct label *l)
+{
+    struct str line = str_cut(body, 0, str_index(body, '\n'));
+    char       kind[SECTION_NAME_BYTES_MAX];
+    snprintf(kind, sizeof kind, "%.*s", STR_ARG(str_cut(line, 0, str_index(line, ' '))));
+    *l = (struct label){automaton_kind_of(kind), str_cut(line, strlen(kind) + 1, line.n)};
+    return l->kind && config_section_is_name(l->name);
+}
+
+static struct str
+body_of(struct list *node)
+{
+    const struct buf *body = &LIST_OF(node, struct section_record, link)->body;
+    return body->n > 0 ? buf_str(body) : STR("");
+}
+
+static void
+add_alarm_filter(struct filters **set, struct str name, struct str subject)
+{
+    struct buf filter = {0};
+    buf_sayf(&filter, ALARM_TOPICS "%.*s/%.*s", STR_ARG(name), STR_ARG(subject));
+    if (filter_problem(buf_str(&filter)))
+        add_alarm_filter(set, name, STR("#"));
+    else
+        automaton_add_filter(set, buf_str(&filter));
+    buf_fini(&filter);
+}
+
+/* Appends the lines `reads` of an alarm, and returns true if its record lacks one of them. */
+static bool
+write_reads(const struct server *s, struct label l, struct buf *body)
+{
+    const struct filters *all    = l.kind == &alarm_kind ? s->alarms.reads : NULL;
+    struct str            record = sections_get(s, SECTION_AUTOMATON, id_of(l));
+    bool                  is_new = false;
+    uint32_t              count  = 0;
+    if (str_holds(record, STR("\n" READS_PREFIX "#\n"))) {
+        buf_sayf(body, READS_PREFIX "#\n");
+        return false;
+    }
+    for (uint32_t i = 0; all && i < all->count && count <= OTHER_TOPICS_MAX; i++) {
+        struct str topic = alarm_topic_strip(all->at[i]);
+        size_t     at    = body->n - 1; /* the newline before this line */
+        if (!str_eq(l.name, str_cut(all->at[i], strlen(ALARM_TOPICS), all->at[i].n - topic.n - 1)))
+            continue;
+        topic = count++ < OTHER_TOPICS_MAX ? topic : STR("#");
+        buf_sayf(body, READS_PREFIX "%.*s\n", STR_ARG(topic));
+        is_new |= !str_holds(record, str_cut(buf_str(body), at, body->n));
+    }
+    return is_new;
+}
+
+static void
+drop_alarm_topics(struct server *s)
+{
+    blob_drop(s->alarms.existing);
+    blob_drop(s->alarms.known);
+    s->alarms.existing = s->alarms.known = NULL;
+}
+
+/* Old states may quote a topic that the alarm no longer reads, and a concurrent write may have
+ * replaced the record that names it.  So `reads` only grows. */
+static void
+update_alarm_topics(struct server *s)
+{
+    const struct config_section *section;
+    struct label                 l;
+    drop_alarm_topics(s);
+    for (uint32_t at = 0; (section = config_sections_next(server_sections(s), "alarm", &at));) {
+        add_alarm_filter(&s->alarms.existing, str_of(section->name), STR("+/#"));
+        add_alarm_filter(&s->alarms.known, str_of(section->name), STR("+/#"));
+    }
+    LIST_EACH(node, &s->sections->records[SECTION_AUTOMATON])
+    {
+        if (!read_label(body_of(node), &l) || l.kind != &alarm_kind)
+            continue;
+        add_alarm_filter(&s->alarms.known, l.name, STR("+/#"));
+        for (struct str rest = body_of(node), line; text_next_line(&rest, &line);)
+            if (str_starts(line, STR(READS_PREFIX)) && line.n > strlen(READS_PREFIX))
+                add_alarm_filter(&s->alarms.reads, l.name,
+                                 str_cut(line, strlen(READS_PREFIX), line.n));
+        if (!str_holds(body_of(node), STR(REMOVED_LINE)))
+            add_alarm_filter(&s->alarms.existing, l.name, STR("+/#"));
+    }
+    LIST_EACH(node, &s->automation->sections)
+    {
+        const struct automaton *a = SECTION_OF(node)->automaton;
+        for (uint32_t i = 0; a->kind == &alarm_kind && i < a->others.count; i++)
+            add_alarm_filter(&s->alarms.reads, str_of(a->name), buf_str(&a->others.at[i].topic));
+    }
+    if (s->automation->timer.slot == 0)
+        server_timer(s, &s->automation->timer, mono_after(server_now(s), TICK_MS));
+}
+
+static void
+write_record(struct section *x, bool is_urgent)
+{
+    struct automaton *a    = x->automaton;
+    struct buf        body = {0};
+    uint64_t          save_ms =
+        a->silent_ms / 4 > UPTIME_SAVE_MS_MIN ? a->silent_ms / 4 : UPTIME_SAVE_MS_MIN;
+    buf_sayf(&body, "%s %s\n", a->kind->name, a->name);
+    if (a->silent_ms > 0 && x->task)
+        uptime_write(task_uptime(x->task), &body);
+    if (!x->task)
+        notes_read(&a->notes, sections_get(x->server, SECTION_AUTOMATON, id_of(label_of(a))));
+    else if (a->kind == &alarm_kind)
+        alarm_update_notes(a);
+    notes_write(&a->notes, &body);
+    write_reads(x->server, label_of(a), &body);
+    sections_put(x->server, SECTION_AUTOMATON, id_of(label_of(a)), buf_str(&body), is_urgent);
+    x->save_at = mono_after(server_now(x->server), save_ms);
+    buf_fini(&body);
+}
+
+static bool
+has_record(const struct section *x)
+{
+    struct str body  = sections_get(x->server, SECTION_AUTOMATON, id_of(label_of(x->automaton)));
+    struct buf reads = {0};
+    buf_sayf(&reads, "\n");
+    bool lacks_reads = write_reads(x->server, label_of(x->automaton), &reads);
+    buf_fini(&reads);
+    return body.n > 0 && !str_holds(body, STR(REMOVED_LINE)) && !lacks_reads;
+}
+
+/* A new section begins now, even if it takes a while to choose its broker. */
+static void
+fix_beginnings(void *ctx)
+{
+    struct server *s = ctx;
+    if (!sections_are_loaded(s) || list_is_empty(&s->automation->sections))
+        return;
+    LIST_EACH(node, &s->automation->sections)
+    {
+        struct section *x = SECTION_OF(node);
+        struct position position;
+        if (!x->runner)
+            continue;
+        if (!has_record(x))
+            write_record(x, true);
+        position_load(&position, s, automaton_as_owner(x->automaton));
+        position_fini(&position);
+    }
+    sections_flush(s);
+}
+
+/* ---- one section ---- */
+
+static void
+save_notes(void *ctx)
+{
+    struct section *x = ctx;
+    if (x->runner)
+        write_record(x, false);
+}
+
+static void
+start_task(struct section *x)
+{
+    struct uptime      uptime;
+    struct automation *all = x->server->automation;
+    struct str record = sections_get(x->server, SECTION_AUTOMATON, id_of(label_of(x->automaton)));
+    uptime_read(&uptime, record);
+    notes_read(&x->automaton->notes, record);
+    const struct task_owner owner = {x->automaton, &all->hearing, &all->by_session, save_notes, x};
+    x->task                       = task_start(x->server, owner, &uptime);
+    x->save_at                    = server_now(x->server);
+}
+
+static void
+stop_task(struct section *x)
+{
+    if (!x->task)
+        return;
+    if (x->runner)
+        write_record(x, true);
+    task_report(x->task, &x->earlier);
+    task_stop(x->task);
+    x->task = NULL;
+}
+
+static void
+on_runner_change(void *ctx, bool runs_here)
+{
+    (runs_here ? start_task : stop_task)(ctx);
+}
+
+static void
+fill_report(void *ctx, struct connector_report *report)
+{
+    const struct section   *x      = ctx;
+    const struct automaton *a      = x->automaton;
+    struct str              broker = runner_origin(x->runner);
+    bool is_elsewhere              = broker.n > 0 && !str_eq(broker, server_origin(x->server));
+    *report =
+        (struct connector_report){.kind     = a->kind->name,
+                                  .name     = a->name,
+                                  .target   = "",
+                                  .broker   = broker,
+                                  .state    = is_elsewhere ? CONNECTOR_STANDBY : CONNECTOR_STARTING,
+                                  .sent     = x->earlier.sent,
+                                  .removed  = x->earlier.removed,
+                                  .failures = a->failures.count,
+                                  .last_error      = a->failures.last,
+                                  .last_error_time = a->failures.last_time,
+                                  .alarms_on       = a->on_count,
+                                  .watched_topics  = a->watched_count,
+                                  .last_value_time = a->last_value_time};
+    if (x->task)
+        task_report(x->task, report);
+}
+
+static struct section *
+add_section(struct server *s, struct automaton *a)
+{
+    struct section *x = mem_new(sizeof *x);
+    x->server         = s;
+    x->automaton      = a;
+    x->connector      = (struct connector){.report = fill_report, .ctx = x};
+    list_push_back(&s->automation->sections, &x->link);
+    if (!a->section) {
+        start_task(x);
+        return x;
+    }
+    x->runner = runner_new(s, a->kind->name, a->name, on_runner_change, x);
+    server_add_connector(s, &x->connector);
+    position_note_start(s, automaton_as_owner(a));
+    return x;
+}
+
+static void
+free_section(struct section *x)
+{
+    stop_task(x);
+    if (x->runner) {
+        server_remove_connector(&x->connector);
+        runner_free(x->runner);
+    }
+    list_remove(&x->link);
+    automaton_free(x->automaton);
+    mem_free(x);
+}
+
+static struct section *
+find_section(const struct server *s, struct label l)
+{
+    LIST_EACH(node, &s->automation->sections)
+    {
+        const struct automaton *a = SECTION_OF(node)->automaton;
+        if (a->kind == l.kind && str_eq(str_of(a->name), l.name))
+            return SECTION_OF(node);
+    }
+    return NULL;
+}
+
+/* ---- removed sections ---- */
+
+static void
+finish_removal(struct server *s, struct label l)
+{
+    struct buf body = {0};
+    uint64_t   id   = id_of(l);
+    tracef(TRACE_INFO, "%s %.*s: removed", l.kind->name, STR_ARG(l.name));
+    if (l.kind == &alarm_kind) {
+        buf_sayf(&body, "alarm %.*s" REMOVED_LINE, STR_ARG(l.name));
+        write_reads(s, l, &body);
+        mutes_remove(s, l.name);
+    }
+    sections_put(s, SECTION_BRIDGE, id, STR(""), true);
+    sections_put(s, SECTION_AUTOMATON, id, buf_str(&body), true);
+    buf_fini(&body);
+    update_alarm_topics(s);
+}
+
+static void
+begin_removal(struct server *s, struct label l)
+{
+    start_close(s, start_subject_of_bridge(id_of(l)));
+    if (l.kind == &alarm_kind)
+        add_section(s, alarm_new_removed(l.name));
+    else
+        finish_removal(s, l);
+}
+
+/* Returns true if each member has had the time to announce its sections. */
+static bool
+knows_all_sections(struct server *s)
+{
+    struct automation  *all = s->automation;
+    struct cluster_view view;
+    bool                is_complete =
+        sections_are_loaded(s) && server_past(s).phase == PAST_NONE && server_leads(s);
+    server_cluster(s, &view);
+    for (uint32_t i = 0; i < view.member_count; i++)
+        is_complete &= (view.member[i].self || view.member[i].reachable) && view.member[i].able &&
+                       !view.member[i].away;
+    all->complete_since = is_complete ? mono_min(all->complete_since, server_now(s)) : MONO_NEVER;
+    return mono_since(server_now(s), all->complete_since) >= ANNOUNCING_MS;
+}
+
+static bool
+was_just_dropped(const struct server *s, uint64_t id)
+{
+    struct automation *all = s->automation;
+    if (mono_since(server_now(s), all->dropped_at) > ANNOUNCING_MS)
+        buf_reset(&all->dropped);
+    return str_holds(buf_str(&all->dropped), (struct str){(const uint8_t *)&id, sizeof id});
+}
+
+/* Returns true if there is a section that this broker lacks. */
+static bool
+remove_orphans(struct server *s)
+{
+    bool         has_foreign = false, knows_all = knows_all_sections(s);
+    struct label l;
+    LIST_EACH(node, &s->sections->records[SECTION_AUTOMATON])
+    {
+        if (!read_label(body_of(node), &l) || str_holds(body_of(node), STR(REMOVED_LINE)) ||
+            find_section(s, l))
+            continue;
+        has_foreign = true;
+        if ((knows_all || was_just_dropped(s, id_of(l))) &&
+            !runner_has_other_candidate(s, l.kind->name, l.name))
+            begin_removal(s, l);
+    }
+    return has_foreign;
+}
+
+static void
+on_tick(void *ctx)
+{
+    struct server *s = ctx;
+    if (server_stop_phase(s) != STOP_NONE)
+        return;
+    hearing_update(&s->automation->hearing, s);
+    LIST_EACH(node, &s->automation->sections)
+    {
+        struct section *x = SECTION_OF(node);
+        struct label    l = label_of(x->automaton);
+        if (x->automaton->notes.has_changed && mono_reached(server_now(s), x->save_notes_at)) {
+            x->save_at       = server_now(s);
+            x->save_notes_at = mono_after(server_now(s), NOTES_SAVE_MS_MIN);
+        }
+        if (x->runner && x->task && (!has_record(x) || mono_reached(server_now(s), x->save_at)))
+            write_record(x, !has_record(x));
+        if (x->runner)
+            continue;
+        bool is_back = runner_has_other_candidate(s, l.kind->name, l.name);
+        bool is_done = task_is_idle(x->task);
+        if (is_done && !is_back)
+            finish_removal(s, l);
+        if (is_done || is_back)
+            free_section(x);
+    }
+    if (remove_orphans(s) || !list_is_empty(&s->automation->sections))
+        server_timer(s, &s->automation->timer, mono_after(server_now(s), TICK_MS));
+    else
+        s->automation->complete_since = MONO_NEVER;
+}
+
+/* ---- the configuration ---- */
+
+static void *
+prepare_section(const struct server *s, struct config_section *section, struct buf *problem)
+{
+    if (s->engine == &engine_embedded)
+        return automaton_kind_of(section->kind)->read(section, problem);
+    config_section_refuse(section, NULL, problem,
+                          "the engine jetstream has no alarms and no republishing: "
+                          "remove the section, or use the engine embedded");
+    return NULL;
+}
+
+static void
+discard_section(void *automaton)
+{
+    automaton_free(automaton);
+}
+
+static void *
+apply_section(struct server *s, void *running, void *a)
+{
+    struct section *x = find_section(s, label_of(a));
+    if (!running) {
+        if (x) /* it still ends the states of a removed section */
+            free_section(x);
+        return add_section(s, a);
+    }
+    bool was_running = x->task;
+    stop_task(x);
+    automaton_free(x->automaton);
+    x->automaton = a;
+    if (was_running)
+        start_task(x);
+    return x;
+}
+
+static void
+drop_section(struct server *s, void *running)
+{
+    struct section *x = running;
+    char            name[SECTION_NAME_BYTES_MAX + 1];
+    memcpy(name, x->automaton->name, sizeof name);
+    const struct label l       = {x->automaton->kind, str_of(name)};
+    bool               is_last = x->task && !runner_has_other_candidate(s, l.kind->name, l.name);
+    uint64_t           id      = id_of(l);
+    if (x->task && !was_just_dropped(s, id)) {
+        CHECK(buf_add(&s->automation->dropped, (struct str){(const uint8_t *)&id, sizeof id}) ==
+              ERR_OK);
+        s->automation->dropped_at = server_now(s);
+    }
+    free_section(x);
+    /* The runner may have lost the section at the same moment, and then removes it itself. */
+    s->automation->complete_since = MONO_NEVER;
+    if (is_last)
+        begin_removal(s, l);
+    else
+        start_close(s, start_subject_of_bridge(id_of(l)));
+}
+
+static bool
+are_tasks_idle(void *ctx)
+{
+    LIST_EACH(node, &((struct server *)ctx)->automation->sections)
+    {
+        const struct section_task *t = SECTION_OF(node)->task;
+        if (t && !task_is_idle(t) && !task_is_waiting(t))
+            return false;
+    }
+    return true;
+}
+
+void
+automation_open(struct server *s)
+{
+    if (s->engine != &engine_embedded)
+        return;
+    struct automation *all = s->automation = mem_new(sizeof *all);
+    list_init(&all->sections);
+    all->complete_since = MONO_NEVER;
+    all->timer          = (struct loop_timer){.fire = on_tick, .ctx = s};
+    all->hook           = (struct lifecycle_hook){.ctx             = s,
+                                                  .on_caught_up    = fix_beginnings,
+                                                  .on_past_arrived = fix_beginnings,
+                                                  .is_idle         = are_tasks_idle};
+    server_add_hook(s, &all->hook);
+    s->sections->on_automaton = update_alarm_topics;
+    s->sections->merge_mutes  = mutes_merge;
+}
+
+static void
+settle_sections(struct server *s)
+{
+    if (!s->automation)
+        return;
+    update_alarm_topics(s);
+    fix_beginnings(s);
+}
+
+const struct section_module alarm_module     = {"alarm",
+                                                prepare_section,
+                                                discard_section,
+                                                apply_section,
+                                                drop_section,
+                                                settle_sections,
+                                                .options = alarm_option_table};
+const struct section_module republish_module = {"republish",     prepare_section,
+                                                discard_section, apply_section,
+                                                drop_section,    .options = republish_option_table};
+
+void
+automation_free(struct server *s)
+{
+    if (!s->automation)
+        return;
+    LIST_EACH(node, &s->automation->sections)
+    {
+        free_section(SECTION_OF(node));
+    }
+    drop_alarm_topics(s);
+    blob_drop(s->alarms.reads);
+    s->alarms.reads = NULL;
+    loop_timer_stop(s->loop, &s->automation->timer);
+    list_remove(&s->automation->hook.link);
+    buf_fini(&s->automation->dropped);
+    map_fini(&s->automation->by_session);
+    mem_free(s->automation);
+    s->automation = NULL;
+}
+
+void
+automation_on_session_ready(struct server *s, uint64_t session)
+{
+    struct section_task *t = map_get(&s->automation->by_session, session);
+    if (t)
+        task_work(t);
+}

@@ -1,0 +1,20 @@
+/* mutes.h - the mutes of alarms (automation/http/mutes.h), as the broker that runs an alarm sees them.
+ *
+ * Each alarm has one record (mute_list.h).  A broker merges the versions that concurrent writes
+ * leave, so the last write wins only for the topics that it has named. */
+#ifndef SERVER_AUTOMATION_MUTES_H
+#define SERVER_AUTOMATION_MUTES_H
+
+#include "base/buf.h"
+#include "automation/http/mutes.h"
+
+/* Returns the latest end of the topic's mutes, even if that is past, or 0. */
+struct wall mutes_end(const struct server *s, struct str alarm, struct str topic);
+/* Returns a number that changes when a mute of the alarm begins or ends. */
+uint64_t mutes_version(const struct server *s, struct str alarm);
+/* Implements sections.merge_mutes. */
+bool mutes_merge(const struct server *s, struct str winner, struct str loser, struct buf *out);
+/* Deletes the record of an alarm that has been removed. */
+void mutes_remove(struct server *s, struct str alarm);
+
+#endif

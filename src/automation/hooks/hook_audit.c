@@ -1,0 +1,613 @@
+#include "automation/hooks/hook_audit.h"
+
+#include "base/blob.h"
+#include "base/digits.h"
+#include "base/hash.h"
+#include "base/mem.h"
+#include "base/text.h"
+#include "core/topics/alarm_topic.h"
+#include "core/types/page.h"
+#include "core/types/vector.h"
+#include "core/unstored.h"
+#include "automation/alarms/alarm_state.h"
+#include "front/cluster.h"
+#include "front/deletions.h"
+#include "front/past.h"
+#include "front/take.h"
+#include "io/entropy.h"
+#include "server/core_access.h"
+#include "server/dispatch/dispatch.h"
+#include "automation/hooks/hook_cache.h"
+#include "automation/hooks/hook_post.h"
+#include "server/sections/sections.h"
+#include "server/server_private.h"
+
+enum {
+    ROUND_MS = 2000,
+    /* Within this time, a broker notices a cut, and gets the records of a peer that is back. */
+    DOUBT_MS = 10000,
+    /* A disk that is full for a shorter time only delays the states, and repeats none. */
+    DISKLESS_MS = 30000,
+    /* Beyond these limits, the oldest notes are left out. */
+    NOTES_MAX       = 100000,
+    SAVED_NOTES_MAX = 2000,
+};
+
+struct note {
+    struct list       link;  /* in `notes` */
+    struct hook_state state; /* its Lamport time is 0 if this broker has posted nothing */
+    struct mono       accepted_at;
+    /* Right after a cut, the group may hand out a state that the other side has posted already.  An
+     * endpoint that drops repeats by their ids then still has the previous one. */
+    bool may_be_dropped;
+    /* The Lamport time of an owed state, or 0, and when a round has last seen that state wait. */
+    uint64_t    owed;
+    struct mono owed_at;
+    /* While the note needs a correction: the present state, and the place in `wrong`. */
+    struct page *present;
+    struct list  wrong_link;
+};
+
+/* A scan outlives its audit if the store's thread is still reading for the scan. */
+struct scan {
+    struct newest_scan newest; /* first, so that the callback finds the struct */
+    struct filters    *filters;
+    struct hook_audit *audit;
+    struct mono        began;
+};
+
+/* The worst that holds for any member.  One that has stopped may start again behind a cut. */
+enum absence { ABSENCE_NONE, ABSENCE_STOPPED, ABSENCE_UNEXPLAINED };
+
+struct hook_audit {
+    struct server          *server;
+    struct hook_audit_owner owner;
+    struct map              by_topic;
+    struct list             notes, wrong; /* the oldest first */
+    uint64_t                record_id;    /* 0 until the record has been read */
+    struct loop_timer       timer;
+    struct scan            *scan;
+    bool                    is_stalled;     /* as of the last turn */
+    struct mono             diskless_since; /* MONO_NEVER: the disk works */
+    uint64_t                waiting_stamp;  /* the highest of the waiting states that were taken */
+
+    /* The cluster as it was last observed. */
+    uint64_t      reach; /* changes with the links, and with the set of reachable processes */
+    struct vector announced;
+    struct mono   changed_at;
+    enum absence  absence;
+    struct mono   apart_until; /* older notes date from a cut */
+    /* The end of the last cut, and the messages that existed then.  The time is MONO_NEVER from the
+     * return of a peer until its messages have arrived. */
+    struct mono   healed_at;
+    struct vector healed;
+    /* The corrections date from before a stall.  They wait until a later scan has checked them. */
+    bool has_outdated_corrections;
+
+    struct http_client *client;
+    struct hook_state   sending; /* the open correction; its topic is 0 if there is none */
+    uint64_t            salt, retry_ms;
+    struct mono         retry_at;
+};
+
+#define NOTE_OF(node) LIST_OF(node, struct note, link)
+
+struct hook_state
+hook_state_of(const struct entry *e)
+{
+    bool is_on = alarm_state_is_on(e->body);
+    if (!str_starts(e->topic, STR(ALARM_TOPICS)) || !headers_have_retain(e->headers) ||
+        !(is_on || str_starts(e->body, STR(ALARM_STATE_OFF))))
+        return (struct hook_state){0};
+    return (struct hook_state){hash64(e->topic) | 1, e->lamport, is_on};
+}
+
+/* ---- the cluster ---- */
+
+bool
+hook_may_be_replaced(const struct server *s)
+{
+    return server_has_stalled(s) && (server_has_others(s) || !server_broker(s));
+}
+
+static void
+observe_members(struct hook_audit *a)
+{
+    uint64_t            reach     = server_link_ups(a->server);
+    bool                was_apart = a->absence == ABSENCE_UNEXPLAINED;
+    struct cluster_view view;
+    server_cluster(a->server, &view);
+    a->absence = ABSENCE_NONE;
+    for (const struct cluster_member *m = view.member; m < view.member + view.member_count; m++) {
+        if (m->reachable || (m->linked && !m->away))
+            reach += m->self ? 0 : m->nonce;
+        else if (a->absence != ABSENCE_UNEXPLAINED)
+            a->absence = m->away ? ABSENCE_STOPPED : ABSENCE_UNEXPLAINED;
+    }
+    if (was_apart || a->absence == ABSENCE_UNEXPLAINED)
+        a->apart_until = server_now(a->server);
+    if (reach != a->reach) {
+        a->changed_at = server_now(a->server);
+        a->healed_at  = was_apart ? MONO_NEVER : a->healed_at;
+    }
+    a->reach = reach;
+}
+
+static bool
+is_healing(const struct hook_audit *a)
+{
+    return !mono_reached(server_now(a->server), a->healed_at);
+}
+
+/* Returns false if the log may lack the present states: a peer has just come into reach, or the
+ * log lacks what the peers had a round ago. */
+static bool
+observe_log(struct hook_audit *a)
+{
+    struct mono now = server_now(a->server);
+    if (!vector_covers(server_visible_vector(a->server), &a->announced))
+        a->changed_at = now;
+    CHECK(vector_copy(&a->announced, server_latest_vector(a->server)) == ERR_OK);
+    if (mono_since(now, a->changed_at) < ROUND_MS)
+        return false;
+    if (is_healing(a)) {
+        a->healed_at = now;
+        CHECK(vector_copy(&a->healed, &a->announced) == ERR_OK);
+    }
+    return true;
+}
+
+/* Returns whether the other side of the last cut may have posted the message. */
+static bool
+precedes_healing(const struct hook_audit *a, struct mark mark)
+{
+    return is_healing(a) || vector_has(&a->healed, mark);
+}
+
+/* ---- notes ---- */
+
+static void
+cancel_correction(struct note *n)
+{
+    page_drop(n->present);
+    n->present = NULL;
+    list_remove(&n->wrong_link);
+}
+
+/* Takes the page over. */
+static void
+plan_correction(struct hook_audit *a, struct note *n, struct page *present)
+{
+    if (!n->present)
+        list_push_back(&a->wrong, &n->wrong_link);
+    page_drop(n->present);
+    n->present = present;
+}
+
+static void
+drop_note(struct hook_audit *a, struct note *n)
+{
+    cancel_correction(n);
+    list_remove(&n->link);
+    map_remove(&a->by_topic, n->state.topic, n);
+    mem_free(n);
+}
+
+static bool
+dates_from_cut(const struct hook_audit *a, const struct note *n)
+{
+    return n->state.lamport != 0 && mono_reached(a->apart_until, n->accepted_at);
+}
+
+static struct note *
+set_note(struct hook_audit *a, struct hook_state state, bool may_be_dropped)
+{
+    struct note *n = map_get(&a->by_topic, state.topic);
+    if (n || a->by_topic.count == NOTES_MAX)
+        drop_note(a, n ? n : NOTE_OF(a->notes.next));
+    n  = mem_new(sizeof *n);
+    *n = (struct note){
+        .state = state, .accepted_at = server_now(a->server), .may_be_dropped = may_be_dropped};
+    list_init(&n->wrong_link);
+    list_push_back(&a->notes, &n->link);
+    map_add(&a->by_topic, state.topic, n);
+    if (a->timer.slot == 0)
+        server_timer(a->server, &a->timer, mono_after(n->accepted_at, ROUND_MS));
+    return n;
+}
+
+void
+hook_audit_on_accepted(struct hook_audit *a, struct hook_state state, struct mark mark)
+{
+    if (state.topic == 0 || !server_broker(a->server)) /* only the embedded engine has alarms */
+        return;
+    const struct note *n = map_get(&a->by_topic, state.topic);
+    bool               is_news =
+        n && (n->may_be_dropped || (n->state.lamport != 0 && n->state.is_on != state.is_on));
+    bool is_own = str_eq(server_origin_of(a->server, mark), server_origin(a->server));
+    observe_members(a);
+    set_note(a, state, is_news && !is_own && precedes_healing(a, mark));
+}
+
+void
+hook_audit_on_dead(struct hook_audit *a, struct hook_state state)
+{
+    struct note *n = map_get(&a->by_topic, state.topic);
+    if (n && n->state.lamport <= state.lamport)
+        drop_note(a, n);
+}
+
+/* A line of the record has the topic's hash, a sign, and the Lamport time.  The sign is '+' for
+ * "on", '-' for "off", and '?' if the endpoint may have either.  Notes cost no write as
+ * long as the cluster is healthy and they are right. */
+static void
+save_notes(struct hook_audit *a)
+{
+    struct buf body  = {0};
+    uint32_t   count = 0;
+    if (a->record_id == 0)
+        return;
+    for (struct list *node = a->notes.prev; node != &a->notes && count < SAVED_NOTES_MAX;
+         node              = node->prev) {
+        const struct note *n = NOTE_OF(node);
+        if (!n->present && !n->may_be_dropped && !dates_from_cut(a, n))
+            continue;
+        buf_sayf(&body, "%016llx%c%llu\n", (unsigned long long)n->state.topic,
+                 n->may_be_dropped || n->present ? '?' : "-+"[n->state.is_on],
+                 (unsigned long long)n -> state.lamport);
+        count++;
+    }
+    sections_put(a->server, SECTION_POSTED, a->record_id, body.n > 0 ? buf_str(&body) : STR(""),
+                 true);
+    buf_fini(&body);
+}
+
+static void
+load_notes(struct hook_audit *a)
+{
+    a->record_id    = (a->owner.worker->group ^ sections_own_id(a->server)) | 1;
+    struct str rest = sections_get(a->server, SECTION_POSTED, a->record_id), line;
+    while (text_next_line(&rest, &line)) {
+        struct hook_state state;
+        if (line.n <= DIGITS_HEX64 || !digits_read_hex64(line.p, &state.topic) ||
+            !str_to_u64(str_cut(line, DIGITS_HEX64 + 1, line.n), &state.lamport))
+            continue;
+        state.is_on    = line.p[DIGITS_HEX64] == '+';
+        a->apart_until = server_now(a->server);
+        set_note(a, state, line.p[DIGITS_HEX64] == '?');
+    }
+}
+
+/* ---- corrections ---- */
+
+static void
+on_answer(void *ctx, const struct http_client_answer *answer)
+{
+    struct hook_audit         *a     = ctx;
+    const struct hook_options *o     = *a->owner.options;
+    struct hook_state          state = a->sending;
+    a->sending.topic                 = 0;
+    if (answer->was_withdrawn)
+        return;
+    if (answer->status / 100 == 2) {
+        a->retry_ms = 0;
+        set_note(a, state, false);
+        return;
+    }
+    hook_post_note_failure(a->owner.failures, answer);
+    if (hook_options_is_rejection(o, answer->status) || answer->status == 410)
+        hook_audit_on_dead(a, state);
+    uint64_t own_ms   = a->retry_ms > 0 ? 2 * a->retry_ms : o->retry_ms;
+    uint64_t asked_ms = answer->retry_after_ms < HOOK_RETRY_AFTER_MS_MAX ? answer->retry_after_ms
+                                                                         : HOOK_RETRY_AFTER_MS_MAX;
+    a->retry_ms       = own_ms < HOOK_PROBE_MS_MAX ? own_ms : HOOK_PROBE_MS_MAX;
+    a->retry_at =
+        mono_after(server_now(a->server), asked_ms > a->retry_ms ? asked_ms : a->retry_ms);
+}
+
+/* Without a disk there are no scans, and the states in memory are all that this broker has. */
+static bool
+are_corrections_outdated(void *ctx)
+{
+    const struct hook_audit *a = ctx;
+    return hook_may_be_replaced(a->server) ||
+           (a->has_outdated_corrections && a->diskless_since.ms == MONO_NEVER.ms);
+}
+
+/* The note moves to the end of `wrong`, so that a correction that fails holds up no other. */
+static void
+send_correction(struct hook_audit *a, struct note *n)
+{
+    const struct hook_options *o     = *a->owner.options;
+    struct entry               e     = *n->present->entry;
+    struct hook_state          state = hook_state_of(&e);
+    struct hook_post           post  = {0};
+    bool     is_first = n->owed != 0 && !dates_from_cut(a, n); /* so the usual id will do */
+    uint64_t tag      = a->salt + n->accepted_at.ms + state.topic + state.lamport;
+    if (!server_is_deleted(a->server, &e) && hook_options_shape(o, &e, a->owner.failures) &&
+        hook_post_make_extra(&post, o, &e, is_first ? 0 : tag)) {
+        a->sending       = state;
+        post.is_outdated = are_corrections_outdated;
+        list_remove(&n->wrong_link);
+        list_push_back(&a->wrong, &n->wrong_link);
+        hook_post_send(&post, o, a->client, on_answer, a);
+    } else {
+        drop_note(a, n);
+    }
+    hook_post_fini(&post);
+}
+
+uint64_t
+hook_audit_backlog(const struct hook_audit *a)
+{
+    uint64_t count = 0;
+    LIST_EACH(node, &a->wrong)
+    {
+        count++;
+    }
+    return count;
+}
+
+bool
+hook_audit_is_failing(const struct hook_audit *a)
+{
+    return a->retry_ms > 0 && !list_is_empty(&a->wrong);
+}
+
+/* ---- rounds ---- */
+
+static bool
+is_finished(const struct hook_audit *a, const struct entry *e)
+{
+    const struct group *g = groups_find_by_id(server_groups(a->server), a->owner.worker->group);
+    return g && group_is_done(g, e->mark);
+}
+
+static bool
+posts_topic(const struct hook_options *o, struct str topic)
+{
+    for (uint32_t i = 0; i < o->topic.count; i++)
+        if (filter_match(str_of(o->topic.at[i]), topic))
+            return true;
+    return false;
+}
+
+/* Notes whether the hook owes the endpoint this state.  Returns the topic's note, or NULL. */
+static struct note *
+update_debt(struct hook_audit *a, const struct entry *present)
+{
+    uint64_t     topic    = hook_state_of(present).topic;
+    struct note *n        = map_get(&a->by_topic, topic);
+    bool         was_owed = n && n->owed == present->lamport;
+    bool         is_owed  = was_owed;
+    if (!server_has_removed(a->server, present->mark))
+        is_owed = (was_owed || a->is_stalled) && topic != 0 && !is_finished(a, present) &&
+                  posts_topic(*a->owner.options, present->topic) &&
+                  (!n || n->state.lamport < present->lamport);
+    if (is_owed && !n)
+        n = set_note(a, (struct hook_state){.topic = topic}, false);
+    if (is_owed)
+        n->owed_at = server_now(a->server);
+    if (n)
+        n->owed = is_owed ? present->lamport : 0;
+    return n;
+}
+
+static bool
+needs_correction(const struct hook_audit *a, const struct note *n, const struct entry *present)
+{
+    if (n->owed != 0)
+        return server_has_removed(a->server, present->mark);
+    if (!n->may_be_dropped &&
+        (n->state.lamport == 0 || alarm_state_is_on(present->body) == n->state.is_on))
+        return false;
+    if (present->lamport < n->state.lamport) /* the posted state has been deleted */
+        return false;
+    /* If the present state is younger than our request, so is its own request. */
+    if (mono_reached(a->healed_at, n->accepted_at) && !precedes_healing(a, present->mark))
+        return false;
+    return is_finished(a, present);
+}
+
+/* Returns true if a note has taken the page over.  A note that is younger than the scan may also be
+ * younger than the state that the scan has read. */
+static bool
+compare_with_note(struct hook_audit *a, struct page *page)
+{
+    struct note *n = update_debt(a, page->entry);
+    if (!n || mono_reached(n->accepted_at, a->scan->began))
+        return false;
+    if (!needs_correction(a, n, page->entry)) {
+        cancel_correction(n);
+        return false;
+    }
+    plan_correction(a, n, page);
+    return true;
+}
+
+static struct page *
+copy_to_page(const struct entry *e)
+{
+    struct page  *page = blob_new(sizeof *page + hook_cache_size_of(e));
+    struct entry *copy = (struct entry *)(page + 1);
+    uint8_t      *text = (uint8_t *)(copy + 1);
+    *page              = (struct page){.entry = copy, .count = 1};
+    *copy              = (struct entry){.mark = e->mark, .lamport = e->lamport, .wall = e->wall};
+    copy->origin       = str_copy(&text, e->origin);
+    copy->topic        = str_copy(&text, e->topic);
+    copy->headers      = str_copy(&text, e->headers);
+    copy->body         = str_copy(&text, e->body);
+    return page;
+}
+
+static void
+take_waiting_states(struct hook_audit *a)
+{
+    const struct retained_table *waiting = &broker_unstored(server_broker(a->server))->retained;
+    uint64_t                     taken   = a->waiting_stamp;
+    for (uint32_t i = 0; i < waiting->count; i++) {
+        const struct entry *e     = &waiting->at[i]->entry;
+        uint64_t            topic = hook_state_of(e).topic;
+        if (topic == 0 || e->lamport <= taken || !posts_topic(*a->owner.options, e->topic))
+            continue;
+        struct note *n = map_get(&a->by_topic, topic);
+        n              = n ? n : set_note(a, (struct hook_state){.topic = topic}, false);
+        n->owed        = 0;
+        plan_correction(a, n, copy_to_page(e));
+        a->waiting_stamp = e->lamport > a->waiting_stamp ? e->lamport : a->waiting_stamp;
+    }
+}
+
+/* Returns whether the note has been compared for long enough, as the cluster is now. */
+static bool
+is_beyond_doubt(const struct hook_audit *a, const struct note *n, struct mono now)
+{
+    if (n->present || mono_reached(n->accepted_at, now) ||
+        (n->owed != 0 && !mono_reached(now, mono_after(n->owed_at, DOUBT_MS))))
+        return false;
+    return !server_has_others(a->server) || (mono_since(now, n->accepted_at) >= DOUBT_MS &&
+                                             mono_since(now, a->changed_at) >= DOUBT_MS);
+}
+
+static void
+end_round(struct hook_audit *a)
+{
+    a->has_outdated_corrections &= mono_reached(a->changed_at, a->scan->began);
+    LIST_EACH(node, &a->notes)
+    {
+        if (a->absence == ABSENCE_NONE && is_beyond_doubt(a, NOTE_OF(node), a->scan->began))
+            drop_note(a, NOTE_OF(node));
+    }
+    save_notes(a);
+}
+
+static void
+on_piece_read(struct newest_scan *newest)
+{
+    struct scan       *scan      = (struct scan *)newest;
+    struct hook_audit *a         = scan->audit;
+    bool               is_wanted = a && server_stop_phase(a->server) == STOP_NONE;
+    for (uint32_t i = 0; i < newest->count; i++)
+        if (!is_wanted || !compare_with_note(a, newest->page[i]))
+            page_drop(newest->page[i]);
+    if (is_wanted && newest->err == ERR_MORE) {
+        server_scan_newest(a->server, newest);
+        return;
+    }
+    if (is_wanted && newest->err == ERR_OK)
+        end_round(a);
+    if (a)
+        a->scan = NULL;
+    blob_drop(scan->filters);
+    mem_free(scan);
+}
+
+/* The notes stay while a member is absent, but need not be compared all that time. */
+static bool
+awaits_peer(const struct hook_audit *a)
+{
+    LIST_EACH(node, &a->notes)
+    {
+        if (!is_beyond_doubt(a, NOTE_OF(node), server_now(a->server)))
+            return false;
+    }
+    return a->absence != ABSENCE_NONE && !a->is_stalled;
+}
+
+static void
+begin_scan(struct hook_audit *a)
+{
+    const struct str states  = STR(ALARM_TOPICS "#");
+    struct filters  *filters = filters_new(&states, 1);
+    struct mono      now     = server_now(a->server);
+    a->scan                  = mem_new(sizeof *a->scan);
+    *a->scan = (struct scan){{.filters = filters, .done = on_piece_read}, filters, a, now};
+    server_scan_newest(a->server, &a->scan->newest);
+}
+
+static void
+begin_round(void *ctx)
+{
+    struct hook_audit *a   = ctx;
+    struct mono        now = server_now(a->server);
+    if (server_stop_phase(a->server) != STOP_NONE)
+        return;
+    observe_members(a);
+    bool is_steady = observe_log(a);
+    save_notes(a);
+    if (list_is_empty(&a->notes) && !a->is_stalled && a->diskless_since.ms == MONO_NEVER.ms)
+        return;
+    server_timer(a->server, &a->timer, mono_after(now, ROUND_MS));
+    if (mono_since(now, a->diskless_since) >= DISKLESS_MS)
+        take_waiting_states(a);
+    else if (!a->scan && is_steady && !awaits_peer(a))
+        begin_scan(a);
+}
+
+void
+hook_audit_set_diskless(struct hook_audit *a, bool is_diskless)
+{
+    is_diskless &= server_broker(a->server) != NULL;
+    a->diskless_since =
+        is_diskless ? mono_min(a->diskless_since, server_now(a->server)) : MONO_NEVER;
+    if (is_diskless && a->timer.slot == 0)
+        server_timer(a->server, &a->timer, server_now(a->server));
+}
+
+void
+hook_audit_turn(struct hook_audit *a, bool may_send, bool is_stalled)
+{
+    if (server_stop_phase(a->server) != STOP_NONE) {
+        save_notes(a);
+        return;
+    }
+    if (a->record_id == 0 && server_broker(a->server) && sections_are_loaded(a->server))
+        load_notes(a);
+    a->is_stalled = is_stalled && server_broker(a->server) &&
+                    str_holds(buf_str(&(*a->owner.options)->filters), STR(ALARM_TOPICS));
+    if (a->is_stalled && a->timer.slot == 0)
+        server_timer(a->server, &a->timer, server_now(a->server));
+    if (hook_may_be_replaced(a->server)) {
+        a->changed_at               = server_now(a->server);
+        a->has_outdated_corrections = true;
+    }
+    while (!list_is_empty(&a->wrong) && may_send && !are_corrections_outdated(a) &&
+           a->sending.topic == 0 && mono_reached(server_now(a->server), a->retry_at))
+        send_correction(a, LIST_OF(a->wrong.next, struct note, wrong_link));
+}
+
+/* ---- beginning and end ---- */
+
+struct hook_audit *
+hook_audit_new(struct hook_audit_owner owner)
+{
+    struct hook_audit *a = mem_new(sizeof *a);
+    a->server            = owner.worker->server;
+    a->owner             = owner;
+    a->client            = http_client_new(a->server->loop);
+    a->salt              = entropy_u64();
+    a->diskless_since    = MONO_NEVER;
+    a->timer             = (struct loop_timer){.fire = begin_round, .ctx = a};
+    list_init(&a->notes);
+    list_init(&a->wrong);
+    return a;
+}
+
+void
+hook_audit_free(struct hook_audit *a)
+{
+    LIST_EACH(node, &a->notes)
+    {
+        drop_note(a, NOTE_OF(node));
+    }
+    if (server_stop_phase(a->server) == STOP_NONE) /* the hook has been removed */
+        save_notes(a);
+    if (a->scan)
+        a->scan->audit = NULL;
+    http_client_free(a->client);
+    loop_timer_stop(a->server->loop, &a->timer);
+    vector_fini(&a->announced);
+    vector_fini(&a->healed);
+    map_fini(&a->by_topic);
+    mem_free(a);
+}

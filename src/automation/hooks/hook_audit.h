@@ -1,0 +1,63 @@
+/* hook_audit.h - makes sure that the last state that a hook posts for an alarm is the present one.
+ *
+ * The order of requests (hook_queue.h) is not enough.  An old state may return for a further
+ * attempt, or arrive late from a peer.  And during a network cut, each side runs the hook:
+ *
+ *     12:00   broker A posts "on", with the Lamport time 90
+ *     12:05   broker B posts "off", with the Lamport time 70
+ *     12:10   the cut heals; the alarm is on, and the group has finished both messages
+ *
+ * No broker knows which request came last.  So each broker checks its own requests.  It keeps a
+ * *note* of the last posted state of each topic, and compares the notes with the newest states in
+ * its log.  If they differ and the group has finished the newest state, the broker posts that state
+ * again as a *correction*, even if it does not run the hook any more.  At worst, the endpoint hears
+ * the truth twice.
+ *
+ * A state is *owed* if it waits while requests fail.  If the outage outlasts the log, the group
+ * loses the message.  But the store keeps the newest state of each topic, so that becomes a
+ * correction, too.
+ *
+ * On a full disk, the group stands still, and new states wait in memory (core/unstored.h).  If no
+ * other broker takes the hook over, these states become corrections, too.  The group posts them
+ * once more when they are stored.
+ *
+ * A note is dropped when all brokers have been in reach for a while after its request.  The notes
+ * from the time of a cut are also kept in a record, so that they survive a restart. */
+#ifndef SERVER_HOOKS_HOOK_AUDIT_H
+#define SERVER_HOOKS_HOOK_AUDIT_H
+
+#include "automation/hooks/hook_options.h"
+#include "automation/hooks/hook_queue.h"
+
+struct hook_audit;
+
+/* Returns what a hook has to remember of the message. */
+struct hook_state hook_state_of(const struct entry *e);
+
+/* Returns true if this broker has just stalled, so that another one may have run its hooks. */
+bool hook_may_be_replaced(const struct server *s);
+
+/* The parts of the sender that an audit borrows. */
+struct hook_audit_owner {
+    const struct own_worker          *worker;
+    const struct hook_options *const *options;
+    struct failure_tally             *failures;
+};
+struct hook_audit *hook_audit_new(struct hook_audit_owner owner);
+void               hook_audit_free(struct hook_audit *a);
+
+/* The endpoint has accepted this message. */
+void hook_audit_on_accepted(struct hook_audit *a, struct hook_state state, struct mark mark);
+/* The hook has given this message up, so it must not come back as a correction. */
+void hook_audit_on_dead(struct hook_audit *a, struct hook_state state);
+/* Says whether this broker runs the hook without a working disk.  Call it before each turn. */
+void hook_audit_set_diskless(struct hook_audit *a, bool is_diskless);
+/* Call it in each turn of the loop.  `may_send` is false while the endpoint wants a pause, and
+ * `is_stalled` is true while messages wait because requests fail. */
+void hook_audit_turn(struct hook_audit *a, bool may_send, bool is_stalled);
+/* Returns the number of corrections that the endpoint has not accepted yet. */
+uint64_t hook_audit_backlog(const struct hook_audit *a);
+/* Returns whether a correction waits, and the last request for one has failed. */
+bool hook_audit_is_failing(const struct hook_audit *a);
+
+#endif

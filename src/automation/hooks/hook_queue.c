@@ -1,0 +1,260 @@
+#include "automation/hooks/hook_queue.h"
+
+#include "base/mem.h"
+
+#define JOB_OF(node) LIST_OF(node, struct hook_job, link)
+#define AT_ONCE ((struct mono){0})
+
+static uint64_t
+lesser(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
+}
+
+void
+hook_queue_init(struct hook_queue *q)
+{
+    *q = (struct hook_queue){0};
+    list_init(&q->jobs);
+}
+
+void
+hook_queue_configure(struct hook_queue *q, uint32_t parallel, uint32_t batch, uint64_t retry_ms,
+                     uint64_t wait_ms)
+{
+    q->wait_ms  = wait_ms;
+    q->parallel = parallel;
+    q->batch    = batch;
+    q->retry_ms = retry_ms;
+    q->state    = ENDPOINT_UP;
+    q->failures = 0;
+    q->wake_at = q->quiet_until = AT_ONCE;
+}
+
+uint32_t
+hook_queue_capacity(const struct hook_queue *q)
+{
+    return 2 * q->parallel * q->batch + HOOK_LOOKAHEAD;
+}
+
+void
+hook_queue_add(struct hook_queue *q, struct own_lease lease, struct mono now)
+{
+    struct hook_job *job = mem_new(sizeof *job);
+    job->lease           = lease;
+    job->batch_max       = lease.attempt > 1 ? 1 : UINT32_MAX;
+    job->retry_at        = mono_after(now, q->has_waited ? 0 : q->wait_ms);
+    list_init(&job->fetch_link);
+    list_push_back(&q->jobs, &job->link);
+    q->count++;
+    q->wake_at = AT_ONCE;
+}
+
+void
+hook_queue_remove(struct hook_queue *q, struct hook_job *job)
+{
+    list_remove(&job->link);
+    for (struct list *node = q->jobs.next; job->holds_another && node != &q->jobs;
+         node              = node->next)
+        if (JOB_OF(node)->subject == job->subject)
+            JOB_OF(node)->held_until = AT_ONCE;
+    list_remove(&job->fetch_link);
+    mem_free(job);
+    q->count--;
+    q->wake_at = AT_ONCE;
+}
+
+void
+hook_queue_release(struct hook_queue *q, struct hook_job *job)
+{
+    job->is_busy = job->leads_request = false;
+    if (job->last_failure == 0) /* it has waited for a batch already */
+        job->retry_at = AT_ONCE;
+    q->wake_at = AT_ONCE;
+}
+
+/* ---- the next request ---- */
+
+bool
+hook_queue_hold(struct hook_queue *q, struct hook_job *job, struct hook_job *const *preceding,
+                uint32_t count, struct mono now)
+{
+    struct list *earlier = job->subject != 0 ? job->link.prev : &q->jobs;
+    while (earlier != &q->jobs && JOB_OF(earlier)->subject != job->subject)
+        earlier = earlier->prev;
+    if (earlier == &q->jobs)
+        return false;
+    while (count > 0)
+        if (preceding[--count] == JOB_OF(earlier))
+            return false;
+    JOB_OF(earlier)->holds_another = true;
+    if (job->held_until.ms == 0)
+        job->held_until = mono_after(now, HOOK_HOLD_MS);
+    return !mono_reached(now, job->held_until);
+}
+
+/* Returns whether the job has failed, and the endpoint has accepted a later request. */
+static bool
+is_overtaken(const struct hook_queue *q, const struct hook_job *job)
+{
+    return job->first_failure != 0 && q->accepted_serial > job->first_failure;
+}
+
+static bool
+has_whole_batch(const struct hook_queue *q)
+{
+    uint32_t count = 0;
+    for (struct list *node = q->jobs.next; q->wait_ms > 0 && node != &q->jobs && count < q->batch;
+         node              = node->next)
+        count += !JOB_OF(node)->is_busy && JOB_OF(node)->last_failure == 0;
+    return count == q->batch;
+}
+
+static struct mono
+due_time(const struct hook_queue *q, const struct hook_job *job, bool has_batch)
+{
+    switch (q->state) {
+    case ENDPOINT_UP:
+        return is_overtaken(q, job) || (has_batch && job->last_failure == 0) ? AT_ONCE
+                                                                             : job->retry_at;
+    case ENDPOINT_FAILING: /* a new message should not wait long because of bad ones */
+        return mono_after(q->down_at,
+                          job->last_failure == 0 ? lesser(q->retry_ms, q->probe_ms) : q->probe_ms);
+    case ENDPOINT_UNAVAILABLE:
+        return mono_after(q->down_at, q->probe_ms);
+    case ENDPOINT_GONE:
+        break;
+    }
+    return MONO_NEVER;
+}
+
+static struct hook_job *
+find_due_job(struct hook_queue *q, struct mono now)
+{
+    struct hook_job *best      = NULL;
+    bool             has_batch = has_whole_batch(q);
+    LIST_EACH(node, &q->jobs)
+    {
+        struct hook_job *job = JOB_OF(node);
+        struct mono      due = job->is_busy ? MONO_NEVER : due_time(q, job, has_batch);
+        due                  = mono_reached(due, job->held_until) ? due : job->held_until;
+        q->wake_at           = mono_min(q->wake_at, due);
+        if (!mono_reached(now, due))
+            continue;
+        if (q->state != ENDPOINT_FAILING)
+            return job;
+        if (!best || job->last_failure < best->last_failure)
+            best = job;
+    }
+    return best;
+}
+
+uint32_t
+hook_queue_pick(struct hook_queue *q, struct mono now, uint32_t open_requests,
+                struct hook_job **jobs, uint32_t most)
+{
+    if (!mono_reached(now, q->quiet_until))
+        q->wake_at = q->quiet_until;
+    if (!mono_reached(now, q->wake_at))
+        return 0;
+    q->wake_at = MONO_NEVER;
+    if (open_requests >= (q->state == ENDPOINT_UP ? q->parallel : 1))
+        return 0;
+    struct hook_job *first = find_due_job(q, now);
+    if (!first)
+        return 0;
+
+    /* Only jobs with the same history share a request, so that a suspect holds up no others. */
+    uint64_t limit = lesser(lesser(most, q->batch), first->batch_max);
+    uint32_t count = 0;
+    for (struct list *node = &first->link; node != &q->jobs && count < limit; node = node->next) {
+        struct hook_job *job = JOB_OF(node);
+        if (job->is_busy || job->last_failure != first->last_failure ||
+            job->batch_max != first->batch_max)
+            continue;
+        job->is_busy  = true;
+        jobs[count++] = job;
+    }
+    q->serial++;
+    q->has_waited = false;
+    return count;
+}
+
+/* ---- outcomes ---- */
+
+/* A request that was sent before the endpoint went down says nothing about its present state. */
+static void
+enter_state(struct hook_queue *q, enum endpoint_state state, struct mono now, uint64_t serial)
+{
+    if (q->state == ENDPOINT_GONE || (serial <= q->down_serial && state != ENDPOINT_GONE))
+        return;
+    if (state != ENDPOINT_UP) {
+        q->probe_ms =
+            lesser(q->state == ENDPOINT_UP ? q->retry_ms : 2 * q->probe_ms, HOOK_PROBE_MS_MAX);
+        q->down_at     = now;
+        q->down_serial = q->serial;
+    }
+    q->state = state;
+}
+
+static enum hook_verdict
+split_batch(struct hook_job *const *jobs, uint32_t count)
+{
+    for (uint32_t i = 0; i < count; i++)
+        jobs[i]->batch_max = (count + 1) / 2;
+    return VERDICT_KEEP;
+}
+
+static enum hook_verdict
+judge_unknown_cause(struct hook_queue *q, struct mono now, struct hook_outcome outcome,
+                    struct hook_job *const *jobs, uint32_t count)
+{
+    bool is_up = q->state == ENDPOINT_UP;
+    if (is_up && count == 1 && jobs[0]->lease.attempt > 1)
+        return VERDICT_FAILED_ATTEMPT;
+    /* Even a failure that counts adds to `failures`.  Otherwise one success in the middle of an
+     * outage would make all waiting messages look bad. */
+    bool counts    = is_up && count == 1 && is_overtaken(q, jobs[0]);
+    bool is_silent = outcome.result == HOOK_UNANSWERED && q->accepted_serial < outcome.serial;
+    if (!is_up || ++q->failures >= HOOK_FAILURES_MAX || (is_silent && !counts))
+        enter_state(q, ENDPOINT_FAILING, now, outcome.serial);
+    if (counts)
+        return VERDICT_FAILED_ATTEMPT;
+    for (uint32_t i = 0; i < count; i++) {
+        if (jobs[i]->first_failure == 0)
+            jobs[i]->first_failure = outcome.serial;
+        jobs[i]->last_failure = outcome.serial;
+        jobs[i]->retry_at     = mono_after(now, q->retry_ms);
+    }
+    return split_batch(jobs, count);
+}
+
+enum hook_verdict
+hook_queue_judge(struct hook_queue *q, struct mono now, struct hook_outcome outcome,
+                 struct hook_job *const *jobs, uint32_t count)
+{
+    struct mono until = mono_after(now, lesser(outcome.retry_after_ms, HOOK_RETRY_AFTER_MS_MAX));
+    if (outcome.result != HOOK_ACCEPTED && mono_reached(until, q->quiet_until))
+        q->quiet_until = until;
+    switch (outcome.result) {
+    case HOOK_ACCEPTED:
+        if (outcome.serial > q->accepted_serial)
+            q->accepted_serial = outcome.serial;
+        q->failures = 0;
+        enter_state(q, ENDPOINT_UP, now, outcome.serial);
+        return VERDICT_DONE;
+    case HOOK_REJECTED:
+        enter_state(q, ENDPOINT_UP, now, outcome.serial);
+        return count == 1 ? VERDICT_FAILED_ATTEMPT : split_batch(jobs, count);
+    case HOOK_FAILED:
+    case HOOK_UNANSWERED:
+        return judge_unknown_cause(q, now, outcome, jobs, count);
+    case HOOK_UNAVAILABLE:
+        enter_state(q, ENDPOINT_UNAVAILABLE, now, outcome.serial);
+        break;
+    case HOOK_GONE:
+        enter_state(q, ENDPOINT_GONE, now, outcome.serial);
+        break;
+    }
+    return VERDICT_KEEP;
+}

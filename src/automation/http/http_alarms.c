@@ -1,0 +1,100 @@
+/* http_alarms.c - GET /alarms: the alarms that are on.
+ *
+ * The states of alarms are retained messages, so every broker can answer, and the client's rights
+ * apply as for GET /retained.  The pages are those of that route, too. */
+#include "front/http/http.h"
+
+#include "base/text.h"
+#include "codec/http_url.h"
+#include "codec/json.h"
+#include "core/topics/alarm_topic.h"
+#include "core/types/types_expiry.h"
+#include "front/access.h"
+#include "automation/alarms/alarm_fields.h"
+#include "automation/alarms/alarm_state.h"
+#include "front/deletions.h"
+#include "front/http/http_feature.h"
+#include "automation/http/http_mutes.h"
+#include "front/http/http_param.h"
+#include "front/render.h"
+
+enum { PAGE_BYTES = 1 << 20 };
+
+enum err
+http_alarms(struct conn *c, struct http_conn *h, const struct http_ask *ask)
+{
+    static const struct http_param known = HTTP_PARAM("from", http_param_is_not_empty);
+    uint8_t                        room[HTTP_HEAD_BYTES_MAX];
+    struct str                     value, from = STR("");
+    const char *wrong = http_near_miss(ask->request->query, STR(""), &known, 1, NULL);
+    if (http_query_find(ask->request->query, STR("from"), &value) &&
+        (http_url_decode(value, room, &from) != ERR_OK || from.n > TOPIC_BYTES_MAX + 1))
+        wrong = "from must be the `next` of the page before, percent-encoded";
+    h->has_fields = false;
+    if (http_query_find(ask->request->query, STR("fields"), &value) &&
+        !text_to_flag(value, &h->has_fields))
+        wrong = "fields must be 0 or 1";
+    if (wrong) {
+        http_reply_problem(c, h, 400, "bad_parameter", wrong);
+        return ERR_OK;
+    }
+    enum err e = server_standing(c, STR(ALARM_TOPICS "#"), from, PAGE_BYTES, STANDING_EARLY,
+                                 HTTP_ALARMS_REF);
+    if (e == ERR_UNAVAILABLE)
+        http_reply_unavailable(c, h);
+    else if (e != ERR_OK)
+        http_reply_problem(c, h, 503, "too_many", server_limit_text(c, LIMIT_LATEST));
+    return ERR_OK;
+}
+
+/* The body is copied as it is, and a client may have written it before the alarm existed. */
+static bool
+is_alarm_on(const struct server *s, const struct entry *e)
+{
+    struct json_members members;
+    const char         *why;
+    return alarm_state_is_on(e->body) && server_is_alarm_topic(s, e->topic) &&
+           !entry_is_expired(e, server_wall(s)) && !server_is_deleted(s, e) &&
+           json_parse(e->body, &members, &why) == ERR_OK;
+}
+
+static void
+render_with_fields(const struct server *s, const struct entry *e, struct buf *out)
+{
+    struct str object = str_trim(e->body);
+    struct str rest   = str_cut(e->topic, strlen(ALARM_TOPICS), e->topic.n);
+    render(out, str_cut(object, 0, object.n - 1));
+    render(out, STR(",\"fields\":"));
+    server_render_alarm_fields(s, str_cut(rest, 0, str_index(rest, '/')), out);
+    render(out, STR("}"));
+}
+
+void
+http_alarms_answer(struct conn *c, struct http_conn *h, const struct page *page, struct str next)
+{
+    struct buf body      = {0};
+    struct str separator = STR("");
+    render(&body, STR("{\"alarms\":["));
+    for (const struct entry *e = page->entry; e < page->entry + page->count; e++) {
+        if (!is_alarm_on(conn_server(c), e))
+            continue;
+        render(&body, separator);
+        if (h->has_fields)
+            render_with_fields(conn_server(c), e, &body);
+        else
+            render(&body, e->body);
+        separator = STR(",");
+    }
+    render(&body, STR("]"));
+    size_t bytes = body.n;
+    render(&body, STR(","));
+    if (http_mutes_render(c, &body) == 0)
+        body.n = bytes;
+    if (next.n > 0) {
+        render(&body, STR(",\"next\":"));
+        render_text(&body, next);
+    }
+    render(&body, STR("}\n"));
+    http_reply(c, h, &(struct http_said){.status = 200, .type = HTTP_JSON, .body = buf_str(&body)});
+    buf_fini(&body);
+}

@@ -1,0 +1,144 @@
+/* http_mutes.c - POST and DELETE /alarms/NAME/mute (automation/http/mutes.h). */
+#include "automation/http/http_mutes.h"
+
+#include "base/text.h"
+#include "codec/http_url.h"
+#include "core/topics/alarm_topic.h"
+#include "front/access.h"
+#include "front/http/http.h"
+#include "automation/http/mutes.h"
+#include "front/releases.h"
+#include "front/render.h"
+#include "history/series/summary.h"
+
+struct listing {
+    struct conn *conn;
+    struct buf  *out;
+    uint32_t     count;
+};
+
+/* The filter of a mute names topics, so the client needs the right to all of them. */
+static void
+render_mute(void *ctx, struct mute m)
+{
+    struct listing *l      = ctx;
+    struct buf      states = {0};
+    char            until[WALL_TEXT_BYTES];
+    buf_sayf(&states, ALARM_TOPICS "%.*s/#", STR_ARG(m.alarm));
+    bool is_shown = m.filter.n > 0 ? conn_may_read_all(l->conn, m.filter)
+                                   : conn_may_subscribe(l->conn, buf_str(&states));
+    buf_fini(&states);
+    if (!is_shown)
+        return;
+    wall_text(m.until, until);
+    buf_sayf(l->out, "%s{\"alarm\":\"%.*s\",\"until\":\"%s\"", l->count++ > 0 ? "," : "",
+             STR_ARG(m.alarm), until);
+    if (m.filter.n > 0) {
+        render(l->out, STR(",\"topic\":"));
+        render_text(l->out, m.filter);
+    }
+    render(l->out, STR("}"));
+}
+
+uint32_t
+http_mutes_render(struct conn *c, struct buf *out)
+{
+    struct listing l = {c, out, 0};
+    render(out, STR("\"muted\":["));
+    server_visit_mutes(conn_server(c), render_mute, &l);
+    render(out, STR("]"));
+    return l.count;
+}
+
+/* A misspelt `topic` would mute all topics, so no parameter is ignored.  `for_ms` is NULL if the
+ * request takes no time.  Returns NULL, or what is wrong. */
+static const char *
+read_parameters(struct str rest, uint8_t room[HTTP_HEAD_BYTES_MAX], struct str *filter,
+                uint64_t *for_ms)
+{
+    while (rest.n > 0) {
+        struct str pair  = str_cut(rest, 0, str_index(rest, '&'));
+        struct str name  = str_cut(pair, 0, str_index(pair, '=')),
+                   value = str_cut(pair, name.n + 1, pair.n);
+        rest             = str_cut(rest, pair.n + 1, rest.n);
+        if (str_eq(name, STR("topic")) && filter->n == 0) {
+            if (value.n > HTTP_HEAD_BYTES_MAX ||
+                http_filter_decode(value, room, filter) != ERR_OK || client_filter_problem(*filter))
+                return "topic must be a topic or a filter, percent-encoded, as in topic=home/%23";
+        } else if (str_eq(name, STR("for")) && for_ms && *for_ms == 0) {
+            if (!text_to_ms(value, for_ms) || *for_ms < 1000 || *for_ms > 365 * DAY_MS)
+                return "for must be a time from 1s to 365d, as in for=2h";
+        } else {
+            return "the parameters are `topic`, and for POST `for`, each at most once, as in "
+                   "?for=2h&topic=cellar/freezer";
+        }
+    }
+    return NULL;
+}
+
+static void
+reply_to_change(struct conn *c, struct http_conn *h, enum err e)
+{
+    static const struct {
+        enum err    err;
+        uint16_t    status;
+        const char *code, *text;
+    } refusals[] = {
+        {ERR_NOTFOUND, 404, "not_found",
+         "no alarm has this name: 'hearsay status' lists the sections"},
+        {ERR_LIMIT, 507, "too_many", "an alarm can have 64 mutes: use a filter with wildcards"},
+        {ERR_INVALID, 400, "bad_parameter",
+         "a mute of more topics covers this one: end that mute instead"},
+        {ERR_UNAVAILABLE, 503, "not_ready",
+         "the broker has not caught up yet: try again in a moment"},
+        {ERR_FULL, 507, "disk_full", "the disk is full: free some space, or ask another broker"},
+    };
+    if (e == ERR_REFUSED) {
+        http_reply_problem(c, h, 409, "older_broker",
+                           server_find_known_older_member(conn_server(c), RELEASE_0_4_0));
+        return;
+    }
+    for (size_t i = 0; i < sizeof refusals / sizeof *refusals; i++)
+        if (refusals[i].err == e) {
+            http_reply_problem(c, h, refusals[i].status, refusals[i].code, refusals[i].text);
+            return;
+        }
+    struct buf body = {0};
+    render(&body, STR("{"));
+    http_mutes_render(c, &body);
+    render(&body, STR("}\n"));
+    http_reply(c, h, &(struct http_said){.status = 200, .type = HTTP_JSON, .body = buf_str(&body)});
+    buf_fini(&body);
+}
+
+static enum err
+change_mute(struct conn *c, struct http_conn *h, const struct http_ask *ask, uint64_t *for_ms)
+{
+    struct server *s = conn_server(c);
+    uint8_t        room[HTTP_HEAD_BYTES_MAX];
+    struct mute m = {str_cut(ask->param, 0, str_index(ask->param, '/')), STR(""), server_wall(s)};
+    const char *wrong = read_parameters(ask->request->query, room, &m.filter, for_ms);
+    wrong             = wrong ? wrong : read_parameters(ask->body, room, &m.filter, for_ms);
+    if (!wrong && for_ms && *for_ms == 0)
+        wrong = "say for how long the alarm is to be muted, as in ?for=2h";
+    m.until.ms += for_ms && !wrong ? (int64_t)*for_ms : 0;
+    if (!str_eq(str_cut(ask->param, m.alarm.n, ask->param.n), STR("/mute")))
+        http_reply_problem(c, h, 404, "not_found", "the path is /alarms/NAME/mute");
+    else if (wrong)
+        http_reply_problem(c, h, 400, "bad_parameter", wrong);
+    else
+        reply_to_change(c, h, for_ms ? server_mute(s, m) : server_unmute(s, m.alarm, m.filter));
+    return ERR_OK;
+}
+
+enum err
+http_mute(struct conn *c, struct http_conn *h, const struct http_ask *ask)
+{
+    return change_mute(c, h, ask, &(uint64_t){0});
+}
+
+enum err
+http_unmute(struct conn *c, struct http_conn *h, const struct http_ask *ask)
+{
+    return change_mute(c, h, ask, NULL);
+}
