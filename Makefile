@@ -56,7 +56,7 @@ endif
 # The files that match the pattern $(2) in the folder $(1), at any depth.
 files_in  = $(wildcard $(1)/$(2)) $(foreach d,$(wildcard $(1)/*/.),$(call files_in,$(d:/.=),$(2)))
 # The server and its fronts call each other: they are one archive, which also has the layers.
-LAYERS    = history automation
+LAYERS    = history automation bridge jetstream
 parts_of  = $(1) $(if $(filter server,$(1)),front $(LAYERS))
 src_of    = $(filter-out %_test.c,$(foreach f,$(call parts_of,$(1)),$(call files_in,src/$(f),*.c)))
 obj_of    = $(patsubst %.c,$(BUILD)/%.o,$(call src_of,$(1)))
@@ -136,8 +136,8 @@ $(BUILD)/gen/rights.stamp: tools/check-rights tests/e2e/test_rights.py src/front
 	tools/check-rights && touch $@
 
 # libnats is optional, and loaded at run time.  The stamp has the link compiled again when it comes.
-$(BUILD)/src/server/jetstream/nats_link.o: ALLFLAGS += -DHAS_LIBNATS=$(NATS) $(NATS_CFLAGS)
-$(BUILD)/src/server/jetstream/nats_link.o: $(BUILD)/gen/nats-$(NATS).stamp
+$(BUILD)/src/jetstream/nats_link.o: ALLFLAGS += -DHAS_LIBNATS=$(NATS) $(NATS_CFLAGS)
+$(BUILD)/src/jetstream/nats_link.o: $(BUILD)/gen/nats-$(NATS).stamp
 $(BUILD)/gen/nats-%.stamp:
 	@mkdir -p $(@D)
 	rm -f $(@D)/nats-*.stamp && touch $@

@@ -13,7 +13,7 @@
  * topic "delay/consumer" to the subject "pushed". */
 #include "base/mem.h"
 #include "io/clock.h"
-#include "server/jetstream/subject.h"
+#include "jetstream/subject.h"
 
 #include <arpa/inet.h>
 #include <netinet/tcp.h>

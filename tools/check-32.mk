@@ -15,7 +15,7 @@ ARM_STAMPS   = $(ARM_SOURCES:%.c=$(ARM)/%.ok)
 
 $(ARM)/src/store/store_schema.ok $(addprefix $(ARM)/src/history/store/,file.ok bundle.ok): $(SCHEMA)
 $(ARM)/src/front/http/http_page.ok: $(BUILD)/gen/page.inc
-$(ARM)/src/server/jetstream/nats_link.ok: $(BUILD)/gen/nats-$(NATS).stamp
+$(ARM)/src/jetstream/nats_link.ok: $(BUILD)/gen/nats-$(NATS).stamp
 $(ARM)/%.ok: %.c Makefile tools/check-32.mk
 	@mkdir -p $(@D)
 	$(ARM_CC) $(ARM_FLAGS) -MMD -MP -MT $@ -MF $(@:.ok=.d) $< && touch $@

@@ -48,7 +48,7 @@ static const struct {
 #define FUNCTION(name) {#name, (void *)(name)},
 #include "io/openssl.def"
 #ifdef NATS_VERSION_MAJOR
-#include "server/jetstream/libnats.def"
+#include "jetstream/libnats.def"
 #endif
 #undef FUNCTION
 #define FUNCTION(name) {"curl_" #name, (void *)curl_##name},

@@ -2,7 +2,7 @@
  * call to that engine (engine.def). */
 #include "server/engine.h"
 
-#include "server/jetstream/jetstream.h"
+#include "jetstream/jetstream.h"
 #include "server/server_private.h"
 
 const struct engine *

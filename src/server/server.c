@@ -15,7 +15,7 @@
 #include "automation/alarms/automation.h"
 #include "automation/alarms/flaws.h"
 #include "automation/alarms/task.h"
-#include "server/bridge/bridges.h"
+#include "bridge/bridges.h"
 #include "server/config/config_advice.h"
 #include "server/config/config_marker.h"
 #include "server/embedded/embedded.h"

@@ -1,7 +1,7 @@
 #include "server/services.h"
 
 #include "front/partners.h"
-#include "server/jetstream/work.h"
+#include "jetstream/work.h"
 #include "server/server_private.h"
 
 const struct services *

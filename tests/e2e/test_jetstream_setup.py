@@ -70,7 +70,7 @@ def test_the_embedded_engine_names_what_is_not_for_it(tmp_path):
 def test_a_build_without_libnats(tmp_path):
     # Only one file differs; it is linked before the archives, of which the linker takes what is still missing.
     rules = ("include Makefile\n"
-             f"{tmp_path}/link.o: src/server/jetstream/nats_link.c\n\t$(CC) $(ALLFLAGS) -Werror -DHAS_LIBNATS=0 -c -o $@ $<\n"
+             f"{tmp_path}/link.o: src/jetstream/nats_link.c\n\t$(CC) $(ALLFLAGS) -Werror -DHAS_LIBNATS=0 -c -o $@ $<\n"
              f"{tmp_path}/hearsay: {tmp_path}/link.o\n\t$(CC) $(LDFLAGS) -s -o $@ $^ $(call obj_of,cli) $(LINK) $(LIBS)\n")
     done = subprocess.run(["make", "-s", "-f", "-", f"{tmp_path}/hearsay"], input=rules, cwd=ROOT, env=clean_env(), text=True,
                           capture_output=True)

@@ -96,7 +96,7 @@ def test_what_is_watched_exists(cluster, tmp_path):
     (tmp_path / "hook.conf").write_text('[hook "h"]\ntopic = t\nurl = http://127.0.0.1:8099/\n')
     [broker] = cluster.make(1, args=["--config", "hook.conf"])
     there = set(re.findall(r"^# TYPE (\w+)", broker.http("GET", "/metrics").body.decode(), re.M))
-    with open(f"{ROOT}/src/server/jetstream/metrics.def") as f:
+    with open(f"{ROOT}/src/jetstream/metrics.def") as f:
         there |= {"hearsay_" + name for name in re.findall(r"^METRIC\((nats_\w+)", f.read(), re.M)}
     exprs = [rule["expr"] for rule in rules()] + [t["expr"] for p in panels() for t in p["targets"]]
     asked = {re.sub("_bucket$", "", name) for expr in exprs for name in re.findall(r"\bhearsay_\w+", expr)}

@@ -18,8 +18,8 @@ FUZZ_CC      ?= clang
 FUZZ_FOLDERS ?= base core/types core/topics core/log codec store server/config \
                 $(addprefix history/,decode series store influx)
 FUZZ_FILES    = $(patsubst %,src/%.c,io/entropy io/file io/portable io/resolve io/secret io/zone front/websocket front/http/hosts \
-                  front/decimal front/inquiry front/render front/http/origin server/access/users server/jetstream/message server/jetstream/nats_url \
-                  server/jetstream/notice server/jetstream/subject server/conn/proxy_header server/jwt/jwt server/jwt/jwt_keys)
+                  front/decimal front/inquiry front/render front/http/origin server/access/users jetstream/message jetstream/nats_url \
+                  jetstream/notice jetstream/subject server/conn/proxy_header server/jwt/jwt server/jwt/jwt_keys)
 FUZZ          = $(BUILD)/fuzz
 FUZZ_FLAGS    = $(LANGUAGE) $(INCLUDES) $(LLHTTP_CFLAGS) -Werror=implicit-function-declaration -O1 -gline-tables-only -MMD -MP \
                 -fno-omit-frame-pointer $(FUZZ_WATCH) -DSTORE_SEGMENT_LSNS=64

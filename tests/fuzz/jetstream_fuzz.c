@@ -3,9 +3,9 @@
 #include "base/blob.h"
 #include "base/utf8.h"
 #include "core/topics/filter.h"
-#include "server/jetstream/message.h"
-#include "server/jetstream/notice.h"
-#include "server/jetstream/subject.h"
+#include "jetstream/message.h"
+#include "jetstream/notice.h"
+#include "jetstream/subject.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -1,7 +1,7 @@
 /* resent.h - keeps a bridge's copy of a retained message out of the history if it brings no news.
  *
  * A Hearsay bridge sends its retained messages again when the far side may have lost them
- * (server/bridge/retained.h).  Idempotency keys cannot judge such a copy: a key is forgotten after
+ * (bridge/retained.h).  Idempotency keys cannot judge such a copy: a key is forgotten after
  * a day, and a known key does not show that the message is still the retained one.  So the broker
  * reads the topic's retained message, and drops the copy if that has the same body, or if it comes
  * from another cluster and has a later `bridge-time`. */
