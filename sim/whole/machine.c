@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "front/take.h"
+#include "cli/layers.h"
 #include "server/server.h"
 #include "sim/whole/os/fs.h"
 #include "sim/whole/os/tcp.h"
@@ -150,6 +151,7 @@ run_broker(void *ctx)
     }
     config.version       = "simulated";
     struct endpoint self = server_await_name(&config);
+    config.parts         = &program_parts;
     if (server_open(&server, &config, &self, &problem) != ERR_OK) {
         tracef(TRACE_ERROR, "%.*s", STR_ARG(buf_str(&problem)));
         process_exit(EXIT_FAILURE);

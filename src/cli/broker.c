@@ -1,6 +1,7 @@
 /* broker.c - hearsay broker: options in, a running server, an exit code. */
 #include "cli/broker_manual.h"
 #include "cli/cli.h"
+#include "cli/layers.h"
 #include "cli/data/data_file.h"
 #include "io/loop_exit.h"
 #include "server/server.h"
@@ -189,6 +190,7 @@ cli_broker(int argc, char **argv)
     buf_init(&problem, 0);
     enum config_do what = config_load(&config, argc, argv, getenv, &problem);
     config.version      = HEARSAY_VERSION;
+    config.parts        = &program_parts;
     int code            = act(what, &config, &problem);
     config_free(&config);
     buf_fini(&problem);

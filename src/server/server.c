@@ -647,7 +647,10 @@ embedded_open(struct server *s, struct buf *problem)
 static struct server *
 make(struct config *config)
 {
+    static const struct layer *const none[] = {NULL};
+
     struct server *s = mem_new(sizeof *s);
+    s->layers        = config->parts ? config->parts->layers : none;
     s->config        = config;
     s->engine        = engine_of(config);
     s->loop          = loop_new();
@@ -800,6 +803,12 @@ void
 server_listening(const struct server *s, struct endpoint *e)
 {
     listener_at(s->conns.listener[0], e);
+}
+
+const struct layer *const *
+server_layers(const struct server *s)
+{
+    return s->layers;
 }
 
 const char *

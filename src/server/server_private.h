@@ -6,6 +6,7 @@
 
 #include "base/stall.h"
 #include "base/durations.h"
+#include "front/layer.h"
 #include "io/resolve.h"
 #include "io/threads.h"
 #include "io/worker.h"
@@ -64,8 +65,9 @@ struct server {
     int64_t               point_time_ns; /* the last result of server_take_point_time_ns() */
     struct mqtt_server   *mqtt;          /* front/mqtt/ */
 
-    const struct engine *engine;
-    struct loop         *loop;
+    const struct layer *const *layers; /* ends with NULL */
+    const struct engine       *engine;
+    struct loop               *loop;
     struct worker
         *read_worker; /* the reader's thread, which also runs server_start_background_work() */
     struct keys           *keys; /* of publishes */

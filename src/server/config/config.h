@@ -64,14 +64,15 @@ struct config {
     } given;
     /* `data` and `cluster` with the quotes or the comment that were left out of them, or NULL: a
      * folder or a log may have that name. */
-    char                  *literal_data, *literal_cluster;
-    struct config_topics   topics;    /* of the file alone */
-    struct config_users    users;     /* likewise */
-    struct config_sections sections;  /* likewise */
-    char                  *file_text; /* the file as it was read, or NULL if none is named */
-    const char            *version;
-    int                    argc; /* where it is from, to be read again; borrowed */
-    char *const           *argv;
+    char                      *literal_data, *literal_cluster;
+    struct config_topics       topics;    /* of the file alone */
+    struct config_users        users;     /* likewise */
+    struct config_sections     sections;  /* likewise */
+    char                      *file_text; /* the file as it was read, or NULL if none is named */
+    const char                *version;
+    const struct broker_parts *parts; /* set by the program, like `version`; NULL: none */
+    int                        argc;  /* where it is from, to be read again; borrowed */
+    char *const               *argv;
     char *(*env)(const char *);
 };
 

@@ -1,0 +1,6 @@
+/* layer.c - every way in which the broker calls this layer; README.md has the overview. */
+#include "front/layer.h"
+
+const struct layer bridge_layer = {
+    .name = "bridge",
+};
