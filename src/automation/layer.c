@@ -1,6 +1,49 @@
 /* layer.c - every way in which the broker calls this layer; README.md has the overview. */
 #include "front/layer.h"
+#include "automation/alarms/automation.h"
+#include "automation/alarms/flaws.h"
+#include "automation/alarms/task.h"
+#include "automation/health/heartbeat.h"
+#include "automation/health/troubles.h"
+#include "automation/hooks/hooks.h"
+#include "automation/sharing/records.h"
+#include "base/mem.h"
+#include "server/server_private.h"
+
+static enum err
+check_options(const struct server *s, struct buf *problem)
+{
+    enum err e = heartbeat_check(s->config->heartbeat_url, problem);
+    if (e == ERR_OK)
+        automation_warn_of_flaws(s->config);
+    return e;
+}
+
+static void
+stop_requests(struct server *s)
+{
+    hooks_close(s);
+    troubles_free(s);
+}
+
+static void
+free_state(struct server *s)
+{
+    automation_free(s);
+    mem_free(s->fields);
+    s->fields = NULL;
+}
 
 const struct layer automation_layer = {
-    .name = "automation",
+    .name                  = "automation",
+    .check_options         = check_options,
+    .start                 = automation_open,
+    .turn                  = hooks_turn,
+    .tick                  = troubles_tick,
+    .session_ref           = TASK_SESSION_REF,
+    .on_session_ready      = automation_on_session_ready,
+    .stop                  = stop_requests,
+    .close                 = free_state,
+    .sections              = section_modules,
+    .visit_shared_sections = shared_visit,
 };

@@ -109,9 +109,11 @@ settle_bridges(struct server *s)
     fix_beginnings(s);
 }
 
-const struct section_module bridge_module = {"bridge",     prepare_bridge,     discard_bridge,
-                                             apply_bridge, remove_bridge,      settle_bridges,
-                                             check_limit,  .reads_files = true};
+const struct section_module bridge_module = {"bridge",       prepare_bridge,
+                                             discard_bridge, apply_bridge,
+                                             remove_bridge,  settle_bridges,
+                                             check_limit,    .reads_files = true,
+                                             .rank = 1,      .list_routes = bridge_list_routes};
 
 void
 bridges_open(struct server *s)

@@ -98,9 +98,9 @@ begin_stall(struct bridge *b)
         retained_on_store_failed(b);
     b->receiver.is_stalled = true;
     b->receiver.retry_at   = mono_after(server_now(b->server), STORE_RETRY_MS);
-    bridge_complain(b,
-                    "incoming messages cannot be stored, and wait at the remote broker; check %s",
-                    b->server->jetstream ? "the NATS servers" : "this broker's disk");
+    bridge_complain(
+        b, "incoming messages cannot be stored, and wait at the remote broker; check %s",
+        b->server->engine != &engine_embedded ? "the NATS servers" : "this broker's disk");
 }
 
 static void

@@ -1,6 +1,92 @@
 /* layer.c - every way in which the broker calls this layer; README.md has the overview. */
 #include "front/layer.h"
+#include "base/mem.h"
+#include "history/server/statistician_private.h"
+#include "history/server/statistics.h"
+#include "history/state.h"
+#include "history/status.h"
+#include "server/embedded/embedded.h"
+
+static void
+create_state(struct server *s)
+{
+    s->history = mem_new(sizeof *s->history);
+}
+
+static enum err
+load_files(struct server *s, struct buf *problem)
+{
+    enum err e = statistician_open(s, problem);
+    return e == ERR_OK ? renaming_open(s, problem) : e;
+}
+
+/* Before any link opens, the file has to note that the broker began empty. */
+static void
+commit_start(struct server *s)
+{
+    if (s->statistician)
+        statistician_commit_soon(s);
+}
+
+static void
+run_turn(struct server *s)
+{
+    if (s->statistician)
+        statistician_review_history(s);
+}
+
+static void
+run_tick(struct server *s)
+{
+    const struct embedded *e = s->embedded;
+    bool has_room = (e->disk.has_room && !e->disk.is_scarce) || e->deleting.awaits_statistics;
+    if (s->statistician)
+        statistician_tick(s, has_room, e->disk.free_bytes);
+}
+
+static void
+apply_options(struct server *s)
+{
+    if (s->statistician)
+        statistician_apply_options(s);
+}
+
+static void
+review_limits(struct server *s)
+{
+    statistician_review_limits(s, s->reloads.shrinks_statistics);
+}
+
+static void
+free_state(struct server *s)
+{
+    statistician_close(s);
+    renaming_fini(&s->history->renaming);
+    mem_free(s->history);
+    s->history = NULL;
+}
 
 const struct layer history_layer = {
-    .name = "history",
+    .name             = "history",
+    .create           = create_state,
+    .prepare_folder   = statistician_unpack_backup,
+    .load             = load_files,
+    .start            = commit_start,
+    .turn             = run_turn,
+    .tick             = run_tick,
+    .apply_options    = apply_options,
+    .on_reloaded      = review_limits,
+    .on_batch_stored  = statistician_on_batch,
+    .on_overdue_hold  = statistician_on_overdue_hold,
+    .record_prefix    = RENAME_RECORDS,
+    .on_record        = renaming_on_record,
+    .frame_prefix     = STATISTICS_FRAME,
+    .on_frame         = statistician_on_frame,
+    .stop_threads     = statistician_stop,
+    .close            = free_state,
+    .find_unreadiness = server_history_problem,
+    .find_fault       = history_find_fault,
+    .render_status    = history_render_status,
+    .render_metrics   = history_render_metrics,
+    .has_statistics   = statistician_is_on,
 };

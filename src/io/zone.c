@@ -4,7 +4,7 @@
 #include "base/mem.h"
 #include "base/when.h"
 #include "io/file.h"
-#include "history/series/summary.h"
+#include "base/span.h"
 
 #include <stdio.h>
 #include <time.h>

@@ -22,7 +22,7 @@
 #include "jetstream/removal.h"
 #include "jetstream/subject.h"
 #include "jetstream/work.h"
-#include "automation/health/troubles.h"
+#include "server/services.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -438,7 +438,8 @@ on_tick(void *ctx)
         return;
     js_brokers_send_heartbeat(js, false);
     server_tick_tls(s);
-    troubles_tick(s);
+    LAYERS_EACH (l, s, tick)
+        l->tick(s);
     mqtt_server_tick(s->mqtt);
     server_unpark(s);
     rates_tick(s);
@@ -787,6 +788,7 @@ ignore_stall(struct server *s, uint64_t session)
 
 const struct engine engine_jetstream = {
     .name           = "jetstream",
+    .services       = &jetstream_services,
     .check          = check_options,
     .open           = open_engine,
     .discover       = warn_of_ignored_options,

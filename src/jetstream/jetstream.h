@@ -62,6 +62,7 @@
  *
  * The engine has no links between brokers, and waits for no more copies than a majority.  open()
  * says so in server.facts.engine, so that the fronts refuse such requests. */
-extern const struct engine engine_jetstream;
+extern const struct engine   engine_jetstream;
+extern const struct services jetstream_services;
 
 #endif

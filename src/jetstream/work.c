@@ -185,7 +185,15 @@ has_removed(const struct server *s, struct mark m)
     return !l || m.seq < l->first;
 }
 
+static const struct partners *
+list_partners(const struct server *s)
+{
+    return s->jetstream ? &s->jetstream->partners->list : NULL;
+}
+
 const struct services jetstream_services = {
+    .partners      = list_partners,
+    .knows_log_end = js_work_knows_heads,
     .open_session  = open_session,
     .cursor        = js_session_cursor,
     .are_level     = are_level,
@@ -201,12 +209,6 @@ const struct services jetstream_services = {
     .has_record    = has_record,
     .has_removed   = has_removed,
 };
-
-const struct partners *
-js_work_partners(const struct jetstream *js)
-{
-    return &js->partners->list;
-}
 
 /* ---- events ---- */
 

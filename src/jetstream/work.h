@@ -28,7 +28,6 @@ void js_work_turn(struct jetstream *js);
 /* Ignores the records of other modules. */
 void js_work_on_record(struct jetstream *js, const struct record *r);
 
-const struct partners *js_work_partners(const struct jetstream *js);
 /* The first call polls all logs and returns false.  A later one for the same connection returns
  * true once the logs that are up have answered. */
 bool js_work_knows_heads(struct conn *c);

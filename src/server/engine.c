@@ -2,13 +2,13 @@
  * call to that engine (engine.def). */
 #include "server/engine.h"
 
-#include "jetstream/jetstream.h"
 #include "server/server_private.h"
 
 const struct engine *
 engine_of(const struct config *c)
 {
-    return strcmp(c->engine, engine_jetstream.name) == 0 ? &engine_jetstream : &engine_embedded;
+    const struct engine *second = c->parts ? c->parts->second_engine : NULL;
+    return second && strcmp(c->engine, second->name) == 0 ? second : &engine_embedded;
 }
 
 #define CALL(result, name, parameters, arguments, server)                                          \

@@ -28,7 +28,8 @@ enum publish_progress {
 };
 
 struct engine {
-    const char *name;
+    const char            *name;
+    const struct services *services;
 
     /* ---- start and stop ---- */
 

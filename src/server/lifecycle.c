@@ -9,7 +9,6 @@
 #include "io/notify.h"
 #include "server/core_access.h"
 #include "server/server_private.h"
-#include "history/server/statistician.h"
 
 enum { STOP_POLL_MS = 10 };
 
@@ -55,8 +54,6 @@ void
 lifecycle_check_caught_up(struct server *s)
 {
     check_past(s);
-    if (s->statistician)
-        statistician_review_history(s);
     if (s->lifecycle.has_caught_up || life_is_ending(s->life) ||
         (server_broker(s) ? !broker_has_records(server_broker(s))
                           : !server_readiness(s).has_caught_up))

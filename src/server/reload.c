@@ -13,7 +13,6 @@
 #include "server/sections/announcements.h"
 #include "server/sections/runner.h"
 #include "server/server_private.h"
-#include "history/server/statistician.h"
 
 #include <stdio.h>
 
@@ -66,7 +65,8 @@ adopt_options(struct server *s, struct config_list *before, const struct config 
     if (pending.n > 0)
         tracef(TRACE_WARN, "restart the broker to change %.*s", STR_ARG(buf_str(&pending)));
     buf_fini(&pending);
-    statistician_review_limits(s, s->reloads.shrinks_statistics);
+    LAYERS_EACH (l, s, on_reloaded)
+        l->on_reloaded(s);
     announcements_log_differences(s);
     runners_log_lone_section(s);
     tracef(TRACE_INFO, "the options were reloaded");

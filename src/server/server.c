@@ -12,14 +12,9 @@
 #include "io/notify.h"
 #include "io/portable.h"
 #include "server/access/gate.h"
-#include "automation/alarms/automation.h"
-#include "automation/alarms/flaws.h"
-#include "automation/alarms/task.h"
-#include "bridge/bridges.h"
 #include "server/config/config_advice.h"
 #include "server/config/config_marker.h"
 #include "server/embedded/embedded.h"
-#include "automation/hooks/hooks.h"
 #include "server/keys.h"
 #include "server/access/access.h"
 #include "server/access/admin_password.h"
@@ -30,10 +25,7 @@
 #include "server/sections/reconciler.h"
 #include "server/sections/sections.h"
 #include "server/server_notify.h"
-#include "history/server/statistician.h"
 #include "server/peers/server_take.h"
-#include "automation/health/troubles.h"
-#include "automation/health/heartbeat.h"
 
 #include <errno.h>
 #include <signal.h>
@@ -226,17 +218,24 @@ deliver_to(struct sub *sub)
 }
 
 static void
+wake_own_session(struct server *s, uint64_t session, uint64_t ref)
+{
+    LAYERS_EACH (l, s, on_session_ready)
+        if (l->session_ref == ref) {
+            l->on_session_ready(s, session);
+            return;
+        }
+    dispatch_on_session_ready(s, ref);
+}
+
+static void
 deliver(struct server *s)
 {
     uint64_t session, ref;
     while (has_time(s, PULL_US) && s->engine->next_ready(s, &session, &ref)) {
         struct sub *sub = pool_find(&s->conns.subs, ref);
-        if (ref == BRIDGE_SESSION_REF)
-            bridges_on_session_ready(s, session);
-        else if (ref == TASK_SESSION_REF)
-            automation_on_session_ready(s, session);
-        else if (!sub)
-            dispatch_on_session_ready(s, ref);
+        if (!sub)
+            wake_own_session(s, session, ref);
         if (sub && sub->session == session && !conn_is_closing(sub->conn) &&
             list_is_empty(&sub->parked))
             deliver_to(sub);
@@ -294,7 +293,8 @@ on_turn(void *ctx)
             s->engine->turn(s);
             lifecycle_check_caught_up(s);
         }
-        hooks_turn(s);
+        LAYERS_EACH (l, s, turn)
+            l->turn(s);
         mqtt_server_turn(s->mqtt);
         server_answer_asked(s);
         deliver(s);
@@ -392,7 +392,6 @@ embedded_options(struct server *s)
 {
     struct broker_options core = core_options(s);
     server_step(s, &(struct fact){.kind = FACT_OPTIONS, .options = &core});
-    statistician_apply_options(s);
     server_watch(s); /* --accept-empty may end what it waits for */
 }
 
@@ -405,11 +404,9 @@ server_check_options(struct server *s, struct buf *problem)
     if (e == ERR_OK)
         e = issuers_check(&s->config->sections, problem);
     if (e == ERR_OK)
-        e = heartbeat_check(s->config->heartbeat_url, problem);
-    if (e == ERR_OK)
         e = reconciler_prepare(s, problem);
-    if (e == ERR_OK)
-        automation_warn_of_flaws(s->config);
+    LAYERS_EACH (l, s, check_options)
+        e = e == ERR_OK ? l->check_options(s, problem) : e;
     return e;
 }
 
@@ -423,7 +420,9 @@ server_apply_options(struct server *s)
         if (c->front && c->front->options)
             c->front->options(c);
     s->engine->options(s);
-    server_store_options(s); /* new statistics hold the log before new limits shorten it */
+    LAYERS_EACH (l, s, apply_options)
+        l->apply_options(s);
+    server_store_options(s);
     server_reload_policies(s);
     access_on_options(s);
     reconciler_apply(s);
@@ -446,7 +445,8 @@ server_run(struct server *s)
     s->engine->turn(s); /* in which a broker without peers finds that it has caught up */
     lifecycle_check_caught_up(s);
     gate_review(s);
-    hooks_turn(s);
+    LAYERS_EACH (l, s, turn)
+        l->turn(s);
     server_notify_ready(s);
     loop_run(s->loop);
 }
@@ -605,9 +605,8 @@ recover(struct server *s, struct buf *problem)
     sections_open(s);
     access_open(s);
     recall_sessions(s);
-    e = statistician_open(s, problem);
-    if (e == ERR_OK)
-        e = renaming_open(s, problem);
+    LAYERS_EACH (l, s, load)
+        e = e == ERR_OK ? l->load(s, problem) : e;
     return e == ERR_OK ? deleting_open(s, problem) : e;
 }
 
@@ -626,8 +625,8 @@ embedded_open(struct server *s, struct buf *problem)
     enum err e = take_data_dir(s, problem);
     if (e == ERR_OK && stopped_in_good_order(s))
         mqtt_server_set_orderly_stop(s->mqtt);
-    if (e == ERR_OK)
-        e = statistician_unpack_backup(s, problem);
+    LAYERS_EACH (l, s, prepare_folder)
+        e = e == ERR_OK ? l->prepare_folder(s, problem) : e;
     if (e == ERR_OK)
         e = recover(s, problem);
     if (e != ERR_OK)
@@ -638,7 +637,6 @@ embedded_open(struct server *s, struct buf *problem)
     server_listen_local(s);
     server_start_workers(s);
     server_looked(s, &seen);
-    statistician_commit_soon(s); /* before any link, the file notes that the broker began empty */
     server_rebuild_begins(s);
     server_resolve_seeds(s);
     return ERR_OK;
@@ -670,7 +668,8 @@ make(struct config *config)
     server_store_options(s);
     connections_init(s);
     reconciler_open(s);
-    bridges_open(s);
+    LAYERS_EACH (l, s, create)
+        l->create(s);
     s->keys = keys_new();
     s->wall = wall_now();
     return s;
@@ -722,7 +721,8 @@ server_open(struct server **out, struct config *config, const struct endpoint *s
     access_load_issuers(s);
     threads_open(s->loop, threads, config->threads_always);
     life_enter(&s->life, LIFE_SERVING);
-    automation_open(s);
+    LAYERS_EACH (l, s, start)
+        l->start(s);
     reconciler_apply(s);
     loop_set_turn(s->loop, on_turn, s);
     loop_on_signals(s->loop, on_signal, s);
@@ -755,11 +755,11 @@ void
 server_free(struct server *s)
 {
     uint32_t at = 0;
-    hooks_close(s);
-    troubles_free(s);
+    LAYERS_EACH (l, s, stop)
+        l->stop(s);
     s->engine->stop_threads(s);
-    bridges_free(s);
-    automation_free(s);
+    LAYERS_EACH (l, s, close)
+        l->close(s);
     access_stop(s->access);
     loop_set_turn(s->loop, NULL, NULL);
     server_close_listeners(s);
@@ -773,7 +773,6 @@ server_free(struct server *s)
     embedded_free(s->embedded);
     mqtt_server_free(s->mqtt);
     reconciler_free(s);
-    mem_free(s->fields);
     sections_close(s);
     access_free(s->access);
     peers_free(s->peers);
@@ -809,6 +808,15 @@ const struct layer *const *
 server_layers(const struct server *s)
 {
     return s->layers;
+}
+
+const char *
+layers_find_unreadiness(const struct server *s)
+{
+    const char *why = NULL;
+    LAYERS_EACH (l, s, find_unreadiness)
+        why = why ? why : l->find_unreadiness(s);
+    return why;
 }
 
 const char *

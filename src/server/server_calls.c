@@ -13,7 +13,6 @@
 #include "front/access.h"
 #include "front/drain.h"
 #include "front/inquiry.h"
-#include "history/server/statistics.h"
 #include "front/take.h"
 #include "io/clock.h"
 #include "server/embedded/embedded.h"
@@ -556,12 +555,6 @@ server_timer(struct server *s, struct loop_timer *timer, struct mono at)
         loop_timer_set(s->loop, timer, at);
 }
 
-struct created_databases *
-server_created_databases(struct server *s)
-{
-    return &s->conns.created_databases;
-}
-
 struct hosts_logged *
 server_hosts_told(struct server *s)
 {
@@ -582,7 +575,7 @@ embedded_readiness(const struct server *s)
         return (struct readiness){.kind           = READINESS_STOPPING,
                                   .has_caught_up  = r.has_caught_up,
                                   .stream_problem = r.stream_problem};
-    if (r.kind == READINESS_READY && (!server_has_caught_up(s) || server_history_problem(s)))
+    if (r.kind == READINESS_READY && (!server_has_caught_up(s) || layers_find_unreadiness(s)))
         r.kind = READINESS_CATCHING_UP;
     return r;
 }

@@ -10,12 +10,19 @@
 #include "core/members/roster.h"
 #include "core/unstored.h"
 #include "front/connectors.h"
-#include "history/server/statistics.h"
 #include "front/render.h"
 #include "server/embedded/embedded.h"
 
 #define HEAD(name, type, help)                                                                     \
     render(out, STR("# HELP hearsay_" #name " " help "\n# TYPE hearsay_" #name " " #type "\n"))
+
+void
+metric_render(struct buf *out, const char *name, const char *type, const char *help, uint64_t value)
+{
+    buf_sayf(out, "# HELP hearsay_%s %s\n", name, help);
+    buf_sayf(out, "# TYPE hearsay_%s %s\nhearsay_%s %llu\n", name, type, name,
+             (unsigned long long)value);
+}
 
 static void
 render_seconds(struct buf *out, uint64_t us)
@@ -105,19 +112,9 @@ server_render_metrics(const struct server *s, struct buf *out)
     struct mqtt_counts         mqtt  = mqtt_server_counts(s->mqtt);
     struct mono                now   = server_now(s);
 
-    const struct statistics_report sums = server_statistics_report(s);
-
-#define METRIC(name, type, value, help)                                                            \
-    HEAD(name, type, help);                                                                        \
-    render(out, STR("hearsay_" #name " "));                                                        \
-    render_u64(out, (uint64_t)(value));                                                            \
-    render(out, STR("\n"));
+#define METRIC(name, type, value, help) metric_render(out, #name, #type, help, (uint64_t)(value));
 #define EMBEDDED(name, type, value, help)                                                          \
     if (b) {                                                                                       \
-        METRIC(name, type, value, help)                                                            \
-    }
-#define STATISTICS(name, type, value, help)                                                        \
-    if (sums.state) {                                                                              \
         METRIC(name, type, value, help)                                                            \
     }
 #define SECONDS(name, value, help)                                                                 \
@@ -130,9 +127,10 @@ server_render_metrics(const struct server *s, struct buf *out)
 #include "server/metrics.def"
 #undef HISTOGRAM
 #undef SECONDS
-#undef STATISTICS
 #undef EMBEDDED
 #undef METRIC
+    LAYERS_EACH (l, s, render_metrics)
+        l->render_metrics(s, out);
     if (b)
         render_member_metrics(s, out);
     if (!list_is_empty(&s->connectors)) {

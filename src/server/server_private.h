@@ -48,22 +48,25 @@ struct alarm_topics {
 };
 
 struct server {
-    struct connections    conns;         /* conn/ */
-    struct access        *access;        /* access/ */
-    struct peers         *peers;         /* peers/ */
-    struct dispatch_state dispatch;      /* dispatch/ */
-    struct sections      *sections;      /* sections/; NULL with the engine jetstream */
-    struct reconciler    *reconciler;    /* sections/ */
-    struct bridges       *bridges;       /* bridge/ */
-    struct embedded      *embedded;      /* embedded/ */
-    struct jetstream     *jetstream;     /* jetstream/; NULL with the other engine */
-    struct config        *config;        /* config/; the loop's alone */
-    struct hooks         *hooks;         /* hooks/ */
-    struct automation    *automation;    /* automation/ */
-    struct troubles      *troubles;      /* health/; NULL until it is needed */
-    struct statistician  *statistician;  /* statistics/; NULL with the engine jetstream */
-    int64_t               point_time_ns; /* the last result of server_take_point_time_ns() */
-    struct mqtt_server   *mqtt;          /* front/mqtt/ */
+    struct connections    conns;      /* conn/ */
+    struct access        *access;     /* access/ */
+    struct peers         *peers;      /* peers/ */
+    struct dispatch_state dispatch;   /* dispatch/ */
+    struct sections      *sections;   /* sections/; NULL with the engine jetstream */
+    struct reconciler    *reconciler; /* sections/ */
+    struct embedded      *embedded;   /* embedded/ */
+    struct config        *config;     /* config/; the loop's alone */
+    struct mqtt_server   *mqtt;       /* front/mqtt/ */
+
+    /* The layers and the second engine keep their state here.  The broker never looks at it. */
+    struct history_state *history;
+    struct statistician  *statistician;
+    struct automation    *automation;
+    struct hooks         *hooks;
+    struct troubles      *troubles;
+    struct fields_cache  *fields;
+    struct bridges       *bridges;
+    struct jetstream     *jetstream;
 
     const struct layer *const *layers; /* ends with NULL */
     const struct engine       *engine;
@@ -76,7 +79,6 @@ struct server {
     struct reloads         reloads;
     struct list            connectors; /* of struct connector */
     struct alarm_topics    alarms;
-    struct fields_cache   *fields; /* for all expressions; NULL until a section needs it */
     struct memory_budget   memory;
     struct server_facts    facts;
     char                   disk_full[200], message_long[160]; /* texts of the facts */

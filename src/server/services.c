@@ -1,13 +1,12 @@
 #include "server/services.h"
 
 #include "front/partners.h"
-#include "jetstream/work.h"
 #include "server/server_private.h"
 
 const struct services *
 server_services(const struct server *s)
 {
-    return s->engine == &engine_embedded ? &embedded_services : &jetstream_services;
+    return s->engine->services;
 }
 
 void
@@ -25,13 +24,14 @@ server_has_removed(const struct server *s, struct mark m)
 const struct partners *
 server_partners(const struct server *s)
 {
-    return s->jetstream ? js_work_partners(s->jetstream) : NULL;
+    return server_services(s)->partners ? server_services(s)->partners(s) : NULL;
 }
 
 bool
 server_knows_log_end(struct conn *c)
 {
-    if (!c->server->jetstream || js_work_knows_heads(c))
+    const struct services *services = server_services(c->server);
+    if (!services->knows_log_end || services->knows_log_end(c))
         return true;
     conn_wait_for_engine(c);
     return false;

@@ -71,9 +71,14 @@ struct services {
     bool (*has_record)(const struct server *s, struct mark m);
     /* Implements server_has_removed() of front/take.h. */
     bool (*has_removed)(const struct server *s, struct mark m);
+
+    /* These implement server_partners() and server_knows_log_end().  They are NULL for an engine
+     * whose brokers each have a log of their own. */
+    const struct partners *(*partners)(const struct server *s);
+    bool (*knows_log_end)(struct conn *c);
 };
 
-extern const struct services embedded_services, jetstream_services;
+extern const struct services embedded_services;
 
 const struct services *server_services(const struct server *s);
 

@@ -182,6 +182,7 @@ def test_the_documents_know_what_there_is():
         assert f"hearsay {name}" in words, f"no document has hearsay {name}"
     known = set(rows("src/server/metrics.def", r"^[A-Z]+\((\w+)")) | set(rows("include/hearsay.h", r"\bhearsay_(\w+)"))
     known |= set(rows("src/jetstream/metrics.def", r"^[A-Z]+\((\w+)"))
+    known |= set(rows("src/history/metrics.def", r"^[A-Z]+\((\w+)"))
     known |= set(rows("src/server/connector_metrics.def", r"^[A-Z]+\((\w+)"))
     known |= set(rows("src/server/server_metrics.c", r"^ +HEAD\((\w+)"))
     told = set(re.findall(r"`hearsay_(\w+)", words))

@@ -14,6 +14,7 @@
 #include "server/sections/sections.h"
 #include "server/sections/start.h"
 #include "server/server_private.h"
+#include "automation/alarms/self_alarm.h"
 
 #include <stdio.h>
 
@@ -539,16 +540,44 @@ settle_sections(struct server *s)
     fix_beginnings(s);
 }
 
+static const char *
+check_alarm_name(const char *name)
+{
+    return strcmp(name, SELF_ALARM_NAME) == 0 ? SELF_ALARM_NAME_TAKEN : NULL;
+}
+
+static uint32_t
+list_republish_route(const struct section_plan *plan, uint32_t index, const struct config *config,
+                     struct section_route route[2])
+{
+    const struct config_section *section = plan->sections.at[index];
+    (void)config;
+    *route = (struct section_route){section, "topic", .from = ROUTE_HERE, .to = ROUTE_HERE};
+    route->rules.at = mem_new(section->setting_count * sizeof *route->rules.at);
+    for (uint32_t i = 0; i < section->setting_count; i++) {
+        route->level_count += strcmp(section->setting[i].name, "level") == 0;
+        if (strcmp(section->setting[i].name, route->option) == 0)
+            CHECK(!bridge_rule_parse(str_of(section->setting[i].value),
+                                     &route->rules.at[route->rules.count++]));
+    }
+    return 1;
+}
+
 const struct section_module alarm_module     = {"alarm",
                                                 prepare_section,
                                                 discard_section,
                                                 apply_section,
                                                 drop_section,
                                                 settle_sections,
-                                                .options = alarm_option_table};
-const struct section_module republish_module = {"republish",     prepare_section,
-                                                discard_section, apply_section,
-                                                drop_section,    .options = republish_option_table};
+                                                .options           = alarm_option_table,
+                                                .rank              = 2,
+                                                .add_built_in      = self_alarm_add,
+                                                .check_shared_name = check_alarm_name};
+const struct section_module republish_module = {
+    "republish",     prepare_section,
+    discard_section, apply_section,
+    drop_section,    .options = republish_option_table,
+    .rank = 3,       .list_routes = list_republish_route};
 
 void
 automation_free(struct server *s)

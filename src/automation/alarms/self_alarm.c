@@ -5,7 +5,7 @@
 #include "automation/alarms/automaton.h"
 #include "server/core_access.h"
 #include "automation/health/troubles.h"
-#include "server/sections/shared.h"
+#include "automation/sharing/records.h"
 #include "server/server_private.h"
 
 #define SECTION                                                                                    \

@@ -9,7 +9,7 @@
 #define SERVER_AUTOMATION_UPTIME_H
 
 #include "base/buf.h"
-#include "history/series/summary.h"
+#include "base/span.h"
 
 enum { UPTIME_SPANS_MAX = 32 };
 

@@ -1,10 +1,10 @@
 #include "automation/health/troubles.h"
 
 #include "base/mem.h"
+#include "base/span.h"
 #include "base/text.h"
 #include "core/types/types_text.h"
 #include "front/connectors.h"
-#include "history/server/statistics.h"
 #include "io/tls.h"
 #include "server/config/disk_mark.h"
 #include "automation/health/heartbeat.h"
@@ -21,10 +21,9 @@
 
 enum {
     /* These count ticks, so the time in which the broker stands still does not count. */
-    OUTAGE_S = 30,   /* a shorter outage, such as a restart, is not a trouble */
-    BEHIND_S = 60,   /* brokers that are behind each other, as after a partition, get more time */
-    CALM_S   = 5,    /* a trouble ends when its fault has been absent for this long */
-    LOSS_S   = 3600, /* a lost reading is a fault for this long */
+    OUTAGE_S = 30, /* a shorter outage, such as a restart, is not a trouble */
+    BEHIND_S = 60, /* brokers that are behind each other, as after a partition, get more time */
+    CALM_S   = 5,  /* a trouble ends when its fault has been absent for this long */
 
     /* Fewer dead letters in a row are blamed on their messages, and not on the hook. */
     DEAD_STREAK_MIN = 3,
@@ -51,7 +50,6 @@ struct troubles {
     size_t           success_count;
     struct list      faults;
     uint64_t         now_s;
-    uint64_t         lost_count, loss_until_s;
     char             self[NAME_BYTES];
     struct heartbeat heartbeat;
 };
@@ -277,29 +275,16 @@ check_certificate(struct troubles *t, const struct server *s)
 }
 
 static void
-check_statistics(struct troubles *t, const struct server *s)
+check_layers(struct troubles *t, struct server *s)
 {
-    const struct statistics_report r       = server_statistics_report(s);
-    const struct subject           subject = make_subject(BROKERS, t->self, "statistics");
-    if (!r.state)
-        return;
-    if (r.status.missed + r.status.refused > t->lost_count)
-        t->loss_until_s = t->now_s + LOSS_S;
-    if (r.problem) {
-        note_fault(t, subject, OUTAGE_S, "The statistics of the broker %s pause, because %s.",
-                   t->self, r.problem);
-        return;
+    LAYERS_EACH (l, s, find_fault) {
+        struct layer_fault f = {0};
+        l->find_fault(s, t->self, &f);
+        if (f.sentence.n > 0)
+            note_fault(t, make_subject(BROKERS, t->self, f.subject), f.may_pass ? OUTAGE_S : 0,
+                       "%.*s", STR_ARG(buf_str(&f.sentence)));
+        buf_fini(&f.sentence);
     }
-    t->lost_count = r.status.missed + r.status.refused;
-    if (t->now_s < t->loss_until_s || strcmp(r.state, "damaged") == 0)
-        note_fault(t, subject, 0,
-                   "The statistics of the broker %s have lost readings: see 'hearsay status'.",
-                   t->self);
-    else if (r.status.room == ROOM_NONE)
-        note_fault(
-            t, subject, 0,
-            "The statistics of the broker %s have no room for readings: see 'hearsay status'.",
-            t->self);
 }
 
 /* ---- for the server ---- */
@@ -309,8 +294,7 @@ open_troubles(const struct server *s, const struct cluster_member *self)
 {
     struct troubles *t = mem_new(sizeof *t);
     list_init(&t->faults);
-    t->now_s      = 1;
-    t->lost_count = server_statistics_report(s).status.missed;
+    t->now_s = 1;
     recall_troubles(t, sections_get(s, SECTION_TROUBLES, hash64(name_member(self, t->self))));
     return t;
 }
@@ -349,7 +333,7 @@ troubles_tick(struct server *s)
     check_disk(t, s, &view);
     check_backup(t);
     check_certificate(t, s);
-    check_statistics(t, s);
+    check_layers(t, s);
     note_successes(t, s);
     check_sections(t, s, &view);
     list_troubles(t, &lines);

@@ -11,6 +11,7 @@
 #include "server/sections/reconciler.h"
 #include "server/sections/runner.h"
 #include "server/sections/start.h"
+#include "automation/sharing/records.h"
 
 #include <stdio.h>
 
@@ -21,8 +22,8 @@ enum {
     WINDOW_SUM_MAX = 2000, /* parallel times batch, over all hooks */
     DEFINE_MS      = 1000, /* a definition that has not taken effect is repeated after this time */
     WARNING_MS     = 60000,
-    STATUS_AGE_MS_MAX =
-        10000, /* a coordinator that hands out messages sends a status each second */
+    /* A coordinator that hands out messages sends a status each second. */
+    STATUS_AGE_MS_MAX = 10000,
 };
 _Static_assert(2 * WINDOW_SUM_MAX + HOOKS_MAX * HOOK_LOOKAHEAD < GROUP_LEASES_MAX,
                "hooks that are all down must leave some leases to clients");
@@ -165,7 +166,7 @@ find_obstacle(const struct hook *h, const struct group *g)
     if (s->facts.engine.lacks[FEATURE_GROUPS])
         return s->facts.engine.lacks[FEATURE_GROUPS];
     if (!server_services(s)->can_store(s))
-        return s->jetstream
+        return s->engine != &engine_embedded
                    ? "the NATS servers cannot store its progress: see 'hearsay status'"
                    : "the disk is full or fails, so its progress cannot be stored: free some space";
     return NULL;
@@ -243,14 +244,6 @@ hooks_turn(struct server *s)
         h->duty = prepare_group(h);
         hook_sender_turn(h->sender, h->duty);
     }
-}
-
-bool
-server_has_hook_of(struct server *s, const struct group *g)
-{
-    struct str name = str_cut(group_name(g), str_index(group_name(g), '.') + 1, SIZE_MAX);
-    return config_sections_find(server_sections(s), KIND, name) ||
-           runner_has_other_candidate(s, KIND, name);
 }
 
 enum err

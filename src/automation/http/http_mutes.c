@@ -9,7 +9,7 @@
 #include "automation/http/mutes.h"
 #include "front/releases.h"
 #include "front/render.h"
-#include "history/series/summary.h"
+#include "base/span.h"
 
 struct listing {
     struct conn *conn;

@@ -6,7 +6,7 @@
 #include "front/render.h"
 #include "automation/hooks/hook_url.h"
 #include "server/sections/reconciler.h"
-#include "server/sections/shared.h"
+#include "automation/sharing/records.h"
 
 #include <ctype.h>
 #include <stdio.h>

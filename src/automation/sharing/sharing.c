@@ -12,7 +12,7 @@
 #include "server/core_access.h"
 #include "server/sections/reconciler.h"
 #include "server/sections/sections.h"
-#include "server/sections/shared.h"
+#include "automation/sharing/records.h"
 #include "automation/sharing/section_text.h"
 
 #include <stdio.h>
@@ -60,8 +60,6 @@ server_list_section_kinds(struct buf *out)
     const char *comma = "";
     render(out, STR("{\"kinds\":["));
     for (const struct section_module *const *m = section_modules; *m; m++) {
-        if (!(*m)->options)
-            continue;
         buf_sayf(out, "%s{\"kind\":\"%s\",\"options\":[", comma, (*m)->kind);
         section_render_kind((*m)->kind, out);
         render(out, STR("]}"));

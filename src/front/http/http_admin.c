@@ -8,7 +8,7 @@
 #include "front/rates.h"
 #include "front/reload.h"
 #include "front/render.h"
-#include "history/server/statistics.h"
+#include "front/layer.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -182,36 +182,6 @@ render_reload(struct buf *out, const struct server *s)
     render(out, STR("}"));
 }
 
-static void
-render_statistics(struct buf *out, const struct server *s)
-{
-    const struct statistics_report r = server_statistics_report(s);
-    if (!r.state)
-        return;
-    field(out, "statistics");
-    buf_sayf(out, "{\"state\":\"%s\"", r.state);
-    if (r.problem) {
-        field(out, "problem");
-        render_text(out, str_of(r.problem));
-    }
-    if (r.warning[0] != '\0') {
-        field(out, "warning");
-        render_text(out, str_of(r.warning));
-    }
-    number(out, "series", r.status.series_count);
-    number(out, "bytes", r.status.file_bytes);
-    number(out, "lag", r.lag);
-    number(out, "lag_ms", r.lag_ms);
-    number(out, "missed", r.status.missed);
-    number(out, "refused", r.status.refused);
-    number(out, "hole_hours", r.hole_hours);
-    number(out, "hole_messages", r.status.hole_messages);
-    number(out, "readings_bytes", r.status.block_bytes);
-    number(out, "readings_days", r.status.readings_days);
-    number(out, "damaged_blocks", r.status.damaged_blocks);
-    render(out, STR("}"));
-}
-
 enum err
 http_cluster(struct conn *c, struct http_conn *h, const struct http_ask *ask)
 {
@@ -243,7 +213,8 @@ http_cluster(struct conn *c, struct http_conn *h, const struct http_ask *ask)
     number(out, "retained", server_totals(s).retained);
     mqtt(out, s);
     server_render_connectors(s, out);
-    render_statistics(out, s);
+    LAYERS_EACH (l, s, render_status)
+        l->render_status(s, out);
     if (server_open_warning(s)) {
         field(out, "warning");
         render_text(out, str_of(server_open_warning(s)));
@@ -315,8 +286,8 @@ detail_of(const struct server *s, const struct readiness *r, char *text, size_t 
                  (unsigned long long)r->missing);
         return text;
     case READINESS_CATCHING_UP:
-        if (r->has_caught_up && server_history_problem(s))
-            return server_history_problem(s);
+        if (r->has_caught_up && layers_find_unreadiness(s))
+            return layers_find_unreadiness(s);
         if (r->missing == 0)
             return "this broker is linked, and waits to hear what the others have";
         snprintf(text, n,

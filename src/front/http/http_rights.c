@@ -6,21 +6,24 @@
 
 #include "front/access.h"
 #include "front/render.h"
-#include "history/server/statistics.h"
 #include "front/stranger.h"
+#include "front/layer.h"
 
 enum err
 http_rights(struct conn *c, struct http_conn *h, const struct http_ask *ask)
 {
     (void)ask;
-    const bool is_admitted = !conn_needs_login(c);
-    const bool may_read    = is_admitted && conn_may_subscribe(c, STR("#"));
+    const bool is_admitted    = !conn_needs_login(c);
+    const bool may_read       = is_admitted && conn_may_subscribe(c, STR("#"));
+    bool       has_statistics = false;
+    LAYERS_EACH (l, conn_server(c), has_statistics)
+        has_statistics |= l->has_statistics(conn_server(c));
     const struct {
         const char *name;
         bool        value;
     } members[] = {
         {"read", may_read},
-        {"statistics", may_read && server_reading_rules(conn_server(c))},
+        {"statistics", may_read && has_statistics},
         {"monitor", is_admitted && conn_has_right(c, RIGHT_MONITOR)},
         {"admin", is_admitted && conn_has_right(c, RIGHT_ADMIN)},
     };

@@ -1,9 +1,11 @@
-/* offering.c - hands the offers of writers (history/decode/offer.h) to the thread of the statistics. */
+/* offering.c - hands the offers of writers (history/decode/offer.h) to the thread of the
+ * statistics. */
 #include "history/server/statistician_private.h"
 
 #include "base/mem.h"
 #include "history/server/offers.h"
 #include "history/store/admit.h"
+#include "history/state.h"
 
 struct offer_job {
     struct statistics_job job;
@@ -48,13 +50,20 @@ server_offer_points(struct conn *c, struct offer *offer, offer_done *done)
 int64_t
 server_take_point_time_ns(struct server *s)
 {
-    int64_t ms       = time_max(0, time_min(server_wall(s).ms, INT64_MAX / MS_NS - 1));
-    s->point_time_ns = s->point_time_ns / MS_NS == ms ? s->point_time_ns + 1 : ms * MS_NS;
-    return s->point_time_ns;
+    int64_t ms = time_max(0, time_min(server_wall(s).ms, INT64_MAX / MS_NS - 1));
+    s->history->point_time_ns =
+        s->history->point_time_ns / MS_NS == ms ? s->history->point_time_ns + 1 : ms * MS_NS;
+    return s->history->point_time_ns;
 }
 
 struct str
 server_dropped_tags(const struct server *s)
 {
     return str_of(s->config->influx_drop_tags);
+}
+
+struct created_databases *
+server_created_databases(struct server *s)
+{
+    return &s->history->created_databases;
 }

@@ -8,6 +8,7 @@
 #include "history/server/renames.h"
 #include "front/users.h"
 #include "server/embedded/embedded.h"
+#include "history/state.h"
 
 #include <stdio.h>
 
@@ -66,7 +67,7 @@ is_newer(const struct record *r, const struct rename_record *old)
 void
 renaming_on_record(void *server, const struct record *r)
 {
-    struct renaming      *x   = &((struct server *)server)->embedded->renaming;
+    struct renaming      *x   = &((struct server *)server)->history->renaming;
     struct rename_record *old = map_get(&x->records, hash64(r->key));
     if (old && !is_newer(r, old))
         return;
@@ -109,7 +110,7 @@ renaming_fini(struct renaming *x)
 struct renames *
 server_renames(struct server *s)
 {
-    struct renaming *x     = &s->embedded->renaming;
+    struct renaming *x     = &s->history->renaming;
     uint32_t         count = 0;
     size_t           at    = 0;
     if (x->renames || x->records.count == 0)
@@ -126,7 +127,7 @@ server_renames(struct server *s)
 const char *
 server_check_rename(struct server *s, const struct rename *r)
 {
-    const struct map *records = &s->embedded->renaming.records;
+    const struct map *records = &s->history->renaming.records;
     char              key[KEY_BYTES];
     if (records->count >= RECORDS_MAX && !map_get(records, hash64(write_key(r->from, key))))
         return "16384 different names have been renamed, which is the limit: export the old "

@@ -6,7 +6,6 @@
 #define SERVER_CONN_CONNECTIONS_H
 
 #include "base/pool.h"
-#include "history/server/databases.h"
 #include "front/http/hosts.h"
 #include "io/tls.h"
 #include "server/conn/conn.h"
@@ -104,7 +103,6 @@ struct connections {
     struct loop_timer   refusals_timer; /* runs while the log owes a sum */
 
     struct hosts_logged hosts_told; /* unknown names in Host headers that were logged already */
-    struct created_databases created_databases;
 
     struct tls_keys *tls; /* certificate and cluster key; NULL if neither is configured */
     struct tls_watch tls_watch;

@@ -11,7 +11,6 @@
 #include "server/keys.h"
 #include "server/access/access.h"
 #include "server/peers/server_take.h"
-#include "history/server/statistician.h"
 
 /* a group ends at this many messages while retention has work */
 enum { RETAINING_MESSAGES = 2048 };
@@ -65,7 +64,7 @@ commit_group_flush(struct server *s, struct commit_group *g)
         if (result[i].err != ERR_OK)
             continue;
         g->job[i]->users = access_read_updates(s, &commit[i]);
-        records_find_watched(&commit[i], g->job[i]->is_alone, &g->job[i]->records);
+        records_find_watched(s, &commit[i], g->job[i]->is_alone, &g->job[i]->records);
     }
     g->job[0]->is_first      = true;
     g->job[0]->disk          = *store_disk(s->embedded->store);
@@ -170,7 +169,8 @@ on_commit_done(struct server *s, struct commit_job *j)
     if (!is_from_deleting && j->result.err == ERR_OK && s->life != LIFE_CLOSED)
         server_dispatch_records(s, &j->commit, buf_str(&j->records));
     if (j->commit.kind == COMMIT_BATCH && j->result.err == ERR_OK)
-        statistician_on_batch(s, j->commit.batch, j->result.lsn_first);
+        LAYERS_EACH (l, s, on_batch_stored)
+            l->on_batch_stored(s, j->commit.batch, j->result.lsn_first);
     buf_fini(&j->records);
     if (j->has_retention_step)
         on_retain_carried(s, j->retained);

@@ -52,7 +52,6 @@ embedded_free(struct embedded *e)
         lockdir_release(e->lock_fd);
     delete_request_free_abandoned(&e->deleting, true);
     buf_fini(&e->deleting.obsolete);
-    renaming_fini(&e->renaming);
     mem_free(e->askers.at);
     mem_free(e->live_askers.at);
     buf_fini(&e->live_answers);
@@ -290,6 +289,7 @@ embedded_caught_up(struct conn *c, struct sub *sub, struct vector *scratch)
 
 const struct engine engine_embedded = {
     .name           = "embedded",
+    .services       = &embedded_services,
     .check          = check_options,
     .open           = embedded_open,
     .discover       = discover_peers,
@@ -315,4 +315,5 @@ const struct engine engine_embedded = {
 #define CALL(result, name, parameters, arguments, server) .name = embedded_##name,
 #define DO(name, parameters, arguments, server) .name = embedded_##name,
 #include "server/engine.def"
+#include "server/services.h"
 };

@@ -13,7 +13,6 @@
 
 #include "server/core_access.h"
 #include "server/embedded/deleting.h"
-#include "history/server/renaming.h"
 #include "server/embedded/disk_watch.h"
 #include "server/embedded/lost_records.h"
 #include "server/server_private.h"
@@ -91,7 +90,6 @@ struct embedded {
     struct lost_records lost_records;
 
     struct deleting deleting;
-    struct renaming renaming;
 
     /* The last of the jobs that wait for the timer `release`, or NULL: see store_job_hold(). */
     struct store_job *held_job;

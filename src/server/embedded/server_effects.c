@@ -9,7 +9,6 @@
 #include "server/peers/peers.h"
 #include "server/peers/server_take.h"
 #include "server/sections/announcements.h"
-#include "history/server/statistician.h"
 
 #include "base/blob.h"
 #include "base/check.h"
@@ -152,6 +151,28 @@ push_cache_clear(struct push_cache *c)
 }
 
 static void
+route_frame(struct server *s, const struct addr *from, struct str text)
+{
+    LAYERS_EACH (l, s, on_frame)
+        if (str_starts(text, str_of(l->frame_prefix))) {
+            l->on_frame(s, from, text);
+            return;
+        }
+    if (str_starts(text, STR(MQTT_SHARE_FRAME)))
+        mqtt_server_on_share_frame(s->mqtt, from, text);
+    else if (str_starts(text, STR(MQTT_WILL_FRAME)))
+        mqtt_server_on_will_frame(s->mqtt, from, text);
+    else if (str_starts(text, STR(DELETING_FRAME)))
+        deleting_on_frame(s, from, text);
+    else if (str_starts(text, STR(ANNOUNCEMENT_FRAME)))
+        announcements_on_frame(s, text);
+    else if (str_starts(text, STR(INQUIRY_FRAME)))
+        inquiries_on_frame(s->peers->inquiries, from, text);
+    else
+        dispatch_on_frame(s, from, text);
+}
+
+static void
 carry_out(struct server *s, const struct effect *e)
 {
     switch (e->kind) {
@@ -189,20 +210,7 @@ carry_out(struct server *s, const struct effect *e)
         mqtt_server_on_replicated(s->mqtt, e->spared.key, e->spared.serial);
         return;
     case EFFECT_GROUP:
-        if (str_starts(e->group.text, STR(MQTT_SHARE_FRAME)))
-            mqtt_server_on_share_frame(s->mqtt, &e->group.route.from, e->group.text);
-        else if (str_starts(e->group.text, STR(MQTT_WILL_FRAME)))
-            mqtt_server_on_will_frame(s->mqtt, &e->group.route.from, e->group.text);
-        else if (str_starts(e->group.text, STR(DELETING_FRAME)))
-            deleting_on_frame(s, &e->group.route.from, e->group.text);
-        else if (str_starts(e->group.text, STR(STATISTICS_FRAME)))
-            statistician_on_frame(s, &e->group.route.from, e->group.text);
-        else if (str_starts(e->group.text, STR(ANNOUNCEMENT_FRAME)))
-            announcements_on_frame(s, e->group.text);
-        else if (str_starts(e->group.text, STR(INQUIRY_FRAME)))
-            inquiries_on_frame(s->peers->inquiries, &e->group.route.from, e->group.text);
-        else
-            dispatch_on_frame(s, &e->group.route.from, e->group.text);
+        route_frame(s, &e->group.route.from, e->group.text);
         return;
     }
     CHECK(!"server: an effect of no kind");

@@ -6,8 +6,6 @@
 #include "io/clock.h"
 #include "server/access/gate.h"
 #include "server/peers/peers.h"
-#include "history/server/statistician.h"
-#include "automation/health/troubles.h"
 
 enum {
     STORE_JOBS_MAX = 1 << 16, /* core bounds what it hands out far below */
@@ -241,7 +239,8 @@ on_tend_done(struct server *s, struct tick_job *j)
     server_looked(s, &j->disk);
     retention_review_wait(s);
     if (j->is_hold_overdue)
-        statistician_on_overdue_hold(s);
+        LAYERS_EACH (l, s, on_overdue_hold)
+            l->on_overdue_hold(s);
     if (s->life != LIFE_CLOSED)
         server_watch(s);
 }
@@ -375,14 +374,11 @@ server_on_tend(void *ctx)
         broker_readiness(server_broker(s), server_now(s)).disk_hangs)
         server_tell_room(s);
     server_tick_tls(s);
-    troubles_tick(s);
     mqtt_server_tick(s->mqtt);
     gate_review(s);
     deleting_tick(s);
-    statistician_tick(s,
-                      (s->embedded->disk.has_room && !s->embedded->disk.is_scarce) ||
-                          s->embedded->deleting.awaits_statistics,
-                      s->embedded->disk.free_bytes);
+    LAYERS_EACH (l, s, tick)
+        l->tick(s);
     if (s->counters.reads != s->embedded->reads_tended) {
         s->embedded->reads_tended = s->counters.reads;
         s->embedded->reader_rests = false;
@@ -443,12 +439,12 @@ server_stop_workers(struct server *s)
         loop_timer_stop(s->loop, &s->embedded->release);
     }
     life_enter(&s->life, LIFE_CLOSED);
-    statistician_stop(s);
+    LAYERS_EACH (l, s, stop_threads)
+        l->stop_threads(s);
     if (s->embedded->reader)
         store_reader_end(s->embedded->reader);
     if (s->read_worker)
         worker_stop(s->read_worker);
     if (s->embedded->store_worker)
         worker_stop(s->embedded->store_worker);
-    statistician_close(s);
 }

@@ -20,7 +20,6 @@
 #include "front/deletions.h"
 #include "server/dispatch/delays.h"
 #include "server/dispatch/dispatch.h"
-#include "history/server/renaming.h"
 #include "server/peers/peers.h"
 #include "server/sections/sections.h"
 
@@ -263,8 +262,18 @@ is_state_message(const struct msg *m)
     return str_starts(m->headers, STR(MQTT_STATE_LINE));
 }
 
+/* The list of layers is constant, so the store's thread may call this, too. */
+static const struct layer *
+find_layer_of_record(const struct server *s, struct str key)
+{
+    LAYERS_EACH (l, s, on_record)
+        if (str_starts(key, str_of(l->record_prefix)))
+            return l;
+    return NULL;
+}
+
 static bool
-is_watched_record(const struct msg *m)
+is_watched_record(const struct server *s, const struct msg *m)
 {
     struct str       key;
     enum record_kind kind = topic_is_internal(m->topic) ? record_of(m->headers, &key) : RECORD_NONE;
@@ -273,15 +282,16 @@ is_watched_record(const struct msg *m)
     return kind == RECORD_PUT &&
            (str_starts(key, STR(MQTT_WILLS)) || str_starts(key, STR(MQTT_SHARES)) ||
             str_starts(key, STR(GROUP_RECORDS)) || str_starts(key, STR(DELAY_RECORDS)) ||
-            str_starts(key, STR(SECTION_RECORDS)) || str_starts(key, STR(RENAME_RECORDS)));
+            str_starts(key, STR(SECTION_RECORDS)) || find_layer_of_record(s, key));
 }
 
 void
-records_find_watched(const struct commit *c, bool is_alone, struct buf *indexes)
+records_find_watched(const struct server *s, const struct commit *c, bool is_alone,
+                     struct buf *indexes)
 {
     for (uint32_t i = 0; c->kind == COMMIT_BATCH && i < c->batch->count; i++) {
         const struct msg *m = &c->batch->msg[i];
-        if (is_watched_record(m) || (!is_alone && (is_qos2_publish(m) || is_state_message(m))))
+        if (is_watched_record(s, m) || (!is_alone && (is_qos2_publish(m) || is_state_message(m))))
             CHECK(buf_add(indexes, (struct str){(const uint8_t *)&i, sizeof i}) == ERR_OK);
     }
 }
@@ -321,14 +331,14 @@ dispatch_record(struct server *s, const struct record *r, struct str headers)
         mqtt_server_on_session_record(s->mqtt, r);
     else if (str_starts(r->key, STR(MQTT_WILLS)))
         mqtt_server_on_will_record(s->mqtt, r, headers);
-    else if (str_starts(r->key, STR(RENAME_RECORDS)))
-        renaming_on_record(s, r);
     else if (str_starts(r->key, STR(GROUP_RECORDS)))
         dispatch_on_record(s, r);
     else if (str_starts(r->key, STR(DELAY_RECORDS)) && !server_drop_if_deleted(s, r))
         delays_on_record(s, r);
     else if (str_starts(r->key, STR(SECTION_RECORDS)))
         sections_on_record(s, r);
+    else if (find_layer_of_record(s, r->key))
+        find_layer_of_record(s, r->key)->on_record(s, r);
 }
 
 void

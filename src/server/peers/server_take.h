@@ -36,7 +36,8 @@ void server_answer_asked(struct server *s);
  * publishes of persistent sessions, and the births and wills of clients.  Set `is_alone` if the
  * cluster has no other broker; only records are then watched.  The function uses only its
  * arguments, and runs on the store's thread, after the commit. */
-void records_find_watched(const struct commit *c, bool is_alone, struct buf *indexes);
+void records_find_watched(const struct server *s, const struct commit *c, bool is_alone,
+                          struct buf *indexes);
 /* Is this the commit of a batch that this process has sealed, and that has a QoS 2 publish? */
 bool server_is_own_qos2_commit(const struct server *s, const struct commit *c);
 /* Reports the state messages of a batch that is about to be committed to MQTT.  Returns `notes`,

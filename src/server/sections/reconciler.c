@@ -5,16 +5,17 @@
 #include "server/sections/announcements.h"
 #include "server/sections/shared.h"
 #include "server/server_private.h"
-#include "automation/alarms/self_alarm.h"
+#include "front/take.h"
 
-enum { MEMBERS_LOOK_MS = 1000 };
+enum { MEMBERS_LOOK_MS = 1000, KINDS_MAX = 8 };
 
 struct reconciler {
-    struct section_plan current, next;
-    struct list         broken;
-    struct loop_timer   timer;
-    bool                has_shared_news;
-    const char         *obstacle; /* shared_obstacle() of the current plan */
+    const struct section_module *modules[KINDS_MAX + 1]; /* by rank; ends with NULL */
+    struct section_plan          current, next;
+    struct list                  broken;
+    struct loop_timer            timer;
+    bool                         has_shared_news;
+    const char                  *obstacle; /* shared_obstacle() of the current plan */
 };
 
 struct broken_section {
@@ -27,18 +28,6 @@ struct broken_section {
 };
 
 #define BROKEN_OF(node) LIST_OF(node, struct broken_section, link)
-
-const struct section_module *const section_modules[] = {&hook_module, &bridge_module, &alarm_module,
-                                                        &republish_module, NULL};
-
-const struct section_module *
-section_module_shared(struct str kind)
-{
-    for (const struct section_module *const *m = section_modules; *m; m++)
-        if ((*m)->options && str_eq(kind, str_of((*m)->kind)))
-            return *m;
-    return NULL;
-}
 
 static bool
 has_same_name(const struct config_section *a, const struct config_section *b)
@@ -177,16 +166,19 @@ reconciler_prepare(struct server *s, struct buf *problem)
 {
     struct config_section *section;
     free_plan(&s->reconciler->next);
-    for (const struct section_module *const *m = section_modules; *m; m++)
+    for (const struct section_module *const *m = s->reconciler->modules; *m; m++)
         for (uint32_t at = 0;
              (section = config_sections_next(&s->config->sections, (*m)->kind, &at));)
             if (plan_section(s, *m, section, true, problem) != ERR_OK)
                 return ERR_INVALID;
-    struct config_sections built_in = {0};
-    enum err               e        = self_alarm_add(s, &built_in, problem);
-    if (built_in.count > 0)
-        e = plan_section(s, &alarm_module, built_in.at[0], true, problem);
-    config_sections_free(&built_in);
+    enum err e = ERR_OK;
+    for (const struct section_module *const *m = s->reconciler->modules; *m && e == ERR_OK; m++) {
+        struct config_sections built_in = {0};
+        e = (*m)->add_built_in ? (*m)->add_built_in(s, &built_in, problem) : ERR_OK;
+        if (built_in.count > 0)
+            e = plan_section(s, *m, built_in.at[0], true, problem);
+        config_sections_free(&built_in);
+    }
     return e != ERR_OK ? e : section_plan_check_loops(&s->reconciler->next, 0, s->config, problem);
 }
 
@@ -205,17 +197,26 @@ static bool
 has_new_route(const struct section_plan *plan)
 {
     for (uint32_t i = 0; i < plan->sections.count; i++)
-        if (plan->at[i].is_new &&
-            (plan->at[i].module == &republish_module || plan->at[i].module == &bridge_module))
+        if (plan->at[i].is_new && plan->at[i].module->list_routes)
             return true;
     return false;
+}
+
+/* A layer passes only sections of its own kinds. */
+static const struct section_module *
+find_module(const struct server *s, const struct config_section *section)
+{
+    const struct section_module *const *m = s->reconciler->modules;
+    while (strcmp((*m)->kind, section->kind) != 0)
+        m++;
+    return *m;
 }
 
 /* Leaves the plan as it is if the section cannot run. */
 static enum err
 plan_shared(struct server *s, struct config_section *section, bool is_reload, struct buf *problem)
 {
-    const struct section_module *module = section_module_shared(str_of(section->kind));
+    const struct section_module *module = find_module(s, section);
     struct section_plan         *plan   = &s->reconciler->next;
     uint32_t                     index  = plan->sections.count;
     if (plan->shared_count == SHARED_MAX)
@@ -226,7 +227,7 @@ plan_shared(struct server *s, struct config_section *section, bool is_reload, st
                                          "a shared section names no file: remove this option, or "
                                          "keep the section in the brokers' files");
     enum err e = plan_section(s, module, section, is_reload, problem);
-    if (e == ERR_OK && module == &republish_module && has_new_route(plan))
+    if (e == ERR_OK && module->list_routes && has_new_route(plan))
         e = section_plan_check_loops(plan, index, s->config, problem);
     if (e != ERR_OK)
         shorten_plan(plan, index);
@@ -256,11 +257,13 @@ plan_record(void *ctx, struct config_section *section, struct buf *problem)
 enum err
 reconciler_try(struct server *s, struct config_section *section, struct buf *problem)
 {
-    if (strcmp(section->kind, alarm_module.kind) == 0 &&
-        strcmp(section->name, SELF_ALARM_NAME) == 0)
-        return config_section_refuse(section, NULL, problem, SELF_ALARM_NAME_TAKEN);
+    const struct section_module *module = find_module(s, section);
+    const char *taken = module->check_shared_name ? module->check_shared_name(section->name) : NULL;
+    if (taken)
+        return config_section_refuse(section, NULL, problem, "%s", taken);
     plan_running_file(s->reconciler, section);
-    shared_visit(s, plan_record, &(struct planning){s, .tried = section});
+    LAYERS_EACH (l, s, visit_shared_sections)
+        l->visit_shared_sections(s, plan_record, &(struct planning){s, .tried = section});
     enum err e = plan_shared(s, section, false, problem);
     free_plan(&s->reconciler->next);
     return e;
@@ -280,7 +283,8 @@ static void
 apply_plan(struct server *s, bool is_reload)
 {
     if (s->config->shared_sections)
-        shared_visit(s, plan_record, &(struct planning){s, .is_reload = is_reload});
+        LAYERS_EACH (l, s, visit_shared_sections)
+            l->visit_shared_sections(s, plan_record, &(struct planning){s, .is_reload = is_reload});
     forget_unconfirmed(s->reconciler);
     s->reconciler->has_shared_news = false;
     s->reconciler->obstacle        = shared_obstacle(s);
@@ -299,7 +303,7 @@ apply_plan(struct server *s, bool is_reload)
             p->running = p->module->apply(s, p->running, p->prepared);
         p->is_new = false;
     }
-    for (const struct section_module *const *m = section_modules; *m; m++)
+    for (const struct section_module *const *m = s->reconciler->modules; *m; m++)
         if ((*m)->settle)
             (*m)->settle(s);
     announcements_refresh(s);
@@ -339,6 +343,11 @@ reconciler_open(struct server *s)
     s->reconciler        = mem_new(sizeof *s->reconciler);
     s->reconciler->timer = (struct loop_timer){.fire = on_timer, .ctx = s};
     list_init(&s->reconciler->broken);
+    for (uint32_t rank = 0, count = 0; rank < KINDS_MAX; rank++)
+        LAYERS_EACH (l, s, sections)
+            for (const struct section_module *const *m = l->sections; *m; m++)
+                if ((*m)->rank == rank)
+                    s->reconciler->modules[count++] = *m;
 }
 
 void
@@ -354,4 +363,19 @@ const struct config_sections *
 server_sections(const struct server *s)
 {
     return &s->reconciler->current.sections;
+}
+
+const char *
+shared_obstacle(const struct server *s)
+{
+    const struct config *c = s->config;
+    if (s->engine != &engine_embedded)
+        return "the engine jetstream has no shared sections: write hooks into each broker's file";
+    if (!c->shared_sections)
+        return "this broker does not share sections: set shared-sections = yes in its file, and "
+               "run 'hearsay reload'";
+    if (!config_demands_key(c) && server_may_have_peers(s))
+        return "anybody could pose as a broker of this cluster, so sections are not shared: set "
+               "the same cluster-key at all brokers, without cluster-key-optional";
+    return NULL;
 }

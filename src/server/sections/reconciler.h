@@ -9,6 +9,7 @@
 #define SERVER_SECTIONS_RECONCILER_H
 
 #include "server/config/config_sections.h"
+#include "server/sections/rule.h"
 
 struct config;
 struct server;
@@ -26,6 +27,18 @@ struct section_plan {
     uint32_t                shared_count; /* the last sections, which belong to the cluster */
 };
 
+/* The rules of one section that carry messages from one place to another.  A place is ROUTE_HERE,
+ * or the index in the plan of the first section with that far side. */
+#define ROUTE_HERE UINT32_MAX
+struct section_route {
+    const struct config_section *section;
+    const char                  *option;
+    struct bridge_rules          rules; /* the array is the route's own */
+    uint32_t                     from, to;
+    uint32_t                     level_count; /* levels that the section appends to each topic */
+    bool                         is_bridge;
+};
+
 /* The operations that the reconciler needs for one kind of section. */
 struct section_module {
     const char *kind;
@@ -40,12 +53,17 @@ struct section_module {
     /* Optional.  Returns NULL, or says which limit the plan's sections of this kind exceed. */
     const char *(*check_limits)(const struct section_plan *plan);
     const struct section_option *options; /* NULL if sections of this kind cannot be shared */
-    bool reads_files;                     /* so a reload prepares even an unchanged section again */
+    bool     reads_files;                 /* so a reload prepares even an unchanged section again */
+    uint32_t rank; /* the kinds are planned and shown in this order, from 0 */
+    /* Optional.  Fills in the routes of the plan's section `index`, and returns their number. */
+    uint32_t (*list_routes)(const struct section_plan *plan, uint32_t index,
+                            const struct config *config, struct section_route route[2]);
+    /* Optional.  Appends at most one section that the options ask for, or refuses them. */
+    enum err (*add_built_in)(const struct server *s, struct config_sections *all,
+                             struct buf *problem);
+    /* Optional.  Returns NULL, or why a new shared section may not have this name. */
+    const char *(*check_shared_name)(const char *name);
 };
-extern const struct section_module hook_module, bridge_module, alarm_module, republish_module;
-extern const struct section_module *const section_modules[]; /* ends with NULL */
-/* Returns the module of a kind that can be shared, or NULL. */
-const struct section_module *section_module_shared(struct str kind);
 
 void reconciler_open(struct server *s);
 /* Prepares a plan for the server's configuration, or returns INVALID and appends to `problem`. */
@@ -63,7 +81,7 @@ const char *reconciler_problem(const struct server *s, const struct config_secti
 void reconciler_free(struct server *s);
 
 /* Returns INVALID, and describes the loop in `problem`, if a message would go in a circle through a
- * section from index `first` on.  bridge/loops.c implements it. */
+ * section from index `first` on.  loops.c implements it. */
 MUST_USE enum err section_plan_check_loops(const struct section_plan *plan, uint32_t first,
                                            const struct config *config, struct buf *problem);
 

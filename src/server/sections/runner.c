@@ -9,6 +9,8 @@
 #include "server/sections/sections.h"
 #include "server/server_private.h"
 #include "server/services.h"
+#include "front/hook_group.h"
+#include "server/sections/reconciler.h"
 
 #include <stdio.h>
 
@@ -327,4 +329,12 @@ runners_log_lone_section(struct server *s)
                RUNNER_OF(node)->label);
         return;
     }
+}
+
+bool
+server_has_hook_of(struct server *s, const struct group *g)
+{
+    struct str name = str_cut(group_name(g), str_index(group_name(g), '.') + 1, SIZE_MAX);
+    return config_sections_find(server_sections(s), "hook", name) ||
+           runner_has_other_candidate(s, "hook", name);
 }

@@ -28,16 +28,6 @@ enum {
 
 struct server;
 
-uint64_t shared_id(struct str kind, struct str name);
-/* Appends the one section of the text to `all`, or else the mistake to `problem`.  After a mistake
- * behind the header, it appends both. */
-MUST_USE enum err shared_parse(struct str text, struct config_sections *all, struct buf *problem);
-
-/* `problem` is empty if the section's text is well-formed. */
-typedef void shared_visitor(void *ctx, struct config_section *section, struct buf *problem);
-/* Visits the shared sections from the oldest write to the newest, so that all brokers take the same
- * section for the one that closes a circle or exceeds a limit. */
-void shared_visit(const struct server *s, shared_visitor *visit, void *ctx);
 /* Returns NULL, or why this broker runs no shared sections. */
 const char *shared_obstacle(const struct server *s);
 

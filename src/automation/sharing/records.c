@@ -1,4 +1,4 @@
-#include "server/sections/shared.h"
+#include "automation/sharing/records.h"
 
 #include "base/mem.h"
 #include "base/utf8.h"
@@ -8,6 +8,18 @@
 #include "server/server_private.h"
 
 #include <stdlib.h>
+
+const struct section_module *const section_modules[] = {&hook_module, &alarm_module,
+                                                        &republish_module, NULL};
+
+const struct section_module *
+section_module_shared(struct str kind)
+{
+    for (const struct section_module *const *m = section_modules; *m; m++)
+        if (str_eq(kind, str_of((*m)->kind)))
+            return *m;
+    return NULL;
+}
 
 uint64_t
 shared_id(struct str kind, struct str name)
@@ -79,19 +91,4 @@ shared_visit(const struct server *s, shared_visitor *visit, void *ctx)
         buf_fini(&problem);
     }
     mem_free(records);
-}
-
-const char *
-shared_obstacle(const struct server *s)
-{
-    const struct config *c = s->config;
-    if (s->engine != &engine_embedded)
-        return "the engine jetstream has no shared sections: write hooks into each broker's file";
-    if (!c->shared_sections)
-        return "this broker does not share sections: set shared-sections = yes in its file, and "
-               "run 'hearsay reload'";
-    if (!config_demands_key(c) && server_may_have_peers(s))
-        return "anybody could pose as a broker of this cluster, so sections are not shared: set "
-               "the same cluster-key at all brokers, without cluster-key-optional";
-    return NULL;
 }

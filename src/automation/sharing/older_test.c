@@ -1,6 +1,6 @@
 /* Broken if a shared section with a new option can be stored while a member would not know it. */
 #include "server/sections/reconciler.h"
-#include "server/sections/shared.h"
+#include "automation/sharing/records.h"
 
 #include <stdio.h>
 

@@ -1,0 +1,19 @@
+/* state.h - what the history keeps in `server.history`, with either engine.
+ *
+ * The statistics have their own state (server/statistician_private.h), with `embedded` only. */
+#ifndef HISTORY_STATE_H
+#define HISTORY_STATE_H
+
+#include "history/server/databases.h"
+#include "history/server/renaming.h"
+
+struct history_state {
+    struct renaming          renaming;
+    struct created_databases created_databases;
+    int64_t                  point_time_ns; /* the last result of server_take_point_time_ns() */
+
+    /* For history_find_fault(), whose calls count the seconds. */
+    uint64_t watched_s, lost_count, loss_until_s;
+};
+
+#endif
