@@ -109,6 +109,18 @@ disk_set_failing(uint32_t broker, uint32_t percent)
 }
 
 void
+disk_set_hanging(uint32_t broker, bool is_hanging)
+{
+    struct machine *m = os_machine(broker);
+    incident_end(INCIDENT_HUNG_DISK, broker, broker);
+    m->fs->is_hanging = is_hanging;
+    if (is_hanging)
+        incident_begin(INCIDENT_HUNG_DISK, broker, broker, 0);
+    else if (m->process)
+        threads_wake(m->process, m->fs);
+}
+
+void
 disk_set_slow(uint32_t broker, uint32_t before_ms, uint32_t after_ms)
 {
     struct fs *fs = os_machine(broker)->fs;

@@ -19,6 +19,7 @@ static const struct {
     [INCIDENT_DELAY]           = {"delay", true, true},
     [INCIDENT_FULL_DISK]       = {"full disk", true, false},
     [INCIDENT_FAILING_DISK]    = {"failing disk", true, false},
+    [INCIDENT_HUNG_DISK]       = {"hung disk", true, false},
     [INCIDENT_SLOW_DISK]       = {"slow disk", true, false},
     [INCIDENT_RESET]           = {"reset", false, true},
     [INCIDENT_RELOAD]          = {"reload", false, false},

@@ -185,8 +185,9 @@ end_broker(struct machine *m)
 static void
 on_broker_exit(struct machine *m, int status)
 {
-    const struct broker_life *life     = &lives[m->number];
-    uint32_t                  bad_disk = 1u << INCIDENT_FULL_DISK | 1u << INCIDENT_FAILING_DISK;
+    const struct broker_life *life = &lives[m->number];
+    uint32_t                  bad_disk =
+        1u << INCIDENT_FULL_DISK | 1u << INCIDENT_FAILING_DISK | 1u << INCIDENT_HUNG_DISK;
     world_trace("%c  exits with status %d", world_letter(m->number), status);
     if (status != EXIT_SUCCESS || !life->is_stopping) {
         if (!incident_find(bad_disk, 1u << m->number, life->started_ms, world_now_ms()))

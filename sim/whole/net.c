@@ -49,10 +49,19 @@ net_heal_all(void)
 void
 net_delay(uint32_t from, uint32_t to, uint32_t ms)
 {
-    tcp_route(from, to)->delay_ms = ms;
+    tcp_route(from, to)->delay_ms         = ms;
+    tcp_route(from, to)->flight_bytes_max = 0;
     incident_end(INCIDENT_DELAY, from, to);
     if (ms > 0)
         incident_begin(INCIDENT_DELAY, from, to, ms);
+}
+
+void
+net_narrow(uint32_t from, uint32_t to, uint32_t bytes_per_s)
+{
+    const uint32_t round_trip_ms = 50;
+    net_delay(from, to, round_trip_ms);
+    tcp_route(from, to)->flight_bytes_max = bytes_per_s / (1000 / round_trip_ms);
 }
 
 void

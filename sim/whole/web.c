@@ -6,10 +6,12 @@ enum { TRACED_BYTES = 60 };
 
 static web_handler *current_handler;
 
-void
+web_handler *
 web_set_handler(web_handler *handler)
 {
-    current_handler = handler;
+    web_handler *previous = current_handler;
+    current_handler       = handler;
+    return previous;
 }
 
 struct web_answer

@@ -24,8 +24,8 @@ struct web_answer {
 /* Called at the moment of sending, in the broker's thread, so it must cause no fault. */
 typedef struct web_answer web_handler(const struct web_request *request);
 
-/* Without a handler, all connections are refused. */
-void              web_set_handler(web_handler *handler);
+/* Without a handler, all connections are refused.  Returns the previous handler. */
+web_handler      *web_set_handler(web_handler *handler);
 struct web_answer web_serve(const struct web_request *request);
 
 #endif

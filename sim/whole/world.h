@@ -213,6 +213,8 @@ void disk_back_up(uint32_t broker);
 void disk_set_full(uint32_t broker, bool is_full);
 /* So many of 100 writes and syncs fail with EIO. */
 void disk_set_failing(uint32_t broker, uint32_t percent);
+/* While a disk hangs, no sync returns.  Reads and writes still work, as from the page cache. */
+void disk_set_hanging(uint32_t broker, bool is_hanging);
 /* A sync takes `before_ms` longer until the data is durable, and returns `after_ms` after that. */
 void disk_set_slow(uint32_t broker, uint32_t before_ms, uint32_t after_ms);
 
@@ -240,6 +242,9 @@ void net_isolate(uint32_t brokers);
 void net_heal_all(void);
 /* Adds latency in one direction; 0 ends that. */
 void net_delay(uint32_t from, uint32_t to, uint32_t ms);
+/* Limits each connection to about this rate in one direction.  It is recorded as a delay, and
+ * net_delay() ends it. */
+void net_narrow(uint32_t from, uint32_t to, uint32_t bytes_per_s);
 /* Resets the connections between two brokers, or, if `b` is SITE_OUTSIDE, between a broker and all
  * its clients.  Bytes in flight are lost. */
 void net_reset(uint32_t a, uint32_t b);
@@ -261,6 +266,7 @@ enum incident_kind {
     INCIDENT_DELAY, /* from `broker` to `other`, by `amount` ms */
     INCIDENT_FULL_DISK,
     INCIDENT_FAILING_DISK,
+    INCIDENT_HUNG_DISK,
     INCIDENT_SLOW_DISK, /* by `amount` ms for each sync */
     /* These take no time. */
     INCIDENT_RESET, /* between `broker` and `other` */

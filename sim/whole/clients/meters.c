@@ -4,6 +4,7 @@
 
 #include "base/varint_buf.h"
 #include "sim/whole/clients/point_page.h"
+#include "sim/whole/rules/timeline.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -150,8 +151,8 @@ is_being_undone(const struct meter_reading *r)
 static void
 check_shown_point(const struct caller *c, const struct meter_reading *shown)
 {
-    uint32_t ends = 1u << INCIDENT_STOP | 1u << INCIDENT_KILL | 1u << INCIDENT_POWER_CUT |
-                    1u << INCIDENT_FULL_DISK | 1u << INCIDENT_FAILING_DISK;
+    uint32_t ends =
+        1u << INCIDENT_STOP | 1u << INCIDENT_KILL | 1u << INCIDENT_POWER_CUT | DISK_REFUSALS;
     for (const struct meter_reading *r = shown; r < meters.reading + meters.reading_count; r++)
         if (r->replaced == shown && r->is_acknowledged && r->broker == c->broker &&
             !r->may_be_deleted && !is_being_undone(r) && r->answered_ms < c->sent_ms &&

@@ -227,7 +227,7 @@ is_in_doubt(const struct meter_reading *r)
 static bool
 may_be_missed(const struct meter_reading *r)
 {
-    uint32_t troubles = 1u << INCIDENT_FULL_DISK | 1u << INCIDENT_FAILING_DISK;
+    uint32_t troubles = DISK_REFUSALS;
     return has_missed && faults_retention_ms(r->broker) > 0 && r->counted_by == 0 &&
            incident_find(troubles, 1u << r->broker,
                          r->answered_ms > RETRY_MS ? r->answered_ms - RETRY_MS : 0, WORLD_NEVER);

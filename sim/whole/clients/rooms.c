@@ -176,8 +176,7 @@ static void
 report_row(void *ctx, const struct str *columns)
 {
     const struct question *q = ctx;
-    if (str_holds(columns[0], STR("room/1")) &&
-        has_incident(1u << INCIDENT_FULL_DISK | 1u << INCIDENT_FAILING_DISK))
+    if (str_holds(columns[0], STR("room/1")) && has_incident(DISK_REFUSALS))
         return;
     world_violation(q->rule, "at %c, %.*s", LETTER(q->broker), STR_ARG(columns[0]));
 }

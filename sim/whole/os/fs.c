@@ -236,6 +236,8 @@ fs_sync(struct fs *fs, struct fs_file *f)
         process_pass(KILL_BEFORE_SYNC);
         thread_wait(NULL, world_vary(STREAM_DISKS, fs->sync_us, fs->sync_us / 2, 2 * fs->sync_us) +
                               fs->slow_before_ms * UINT64_C(1000));
+        while (fs->is_hanging)
+            thread_wait(fs, WORLD_NEVER);
     }
     /* A failed sync ends the broker, so it has to be rarer than a failed write. */
     if (fails_now(fs) && world_draw(STREAM_DISKS, 0, 9) == 0)

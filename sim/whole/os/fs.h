@@ -51,6 +51,7 @@ struct fs {
     uint32_t        failing_percent;
     uint32_t        sync_us; /* a usual sync takes about so long */
     uint32_t        slow_before_ms, slow_after_ms;
+    bool            is_hanging; /* each sync waits for the address of the file system */
 };
 
 struct fs *fs_new(void);

@@ -303,10 +303,11 @@ transmit(struct tcp *t)
         return;
     if (t->retry.slot == 0)
         restart_retries(t);
-    while (tcp_unsent_bytes(t) > 0 && t->sent < t->send_limit) {
-        size_t count =
-            (size_t)least(least(tcp_unsent_bytes(t), t->send_limit - t->sent), t->segment_bytes);
-        bool is_split =
+    uint32_t flight_max = routes[t->site][t->peer->site].flight_bytes_max;
+    uint64_t limit = flight_max > 0 ? least(t->send_limit, t->acked + flight_max) : t->send_limit;
+    while (tcp_unsent_bytes(t) > 0 && t->sent < limit) {
+        size_t count = (size_t)least(least(tcp_unsent_bytes(t), limit - t->sent), t->segment_bytes);
+        bool   is_split =
             t->split_percent > 0 && world_draw(STREAM_NETWORK, 0, 99) < t->split_percent;
         if (is_split)
             count = (size_t)world_draw(STREAM_NETWORK, 1, count);

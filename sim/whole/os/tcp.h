@@ -67,6 +67,7 @@ void tcp_open_network(void);
 struct route {
     bool     is_cut, damages_next;
     uint32_t latency_us, delay_ms;
+    uint32_t flight_bytes_max; /* unacknowledged bytes of one connection; 0: no limit */
 };
 struct route *tcp_route(uint32_t from, uint32_t to);
 

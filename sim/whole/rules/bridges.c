@@ -2,7 +2,7 @@
 #include "sim/whole/rules/losses.h"
 
 /* A crash loses deferred messages, which the bridge may have sent already. */
-enum { LOSSES = NEW_DISKS | CRASHES | 1 << INCIDENT_FULL_DISK | 1 << INCIDENT_FAILING_DISK };
+enum { LOSSES = NEW_DISKS | CRASHES | DISK_REFUSALS };
 
 /* Did a bit flip in this state at a broker that was short of peers?  The history does not show
  * which brokers had the state, so the absence of any one counts, from before the broker's restart

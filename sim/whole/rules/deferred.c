@@ -34,8 +34,7 @@ int64_t
 judge_find_commit_end(const struct judge *j, uint32_t broker, int64_t due)
 {
     while (due < j->history->ended_at &&
-           timeline_lasted(j->timeline, 1 << INCIDENT_PAUSE | 1 << INCIDENT_SLOW_DISK, 1u << broker,
-                           due - LATENCY_MS, due))
+           timeline_lasted(j->timeline, STALLS, 1u << broker, due - LATENCY_MS, due))
         due += PROMPT_MS;
     return due;
 }
@@ -53,9 +52,7 @@ check_delivered_is_stored(struct judge *j, const struct delivery *d)
     if (judge_excuses(j, EXCEPTION_deferred_lost_in_crash,
                       timeline_crashed(j->timeline, 1u << broker, a->sent_at, stored_by)) ||
         judge_excuses(j, EXCEPTION_delivered_without_disk,
-                      timeline_lasted(j->timeline,
-                                      1 << INCIDENT_FULL_DISK | 1 << INCIDENT_FAILING_DISK,
-                                      1u << broker | 1u << a->broker,
+                      timeline_lasted(j->timeline, DISK_REFUSALS, 1u << broker | 1u << a->broker,
                                       a->sent_at - BOUND_delivered_without_disk, stored_by)))
         return;
     judge_violate(j, RULE_delivered_is_stored, "%s, which %s got from %c at %.3f, is in no log",

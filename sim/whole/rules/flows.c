@@ -97,8 +97,7 @@ was_returned(const struct judge *j, const struct copy *c)
     }
     int64_t commit_ms = c->message->qos == 0 ? BOUND_deferred_lost_in_crash : 0;
     return losses_lost_at(j, change) != NEVER ||
-           timeline_lasted(j->timeline, 1 << INCIDENT_FULL_DISK | 1 << INCIDENT_FAILING_DISK,
-                           1u << c->origin, change.from,
+           timeline_lasted(j->timeline, DISK_REFUSALS, 1u << c->origin, change.from,
                            judge_find_commit_end(j, c->origin, change.to + commit_ms + LATENCY_MS));
 }
 

@@ -1,7 +1,5 @@
 #include "sim/whole/rules/losses.h"
 
-enum { STALLS = 1 << INCIDENT_PAUSE | 1 << INCIDENT_SLOW_DISK };
-
 static bool
 is_member(const struct judge *j, uint32_t broker)
 {

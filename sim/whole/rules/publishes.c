@@ -123,8 +123,8 @@ could_not_ask(const struct judge *j, const struct attempt *first, const struct a
 static bool
 may_have_failed(const struct judge *j, const struct attempt *first)
 {
-    return timeline_lasted(j->timeline, 1 << INCIDENT_FULL_DISK | 1 << INCIDENT_FAILING_DISK,
-                           1u << first->broker, first->sent_at, first->sent_at + PROMPT_MS);
+    return timeline_lasted(j->timeline, DISK_REFUSALS, 1u << first->broker, first->sent_at,
+                           first->sent_at + PROMPT_MS);
 }
 
 bool
@@ -141,8 +141,7 @@ judge_was_left_with_peers(const struct judge *j, const struct attempt *first,
         if (c->origin == first->broker && c->stored_at <= crash + LATENCY_MS &&
             c->stored_at >= crash - LATENCY_MS)
             return true;
-    return timeline_lasted(t, 1 << INCIDENT_PAUSE | 1 << INCIDENT_SLOW_DISK, broker,
-                           crash - LATENCY_MS, crash);
+    return timeline_lasted(t, STALLS, broker, crash - LATENCY_MS, crash);
 }
 
 /* Counts the repeated attempts whose broker may not have finished the commit. */

@@ -8,7 +8,7 @@ bool
 judge_was_not_saved(const struct judge *j, uint32_t broker, int64_t at)
 {
     const struct timeline *t       = j->timeline;
-    uint32_t               refuses = 1 << INCIDENT_FULL_DISK | 1 << INCIDENT_FAILING_DISK;
+    uint32_t               refuses = DISK_REFUSALS;
     int64_t                bound   = BOUND_session_not_saved;
     int64_t                down_at = timeline_next(t, CRASHES | STOPS, 1u << broker, at - bound);
     if (timeline_lasted(t, STOPS, 1u << broker, at, at)) /* a stop takes a second or more */
@@ -265,8 +265,8 @@ is_stuck_at_backup(const struct judge *j, const struct connection *c, int64_t at
             timeline_was_isolated(j->timeline, c->broker, restored_at, c->opened_at))
             return true;
         if (i->kind == INCIDENT_EMPTY_DISK &&
-            timeline_lasted(j->timeline, 1 << INCIDENT_FULL_DISK | 1 << INCIDENT_FAILING_DISK,
-                            1u << c->broker, c->opened_at, c->opened_at))
+            timeline_lasted(j->timeline, DISK_REFUSALS, 1u << c->broker, c->opened_at,
+                            c->opened_at))
             return true;
     }
     return false;
@@ -438,8 +438,7 @@ check_overtaking(struct judge *j, const struct delivery *late, const struct deli
     /* A publish whose commit has failed may be stored all the same, and then has no place in the
      * order. */
     if (connection && m->attempts->answer != ANSWER_STORED &&
-        timeline_lasted(t, 1 << INCIDENT_FULL_DISK | 1 << INCIDENT_FAILING_DISK,
-                        1u << connection->broker, m->attempts->sent_at,
+        timeline_lasted(t, DISK_REFUSALS, 1u << connection->broker, m->attempts->sent_at,
                         overtaker->attempts->sent_at))
         return;
     if (!connection || connection != sole_connection(overtaker)) {

@@ -16,6 +16,7 @@ enum {
      */
     PROBE_MS     = 1000,
     PROBE_MAX_MS = 30000,
+    TRUST_MS     = 7000, /* a broker accepts writes within this time after its disk has hung */
     START_MS     = 1000, /* a broker that has started links with its peers within this time */
     /* The same if the broker has a new address, or its peers were told to forget it. */
     REJOIN_MS = 12000,
@@ -177,6 +178,8 @@ effects_end(const struct timeline *t, const struct incident *i)
         return ended + (ended - began < REDIAL_MS ? LATENCY_MS : REDIAL_MS);
     if (i->kind == INCIDENT_DELAY || i->kind == INCIDENT_SLOW_DISK)
         return ended + 2 * i->amount;
+    if (i->kind == INCIDENT_HUNG_DISK)
+        return ended + TRUST_MS;
     if (is_kind(i, DISK_TROUBLES))
         return disk_trouble_end(t, i);
     if (i->kind == INCIDENT_RESET)
@@ -213,6 +216,7 @@ mark_incident(struct timeline *t, const struct incident *i)
         break;
     case INCIDENT_FULL_DISK:
     case INCIDENT_FAILING_DISK:
+    case INCIDENT_HUNG_DISK:
     case INCIDENT_NEW_ADDRESS:
     case INCIDENT_FORGET:
         part(t, i->broker, ANY_BROKER, began, end, true);

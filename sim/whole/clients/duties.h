@@ -1,0 +1,31 @@
+/* duties.h - checks, while faults last, that one broker that is well keeps the cluster working.
+ *
+ * Every few seconds, each broker that is well gets an errand for each duty: a job, a message for a
+ * hook, a reading that raises an alarm, a delayed message, a device that soon loses its connection,
+ * and a message for a share.  Workers and members of the share wait at all brokers, so an ill
+ * broker has the chance to claim work that it cannot do.
+ *
+ * The rule duties_resume: a broker that is well accepts each errand, and has its result within
+ * 30 s.  That time starts again whenever a broker falls ill or recovers.  A broker is ill while it
+ * is down, paused, cut off from a peer or at the far end of a slow link, or has any trouble with
+ * its disk.  It is well once it has not been ill for CALM_MS.  If the broker that accepted an
+ * errand falls ill, the others still owe the result, provided that there was time to replicate the
+ * errand.
+ *
+ * Both random runs and scenarios use these clients. */
+#ifndef SIM_WHOLE_CLIENTS_DUTIES_H
+#define SIM_WHOLE_CLIENTS_DUTIES_H
+
+#include "base/buf.h"
+
+enum { DUTIES_RESUME_MS = 30000 };
+
+/* Appends the sections that all brokers need.  Call it after any other web_set_handler(). */
+void duties_configure(struct buf *sections);
+/* Starts the clients in a cluster that is whole.  They make errands until the run is finishing. */
+void troupe_duties(void);
+/* Reports the first missed errand of each duty as a violation.  Returns how many errands had their
+ * deadline while a broker was ill, for the duty with the fewest. */
+uint32_t duties_judge(void);
+
+#endif

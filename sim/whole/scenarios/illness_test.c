@@ -1,0 +1,153 @@
+/* Broken when an ill broker keeps one that is well from its duties, or does not return to office.
+ *
+ * In each scenario, the clients of duties.h try all six duties.  The last broker is the
+ * coordinator. */
+#include "sim/whole/clients/duties.h"
+#include "sim/whole/scenarios/kit.h"
+
+enum illness { DEAD, STALLED, BEHIND, FULL, READ_ONLY, HANGING };
+
+enum {
+    ILLNESS_MS         = 2 * DUTIES_RESUME_MS,
+    RETURN_MS          = 40000, /* a broker tries a disk that has failed only every 30 s */
+    NARROW_BYTES_PER_S = 16000,
+    BACKLOG_S          = 100,
+};
+
+static uint32_t broker_count;
+
+static void
+start_with_duties(uint32_t brokers)
+{
+    struct buf sections = {0};
+    broker_count        = brokers;
+    open_cluster(brokers, false);
+    duties_configure(&sections);
+    machine_set_sections(ALL_BROKERS, text_of("%.*s", STR_ARG(buf_str(&sections))));
+    start_cluster(brokers);
+    troupe_duties();
+    world_run_for(11000);
+    expect_number(coordinator_at(A), brokers - 1);
+}
+
+static void
+leave_behind(uint32_t broker)
+{
+    const char *body = text_of("%*s", NARROW_BYTES_PER_S, "");
+    for (uint32_t other = 0; other < broker_count; other++)
+        if (other != broker)
+            net_narrow(other, broker, NARROW_BYTES_PER_S);
+    for (uint32_t i = 0; i < BACKLOG_S; i++)
+        hang_up(expect_http(201, broker == A ? B : A, "POST /topics/bulk", body));
+}
+
+static void
+make_ill(uint32_t broker, enum illness illness)
+{
+    switch (illness) {
+    case DEAD:
+        machine_cut_power(broker);
+        break;
+    case STALLED:
+        machine_pause(broker);
+        break;
+    case BEHIND:
+        leave_behind(broker);
+        break;
+    case FULL:
+        disk_set_full(broker, true);
+        break;
+    case READ_ONLY:
+        disk_set_failing(broker, 100);
+        break;
+    case HANGING:
+        disk_set_hanging(broker, true);
+        break;
+    }
+}
+
+static void
+cure_all(void)
+{
+    net_heal_all();
+    for (uint32_t broker = 0; broker < broker_count; broker++) {
+        disk_set_full(broker, false);
+        disk_set_failing(broker, 0);
+        disk_set_hanging(broker, false);
+        machine_resume(broker);
+        if (machine_state(broker) == MACHINE_DOWN)
+            machine_start(broker);
+    }
+}
+
+static void
+expect_work_to_go_on_at(uint32_t well)
+{
+    world_run_for(ILLNESS_MS);
+    expect_that(duties_judge() >= 8);
+    expect_number(coordinator_at(well), well);
+
+    cure_all();
+    expect_within(RETURN_MS, machine_is_coordinator(broker_count - 1));
+    world_run_for(DUTIES_RESUME_MS + 10000);
+    duties_judge();
+    for (uint32_t broker = 0; broker < broker_count; broker++)
+        expect_number(coordinator_at(broker), broker_count - 1);
+}
+
+/* In the third scenario, the wills of the dead broker's devices need a coordinator that works. */
+#define ILLNESS_SCENARIOS(name, illness)                                                           \
+    SCENARIO(work_goes_on_if_the_coordinator_##name)                                               \
+    {                                                                                              \
+        start_with_duties(2);                                                                      \
+        make_ill(B, illness);                                                                      \
+        expect_work_to_go_on_at(A);                                                                \
+    }                                                                                              \
+    SCENARIO(work_goes_on_if_the_other_broker_##name)                                              \
+    {                                                                                              \
+        start_with_duties(2);                                                                      \
+        make_ill(A, illness);                                                                      \
+        expect_work_to_go_on_at(B);                                                                \
+    }                                                                                              \
+    SCENARIO(work_goes_on_if_a_broker_dies_and_the_coordinator_##name)                             \
+    {                                                                                              \
+        start_with_duties(3);                                                                      \
+        make_ill(B, DEAD);                                                                         \
+        make_ill(C, illness);                                                                      \
+        expect_work_to_go_on_at(A);                                                                \
+    }
+
+ILLNESS_SCENARIOS(is_dead, DEAD)
+ILLNESS_SCENARIOS(is_stalled, STALLED)
+ILLNESS_SCENARIOS(is_far_behind, BEHIND)
+ILLNESS_SCENARIOS(has_a_full_disk, FULL)
+ILLNESS_SCENARIOS(has_a_read_only_disk, READ_ONLY)
+ILLNESS_SCENARIOS(has_a_hanging_disk, HANGING)
+
+static void
+expect_slow_syncs_to_change_nothing(uint32_t slow)
+{
+    start_with_duties(2);
+    const char *epoch = member_of(http_begin(A, "GET /cluster", ""), "epoch");
+    disk_set_slow(slow, 5000, 0);
+    for (uint32_t second = 0; second < ILLNESS_MS / 1000; second++) {
+        world_run_for(1000);
+        hang_up(expect_http(200, slow, "GET /readyz", ""));
+        expect_that(machine_is_coordinator(B) && !machine_is_coordinator(A));
+    }
+    expect_http(201, slow, "POST /topics/t", "1");
+    expect_text(member_of(http_begin(A, "GET /cluster", ""), "epoch"), epoch);
+    expect_that(duties_judge() >= 8);
+}
+
+SCENARIO(syncs_of_5_s_at_the_coordinator_change_nothing)
+{
+    expect_slow_syncs_to_change_nothing(B);
+}
+
+SCENARIO(syncs_of_5_s_at_the_other_broker_change_nothing)
+{
+    expect_slow_syncs_to_change_nothing(A);
+}
+
+SCENARIOS_MAIN
