@@ -20,6 +20,7 @@ enum {
     WARNING_MAX_MS  = 20,
     RECHECK_MS      = 50,
     RECOVERY_MS     = 60000,
+    ILLNESS_MS      = 60000,
     DISK_LOSSES_MAX = 2, /* in a run; with more, hardly a promise would be left to check */
     HOUR_MS         = 3600000,
     DAY_S           = 86400,
@@ -38,13 +39,15 @@ struct appointment {
 };
 
 static struct {
-    struct plan plan;
-    struct list calendar;
-    bool        is_on, is_rolling, has_forgotten;
-    uint32_t    broker_count; /* with the one that has joined */
-    uint32_t    disk_losses;
-    uint32_t    retention_s[WORLD_BROKERS_MAX];
-    const char *login;
+    struct plan         plan;
+    struct list         calendar;
+    bool                is_on, is_rolling, has_forgotten;
+    uint32_t            broker_count; /* with the one that has joined */
+    uint32_t            disk_losses;
+    uint32_t            retention_s[WORLD_BROKERS_MAX];
+    const char         *login;
+    uint32_t            ill_with[FAULT_END]; /* a bit for each broker that has this illness */
+    struct appointment *next_fault;
     struct {
         uint32_t side; /* a bit for each broker on one side */
         uint32_t count, left_hours;
@@ -97,6 +100,12 @@ has(enum fault f)
     return plan_has(&faults.plan, f);
 }
 
+static bool
+is_ill(uint32_t broker, enum fault illness)
+{
+    return faults.ill_with[illness] >> broker & 1;
+}
+
 /* ---- the calendar ---- */
 
 static void
@@ -143,7 +152,7 @@ schedule_quietly(uint32_t after_ms, action *act, uint32_t a, uint32_t b)
 static void
 start_when_free(uint32_t broker, uint32_t unused)
 {
-    if (machine_state(broker) != MACHINE_DOWN)
+    if (machine_state(broker) != MACHINE_DOWN || is_ill(broker, FAULT_long_death))
         return;
     for (uint32_t i = 0; i < faults.broker_count; i++) {
         if (faults.next_start[broker].waits_for >> i & 1 && machine_state(i) != MACHINE_DOWN) {
@@ -288,7 +297,8 @@ inject_power_cut(uint32_t broker, uint32_t other)
 static void
 resume_broker(uint32_t broker, uint32_t unused)
 {
-    machine_resume(broker);
+    if (!is_ill(broker, FAULT_long_pause))
+        machine_resume(broker);
 }
 
 static bool
@@ -427,7 +437,7 @@ static void
 resume_all(uint32_t a, uint32_t b)
 {
     for (uint32_t i = 0; i < WORLD_BROKERS_MAX; i++)
-        machine_resume(i);
+        resume_broker(i, 0);
 }
 
 static void
@@ -517,18 +527,26 @@ inject_slow_word(uint32_t broker, uint32_t other)
     return true;
 }
 
+static void
+set_failing(uint32_t broker, uint32_t percent)
+{
+    if (!is_ill(broker, FAULT_read_only))
+        disk_set_failing(broker, percent);
+}
+
 static bool
 inject_bad_commit(uint32_t broker, uint32_t other)
 {
-    disk_set_failing(broker, draw(0, 3) == 0 ? 100 : draw(2, 40));
-    schedule(draw_duration_ms(), disk_set_failing, broker, 0);
+    set_failing(broker, draw(0, 3) == 0 ? 100 : draw(2, 40));
+    schedule(draw_duration_ms(), set_failing, broker, 0);
     return true;
 }
 
 static void
 make_room(uint32_t broker, uint32_t unused)
 {
-    disk_set_full(broker, false);
+    if (!is_ill(broker, FAULT_long_full))
+        disk_set_full(broker, false);
 }
 
 static bool
@@ -808,7 +826,41 @@ inject_any(uint32_t a, uint32_t b)
         }
     }
     /* Some faults follow each other closely, so that the second one meets a recovery. */
-    schedule(draw(0, draw(0, 4) == 0 ? 300 : 2 * faults.plan.gap_ms), inject_any, a, b);
+    faults.next_fault =
+        schedule(draw(0, draw(0, 4) == 0 ? 300 : 2 * faults.plan.gap_ms), inject_any, a, b);
+}
+
+/* An illness begins among the other faults, and outlasts them, so that the brokers that are well
+ * have to do without the ill ones (clients/duties.h). */
+static void
+begin_illness(uint32_t broker, uint32_t unused)
+{
+    enum fault f;
+    do
+        f = (enum fault)draw(0, FAULT_END - 1);
+    while (!(plan_illnesses(&faults.plan) >> f & 1));
+    faults.ill_with[f] |= 1u << broker;
+    world_count(classes[f].counter, 1);
+    if (f == FAULT_hung_sync)
+        disk_set_hanging(broker, true);
+    else if (f == FAULT_long_full)
+        disk_set_full(broker, true);
+    else if (f == FAULT_read_only)
+        disk_set_failing(broker, 100);
+    else if (f == FAULT_long_pause)
+        machine_pause(broker);
+    else
+        machine_cut_power(broker);
+}
+
+/* At least one broker falls ill, and one is spared unless it is alone. */
+static void
+schedule_illnesses(void)
+{
+    uint32_t victim = draw_broker(), spared = draw_other(victim);
+    for (uint32_t i = 0; i < faults.broker_count; i++)
+        if (i == victim || (i != spared && draw(0, 1) == 0))
+            schedule(draw(0, faults.plan.trouble_ms - 1000), begin_illness, i, 0);
 }
 
 void
@@ -858,7 +910,9 @@ faults_begin(void)
 {
     faults.is_on = true;
     machines_watch(on_broker_down);
-    schedule(draw(0, faults.plan.gap_ms), inject_any, 0, 0);
+    faults.next_fault = schedule(draw(0, faults.plan.gap_ms), inject_any, 0, 0);
+    if (plan_illnesses(&faults.plan))
+        schedule_illnesses();
     if (has(FAULT_long_cut))
         schedule(draw(1000, faults.plan.trouble_ms / 3), begin_long_cut, 0, 0);
 }
@@ -882,6 +936,10 @@ void
 faults_end(void)
 {
     world_run_until(is_long_cut_over, NULL, RECOVERY_MS);
+    cancel_appointment(faults.next_fault);
+    if (plan_illnesses(&faults.plan))
+        world_run_for(faults.ill_with[FAULT_hung_sync] ? 2 * ILLNESS_MS : ILLNESS_MS);
+    memset(faults.ill_with, 0, sizeof faults.ill_with);
     faults.is_on = false;
     LIST_EACH(node, &faults.calendar)
     cancel_appointment(LIST_OF(node, struct appointment, in_calendar));
@@ -892,6 +950,7 @@ faults_end(void)
         machine_resume(i);
         disk_set_full(i, false);
         disk_set_failing(i, 0);
+        disk_set_hanging(i, false);
         disk_set_slow(i, 0, 0);
     }
     if (!world_run_until(is_nobody_stopping, NULL, RECOVERY_MS))

@@ -3,17 +3,18 @@
 #include "base/prng.h"
 
 enum family {
-    STOPS   = 1 << 0,
-    KILLS   = 1 << 1,
-    CUTS    = 1 << 2,
-    DELAYS  = 1 << 3,
-    DISKS   = 1 << 4,
-    PLACES  = 1 << 5,
-    CLIENTS = 1 << 6,
-    THREADS = 1 << 7,
-    WEEKS   = 1 << 8,
-    FILES   = 1 << 9,
-    UNDRAWN = 1 << 10, /* only with the option --with or --only */
+    STOPS     = 1 << 0,
+    KILLS     = 1 << 1,
+    CUTS      = 1 << 2,
+    DELAYS    = 1 << 3,
+    DISKS     = 1 << 4,
+    PLACES    = 1 << 5,
+    CLIENTS   = 1 << 6,
+    THREADS   = 1 << 7,
+    WEEKS     = 1 << 8,
+    FILES     = 1 << 9,
+    ILLNESSES = 1 << 10,
+    UNDRAWN   = 1 << 11, /* only with the option --with or --only */
 };
 
 static const struct {
@@ -24,8 +25,8 @@ static const struct {
 #include "sim/whole/faults.def"
 };
 
-/* The percentages add up to 100.  Each run also has the family CLIENTS, and some have THREADS.
- * Some runs with DISKS have FILES, and some with CUTS have WEEKS. */
+/* The percentages add up to 100.  Each run also has the family CLIENTS, and some have THREADS or
+ * ILLNESSES.  Some runs with DISKS have FILES, and some with CUTS have WEEKS. */
 static const struct profile {
     const char *name;
     uint32_t    percent, families;
@@ -103,5 +104,16 @@ plan_draw(uint64_t seed)
         plan.faults |= draw_classes(&r, FILES);
     if (profile->families & CUTS && prng_below(&r, 3) == 0)
         plan.faults |= draw_classes(&r, WEEKS);
+    if (prng_below(&r, 6) == 0)
+        plan.faults |= draw_classes(&r, ILLNESSES);
     return plan;
+}
+
+uint64_t
+plan_illnesses(const struct plan *plan)
+{
+    uint64_t illnesses = 0;
+    for (enum fault f = 0; f < FAULT_END; f++)
+        illnesses |= (uint64_t)(classes[f].family == ILLNESSES) << f;
+    return plan->faults & illnesses;
 }

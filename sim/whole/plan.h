@@ -32,6 +32,9 @@ plan_has(const struct plan *plan, enum fault f)
     return plan->faults >> f & 1;
 }
 
+/* Returns the plan's classes of the family ILLNESSES, with a bit for each. */
+uint64_t plan_illnesses(const struct plan *plan);
+
 const char *fault_class_name(enum fault f);
 /* Returns FAULT_END if no class has this name. */
 enum fault fault_class_of(struct str name);
@@ -42,8 +45,8 @@ void faults_prepare(const struct plan *plan);
 uint32_t faults_retention_ms(uint32_t broker);
 /* From now on, faults of the plan happen at random times while the world runs. */
 void faults_begin(void);
-/* No more faults happen.  Mends the network and the disks, and runs the world until each broker
- * that has ever run listens again. */
+/* No more faults begin.  Lets the illnesses run their course, mends the network and the disks, and
+ * runs the world until each broker that has ever run listens again. */
 void faults_end(void);
 /* Sets the header line, such as "Authorization: Bearer x\r\n", with which the operator of the
  * fault `forget` logs in.  It is borrowed. */

@@ -124,7 +124,7 @@ on_watcher_packet(struct channel *ch, const struct packet *p)
 {
     if (p->type == MQTT_CONNACK && p->reason == 0)
         channel_send(ch, 1,
-                     "SUBSCRIBE qos=1 filter=$alarms/duty/# filter=probe/duty/delay/+ "
+                     "SUBSCRIBE qos=1 filter=$alarms/duty/probe/# filter=probe/duty/delay/+ "
                      "filter=probe/duty/will/+ filter=$share/sentries/probe/duty/share/+");
     if (p->type == MQTT_SUBACK && p->reason > 1)
         channel_end(ch, line_close);
@@ -159,6 +159,7 @@ on_sender_answer(void *sender)
     struct sender *s = sender;
     if (s->caller.status == 201)
         s->errand->accepted_at = cast_now();
+    caller_hang_up(&s->caller); /* an idle connection would not notice a power cut */
 }
 
 static void
@@ -251,6 +252,8 @@ check_errand(struct errand *e)
     int64_t from = e->due_at > duties.changed_at ? e->due_at : duties.changed_at;
     if (e->owed_by == 0 || cast_now() < from + DUTIES_RESUME_MS)
         return;
+    if (e->duty == DUTY_DELAY && incident_find(CLOCK_STEPS, ANY_BROKER, 0, WORLD_NEVER))
+        return;
     duties.checked_count[e->duty] += duties.ill != 0;
     world_count(kinds[e->duty].counter, duties.ill != 0);
     if (e->owed_by & ~e->done_at) {
@@ -272,7 +275,10 @@ check_errands(void *unused)
     duties.ill  = ill;
     duties.well = 0;
     for (struct station *s = duties.station; s < duties.station + WORLD_BROKERS_MAX; s++) {
-        if (ill >> s->broker & 1 || !machine_is_member(s->broker))
+        if (!machine_is_member(s->broker) ||
+            incident_find(NEW_DISKS, 1u << s->broker, 0, WORLD_NEVER))
+            s->well_from = NEVER;
+        if (ill >> s->broker & 1 && s->well_from != NEVER)
             s->well_from = cast_now() + CALM_MS;
         duties.well |= (uint32_t)(cast_now() >= s->well_from) << s->broker;
     }

@@ -121,7 +121,7 @@ rooms_await_hearing(struct caller *c)
     "  FROM message WHERE topic LIKE 'room/_' AND json_valid(body)), "                             \
     "state AS (SELECT topic, CAST(body AS TEXT) ->> 'state' AS state, "                            \
     "  CAST(substr(CAST(headers AS TEXT), instr(CAST(headers AS TEXT), 'alarm-stamp: ') + 13) "    \
-    "  AS INTEGER) AS stamp FROM retained WHERE topic LIKE '$alarms/%') "
+    "  AS INTEGER) AS stamp FROM retained WHERE topic LIKE '$alarms/%/room/%') "
 
 /* A state may have a cause that is newer than the last reading of the log, if a fault has lost
  * that reading.  It is then right, too.  If the newest reading is deleted, a topic has none, even
@@ -147,7 +147,7 @@ rooms_await_hearing(struct caller *c)
 #define REPEATED_STATES                                                                            \
     TABLES "SELECT topic || ' repeats ' || body FROM (SELECT topic, body, body ->> 'state' AS "    \
            "state, lag(body ->> 'state', 1, 'off') OVER (PARTITION BY topic ORDER BY lamport) AS " \
-           "before FROM message WHERE topic LIKE '$alarms/%' AND topic NOT LIKE '%/0') "           \
+           "before FROM message WHERE topic LIKE '$alarms/%/room/%' AND topic NOT LIKE '%/0') "    \
            "WHERE state = before"
 /* A crash may lose the copy of a reading with QoS 0, and the last room has a reading on its way. */
 #define MISSING_COPIES                                                                             \
@@ -158,7 +158,7 @@ rooms_await_hearing(struct caller *c)
 #define REPEATED_COPIES                                                                            \
     TABLES "SELECT topic || ' repeats ' || body FROM message WHERE topic GLOB 'room/*/[023]' "     \
            "GROUP BY topic, body HAVING count(*) > 1"
-#define COUNTS TABLES "SELECT count(*) FROM message WHERE topic LIKE '$alarms/%'"
+#define COUNTS TABLES "SELECT count(*) FROM message WHERE topic LIKE '$alarms/%/room/%'"
 
 struct question {
     const char *rule;

@@ -1,6 +1,7 @@
 /* One random run from its start to its verdict: cast.h describes the phases. */
 #include "sim/whole/clients/agent.h"
 
+#include "sim/whole/clients/duties.h"
 #include "sim/whole/clients/files.h"
 #include "sim/whole/clients/inspect.h"
 #include "sim/whole/rules/judge.h"
@@ -134,6 +135,8 @@ add_sections(uint32_t chosen)
         meters_configure(&sections);
     if (has_troupe(chosen, troupe_rooms))
         rooms_configure(&sections);
+    if (plan_illnesses(cast.plan))
+        duties_configure(&sections);
     CHECK(buf_add(&sections, (struct str){(const uint8_t *)"", 1}) == ERR_OK);
     machine_set_sections(ALL_BROKERS, (const char *)sections.p);
     buf_fini(&sections);
@@ -170,6 +173,8 @@ prepare(struct caller *caller)
             world_trace("the run has the clients \"%s\"", troupes[i].name);
             troupes[i].add();
         }
+    if (plan_illnesses(cast.plan))
+        troupe_duties();
     for (uint64_t end_ms = world_now_ms() + RECOVERY_MS; !agents_are_served(); world_run_for(100))
         if (world_now_ms() > end_ms)
             return false;
@@ -213,6 +218,7 @@ finish(struct caller *caller)
     devices_add_newcomers();
     world_run_for(PROMPT_MS);
     agents_are_served();
+    duties_judge();
     meters_judge(caller);
     rooms_judge();
     editors_judge(caller);
