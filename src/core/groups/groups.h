@@ -236,8 +236,8 @@ void groups_require_record(struct groups *gs, struct mark m);
  * exists, only a turn with `is_asked` sends the report. */
 bool groups_is_report_owed(const struct groups *gs);
 /* Returns true if this broker is the coordinator (the "leader" in the name) beyond doubt, has a
- * report from every reachable broker, and has all records that those reports depend on.  It may
- * then act for the whole cluster. */
+ * first report from every reachable broker, and has all records that those reports depend on.  It
+ * may then act for the whole cluster. */
 bool groups_is_informed_leader(const struct groups *gs);
 
 /* ---- actions for the caller to carry out ---- */

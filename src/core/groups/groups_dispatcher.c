@@ -231,14 +231,14 @@ dispatcher_on_view(struct groups *gs, const struct groups_view *view)
             gs->member[add_member(gs, &view->at[i])].is_reachable = true;
 }
 
-/* Returns true if every reachable member has reported, and no report is still waiting for
- * records. */
+/* Returns true if a report of every reachable member has been applied.  A later report that waits
+ * for records is no different from one that is still on the network.  With a slow disk and steady
+ * traffic there always is one, so it must not hold up the dispatcher. */
 static bool
 has_all_reports(const struct groups *gs)
 {
     for (uint32_t i = 0; i < GROUP_MEMBERS_MAX; i++)
-        if (gs->member[i].is_reachable &&
-            (!gs->member[i].has_reported || gs->member[i].reports.n > 0))
+        if (gs->member[i].is_reachable && !gs->member[i].has_reported)
             return false;
     return true;
 }
@@ -359,13 +359,11 @@ forget_grants(struct groups *gs, uint32_t member)
 /* Applies a report.  Returns false if it has to wait, because records that it depends on have not
  * arrived yet. */
 static bool
-read_report(struct groups *gs, uint32_t member, struct str text)
+read_report(struct groups *gs, uint32_t member, bool is_full_report, struct str text)
 {
-    struct group_member *s              = &gs->member[member];
-    bool                 is_full_report = str_starts(text, STR("r "));
+    struct group_member *s = &gs->member[member];
     struct vector        heads;
     uint64_t             instance, received, id;
-    text = str_cut(text, 2, text.n);
     vector_init(&heads);
     bool is_whole = group_parse_number(&text, &instance) && group_parse_number(&text, &received) &&
                     group_parse_vector(&text, &heads);
@@ -404,7 +402,7 @@ read_reports(struct groups *gs, uint32_t member)
     while (all->n > 0) {
         struct str text = buf_str(all);
         group_parse_number(&text, &bytes);
-        if (!read_report(gs, member, str_cut(text, 0, (size_t)bytes)))
+        if (!read_report(gs, member, str_starts(text, STR("r ")), str_cut(text, 2, (size_t)bytes)))
             return;
         buf_consume(all, all->n - text.n + (size_t)bytes);
     }
@@ -424,8 +422,13 @@ dispatcher_on_report(struct groups *gs, const struct addr *from, struct str text
         (!is_full_report && gs->member[member].reports.n > GROUP_UNREAD_BYTES))
         return; /* the sender is not a member yet, or too many reports wait; it will report again */
     struct buf *all = &gs->member[member].reports;
-    if (is_full_report)
+    /* A full report replaces those that wait only if it need not wait itself.  Otherwise, a
+     * dispatcher whose disk is always some records behind would never apply any. */
+    bool is_applied = is_full_report && read_report(gs, member, true, rest);
+    if (is_applied || all->n > GROUP_UNREAD_BYTES)
         buf_reset(all);
+    if (is_applied)
+        return;
     group_put_number(all, rest.n + 2);
     CHECK(buf_add(all, is_full_report ? STR("r ") : STR("n ")) == ERR_OK);
     CHECK(buf_add(all, rest) == ERR_OK);

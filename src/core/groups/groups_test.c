@@ -463,7 +463,8 @@ a_lost_grant_is_taken_back_while_messages_arrive(void **state)
     assert_int_not_equal(group_lease_token(group(1), (struct mark){8, 1}), 0);
 }
 
-/* Broken if the coordinator trusted a report whose records it does not have yet. */
+/* Broken if the coordinator trusted a report whose records it does not have yet, if that report
+ * held up the other brokers, or if a newer one made the wait start again. */
 static void
 a_report_waits_for_its_records(void **state)
 {
@@ -476,10 +477,18 @@ a_report_waits_for_its_records(void **state)
     read_messages(1, 1);
     group_wait(group(1), 11, 1);
     run(0);
-    assert_int_equal(d->gives, 0);
-    d->known = 5;
-    run(0);
     assert_int_equal(d->gives, 1);
+
+    buf_reset(&text);
+    buf_sayf(&text, "r 1 6 102 0 1 99 6 %llu 4 0 0 0 ", (unsigned long long)group_id(group(0)));
+    groups_on_frame(d->at[0], &d->addr[2], buf_str(&text), d->now);
+    uint32_t wanted = group_wanted_count(group(0));
+    d->known        = 5;
+    run(0);
+    assert_int_equal(group_wanted_count(group(0)), wanted + 1);
+    d->known = 6;
+    run(0);
+    assert_int_equal(group_wanted_count(group(0)), wanted + 4);
     buf_fini(&text);
 }
 
