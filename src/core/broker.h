@@ -340,5 +340,7 @@ struct readiness broker_readiness(const struct broker *b, struct mono now);
 bool broker_has_caught_up(const struct broker *b); /* once, whatever became of its disk since */
 /* Only this broker and its linked peers are ever known to be ill. */
 enum illness broker_illness(const struct broker *b, uint8_t slot);
+/* Is the peer at the other end of this link behind (members/lag.h)? */
+bool broker_is_link_behind(const struct broker *b, uint32_t link);
 
 #endif

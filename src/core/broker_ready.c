@@ -143,6 +143,13 @@ review_lag(struct broker *b)
     readiness_tell(b);
 }
 
+bool
+broker_is_link_behind(const struct broker *b, uint32_t link)
+{
+    return link < b->link_end && b->gossip.link[link].up &&
+           b->lag.behind >> b->gossip.link[link].member & 1;
+}
+
 enum illness
 broker_illness(const struct broker *b, uint8_t slot)
 {

@@ -582,8 +582,10 @@ feed(struct conn *c)
     struct buf   bytes;
     if (mono_since(server_now(c->server), p->fed) >= FEED_REST_MS)
         p->quick = 0;
-    size_t max   = is_fast(p) ? FEED_BYTES : 1;
-    size_t slice = is_fast(p) ? SLICE_BYTES_MAX : FEED_SLOW_BYTES;
+    size_t max              = is_fast(p) ? FEED_BYTES : 1;
+    size_t slice            = is_fast(p) ? SLICE_BYTES_MAX : FEED_SLOW_BYTES;
+    p->queue.prefers_groups = !list_is_empty(&p->queue.group_items) &&
+                              broker_is_link_behind(server_broker(c->server), p->link);
     buf_init(&bytes, 0);
     while (sock_bulk_bytes(c->sock) < max && peer_queue_take(&p->queue, slice, &bytes)) {
         c->server->counters.link_bytes_out += bytes.n;
@@ -683,9 +685,8 @@ send_served(struct conn *c, const struct frame *frame)
                          SEND_PULLED);
     buf_init(&bytes, FRAME_BYTES_MAX);
     bool is_sound = wire_encode(&bytes, frame) == ERR_OK;
-    if (is_sound) {
-        queue(c, buf_str(&bytes), SEND_PULLED);
-    }
+    if (is_sound)
+        queue(c, buf_str(&bytes), frame->kind == FRAME_GROUP ? SEND_GROUP : SEND_PULLED);
     buf_fini(&bytes);
     return is_sound;
 }

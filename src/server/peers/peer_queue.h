@@ -17,15 +17,20 @@
 
 /* The reason for sending a frame. With SEND_PUSH, this broker sends new messages unasked. With
  * SEND_PULLED, the peer has asked for messages that it lacks; this reason also serves for all data
- * frames other than PUSH and LIVE. With SEND_LIVE, the messages are live, that is, not stored.
- * Frames with the same reason are withdrawn together. */
-enum send_reason { SEND_PUSH, SEND_PULLED, SEND_LIVE };
+ * frames other than PUSH, LIVE and GROUP. With SEND_LIVE, the messages are live, that is, not
+ * stored. SEND_GROUP is for GROUP frames, with which the brokers divide their work. Frames with the
+ * same reason are withdrawn together. */
+enum send_reason { SEND_PUSH, SEND_PULLED, SEND_LIVE, SEND_GROUP };
 
 struct peer_queue {
     struct list items;
-    size_t      bytes;  /* bytes that remain to be sent */
-    size_t      at;     /* payload bytes of the first frame that have already left in slices */
-    bool        slices; /* the peer understands PART; the owner of the queue sets this */
+    struct list group_items; /* those of them with SEND_GROUP */
+    size_t      bytes;       /* bytes that remain to be sent */
+    size_t      at;          /* payload bytes of the first frame that have already left in slices */
+    bool        slices;      /* the peer understands PART; the owner of the queue sets this */
+    /* Frames with SEND_GROUP overtake all others that have not begun to leave. The owner sets this
+     * while the peer is behind, since that peer cannot give its work back until it has them. */
+    bool prefers_groups;
 };
 
 /* Initialises an empty queue, with `slices` false. The struct must not be moved afterwards. */

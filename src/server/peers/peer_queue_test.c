@@ -117,12 +117,34 @@ what_waits_can_be_withdrawn(void **state)
     assert_int_equal(blob_bytes_used(), before);
 }
 
+/* Broken if GROUP frames wait behind a backlog, change their order, or interrupt another frame. */
+static void
+group_frames_overtake_only_when_preferred(void **state)
+{
+    struct peer_queue q;
+    struct parts      p   = {0};
+    struct buf        out = {0};
+    (void)state;
+    peer_queue_init(&q);
+    q.slices = true;
+    add(&q, 1, 3 * SLICE_BYTES_MAX, SEND_PUSH);
+    for (uint64_t number = 2; number <= 5; number++)
+        add(&q, number, 10, number % 2 == 1 ? SEND_GROUP : SEND_PUSH);
+    assert_int_equal(carry(&q, &p, &out, 1), 0);
+    q.prefers_groups = true;
+    assert_int_equal(carry(&q, &p, &out, UINT32_MAX), 13524);
+    assert_int_equal(q.bytes, 0);
+    parts_fini(&p);
+    buf_fini(&out);
+}
+
 int
 main(void)
 {
     const struct CMUnitTest test[] = {
         cmocka_unit_test(all_leaves_in_its_order),
         cmocka_unit_test(what_waits_can_be_withdrawn),
+        cmocka_unit_test(group_frames_overtake_only_when_preferred),
     };
     wire_scratch_init(&scratch);
     int failed = cmocka_run_group_tests_name("peer_queue", test, NULL, NULL);
