@@ -8,6 +8,7 @@
 #include "front/past.h"
 #include "io/notify.h"
 #include "server/core_access.h"
+#include "server/dispatch/dispatch.h"
 #include "server/server_private.h"
 
 enum { STOP_POLL_MS = 10 };
@@ -236,6 +237,8 @@ server_begin_stop(struct server *s, enum life why)
     life_enter(&s->life, why);
     l->stop_began = server_now(s);
     enter_phase(s, STOP_FINISH);
+    if (s->dispatch.groups) /* the coordinator must hear at once that our workers want no jobs */
+        dispatch_wake(s);
     server_close_listeners(s);
     loop_timer_set(s->loop, &l->limit, mono_after(l->stop_began, STOP_MS));
     on_poll(s);
