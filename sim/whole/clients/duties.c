@@ -60,7 +60,8 @@ static struct {
     uint32_t             checked_count[DUTY_END];
     const struct errand *missed[DUTY_END];
     web_handler         *other_handler;
-} duties;
+    uint32_t             bound_ms;
+} duties = {.bound_ms = DUTIES_RESUME_MS};
 
 /* ---- results ---- */
 
@@ -92,22 +93,25 @@ static void
 take_job(void *station)
 {
     struct station *s = station;
-    caller_request(&s->worker, s->broker, "POST /groups/duty/take?wait=5", STR(""), 7000);
+    caller_request(&s->worker, s->broker, "POST /groups/duty/take?wait=5&limit=8", STR(""), 7000);
 }
 
 static void
 on_worker_answer(void *station)
 {
-    struct station *s  = station;
-    struct str      id = caller_member(&s->worker, "messages.0.id");
-    char            request[TEXT_BYTES];
-    if (id.n == 0) {
-        cast_later(s->worker.status / 100 == 2 ? 0 : 1000, take_job, s);
-        return;
+    struct station *s = station;
+    struct str      id;
+    char            request[512];
+    int             length = 0;
+    for (uint32_t i = 0; (id = caller_member(&s->worker, "messages.%u.id", i)).n > 0; i++) {
+        note_result(caller_member(&s->worker, "messages.%u.topic", i), ANY_BROKER);
+        length += snprintf(request + length, sizeof request - (size_t)length, "%s%.*s",
+                           i == 0 ? "POST /groups/duty/done?id=" : ",", STR_ARG(id));
     }
-    note_result(caller_member(&s->worker, "messages.0.topic"), ANY_BROKER);
-    snprintf(request, sizeof request, "POST /groups/duty/done?id=%.*s", STR_ARG(id));
-    caller_request(&s->worker, s->broker, request, STR(""), 7000);
+    if (length > 0)
+        caller_request(&s->worker, s->broker, request, STR(""), 7000);
+    else
+        cast_later(s->worker.status / 100 == 2 ? 0 : 1000, take_job, s);
 }
 
 static void
@@ -250,7 +254,7 @@ check_errand(struct errand *e)
     if (duties.ill >> e->broker & 1 && cast_now() - REPLICATION_MS - STEP_MS <= e->accepted_at)
         e->owed_by = 0;
     int64_t from = e->due_at > duties.changed_at ? e->due_at : duties.changed_at;
-    if (e->owed_by == 0 || cast_now() < from + DUTIES_RESUME_MS)
+    if (e->owed_by == 0 || cast_now() < from + duties.bound_ms)
         return;
     if (e->duty == DUTY_DELAY && incident_find(CLOCK_STEPS, ANY_BROKER, 0, WORLD_NEVER))
         return;
@@ -284,6 +288,12 @@ check_errands(void *unused)
     }
     for (uint32_t i = 0; i < duties.errand_count; i++)
         check_errand(&duties.errand[i]);
+}
+
+void
+duties_set_bound(uint32_t ms)
+{
+    duties.bound_ms = ms;
 }
 
 uint32_t

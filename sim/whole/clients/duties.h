@@ -28,6 +28,8 @@ enum { DUTIES_RESUME_MS = 30000 };
 void duties_configure(struct buf *sections);
 /* Starts the clients in a cluster that is whole.  They make errands until the run is finishing. */
 void troupe_duties(void);
+/* Replaces DUTIES_RESUME_MS, for a fault that the promise does not cover. */
+void duties_set_bound(uint32_t ms);
 /* Reports the first missed errand of each duty as a violation.  Returns how many errands had their
  * deadline while a broker was ill, for the duty with the fewest. */
 uint32_t duties_judge(void);

@@ -14,6 +14,7 @@ struct poster {
     uint32_t          lane, home;
     struct message   *message;           /* of the present request */
     struct message   *recent[KEYS_KEPT]; /* with a key, to be repeated */
+    uint32_t          repeat_count;      /* scheduled repeats; a long outage would pile them up */
 };
 
 struct reader {
@@ -76,6 +77,7 @@ static void
 repeat_with_key(void *poster)
 {
     struct poster *p = poster;
+    p->repeat_count--;
     if (!p->caller.is_waiting && cast.phase == PHASE_BUSY)
         send_message(p, p->message, world_chance(50) ? p->caller.broker : cast_any_broker());
 }
@@ -104,9 +106,12 @@ on_posted(void *poster)
     a->answer      = classify_answer(c);
     if (str_to_u64(caller_member(c, "copies"), &copies) && copies > 1)
         a->disks = (uint32_t)copies;
-    if (p->kind == MESSAGE_KEYED && (a->answer != ANSWER_STORED || world_chance(25)))
+    if (p->kind == MESSAGE_KEYED && (a->answer != ANSWER_STORED || world_chance(25)) &&
+        p->repeat_count < KEYS_KEPT) {
+        p->repeat_count++;
         cast_later(c->status == STATUS_NOT_SENT ? 100 : CAST_ONE_OF(0, 30, 300), repeat_with_key,
                    p);
+    }
 }
 
 void

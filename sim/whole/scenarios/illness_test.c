@@ -124,13 +124,16 @@ ILLNESS_SCENARIOS(has_a_full_disk, FULL)
 ILLNESS_SCENARIOS(has_a_read_only_disk, READ_ONLY)
 ILLNESS_SCENARIOS(has_a_hanging_disk, HANGING)
 
+/* A broker that is merely slow keeps its work.  An errand then needs several commits in a row, and
+ * a checkpoint may come between them, so the bound is ten syncs. */
 static void
 expect_slow_syncs_to_change_nothing(uint32_t slow)
 {
     start_with_duties(2);
     const char *epoch = member_of(http_begin(A, "GET /cluster", ""), "epoch");
     disk_set_slow(slow, 5000, 0);
-    for (uint32_t second = 0; second < ILLNESS_MS / 1000; second++) {
+    duties_set_bound(10 * 5000);
+    for (uint32_t second = 0; second < 120; second++) {
         world_run_for(1000);
         hang_up(expect_http(200, slow, "GET /readyz", ""));
         expect_that(machine_is_coordinator(B) && !machine_is_coordinator(A));
