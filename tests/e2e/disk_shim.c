@@ -8,6 +8,7 @@
  *   fsync-waits    fsync and fdatasync wait as long as that stands there; the first that does
  *                  makes the file $DISK_SHIM.waits, so that a test knows that one hangs there
  *   fsync-slow     fsync and fdatasync take 100 ms more
+ *   fsync-crawls   fsync and fdatasync take 5 s more
  *   piece-eio      sync_file_range fails, and no sync says so again
  *   nfs smb fuse   fstatfs says that the folder lies on such a file system */
 #include <dlfcn.h>
@@ -134,6 +135,8 @@ sync_fails(int fd)
     wait_while_told();
     if (says("fsync-slow"))
         usleep(100000);
+    if (says("fsync-crawls"))
+        sleep(5);
     if (!says("fsync-eio"))
         return 0;
     errno = EIO;

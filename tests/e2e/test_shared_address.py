@@ -17,6 +17,7 @@ import time
 import pytest
 
 from cluster import hearsay, wait_for
+from disk import preload
 from fleet import Fleet
 from lan import KEEPALIVED, Lan
 from machines import AS_SERVICE, HAS_USERS, from_guide
@@ -29,11 +30,12 @@ needs_keepalived = pytest.mark.skipif(
 FAILOVER, CLUSTER = "docs/guides/FAILOVER.md", "docs/operation/CLUSTER.md"
 DATA, SHARED = "--data /var/lib/hearsay/data", "192.168.1.10"
 OURS, THEIRS = "etc/keepalived/hearsay.conf", "etc/keepalived/keepalived.conf"
-DEVICES, MOVE_S = 200, 5
+DEVICES, MOVE_S, MOVE_FROM_HANGING_DISK_S = 200, 5, 15
 READY, LACKS_HISTORY = 160, 110  # priorities of keepalived
 # In memory, a disk can be filled, and the syncs of other tests do not delay the broker.
 DISK = "mkdir -p /var/lib/hearsay; mount -t tmpfs -o size=128m,mode=750 disk /var/lib/hearsay"
 FILL = "fallocate -l $(df -B1 --output=avail /var/lib/hearsay | tail -1) /var/lib/hearsay/filler || cat /dev/zero > /var/lib/hearsay/filler || true"
+WITH_SHIM = "export LD_PRELOAD=/run/disk_shim.so DISK_SHIM=/run/disk\n"
 WRITABLE = "/readyz?for=publishes"
 
 
@@ -60,13 +62,14 @@ class Pair:
         lan.point("mqtt.lan", SHARED)
         for host in self.hosts:
             host.run(DISK)
+            preload(host.folder / "run", "disk_shim.c")
         self.first.run("hearsay init --service --tls --host broker1.lan; systemctl start hearsay")
         self.password = add_device_user(self.first, self.house)
         self.first.run(
             f"for _ in $(seq 16); do head -c 750000 /dev/urandom | base64 -w 0; echo; done | hearsay publish {DATA} --topic past --lines"
         )
         set_up, show = from_guide(FAILOVER, "Add a second broker")
-        assert "warning" not in self.first.run(set_up)
+        assert "warning" not in self.first.run(WITH_SHIM + set_up)
         self.changes, self.is_over = [(0, set())], threading.Event()
         threading.Thread(target=self.watch_address, daemon=True).start()
         self.wait_for_holders({self.first})
@@ -105,15 +108,15 @@ class Pair:
         wait_for(lambda: time.sleep(0.2) or self.fleet.served_at(since), 60, "an acknowledgement for each device")
         return self.fleet.served_at(since)
 
-    def record(self, fault, began, moved):
+    def record(self, fault, began, moved, limit_s=MOVE_S):
         served = self.wait_until_served(moved)
         report(f"{fault:46} address {moved - began:4.1f} s    all devices {served - began:4.1f} s")
-        assert 0 < moved - began < MOVE_S, fault
+        assert 0 < moved - began < limit_s, fault
 
-    def check_move(self, fault, cause, to):
+    def check_move(self, fault, cause, to, limit_s=MOVE_S):
         began = time.monotonic()
         cause()
-        self.record(fault, began, self.wait_for_holders({to}))
+        self.record(fault, began, self.wait_for_holders({to}), limit_s)
 
     def wait_for_priority(self, host, priority):
         """The address can move to a host only when its keepalived has noticed that the broker is back."""
@@ -132,6 +135,25 @@ class Pair:
         assert self.changes[-1] == before
 
     # ---- the faults ----
+
+    def slow_down_disk(self):
+        holder, _ = self.roles()
+        with self.address_stays():
+            holder.write("run/disk", "fsync-crawls")
+            for _ in range(4):
+                began = time.monotonic()
+                holder.run(f"hearsay publish {DATA} --topic slow --timeout 60s 1")
+                assert time.monotonic() - began > 5
+            holder.write("run/disk", "")
+
+    def hang_disk(self):
+        holder, other = self.roles()
+        self.check_move(
+            "its disk hangs", lambda: holder.write("run/disk", "fsync-waits"), other, MOVE_FROM_HANGING_DISK_S
+        )
+        with self.address_stays():
+            holder.write("run/disk", "")
+            self.wait_for_priority(holder, READY)
 
     def pull_cable(self):
         holder, other = self.roles()
@@ -263,6 +285,8 @@ class Pair:
 def test_the_address_follows_every_fault(tmp_path):
     # Broken if the address moves late, leaves the only broker that can serve, or a device loses a message, its session or its state.
     with Lan(tmp_path) as lan, contextlib.closing(Pair(lan)) as pair:
+        pair.slow_down_disk()  # these two come first, because a restarted broker has no shim
+        pair.hang_disk()
         pair.pull_cable()
         pair.cut_power()
         pair.kill_broker()
