@@ -23,6 +23,7 @@ OFF = {
     "HearsayNatsStreamsDown": ("hearsay_nats_streams_down", "1x20"),
     "HearsayDiskAlmostFull": ("hearsay_disk_free_bytes", "200000000x20"),
     "HearsayBrokerUnreachable": ("hearsay_links_open", "1x20"),
+    "HearsayMemberIll": ("hearsay_member_ill", "1x20"),
     "HearsayLacksMessages": ("hearsay_lack", "7x20"),
     "HearsayCommitsFail": ("hearsay_commits_failed_total", "0+1x20"),
     "HearsayDamagedBatches": ("hearsay_batches_damaged_total", "0+1x20"),
@@ -41,6 +42,7 @@ OFF = {
     "HearsayLiveMessagesLost": ("hearsay_live_missed_total", "0+1x20"),
 }
 WELL = {
+    "hearsay_member_ill": "0x20",
     'up{job="hearsay"}': "1x20", "hearsay_ready": "1x20", "hearsay_disk_works": "1x20",
     "hearsay_disk_free_bytes": "9000000000x20", "hearsay_members": "3x20", "hearsay_links_open": "2x20",
     "hearsay_lack": "1000-50x20", "hearsay_commits_failed_total": "3x20", "hearsay_batches_damaged_total": "3x20",
