@@ -4,6 +4,7 @@
  * record that never arrives can stop all work groups.  So the measure is time.  The broker notes
  * which messages a member lacks, and waits until the member has these.  That is one *round*.  A
  * member is *behind* from a round that lasts LAG_BEHIND_MS until one ends within LAG_LEVEL_MS.
+ * Rounds overlap, so that a backlog which arises just after the start of one is noticed in time.
  *
  * Each broker judges itself and its linked peers, from their HEADS.  It therefore also notices a
  * peer that does not know of its own lack, for example because that peer refuses a stream. */
@@ -15,14 +16,15 @@
 enum {
     LAG_BEHIND_MS = 15000, /* longer than the default of causal-wait, and than two syncs of 5 s */
     LAG_LEVEL_MS  = 5000,
+    LAG_ROUNDS    = LAG_BEHIND_MS / LAG_LEVEL_MS,
 };
 
 /* A zeroed struct is the initial state.  The index and the bits are slots of the roster. */
 struct lag {
     struct lag_round {
-        struct vector wanted;
+        struct vector wanted; /* empty: the round is not running */
         uint64_t      age_ms;
-    } round[MEMBERS_MAX];
+    } round[MEMBERS_MAX][LAG_ROUNDS];
     uint32_t behind;
     /* While this broker is behind: the peers that had messages for which it waited too long, and
      * those that lacked some of them as well. */

@@ -31,7 +31,7 @@ static uint32_t
 pass_seconds(struct lag_fixture *f, int seconds, uint64_t own_rate, uint64_t peer_rate)
 {
     for (int i = 0; i < seconds; i++) {
-        f->stream->held = f->stream->durable += own_rate;
+        f->stream->held = f->stream->visible = f->stream->durable += own_rate;
         f->stream->known[PEER] += peer_rate;
         f->now = mono_after(f->now, 1000);
         lag_review(&f->lag, &f->journal, PEER_BIT, f->now);
@@ -102,6 +102,35 @@ test_an_own_stall_blames_nobody(void **state)
     close_fixture(&f);
 }
 
+static void
+test_a_backlog_behind_a_slow_round_is_noticed_in_time(void **state)
+{
+    /* Broken if the takeover from a broker that is behind can take longer than the promised 30 s.
+     */
+    (void)state;
+    struct lag_fixture f;
+    open_fixture(&f);
+    assert_int_equal(pass_seconds(&f, 1, 14, 0), 0);
+    assert_int_equal(pass_seconds(&f, 1, 100000, 1), 0);
+    assert_int_equal(pass_seconds(&f, 19, 0, 1), PEER_BIT);
+    close_fixture(&f);
+}
+
+static void
+test_messages_that_wait_for_the_own_disk_are_lacked(void **state)
+{
+    /* Broken if a coordinator keeps its office for the whole of a long disk-timeout. */
+    (void)state;
+    struct lag_fixture f;
+    open_fixture(&f);
+    f.stream->held = f.stream->known[PEER] = 1;
+    for (f.now.ms = 0; f.now.ms <= LAG_BEHIND_MS; f.now.ms += 1000)
+        lag_review(&f.lag, &f.journal, PEER_BIT, f.now);
+    assert_int_equal(f.lag.behind, SELF_BIT);
+    assert_int_equal(f.lag.ahead, PEER_BIT);
+    close_fixture(&f);
+}
+
 int
 main(void)
 {
@@ -110,6 +139,8 @@ main(void)
         cmocka_unit_test(test_a_member_is_behind_until_it_keeps_up),
         cmocka_unit_test(test_removed_and_retired_messages_are_not_lacked),
         cmocka_unit_test(test_an_own_stall_blames_nobody),
+        cmocka_unit_test(test_a_backlog_behind_a_slow_round_is_noticed_in_time),
+        cmocka_unit_test(test_messages_that_wait_for_the_own_disk_are_lacked),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
