@@ -560,6 +560,14 @@ group_request_settle(const struct conn *c, struct group *g, struct str verb,
     if (count == 0)
         return refuse_parameter(refusal,
                                 "id must be the ids of messages, with commas between them");
+    const struct readiness ready =
+        unknown > 0 ? server_readiness(conn_server(c)) : (struct readiness){0};
+    if (ready.is_relieved && !ready.accepts_publishes) {
+        set_refusal(refusal, 507, "disk_full",
+                    "this broker cannot store results, and has given up its leases: take messages "
+                    "at another broker");
+        return false;
+    }
     if (unknown > 0)
         refuse_not_leased(g, s, unknown, first);
     return true;
