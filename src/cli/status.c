@@ -207,7 +207,7 @@ put_ill_members(const struct view *all)
             continue;
         printf("%shealth%s       ", colour_escape(COLOUR_BAD), colour_escape(COLOUR_RESET));
         put(is_behind ? "%.*s is behind, and lacks messages of other brokers: check its network "
-                        "and its log\n"
+                        "and its disk\n"
                       : "%.*s cannot store: its disk is full, fails or hangs\n",
             view_get(&member, "address"));
     }

@@ -240,6 +240,41 @@ def test_a_coordinator_with_a_hanging_disk_is_passed_over(cluster):
     assert ill.http("POST", "/topics/a", "refused").status == 507
 
 
+def test_a_device_that_waits_for_a_hanging_disk_is_let_go(cluster):
+    # Broken if an unanswered publish keeps a device at the ill broker, and holds up its will.
+    pair = Pair(cluster, True, "disk-timeout = 3s\n")
+    with mqtt.Wire(pair.ill) as wire:
+        assert wire.connect(b"sensor", will=b"wills/sensor") == (0, 0)
+        pair.cause("hanging")
+        wire.send(mqtt.packet(0x32, mqtt.text(b"a") + b"\0\1stuck"))
+        wait_for(lambda: pair.well.read_all("wills/%23"), PROMISE_S, "the will")
+
+
+def test_a_share_repeats_no_unstored_message_after_the_cure(cluster):
+    # Broken if the member at the ill broker later gets QoS 0 messages that the other member has had.
+    pair = Pair(cluster, True)
+    at_ill, at_well = Duties(pair, []).members
+    cure = pair.cause("full")
+    cluster.wait_coordinator(pair.well, [pair.well])
+    for i in range(20):
+        pair.well.publish("orders", "stored")
+    assert all(next_order(at_well) == b"stored" for _ in range(20))
+    for i in range(20):
+        assert pair.ill.http("POST", "/topics/orders?acks=0", "unstored").status == 200
+    assert all(next_order(at_well) == b"unstored" for _ in range(20))
+    cure()
+    pair.wait_until_well()
+    for i in range(128):
+        pair.well.publish("orders", "cured")
+    assert next_order(at_ill) == b"cured"
+
+
+def next_order(member):
+    while (payload := member.next().payload) == b"probe":
+        pass
+    return payload
+
+
 @pytest.fixture(scope="module")
 def playwright():
     """A fixture of this scope runs outside the namespace, where npm reaches its registry."""

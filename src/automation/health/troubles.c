@@ -153,12 +153,13 @@ check_members(struct troubles *t, const struct cluster_view *view)
             note_fault(t, make_subject(BROKERS, name, m->able ? "replication" : "gone"),
                        m->able ? BEHIND_S : OUTAGE_S,
                        "The broker %s is behind, and lacks messages of other brokers: check its "
-                       "network and its log.",
+                       "network and its disk.",
                        name);
         else if (!m->self && !m->able)
-            note_fault(t, make_subject(BROKERS, name, "gone"), OUTAGE_S,
-                       "The broker %s cannot serve: its disk is full or fails, or it is not ready.",
-                       name);
+            note_fault(
+                t, make_subject(BROKERS, name, "gone"), OUTAGE_S,
+                "The broker %s cannot serve: its disk is full, fails or hangs, or it is not ready.",
+                name);
     }
 }
 

@@ -268,7 +268,7 @@ find_starvation(const struct server *s, const struct group *g)
 {
     if (server_readiness(s).are_jobs_late)
         return "its messages are late, because this broker or the coordinator is behind: check "
-               "the network between the brokers";
+               "its network and its disk";
     if (mono_since(server_now(s), group_status(g)->arrived_at) > STATUS_AGE_MS_MAX)
         return "no coordinator hands out its messages: look for a member that is not able";
     return NULL;

@@ -296,7 +296,7 @@ detail_of(const struct server *s, const struct readiness *r, char *text, size_t 
         return text;
     case READINESS_FULL:
     case READINESS_DISK:
-        return r->disk_hangs ? "the disk hangs: a write has not ended within disk-timeout"
+        return r->disk_hangs ? "the disk has not answered within disk-timeout: check it"
                              : "the disk is full or refuses writes; reading continues";
     case READINESS_STREAMS:
         return r->stream_problem;

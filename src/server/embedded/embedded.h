@@ -169,6 +169,10 @@ const struct vector *order_after(struct conn *c);
 void order_wait(struct conn *c);
 /* Lets those connections try again, after stored publishes have been answered. */
 void order_resume(struct server *s);
+/* Closes the connections that have an unanswered stored publish.  On a hanging disk, their wills
+ * and later messages would wait without end, and their clients would not turn to a healthy broker.
+ */
+void order_close_waiting(struct server *s);
 
 /* ---- key_wait.c ---- */
 

@@ -70,3 +70,12 @@ order_resume(struct server *s)
         list_push_back(&s->conns.busy, node);
     }
 }
+
+void
+order_close_waiting(struct server *s)
+{
+    uint32_t at = 0;
+    for (struct conn *c; (c = pool_next(&s->conns.pool, &at));)
+        if (!is_answered(s->embedded, c->serial))
+            conn_close(c);
+}

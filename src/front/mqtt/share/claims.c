@@ -105,9 +105,8 @@ claims_on_progress(struct mqtt_share *s)
 
 /* ---- this broker's claim ---- */
 
-/* The log of an ill broker lacks the new messages, so they would wait in its slots. */
-static bool
-is_better_served_elsewhere(const struct mqtt_share *s)
+bool
+claims_are_left_to_peer(const struct mqtt_share *s)
 {
     for (uint32_t i = 0; i < peers_of(s)->count; i++)
         if (peers_of(s)->at[i].is_able && claim_of(s, i).members > 0)
@@ -122,7 +121,7 @@ count_members(const struct mqtt_share *s)
     uint32_t               n        = 0;
     const struct partners *partners = server_partners(s->server);
     if (s->is_work || server_stop_phase(s->server) != STOP_NONE ||
-        (partners && !partners->is_active) || is_better_served_elsewhere(s))
+        (partners && !partners->is_active) || claims_are_left_to_peer(s))
         return 0;
     for (uint32_t i = 0; i < s->count; i++)
         n += s->member[i]->conn && !conn_is_broken(s->member[i]->conn) &&

@@ -87,6 +87,9 @@ struct claims {
 /* Counts the local members, claims this broker's part of the slots, and activates the slots for
  * which that is safe.  The function neither sends nor delivers, but schedules both if necessary. */
 void claims_update(struct mqtt_share *s);
+/* Is this broker ill, while an able peer has members?  The log of an ill broker lacks the new
+ * messages, so they would wait in its slots. */
+bool claims_are_left_to_peer(const struct mqtt_share *s);
 /* Schedules a status to all peers, and returns its serial for claims_is_answered(). */
 uint64_t claims_ask(struct mqtt_share *s);
 /* Has this broker caught up after its start, and has every present peer answered this serial? */

@@ -230,6 +230,10 @@ share_deliver(struct mqtt_share *s)
         return;
     if (s->claims.link_ups != share_link_ups(s->server))
         claims_update(s); /* the messages of a new peer may arrive before its status */
+    if (s->claims.own.slots == 0 && claims_are_left_to_peer(s)) {
+        share_close_reader(s); /* or else it would collect live messages that the peer delivers */
+        return;
+    }
     while ((to = choose_member(s, &next)) && prepare_reader(s, to) && s->reader.slots != 0 &&
            s->progress.held_count < CUSTODY_HELD_MAX &&
            server_pull(s->reader.owner, s->reader.sub, &e)) {
