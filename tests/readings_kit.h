@@ -1,5 +1,5 @@
 /* readings_kit.h - files of statistics without a log, under a clock that the test sets, and the
- * frames between them.  For the tests in src/store/statistics. */
+ * frames between them.  For the tests in src/history/store. */
 #ifndef TESTS_READINGS_KIT_H
 #define TESTS_READINGS_KIT_H
 

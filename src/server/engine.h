@@ -1,7 +1,7 @@
 /* engine.h - the interface between the server and the engine that stores its messages.
  *
  * A broker can keep its messages in two ways. The engine `embedded` uses core and the store, and
- * replicates between Hearsay brokers. The engine `jetstream` (server/jetstream/) uses a NATS
+ * replicates between Hearsay brokers. The engine `jetstream` (src/jetstream/) uses a NATS
  * cluster. An engine stores published messages, and finds the messages that subscriptions want. The
  * server does everything that is the same for both: connections, logins and rights, limits,
  * counters, and the order of work in a turn of the loop.
