@@ -52,7 +52,7 @@ $(BUILD)/lib/hearsay.pc: # each time: `prefix` may be another one now
 	    'Libs.private: $(LLHTTP_LIBS)' >$@
 
 # The manual: each page is what the program says of its own tables.
-COMMANDS = $(shell sed -n 's/^COMMAND.\([a-z]*\),.*/\1/p' src/cli/commands.def)
+COMMANDS = $(shell sed -n 's/^[A-Z_]*COMMAND.\([a-z]*\),.*/\1/p' src/cli/commands.def)
 PAGES    = $(addprefix $(BUILD)/man/,hearsay.1 $(COMMANDS:%=hearsay-%.1) hearsay.conf.5 libhearsay.3)
 $(BUILD)/man/hearsay.1: $(BUILD)/hearsay
 	@mkdir -p $(@D)

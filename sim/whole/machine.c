@@ -4,7 +4,7 @@
 
 #include "base/mem.h"
 #include "front/take.h"
-#include "cli/layers.h"
+#include "front/layer.h"
 #include "server/server.h"
 #include "sim/whole/os/fs.h"
 #include "sim/whole/os/tcp.h"
@@ -13,6 +13,13 @@
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
+
+/* The layers are those of src/cli/layers.c, which would bring all commands along. */
+extern const struct layer history_layer, bridge_layer, automation_layer;
+
+static const struct layer *const layers[] = {&history_layer, &bridge_layer, &automation_layer,
+                                             NULL};
+static const struct broker_parts parts    = {.layers = layers};
 
 enum { OPTIONS_MAX = 32, BROKER_NETWORK = 0x0a000000 /* 10.0.0.0 */ };
 
@@ -151,7 +158,7 @@ run_broker(void *ctx)
     }
     config.version       = "simulated";
     struct endpoint self = server_await_name(&config);
-    config.parts         = &program_parts;
+    config.parts         = &parts;
     if (server_open(&server, &config, &self, &problem) != ERR_OK) {
         tracef(TRACE_ERROR, "%.*s", STR_ARG(buf_str(&problem)));
         process_exit(EXIT_FAILURE);

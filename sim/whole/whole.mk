@@ -13,7 +13,7 @@ WHOLE_LINK     = $(BUILD)/libwhole.a $(WHOLE_RENAMED) $(call lib_of,codec llhttp
 # The simulator starts the product, which calls the simulator.  libuv is left out on purpose.
 WHOLE_LIBS     = -Wl,--start-group $(WHOLE_LINK) -Wl,--end-group $(filter-out -luv,$(LIBS)) -ljansson
 
-$(BUILD)/libwhole.a: $(WHOLE_OBJECTS) $(BUILD)/src/cli/layers.o
+$(BUILD)/libwhole.a: $(WHOLE_OBJECTS)
 	rm -f $@ && $(AR) rcs $@ $^
 $(BUILD)/libcalls.a: $(WHOLE_CALLS)
 	rm -f $@ && $(AR) rcs $@ $^

@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "base/text.h"
 #include "cli/find_broker.h"
+#include "cli/layers.h"
 #include "cli/local_admin.h"
 
 #include <errno.h>
@@ -244,4 +245,15 @@ cli_now_ms(void)
     struct timespec t;
     clock_gettime(CLOCK_MONOTONIC, &t);
     return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000;
+}
+
+bool
+cli_check_reading_options(const struct options *o, const char *const *names)
+{
+    for (; !program_commands.readings && *names; names++)
+        if (options_value(o, *names)->count > 0) {
+            cli_sayf(o, "--%s needs the layer history" CLI_LACKS_IT "\n", *names);
+            return false;
+        }
+    return true;
 }

@@ -1,7 +1,7 @@
 /* `hearsay delete`: deletes messages at all brokers, and reports where their bytes are gone. */
 #include "base/hash.h"
-#include "cli/history/correction.h"
-#include "cli/history/delete_preview.h"
+#include "cli/correction.h"
+#include "cli/layers.h"
 #include "cli/print/progress.h"
 #include "cli/print/view.h"
 
@@ -53,6 +53,7 @@ static const struct command_line usage = {
         "  hearsay delete --topic 'lamps/#' --retained\n",
     CLI_ROWS(rows),
 };
+static const char *const reading_options[] = {"readings", "field", "since", "until", NULL};
 
 struct request {
     struct buf          path, ids; /* zero-terminated */
@@ -246,6 +247,23 @@ send_request(struct hearsay *h, struct request *r, bool is_dry_run, struct view 
     return EXIT_ERROR;
 }
 
+/* Returns true if statistics would be deleted.  The brokers may have a layer that we lack. */
+static bool
+preview_series(FILE *to, const struct view *answer)
+{
+    struct json_value item;
+    struct view       loss;
+    if (program_commands.readings)
+        return program_commands.readings->preview_series(to, answer);
+    for (struct str rest = view_items(view_get(answer, "statistics"));
+         view_next(&rest, &item) && view_open(&loss, item.raw);)
+        if (view_count(&loss, "count") > 0 || view_get(&loss, "problem")) {
+            fprintf(to, "Any statistics of these topics would be deleted, too.\n");
+            return true;
+        }
+    return false;
+}
+
 static void
 print_count(FILE *to, FILE *details, const struct request *r, const struct view *answer,
             const char *ending)
@@ -260,7 +278,7 @@ print_count(FILE *to, FILE *details, const struct request *r, const struct view 
     fflush(to);
     if (r->is_messages_only)
         fprintf(details, "The statistics would stay.\n");
-    bool has_series = !r->is_retained && delete_preview_print(details, answer);
+    bool has_series = !r->is_retained && preview_series(details, answer);
     if (count + delayed == 0 && !has_series && r->ids.n == 0 && r->before[0] == '\0')
         fprintf(stderr, "hearsay " NAME ": nothing matches at this broker; 'hearsay topics' lists "
                         "the topics, and a filter such as 'home/#' includes subtopics\n");
@@ -310,7 +328,8 @@ run_request(struct hearsay *h, const struct options *o, struct request *r)
         FILE *to      = is_dry_run || !asks ? stdout : stderr;
         FILE *details = is_dry_run && !isatty(STDOUT_FILENO) ? stderr : to;
         if (r->is_readings)
-            delete_preview_print_readings(to, details, &answer, is_dry_run ? "would" : "will");
+            program_commands.readings->preview_readings(to, details, &answer,
+                                                        is_dry_run ? "would" : "will");
         else
             print_count(to, details, r, &answer,
                         r->is_retained ? "would be cleared" : "would be deleted");
@@ -343,6 +362,8 @@ cli_delete(int argc, char **argv)
     int            code = options_parse(&o, &usage, argc, argv);
     if (code >= 0)
         return code;
+    if (!cli_check_reading_options(&o, reading_options))
+        return EXIT_USAGE;
     buf_init(&r.path, 0);
     buf_init(&r.ids, 0);
     const char     *wrong = read_request(&o, &r);

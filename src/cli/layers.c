@@ -7,3 +7,11 @@ static const struct layer *const layers[] = {&history_layer, &bridge_layer, &aut
                                              NULL};
 
 const struct broker_parts program_parts = {layers, &engine_jetstream};
+
+extern const struct layer_command  history_commands[], automation_commands[];
+extern const struct layer_readings history_readings;
+extern const struct layer_backups  history_backups;
+
+static const struct layer_command *const tables[] = {history_commands, automation_commands, NULL};
+
+const struct command_parts program_commands = {tables, &history_readings, &history_backups};

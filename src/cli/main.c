@@ -3,6 +3,7 @@
 #include "cli/cli.h"
 #include "cli/args/complete.h"
 #include "cli/args/manual.h"
+#include "cli/layers.h"
 
 #include <signal.h>
 #include <stdio.h>
@@ -11,10 +12,11 @@
 static const struct {
     const char *name;
     int (*run)(int argc, char **argv);
-    const char *help;
+    const char *help, *layer; /* a layer's command has no `run` */
 } command[] = {
 #define GROUP(title)
-#define COMMAND(name, help) {#name, cli_##name, help},
+#define COMMAND(name, help) {#name, cli_##name, help, NULL},
+#define LAYER_COMMAND(name, layer, help) {#name, NULL, help, #layer},
 #include "cli/commands.def"
 #undef COMMAND
 #undef GROUP
@@ -61,13 +63,27 @@ own_name(const char *name)
 }
 
 static int
+run_command(unsigned index, int argc, char **argv)
+{
+    if (command[index].run)
+        return command[index].run(argc, argv);
+    for (const struct layer_command *const *table = program_commands.tables; *table; table++)
+        for (const struct layer_command *c = *table; c->name; c++)
+            if (strcmp(c->name, command[index].name) == 0)
+                return c->run(argc, argv);
+    fprintf(stderr, "hearsay: the command '%s' needs the layer %s" CLI_LACKS_IT "\n",
+            command[index].name, command[index].layer);
+    return EXIT_USAGE;
+}
+
+static int
 run(const char *name, int argc, char **argv)
 {
     const char *all[COMMANDS];
     for (unsigned i = 0; i < COMMANDS; i++) {
         all[i] = command[i].name;
         if (strcmp(name, command[i].name) == 0)
-            return command[i].run(argc, argv);
+            return run_command(i, argc, argv);
     }
     if (name[0] == '-') {
         fprintf(stderr,
@@ -103,7 +119,7 @@ complete(int count, char **word)
             all[0]     = word[0];
             all[1]     = flag;
             memcpy(all + 2, word + 1, ((size_t)count - 1) * sizeof *all);
-            int code = command[i].run(count + 1, all);
+            int code = run_command(i, count + 1, all);
             mem_free(all);
             return code;
         }

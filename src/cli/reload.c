@@ -1,5 +1,6 @@
 /* `hearsay reload`: does what SIGHUP does, and prints the result. */
 #include "cli/cli.h"
+#include "cli/layers.h"
 #include "cli/print/view.h"
 
 #include <stdio.h>
@@ -19,6 +20,7 @@ static const struct command_line usage = {
     .examples = "  hearsay reload --data data\n",
     CLI_ROWS(rows),
 };
+static const char *const reading_options[] = {"shrink-statistics", NULL};
 
 /* Warnings go to standard error. */
 static void
@@ -51,6 +53,8 @@ cli_reload(int argc, char **argv)
     int            code = options_parse(&o, &usage, argc, argv);
     if (code >= 0)
         return code;
+    if (!cli_check_reading_options(&o, reading_options))
+        return EXIT_USAGE;
     struct hearsay *h = cli_open(&o, NAME);
     if (!h)
         return EXIT_USAGE;

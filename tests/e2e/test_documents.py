@@ -178,7 +178,7 @@ def test_the_documents_know_what_there_is():
     for number, name in rows("src/codec/wire.def", r'^X\(\w+, (\d+), "(\w+)"'):
         assert f"\n{number}. {name}: " in peer, name
     words = "".join(source(name) for name in documents())
-    for name in rows("src/cli/commands.def", r"^COMMAND\((\w+)"):
+    for name in rows("src/cli/commands.def", r"^(?:LAYER_)?COMMAND\((\w+)"):
         assert f"hearsay {name}" in words, f"no document has hearsay {name}"
     known = set(rows("src/server/metrics.def", r"^[A-Z]+\((\w+)")) | set(rows("include/hearsay.h", r"\bhearsay_(\w+)"))
     known |= set(rows("src/jetstream/metrics.def", r"^[A-Z]+\((\w+)"))

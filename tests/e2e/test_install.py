@@ -88,7 +88,7 @@ def test_what_is_installed(place, tmp_path):
                    for top, _, files in os.walk(place.prefix) for f in files)
     version = run(os.path.join(place.prefix, "bin", "hearsay"), "--version").split()[1]
     abi = "0.1"  # Programs that were linked with version 0.1.0 look for this name.
-    commands = re.findall(r"^COMMAND\((\w+)", open(os.path.join(ROOT, "src/cli/commands.def")).read(), re.M)
+    commands = re.findall(r"^(?:LAYER_)?COMMAND\((\w+)", open(os.path.join(ROOT, "src/cli/commands.def")).read(), re.M)
     assert found == sorted(["bin/hearsay", *(f"share/man/man1/hearsay{c}.1" for c in ["", *(f"-{c}" for c in commands)]),
                             "share/man/man3/libhearsay.3", "share/man/man5/hearsay.conf.5",
                             "share/bash-completion/completions/hearsay", "share/zsh/site-functions/_hearsay",

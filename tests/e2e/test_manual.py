@@ -16,7 +16,7 @@ def names(path, pattern):
         return re.findall(pattern, f.read(), re.M)
 
 
-COMMANDS = names("src/cli/commands.def", r"^COMMAND\((\w+)")
+COMMANDS = names("src/cli/commands.def", r"^(?:LAYER_)?COMMAND\((\w+)")
 HEADER = ["awk", "-f", "tools/libhearsay.awk", "include/hearsay.h"]
 
 

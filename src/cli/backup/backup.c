@@ -5,6 +5,7 @@
 #include "cli/backup/rotation.h"
 #include "cli/backup/space_guard.h"
 #include "cli/cli.h"
+#include "cli/layers.h"
 #include "cli/data/data_file.h"
 #include "cli/find_broker.h"
 #include "cli/local_admin.h"
@@ -52,6 +53,7 @@ static const struct command_line usage = {
                     "  hearsay backup - | ssh host 'cat > broker.db'\n",
     CLI_ROWS(rows),
 };
+static const char *const reading_options[] = {"no-readings", NULL};
 
 static bool
 send_to_stdout(int fd, bool quiet)
@@ -279,6 +281,8 @@ cli_backup(int argc, char **argv)
     int              code = options_parse(&o, &usage, argc, argv);
     if (code >= 0)
         return code;
+    if (!cli_check_reading_options(&o, reading_options))
+        return EXIT_USAGE;
     if (!find_broker_folder(&o))
         return EXIT_USAGE;
     if (options_value(&o, "rotate")->flags > 0)

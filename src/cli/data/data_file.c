@@ -1,6 +1,7 @@
 #include "cli/data/data_file.h"
 
 #include "base/big_endian.h"
+#include "cli/layers.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -54,11 +55,25 @@ finish_step(struct data_file *d, const char *path, enum err e, struct buf *probl
 
 /* ---- opening and checking ---- */
 
+static bool
+open_log(struct data_file *d, const char *path, enum whole_use use)
+{
+    char       statistics[PATH_MAX];
+    struct buf problem = {0};
+    enum err   e       = whole_open(&d->whole, path, use, &problem);
+    if (e == ERR_OK && !program_commands.backups &&
+        (data_file_find_statistics(path, statistics) || whole_has_statistics(d->whole))) {
+        buf_sayf(&problem, "its statistics need the layer history" CLI_LACKS_IT);
+        data_file_close(d);
+        e = ERR_INVALID;
+    }
+    return finish_step(d, d->path, e, &problem);
+}
+
 bool
 data_file_open(struct data_file *d, const char *command, const char *given, bool is_quiet)
 {
     struct stat st;
-    struct buf  problem;
     size_t      n = strlen(given);
     *d            = (struct data_file){.command = command, .is_quiet = is_quiet};
     bool is_there = stat(given, &st) == 0, is_dir = is_there && S_ISDIR(st.st_mode);
@@ -75,9 +90,7 @@ data_file_open(struct data_file *d, const char *command, const char *given, bool
         fprintf(stderr, "hearsay %s: %s: %s\n", command, given, strerror(ENAMETOOLONG));
         return false;
     }
-    buf_init(&problem, 0);
-    return finish_step(d, d->path, whole_open(&d->whole, d->path, WHOLE_SHARED, &problem),
-                       &problem);
+    return open_log(d, d->path, WHOLE_SHARED);
 }
 
 void
@@ -107,11 +120,10 @@ data_file_find_statistics(const char *log, char path[PATH_MAX])
 bool
 data_file_check_statistics(struct data_file *d, const char *path, bool is_backup)
 {
-    struct buf problem = {0};
-    return finish_step(d, d->path,
-                       bundle_check(path, is_backup ? BUNDLE_BLOCKS : BUNDLE_PAGES, on_fault, d,
-                                    &d->statistics, &problem),
-                       &problem);
+    struct buf                  problem = {0};
+    const struct layer_backups *layer   = program_commands.backups;
+    return !layer ||
+           finish_step(d, d->path, layer->check(d, path, is_backup, on_fault, &problem), &problem);
 }
 
 /* ---- copies ---- */
@@ -123,7 +135,8 @@ data_file_copy_bytes(const struct data_file *from)
     char        statistics[PATH_MAX];
     uint64_t    want = whole_bytes(from->whole);
     if (data_file_find_statistics(from->path, statistics) && stat(statistics, &st) == 0) {
-        uint64_t omitted = from->omits_readings ? bundle_block_bytes(statistics) : 0;
+        uint64_t omitted =
+            from->omits_readings ? program_commands.backups->reading_bytes(statistics) : 0;
         want += (uint64_t)st.st_size > omitted ? (uint64_t)st.st_size - omitted : 0;
     }
     return want;
@@ -146,42 +159,6 @@ has_room(const struct data_file *from, const struct new_file *to)
     return false;
 }
 
-static void
-ignore_fault(void *ctx, const char *line)
-{
-    (void)ctx, (void)line;
-}
-
-/* Damaged statistics are left out, because the log is most in need of a copy on a failing disk. */
-static enum err
-add_statistics(struct data_file *from, const char *statistics, const struct new_file *to,
-               bool accept_damage, struct buf *problem)
-{
-    struct bundle_report found = {0};
-    enum err e = from->omits_readings ? ERR_OK : bundle_pack(statistics, to->temp, problem);
-    bool     has_lost_blocks = e == ERR_CORRUPT;
-    if (from->omits_readings || has_lost_blocks) {
-        buf_reset(problem);
-        e = bundle_pack_rows(statistics, to->temp, problem);
-    }
-    if (e == ERR_OK)
-        e = bundle_check(to->temp, BUNDLE_ROWS, ignore_fault, NULL, &found, problem);
-    bool is_left_out = e == ERR_CORRUPT || (found.faults > 0 && !accept_damage);
-    if (is_left_out)
-        e = bundle_unpack(to->temp, statistics, false, problem);
-    from->has_lost_rows =
-        is_left_out || has_lost_blocks || found.faults > 0 || bundle_may_lack_rows(statistics);
-    progress_clear(&from->progress);
-    if (from->has_lost_rows)
-        fprintf(stderr,
-                "hearsay %s: warning: '%s' %s. Keep your earlier backups, and check the disk\n",
-                to->command, statistics,
-                is_left_out       ? "is damaged, so the copy has the log, but no statistics"
-                : has_lost_blocks ? "is damaged, so the copy has its sums, but no single readings"
-                                  : "was damaged, so the statistics in the copy may lack rows");
-    return e;
-}
-
 static bool
 copy_database(struct data_file *from, const struct new_file *to, bool accept_damage)
 {
@@ -190,8 +167,9 @@ copy_database(struct data_file *from, const struct new_file *to, bool accept_dam
     buf_init(&problem, 0);
     char     statistics[PATH_MAX];
     enum err e = whole_copy(from->whole, to->temp, &w, &problem);
-    if (e == ERR_OK && data_file_find_statistics(from->path, statistics))
-        e = add_statistics(from, statistics, to, accept_damage, &problem);
+    if (e == ERR_OK && program_commands.backups &&
+        data_file_find_statistics(from->path, statistics))
+        e = program_commands.backups->pack(from, statistics, to, accept_damage, &problem);
     return finish_step(from, to->path, e, &problem);
 }
 
@@ -245,16 +223,12 @@ data_file_copy(struct data_file *d, struct data_file *from, struct new_file *to,
     *d = (struct data_file){.command = to->command, .is_quiet = to->is_quiet};
     snprintf(d->path, sizeof d->path, "%s", from ? from->path : "standard input");
     buf_init(&problem, 0);
-    bool needs_mending = !from && bundle_needs_mending(to->temp);
+    const struct layer_backups *layer         = program_commands.backups;
+    bool                        needs_mending = !from && layer && layer->needs_mending(to->temp);
     if (needs_mending &&
-        !finish_step(d, d->path, bundle_mend(to->temp, accept_damage, &problem), &problem))
+        !finish_step(d, d->path, layer->mend(to->temp, accept_damage, &problem), &problem))
         return false;
-    buf_init(&problem, 0);
-    bool is =
-        finish_step(d, d->path,
-                    whole_open(&d->whole, to->temp, from ? WHOLE_COPIED : WHOLE_ALONE, &problem),
-                    &problem) &&
-        data_file_check(d);
+    bool is = open_log(d, to->temp, from ? WHOLE_COPIED : WHOLE_ALONE) && data_file_check(d);
     data_file_close(d);
     is = is && (d->found.faults > 0 || data_file_check_statistics(d, to->temp, true));
     d->found.faults += d->statistics.faults;

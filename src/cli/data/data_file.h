@@ -6,9 +6,9 @@
 #ifndef CLI_DATA_DATA_FILE_H
 #define CLI_DATA_DATA_FILE_H
 
+#include "cli/args/options.h"
 #include "cli/data/new_file.h"
 #include "cli/print/progress.h"
-#include "history/store/bundle.h"
 #include "store/whole/whole.h"
 
 #include <limits.h>
@@ -28,6 +28,25 @@ struct data_file {
     bool                 is_quiet;       /* suppresses the progress line */
     bool                 has_lost_rows;  /* damage may have kept statistics out of its last copy */
     bool                 omits_readings; /* set by the caller: its copies get only the rows */
+};
+
+/* How a layer takes part in backups.  A program without this table (cli/layers.h) refuses to open a
+ * log that comes with statistics.  All texts are paths. */
+struct layer_backups {
+    /* Does the work of data_file_check_statistics(). */
+    enum err (*check)(struct data_file *d, const char *path, bool is_backup,
+                      void (*fault)(void *d, const char *line), struct buf *problem);
+    uint64_t (*reading_bytes)(const char *statistics); /* what `omits_readings` saves */
+    /* Adds the statistics to a copy of the log, and sets from->has_lost_rows. */
+    enum err (*pack)(struct data_file *from, const char *statistics, const struct new_file *to,
+                     bool accept_damage, struct buf *problem);
+    /* A backup with damage in the pages of its statistics is mended before SQLite opens it. */
+    bool (*needs_mending)(const char *backup);
+    enum err (*mend)(const char *backup, bool may_omit, struct buf *problem);
+    /* These get the options of `hearsay restore`.  unpack() moves the statistics out of the copy,
+     * into their own file. */
+    void (*announce_replacement)(const struct options *o, const char *log, const char *backup);
+    bool (*unpack)(const struct options *o, const struct new_file *to);
 };
 
 /* Initialises `d`, and opens a database for reading.  The database's broker may be running: each

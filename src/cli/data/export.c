@@ -5,7 +5,8 @@
 #include "cli/args/range_options.h"
 #include "cli/cli.h"
 #include "cli/data/csv_cell.h"
-#include "cli/history/export_history.h"
+#include "cli/data/sink.h"
+#include "cli/layers.h"
 #include "cli/data/new_file.h"
 #include "cli/print/plain.h"
 #include "cli/print/progress.h"
@@ -50,6 +51,7 @@ static const struct command_line usage = {
                     "  hearsay export --history --topic 'home/#' --since 1y readings.csv\n",
     CLI_ROWS(rows),
 };
+static const char *const reading_options[] = {"history", "line-protocol", NULL};
 
 enum { OUT_BYTES = 64 << 10 };
 
@@ -208,6 +210,8 @@ cli_export(int argc, char **argv)
     int             code = options_parse(&o, &usage, argc, argv);
     if (code >= 0)
         return code;
+    if (!cli_check_reading_options(&o, reading_options))
+        return EXIT_USAGE;
     struct range_options part;
     if (!range_options_read(&part, &o) ||
         !range_options_read_bound(&o, "since", part.since, &part.range.since))
@@ -225,8 +229,9 @@ cli_export(int argc, char **argv)
     buf_init(&to.out, 0);
     to.file        = has_file ? &file : NULL;
     to.is_terminal = !has_file && isatty(STDOUT_FILENO);
-    code           = options_flag(&o, "history") ? export_history(&o, h, &part.range, &to)
-                                                 : export_messages(&o, h, &part, &to);
+    code           = options_flag(&o, "history")
+                         ? program_commands.readings->export_range(&o, h, &part.range, &to)
+                         : export_messages(&o, h, &part, &to);
     if (code == EXIT_OK && has_file && !new_file_finish(&file))
         code = EXIT_ERROR;
     if (has_file)

@@ -6,7 +6,7 @@
  * with all their properties.  If a topic already has a retained message at the target, that message
  * is assumed to be newer, and stays unless --replace is given. */
 #include "cli/cli.h"
-#include "cli/history/import_history.h"
+#include "cli/layers.h"
 #include "cli/data/import_lines.h"
 #include "cli/data/mqtt_link.h"
 #include "cli/find_broker.h"
@@ -85,6 +85,11 @@ static const struct command_line usage = {
                     "  hearsay import --from mqtt://old.lan -t 'home/#' -t 'garage/#'\n",
     CLI_ROWS(rows),
 };
+static const char *const reading_options[] = {
+    "history",          "time-field", "database",  "default-policy",
+    "influx-drop-tags", "dry-run",    "fill-gaps", "time-column",
+    "time-format",      "tz",         "decimal",   "column",
+    "name-column",      "unit",       "header",    NULL};
 
 enum {
     PACKETS_BYTES_MAX = 1 << 30, /* all retained messages of one broker together */
@@ -344,7 +349,7 @@ import_file(const struct options *o)
     struct hearsay *h = cli_open(o, NAME);
     if (!h)
         return EXIT_USAGE;
-    int code = is_history(o) ? import_history(o, h) : import_lines(o, h);
+    int code = is_history(o) ? program_commands.readings->import_file(o, h) : import_lines(o, h);
     hearsay_close(h);
     return code;
 }
@@ -358,6 +363,8 @@ cli_import(int argc, char **argv)
     int                   code = options_parse(&o, &usage, argc, argv);
     if (code >= 0)
         return code;
+    if (!cli_check_reading_options(&o, reading_options))
+        return EXIT_USAGE;
     bool is_file = !options_text(&o, "from");
     if (is_file ? o.operand_count == 0 && isatty(STDIN_FILENO) : o.operand_count > 0) {
         fprintf(stderr, "hearsay " NAME ": name a file, or another MQTT broker with --from "
@@ -366,9 +373,10 @@ cli_import(int argc, char **argv)
     }
     const char *extra = options_value(&o, "dry-run")->flags > 0     ? "dry-run"
                         : options_value(&o, "fill-gaps")->flags > 0 ? "fill-gaps"
-                        : options_value(&o, "database")->flags > 0
-                            ? "database"
-                            : import_history_table_option(&o);
+                        : options_value(&o, "database")->flags > 0  ? "database"
+                        : program_commands.readings
+                            ? program_commands.readings->find_table_option(&o)
+                            : NULL;
     if (extra && !is_history(&o)) {
         cli_sayf(&o, "--%s needs --history\n", extra);
         return EXIT_USAGE;

@@ -2,8 +2,8 @@
 #include "cli/cli.h"
 #include "cli/data/data_file.h"
 #include "cli/find_broker.h"
+#include "cli/layers.h"
 #include "io/lockdir.h"
-#include "history/store/outline.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -102,37 +102,6 @@ may_remove_wal(const char *wal)
     return false;
 }
 
-/* Says which history the statistics of the backup replace, or would replace with --force. */
-static void
-announce_replacement(const struct options *o, const char *log, const char *backup)
-{
-    char path[PATH_MAX], present[OUTLINE_BYTES], restored[OUTLINE_BYTES];
-    if (options_flag(o, "quiet") || !data_file_find_statistics(log, path) ||
-        !outline_describe(backup, restored))
-        return;
-    (void)outline_describe(path, present);
-    fprintf(stderr,
-            "hearsay " NAME
-            ": --force %s the broker's statistics (%s) with those of the backup (%s)\n",
-            options_flag(o, "force") ? "replaces" : "would replace", present, restored);
-}
-
-/* Statistics that have outlived their log are newer than the backup's, so only --force replaces
- * them.  They also stay if the backup has none. */
-static bool
-unpack_statistics(const struct options *o, const struct new_file *to)
-{
-    char       path[PATH_MAX];
-    struct buf problem = {0};
-    bool       stays   = data_file_find_statistics(to->path, path) && !options_flag(o, "force");
-    announce_replacement(o, to->path, to->temp);
-    enum err e = bundle_unpack(to->temp, path, !stays, &problem);
-    if (e != ERR_OK)
-        fprintf(stderr, "hearsay " NAME ": %.*s\n", STR_ARG(buf_str(&problem)));
-    buf_fini(&problem);
-    return e == ERR_OK;
-}
-
 /* Copies the backup into the folder and checks it, and then replaces the old broker.db.  The caller
  * holds the folder's lock. */
 static bool
@@ -147,8 +116,9 @@ install_backup(const struct options *o, const char *dir, struct data_file *d)
     snprintf(wal, sizeof wal, "%s/broker.db-wal", dir);
     if (!force && stat(path, &st) != 0 && !may_remove_wal(wal))
         return false;
+    const struct layer_backups *layer = program_commands.backups;
     /* SQLite would not copy such a file, so it is copied byte by byte, and then mended. */
-    if (!is_input && bundle_needs_mending(o->operand[0]))
+    if (!is_input && layer && layer->needs_mending(o->operand[0]))
         is_input = freopen(o->operand[0], "r", stdin) != NULL;
     if (!is_input && !data_file_open(&from, NAME, o->operand[0], options_flag(o, "quiet")))
         return false;
@@ -158,11 +128,11 @@ install_backup(const struct options *o, const char *dir, struct data_file *d)
         ok          = data_file_copy(d, is_input ? NULL : &from, &to, options_flag(o, "damaged")) &&
              (set_owner_and_mode(dir, to.fd) || report_write_error(&to, errno));
         int error = ok ? whole_remove_side_files(to.path) : 0;
-        ok = ok && (error == 0 || report_write_error(&to, error)) && unpack_statistics(o, &to) &&
-             new_file_finish(&to);
+        ok        = ok && (error == 0 || report_write_error(&to, error)) &&
+             (!layer || layer->unpack(o, &to)) && new_file_finish(&to);
         new_file_close(&to);
-    } else if (!force && !is_input) {
-        announce_replacement(o, path, from.path);
+    } else if (!force && !is_input && layer) {
+        layer->announce_replacement(o, path, from.path);
     }
     if (!is_input)
         data_file_close(&from);

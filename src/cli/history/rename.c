@@ -1,6 +1,6 @@
 /* `hearsay rename`: lets a topic or a field begin with the past of another one. */
 #include "base/check.h"
-#include "cli/history/correction.h"
+#include "cli/correction.h"
 #include "cli/print/view.h"
 #include "codec/http_url.h"
 

@@ -9,6 +9,7 @@
 #define STORE_STATISTICS_BUNDLE_H
 
 #include "base/buf.h"
+#include "store/whole/whole.h"
 
 #include <stdint.h>
 
@@ -31,13 +32,6 @@ bool bundle_needs_mending(const char *backup);
 /* Rewrites such a backup, so that only the blocks in these pages are damaged.  Use it on a copy.
  * Unreadable sums give ERR_CORRUPT, or with `may_omit` a backup without statistics. */
 MUST_USE enum err bundle_mend(const char *backup, bool may_omit, struct buf *problem);
-
-struct bundle_report {
-    bool     has_statistics;
-    uint64_t series_count, row_count, reading_count, faults;
-    /* These are not among the faults, since each costs only its own readings. */
-    uint64_t damaged_blocks, known_blocks; /* the latter: those that a broker has set aside */
-};
 
 /* Each includes the checks before it. */
 enum bundle_depth { BUNDLE_ROWS, BUNDLE_BLOCKS, BUNDLE_PAGES };

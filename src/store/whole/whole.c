@@ -276,6 +276,13 @@ whole_cluster(const struct whole *w)
     return w->cluster ? w->cluster : "";
 }
 
+bool
+whole_has_statistics(struct whole *w)
+{
+    return whole_query_int(
+               w, "SELECT count(*) FROM sqlite_schema WHERE name = 'statistics_state'") > 0;
+}
+
 uint64_t
 whole_bytes(const struct whole *w)
 {

@@ -42,6 +42,14 @@ struct whole_report {
     uint64_t expiring, expired;
 };
 
+/* The result of a layer's check of the statistics, which a backup bundles with the log. */
+struct bundle_report {
+    bool     has_statistics;
+    uint64_t series_count, row_count, reading_count, faults;
+    /* These are not among the faults, since each costs only its own readings. */
+    uint64_t damaged_blocks, known_blocks; /* the latter: those that a broker has set aside */
+};
+
 /* With WHOLE_SHARED, a broker may write to the file meanwhile, and SQLite may leave an empty WAL
  * beside it.  WHOLE_ALONE is for a file that nothing changes, such as a backup; a WAL is then
  * ignored.  WHOLE_COPIED is the same for a file that whole_copy() has just written. */
@@ -58,6 +66,8 @@ MUST_USE enum err whole_open(struct whole **w, const char *path, enum whole_use 
 void whole_close(struct whole *w);
 /* Returns the name of the file's cluster, or "".  The text is valid until whole_close(). */
 const char *whole_cluster(const struct whole *w);
+/* Returns true if the file is a backup that includes statistics. */
+bool whole_has_statistics(struct whole *w);
 
 /* Returns an estimate of a copy's size: the size of the pages that were in use at whole_open().
  * The copy is usually slightly smaller, unless a broker has written more since. */

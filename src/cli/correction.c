@@ -1,4 +1,4 @@
-#include "cli/history/correction.h"
+#include "cli/correction.h"
 
 #include "base/text.h"
 #include "base/when.h"
