@@ -4,6 +4,7 @@
 #include "cli/layers.h"
 #include "cli/data/data_file.h"
 #include "io/loop_exit.h"
+#include "server/config/config_parts.h"
 #include "server/server.h"
 
 #include <limits.h>
@@ -151,6 +152,9 @@ serve(struct config *config, struct buf *problem)
 static int
 act(enum config_do what, struct config *config, struct buf *problem)
 {
+    if ((what == CONFIG_RUN || what == CONFIG_CHECK) &&
+        config_check_parts(config, config->parts, problem) != ERR_OK)
+        return complain(problem, EXIT_ERROR);
     switch (what) {
     case CONFIG_RUN:
         return serve(config, problem);

@@ -9,6 +9,7 @@
 #include "server/config/config_guard.h"
 #include "server/config/config_list.h"
 #include "server/config/config_marker.h"
+#include "server/config/config_parts.h"
 #include "server/config/config_reload.h"
 #include "server/sections/announcements.h"
 #include "server/sections/runner.h"
@@ -97,6 +98,8 @@ reload_options(struct server *s)
     buf_init(&warnings, 0);
     config_list_init(&before, s->config);
     enum err e = config_read_again(s->config, &other, &problem);
+    if (e == ERR_OK)
+        e = config_check_parts(&other, s->config->parts, &problem);
     if (e == ERR_OK) {
         is_guarded = config_guard(s->config, &other, &warnings);
         config_swap(s->config, &other);
