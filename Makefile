@@ -130,7 +130,7 @@ $(BUILD)/src/front/http/http_page.o: $(BUILD)/gen/page.inc
 
 # The program is not linked while a route, packet or request type has no test of its access rights.
 $(BUILD)/hearsay: | $(BUILD)/gen/rights.stamp
-$(BUILD)/gen/rights.stamp: tools/check-rights tests/e2e/test_rights.py src/front/http/routes.def \
+$(BUILD)/gen/rights.stamp: tools/check-rights tests/e2e/test_rights.py $(wildcard src/*/http/routes.def) \
                            src/codec/mqtt_packet.def src/front/json/request_types.def
 	@mkdir -p $(@D)
 	tools/check-rights && touch $@

@@ -6,6 +6,7 @@
 #include "automation/health/heartbeat.h"
 #include "automation/health/troubles.h"
 #include "automation/hooks/hooks.h"
+#include "automation/http/routes.h"
 #include "automation/sharing/records.h"
 #include "base/mem.h"
 #include "server/server_private.h"
@@ -36,6 +37,7 @@ free_state(struct server *s)
 
 const struct layer automation_layer = {
     .name                  = "automation",
+    .routes                = &automation_routes,
     .check_options         = check_options,
     .start                 = automation_open,
     .turn                  = hooks_turn,

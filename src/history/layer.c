@@ -1,6 +1,7 @@
 /* layer.c - every way in which the broker calls this layer; README.md has the overview. */
 #include "front/layer.h"
 #include "base/mem.h"
+#include "history/http/routes.h"
 #include "history/server/statistician_private.h"
 #include "history/server/statistics.h"
 #include "history/state.h"
@@ -68,6 +69,7 @@ free_state(struct server *s)
 
 const struct layer history_layer = {
     .name             = "history",
+    .routes           = &history_routes,
     .create           = create_state,
     .prepare_folder   = statistician_unpack_backup,
     .load             = load_files,

@@ -8,6 +8,7 @@ description lacks is an error, and so is a successful status that it does not li
 """
 import collections
 import json
+import pathlib
 import re
 
 ANSWERS_OF_A_KIND = 20
@@ -17,6 +18,11 @@ ITEMS_AT_EACH_END = 10
 TYPES = {"string": [str], "integer": [int], "number": [int, float], "boolean": [bool], "null": [type(None)],
          "array": [list], "object": [dict]}
 TIME = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z")
+
+
+def route_tables():
+    """Returns the text of the broker's routes.def, and of those of its layers."""
+    return "".join(path.read_text() for path in sorted(pathlib.Path(__file__).resolve().parents[2].glob("src/*/http/routes.def")))
 
 
 class Sample:

@@ -167,9 +167,10 @@ def test_the_documents_know_what_there_is():
     # Broken if something is added that a reader finds in no document: a call, a refusal, a frame, a
     # command, a metric of which an operator is told to watch that is none.
     http = source("docs/reference/HTTP.md")
-    for method, path in rows("src/front/http/routes.def", r'^ROUTE\((\w+), "([^"{]+)'):
+    tables = glob.glob(os.path.join(ROOT, "src/*/http/routes.def"))
+    for method, path in (row for table in tables for row in rows(table, r'^ROUTE\((\w+), "([^"{]+)')):
         assert re.search(rf"`{method} {re.escape(path)}", http), f"HTTP.md lacks {method} {path}"
-    codes = {code for f in glob.glob(os.path.join(ROOT, "src/front/http/*.c")) +
+    codes = {code for f in glob.glob(os.path.join(ROOT, "src/*/http/*.c")) +
              glob.glob(os.path.join(ROOT, "src/codec/http*.c"))
              for code in re.findall(r'\b[45]\d\d,\s*"([a-z_]+)"', source(f))}
     assert len(codes) > 15

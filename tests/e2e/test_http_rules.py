@@ -1,4 +1,4 @@
-"""Each call of src/front/http/routes.def against the rules of RFC 9110, RFC 9112 and the Fetch standard.
+"""Each call of src/*/http/routes.def against the rules of RFC 9110, RFC 9112 and the Fetch standard.
 http_rules.tsv lists the rules; what holds for one call alone is in the tests that it names."""
 import email.utils
 import os
@@ -8,6 +8,7 @@ import time
 import pytest
 
 import cluster as harness
+import described
 from raw import Raw, publish, request
 from tables import check_shown_by, read_table
 
@@ -16,8 +17,7 @@ PAGE = "https://page.example"
 LINES = "Content-Type: application/x-ndjson\r\n"
 LINE = '{"topic":"rules/lines","body":"x"}\n'
 
-with open(os.path.join(harness.ROOT, "src/front/http/routes.def")) as f:
-    ROUTES = [f"{method} {path}" for method, path in re.findall(r'^ROUTE\((\w+), "([^"]+)"', f.read(), re.M)]
+ROUTES = [f"{method} {path}" for method, path in re.findall(r'^ROUTE\((\w+), "([^"]+)"', described.route_tables(), re.M)]
 
 # call: (target, headers, body, status)
 ASKED = {

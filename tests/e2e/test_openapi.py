@@ -5,6 +5,7 @@ import re
 import subprocess
 import urllib.parse
 
+import described
 import npm
 import raw
 from cluster import ROOT
@@ -50,7 +51,7 @@ def test_the_servers_lead_to_a_broker(broker):
 
 def test_every_route_is_described(description):
     # Broken if a route lacks its operation in src/front/http/openapi, or if two paths differ only in a parameter's name.
-    routes = re.findall(r'^ROUTE\((\w+), "([^"]+)"[^"]+"(?:NAME(/\w+):)?', source("src/front/http/routes.def"), re.M)
+    routes = re.findall(r'^ROUTE\((\w+), "([^"]+)"[^"]+"(?:NAME(/\w+):)?', described.route_tables(), re.M)
     # The help of a route begins with "NAME/action:" if it serves only that path.
     assert routes and not [path for method, path, action in routes if not description.operation(method, path + action)]
     assert len({pattern for pattern, _ in description.paths}) == len(description.paths)

@@ -17,8 +17,11 @@
 #include "automation/http/http_mutes.h"
 #include "front/http/http_param.h"
 #include "front/render.h"
+#include "automation/http/routes.h"
 
 enum { PAGE_BYTES = 1 << 20 };
+
+static const struct solo_call plain_call, call_with_fields;
 
 enum err
 http_alarms(struct conn *c, struct http_conn *h, const struct http_ask *ask)
@@ -30,16 +33,16 @@ http_alarms(struct conn *c, struct http_conn *h, const struct http_ask *ask)
     if (http_query_find(ask->request->query, STR("from"), &value) &&
         (http_url_decode(value, room, &from) != ERR_OK || from.n > TOPIC_BYTES_MAX + 1))
         wrong = "from must be the `next` of the page before, percent-encoded";
-    h->has_fields = false;
+    bool has_fields = false;
     if (http_query_find(ask->request->query, STR("fields"), &value) &&
-        !text_to_flag(value, &h->has_fields))
+        !text_to_flag(value, &has_fields))
         wrong = "fields must be 0 or 1";
     if (wrong) {
         http_reply_problem(c, h, 400, "bad_parameter", wrong);
         return ERR_OK;
     }
-    enum err e = server_standing(c, STR(ALARM_TOPICS "#"), from, PAGE_BYTES, STANDING_EARLY,
-                                 HTTP_ALARMS_REF);
+    h->call    = has_fields ? &call_with_fields : &plain_call;
+    enum err e = server_standing(c, STR(ALARM_TOPICS "#"), from, PAGE_BYTES, STANDING_EARLY, 0);
     if (e == ERR_UNAVAILABLE)
         http_reply_unavailable(c, h);
     else if (e != ERR_OK)
@@ -69,9 +72,13 @@ render_with_fields(const struct server *s, const struct entry *e, struct buf *ou
     render(out, STR("}"));
 }
 
-void
-http_alarms_answer(struct conn *c, struct http_conn *h, const struct page *page, struct str next)
+static void
+on_page(struct conn *c, struct http_conn *h, enum err err, const struct page *page, struct str next)
 {
+    if (err != ERR_OK) {
+        http_retained_refuse(c, h, err);
+        return;
+    }
     struct buf body      = {0};
     struct str separator = STR("");
     render(&body, STR("{\"alarms\":["));
@@ -79,7 +86,7 @@ http_alarms_answer(struct conn *c, struct http_conn *h, const struct page *page,
         if (!is_alarm_on(conn_server(c), e))
             continue;
         render(&body, separator);
-        if (h->has_fields)
+        if (h->call == &call_with_fields)
             render_with_fields(conn_server(c), e, &body);
         else
             render(&body, e->body);
@@ -98,3 +105,6 @@ http_alarms_answer(struct conn *c, struct http_conn *h, const struct page *page,
     http_reply(c, h, &(struct http_said){.status = 200, .type = HTTP_JSON, .body = buf_str(&body)});
     buf_fini(&body);
 }
+
+static const struct solo_call plain_call       = {.standing = on_page};
+static const struct solo_call call_with_fields = {.standing = on_page};

@@ -6,6 +6,7 @@
 #include "core/topics/filter.h"
 #include "front/access.h"
 #include "automation/hooks/hook_sample.h"
+#include "automation/http/routes.h"
 
 /* Returns NULL, or the mistake.  `room` has as many bytes as the request's body. */
 static const char *

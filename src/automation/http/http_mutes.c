@@ -10,6 +10,7 @@
 #include "front/releases.h"
 #include "front/render.h"
 #include "base/span.h"
+#include "automation/http/routes.h"
 
 struct listing {
     struct conn *conn;

@@ -1,5 +1,5 @@
 /* http_sections.c - the requests behind `hearsay section` (docs/reference/SECTIONS.md). */
-#include "automation/http/http_sections.h"
+#include "automation/http/routes.h"
 
 #include "base/text.h"
 #include "codec/http_url.h"
@@ -149,8 +149,7 @@ carry_out(struct conn *c, struct http_conn *h, const struct http_ask *ask, bool 
     if (answer == SECTION_ACCEPTED)
         answer = server_check_section_change(conn_server(c), change);
     if (answer == SECTION_ACCEPTED && !is_dry)
-        return server_change_section(
-            c, change, change->is_removal ? HTTP_REF_SECTION_REMOVAL : HTTP_REF_SECTION);
+        return server_change_section(c, change, HTTP_REF_CALL);
     if (answer == SECTION_ACCEPTED || answer == SECTION_UNCHANGED)
         reply_changed(c, h, change->is_removal, answer == SECTION_ACCEPTED, version);
     else
@@ -164,6 +163,8 @@ reply_failure(struct conn *c, struct http_conn *h, enum err e)
     const struct http_problem p = http_publish_problem(c, e);
     http_reply_problem_with(c, h, &p, NULL);
 }
+
+static const struct solo_call change_call, removal_call;
 
 enum err
 http_section_change(struct conn *c, struct http_conn *h, const struct http_ask *ask)
@@ -186,6 +187,7 @@ http_section_change(struct conn *c, struct http_conn *h, const struct http_ask *
                                "the only parameter is dry-run=1; options belong into the body");
             return ERR_OK;
         }
+    h->call    = change.is_removal ? &removal_call : &change_call;
     enum err e = carry_out(c, h, ask, is_dry, &change);
     buf_fini(&change.record);
     buf_fini(&change.problem);
@@ -196,12 +198,15 @@ http_section_change(struct conn *c, struct http_conn *h, const struct http_ask *
     return e == ERR_BUSY ? e : ERR_OK;
 }
 
-void
-http_section_answer(struct conn *c, struct http_conn *h, uint64_t ref, const struct outcome *o)
+static void
+on_stored(struct conn *c, struct http_conn *h, const struct outcome *o)
 {
     uint64_t version = server_end_section_change(c, o);
     if (o->err == ERR_OK)
-        reply_changed(c, h, ref == HTTP_REF_SECTION_REMOVAL, true, version);
+        reply_changed(c, h, h->call == &removal_call, true, version);
     else
         reply_failure(c, h, o->err);
 }
+
+static const struct solo_call change_call  = {.answer = on_stored};
+static const struct solo_call removal_call = {.answer = on_stored};

@@ -5,15 +5,9 @@
 #include "codec/cursor.h"
 #include "core/types/vector.h"
 #include "front/http/http_preparse.h"
-#include "front/http/http_groups.h"
-#include "history/http/http_points.h"
 #include "front/http/http_poll.h"
-#include "front/http/http_range.h"
 #include "front/http/http_refusal.h"
-#include "front/http/http_removal.h"
 #include "front/access.h"
-#include "automation/http/http_sections.h"
-#include "front/http/http_values.h"
 #include "front/refusal.h"
 #include "front/render.h"
 #include "front/stranger.h"
@@ -54,6 +48,24 @@ park(struct conn *c, struct http_conn *h)
 
 /* ---- one request ---- */
 
+void
+http_call_end(struct http_conn *h)
+{
+    if (h->call && h->call->close)
+        h->call->close(h);
+    h->call       = NULL;
+    h->call_state = NULL;
+}
+
+static enum err
+start_call(struct conn *c, struct http_conn *h, http_handler *handler, const struct http_ask *ask)
+{
+    enum err e = handler(c, h, ask);
+    if (e == ERR_BUSY)
+        http_call_end(h);
+    return e;
+}
+
 /* A request that has to wait is tried again, and is the same one. */
 static uint32_t
 request_number(struct conn *c, struct http_conn *h, const struct http_request *r)
@@ -71,7 +83,7 @@ request_number(struct conn *c, struct http_conn *h, const struct http_request *r
 static enum err
 dispatch(struct conn *c, struct http_conn *h, struct http_ask *ask)
 {
-    const struct http_route *to = http_route_find(ask->request, &ask->param);
+    const struct http_route *to = http_route_find(c, ask->request, &ask->param);
     struct http_problem      problem;
     char                     why[HTTP_WHY_BYTES];
     bool                     fine = http_check_head(c, ask->request, &ask->as, &problem, why);
@@ -101,7 +113,7 @@ dispatch(struct conn *c, struct http_conn *h, struct http_ask *ask)
     h->as      = ask->as;
     h->busy    = true;
     if (fine && to)
-        return to->handler(c, h, ask);
+        return start_call(c, h, to->handler, ask);
     if (fine)
         http_route_none(c, h, ask);
     else if (problem.status == 421 && to && to->handler == http_root &&
@@ -528,7 +540,8 @@ static size_t
 front_kept(const struct conn *c)
 {
     const struct http_conn *h = conn_state(c);
-    return h->in.n + h->body.n + http_lines_kept(h) + http_points_kept(h);
+    return h->in.n + h->body.n + http_lines_kept(h) +
+           (h->call && h->call->kept ? h->call->kept(h) : 0);
 }
 
 static enum err
@@ -538,12 +551,8 @@ front_resume(struct conn *c)
     http_publish_resume(c, h);
     if (h->lines)
         http_lines_resume(c, h);
-    if (h->poll)
-        http_poll_resume(c, h);
-    if (h->clearing)
-        http_clear_resume(c, h);
-    if (h->points)
-        http_points_resume(c, h);
+    if (h->call && h->call->resume)
+        h->call->resume(c, h);
     if (h->after == HTTP_AFTER_WAITING || h->busy)
         return ERR_OK;
     if (h->paused) {
@@ -555,12 +564,11 @@ front_resume(struct conn *c)
     return ERR_OK;
 }
 
-/* As in InfluxDB, the client of a query counts as gone once it has ended its side. */
 static void
 front_end(struct conn *c)
 {
     const struct http_conn *h = conn_state(c);
-    if (h->is_querying)
+    if (h->call && h->call->ends_with_input)
         conn_finish(c);
     else
         finish_if_done(c, h);
@@ -574,27 +582,18 @@ front_answer(struct conn *c, uint64_t ref, const struct outcome *o)
     struct http_conn *h = conn_state(c);
     if (ref == HTTP_REF_USER)
         http_users_answer(c, h, o);
-    else if (ref == HTTP_REF_SECTION || ref == HTTP_REF_SECTION_REMOVAL)
-        http_section_answer(c, h, ref, o);
-    else if (ref == HTTP_REF_GROUP)
-        http_group_answer(c, h, o);
-    else if (ref == HTTP_REF_CLEAR)
-        http_clear_on_answer(c, h, o);
-    else if (ref == HTTP_REF_POINT)
-        http_points_on_answer(c, h, o);
-    else if (ref == HTTP_REF_RENAME)
-        http_rename_reply(c, h, o->err);
-    else if (ref == HTTP_REF_CANCEL)
-        http_cancel_reply(c, h, o->err);
+    else if (ref == HTTP_REF_CALL)
+        h->call->answer(c, h, o);
     else if (h->lines)
         http_lines_answer(c, h, ref, o);
     else
         http_publish_answer(c, h, ref, o);
 }
 
-static void
-end_ousted_request(struct conn *c)
+void
+http_call_abort(struct conn *c, struct http_conn *h)
 {
+    (void)h;
     conn_report_closing(c, "user_changed",
                         "its user was changed or removed; the client has to repeat its request");
     conn_finish(c);
@@ -606,11 +605,10 @@ static void
 front_ousted(struct conn *c)
 {
     struct http_conn *h = conn_state(c);
-    if ((h->group && !conn_has_ended(c)) || (h->poll && h->poll->kind == HTTP_POLL_ONCE))
-        http_poll_deadline(c, h);
-    else if (h->group || h->poll || h->lines || h->topics || h->clearing || h->values ||
-             h->points || h->is_reading_range)
-        end_ousted_request(c);
+    if (h->call && h->call->ousted)
+        h->call->ousted(c, h);
+    else if (h->lines || h->is_reading_range)
+        http_call_abort(c, h);
     if (h->busy)
         h->as.keep_alive = false;
     else
@@ -628,7 +626,7 @@ static void
 front_awaited(struct conn *c, uint64_t ref, bool reached, uint32_t copies)
 {
     struct http_conn *h = conn_state(c);
-    if (ref == HTTP_REF_POLL) {
+    if (ref == HTTP_REF_CALL) {
         http_poll_awaited(c, h, reached);
     } else if (ref == HTTP_REF_AFTER) {
         http_after_awaited(c, h, reached);
@@ -671,7 +669,8 @@ front_deadline(struct conn *c)
     enum http_timer   timer = h->timer;
     h->timer                = HTTP_TIMER_NONE;
     if (timer == HTTP_TIMER_POLL) {
-        http_poll_deadline(c, h);
+        if (h->call && h->call->deadline)
+            h->call->deadline(c, h);
     } else if (timer == HTTP_TIMER_NONE || is_coming(c, h, timer)) {
         return;
     } else if (timer == HTTP_TIMER_BODY) {
@@ -700,24 +699,15 @@ static void
 front_latest(struct conn *c, uint64_t ref, enum err err, const struct entry *newest)
 {
     struct http_conn *h = conn_state(c);
-    if (h->values)
-        http_values_on_latest(c, h, ref, err, newest);
-    else
-        http_latest_answer(c, h, err, newest);
+    h->call->latest(c, h, ref, err, newest);
 }
 
 static void
 front_standing(struct conn *c, uint64_t ref, enum err err, const struct page *page, struct str next)
 {
     struct http_conn *h = conn_state(c);
-    if (h->clearing)
-        http_clear_on_page(c, h, err, page, next);
-    else if (h->values)
-        http_values_on_retained(c, h, err, page);
-    else if (ref == HTTP_ALARMS_REF && err == ERR_OK)
-        http_alarms_answer(c, h, page, next);
-    else
-        http_retained_answer(c, h, err, page, next);
+    (void)ref;
+    h->call->standing(c, h, err, page, next);
 }
 
 /* ---- life ---- */
@@ -768,12 +758,8 @@ front_close(struct conn *c)
 {
     struct http_conn *h = conn_state(c);
     http_publish_close(h);
-    http_poll_close(h);
+    http_call_end(h);
     http_lines_close(h);
-    http_group_close(h);
-    http_clear_close(h);
-    http_points_close(h);
-    http_values_close(h);
     buf_fini(&h->in);
     buf_fini(&h->head);
     buf_fini(&h->body);

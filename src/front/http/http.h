@@ -72,6 +72,25 @@ enum http_after { HTTP_AFTER_NONE, HTTP_AFTER_WAITING, HTTP_AFTER_COVERED, HTTP_
 enum http_stage { HTTP_HEAD, HTTP_BODY, HTTP_WHOLE, HTTP_LINES };
 enum http_timer { HTTP_TIMER_NONE, HTTP_TIMER_HEAD, HTTP_TIMER_BODY, HTTP_TIMER_POLL };
 
+/* The events of a solo call that does not answer at once.  Its handler sets h->call, and perhaps
+ * h->call_state.  The answer ends the call, and so does a handler that returns BUSY.  The members
+ * are those of struct front (front.h); a call needs only those that it has asked for. */
+struct solo_call {
+    /* Gets the outcome of each publish with HTTP_REF_CALL. */
+    void (*answer)(struct conn *c, struct http_conn *h, const struct outcome *o);
+    void (*latest)(struct conn *c, struct http_conn *h, uint64_t ref, enum err err,
+                   const struct entry *newest);
+    void (*standing)(struct conn *c, struct http_conn *h, enum err err, const struct page *page,
+                     struct str next);
+    void (*deadline)(struct conn *c, struct http_conn *h); /* of HTTP_TIMER_POLL */
+    void (*resume)(struct conn *c, struct http_conn *h);
+    /* If this is NULL, the call keeps its rights until it answers. */
+    void (*ousted)(struct conn *c, struct http_conn *h);
+    size_t (*kept)(const struct http_conn *h);
+    void (*close)(struct http_conn *h); /* frees the call's state */
+    bool ends_with_input;               /* the client counts as gone once it has ended its side */
+};
+
 struct http_conn {
     struct buf           in; /* not taken yet */
     size_t               seen;
@@ -89,7 +108,6 @@ struct http_conn {
     enum http_timer      timer;
     uint64_t             granted_ms; /* HEAD, BODY: besides their time, for what came of it */
     bool                 is_early;   /* the current read has early=1 */
-    bool                 has_fields; /* the current GET /alarms has fields=1 */
     enum http_after      after;
     struct vector        after_vector;
     uint64_t             after_stamp;
@@ -99,7 +117,7 @@ struct http_conn {
     uint64_t             parked;       /* the subscription of the poll before; 0: none */
     struct http_lines   *lines;        /* LINES */
     struct http_topics  *topics;       /* a list of them that is on its way; NULL: none */
-    struct http_group   *group;        /* a call of a work group; NULL: none (http_groups.h) */
+    struct http_group   *group;        /* a call of a work group; NULL: none (http_groups.c) */
     uint32_t             user_answers; /* that records of users still get */
     bool                 user_waits, user_removed; /* for the last of them; one was removed */
     uint32_t             tag;
@@ -113,12 +131,9 @@ struct http_conn {
     struct buf           cursor;
     struct buf           text; /* scratch: a body being made */
 
-    struct http_clearing *clearing; /* a DELETE of retained messages, or NULL (http_removal.h) */
-    struct http_points   *points;   /* a write in line protocol, or NULL (http_points.h) */
-    struct http_values   *values;   /* a GET /latest of several topics, or NULL (http_values.h) */
-
-    bool is_reading_range; /* the server reads a range or a series (http_range.h) */
-    bool is_querying;      /* those reads belong to a request in InfluxQL */
+    const struct solo_call *call; /* NULL if none is running */
+    void                   *call_state;
+    bool is_reading_range; /* the server reads a range for the call (http_range.h) */
 
     /* The start of "METHOD PATH" of the request with the number `summary_of`, for the log.  The
      * query is left out, because it may hold a secret. */
@@ -129,7 +144,17 @@ struct http_conn {
 /* OK: answered, or an answer will come by http_reply().  BUSY: again later. */
 typedef enum err http_handler(struct conn *c, struct http_conn *h, const struct http_ask *ask);
 
-#define ROUTE(method, path, handler, solo, needs, help) http_handler http_##handler;
+/* Frees the state of the running call, if there is one, without an answer. */
+void http_call_end(struct http_conn *h);
+/* Closes the connection.  It serves as ousted() for a call that cannot answer early. */
+void http_call_abort(struct conn *c, struct http_conn *h);
+
+/* Define ROUTE as one of these before you include a routes.def. */
+#define ROUTE_HANDLER(method, path, handler, solo, needs, help) http_handler http_##handler;
+#define ROUTE_ROW(method, path, handler, solo, needs, help)                                        \
+    {METHOD_##method, path, http_##handler, solo, HTTP_NEEDS_##needs, #method " " path, help},
+
+#define ROUTE ROUTE_HANDLER
 #include "front/http/routes.def"
 #undef ROUTE
 
@@ -141,10 +166,21 @@ struct http_route {
     http_handler    *handler;
     bool             solo;
     enum http_need   needs;
+    const char      *name, *help;
 };
+
+/* The routes of the broker or of a layer.  Each list ends with an entry that is all zero. */
+struct route_table {
+    const struct http_route    *routes;
+    const struct api_operation *operations; /* openapi/api.h, like the next */
+    const struct api_schema    *schemas;
+};
+/* Returns the broker's table for the index 0, then those of its layers, and then NULL. */
+const struct route_table *http_route_table(const struct conn *c, size_t index);
 /* The call that a request names, and what stands for {x}; a HEAD is a GET whose body is not sent.
  * NULL: none. */
-const struct http_route *http_route_find(const struct http_request *r, struct str *param);
+const struct http_route *http_route_find(const struct conn *c, const struct http_request *r,
+                                         struct str *param);
 /* Returns true if the request asks for a WebSocket with a subprotocol of MQTT. */
 bool http_asks_for_mqtt(const struct http_request *r);
 /* Answer what names no call: OPTIONS, a preflight, 405 or 404. */
@@ -225,9 +261,10 @@ struct http_problem http_condition_problem(const struct http_request *r);
 struct http_problem http_publish_problem(const struct conn *c, enum err e);
 /* The same for a publish to this topic that was refused at once. */
 struct http_problem http_topic_problem(const struct conn *c, struct str topic, enum err e);
-/* server_await() takes one number for what it is about. */
+/* The refs that are not the number of a publish.  The records of a user have their own, because
+ * their outcomes may arrive after the request has failed. */
 #define HTTP_REF_AFTER UINT64_MAX
-#define HTTP_REF_POLL (UINT64_MAX - 1)
+#define HTTP_REF_CALL (UINT64_MAX - 1)
 #define HTTP_REF_USER (UINT64_MAX - 2)
 
 /* ---- lines ---- */
@@ -250,17 +287,11 @@ void   http_lines_close(struct http_conn *h);
 
 void http_topics_begin(struct conn *c, struct http_conn *h, struct str query, struct str form);
 void http_topics_answer(struct conn *c, struct http_conn *h, const struct topic_list *found);
-void http_topics_deadline(struct conn *c, struct http_conn *h);
-void http_topics_close(struct http_conn *h);
 
-/* ---- the newest message, and what is retained ---- */
+/* ---- retained messages ---- */
 
-void http_latest_answer(struct conn *c, struct http_conn *h, enum err err, const struct entry *e);
-void http_retained_answer(struct conn *c, struct http_conn *h, enum err err,
-                          const struct page *page, struct str next);
-enum { HTTP_ALARMS_REF = 1 }; /* tells the pages of GET /alarms from those of GET /retained */
-void http_alarms_answer(struct conn *c, struct http_conn *h, const struct page *page,
-                        struct str next);
+/* Answers a request whose page of retained messages has come with this error. */
+void http_retained_refuse(struct conn *c, struct http_conn *h, enum err err);
 
 /* ---- parameters ---- */
 

@@ -24,16 +24,14 @@ struct http_clearing {
     struct http_problem problem; /* the first failure; status 0: none */
 };
 
-void
-http_clear_close(struct http_conn *h)
+static void
+free_job(struct http_conn *h)
 {
-    if (!h->clearing)
-        return;
-    blob_drop(h->clearing->page);
-    buf_fini(&h->clearing->filter);
-    buf_fini(&h->clearing->from);
-    mem_free(h->clearing);
-    h->clearing = NULL;
+    struct http_clearing *job = h->call_state;
+    blob_drop(job->page);
+    buf_fini(&job->filter);
+    buf_fini(&job->from);
+    mem_free(job);
 }
 
 static const struct http_problem unreadable = {503, "unreadable",
@@ -52,7 +50,7 @@ clear_page(struct conn *c, struct http_clearing *job)
         if (!conn_may_publish(c, e->topic) || entry_is_expired(e, now) ||
             server_is_deleted(conn_server(c), e))
             continue;
-        enum err err = job->is_dry_run ? ERR_OK : server_publish(c, &args, HTTP_REF_CLEAR);
+        enum err err = job->is_dry_run ? ERR_OK : server_publish(c, &args, HTTP_REF_CALL);
         if (err == ERR_BUSY)
             return false;
         if (err != ERR_OK)
@@ -63,10 +61,10 @@ clear_page(struct conn *c, struct http_clearing *job)
     return true;
 }
 
-void
-http_clear_resume(struct conn *c, struct http_conn *h)
+static void
+continue_job(struct conn *c, struct http_conn *h)
 {
-    struct http_clearing *job = h->clearing;
+    struct http_clearing *job = h->call_state;
     if (job->is_reading || !clear_page(c, job) || job->unanswered > 0)
         return;
     if (job->problem.status == 0 && (!job->page || job->from.n > 0)) {
@@ -80,7 +78,6 @@ http_clear_resume(struct conn *c, struct http_conn *h)
     buf_reset(&h->text);
     buf_sayf(&h->text, "{\"retained\":%llu}\n", (unsigned long long)job->count);
     conn_set_clearing(c, false);
-    http_clear_close(h);
     if (problem.status != 0)
         http_reply_problem_with(c, h, &problem, NULL);
     else
@@ -88,11 +85,10 @@ http_clear_resume(struct conn *c, struct http_conn *h)
             c, h, &(struct http_said){.status = 200, .type = HTTP_JSON, .body = buf_str(&h->text)});
 }
 
-void
-http_clear_on_page(struct conn *c, struct http_conn *h, enum err err, const struct page *page,
-                   struct str next)
+static void
+on_page(struct conn *c, struct http_conn *h, enum err err, const struct page *page, struct str next)
 {
-    struct http_clearing *job = h->clearing;
+    struct http_clearing *job = h->call_state;
     job->is_reading           = false;
     conn_again(c);
     if (err != ERR_OK) {
@@ -107,15 +103,21 @@ http_clear_on_page(struct conn *c, struct http_conn *h, enum err err, const stru
     render(&job->from, next);
 }
 
-void
-http_clear_on_answer(struct conn *c, struct http_conn *h, const struct outcome *o)
+static void
+on_stored(struct conn *c, struct http_conn *h, const struct outcome *o)
 {
-    struct http_clearing *job = h->clearing;
+    struct http_clearing *job = h->call_state;
     if (o->err != ERR_OK && job->problem.status == 0)
         job->problem = http_publish_problem(c, o->err);
     if (--job->unanswered == 0)
         conn_again(c);
 }
+
+static const struct solo_call clear_call = {.answer   = on_stored,
+                                            .standing = on_page,
+                                            .resume   = continue_job,
+                                            .ousted   = http_call_abort,
+                                            .close    = free_job};
 
 enum err
 http_clear(struct conn *c, struct http_conn *h, const struct http_ask *ask)
@@ -128,12 +130,13 @@ http_clear(struct conn *c, struct http_conn *h, const struct http_ask *ask)
         http_reply_problem_with(c, h, &p, NULL);
         return ERR_OK;
     }
-    h->clearing             = mem_new(sizeof *h->clearing);
-    h->clearing->is_dry_run = r.is_dry_run;
-    buf_init(&h->clearing->filter, 0);
-    buf_init(&h->clearing->from, 0);
-    render(&h->clearing->filter, r.filter);
+    h->call                   = &clear_call;
+    struct http_clearing *job = h->call_state = mem_new(sizeof *job);
+    job->is_dry_run                           = r.is_dry_run;
+    buf_init(&job->filter, 0);
+    buf_init(&job->from, 0);
+    render(&job->filter, r.filter);
     conn_set_clearing(c, true);
-    http_clear_resume(c, h);
+    continue_job(c, h);
     return ERR_OK;
 }

@@ -118,8 +118,8 @@ http_delayed(struct conn *c, struct http_conn *h, const struct http_ask *ask)
     return ERR_OK;
 }
 
-void
-http_cancel_reply(struct conn *c, struct http_conn *h, enum err err)
+static void
+reply_to_cancel(struct conn *c, struct http_conn *h, enum err err)
 {
     if (err == ERR_OK) {
         http_reply(c, h,
@@ -142,6 +142,14 @@ http_cancel_reply(struct conn *c, struct http_conn *h, enum err err)
     }
 }
 
+static void
+on_stored(struct conn *c, struct http_conn *h, const struct outcome *o)
+{
+    reply_to_cancel(c, h, o->err);
+}
+
+static const struct solo_call cancel_call = {.answer = on_stored};
+
 enum err
 http_cancel(struct conn *c, struct http_conn *h, const struct http_ask *ask)
 {
@@ -158,12 +166,13 @@ http_cancel(struct conn *c, struct http_conn *h, const struct http_ask *ask)
                            "upgrade it first");
         return ERR_OK;
     }
-    enum err err = server_cancel_delayed(c, id, HTTP_REF_CANCEL);
+    h->call      = &cancel_call;
+    enum err err = server_cancel_delayed(c, id, HTTP_REF_CALL);
     if (err == ERR_BUSY) {
         h->busy = false; /* the same request is handled again */
         return err;
     }
     if (err != ERR_OK)
-        http_cancel_reply(c, h, err);
+        reply_to_cancel(c, h, err);
     return ERR_OK;
 }

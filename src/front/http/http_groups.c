@@ -5,7 +5,7 @@
  *
  * Only a definition may also be a JSON object.  The other calls ignore such a body: a worker that
  * sends {"limit":10} has always got one message, and may not look for more. */
-#include "front/http/http_groups.h"
+#include "front/http/http.h"
 
 #include "base/blob.h"
 #include "base/mem.h"
@@ -140,16 +140,19 @@ read_group_request(const struct conn *c, struct http_conn *h, const struct http_
 
 /* ---- answers ---- */
 
+static const struct solo_call group_call;
+
 static struct http_group *
 begin_group_call(struct http_conn *h)
 {
     struct http_group *call = mem_new(sizeof *call);
     buf_init(&call->body, 0);
+    h->call         = &group_call;
     return h->group = call;
 }
 
-void
-http_group_close(struct http_conn *h)
+static void
+free_call(struct http_conn *h)
 {
     if (!h->group)
         return;
@@ -180,7 +183,6 @@ reply_group_call(struct conn *c, struct http_conn *h)
 static enum err
 retry_later(struct http_conn *h)
 {
-    http_group_close(h);
     h->busy = false;
     return ERR_BUSY;
 }
@@ -247,11 +249,10 @@ static void
 reply_failure(struct conn *c, struct http_conn *h, enum err e)
 {
     struct http_problem p = http_publish_problem(c, e);
-    http_group_close(h);
     http_reply_problem(c, h, p.status, p.code, p.detail);
 }
 
-/* Continues a request whose write returned `e`.  After OK, http_group_answer() sends the prepared
+/* Continues a request whose write returned `e`.  After OK, on_stored() sends the prepared
  * answer later.  After NOTFOUND there was nothing to write, and the answer is sent now.  Returns
  * BUSY if the request has to be handled again, and otherwise OK. */
 static enum err
@@ -266,11 +267,9 @@ wait_for_disk(struct conn *c, struct http_conn *h, enum err e)
     return ERR_OK;
 }
 
-void
-http_group_answer(struct conn *c, struct http_conn *h, const struct outcome *o)
+static void
+on_stored(struct conn *c, struct http_conn *h, const struct outcome *o)
 {
-    if (!h->group)
-        return;
     if (o->err == ERR_OK)
         reply_group_call(c, h);
     else
@@ -284,7 +283,7 @@ define_group(struct conn *c, struct http_conn *h, const struct group_request *as
 {
     struct group_refusal refusal;
     bool                 is_new;
-    enum err             e = group_request_define(c, ask, &is_new, &refusal, HTTP_REF_GROUP);
+    enum err             e = group_request_define(c, ask, &is_new, &refusal, HTTP_REF_CALL);
     if (e == ERR_INVALID)
         return reply_refusal(c, h, &refusal);
     struct buf *out = &begin_group_call(h)->body;
@@ -312,7 +311,7 @@ http_group_remove(struct conn *c, struct http_conn *h, const struct http_ask *as
                                           .options = *group_options_of(g),
                                           .ends    = true};
     render(&begin_group_call(h)->body, STR("{\"removed\":true}\n"));
-    return wait_for_disk(c, h, server_define_group(c, &made, HTTP_REF_GROUP));
+    return wait_for_disk(c, h, server_define_group(c, &made, HTTP_REF_CALL));
 }
 
 /* ---- taking messages ---- */
@@ -328,7 +327,6 @@ end_take(struct conn *c, struct http_conn *h)
         reply_group_call(c, h);
         return;
     }
-    http_group_close(h);
     http_reply(c, h, &(struct http_said){.status = 204});
 }
 
@@ -376,8 +374,8 @@ take_messages(struct conn *c, struct http_conn *h, const struct http_ask *ask,
     return ERR_OK;
 }
 
-void
-http_group_deadline(struct conn *c, struct http_conn *h)
+static void
+on_deadline(struct conn *c, struct http_conn *h)
 {
     if (!h->group->is_take)
         return;
@@ -386,6 +384,15 @@ http_group_deadline(struct conn *c, struct http_conn *h)
     else /* its messages are still being read, and may turn out to be removed */
         http_set_timer(c, h, HTTP_TIMER_POLL, mono_after(server_now(conn_server(c)), READ_MS));
 }
+
+static void
+on_ousted(struct conn *c, struct http_conn *h)
+{
+    (conn_has_ended(c) ? http_call_abort : on_deadline)(c, h);
+}
+
+static const struct solo_call group_call = {
+    .answer = on_stored, .deadline = on_deadline, .ousted = on_ousted, .close = free_call};
 
 /* ---- settling messages ---- */
 
@@ -410,8 +417,7 @@ settle_messages(struct conn *c, struct http_conn *h, const struct group_request 
     render(&call->body, STR(",\"already_done\":"));
     render_u64(&call->body, s.already);
     render(&call->body, STR("}\n"));
-    return wait_for_disk(c, h,
-                         s.done > 0 ? server_group_write(c, g, HTTP_REF_GROUP) : ERR_NOTFOUND);
+    return wait_for_disk(c, h, s.done > 0 ? server_group_write(c, g, HTTP_REF_CALL) : ERR_NOTFOUND);
 }
 
 /* Handles POST /groups/NAME, which defines a group, and POST /groups/NAME/VERB. */

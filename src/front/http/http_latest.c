@@ -9,6 +9,8 @@
 #include "front/http/http_param.h"
 #include "front/render.h"
 
+static const struct solo_call latest_call;
+
 /* The entity tags in all headers of this name, which may be none. */
 static void
 keep_tags(struct buf *out, const struct http_headers *headers, struct str name)
@@ -39,6 +41,7 @@ http_latest(struct conn *c, struct http_conn *h, const struct http_ask *ask)
     keep_tags(&h->text, &ask->request->headers, STR("If-None-Match"));
     render(&h->text, STR("\n"));
     keep_tags(&h->text, &ask->request->headers, STR("If-Match"));
+    h->call                    = &latest_call;
     enum err            e      = server_latest(c, topic, h->is_early, 0);
     struct http_problem denied = http_denied(c, HTTP_NEEDS_SUBSCRIBE);
     if (e == ERR_DENIED)
@@ -161,9 +164,11 @@ answer(struct conn *c, struct http_conn *h, const struct entry *e)
                             .lines       = buf_str(out)});
 }
 
-void
-http_latest_answer(struct conn *c, struct http_conn *h, enum err err, const struct entry *newest)
+static void
+on_latest(struct conn *c, struct http_conn *h, uint64_t ref, enum err err,
+          const struct entry *newest)
 {
+    (void)ref;
     struct http_header cursor;
     if (err == ERR_OK) {
         answer(c, h, newest);
@@ -183,3 +188,5 @@ http_latest_answer(struct conn *c, struct http_conn *h, enum err err, const stru
         http_reply_problem(c, h, 503, "unreadable",
                            "the newest message cannot be read from disk: use another broker");
 }
+
+static const struct solo_call latest_call = {.latest = on_latest};

@@ -12,7 +12,6 @@
 #include "front/access.h"
 #include "front/http/http_feature.h"
 #include "front/http/http_form.h"
-#include "front/http/http_groups.h"
 #include "front/http/http_param.h"
 #include "front/http/http_range.h"
 #include "front/render.h"
@@ -47,6 +46,8 @@ struct wish {
     enum http_poll_kind   kind;
     const char           *code, *problem; /* NULL: fine */
 };
+
+static const struct solo_call poll_call;
 
 /* ---- reading the request ---- */
 
@@ -383,7 +384,7 @@ end(struct conn *c, struct http_conn *h)
         h->parked = server_park(c, h->poll->sub);
     else
         server_unsubscribe(c, h->poll->sub);
-    http_poll_close(h);
+    http_call_end(h);
     conn_hold(c, 0);
     http_set_timer(c, h, HTTP_TIMER_NONE, MONO_NEVER);
 }
@@ -568,14 +569,14 @@ go(struct conn *c, struct http_conn *h)
 
 /* ---- the calls ---- */
 
-/* Waits for the messages of the request's cursor; http_poll_resume() continues. */
+/* Waits for the messages of the request's cursor; on_resume() continues. */
 static void
 await_cursor(struct conn *c, struct http_conn *h, enum await_kind kind, struct mono deadline)
 {
     const struct await_args args = {.kind = kind, .vector = h->after_vector, .deadline = deadline};
     h->poll->uncovered           = true; /* the answer may come within the call */
     h->poll->awaits_disk         = kind == AWAIT_DURABLE;
-    if (server_await(c, &args, HTTP_REF_POLL) != ERR_OK) {
+    if (server_await(c, &args, HTTP_REF_CALL) != ERR_OK) {
         end(c, h);
         http_reply_problem(c, h, 503, "too_many", server_limit_text(c, LIMIT_AWAITS));
     }
@@ -597,7 +598,7 @@ start(struct conn *c, struct http_conn *h, struct wish *w)
         w->from.parked = h->parked;
         h->parked      = 0;
     }
-    enum err e = server_subscribe(c, &w->from, HTTP_REF_POLL, &sub);
+    enum err e = server_subscribe(c, &w->from, HTTP_REF_CALL, &sub);
     if (e == ERR_UNAVAILABLE)
         http_reply_unavailable(c, h);
     else if (e != ERR_OK)
@@ -614,6 +615,7 @@ start(struct conn *c, struct http_conn *h, struct wish *w)
     p->patient  = w->wait_ms > 0;
     p->deadline = mono_after(server_now(conn_server(c)), w->wait_ms);
     h->poll     = p;
+    h->call     = &poll_call;
     h->is_early = w->from.is_early;
 
     /* A place other than a cursor is always covered. */
@@ -768,8 +770,8 @@ answer_not_covered(struct conn *c, struct http_conn *h)
     http_reply_problem(c, h, 409, "not_covered", text);
 }
 
-void
-http_poll_resume(struct conn *c, struct http_conn *h)
+static void
+on_resume(struct conn *c, struct http_conn *h)
 {
     struct http_poll *p = h->poll;
     if (!p->settled)
@@ -786,16 +788,12 @@ http_poll_resume(struct conn *c, struct http_conn *h)
         go(c, h);
 }
 
-void
-http_poll_deadline(struct conn *c, struct http_conn *h)
+static void
+on_deadline(struct conn *c, struct http_conn *h)
 {
-    if (h->group)
-        http_group_deadline(c, h);
-    else if (h->topics)
-        http_topics_deadline(c, h);
-    else if (h->poll && h->poll->kind == HTTP_POLL_ONCE)
+    if (h->poll->kind == HTTP_POLL_ONCE)
         answer(c, h);
-    else if (h->poll)
+    else
         http_stream_ping(c, h);
 }
 
@@ -810,12 +808,9 @@ http_poll_doubted(struct conn *c, struct http_conn *h)
         conn_send_ahead(c, STR("HTTP/1.1 "));
 }
 
-void
-http_poll_close(struct http_conn *h)
+static void
+free_poll(struct http_conn *h)
 {
-    http_topics_close(h); /* on the same path, and timer */
-    if (!h->poll)
-        return;
     blob_drop(h->poll->large.body.blob);
     parcel_drop(h->poll->start);
     parcel_drop(h->poll->draft.entries);
@@ -824,3 +819,12 @@ http_poll_close(struct http_conn *h)
     mem_free(h->poll);
     h->poll = NULL;
 }
+
+static void
+on_ousted(struct conn *c, struct http_conn *h)
+{
+    (h->poll->kind == HTTP_POLL_ONCE ? answer : http_call_abort)(c, h);
+}
+
+static const struct solo_call poll_call = {
+    .deadline = on_deadline, .resume = on_resume, .ousted = on_ousted, .close = free_poll};

@@ -51,7 +51,7 @@ struct http_poll {
     bool uncovered;
     /* The wait for covered=1 is in its second step: the messages are here, but not on disk yet. */
     bool awaits_disk;
-    /* The wait for covered=1 has ended, and http_poll_resume() has not continued yet. */
+    /* The wait for covered=1 has ended, and resume() has not continued yet. */
     bool settled;
     /* The page has content, and more is being read from the disk.  The timer has been set to answer
      * within 100 ms, even if that read has not finished. */
@@ -80,22 +80,6 @@ void http_poll_ready(struct conn *c, struct http_conn *h);
  * true if this broker now has all messages that the client's cursor covers.  Does nothing if
  * h->poll is NULL. */
 void http_poll_awaited(struct conn *c, struct http_conn *h, bool reached);
-
-/* Handles the timer HTTP_TIMER_POLL.  A long poll answers with the messages that it has, and a
- * stream sends a ping.  Requests for work groups and topic lists use the same timer, and the
- * function passes it on to them.  Does nothing if none of these is running. */
-void http_poll_deadline(struct conn *c, struct http_conn *h);
-
-/* Continues after http_poll_awaited(): starts to read if the cursor is covered, and otherwise
- * answers 409.  Does nothing at other times.  h->poll must not be NULL. */
-void http_poll_resume(struct conn *c, struct http_conn *h);
-
-/* Frees the state of the read and sets h->poll to NULL, which it may be already.  It also frees the
- * state of a topic list (GET /topics without a filter), if there is one.  It does not answer, end
- * the subscription or stop the timer.  Unless the connection is closing, the caller first passes
- * h->poll->sub to server_unsubscribe() or server_park(), and also clears HTTP_TIMER_POLL with
- * http_set_timer() and releases the page's room with conn_hold(c, 0). */
-void http_poll_close(struct http_conn *h);
 
 /* Sets *cursor to the cursor with which a client continues after all messages pulled so far.  The
  * text is valid until the next call of this function, of another function here that writes to the

@@ -74,7 +74,7 @@ http_admit_body(struct conn *c, const struct http_request *r, struct http_proble
     struct http_reply_as     as = {0};
     struct str               param;
     char                     why[HTTP_WHY_BYTES];
-    const struct http_route *to = http_route_find(r, &param);
+    const struct http_route *to = http_route_find(c, r, &param);
     if (!to || !http_check_head(c, r, &as, problem, why))
         return ERR_OK; /* the request is refused later, whatever its login is */
     enum err e = http_admit(c, r, to->needs, problem);
@@ -91,7 +91,7 @@ http_refuse_by_head(struct conn *c, struct http_conn *h, const struct http_reque
     struct http_problem problem = {0};
     char                why[HTTP_WHY_BYTES];
     ask.as.keep_alive             = false;
-    const struct http_route *to   = http_route_find(r, &ask.param);
+    const struct http_route *to   = http_route_find(c, r, &ask.param);
     bool                     fine = http_check_head(c, r, &ask.as, &problem, why);
 
     if (fine && to && to->handler == http_publish) {

@@ -10,10 +10,6 @@
 #include "core/topics/deletions.h"
 #include "front/http/http.h"
 
-#define HTTP_REF_CLEAR (UINT64_MAX - 16)
-#define HTTP_REF_CANCEL (UINT64_MAX - 17)
-#define HTTP_REF_RENAME (UINT64_MAX - 18)
-
 /* A parsed request.  Its texts lie in `room` or in the request. */
 struct http_removal {
     struct str         filter;
@@ -36,19 +32,5 @@ struct delete_result;
 void http_delete_reply(struct conn *c, const struct delete_result *result);
 /* Returns true if the handler has to return BUSY, because the broker has yet to catch up. */
 bool http_delete_must_wait(struct conn *c, struct http_conn *h);
-/* Answers POST and DELETE /renames with the outcome of their publish (http_renames.c). */
-void http_rename_reply(struct conn *c, struct http_conn *h, enum err err);
-
-/* ---- events for DELETE /retained/{filter}, while h->clearing is set (http_clear.c) ---- */
-
-void http_clear_on_page(struct conn *c, struct http_conn *h, enum err err, const struct page *page,
-                        struct str next);
-void http_clear_on_answer(struct conn *c, struct http_conn *h, const struct outcome *o);
-void http_clear_resume(struct conn *c, struct http_conn *h);
-/* Frees h->clearing, which may be NULL. */
-void http_clear_close(struct http_conn *h);
-
-/* Answers DELETE /delayed/{id} with the outcome of its publish (http_delayed.c). */
-void http_cancel_reply(struct conn *c, struct http_conn *h, enum err err);
 
 #endif

@@ -224,6 +224,7 @@ static void
 end_solo(struct conn *c, struct http_conn *h)
 {
     h->busy = false;
+    http_call_end(h);
     if (h->in.n > 0 || h->stage != HTTP_HEAD || conn_has_ended(c))
         conn_again(c);
     if (h->text.cap > HTTP_KEEP_BYTES)

@@ -59,44 +59,22 @@ read_request(const struct conn *c, const struct http_ask *ask, uint8_t *room, st
     return (struct http_problem){0};
 }
 
-enum err
-http_retained(struct conn *c, struct http_conn *h, const struct http_ask *ask)
-{
-    uint8_t              room[HTTP_HEAD_BYTES_MAX];
-    struct str           filter, from;
-    const struct server *s     = conn_server(c);
-    const char          *wrong = http_param_read_early(ask->request->query, STR(""), &h->is_early);
-    struct http_problem  p     = wrong ? (struct http_problem){400, "bad_parameter", wrong}
-                                       : read_request(c, ask, room, &filter, &from);
-    if (p.status) {
-        http_reply_problem(c, h, p.status, p.code, p.detail);
-        return ERR_OK;
-    }
-    CHECK(vector_copy(&h->after_vector, server_visible_vector(s)) == ERR_OK);
-    h->after_stamp = server_visible_stamp(s);
-    buf_reset(&h->text);
-    render(&h->text, http_cursor_text(h, server_vector(s), server_stamp(s)));
-    enum err e = server_standing(c, filter, from, RETAINED_BYTES,
-                                 h->is_early ? STANDING_EARLY : STANDING_ON_DISK, 0);
-    if (e == ERR_UNAVAILABLE)
-        http_reply_unavailable(c, h);
-    else if (e != ERR_OK)
-        http_reply_problem(c, h, 503, "too_many", server_limit_text(c, LIMIT_LATEST));
-    return ERR_OK;
-}
-
 void
-http_retained_answer(struct conn *c, struct http_conn *h, enum err err, const struct page *page,
-                     struct str next)
+http_retained_refuse(struct conn *c, struct http_conn *h, enum err err)
 {
-    struct buf body;
-    if (err == ERR_UNAVAILABLE) {
+    if (err == ERR_UNAVAILABLE)
         http_reply_unavailable(c, h);
-        return;
-    }
-    if (err != ERR_OK) {
+    else
         http_reply_problem(c, h, 503, "unreadable",
                            "the messages cannot be read from disk: use another broker");
+}
+
+static void
+on_page(struct conn *c, struct http_conn *h, enum err err, const struct page *page, struct str next)
+{
+    struct buf body;
+    if (err != ERR_OK) {
+        http_retained_refuse(c, h, err);
         return;
     }
     struct http_said said  = {.status = 200, .type = HTTP_JSON};
@@ -134,4 +112,33 @@ http_retained_answer(struct conn *c, struct http_conn *h, enum err err, const st
     said.body = buf_str(&body);
     http_reply(c, h, &said);
     buf_fini(&body);
+}
+
+static const struct solo_call retained_call = {.standing = on_page};
+
+enum err
+http_retained(struct conn *c, struct http_conn *h, const struct http_ask *ask)
+{
+    uint8_t              room[HTTP_HEAD_BYTES_MAX];
+    struct str           filter, from;
+    const struct server *s     = conn_server(c);
+    const char          *wrong = http_param_read_early(ask->request->query, STR(""), &h->is_early);
+    struct http_problem  p     = wrong ? (struct http_problem){400, "bad_parameter", wrong}
+                                       : read_request(c, ask, room, &filter, &from);
+    if (p.status) {
+        http_reply_problem(c, h, p.status, p.code, p.detail);
+        return ERR_OK;
+    }
+    CHECK(vector_copy(&h->after_vector, server_visible_vector(s)) == ERR_OK);
+    h->after_stamp = server_visible_stamp(s);
+    buf_reset(&h->text);
+    render(&h->text, http_cursor_text(h, server_vector(s), server_stamp(s)));
+    h->call    = &retained_call;
+    enum err e = server_standing(c, filter, from, RETAINED_BYTES,
+                                 h->is_early ? STANDING_EARLY : STANDING_ON_DISK, 0);
+    if (e == ERR_UNAVAILABLE)
+        http_reply_unavailable(c, h);
+    else if (e != ERR_OK)
+        http_reply_problem(c, h, 503, "too_many", server_limit_text(c, LIMIT_LATEST));
+    return ERR_OK;
 }

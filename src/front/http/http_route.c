@@ -9,14 +9,28 @@
 
 #include "front/http/http_options.h"
 #include "front/render.h"
+#include "front/http/openapi/api.h"
+#include "front/layer.h"
 
-static const struct http_route route[] = {
-#define ROUTE(method, path, handler, solo, needs, help)                                            \
-    {METHOD_##method, path, http_##handler, solo, HTTP_NEEDS_##needs},
+static const struct http_route routes[] = {
+#define ROUTE ROUTE_ROW
 #include "front/http/routes.def"
 #undef ROUTE
+    {0},
 };
-enum { ROUTES = sizeof route / sizeof *route };
+
+const struct route_table *
+http_route_table(const struct conn *c, size_t index)
+{
+    static const struct route_table own = {routes, api_operations, api_schemas};
+    if (index == 0)
+        return &own;
+    LAYERS_EACH (l, conn_server(c), routes) {
+        if (--index == 0)
+            return l->routes;
+    }
+    return NULL;
+}
 
 /* Returns true if `path` matches the pattern of a route.  Sets *param to the part that matches
  * {x}. */
@@ -30,24 +44,26 @@ path_fits(const char *pattern, struct str path, struct str *param)
 }
 
 static const struct http_route *
-find_route(enum http_method method, struct str path, struct str *param)
+find_route(const struct conn *c, enum http_method method, struct str path, struct str *param)
 {
-    for (size_t i = 0; i < ROUTES; i++)
-        if (route[i].method == method && path_fits(route[i].path, path, param))
-            return &route[i];
+    const struct route_table *t;
+    for (size_t i = 0; (t = http_route_table(c, i)); i++)
+        for (const struct http_route *r = t->routes; r->path; r++)
+            if (r->method == method && path_fits(r->path, path, param))
+                return r;
     return NULL;
 }
 
 /* MQTT clients use any path for their WebSocket.  Some proxies add "Upgrade: websocket" to every
  * request, so at the path of another route, the subprotocol has to say that MQTT is meant. */
 const struct http_route *
-http_route_find(const struct http_request *r, struct str *param)
+http_route_find(const struct conn *c, const struct http_request *r, struct str *param)
 {
     const struct http_route *found =
-        find_route(r->method == METHOD_HEAD ? METHOD_GET : r->method, r->path, param);
+        find_route(c, r->method == METHOD_HEAD ? METHOD_GET : r->method, r->path, param);
     bool is_mqtt = r->method == METHOD_GET &&
                    (found ? http_asks_for_mqtt(r) : http_asks_upgrade(r, STR("websocket")));
-    return is_mqtt ? find_route(METHOD_GET, STR("/mqtt"), param) : found;
+    return is_mqtt ? find_route(c, METHOD_GET, STR("/mqtt"), param) : found;
 }
 
 /* ---- requests without a route ---- */
@@ -64,19 +80,21 @@ method_text(enum http_method m)
 /* Appends the value of the header Allow for `path`; for the path "*", that is every method of any
  * route but PUT, which only sections take.  Returns false if no route has this path. */
 static bool
-find_allowed(struct str path, struct buf *allowed)
+find_allowed(const struct conn *c, struct str path, struct buf *allowed)
 {
     bool       any   = str_eq(path, STR("*")), known;
     unsigned   added = any ? 1u << METHOD_PUT : 0; /* a bit for each enum http_method */
     struct str param;
-    for (size_t i = 0; i < ROUTES; i++) {
-        unsigned bit = 1u << route[i].method;
-        if (added & bit || !(any || path_fits(route[i].path, path, &param)))
-            continue;
-        added |= bit;
-        render(allowed, str_of(method_text(route[i].method)));
-        render(allowed, STR(", "));
-    }
+    const struct route_table *t;
+    for (size_t i = 0; (t = http_route_table(c, i)); i++)
+        for (const struct http_route *r = t->routes; r->path; r++) {
+            unsigned bit = 1u << r->method;
+            if (added & bit || !(any || path_fits(r->path, path, &param)))
+                continue;
+            added |= bit;
+            render(allowed, str_of(method_text(r->method)));
+            render(allowed, STR(", "));
+        }
     known = added != 0;
     render(allowed, STR("OPTIONS"));
     return known;
@@ -139,7 +157,7 @@ http_route_none(struct conn *c, struct http_conn *h, const struct http_ask *ask)
         405, "wrong_method", "this path supports only the methods in the header Allow"};
     struct buf allowed;
     buf_init(&allowed, 0);
-    bool known = find_allowed(ask->request->path, &allowed);
+    bool known = find_allowed(c, ask->request->path, &allowed);
 
     if (is_preflight(ask))
         answer_preflight(c, h, &ask->request->headers);

@@ -98,7 +98,7 @@ request_part(struct conn *c, struct http_conn *h)
         retry_part_later(c, h);
     if (e == ERR_OK || e == ERR_BUSY)
         return;
-    http_topics_close(h);
+    http_call_end(h);
     if (e == ERR_UNAVAILABLE)
         http_reply_unavailable(c, h);
     else if (e == ERR_INVALID)
@@ -113,11 +113,22 @@ request_part(struct conn *c, struct http_conn *h)
 static void
 refuse_after(struct conn *c, struct http_conn *h)
 {
-    http_topics_close(h);
+    http_call_end(h);
     http_reply_problem(c, h, 404, "not_found",
                        "`after` is not a topic of this broker: give the last topic of the "
                        "previous list, and ask the same broker");
 }
+
+static void
+free_list(struct http_conn *h)
+{
+    buf_fini(&h->topics->prefix);
+    buf_fini(&h->topics->after);
+    mem_free(h->topics);
+    h->topics = NULL;
+}
+static const struct solo_call list_call = {
+    .deadline = request_part, .ousted = http_call_abort, .close = free_list};
 
 void
 http_topics_begin(struct conn *c, struct http_conn *h, struct str query, struct str form)
@@ -129,6 +140,7 @@ http_topics_begin(struct conn *c, struct http_conn *h, struct str query, struct 
         http_reply_problem(c, h, 400, "bad_parameter", wrong);
         return;
     }
+    h->call             = &list_call;
     h->topics           = mem_new(sizeof *h->topics);
     h->topics->is_early = is_early;
     buf_init(&h->topics->prefix, 0);
@@ -137,7 +149,7 @@ http_topics_begin(struct conn *c, struct http_conn *h, struct str query, struct 
     if (read_text(c, h, in, STR("prefix"), &h->topics->prefix) != ERR_OK ||
         read_text(c, h, in, STR("after"), &h->topics->after) != ERR_OK ||
         read_limit(c, h, in, h->topics) != ERR_OK)
-        http_topics_close(h);
+        http_call_end(h);
     else if (h->topics->after.n > 0 && !conn_may_read(c, buf_str(&h->topics->after)))
         refuse_after(c, h);
     else
@@ -171,7 +183,7 @@ finish_list(struct conn *c, struct http_conn *h, uint32_t total)
     render(&h->text, STR("}\n"));
     if (streams)
         write_stream_part(c, h);
-    http_topics_close(h);
+    http_call_end(h);
     if (streams)
         http_stream_end(c, h);
     else
@@ -206,7 +218,7 @@ http_topics_answer(struct conn *c, struct http_conn *h, const struct topic_list 
     struct topic_list   part = *found, *list = &part;
     server_topics_found(c, t->number, list);
     if (list->err == ERR_UNAVAILABLE) {
-        http_topics_close(h);
+        http_call_end(h);
         http_reply_unavailable(c, h);
         return;
     }
@@ -225,27 +237,10 @@ http_topics_answer(struct conn *c, struct http_conn *h, const struct topic_list 
     } else if (h->text.n < STREAM_BYTES) {
         request_part(c, h);
     } else if (h->as.head) {
-        http_topics_close(h);
+        http_call_end(h);
         http_reply_stream_head(c, h, HTTP_JSON);
     } else {
         write_stream_part(c, h);
         request_part(c, h);
     }
-}
-
-void
-http_topics_deadline(struct conn *c, struct http_conn *h)
-{
-    request_part(c, h);
-}
-
-void
-http_topics_close(struct http_conn *h)
-{
-    if (!h->topics)
-        return;
-    buf_fini(&h->topics->prefix);
-    buf_fini(&h->topics->after);
-    mem_free(h->topics);
-    h->topics = NULL;
 }

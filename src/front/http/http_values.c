@@ -1,4 +1,9 @@
-#include "front/http/http_values.h"
+/* http_values.c - GET /latest?topic=a&topic=b: the newest messages of several topics at once.
+ *
+ * A dashboard would otherwise need a request for each of its values.  The broker looks the topics
+ * up as for GET /latest/{topic}, a few at a time, and answers when the last lookup has returned.
+ * The bodies share a budget of 1 MiB, so the answer is bounded whatever the topics hold. */
+#include "front/http/http.h"
 
 #include "base/mem.h"
 #include "codec/http_url.h"
@@ -25,28 +30,26 @@ struct http_values {
     struct buf messages, retained; /* the elements of the answer's two lists */
 };
 
-void
-http_values_close(struct http_conn *h)
+static void
+free_values(struct http_conn *h)
 {
-    if (!h->values)
-        return;
-    buf_fini(&h->values->messages);
-    buf_fini(&h->values->retained);
-    mem_free(h->values);
-    h->values = NULL;
+    struct http_values *v = h->call_state;
+    buf_fini(&v->messages);
+    buf_fini(&v->retained);
+    mem_free(v);
 }
 
 static void
 send_answer(struct conn *c, struct http_conn *h)
 {
-    enum err err = h->values->err;
+    struct http_values *v   = h->call_state;
+    enum err            err = v->err;
     buf_reset(&h->text);
     render(&h->text, STR("{\"messages\":["));
-    render(&h->text, buf_str(&h->values->messages));
+    render(&h->text, buf_str(&v->messages));
     render(&h->text, STR("],\"retained\":["));
-    render(&h->text, buf_str(&h->values->retained));
+    render(&h->text, buf_str(&v->retained));
     render(&h->text, STR("]}\n"));
-    http_values_close(h);
     if (err == ERR_OK)
         http_reply(
             c, h, &(struct http_said){.status = 200, .type = HTTP_JSON, .body = buf_str(&h->text)});
@@ -67,7 +70,7 @@ note_result(struct http_values *v, enum err err)
 static void
 continue_lookups(struct conn *c, struct http_conn *h)
 {
-    struct http_values *v = h->values;
+    struct http_values *v = h->call_state;
     for (; v->err == ERR_OK && v->started < v->count && v->unanswered < LOOKUPS_MAX; v->started++) {
         enum err err = server_latest(c, v->topic[v->started], h->is_early, v->started);
         v->unanswered += err == ERR_OK;
@@ -101,11 +104,11 @@ add_message(struct http_values *v, const struct entry *e)
     }
 }
 
-void
-http_values_on_latest(struct conn *c, struct http_conn *h, uint64_t ref, enum err err,
-                      const struct entry *newest)
+static void
+on_latest(struct conn *c, struct http_conn *h, uint64_t ref, enum err err,
+          const struct entry *newest)
 {
-    struct http_values *v = h->values;
+    struct http_values *v = h->call_state;
     v->unanswered--;
     if (err == ERR_OK) {
         add_message(v, newest);
@@ -121,17 +124,23 @@ http_values_on_latest(struct conn *c, struct http_conn *h, uint64_t ref, enum er
     continue_lookups(c, h);
 }
 
-void
-http_values_on_retained(struct conn *c, struct http_conn *h, enum err err, const struct page *page)
+static void
+on_retained(struct conn *c, struct http_conn *h, enum err err, const struct page *page,
+            struct str next)
 {
+    struct http_values  *v = h->call_state;
     const struct server *s = conn_server(c);
+    (void)next;
     if (err == ERR_OK && page->count > 0 && !entry_is_expired(page->entry, server_wall(s)) &&
         !server_is_deleted(s, page->entry))
-        add_retained(h->values, page->entry->topic);
-    h->values->unanswered--;
-    note_result(h->values, err);
+        add_retained(v, page->entry->topic);
+    v->unanswered--;
+    note_result(v, err);
     continue_lookups(c, h);
 }
+
+static const struct solo_call values_call = {
+    .latest = on_latest, .standing = on_retained, .ousted = http_call_abort, .close = free_values};
 
 static struct http_problem
 read_topics(struct str query, struct http_values *v)
@@ -163,14 +172,14 @@ read_topics(struct str query, struct http_values *v)
 enum err
 http_values(struct conn *c, struct http_conn *h, const struct http_ask *ask)
 {
-    const char *wrong = http_param_read_early(ask->request->query, STR(""), &h->is_early);
-    h->values         = mem_new(sizeof *h->values);
+    const char         *wrong = http_param_read_early(ask->request->query, STR(""), &h->is_early);
+    struct http_values *v = h->call_state = mem_new(sizeof *v);
+    h->call                               = &values_call;
     const struct http_problem problem = wrong ? (struct http_problem){400, "bad_parameter", wrong}
-                                              : read_topics(ask->request->query, h->values);
+                                              : read_topics(ask->request->query, v);
     if (problem.status == 0) {
         continue_lookups(c, h);
     } else {
-        http_values_close(h);
         http_reply_problem_with(c, h, &problem, NULL);
     }
     return ERR_OK;

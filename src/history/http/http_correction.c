@@ -16,6 +16,7 @@
 #include "history/server/renames.h"
 #include "front/render.h"
 #include "history/server/statistics.h"
+#include "history/http/routes.h"
 
 /* Times are written with four digits for the year. */
 #define TIME_MS_MIN INT64_C(-30610224000000)

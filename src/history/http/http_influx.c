@@ -15,6 +15,7 @@
 #include "history/influx/syntax.h"
 #include "history/server/statistics.h"
 #include "history/decode/influx_topic.h"
+#include "history/http/routes.h"
 
 #include <stdio.h>
 
@@ -125,8 +126,6 @@ on_read(struct range_visitor *v, struct conn *c, const struct range_result *resu
     v->visit                    = visit_message;
     if (next && http_range_continue(c, next, v))
         return;
-    if (c)
-        ((struct http_conn *)conn_state(c))->is_querying = false;
     if (is_read && !next)
         send_answer(c, q->query);
     free_query(q);
@@ -174,6 +173,9 @@ is_for_written_series(const struct conn *c, struct str text)
             str_eq_nocase(str_cut(str_trim(text), 0, strlen("CREATE")), STR("CREATE")));
 }
 
+/* InfluxDB, too, gives up a query whose client has ended its side. */
+static const struct solo_call query_call = {.ends_with_input = true};
+
 static void
 begin_query(struct conn *c, struct http_conn *h, struct influx_request *request)
 {
@@ -183,11 +185,12 @@ begin_query(struct conn *c, struct http_conn *h, struct influx_request *request)
     request->rules         = server_reading_rules(conn_server(c));
     request->keeps_texts   = server_keeps_texts(conn_server(c));
     request->databases     = list_created_databases(c, &h->text);
-    *q = (struct http_query){{NULL, do_work, on_read, wants_topic}, influx_query_new(request)};
-    h->is_querying =
+    *q      = (struct http_query){{NULL, do_work, on_read, wants_topic}, influx_query_new(request)};
+    h->call = &query_call;
+    bool has_begun =
         (is_for_written_series(c, request->text) ? http_range_continue : http_range_start)(
             c, &(struct range){.filter = &all, .filter_count = 1, .is_early = true}, &q->visitor);
-    if (!h->is_querying)
+    if (!has_begun)
         free_query(q);
 }
 

@@ -8,6 +8,7 @@
 #include "front/render.h"
 #include "history/decode/line_protocol.h"
 #include "history/decode/reading.h"
+#include "history/http/routes.h"
 
 enum {
     /* Each slice waits for another thread, so the usual batch of 5,000 lines should be one. */
@@ -59,20 +60,21 @@ free_write(struct http_points *w)
     mem_free(w);
 }
 
-void
-http_points_close(struct http_conn *h)
+static void
+close_write(struct http_conn *h)
 {
-    if (h->points && h->points->phase == WRITE_OFFERED)
-        h->points->is_orphan = true;
-    else if (h->points)
-        free_write(h->points);
-    h->points = NULL;
+    struct http_points *w = h->call_state;
+    if (w->phase == WRITE_OFFERED)
+        w->is_orphan = true;
+    else
+        free_write(w);
 }
 
-size_t
-http_points_kept(const struct http_conn *h)
+static size_t
+count_kept_bytes(const struct http_conn *h)
 {
-    return h->points ? h->points->packed.n + h->points->text.n + h->points->slice_bytes : 0;
+    const struct http_points *w = h->call_state;
+    return w->packed.n + w->text.n + w->slice_bytes;
 }
 
 /* ---- lines ---- */
@@ -255,7 +257,7 @@ publish_slice(struct conn *c, struct http_points *w, struct buf *headers)
         render_u64(headers, (uint64_t)(p->time_ns < 0 ? -p->time_ns : p->time_ns));
         render(headers, STR("\n"));
         enum err e = server_publish(
-            c, &(struct publish_args){p->topic, buf_str(headers), .body = p->body}, HTTP_REF_POINT);
+            c, &(struct publish_args){p->topic, buf_str(headers), .body = p->body}, HTTP_REF_CALL);
         if (e == ERR_BUSY)
             return false;
         if (e != ERR_OK)
@@ -296,13 +298,13 @@ describe_bad_lines(struct conn *c, const struct http_points *w, struct buf *text
 static void
 send_answer(struct conn *c, struct http_conn *h)
 {
-    const struct http_points *w       = h->points;
+    const struct http_points *w       = h->call_state;
     struct http_problem       problem = w->failure;
     struct buf                text    = {0};
     struct http_header        header  = {STR("X-Influxdb-Version"), STR(INFLUX_VERSION)};
     if (problem.status == 0 && w->malformed.n + w->offer.refusal.n > 0)
         problem = describe_bad_lines(c, w, &text);
-    http_points_close(h);
+    http_call_end(h);
     if (problem.status == 0) {
         http_reply(c, h, &(struct http_said){.status = 204, .extra = &header, .extra_count = 1});
     } else {
@@ -317,7 +319,7 @@ send_answer(struct conn *c, struct http_conn *h)
 static bool
 advance_write(struct conn *c, struct http_conn *h)
 {
-    struct http_points *w = h->points;
+    struct http_points *w = h->call_state;
     enum err            e;
     switch (w->failure.status != 0 ? WRITE_ENDED : w->phase) {
     case WRITE_CHECKING:
@@ -342,22 +344,28 @@ advance_write(struct conn *c, struct http_conn *h)
     return false;
 }
 
-void
-http_points_resume(struct conn *c, struct http_conn *h)
+static void
+continue_write(struct conn *c, struct http_conn *h)
 {
     while (advance_write(c, h) && !conn_is_late(c))
         continue;
 }
 
-void
-http_points_on_answer(struct conn *c, struct http_conn *h, const struct outcome *o)
+static void
+on_stored(struct conn *c, struct http_conn *h, const struct outcome *o)
 {
-    struct http_points *w = h->points;
+    struct http_points *w = h->call_state;
     if (o->err != ERR_OK && w->failure.status == 0)
         w->failure = http_publish_problem(c, o->err);
     if (--w->unanswered_count == 0)
         conn_again(c);
 }
+
+static const struct solo_call write_call = {.answer = on_stored,
+                                            .resume = continue_write,
+                                            .ousted = http_call_abort,
+                                            .kept   = count_kept_bytes,
+                                            .close  = close_write};
 
 /* ---- the request ---- */
 
@@ -432,9 +440,10 @@ check_database(struct conn *c, const struct influx_key *key, struct buf *filter)
 enum err
 http_points(struct conn *c, struct http_conn *h, const struct http_ask *ask)
 {
-    struct http_points *w = h->points = mem_new(sizeof *w);
-    const char         *why           = read_parameters(w, ask->request);
+    struct http_points *w = h->call_state = mem_new(sizeof *w);
+    const char         *why               = read_parameters(w, ask->request);
     struct str          coding;
+    h->call    = &write_call;
     w->failure = why ? (struct http_problem){400, "bad_parameter", why}
                      : check_database(c, &w->parser.key, &h->text);
     if (w->failure.status == 0) {
@@ -447,6 +456,6 @@ http_points(struct conn *c, struct http_conn *h, const struct http_ask *ask)
         w->phase  = is_packed ? WRITE_CHECKING : WRITE_PARSING;
         w->now_ns = time_floor(server_take_point_time_ns(conn_server(c)), w->parser.unit_ns);
     }
-    http_points_resume(c, h);
+    continue_write(c, h);
     return ERR_OK;
 }

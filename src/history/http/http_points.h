@@ -1,8 +1,8 @@
 /* http_points.h - POST /write and /api/v2/write of InfluxDB (docs/reference/LINE-PROTOCOL.md).
  *
  * A body is handled in *slices* of some thousand lines, because its messages may be much larger
- * than it is.  Each slice is parsed, offered to the statistics (history/decode/offer.h) and published.
- * The answer follows when all messages are on disk.
+ * than it is.  Each slice is parsed, offered to the statistics (history/decode/offer.h) and
+ * published. The answer follows when all messages are on disk.
  *
  * Telegraf drops a batch after any 4xx, and Home Assistant after a 400.  So whatever may pass, such
  * as a full disk, gets a 5xx.  Sending the batch again does no harm, because points replace. */
@@ -12,12 +12,5 @@
 #include "front/http/http.h"
 
 #define INFLUX_VERSION "1.8.0-hearsay"
-
-#define HTTP_REF_POINT (UINT64_MAX - 32)
-
-void   http_points_resume(struct conn *c, struct http_conn *h);
-void   http_points_on_answer(struct conn *c, struct http_conn *h, const struct outcome *o);
-size_t http_points_kept(const struct http_conn *h);
-void   http_points_close(struct http_conn *h);
 
 #endif

@@ -12,6 +12,7 @@
 #include "front/http/http_removal.h"
 #include "history/server/renames.h"
 #include "front/render.h"
+#include "history/http/routes.h"
 
 enum { NAME_BYTES_MAX = TOPIC_BYTES_MAX + 1 + FIELD_PATH_BYTES_MAX };
 
@@ -57,8 +58,8 @@ render_rename(struct buf *out, const struct rename *r)
 }
 
 /* Closes and sends the object in h->text. */
-void
-http_rename_reply(struct conn *c, struct http_conn *h, enum err err)
+static void
+send_answer(struct conn *c, struct http_conn *h, enum err err)
 {
     render(&h->text, STR("}\n"));
     if (err == ERR_OK) {
@@ -74,11 +75,21 @@ http_rename_reply(struct conn *c, struct http_conn *h, enum err err)
 }
 
 static void
+on_stored(struct conn *c, struct http_conn *h, const struct outcome *o)
+{
+    send_answer(c, h, o->err);
+}
+
+static const struct solo_call rename_call = {.answer = on_stored};
+
+static void
 publish_rename(struct conn *c, const struct rename *r)
 {
-    enum err e = server_rename(c, r, HTTP_REF_RENAME);
+    struct http_conn *h = conn_state(c);
+    h->call             = &rename_call;
+    enum err e          = server_rename(c, r, HTTP_REF_CALL);
     if (e != ERR_OK)
-        http_rename_reply(c, conn_state(c), e);
+        send_answer(c, h, e);
 }
 
 enum err
@@ -93,7 +104,7 @@ http_renames(struct conn *c, struct http_conn *h, const struct http_ask *ask)
         render(&h->text, i + 1 < all->count ? STR("},") : STR("}"));
     }
     render(&h->text, STR("]"));
-    http_rename_reply(c, h, ERR_OK);
+    send_answer(c, h, ERR_OK);
     return ERR_OK;
 }
 

@@ -13,6 +13,7 @@
 #include "history/http/series_text.h"
 #include "front/render.h"
 #include "history/server/statistics.h"
+#include "history/http/routes.h"
 
 #include <stdio.h>
 

@@ -11,6 +11,7 @@
 #include "front/access.h"
 #include "front/render.h"
 #include "history/server/statistics.h"
+#include "history/http/routes.h"
 
 enum { LISTED_SERIES = 10000, LISTED_BYTES = 1 << 20 }; /* a page ends at the next topic */
 

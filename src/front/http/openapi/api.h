@@ -1,9 +1,9 @@
 /* api.h - the tables from which the broker generates its OpenAPI 3.1 description.
  *
  * routes.def gives each route's method, path, summary and required right.  operations.c adds its
- * parameters and answers, schemas.c has the JSON objects, and document.c joins the three.  The
- * end-to-end tests check their answers against the result, so a status or a member that is missing
- * here fails them.
+ * parameters and answers, schemas.c has the JSON objects, and document.c joins the three.  A layer
+ * has its own routes.def, and the rest in its routes.c.  The end-to-end tests check their answers
+ * against the result, so a status or a member that is missing here fails them.
  *
  * Types are written much as in TypeScript:
  *
@@ -57,6 +57,18 @@ struct api_operation {
     const struct api_answer  *answers; /* besides the errors that every operation may return */
 };
 
+#define JSON "application/json"
+#define NDJSON "application/x-ndjson"
+#define ANSWER(status, help, ...)                                                                  \
+    {                                                                                              \
+        status, help, API_CONTENT(__VA_ARGS__), NULL                                               \
+    }
+#define JSON_ANSWER(help, type) API_ANSWERS(ANSWER("200", help, {JSON, type}))
+#define TEXT_ANSWER(help) API_ANSWERS(ANSWER("200", help, {"text/plain", "string"}))
+
+#define FILTER "a topic filter: + matches one level, and a final # all remaining ones"
+
+/* These describe the routes of the broker itself.  A layer may refer to their schemas. */
 extern const struct api_schema    api_schemas[];
 extern const struct api_operation api_operations[];
 

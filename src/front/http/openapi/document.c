@@ -12,17 +12,6 @@
     "as 500ms, 90s, 10m, 2h or 7d. The schema of an NDJSON body describes each of its lines. "     \
     "HEAD works wherever GET does, and OPTIONS on every path."
 
-static const struct described_route {
-    const char      *name, *path, *help;
-    enum http_method method;
-    enum http_need   needs;
-} routes[] = {
-#define ROUTE(method, path, handler, solo, needs, help)                                            \
-    {#method " " path, path, help, METHOD_##method, HTTP_NEEDS_##needs},
-#include "front/http/routes.def"
-#undef ROUTE
-};
-
 static const struct api_answer problem = {
     "default", "an error; after 503 and 507, try again later or at another broker",
     .content = API_CONTENT({"application/problem+json", "Problem"})};
@@ -214,9 +203,9 @@ write_answer(struct json_writer *w, const struct api_answer *a)
 
 /* An operation, joined with its route. */
 struct call {
-    const struct described_route *route;
-    const struct api_operation   *operation;
-    const char                   *path;
+    const struct http_route    *route;
+    const struct api_operation *operation;
+    const char                 *path;
 };
 
 static void
@@ -270,20 +259,22 @@ write_call(struct json_writer *w, const struct call *call)
 
 /* Writes the operations of all routes, grouped by path. */
 static void
-write_paths(struct json_writer *w)
+write_paths(const struct conn *c, struct json_writer *w)
 {
     enum { CALLS_MAX = 128 };
-    struct call calls[CALLS_MAX];
-    bool        is_written[CALLS_MAX] = {0};
-    size_t      count                 = 0;
-    for (size_t i = 0; i < sizeof routes / sizeof *routes; i++) {
-        for (const struct api_operation *o = api_operations; o->route; o++) {
-            if (strcmp(o->route, routes[i].name) != 0)
-                continue;
-            CHECK(count < CALLS_MAX);
-            calls[count++] = (struct call){&routes[i], o, o->path ? o->path : routes[i].path};
+    struct call               calls[CALLS_MAX];
+    bool                      is_written[CALLS_MAX] = {0};
+    size_t                    count                 = 0;
+    const struct route_table *t;
+    for (size_t i = 0; (t = http_route_table(c, i)); i++)
+        for (const struct http_route *r = t->routes; r->path; r++) {
+            for (const struct api_operation *o = t->operations; o->route; o++) {
+                if (strcmp(o->route, r->name) != 0)
+                    continue;
+                CHECK(count < CALLS_MAX);
+                calls[count++] = (struct call){r, o, o->path ? o->path : r->path};
+            }
         }
-    }
     open_member(w, "paths", '{');
     for (size_t first = 0; first < count; first++) {
         if (is_written[first])
@@ -304,7 +295,7 @@ write_paths(struct json_writer *w)
 
 /* The version is that of the interface.  Clients without a login do not learn the program's. */
 static void
-write_document(struct buf *out)
+write_document(const struct conn *c, struct buf *out)
 {
     struct json_writer w;
     json_write_begin(&w, out);
@@ -324,14 +315,15 @@ write_document(struct buf *out)
                    "\"variables\":{\"scheme\":{\"default\":\"http\",\"enum\":[\"http\",\"https\"]},"
                    "\"host\":{\"default\":\"localhost\"},\"port\":{\"default\":\"3000\"}}}]"));
     write_json(&w, "security", STR("[{},{\"basic\":[]},{\"bearer\":[]}]"));
-    write_paths(&w);
+    write_paths(c, &w);
     open_member(&w, "components", '{');
     write_json(&w, "securitySchemes",
                STR("{\"basic\":{\"type\":\"http\",\"scheme\":\"basic\"},"
                    "\"bearer\":{\"type\":\"http\",\"scheme\":\"bearer\"}}"));
     open_member(&w, "schemas", '{');
-    for (const struct api_schema *s = api_schemas; s->name; s++)
-        write_object(&w, s);
+    for (size_t i = 0; http_route_table(c, i); i++)
+        for (const struct api_schema *s = http_route_table(c, i)->schemas; s->name; s++)
+            write_object(&w, s);
     json_write_close(&w, '}');
     json_write_close(&w, '}');
     json_write_close(&w, '}');
@@ -344,7 +336,7 @@ http_openapi(struct conn *c, struct http_conn *h, const struct http_ask *ask)
     struct buf document;
     (void)ask;
     buf_init(&document, 0);
-    write_document(&document);
+    write_document(c, &document);
     http_reply(c, h,
                &(struct http_said){.status = 200, .type = HTTP_JSON, .body = buf_str(&document)});
     buf_fini(&document);

@@ -1,16 +1,6 @@
 /* operations.c - the parameters and answers of each route.  api.h explains the notation. */
 #include "front/http/openapi/api.h"
 
-#define JSON "application/json"
-#define NDJSON "application/x-ndjson"
-#define ANSWER(status, help, ...)                                                                  \
-    {                                                                                              \
-        status, help, API_CONTENT(__VA_ARGS__), NULL                                               \
-    }
-#define JSON_ANSWER(help, type) API_ANSWERS(ANSWER("200", help, {JSON, type}))
-#define TEXT_ANSWER(help) API_ANSWERS(ANSWER("200", help, {"text/plain", "string"}))
-
-#define FILTER "a topic filter: + matches one level, and a final # all remaining ones"
 #define GROUP "the name of the work group"
 
 /* ---- parameters and headers ---- */
@@ -48,61 +38,10 @@ static const struct api_field ready_query[] = {
     {0},
 };
 
-static const struct api_field section_query[] = {
-    {"dry-run?", "0..1", "only check the change"},
-    {0},
-};
-
-static const struct api_field section_headers[] = {
-    {"If-Match?", "string", "the ETag of the version that the change replaces"},
-    {"If-None-Match?", "string", "*: refuse if the shared section exists"},
-    {0},
-};
-
-static const struct api_field section_tag[] = {
-    {"ETag?", "string", "the version of the shared section"},
-    {0},
-};
-
 static const struct api_field right_query[] = {
     {"publish?", "string", "a topic; give either this or subscribe"},
     {"subscribe?", "string", "a topic or a filter"},
     {"client_id?", "string", "the MQTT client id, for rules that use it"},
-    {0},
-};
-
-static const struct api_field series_query[] = {
-    {"field?", "string[]", "a path into a JSON body, such as ENERGY.Power or values[0]; up to 16"},
-    {"since?", "string",
-     "a duration ago, a date, a time, or milliseconds since 1970; 24h before the end by default"},
-    {"until?", "string", "the end of the range, in the same forms"},
-    {"step?", "string",
-     "a duration, or months or years such as 1mo; by default one that gives at most 300 points"},
-    {"tz?", "string", "the time zone whose calendar the steps follow, such as Europe/Berlin"},
-    {"format?", "'json'|'csv'|'columns'", "overrides the header Accept"},
-    {"value?", "string", "with format=columns: mean, min, max, last, count, sum, or a figure"},
-    {"with?", "string",
-     "a list of average, increase and integral; total adds the whole range to CSV"},
-    {0},
-};
-
-static const struct api_field series_names_query[] = {
-    {"filter?", "string", "the topics to list; # by default"},
-    {0},
-};
-
-static const struct api_field readings_query[] = {
-    {"filter?", "string", "the topics; # by default"},
-    {"since?", "string", "only readings from this time on"},
-    {"until?", "string", "only readings before this time"},
-    {0},
-};
-
-static const struct api_field series_headers[] = {
-    {"Hearsay-Skipped?", "integer", "with CSV: how many messages have no value"},
-    {"Hearsay-Approximate?", "string", "true if the figures of some series are approximate"},
-    {"Hearsay-Omitted?", "integer", "how many silent series exceed the limit of topics"},
-    {"Hearsay-Cursor?", "string", "with CSV: where to continue live"},
     {0},
 };
 
@@ -238,43 +177,6 @@ static const struct api_answer topics_answers[] = {
     {0},
 };
 
-static const struct api_answer series_answers[] = {
-    {"200", "the series", API_CONTENT({JSON, "SeriesList"}, {"text/csv", "string"}),
-     series_headers},
-    {0},
-};
-
-static const struct api_field influx_query[] = {
-    {"q?", "string", "statements in InfluxQL; a POST may have the parameters in a form instead"},
-    {"db?", "string", "any name"},
-    {"epoch?", "string", "ns, u, ms, s, m or h: times are numbers of this unit, and not RFC 3339"},
-    {"params?", "string", "a JSON object with the value of each $NAME"},
-    {"u?", "string", "the user, instead of the header Authorization"},
-    {"p?", "string", "its secret"},
-    {0},
-};
-
-static const struct api_field write_query[] = {
-    {"precision?", "string", "the unit of the times: ns (the default), us, ms, s, m or h"},
-    {"u?", "string", "the user, instead of the header Authorization"},
-    {"p?", "string", "the user's secret"},
-    {0},
-};
-
-static const struct api_answer write_answers[] = {
-    {"204", "all points are on disk", NULL, NULL},
-    ANSWER("4XX", "the request or some of its lines are refused", {JSON, "Problem"}),
-    ANSWER("5XX", "send the points again later", {JSON, "Problem"}),
-    {0},
-};
-
-static const struct api_answer influx_answers[] = {
-    ANSWER("200", "a result or an error for each statement", {JSON, "InfluxResults"}),
-    ANSWER("4XX", "the request is refused, or its query cannot be parsed", {JSON, "Problem"}),
-    ANSWER("5XX", "the broker cannot answer now", {JSON, "Problem"}),
-    {0},
-};
-
 static const struct api_answer publish_answers[] = {
     ANSWER("200", "delivered but not stored; for NDJSON, an answer to each line", {JSON, "Receipt"},
            {NDJSON, "Receipt|Problem"}),
@@ -390,118 +292,6 @@ const struct api_operation api_operations[] = {
         .answers = JSON_ANSWER("the deletions", "DeletionList"),
     },
     {
-        .route      = "GET /series/{filter}",
-        .id         = "readSeries",
-        .path_help  = FILTER,
-        .query      = series_query,
-        .more_query = early_query,
-        .answers    = series_answers,
-    },
-    {
-        .route     = "DELETE /series/{filter}",
-        .id        = "removeReadings",
-        .path_help = "one topic, without wildcards",
-        .query =
-            API_FIELDS({"field?", "string", "the path in a JSON body; without it, the whole body"},
-                       {"since", "string", "the time of the first reading to remove"},
-                       {"until", "string", "readings from this time on stay"},
-                       {"dry-run?", "0..1", "1 only shows what would be removed"}),
-        .answers = JSON_ANSWER("the readings, and the progress at each broker", "RemovedReadings"),
-    },
-    {
-        .route   = "GET /renames",
-        .id      = "listRenames",
-        .answers = JSON_ANSWER("the renames", "RenameList"),
-    },
-    {
-        .route = "POST /renames",
-        .id    = "renameSeries",
-        .query = API_FIELDS(
-            {"from", "string", "the old name: TOPIC or TOPIC#FIELD"},
-            {"to", "string", "the new name"},
-            {"at?", "string",
-             "the old name counts until this time; by default, the new one's first reading"}),
-        .answers = JSON_ANSWER("the rename", "Rename"),
-    },
-    {
-        .route   = "DELETE /renames",
-        .id      = "undoRename",
-        .query   = API_FIELDS({"from", "string", "the old name"}),
-        .answers = JSON_ANSWER("the rename that is undone", "Rename"),
-    },
-    {
-        .route      = "GET /series",
-        .id         = "listSeries",
-        .query      = series_names_query,
-        .more_query = from_query,
-        .answers    = JSON_ANSWER("a page of the series", "SeriesNames"),
-    },
-    {
-        .route   = "POST /series",
-        .id      = "importSeries",
-        .body    = API_CONTENT({"application/octet-stream", "bytes"}),
-        .answers = JSON_ANSWER("the numbers of rows", "Imported"),
-    },
-    {
-        .route      = "GET /readings",
-        .id         = "exportReadings",
-        .query      = readings_query,
-        .more_query = from_query,
-        .answers    = JSON_ANSWER("a page of the readings, by topic and time", "Readings"),
-    },
-    {
-        .route = "POST /readings",
-        .id    = "importReadings",
-        .query = API_FIELDS(
-            {"import?", "string",
-             "record the page under this id, which ends in -1; an empty page begins that import"},
-            {"last?", "0..1", "the import is finished with this page"}),
-        .body    = API_CONTENT({"application/octet-stream", "bytes"}),
-        .answers = JSON_ANSWER("the readings are stored and counted", "ImportedReadings"),
-    },
-    {
-        .route      = "POST /write",
-        .id         = "writeInflux",
-        .query      = API_FIELDS({"db", "string", "the database"},
-                                 {"rp?", "string", "the retention policy; the default is autogen"}),
-        .more_query = write_query,
-        .body       = API_CONTENT({"text/plain", "bytes"}),
-        .answers    = write_answers,
-    },
-    {
-        .route      = "POST /api/v2/write",
-        .id         = "writeInfluxBucket",
-        .query      = API_FIELDS({"bucket", "string", "DATABASE or DATABASE/POLICY"},
-                                 {"org?", "string", "ignored"}),
-        .more_query = write_query,
-        .body       = API_CONTENT({"text/plain", "bytes"}),
-        .answers    = write_answers,
-    },
-    {
-        .route   = "GET /query",
-        .id      = "queryInflux",
-        .query   = influx_query,
-        .answers = influx_answers,
-    },
-    {
-        .route   = "POST /query",
-        .id      = "postInfluxQuery",
-        .query   = influx_query,
-        .answers = influx_answers,
-    },
-    {
-        .route   = "GET /ping",
-        .id      = "pingInflux",
-        .query   = API_FIELDS({"verbose?", "string", "true: answer with the version as JSON"}),
-        .answers = API_ANSWERS({"204", "the process runs", NULL, NULL},
-                               ANSWER("200", "the same, with verbose", {JSON, "pairs"})),
-    },
-    {
-        .route   = "GET /health",
-        .id      = "checkInfluxHealth",
-        .answers = API_ANSWERS(ANSWER("200", "the process runs", {JSON, "pairs"})),
-    },
-    {
         .route     = "GET /latest/{topic}",
         .id        = "readLatest",
         .path_help = "the topic",
@@ -530,33 +320,6 @@ const struct api_operation api_operations[] = {
         .path_help = FILTER,
         .query     = removal_query,
         .answers   = JSON_ANSWER("the number of messages", "Cleared"),
-    },
-    {
-        .route = "GET /alarms",
-        .id    = "listAlarms",
-        .query =
-            API_FIELDS({"from?", "string", "the member next of the previous answer"},
-                       {"fields?", "0..1", "with 1, each alarm names the fields that it watches"}),
-        .answers = JSON_ANSWER("a page of the alarms that are on", "AlarmList"),
-    },
-    {
-        .route     = "POST /alarms/{name}",
-        .id        = "muteAlarm",
-        .path      = "/alarms/{name}/mute",
-        .summary   = "keep an alarm from notifying for a time",
-        .path_help = "the name of the alarm",
-        .query     = API_FIELDS({"for", "string", "a time from 1s to 365d"},
-                                {"topic?", "string", "a topic or filter; without it, all topics"}),
-        .answers   = JSON_ANSWER("the mutes that are now in force", "MuteList"),
-    },
-    {
-        .route     = "DELETE /alarms/{name}",
-        .id        = "unmuteAlarm",
-        .path      = "/alarms/{name}/mute",
-        .summary   = "end the mutes of an alarm",
-        .path_help = "the name of the alarm",
-        .query     = API_FIELDS({"topic?", "string", "a topic or filter; without it, all topics"}),
-        .answers   = JSON_ANSWER("the mutes that are now in force", "MuteList"),
     },
     {
         .route     = "GET /delayed/{filter}",
@@ -708,49 +471,9 @@ const struct api_operation api_operations[] = {
         .answers = JSON_ANSWER("the broker has accepted all files", "Reloaded"),
     },
     {
-        .route     = "POST /hooks/{name}",
-        .id        = "testHook",
-        .path      = "/hooks/{name}/test",
-        .summary   = "make a hook post a test message",
-        .path_help = "the hook's name",
-        .body      = API_CONTENT({JSON, "HookSample"}),
-        .answers   = JSON_ANSWER("the endpoint has accepted the message", "HookTested"),
-    },
-    {
         .route   = "GET /users",
         .id      = "listUsers",
         .answers = JSON_ANSWER("the users", "UserList"),
-    },
-    {
-        .route   = "GET /section-kinds",
-        .id      = "listSectionKinds",
-        .answers = JSON_ANSWER("the kinds", "SectionKindList"),
-    },
-    {
-        .route   = "GET /sections",
-        .id      = "listSections",
-        .answers = JSON_ANSWER("the sections", "SectionList"),
-    },
-    {
-        .route   = "GET /sections/{kind}/{name}",
-        .id      = "showSection",
-        .answers = API_ANSWERS({"200", "the options", API_CONTENT({JSON, "object"}), section_tag}),
-    },
-    {
-        .route   = "PUT /sections/{kind}/{name}",
-        .id      = "putSection",
-        .query   = section_query,
-        .headers = section_headers,
-        .body    = API_CONTENT({JSON, "object"}, {"text/plain", "string"}),
-        .answers = API_ANSWERS(
-            {"200", "the section is on disk", API_CONTENT({JSON, "Changed"}), section_tag}),
-    },
-    {
-        .route   = "DELETE /sections/{kind}/{name}",
-        .id      = "removeSection",
-        .query   = section_query,
-        .headers = section_headers,
-        .answers = JSON_ANSWER("the section is removed", "Removed"),
     },
     {
         .route     = "GET /users/{name}",

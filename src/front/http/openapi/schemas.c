@@ -110,118 +110,7 @@ static const struct api_field receipt[] = {
     {0},
 };
 
-/* ---- series and topics ---- */
-
-static const struct api_field point[] = {
-    {"time", "time", "the start of the step"},
-    {"min", "number|null", "null only with `with`, in a step without a reading"},
-    {"mean", "number|null", ""},
-    {"max", "number|null", ""},
-    {"last", "number|null", "the value with the latest time"},
-    {"count", "integer", ""},
-    {"average?", "number|null", "each value weighs as much as the time that it has held"},
-    {"increase?", "number|null", "what a meter has counted"},
-    {"integral?", "number|null", "the value times the hours that it has held"},
-    {0},
-};
-
-static const struct api_field series[] = {
-    {"topic", "string", ""},
-    {"field?", "string", "if the request has several fields"},
-    {"average?", "number|null", "of the whole range, like the next four"},
-    {"increase?", "number|null", ""},
-    {"integral?", "number|null", ""},
-    {"covered_ms?", "integer", "the time in which a value has held"},
-    {"leaps?", "integer", "the changes of a meter that were too large to count"},
-    {"approximate?", "boolean", "true if single readings were needed, but are gone"},
-    {"points", "Point[]", "one for each step that has a value, the oldest first"},
-    {0},
-};
-
-static const struct api_field influx_series[] = {
-    {"name?", "string", "the measurement"},
-    {"tags?", "pairs", "those of GROUP BY"},
-    {"columns", "string[]", ""},
-    {"values", "array[]", "a list of values for each row"},
-    {0},
-};
-
-static const struct api_field influx_result[] = {
-    {"statement_id", "integer", "counted from 0"},
-    {"series?", "InfluxSeries[]", "missing if there are no rows"},
-    {"error?", "string", ""},
-    {"messages?", "pairs[]", "warnings, each with a level and a text"},
-    {"partial?", "boolean", "a list has more than 200,000 names, and lacks the others"},
-    {0},
-};
-
-static const struct api_field influx_results[] = {
-    {"results", "InfluxResult[]", "one for each statement"},
-    {0},
-};
-
-static const struct api_field series_list[] = {
-    {"since", "time", ""},
-    {"until", "time", ""},
-    {"step_ms", "integer", ""},
-    {"series", "Series[]", "one for each topic that has a value"},
-    {"skipped", "integer", "how many messages have no value"},
-    {"omitted?", "integer", "how many silent series exceed the limit of topics"},
-    {"fields?", "string[]", "if there is no series: paths that have values"},
-    {"cursor", "string", "where to continue live"},
-    {"unreadable?", "integer", "messages that this broker cannot read"},
-    {0},
-};
-
-static const struct api_field series_name[] = {
-    {"topic", "string", ""},
-    {"field", "string", "empty for the whole body"},
-    {"since", "time", "the start of the first day in UTC that may have readings"},
-    {"until", "time", "the end of the last such day"},
-    {0},
-};
-
-static const struct api_field series_names[] = {
-    {"series", "SeriesName[]", "sorted by topic and field"},
-    {"next?", "string", "the parameter from for the next page"},
-    {0},
-};
-
-static const struct api_field block[] = {
-    {"topic", "string", ""},
-    {"data", "string", "in base64; docs/internals/BLOCKS.md has the format"},
-    {0},
-};
-
-static const struct api_field readings[] = {
-    {"blocks", "Block[]", "may be empty, also before the last page"},
-    {"state", "string", "of the statistics; unless it is ok, readings may be missing"},
-    {"bare_since?", "time", "the start of the page's first hour of which only sums are left"},
-    {"bare_until?", "time", "the end of the last such hour"},
-    {"next?", "string", "the parameter from for the next page"},
-    {0},
-};
-
-static const struct api_field imported_readings[] = {
-    {"rows", "integer", "the rows of the hours that have got readings"},
-    {"changed", "integer", "the rows that are new, or have other figures now"},
-    {"bare", "integer", "the rows that stay, because they sum up more readings than are stored"},
-    {"refused", "integer", "the points that their time, a rule or a limit has kept out"},
-    {"excluded?", "integer", "the refused points that have lost a value to a rule or a limit"},
-    {"kept_since_ms?", "integer", "earlier points are too old; present if some were refused"},
-    {"keeps_texts", "boolean", "false if the broker lacks the option readings"},
-    {"ids", "string[]", "deleting these messages undoes the request"},
-    {"import?", "string", "the id for the further pages; deleting it undoes all of them"},
-    {"undoable?", "boolean", "false if the page has replaced rows that had no readings left"},
-    {0},
-};
-
-static const struct api_field imported[] = {
-    {"rows", "integer", "the rows of the page that this broker has a use for"},
-    {"changed", "integer", "those that were new, or had more readings than the stored ones"},
-    {"refused", "integer", "those that their age, a rule or a limit has kept out"},
-    {0},
-};
+/* ---- statistics and topics ---- */
 
 static const struct api_field statistics[] = {
     {"state", "'ok'|'catching-up'|'repairing'|'paused'|'damaged'|'full'", ""},
@@ -312,38 +201,6 @@ static const struct api_field deleted[] = {
     {"retained?", "integer", "the retained messages among them; subscribers are not told"},
     {"statistics?", "DeletedStatistics[]", "in a dry run: what the statistics would lose"},
     {"brokers", "Erasure[]", ""},
-    {0},
-};
-
-static const struct api_field removed_readings[] = {
-    {"deleted?", "boolean", "absent in a dry run"},
-    {"since", "time", ""},
-    {"until", "time", ""},
-    {"readings", "integer", "the numbers and texts that this broker has found in the span"},
-    {"texts?", "integer", "how many of the readings are not numbers"},
-    {"approximate?", "boolean", "the count includes whole rows that reach beyond the span"},
-    {"min?", "number", ""},
-    {"max?", "number", ""},
-    {"fields?", "string[]", "without readings: the fields that the topic has"},
-    {"behind?", "boolean", "other brokers may have readings that this one has not heard of"},
-    {"statistics?", "DeletedStatistics[]", "in a dry run: what each broker would lose"},
-    {"brokers", "Erasure[]", ""},
-    {0},
-};
-
-static const struct api_field rename_object[] = {
-    {"from", "string", "TOPIC or TOPIC#FIELD"},
-    {"to", "string", ""},
-    {"at", "time", "the old name's readings before this time count for the new name"},
-    {"time", "time", "when the rename was made"},
-    {"problem?", "string", "why it has no effect"},
-    {"readings?", "integer", "for a new rename: the numbers that the new name has gained"},
-    {"later?", "integer", "for a new rename: those that stay with the old name"},
-    {0},
-};
-
-static const struct api_field rename_list[] = {
-    {"renames", "Rename[]", ""},
     {0},
 };
 
@@ -488,36 +345,6 @@ static const struct api_field mqtt_counts[] = {
     {0},
 };
 
-static const struct api_field alarm_state[] = {
-    {"state", "'on'", ""},
-    {"since", "time", ""},
-    {"alarm", "string", "the name of its section"},
-    {"topic", "string", "the topic of the readings"},
-    {"message", "string", "a sentence for people"},
-    {"reminder?", "boolean", "the state before this one was on, too"},
-    {"fields?", "string[]", "with fields=1: the fields that the alarm watches; empty for all"},
-    {0},
-};
-
-static const struct api_field mute[] = {
-    {"alarm", "string", "the name of its section"},
-    {"until", "time", ""},
-    {"topic?", "string", "a filter; without it, all topics are muted"},
-    {0},
-};
-
-static const struct api_field mute_list[] = {
-    {"muted", "Mute[]", ""},
-    {0},
-};
-
-static const struct api_field alarm_list[] = {
-    {"alarms", "Alarm[]", "sorted by name and topic"},
-    {"muted?", "Mute[]", "the mutes in force, if any; each page has all of them"},
-    {"next?", "string", "if there may be more: pass it as from"},
-    {0},
-};
-
 static const struct api_field connector[] = {
     {"kind", "'bridge'|'hook'|'alarm'|'republish'", ""},
     {"name", "string", "the name of its section"},
@@ -536,17 +363,6 @@ static const struct api_field connector[] = {
     {"watched_topics?", "integer", "the topics that an alarm watches"},
     {"last_value_time?", "time|null", "when the condition of an alarm last had a value"},
     {"runner?", "Connector", "in standby: the report of the broker that runs it"},
-    {0},
-};
-
-static const struct api_field hook_sample[] = {
-    {"topic?", "string", "by default, one that suits the hook"},
-    {"body?", "string", "likewise"},
-    {0},
-};
-
-static const struct api_field hook_tested[] = {
-    {"status", "integer", "of the endpoint's answer"},
     {0},
 };
 
@@ -784,49 +600,6 @@ static const struct api_field user_change[] = {
     {0},
 };
 
-static const struct api_field section[] = {
-    {"kind", "'alarm'|'republish'|'hook'", ""},
-    {"name", "string", ""},
-    {"source", "'cluster'|'file'", ""},
-    {"status", "'active'|'overridden'|'broken'|'ignored'", "what this broker does with it"},
-    {"version?", "string", "of a shared section, for If-Match"},
-    {"error?", "string", "why it is broken or ignored"},
-    {"options", "object", "strings, and arrays of strings for repeated options"},
-    {"text", "string", "the same in the form of the file"},
-    {0},
-};
-
-static const struct api_field section_list[] = {
-    {"sections", "Section[]", ""},
-    {"not_sharing?", "string", "why this broker runs no shared sections"},
-    {0},
-};
-
-static const struct api_field section_option[] = {
-    {"name", "string", ""},
-    {"type", "'text'|'expression'|'path'|'flag'|'count'|'size'|'duration'",
-     "a shared section has no path"},
-    {"required", "boolean", ""},
-    {"repeated", "boolean", "its value may be an array"},
-    {"secret", "boolean", "its value is shown as (hidden)"},
-    {"default?", "string", ""},
-    {"min?", "string", ""},
-    {"max?", "string", ""},
-    {"help?", "string", "a sentence for a form; a path has none"},
-    {0},
-};
-
-static const struct api_field section_kind[] = {
-    {"kind", "string", ""},
-    {"options", "SectionOption[]", ""},
-    {0},
-};
-
-static const struct api_field section_kind_list[] = {
-    {"kinds", "SectionKind[]", ""},
-    {0},
-};
-
 static const struct api_field changed[] = {
     {"changed", "boolean", ""},
     {0},
@@ -847,18 +620,6 @@ const struct api_schema api_schemas[] = {
     {"RetainedPage", retained_page},
     {"PublishLine", publish_line},
     {"Receipt", receipt},
-    {"Point", point},
-    {"Series", series},
-    {"SeriesList", series_list},
-    {"SeriesName", series_name},
-    {"SeriesNames", series_names},
-    {"Block", block},
-    {"Readings", readings},
-    {"Imported", imported},
-    {"ImportedReadings", imported_readings},
-    {"InfluxSeries", influx_series},
-    {"InfluxResult", influx_result},
-    {"InfluxResults", influx_results},
     {"Statistics", statistics},
     {"Topic", topic},
     {"TopicList", topic_list},
@@ -868,9 +629,6 @@ const struct api_schema api_schemas[] = {
     {"Deleted", deleted},
     {"DeletedSeries", deleted_series},
     {"DeletedStatistics", deleted_statistics},
-    {"RemovedReadings", removed_readings},
-    {"Rename", rename_object},
-    {"RenameList", rename_list},
     {"Deletion", deletion},
     {"DeletionList", deletion_list},
     {"Cleared", cleared},
@@ -887,13 +645,7 @@ const struct api_schema api_schemas[] = {
     {"Member", member},
     {"Head", head},
     {"MqttCounts", mqtt_counts},
-    {"Alarm", alarm_state},
-    {"AlarmList", alarm_list},
-    {"Mute", mute},
-    {"MuteList", mute_list},
     {"Connector", connector},
-    {"HookSample", hook_sample},
-    {"HookTested", hook_tested},
     {"Difference", difference},
     {"EngineStream", engine_stream},
     {"Engine", engine},
@@ -918,11 +670,6 @@ const struct api_schema api_schemas[] = {
     {"Right", right},
     {"UserList", user_list},
     {"UserChange", user_change},
-    {"Section", section},
-    {"SectionList", section_list},
-    {"SectionOption", section_option},
-    {"SectionKind", section_kind},
-    {"SectionKindList", section_kind_list},
     {"Changed", changed},
     {"Removed", removed},
     {0},

@@ -1,0 +1,377 @@
+/* routes.c - describes the routes of this layer, in the notation of front/http/openapi/api.h. */
+#include "history/http/routes.h"
+
+#include "front/http/openapi/api.h"
+
+/* ---- operations ---- */
+
+static const struct api_field series_query[] = {
+    {"field?", "string[]", "a path into a JSON body, such as ENERGY.Power or values[0]; up to 16"},
+    {"since?", "string",
+     "a duration ago, a date, a time, or milliseconds since 1970; 24h before the end by default"},
+    {"until?", "string", "the end of the range, in the same forms"},
+    {"step?", "string",
+     "a duration, or months or years such as 1mo; by default one that gives at most 300 points"},
+    {"tz?", "string", "the time zone whose calendar the steps follow, such as Europe/Berlin"},
+    {"format?", "'json'|'csv'|'columns'", "overrides the header Accept"},
+    {"value?", "string", "with format=columns: mean, min, max, last, count, sum, or a figure"},
+    {"with?", "string",
+     "a list of average, increase and integral; total adds the whole range to CSV"},
+    {0},
+};
+
+static const struct api_field series_names_query[] = {
+    {"filter?", "string", "the topics to list; # by default"},
+    {0},
+};
+
+static const struct api_field readings_query[] = {
+    {"filter?", "string", "the topics; # by default"},
+    {"since?", "string", "only readings from this time on"},
+    {"until?", "string", "only readings before this time"},
+    {0},
+};
+
+static const struct api_field series_headers[] = {
+    {"Hearsay-Skipped?", "integer", "with CSV: how many messages have no value"},
+    {"Hearsay-Approximate?", "string", "true if the figures of some series are approximate"},
+    {"Hearsay-Omitted?", "integer", "how many silent series exceed the limit of topics"},
+    {"Hearsay-Cursor?", "string", "with CSV: where to continue live"},
+    {0},
+};
+
+static const struct api_field influx_query[] = {
+    {"q?", "string", "statements in InfluxQL; a POST may have the parameters in a form instead"},
+    {"db?", "string", "any name"},
+    {"epoch?", "string", "ns, u, ms, s, m or h: times are numbers of this unit, and not RFC 3339"},
+    {"params?", "string", "a JSON object with the value of each $NAME"},
+    {"u?", "string", "the user, instead of the header Authorization"},
+    {"p?", "string", "its secret"},
+    {0},
+};
+
+static const struct api_field write_query[] = {
+    {"precision?", "string", "the unit of the times: ns (the default), us, ms, s, m or h"},
+    {"u?", "string", "the user, instead of the header Authorization"},
+    {"p?", "string", "the user's secret"},
+    {0},
+};
+
+static const struct api_answer series_answers[] = {
+    {"200", "the series", API_CONTENT({JSON, "SeriesList"}, {"text/csv", "string"}),
+     series_headers},
+    {0},
+};
+
+static const struct api_answer write_answers[] = {
+    {"204", "all points are on disk", NULL, NULL},
+    ANSWER("4XX", "the request or some of its lines are refused", {JSON, "Problem"}),
+    ANSWER("5XX", "send the points again later", {JSON, "Problem"}),
+    {0},
+};
+
+static const struct api_answer influx_answers[] = {
+    ANSWER("200", "a result or an error for each statement", {JSON, "InfluxResults"}),
+    ANSWER("4XX", "the request is refused, or its query cannot be parsed", {JSON, "Problem"}),
+    ANSWER("5XX", "the broker cannot answer now", {JSON, "Problem"}),
+    {0},
+};
+
+static const struct api_field early_query[] = {
+    {"early?", "0..1", "do not wait for deferred messages to reach the disk"},
+    {0},
+};
+
+static const struct api_field from_query[] = {
+    {"from?", "string", "the member next of the previous answer"},
+    {0},
+};
+
+static const struct api_operation operations[] = {
+    {
+        .route      = "GET /series/{filter}",
+        .id         = "readSeries",
+        .path_help  = FILTER,
+        .query      = series_query,
+        .more_query = early_query,
+        .answers    = series_answers,
+    },
+    {
+        .route     = "DELETE /series/{filter}",
+        .id        = "removeReadings",
+        .path_help = "one topic, without wildcards",
+        .query =
+            API_FIELDS({"field?", "string", "the path in a JSON body; without it, the whole body"},
+                       {"since", "string", "the time of the first reading to remove"},
+                       {"until", "string", "readings from this time on stay"},
+                       {"dry-run?", "0..1", "1 only shows what would be removed"}),
+        .answers = JSON_ANSWER("the readings, and the progress at each broker", "RemovedReadings"),
+    },
+    {
+        .route   = "GET /renames",
+        .id      = "listRenames",
+        .answers = JSON_ANSWER("the renames", "RenameList"),
+    },
+    {
+        .route = "POST /renames",
+        .id    = "renameSeries",
+        .query = API_FIELDS(
+            {"from", "string", "the old name: TOPIC or TOPIC#FIELD"},
+            {"to", "string", "the new name"},
+            {"at?", "string",
+             "the old name counts until this time; by default, the new one's first reading"}),
+        .answers = JSON_ANSWER("the rename", "Rename"),
+    },
+    {
+        .route   = "DELETE /renames",
+        .id      = "undoRename",
+        .query   = API_FIELDS({"from", "string", "the old name"}),
+        .answers = JSON_ANSWER("the rename that is undone", "Rename"),
+    },
+    {
+        .route      = "GET /series",
+        .id         = "listSeries",
+        .query      = series_names_query,
+        .more_query = from_query,
+        .answers    = JSON_ANSWER("a page of the series", "SeriesNames"),
+    },
+    {
+        .route   = "POST /series",
+        .id      = "importSeries",
+        .body    = API_CONTENT({"application/octet-stream", "bytes"}),
+        .answers = JSON_ANSWER("the numbers of rows", "Imported"),
+    },
+    {
+        .route      = "GET /readings",
+        .id         = "exportReadings",
+        .query      = readings_query,
+        .more_query = from_query,
+        .answers    = JSON_ANSWER("a page of the readings, by topic and time", "Readings"),
+    },
+    {
+        .route = "POST /readings",
+        .id    = "importReadings",
+        .query = API_FIELDS(
+            {"import?", "string",
+             "record the page under this id, which ends in -1; an empty page begins that import"},
+            {"last?", "0..1", "the import is finished with this page"}),
+        .body    = API_CONTENT({"application/octet-stream", "bytes"}),
+        .answers = JSON_ANSWER("the readings are stored and counted", "ImportedReadings"),
+    },
+    {
+        .route      = "POST /write",
+        .id         = "writeInflux",
+        .query      = API_FIELDS({"db", "string", "the database"},
+                                 {"rp?", "string", "the retention policy; the default is autogen"}),
+        .more_query = write_query,
+        .body       = API_CONTENT({"text/plain", "bytes"}),
+        .answers    = write_answers,
+    },
+    {
+        .route      = "POST /api/v2/write",
+        .id         = "writeInfluxBucket",
+        .query      = API_FIELDS({"bucket", "string", "DATABASE or DATABASE/POLICY"},
+                                 {"org?", "string", "ignored"}),
+        .more_query = write_query,
+        .body       = API_CONTENT({"text/plain", "bytes"}),
+        .answers    = write_answers,
+    },
+    {
+        .route   = "GET /query",
+        .id      = "queryInflux",
+        .query   = influx_query,
+        .answers = influx_answers,
+    },
+    {
+        .route   = "POST /query",
+        .id      = "postInfluxQuery",
+        .query   = influx_query,
+        .answers = influx_answers,
+    },
+    {
+        .route   = "GET /ping",
+        .id      = "pingInflux",
+        .query   = API_FIELDS({"verbose?", "string", "true: answer with the version as JSON"}),
+        .answers = API_ANSWERS({"204", "the process runs", NULL, NULL},
+                               ANSWER("200", "the same, with verbose", {JSON, "pairs"})),
+    },
+    {
+        .route   = "GET /health",
+        .id      = "checkInfluxHealth",
+        .answers = API_ANSWERS(ANSWER("200", "the process runs", {JSON, "pairs"})),
+    },
+    {0},
+};
+
+/* ---- JSON objects ---- */
+
+static const struct api_field point[] = {
+    {"time", "time", "the start of the step"},
+    {"min", "number|null", "null only with `with`, in a step without a reading"},
+    {"mean", "number|null", ""},
+    {"max", "number|null", ""},
+    {"last", "number|null", "the value with the latest time"},
+    {"count", "integer", ""},
+    {"average?", "number|null", "each value weighs as much as the time that it has held"},
+    {"increase?", "number|null", "what a meter has counted"},
+    {"integral?", "number|null", "the value times the hours that it has held"},
+    {0},
+};
+
+static const struct api_field series[] = {
+    {"topic", "string", ""},
+    {"field?", "string", "if the request has several fields"},
+    {"average?", "number|null", "of the whole range, like the next four"},
+    {"increase?", "number|null", ""},
+    {"integral?", "number|null", ""},
+    {"covered_ms?", "integer", "the time in which a value has held"},
+    {"leaps?", "integer", "the changes of a meter that were too large to count"},
+    {"approximate?", "boolean", "true if single readings were needed, but are gone"},
+    {"points", "Point[]", "one for each step that has a value, the oldest first"},
+    {0},
+};
+
+static const struct api_field series_list[] = {
+    {"since", "time", ""},
+    {"until", "time", ""},
+    {"step_ms", "integer", ""},
+    {"series", "Series[]", "one for each topic that has a value"},
+    {"skipped", "integer", "how many messages have no value"},
+    {"omitted?", "integer", "how many silent series exceed the limit of topics"},
+    {"fields?", "string[]", "if there is no series: paths that have values"},
+    {"cursor", "string", "where to continue live"},
+    {"unreadable?", "integer", "messages that this broker cannot read"},
+    {0},
+};
+
+static const struct api_field series_name[] = {
+    {"topic", "string", ""},
+    {"field", "string", "empty for the whole body"},
+    {"since", "time", "the start of the first day in UTC that may have readings"},
+    {"until", "time", "the end of the last such day"},
+    {0},
+};
+
+static const struct api_field series_names[] = {
+    {"series", "SeriesName[]", "sorted by topic and field"},
+    {"next?", "string", "the parameter from for the next page"},
+    {0},
+};
+
+static const struct api_field block[] = {
+    {"topic", "string", ""},
+    {"data", "string", "in base64; docs/internals/BLOCKS.md has the format"},
+    {0},
+};
+
+static const struct api_field readings[] = {
+    {"blocks", "Block[]", "may be empty, also before the last page"},
+    {"state", "string", "of the statistics; unless it is ok, readings may be missing"},
+    {"bare_since?", "time", "the start of the page's first hour of which only sums are left"},
+    {"bare_until?", "time", "the end of the last such hour"},
+    {"next?", "string", "the parameter from for the next page"},
+    {0},
+};
+
+static const struct api_field imported[] = {
+    {"rows", "integer", "the rows of the page that this broker has a use for"},
+    {"changed", "integer", "those that were new, or had more readings than the stored ones"},
+    {"refused", "integer", "those that their age, a rule or a limit has kept out"},
+    {0},
+};
+
+static const struct api_field imported_readings[] = {
+    {"rows", "integer", "the rows of the hours that have got readings"},
+    {"changed", "integer", "the rows that are new, or have other figures now"},
+    {"bare", "integer", "the rows that stay, because they sum up more readings than are stored"},
+    {"refused", "integer", "the points that their time, a rule or a limit has kept out"},
+    {"excluded?", "integer", "the refused points that have lost a value to a rule or a limit"},
+    {"kept_since_ms?", "integer", "earlier points are too old; present if some were refused"},
+    {"keeps_texts", "boolean", "false if the broker lacks the option readings"},
+    {"ids", "string[]", "deleting these messages undoes the request"},
+    {"import?", "string", "the id for the further pages; deleting it undoes all of them"},
+    {"undoable?", "boolean", "false if the page has replaced rows that had no readings left"},
+    {0},
+};
+
+static const struct api_field influx_series[] = {
+    {"name?", "string", "the measurement"},
+    {"tags?", "pairs", "those of GROUP BY"},
+    {"columns", "string[]", ""},
+    {"values", "array[]", "a list of values for each row"},
+    {0},
+};
+
+static const struct api_field influx_result[] = {
+    {"statement_id", "integer", "counted from 0"},
+    {"series?", "InfluxSeries[]", "missing if there are no rows"},
+    {"error?", "string", ""},
+    {"messages?", "pairs[]", "warnings, each with a level and a text"},
+    {"partial?", "boolean", "a list has more than 200,000 names, and lacks the others"},
+    {0},
+};
+
+static const struct api_field influx_results[] = {
+    {"results", "InfluxResult[]", "one for each statement"},
+    {0},
+};
+
+static const struct api_field removed_readings[] = {
+    {"deleted?", "boolean", "absent in a dry run"},
+    {"since", "time", ""},
+    {"until", "time", ""},
+    {"readings", "integer", "the numbers and texts that this broker has found in the span"},
+    {"texts?", "integer", "how many of the readings are not numbers"},
+    {"approximate?", "boolean", "the count includes whole rows that reach beyond the span"},
+    {"min?", "number", ""},
+    {"max?", "number", ""},
+    {"fields?", "string[]", "without readings: the fields that the topic has"},
+    {"behind?", "boolean", "other brokers may have readings that this one has not heard of"},
+    {"statistics?", "DeletedStatistics[]", "in a dry run: what each broker would lose"},
+    {"brokers", "Erasure[]", ""},
+    {0},
+};
+
+static const struct api_field rename_object[] = {
+    {"from", "string", "TOPIC or TOPIC#FIELD"},
+    {"to", "string", ""},
+    {"at", "time", "the old name's readings before this time count for the new name"},
+    {"time", "time", "when the rename was made"},
+    {"problem?", "string", "why it has no effect"},
+    {"readings?", "integer", "for a new rename: the numbers that the new name has gained"},
+    {"later?", "integer", "for a new rename: those that stay with the old name"},
+    {0},
+};
+
+static const struct api_field rename_list[] = {
+    {"renames", "Rename[]", ""},
+    {0},
+};
+
+static const struct api_schema schemas[] = {
+    {"Point", point},
+    {"Series", series},
+    {"SeriesList", series_list},
+    {"SeriesName", series_name},
+    {"SeriesNames", series_names},
+    {"Block", block},
+    {"Readings", readings},
+    {"Imported", imported},
+    {"ImportedReadings", imported_readings},
+    {"InfluxSeries", influx_series},
+    {"InfluxResult", influx_result},
+    {"InfluxResults", influx_results},
+    {"RemovedReadings", removed_readings},
+    {"Rename", rename_object},
+    {"RenameList", rename_list},
+    {0},
+};
+
+static const struct http_route routes[] = {
+#define ROUTE ROUTE_ROW
+#include "history/http/routes.def"
+#undef ROUTE
+    {0},
+};
+
+const struct route_table history_routes = {routes, operations, schemas};
