@@ -12,7 +12,7 @@
 #include "core/types/types.h"
 
 struct conn;
-struct series_set;
+struct range_source;
 
 enum { RANGE_LAST_MAX = 1000000 }; /* the most "last messages" that a client may ask for */
 #define RANGE_NO_LSN UINT64_MAX    /* the engine has no single log, so only the vector counts */
@@ -37,12 +37,10 @@ struct range {
     bool is_continuation;
     /* If not 0, the visitor needs no origins, and gets longer bodies as empty ones. */
     size_t brief_bytes;
-    /* NULL, or a set with rules, for a read of one filter.  The statistics fill it first.  The
-     * visitor then gets only the messages that the set lacks, whatever the times above are. */
-    struct series_set *series;
-    /* NULL, or the set to which the visitor adds, with or without rules.  It leaves out removed
-     * readings, and the visitor gets the messages of renamed topics under their new names. */
-    struct series_set *corrected;
+    /* NULL, or how a layer takes part in the read (server/embedded/range_source.h), which then has
+     * no `last`.  The engine `jetstream` ignores the source. */
+    const struct range_source *source;
+    void                      *source_ctx;
 };
 
 /* All pointers are borrowed for the call of done(). */

@@ -15,6 +15,7 @@
 #include "front/releases.h"
 #include "history/server/renames.h"
 #include "front/render.h"
+#include "history/server/series_source.h"
 #include "history/server/statistics.h"
 #include "history/http/routes.h"
 
@@ -157,8 +158,8 @@ http_correction_read(struct conn *c, struct correction_read *r, struct str topic
                                 .since        = {times.from},
                                 .until        = {times.until},
                                 .brief_bytes  = READING_BODY_BYTES_MAX,
-                                .series       = set->rules ? set : NULL,
-                                .corrected    = set};
+                                .source       = series_source(set->rules != NULL),
+                                .source_ctx   = set};
     return http_range_continue(c, &range, &r->visitor);
 }
 

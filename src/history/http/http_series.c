@@ -12,6 +12,7 @@
 #include "history/http/series_figures.h"
 #include "history/http/series_text.h"
 #include "front/render.h"
+#include "history/server/series_source.h"
 #include "history/server/statistics.h"
 #include "history/http/routes.h"
 
@@ -452,13 +453,13 @@ http_series(struct conn *c, struct http_conn *h, const struct http_ask *ask)
     r->range     = (struct range){.filter       = &r->filter,
                                   .filter_count = 1,
                                   .brief_bytes  = READING_BODY_BYTES_MAX,
-                                  .corrected    = &r->set};
+                                  .source_ctx   = &r->set};
     r->visitor   = (struct range_visitor){add_message, finish_read, on_series_read, NULL};
     r->set.rules = server_reading_rules(conn_server(c));
-    if (r->set.rules) {
+    if (r->set.rules)
         blob_keep(r->set.rules);
-        r->range.series = &r->set;
-    }
+    r->range.source = series_source(r->set.rules != NULL);
+
     bool is_valid = read_parameters(c, ask, &p, &r->range) && read_fields(c, query, &p, r) &&
                     read_format(c, ask, &p, &r->writer) && read_times(c, &p, r, &r->range) &&
                     read_step(c, &p, r) && read_figures(c, query, &p, r);

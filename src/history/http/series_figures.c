@@ -3,6 +3,7 @@
 #include "base/blob.h"
 #include "base/mem.h"
 #include "core/topics/filter.h"
+#include "history/server/series_source.h"
 
 #include <math.h>
 #include <stdlib.h>
@@ -122,8 +123,8 @@ series_figures_plan_read(struct series_figures *f, struct range *range)
     f->courses.is_backward = f->read == FIGURES_EARLIER;
     range->since.ms        = times.from > -FAR_MS ? times.from : RANGE_NO_SINCE.ms;
     range->until.ms        = times.until < FAR_MS ? times.until : RANGE_NO_UNTIL.ms;
-    range->series          = f->read == FIGURES_WINDOW && f->set.rules ? &f->set : NULL;
-    range->corrected       = &f->set;
+    range->source          = series_source(f->read == FIGURES_WINDOW && f->set.rules);
+    range->source_ctx      = &f->set;
     range->is_newest_only  = f->read == FIGURES_NEWEST;
     range->is_backward     = f->read == FIGURES_EARLIER;
     range->is_early = range->is_continuation = true;

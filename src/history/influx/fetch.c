@@ -12,6 +12,7 @@
 #include "base/blob.h"
 #include "base/mem.h"
 #include "core/topics/filter.h"
+#include "history/server/series_source.h"
 
 enum { STEPS_A_READ = 100000 }; /* nested subqueries multiply their reads */
 
@@ -187,8 +188,8 @@ begin_read(struct influx_run *r, enum influx_stage stage, enum influx_input inpu
         .is_newest_only  = set->need == NEEDS_NAMES || stage == STAGE_NEWEST,
         .is_continuation = true,
         .brief_bytes     = READING_BODY_BYTES_MAX,
-        .corrected       = set,
-        .series          = set->rules && !probes_log ? set : NULL};
+        .source_ctx      = set,
+        .source          = series_source(set->rules && !probes_log)};
     return true;
 }
 

@@ -1,7 +1,8 @@
 /* ranges.c - runs the reads of front/range.h, one step at a time on the reader's thread.
  *
- * Only a few reads run at once, which bounds their memory.  A query of the statistics may take
- * seconds with little memory, so it is *parked* at the end of the queue after each slice. */
+ * Only a few reads run at once, which bounds their memory.  The slices of a source (range_source.h)
+ * may take seconds with little memory, so its read is *parked* at the end of the queue after each.
+ */
 #include "front/range.h"
 
 #include "base/blob.h"
@@ -17,14 +18,10 @@
 #include "core/types/vector.h"
 #include "front/access.h"
 #include "front/deletions.h"
-#include "history/server/renames.h"
 #include "io/clock.h"
-#include "history/series/course.h"
-#include "history/decode/influx_topic.h"
 #include "server/access/rights.h"
+#include "server/embedded/range_source.h"
 #include "server/embedded/store_jobs.h"
-#include "history/server/statistician.h"
-#include "history/store/query.h"
 #include "store/store_walk.h"
 
 enum {
@@ -35,14 +32,13 @@ enum {
     PAUSE_US         = 600,
     DEFERRED_AT_ONCE = 2000,
     PARKED_BYTES_MAX = 64 << 20,
-    QUERY_BYTES      = 256 << 10, /* about what a query holds before its first result */
 };
 
 /* A read goes through these phases in this order, and skips those that it does not need. */
 enum phase {
     PHASE_COMMIT, /* waits until the deferred messages are on disk */
-    PHASE_QUERY,  /* reads the statistics in slices, on their thread */
-    PHASE_PASS,   /* prepares the next pass of a series, after which the visit comes back here */
+    PHASE_SLICES, /* the source reads its own data */
+    PHASE_PASS,   /* prepares the next pass of a source, after which the visit comes back here */
     PHASE_COUNT,  /* walks backwards to the first of the last messages */
     PHASE_VISIT,
     PHASE_FINISH,
@@ -55,13 +51,6 @@ struct wanted_topics {
     struct readable       readable;
     struct range_visitor *visitor;
     struct str            literal[FILTERS_MAX];
-    struct rename_view   *renames; /* NULL if none leads to a topic that is asked for */
-};
-
-/* Likewise for one pass of a series. */
-struct pass_topics {
-    const struct wanted_topics *topics;
-    const struct remainder     *remainder;
 };
 
 struct range_job {
@@ -72,7 +61,6 @@ struct range_job {
     struct range_visitor  *visitor;
     struct range           range; /* its pointers lead to the job's own copies */
     struct wanted_topics  *topics;
-    struct pass_topics    *pass_topics;
     struct vector          upto, position, end;
     enum phase             phase;
     struct store_walk      walk, counting;
@@ -80,11 +68,15 @@ struct range_job {
     struct buf             deferred;    /* of struct tail_item, each with a reference */
     size_t                 deferred_at; /* the index of the next one to visit */
 
-    /* These belong to a read with a set of series. */
-    struct statistics_query *query;
-    struct remainder         remainder;
-    size_t                   parked_bytes; /* when it was last parked */
-    bool has_probed; /* whether a client that has ended its side still listens */
+    /* The walk's choice of topics before any pass, which holds for the deferred messages. */
+    bool (*want)(const void *ctx, struct str topic);
+    const void *want_ctx;
+
+    /* These belong to a read with a source. */
+    void  *source_state;
+    bool   has_further_pass;
+    size_t parked_bytes; /* when it was last parked */
+    bool   has_probed;   /* whether a client that has ended its side still listens */
 
     /* These belong to one step. */
     uint64_t          commits; /* the server's count when the step was submitted */
@@ -94,73 +86,20 @@ struct range_job {
     struct page      *damage; /* tells core what to repair, or is NULL */
 };
 
-/* ---- on the reader's thread ---- */
-
 static bool
-is_shown(const void *ctx, struct str topic)
+has_slices(const struct range_job *job)
 {
-    const struct wanted_topics *t = ctx;
-    return filters_match(t->asked, topic) && readable_has(&t->readable, topic) &&
-           (!t->visitor->wants_topic || t->visitor->wants_topic(t->visitor, topic));
+    return job->range.source && job->range.source->start_slice;
 }
+
+/* ---- on the reader's thread ---- */
 
 static bool
 is_wanted(const void *ctx, struct str topic)
 {
     const struct wanted_topics *t = ctx;
-    if (t->renames && renames_concern(t->renames->all, topic))
-        return renames_next_leg(t->renames, &(struct leg){topic, .times.from = -FAR_MS}, FAR_MS);
-    return is_shown(t, topic);
-}
-
-static bool
-is_wanted_in_pass(const void *ctx, struct str topic)
-{
-    const struct pass_topics *t = ctx;
-    return is_wanted(t->topics, topic) && remainder_wants_topic(t->remainder, topic);
-}
-
-static void
-begin_pass(struct range_job *job)
-{
-    struct remainder  *rest  = &job->remainder;
-    struct store_walk *w     = &job->walk;
-    const struct span  times = remainder_next_pass(rest, job->range.filter[0]);
-    blob_drop(job->pass_topics);
-    job->pass_topics    = blob_new(sizeof *job->pass_topics);
-    *job->pass_topics   = (struct pass_topics){job->topics, rest};
-    w->read.want        = is_wanted_in_pass;
-    w->read.want_ctx    = job->pass_topics;
-    w->since.ms         = times.from;
-    w->until.ms         = times.until;
-    w->upto             = rest->pass == PASS_NEWER ? NULL : &rest->cursor;
-    w->expects_no_topic = rest->pass == PASS_OTHER_TOPICS;
-    w->low = w->high = 0;
-    if (rest->pass == PASS_NEWER)
-        CHECK(vector_copy(&w->read.have, &rest->cursor) == ERR_OK);
-}
-
-/* Every leg of the hour sifts the message, because a bare row may reach beyond its own leg. */
-static bool
-visit_legs(struct range_job *job, const struct entry *e)
-{
-    struct series_set *set       = job->range.corrected;
-    int64_t            ms        = series_time_of(set, e);
-    bool               needs_all = set->need == NEEDS_NAMES;
-    const struct span  times =
-        needs_all ? SPAN_ALL : span_around(time_max(-FAR_MS, time_min(ms, FAR_MS)), HOUR_MS);
-    struct entry renamed = *e;
-    bool         goes_on = true;
-    for (struct leg leg = {e->topic, .times.from = times.from};
-         goes_on && renames_next_leg(set->renames, &leg, times.until);) {
-        renamed.topic = leg.to;
-        series_enter_leg(set, &leg);
-        if ((!job->query || remainder_sift(&job->remainder, e)) &&
-            (needs_all || span_has(leg.times, ms)))
-            goes_on = job->visitor->visit(job->visitor, &renamed);
-        series_enter_leg(set, NULL);
-    }
-    return goes_on;
+    return filters_match(t->asked, topic) && readable_has(&t->readable, topic) &&
+           (!t->visitor->wants_topic || t->visitor->wants_topic(t->visitor, topic));
 }
 
 static bool
@@ -169,10 +108,8 @@ on_message(void *ctx, const struct entry *e)
     struct range_job *job = ctx;
     if (entry_is_expired(e, job->now) || deletions_cover(job->deletions, e))
         return true;
-    if (job->range.corrected && series_is_renamed(job->range.corrected, e->topic))
-        return visit_legs(job, e);
-    if (job->query && !remainder_sift(&job->remainder, e))
-        return true;
+    if (job->range.source)
+        return job->range.source->visit(job->source_state, e);
     if (job->phase == PHASE_VISIT)
         return job->visitor->visit(job->visitor, e);
     job->walk.low = e->lsn;
@@ -216,14 +153,14 @@ advance_deferred(struct range_job *job)
             if (e.body.n > w->body_bytes_max)
                 e.body = STR("");
             if (e.wall.ms >= w->since.ms && e.wall.ms < w->until.ms && e.topic.n > 0 &&
-                is_wanted(job->topics, e.topic))
+                job->want(job->want_ctx, e.topic))
                 w->is_stopped = !on_message(job, &e);
         }
     }
     return job->deferred_at == count;
 }
 
-/* The deferred messages follow the log, so a series gets them in its last pass. */
+/* The deferred messages follow the log, so a source gets them in its last pass. */
 static bool
 advance_visit(struct range_job *job)
 {
@@ -231,7 +168,7 @@ advance_visit(struct range_job *job)
     if (w->is_backward)
         return advance_deferred(job) && (w->is_stopped || advance_walk(job, w));
     return (job->deferred_at > 0 || advance_walk(job, w)) &&
-           ((job->range.series && job->remainder.pass != PASS_NEWER) || advance_deferred(job));
+           (job->has_further_pass || advance_deferred(job));
 }
 
 static enum err
@@ -256,18 +193,6 @@ find_position(struct range_job *job)
     return e == ERR_OK ? vector_merge(&job->end, &w->read.have) : e;
 }
 
-/* The query and the remainder write to the visitor's set when they are freed, so they have to end
- * before the visitor finishes and frees that set. */
-static void
-end_query(struct range_job *job)
-{
-    if (!job->query)
-        return;
-    statistics_query_free(job->query);
-    remainder_fini(&job->remainder);
-    job->query = NULL;
-}
-
 static void
 run_step(struct background_work *w)
 {
@@ -277,8 +202,8 @@ run_step(struct background_work *w)
         thread_sleep_us(PAUSE_US);
     switch (job->phase) {
     case PHASE_PASS:
-        begin_pass(job);
-        job->phase = PHASE_VISIT;
+        job->has_further_pass = job->range.source->begin_pass(job->source_state);
+        job->phase            = PHASE_VISIT;
         break;
     case PHASE_COUNT:
         if (advance_walk(job, &job->counting))
@@ -287,13 +212,12 @@ run_step(struct background_work *w)
     case PHASE_VISIT:
         if (v->visit && !advance_visit(job))
             break;
-        if (job->range.series && job->remainder.pass != PASS_NEWER && !job->walk.is_stopped) {
+        if (job->has_further_pass && !job->walk.is_stopped) {
             job->phase = PHASE_PASS;
             break;
         }
-        if (job->query)
-            remainder_settle(&job->remainder);
-        end_query(job);
+        if (has_slices(job))
+            job->range.source->end_passes(job->source_state, true);
         job->result.err = find_position(job);
         job->phase      = v->finish ? PHASE_FINISH : PHASE_DONE;
         break;
@@ -302,7 +226,7 @@ run_step(struct background_work *w)
             job->phase = PHASE_DONE;
         break;
     case PHASE_COMMIT:
-    case PHASE_QUERY:
+    case PHASE_SLICES:
     case PHASE_DONE:
         break;
     }
@@ -341,7 +265,7 @@ begin_walks(struct range_job *job)
     job->walk.read.lsn_last = broker_journal(s->embedded->broker)->durable_lsn;
     if (job->range.sees_deferred)
         keep_deferred(job);
-    job->phase = job->range.series ? PHASE_PASS : job->range.last > 0 ? PHASE_COUNT : PHASE_VISIT;
+    job->phase = has_slices(job) ? PHASE_PASS : job->range.last > 0 ? PHASE_COUNT : PHASE_VISIT;
     if (job->phase == PHASE_VISIT && !job->visitor->visit && job->visitor->finish)
         job->phase = PHASE_FINISH;
     if (job->phase != PHASE_COUNT)
@@ -353,37 +277,25 @@ begin_walks(struct range_job *job)
     job->walk.low = job->walk.high = job->walk.read.lsn_last + 1;
 }
 
-static bool
-needs_slice(const struct range_job *job)
-{
-    return job->phase == PHASE_QUERY && !statistics_query_is_done(job->query);
-}
-
 static void
 submit_step(struct range_job *job)
 {
     struct server *s = job->server;
-    job->pauses      = job->phase > PHASE_QUERY && job->commits != s->counters.commits;
+    job->pauses      = job->phase > PHASE_SLICES && job->commits != s->counters.commits;
     job->commits     = s->counters.commits;
-    bool is_first    = job->phase == PHASE_COMMIT;
-    if (is_first && job->range.series) {
-        const struct topic_choice topics = {job->range.filter[0], is_wanted, job->topics};
-        remainder_init(&job->remainder, job->range.series);
-        job->query = statistics_query_new(&topics, &job->remainder);
-        job->phase = PHASE_QUERY;
+    if (job->phase <= PHASE_SLICES && has_slices(job)) {
+        job->phase = PHASE_SLICES;
+        if (job->range.source->start_slice(job->source_state, &job->work))
+            return;
     }
-    if (needs_slice(job)) {
-        statistician_read(s, job->query, is_first, &job->work);
-        return;
-    }
-    if (job->phase <= PHASE_QUERY)
+    if (job->phase <= PHASE_SLICES)
         begin_walks(job);
     job->now       = server_wall(s);
     job->deletions = (struct deletions *)(uintptr_t)server_deletions(s);
     if (job->deletions)
         blob_keep(job->deletions);
-    if (job->range.corrected && job->phase < PHASE_FINISH)
-        job->range.corrected->deletions = job->deletions;
+    if (job->range.source && job->phase < PHASE_FINISH)
+        job->range.source->set_deletions(job->source_state, job->deletions);
     s->counters.reads++;
     server_start_background_read(s, &job->work);
 }
@@ -392,9 +304,10 @@ static void
 start_job(struct range_job *job)
 {
     struct server *s             = job->server;
+    bool           needs_commit  = job->phase == PHASE_COMMIT && !job->range.is_early;
     bool           is_committing = false;
     s->embedded->ranges.running_count++;
-    for (uint32_t i = 0; i < job->range.filter_count && !job->range.is_early && !job->query; i++)
+    for (uint32_t i = 0; i < job->range.filter_count && needs_commit; i++)
         is_committing |= server_commit_deferred(s, job->range.filter[i]) == ERR_OK;
     if (!is_committing) {
         submit_step(job);
@@ -414,17 +327,16 @@ end_job(struct range_job *job, struct conn *c)
     job->result.filter_count = job->range.filter_count;
     job->result.position     = &job->position;
     job->result.end          = &job->end;
-    end_query(job);
+    if (has_slices(job))
+        job->range.source->end_passes(job->source_state, false);
     job->visitor->done(job->visitor, c, &job->result);
     if (c)
         conn_count_unsent(c);
-    if (job->topics->renames)
-        blob_drop((void *)(uintptr_t)job->topics->renames->all);
-    mem_free(job->topics->renames);
+    if (job->range.source)
+        job->range.source->close(job->source_state);
     blob_drop(job->topics->asked);
     readable_drop(&job->topics->readable);
     blob_drop(job->topics);
-    blob_drop(job->pass_topics);
     for (size_t i = 0; i < job->deferred.n / sizeof(struct tail_item); i++)
         blob_drop(((struct tail_item *)(void *)job->deferred.p)[i].batch);
     buf_fini(&job->deferred);
@@ -447,18 +359,14 @@ enqueue_job(struct range_queue *queue, struct range_job *job, bool is_urgent)
     queue->parked_bytes += job->parked_bytes;
 }
 
-/* Returns false if the job keeps its turn.  A job that needs a slice always has a set of series. */
+/* Returns false if the job keeps its turn. */
 static bool
 park_job(struct range_queue *queue, struct range_job *job)
 {
-    if (!queue->first || !needs_slice(job))
+    if (!queue->first || !has_slices(job) || job->phase != PHASE_SLICES)
         return false;
-    const struct series_set *set = job->range.series; /* NOLINTNEXTLINE(*.NullDereference) */
-    size_t item_count = (size_t)set->point_count + set->piece_count + job->remainder.claims.count +
-                        job->remainder.bare_rows.count +
-                        (set->courses ? set->courses->item_count : 0);
-    size_t bytes = QUERY_BYTES + set->caller_bytes + 2 * sizeof(struct series_point) * item_count;
-    if (queue->parked_bytes + bytes > PARKED_BYTES_MAX)
+    size_t bytes = job->range.source->held_bytes(job->source_state);
+    if (bytes == 0 || queue->parked_bytes + bytes > PARKED_BYTES_MAX)
         return false;
     job->parked_bytes = bytes;
     enqueue_job(queue, job, false);
@@ -500,7 +408,7 @@ on_step_done(struct background_work *w)
     if (c && job->rights_version !=
                  rights_reading_version(c, job->range.filter, job->range.filter_count))
         job->result.err = ERR_STALE;
-    if (c && job->range.series && conn_has_ended(c) && !job->has_probed) {
+    if (c && has_slices(job) && conn_has_ended(c) && !job->has_probed) {
         job->has_probed = true;
         sock_probe(c->sock);
     }
@@ -539,40 +447,6 @@ choose_topics(struct range_job *job, const struct conn *c)
     job->rights_version = rights_reading_version(c, job->range.filter, job->range.filter_count);
 }
 
-static void
-choose_renames(struct range_job *job, const struct conn *c)
-{
-    struct wanted_topics *t          = job->topics;
-    struct series_set    *set        = job->range.corrected;
-    struct renames       *all        = server_renames(job->server);
-    bool                  has_effect = false;
-    for (uint32_t i = 0; all && i < all->count && !has_effect; i++)
-        has_effect = filters_match(t->asked, all->at[i].to.topic);
-    set->renames = t->renames = has_effect ? mem_new(sizeof *t->renames) : NULL;
-    if (!has_effect)
-        return;
-    blob_keep(all);
-    *t->renames = (struct rename_view){all, is_shown, .ctx = t};
-    for (uint32_t i = 0; i < all->count && i < RENAMES_MAX; i++)
-        t->renames->is_hidden[i] =
-            !conn_may_read(c, all->at[i].from.topic) || !conn_may_read(c, all->at[i].to.topic);
-    job->walk.read.literal = NULL;
-    /* The newest message of an old topic need not be the last one that counts for the new name. */
-    job->walk.is_newest_only &= set->need == NEEDS_NAMES || set->need == NEEDS_FIGURES;
-}
-
-/* A written point may have any time, whenever its message came. */
-static bool
-may_read_points(const struct wanted_topics *t)
-{
-    for (uint32_t i = 0; t->renames && i < t->renames->all->count; i++) {
-        const struct str old = t->renames->all->at[i].from.topic;
-        if (influx_topic_has_prefix(old) && is_wanted(t, old))
-            return true;
-    }
-    return influx_topic_has_prefix(t->asked->at[0]);
-}
-
 enum err
 embedded_read_range(struct conn *c, const struct range *range, struct range_visitor *visitor)
 {
@@ -602,14 +476,11 @@ embedded_read_range(struct conn *c, const struct range *range, struct range_visi
     if (range->upto)
         CHECK(vector_copy(&job->upto, range->upto) == ERR_OK);
     choose_topics(job, c);
-    if (range->series)
-        job->range.corrected = range->series;
-    if (job->range.corrected)
-        choose_renames(job, c);
-    if (job->range.corrected && may_read_points(job->topics)) {
-        job->walk.since = RANGE_NO_SINCE;
-        job->walk.until = RANGE_NO_UNTIL;
-    }
+    if (range->source)
+        job->source_state =
+            range->source->open(range->source_ctx, c, job->topics->asked, &job->walk, visitor);
+    job->want     = job->walk.read.want;
+    job->want_ctx = job->walk.read.want_ctx;
     if (queue->running_count < RANGES_RUNNING_MAX)
         start_job(job);
     else
